@@ -1,6 +1,8 @@
 #include "slipringd/client_tls.h"
 
+#include <sys/stat.h>
 #include <time.h>
+#include <xxhash.h>
 
 #include "control/secret_file.h"
 #include "seal/aead.h"
@@ -56,6 +58,24 @@ client_tls_load(const struct config *config, const uint8_t *cluster_key, struct 
 	secret_file_free(sources.client_ca.text);
 	explicit_bzero(sources.secret, sizeof sources.secret);
 	return credentials;
+}
+
+uint64_t
+client_tls_stamp(const struct config *config)
+{
+	const char *const paths[] = { config->tls_cert, config->tls_key, config->tls_client_ca };
+	uint64_t stamp = 0;
+
+	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+		struct stat file;
+
+		if (stat(paths[i], &file) == 0) {
+			const uint64_t facts[] = { file.st_ino, file.st_ctim.tv_sec, file.st_ctim.tv_nsec };
+
+			stamp = XXH3_64bits_withSeed(facts, sizeof facts, stamp);
+		}
+	}
+	return stamp;
 }
 
 enum certificate_state

@@ -18,6 +18,9 @@ enum { CLIENT_TLS_TEXT_SIZE = 160 };
 struct tls_credentials *client_tls_load(const struct config *config, const uint8_t *cluster_key, struct error *error)
     MUST_USE;
 
+/* A number that changes when one of the files is written or replaced. */
+uint64_t client_tls_stamp(const struct config *config);
+
 enum certificate_state { CERTIFICATE_VALID, CERTIFICATE_EXPIRING, CERTIFICATE_INVALID };
 
 /* Any thread. Also writes a sentence about that state, for operators. */

@@ -108,6 +108,7 @@ start(struct daemon *d, struct error *error)
 		return error->status;
 	preflight_remember(&d->preflight, &d->config);
 	d->reload.handshakers = node_config(d->node)->tls.filter.handshakers;
+	d->reload.read_stamp = node_config(d->node)->tls.stamp;
 	reload_init(&d->reload, &d->config, d->node, d->security);
 	d->api_reload = (struct api_reload){ run_reload, show_config, &d->reload };
 	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload };
@@ -217,6 +218,7 @@ step(void *context)
 	struct daemon *d = context;
 
 	preflight_answer(&d->preflight);
+	reload_watch(&d->reload, clock_ms());
 	if (!atomic_load(&d->condition.stopping))
 		report_startup(d);
 	if ((!d->persistence || persistence_watch(d->persistence)) && clock_ms() >= d->clock_due_ms)

@@ -25,6 +25,7 @@ struct node_tls {
 	struct tls_filter_config filter;     /* `handshakers` and each worker's part are filled in */
 	cpu_set_t cpus;                      /* of the handshake threads */
 	uint32_t thread_count;
+	uint64_t stamp;                      /* client_tls_stamp() before the files were read */
 };
 
 struct node_config {

@@ -12,7 +12,7 @@
 #include "slipringd/config/secrets.h"
 #include "slipringd/log.h"
 
-enum { LIST_SIZE = 1024 };
+enum { LIST_SIZE = 1024, WATCH_PERIOD_MS = 1000 };
 
 void
 reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security)
@@ -69,18 +69,25 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 
 /* A certificate that clients would reject does not replace one that they accept. */
 static enum status
-read_client_tls(const struct reload *reload, const struct config *next, const struct core_settings *core,
+read_client_tls(const struct reload *reload, const struct config *next, const struct cluster_config *cluster,
     struct tls_credentials **credentials, struct error *error)
 {
 	char text[CLIENT_TLS_TEXT_SIZE];
 
-	*credentials = client_tls_load(next, core->key_count ? core->keys[0] : NULL, error);
+	*credentials = client_tls_load(next, cluster->key_count ? cluster->keys[0] : NULL, error);
 	if (!*credentials)
 		return error->status;
 	if (client_tls_judge(tls_handshakers_validity(reload->handshakers), time(NULL), text) != CERTIFICATE_INVALID &&
 	    client_tls_judge(tls_credentials_validity(*credentials), time(NULL), text) == CERTIFICATE_INVALID)
 		return error_set(error, STATUS_INVALID, "tls.cert %s: %s", next->tls_cert, text);
 	return STATUS_OK;
+}
+
+static void
+renew_client_tls(const struct reload *reload, struct tls_credentials *credentials)
+{
+	tls_handshakers_renew(reload->handshakers, tls_credentials_hold(credentials));
+	client_tls_log(tls_credentials_validity(credentials));
 }
 
 /* Secret files are read even if their paths are unchanged, because their contents may have changed. */
@@ -98,16 +105,14 @@ read_secrets(
 		status = secrets_cluster(next, &cluster, &error);
 	core->key_count = cluster.key_count;
 	memcpy(core->keys, cluster.keys, sizeof core->keys);
-	explicit_bzero(&cluster, sizeof cluster);
 	if (status == STATUS_OK && reload->handshakers)
-		status = read_client_tls(reload, next, core, &credentials, &error);
+		status = read_client_tls(reload, next, &cluster, &credentials, &error);
+	explicit_bzero(&cluster, sizeof cluster);
 	/* This is the last step that can fail, and it changes nothing if it does. */
 	if (status == STATUS_OK)
 		status = api_reload(next, reload->security, &error);
-	if (status == STATUS_OK && credentials) {
-		client_tls_log(tls_credentials_validity(credentials));
-		tls_handshakers_renew(reload->handshakers, tls_credentials_hold(credentials));
-	}
+	if (status == STATUS_OK && credentials)
+		renew_client_tls(reload, credentials);
 	tls_credentials_release(credentials);
 	return status == STATUS_OK || add_error(problems, &error);
 }
@@ -198,4 +203,44 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	log_result(reload, good, changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
 	return good;
+}
+
+/* --- tls.watch ----------------------------------------------------------------------------- */
+
+/* Nothing else is reloaded, because the operator may be in the middle of another change. */
+static void
+reload_client_tls(const struct reload *reload)
+{
+	const struct config *config = &reload->config;
+	struct cluster_config cluster = { .key_count = 0 };
+	struct tls_credentials *credentials = NULL;
+	struct error error;
+
+	if ((!config->cluster_enabled || secrets_cluster(config, &cluster, &error) == STATUS_OK) &&
+	    read_client_tls(reload, config, &cluster, &credentials, &error) == STATUS_OK)
+		renew_client_tls(reload, credentials);
+	else
+		log_error("tls.watch: the former certificate stays in use: %s", error.text);
+	tls_credentials_release(credentials);
+	explicit_bzero(&cluster, sizeof cluster);
+}
+
+void
+reload_watch(struct reload *reload, uint64_t now_ms)
+{
+	if (!reload->handshakers || now_ms < reload->watch_due_ms)
+		return;
+	reload->watch_due_ms = now_ms + WATCH_PERIOD_MS;
+	pthread_mutex_lock(&reload->mutex);
+	if (reload->config.tls_watch) {
+		const uint64_t stamp = client_tls_stamp(&reload->config);
+
+		/* The files are replaced one after another, so they must have been left alone for a period. */
+		if (stamp != reload->read_stamp && stamp == reload->seen_stamp) {
+			reload->read_stamp = stamp;
+			reload_client_tls(reload);
+		}
+		reload->seen_stamp = stamp;
+	}
+	pthread_mutex_unlock(&reload->mutex);
 }

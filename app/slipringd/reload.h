@@ -27,15 +27,20 @@ struct reload {
 	struct tls_handshakers *handshakers; /* NULL without tls.cert */
 	void (*rekey)(void *context, const struct core_settings *settings); /* witness only: applies new keys */
 	void *context;
+	/* of the thread that calls reload_watch() */
+	uint64_t watch_due_ms;
+	uint64_t read_stamp, seen_stamp; /* client_tls_stamp() when it last read the files, and last looked */
 	/* under the mutex */
 	pthread_mutex_t mutex;
 	struct config config;      /* the current configuration */
 };
 
-/* Set argc, argv and handshakers first. */
+/* Set argc, argv, handshakers and read_stamp first. */
 void reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security);
 /* Logs the result. On failure returns false, *problems describes the errors, and nothing has changed. */
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);
+/* Implements tls.watch. Call it at least once a second. */
+void reload_watch(struct reload *reload, uint64_t now_ms);
 /* Copies the current configuration. */
 void reload_config(struct reload *reload, struct config *config);
 

@@ -93,7 +93,7 @@ tls_opening_lost(struct tls_filter *filter, struct tls_conn *conn)
 {
 	if (conn->is_answered)
 		fail(filter, conn, TLS_TROUBLE_HANDSHAKE,
-		    "the client has left during the handshake; it may have rejected tls.cert");
+		    "it has ended during the handshake; the client may have rejected tls.cert");
 	else
 		end_opening(filter, conn, TLS_PHASE_ENDED);
 }
@@ -178,7 +178,7 @@ take_flight(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 	} else if (len > input.len && wire->finished) {
 		tls_opening_lost(filter, conn);
 	} else if (len > input.len) {
-		wire->wanted = input.len > 0 || conn->handshake ? len : 0;
+		wire->wanted = input.len > 0 ? len : 0; /* a stopping node waits for connections that want bytes */
 		if (conn->handshake && !conn->line) {
 			conn->awaited_ns = filter->now_ns;
 			join_line(&filter->awaited, conn);

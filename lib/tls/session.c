@@ -10,6 +10,7 @@
 
 enum {
 	TYPE_FIRST = 20, /* change_cipher_spec */
+	TYPE_ALERT = 21,
 	TYPE_LAST = 23,  /* application_data */
 	VERSION_MAJOR = 3,
 	HANDSHAKE_BYTES_MAX = 128 << 10, /* of all messages of both sides, certificates included */
@@ -20,6 +21,7 @@ struct tls_session {
 	struct tls_credentials *credentials;
 	enum tls_status status;
 	int failure;       /* GnuTLS' error */
+	int alert;         /* the client's, if that is the error */
 	unsigned flaws;    /* of the client's certificate: gnutls_certificate_status_t */
 	struct view input; /* what GnuTLS may read during a call */
 	struct blocks *blocks;
@@ -178,6 +180,7 @@ fail(struct tls_session *session, int failure)
 
 	session->status = TLS_FAILED;
 	session->failure = failure;
+	session->alert = (int)gnutls_alert_get(session->gnutls);
 	if (failure != GNUTLS_E_FATAL_ALERT_RECEIVED && alert >= 0)
 		gnutls_alert_send(session->gnutls, GNUTLS_AL_FATAL, (gnutls_alert_description_t)alert);
 }
@@ -204,7 +207,7 @@ void
 tls_session_cause(const struct tls_session *session, char text[TLS_CAUSE_SIZE])
 {
 	const struct flaw *flaw = flaw_of(session);
-	const char *alert = gnutls_alert_get_name(gnutls_alert_get(session->gnutls));
+	const char *alert = gnutls_alert_get_name((gnutls_alert_description_t)session->alert);
 
 	if (flaw)
 		snprintf(text, TLS_CAUSE_SIZE, "the client's certificate %s", flaw->text);
@@ -215,6 +218,18 @@ tls_session_cause(const struct tls_session *session, char text[TLS_CAUSE_SIZE])
 }
 
 /* --- the handshake ------------------------------------------------------------------------------ */
+
+/* OpenSSL rejects a certificate with an alert in clear text, where TLS 1.3 expects an encrypted one. */
+static void
+note_clear_alert(struct tls_session *session, struct view read)
+{
+	static const uint8_t start[] = { TYPE_ALERT, VERSION_MAJOR, 3, 0, 2, GNUTLS_AL_FATAL };
+
+	if (read.len <= sizeof start || memcmp(read.data + read.len - 1 - sizeof start, start, sizeof start) != 0)
+		return;
+	session->failure = GNUTLS_E_FATAL_ALERT_RECEIVED;
+	session->alert = read.data[read.len - 1];
+}
 
 uint32_t
 tls_session_shake(struct tls_session *session, struct view records)
@@ -238,7 +253,10 @@ tls_session_shake(struct tls_session *session, struct view records)
 		fail(session, result);
 	else if (session->input.len > 0)
 		fail(session, GNUTLS_E_UNEXPECTED_PACKET); /* it would be offered the same bytes for ever */
-	return records.len - session->input.len;
+	records.len -= session->input.len;
+	if (result == GNUTLS_E_DECRYPTION_FAILED)
+		note_clear_alert(session, records);
+	return records.len;
 }
 
 struct view

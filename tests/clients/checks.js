@@ -11,6 +11,9 @@ const version = (name) => load(name + '/package.json').version;
 const SIZES = [0, 1, 100, 1400, 1461, 16384, 65536, 300000, 1 << 20];
 const [host, portText, ...options] = process.argv.slice(2);
 const port = Number(portText);
+const tlsFolder = options.find((option) => option.startsWith('tls='))?.slice(4);
+const pem = (name) => require('fs').readFileSync(path.join(tlsFolder, name));
+const tls = tlsFolder && { ca: pem('ca.pem'), cert: pem('client.pem'), key: pem('client.key') };
 
 function body(size, seed = 1) {
 	const bytes = Buffer.alloc(size);
@@ -65,4 +68,4 @@ async function rejects(promise, text) {
 
 process.on('unhandledRejection', (error) => { console.log('not ok (unhandled):', error && error.message); process.exit(1); });
 
-module.exports = { load, version, SIZES, host, port, options, body, run, sleep, rejects, assert };
+module.exports = { load, version, SIZES, host, port, options, tls, body, run, sleep, rejects, assert };

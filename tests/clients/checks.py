@@ -7,12 +7,29 @@ so that whoever runs it can tell an unwilling client from a client that was neve
 programs know nothing of what answers: the tests run them against Redis or memcached and against a node."""
 import contextlib
 import functools
+import os
+import ssl
 import sys
 import threading
 import time
 import traceback
 
 SIZES = (0, 1, 100, 1400, 1461, 16384, 65536, 300_000, 1 << 20)
+# With the option tls=FOLDER a client uses TLS, with ca.pem, client.pem and client.key of that folder.
+TLS = next((a[4:] for a in sys.argv if a.startswith("tls=")), None)
+REDIS_TLS = {"ssl_ca_certs": f"{TLS}/ca.pem", "ssl_certfile": f"{TLS}/client.pem", "ssl_keyfile": f"{TLS}/client.key",
+             "ssl_check_hostname": True} if TLS else {}
+if TLS:  # redis-py loads the system's authorities for each connection, which takes 0.1 s
+    os.environ["SSL_CERT_FILE"] = f"{TLS}/ca.pem"
+
+
+@functools.cache
+def tls_context():
+    if not TLS:
+        return None
+    context = ssl.create_default_context(cafile=f"{TLS}/ca.pem")
+    context.load_cert_chain(f"{TLS}/client.pem", f"{TLS}/client.key")
+    return context
 
 
 class Checks:

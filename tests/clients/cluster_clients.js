@@ -1,6 +1,6 @@
-// Cluster clients of Node.js: cluster_clients.js HOST PORT ioredis|iovalkey|redis
+// Cluster clients of Node.js: cluster_clients.js HOST PORT ioredis|iovalkey|redis [tls=FOLDER]
 'use strict';
-const { load, version, SIZES, host, port, options, body, run, assert } = require('./checks');
+const { load, version, SIZES, host, port, options, tls, body, run, assert } = require('./checks');
 const name = options[0] || 'ioredis';
 const P = `${name}-cluster-${process.pid}-`;
 const COUNT = 400;
@@ -9,13 +9,14 @@ let c, raw, primaries;
 function open() {
 	if (name === 'redis') {
 		const { createCluster, RESP_TYPES } = load('redis');
-		c = createCluster({ rootNodes: [{ url: `redis://${host}:${port}` }], defaults: { socket: { connectTimeout: 5000 } } });
+		c = createCluster({ rootNodes: [{ url: `${tls ? 'rediss' : 'redis'}://${host}:${port}` }],
+			defaults: { socket: { connectTimeout: 5000, ...(tls && { tls: true, ...tls }) } } });
 		c.on('error', (error) => console.log('# error event:', error.message));
 		raw = c.withTypeMapping({ [RESP_TYPES.BLOB_STRING]: Buffer });
 		primaries = () => c.masters.map((node) => node.address);
 		return c.connect();
 	}
-	c = new (load(name).Cluster)([{ host, port }], { redisOptions: { connectTimeout: 5000 } });
+	c = new (load(name).Cluster)([{ host, port }], { redisOptions: { connectTimeout: 5000, tls } });
 	c.on('error', (error) => console.log('# error event:', error.message));
 	raw = { get: (key) => c.getBuffer(key) };
 	primaries = () => c.nodes('master').map((node) => `${node.options.host}:${node.options.port}`);

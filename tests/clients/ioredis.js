@@ -1,11 +1,11 @@
-// ioredis and iovalkey, which have one interface: ioredis.js HOST PORT [ioredis|iovalkey] [password=TEXT]
+// ioredis and iovalkey, which have one interface: ioredis.js HOST PORT [ioredis|iovalkey] [password=TEXT] [tls=FOLDER]
 'use strict';
-const { load, version, SIZES, host, port, options, body, run, sleep, rejects, assert } = require('./checks');
+const { load, version, SIZES, host, port, options, tls, body, run, sleep, rejects, assert } = require('./checks');
 const name = options[0] || 'ioredis';
 const password = (options.find((o) => o.startsWith('password=')) || '').slice(9) || undefined;
 const Redis = load(name).Redis;
 const P = `${name}-${process.pid}:`;
-const make = (more = {}) => new Redis({ host, port, password, connectTimeout: 5000, maxRetriesPerRequest: 3, ...more })
+const make = (more = {}) => new Redis({ host, port, password, tls, connectTimeout: 5000, maxRetriesPerRequest: 3, ...more })
 	.on('error', (error) => console.log('# error event:', error.message));
 const c = make();
 

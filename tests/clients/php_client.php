@@ -1,6 +1,8 @@
 <?php
-// php-memcached and php-redis: php_client.php HOST PORT memcached-text|memcached-binary|redis
+// php-memcached and php-redis: php_client.php HOST PORT memcached-text|memcached-binary|redis [tls=FOLDER]
 [, $host, $port, $how] = $argv;
+$tls = isset($argv[4]) ? substr($argv[4], 4) : null;
+$stream = $tls ? ['cafile' => "$tls/ca.pem", 'local_cert' => "$tls/client.pem", 'local_pk' => "$tls/client.key"] : [];
 $failed = 0;
 $P = "php-$how-" . getmypid() . "-";
 ob_start(); // sessions begin before the first output
@@ -15,6 +17,11 @@ function check($name, $work) {
 		$failed++;
 		echo "not ok $name: line {$e->getLine()}: {$e->getMessage()}\n";
 	}
+}
+function connect($redis, $host, $port) {
+	global $stream;
+	return $stream ? $redis->connect("tls://$host", (int)$port, 5.0, null, 0, 0, ['stream' => $stream]) :
+		$redis->connect($host, (int)$port, 5.0);
 }
 function same($is, $should) {
 	if ($is !== $should)
@@ -49,7 +56,7 @@ const SIZES = [0, 1, 100, 1400, 1461, 16384, 65536, 300000, 1 << 20];
 if ($how === 'redis') {
 	echo "client php-redis ", phpversion('redis'), "\n";
 	$r = new Redis();
-	check('connect', function () use ($r, $host, $port) { same($r->connect($host, (int)$port, 5.0), true); $r->setOption(Redis::OPT_READ_TIMEOUT, 10); });
+	check('connect', function () use ($r, $host, $port) { same(connect($r, $host, $port), true); $r->setOption(Redis::OPT_READ_TIMEOUT, 10); });
 	check('set get del', function () use ($r, $P) {
 		same($r->set("{$P}a", '1'), true); same($r->get("{$P}a"), '1'); same($r->del("{$P}a"), 1); same($r->get("{$P}a"), false);
 	});
@@ -74,7 +81,7 @@ if ($how === 'redis') {
 	check('multi', function () use ($r, $P) { same($r->multi()->set("{$P}x", '1')->incr("{$P}x")->exec(), [true, 2]); });
 	check('watch', function () use ($r, $P, $host, $port) {
 		$r->watch("{$P}x");
-		$o = new Redis(); $o->connect($host, (int)$port); $o->set("{$P}x", 'other');
+		$o = new Redis(); connect($o, $host, $port); $o->set("{$P}x", 'other');
 		same($r->multi()->set("{$P}x", 'mine')->exec(), false); same($r->get("{$P}x"), 'other');
 	});
 	check('scan', function () use ($r, $P) {
@@ -89,15 +96,16 @@ if ($how === 'redis') {
 		same(strpos($r->getLastError(), 'ERR value is not an integer'), 0); same($r->ping(), true);
 	});
 	check('reconnect', function () use ($P, $host, $port) {
-		for ($i = 0; $i < 20; $i++) { $o = new Redis(); $o->connect($host, (int)$port); same($o->set("{$P}again", 'x'), true); $o->close(); }
+		for ($i = 0; $i < 20; $i++) { $o = new Redis(); connect($o, $host, $port); same($o->set("{$P}again", 'x'), true); $o->close(); }
 	});
 	check('two hundred connections', function () use ($P, $host, $port) {
 		$many = [];
-		for ($i = 0; $i < 200; $i++) { $many[$i] = new Redis(); same($many[$i]->connect($host, (int)$port, 5.0), true); }
+		for ($i = 0; $i < 200; $i++) { $many[$i] = new Redis(); same(connect($many[$i], $host, $port), true); }
 		foreach ($many as $i => $o) same($o->set("{$P}c$i", $i), true);
 		foreach ($many as $i => $o) { same($o->get("{$P}c$i"), (string)$i); $o->close(); }
 	});
-	check('sessions', function () use ($r, $P, $host, $port) {
+	// The session handler of phpredis 5 cannot be given a client certificate.
+	if (!$tls) check('sessions', function () use ($r, $P, $host, $port) {
 		sessions($P, 'redis', "tcp://$host:$port?prefix=S:", ['redis.session.locking_enabled' => '1'],
 			function ($lock) use ($r, $P) { return $r->get("S:{$P}id" . ($lock ? '_LOCK' : '')); });
 	});

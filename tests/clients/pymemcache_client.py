@@ -1,4 +1,4 @@
-"""pymemcache (text): pymemcache_client.py HOST PORT [proxy]"""
+"""pymemcache (text): pymemcache_client.py HOST PORT [proxy] [tls=FOLDER]"""
 import os
 import sys
 import time
@@ -7,7 +7,7 @@ import pymemcache
 from pymemcache.client.base import Client, PooledClient
 from pymemcache.exceptions import MemcacheClientError, MemcacheIllegalInputError
 
-from checks import SIZES, Checks, body, raises, together
+from checks import SIZES, Checks, body, raises, tls_context, together
 
 host, port, proxy = sys.argv[1], int(sys.argv[2]), sys.argv[3:4] == ["proxy"]
 P = f"pymc-{os.getpid()}-" + ("p-" if proxy else "")
@@ -19,7 +19,7 @@ def k(name):
 
 
 def make(**how):
-    return Client((host, port), timeout=10, connect_timeout=5, **how)
+    return Client((host, port), timeout=10, connect_timeout=5, tls_context=tls_context(), **how)
 
 
 c = make(default_noreply=False)
@@ -96,7 +96,8 @@ with checks("reconnect"):
         c.close()
         assert c.set(k("again"), b"%d" % i)
 with checks("twenty threads, one pool"):
-    pool, bad = PooledClient((host, port), max_pool_size=20, default_noreply=False, timeout=10), []
+    pool, bad = PooledClient((host, port), max_pool_size=20, default_noreply=False, timeout=10,
+                             tls_context=tls_context()), []
 
     def work(n):
         for i in range(50):

@@ -1,4 +1,4 @@
-"""redis-py: redis_py.py HOST PORT [hiredis|python|proxy] [password=TEXT]"""
+"""redis-py: redis_py.py HOST PORT [hiredis|python|proxy] [password=TEXT] [tls=FOLDER]"""
 import contextlib
 import os
 import socket
@@ -9,12 +9,14 @@ import redis
 from redis import connection
 from redis.exceptions import LockError, LockNotOwnedError, ResponseError, WatchError
 
-from checks import SIZES, Checks, body, raises, together
+from checks import REDIS_TLS, SIZES, TLS, Checks, body, raises, tls_context, together
 
 host, port, how = sys.argv[1], int(sys.argv[2]), sys.argv[3] if len(sys.argv) > 3 else "python"
 password = next((a[9:] for a in sys.argv if a.startswith("password=")), None)
 parser = connection.HiredisParser if how == "hiredis" else connection.PythonParser
-pool = redis.ConnectionPool(host=host, port=port, password=password, parser_class=parser, socket_timeout=10)
+login = {"host": host, "port": port, "password": password, **REDIS_TLS}
+pool = redis.ConnectionPool(connection.SSLConnection if TLS else connection.Connection, **login, parser_class=parser,
+                            socket_timeout=10)
 r = redis.Redis(connection_pool=pool)
 P = f"redis-py-{how}-{os.getpid()}:"
 checks = Checks(f"redis-py/{how}", redis.__version__)
@@ -252,15 +254,20 @@ def await_client_list(condition):
     raise AssertionError(f"CLIENT LIST has the ports {sorted(rows)}")
 
 
+def connect():
+    plain = socket.create_connection((host, port), 5)
+    return tls_context().wrap_socket(plain, server_hostname=host) if TLS else plain
+
+
 def monitoring():
     with checks("client_info"):
-        with redis.Redis(host=host, port=port, password=password, client_name="asking", single_connection_client=True) as c:
+        with redis.Redis(**login, ssl=bool(TLS), client_name="asking", single_connection_client=True) as c:
             info = c.client_info()
             assert (info["id"], info["name"], info["db"], info["multi"], info["flags"]) == (c.client_id(), "asking", 0, -1, "N"), info
             assert [row["addr"] for row in r.client_list(client_id=[str(info["id"])])] == [info["addr"]]
     with checks("client_list has connections that never sent a byte"):
         with contextlib.ExitStack() as stack:  # sixteen, so that each worker has some
-            ports = {stack.enter_context(socket.create_connection((host, port), 5)).getsockname()[1] for _ in range(16)}
+            ports = {stack.enter_context(connect()).getsockname()[1] for _ in range(16)}
             rows = await_client_list(ports.issubset)
             assert len({rows[p]["id"] for p in ports}) == 16 and {rows[p]["name"] for p in ports} == {""}, rows
         await_client_list(ports.isdisjoint)
@@ -288,7 +295,7 @@ def server():
         assert "save" in r.config_get("save") and r.config_get("no-such-setting") == {}
     with checks("client commands"):
         assert r.client_setname("checks") and isinstance(r.client_id(), int)
-        c = redis.Redis(host=host, port=port, password=password, client_name="named")
+        c = redis.Redis(**login, ssl=bool(TLS), client_name="named")
         assert c.client_getname() in ("named", b"named") and c.ping()
         assert any(row["name"] == "named" for row in c.client_list())
         c.close()
@@ -325,7 +332,7 @@ def errors():
         raises(ResponseError, r.execute_command, "SELECT", "77777", text="DB index is out of range")
         assert r.ping()
     with checks("a hundred errors do not close the connection"):
-        c = redis.Redis(host=host, port=port, password=password, single_connection_client=True)
+        c = redis.Redis(**login, ssl=bool(TLS), single_connection_client=True)
         number = c.client_id()
         for _ in range(100):
             raises(ResponseError, c.execute_command, "NOSUCH")
@@ -359,7 +366,7 @@ def connections():
         for one in taken:
             pool.release(one)
     with checks("select 0 and quit"):
-        c = redis.Redis(host=host, port=port, password=password, db=0, single_connection_client=True)
+        c = redis.Redis(**login, ssl=bool(TLS), db=0, single_connection_client=True)
         assert c.ping() and c.execute_command("SELECT", 0) and c.execute_command("RESET") in ("RESET", b"RESET")
         if password:
             c.execute_command("AUTH", password)

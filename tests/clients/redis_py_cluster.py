@@ -1,4 +1,4 @@
-"""redis-py's cluster client: redis_py_cluster.py HOST PORT"""
+"""redis-py's cluster client: redis_py_cluster.py HOST PORT [tls=FOLDER]"""
 import os
 import sys
 
@@ -6,7 +6,7 @@ import redis
 from redis.cluster import RedisCluster
 from redis.exceptions import ResponseError
 
-from checks import SIZES, Checks, body, raises, together
+from checks import REDIS_TLS, SIZES, TLS, Checks, body, raises, together
 
 host, port = sys.argv[1], int(sys.argv[2])
 P = f"rpc-{os.getpid()}-"
@@ -15,7 +15,7 @@ checks = Checks("redis-py/cluster", redis.__version__)
 r = None
 
 with checks("connect"):
-    r = RedisCluster(host=host, port=port, socket_timeout=10)
+    r = RedisCluster(host=host, port=port, socket_timeout=10, **({"ssl": True, **REDIS_TLS} if TLS else {}))
     assert len(r.get_primaries()) == 3 and r.ping(target_nodes=RedisCluster.PRIMARIES)
 with checks("keys of every node"):
     for i in range(COUNT):

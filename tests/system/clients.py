@@ -156,10 +156,10 @@ def oracle(lab, resp=6379, memcached=11211):
 
 
 @contextlib.contextmanager
-def node(transport, suffix, **more):
+def node(transport, suffix, workers=1, **more):
     """A node of the test's own, with these settings."""
-    with (loopback.nodes(1, settings(**more)) if transport == "sockets" else
-          rack.lab(suffix, settings=settings(**more), no_huge=True)) as lab:
+    with (loopback.nodes(1, settings(workers=workers, **more)) if transport == "sockets" else
+          rack.lab(suffix, settings=settings(**more), workers=workers, no_huge=True)) as lab:
         yield End(lab, "node", lab.address())
 
 

@@ -60,6 +60,7 @@ compose_tls(const struct config *config, struct node_config *node, struct error 
 	node->tls.filter = (struct tls_filter_config){ .ports = { ports.resp, ports.resp_cluster, ports.memcached },
 		.handshakes_max = config->tls_handshakes, .timeout_ns = config->tls_handshake_timeout,
 		.report = client_tls_report };
+	node->tls.stamp = client_tls_stamp(config);
 	node->tls.credentials = client_tls_load(config, cluster->key_count ? cluster->keys[0] : NULL, error);
 	if (!node->tls.credentials)
 		return error->status;

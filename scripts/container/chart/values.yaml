@@ -32,6 +32,14 @@ auth:
   # need this, because they would generate new secrets each time.
   existingSecret: ""
 
+# TLS for Redis and memcached clients: doc/SECURITY.md. A renewed Secret takes effect without a restart.
+tls:
+  # A Secret of type kubernetes.io/tls. Its certificate needs the Service's name, and for cluster-aware clients also
+  # *.NAME-nodes.NAMESPACE.svc. Empty: no TLS.
+  secret: ""
+  clientCertificates: false  # demand them; the Secret's key ca.crt has their authorities
+  only: true  # close the clear-text ports. With false, clients can move to TLS one after another
+
 # The HTTP interface with metrics and the live page. It needs either tlsSecret or insecure.
 http:
   enabled: false

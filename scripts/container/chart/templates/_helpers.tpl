@@ -22,6 +22,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.auth.existingSecret | default (include "slipring.name" .) }}
 {{- end -}}
 
+{{/* An upgrade with --reuse-values from a chart without these values does not get their defaults. */}}
+{{- define "slipring.tls" -}}
+{{ mergeOverwrite (dict "secret" "" "clientCertificates" false "only" true) (.Values.tls | default dict) | toYaml }}
+{{- end -}}
+
 {{/* Rules between values, which values.schema.json cannot explain. */}}
 {{- define "slipring.validate" -}}
 {{- $replicas := int .Values.replicas -}}
@@ -34,6 +39,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- if and .Values.http.enabled (not .Values.http.tlsSecret) (not .Values.http.insecure) -}}
 {{- fail "http.enabled needs http.tlsSecret, or http.insecure=true to send tokens in clear text" -}}
+{{- end -}}
+{{- $tls := include "slipring.tls" . | fromYaml -}}
+{{- if and $tls.clientCertificates (not $tls.secret) -}}
+{{- fail "tls.clientCertificates needs tls.secret" -}}
 {{- end -}}
 {{- with .Values.sriov -}}
 {{- if and .enabled (not (and .network .resource)) -}}
@@ -73,6 +82,17 @@ native: {shared_key_file: /etc/slipring/secrets/native.key, require_auth: true}
 {{- else }}
 sockets: {insecure: true}
 {{- end }}
+{{- $tls := include "slipring.tls" . | fromYaml }}
+{{- if $tls.secret }}
+tls:
+  cert: /etc/slipring/client-tls/tls.crt
+  key: /etc/slipring/client-tls/tls.key
+  {{- if $tls.clientCertificates }}
+  client_ca: /etc/slipring/client-tls/ca.crt
+  {{- end }}
+  watch: true
+  only: {{ $tls.only }}
+{{- end }}
 {{- if .Values.http.enabled }}
 {{- $service := printf "%s.%s" $name .Release.Namespace }}
 control:
@@ -98,8 +118,19 @@ huge_pages: "yes"
 
 {{/* The TCP ports of clients, by name. */}}
 {{- define "slipring.ports" -}}
-redis: {{ dig "resp" "port" 6379 .Values.config }}
-memcached: {{ dig "memcached" "port" 11211 .Values.config }}
+{{- $config := include "slipring.config" . | fromYaml -}}
+{{- if not (dig "tls" "only" false $config) }}
+redis: {{ dig "resp" "port" 6379 $config }}
+memcached: {{ dig "memcached" "port" 11211 $config }}
+{{- end }}
+{{- if dig "tls" "cert" "" $config }}
+{{- with dig "resp" "tls_port" 6579 $config }}
+redis-tls: {{ . }}
+{{- end }}
+{{- with dig "memcached" "tls_port" 11311 $config }}
+memcached-tls: {{ . }}
+{{- end }}
+{{- end }}
 {{- if .Values.http.enabled }}
 http: 7480
 {{- end }}

@@ -1,5 +1,6 @@
 {{- $name := include "slipring.name" . }}
 {{- $sriov := .Values.sriov }}
+{{- $tls := include "slipring.tls" . | fromYaml }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -78,6 +79,10 @@ spec:
               shift "${SLIPRING_NODE_ID##*-}"
               export SLIPRING_IPV4="$1" SLIPRING_INTERFACES="$PCIDEVICE_{{ $variable }}"
               {{- end }}
+              {{- if and $tls.secret (not $sriov.enabled) (not (dig "cluster" "client_host" "" .Values.config)) }}
+              # No certificate can name a pod's address, so the slot map has the pods' names.
+              export SLIPRING_CLUSTER__CLIENT_HOST="$SLIPRING_NODE_ID.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"
+              {{- end }}
               exec slipringd --bind "$POD_IP,127.0.0.1"
           env:
             - {name: SLIPRING_CONFIG, value: /etc/slipring/config/slipring.yaml}
@@ -125,6 +130,9 @@ spec:
             {{- if .Values.http.tlsSecret }}
             - {name: tls, mountPath: /etc/slipring/tls, readOnly: true}
             {{- end }}
+            {{- if $tls.secret }}
+            - {name: client-tls, mountPath: /etc/slipring/client-tls, readOnly: true}
+            {{- end }}
             {{- if $sriov.enabled }}
             - {name: hugepages, mountPath: /dev/hugepages}
             {{- end }}
@@ -134,6 +142,9 @@ spec:
         - {name: secrets, secret: {secretName: {{ include "slipring.secret" . | quote }}, defaultMode: 0440}}
         {{- with .Values.http.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
+        {{- with $tls.secret }}
+        - {name: client-tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
         {{- if $sriov.enabled }}
         - {name: hugepages, emptyDir: {medium: HugePages}}
