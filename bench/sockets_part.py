@@ -70,12 +70,12 @@ def serving(command: Sequence[object], ports: dict[str, int]) -> Iterator[Server
 
 
 @contextlib.contextmanager
-def node(build: str) -> Iterator[Server]:
+def node(build: str, *flags: object) -> Iterator[Server]:
     ports = free_ports("RESP", "memcached", "native")
     with tempfile.TemporaryDirectory() as folder, serving([
             program("slipringd", build), "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder,
             "--bind", HOST, "--workers", 1, "--memory", f"{MEMORY_MB}M", "--resp.port", ports["RESP"],
-            "--memcached.port", ports["memcached"], "--native.port", ports.pop("native")],
+            "--memcached.port", ports["memcached"], "--native.port", ports.pop("native"), *flags],
             ports) as server:
         yield server
 

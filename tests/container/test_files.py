@@ -102,6 +102,15 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
     assert settings["node_id"] == name and settings["sockets"]["bind"] == ["192.0.2.7", "127.0.0.1"]
     assert settings["persistence"]["mode"] == ("batch" if variant == "durable" else "off")
     assert pod_spec(objects)["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "10"]
+    if variant == "tls":
+        mounts = {mount["name"]: mount["mountPath"] for mount in pod_spec(objects)["containers"][0]["volumeMounts"]}
+        folder, = (mounts[volume["name"]] for volume in pod_spec(objects)["volumes"]
+                   if volume.get("secret", {}).get("secretName") == "for-clients")
+        assert [settings["tls"][key] for key in ("cert", "key", "client_ca", "watch", "only")] == [
+            f"{folder}/tls.crt", f"{folder}/tls.key", f"{folder}/ca.crt", "true", "true"]
+        assert settings["cluster"]["client_host"] == f"{name}.{objects['Service']['metadata']['name']}.default.svc"
+        assert {str(port["containerPort"]) for port in pod_spec(objects)["containers"][0]["ports"]} == {
+            settings["resp"]["tls_port"], settings["memcached"]["tls_port"], "7480"}
     if variant == "sriov":
         assert (settings["ipv4"], settings["interfaces"]) == ("10.56.0.3/24", ["0000:03:02.1"])
         assert settings["cluster"]["seed_nodes"] == ["10.56.0.1", "10.56.0.2", "10.56.0.3"]
@@ -110,6 +119,7 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
 @pytest.mark.parametrize("values, message", [
     ({"replicas": 2, "replicationFactor": 2}, "needs at least 3 replicas"),
     ({"http": {"enabled": True}}, "http.enabled needs http.tlsSecret"),
+    ({"tls": {"clientCertificates": True}}, "needs tls.secret"),
     ({"auth": {"password": "a", "existingSecret": "b"}}, "set only one"),
     ({**SRIOV, "replicas": 4}, "an address for each of the 4 replicas"),
     ({"persistence": {"mode": "sometimes"}}, "mode"),

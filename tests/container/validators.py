@@ -17,7 +17,8 @@ SRIOV = {"sriov": {"enabled": True, "network": "fast", "resource": "example.org/
 VARIANTS = {
     "default": {},
     "open": {"auth": {"enabled": False}, "http": {"enabled": True, "insecure": True}},
-    "tls": {"auth": {"existingSecret": "mine"}, "http": {"enabled": True, "tlsSecret": "certificate"}},
+    "tls": {"auth": {"existingSecret": "mine"}, "http": {"enabled": True, "tlsSecret": "certificate"},
+            "tls": {"secret": "for-clients", "clientCertificates": True}},
     "single": {"replicas": 1, "replicationFactor": 1, "config": {"resp": {"port": 6000}}},
     "sriov": SRIOV,
     "durable": {"persistence": {"mode": "batch", "size": "2Gi"}},

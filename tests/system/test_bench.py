@@ -88,6 +88,13 @@ def test_blocking_measures_a_node_and_a_cluster(programs):
     assert all(float(time) > 0 for time in table["us from a push to its waiter"])
 
 
+def test_tls_measures_requests_and_handshakes(programs):
+    if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
+        pytest.skip("needs redis-server and redis-benchmark")
+    table = rows(bench("tls", "--seconds", "0.02", "--repeat", "1"))
+    assert all(float(figure) > 0 for row in ("GET: requests/s", "handshakes/s") for figure in table[row])
+
+
 def test_transport_answers_every_load_with_right_values(programs):
     before = pages()
     table = rows(bench("transport"))

@@ -15,6 +15,7 @@ start_at(int place, int who, uint64_t boot, const char *host)
 	config.boot = boot;
 	config.address.port = (uint16_t)(place + 1);
 	config.clients = (struct peer_clients){ .known = host != NULL, .resp_port = host ? (uint16_t)(6379 + who) : 0 };
+	config.clients.resp_tls_port = host ? (uint16_t)(6579 + who) : 0;
 	config.feature_level = host ? FEATURE_LATEST : FEATURE_NONE;
 	snprintf(config.clients.host, sizeof config.clients.host, "%s", host ? host : "");
 	for (int i = 0; i < FEW; i++)
@@ -100,6 +101,7 @@ a_record_without_host_and_ports_does_not_erase_them(void **state)
 	assert_int_equal(record_at(0, "n3")->state, PEER_SUSPECTED);
 	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
 	assert_int_equal(record_at(0, "n3")->clients.resp_port, 6381);
+	assert_int_equal(record_at(0, "n3")->clients.resp_tls_port, 6581);
 }
 
 static void
@@ -113,6 +115,10 @@ a_member_is_asked_for_what_an_older_release_dropped(void **state)
 	pass(500);
 	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
 	assert_int_equal(nodes[0].clients_learned, learned + 1);
+	record_at(0, "n3")->clients.resp_tls_port = 0;
+	pass(500);
+	assert_int_equal(record_at(0, "n3")->clients.resp_tls_port, 6581);
+	assert_int_equal(nodes[0].clients_learned, learned + 2);
 }
 
 static void

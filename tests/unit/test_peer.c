@@ -121,7 +121,7 @@ client_ports_and_host_follow_the_abilities(void **state)
 	struct reader in = reader_of(bytes, sizeof bytes);
 
 	(void)state;
-	record.clients = (struct peer_clients){ true, true, 6379, 7379, "c2" };
+	record.clients = (struct peer_clients){ true, true, 6379, 7379, "c2", 0, 0 };
 	peer_record_compose(&out, &record);
 	assert_int_equal(out.at - bytes, old_len + sizeof tail);
 	assert_int_equal(peer_record_len(&record), old_len + sizeof tail);
@@ -139,6 +139,33 @@ client_ports_and_host_follow_the_abilities(void **state)
 	in = reader_of(bytes, sizeof bytes);
 	assert_true(peer_record_parse(&in, &read));
 	assert_true(!read.clients.known && read.clients.resp_port == 0 && !*read.clients.host);
+}
+
+static void
+tls_ports_end_the_record(void **state)
+{
+	static const uint8_t tail[] = { 0xb3, 0x19, 0x9b, 0x1d };
+	struct peer_record record = record_of("n2"), read;
+	uint8_t bytes[300];
+	struct writer out = writer_of(bytes, sizeof bytes);
+	struct reader in = reader_of(bytes, sizeof bytes);
+	uint32_t plain_len;
+
+	(void)state;
+	record.feature_level = FEATURE_LATEST;
+	record.clients.known = true;
+	plain_len = peer_record_len(&record);
+	record.clients.resp_tls_port = 6579;
+	record.clients.resp_tls_cluster_port = 7579;
+	peer_record_compose(&out, &record);
+	assert_int_equal(out.at - bytes, plain_len + sizeof tail);
+	assert_int_equal(peer_record_len(&record), plain_len + sizeof tail);
+	assert_memory_equal(bytes + plain_len, tail, sizeof tail);
+	assert_true(peer_record_parse(&in, &read));
+	assert_true(read.clients.resp_tls_port == 6579 && read.clients.resp_tls_cluster_port == 7579);
+	store_le16(bytes, (uint16_t)(plain_len - 2));
+	in = reader_of(bytes, sizeof bytes);
+	assert_true(peer_record_parse(&in, &read) && read.clients.resp_tls_port == 0);
 }
 
 /* Without copies all bytes are those that older nodes know. */
@@ -229,6 +256,7 @@ main(void)
 		cmocka_unit_test(longer_headers_and_records_of_a_later_version_are_read),
 		cmocka_unit_test(records_of_earlier_versions_say_less),
 		cmocka_unit_test(client_ports_and_host_follow_the_abilities),
+		cmocka_unit_test(tls_ports_end_the_record),
 		cmocka_unit_test(what_copies_need_is_added_behind),
 		cmocka_unit_test(nonsense_is_refused),
 		cmocka_unit_test(what_does_not_fit_leaves_no_half),
