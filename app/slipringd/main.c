@@ -71,10 +71,25 @@ show_config(void *reload, struct config *config)
 	reload_config(reload, config);
 }
 
+/* With a cluster or persistence, the node notes how far its clock has come: at once, every hour and at the end. */
+static void
+keep_clock(struct daemon *d)
+{
+	uint64_t boot_ms = clock_file_boot_ms();
+	struct error error;
+
+	if (!*d->node_config.clock_file)
+		return;
+	d->clock_due_ms = clock_ms() + CLOCK_FILE_PERIOD_MS;
+	if (clock_file_write(d->node_config.clock_file, boot_ms, io_wall_ms(), &error) != STATUS_OK)
+		log_warn("%s; after a restart with an earlier wall clock, versions could be lower than now", error.text);
+}
+
 /* With persistence the control plane starts first, so that it can report the loading. */
 static ON_MAIN enum status
 launch(struct daemon *d, const struct api_config *api, struct error *error)
 {
+	keep_clock(d); /* before the first version is given out, or a crash would leave no trace of it */
 	d->condition.loading = d->persistence != NULL;
 	if (!d->persistence && node_launch(d->node, error) != STATUS_OK)
 		return error->status;
@@ -196,20 +211,6 @@ tell_ready(struct daemon *d)
 	    c->workers == 1 ? "" : node_config(d->node)->store.one_writer ? "s, one writer" : "s");
 	startup_begin(&d->startup, address, c->workers, clock_ms() * NS_PER_MS);
 	report_startup(d);
-}
-
-/* With a cluster or persistence, the node notes how far its clock has come: at once, every hour and at the end. */
-static void
-keep_clock(struct daemon *d)
-{
-	uint64_t boot_ms = clock_file_boot_ms();
-	struct error error;
-
-	if (!*d->node_config.clock_file)
-		return;
-	d->clock_due_ms = clock_ms() + CLOCK_FILE_PERIOD_MS;
-	if (clock_file_write(d->node_config.clock_file, boot_ms, io_wall_ms(), &error) != STATUS_OK)
-		log_warn("%s; after a restart with an earlier wall clock, versions could be lower than now", error.text);
 }
 
 static void

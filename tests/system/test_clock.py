@@ -1,5 +1,6 @@
 """A node's wall clock jumps, as when NTP corrects it after the start. TTLs must not be affected."""
 import json
+import os
 import shutil
 import socket
 import struct
@@ -8,6 +9,7 @@ import time
 
 import pytest
 
+import local
 import native
 from rack import wait_for
 from wall import Wall
@@ -130,6 +132,12 @@ def test_dates_are_those_of_the_wall_clock(wall, lab, step):
         assert node.text(f"flush_all {int(wall.date()) + 3}") == ["OK"] and node.text("get e")[0] == "VALUE e 0 1"
         time.sleep(3.5)
         assert node.text("get e") == ["END"]
+
+
+def test_the_clock_is_on_disk_before_the_first_answer():
+    with local.machine() as machine:
+        machine.start("--cluster.enabled").ready().kill()
+        assert os.path.getsize(f"{machine.dir}/n1.clock") > 0
 
 
 def test_versions_grow_over_a_restart_with_an_earlier_clock(wall, fresh):
