@@ -85,9 +85,9 @@ def shake_hands(port: int, seconds: float) -> float:
 def latencies(server: Server, seconds: float) -> dict[str, float]:
     """Of a client without TLS, whose requests are due at fixed times."""
     def p99_us() -> float:
-        run = run_json(["taskset", "-c", CLIENT_CPU, program("bench/bench_clients"), "--connections", 16, "--keys", KEYS,
-                        "--reads", 100, "--rate", PROBES_PER_S, "--seconds", seconds, "--port", server.ports["RESP"],
-                        HOST])[0]
+        run = run_json(["taskset", "-c", CLIENT_CPU, program("bench/bench_clients"), "--connections", 16,
+                        "--keys", KEYS, "--reads", 100, "--rate", PROBES_PER_S, "--seconds", seconds,
+                        "--port", server.ports["RESP"], HOST])[0]
         return float(run["get"]["latency_us"]["p99"])
 
     quiet = p99_us()

@@ -90,6 +90,14 @@ add_sockets(const struct node_config *config, const char *protocol, uint32_t por
 	return 1u + config->ipv6_count;
 }
 
+static const char *
+stream_service(const struct node_config *config, uint8_t service, uint16_t port)
+{
+	if (tls_filter_has_port(&config->tls.filter, port))
+		return service == SERVICE_RESP ? "resp-tls" : "memcached-tls";
+	return service == SERVICE_RESP ? "resp" : "memcached";
+}
+
 static uint32_t
 list_card(const struct node_config *config, struct facts_socket *sockets)
 {
@@ -105,25 +113,27 @@ list_card(const struct node_config *config, struct facts_socket *sockets)
 	count += add_sockets(config, "udp", config->echo_port, "echo", "all workers", &sockets[count]);
 	for (uint32_t i = 0; i < config->tcp.listen_count; i++)
 		count += add_sockets(config, "tcp", config->tcp.listen[i].port,
-		    config->tcp.listen[i].service == SERVICE_RESP ? "resp" : "memcached", "all workers", &sockets[count]);
+		    stream_service(config, config->tcp.listen[i].service, config->tcp.listen[i].port), "all workers",
+		    &sockets[count]);
 	if (config->cluster) /* nodes speak IPv4 to each other */
 		fill_socket(config, "udp", ENDPOINT_IPV4, config->core.port, "peer", "control core", &sockets[count++]);
 	return count;
 }
 
 static void
-describe_listener(const struct sock_listener *listener, struct facts_socket *socket)
+describe_listener(const struct node_config *config, const struct sock_listener *listener, struct facts_socket *socket)
 {
 	static const char *const protocols[] = {
 		[SOCK_KIND_UDP] = "udp", [SOCK_KIND_TCP] = "tcp", [SOCK_KIND_UNIX] = "unix",
 	};
 	static const char *const services[] = {
 		[SERVICE_NATIVE] = "native", [SERVICE_MEMCACHED] = "memcached", [SERVICE_ECHO] = "echo",
-		[SERVICE_PEER] = "peer", [SERVICE_MEMCACHED_STREAM] = "memcached", [SERVICE_RESP] = "resp",
+		[SERVICE_PEER] = "peer",
 	};
 
 	snprintf(socket->protocol, sizeof socket->protocol, "%s", protocols[listener->kind]);
-	snprintf(socket->service, sizeof socket->service, "%s", services[listener->service]);
+	snprintf(socket->service, sizeof socket->service, "%s", listener->kind == SOCK_KIND_UDP ?
+	    services[listener->service] : stream_service(config, listener->service, listener->port));
 	if (listener->kind == SOCK_KIND_UNIX)
 		memcpy(socket->local, listener->path, sizeof socket->local);
 	else
@@ -140,7 +150,7 @@ facts_sockets(const struct node_config *config, struct facts_socket sockets[FACT
 	uint32_t count = io_has_card(&config->io) ? list_card(config, sockets) : 0;
 
 	for (uint32_t i = 0; i < config->sockets.count; i++)
-		describe_listener(&config->sockets.list[i], &sockets[count++]);
+		describe_listener(config, &config->sockets.list[i], &sockets[count++]);
 	return count;
 }
 

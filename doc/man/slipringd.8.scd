@@ -121,6 +121,7 @@ SIGHUP
 	configuration and the files that it names for keys, tokens and certificates. These change at
 	once: _cluster.key_file_, _cluster.previous_key_file_, _cluster.write_consistency_,
 	_cluster.read_consistency_, _control.tokens_file_, _control.tls_cert_, _control.tls_key_,
+	_tls.cert_, _tls.key_, _tls.client_ca_, _tls.watch_,
 	_resp.non_atomic_, _resp.notify_keyspace_events_, _tcp.stop_timeout_, _log_level_, and
 	_memory_ up to what the node started with. The log
 	names other settings that differ: they need a restart. If a file has an error, nothing

@@ -57,15 +57,6 @@ tls_filter_resume(struct tls_filter *filter, struct connection id)
 	conn->forced = true;
 }
 
-static bool
-is_tls_port(const struct tls_filter *filter, uint16_t port)
-{
-	for (int i = 0; i < TLS_PORTS_MAX; i++)
-		if (port != 0 && port == filter->config.ports[i])
-			return true;
-	return false;
-}
-
 /* Returns whether the application has a turn. */
 static bool
 open_turn(struct tls_filter *filter, struct turn *wire, struct turn *plain)
@@ -73,7 +64,7 @@ open_turn(struct tls_filter *filter, struct turn *wire, struct turn *plain)
 	struct tls_conn *conn = &filter->conns[wire->id.index];
 
 	CHECK(wire->id.index < filter->config.connections_max);
-	if (wire->opened && is_tls_port(filter, wire->peer.local_port)) {
+	if (wire->opened && tls_filter_has_port(&filter->config, wire->peer.local_port)) {
 		CHECK(conn->phase == TLS_PHASE_NONE);
 		if (wire->id.index >= filter->index_end)
 			filter->index_end = wire->id.index + 1;

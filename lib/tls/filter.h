@@ -40,6 +40,15 @@ struct tls_filter_config {
 	void *context;
 };
 
+static inline bool
+tls_filter_has_port(const struct tls_filter_config *config, uint16_t port)
+{
+	for (int i = 0; i < TLS_PORTS_MAX; i++)
+		if (port != 0 && port == config->ports[i])
+			return true;
+	return false;
+}
+
 struct tls_filter;
 
 /* NULL: no memory. */

@@ -33,6 +33,12 @@ join_line(struct tls_conns *line, struct tls_conn *conn)
 	conn->line = line;
 }
 
+static bool
+has_place(const struct tls_filter *filter)
+{
+	return filter->begun < filter->config.handshakes_max;
+}
+
 static void
 free_handshake(struct tls_filter *filter, struct tls_handshake *handshake)
 {
@@ -183,7 +189,7 @@ take_flight(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 			conn->awaited_ns = filter->now_ns;
 			join_line(&filter->awaited, conn);
 		}
-	} else if (!conn->handshake && (filter->begun >= filter->config.handshakes_max || !TAILQ_EMPTY(&filter->queued))) {
+	} else if (!conn->handshake && (!has_place(filter) || !TAILQ_EMPTY(&filter->queued))) {
 		conn->phase = TLS_PHASE_QUEUED;
 		join_line(&filter->queued, conn);
 	} else {
@@ -204,7 +210,7 @@ tls_opening_turn(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 	if (conn->phase == TLS_PHASE_AWAITED)
 		take_flight(filter, conn, wire);
 	if (conn->phase == TLS_PHASE_QUEUED || conn->phase == TLS_PHASE_AWAY) {
-		/* Later flights may be followed by commands and a FIN. But nobody can complete a handshake unanswered. */
+		/* Commands and a FIN may follow the last flight, but a FIN after the first one ends all. */
 		if (wire->has_fin && !conn->is_answered)
 			end_opening(filter, conn, TLS_PHASE_ENDED);
 		else
@@ -235,7 +241,7 @@ next_returned(struct tls_filter *filter)
 static bool
 can_admit(const struct tls_filter *filter)
 {
-	return !TAILQ_EMPTY(&filter->queued) && filter->begun < filter->config.handshakes_max;
+	return !TAILQ_EMPTY(&filter->queued) && has_place(filter);
 }
 
 static uint64_t
@@ -257,7 +263,9 @@ stall_deadline(const struct tls_filter *filter)
 uint64_t
 tls_filter_deadline(const struct tls_filter *filter)
 {
-	return filter->returned || can_admit(filter) ? 0 : now_earlier(timeout_deadline(filter), stall_deadline(filter));
+	if (filter->returned || can_admit(filter))
+		return 0;
+	return now_earlier(timeout_deadline(filter), stall_deadline(filter));
 }
 
 enum tls_order

@@ -17,10 +17,10 @@
 enum { RIG_PORT = 6579, RIG_WIRE_MAX = 16 << 20, RIG_BACKLOG = 40000 };
 
 struct tls_rig {
+	struct counters counters;
 	struct tls_handshakers *handshakers;
 	struct tls_filter *filter;
 	struct blocks blocks;
-	struct counters counters;
 	gnutls_certificate_credentials_t no_certificate;
 	gnutls_session_t client;
 	/* The client's bytes: those before `read` were consumed, and those before `arrived` have reached the node. */

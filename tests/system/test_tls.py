@@ -107,6 +107,13 @@ def test_redis_cli(node):
     assert cli("config", "get", "tls-port") == f"tls-port\n{RESP}\n"
 
 
+def test_operators_see_the_ports_and_the_expiry(node):
+    sockets = node.end.lab.client().stats(b"sockets")
+    services = {port: sockets[f"tcp/{node.end.host}:{port}"].split()[0] for port in (6379, RESP, MEMCACHED)}
+    assert services == {6379: "resp", RESP: "resp-tls", MEMCACHED: "memcached-tls"}
+    assert 7 * DAY < node.metrics()["tls_certificate_expiry_seconds"] - time.time() <= 8 * DAY
+
+
 # --- records ------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("version", VERSIONS)
@@ -220,8 +227,9 @@ def test_a_changed_record_is_not_executed(node):
 def test_keys_are_updated_but_never_renegotiated(node, version, letters, survives):
     arguments = ["openssl", "s_client", "-brief", "-crlf", version, "-cert", "client.pem", "-key", "client.key",
                  f"{node.end.host}:{RESP}"]
-    with subprocess.Popen([*node.end.lab.in_client, "timeout", str(PATIENCE), *arguments], cwd=node.authority.folder,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0) as process:
+    with subprocess.Popen([*node.end.lab.in_client, "timeout", str(PATIENCE), *arguments], bufsize=0,
+                          cwd=node.authority.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT) as process:
         def answers(line, expected):
             with contextlib.suppress(BrokenPipeError):
                 process.stdin.write(line.encode() + b"\n")

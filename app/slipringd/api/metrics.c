@@ -213,6 +213,16 @@ put_total(struct metrics *m, const char *name, uint64_t value, const char *help)
 }
 
 static void
+put_certificate(struct metrics *m, struct tls_handshakers *handshakers)
+{
+	const int64_t until_s = handshakers ? tls_handshakers_validity(handshakers).until_s : -1;
+
+	if (until_s >= 0)
+		put_gauge(m, "slipring_tls_certificate_expiry_seconds", (uint64_t)until_s,
+		    "When the certificate in tls.cert expires, in seconds since 1970");
+}
+
+static void
 put_persistence(struct metrics *m, const struct persistence_state *state)
 {
 	put_gauge(m, "slipring_persistence_failed",
@@ -441,6 +451,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_store(&m);
 	put_ports(&m);
 	put_persistence(&m, node_config(config->node)->serve.persistence);
+	put_certificate(&m, node_config(config->node)->tls.filter.handshakers);
 	put_process(&m);
 	put_http(&m, http);
 	json_decref(api_body_ready(view, &ready));

@@ -84,8 +84,8 @@ warn_of_tls(const struct api_view *view, json_t *warnings)
 		const struct cluster_member_view *member = &view->now.cluster.members[i];
 
 		if (!member->self && member->state == PEER_ALIVE && member->clients.resp_tls_port == 0) {
-			json_array_append_new(warnings, json_sprintf("%s has no TLS port, so its slots are missing from "
-			    "the slot map of TLS clients. Set tls.cert on all nodes.", member->id));
+			json_array_append_new(warnings, json_sprintf("%s has no TLS port, so its slots are missing "
+			    "from the slot map of TLS clients. Set tls.cert on all nodes.", member->id));
 			break;
 		}
 	}

@@ -179,10 +179,11 @@ verify_tcp(const struct verify *verify)
 	value_size_print(config->tcp_out_of_order, given, sizeof given);
 	value_size_print(config->tcp_memory, memory, sizeof memory);
 	if (config->tcp_out_of_order > config->tcp_memory)
-		complain(verify, CONFIG_tcp_out_of_order, "%s is more than tcp.memory (%s), of which it is a part", given, memory);
+		complain(verify, CONFIG_tcp_out_of_order, "%s is more than tcp.memory (%s), of which it is a part",
+		    given, memory);
 	else if (config->tcp_out_of_order && config->tcp_out_of_order < CONNECTION_BYTES)
-		complain(verify, CONFIG_tcp_out_of_order, "%s is less than one connection may need (64K); 0 gives a quarter of tcp.memory",
-		    given);
+		complain(verify, CONFIG_tcp_out_of_order,
+		    "%s is less than one connection may need (64K); 0 gives a quarter of tcp.memory", given);
 }
 
 /* Frames from there are executed unproven: with these the node answers no forged address of the Internet. */
@@ -190,8 +191,9 @@ static void
 verify_test_networks(const struct verify *verify)
 {
 	static const struct serve_prefix private[] = { /* RFC 1918, RFC 2544, RFC 4193 */
-		{ { [10] = 0xff, 0xff, 10 }, 104 }, { { [10] = 0xff, 0xff, 172, 16 }, 108 }, { { [10] = 0xff, 0xff, 192, 168 }, 112 },
-		{ { [10] = 0xff, 0xff, 198, 18 }, 111 }, { { 0xfc }, 7 },
+		{ { [10] = 0xff, 0xff, 10 }, 104 }, { { [10] = 0xff, 0xff, 172, 16 }, 108 },
+		{ { [10] = 0xff, 0xff, 192, 168 }, 112 }, { { [10] = 0xff, 0xff, 198, 18 }, 111 },
+		{ { 0xfc }, 7 },
 	};
 	const struct prefixes *networks = &verify->config->native_test_networks;
 
@@ -199,7 +201,8 @@ verify_test_networks(const struct verify *verify)
 		bool found = false;
 
 		for (size_t k = 0; !found && k < sizeof private / sizeof private[0]; k++)
-			found = networks->values[i].len >= private[k].bits && admit_listed(&private[k], 1, networks->values[i].ip);
+			found = networks->values[i].len >= private[k].bits &&
+			    admit_listed(&private[k], 1, networks->values[i].ip);
 		if (!found)
 			complain(verify, CONFIG_native_test_networks,
 			    "number %u is not a private network; frames with an unverified source address are accepted "
@@ -310,8 +313,8 @@ verify_control(const struct verify *verify)
 	if (!*config->control_listen)
 		return;
 	if (!listen_parse(config->control_listen, &address)) {
-		complain(verify, CONFIG_control_listen, "'%s' is not an address and port such as 127.0.0.1:7480 or [::1]:7480",
-		    config->control_listen);
+		complain(verify, CONFIG_control_listen,
+		    "'%s' is not an address and port such as 127.0.0.1:7480 or [::1]:7480", config->control_listen);
 		return;
 	}
 	if (!*config->control_tokens_file)
@@ -367,7 +370,8 @@ verify_routes(const struct verify *verify)
 		if (!value_route_parse(text, &network, router, &why))
 			complain(verify, CONFIG_routes, "%s", why.text);
 		else if (!is_near(&config->ipv4, router) || memcmp(router, config->ipv4.address, 4) == 0)
-			complain(verify, CONFIG_routes, "the router of '%s' is not another host of ipv4's network", text);
+			complain(verify, CONFIG_routes, "the router of '%s' is not another host of ipv4's network",
+			    text);
 	}
 }
 
@@ -482,7 +486,8 @@ static void
 verify_witness(const struct verify *verify)
 {
 	if (verify->config->cluster_witness && verify->config->cluster_seed_nodes.count == 0)
-		complain(verify, CONFIG_cluster_witness, "cluster.seed_nodes is empty; a witness joins nodes that own keys, so list some of them");
+		complain(verify, CONFIG_cluster_witness,
+		    "cluster.seed_nodes is empty; a witness joins nodes that own keys, so list some of them");
 }
 
 static void

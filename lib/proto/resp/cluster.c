@@ -212,8 +212,8 @@ replicas_of(const struct stream_facts *facts, uint16_t slot, uint16_t leader)
 
 		if (position == RING_NOBODY || position == leader || !(facts->ring->table.synced[slot] >> n & 1))
 			continue;
-		if (stream_replica_port(facts, &facts->nodes[position]) == 0 || state_of(facts, position) == RING_DEAD ||
-		    state_of(facts, position) == RING_LEFT)
+		if (stream_replica_port(facts, &facts->nodes[position]) == 0 ||
+		    state_of(facts, position) == RING_DEAD || state_of(facts, position) == RING_LEFT)
 			continue;
 		for (i = replicas.count++; i > 0 && replicas.at[i - 1] > position; i--)
 			replicas.at[i] = replicas.at[i - 1];
@@ -499,11 +499,12 @@ put_node_line(struct resp_out *out, const struct stream_facts *facts, const stru
 {
 	struct stream_node node = member(facts, position);
 	uint8_t state = state_of(facts, position);
+	uint16_t port = stream_port(facts, &node);
 	const char *id = ranges->ids[position], *hostname = hostname_of(&node);
 	char buffer[RESP_HOST_SIZE];
 
-	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), stream_port(facts, &node),
-	    stream_port(facts, &node) + 10000u, hostname ? "," : "", hostname ? hostname : "",
+	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), port,
+	    port + 10000u, hostname ? "," : "", hostname ? hostname : "",
 	    is_self(facts, position) ? "myself," : "",
 	    state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
 	    epoch_of(facts), state == RING_DEAD ? "disconnected" : "connected");
