@@ -32,8 +32,9 @@ struct tls_handshake {
 	struct tls_handshake *next;
 	struct tls_inbox *inbox;
 	struct tls_session *session; /* created with the first flight; still NULL afterwards: no memory, or abandoned */
-	uint32_t input_len, consumed; /* whole records in `input`, and how many bytes of them the session has read */
-	uint8_t input[TLS_RECORD_MAX];
+	uint8_t *input;              /* a copy of whole records */
+	uint32_t input_len;
+	uint32_t consumed;           /* bytes of them that the session has read */
 	/* the worker may use these two at any time */
 	atomic_bool abandoned;       /* its client has left, so it returns without being run */
 	struct tls_conn *conn;

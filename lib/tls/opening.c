@@ -3,8 +3,8 @@
  * the duration of handshakes.
  *
  * A client that has sent less than a record costs no memory here. When the limit is reached, further clients wait in
- * their transport, and a client that keeps them waiting for STALL_NS loses its place. Refusing them instead would let a
- * few silent clients shut all others out, and would turn a burst of reconnects into errors.
+ * their transport, and a client that stalls meanwhile loses its place. Refusing them instead would let a few silent
+ * clients shut all others out, and would turn a burst of reconnects into errors.
  */
 #include "tls/state.h"
 
@@ -13,9 +13,14 @@
 #include "base/now.h"
 #include "base/pkt.h"
 
-#define STALL_NS NS_PER_SEC
-
-enum { MEMCACHED_BINARY_REQUEST = 0x80 };
+enum {
+	/*
+	 * A client stalls if it is silent for this share of the time limit. It must be seconds: redis-benchmark begins
+	 * the handshakes of all its connections before it continues the first.
+	 */
+	STALL_SHARE = 3,
+	MEMCACHED_BINARY_REQUEST = 0x80,
+};
 
 static void
 leave_line(struct tls_conn *conn)
@@ -43,6 +48,7 @@ static void
 free_handshake(struct tls_filter *filter, struct tls_handshake *handshake)
 {
 	tls_session_destroy(handshake->session);
+	free(handshake->input);
 	free(handshake);
 	filter->begun--;
 }
@@ -51,15 +57,10 @@ free_handshake(struct tls_filter *filter, struct tls_handshake *handshake)
 static void
 begin_handshake(struct tls_filter *filter, struct tls_conn *conn)
 {
-	struct tls_handshake *handshake = malloc(sizeof *handshake);
-
-	if (!handshake)
+	conn->handshake = malloc(sizeof *conn->handshake);
+	if (!conn->handshake)
 		return;
-	handshake->inbox = &filter->inbox;
-	handshake->session = NULL;
-	handshake->conn = conn;
-	atomic_init(&handshake->abandoned, false);
-	conn->handshake = handshake;
+	*conn->handshake = (struct tls_handshake){ .inbox = &filter->inbox, .conn = conn };
 	filter->begun++;
 }
 
@@ -154,21 +155,26 @@ take_answer(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 	}
 }
 
-/* The transport keeps the records until the answer says how many of them belonged to the handshake. */
-static void
+/* The transport keeps the records until the answer says how many belonged to the handshake. False: no memory. */
+static bool
 submit(struct tls_filter *filter, struct tls_conn *conn, struct view input)
 {
 	struct tls_handshake *handshake = conn->handshake;
-	uint32_t len = 0, next;
+	uint32_t len = tls_record_len(input), next;
 
 	while ((next = tls_record_len(view_after(input, len))) != 0 && next <= input.len - len &&
-	    len + next <= sizeof handshake->input)
+	    len + next <= TLS_RECORD_MAX)
 		len += next;
+	free(handshake->input);
+	handshake->input = malloc(len);
+	if (!handshake->input)
+		return false;
 	memcpy(handshake->input, input.data, len);
 	handshake->input_len = len;
 	leave_line(conn);
 	conn->phase = TLS_PHASE_AWAY;
 	tls_handshakers_submit(filter->config.handshakers, handshake);
+	return true;
 }
 
 static void
@@ -195,9 +201,7 @@ take_flight(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 	} else {
 		if (!conn->handshake)
 			begin_handshake(filter, conn);
-		if (conn->handshake)
-			submit(filter, conn, input);
-		else
+		if (!conn->handshake || !submit(filter, conn, input))
 			fail(filter, conn, TLS_TROUBLE_HANDSHAKE, "there is no memory for the handshake");
 	}
 }
@@ -257,7 +261,9 @@ stall_deadline(const struct tls_filter *filter)
 {
 	const struct tls_conn *oldest = TAILQ_FIRST(&filter->awaited);
 
-	return oldest && !TAILQ_EMPTY(&filter->queued) ? oldest->awaited_ns + STALL_NS : UINT64_MAX;
+	if (!oldest || TAILQ_EMPTY(&filter->queued))
+		return UINT64_MAX;
+	return oldest->awaited_ns + filter->config.timeout_ns / STALL_SHARE;
 }
 
 uint64_t

@@ -13,7 +13,7 @@ enum {
 	TYPE_ALERT = 21,
 	TYPE_LAST = 23,  /* application_data */
 	VERSION_MAJOR = 3,
-	HANDSHAKE_BYTES_MAX = 128 << 10, /* of all messages of both sides, certificates included */
+	HANDSHAKE_BYTES_MAX = 64 << 10, /* of all messages of both sides, certificates included */
 };
 
 struct tls_session {

@@ -6,7 +6,7 @@
  * How: GnuTLS is given whole records only. So an incomplete one stays with the transport, which limits its memory and
  *   its time.
  * Threads: one at a time: a handshake thread until the session is open, and then the connection's worker.
- * Memory: malloc, about 10 KB while it is open.
+ * Memory: malloc, about 12 KB while it is open.
  */
 #ifndef TLS_SESSION_H
 #define TLS_SESSION_H

@@ -158,17 +158,22 @@ def test_a_pipeline_that_is_written_before_any_reply_is_read(node):
     assert client.read(len(replies)) == replies
 
 
-def test_a_slow_reader_of_200_mib_holds_little_memory(node):
-    value, slow = os.urandom(MIB), node.client(receive_buffer=65536).shake()
+def test_a_slow_reader_gets_its_replies_and_holds_no_item(node):
+    value, slow, other = os.urandom(MIB), node.client(receive_buffer=65536).shake(), node.connect()
     slow.expect(command("SET", "slow", value), b"+OK\r\n")
-    slow.send(command("GET", "slow") * 200 + command("QUIT"))
-    for i in range(200):
-        assert slow.read(len(bulk(value))) == bulk(value)
-        if i % 50 == 0:
-            node.client().shake().ping()
-            # After a second without progress the node copies values out of their items; then it needs more.
-            assert node.connection_memory() < 64 * MIB
-    assert slow.read(100) == b"+OK\r\n"
+    slow.send(command("GET", "slow") * 30 + command("QUIT"))
+    assert slow.read(10) == bulk(value)[:10]
+    wait_for(lambda: node.connection_memory() > 20 * MIB, PATIENCE, "copies of the item")
+    assert other.ask("SET", "slow", "new") and node.connection_memory() < 33 * MIB
+    assert slow.read(40 * MIB) == (bulk(value) * 30 + b"+OK\r\n")[10:]
+
+
+def test_a_client_that_reads_none_of_500_mib_is_reset(node):
+    before, stuck = node.metrics()["tcp_no_memory_total"], node.client(receive_buffer=65536).shake()
+    stuck.expect(command("SET", "slow", bytes(MIB)), b"+OK\r\n")
+    stuck.send(command("GET", "slow") * 500)
+    wait_for(lambda: node.metrics()["tcp_no_memory_total"] == before + 1, PATIENCE, "its end")
+    node.client().shake().ping()
 
 
 def test_a_subscriber_that_does_not_read_is_closed_and_another_misses_nothing(node):
@@ -277,15 +282,16 @@ def test_only_clients_with_a_valid_certificate_are_served(node):
     assert node.connect().ask("GET", "intruded") is None
 
 
-@pytest.mark.parametrize("version", VERSIONS)
-def test_a_ticket_resumes_a_session_until_the_certificate_expires(node, version):
-    node.authority.issue("brief", valid=(-DAY, 3))
-    end, context = time.time() + 4, node.authority.context("brief", version)
-    ticket = node.client(context=context).shake().ping().tls.session
-    assert Client(node.socket(), context, ticket).shake().ping().tls.session_reused
+def test_a_ticket_resumes_a_session_until_the_certificate_expires(node):
+    end = time.time() + 6
+    node.authority.issue("brief", valid=(-DAY, 4))
+    contexts = [node.authority.context("brief", version) for version in VERSIONS]
+    tickets = [(context, node.client(context=context).shake().ping().tls.session) for context in contexts]
+    assert all(Client(node.socket(), *ticket).shake().ping().tls.session_reused for ticket in tickets)
     time.sleep(max(0, end - time.time()))
-    with pytest.raises(ssl.SSLError, match="certificate expired"):
-        Client(node.socket(), context, ticket).shake().ping()
+    for ticket in tickets:
+        with pytest.raises(ssl.SSLError, match="certificate expired"):
+            Client(node.socket(), *ticket).shake().ping()
 
 
 @pytest.mark.parametrize("transport", clients.TRANSPORTS)
@@ -294,10 +300,9 @@ def test_time_and_memory_limits(transport, tmp_path):
     with tls_node(transport, tmp_path, **limits) as node, node.sockets:
         settled = node.client().shake().ping()
         silent = [node.socket(port) for port in (RESP, MEMCACHED)]
-        stalled = [node.client() for _ in range(6)]
+        began, stalled = time.monotonic(), [node.client() for _ in range(6)]
         for client in stalled:
             client.plain.sendall(client.flight())
-        began = time.monotonic()
         node.client().shake().ping()
         assert time.monotonic() - began > 0.5, "it has waited for a place"
         assert all(is_reset_or_closed(plain) for plain in silent + [client.plain for client in stalled])
