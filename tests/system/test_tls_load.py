@@ -72,7 +72,7 @@ def test_clients_of_a_cluster_with_cards_and_only_tls(tmp_path):
     authority = Authority(tmp_path)
     authority.issue("server", "placeholder")
     authority.issue("client")
-    settings = clients.settings(**authority.settings(**{"tls.client_ca": authority.pem, "tls.only": "true"}))
+    settings = authority.settings(**{"tls.client_ca": authority.pem, "tls.only": "true", "memcached.udp": "false"})
     with lab_cluster.cluster("tls", nodes=3, settings=settings) as lab:
         authority.issue("server", *map(lab.address, lab.nodes()))
         for name in lab.nodes():
