@@ -12,9 +12,11 @@
  *   from when its request was due.
  * With --pipeline N, a connection sends N requests of one kind in one segment and waits for all their replies.
  * With --memcached, the clients use memcached's text protocol.
+ * With --tls, which needs --loaded, they use TLS, and do not verify the server.
  * With --pid, the CPU time of that process is reported.
  */
 #include <getopt.h>
+#include <gnutls/gnutls.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
@@ -34,6 +36,7 @@ enum {
 #define FIRST_REPLY_TIMEOUT_NS (5 * NS_PER_SEC) /* extra wait for the first reply, on a very busy machine */
 
 struct connection {
+	gnutls_session_t tls; /* NULL: clear text */
 	int fd;
 	enum op op;
 	uint32_t keys[PIPELINE_MAX];
@@ -55,7 +58,7 @@ struct template {
 
 struct bench {
 	uint32_t count, keys, reads, pipeline;
-	bool loaded, waits, memcached, spins;
+	bool loaded, waits, memcached, spins, uses_tls;
 	uint16_t port;
 	pid_t pid;
 	struct template get, set;
@@ -123,7 +126,7 @@ send_requests(struct bench *b, struct connection *c, uint64_t now_ns)
 		c->keys[i] = (uint32_t)prng_below(&b->prng, b->keys);
 		len += compose_request(c->op == OP_GET ? &b->get : &b->set, c->keys[i], requests + len);
 	}
-	if (send(c->fd, requests, len, 0) != (ssize_t)len)
+	if ((c->tls ? gnutls_record_send(c->tls, requests, len) : send(c->fd, requests, len, 0)) != (ssize_t)len)
 		node_fail("send", strerror(errno));
 }
 
@@ -194,9 +197,12 @@ static bool
 receive_replies(struct bench *b, struct connection *c)
 {
 	char input[PIPELINE_MAX * REPLY_SIZE];
-	ssize_t got = recv(c->fd, input + c->len, sizeof input - c->len, 0);
+	size_t room = sizeof input - c->len;
+	ssize_t got = c->tls ? gnutls_record_recv(c->tls, input + c->len, room) : recv(c->fd, input + c->len, room, 0);
 	uint32_t at = 0, end, len;
 
+	if (got == GNUTLS_E_AGAIN) /* that was a ticket */
+		return false;
 	if (got <= 0)
 		node_fail("a server", got ? strerror(errno) : "closed a connection");
 	memcpy(input, c->reply, c->len);
@@ -291,6 +297,23 @@ connect_to(const char *server, uint16_t port)
 	return fd;
 }
 
+static gnutls_session_t
+start_tls(int fd)
+{
+	static gnutls_certificate_credentials_t none;
+	gnutls_session_t session;
+	int result;
+
+	CHECK(none || gnutls_certificate_allocate_credentials(&none) == 0);
+	CHECK(gnutls_init(&session, GNUTLS_CLIENT) == 0 && gnutls_set_default_priority(session) == 0 &&
+	    gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, none) == 0);
+	gnutls_transport_set_int(session, fd);
+	result = gnutls_handshake(session);
+	if (result < 0)
+		node_fail("a handshake", gnutls_strerror(result));
+	return session;
+}
+
 static void
 open_connections(struct bench *b)
 {
@@ -305,6 +328,7 @@ open_connections(struct bench *b)
 		struct epoll_event event = { .events = EPOLLIN, .data.u32 = i };
 
 		b->connections[i].fd = connect_to(b->servers[i % b->server_count], b->port);
+		b->connections[i].tls = b->uses_tls ? start_tls(b->connections[i].fd) : NULL;
 		CHECK(epoll_ctl(b->epoll, EPOLL_CTL_ADD, b->connections[i].fd, &event) == 0);
 	}
 }
@@ -350,7 +374,7 @@ parse_options(struct bench *b, int argc, char **argv)
 	static const struct option longs[] = { { "connections", 1, 0, 'c' }, { "reads", 1, 0, 'r' },
 		{ "keys", 1, 0, 'k' }, { "seconds", 1, 0, 't' }, { "rate", 1, 0, 'a' }, { "wait", 0, 0, 'w' },
 		{ "loaded", 0, 0, 'l' }, { "pipeline", 1, 0, 'P' }, { "memcached", 0, 0, 'm' }, { "port", 1, 0, 'p' },
-		{ "pid", 1, 0, 'i' }, { "spin", 0, 0, 's' }, { 0 } };
+		{ "pid", 1, 0, 'i' }, { "spin", 0, 0, 's' }, { "tls", 0, 0, 'T' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -362,6 +386,7 @@ parse_options(struct bench *b, int argc, char **argv)
 		case 'a': b->rate = atof(optarg); break;
 		case 'w': b->waits = true; break;
 		case 's': b->spins = true; break;
+		case 'T': b->uses_tls = true; break;
 		case 'l': b->loaded = true; break;
 		case 'P': b->pipeline = (uint32_t)atoi(optarg); break;
 		case 'm': b->memcached = true; break;
@@ -372,12 +397,13 @@ parse_options(struct bench *b, int argc, char **argv)
 	}
 	for (; optind < argc && b->server_count < SERVERS_MAX; optind++)
 		b->servers[b->server_count++] = argv[optind];
-	wrong |= b->pipeline == 0 || b->pipeline > PIPELINE_MAX || (b->memcached && b->waits);
+	wrong |= b->pipeline == 0 || b->pipeline > PIPELINE_MAX || (b->memcached && b->waits) ||
+	    (b->uses_tls && !b->loaded);
 	if (wrong || b->server_count == 0 || b->count == 0 || b->count > CONNECTIONS_MAX || b->reads > 100 ||
 	    b->keys == 0 || b->seconds <= 0) {
 		fputs("usage: bench_clients [--connections N] [--reads PERCENT] [--keys N] [--seconds S] [--rate N]\n"
-		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded] [--spin] IP...\n",
-		    stderr);
+		    "  [--wait | --memcached] [--pipeline 1..16] [--port N] [--pid N] [--loaded [--tls]] [--spin] "
+		    "IP...\n", stderr);
 		exit(2);
 	}
 }

@@ -17,16 +17,15 @@ from concurrent.futures import ProcessPoolExecutor
 from typing import Any
 
 from beside import builds, in_turn
-from blocking_part import cpu_seconds
 from cpu_guard import stopped, undisturbed
-from harness import BenchError, median, output, program, redis_figures, run_json, table
+from harness import BenchError, median, output, program, run_json, table
 from places import CLIENT_CPU, SERVER_CPU
-from sockets_part import HOST, NODE, Server, free_ports, node, serving
+from sockets_part import CONNECTIONS, HOST, KEYS, NODE, Load, Server, free_ports, generate, node, serving
 
-CONNECTIONS, KEYS, HANDSHAKES_PER_S, PROBES_PER_S, AIM = 64, 1000, 500, 2000, 1.5
-SHAKERS = 2  # processes, so that one computes while the other waits for the server
-# By name: bytes of a value, depth of the pipeline, and requests for each of --seconds.
-LOADS = {"GET": (64, 1, 50_000), "GET, pipeline of 16": (64, 16, 500_000), "GET of 100 kB": (100_000, 1, 4000)}
+HANDSHAKES_PER_S, PROBES_PER_S, AIM = 500, 2000, 1.5
+SHAKERS = 4  # processes, so that a slow answer does not lower the rate
+HANDSHAKE_RECORD = b"\x16"
+LOADS = {str(load): load for load in (Load("TLS", op, pipeline) for pipeline in (1, 16) for op in ("GET", "SET"))}
 QUIET, BUSY = "p99 us without handshakes", "p99 us with them"
 
 
@@ -50,48 +49,47 @@ def servers_with_tls(build: str, peers: list[str]) -> Iterator[dict[str, Server]
         yield servers
 
 
-def request_rate(server: Server, load: str, seconds: float) -> dict[str, float]:
-    size, pipeline, count = LOADS[load]
+def request_rate(server: Server, load: Load, seconds: float) -> dict[str, float]:
+    return generate(server, load, seconds, "--loaded", "--tls")
 
-    def benchmark(test: str, requests: int) -> float:
-        return float(redis_figures(output(*map(str, (
-            "taskset", "-c", CLIENT_CPU, "redis-benchmark", "-h", HOST, "-p", server.ports["TLS"], "--tls",
-            "--insecure", "-c", CONNECTIONS, "-r", KEYS, "-d", size, "-P", pipeline, "-t", test, "-n", requests,
-            "--csv"))))[0])
 
-    benchmark("set", 10 * KEYS)
-    requests, before = max(CONNECTIONS * pipeline, int(count * seconds)), cpu_seconds(server.pid)
-    rate = benchmark("get", requests)
-    return {"per_s": rate, "server_us": 1e6 * (cpu_seconds(server.pid) - before) / requests}
+def client_hello() -> bytes:
+    context, flight = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), flight, server_hostname="bench").do_handshake()
+    return flight.read()
 
 
 def shake_hands(port: int, seconds: float) -> float:
-    """Full handshakes at a fixed rate, each followed by a PING. Returns how many it has made in a second."""
-    os.sched_setaffinity(0, {CLIENT_CPU})
-    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))  # the measuring client has the same CPU
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    begun, count = time.monotonic(), 0
+    """Returns how many handshakes the server has answered in a second.
+
+    Each is left after the server's flight, which has all its public-key work. A client that did its own share would
+    need more than the CPU that it has.
+    """
+    hello, begun, count = client_hello(), time.monotonic(), 0
     while (passed := time.monotonic() - begun) < seconds:
-        time.sleep(max(0.0, count / (HANDSHAKES_PER_S / SHAKERS) - passed))
-        with socket.create_connection((HOST, port), 60) as plain:
-            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            with context.wrap_socket(plain) as client:
-                client.sendall(b"PING\r\n")
-                count += client.recv(64) == b"+PONG\r\n"
+        time.sleep(max(0.0, count * SHAKERS / HANDSHAKES_PER_S - passed))
+        with socket.create_connection((HOST, port), 60) as client:
+            client.sendall(hello)
+            count += client.recv(65536).startswith(HANDSHAKE_RECORD)
     return count / passed
+
+
+def yield_to_others() -> None:
+    os.sched_setaffinity(0, {CLIENT_CPU})
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
 
 def latencies(server: Server, seconds: float) -> dict[str, float]:
     """Of a client without TLS, whose requests are due at fixed times."""
     def p99_us() -> float:
         run = run_json(["taskset", "-c", CLIENT_CPU, program("bench/bench_clients"), "--connections", 16,
-                        "--keys", KEYS, "--reads", 100, "--rate", PROBES_PER_S, "--seconds", seconds,
+                        "--keys", KEYS, "--loaded", "--reads", 100, "--rate", PROBES_PER_S, "--seconds", seconds,
                         "--port", server.ports["RESP"], HOST])[0]
         return float(run["get"]["latency_us"]["p99"])
 
     quiet = p99_us()
-    with ProcessPoolExecutor(SHAKERS, multiprocessing.get_context("fork")) as pool:
+    with ProcessPoolExecutor(SHAKERS, multiprocessing.get_context("fork"), yield_to_others) as pool:
         shakers = [pool.submit(shake_hands, server.ports["TLS"], seconds + 0.3) for _ in range(SHAKERS)]
         return {QUIET: quiet, BUSY: p99_us(), "handshakes/s": sum(shaker.result() for shaker in shakers)}
 
@@ -101,12 +99,13 @@ def show(runs: dict[str, dict[str, list[dict[str, float]]]], judge: Callable[...
         return float(median([run[key] for run in runs[what][name]]))
 
     names = list(runs["latency"])
-    table([[f"TLS over loopback, {CONNECTIONS} connections", *names],
+    table([[f"loopback, {CONNECTIONS} connections", *names],
            *([f"{load}: {label}", *(f"{figure(load, name, key):.{digits}f}" for name in names)] for load in LOADS
-             for label, key, digits in (("requests/s", "per_s", 0), ("server's CPU us", "server_us", 2))),
+             for label, key, digits in (("requests/s", "ops_per_s", 0), ("server's CPU us", "server_us", 2),
+                                        ("client's CPU us", "client_us", 2))),
            *([key, *(f"{figure('latency', name, key):.0f}" for name in names)] for key in runs["latency"][NODE][0])])
     for load in LOADS:
-        rate = min(figure(load, NODE, "per_s") / figure(load, name, "per_s") for name in names[1:])
+        rate = min(figure(load, NODE, "ops_per_s") / figure(load, name, "ops_per_s") for name in names[1:])
         cost = min(figure(load, name, "server_us") for name in names[1:]) / figure(load, NODE, "server_us")
         judge(f"{load}: rate relative to the fastest peer (per CPU time {cost:.2f})", rate, AIM, at_least=True)
     judge("p99 with handshakes relative to none", figure("latency", NODE, BUSY) / figure("latency", NODE, QUIET), 1.1)
@@ -114,11 +113,13 @@ def show(runs: dict[str, dict[str, list[dict[str, float]]]], judge: Callable[...
 
 def part_tls(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
     peers = list(filter(shutil.which, ("redis-server", "valkey-server")))
-    if not peers or not shutil.which("redis-benchmark"):
-        raise BenchError("redis-server or redis-benchmark is not on PATH: run `scripts/deps`")
+    if not peers:
+        raise BenchError("redis-server is not on PATH: run `scripts/deps`")
     measures: dict[str, Callable[..., dict[str, float]]] = {
-        **{load: functools.partial(request_rate, load=load) for load in LOADS}, "latency": latencies}
+        **{name: functools.partial(request_rate, load=load) for name, load in LOADS.items()}, "latency": latencies}
     with servers_with_tls(builds(args)[0], peers) as servers:
+        for server in servers.values():
+            generate(server, Load("RESP", "GET", 1), 0.01)  # stores the keys
         runs: dict[str, dict[str, list[dict[str, float]]]] = {what: {name: [] for name in servers} for what in measures}
         for turn, what in ((turn, what) for turn in range(args.repeat) for what in measures):
             for name in in_turn(list(servers), turn):

@@ -190,6 +190,7 @@ $(FUZZERS): $(BUILD)/tests/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(LIBSETTINGS) $(
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -fsanitize=fuzzer -o $@ $^ $(LIBCORE) -lyaml -ljansson $(CORE_LIBS)
 
+$(BUILD)/bench/bench_clients: CORE_LIBS += -lgnutls
 # The generator has a folder of parts.
 $(BUILD)/bench/bench_generator: $(call obj,$(wildcard bench/generator/*.c))
 $(BENCHES): $(BUILD)/bench/%: $(BUILD)/obj/bench/%.o $(LIBCLIENT) $(LIBCORE) $(LIBLEAF) $(LIBIO)

@@ -6,10 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
-/* Beside a busy worker this leaves a thread a quarter of the CPU. */
-enum { NICENESS = 5 };
+enum {
+	NICENESS = 5, /* beside a busy worker this leaves a thread a quarter of the CPU */
+	SLICE_NS = 20 * 1000 * 1000,
+};
 
 enum lane { LANE_BEGUN, LANE_NEW, LANE_COUNT }; /* in the order of priority */
 
@@ -102,6 +105,25 @@ run(struct tls_handshakers *handshakers, struct tls_handshake *handshake)
 		    tls_session_shake(handshake->session, view_of(handshake->input, handshake->input_len));
 }
 
+/*
+ * A batch thread never preempts the worker that wakes it. From Linux 6.12 on, a worker that wakes up preempts at once
+ * only a thread with a longer slice than its own. If the call is refused, handshakes merely delay others more.
+ */
+static void
+lower_priority(void)
+{
+	const struct { /* sched_setattr(2) */
+		uint32_t size, policy;
+		uint64_t flags;
+		int32_t nice;
+		uint32_t priority;
+		uint64_t runtime_ns, deadline_ns, period_ns;
+	} attributes = { .size = sizeof attributes, .policy = SCHED_BATCH,
+		.nice = getpriority(PRIO_PROCESS, 0) + NICENESS, .runtime_ns = SLICE_NS };
+
+	(void)syscall(SYS_sched_setattr, 0, &attributes, 0);
+}
+
 static void *
 thread_main(void *argument)
 {
@@ -109,9 +131,7 @@ thread_main(void *argument)
 	struct tls_handshake *handshake;
 
 	pthread_setname_np(pthread_self(), "tls-handshake");
-	/* A batch thread never preempts the worker that wakes it. Both calls concern this thread only. */
-	(void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){ 0 });
-	(void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, 0) + NICENESS);
+	lower_priority();
 	while ((handshake = next_handshake(handshakers))) {
 		struct tls_inbox *inbox = handshake->inbox;
 

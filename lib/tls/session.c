@@ -23,6 +23,7 @@ struct tls_session {
 	int failure;       /* GnuTLS' error */
 	int alert;         /* the client's, if that is the error */
 	unsigned flaws;    /* of the client's certificate: gnutls_certificate_status_t */
+	bool has_rest;     /* GnuTLS has plaintext of the last record, for which there was no room */
 	struct view input; /* what GnuTLS may read during a call */
 	struct blocks *blocks;
 	struct outq *out;  /* NULL: GnuTLS writes to `flight` */
@@ -280,14 +281,13 @@ tls_session_attach(struct tls_session *session, struct blocks *blocks, struct ou
 bool
 tls_session_can_read(const struct tls_session *session, struct view input)
 {
-	return session->status == TLS_OPEN &&
-	    (tls_record_len(input) <= input.len || gnutls_record_check_pending(session->gnutls) > 0);
+	return session->status == TLS_OPEN && (session->has_rest || tls_record_len(input) <= input.len);
 }
 
 uint32_t
 tls_session_read(struct tls_session *session, struct view *input, uint8_t *to, uint32_t max)
 {
-	const bool has_rest = gnutls_record_check_pending(session->gnutls) > 0; /* of the record before */
+	const bool has_rest = session->has_rest;
 	const uint32_t len = has_rest ? 0 : tls_record_len(*input);
 	ssize_t result;
 
@@ -299,6 +299,7 @@ tls_session_read(struct tls_session *session, struct view *input, uint8_t *to, u
 	session->input = view_of(input->data, len);
 	result = gnutls_record_recv(session->gnutls, to, max);
 	*input = view_after(*input, len);
+	session->has_rest = result == (ssize_t)max && gnutls_record_check_pending(session->gnutls) > 0;
 	if (result == 0)
 		session->status = TLS_NOTIFIED;
 	else if (result < 0 && result != GNUTLS_E_AGAIN) /* that follows an empty record or a KeyUpdate */

@@ -89,10 +89,10 @@ def test_blocking_measures_a_node_and_a_cluster(programs):
 
 
 def test_tls_measures_requests_and_handshakes(programs):
-    if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
-        pytest.skip("needs redis-server and redis-benchmark")
+    if not shutil.which("redis-server"):
+        pytest.skip("needs redis-server")
     table = rows(bench("tls", "--seconds", "0.02", "--repeat", "1"))
-    assert all(float(figure) > 0 for row in ("GET: requests/s", "handshakes/s") for figure in table[row])
+    assert all(float(figure) > 0 for row in ("GET, TLS: requests/s", "handshakes/s") for figure in table[row])
 
 
 def test_transport_answers_every_load_with_right_values(programs):
