@@ -11,8 +11,8 @@ SYSTEM_LAST := $(call system_files,nothing_left)
 # --- make test ----------------------------------------------------------------------
 
 SUITES := programs \
-  system-short,differential,python,dpdk+check-static+asan-programs+sim-short+tcp-sim-test+dev-programs \
-  unit asan-unit containers-slice
+  system-short,differential,python,dpdk+check-static+sim-short+tcp-sim-test+dev-programs \
+  unit containers-slice
 SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
@@ -36,7 +36,8 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
 SUITES_1 := system-1+sim-long+tcp-sim-test
 SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race
-SUITES_3 := system-3+dev-unit-programs+asan-dpdk-programs system-timed new-seeds late-commits asan-dpdk-cli
+SUITES_3 := system-3+dev-unit-programs+asan-programs+asan-dpdk-programs system-timed new-seeds late-commits \
+  asan-unit asan-dpdk-cli
 
 SYSTEM_0 := $(call system_files,install packages)
 SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \

@@ -65,25 +65,4 @@ turn_output_len(const struct turn *turn)
 	return (turn->out ? turn->out->len : 0) + turn->passed_on;
 }
 
-/*
- * What a filter keeps for a connection. The transport applies its memory limits to this as to its own queues.
- * The functions take a table by connection index, or NULL if there is no filter.
- */
-struct turn_store {
-	struct outq output;
-	uint32_t input_bytes;
-};
-
-static inline uint64_t
-turn_store_held(const struct turn_store *stores, uint32_t index)
-{
-	return stores ? (uint64_t)stores[index].output.held + stores[index].input_bytes : 0;
-}
-
-static inline bool
-turn_store_copy_out(struct blocks *blocks, struct turn_store *stores, uint32_t index)
-{
-	return !stores || outq_copy_out(blocks, &stores[index].output);
-}
-
 #endif

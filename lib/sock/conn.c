@@ -78,6 +78,7 @@ sock_close_with_reset(int fd)
 void
 sock_end(struct sock *sock, struct sock_conn *conn, enum tcp_reason reason)
 {
+	CHECK(conn->state != SOCK_GONE && conn->state != SOCK_FREE);
 	if (reason == TCP_CLOSED)
 		close(conn->fd);
 	else
@@ -86,6 +87,7 @@ sock_end(struct sock *sock, struct sock_conn *conn, enum tcp_reason reason)
 	tcp_sources_give(&sock->sources, conn->peer.ip);
 	sock_clear_input(sock, conn);
 	outq_clear(sock->blocks, &conn->out);
+	turn_store_clear(sock->blocks, sock->limits.stores, sock->first_index + sock_index(sock, conn));
 	conn->state = SOCK_GONE;
 	conn->reason = (uint8_t)(conn->reset && reason == TCP_CLOSED ? TCP_RESET : reason);
 	counter_add(sock->counters, tcp_end_counter(conn->reason), 1);

@@ -35,6 +35,7 @@ over(struct tcp *tcp, struct tcp_conn *conn, enum tcp_reason reason)
 	tcp_ooo_clear(tcp, conn);
 	tcp_rtx_clear(tcp, conn);
 	outq_clear(&tcp->blocks, &conn->out);
+	turn_store_clear(&tcp->blocks, tcp->config.stores, conn_index(tcp, conn));
 	conn->state = TCP_GONE;
 	conn->reason = (uint8_t)reason;
 	conn->flags &= ~(CONN_TIMER | CONN_PERSIST | CONN_ACK | CONN_ZERO | CONN_PARTIAL);

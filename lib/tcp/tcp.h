@@ -21,7 +21,7 @@
 #include "base/outq.h"
 #include "base/pkt.h"
 #include "base/status.h"
-#include "base/turn.h"
+#include "base/turn_store.h"
 #include "tcp/orphans.h"
 
 struct tcp;

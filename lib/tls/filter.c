@@ -80,7 +80,7 @@ open_turn(struct tls_filter *filter, struct turn *wire, struct turn *plain)
 	else if (conn->phase < TLS_PHASE_SERVING)
 		tls_opening_turn(filter, conn, wire);
 	if (wire->closed)
-		return tls_records_last_turn(filter, conn, wire, plain);
+		return tls_records_last_turn(conn, wire, plain);
 	return conn->phase == TLS_PHASE_SERVING && tls_records_open(filter, conn, wire, plain);
 }
 

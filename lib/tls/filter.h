@@ -18,7 +18,7 @@
 #define TLS_FILTER_H
 
 #include "base/counters.h"
-#include "base/turn.h"
+#include "base/turn_store.h"
 #include "tls/handshakers.h"
 
 enum { TLS_PORTS_MAX = 3 };
@@ -53,7 +53,7 @@ struct tls_filter;
 
 /* NULL: no memory. */
 struct tls_filter *tls_filter_create(const struct tls_filter_config *config) MUST_USE;
-/* Before the transports, whose blocks it gives back. Does nothing for NULL. */
+/* After sock_destroy(), which uses its stores, and before the blocks are freed. Does nothing for NULL. */
 void tls_filter_destroy(struct tls_filter *filter);
 /* For tcp_config.stores. */
 struct turn_store *tls_filter_stores(struct tls_filter *filter);

@@ -90,7 +90,7 @@ void
 tls_opening_begin(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire)
 {
 	*conn = (struct tls_conn){ .id = wire->id, .phase = TLS_PHASE_AWAITED, .opened_ns = filter->now_ns,
-		.peer = wire->peer };
+		.store = &filter->stores[wire->id.index], .peer = wire->peer };
 	TAILQ_INSERT_TAIL(&filter->opening, conn, in_opening);
 }
 

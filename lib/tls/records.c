@@ -20,9 +20,9 @@ least(uint32_t a, uint32_t b)
 }
 
 static bool
-has_output(const struct tls_filter *filter, const struct tls_conn *conn)
+has_output(const struct tls_conn *conn)
 {
-	return tls_store_of(filter, conn)->output.len > 0;
+	return conn->store->out.len > 0;
 }
 
 static bool
@@ -47,11 +47,13 @@ is_finished(const struct tls_conn *conn, const struct turn *wire)
 static bool
 takes_input(const struct tls_conn *conn)
 {
+	const struct intake *in = &conn->store->in;
+
 	/* A blocked client may leave with close_notify alone, which is seen only by reading on. */
 	if (conn->paused)
-		return conn->listens && !intake_is_filling(&conn->in) && conn->in.input.len < TLS_READ_MAX;
+		return conn->listens && !intake_is_filling(in) && in->input.len < TLS_READ_MAX;
 	/* An application that asked for another turn first processes the input that it has. */
-	return intake_is_filling(&conn->in) || conn->in.input.len < (conn->forced ? TLS_READ_MAX / 2 : BLOCK_MAX);
+	return intake_is_filling(in) || in->input.len < (conn->forced ? TLS_READ_MAX / 2 : BLOCK_MAX);
 }
 
 static bool
@@ -59,7 +61,7 @@ is_due(const struct tls_conn *conn, const struct turn *wire)
 {
 	if (conn->paused)
 		return conn->listens && conn->fresh && has_fin(conn, wire);
-	return conn->forced || (conn->fresh && (is_finished(conn, wire) || intake_is_satisfied(&conn->in)));
+	return conn->forced || (conn->fresh && (is_finished(conn, wire) || intake_is_satisfied(&conn->store->in)));
 }
 
 /* --- before the application's turn -------------------------------------------------------------- */
@@ -68,7 +70,7 @@ is_due(const struct tls_conn *conn, const struct turn *wire)
 static bool
 decrypt(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 {
-	struct intake *in = &conn->in;
+	struct intake *in = &conn->store->in;
 	struct view input = view_after(wire->input, wire->consumed);
 	uint8_t *scratch = filter->scratch + filter->scratch_used;
 	uint32_t max = least(TLS_READ_MAX, BLOCK_MAX - in->input.len), len = 0, all = 0;
@@ -91,20 +93,20 @@ decrypt(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire)
 }
 
 static void
-fill_turn(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire, struct turn *plain)
+fill_turn(struct tls_conn *conn, const struct turn *wire, struct turn *plain)
 {
 	*plain = (struct turn){ .id = wire->id, .service = wire->service, .opened = !conn->announced,
-		.reason = wire->reason, .passed_on = wire->out->len, .out = &tls_store_of(filter, conn)->output,
+		.reason = wire->reason, .passed_on = wire->out->len, .out = &conn->store->out,
 		.blocks = wire->blocks, .peer = wire->peer, .local_ip = wire->local_ip,
 		.opened_ns = conn->announced ? 0 : conn->opened_ns };
 }
 
 bool
-tls_records_last_turn(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire, struct turn *plain)
+tls_records_last_turn(struct tls_conn *conn, const struct turn *wire, struct turn *plain)
 {
 	if (!conn->announced)
 		return false;
-	fill_turn(filter, conn, wire, plain);
+	fill_turn(conn, wire, plain);
 	plain->closed = true;
 	conn->announced = false;
 	return true;
@@ -116,7 +118,7 @@ tls_records_open(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 	char cause[TLS_CAUSE_SIZE];
 
 	conn->fresh |= wire->has_fin; /* the transport tells it only once */
-	if (has_output(filter, conn))
+	if (has_output(conn))
 		return false;
 	if (takes_input(conn) && !decrypt(filter, conn, wire)) {
 		wire->abort = true;
@@ -127,16 +129,16 @@ tls_records_open(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 		counter_add(filter->config.counters, COUNTER_TLS_BROKEN, 1);
 		filter->config.report(TLS_TROUBLE_RECORD, &wire->peer, cause);
 		/* At once, because the transport may take a minute to deliver the alert. */
-		return tls_records_last_turn(filter, conn, wire, plain);
+		return tls_records_last_turn(conn, wire, plain);
 	}
 	conn->fresh |= tls_session_status(conn->session) == TLS_NOTIFIED;
 	if (!is_due(conn, wire))
 		return false;
-	fill_turn(filter, conn, wire, plain);
+	fill_turn(conn, wire, plain);
 	plain->finished = is_finished(conn, wire);
 	plain->has_fin = has_fin(conn, wire);
-	plain->input = conn->in.input;
-	plain->filled = conn->in.room ? conn->in.filled : 0;
+	plain->input = conn->store->in.input;
+	plain->filled = conn->store->in.room ? conn->store->in.filled : 0;
 	conn->announced = true;
 	conn->fresh = conn->forced = false;
 	return true;
@@ -147,13 +149,9 @@ tls_records_open(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 void
 tls_records_end(struct tls_filter *filter, struct tls_conn *conn)
 {
-	struct turn_store *store = tls_store_of(filter, conn);
-
 	tls_session_destroy(conn->session);
 	conn->session = NULL;
-	intake_clear(filter->blocks, &conn->in);
-	outq_clear(filter->blocks, &store->output);
-	store->input_bytes = 0;
+	turn_store_clear(filter->blocks, filter->stores, conn->id.index);
 	conn->phase = TLS_PHASE_ENDED;
 }
 
@@ -161,24 +159,24 @@ static void
 apply_turn(struct tls_filter *filter, struct tls_conn *conn, struct turn *wire, const struct turn *plain)
 {
 	CHECK(plain->consumed <= plain->input.len);
-	wire->progress |= plain->consumed > 0 || (conn->in.room && !intake_is_filling(&conn->in));
+	wire->progress |= plain->consumed > 0 || (conn->store->in.room && !intake_is_filling(&conn->store->in));
 	wire->abort = plain->abort;
 	if (plain->close) {
 		conn->phase = TLS_PHASE_CLOSING;
-		intake_clear(filter->blocks, &conn->in);
+		intake_clear(filter->blocks, &conn->store->in);
 		return;
 	}
 	conn->paused = plain->pause;
 	conn->listens = plain->listens;
 	conn->forced |= plain->again;
-	conn->fresh |= !plain->abort && intake_consume(&conn->in, plain);
+	conn->fresh |= !plain->abort && intake_consume(&conn->store->in, plain);
 }
 
 /* Short replies share a record. False: no memory. */
 static bool
 encrypt(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire)
 {
-	struct outq *output = &tls_store_of(filter, conn)->output;
+	struct outq *output = &conn->store->out;
 
 	for (uint32_t all = 0; output->len > 0 && all < SEAL_MAX;) {
 		struct view next = view_of(output->first->data, least(output->len, TLS_PLAINTEXT_MAX));
@@ -201,19 +199,19 @@ encrypt(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wir
 
 /* Tells the transport when the connection needs its next turn. */
 static void
-ask_transport(const struct tls_filter *filter, const struct tls_conn *conn, struct turn *wire)
+ask_transport(const struct tls_conn *conn, struct turn *wire)
 {
 	const struct view rest = view_after(wire->input, wire->consumed);
 
 	wire->listens = conn->listens;
 	/* While the transport is backlogged, that turn comes only when the client has read. */
-	wire->again = has_output(filter, conn) || is_due(conn, wire) || (takes_input(conn) && has_records(conn, wire));
+	wire->again = has_output(conn) || is_due(conn, wire) || (takes_input(conn) && has_records(conn, wire));
 	if (wire->again)
 		return;
 	wire->pause = conn->paused && !takes_input(conn);
 	if (rest.len > 0)
 		wire->wanted = tls_record_len(rest);
-	else if (!conn->paused && intake_is_partial(&conn->in))
+	else if (!conn->paused && intake_is_partial(&conn->store->in))
 		wire->wanted = TLS_HEADER_LEN; /* so the transport knows that a request is incomplete */
 }
 
@@ -223,11 +221,11 @@ tls_records_seal(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 	if (plain && !plain->closed)
 		apply_turn(filter, conn, wire, plain);
 	else
-		wire->progress |= has_output(filter, conn);
+		wire->progress |= has_output(conn);
 	wire->close = tls_session_status(conn->session) == TLS_FAILED;
 	if (!wire->close && !wire->abort)
-		wire->abort = !intake_keep(filter->blocks, &conn->in) || !encrypt(filter, conn, wire);
-	if (!wire->close && !wire->abort && conn->phase == TLS_PHASE_CLOSING && !has_output(filter, conn)) {
+		wire->abort = !intake_keep(filter->blocks, &conn->store->in) || !encrypt(filter, conn, wire);
+	if (!wire->close && !wire->abort && conn->phase == TLS_PHASE_CLOSING && !has_output(conn)) {
 		tls_session_close(conn->session);
 		wire->close = true;
 	}
@@ -235,8 +233,7 @@ tls_records_seal(struct tls_filter *filter, struct tls_conn *conn, struct turn *
 		tls_records_end(filter, conn);
 		return;
 	}
-	tls_store_of(filter, conn)->input_bytes = intake_held(&conn->in);
 	if (conn->phase == TLS_PHASE_CLOSING || tls_session_status(conn->session) == TLS_NOTIFIED)
 		wire->consumed = wire->input.len; /* nobody will read it */
-	ask_transport(filter, conn, wire);
+	ask_transport(conn, wire);
 }

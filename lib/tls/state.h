@@ -15,7 +15,6 @@
 
 #include <sys/queue.h>
 
-#include "base/intake.h"
 #include "tls/filter.h"
 
 enum tls_phase {
@@ -37,7 +36,7 @@ struct tls_conn {
 	bool forced;    /* it gets a turn even without new input */
 	bool paused, listens; /* as in its last turn */
 	struct tls_session *session; /* from SERVING on */
-	struct intake in;
+	struct turn_store *store;
 	uint64_t opened_ns;
 	/* before SERVING */
 	struct endpoint peer;
@@ -75,12 +74,6 @@ struct tls_filter {
 	struct tls_handshake *returned; /* taken from the inbox, and not looked at yet */
 };
 
-static inline struct turn_store *
-tls_store_of(const struct tls_filter *filter, const struct tls_conn *conn)
-{
-	return &filter->stores[conn->id.index];
-}
-
 /* opening.c */
 void tls_opening_begin(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire);
 /* A turn before SERVING. Afterwards the connection may be SERVING or ENDED. */
@@ -98,7 +91,6 @@ void tls_records_seal(struct tls_filter *filter, struct tls_conn *conn, struct t
 /* Frees the session and all plaintext. The connection is then ENDED. */
 void tls_records_end(struct tls_filter *filter, struct tls_conn *conn);
 /* Fills the application's last turn. False: it needs none. */
-bool tls_records_last_turn(struct tls_filter *filter, struct tls_conn *conn, const struct turn *wire,
-    struct turn *plain);
+bool tls_records_last_turn(struct tls_conn *conn, const struct turn *wire, struct turn *plain);
 
 #endif

@@ -168,12 +168,16 @@ def test_a_slow_reader_gets_its_replies_and_holds_no_item(node):
     assert slow.read(40 * MIB) == (bulk(value) * 30 + b"+OK\r\n")[10:]
 
 
-def test_a_client_that_reads_none_of_500_mib_is_reset(node):
+def test_a_client_that_reads_none_of_500_mib_is_reset_and_no_other(node):
     before, stuck = node.metrics()["tcp_no_memory_total"], node.client(receive_buffer=65536).shake()
     stuck.expect(command("SET", "slow", bytes(MIB)), b"+OK\r\n")
+    bystanders = [node.client().shake().ping() for _ in range(4)]
+    for client in bystanders:
+        client.send(b"PI")
     stuck.send(command("GET", "slow") * 500)
-    wait_for(lambda: node.metrics()["tcp_no_memory_total"] == before + 1, PATIENCE, "its end")
-    node.client().shake().ping()
+    wait_for(lambda: node.metrics()["tcp_no_memory_total"] > before, PATIENCE, "its end")
+    assert all(client.expect(b"NG\r\n", b"+PONG\r\n") for client in bystanders)
+    assert node.metrics()["tcp_no_memory_total"] == before + 1
 
 
 def test_a_subscriber_that_does_not_read_is_closed_and_another_misses_nothing(node):

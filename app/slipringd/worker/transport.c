@@ -423,8 +423,8 @@ transport_create(struct worker *w, struct error *error)
 void
 transport_destroy(struct worker *w)
 {
-	tls_filter_destroy(w->tls);
 	sock_destroy(w->sock);
+	tls_filter_destroy(w->tls);
 	tcp_destroy(w->tcp);
 	blocks_deinit(&w->blocks);
 	frags_destroy(w->frags);
