@@ -13,7 +13,11 @@ enum {
 	TYPE_ALERT = 21,
 	TYPE_LAST = 23,  /* application_data */
 	VERSION_MAJOR = 3,
-	HANDSHAKE_BYTES_MAX = 64 << 10, /* of all messages of both sides, certificates included */
+	/*
+	 * Of a client's handshake, and later of consecutive records without plaintext. GnuTLS collects a message of
+	 * up to 16 MiB before it applies its own limit.
+	 */
+	OVERHEAD_MAX = 64 << 10,
 };
 
 struct tls_session {
@@ -23,6 +27,7 @@ struct tls_session {
 	int failure;       /* GnuTLS' error */
 	int alert;         /* the client's, if that is the error */
 	unsigned flaws;    /* of the client's certificate: gnutls_certificate_status_t */
+	uint32_t overhead; /* bytes that count against OVERHEAD_MAX */
 	bool has_rest;     /* GnuTLS has plaintext of the last record, for which there was no room */
 	struct view input; /* what GnuTLS may read during a call */
 	struct blocks *blocks;
@@ -120,7 +125,6 @@ tls_session_create(struct tls_credentials *credentials)
 	gnutls_transport_set_pull_function(session->gnutls, pull);
 	gnutls_transport_set_push_function(session->gnutls, push);
 	gnutls_handshake_set_timeout(session->gnutls, 0); /* the filter has the time limit */
-	gnutls_handshake_set_max_packet_length(session->gnutls, HANDSHAKE_BYTES_MAX);
 	if (tls_credentials_verify_clients(credentials))
 		gnutls_session_set_verify_function(session->gnutls, verify_client);
 	return session;
@@ -197,6 +201,8 @@ failure_text(int failure)
 		return "the client supports neither TLS 1.2 nor TLS 1.3";
 	case GNUTLS_E_NO_CIPHER_SUITES:
 		return "the client has no cipher suite with ECDHE and AES-GCM or ChaCha20 that suits tls.cert";
+	case GNUTLS_E_HANDSHAKE_TOO_LARGE:
+		return "the client has sent more than 64 KiB of handshake messages";
 	case GNUTLS_E_REHANDSHAKE:
 		return "the client has asked for a renegotiation, which is not supported";
 	default:
@@ -248,8 +254,11 @@ tls_session_shake(struct tls_session *session, struct view records)
 	/* A ticket contains the client's certificate, which may have expired since. */
 	if (result == 0 && tls_credentials_verify_clients(session->credentials) && tls_session_is_resumed(session))
 		result = verify_client(session->gnutls);
+	session->overhead = result == 0 ? 0 : session->overhead + records.len;
 	if (result == 0)
 		session->status = TLS_OPEN;
+	else if (session->overhead > OVERHEAD_MAX)
+		fail(session, GNUTLS_E_HANDSHAKE_TOO_LARGE);
 	else if (result != GNUTLS_E_AGAIN)
 		fail(session, result);
 	else if (session->input.len > 0)
@@ -300,8 +309,11 @@ tls_session_read(struct tls_session *session, struct view *input, uint8_t *to, u
 	result = gnutls_record_recv(session->gnutls, to, max);
 	*input = view_after(*input, len);
 	session->has_rest = result == (ssize_t)max && gnutls_record_check_pending(session->gnutls) > 0;
+	session->overhead = result > 0 ? 0 : session->overhead + len;
 	if (result == 0)
 		session->status = TLS_NOTIFIED;
+	else if (session->overhead > OVERHEAD_MAX)
+		fail(session, GNUTLS_E_HANDSHAKE_TOO_LARGE);
 	else if (result < 0 && result != GNUTLS_E_AGAIN) /* that follows an empty record or a KeyUpdate */
 		fail(session, (int)result);
 	else if (session->input.len > 0 || (has_rest && result < 0))

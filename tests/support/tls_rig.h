@@ -16,8 +16,9 @@
 
 enum { RIG_PORT = 6579, RIG_WIRE_MAX = 16 << 20, RIG_BACKLOG = 40000 };
 
+static struct counters rig_counters;
+
 struct tls_rig {
-	struct counters counters;
 	struct tls_handshakers *handshakers;
 	struct tls_filter *filter;
 	struct blocks blocks;
@@ -101,12 +102,13 @@ rig_create(struct tls_rig *rig)
 	cpu_set_t cpus;
 
 	*rig = (struct tls_rig){ .wire = malloc(RIG_WIRE_MAX) };
+	memset(&rig_counters, 0, sizeof rig_counters);
 	CHECK(rig->wire && blocks_init(&rig->blocks, 32 << 20) && sched_getaffinity(0, sizeof cpus, &cpus) == 0);
 	CHECK(gnutls_certificate_allocate_credentials(&rig->no_certificate) == 0);
 	rig->handshakers = tls_handshakers_create(rig_credentials(), &cpus, 2, &error);
 	rig->filter = tls_filter_create(&(struct tls_filter_config){ .handshakers = rig->handshakers,
 	    .ports = { RIG_PORT }, .handshakes_max = 1, .timeout_ns = 1, .report = rig_ignore_trouble,
-	    .connections_max = 1, .counters = &rig->counters, .wake = rig_ignore_wake });
+	    .connections_max = 1, .counters = &rig_counters, .wake = rig_ignore_wake });
 	CHECK(rig->handshakers && rig->filter);
 }
 

@@ -267,6 +267,15 @@ def test_a_plain_client_is_told_why(node, port, sent, reply):
     node.await_log("the client has sent clear text to a port that requires TLS", ask)
 
 
+def test_a_handshake_message_of_16_mib_is_refused_after_64_kib(node):
+    def begin():
+        plain, header = node.socket(), b"\x16\x03\x01\x40\x00"
+        plain.sendall(header + b"\x01\xff\xff\xff".ljust(16384, b"\0") + (header + bytes(16384)) * 4)
+        assert plain.recv(1) == b"\x15" and is_reset_or_closed(plain)
+
+    node.await_log("more than 64 KiB of handshake messages", begin)
+
+
 def test_only_clients_with_a_valid_certificate_are_served(node):
     Authority(node.authority.folder, "other").issue("alien")
     node.authority.issue("expired", valid=(-2 * DAY, -DAY))

@@ -228,7 +228,7 @@ every_message_comes_back_before_the_end(void **state)
 		assert_true(client.was_notified);
 		assert_int_equal(client.echoed, stream_len);
 	}
-	assert_int_equal(counter_read(&rig.counters, COUNTER_TLS_HANDSHAKES), 60);
+	assert_int_equal(counter_read(&rig_counters, COUNTER_TLS_HANDSHAKES), 60);
 }
 
 /* answer() checks that the application sees nothing but the client's own bytes. */
@@ -240,8 +240,8 @@ a_changed_byte_ends_the_connection(void **state)
 		converse(30000, (uint32_t)prng_below(&prng, i % 2 ? 600 : 20000), UINT64_MAX);
 		assert_true(app.done < stream_len || client.damage_at < 600);
 	}
-	assert_true(counter_read(&rig.counters, COUNTER_TLS_BROKEN) > 0);
-	assert_true(counter_read(&rig.counters, COUNTER_TLS_HANDSHAKES_FAILED) > 0);
+	assert_true(counter_read(&rig_counters, COUNTER_TLS_BROKEN) > 0);
+	assert_true(counter_read(&rig_counters, COUNTER_TLS_HANDSHAKES_FAILED) > 0);
 }
 
 /* There is one place for handshakes, so a place that is lost would stop the last conversation. */
@@ -255,12 +255,32 @@ a_reset_at_any_time_frees_everything(void **state)
 	assert_int_equal(client.echoed, stream_len);
 }
 
+static void
+records_without_plaintext_are_limited(void **state)
+{
+	(void)state;
+	memset(&app, 0, sizeof app);
+	rig_connect(&rig, versions[0]);
+	for (uint32_t records = 0; !rig.ended;) {
+		rig.window = UINT32_MAX;
+		if (app.opened == 0 && rig.arrived == rig.sent && !rig.last.pause)
+			gnutls_handshake(rig.client);
+		else if (app.opened > 0)
+			assert_true(gnutls_record_send2(rig.client, "", 0, 10000, 0) == 0 && ++records <= 7);
+		rig.fresh = rig.arrived < rig.sent;
+		rig.arrived = rig.sent;
+		rig_round(&rig, false, application);
+	}
+	assert_true(app.closed == 1 && counter_read(&rig_counters, COUNTER_TLS_BROKEN) == 1);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(every_message_comes_back_before_the_end, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_changed_byte_ends_the_connection, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(records_without_plaintext_are_limited, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_reset_at_any_time_frees_everything, set_up, tear_down),
 	};
 
