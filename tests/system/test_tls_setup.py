@@ -34,7 +34,7 @@ def flags(settings):
 
 def check_config(machine, *arguments):
     done = subprocess.run([f"{local.BUILD}/slipringd", "--check-config", "--config", "/dev/null", *arguments],
-                          cwd=machine.dir, text=True, capture_output=True)
+                          cwd=machine.dir, env={}, text=True, capture_output=True)
     return done.returncode, done.stderr
 
 
