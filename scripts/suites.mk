@@ -18,7 +18,7 @@ SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis 
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
   eviction lists pubsub scripts tls tls_setup transactions writers)
 
-test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
+test: ## install what is missing, then run what CI runs, with fixed seeds; about 30 minutes
 	@scripts/deps test
 	@TEST_TIMED=no $(RUN_ALL) $(SUITES)
 
