@@ -8,7 +8,7 @@
 
 enum { TICKET_KEY_LEN = 64 };
 
-/* Only suites with forward secrecy and authenticated encryption. Finite-field groups would cost up to 200 ms. */
+/* Only suites with forward secrecy and authenticated encryption. Finite-field groups are too slow. */
 static const char priorities[] = "NORMAL:%SERVER_PRECEDENCE:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"
     ":-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:-KX-ALL:+ECDHE-ECDSA:+ECDHE-RSA"
     ":-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1:+GROUP-SECP521R1:-SIGN-RSA-SHA1:-SIGN-ECDSA-SHA1";
@@ -60,25 +60,28 @@ check_chain(const struct tls_pem *pem, struct error *error)
 }
 
 /* Of the chain as it is sent: GnuTLS has dropped certificates of the file that do not belong to it. */
-static struct tls_validity
-validity_of(gnutls_certificate_credentials_t certificates)
+static bool
+read_validity(struct tls_credentials *credentials)
 {
-	struct tls_validity validity = { 0, INT64_MAX };
+	struct tls_validity *validity = &credentials->validity;
 	gnutls_x509_crt_t *chain;
 	unsigned count;
+	bool good = true;
 
-	if (gnutls_certificate_get_x509_crt(certificates, 0, &chain, &count) < 0)
-		return validity;
+	if (gnutls_certificate_get_x509_crt(credentials->certificates, 0, &chain, &count) < 0)
+		return false;
+	*validity = (struct tls_validity){ 0, INT64_MAX };
 	for (unsigned i = 0; i < count; i++) {
 		int64_t from_s = gnutls_x509_crt_get_activation_time(chain[i]);
 		int64_t until_s = gnutls_x509_crt_get_expiration_time(chain[i]);
 
-		validity.from_s = from_s > validity.from_s ? from_s : validity.from_s;
-		validity.until_s = until_s < validity.until_s ? until_s : validity.until_s;
+		good &= from_s != -1 && until_s != -1;
+		validity->from_s = from_s > validity->from_s ? from_s : validity->from_s;
+		validity->until_s = until_s < validity->until_s ? until_s : validity->until_s;
 		gnutls_x509_crt_deinit(chain[i]);
 	}
 	gnutls_free(chain);
-	return validity;
+	return good;
 }
 
 static enum status
@@ -138,7 +141,8 @@ load(struct tls_credentials *credentials, const struct tls_sources *sources, str
 		    "/etc/gnutls/config?");
 	if (check_chain(&sources->cert, error) != STATUS_OK || load_key(credentials, sources, error) != STATUS_OK)
 		return error->status;
-	credentials->validity = validity_of(credentials->certificates);
+	if (!read_validity(credentials))
+		return refuse(&sources->cert, "the dates of a certificate cannot be read", error);
 	return sources->client_ca.text ? load_authorities(credentials, &sources->client_ca, error) : STATUS_OK;
 }
 

@@ -8,7 +8,7 @@
 #include "base/relief.h"
 
 enum {
-	/* Of one turn, so that other connections wait for 100 us at most. */
+	/* Of one turn, so that other connections do not wait long. */
 	RECORDS_MAX = 64,
 	SEAL_MAX = 64 << 10,
 };
