@@ -77,6 +77,8 @@ struct cli {
 	uint32_t interval_ms;
 	bool once;
 	bool overwrite;       /* restore */
+	uint32_t database;    /* keys, export */
+	bool node_knows_databases; /* its control plane has said so */
 	/* nic */
 	const char *profile;
 	uint32_t workers;
@@ -188,6 +190,9 @@ void print_ttl(uint64_t ttl_ms);
 /* "2026-01-31T12:00:00Z", or "never" for 0. */
 enum { DATE_SIZE = 32 };
 const char *format_date(uint64_t date_ms, char text[DATE_SIZE]);
+/* The last column of a line about a key: its database, or nothing for database 0. */
+enum { DATABASE_NOTE_SIZE = 16 };
+const char *database_note(uint8_t database, char text[DATABASE_NOTE_SIZE]);
 /* Prints an object of texts and integers as a table, or with --json as it is. Consumes it; returns EXIT_OK. */
 int print_facts(const struct cli *cli, json_t *facts);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "control.h"
+#include "proto/peer/feature.h"
 
 enum { PATH_SIZE = 1024, BAR_WIDTH = 40 };
 
@@ -160,6 +161,10 @@ print_feature_level(const json_t *status)
 		printf("%s %s", has_listed ? "," : "", text_of(peer, "node_id"));
 		has_listed = true;
 	}
+	if (number_of(status, "min_feature_level") > 0)
+		printf("; nodes below %lld are ignored", number_of(status, "min_feature_level"));
+	else if (level >= FEATURE_DATABASES && number_of(status, "databases") == 1)
+		printf("; for databases other than 0, set cluster.min_feature_level to %d", FEATURE_DATABASES);
 	putchar('\n');
 }
 

@@ -35,18 +35,18 @@ const struct command commands[] = {
 	  "exit status is then 1." },
 	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY", "FILE|-", "Store many keys from a file of JSON lines",
 	  "Each line is an object: key or key_base64, value or value_base64, and optionally flags,\n"
-	  "ttl_ms and expires_at_ms, as `slipring export` writes them. Expired lines are skipped.\n"
-	  "Up to --window writes are in flight at once. Keys over 250 bytes go through the node's\n"
-	  "control plane.\n"
+	  "ttl_ms, expires_at_ms and database, as `slipring export` writes them. Expired lines are\n"
+	  "skipped. Up to --window writes are in flight at once. Keys over 250 bytes, and those outside\n"
+	  "database 0, go through the node's control plane.\n"
 	  "With --add, existing keys are not changed. The import stops at the first line that cannot\n"
 	  "be read or stored, and prints the --from value to resume with: all earlier lines were stored.\n\n"
 	  "  slipring export keys | slipring -H n2 import -" },
-	{ "export", command_export, 1, 1, WAY_NODE, "fxUkAEY", "KEYFILE|-",
+	{ "export", command_export, 1, 1, WAY_NODE, "fx7UkAEY", "KEYFILE|-",
 	  "Print many keys with their values as JSON lines",
 	  "KEYFILE has one key per line (hexadecimal with --hex); empty lines are skipped. The output\n"
 	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
-	  "250 bytes go through the node's control plane." },
+	  "250 bytes, and those outside database 0, go through the node's control plane." },
 	{ "backup", command_backup, 1, 1, WAY_BOTH, "", "FILE", "Save all items of a node or cluster in an archive",
 	  "Clients are served meanwhile. The archive has every key that exists during the whole backup,\n"
 	  "each as it was at some moment of it. If leaders change, the backup starts again; if the\n"
@@ -82,7 +82,7 @@ const struct command commands[] = {
 	  "--json prints one object per line." },
 	{ "metrics", command_metrics, 0, 0, WAY_CONTROL, "", "", "Print metrics in Prometheus format",
 	  "With --json it prints the node's cluster counters instead." },
-	{ "keys", command_keys, 0, 1, WAY_CONTROL, "xm", "[PREFIX]", "List the cluster's keys, in no order",
+	{ "keys", command_keys, 0, 1, WAY_CONTROL, "x7m", "[PREFIX]", "List the keys of a database, in no order",
 	  "Prints one key per line, as `slipring export` reads them. A key that exists during the whole\n"
 	  "listing is printed at least once. Nodes that do not answer are named on standard error, and\n"
 	  "the exit status is then 1." },

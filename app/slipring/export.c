@@ -33,6 +33,7 @@ take_key(struct export *export, struct record *record)
 		return false;
 	}
 	record->key_len = len;
+	record->database = (uint8_t)export->cli->database;
 	if (!export->cli->hex) {
 		memcpy(record->key, lines->text, len);
 		return true;

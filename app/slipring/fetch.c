@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "clock.h"
+#include "detour.h"
 
 enum { TRIES_MAX = 4, POLL_US = 1000000 };
 enum { DATE_ERROR_MAX_MS = 1000 }; /* a slower answer with a TTL is asked for again, as after blocked output */
@@ -85,7 +86,8 @@ fetch_submit(struct fetch *fetch)
 	struct fetch_place *place = &fetch->places[fetch->next++ % FETCH_WINDOW];
 
 	place->cache = fetch->cli->cache;
-	if (place->record.key_len <= SLIPRING_KEY_MAX)
+	place->is_asked = false;
+	if (!detour_is_needed(&place->record))
 		ask_both(place);
 }
 
@@ -121,6 +123,47 @@ await_short_key(struct fetch_place *place)
 	return exit_code_of(place->status);
 }
 
+_Static_assert(FETCH_WINDOW * (RECORD_KEY_MAX / 3 * 4 + 160) <= DETOUR_BATCH_BYTES, "a window of keys fits a batch");
+
+/* Reads the oldest place, and those behind it that fit into its batch. */
+static void
+ask_batch(struct fetch *fetch)
+{
+	const uint8_t database = fetch_first(fetch)->record.database;
+	struct fetch_place *places[FETCH_WINDOW];
+	struct record *records[FETCH_WINDOW];
+	int codes[FETCH_WINDOW];
+	uint64_t asked_ms;
+	uint32_t count = 0;
+
+	for (uint64_t at = fetch->first; at < fetch->next; at++) {
+		places[count] = &fetch->places[at % FETCH_WINDOW];
+		records[count] = &places[count]->record;
+		count += detour_is_needed(records[count]) && records[count]->database == database &&
+		    !places[count]->is_asked;
+	}
+	slipring_flush(fetch->cli->cache);
+	asked_ms = clock_date_ms();
+	detour_get_batch(fetch->cli, records, count, codes);
+	for (uint32_t i = 0; i < count; i++) {
+		places[i]->is_asked = true;
+		places[i]->asked_ms = asked_ms;
+		places[i]->batch_code = codes[i];
+	}
+}
+
+static int
+await_detour(struct fetch *fetch, struct fetch_place *place)
+{
+	if (!place->is_asked)
+		ask_batch(fetch);
+	if (place->batch_code == EXIT_OK || place->batch_code == EXIT_NO)
+		return place->batch_code;
+	slipring_flush(place->cache);
+	place->asked_ms = clock_date_ms();
+	return detour_get(fetch->cli, &place->record, place->why);
+}
+
 int
 fetch_await(struct fetch *fetch)
 {
@@ -128,13 +171,7 @@ fetch_await(struct fetch *fetch)
 	int code;
 
 	CHECK(place);
-	if (place->record.key_len > SLIPRING_KEY_MAX) {
-		slipring_flush(place->cache);
-		place->asked_ms = clock_date_ms();
-		code = long_key_get(fetch->cli, &place->record, place->why);
-	} else {
-		code = await_short_key(place);
-	}
+	code = detour_is_needed(&place->record) ? await_detour(fetch, place) : await_short_key(place);
 	place->record.expires_at_ms = place->record.ttl_ms ? place->asked_ms + place->record.ttl_ms : 0;
 	return code;
 }

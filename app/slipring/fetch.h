@@ -3,7 +3,8 @@
  *
  * How: a key is asked for twice, value and metadata, since only the latter has the TTL. If the versions differ, it was
  *   written in between and is asked for again. Results come out in the order of the keys: an early answer waits in
- *   its place of a ring. A key that is too long for the native protocol is read when it is first in the ring.
+ *   its place of a ring. A key that the native protocol cannot name (detour.h) is read when it is first in the
+ *   ring, together with those like it that follow.
  *   The date of an expiry is counted from the time of the request, so it is never too late.
  * Threads: one. Memory: FETCH_WINDOW values of up to 1 MiB.
  */
@@ -24,6 +25,7 @@ struct fetch_place {
 	uint64_t value_version, meta_version;
 	uint64_t asked_ms, answered_ms; /* dates of the request for the TTL, and of its answer */
 	unsigned waiting;               /* requests in flight */
+	int batch_code;                 /* with is_asked: what the batch of a detour has come to */
 	bool is_asked;                  /* fetch_await() has not seen the answers to the last requests */
 };
 

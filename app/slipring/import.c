@@ -49,6 +49,12 @@ is_blank(const struct lines *lines)
 }
 
 static void
+flush_put(void *put)
+{
+	put_flush(put);
+}
+
+static void
 run(struct import *import)
 {
 	char problem[PROBLEM_SIZE];
@@ -63,7 +69,7 @@ run(struct import *import)
 	}
 	if (interrupted())
 		put_fail(&import->put, import->lines.number, EXIT_INTERRUPTED, "interrupted");
-	slipring_flush(import->cli->cache);
+	put_flush(&import->put);
 	progress_end(&import->progress);
 }
 
@@ -124,6 +130,8 @@ command_import(struct cli *cli, int argc, char **argv)
 	if (!lines_open(cli, &import->lines, argv[0]))
 		return EXIT_USAGE;
 	put_init(&import->put, cli);
+	import->lines.before_wait = flush_put;
+	import->lines.context = &import->put;
 	interrupt_catch();
 	progress_start(&import->progress, "stored", !cli->json);
 	run(import);

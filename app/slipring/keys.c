@@ -88,7 +88,9 @@ finish_output(const struct cli *cli, struct output *output)
 int
 command_keys(struct cli *cli, int argc, char **argv)
 {
-	struct output output = { .listing = { .cli = cli, .prefix = { (uint8_t *)"", 0 } } };
+	struct output output = {
+		.listing = { .cli = cli, .prefix = { (uint8_t *)"", 0 }, .database = (uint8_t)cli->database },
+	};
 	int code;
 
 	if (argc > 0 && argv[0][0] && !key_parse_up_to(cli, argv[0], RESP_KEY_LEN_MAX, &output.listing.prefix))

@@ -11,7 +11,9 @@ enum { PATH_SIZE = 2048, STALL_PAUSE_US = 20000, STALL_SECONDS = 10 };
 static int
 take_page(struct listing *listing, const json_t *page)
 {
-	const char *cursor = json_text(page, "cursor");
+	/* An older release has listed database 0 instead, and has no other. */
+	const bool is_missing = listing->database != 0 && !json_object_get(page, "database");
+	const char *cursor = is_missing ? "" : json_text(page, "cursor");
 
 	listing->keys = json_object_get(page, "keys");
 	listing->absent = json_object_get(page, "absent");
@@ -19,6 +21,10 @@ take_page(struct listing *listing, const json_t *page)
 	if (!json_is_array(listing->keys))
 		return cli_fail(listing->cli, EXIT_REFUSED, "%s does not answer with a list of keys",
 		    control_place(listing->cli));
+	if (is_missing) {
+		json_array_clear(listing->keys);
+		json_array_clear(listing->absent);
+	}
 	if (!cursor[0] || strcmp(cursor, listing->cursor) != 0)
 		listing->stalled_ns = 0;
 	else if (listing->stalled_ns == 0)
@@ -30,17 +36,21 @@ take_page(struct listing *listing, const json_t *page)
 		usleep(STALL_PAUSE_US); /* a node is busy, or is taking slots over */
 	memcpy(listing->previous_cursor, listing->cursor, sizeof listing->cursor);
 	snprintf(listing->cursor, sizeof listing->cursor, "%s", cursor);
-	listing->ended = !cursor[0];
+	listing->has_ended_database = !cursor[0];
+	listing->ended = !cursor[0] && (!listing->goes_on || is_missing || listing->database == DATABASE_COUNT - 1);
 	return EXIT_OK;
 }
 
 int
 listing_next(struct listing *listing)
 {
-	char path[PATH_SIZE] = "/v1/cache/keys?limit=1000";
+	char path[PATH_SIZE];
 	int code;
 
 	listing_close(listing);
+	listing->database += listing->has_ended_database;
+	listing->has_ended_database = false;
+	snprintf(path, sizeof path, "/v1/cache/keys?limit=1000&database=%u", listing->database);
 	control_query(path, sizeof path, "prefix", listing->prefix.data,
 	    listing->prefix.len < KEY_LEN_MAX ? listing->prefix.len : KEY_LEN_MAX);
 	if (listing->cursor[0])
@@ -57,7 +67,7 @@ listing_require_all(struct listing *listing)
 	if (!name)
 		return EXIT_OK;
 	memcpy(listing->cursor, listing->previous_cursor, sizeof listing->cursor);
-	listing->ended = false;
+	listing->ended = listing->has_ended_database = false;
 	return cli_fail(listing->cli, EXIT_UNREACHABLE, "the keys of %s cannot be listed: it does not answer", name);
 }
 
@@ -68,6 +78,7 @@ listing_key(const struct listing *listing, const json_t *entry, struct record *r
 	size_t len = json_string_length(json_object_get(entry, "key"));
 
 	record->key_len = 0;
+	record->database = listing->database;
 	if (strcmp(json_text(entry, "key_encoding"), "base64") == 0) {
 		if (sodium_base642bin(record->key, sizeof record->key, text, len, NULL, &record->key_len, NULL,
 		    sodium_base64_VARIANT_ORIGINAL) != 0)

@@ -62,6 +62,7 @@ static const struct option_spec specs[] = {
 	{ 'Y', 'Y', "key", "FILE", "private key of --cert, PEM; default: in the same file" },
 	{ '2', 'w', "wait", NULL, "first wait until the node is ready and all copies are complete" },
 	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
+	{ '7', 'n', "database", "N", "the database of Redis clients, 0 to 15; default 0" },
 	{ 'm', 'm', "limit", "N", "list at most N keys" },
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
 	{ '5', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
@@ -281,6 +282,7 @@ take_many(struct cli *cli, int letter, const char *text)
 	case 'i': return take_time(cli, "interval", text, 100, 3600000, &cli->interval_ms);
 	case 'O': return cli->once = true;
 	case '5': return cli->overwrite = true;
+	case '7': return take_u32(cli, "database", text, 0, DATABASE_COUNT - 1, &cli->database);
 	default: return take_bench(cli, letter, text);
 	}
 }

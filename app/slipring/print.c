@@ -158,6 +158,15 @@ format_date(uint64_t date_ms, char text[DATE_SIZE])
 	return text;
 }
 
+const char *
+database_note(uint8_t database, char text[DATABASE_NOTE_SIZE])
+{
+	text[0] = 0;
+	if (database != 0)
+		snprintf(text, DATABASE_NOTE_SIZE, "\tdatabase %u", database);
+	return text;
+}
+
 int
 print_facts(const struct cli *cli, json_t *facts)
 {

@@ -72,11 +72,11 @@ on_stored(void *context, const struct slipring_result *result)
 }
 
 static void
-store_long_key(struct put *put, struct put_entry *entry)
+store_by_detour(struct put *put, struct put_entry *entry)
 {
 	char why[EXPLAIN_SIZE];
 	bool has_no_room;
-	int code = long_key_set(put->cli, &entry->record, &has_no_room, why);
+	int code = detour_set(put->cli, &entry->record, &has_no_room, why);
 
 	if (code == EXIT_OK)
 		put->stored++;
@@ -87,6 +87,61 @@ store_long_key(struct put *put, struct put_entry *entry)
 	else
 		put_fail(put, entry->line, code, why);
 	release_entry(entry);
+}
+
+/* Times to live count from now, however long the batch has waited. Returns false if the entry has expired. */
+static bool
+apply_date(struct put *put, struct put_entry *entry)
+{
+	if (record_apply_date(&entry->record, clock_date_ms()))
+		return true;
+	put->expired++;
+	release_entry(entry);
+	return false;
+}
+
+static void
+store_batch(struct put *put)
+{
+	struct record *records[DETOUR_BATCH_MAX];
+	int codes[DETOUR_BATCH_MAX];
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < put->batch_count; i++)
+		if (apply_date(put, put->batch[i])) {
+			records[count] = &put->batch[i]->record;
+			put->batch[count++] = put->batch[i];
+		}
+	put->batch_count = 0;
+	put->batch_len = 0;
+	if (count > 0)
+		detour_set_batch(put->cli, records, count, codes);
+	for (uint32_t i = 0; i < count; i++) {
+		const bool is_behind_failure = put->failed_line != 0 && put->failed_line < put->batch[i]->line;
+
+		put->stored += codes[i] == EXIT_OK;
+		if (codes[i] == EXIT_OK || is_behind_failure)
+			release_entry(put->batch[i]);
+		else if (apply_date(put, put->batch[i]))
+			store_by_detour(put, put->batch[i]);
+	}
+}
+
+/* A batch has no conditions, so --add goes record by record. */
+static void
+add_to_batch(struct put *put, struct put_entry *entry)
+{
+	const size_t len = detour_batch_len(&entry->record);
+
+	if (put->batch_count == DETOUR_BATCH_MAX || put->batch_len + len > DETOUR_BATCH_BYTES ||
+	    (put->batch_count > 0 && put->batch[0]->record.database != entry->record.database))
+		store_batch(put);
+	if (put->cli->add || len > DETOUR_BATCH_BYTES) {
+		store_by_detour(put, entry);
+		return;
+	}
+	put->batch[put->batch_count++] = entry;
+	put->batch_len += len;
 }
 
 static void
@@ -108,6 +163,8 @@ store_short_key(struct put *put, struct put_entry *entry)
 struct record *
 put_vacant(struct put *put)
 {
+	if (!put->vacant)
+		store_batch(put);
 	while (!put->vacant || put->bytes > BYTES_MAX)
 		slipring_poll(put->cli->cache, POLL_US);
 	return put->failed_line ? NULL : &put->vacant->record;
@@ -121,14 +178,19 @@ put_submit(struct put *put, uint64_t line)
 	put->vacant = entry->next;
 	entry->line = line;
 	put->bytes += entry->record.value_len;
-	if (!record_apply_date(&entry->record, clock_date_ms())) {
-		put->expired++;
-		release_entry(entry);
-	} else if (entry->record.key_len > SLIPRING_KEY_MAX) {
-		store_long_key(put, entry);
-	} else {
+	if (!apply_date(put, entry))
+		return;
+	if (detour_is_needed(&entry->record))
+		add_to_batch(put, entry);
+	else
 		store_short_key(put, entry);
-	}
+}
+
+void
+put_flush(struct put *put)
+{
+	store_batch(put);
+	slipring_flush(put->cli->cache);
 }
 
 void

@@ -8,7 +8,7 @@
 #ifndef SLIPRING_PUT_H
 #define SLIPRING_PUT_H
 
-#include "transfer.h"
+#include "detour.h"
 
 struct put {
 	struct cli *cli;
@@ -22,13 +22,18 @@ struct put {
 	/* private */
 	struct put_entry *vacant;
 	size_t bytes; /* of values in flight */
+	struct put_entry *batch[DETOUR_BATCH_MAX]; /* of one database; they wait for a detour */
+	uint32_t batch_count;
+	size_t batch_len;
 };
 
 void put_init(struct put *put, struct cli *cli);
 /* Waits for room, and returns the record to fill, which has no value. NULL after a failure. */
 struct record *put_vacant(struct put *put);
-/* Stores that record, and frees its value afterwards. slipring_flush() waits for all. Lines count from 1. */
+/* Stores that record, and frees its value afterwards. Lines count from 1. */
 void put_submit(struct put *put, uint64_t line);
+/* Waits until all records are stored, or have failed. */
+void put_flush(struct put *put);
 /* Notes a failure of the caller's. */
 void put_fail(struct put *put, uint64_t line, int code, const char *why);
 /* Adds stored, skipped and expired. */

@@ -75,8 +75,8 @@ say_unknown(char problem[PROBLEM_SIZE], const char *name)
 	for (char *at = shown; *at; at++)
 		if ((unsigned char)*at < ' ' || *at == 0x7f)
 			*at = '?';
-	return say(problem, "\"%s\" is not one of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms",
-	    shown);
+	return say(problem, "\"%s\" is not one of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms, "
+	    "database", shown);
 }
 
 /* A name that is none of ours is likelier a slip than a wish to be ignored. */
@@ -84,7 +84,7 @@ static bool
 know_members(json_t *object, char problem[PROBLEM_SIZE])
 {
 	static const char *const known[] = {
-		"key", "key_base64", "value", "value_base64", "flags", "ttl_ms", "expires_at_ms",
+		"key", "key_base64", "value", "value_base64", "flags", "ttl_ms", "expires_at_ms", "database",
 	};
 	const char *name;
 	json_t *member;
@@ -103,13 +103,14 @@ know_members(json_t *object, char problem[PROBLEM_SIZE])
 static bool
 take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 {
-	uint64_t flags;
+	uint64_t flags, database;
 
 	if (!json_is_object(object))
 		return say(problem, "not an object");
 	if (!know_members(object, problem) ||
 	    !take_bytes(object, "key", record->key, sizeof record->key, &record->key_len, problem) ||
 	    !take_bytes(object, "value", record->value, SLIPRING_VALUE_MAX, &record->value_len, problem) ||
+	    !take_count(object, "database", DATABASE_COUNT - 1, &database, problem) ||
 	    !take_count(object, "flags", UINT32_MAX, &flags, problem) ||
 	    !take_count(object, "ttl_ms", SLIPRING_TTL_MS_MAX, &record->ttl_ms, problem) ||
 	    !take_count(object, "expires_at_ms", EXPIRY_MS_MAX, &record->expires_at_ms, problem))
@@ -122,6 +123,7 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	if (record->expires_at_ms == 0 && json_is_number(json_object_get(object, "expires_at_ms")))
 		return say(problem, "expires_at_ms: 0 is not allowed; leave it out, or write null, for no expiry time");
 	record->flags = (uint32_t)flags;
+	record->database = (uint8_t)database;
 	return true;
 }
 
@@ -147,24 +149,32 @@ record_parse(const char *line, size_t len, struct record *record, char problem[P
 	return false;
 }
 
+json_t *
+base64_json(const uint8_t *data, size_t len)
+{
+	size_t size = sodium_base64_ENCODED_LEN(len, sodium_base64_VARIANT_ORIGINAL);
+	char *base64 = malloc(size);
+	json_t *text;
+
+	if (!base64)
+		abort();
+	text = json_string_nocheck(sodium_bin2base64(base64, size, data, len, sodium_base64_VARIANT_ORIGINAL));
+	free(base64);
+	return text;
+}
+
 static void
 set_bytes(json_t *object, const char *name, const uint8_t *data, size_t len)
 {
 	json_t *text = json_stringn(len ? (const char *)data : "", len); /* NULL when it is no UTF-8 */
-	size_t size = sodium_base64_ENCODED_LEN(len, sodium_base64_VARIANT_ORIGINAL);
-	char coded[32], *base64;
+	char coded[32];
 
 	if (text) {
 		json_object_set_new(object, name, text);
 		return;
 	}
-	base64 = malloc(size);
-	if (!base64)
-		abort();
-	sodium_bin2base64(base64, size, data, len, sodium_base64_VARIANT_ORIGINAL);
 	snprintf(coded, sizeof coded, "%s_base64", name);
-	json_object_set_new(object, coded, json_string(base64));
-	free(base64);
+	json_object_set_new(object, coded, base64_json(data, len));
 }
 
 bool
@@ -181,6 +191,8 @@ record_write(FILE *to, const struct record *record)
 		json_set_number(object, "ttl_ms", record->ttl_ms);
 	if (record->expires_at_ms)
 		json_set_number(object, "expires_at_ms", record->expires_at_ms);
+	if (record->database)
+		json_set_number(object, "database", record->database);
 	good = json_dumpf(object, to, JSON_COMPACT) == 0 && putc('\n', to) != EOF;
 	json_decref(object);
 	return good;

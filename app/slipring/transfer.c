@@ -48,8 +48,11 @@ read_bytes(struct lines *lines)
 	struct pollfd input = { lines->fd, POLLIN, 0 };
 	ssize_t count;
 
-	if (poll(&input, 1, 0) == 0)
+	if (poll(&input, 1, 0) == 0) {
 		slipring_flush(lines->cache);
+		if (lines->before_wait)
+			lines->before_wait(lines->context);
+	}
 	do
 		count = interrupted() ? 0 : read(lines->fd, lines->bytes, INPUT_SIZE);
 	while (count < 0 && errno == EINTR);

@@ -4,7 +4,8 @@
  * Purpose: one JSON object a line,
  *     {"key":"greeting","value":"hello","flags":7,"ttl_ms":60000,"expires_at_ms":1798000060000}
  *   with key_base64 and value_base64 (RFC 4648, padded) in place of what is no UTF-8.
- *   flags 0 and a TTL of "never" are left out. expires_at_ms is the date of the expiry, in milliseconds since 1970.
+ *   "database" is the key's. Database 0, flags 0 and a TTL of "never" are left out.
+ *   expires_at_ms is the date of the expiry, in milliseconds since 1970. Version 2 of the format had no database.
  *   Version 1 of the format had only ttl_ms, the time left at the export, and keys of up to SLIPRING_KEY_MAX bytes.
  * Memory: a line is at most LINE_SIZE_MAX bytes, whatever the file holds.
  */
@@ -29,6 +30,8 @@ struct lines {
 	const char *name; /* for people */
 	int fd;
 	struct slipring *cache; /* has its operations ended before we wait for input, however long */
+	void (*before_wait)(void *context); /* is called then too; may be NULL */
+	void *context;
 	struct textfile file;
 	char *bytes;      /* as they were read */
 	char *input;      /* text read ahead: begin..end-1 */
@@ -51,6 +54,7 @@ enum line lines_next(struct lines *lines, char problem[PROBLEM_SIZE]);
 struct record {
 	uint8_t key[RECORD_KEY_MAX];
 	size_t key_len;
+	uint8_t database;
 	uint8_t *value; /* of malloc */
 	size_t value_len;
 	uint32_t flags;
@@ -72,15 +76,9 @@ bool record_parse(const char *line, size_t len, struct record *record, char prob
  * an object over several lines. explain.c.
  */
 void explain_format(const struct lines *lines, const char *problem, char text[EXPLAIN_SIZE]);
+json_t *base64_json(const uint8_t *data, size_t len);
 /* Writes a line; false when the stream failed. */
 bool record_write(FILE *to, const struct record *record);
-
-/*
- * Read and store a record whose key has more than SLIPRING_KEY_MAX bytes (long_key.c). They return EXIT_OK; EXIT_NO if
- * the key is missing, or is there in spite of --add; or what to exit with, and then `why` has the reason.
- */
-int long_key_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE]);
-int long_key_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE]);
 
 /* A bar on a terminal's standard error, redrawn ten times a second at most. */
 struct progress {

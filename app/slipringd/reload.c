@@ -128,6 +128,7 @@ apply_to_node(const struct reload *reload, struct config *next, struct core_sett
 		config_defer(changes, CONFIG_memory);
 	}
 	core->memory_mib = (uint32_t)(next->memory >> 20);
+	core->min_feature_level = (uint8_t)next->cluster_min_feature_level;
 	core->compared = compared_settings(next);
 	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic, config_keyspace_events(next));
 	if (node_core(reload->node) && !core_set(node_core(reload->node), core))

@@ -29,7 +29,7 @@ event_ring_put(struct event_ring *ring, uint64_t about, uint64_t by, struct view
 {
 	uint64_t at = __atomic_load_n(&ring->begun, __ATOMIC_RELAXED), end = at + HEAD_WORDS + words_of(name.len);
 
-	CHECK(name.len <= RESP_KEY_LEN_MAX);
+	CHECK(name.len <= STORED_KEY_LEN_MAX);
 	__atomic_store_n(&ring->begun, end, __ATOMIC_RELAXED);
 	store_word(ring, at++, about);
 	store_word(ring, at++, by);
@@ -79,7 +79,7 @@ event_ring_next(const struct event_ring *ring, uint64_t *at, struct event_entry 
 	len = load_word(ring, from + 2);
 	if (is_overwritten(ring, from))
 		return skip_lost(ring, at);
-	CHECK(len <= RESP_KEY_LEN_MAX);
+	CHECK(len <= STORED_KEY_LEN_MAX);
 	entry->len = (uint32_t)len;
 	for (uint32_t i = 0; i < words_of(entry->len); i++)
 		entry->words[i] = load_word(ring, from + HEAD_WORDS + i);

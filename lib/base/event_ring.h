@@ -32,7 +32,7 @@ struct event_ring {
 struct event_entry {
 	uint64_t about, by; /* as passed to event_ring_put() */
 	uint32_t len;
-	uint64_t words[RESP_KEY_LEN_MAX / 8];
+	uint64_t words[STORED_KEY_LEN_MAX / 8];
 };
 
 static inline struct view
@@ -41,7 +41,7 @@ event_name(const struct event_entry *entry)
 	return view_of(entry->words, entry->len);
 }
 
-/* Writer only. Appends an event. A name has at most RESP_KEY_LEN_MAX bytes. */
+/* Writer only. Appends an event. A name has at most STORED_KEY_LEN_MAX bytes. */
 void event_ring_put(struct event_ring *ring, uint64_t about, uint64_t by, struct view name);
 /* Writer only. Ends the open group, if any, and may begin another. A group's entries become readable together. */
 void event_ring_group(struct event_ring *ring, bool begin);

@@ -22,6 +22,10 @@ enum {
 	KEY_LEN_MAX = 250,
 	/* Over RESP. Redis has none; keys of some KiB are seen in the wild (URLs, serialised objects). */
 	RESP_KEY_LEN_MAX = 8192,
+	/* Redis' default. Keys outside database 0 are stored behind a prefix (base/database.h). */
+	DATABASE_COUNT = 16,
+	DATABASE_PREFIX_LEN = 8,
+	STORED_KEY_LEN_MAX = DATABASE_PREFIX_LEN + RESP_KEY_LEN_MAX,
 	/* Largest value: memcached's default item size. */
 	VALUE_LEN_MAX = 1 << 20,
 

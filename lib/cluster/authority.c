@@ -186,6 +186,8 @@ adopt(struct authority *authority, const struct authority_table *table, bool is_
 			return;
 	if (!history_on_table(authority, table, is_decided_here))
 		return;
+	if (is_decided_here)
+		authority->levels = authority_levels_after(authority);
 	authority->doubt = (struct authority_doubt){ 0 };
 	authority->follows = table->ring.epoch <= now->epoch + 1 || had_our_vote(authority, table) ? now->epoch : 0;
 	authority->accepted_first = 0;

@@ -123,6 +123,7 @@ struct authority {
 	bool has_seen_loss;      /* slots were emptied or rolled back since this process had its first table */
 	uint64_t alone_ns; /* last time without a majority in view */
 	bool alone;        /* no majority was in view at the last tick */
+	struct peer_levels levels;
 	/* history.h */
 	struct peer_history history, sender_history; /* of `committed`; in the packet that is being read */
 	bool reads_data;   /* that is one of the link */
@@ -226,6 +227,17 @@ const struct authority_table *authority_find(const struct authority *authority, 
 
 /* Whether the cluster is to move to another version of the table, or is on its way there. */
 bool authority_changes_version(const struct authority *authority, const struct members *members);
+
+/* The levels once this node has decided a table. Whoever decides the first one is the founder. */
+static inline struct peer_levels
+authority_levels_after(const struct authority *authority)
+{
+	struct peer_levels levels = authority->levels;
+
+	if (authority->committed.ring.epoch == 0 && levels.own > levels.founder)
+		levels.founder = levels.own;
+	return levels;
+}
 
 void authority_check(const struct authority *authority);
 

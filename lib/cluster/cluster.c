@@ -174,6 +174,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 	c->quantile_probe = phi_quantile(config->phi_threshold / 2);
 	authority_config_of(c, &authority);
 	authority_init(&c->authority, &authority, c->now_ns, prng_next(&c->prng));
+	c->authority.levels.own = config->feature_level >= FEATURE_DATABASES ? config->feature_level : FEATURE_NONE;
 	c->heartbeat_next_ns = c->now_ns + prng_below(&c->prng, config->heartbeat_ns);
 	c->gossip_next_ns = c->now_ns + prng_below(&c->prng, config->gossip_ns);
 	c->watch_next_ns = c->now_ns + config->heartbeat_ns;
@@ -477,12 +478,16 @@ packet_read(struct arrival *arrival, struct reader *in)
 	arrival->member = member_of(c, arrival->header.sender);
 	if (arrival->member && (arrival->member->record.boot != arrival->boot || arrival->member == c->self))
 		arrival->member = NULL;
+	if (__builtin_expect(c->authority.levels.minimum != FEATURE_NONE, 0) && !levels_admit(arrival, *in))
+		return true;
 	if (data_read(arrival, in))
 		return true;
 	if (!dispute_admit(arrival, *in)) {
 		sender_strange(arrival);
 		return false;
 	}
+	if (arrival->for_us)
+		levels_adopt(c, &arrival->header.levels);
 	draft_open(&arrival->answer, c, &arrival->from, arrival->boot, arrival->member);
 	if (!arrival->answer.packet)
 		return false;
@@ -661,6 +666,7 @@ timers(struct cluster *c)
 		probe_watch(c);
 		c->watch_next_ns = c->now_ns;
 	}
+	levels_tick(c);
 	dispute_tick(c);
 	probe_tick(c);
 	heartbeats(c);
@@ -760,6 +766,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		view->recovery_ns = recovery_deadline(&c->authority);
 	view->is_disputed = c->authority.is_disputed;
 	view->history = c->authority.history;
+	view->min_feature_level = c->authority.levels.minimum;
 	view->rival_count = 0;
 	for (uint32_t i = 0; i < c->dispute.count; i++)
 		if (rival_is_confirmed(&c->dispute.rivals[i]))
@@ -809,7 +816,7 @@ const char *
 cluster_news_name(enum cluster_news news)
 {
 	static const char *const names[] = { "none", "state", "restarted", "forgotten", "duplicate", "refused", "paused",
-		"left", "probed" };
+		"left", "probed", "too_old" };
 
-	return names[news <= CLUSTER_PROBED ? news : 0];
+	return names[news <= CLUSTER_TOO_OLD ? news : 0];
 }

@@ -86,6 +86,7 @@ struct cluster_config {
 	bool witness;              /* this node votes and grants leases, and never owns slots; wants `copies`, too */
 	uint8_t runs;              /* enum cluster_runs; without `copies` a node knows only version 1 */
 	uint8_t feature_level;     /* that this node announces; tests lower it to act as an earlier release */
+	uint8_t min_feature_level; /* the cluster's minimum is raised to it when all members have it. May change */
 	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */
 	struct peer_settings settings; /* likewise */
 	uint64_t lease_ns;         /* the length of this node's leases */
@@ -145,6 +146,7 @@ enum cluster_news {
 	CLUSTER_PAUSED,       /* this process was stopped for ns */
 	CLUSTER_LEFT,         /* this node has left: stop calling */
 	CLUSTER_PROBED,       /* the member that was to be probed answered, after ns */
+	CLUSTER_TOO_OLD,      /* the process at `to` is below the minimum feature level, and is ignored */
 };
 
 struct cluster_action {
@@ -207,6 +209,7 @@ struct cluster {
 	uint64_t deadline_ns, last_ns, guard_until_ns;
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
+	uint64_t too_old_ns;   /* the next CLUSTER_TOO_OLD is not before this */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
 	uint64_t clients_learned; /* times that a known member got its `clients` or level; no action reports that */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
@@ -258,6 +261,7 @@ struct cluster_view {
 	struct peer_history history;
 	struct dispute_rival rivals[DISPUTE_RIVALS_MAX];
 	uint32_t rival_count;
+	uint8_t min_feature_level;
 	uint16_t count;
 	struct cluster_member_view members[CLUSTER_MEMBERS_MAX];
 };
@@ -309,6 +313,10 @@ uint8_t cluster_feature_level(const struct cluster *cluster);
  * level: should such an owner be older, it refuses what it does not know, like one that has just joined.
  */
 uint8_t cluster_known_feature_level(const struct cluster *cluster);
+/* Whether clients may store data that nodes below this level would misread. */
+bool cluster_may_store(const struct cluster *cluster, uint8_t level);
+/* This node has such data, so the level is the cluster's minimum from now on. */
+void cluster_require_level(struct cluster *cluster, uint8_t level);
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */

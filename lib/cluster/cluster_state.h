@@ -124,6 +124,13 @@ uint64_t probe_deadline(const struct cluster *c);
 bool probe_fresh(const struct cluster *c, const struct member *member);
 struct phi_config probe_phi(const struct cluster *c, const struct member *member);
 
+/* feature_level.c */
+/* Whether a packet's sender has the cluster's minimum level. `in` is at its first section. */
+bool levels_admit(struct arrival *arrival, struct reader in);
+/* Raises the minimum level and the founder's to these. */
+void levels_adopt(struct cluster *c, const struct peer_levels *levels);
+void levels_tick(struct cluster *c);
+
 /* pause.c */
 /* This process was stopped. Timeouts that wait for other nodes do not count that time. */
 void pause_postpone_timers(struct cluster *c, uint64_t stopped_ns);

@@ -58,6 +58,7 @@ draft_open(struct draft *draft, struct cluster *c, const struct peer_address *to
 
 	header_fill(&header, c, to_boot);
 	header.history = c->authority.history;
+	header.levels = c->authority.levels;
 	memset(draft, 0, sizeof *draft);
 	draft->c = c;
 	draft->to = *to;

@@ -4,7 +4,7 @@
  * Format, little-endian: u64 floor, u64 known, u64 instance, then the promised and the accepted ballot as u32 round and
  *   u64 proposer each. Then three lists of sections (proto/peer/peer.h), each after a u32 with its length: the current
  *   table, the accepted table, and the records of the members. All three are empty unless the table names disks.
- *   Then the history, as in a packet's header. Earlier releases neither write nor read it.
+ *   Then the history and the levels, as in a packet's header. Earlier releases neither write nor read them.
  */
 #include <string.h>
 
@@ -75,6 +75,7 @@ cluster_votes_compose(const struct cluster *c, struct writer *out)
 	const bool is_decided = authority->phase == AUTHORITY_SAVING;
 	const struct authority_table *table = is_decided ? &authority->proposal : &authority->committed;
 	const struct peer_history history = is_decided ? history_derive(authority, table) : authority->history;
+	const struct peer_levels levels = is_decided ? authority_levels_after(authority) : authority->levels;
 	const uint64_t epoch = table->ring.epoch, floor = cluster_epoch_floor(c);
 	bool keeps_votes = table->has_disks;
 
@@ -86,7 +87,7 @@ cluster_votes_compose(const struct cluster *c, struct writer *out)
 	put_table(out, keeps_votes ? table : NULL);
 	put_table(out, keeps_votes && authority->accepted_ballot.round != 0 ? &authority->accepted : NULL);
 	put_members(out, c, table);
-	peer_history_compose(out, &history);
+	peer_history_compose(out, &history, &levels);
 	return authority->changes;
 }
 
@@ -101,12 +102,12 @@ take_list(struct reader *in)
 }
 
 static struct peer_history
-take_history(struct reader *in)
+take_history(struct reader *in, struct peer_levels *levels)
 {
 	struct peer_history history = { .id = HISTORY_UNNAMED };
 
 	if (reader_left(in) >= PEER_HISTORY_LEN)
-		peer_history_parse(in, &history);
+		peer_history_parse(in, &history, levels);
 	return history;
 }
 
@@ -114,6 +115,7 @@ uint32_t
 cluster_votes_split(struct view bytes, struct reader *table, struct reader *members)
 {
 	struct reader in = reader_of(bytes.data, bytes.len);
+	struct peer_levels levels;
 
 	reader_view(&in, 3 * sizeof(uint64_t));
 	take_ballot(&in);
@@ -121,7 +123,7 @@ cluster_votes_split(struct view bytes, struct reader *table, struct reader *memb
 	*table = take_list(&in);
 	take_list(&in);
 	*members = take_list(&in);
-	return take_history(&in).id;
+	return take_history(&in, &levels).id;
 }
 
 /* The table is put together and checked as one that arrives from another node. */
@@ -186,6 +188,7 @@ cluster_votes_restore(struct cluster *c, struct view bytes)
 	const uint64_t floor = reader_le64(&in), known = reader_le64(&in), instance = reader_le64(&in);
 	const struct authority_ballot promised = take_ballot(&in), accepted = take_ballot(&in);
 	const struct reader current = take_list(&in), next = take_list(&in), members = take_list(&in);
+	struct peer_levels levels = { 0 };
 
 	if (in.failed)
 		return false;
@@ -200,7 +203,8 @@ cluster_votes_restore(struct cluster *c, struct view bytes)
 	    (accepted.round != 0 && authority->accepted.ring.epoch != instance))
 		return false;
 	authority->known = known;
-	history_set(authority, take_history(&in));
+	history_set(authority, take_history(&in, &levels));
+	levels_adopt(c, &levels);
 	sync_begin(authority);
 	if (MUTATED(&c->config, VOTES_NOT_RESTORED))
 		return true;

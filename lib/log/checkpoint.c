@@ -146,6 +146,7 @@ begin_walk(struct recorder *recorder)
 		skip_work(recorder, w);
 	if (recorder->config.slots)
 		log_slots_begin_again(recorder->config.slots);
+	memset(recorder->fences, 0, sizeof recorder->fences); /* a flushed write may still be logged from here on */
 	evictions_on_checkpoint(recorder);
 	recorder->phase = RECORDER_WALKING;
 	if (log_writer_roll(&recorder->writer, &stamp, &recorder->error) != STATUS_OK)

@@ -67,13 +67,21 @@ log_block_len(struct view bytes)
 	return body_len <= LOG_BODY_MAX ? LOG_HEADER_LEN + (uint32_t)body_len : 0;
 }
 
+static uint8_t
+database_limit(uint8_t kind)
+{
+	if (kind == CHANGE_FLUSH_SLOTS)
+		return SCOPE_COUNT;
+	return kind == CHANGE_SET || kind == CHANGE_DELETE ? DATABASE_COUNT : 1;
+}
+
 bool
 log_record_next(struct reader *in, struct log_record *record)
 {
 	uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0;
 	const uint8_t *at = len >= CHANGE_HEADER_LEN ? reader_take(in, len) : NULL;
 
-	in->failed |= at ? at[RECORD_DATABASE_AT] != 0 : reader_left(in) > 0;
+	in->failed |= at ? at[RECORD_DATABASE_AT] >= database_limit(at[RECORD_KIND_AT]) : reader_left(in) > 0;
 	if (!at || in->failed)
 		return false;
 	*record = (struct log_record){ at[RECORD_KIND_AT], view_of(at + CHANGE_HEADER_LEN, len - CHANGE_HEADER_LEN) };

@@ -180,7 +180,7 @@ log_grades(struct recorder *recorder, uint32_t worker, const struct repl_job *jo
 			log_slots_set(slots, (uint16_t)slot, state);
 		}
 	for (uint32_t slot = worker; job->states && slot < SLOT_COUNT; slot += recorder->worker_count) {
-		log_slots_flush(slots, slot, store_fence_of(recorder->config.store, slot)); /* not logged yet */
+		log_slots_flush(slots, slot, store_last_fence_of(recorder->config.store, slot)); /* not logged yet */
 		job->states[slot] = slots->states[slot];
 	}
 }
@@ -195,7 +195,7 @@ log_baseline(struct recorder *recorder, uint32_t worker, const struct repl_job *
 			if (!slot_set_has(job->slots, slot) || slot_worker(slot, job->stream_count) != stream)
 				continue;
 			position.number = job->reached[stream];
-			log_slots_flush(recorder->config.slots, slot, store_fence_of(recorder->config.store, slot));
+			log_slots_flush(recorder->config.slots, slot, store_last_fence_of(recorder->config.store, slot));
 			log_slots_align(recorder->config.slots, slot, position, job->flushed_below);
 		}
 }

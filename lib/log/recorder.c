@@ -157,13 +157,32 @@ log_slot_states(struct recorder *recorder)
 	return true;
 }
 
+/* A single node flushes a database in all slots, and slot 0 is the first whose fence hides anything. */
+static bool
+log_database_fences(struct recorder *recorder)
+{
+	for (uint32_t left = store_scopes(recorder->config.store) & ~(1u << SCOPE_ALL); left != 0; left &= left - 1) {
+		const uint8_t scope = (uint8_t)__builtin_ctz(left);
+		const struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .scope = scope,
+			.key = view_of(&recorder->slots, sizeof recorder->slots),
+			.version = store_fence_of(recorder->config.store, scope, 0) };
+
+		if (flush.version <= recorder->fences[scope] || MUTATED(&recorder->config, DATABASE_FENCES_NOT_LOGGED))
+			continue;
+		if (!recorder_put_change(recorder, &flush))
+			return false;
+		recorder->fences[scope] = flush.version;
+	}
+	return true;
+}
+
 /* A group of blocks must end with one that has no `more`, even if that is empty. */
 bool
 recorder_end_block(struct recorder *recorder)
 {
 	if (!recorder_is_recording(recorder))
 		return true;
-	if (recorder->config.slots && !log_slot_states(recorder))
+	if (!(recorder->config.slots ? log_slot_states(recorder) : log_database_fences(recorder)))
 		return false;
 	return (recorder->body_len == 0 && !recorder->flushed) || write_block(recorder, false);
 }
@@ -728,7 +747,7 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 	if (config->written && (!persistence_logs_changes(config->state) || *config->written > end.number))
 		*config->written = UINT64_MAX;
 	for (uint32_t slot = 0; config->slots && slot < SLOT_COUNT; slot++)
-		config->slots->flushed[slot] = store_fence_of(config->store, slot);
+		config->slots->flushed[slot] = store_last_fence_of(config->store, slot);
 	memset(&recorder->slots, 0xff, sizeof recorder->slots);
 	log_writer_init(&recorder->writer, disk, manifest, end);
 	if (take_memory(recorder) && (take_over_log(recorder, error) == STATUS_OK || begin_failed(recorder, error))) {

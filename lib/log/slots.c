@@ -145,7 +145,9 @@ log_slots_drop_formers(struct log_slots *slots)
 void
 log_slots_unfence(struct log_slots *slots, uint16_t slot)
 {
-	slots->fences[slot] = slots->fences_seen = 0;
+	for (uint32_t left = slots->fenced_scopes; left != 0; left &= left - 1)
+		slots->fences[__builtin_ctz(left)][slot] = 0;
+	slots->fences_seen = 0;
 }
 
 void

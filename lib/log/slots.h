@@ -7,7 +7,7 @@
  *   instead. A fence is raised before any write that has seen it, so it is never logged later than that write.
  * Former states: a resync makes a slot unusable, but the log still has what the slot was before. That counts until the
  *   resync is complete, or a checkpoint drops it. Meanwhile the unusable slot keeps the position of its former state.
- * Threads: the disk's user. Memory: by value, 930 KiB. Pure.
+ * Threads: the disk's user. Memory: by value, 800 KiB, and 128 KiB for each scope with a fence. Pure.
  */
 #ifndef LOG_SLOTS_H
 #define LOG_SLOTS_H
@@ -18,7 +18,6 @@
 
 struct log_slots {
 	struct slot_state states[SLOT_COUNT];
-	uint64_t fences[SLOT_COUNT];  /* as the log has them */
 	uint64_t flushed[SLOT_COUNT]; /* the highest version of a flush or deadline that the slot has had */
 	uint64_t former_ends[SLOT_COUNT]; /* the blocks before this one have the slot's former state; 0: it has none */
 	uint32_t former_count;
@@ -28,6 +27,8 @@ struct log_slots {
 	uint16_t changed[SLOT_COUNT]; /* slots whose state is not logged yet, in the order of their first change */
 	uint32_t changed_count;
 	struct slot_set is_changed;
+	uint32_t fenced_scopes;       /* bits of the scopes that `fences` has */
+	uint64_t fences[SCOPE_COUNT][SLOT_COUNT]; /* as the log has them */
 };
 
 /* Takes the states that a block has. */
@@ -48,7 +49,7 @@ void log_slots_align(struct log_slots *slots, uint16_t slot, struct slot_positio
 void log_slots_begin_resync(struct log_slots *slots, uint16_t slot, uint64_t block);
 /* The log is about to lose its beginning. */
 void log_slots_drop_formers(struct log_slots *slots);
-/* A LOG_CLEAR record has removed the slot's fence. */
+/* A LOG_CLEAR record has removed the slot's fences. */
 void log_slots_unfence(struct log_slots *slots, uint16_t slot);
 /* A checkpoint begins, which needs all states and fences again. */
 void log_slots_begin_again(struct log_slots *slots);

@@ -6,7 +6,7 @@
  *   them into bytes again.
  * Memory: views borrow from the frame (requests) or from an item under RCU
  *   (responses) and die at the end of the burst.
- * Invariants: 1. key.len is 1..KEY_LEN_MAX (RESP: RESP_KEY_LEN_MAX) for every operation
+ * Invariants: 1. key.len is 1..KEY_LEN_MAX (RESP: STORED_KEY_LEN_MAX) for every operation
  *   that has a key (op_has_key). 2. value.len <= VALUE_LEN_MAX. 3. A request with op OP_NONE is
  *   not executed: its response is already decided by the parser (local).
  */
@@ -143,12 +143,13 @@ struct request {
 	uint64_t client;      /* ONCE */
 	uint64_t sequence;    /* ONCE */
 	uint64_t floor;       /* ONCE: sequences below it are settled and will not come again */
-	uint32_t client_flags;
+	uint32_t client_flags; /* FLUSH: the scope (base/database.h) */
 	uint32_t offset;      /* RANGE, UPLOAD_CHUNK, TOPOLOGY: bytes; STATS: lines */
 	uint32_t length;      /* RANGE: most bytes wanted; UPLOAD_BEGIN: total length; KEYS, EVICT: most items */
 	uint32_t text_at;     /* memcached, RESP: where in the datagram or pass the command starts */
 	uint32_t options;     /* enum request_option */
 	uint8_t local;        /* OP_NONE: the protocol's own reply code */
+	uint8_t database;     /* only until the key has its prefix (base/database.h) */
 	struct item *item;    /* REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what it found in this burst */
 };
 

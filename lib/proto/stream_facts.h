@@ -72,6 +72,19 @@ struct stream_usage {
 /* Which commands may run although they cannot be atomic; in the order of the setting resp.non_atomic. */
 enum non_atomic { NON_ATOMIC_PLAIN = 0, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
 
+/* What SELECT accepts. */
+struct database_rules {
+	uint16_t alias;    /* resp.database: clients know database 0 by this number too */
+	bool are_withheld; /* the cluster has only database 0 (ring_snapshot.has_databases) */
+};
+
+/* The number by which clients are told of a database. */
+static inline uint32_t
+database_number(const struct database_rules *rules, uint8_t database)
+{
+	return database == 0 ? rules->alias : database;
+}
+
 struct stream_facts {
 	/* the node; set once */
 	const char *version;    /* of the release */
@@ -90,7 +103,7 @@ struct stream_facts {
 	uint16_t resp_port, memcached_port; /* 0: not served */
 	uint16_t resp_tls_port; /* likewise */
 	uint8_t ip[16];         /* of the node, as clients reach it */
-	uint32_t database;      /* the one number that SELECT accepts */
+	struct database_rules databases; /* `are_withheld` follows the ring */
 	const struct stream_usage *usage; /* NULL: not known */
 	const struct persistence_state *persistence; /* NULL: it is off */
 	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */
@@ -111,7 +124,6 @@ struct stream_facts {
 	uint32_t tracking_clients;   /* connections of the node whose clients cache */
 	uint64_t operations_per_second; /* of the node, lately */
 	struct stream_store_figures store;
-	uint64_t led_keys, led_keys_expiring; /* in the slots that this node leads; counted only for INFO */
 	enum node_condition condition;
 	const struct ring_snapshot *ring; /* NULL: a single node, or one that has no table yet */
 	const struct stream_node *nodes;  /* by position among the ring's members; NULL without a ring */
@@ -125,6 +137,8 @@ struct stream_facts {
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
 	struct tracking *tracking;           /* as in client */
+	/* in the slots that this node leads; counted only for INFO */
+	uint64_t led_keys[DATABASE_COUNT], led_keys_expiring[DATABASE_COUNT];
 };
 
 /* The port of a member to which this connection's client is directed; 0: it has none for this client. */

@@ -1,7 +1,7 @@
 /*
  * Flushes in doubt, as this node reports them to leaders. A leader repeats each reported flush, so their number would
  *   grow with every table. But only the last flush of a slot matters, and most flushes cover all slots of a leader. So
- *   the report keeps one version for each slot, which leaves few records.
+ *   the report keeps one version for each slot and scope, which leaves few records.
  */
 #include "replication/state.h"
 
@@ -48,27 +48,29 @@ raise_flush_version(uint64_t *below, const void *named, uint64_t version)
 }
 
 /*
- * Sets flushed_below to the highest flush version of each slot among the orphans. Returns false if there is no flush.
- * The array is all zero between messages.
+ * Sets flushed_below to the highest version of each slot among the orphans' flushes of one scope. Returns the scopes of
+ * all their flushes, as bits. The array is all zero between messages.
  */
-static bool
-collect_flushes(const struct replication *repl)
+static uint32_t
+collect_flushes(const struct replication *repl, uint8_t scope)
 {
-	bool any = false;
+	uint32_t scopes = 0;
 
 	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
-		while (change_next(&in, &change))
-			if (change_is_flush(&change) && change.kind != CHANGE_FLUSH_LATER) {
+		while (change_next(&in, &change)) {
+			if (!change_is_flush(&change) || change.kind == CHANGE_FLUSH_LATER)
+				continue;
+			scopes |= 1u << change.scope;
+			if (change.scope == scope)
 				raise_flush_version(repl->flushed_below,
 				    change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed,
 				    change.version);
-				any = true;
-			}
+		}
 	}
-	return any;
+	return scopes;
 }
 
 /* One record names all slots whose deadline may be uncommitted. As with keys, the new leader's state counts. */
@@ -94,14 +96,12 @@ compose_deadlines(const struct replication *repl, struct writer *out)
 		change_compose(out, &record);
 }
 
-void
-flushes_compose(const struct replication *repl, struct writer *out)
+static void
+compose_collected(const struct replication *repl, uint8_t scope, struct writer *out)
 {
-	compose_deadlines(repl, out);
-	if (!collect_flushes(repl))
-		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->flushed_below[slot] };
+		struct change flush = { .kind = CHANGE_FLUSH_SLOTS, .version = repl->flushed_below[slot],
+			.scope = MUTATED(&repl->config, TAKEOVER_FLUSHES_ALL) ? SCOPE_ALL : scope };
 		struct slot_set slots;
 
 		if (flush.version == 0)
@@ -114,5 +114,19 @@ flushes_compose(const struct replication *repl, struct writer *out)
 				repl->flushed_below[other] = 0;
 			}
 		change_compose(out, &flush);
+	}
+}
+
+void
+flushes_compose(const struct replication *repl, struct writer *out)
+{
+	uint32_t scopes = 1u << SCOPE_ALL; /* the first look finds the others */
+
+	compose_deadlines(repl, out);
+	for (uint8_t scope = SCOPE_ALL; scope < SCOPE_COUNT; scope++) {
+		if (scopes >> scope & 1)
+			scopes = collect_flushes(repl, scope);
+		if (scopes >> scope & 1)
+			compose_collected(repl, scope, out);
 	}
 }

@@ -14,7 +14,7 @@ static inline struct change
 staged_change_of(const struct store_change *write)
 {
 	struct change change = { .kind = write->kind, .slot = write->slot, .version = write->item->version,
-		.key = item_key(write->item) };
+		.key = item_key(write->item), .scope = write->scope };
 
 	if (write->kind == CHANGE_SET || write->kind == CHANGE_FLUSH_LATER)
 		change.expiry_ms = item_expiry_ms(write->item);

@@ -121,7 +121,7 @@ static bool
 compose_lost(const struct store_change *write, struct writer *out)
 {
 	struct change change = { .kind = change_names_slots(write->kind) ? write->kind : CHANGE_DELETE,
-		.slot = write->slot, .version = write->version };
+		.slot = write->slot, .version = write->version, .scope = write->scope };
 	uint32_t len = write->outcome ? CHANGE_OUTCOME_LEN : 0;
 	bool has_key = write->item && write->kind != CHANGE_OUTCOME;
 

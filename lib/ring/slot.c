@@ -1,7 +1,7 @@
 #include "ring/slot.h"
 
 #include "base/bytes.h"
-#include "base/limits.h"
+#include "base/database.h"
 
 /*
  * A CRC is linear: the entry of a byte is the xor of the entries of its bits. So a
@@ -79,6 +79,10 @@ slot_hashed_part(struct view key)
 	if (is_short_and_plain(key) || key.len == 0)
 		return key;
 	open = memchr(key.data, '{', key.len);
+	if (open && key_is_reserved(key)) { /* that brace is the prefix's */
+		key = key_name(key);
+		open = memchr(key.data, '{', key.len);
+	}
 	if (!open)
 		return key;
 	open++;

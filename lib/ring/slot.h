@@ -4,6 +4,7 @@
  * Purpose: slot = CRC-16/XMODEM of the hashed part of the key, mod 16384. The hashed
  *   part is what stands between the first '{' and the first '}' after it, when
  *   that is not empty; otherwise the whole key. Cluster-aware clients agree.
+ *   The prefix of a database (base/database.h) is left out.
  * How: eight bytes a step by eight tables of 256 entries (4 KiB, read-only).
  * Threads: any. Memory: borrowed. Pure.
  * Source: Redis Cluster specification, "Hash tags"; CRC-16/XMODEM: polynomial

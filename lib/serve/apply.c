@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/mutation.h"
 #include "store/deadline.h"
 
 /* Converts the change's expiry to this node's clock. */
@@ -18,11 +19,12 @@ apply_flush(struct serve *serve, const struct repl_job *job, const struct change
 
 	if (change->kind == CHANGE_FLUSH_SLOTS) {
 		memcpy(&slots, change->key.data, sizeof slots);
-		store_fence_below(serve->config.store, &slots, change->version);
+		store_fence_below(serve->config.store, MUTATED(&serve->config, REPLICA_FLUSHES_ALL) ? SCOPE_ALL :
+		    change->scope, &slots, change->version);
 		if (change->state == CHANGE_SOURCE_EVICTED)
 			shard_inherit_evictions(serve->shard);
 	} else if (job->slots) {
-		store_fence_below(serve->config.store, job->slots, change->version);
+		store_fence_below(serve->config.store, SCOPE_ALL, job->slots, change->version);
 	}
 	shard_follow(serve->shard, change->version);
 }

@@ -26,6 +26,13 @@ apply_is_own(const struct serve *serve, const struct change *change)
 	    (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
 }
 
+/* Versions below this are flushed in the slot and database of a change with a key. */
+static inline uint64_t
+apply_hidden_below(const struct serve *serve, const struct now *now, const struct change *change)
+{
+	return shard_hidden_below(serve->shard, now, key_database(change->key), change->slot);
+}
+
 /*
  * Parses the next changes and looks this worker's keys up together, so that the cache misses overlap. The items that
  * are found are not used, because an earlier change of the batch may replace them.

@@ -112,7 +112,7 @@ stage_of(const struct ask *ask, bool *flush)
 static ON_WORKER void
 flush(struct serve *serve, const struct now *now, struct ask *ask, uint64_t bit, enum op_status status)
 {
-	enum op_status here = flush_execute(serve, now, ask->requests[__builtin_ctzll(bit)].expiry_ms, ask->flush_epoch);
+	enum op_status here = flush_execute(serve, now, &ask->requests[__builtin_ctzll(bit)], ask->flush_epoch);
 
 	serve_count(serve, COUNTER_CMD_FLUSH);
 	if (serve->copied && !ask->flushed) {

@@ -28,7 +28,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
 	f->eviction = store_eviction(config->store);
-	f->database = config->resp_database;
+	f->databases.alias = (uint16_t)config->resp_database;
 	f->usage = config->usage;
 	f->persistence = config->persistence;
 	f->own_counters = config->counters;
@@ -92,6 +92,7 @@ facts_refresh(struct serve *serve, const struct now *now)
 
 	facts->facts.condition = serve_condition(serve);
 	facts->facts.ring = serve->ring ? &serve->ring->snapshot : NULL;
+	facts->facts.databases.are_withheld = serve->ring && !serve->ring->snapshot.has_databases;
 	facts->facts.nodes = serve->ring ? serve->ring->nodes : NULL;
 	facts->facts.self = serve->ring ? serve->ring->self : RING_NOBODY;
 	facts->facts.ring_text = serve->ring ? serve->ring->ring_text : NULL;
@@ -107,12 +108,16 @@ facts_refresh(struct serve *serve, const struct now *now)
 void
 facts_count_keys(struct serve *serve, const struct now *now)
 {
-	struct store_keys count = { 0, 0 };
+	const struct slot_set *led = serve->ring ? &serve->ring->own : NULL;
 
-	if (condition_refusal(serve) == OP_STATUS_OK)
-		count = store_count_keys(serve->config.store, now, serve->ring ? &serve->ring->own : NULL);
-	serve->facts.facts.led_keys = count.keys;
-	serve->facts.facts.led_keys_expiring = count.expiring;
+	for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
+		struct store_keys count = { 0, 0 };
+
+		if (condition_refusal(serve) == OP_STATUS_OK)
+			count = store_count_keys(serve->config.store, now, database, led);
+		serve->facts.facts.led_keys[database] = count.keys;
+		serve->facts.facts.led_keys_expiring[database] = count.expiring;
+	}
 }
 
 /* --- connections ----------------------------------------------------------------------------- */

@@ -1,31 +1,72 @@
 #include "serve/flush.h"
 
+#include "base/check.h"
 #include "store/deadline.h"
 
-enum op_status
-flush_execute(struct serve *serve, const struct now *now, uint64_t when_ms, uint64_t epoch)
+/* The store has used databases before the table says so. */
+static bool
+has_databases(const struct serve *serve)
+{
+	return !serve->config.ring || (serve->ring && serve->ring->snapshot.has_databases) ||
+	    store_uses_databases(serve->config.store);
+}
+
+static ON_WORKER bool
+flush_database(struct serve *serve, uint8_t scope)
+{
+	struct slot_set all;
+
+	memset(&all, 0xff, sizeof all);
+	return store_flush_slots(serve->config.store, serve->config.worker, scope,
+	    serve->copied ? &serve->ring->own : &all, 0);
+}
+
+static ON_WORKER enum op_status
+flush_all(struct serve *serve, const struct now *now, uint64_t when_ms)
 {
 	struct store *store = serve->config.store;
 
-	if (serve->log_failed)
-		return OP_STATUS_DISK_FAILED;
 	if (serve->config.persistence && !serve->copied)
 		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK : OP_STATUS_BUSY;
 	if (__builtin_expect(!serve->copied, 1)) {
 		store_flush(store, now, when_ms);
 		return OP_STATUS_OK;
 	}
-	if (serve->ring->unfinished)
-		return OP_STATUS_BUSY;
 	if (when_ms > now->wall_ms) {
 		if (!deadline_set(store, serve->config.worker, &serve->ring->own, when_ms))
 			return OP_STATUS_BUSY;
 	} else {
-		if (!store_flush_slots(store, serve->config.worker, &serve->ring->own, 0))
+		if (!store_flush_slots(store, serve->config.worker, SCOPE_ALL, &serve->ring->own, 0))
 			return OP_STATUS_BUSY;
 		deadline_set_for_node(store, 0); /* the last flush wins */
 	}
-	return epoch == 0 || epoch == serve->ring->snapshot.topology.epoch ? OP_STATUS_OK : OP_STATUS_PARTIAL;
+	return OP_STATUS_OK;
+}
+
+enum op_status
+flush_execute(struct serve *serve, const struct now *now, const struct request *request, uint64_t epoch)
+{
+	uint8_t scope = (uint8_t)request->client_flags;
+	enum op_status status;
+
+	CHECK(request->client_flags < SCOPE_COUNT);
+	if (serve->log_failed)
+		return OP_STATUS_DISK_FAILED;
+	if (serve->copied && serve->ring->unfinished)
+		return OP_STATUS_BUSY;
+	/* Older nodes know no scopes, and all their keys are in database 0. Otherwise the news is on its way. */
+	if (scope != SCOPE_ALL && !has_databases(serve)) {
+		if (scope != scope_of_database(0))
+			return OP_STATUS_BUSY;
+		scope = SCOPE_ALL;
+	}
+	if (scope == SCOPE_ALL)
+		status = flush_all(serve, now, request->expiry_ms);
+	else
+		status = flush_database(serve, scope) ? OP_STATUS_OK : OP_STATUS_BUSY;
+	if (status == OP_STATUS_OK && serve->copied && epoch != 0 && epoch != serve->ring->snapshot.topology.epoch)
+		return OP_STATUS_PARTIAL;
+	return status;
 }
 
 /* The node's own deadline also applies to the slots that it is still taking over. */

@@ -1,10 +1,11 @@
 /*
- * flush.h - FLUSH: removes all items of the slots that this node serves.
+ * flush.h - FLUSH: removes all items of the slots that this node serves, or those of one database.
  *
  * Purpose: without replication, one atomic word flushes the whole store (store_flush), and that is not a staged write.
  *   With replication, only the slots that this node leads are flushed, by a replicated write. Its answer waits for the
  *   replicas (commit_wait.h), and so does every answer that may have seen the flush.
  *   A delayed flush is two writes: its deadline (store/deadline.h), and later the flush itself.
+ *   The flush of a database is never delayed, and raises its fence (store/fence.h), also without replication.
  * Threads: the worker's lcore; any worker flushes for all of them.
  */
 #ifndef SERVE_FLUSH_H
@@ -13,11 +14,12 @@
 #include "serve/state.h"
 
 /*
- * Flushes at wall time `when_ms`; 0 or a past time means now. `epoch` is the epoch in which the other nodes have
+ * Flushes at the request's expiry; 0 or a past time means now. `epoch` is the epoch in which the other nodes have
  * flushed (mail.flush_epoch), or 0 if there are none. Returns OP_STATUS_OK or BUSY, or PARTIAL if this node has another
  * epoch, because a slot may then have been flushed by no node.
  */
-enum op_status flush_execute(struct serve *serve, const struct now *now, uint64_t when_ms, uint64_t epoch) ON_WORKER;
+enum op_status flush_execute(struct serve *serve, const struct now *now, const struct request *request,
+    uint64_t epoch) ON_WORKER;
 /* With replicas, before the requests of each burst: flushes the slots of this node whose deadline has passed. */
 void flush_if_due(struct serve *serve, const struct now *now) ON_WORKER;
 

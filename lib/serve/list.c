@@ -31,10 +31,12 @@ has_copies(const struct serve *serve, const struct request *request)
 	return serve->copied && !(request->options & REQUEST_HELD);
 }
 
+/* Whether an item is in the request's database, and led here. */
 static bool
-is_led_here(const struct serve *serve, const struct request *request, const struct item *item)
+is_listed(const struct serve *serve, const struct request *request, const struct item *item)
 {
-	return !has_copies(serve, request) || slot_set_has(&serve->ring->own, slot_of_key(item_key(item)));
+	return key_database(item_key(item)) == key_database(request->key) &&
+	    (!has_copies(serve, request) || slot_set_has(&serve->ring->own, slot_of_key(item_key(item))));
 }
 
 /* Whether the answer would lack slots that the table gives to this node, because it is still taking them over. */
@@ -51,20 +53,21 @@ lacks_slots(const struct serve *serve, const struct request *request)
 	    !slot_set_has(&ring->own, request->slot);
 }
 
-/* Items of the shard, or of one slot. */
+/* Keys of the request's database in the shard, or in one slot. */
 static ON_WORKER uint64_t
 tally(struct serve *serve, const struct now *now, const struct request *request)
 {
+	const uint8_t database = key_database(request->key);
 	uint64_t count = 0;
 
 	if (request->options & REQUEST_IN_SLOT)
 		return has_copies(serve, request) && !slot_set_has(&serve->ring->own, request->slot) ? 0 :
-		    shard_live_in(serve->shard, now, request->slot);
+		    shard_live_in(serve->shard, now, database, request->slot);
 	if (!has_copies(serve, request))
-		return shard_live(serve->shard, now);
+		return shard_live(serve->shard, now, database);
 	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(&serve->ring->own, (uint16_t)slot))
-			count += shard_live_in(serve->shard, now, (uint16_t)slot);
+			count += shard_live_in(serve->shard, now, database, (uint16_t)slot);
 	return count;
 }
 
@@ -80,7 +83,7 @@ wanted_type(const struct request *request)
 static bool
 is_wanted(const struct request *request, const struct item *item)
 {
-	struct view key = item_key(item);
+	struct view key = key_name(item_key(item));
 
 	if ((request->options & REQUEST_TYPED) && serve_type_of(item) != wanted_type(request))
 		return false;
@@ -88,7 +91,7 @@ is_wanted(const struct request *request, const struct item *item)
 		return false;
 	if ((request->options & REQUEST_IN_SLOT) && slot_of_key(key) != request->slot)
 		return false;
-	return view_begins_with(key, request->key);
+	return view_begins_with(key, key_name(request->key));
 }
 
 static uint32_t
@@ -119,12 +122,14 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 	uint32_t position = (uint32_t)request->handle, count = 0, details = request->options & REQUEST_DETAILS ? KEYS_DETAILS_LEN : 0;
 	const struct item *item;
 
-	if (!(request->options & REQUEST_RANDOM))
+	if (shard_held(serve->shard, scope_of_database(key_database(request->key))) == 0)
+		position = shard_positions(serve->shard); /* the keys of other databases need no look */
+	else if (!(request->options & REQUEST_RANDOM))
 		shard_hold_positions(serve->shard, now);
 	while (count < request->length && (item = shard_walk(serve->shard, now, &position, &steps))) {
-		struct view key = item_key(item);
+		struct view key = key_name(item_key(item));
 
-		if (!is_wanted(request, item) || !is_led_here(serve, request, item))
+		if (!is_wanted(request, item) || !is_listed(serve, request, item))
 			continue;
 		if (writer_left(&out) < 2u + key.len + details) {
 			position--; /* this one begins the next page */
@@ -148,15 +153,19 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 /* RANDOM_NEAR: keys behind a random position, of which one is chosen when few positions hold any. */
 enum { RANDOM_PROBES = 64, RANDOM_NEAR = 64 };
 
-/* Live keys among the next RANDOM_NEAR items from `from` on; *position is that of number `nth`, if there are so many. */
+/*
+ * Counts up to RANDOM_NEAR listed keys from `from` on, looking at no more than *steps items. *position is that of number
+ * `nth`, if there are so many.
+ */
 static ON_WORKER uint32_t
-count_from(struct serve *serve, const struct now *now, const struct request *request, uint32_t from, uint32_t nth, uint32_t *position)
+count_from(struct serve *serve, const struct now *now, const struct request *request, uint32_t from, uint32_t nth,
+    uint32_t *steps, uint32_t *position)
 {
-	uint32_t steps = has_copies(serve, request) ? (uint32_t)LIST_POSITIONS / 2 : (uint32_t)RANDOM_NEAR, count = 0;
+	uint32_t count = 0;
 	const struct item *item;
 
-	while (count < RANDOM_NEAR && (item = shard_walk(serve->shard, now, &from, &steps)))
-		if (is_led_here(serve, request, item) && count++ == nth)
+	while (count < RANDOM_NEAR && (item = shard_walk(serve->shard, now, &from, steps)))
+		if (is_listed(serve, request, item) && count++ == nth)
 			*position = from - 1;
 	return count;
 }
@@ -176,7 +185,7 @@ probe(struct serve *serve, const struct now *now, const struct request *request,
 			continue;
 		*found = position;
 		item = shard_walk(serve->shard, now, &position, &steps);
-		if (item && is_led_here(serve, request, item))
+		if (item && is_listed(serve, request, item))
 			return true;
 	}
 	return false;
@@ -187,18 +196,18 @@ probe(struct serve *serve, const struct now *now, const struct request *request,
  * stand. Of few keys all are looked at.
  */
 static ON_WORKER uint32_t
-choose_near(struct serve *serve, const struct now *now, const struct request *request)
+choose_near(struct serve *serve, const struct now *now, const struct request *request, uint32_t *steps)
 {
 	uint32_t from = shard_random_position(serve->shard, request->handle), position, nth, count;
 	uint64_t live = tally(serve, now, request), x = request->version;
 
-	if (live <= RANDOM_NEAR)
+	if (live <= RANDOM_NEAR && shard_held(serve->shard, SCOPE_ALL) <= *steps)
 		from = 0;
 	position = from;
 	nth = (uint32_t)(x % (live > 0 && live < RANDOM_NEAR ? live : RANDOM_NEAR));
-	count = count_from(serve, now, request, from, nth, &position);
+	count = count_from(serve, now, request, from, nth, steps, &position);
 	if (count <= nth && from > 0) /* the end of the table */
-		count_from(serve, now, request, 0, nth - count, &position);
+		count_from(serve, now, request, 0, nth - count, steps, &position);
 	return position;
 }
 
@@ -208,13 +217,15 @@ random_key(struct serve *serve, const struct now *now, const struct request *req
     struct response *response)
 {
 	struct request found = *request;
-	uint32_t position;
+	uint32_t position, steps = LIST_POSITIONS;
 
 	found.length = 1;
-	if (request->offset != 0 || !probe(serve, now, request, &position))
-		position = choose_near(serve, now, request);
+	if (request->offset != 0)
+		position = request->handle < shard_positions(serve->shard) ? (uint32_t)request->handle : 0;
+	else if (!probe(serve, now, request, &position))
+		position = choose_near(serve, now, request, &steps);
 	found.handle = position;
-	return RANDOM_PROBES + keys(serve, now, &found, page, response);
+	return RANDOM_PROBES + LIST_POSITIONS - steps + keys(serve, now, &found, page, response);
 }
 
 static ON_WORKER void

@@ -76,7 +76,7 @@ compare_key(struct serve *serve, const struct now *now, struct repl_job *job, co
 	if (change->version == 0)
 		same = !item || item->version < change->expiry_ms || !is_lasting(now, item);
 	else if (!item)
-		same = change->expiry_ms < shard_hidden_below(serve->shard, now, change->slot) ||
+		same = change->expiry_ms < apply_hidden_below(serve, now, change) ||
 		    shard_has_lost(serve->shard);
 	else
 		same = digest_of(item) == change->version;
@@ -108,7 +108,7 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 
 		if (!ours || !(item ? is_lasting(now, item) : !shard_has_lost(serve->shard)))
 			continue;
-		compose_digest(job, out, name.slot, name.key, item, shard_hidden_below(serve->shard, now, name.slot));
+		compose_digest(job, out, name.slot, name.key, item, apply_hidden_below(serve, now, &name));
 		bytes += item ? item->value_len : 0;
 	}
 }
@@ -174,7 +174,7 @@ apply_for_log(struct serve *serve, const struct now *now, const struct repl_job 
 	const struct item *item;
 
 	apply_change(serve, now, job, change, digest);
-	if (change->version >= shard_hidden_below(serve->shard, now, change->slot) || !apply_is_own(serve, change))
+	if (change->version >= apply_hidden_below(serve, now, change) || !apply_is_own(serve, change))
 		return;
 	item = shard_now(serve->shard, now, change->key, digest);
 	if (item)
@@ -413,7 +413,7 @@ restage_flush(struct serve *serve, const struct repl_job *job, const struct chan
 	}
 	if (change->kind == CHANGE_FLUSH_LATER)
 		return deadline_replicate(serve->config.store, serve->config.worker, &slots, change->version);
-	return store_flush_slots(serve->config.store, serve->config.worker, &slots, change->version);
+	return store_flush_slots(serve->config.store, serve->config.worker, change->scope, &slots, change->version);
 }
 
 /*

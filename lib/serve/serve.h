@@ -102,7 +102,7 @@ struct serve_config {
 	uint8_t resp_non_atomic;                      /* enum non_atomic */
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint16_t resp_tls_port, resp_tls_cluster_port; /* the same two for TLS; 0: none */
-	uint32_t resp_database;                       /* the one number that SELECT accepts */
+	uint32_t resp_database;                       /* a second number for database 0 */
 	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (command/command.h) */
 	bool resp_scripts_off;                        /* no Lua runs here */
 	uint32_t keyspace_events;                     /* enum keyspace_flag */

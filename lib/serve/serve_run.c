@@ -443,7 +443,7 @@ run_flush(struct run *run, const struct request *request, struct response *respo
 		respond(response, OP_STATUS_NO_DURABILITY);
 		return;
 	}
-	status = flush_execute(run->serve, run->now, request->expiry_ms, mail ? mail->flush_epoch : 0);
+	status = flush_execute(run->serve, run->now, request, mail ? mail->flush_epoch : 0);
 	serve_count(run->serve, COUNTER_CMD_FLUSH);
 	run->frame->uncommitted |= serve_shares_writes(run->serve);
 	run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */

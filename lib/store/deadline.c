@@ -54,7 +54,7 @@ find_deadline(struct deadlines *all, const struct fence *fence, uint32_t slot)
 {
 	struct slot_deadline *own = &all->slots[slot];
 
-	return own->due_ms != 0 && own->version > fence_since(fence, (uint16_t)slot) ? own : NULL;
+	return own->due_ms != 0 && own->version > fence_since(fence, SCOPE_ALL, (uint16_t)slot) ? own : NULL;
 }
 
 static uint64_t
@@ -87,7 +87,7 @@ stage_deadline(struct store *store, struct deadlines *all, uint32_t index, struc
 	struct shard *shard = store_shard(store, index);
 
 	deadline->version = store_next_fence(store);
-	if (!staged_flush(shard, CHANGE_FLUSH_LATER, &deadline->slots, deadline->version, deadline->due_ms))
+	if (!staged_flush(shard, CHANGE_FLUSH_LATER, SCOPE_ALL, &deadline->slots, deadline->version, deadline->due_ms))
 		return false;
 	shard_follow(shard, deadline->version);
 	put_deadline(all, deadline, 0, 1);
@@ -304,7 +304,7 @@ deadline_flush_overdue(struct store *store, uint32_t shard, const struct slot_se
 	bool staged = true;
 
 	while (staged && (below = find_overdue(all, fence_of(store), &left, &overdue)) != 0) {
-		staged = store_flush_slots(store, shard, &overdue, below);
+		staged = store_flush_slots(store, shard, SCOPE_ALL, &overdue, below);
 		slot_set_remove_all(&left, &overdue);
 	}
 	unlock_deadlines(all);
@@ -320,7 +320,7 @@ deadline_take(struct store *store, const struct slot_set *own)
 	uint64_t below, due_ms = all->node_ms, newest = 0;
 
 	while ((below = find_overdue(all, fence, &left, &overdue)) != 0) {
-		fence_flush(fence, &overdue, below);
+		fence_flush(fence, SCOPE_ALL, &overdue, below);
 		slot_set_remove_all(&left, &overdue);
 	}
 	for (uint32_t slot = 0; all->used && slot < SLOT_COUNT; slot++) {

@@ -4,7 +4,7 @@
  * Purpose: a delayed flush must happen whichever node leads a slot by then. So its deadline is state of the slot, as
  *   items are: the leader replicates it (CHANGE_FLUSH_LATER), a resync includes it, and every owner keeps it.
  * How: a deadline has a version, taken from the same clock as items and fences. The highest version wins, and a fence
- *   above it cancels it. So the last flush command counts, in whatever order the streams of a leader's workers arrive.
+ *   of all databases above it cancels it. So the last flush counts, in whatever order a leader's streams arrive.
  *   When the time has come, each owner notes the first version that no item has reached, and the slot is overdue. Its
  *   leader flushes below that version before it executes another request. That is an ordinary replicated flush, and its
  *   fence cancels the deadline everywhere. If the leader dies first, the next one finds the slot overdue.

@@ -88,9 +88,9 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 }
 
 uint64_t
-shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot)
+shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot)
 {
-	uint64_t floor = shard_flushed_below(shard, now->wall_ms), since = fence_since(shard->fence, slot);
+	uint64_t floor = shard_flushed_below(shard, now->wall_ms), since = fence_below(shard->fence, database, slot);
 
 	return floor > since ? floor : since;
 }

@@ -11,7 +11,7 @@ enum { HEADER_LEN = 11 }; /* u64 version, u16 length of the key, u8 heat */
 
 struct evicted {
 	_Atomic uint64_t put, missed;
-	uint8_t bytes[EVICTED_RING_LEN + HEADER_LEN + RESP_KEY_LEN_MAX]; /* an entry overhangs instead of wrapping */
+	uint8_t bytes[EVICTED_RING_LEN + HEADER_LEN + STORED_KEY_LEN_MAX]; /* an entry overhangs instead of wrapping */
 	_Atomic uint64_t released;
 };
 

@@ -38,13 +38,12 @@ struct item_options {
 	uint32_t expiry_low;      /* absolute wall ms, 48 bits; 0: never */
 	uint16_t expiry_high;
 	uint8_t key_len_high;     /* the key's length / ITEM_LONG_KEY */
-	uint8_t database;         /* reserved, 0 */
 	uint32_t client_flags;
 };
 
 enum { ITEM_HEADER_LEN = sizeof(struct item), ITEM_OPTIONS_LEN = sizeof(struct item_options) };
 _Static_assert(ITEM_HEADER_LEN == 16 && ITEM_OPTIONS_LEN == 12, "header budget");
-_Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && RESP_KEY_LEN_MAX < 16 * ITEM_LONG_KEY, "lengths fit");
+_Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && STORED_KEY_LEN_MAX < 16 * ITEM_LONG_KEY, "lengths fit");
 
 static inline bool
 item_has_options(const struct item *item)

@@ -302,12 +302,11 @@ shard_give(struct shard *shard, struct item *item)
 
 /* Every flush is seen here before anything is stored behind it: so all that is there then was flushed by it. */
 static void
-count_stale(struct shard *shard, uint64_t flushed_below)
+hide_flushed(struct shard *shard, uint64_t flushed_below)
 {
 	if (flushed_below <= shard->stale_floor)
 		return;
 	shard->stale_floor = flushed_below;
-	shard->stale = shard->items;
 	slots_flush(&shard->slots, flushed_below);
 	taken_clear(&shard->shown);
 }
@@ -335,22 +334,33 @@ shard_set_author(struct shard *shard, uint64_t author)
 void
 shard_see_flush(struct shard *shard, const struct now *now)
 {
-	count_stale(shard, shard_flushed_below(shard, now->wall_ms));
+	hide_flushed(shard, shard_flushed_below(shard, now->wall_ms));
 }
 
 uint64_t
-shard_live(struct shard *shard, const struct now *now)
+shard_live(struct shard *shard, const struct now *now, uint8_t database)
 {
+	const int64_t growth = shard->write_set ? write_set_growth(shard->write_set, now, database) : 0;
+	uint64_t visible;
+
 	shard_see_flush(shard, now);
-	CHECK(shard->stale <= shard->items);
-	return shard->items - shard->stale + (uint64_t)(shard->write_set ? write_set_growth(shard->write_set) : 0);
+	visible = slots_count(&shard->slots, shard->fence, database)->total;
+	return (int64_t)visible + growth > 0 ? visible + (uint64_t)growth : 0; /* an estimate during a sweep */
 }
 
 uint32_t
-shard_live_in(struct shard *shard, const struct now *now, uint16_t slot)
+shard_live_in(struct shard *shard, const struct now *now, uint8_t database, uint16_t slot)
 {
 	shard_see_flush(shard, now);
-	return slots_count(&shard->slots, shard->fence, slot);
+	return slots_count(&shard->slots, shard->fence, database)->visible[slot];
+}
+
+uint64_t
+shard_held(const struct shard *shard, uint8_t scope)
+{
+	const uint64_t pending = shard->write_set ? write_set_count(shard->write_set) : 0;
+
+	return pending + (scope == SCOPE_ALL ? shard->items : shard->slots.in[scope - 1].items);
 }
 
 /* Every worker reads this cache line for every lookup. A store would take it from them, even of the same value. */
@@ -368,7 +378,7 @@ settle_flush(struct shard *shard, const struct now *now)
 	uint64_t below = shard_flushed_below(shard, now->wall_ms);
 
 	set_floor(shard, below);
-	count_stale(shard, below);
+	hide_flushed(shard, below);
 	return below;
 }
 
@@ -429,10 +439,8 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 		s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
 		count_items(shard, 0, (int64_t)bytes - (int64_t)old_bytes);
 	}
-	if (old->version < shard->stale_floor) {
-		shard->stale--;
+	if (old->version < shard->stale_floor)
 		taken_add(&shard->shown, position);
-	}
 	slots_replace(&shard->slots, shard->fence, old, item);
 	return true;
 }
@@ -533,7 +541,6 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 	taken_remove(&shard->taken, position);
 	taken_remove(&shard->shown, position);
 	slots_remove(&shard->slots, shard->fence, item);
-	shard->stale -= item->version < shard->stale_floor;
 	count_items(shard, -1, -(int64_t)bytes);
 }
 
@@ -607,9 +614,11 @@ put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t he
 static uint64_t
 version_of(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {
-	uint64_t below = settle_flush(shard, now), since = fence_since(shard->fence, copy->slot);
+	const struct fence *fence = shard->fence;
+	const uint8_t database = key_database(copy->key);
+	uint64_t below = settle_flush(shard, now), since = fence_below(fence, database, copy->slot);
 
-	if (copy->version < __atomic_load_n(&shard->fence->told[copy->slot], __ATOMIC_RELAXED))
+	if (copy->version < fence_higher(fence, fence->told, database, copy->slot))
 		return copy->version;
 	below = since > below ? since : below;
 	return copy->version > below ? copy->version : below;
@@ -634,9 +643,9 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 void
 shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
 {
-	__builtin_prefetch(&shard->fence->since[slot]);
-	__builtin_prefetch(&shard->fence->told[slot]);
-	__builtin_prefetch(&shard->slots.keys.visible[slot], 1);
+	__builtin_prefetch(&shard->fence->since[SCOPE_ALL][slot]);
+	__builtin_prefetch(&shard->fence->told[SCOPE_ALL][slot]);
+	__builtin_prefetch(&shard->slots.in[0].keys.visible[slot], 1);
 	ghost_prefetch(&shard->queue.ghost, digest);
 	shard_prefetch_staged(shard, digest);
 }
@@ -683,7 +692,8 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 bool
 shard_repair(struct shard *shard, const struct now *now, const struct store_copy *copy, uint64_t after)
 {
-	uint64_t floor = settle_flush(shard, now), since = fence_since(shard->fence, copy->slot);
+	const uint64_t floor = settle_flush(shard, now);
+	const uint64_t since = fence_below(shard->fence, key_database(copy->key), copy->slot);
 
 	if (!shard->staging || staged_last(shard->staging, copy->digest) > after || copy->version < floor || copy->version < since ||
 	    shard_now(shard, now, copy->key, copy->digest))

@@ -98,8 +98,7 @@ struct shard {
 	uint64_t wanted_bytes; /* a SET found no room for these; the tick makes it */
 	uint64_t wanted_until_ms;
 	uint64_t superseded_bytes; /* of staged items that a later staged write replaces: commits will free them */
-	uint64_t stale_floor;  /* items below this version, `stale` of them, were flushed and are here still */
-	uint64_t stale;
+	uint64_t stale_floor;  /* items below this version were flushed, and are not in `shown` */
 	struct swept {
 		uint64_t floor;    /* flushes up to this one were swept out */
 		uint64_t fence;    /* and so many fences */

@@ -2,34 +2,35 @@
 
 #include <stdlib.h>
 
-static bool
-tally_init(struct slot_tally *tally)
-{
-	tally->visible = calloc(2 * (size_t)SLOT_COUNT, sizeof *tally->visible);
-	tally->hidden = tally->visible ? tally->visible + SLOT_COUNT : NULL;
-	return tally->visible != NULL;
-}
+struct database_arrays {
+	uint32_t keys[2][SLOT_COUNT], expiring[2][SLOT_COUNT];
+	uint64_t fences[SLOT_COUNT];
+};
 
 enum status
 slots_init(struct slot_counts *slots, struct error *error)
 {
-	*slots = (struct slot_counts){ .fences = calloc(SLOT_COUNT, sizeof *slots->fences) };
-	if (slots->fences && tally_init(&slots->keys) && tally_init(&slots->expiring))
-		return STATUS_OK;
-	return error_set(error, STATUS_NO_MEMORY, "store: no memory to count the keys of slots");
+	struct database_arrays *arrays = calloc(DATABASE_COUNT, sizeof *arrays);
+
+	*slots = (struct slot_counts){ 0 };
+	if (!arrays)
+		return error_set(error, STATUS_NO_MEMORY, "store: no memory to count the keys of slots");
+	for (uint32_t i = 0; i < DATABASE_COUNT; i++)
+		slots->in[i] = (struct database_counts){ .keys = { arrays[i].keys[0], arrays[i].keys[1], 0 },
+			.expiring = { arrays[i].expiring[0], arrays[i].expiring[1], 0 }, .fences = arrays[i].fences };
+	return STATUS_OK;
 }
 
 void
 slots_deinit(struct slot_counts *slots)
 {
-	free(slots->keys.visible);
-	free(slots->expiring.visible);
-	free(slots->fences);
+	free(slots->in[0].keys.visible); /* the start of all arrays */
 }
 
 static void
 tally_set_visible(struct slot_tally *tally, uint32_t slot, uint32_t count)
 {
+	tally->total += (uint64_t)count - tally->visible[slot];
 	__atomic_store_n(&tally->visible[slot], count, __ATOMIC_RELAXED);
 }
 
@@ -72,28 +73,38 @@ tally_show(struct slot_tally *tally, uint32_t slot)
 }
 
 static void
-hide_slot(struct slot_counts *slots, uint32_t slot)
+hide_slot(struct database_counts *counts, uint32_t slot)
 {
-	tally_hide(&slots->keys, slot);
-	tally_hide(&slots->expiring, slot);
+	tally_hide(&counts->keys, slot);
+	tally_hide(&counts->expiring, slot);
 }
 
-/* Hides the keys of the slots that were fenced since the last call. */
-static void
-see_fences(struct slot_counts *slots, const struct fence *fence)
+static void __attribute__((noinline))
+hide_fenced(struct database_counts *counts, const struct fence *fence, uint8_t database)
 {
-	uint64_t raised = fence_raised(fence);
-
-	if (raised == slots->fenced)
-		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint64_t since = fence_since(fence, (uint16_t)slot);
+		uint64_t since = fence_below(fence, database, (uint16_t)slot);
 
-		if (since != 0 && since != slots->fences[slot])
-			hide_slot(slots, slot);
-		__atomic_store_n(&slots->fences[slot], since, __ATOMIC_RELEASE);
+		if (since == counts->fences[slot])
+			continue;
+		if (since != 0)
+			hide_slot(counts, slot);
+		__atomic_store_n(&counts->fences[slot], since, __ATOMIC_RELEASE);
 	}
-	slots->fenced = raised;
+}
+
+/* Returns a database's counts, after hiding the keys of the slots that were fenced since the last call. */
+static inline struct database_counts *
+see_fences(struct slot_counts *slots, const struct fence *fence, uint8_t database)
+{
+	struct database_counts *counts = &slots->in[database];
+	const uint64_t raised = fence_raised_for(fence, database);
+
+	if (raised != counts->fenced) {
+		hide_fenced(counts, fence, database);
+		counts->fenced = raised;
+	}
+	return counts;
 }
 
 static bool
@@ -103,35 +114,38 @@ is_visible(const struct slot_counts *slots, const struct fence *fence, const str
 }
 
 void
-slots_add(struct slot_counts *slots, const struct fence *fence, const struct item *item)
+slots_add(struct slot_counts *slots, struct fence *fence, const struct item *item)
 {
-	uint16_t slot = slot_of_key(item_key(item));
-	bool visible;
+	const uint16_t slot = slot_of_key(item_key(item));
+	const uint8_t database = key_database(item_key(item));
+	struct database_counts *counts = see_fences(slots, fence, database);
+	const bool visible = !fence_hides(fence, item);
 
-	see_fences(slots, fence);
-	visible = !fence_hides(fence, item);
+	if (database != 0)
+		fence_use_scope(fence, scope_of_database(database));
 	if (!visible)
 		slots->needs_sweep = true; /* a leader may send an item after the flush that hides it */
-	tally_add(&slots->keys, slot, visible);
+	counts->items++;
+	tally_add(&counts->keys, slot, visible);
 	if (item_expiry_ms(item) != 0)
-		tally_add(&slots->expiring, slot, visible);
+		tally_add(&counts->expiring, slot, visible);
 }
 
 void
 slots_remove(struct slot_counts *slots, const struct fence *fence, const struct item *item)
 {
-	uint16_t slot = slot_of_key(item_key(item));
-	bool visible;
+	const uint16_t slot = slot_of_key(item_key(item));
+	struct database_counts *counts = see_fences(slots, fence, key_database(item_key(item)));
+	const bool visible = is_visible(slots, fence, item);
 
-	see_fences(slots, fence);
-	visible = is_visible(slots, fence, item);
-	tally_remove(&slots->keys, slot, visible);
+	counts->items--;
+	tally_remove(&counts->keys, slot, visible);
 	if (item_expiry_ms(item) != 0)
-		tally_remove(&slots->expiring, slot, visible);
+		tally_remove(&counts->expiring, slot, visible);
 }
 
 void
-slots_replace(struct slot_counts *slots, const struct fence *fence, const struct item *old, const struct item *item)
+slots_replace(struct slot_counts *slots, struct fence *fence, const struct item *old, const struct item *item)
 {
 	if (is_visible(slots, fence, old) && !fence_hides(fence, item) &&
 	    (item_expiry_ms(old) != 0) == (item_expiry_ms(item) != 0))
@@ -143,45 +157,50 @@ slots_replace(struct slot_counts *slots, const struct fence *fence, const struct
 void
 slots_flush(struct slot_counts *slots, uint64_t floor)
 {
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		hide_slot(slots, slot);
+	for (struct database_counts *counts = slots->in; counts < slots->in + DATABASE_COUNT; counts++)
+		for (uint32_t slot = 0; counts->items > 0 && slot < SLOT_COUNT; slot++)
+			hide_slot(counts, slot);
 	__atomic_store_n(&slots->floor, floor, __ATOMIC_RELEASE);
 }
 
 void
 slots_swept(struct slot_counts *slots, const struct fence *fence, uint64_t raised)
 {
-	see_fences(slots, fence);
-	if (slots->fenced != raised || slots->needs_sweep)
+	for (uint8_t database = 0; database < DATABASE_COUNT; database++)
+		if (slots->in[database].items > 0)
+			see_fences(slots, fence, database);
+	if (fence_raised(fence) != raised || slots->needs_sweep)
 		return; /* another sweep follows */
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		tally_show(&slots->keys, slot);
-		tally_show(&slots->expiring, slot);
-	}
+	for (struct database_counts *counts = slots->in; counts < slots->in + DATABASE_COUNT; counts++)
+		for (uint32_t slot = 0; counts->items > 0 && slot < SLOT_COUNT; slot++) {
+			tally_show(&counts->keys, slot);
+			tally_show(&counts->expiring, slot);
+		}
 }
 
-uint32_t
-slots_count(struct slot_counts *slots, const struct fence *fence, uint16_t slot)
+const struct slot_tally *
+slots_count(struct slot_counts *slots, const struct fence *fence, uint8_t database)
 {
-	see_fences(slots, fence);
-	return slots->keys.visible[slot];
+	return &see_fences(slots, fence, database)->keys;
 }
 
 /* The owner hides keys only at its next write. Until then, a flush or a fence that it has not seen makes them 0. */
 void
-slots_sum(const struct slot_counts *slots, const struct fence *fence, uint64_t floor, const struct slot_set *wanted,
-    struct store_keys *sum)
+slots_sum(const struct slot_counts *slots, const struct fence *fence, uint64_t floor, uint8_t database,
+    const struct slot_set *wanted, struct store_keys *sum)
 {
-	bool fenced = fence_raised(fence) != 0;
+	const struct database_counts *counts = &slots->in[database];
+	const bool fenced = fence_raised_for(fence, database) != 0;
 
 	if (floor > __atomic_load_n(&slots->floor, __ATOMIC_ACQUIRE))
 		return;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		if (wanted && !slot_set_has(wanted, (uint16_t)slot))
 			continue;
-		if (fenced && fence_since(fence, slot) > __atomic_load_n(&slots->fences[slot], __ATOMIC_ACQUIRE))
+		if (fenced && fence_below(fence, database, (uint16_t)slot) >
+		    __atomic_load_n(&counts->fences[slot], __ATOMIC_ACQUIRE))
 			continue;
-		sum->keys += __atomic_load_n(&slots->keys.visible[slot], __ATOMIC_RELAXED);
-		sum->expiring += __atomic_load_n(&slots->expiring.visible[slot], __ATOMIC_RELAXED);
+		sum->keys += __atomic_load_n(&counts->keys.visible[slot], __ATOMIC_RELAXED);
+		sum->expiring += __atomic_load_n(&counts->expiring.visible[slot], __ATOMIC_RELAXED);
 	}
 }

@@ -547,7 +547,7 @@ shard_restage(struct shard *shard, const struct now *now, struct view key, uint6
 }
 
 bool
-staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
+staged_flush(struct shard *shard, enum change_kind kind, uint8_t scope, const struct slot_set *slots, uint64_t version,
     uint64_t due_ms)
 {
 	struct item *item =
@@ -557,6 +557,7 @@ staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *
 		return false;
 	item->version = version;
 	item_set_expiry_ms(item, due_ms);
+	item_set_client_flags(item, scope);
 	append_write(shard->staging, (struct staged_write){ .item = item, .version = version, .kind = (uint8_t)kind,
 	    .drops = true, .ended = true });
 	if (slot_set_any(slots)) {
@@ -631,5 +632,6 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 		return;
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
 		.kind = write->kind, .joined = write->joined,
+		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,
 		.outcome = write->numbered ? &staged->outcomes[number & (staged->limit - 1)] : NULL };
 }

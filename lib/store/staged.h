@@ -37,7 +37,10 @@ enum { STAGED_LARGE_LEN = 1024 };
 
 /* Writes are counted from 1. */
 struct staged_write {
-	/* SET: the new item. Removal: the last item, or one that only holds the key. Flush: its key holds the slots. */
+	/*
+	 * SET: the new item. Removal: the last item, or one that only holds the key. Flush: its key holds the slots,
+	 * and its client flags the scope.
+	 */
 	struct item *item;
 	uint64_t digest;
 	uint64_t older_by_key;      /* the previous write with the same low bits of the digest */
@@ -101,8 +104,8 @@ bool staged_forget(struct shard *shard, uint64_t digest, struct view key);
  * other slots by the time the write is sent to replicas. With CHANGE_FLUSH_LATER it stages the slots' deadline `due_ms`
  * instead. Call it before any reader can see the effect. Returns false if there is no room now.
  */
-bool staged_flush(struct shard *shard, enum change_kind kind, const struct slot_set *slots, uint64_t version,
-    uint64_t due_ms);
+bool staged_flush(struct shard *shard, enum change_kind kind, uint8_t scope, const struct slot_set *slots,
+    uint64_t version, uint64_t due_ms);
 
 /* For the control core. */
 uint64_t staged_submitted(const struct staged *staged);

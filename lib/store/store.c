@@ -298,7 +298,7 @@ store_flush_staged(struct store *store, uint32_t shard, const struct now *now, u
 	struct slot_set all;
 
 	memset(&all, 0xff, sizeof all);
-	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, &all, 0, 0))
+	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, SCOPE_ALL, &all, 0, 0))
 		return false;
 	store_flush(store, now, when_ms);
 	return true;
@@ -345,17 +345,17 @@ store_fence(struct store *store, const struct slot_set *slots)
 {
 	if (slot_set_count(slots) == 0)
 		return;
-	fence_raise(store->fence, slots, store_next_fence(store));
+	fence_raise(store->fence, SCOPE_ALL, slots, store_next_fence(store));
 	__atomic_fetch_add(&store->fence->moves, 1, __ATOMIC_RELEASE);
 }
 
 void
-store_fence_below(struct store *store, const struct slot_set *slots, uint64_t version)
+store_fence_below(struct store *store, uint8_t scope, const struct slot_set *slots, uint64_t version)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_set_has(slots, (uint16_t)slot))
-			fence_lift(&store->fence->told[slot], version);
-	fence_raise(store->fence, slots, version);
+			fence_lift(&store->fence->told[scope][slot], version);
+	fence_raise(store->fence, scope, slots, version);
 }
 
 uint64_t
@@ -365,9 +365,28 @@ store_highest_fence(const struct store *store)
 }
 
 uint64_t
-store_fence_of(const struct store *store, uint16_t slot)
+store_fence_of(const struct store *store, uint8_t scope, uint16_t slot)
 {
-	return fence_since(store->fence, slot);
+	return fence_since(store->fence, scope, slot);
+}
+
+uint64_t
+store_last_fence_of(const struct store *store, uint16_t slot)
+{
+	uint64_t last = 0;
+
+	for (uint32_t left = fence_scopes(store->fence); left != 0; left &= left - 1) {
+		const uint64_t since = fence_since(store->fence, (uint8_t)__builtin_ctz(left), slot);
+
+		last = since > last ? since : last;
+	}
+	return last;
+}
+
+uint32_t
+store_scopes(const struct store *store)
+{
+	return fence_scopes(store->fence);
 }
 
 /* Readers may act on a fence as soon as `newest` has it, which is before it is counted. */
@@ -380,18 +399,21 @@ store_fence_stamp(const struct store *store)
 void
 store_unfence(struct store *store, uint16_t slot)
 {
-	__atomic_store_n(&store->fence->told[slot], 0, __ATOMIC_RELAXED);
-	__atomic_store_n(&store->fence->since[slot], 0, __ATOMIC_RELAXED);
+	for (uint32_t left = fence_scopes(store->fence); left != 0; left &= left - 1) {
+		__atomic_store_n(&store->fence->told[__builtin_ctz(left)][slot], 0, __ATOMIC_RELAXED);
+		__atomic_store_n(&store->fence->since[__builtin_ctz(left)][slot], 0, __ATOMIC_RELAXED);
+	}
 }
 
 bool
-store_flush_slots(struct store *store, uint32_t shard, const struct slot_set *slots, uint64_t version)
+store_flush_slots(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots, uint64_t version)
 {
 	if (version == 0)
 		version = store_next_fence(store);
-	if (!staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, slots, version, 0))
+	if (store->shards[shard].staging &&
+	    !staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, scope, slots, version, 0))
 		return false;
-	fence_flush(store->fence, slots, version);
+	fence_flush(store->fence, scope, slots, version);
 	return true;
 }
 
@@ -463,14 +485,16 @@ store_trim(struct store *store)
 }
 
 struct store_keys
-store_count_keys(struct store *store, const struct now *now, const struct slot_set *slots)
+store_count_keys(struct store *store, const struct now *now, uint8_t database, const struct slot_set *slots)
 {
 	struct store_keys sum = { 0, 0 };
 
+	if (database != 0 && !(store_scopes(store) >> scope_of_database(database) & 1))
+		return sum;
 	for (uint32_t i = 0; i < store_shard_count(store); i++) {
 		const struct shard *shard = store_shard(store, i);
 
-		slots_sum(&shard->slots, shard->fence, shard_flushed_below(shard, now->wall_ms), slots, &sum);
+		slots_sum(&shard->slots, shard->fence, shard_flushed_below(shard, now->wall_ms), database, slots, &sum);
 	}
 	return sum;
 }

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/limits.h"
+#include "base/database.h"
 #include "base/event_ring.h"
 #include "base/eviction_policy.h"
 #include "base/now.h"
@@ -197,8 +197,8 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
  * changes here. False: there is no room. While staging is off, nothing happens.
  */
 bool shard_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
-/* Versions below this are flushed in a slot. Any thread. */
-uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint16_t slot);
+/* Versions below this are flushed in a database and a slot. Any thread. */
+uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
 uint64_t store_evictions(const struct store *store, uint32_t shard);
 /* Whether a key may be missing here that nobody has removed: something was evicted, or found no room. Any thread. */
@@ -224,6 +224,7 @@ struct store_change {
 	uint64_t version;        /* SET: the item's; FLUSH: versions below it are gone; DELETE: the last one that the shard gave */
 	uint16_t slot;           /* but for FLUSH */
 	uint8_t kind;            /* enum change_kind */
+	uint8_t scope;           /* of a FLUSH */
 	bool joined;             /* it is in one group with the change before it (shard_group) */
 	const struct outcome *outcome; /* of the numbered write that made the change; NULL: it had no number. OUTCOME: that is all there is to tell */
 };
@@ -304,22 +305,26 @@ void shard_follow(struct shard *shard, uint64_t version) ON_WORKER;
 uint32_t shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t *position, uint32_t *steps) ON_WORKER;
 
 /*
- * Flushes when nodes hold copies. store_flush() is not for them: it hides what is older than a moment by this node's clock, and another node's
- * clock may be behind.
+ * Flushes of one database, and all flushes when nodes hold copies. store_flush() is not for the latter: it hides what
+ * is older than a moment by this node's clock, and another node's clock may be behind.
  */
 /*
- * Owner of this shard, which stages. What is in these slots is gone; that is a write of the shard, so that replicas do the same.
+ * Owner of this shard. What these slots have in a scope is gone; if the shard stages, that is one of its writes.
  * version: only what is below it, for a flush that some owners may have missed; 0: everything. False: there is no room for it now.
  */
-bool store_flush_slots(struct store *store, uint32_t shard, const struct slot_set *slots, uint64_t version) ON_WORKER;
+bool store_flush_slots(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots,
+    uint64_t version) ON_WORKER;
 /* Any thread. What is in these slots below a version is gone, says their leader. */
-void store_fence_below(struct store *store, const struct slot_set *slots, uint64_t version);
+void store_fence_below(struct store *store, uint8_t scope, const struct slot_set *slots, uint64_t version);
 /* No slot hides this version or a higher one. 0: there has been no fence. */
 uint64_t store_highest_fence(const struct store *store);
 /* Any thread. A version above that of every item, fence and deadline. */
 uint64_t store_next_fence(const struct store *store);
-/* Any thread. A slot's fence, and a number that changes when any fence is raised. */
-uint64_t store_fence_of(const struct store *store, uint16_t slot);
+/* Any thread. A bit for each scope that has had a fence, and for each database but 0 that has had a key. */
+uint32_t store_scopes(const struct store *store);
+/* Any thread. A slot's fence in one scope, its highest one, and a number that changes when any fence is raised. */
+uint64_t store_fence_of(const struct store *store, uint8_t scope, uint16_t slot);
+uint64_t store_last_fence_of(const struct store *store, uint16_t slot);
 uint64_t store_fence_stamp(const struct store *store);
 /* Owner of the slot's items, which were all removed: items may come with any version. */
 void store_unfence(struct store *store, uint16_t slot);
@@ -353,10 +358,12 @@ uint32_t shard_moved_below(const struct shard *shard) ON_WORKER;
 uint32_t shard_random_position(const struct shard *shard, uint64_t random) ON_WORKER;
 /* Owner. The first position from here on that holds an item not flushed, if only one that has expired; shard_positions(): there is none. */
 uint32_t shard_walk_from(const struct shard *shard, uint32_t position) ON_WORKER;
-/* Owner. Items that are there: not flushed; those that have expired or are behind a fence count until they are taken back. */
-uint64_t shard_live(struct shard *shard, const struct now *now) ON_WORKER;
+/* Owner. The keys of a database. Those that have expired count until they are taken back. */
+uint64_t shard_live(struct shard *shard, const struct now *now, uint8_t database) ON_WORKER;
 /* ... and of these the ones whose keys are in a slot. */
-uint32_t shard_live_in(struct shard *shard, const struct now *now, uint16_t slot) ON_WORKER;
+uint32_t shard_live_in(struct shard *shard, const struct now *now, uint8_t database, uint16_t slot) ON_WORKER;
+/* Owner. A walk finds at most this many items of a scope. */
+uint64_t shard_held(const struct shard *shard, uint8_t scope) ON_WORKER;
 /* The next live item, or NULL when steps or positions are used up. */
 const struct item *shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps) ON_WORKER;
 /* Takes back what has expired, was flushed or fenced; returns how many items. */
@@ -399,7 +406,15 @@ void store_stats(struct store *store, struct shard_stats *sum);
 struct store_keys {
 	uint64_t keys, expiring; /* `expiring` of the keys have an expiry */
 };
-/* Counts the keys of some slots (NULL: all) in all shards. An expired key counts until it is reclaimed. Any thread. */
-struct store_keys store_count_keys(struct store *store, const struct now *now, const struct slot_set *slots);
+/* Counts a database's keys of some slots (NULL: all). An expired key counts until it is reclaimed. Any thread. */
+struct store_keys store_count_keys(struct store *store, const struct now *now, uint8_t database,
+    const struct slot_set *slots);
+
+/* Any thread. Whether the store has had something that nodes below FEATURE_DATABASES would misread. */
+static inline bool
+store_uses_databases(const struct store *store)
+{
+	return (store_scopes(store) & ~(1u << SCOPE_ALL)) != 0;
+}
 
 #endif

@@ -27,7 +27,7 @@ struct write_set {
 	struct shard *shard;
 	struct write_set_usage usage;
 	uint64_t private_bytes; /* without those of replaced items */
-	uint64_t hidden_below;  /* when it was opened */
+	uint64_t flush_stamp;   /* when it was opened */
 	struct demand demand;   /* likewise */
 	uint64_t version;       /* of all its items, once it is prepared */
 	uint32_t count, replaced_count;
@@ -53,6 +53,14 @@ write_set_destroy(struct write_set *set)
 	free(set);
 }
 
+/* Changes with every flush that may hide one of the set's keys, in whatever database. */
+static uint64_t
+flush_stamp(const struct write_set *set, const struct now *now)
+{
+	return shard_hidden_below(set->shard, now, 0, set->slot) +
+	    __atomic_load_n(&set->shard->fence->database_steps, __ATOMIC_ACQUIRE);
+}
+
 void
 write_set_open(struct write_set *set, struct shard *shard, const struct now *now, uint16_t slot)
 {
@@ -62,7 +70,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->slot = slot;
 	set->usage = (struct write_set_usage){ 0 };
 	set->private_bytes = 0;
-	set->hidden_below = shard_hidden_below(shard, now, slot);
+	set->flush_stamp = flush_stamp(set, now);
 	set->demand = shard->demand;
 	shard->write_set = set;
 }
@@ -267,12 +275,20 @@ write_set_added(const struct write_set *set, uint32_t index)
 }
 
 int64_t
-write_set_growth(const struct write_set *set)
+write_set_growth(const struct write_set *set, const struct now *now, uint8_t database)
 {
+	const uint64_t flushed_below = shard_flushed_below(set->shard, now->wall_ms);
 	int64_t growth = 0;
 
-	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++)
-		growth += (entry->action != ACTION_REMOVE) - is_listed(set, entry);
+	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++) {
+		const struct item *old;
+		uint32_t position;
+
+		if (key_database(item_key(entry->item)) != database)
+			continue;
+		old = staged_find(set->shard, entry->digest, item_key(entry->item), &position);
+		growth += (entry->action != ACTION_REMOVE) - (old && !shard_hides(set->shard, old, flushed_below));
+	}
 	return growth;
 }
 
@@ -350,7 +366,7 @@ write_set_prepare(struct write_set *set, const struct now *now)
 		set->version = shard_fresh_version(set->shard, now);
 	}
 	/* After the version is taken, so that a later flush hides what was computed from flushed items. */
-	if (shard_hidden_below(set->shard, now, set->slot) != set->hidden_below)
+	if (flush_stamp(set, now) != set->flush_stamp)
 		fail(set, WRITE_SET_BUSY);
 	return set->usage.state;
 }

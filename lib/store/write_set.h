@@ -71,7 +71,7 @@ struct item *write_set_newest(const struct write_set *set, struct item *item);
 /* The item of the key that was written as number `index`, if a walk through the table does not come to that key. */
 struct item *write_set_added(const struct write_set *set, uint32_t index);
 /* By how much the set changes shard_live(). */
-int64_t write_set_growth(const struct write_set *set);
+int64_t write_set_growth(const struct write_set *set, const struct now *now, uint8_t database);
 /* The shard had no memory for an item of this size. */
 enum store_result write_set_refuse(struct write_set *set, uint64_t bytes);
 

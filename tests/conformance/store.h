@@ -780,7 +780,7 @@ taking_expired_items_back_costs_what_has_expired(void **state)
 	fill(store, now, "hour", 5000, 1, now.wall_ms + 3600000);
 	assert_int_equal(shard_expire(shard, &later, &position, &steps), 20);
 	assert_int_equal(position, shard_positions(shard));
-	assert_int_equal(shard_live(shard, &later), 10000);
+	assert_int_equal(shard_live(shard, &later, 0), 10000);
 	store_flush(store, &later, 0);
 	position = 0;
 	steps = UINT32_MAX;
@@ -818,7 +818,7 @@ the_keys_of_a_slot_are_counted(void **state)
 
 			slot_set_add(&slots, slot);
 			store_fence(store, &slots);
-			assert_int_equal(shard_live_in(shard, &now, slot), 0);
+			assert_int_equal(shard_live_in(shard, &now, 0, slot), 0);
 		}
 		if (i % 100 == 0)
 			settle(store, now);
@@ -828,7 +828,7 @@ the_keys_of_a_slot_are_counted(void **state)
 
 			while ((item = shard_walk(shard, &now, &position, &steps)))
 				count += slot_of_key(item_key(item)) == slot;
-			assert_int_equal(shard_live_in(shard, &now, slot), count);
+			assert_int_equal(shard_live_in(shard, &now, 0, slot), count);
 		}
 	}
 	store_destroy(store);

@@ -1,5 +1,8 @@
 """Options of the differential tests: what is compared, and how much of it."""
 import os
+import zlib
+
+import resp_ends
 
 
 def pytest_addoption(parser):
@@ -9,6 +12,14 @@ def pytest_addoption(parser):
                     "with one worker, with several, and two or three nodes")
     group.addoption("--seed", type=int, default=os.environ["TEST_SEED"], help="seed of the random conversations")
     group.addoption("--conversations", type=int, default=80, help="random conversations (about 100 commands each)")
+    group.addoption("--database", type=int, help="the database of Redis connections; default: 0 or 1 for each file, "
+                    "by the seed")
+
+
+def pytest_runtest_setup(item):
+    chosen = item.config.getoption("--database")
+    by_seed = (zlib.crc32(item.path.name.encode()) + item.config.getoption("--seed")) % 2
+    resp_ends.database = by_seed if chosen is None else chosen
 
 
 def pytest_configure(config):

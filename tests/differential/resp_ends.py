@@ -8,6 +8,7 @@ import time
 from ends import ROOT, ended_on_failure, free_port
 
 HERE = "127.0.0.1"
+database = 0  # that every new connection selects; conftest.py sets it
 
 
 def command(*args):
@@ -50,6 +51,8 @@ class End:
         self.left = b""
         self.socket = socket.create_connection(address)
         self.socket.settimeout(60)
+        if database:
+            self.ask("SELECT", database)
 
     def close(self):
         self.socket.close()
@@ -110,7 +113,7 @@ def start_redis(*options):
     for _ in range(5):
         port = free_port()
         process = subprocess.Popen([program, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-                                    "--maxmemory-policy", "allkeys-lfu", "--databases", "1", "--dir", "/tmp",
+                                    "--maxmemory-policy", "allkeys-lfu", "--dir", "/tmp",
                                     "--slowlog-log-slower-than", "-1", "--hz", "500",
                                     # So Redis keeps the fields of any hash in their order, as a node does.
                                     "--hash-max-listpack-entries", "100000", "--hash-max-listpack-value", "2000000", *options],

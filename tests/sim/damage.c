@@ -35,7 +35,7 @@ damage_shard(const struct replication *copies, struct workers *workers, uint32_t
 	while (position < shard_positions(shard)) {
 		uint32_t steps = 1;
 		const struct item *item = shard_walk(shard, &now, &position, &steps);
-		uint8_t bytes[RESP_KEY_LEN_MAX];
+		uint8_t bytes[STORED_KEY_LEN_MAX];
 		struct view key;
 
 		if (!item || item_expiry_ms(item) != 0 || !is_replica(copies, slot_of_key(item_key(item))))

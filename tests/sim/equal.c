@@ -52,7 +52,7 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			listed++;
 		}
 	}
-	counted = store_count_keys(workers->store, &now, NULL);
+	counted = store_count_keys(workers->store, &now, 0, NULL);
 	if (counted.keys - counted.expiring != listed)
 		sim_fail(sim, "n%u counts %llu keys without an expiry, but holds %llu", node + 1u,
 		    (unsigned long long)(counted.keys - counted.expiring), (unsigned long long)listed);

@@ -269,6 +269,7 @@ node_publish(struct node *node, uint64_t epoch)
 		CHECK(ring_topology_add(topology, &member));
 		member_introduce(&node->cluster, &all.nodes[i]);
 	}
+	node->cluster.authority.levels.founder = FEATURE_LATEST;
 	cluster_says(node, (struct cluster_action){ .kind = CLUSTER_TOPOLOGY });
 	reclaim_quiescent();
 	core_run(node);

@@ -35,7 +35,7 @@ static enum status
 add_item(uint32_t key_len, uint32_t value_len)
 {
 	return archive_add(&archive, &(struct archive_item){ view_of(pattern, key_len), view_of(pattern, value_len),
-	    ~key_len, UINT64_MAX - value_len }, &error);
+	    ~key_len, UINT64_MAX - value_len, (uint8_t)(key_len % DATABASE_COUNT) }, &error);
 }
 
 /* Two blocks of one item each, which have the same length, and a block with the end record. */
@@ -88,6 +88,7 @@ items_of_every_size_are_read_as_written(void **state)
 		assert_true(view_equal(item.key, view_of(pattern, lens[i][0])));
 		assert_true(view_equal(item.value, view_of(pattern, lens[i][1])));
 		assert_true(item.flags == ~lens[i][0] && item.expires_at_ms == UINT64_MAX - lens[i][1]);
+		assert_int_equal(item.database, lens[i][0] % DATABASE_COUNT);
 	}
 	assert_int_equal(archive_next(&archive, &item, &error), ARCHIVE_END);
 	assert_true(archive.begun_ms == 1000 && archive.ended_ms == 2000 && archive.blocks == 2);
@@ -159,9 +160,9 @@ a_later_release_is_named(void **state)
 		expect_later_release(i == 0 ? "format 2" : "flags 2");
 		begin_writing(1000);
 		assert_int_equal(add_item(3, 5), STATUS_OK);
-		archive.records[i] = 3;
+		archive.records[i] = 16;
 		end_writing();
-		expect_later_release(i == 0 ? "record 3" : "database 3");
+		expect_later_release(i == 0 ? "record 16" : "database 16");
 	}
 }
 

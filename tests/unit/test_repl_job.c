@@ -571,7 +571,7 @@ all_items_of_some_slots_are_read_out_in_parts(void **state)
 	}
 	for (uint32_t w = 0; w < WORKERS; w++)
 		assert_true(resync_to(w, &slots, replica, w == 0 ? 1 : 64 << 10) > (w == 0 ? COUNT / 8 : 1));
-	assert_true(shard_live(store_shard(replica, 0), &rig.now) >= expected);
+	assert_true(shard_live(store_shard(replica, 0), &rig.now, 0) >= expected);
 	store_destroy(replica);
 }
 
@@ -737,7 +737,7 @@ an_evicted_key_is_repaired_unless_it_was_written_since(void **state)
 	assert_false(repair(key, written)); /* asked before it was deleted */
 	written = shard_written(serve_of(0)->shard);
 	memset(&all, 0xff, sizeof all);
-	assert_true(store_flush_slots(rig.store, 0, &all, 0));
+	assert_true(store_flush_slots(rig.store, 0, SCOPE_ALL, &all, 0));
 	assert_false(repair(key, written + 1));
 	settle();
 }

@@ -155,8 +155,8 @@ a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
 	own = repl.own;
 	assert_true(slot_set_count(&own) > SLOT_COUNT / NODES / 2);
 	shard_stage(store_shard(store, 0), true);
-	assert_true(store_flush_slots(store, 0, &own, 0));
-	assert_true(store_flush_slots(store, 0, &own, 0));
+	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &own, 0));
+	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &own, 0));
 	shard_submit(store_shard(store, 0));
 	table(SELF, false);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
@@ -286,7 +286,7 @@ writes_do_not_wait_for_a_resynced_node_that_is_gone(void **state)
 	peer->resync = RESYNC_DONE;
 	peer->resync_slots = peer->missing;
 	shard_stage(store_shard(store, 0), true);
-	assert_true(store_flush_slots(store, 0, &repl.own, 0));
+	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &repl.own, 0));
 	shard_submit(store_shard(store, 0));
 	deliver(LEADER);
 	assert_int_equal(repl.commit[0], 0); /* the next table may list the peer as in sync */
@@ -452,7 +452,7 @@ a_lost_comparison_does_not_make_a_replica_silent(void **state)
 	now.mono_ns += 10 * NS_PER_SEC;
 	run_jobs(0, 0, NULL);
 	shard_stage(store_shard(store, 0), true);
-	assert_true(store_flush_slots(store, 0, &repl.own, 0));
+	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &repl.own, 0));
 	shard_submit(store_shard(store, 0));
 	for (struct replication_post post; replication_post(&repl, now, &post);)
 		replication_posted(&repl, now, true);

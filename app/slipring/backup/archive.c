@@ -83,7 +83,7 @@ put_record(struct archive *archive, enum record_kind kind, const struct archive_
 	    writer_of(archive->records + archive->records_len, ARCHIVE_RECORDS_MAX - archive->records_len);
 
 	writer_u8(&out, (uint8_t)kind);
-	writer_u8(&out, 0); /* the database */
+	writer_u8(&out, item->database);
 	writer_le16(&out, (uint16_t)item->key.len);
 	writer_le32(&out, item->value.len);
 	writer_le32(&out, item->flags);
@@ -214,10 +214,9 @@ read_record(struct archive *archive, uint8_t *kind, struct archive_item *item, s
 	struct reader in =
 	    reader_of(archive->records + archive->records_read, archive->records_len - archive->records_read);
 	uint32_t key_len, value_len;
-	uint8_t database;
 
 	*kind = reader_u8(&in);
-	database = reader_u8(&in);
+	item->database = reader_u8(&in);
 	key_len = reader_le16(&in);
 	value_len = reader_le32(&in);
 	item->flags = reader_le32(&in);
@@ -229,7 +228,7 @@ read_record(struct archive *archive, uint8_t *kind, struct archive_item *item, s
 		return fail_damaged(archive, "has a record with an impossible length", error);
 	if (*kind != KIND_ITEM && *kind != KIND_END)
 		return fail_unknown(archive, "the kind of record", *kind, error);
-	return database == 0 ? STATUS_OK : fail_unknown(archive, "database", database, error);
+	return item->database < DATABASE_COUNT ? STATUS_OK : fail_unknown(archive, "database", item->database, error);
 }
 
 static enum status

@@ -35,6 +35,7 @@ struct archive_item {
 	struct view key, value;
 	uint32_t flags;
 	uint64_t expires_at_ms; /* since 1970; 0: never */
+	uint8_t database;       /* the key has no prefix for it */
 };
 
 struct archive {

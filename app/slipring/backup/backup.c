@@ -153,7 +153,7 @@ save_item(struct backup *backup)
 	int code = repeat_request(backup, request_item);
 	const struct archive_item item = { .key = view_of(record->key, (uint32_t)record->key_len),
 		.value = view_of(record->value, (uint32_t)record->value_len), .flags = record->flags,
-		.expires_at_ms = record->expires_at_ms };
+		.expires_at_ms = record->expires_at_ms, .database = record->database };
 	struct error error;
 
 	if (code != EXIT_OK)
@@ -202,7 +202,7 @@ run_pass(struct backup *backup)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	backup->passes++;
 	backup->missing = 0;
-	backup->listing = (struct listing){ .cli = cli, .is_impatient = true };
+	backup->listing = (struct listing){ .cli = cli, .goes_on = true, .is_impatient = true };
 	task_step(&backup->task, "backup", "saved");
 	while (code == EXIT_OK && !backup->listing.ended) {
 		show_progress(backup);

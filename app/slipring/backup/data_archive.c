@@ -8,13 +8,14 @@
 static void
 print_item(const struct cli *cli, const struct archive *archive, const struct archive_item *item)
 {
-	char date[DATE_SIZE], *key;
+	char date[DATE_SIZE], database[DATABASE_NOTE_SIZE], *key;
 	json_t *object;
 
 	if (cli->json) {
 		object = json_pack("{s:s}", "kind", "set");
 		json_set_number(object, "block", archive->blocks);
 		json_set_bytes(object, "key", item->key.data, item->key.len);
+		json_set_number(object, "database", item->database);
 		json_set_bytes(object, "value", item->value.data, item->value.len);
 		json_set_number(object, "flags", item->flags);
 		json_set_number(object, "expires_ms", item->expires_at_ms);
@@ -22,8 +23,8 @@ print_item(const struct cli *cli, const struct archive *archive, const struct ar
 		return;
 	}
 	key = text_shown(item->key.data, item->key.len, "");
-	printf("%llu\tset\t%s\t%u bytes, expires %s\n", (unsigned long long)archive->blocks, key, item->value.len,
-	    format_date(item->expires_at_ms, date));
+	printf("%llu\tset\t%s\t%u bytes, expires %s%s\n", (unsigned long long)archive->blocks, key, item->value.len,
+	    format_date(item->expires_at_ms, date), database_note(item->database, database));
 	free(key);
 }
 

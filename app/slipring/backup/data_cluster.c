@@ -219,8 +219,12 @@ data_print_flush(const struct cli *cli, uint64_t block, const struct change *cha
 	if (is_delayed) {
 		json_set_number(object, "due_ms", date_ms);
 		snprintf(details, sizeof details, "\tdue %s", format_date(date_ms, date));
-	} else {
+	} else if (change->scope == SCOPE_ALL) {
 		snprintf(details, sizeof details, "\tversions below %llu", (unsigned long long)change->version);
+	} else {
+		json_set_number(object, "database", change->scope - 1u);
+		snprintf(details, sizeof details, "\tversions below %llu\tdatabase %u",
+		    (unsigned long long)change->version, change->scope - 1u);
 	}
 	print_slots(cli, object, change->key, details);
 }

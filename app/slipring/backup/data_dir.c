@@ -37,10 +37,12 @@ is_flushed(const struct log_reader *reader, const struct change *change)
 static void
 print_record_json(const struct log_reader *reader, const struct log_block *block, const struct change *change)
 {
+	const struct view name = key_name(change->key);
 	json_t *object = json_pack("{s:s}", "kind", change->kind == CHANGE_SET ? "set" : "delete");
 
 	json_set_number(object, "block", block->number);
-	json_set_bytes(object, "key", change->key.data, change->key.len);
+	json_set_bytes(object, "key", name.data, name.len);
+	json_set_number(object, "database", key_database(change->key));
 	if (change->kind == CHANGE_SET) {
 		json_set_bytes(object, "value", change->value.data, change->value.len);
 		json_set_number(object, "flags", change->client_flags);
@@ -56,15 +58,17 @@ print_record_json(const struct log_reader *reader, const struct log_block *block
 static void
 print_record(const struct log_reader *reader, const struct log_block *block, const struct change *change)
 {
-	char *key = text_shown(change->key.data, change->key.len, ""), date[DATE_SIZE];
+	const struct view name = key_name(change->key);
+	char *key = text_shown(name.data, name.len, ""), date[DATE_SIZE], database[DATABASE_NOTE_SIZE];
 
+	database_note(key_database(change->key), database);
 	if (change->kind == CHANGE_SET)
-		printf("%llu\tset\t%s\t%u bytes, expires %s%s\n", (unsigned long long)block->number, key,
+		printf("%llu\tset\t%s\t%u bytes, expires %s%s%s\n", (unsigned long long)block->number, key,
 		    change->value.len, format_date(date_of(&reader->stamp, change->expiry_ms), date),
-		    is_flushed(reader, change) ? ", flushed" : "");
+		    is_flushed(reader, change) ? ", flushed" : "", database);
 	else
-		printf("%llu\tdelete\t%s%s\n", (unsigned long long)block->number, key,
-		    change_is_eviction(change) ? "\tevicted" : "");
+		printf("%llu\tdelete\t%s%s%s\n", (unsigned long long)block->number, key,
+		    change_is_eviction(change) ? "\tevicted" : "", database);
 	free(key);
 }
 

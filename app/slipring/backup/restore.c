@@ -31,7 +31,7 @@ fail_archive(const struct cli *cli, const struct error *error)
 static int
 require_empty(struct cli *cli)
 {
-	struct listing listing = { .cli = cli };
+	struct listing listing = { .cli = cli, .goes_on = true };
 	int code;
 
 	do {
@@ -72,6 +72,7 @@ store_item(struct put *put, const struct archive_item *item, uint64_t number)
 		return;
 	memcpy(record->key, item->key.data, item->key.len);
 	record->key_len = item->key.len;
+	record->database = item->database;
 	record_copy_value(record, item->value.data, item->value.len);
 	record->flags = item->flags;
 	record->ttl_ms = 0;
@@ -97,7 +98,7 @@ store_items(struct restore *restore)
 		store_item(put, &item, archive->items);
 		task_show(&restore->task, archive->items, total, put->stored);
 	}
-	slipring_flush(restore->cli->cache);
+	put_flush(put);
 	if (found == ARCHIVE_FAILED)
 		return fail_archive(restore->cli, &error);
 	if (put->failed_line)

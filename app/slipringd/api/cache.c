@@ -60,7 +60,7 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 static bool
 needs_ask(const struct cache_op *op)
 {
-	return op->op == OP_KEYS || op->key.len > KEY_LEN_MAX;
+	return op->op == OP_KEYS || op->key.len > KEY_LEN_MAX || op->database != 0;
 }
 
 static bool
@@ -115,7 +115,7 @@ next_request(const struct cache_op *op)
 	bool good = op->status == OP_STATUS_OK;
 	struct request request = { .op = (uint8_t)op->op, .key = op->key, .slot = op->slot, .value = op->value,
 		.flags = op->flags, .version = op->version, .client_flags = op->client_flags, .expiry_ms = op->ttl_ms,
-		.handle = op->cursor, .length = op->limit };
+		.handle = op->cursor, .length = op->limit, .database = op->database };
 
 	if (op->way.step == STEP_BYTES)
 		return bytes_request(op);
@@ -419,7 +419,7 @@ begin(struct cache_job *job, struct cache_op *op)
 	op->way.step = STEP_FIRST;
 	if (!op_has_key(op->op))
 		return true;
-	if (op->key.len == 0 || op->key.len > (op->long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX))
+	if (!key_name_is_valid(op->key, op->long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX))
 		op->status = OP_STATUS_BAD_KEY;
 	else if (op->value.len > VALUE_LEN_MAX)
 		op->status = OP_STATUS_TOO_LARGE;

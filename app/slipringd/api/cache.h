@@ -46,6 +46,7 @@ struct cache_op {
 	uint64_t ttl_ms;       /* SET: 0 never; afterwards, of GET and META, what is left, UINT64_MAX never */
 	uint32_t client_flags; /* SET; afterwards the item's */
 	bool here;             /* GET, META: what this very node holds, whoever leads the key's slot */
+	uint8_t database;      /* of the key, or of a listing */
 	bool long_key;         /* the key may have up to RESP_KEY_LEN_MAX bytes */
 	/* afterwards */
 	int status;            /* enum op_status, or CACHE_TIMEOUT */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/database.h"
 #include "base/outq.h"
 #include "proto/ask.h"
 
@@ -24,15 +25,17 @@ copy_view(uint8_t *to, struct view from)
 bool
 cache_ask_compose(struct mail *mail, const struct request *request, const struct now *now)
 {
-	struct single_ask *single = malloc(sizeof *single + request->key.len + request->value.len);
+	const uint32_t key_size = DATABASE_PREFIX_LEN + request->key.len;
+	struct single_ask *single = malloc(sizeof *single + key_size + request->value.len);
 
 	if (!single)
 		return false;
 	single->ask = (struct ask){ .count = 1, .requests = &single->request, .responses = &single->response };
 	single->response = (struct response){ .status = OP_STATUS_BUSY }; /* stays if nobody executes the request */
 	single->request = *request;
-	single->request.key = copy_view(single->bytes, request->key);
-	single->request.value = copy_view(single->bytes + request->key.len, request->value);
+	single->request.key = request->database == 0 ? copy_view(single->bytes, request->key) :
+	    key_in_database(single->bytes, request->database, request->key);
+	single->request.value = copy_view(single->bytes + key_size, request->value);
 	if (request->expiry_ms != 0)
 		single->request.expiry_ms = expiry_at((int64_t)(now->wall_ms + request->expiry_ms));
 	if (request->op == OP_KEYS) {

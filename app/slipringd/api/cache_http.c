@@ -8,6 +8,7 @@
 #include "base/now.h"
 #include "control/base64.h"
 #include "proto/level.h"
+#include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/replicas.h"
 
@@ -227,14 +228,17 @@ read_long_keys(const struct http_request *request, struct http_reply *reply, boo
 
 /* An errand of one operation on the path's key; NULL and the reply filled when there is none. */
 static struct errand *
-errand_of_key(const struct http_request *request, struct http_reply *reply, enum op op)
+errand_of_key(const struct api_view *view, const struct http_request *request, struct http_reply *reply, enum op op)
 {
 	struct errand *errand;
 	uint32_t len_max;
 	uint16_t flags;
+	uint8_t database;
 	bool long_key;
 
 	if (!read_consistency(request, reply, &flags) || !read_long_keys(request, reply, &long_key) ||
+	    !api_read_database(request, reply, &database) ||
+	    !api_require_database(view, database, op == OP_SET, reply) ||
 	    (op_is_write(op) && !api_read_durable(request, reply, &flags)))
 		return NULL;
 	len_max = long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX;
@@ -244,6 +248,7 @@ errand_of_key(const struct http_request *request, struct http_reply *reply, enum
 	errand->ops[0].op = op;
 	errand->ops[0].flags = flags;
 	errand->ops[0].long_key = long_key;
+	errand->ops[0].database = database;
 	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key))
 		return errand;
 	free_errand(errand);
@@ -331,7 +336,7 @@ api_cache_get(struct cache *cache, const struct api_view *view, const struct htt
 
 	if (!read_local(request, reply, &here))
 		return;
-	errand = errand_of_key(request, reply, request->head ? OP_META : OP_GET);
+	errand = errand_of_key(view, request, reply, request->head ? OP_META : OP_GET);
 	if (!errand)
 		return;
 	errand->ops[0].here = here;
@@ -379,7 +384,7 @@ refuse_header(struct errand *errand)
 void
 api_cache_put(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
 {
-	struct errand *errand = errand_of_key(request, reply, OP_SET);
+	struct errand *errand = errand_of_key(view, request, reply, OP_SET);
 
 	if (!errand)
 		return;
@@ -406,7 +411,7 @@ deleted(struct cache_job *job)
 void
 api_cache_delete(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
 {
-	struct errand *errand = errand_of_key(request, reply, OP_DELETE);
+	struct errand *errand = errand_of_key(view, request, reply, OP_DELETE);
 
 	if (!errand)
 		return;
@@ -524,12 +529,14 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	uint32_t ops = 0;
 	size_t count;
 	bool here = false, long_keys;
+	uint8_t database;
 	uint16_t flags;
 
 	if (!read_consistency(request, reply, &flags) ||
 	    (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))
 		return;
-	if (!read_long_keys(request, reply, &long_keys) ||
+	if (!read_long_keys(request, reply, &long_keys) || !api_read_database(request, reply, &database) ||
+	    !api_require_database(view, database, request->route == ROUTE_BATCH_PUT, reply) ||
 	    (request->route != ROUTE_BATCH_GET && !api_read_durable(request, reply, &flags)))
 		return;
 	body = json_loadb(request->body, request->body_len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
@@ -554,6 +561,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 		errand->ops[ops].op = op_of(request->route);
 		errand->ops[ops].here = here;
 		errand->ops[ops].long_key = long_keys;
+		errand->ops[ops].database = database;
 		errand->ops[ops].flags = flags;
 		if (errand->refused[i])
 			errand->ops[ops] = (struct cache_op){ 0 };

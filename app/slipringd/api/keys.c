@@ -9,6 +9,7 @@
 #include "ring/leaders.h"
 #include "ring/slot.h"
 #include "slipringd/api/cache_http.h"
+#include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/parts.h"
 #include "slipringd/clock.h"
@@ -29,6 +30,7 @@ struct listing {
 	const struct http_request *request;
 	struct http_reply *reply;
 	char prefix[KEY_LEN_MAX + 1];
+	uint8_t database;
 	uint64_t limit, epoch;
 	uint64_t leaders_epoch; /* as in struct ring_snapshot */
 	uint32_t cursor_epoch;  /* low bits of the epoch of the page before */
@@ -43,11 +45,14 @@ struct listing {
 
 /* --- cursors --------------------------------------------------------------------------- */
 
-/* A cursor of another prefix, or one that was changed, leads nowhere good. */
+/* A cursor of another prefix or database, or one that was changed, leads nowhere good. */
 static uint16_t
-seal_of(const char *place, const char *prefix)
+seal_of(const char *place, const struct listing *listing)
 {
-	return (uint16_t)(slot_crc16(place, PLACE_LEN) ^ slot_crc16(prefix, (uint32_t)strlen(prefix)) * 3u);
+	const char *prefix = listing->prefix;
+
+	return (uint16_t)(slot_crc16(place, PLACE_LEN) ^ slot_crc16(prefix, (uint32_t)strlen(prefix)) * 3u ^
+	    listing->database);
 }
 
 static void
@@ -55,7 +60,7 @@ cursor_print(const struct listing *listing, char text[CURSOR_LEN + 1])
 {
 	snprintf(text, CURSOR_LEN + 1, "%016" PRIx64 "%04x%08x%08x", listing->place.member, listing->place.shard,
 	    listing->place.position, (uint32_t)listing->epoch);
-	snprintf(text + PLACE_LEN, 5, "%04x", seal_of(text, listing->prefix));
+	snprintf(text + PLACE_LEN, 5, "%04x", seal_of(text, listing));
 }
 
 static bool
@@ -69,7 +74,7 @@ cursor_parse(struct listing *listing, const char *text)
 		return false;
 	listing->place.shard = (uint16_t)shard;
 	listing->place.position = position;
-	return seal == seal_of(text, listing->prefix);
+	return seal == seal_of(text, listing);
 }
 
 /* --- the page -------------------------------------------------------------------------- */
@@ -92,9 +97,9 @@ finish(struct listing *listing)
 	char cursor[CURSOR_LEN + 1];
 
 	cursor_print(listing, cursor);
-	listing->reply->json = json_pack("{s:O, s:o, s:O, s:I, s:b}", "keys", listing->keys, "cursor",
+	listing->reply->json = json_pack("{s:O, s:o, s:O, s:I, s:b, s:i}", "keys", listing->keys, "cursor",
 	    listing->at < listing->part_count ? json_string(cursor) : json_null(), "absent", listing->absent, "epoch",
-	    (json_int_t)listing->epoch, "restarted", listing->restarted);
+	    (json_int_t)listing->epoch, "restarted", listing->restarted, "database", listing->database);
 	free_listing(listing);
 	http_ready(request);
 }
@@ -161,6 +166,7 @@ call(struct listing *listing)
 	free(listing->op.data);
 	listing->op = (struct cache_op){ .op = OP_KEYS, .key = view_text(listing->prefix), .slot = listing->place.shard,
 		.target = listing->parts[listing->at].target, .cursor = listing->place.position,
+		.database = listing->database,
 		.limit = (uint32_t)(listing->limit - json_array_size(listing->keys)) };
 	listing->job = (struct cache_job){ .ops = &listing->op, .count = 1, .done = called };
 	return cache_submit(listing->cache, &listing->job);
@@ -224,6 +230,12 @@ read_request(struct listing *listing)
 			return false;
 		}
 	}
+	if (key_is_reserved(view_text(listing->prefix))) {
+		http_refuse(reply, REFUSAL_BAD_PREFIX, "no key begins with these reserved bytes");
+		return false;
+	}
+	if (!api_read_database(request, reply, &listing->database))
+		return false;
 	listing->limit = API_KEYS_DEFAULT;
 	if (http_has_query(request, "limit") && (!http_query(request, "limit", text, sizeof text) ||
 	    !api_parse_number(text, API_KEYS_MAX, &listing->limit) || listing->limit == 0)) {
@@ -232,7 +244,8 @@ read_request(struct listing *listing)
 	}
 	if (http_has_query(request, "cursor") && (!http_query(request, "cursor", text, sizeof text) ||
 	    !cursor_parse(listing, text))) {
-		http_refuse(reply, REFUSAL_BAD_CURSOR, "the cursor does not belong to a listing with this prefix");
+		http_refuse(reply, REFUSAL_BAD_CURSOR, "the cursor does not belong to a listing with this prefix "
+		    "and database");
 		return false;
 	}
 	return true;
@@ -266,6 +279,8 @@ fill(struct listing *listing, const struct api_view *view)
 	if (listing->restarted)
 		listing->place = (struct place){ 0 };
 	listing->parts = api_parts_take(view, API_PARTS_LEADERS, &listing->part_count);
+	if (listing->database != 0 && !view->snapshot.has_databases)
+		listing->part_count = 0; /* it is empty, and older members would refuse the question */
 	listing->keys = json_array();
 	listing->absent = json_array();
 	listing->until_ms = clock_ms() + API_KEYS_MS;

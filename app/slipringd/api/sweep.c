@@ -279,6 +279,10 @@ fill(struct sweep *sweep, const struct api_view *view)
 		http_refuse(sweep->reply, REFUSAL_NO_TOPOLOGY, "the cluster has no partition table yet; see /cluster/status");
 		return false;
 	}
+	if (http_has_query(sweep->request, "database")) {
+		http_refuse(sweep->reply, REFUSAL_BAD_REQUEST, "this acts on all databases; FLUSHDB empties only one");
+		return false;
+	}
 	if (!read_count(sweep) ||
 	    (sweep->op == OP_FLUSH && !api_read_durable(sweep->request, sweep->reply, &sweep->flags)))
 		return false;

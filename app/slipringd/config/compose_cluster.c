@@ -55,6 +55,7 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	cluster->recovery_wait_ns = config->persistence_recovery_wait;
 	cluster->never_empties = config->persistence_mode == PERSISTENCE_ALWAYS;
 	cluster->empties_on_rollback = config->persistence_on_rollback == ROLLBACK_EMPTY;
+	cluster->min_feature_level = (uint8_t)config->cluster_min_feature_level;
 	cluster->runs = config->cluster_table_version == 1 ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_WANTED;
 	cluster->lease_ns = config->cluster_lease_time;
 	cluster->phi_threshold = config->cluster_phi_threshold;

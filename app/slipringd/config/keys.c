@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 
+#include "proto/peer/feature.h"
+
 static const struct key keys[] = {
 #define KEY(field, path, kind, preset, min, max, more, applied, help) \
 	{ path, KIND_##kind, offsetof(struct config, field), sizeof(((struct config *)0)->field), \

@@ -71,6 +71,10 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 			  "the cluster is full; give it another node_id",
 		    config->name, config->id, address);
 		break;
+	case CLUSTER_TOO_OLD:
+		log_error("cluster: the node at %s is ignored, because its release is below the cluster's minimum "
+		    "feature level and would mix up databases; upgrade it", address);
+		break;
 	case CLUSTER_PAUSED:
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));
 		break;

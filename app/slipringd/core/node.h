@@ -88,6 +88,7 @@ struct core_settings {
 	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
 	uint8_t key_count; /* 0: keep the current keys */
 	enum level write_level;
+	uint8_t min_feature_level;
 	uint32_t memory_mib;
 	struct peer_settings compared;
 };

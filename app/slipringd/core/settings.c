@@ -40,6 +40,7 @@ core_settings_take(struct core *core)
 		envelope_rekey(&core->cluster.envelope, next->keys, next->key_count);
 	node_logic_set_write_level(&core->logic, next->write_level);
 	core->cluster.config.memory_mib = next->memory_mib;
+	core->cluster.config.min_feature_level = next->min_feature_level;
 	core->cluster.config.settings = next->compared;
 	settings_free(next);
 }

@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/database.h"
 #include "base/limits.h"
 #include "proto/memcached/binary.h"
 #include "proto/memcached/parser.h"
@@ -404,6 +405,10 @@ take_packet(struct parser *p)
 	p->extras = start + BINARY_HEADER_LEN;
 	p->key = view_of(p->extras + h->extras_len, h->key_len);
 	p->at += BINARY_HEADER_LEN + (uint32_t)h->extras_len + h->key_len;
+	if (key_is_reserved(p->key)) {
+		refuse(p, BINARY_INVALID);
+		return false;
+	}
 	if (!parse_command(p, password)) {
 		p->at = begin;
 		p->count = before;

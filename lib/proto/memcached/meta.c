@@ -1,3 +1,4 @@
+#include "base/database.h"
 #include "proto/memcached/parser.h"
 
 enum { META_TOKENS_MAX = 19, META_OPAQUE_LEN_MAX = 32 };
@@ -102,6 +103,8 @@ key_of(struct memcached_parser *p, struct view token, bool binary, enum memcache
 		return view_of(NULL, 0);
 	}
 	len = memcached_text_unbase64(token, room);
+	if (key_is_reserved(view_of(room, len)))
+		len = 0;
 	if (len == 0)
 		*error = LINE_META_KEY;
 	return view_of(len > 0 ? room : NULL, len);

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/mail.h"
+#include "base/database.h"
 #include "proto/level.h"
 #include "proto/native/rule.h"
 
@@ -38,7 +39,10 @@ start_frame(struct frame *frame, struct datagram *datagram)
 	frame->travels = false;
 }
 
-/* Whether the operation is a well-formed GET that names its slot and has no flags. */
+/*
+ * Whether the operation is a well-formed GET that names its slot and has no flags. Its key's first byte must be
+ * readable. judge_op() looks at a key that may be reserved, here and in is_plain_set().
+ */
 static inline bool
 is_plain_get(const uint8_t *op)
 {
@@ -46,7 +50,7 @@ is_plain_get(const uint8_t *op)
 	uint32_t lengths = load_le32(op + 4);
 
 	return load_le16(op) == OP_GET && load_le16(op + 2) < SLOT_COUNT &&
-	    lengths - 1 < KEY_LEN_MAX && load_le32(op + 8) == 0;
+	    lengths - 1 < KEY_LEN_MAX && load_le32(op + 8) == 0 && op[NATIVE_REQUEST_OP_LEN] != DATABASE_MARK_FIRST;
 }
 
 static inline void
@@ -135,6 +139,8 @@ judge_op(const uint8_t *op, uint8_t flags, uint64_t client)
 	/* An upload belongs to its client, so it needs a client id. */
 	if (client == 0 && op_is_upload(op[0]))
 		return OP_STATUS_BAD_REQUEST;
+	if (key_is_reserved(view_of(op + NATIVE_REQUEST_OP_LEN + op[6], key_len)))
+		return OP_STATUS_BAD_KEY;
 	switch ((enum op_key)rule->key) {
 	case OP_KEY_NEEDED:
 		if (key_len == 0 || key_len > KEY_LEN_MAX)
@@ -289,7 +295,8 @@ is_plain_set(const uint8_t *payload, uint16_t len)
 
 	/* Here, too, one number holds key_len, extras_len and reserved. The lengths are compared with the frame's, so they cannot overflow. */
 	return len > fixed_len && load_le64(payload) == PLAIN_ONE_OP && load_le16(op) == OP_SET && load_le16(op + 2) < SLOT_COUNT &&
-	    load_le32(op + 4) - (SET_EXTRAS_LEN << 16) - 1 < KEY_LEN_MAX && load_le32(op + 8) == len - fixed_len - load_le16(op + 4);
+	    load_le32(op + 4) - (SET_EXTRAS_LEN << 16) - 1 < KEY_LEN_MAX && load_le32(op + 8) == len - fixed_len - load_le16(op + 4) &&
+	    payload[fixed_len] != DATABASE_MARK_FIRST;
 }
 
 static void

@@ -1,6 +1,6 @@
 #include "proto/peer/batch.h"
 
-#include "base/limits.h"
+#include "base/database.h"
 
 /* The flags that one node sends to another with a request. The others are the sender's own. */
 enum {
@@ -10,6 +10,8 @@ enum {
 
 /* Added to the op of a durable request. Releases that would ignore the flag then refuse the batch. */
 enum { OP_DURABLE = 128 };
+/* Likewise, outside database 0. Those releases never add it, so their clients cannot get there by a reserved key. */
+enum { OP_IN_DATABASE = 64 };
 
 /* Byte 6 of a response. */
 enum { HAS_ITEM = 1, SHARES_VALUE = 2 };
@@ -41,6 +43,15 @@ has_expiry(const struct request *request)
 	return !(request->op == OP_TOUCH && (request->options & REQUEST_TTL_ADD));
 }
 
+static uint8_t
+op_on_wire(const struct request *request)
+{
+	const bool is_in_database =
+	    request->op == OP_FLUSH ? request->client_flags > scope_of_database(0) : key_is_reserved(request->key);
+
+	return request->op | (request_is_durable(request) ? OP_DURABLE : 0) | (is_in_database ? OP_IN_DATABASE : 0);
+}
+
 void
 batch_request_compose(struct writer *out, uint32_t index, const struct request *request, struct now now)
 {
@@ -51,7 +62,7 @@ batch_request_compose(struct writer *out, uint32_t index, const struct request *
 		return;
 	store_le32(at, batch_request_size(request));
 	at[4] = (uint8_t)index;
-	at[5] = request->op | (request_is_durable(request) ? OP_DURABLE : 0);
+	at[5] = op_on_wire(request);
 	store_le16(at + 6, request->flags & FLAGS);
 	store_le16(at + 8, request->slot);
 	store_le16(at + 10, (uint16_t)request->key.len);
@@ -161,14 +172,17 @@ static bool
 makes_sense(const struct request *request)
 {
 	if (request->op == OP_FLUSH || request->op == OP_SUBSCRIBERS)
-		return request->key.len == 0;
+		return request->key.len == 0 && (request->op != OP_FLUSH || request->client_flags < SCOPE_COUNT);
+	if (key_name(request->key).len > RESP_KEY_LEN_MAX ||
+	    (key_is_reserved(request->key) && key_database(request->key) == 0))
+		return false;
 	if (request->op == OP_KEYS) /* of this node: a prefix */
-		return request->key.len <= RESP_KEY_LEN_MAX;
+		return true;
 	if (request->op >= OP_NUMBERS || !op_has_key(request->op) || op_is_upload(request->op))
 		return false;
 	if (op_is_delegated(request->op) && request->offset > request->value.len)
 		return false;
-	return request->key.len >= 1 && request->key.len <= RESP_KEY_LEN_MAX;
+	return key_name(request->key).len >= 1;
 }
 
 bool
@@ -178,7 +192,7 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 
 	if (!at)
 		return false;
-	*request = (struct request){ .index = at[4], .op = at[5] % OP_DURABLE, .flags = load_le16(at + 6) & FLAGS,
+	*request = (struct request){ .index = at[4], .op = at[5] % OP_IN_DATABASE, .flags = load_le16(at + 6) & FLAGS,
 		.slot = load_le16(at + 8), .key = view_of(at + BATCH_REQUEST_LEN, load_le16(at + 10)),
 		.options = load_le32(at + 12) & ~(uint32_t)REQUEST_ITEM, .client_flags = load_le32(at + 20),
 		.version = load_le64(at + 24), .expiry_ms = load_le64(at + 32), .delta = load_le64(at + 40),
@@ -191,7 +205,7 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 		request->initial = moved(batch, request->initial);
 	if (request->options & (REQUEST_RECACHE | REQUEST_RENEW))
 		request->handle = moved(batch, request->handle);
-	batch->in.failed = !makes_sense(request) || request_is_durable(request) != (at[5] >= OP_DURABLE);
+	batch->in.failed = !makes_sense(request) || at[5] != op_on_wire(request);
 	return !batch->in.failed;
 }
 

@@ -10,7 +10,7 @@
  *    4 u8 index, its bit in the call's ops  5 u8 op  6 u16 flags  8 u16 slot  10 u16 key length
  *   12 u32 options  16 u32 value length  20 u32 client flags  24 u64 version  32 u64 expiry
  *   40 u64 delta  48 u64 initial  56 u64 handle  64 u32 offset  68 u32 length  72 key, value
- *   A durable request (REQUEST_DURABLE) has 128 added to its op.
+ *   A durable request (REQUEST_DURABLE) has 128 added to its op, and one outside database 0 has 64.
  *   Behind the requests, for each write that its sender has numbered (serve/number.h), 32 bytes; nodes of earlier releases do not look there:
  *    0 u64 client  8 u64 sequence  16 u64 floor  24 u8 index  25 7 bytes 0
  *   Response:

@@ -6,8 +6,10 @@
 static bool
 is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 {
-	if (change->slot >= SLOT_COUNT || key_len > left || key_len > RESP_KEY_LEN_MAX ||
+	if (change->slot >= SLOT_COUNT || key_len > left || key_len > STORED_KEY_LEN_MAX ||
 	    left - key_len > VALUE_LEN_MAX)
+		return false;
+	if (change->scope >= SCOPE_COUNT)
 		return false;
 	if (change->kind == CHANGE_FLUSH)
 		return left == 0;
@@ -16,6 +18,12 @@ is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 	if (change->kind == CHANGE_OUTCOME)
 		return key_len == CHANGE_OUTCOME_KEY && left == key_len;
 	return key_len > 0 && (change->kind == CHANGE_SET || left == key_len);
+}
+
+static bool
+has_key(const struct change *change)
+{
+	return change->kind == CHANGE_SET || change->kind == CHANGE_DELETE || change->kind == CHANGE_COMPARE;
 }
 
 bool
@@ -43,7 +51,8 @@ change_next(struct reader *in, struct change *change)
 		key_len = load_le16(at + 28);
 		*change = (struct change){ .kind = at[4], .state = at[5], .slot = load_le16(at + 6),
 			.version = load_le64(at + 8), .expiry_ms = load_le64(at + 16),
-			.client_flags = load_le32(at + 24), .cas = cas, .heat = at[30] };
+			.client_flags = load_le32(at + 24), .cas = cas, .heat = at[30],
+			.scope = at[4] == CHANGE_FLUSH_SLOTS ? at[31] : SCOPE_ALL };
 		in->failed = !is_valid_change(change, key_len, left);
 		if (in->failed)
 			return false;
@@ -51,7 +60,13 @@ change_next(struct reader *in, struct change *change)
 		change->value = view_of(at + CHANGE_HEADER_LEN + key_len, left - key_len);
 		if (change->kind == CHANGE_OUTCOME)
 			change->value = reply;
-		return true;
+		if (!has_key(change) || (at[31] == 0 && !key_is_reserved(change->key)))
+			return true;
+		if (at[31] != 0) {
+			in->failed = at[31] != key_database(change->key);
+			return !in->failed;
+		}
+		cas = 0;
 	}
 	return false;
 }
@@ -78,7 +93,8 @@ change_compose(struct writer *out, const struct change *change)
 	store_le64(at + 16, change->expiry_ms);
 	store_le32(at + 24, change->client_flags);
 	store_le16(at + 28, (uint16_t)change->key.len);
-	store_le16(at + 30, change->heat);
+	at[30] = change->heat;
+	at[31] = has_key(change) ? key_database(change->key) : change->scope;
 	if (change->key.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN, change->key.data, change->key.len);
 	if (change->value.len > 0)

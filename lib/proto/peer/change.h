@@ -8,13 +8,15 @@
  *    4 u8 kind   5 u8 state of the item (enum item_state)   6 u16 slot
  *    8 u64 version
  *   16 u64 expiry in milliseconds of the sender's clock, whose time is in the enclosing message; 0: never
- *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown   31 u8 0
+ *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown
+ *   31 u8 database of the key, which has its prefix (base/database.h)
  *   32 key, then the value
  * Some kinds use the fields differently:
  *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.
  *   FLUSH        Items below `version` are removed in all slots that the sender leads.
- *   FLUSH_SLOTS  The same in a set of slots. The key is their bitmap of 2048 bytes. A record with no slots ends a
- *                resync; its state is CHANGE_SOURCE_EVICTED if the sender may lack keys that others have.
+ *   FLUSH_SLOTS  The same in a set of slots. The key is their bitmap of 2048 bytes, and byte 31 the scope. A record
+ *                with no slots ends a resync; its state is CHANGE_SOURCE_EVICTED if the sender may lack keys that
+ *                others have.
  *   FLUSH_LATER  Slots as for FLUSH_SLOTS; expiry is their deadline. The record with the highest version counts.
  *   OUTCOME      The result of a write (struct outcome): version is its version, expiry its number, state its status,
  *                and client flags its enum outcome_kind. The key is u64 client, u64 sequence, u64 floor.
@@ -22,7 +24,8 @@
  *   COMPARE      Version is a digest of value and flags, and expiry is the item's version. If the sender has no item,
  *                version is 0, and expiry is the version below which it has flushed. The worker that applies the
  *                record sets state to 1 if its own item differs.
- * Versions: a reader skips a kind that it does not know, by the record's length.
+ * Versions: a reader skips a kind that it does not know, by the record's length. It also skips a reserved key whose
+ *   byte 31 is 0: a client of a release without databases has made that up.
  * Threads: any. Memory: borrowed; views die with the bytes. Pure.
  * Invariants: readers never touch a byte outside the message, and every record that they accept fits an item.
  */
@@ -31,14 +34,14 @@
 
 #include "base/bytes.h"
 #include "base/change_kind.h"
-#include "base/limits.h"
+#include "base/database.h"
 #include "base/outcome.h"
 
 enum {
 	CHANGE_HEADER_LEN = 32,
 	CHANGE_OUTCOME_KEY = 24,
 	CHANGE_OUTCOME_LEN = CHANGE_HEADER_LEN + CHANGE_OUTCOME_KEY,
-	CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + RESP_KEY_LEN_MAX + VALUE_LEN_MAX,
+	CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + STORED_KEY_LEN_MAX + VALUE_LEN_MAX,
 };
 enum { CHANGE_SOURCE_EVICTED = 1 };
 
@@ -51,6 +54,7 @@ struct change {
 	uint8_t kind;  /* enum change_kind */
 	uint8_t state; /* enum item_state */
 	uint8_t heat;  /* SET: item_heat() */
+	uint8_t scope; /* FLUSH_SLOTS: what is removed in those slots */
 };
 
 static inline bool

@@ -21,7 +21,7 @@ hot_key_next(struct reader *in, struct hot_key *hot)
 	}
 	*hot = (struct hot_key){ .slot = load_le16(header), .key = view_of(key, load_le16(header + 2)),
 		.value_len = load_le32(header + 4) & VALUE_LEN_MASK, .heat = header[7] };
-	in->failed = hot->slot >= SLOT_COUNT || hot->key.len == 0 || hot->key.len > RESP_KEY_LEN_MAX ||
+	in->failed = hot->slot >= SLOT_COUNT || hot->key.len == 0 || hot->key.len > STORED_KEY_LEN_MAX ||
 	    hot->value_len > VALUE_LEN_MAX;
 	return !in->failed;
 }

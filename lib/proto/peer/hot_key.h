@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
-enum { HOT_KEY_HEADER_LEN = 8, HOT_KEY_LEN_MAX = HOT_KEY_HEADER_LEN + RESP_KEY_LEN_MAX };
+enum { HOT_KEY_HEADER_LEN = 8, HOT_KEY_LEN_MAX = HOT_KEY_HEADER_LEN + STORED_KEY_LEN_MAX };
 
 struct hot_key {
 	struct view key;

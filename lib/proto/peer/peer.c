@@ -6,25 +6,47 @@ state_known(uint8_t state)
 	return state >= PEER_JOINING && state <= PEER_LEFT;
 }
 
-void
-peer_history_parse(struct reader *in, struct peer_history *history)
+/* One byte was all that a packet had left, beside a range of in_sync.h. */
+_Static_assert(FEATURE_LATEST - FEATURE_LISTS < 4, "the founder's level has two bits");
+
+static uint8_t
+level_of_bits(uint8_t bits)
 {
+	return bits ? FEATURE_LISTS + bits : FEATURE_NONE;
+}
+
+static uint8_t
+bits_of_level(uint8_t level)
+{
+	return level > FEATURE_LISTS ? level - FEATURE_LISTS : 0;
+}
+
+void
+peer_history_parse(struct reader *in, struct peer_history *history, struct peer_levels *levels)
+{
+	uint8_t bits;
+
 	history->id = reader_le32(in);
 	history->parent = reader_le32(in);
 	history->fork_epoch = reader_le32(in);
 	history->running = reader_le16(in);
-	history->flags = (uint8_t)reader_le16(in);
+	history->flags = reader_u8(in);
 	history->is_known = true;
+	bits = reader_u8(in);
+	*levels = (struct peer_levels){ .own = level_of_bits(bits & 7), .minimum = level_of_bits(bits >> 3 & 7),
+		.founder = level_of_bits(bits >> 6) };
 }
 
 void
-peer_history_compose(struct writer *out, const struct peer_history *history)
+peer_history_compose(struct writer *out, const struct peer_history *history, const struct peer_levels *levels)
 {
 	writer_le32(out, history->id);
 	writer_le32(out, history->parent);
 	writer_le32(out, history->fork_epoch);
 	writer_le16(out, history->running);
-	writer_le16(out, history->flags);
+	writer_u8(out, history->flags);
+	writer_u8(out, (uint8_t)(bits_of_level(levels->own) | bits_of_level(levels->minimum) << 3 |
+	    bits_of_level(levels->founder) << 6));
 }
 
 bool
@@ -47,8 +69,9 @@ peer_header_parse(struct reader *in, struct peer_header *header)
 	    header->incarnation > PEER_INCARNATION_MAX)
 		return false;
 	header->history = (struct peer_history){ 0 };
+	header->levels = (struct peer_levels){ 0 };
 	if (header_len >= PEER_HEADER_LEN + PEER_HISTORY_LEN) {
-		peer_history_parse(in, &header->history);
+		peer_history_parse(in, &header->history, &header->levels);
 		header_len -= PEER_HISTORY_LEN;
 	}
 	return reader_take(in, header_len - (size_t)PEER_HEADER_LEN) != NULL && !in->failed;
@@ -71,7 +94,7 @@ peer_header_compose(struct writer *out, const struct peer_header *header)
 	store_le64(at + 32, header->epoch_digest);
 	store_le64(at + 40, header->table_digest);
 	if (header->history.is_known)
-		peer_history_compose(out, &header->history);
+		peer_history_compose(out, &header->history, &header->levels);
 }
 
 bool

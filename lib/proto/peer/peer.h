@@ -6,6 +6,7 @@
  *   header, 48 bytes: 0 u8 version (1)  1 u8 state  2 u16 header_len  4 u32 incarnation
  *     8 u64 sender  16 u64 to_boot  24 u64 epoch  32 u64 epoch_digest  40 u64 table_digest
  *   except before PEER_LINK, 16 more: 48 u32 history  52 u32 parent  56 u32 fork_epoch  60 u16 running  62 u8 flags
+ *     63 u8 levels, less FEATURE_LISTS: the sender's in bits 0 to 2, the minimum in 3 to 5, the founder's in 6 and 7
  *   then sections until the end: 0 u8 type  1 u8 flags  2 u16 len  4 body[len].
  *   So every packet is a heartbeat too: it says who speaks, in which state and
  *   incarnation, at which epoch, and (by one number) what it believes of all others.
@@ -30,7 +31,7 @@
 enum {
 	PEER_VERSION = 1,
 	PEER_HEADER_LEN = 48,
-	PEER_HISTORY_LEN = 16,
+	PEER_HISTORY_LEN = 16, /* with the levels */
 	PEER_SECTION_LEN = 4,
 	PEER_ID_MAX = 63,
 	PEER_HOST_MAX = 127,
@@ -132,8 +133,15 @@ struct peer_history {
 	bool is_known;               /* false: the header ends before it */
 };
 
+/* Feature levels (feature.h). Each is 0, or at least FEATURE_DATABASES. */
+struct peer_levels {
+	uint8_t own;
+	uint8_t minimum, founder; /* of the cluster; they never fall */
+};
+
 struct peer_header {
 	struct peer_history history;
+	struct peer_levels levels; /* follow the history */
 	uint64_t sender, to_boot, epoch, epoch_digest, table_digest;
 	uint32_t incarnation;
 	uint8_t state; /* enum peer_state */
@@ -262,7 +270,7 @@ struct peer_lease {
 
 /* Reading. Each returns false for bytes that make no sense. */
 bool peer_header_parse(struct reader *in, struct peer_header *header);
-void peer_history_parse(struct reader *in, struct peer_history *history);
+void peer_history_parse(struct reader *in, struct peer_history *history, struct peer_levels *levels);
 /* The next section; false at the end and when the rest is cut (in->failed tells them apart). */
 bool peer_section_next(struct reader *in, struct peer_section *section);
 bool peer_record_parse(struct reader *in, struct peer_record *record);
@@ -278,7 +286,7 @@ bool peer_lease_parse(struct view body, struct peer_lease *lease);
 
 /* Writing; what does not fit sets out->failed. */
 void peer_header_compose(struct writer *out, const struct peer_header *header);
-void peer_history_compose(struct writer *out, const struct peer_history *history);
+void peer_history_compose(struct writer *out, const struct peer_history *history, const struct peer_levels *levels);
 /* Opens a section; NULL when it does not fit. peer_section_end() with what it returned sets the length. */
 uint8_t *peer_section_begin(struct writer *out, enum peer_section_type type, uint8_t flags);
 void peer_section_end(struct writer *out, uint8_t *section);

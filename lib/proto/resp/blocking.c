@@ -68,6 +68,21 @@ delegate_for_key(struct resp_parse *p, uint32_t index)
 
 /* --- parsing ---------------------------------------------------------------------------------- */
 
+/* The waiter borrows its keys, from the connection's text or from `spent`, which is given back with that. */
+static struct view
+lasting_key(struct resp_parse *p, struct view name)
+{
+	struct resp_piece *piece = &p->state->memory->spent;
+	struct view key;
+
+	if (p->state->database == 0)
+		return name;
+	key = key_in_database(piece->bytes + piece->len, p->state->database, name);
+	piece->len += key.len;
+	CHECK(piece->len <= piece->size);
+	return key;
+}
+
 /* Makes the connection a waiter for the keys of its text. Returns false if memory is short. */
 static bool
 enter(struct resp_parse *p)
@@ -80,12 +95,16 @@ enter(struct resp_parse *p)
 	struct resp_text_keys keys;
 	struct view key;
 
+	CHECK(p->state->memory->spent.len == 0);
+	if (p->state->database != 0 && !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
+	    text->len + (uint64_t)left * DATABASE_PREFIX_LEN))
+		return false;
 	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now,
 	    is_sorted ? TYPE_SORTED_SET : TYPE_LIST, left))
 		return false;
 	for (resp_text_keys_begin(&keys, view_of(text->bytes, text->len)); left > 0 && resp_text_keys_next(&keys, &key);
 	    left--)
-		waiter_add_key(facts->waiters, facts->client->waiter, key);
+		waiter_add_key(facts->waiters, facts->client->waiter, lasting_key(p, key));
 	return true;
 }
 

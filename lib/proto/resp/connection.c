@@ -1,4 +1,4 @@
-/* connection.c - commands about the connection itself: HELLO, AUTH, CLIENT, PING, SELECT, RESET, QUIT. */
+/* connection.c - commands about the connection itself: HELLO, AUTH, CLIENT, PING, RESET, QUIT. */
 #include <stdio.h>
 
 #include "proto/resp/pubsub.h"
@@ -67,17 +67,6 @@ resp_parse_quit(struct resp_parse *p)
 }
 
 void
-resp_parse_select(struct resp_parse *p)
-{
-	int64_t number;
-
-	if (!resp_number(p->args.at[1], &number) || number < INT32_MIN || number > INT32_MAX)
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-	else
-		resp_refuse(p, number == p->pass->facts->database ? RESP_REPLY_OK : RESP_REPLY_BAD_DB);
-}
-
-void
 resp_parse_asking(struct resp_parse *p)
 {
 	if (resp_refuse_without_cluster(p))
@@ -111,6 +100,7 @@ resp_parse_reset(struct resp_parse *p)
 {
 	resp_forget_transaction(p->state, p->pass->blocks);
 	p->state->mode = p->pass->facts->password ? 0 : RESP_MODE_KNOWN;
+	p->state->database = 0;
 	resp_parse_alone(p); /* it changes the version, as HELLO does */
 }
 

@@ -2,23 +2,23 @@
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
+#include "proto/resp/database.h"
 #include "proto/resp/eval.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
 
 bool
-resp_may_delegate(const struct resp_command *command, const struct stream_facts *facts)
+resp_may_delegate(const struct resp_command *command)
 {
 	enum resp_verb verb = command->verb;
 
-	if (verb == RESP_SELECT)
-		return !facts->clustered; /* another node may have another resp.database */
 	if (command->flags & (RESP_FLAG_PUBLISH | RESP_FLAG_SHARDED))
 		return command->flags & RESP_FLAG_PUBLISH;
 	if (command->first > 0 || resp_numkeys_at(command) > 0)
 		return verb != RESP_WATCH;
-	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH;
+	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH ||
+	    verb == RESP_SELECT;
 }
 
 void
@@ -42,7 +42,8 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
 	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) &&
 	    !resp_is_read_only_script(p->command);
-	survey->must_stay |= !resp_may_delegate(p->command, p->pass->facts);
+	survey->selects |= p->command->verb == RESP_SELECT;
+	survey->must_stay |= !resp_may_delegate(p->command);
 	while (!survey->crosses_slots && resp_keys_next(&keys, &key))
 		resp_survey_key(survey, p->pass->facts, key);
 }
@@ -75,7 +76,7 @@ resp_watched_next(struct reader *in, struct view *key, uint64_t *version)
 		return false;
 	*version = reader_le64(in);
 	*key = reader_view(in, reader_le32(in));
-	in->failed |= key->len == 0 || key->len > RESP_KEY_LEN_MAX;
+	in->failed |= key->len == 0 || key->len > STORED_KEY_LEN_MAX;
 	return !in->failed;
 }
 
@@ -101,12 +102,13 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	struct request *request = resp_request(p, writes ? OP_COMMAND : OP_QUERY);
 
 	request->local = RESP_REPLY_DELEGATED;
-	request->key = survey->keys > 0 ? key : make_up_key(p->pass->facts);
+	request->key = survey->keys > 0 ? key_name(key) : make_up_key(p->pass->facts);
 	request->value = commands;
 	request->offset = commands.len;
 	request->length = survey->keys;
 	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
 	request->delta = p->pass->facts->pubsub != NULL;
+	request->handle = p->pass->facts->databases.alias | (uint32_t)p->pass->facts->databases.are_withheld << 16;
 	p->stop = true;
 	return request;
 }
@@ -150,6 +152,16 @@ resp_falls_back(const struct resp_run *run)
 	return run->responses->status == OP_STATUS_OVER_LIMIT || run->responses->status == OP_STATUS_BAD_REQUEST;
 }
 
+/* The owner has run them on a connection of its own. */
+static void
+follow_selects(struct resp_compose *c, const struct request *request)
+{
+	const struct database_rules rules = resp_delegated_rules(request);
+
+	if (c->state->memory->survey.selects)
+		c->state->database = resp_database_after(&rules, resp_delegated_text(request), c->state->database);
+}
+
 void
 resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
 {
@@ -160,8 +172,10 @@ resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
 	if (response->status == OP_STATUS_CHANGED) {
 		resp_null_array(c);
 	} else if (!resp_failed(c, response)) {
-		if (run->command->verb == RESP_EXEC)
+		if (run->command->verb == RESP_EXEC) {
 			resp_array(&c->out, memory->text_count);
+			follow_selects(c, run->requests);
+		}
 		resp_put_delegated(c, response);
 	}
 }

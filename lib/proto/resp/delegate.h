@@ -3,12 +3,14 @@
  *
  * Purpose: the owner runs the commands as one step (serve/command/command.h), and the connection copies its reply.
  * Request, OP_COMMAND or OP_QUERY:
- *   key           any one of the keys; it selects the owner. Scripts without keys get a made-up one
+ *   key           any one of the keys' names, with the prefix of the connection's database; it selects the owner.
+ *                 Scripts without keys get a made-up one
  *   value         `offset` bytes of commands as RESP arrays. Then for each watched key, little-endian: u64 version
- *                 (0: missing), u32 length, the key
+ *                 (0: missing), u32 length, the key with its prefix
  *   length        how many keys the commands name
  *   client_flags  the RESP version of the replies
  *   delta         1: the response may carry messages (pubsub.h). Earlier releases send 0
+ *   handle        the sender's struct database_rules: `alias` in 16 bits, then `are_withheld`
  *   version       of a blocking pop that may wait: enum waiter_try (blocking.h); else 0
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
@@ -34,8 +36,8 @@ enum step_limit {
 	STEP_LIMIT_REPLY = 5,
 };
 
-/* Whether a command needs nothing of its connection, and nothing of the node but its own keys. */
-bool resp_may_delegate(const struct resp_command *command, const struct stream_facts *facts);
+/* Whether a command needs nothing of its connection but the database, and nothing of the node but its own keys. */
+bool resp_may_delegate(const struct resp_command *command);
 
 /* Add a key, or the command at hand, to a survey. */
 void resp_survey_key(struct resp_survey *survey, const struct stream_facts *facts, struct view key);
@@ -61,6 +63,12 @@ static inline struct view
 resp_delegated_text(const struct request *request)
 {
 	return view_of(request->value.data, request->offset);
+}
+
+static inline struct database_rules
+resp_delegated_rules(const struct request *request)
+{
+	return (struct database_rules){ .alias = (uint16_t)request->handle, .are_withheld = request->handle >> 16 & 1 };
 }
 
 /* Reads a watched key. Returns false at the end, or if the bytes are malformed (in->failed). */

@@ -256,7 +256,8 @@ resp_parse_flush(struct resp_parse *p)
 	const struct resp_args *args = &p->args;
 
 	if (args->count == 1 || (args->count == 2 && (resp_is(args->at[1], "sync") || resp_is(args->at[1], "async"))))
-		resp_request(p, OP_FLUSH);
+		resp_request(p, OP_FLUSH)->client_flags =
+		    p->command->verb == RESP_FLUSHDB ? scope_of_database(p->state->database) : SCOPE_ALL;
 	else
 		resp_refuse(p, RESP_REPLY_SYNTAX);
 }
@@ -268,13 +269,16 @@ resp_compose_flush(struct resp_compose *c, const struct resp_run *run)
 		resp_simple(&c->out, "OK");
 }
 
-/* What a pattern begins with, whatever matches it. */
+/* What a pattern begins with, whatever matches it. A reserved beginning would name another database. */
 static struct view
 prefix_of(struct view pattern)
 {
 	uint32_t len = 0;
 
-	while (len < pattern.len && !strchr("*?[\\", pattern.data[len]) && pattern.data[len] != 0)
+	if (key_is_reserved(pattern))
+		return view_of(NULL, 0);
+	while (len < pattern.len && len < RESP_KEY_LEN_MAX && !strchr("*?[\\", pattern.data[len]) &&
+	    pattern.data[len] != 0)
 		len++;
 	return view_of(pattern.data, len);
 }

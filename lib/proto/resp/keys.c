@@ -45,7 +45,7 @@ resp_keys_next(struct resp_keys *keys, struct view *key)
 			continue;
 		for (uint32_t i = 1; i < keys->places.step; i++)
 			resp_walk_next(&keys->walk, &value);
-		if (key->len > 0 && key->len <= RESP_KEY_LEN_MAX)
+		if (resp_is_key(*key))
 			return true;
 	}
 	return false;

@@ -109,8 +109,8 @@ read_item(struct view bytes, uint32_t step, struct resp_args *args, struct resp_
 		found = resp_read_bulk(bytes, len, i, true, args, hole);
 		if (found != RESP_WHOLE)
 			return found;
-		if (i == 0 && (args->at[0].len == 0 || args->at[0].len > RESP_KEY_LEN_MAX)) {
-			*hole = (struct resp_hole){ .error = RESP_REPLY_BAD_KEY, .consumed = *len };
+		if (i == 0 && !resp_is_key(args->at[0])) {
+			*hole = (struct resp_hole){ .error = resp_key_error(args->at[0]), .consumed = *len };
 			return RESP_REFUSED;
 		}
 	}

@@ -1,6 +1,7 @@
 #include "proto/resp/nested.h"
 
 #include "base/check.h"
+#include "proto/resp/database.h"
 #include "proto/resp/delegate.h"
 #include "proto/resp/keys.h"
 #include "ring/slot.h"
@@ -10,7 +11,7 @@ resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, st
 {
 	nested->blocks = blocks;
 	nested->facts = (struct stream_facts){ .worker_count = 1, .one_writer = true, .non_atomic = NON_ATOMIC_ALL,
-		.database = node->database, .scripts_off = node->scripts_off, .pubsub = node->pubsub };
+		.scripts_off = node->scripts_off, .pubsub = node->pubsub };
 }
 
 void
@@ -20,16 +21,19 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, const struct
 	struct view text = resp_delegated_text(delegated);
 
 	nested->now = now;
+	nested->facts.databases = resp_delegated_rules(delegated);
 	*state = (struct resp_state){ .opened = true, .mode = RESP_MODE_KNOWN | RESP_MODE_NESTED,
-		.shown = delegated->client_flags == 3 ? RESP_SHOWN_3 : 0 };
+		.shown = delegated->client_flags == 3 ? RESP_SHOWN_3 : 0, .database = key_database(delegated->key) };
 	CHECK(resp_memory(state, nested->blocks));
 	state->memory->text = (struct resp_piece){ .bytes = (uint8_t *)(uintptr_t)text.data, .len = text.len };
 }
 
 void
-resp_nested_open_script(struct resp_nested *nested, const struct now *now)
+resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller)
 {
-	resp_nested_open(nested, now, &(struct request){ 0 });
+	resp_nested_open(nested, caller->now, &(struct request){ 0 });
+	nested->facts.databases = caller->facts.databases;
+	resp_state(&nested->state)->database = resp_state(&caller->state)->database;
 	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
 }
 
@@ -54,7 +58,7 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 		return RESP_REPLY_CALL_ARITY;
 	if (is_listing(command->verb))
 		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
-	if (!resp_may_delegate(command, p->pass->facts) || (command->flags & RESP_FLAG_SCRIPT) ||
+	if (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) ||
 	    command->verb == RESP_UNWATCH)
 		return RESP_REPLY_CALL_FORBIDDEN;
 	if (rules->read_only && (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_PUBLISH)))
@@ -103,6 +107,7 @@ resp_nested_parse(struct resp_nested *nested)
 
 	resp_parse_begin(&p, &pass);
 	resp_parse_text(&p);
+	resp_prefix_keys(&pass);
 	nested->count = pass.count;
 	return !pass.close;
 }

@@ -32,8 +32,8 @@ struct resp_nested {
 
 void resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks);
 void resp_nested_open(struct resp_nested *nested, const struct now *now, const struct request *delegated);
-/* Opens it without commands. resp_nested_call() gives it one at a time. */
-void resp_nested_open_script(struct resp_nested *nested, const struct now *now);
+/* Opens it in the caller's database, without commands. resp_nested_call() gives it one at a time. */
+void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller);
 /* Makes a script's command the text. If the rules forbid it, its reply is an error. */
 void resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
 /* For resp_parse_text(), which has read that command. */

@@ -52,7 +52,7 @@ resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole)
 	enum resp_verb verb;
 
 	if ((p->state->mode & RESP_MODE_MULTI) || p->args.held != hole->arg || p->args.held < 2 ||
-	    p->args.at[1].len == 0 || p->args.at[1].len > RESP_KEY_LEN_MAX)
+	    !resp_is_key(p->args.at[1]))
 		return false;
 	objection = resp_objection(p);
 	if (objection != RESP_REPLY_COMPOSED && objection != RESP_REPLY_MOVED) /* the client is not redirected */

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "proto/level.h"
+#include "proto/resp/database.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/nested.h"
 #include "proto/resp/plain.h"
@@ -124,6 +125,7 @@ release(struct stream_state *stream_state, struct blocks *blocks)
 		forget_text(state->memory, blocks);
 		outq_clear(blocks, &state->memory->gathered);
 		resp_piece_give(&state->memory->expanded, blocks);
+		resp_piece_give(&state->memory->keys, blocks);
 		resp_piece_give(&state->memory->words, blocks);
 		resp_piece_give(&state->memory->made, blocks);
 		resp_piece_give(&state->memory->replaced, blocks);
@@ -145,6 +147,7 @@ resp_request(struct resp_parse *p, enum op op)
 	request->op = (uint8_t)op;
 	request->verb = p->command ? p->command->verb : RESP_NONE;
 	request->text_at = p->text_at;
+	request->database = p->state->database;
 	return request;
 }
 
@@ -159,8 +162,8 @@ resp_key_request(struct resp_parse *p, enum op op, struct view key)
 {
 	struct request *request;
 
-	if (key.len == 0 || key.len > RESP_KEY_LEN_MAX) {
-		resp_refuse(p, RESP_REPLY_BAD_KEY);
+	if (!resp_is_key(key)) {
+		resp_refuse(p, resp_key_error(key));
 		return NULL;
 	}
 	request = resp_request(p, op);
@@ -384,6 +387,8 @@ resp_objection(struct resp_parse *p)
 		if (refusal != RESP_REPLY_COMPOSED)
 			return refusal;
 	}
+	if (resp_lacks_database(p))
+		return RESP_REPLY_DATABASES_LATER;
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;
@@ -448,7 +453,7 @@ run_nested(struct resp_parse *p, enum resp_found found)
 {
 	if (found != RESP_WHOLE || p->args.is_inline || p->args.count == 0 ||
 	    resp_objection(p) != RESP_REPLY_COMPOSED ||
-	    (!resp_may_delegate(p->command, p->pass->facts) && p->command->verb != RESP_SCRIPT_LOAD))
+	    (!resp_may_delegate(p->command) && p->command->verb != RESP_SCRIPT_LOAD))
 		p->pass->close = p->retry = true;
 	else
 		p->command->parse(p);
@@ -572,7 +577,7 @@ ask_for_body(struct resp_parse *p, const struct resp_hole *hole)
 	    p->command->verb != RESP_SETEX && p->command->verb != RESP_PSETEX)
 		return false;
 	value = p->command->verb == RESP_SETEX || p->command->verb == RESP_PSETEX ? 3 : 2;
-	if (hole->arg != value || p->args.at[1].len == 0 || p->args.at[1].len > RESP_KEY_LEN_MAX)
+	if (hole->arg != value || !resp_is_key(p->args.at[1]))
 		return false;
 	if (value == 3) {
 		uint32_t count = pass->count;
@@ -585,6 +590,7 @@ ask_for_body(struct resp_parse *p, const struct resp_hole *hole)
 	memset(&pass->body_request, 0, sizeof pass->body_request);
 	pass->body_request.verb = p->command->verb;
 	pass->body_request.key = p->args.at[1];
+	pass->body_request.database = p->state->database;
 	resp_set_request(&pass->body_request, p->command->verb, &options);
 	p->state->mode &= (uint8_t)~RESP_MODE_ASKING;
 	p->state->body_verb = p->command->verb;
@@ -805,8 +811,7 @@ open_connection(struct resp_state *state, const struct stream_facts *facts)
 		state->mode |= RESP_MODE_KNOWN;
 }
 
-/* Not inlined, so that plain commands save no registers for it. */
-static void __attribute__((noinline))
+static void
 parse_general(struct stream_pass *pass)
 {
 	struct resp_memory *memory = resp_state(pass->state)->memory;
@@ -840,13 +845,28 @@ parse_general(struct stream_pass *pass)
 	pass->more = pass->consumed > 0 && pass->consumed < pass->input.len && !pass->close;
 }
 
+/* Not inlined, so that plain commands in database 0 save no registers for it. */
+static void __attribute__((noinline))
+parse_with_prefixes(struct stream_pass *pass)
+{
+	struct resp_state *state = resp_state(pass->state);
+	const bool is_done = state->database != 0 && !pass->facts->databases.are_withheld && resp_plain_parse(pass);
+
+	resp_trim_keys(state->memory, pass->blocks);
+	for (uint32_t i = 0; state->database != 0 && i < pass->count; i++)
+		pass->requests[i].database = state->database;
+	if (!is_done)
+		parse_general(pass);
+	resp_prefix_keys(pass);
+}
+
 static void
 parse(struct stream_pass *pass)
 {
 	pass->count = pass->consumed = pass->wanted = 0;
 	pass->close = pass->more = pass->settle = pass->body = false;
-	if (!resp_plain_parse(pass))
-		parse_general(pass);
+	if (resp_state(pass->state)->database != 0 || !resp_plain_parse(pass))
+		parse_with_prefixes(pass);
 }
 
 const struct stream_protocol resp_stream_protocol = {

@@ -38,6 +38,14 @@ read_argument(const uint8_t *at, const uint8_t *end, struct view *argument)
 	return argument->data + len + 2;
 }
 
+/* A key that may be reserved is left to the general parser, which refuses it. */
+static inline const uint8_t *
+read_key(const uint8_t *at, const uint8_t *end, struct view *key)
+{
+	at = read_argument(at, end, key);
+	return at && key->data[0] != DATABASE_MARK_FIRST ? at : NULL;
+}
+
 /* `name` has the command's name in lower case, and the line end behind it. */
 static inline bool
 begins_with(const uint8_t *at, const char *count, const char *name)
@@ -57,14 +65,14 @@ read_command(const uint8_t *at, const uint8_t *end, struct request *request)
 	if (end - at < COMMAND_LEN_MIN)
 		return NULL;
 	if (begins_with(at, "*2\r\n$3\r\n", "get\r")) {
-		at = read_argument(at + HEAD_LEN, end, &key);
+		at = read_key(at + HEAD_LEN, end, &key);
 		if (at)
 			*request = (struct request){ .key = key, .op = OP_GET, .verb = RESP_GET };
 		return at;
 	}
 	if (!begins_with(at, "*3\r\n$3\r\n", "set\r"))
 		return NULL;
-	at = read_argument(at + HEAD_LEN, end, &key);
+	at = read_key(at + HEAD_LEN, end, &key);
 	at = at && at < end && *at == '$' ? read_argument(at + 1, end, &value) : NULL;
 	if (at)
 		*request = (struct request){ .key = key, .value = value, .op = OP_SET, .verb = RESP_SET };

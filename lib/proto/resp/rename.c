@@ -133,9 +133,8 @@ resp_parse_rename(struct resp_parse *p)
 	const struct resp_memory *memory = p->state->memory;
 
 	if (!resp_goes_on(p)) {
-		if (resp_has_bad_key(p))
-			resp_refuse(p, RESP_REPLY_BAD_KEY);
-		else if (!resp_delegate_command(p) && !resp_refuse_span(p, span_of(p), KIND_PLAIN) && resp_go_on(p))
+		if (!resp_refuse_bad_key(p) && !resp_delegate_command(p) &&
+		    !resp_refuse_span(p, span_of(p), KIND_PLAIN) && resp_go_on(p))
 			p->state->memory->rename = (struct resp_rename){ 0 };
 		return;
 	}

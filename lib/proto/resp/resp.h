@@ -19,8 +19,8 @@
 #define PROTO_RESP_RESP_H
 
 #include "base/blocks.h"
+#include "base/database.h"
 #include "base/glob.h"
-#include "base/limits.h"
 #include "base/outq.h"
 #include "collection/type.h"
 #include "proto/stream.h"
@@ -127,6 +127,7 @@ struct resp_state {
 	bool opened;
 	uint8_t composed;           /* requests of an unfinished pass whose replies are composed */
 	uint16_t written;           /* with copies: a slot of the last write, and 1; 0: there was none */
+	uint8_t database;           /* the parser's; below DATABASE_COUNT */
 };
 _Static_assert(sizeof(struct resp_state) <= STREAM_STATE_SIZE, "stream.h gives so much");
 
@@ -164,6 +165,7 @@ struct resp_survey {
 	bool writes : 1;
 	bool crosses_slots : 1; /* the keys are beyond the node's scope */
 	bool has_scripts : 1;
+	bool selects : 1;
 	bool must_stay : 1;     /* one of the commands may not be delegated */
 };
 
@@ -172,8 +174,10 @@ struct resp_memory {
 	struct resp_piece text;
 	struct resp_piece spent;      /* what requests still refer to until they are answered */
 	struct resp_piece expanded;   /* commands that were rewritten for their owner (single.h), likewise */
+	struct resp_piece keys;       /* of the last pass, with their prefixes (database.h) */
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
+	uint8_t text_database;        /* that was selected before EXEC */
 	/* the command that goes on */
 	uint16_t going;               /* its verb, or RESP_NONE */
 	uint8_t phase;                /* how far it is, where that is more than a number */
@@ -273,6 +277,20 @@ struct resp_walk resp_walk_from(const struct resp_args *args, uint32_t first);
 /* The next one; false: there is none. */
 bool resp_walk_next(struct resp_walk *walk, struct view *arg);
 
+/* Whether an argument may be a key. */
+static inline bool
+resp_is_key(struct view arg)
+{
+	return key_name_is_valid(arg, RESP_KEY_LEN_MAX);
+}
+
+/* Why it may not. */
+static inline enum resp_reply_code
+resp_key_error(struct view arg)
+{
+	return key_is_reserved(arg) ? RESP_REPLY_RESERVED_KEY : RESP_REPLY_BAD_KEY;
+}
+
 /* Digits with an optional '-', nothing else, as Redis' string2ll. */
 bool resp_number(struct view text, int64_t *number);
 /* Whether an argument is this word (lower case), in any case. */
@@ -350,14 +368,14 @@ bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_
 bool resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len);
 void resp_piece_give(struct resp_piece *piece, struct blocks *blocks);
 
-/* A request of the command at hand, all zero but for op, verb and text_at; there is room. */
+/* A request of the command at hand, all zero but for op, verb, text_at and database; there is room. */
 struct request *resp_request(struct resp_parse *p, enum op op);
 /* ... with a key; NULL: the key is not one, and that is the reply. */
 struct request *resp_key_request(struct resp_parse *p, enum op op, struct view key);
 /* ... of a command of many keys: for one of them; of value-less commands `value` is empty. */
 void resp_each_request(struct resp_parse *p, struct view key, struct view value, uint8_t part);
-/* Whether one of the keys of a command of many keys is empty or too long. */
-bool resp_has_bad_key(struct resp_parse *p);
+/* Refuses a command of many keys if one of them is not valid. Returns whether it has. */
+bool resp_refuse_bad_key(struct resp_parse *p);
 /* This is the command's reply. */
 void resp_refuse(struct resp_parse *p, enum resp_reply_code code);
 /* Whether n requests have room; if not now then in the next pass (retry). n <= FRAME_OPS_MAX. */

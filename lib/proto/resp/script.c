@@ -69,8 +69,8 @@ static bool
 keys_are_good(struct resp_parse *p, uint32_t keys)
 {
 	for (uint32_t i = 0; i < keys; i++) {
-		if (p->args.at[3 + i].len == 0 || p->args.at[3 + i].len > RESP_KEY_LEN_MAX) {
-			resp_refuse(p, RESP_REPLY_BAD_KEY);
+		if (!resp_is_key(p->args.at[3 + i])) {
+			resp_refuse(p, resp_key_error(p->args.at[3 + i]));
 			return false;
 		}
 	}

@@ -239,9 +239,11 @@ keyspace(struct info *info)
 {
 	const struct stream_facts *facts = info->facts;
 
-	if (facts->led_keys > 0)
-		resp_format(&info->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", facts->database,
-		    (unsigned long long)facts->led_keys, (unsigned long long)facts->led_keys_expiring);
+	for (uint8_t database = 0; database < DATABASE_COUNT; database++)
+		if (facts->led_keys[database] > 0 && (database == 0 || database != facts->databases.alias))
+			resp_format(&info->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n",
+			    database_number(&facts->databases, database), (unsigned long long)facts->led_keys[database],
+			    (unsigned long long)facts->led_keys_expiring[database]);
 }
 
 static const struct {
@@ -310,10 +312,16 @@ struct setting {
 
 static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memory_bytes; }
 static uint64_t maxclients(const struct stream_facts *facts) { return facts->clients_max; }
-static uint64_t databases(const struct stream_facts *facts) { return facts->database + 1ull; }
 static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
 static uint64_t tls_port(const struct stream_facts *facts) { return facts->resp_tls_port; }
 static const char *cluster_enabled(const struct stream_facts *facts) { return resp_is_cluster(facts) ? "yes" : "no"; }
+
+/* Some clients refuse a number that is not below this one. */
+static uint64_t
+databases(const struct stream_facts *facts)
+{
+	return facts->databases.alias < DATABASE_COUNT ? DATABASE_COUNT : facts->databases.alias + 1u;
+}
 
 static const char *
 appendonly(const struct stream_facts *facts)

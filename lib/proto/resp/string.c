@@ -223,7 +223,7 @@ resp_parse_getex(struct resp_parse *p)
 	}
 	if (!resp_set_options(p, p->args.at + 2, p->args.count - 2, true, &options)) {
 		request = &p->pass->requests[p->pass->count - 1];
-		if (request->local == RESP_REPLY_SYNTAX || p->args.at[1].len == 0 || p->args.at[1].len > RESP_KEY_LEN_MAX)
+		if (request->local == RESP_REPLY_SYNTAX || !resp_is_key(p->args.at[1]))
 			return;
 		/* Redis looks for the key before it looks at the time: the complaint is for a key that is there. */
 		request->op = OP_META;
@@ -450,14 +450,16 @@ ask_keys(struct resp_parse *p, struct resp_walk *walk, uint8_t part)
 }
 
 bool
-resp_has_bad_key(struct resp_parse *p)
+resp_refuse_bad_key(struct resp_parse *p)
 {
 	struct resp_walk walk = resp_walk_from(&p->args, 1);
 	struct view key, value;
 
 	while (resp_walk_next(&walk, &key)) {
-		if (key.len == 0 || key.len > RESP_KEY_LEN_MAX)
+		if (!resp_is_key(key)) {
+			resp_refuse(p, resp_key_error(key));
 			return true;
+		}
 		if (p->command->step == 2)
 			resp_walk_next(&walk, &value);
 	}
@@ -512,9 +514,7 @@ resp_parse_each(struct resp_parse *p)
 			resp_went_on(p);
 	} else if (step == 2 && p->args.count % 2 == 0) {
 		resp_refuse(p, RESP_REPLY_ARITY);
-	} else if (resp_has_bad_key(p)) {
-		resp_refuse(p, RESP_REPLY_BAD_KEY);
-	} else {
+	} else if (!resp_refuse_bad_key(p)) {
 		begin_each(p, step, n);
 	}
 }
@@ -654,9 +654,7 @@ resp_parse_msetnx(struct resp_parse *p)
 		continue_msetnx(p, p->state->memory);
 	else if (p->args.count % 2 == 0)
 		resp_refuse(p, RESP_REPLY_ARITY);
-	else if (resp_has_bad_key(p))
-		resp_refuse(p, RESP_REPLY_BAD_KEY);
-	else
+	else if (!resp_refuse_bad_key(p))
 		begin_msetnx(p, (p->args.count - 1) / 2);
 }
 

@@ -61,8 +61,8 @@ resp_parse_watch(struct resp_parse *p)
 		return;
 	}
 	for (uint32_t i = 1; i <= n; i++) {
-		if (p->args.at[i].len == 0 || p->args.at[i].len > RESP_KEY_LEN_MAX) {
-			resp_refuse(p, RESP_REPLY_BAD_KEY);
+		if (!resp_is_key(p->args.at[i])) {
+			resp_refuse(p, resp_key_error(p->args.at[i]));
 			return;
 		}
 	}
@@ -142,8 +142,13 @@ ask_guards(struct resp_parse *p)
 	struct view key;
 	uint64_t version;
 
-	while (resp_watched_next(&in, &key, &version))
-		resp_key_request(p, OP_GUARD, key)->version = version;
+	while (resp_watched_next(&in, &key, &version)) {
+		struct request *guard = resp_request(p, OP_GUARD);
+
+		guard->key = key;
+		guard->version = version;
+		guard->database = 0; /* the key has the prefix of the database in which it was watched */
+	}
 }
 
 /* EXEC gets this reply, and none of its commands runs. */
@@ -229,6 +234,7 @@ run_queue(struct resp_parse *p, uint32_t guards)
 		stream_count(p->pass->facts, COUNTER_EXEC_NON_ATOMIC);
 	if (refusal != RESP_REPLY_COMPOSED) {
 		p->state->mode = mode;
+		p->state->database = p->state->memory->text_database;
 		p->pass->count = 0;
 		p->pass->close = false;
 		discard_queue(p, refusal);
@@ -238,6 +244,7 @@ run_queue(struct resp_parse *p, uint32_t guards)
 		resp_join(p, 0);
 	} else if (guards > 0) {
 		p->state->mode = mode;
+		p->state->database = p->state->memory->text_database;
 		ask_guards_first(p, guards);
 	}
 }
@@ -317,6 +324,7 @@ resp_parse_exec(struct resp_parse *p)
 	memory->watched = (struct resp_piece){ 0 };
 	memory->queue_count = memory->watched_count = 0;
 	memory->text_exec = delegates;
+	memory->text_database = p->state->database;
 	if (delegates)
 		resp_delegate_text(p, &survey, view_of(memory->spent.bytes, memory->spent.len));
 	else
@@ -336,6 +344,7 @@ resp_compose_exec(struct resp_compose *c, const struct resp_run *run)
 		memory->refused = (uint8_t)refused;
 	} else if (refused != RESP_REPLY_COUNT) {
 		c->state->shown |= RESP_SHOWN_VOID;
+		c->state->database = memory->text_database; /* the parser has seen the queue's SELECTs */
 		resp_reply(c, refused);
 	} else {
 		resp_array(&c->out, memory->text_count);

@@ -10,7 +10,7 @@
 #include "serve/room.h"
 
 enum {
-	BLOCKS_BYTES = 3 * BLOCK_MAX, /* a pass's replies, and the value that RENAME moves */
+	BLOCKS_BYTES = 4 * BLOCK_MAX, /* a pass's replies and keys, and the value that RENAME moves */
 	SHORT_REPLY_LEN = 1024,       /* needs no item, and so no room in the shard */
 	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
 };

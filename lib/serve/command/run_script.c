@@ -28,7 +28,6 @@ enum op_status
 run_script(struct attempt *attempt, const struct request *script)
 {
 	const struct serve_config *config = &attempt->serve->config;
-	const struct now *now = attempt->nested.now;
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
 	struct script_run run = { .resp3 = attempt->delegated->client_flags == 3, .clustered = config->ring != NULL,
 		.timed = config->times_scripts, .work_left = &attempt->work_left, .reply = &attempt->out,
@@ -40,7 +39,7 @@ run_script(struct attempt *attempt, const struct request *script)
 		return OP_STATUS_OUT_OF_MEMORY;
 	resp_eval_read(script, &args, &run.eval);
 	run.seed = attempt_draw_seed(attempt);
-	resp_nested_open_script(&attempt->calls, now);
+	resp_nested_open_script(&attempt->calls, &attempt->nested);
 	limit = script_run(attempt->vm, &run);
 	resp_nested_close(&attempt->calls);
 	attempt->scripts += !run.eval.only_compiles;

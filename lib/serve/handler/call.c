@@ -71,14 +71,27 @@ call_score(struct call *call, uint32_t arg, const char *error)
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
+/* The key that an argument names in a database. */
+static struct view
+key_at(struct call *call, uint32_t arg, uint8_t database)
+{
+	const struct view name = argument(call, arg);
+	uint8_t *room;
+
+	if (!resp_is_key(name))
+		call_refuse(call, resp_key_error(name));
+	if (database == 0 || call_has_failed(call))
+		return name;
+	room = workspace_take(&call->space, DATABASE_PREFIX_LEN + name.len, 1);
+	return room ? key_in_database(room, database, name) : name;
+}
+
 /* Returns false after a failure. */
 static ON_WORKER bool
 execute(struct call *call, struct request *request, enum keyspace_event event, struct response *response)
 {
 	struct keyspace *keyspace = &call->attempt->serve->keyspace;
 
-	if (request->key.len == 0 || request->key.len > RESP_KEY_LEN_MAX)
-		call_refuse(call, RESP_REPLY_BAD_KEY);
 	if (call_has_failed(call))
 		return false;
 	request->verb = (uint16_t)call->verb;
@@ -93,7 +106,7 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 struct found
 call_find(struct call *call, uint32_t arg)
 {
-	struct request request = { .op = OP_GET, .key = argument(call, arg) };
+	struct request request = { .op = OP_GET, .key = key_at(call, arg, call->database) };
 	struct response response;
 
 	if (!execute(call, &request, KEY_EVENT_NONE, &response) || response.status == OP_STATUS_NOT_FOUND)
@@ -115,12 +128,18 @@ call_find_typed(struct call *call, uint32_t arg, enum value_type type)
 }
 
 enum op_status
-call_write(struct call *call, uint32_t arg, struct request request)
+call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request request)
 {
 	struct response response;
 
-	request.key = argument(call, arg);
+	request.key = key_at(call, arg, database);
 	return execute(call, &request, call->event, &response) ? response.status : OP_STATUS_BAD_REQUEST;
+}
+
+enum op_status
+call_write(struct call *call, uint32_t arg, struct request request)
+{
+	return call_write_in(call, call->database, arg, request);
 }
 
 /* --- collections ------------------------------------------------------------------------------ */
@@ -153,9 +172,10 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 struct collection *
 call_open(struct call *call, uint32_t arg, enum value_type type)
 {
-	struct found found = call_find_typed(call, arg, type);
+	const struct found found = call_find_typed(call, arg, type);
+	const struct view key = key_at(call, arg, call->database);
 
-	return open_found(call, &call->args[arg], type, &found);
+	return open_found(call, &key, type, &found);
 }
 
 struct collection *
@@ -171,7 +191,7 @@ call_open_either(struct call *call, uint32_t arg)
 struct collection *
 call_replace(struct call *call, uint32_t arg, enum value_type type)
 {
-	struct view key = argument(call, arg);
+	struct view key = key_at(call, arg, call->database);
 	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 });
 
 	collection->has_changed = true;

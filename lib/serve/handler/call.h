@@ -36,6 +36,7 @@ struct call {
 	uint32_t count;
 	enum resp_verb verb;
 	bool resp3;
+	uint8_t database; /* of its keys */
 	const struct resp_args *parsed;
 	const struct stream_facts *facts;
 	struct workspace space;
@@ -96,6 +97,7 @@ struct found call_find_typed(struct call *call, uint32_t arg, enum value_type ty
  * writes come last.
  */
 enum op_status call_write(struct call *call, uint32_t arg, struct request request) ON_WORKER;
+enum op_status call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request request) ON_WORKER;
 
 /* These never return NULL. A missing key is an empty collection, and an empty collection is deleted. */
 struct collection *call_open(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;

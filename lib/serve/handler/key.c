@@ -1,29 +1,32 @@
 /* key.c - COPY and RENAMENX, which take values of any type. */
+#include "proto/resp/database.h"
 #include "serve/handler/reply.h"
 
 /* Stores an item under the second key. Returns false if that exists and must stay. */
 static ON_WORKER bool
-store_copy(struct call *call, const struct found *source, bool replaces)
+store_copy(struct call *call, const struct found *source, uint8_t database, bool replaces)
 {
-	return call_write(call, 2, (struct request){ .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD,
+	return call_write_in(call, database, 2, (struct request){ .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD,
 	    .value = source->value, .client_flags = source->client_flags, .expiry_ms = source->expiry_ms }) ==
 	    OP_STATUS_OK;
 }
 
 static void
-check_database(struct call *call, uint32_t arg)
+read_database(struct call *call, uint32_t arg, uint8_t *database)
 {
-	int64_t database = call_integer(call, arg);
+	const int64_t number = call_integer(call, arg);
+	const enum resp_reply_code code = resp_database_of(&call->facts->databases, number, database);
 
-	if (database < INT32_MIN || database > INT32_MAX)
+	if (number < INT32_MIN || number > INT32_MAX)
 		call_fail(call, "-ERR value is out of range, value must between -2147483648 and 2147483647");
-	if (database != call->facts->database)
-		call_refuse(call, RESP_REPLY_BAD_DB);
+	if (code != RESP_REPLY_OK)
+		call_refuse(call, code);
 }
 
 void
 handle_copy(struct call *call)
 {
+	uint8_t database = call->database;
 	bool replaces = false;
 	struct found source;
 
@@ -31,14 +34,14 @@ handle_copy(struct call *call)
 		if (call_is(call, i, "replace"))
 			replaces = true;
 		else if (call_is(call, i, "db") && i + 1 < call->count)
-			check_database(call, ++i);
+			read_database(call, ++i, &database);
 		else
 			call_refuse(call, RESP_REPLY_SYNTAX);
 	}
-	if (view_equal(call->args[1], call->args[2]))
+	if (database == call->database && view_equal(call->args[1], call->args[2]))
 		call_fail(call, "-ERR source and destination objects are the same");
 	source = call_find(call, 1);
-	reply_integer(call, source.exists && store_copy(call, &source, replaces));
+	reply_integer(call, source.exists && store_copy(call, &source, database, replaces));
 }
 
 void
@@ -49,7 +52,7 @@ handle_renamenx(struct call *call)
 
 	if (!source.exists)
 		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
-	is_stored = store_copy(call, &source, false);
+	is_stored = store_copy(call, &source, call->database, false);
 	if (is_stored)
 		call_write(call, 1, (struct request){ .op = OP_DELETE });
 	reply_integer(call, is_stored);

@@ -116,7 +116,7 @@ handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *
 	const uint64_t seed = attempt_draw_seed(attempt);
 	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
 		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
-		.event = events[request->verb],
+		.event = events[request->verb], .database = resp_state(&nested->state)->database,
 		.space = { .region = writer_of(attempt->workspace, HANDLER_MEMORY), .work_left = &attempt->work_left,
 		    .seed = seed ^ attempt->delegated->digest } };
 	struct resp_args args;

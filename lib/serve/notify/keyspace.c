@@ -197,10 +197,11 @@ keyspace_end_step(struct serve *serve, bool is_committed)
 /* --- publishing ------------------------------------------------------------------------------- */
 
 static bool
-publish(struct serve *serve, const char *kind, struct view name, struct view payload)
+publish(struct serve *serve, const char *kind, uint8_t database, struct view name, struct view payload)
 {
 	char channel[CHANNEL_LEN_MAX];
-	const int len = snprintf(channel, sizeof channel, "__%s@%u__:", kind, serve->config.resp_database);
+	const int len = snprintf(channel, sizeof channel, "__%s@%u__:", kind,
+	    database_number(&serve->facts.facts.databases, database));
 	struct audience audience;
 
 	memcpy(channel + len, name.data, name.len);
@@ -214,13 +215,15 @@ static bool
 publish_event(struct serve *serve, const struct event_entry *entry)
 {
 	const struct view event = view_text(keyspace_event_name((enum keyspace_event)entry->by));
+	const struct view name = key_name(event_name(entry));
+	const uint8_t database = key_database(event_name(entry));
 	struct keyspace_queues *queues = serve->keyspace.queues;
 
 	if ((serve->keyspace.flags & KEYSPACE_BY_KEY) && !queues->is_half_published &&
-	    !publish(serve, "keyspace", event_name(entry), event))
+	    !publish(serve, "keyspace", database, name, event))
 		return false;
 	queues->is_half_published =
-	    (serve->keyspace.flags & KEYSPACE_BY_EVENT) && !publish(serve, "keyevent", event, event_name(entry));
+	    (serve->keyspace.flags & KEYSPACE_BY_EVENT) && !publish(serve, "keyevent", database, event, name);
 	return !queues->is_half_published;
 }
 

@@ -206,11 +206,12 @@ static ON_WORKER void
 key_has_changed(struct serve *serve, const struct event_entry *event)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct view key = event_name(event);
+	const struct view key = key_name(event_name(event));
+	const uint64_t digest = key.len == event->len ? event->about : store_digest(serve->config.store, key);
 	struct track_entry entry;
 
-	tracks->recent[event->about % TRACK_RECENT] = tracks->round;
-	while (track_table_take(&tracks->table, event->about, key, &entry))
+	tracks->recent[digest % TRACK_RECENT] = tracks->round;
+	while (track_table_take(&tracks->table, digest, key, &entry))
 		if (entry.connection == TRACK_REMOTE ||
 		    !has_changed_itself(serve, &tracks->trackers[entry.connection], event->by))
 			invalidate_entry(serve, &entry);
@@ -524,7 +525,7 @@ put_key(struct serve *serve, uint64_t digest, struct view key, uint32_t connecti
 		invalidate_entry(serve, &evicted);
 }
 
-/* The keys that a request reads, or else those that it may write. */
+/* The names of the keys that a request reads, or else those that it may write. */
 struct accesses {
 	const struct request *request;
 	bool reads, done;
@@ -545,7 +546,7 @@ static bool
 accesses_next(struct accesses *accesses, struct view *key)
 {
 	if (!op_is_delegated(accesses->request->op)) {
-		*key = accesses->request->key;
+		*key = key_name(accesses->request->key);
 		accesses->done = !accesses->done;
 		return accesses->done;
 	}

@@ -14,7 +14,7 @@ follows_own_write(const struct ask *ask, const struct stream_notice *notice)
 		if (request->op == OP_FLUSH || request->op == OP_COMMAND)
 			return true;
 		for (uint32_t at = 0; op_is_write(request->op) && stream_notice_next_key(notice, &at, &key);)
-			if (view_equal(key, request->key))
+			if (view_equal(key, key_name(request->key)))
 				return true;
 	}
 	return false;

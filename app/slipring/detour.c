@@ -1,0 +1,216 @@
+#include "detour.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/database.h"
+#include "control.h"
+#include "proto/peer/feature.h"
+
+enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 96, HEADER_SIZE = 48 };
+
+/* An older release ignores the parameter, and would take the key for one of database 0. */
+static int
+require_databases(struct cli *cli)
+{
+	struct control_answer answer = { 0 };
+	int code = control_ask(cli, "GET", "/cluster/status", NULL, &answer);
+
+	cli->node_knows_databases =
+	    code == EXIT_OK && json_integer_value(json_object_get(answer.json, "node_feature_level")) >= FEATURE_DATABASES;
+	control_free(&answer);
+	if (code != EXIT_OK || cli->node_knows_databases)
+		return code;
+	return cli_fail(cli, EXIT_REFUSED, "the node's release has only database 0; upgrade it");
+}
+
+/* Adds the database to the path. Until finish_request(), error messages are stored in cli->complaint. */
+static int
+begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was_held)
+{
+	char number[4];
+	int code;
+
+	slipring_flush(cli->cache); /* operations in flight would time out while we wait */
+	if (!cli->complaint)
+		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
+	*was_held = cli->complaint->hold;
+	cli->complaint->hold = true;
+	code = cli->control ? EXIT_OK : control_open_beside_cache(cli);
+	if (code != EXIT_OK || database == 0)
+		return code;
+	CHECK(control_query(path, PATH_SIZE, "database", number, (size_t)snprintf(number, sizeof number, "%u", database)));
+	return cli->node_knows_databases ? EXIT_OK : require_databases(cli);
+}
+
+static void
+add_read_level(const struct cli *cli, char path[PATH_SIZE])
+{
+	if (cli->level == SLIPRING_LEVEL_QUORUM)
+		CHECK(control_query(path, PATH_SIZE, "consistency", "quorum", strlen("quorum")));
+}
+
+/* --- one record ------------------------------------------------------------------------------- */
+
+static int
+begin_key_request(struct cli *cli, const struct record *record, char path[PATH_SIZE], bool *was_held)
+{
+	CHECK(control_key_path(path, PATH_SIZE, record->key, record->key_len, "long_keys"));
+	return begin_request(cli, record->database, path, was_held);
+}
+
+/* Maps a response to an exit code. The error code `negative` is not a failure and gives EXIT_NO. */
+static int
+judge_answer(struct cli *cli, const struct record *record, const struct control_answer *answer, const char *negative,
+    int timeout_exit)
+{
+	const char *code = json_string_value(json_object_get(answer->json, "code"));
+	const char *error = json_string_value(json_object_get(answer->json, "error"));
+
+	if (answer->status == 200)
+		return EXIT_OK;
+	if (!code || !error)
+		return cli_fail(cli, EXIT_REFUSED, "it answers HTTP %ld", answer->status);
+	if (strcmp(code, negative) == 0)
+		return EXIT_NO;
+	if (strcmp(code, "bad_key") == 0 && !key_is_reserved(view_of(record->key, (uint32_t)record->key_len)))
+		return cli_fail(cli, EXIT_REFUSED, "the node's release cannot do that; upgrade it");
+	return cli_fail(cli, strstr(code, "timeout") ? timeout_exit : EXIT_REFUSED, "%s", error);
+}
+
+static int
+finish_request(struct cli *cli, const struct record *record, bool was_held, int code, char why[EXPLAIN_SIZE])
+{
+	cli->complaint->hold = was_held;
+	if (code != EXIT_OK && code != EXIT_NO && cli->command->way == WAY_BOTH)
+		snprintf(why, EXPLAIN_SIZE, "%.500s", cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO && record->database != 0)
+		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
+		    cli->node_knows_databases ? "" : " needs the control plane (--control SOCKET|URL)",
+		    cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO)
+		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
+		    record->key_len, cli->complaint->text);
+	return code;
+}
+
+static int
+take_item(struct cli *cli, const json_t *item, struct record *record)
+{
+	const json_t *ttl = json_object_get(item, "ttl_ms");
+
+	free(record->value);
+	record->value = malloc(json_string_length(json_object_get(item, "value")) + 1);
+	if (!record->value)
+		return cli_fail(cli, EXIT_REFUSED, "out of memory");
+	if (!control_item_value(item, record->value, &record->value_len))
+		return cli_fail(cli, EXIT_REFUSED, "the answer is not an item");
+	record->flags = (uint32_t)json_integer_value(json_object_get(item, "flags"));
+	record_set_ttl(record, json_is_integer(ttl) ? (uint64_t)json_integer_value(ttl) : SLIPRING_TTL_NEVER);
+	return EXIT_OK;
+}
+
+int
+detour_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
+{
+	struct control_answer answer = { 0 };
+	char path[PATH_SIZE];
+	bool was_held;
+	int code = begin_key_request(cli, record, path, &was_held);
+
+	add_read_level(cli, path);
+	if (code == EXIT_OK)
+		code = control_send(cli, &(struct control_request){ .method = "GET", .path = path }, &answer);
+	if (code == EXIT_OK)
+		code = judge_answer(cli, record, &answer, "not_found", EXIT_UNREACHABLE);
+	if (code == EXIT_OK)
+		code = take_item(cli, answer.json, record);
+	control_free(&answer);
+	return finish_request(cli, record, was_held, code, why);
+}
+
+int
+detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE])
+{
+	char path[PATH_SIZE], ttl[HEADER_SIZE], flags[HEADER_SIZE];
+	const char *headers[] = {
+		"Content-Type: application/octet-stream", ttl, flags, cli->add ? "If-None-Match: *" : NULL, NULL,
+	};
+	const struct control_request request = { "PUT", path, headers, record->value, record->value_len };
+	struct control_answer answer = { 0 };
+	bool was_held;
+	int code = begin_key_request(cli, record, path, &was_held);
+
+	snprintf(ttl, sizeof ttl, "Slipring-TTL-Ms: %llu", (unsigned long long)record->ttl_ms);
+	snprintf(flags, sizeof flags, "Slipring-Flags: %u", record->flags);
+	if (code == EXIT_OK)
+		code = control_send(cli, &request, &answer);
+	if (code == EXIT_OK)
+		code = judge_answer(cli, record, &answer, "not_stored", EXIT_UNKNOWN);
+	*has_no_room = strcmp(json_text(answer.json, "code"), "out_of_memory") == 0;
+	control_free(&answer);
+	return finish_request(cli, record, was_held, code, why);
+}
+
+/* --- batches ---------------------------------------------------------------------------------- */
+
+static json_t *
+item_of(const struct record *record, bool with_value)
+{
+	json_t *item = json_pack("{s:o, s:s}", "key", base64_json(record->key, record->key_len), "key_encoding", "base64");
+
+	if (with_value)
+		json_object_update_new(item, json_pack("{s:o, s:s, s:I, s:I}", "value",
+		    base64_json(record->value, record->value_len), "encoding", "base64", "ttl_ms",
+		    (json_int_t)record->ttl_ms, "flags", (json_int_t)record->flags));
+	return item;
+}
+
+static int
+judge_item(struct cli *cli, const json_t *item, bool writes, struct record *record)
+{
+	if (strcmp(json_text(item, "status"), "ok") == 0)
+		return writes ? EXIT_OK : take_item(cli, item, record);
+	return !writes && strcmp(json_text(item, "status"), "not_found") == 0 ? EXIT_NO : EXIT_REFUSED;
+}
+
+static void
+run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t count, int *codes)
+{
+	json_t *items = json_array(), *body = json_pack("{s:o}", "items", items);
+	struct control_answer answer = { 0 };
+	char path[PATH_SIZE];
+	bool was_held;
+	int code;
+
+	CHECK(count >= 1 && count <= DETOUR_BATCH_MAX);
+	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true", writes ? "put" : "get");
+	if (!writes)
+		add_read_level(cli, path);
+	for (uint32_t i = 0; i < count; i++) {
+		CHECK(records[i]->database == records[0]->database);
+		json_array_append_new(items, item_of(records[i], writes));
+	}
+	code = begin_request(cli, records[0]->database, path, &was_held);
+	if (code == EXIT_OK)
+		code = control_ask(cli, "POST", path, body, &answer);
+	for (uint32_t i = 0; i < count; i++)
+		codes[i] = code != EXIT_OK ? EXIT_REFUSED :
+		    judge_item(cli, json_array_get(json_object_get(answer.json, "items"), i), writes, records[i]);
+	cli->complaint->hold = was_held;
+	control_free(&answer);
+	json_decref(body);
+}
+
+void
+detour_get_batch(struct cli *cli, struct record *const *records, uint32_t count, int *codes)
+{
+	run_batch(cli, false, records, count, codes);
+}
+
+void
+detour_set_batch(struct cli *cli, struct record *const *records, uint32_t count, int *codes)
+{
+	run_batch(cli, true, records, count, codes);
+}

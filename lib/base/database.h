@@ -1,0 +1,69 @@
+/*
+ * database.h - numbered databases, and how a key says to which one it belongs.
+ *
+ * Purpose: a key outside database 0 is stored behind a reserved prefix. Lookup, forwarding, replication and repair
+ *   identify a key by its bytes, so they cannot confuse databases. The key without the prefix is its *name*.
+ * Format: six fixed bytes, a kind (0), and the database's number. The fixed bytes are not UTF-8. They contain a blank,
+ *   so no key of memcached's text protocol has them, and a '{', so slot_of_key() looks for them only in tagged keys.
+ * Threads: any. Memory: borrowed. Pure.
+ * Invariants: 1. No name is reserved: every parser of clients' requests refuses such keys.
+ *   2. A key has the slot of its name.
+ */
+#ifndef BASE_DATABASE_H
+#define BASE_DATABASE_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "base/view.h"
+
+/* The six fixed bytes, little-endian: ff 7b 20 c1 9d f7. */
+#define DATABASE_MARK 0xf79dc1207bffull
+
+enum { DATABASE_MARK_FIRST = DATABASE_MARK & 0xff };
+
+/* What a flush removes: SCOPE_ALL, or scope_of_database(). These numbers are stored, and travel between nodes. */
+enum { SCOPE_ALL = 0, SCOPE_COUNT = 1 + DATABASE_COUNT };
+
+static inline uint8_t
+scope_of_database(uint8_t database)
+{
+	return (uint8_t)(1 + database);
+}
+
+static inline bool
+key_is_reserved(struct view key)
+{
+	return __builtin_expect(key.len >= DATABASE_PREFIX_LEN && load_le64(key.data) << 16 == DATABASE_MARK << 16, 0);
+}
+
+/* Below DATABASE_COUNT, whatever the key is. */
+static inline uint8_t
+key_database(struct view key)
+{
+	return key_is_reserved(key) ? key.data[DATABASE_PREFIX_LEN - 1] % DATABASE_COUNT : 0;
+}
+
+static inline struct view
+key_name(struct view key)
+{
+	return key_is_reserved(key) ? view_after(key, DATABASE_PREFIX_LEN) : key;
+}
+
+/* Whether a client may use this name, in a protocol whose names have at most `len_max` bytes. */
+static inline bool
+key_name_is_valid(struct view name, uint32_t len_max)
+{
+	return name.len > 0 && name.len <= len_max && !key_is_reserved(name);
+}
+
+/* Writes the key of a name in a database other than 0. `room` has DATABASE_PREFIX_LEN bytes more than the name. */
+static inline struct view
+key_in_database(uint8_t *room, uint8_t database, struct view name)
+{
+	store_le64(room, DATABASE_MARK | (uint64_t)database << 56);
+	if (name.len > 0)
+		memcpy(room + DATABASE_PREFIX_LEN, name.data, name.len);
+	return view_of(room, DATABASE_PREFIX_LEN + name.len);
+}
+
+#endif
