@@ -46,6 +46,9 @@ sim-pubsub: $(SIM) ## publishers, subscribers and expiring keys under the faults
 sim-queues: $(SIM) ## producers, blocking pops and full nodes under the faults of sim-stalls: SEED=
 	@$(SIM) queues $(SEED) -v
 
+sim-databases: $(SIM) ## FLUSHDB under the faults of sim-stalls (even seeds) or sim-power (odd ones): SEED=
+	@$(SIM) databases $(SEED) -v
+
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 

@@ -167,7 +167,7 @@ log_database_fences(struct recorder *recorder)
 			.key = view_of(&recorder->slots, sizeof recorder->slots),
 			.version = store_fence_of(recorder->config.store, scope, 0) };
 
-		if (flush.version <= recorder->fences[scope] || MUTATED(&recorder->config, DATABASE_FENCES_NOT_LOGGED))
+		if (flush.version <= recorder->fences[scope])
 			continue;
 		if (!recorder_put_change(recorder, &flush))
 			return false;

@@ -34,7 +34,7 @@ void
 equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versions)
 {
 	struct now now = sim_now(sim, node);
-	struct store_keys counted;
+	struct store_keys counted = { 0, 0 };
 	uint64_t listed = 0;
 
 	memset(sums[node], 0, sizeof sums[node]);
@@ -52,7 +52,12 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			listed++;
 		}
 	}
-	counted = store_count_keys(workers->store, &now, 0, NULL);
+	for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
+		const struct store_keys part = store_count_keys(workers->store, &now, database, NULL);
+
+		counted.keys += part.keys;
+		counted.expiring += part.expiring;
+	}
 	if (counted.keys - counted.expiring != listed)
 		sim_fail(sim, "n%u counts %llu keys without an expiry, but holds %llu", node + 1u,
 		    (unsigned long long)(counted.keys - counted.expiring), (unsigned long long)listed);

@@ -37,6 +37,7 @@ static const struct kind {
 	{ "versions", "sim-versions", versions_run }, { "power", "sim-power", power_run },
 	{ "volumes", "sim-volumes", volumes_run }, { "transactions", "sim-transactions", promise_run_transactions },
 	{ "pubsub", "sim-pubsub", promise_run_pubsub }, { "queues", "sim-queues", promise_run_queues },
+	{ "databases", "sim-databases", promise_run_databases },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -195,7 +196,8 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			if (seed_shows(promise_run, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_transactions, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation) ||
-			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation))
+			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_databases, first + round * STALLS_TRIES + k, mutation))
 				return true;
 		if (!mistakes_run(seed, mutation, failure, sizeof failure) ||
 		    !drills_power_run(seed, mutation, failure, sizeof failure))
@@ -341,7 +343,7 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues or counts\n"
+	    "      pubsub, queues, databases or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

@@ -37,8 +37,9 @@ record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots 
 	while (mirror->count < MIRROR_ITEMS && (item = shard_walk(shard, &now, &position, &steps)) != NULL) {
 		struct mirror_item *copy = &mirror->items[mirror->count];
 
-		*copy = (struct mirror_item){ .digest = digest_of(item), .expiry_ms = item_expiry_ms(item) };
-		CHECK(item_key_len(item) < sizeof copy->key);
+		*copy = (struct mirror_item){ .digest = digest_of(item), .expiry_ms = item_expiry_ms(item),
+			.key_len = (uint8_t)item_key_len(item) };
+		CHECK(item_key_len(item) <= sizeof copy->key);
 		memcpy(copy->key, item->bytes, item_key_len(item));
 		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE;
 	}
@@ -73,10 +74,12 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 	if (!storage || storage->process.startup.damaged || storage->process.startup.downtime_unknown)
 		return;
 	for (const struct mirror_item *copy = mirror->items; copy < mirror->items + mirror->count; copy++) {
-		const struct item *item = stack_item(sim, node, view_text(copy->key));
+		const struct view key = view_of(copy->key, copy->key_len), name = key_name(key);
+		const struct item *item = stack_item(sim, node, key);
 
 		if (item && digest_of(item) != copy->digest)
-			sim_fail(sim, "n%u has loaded another item for %s than it had", node + 1u, copy->key);
+			sim_fail(sim, "n%u has loaded another item for %.*s than it had", node + 1u, (int)name.len,
+			    name.data);
 		missing += !item && (copy->expiry_ms == 0 || copy->expiry_ms > sim_now(sim, node).wall_ms + SKEW_MS);
 	}
 	store_stats(process->workers.store, &stats);

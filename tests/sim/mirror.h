@@ -14,7 +14,7 @@ enum { MIRROR_ITEMS = 4096 };
 
 struct mirror {
 	struct mirror_item {
-		char key[24];
+		uint8_t key[31], key_len;
 		uint64_t digest, expiry_ms;
 	} items[MIRROR_ITEMS];
 	uint32_t count;        /* set it to 0 when something happens to the disk */

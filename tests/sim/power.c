@@ -1,4 +1,5 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
+#include "tests/sim/databases.h"
 #include "tests/sim/site.h"
 #include "tests/sim/stalls.h"
 
@@ -148,6 +149,27 @@ fill_caches(struct site *site)
 	}
 }
 
+static void
+run_outages(const struct plan *plan)
+{
+	struct site *site = plan->site;
+	struct sim *sim = site->sim;
+
+	site->stall_gap_ns = chance(plan, 4) ? stalls_draw_gap(sim) : 0;
+	site_run(site, 100 * NS_PER_MS);
+	for (uint64_t outages = 1 + prng_below(plan->prng, 3); outages > 0 && !sim->failure[0]; outages--) {
+		begin_lesser_faults(plan);
+		wait_up_to(plan, 700);
+		begin_outage(plan);
+		wait_up_to(plan, chance(plan, 12) ? 6000 : 400);
+		end_outage(plan);
+		wait_up_to(plan, chance(plan, 2) ? 1500 : 300);
+		end_lesser_faults(plan);
+	}
+	site->stall_gap_ns = 0;
+	stalls_end(sim);
+}
+
 bool
 power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
@@ -174,20 +196,42 @@ power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	}
 	if (config.is_full)
 		fill_caches(site);
-	site->stall_gap_ns = chance(&plan, 4) ? stalls_draw_gap(sim) : 0;
-	site_run(site, 100 * NS_PER_MS);
-	for (uint64_t outages = 1 + prng_below(plan.prng, 3); outages > 0 && !sim->failure[0]; outages--) {
-		begin_lesser_faults(&plan);
-		wait_up_to(&plan, 700);
-		begin_outage(&plan);
-		wait_up_to(&plan, chance(&plan, 12) ? 6000 : 400);
-		end_outage(&plan);
-		wait_up_to(&plan, chance(&plan, 2) ? 1500 : 300);
-		end_lesser_faults(&plan);
-	}
-	site->stall_gap_ns = 0;
-	stalls_end(sim);
+	run_outages(&plan);
 	site_verify(site);
+	site_close(site);
+	return !sim->failure[0];
+}
+
+bool
+power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const struct site_config drawn = draw_config(seed, mutation);
+	const struct site_config config = { .nodes = drawn.nodes, .replication = drawn.replication,
+		.mode = PERSISTENCE_ALWAYS, .checkpoint_bytes = drawn.checkpoint_bytes, .has_connections = true,
+		.mutation = mutation };
+	struct plan plan = { .prng = &sim->prng };
+	struct site *site;
+	bool audits;
+
+	sim->verbose = verbose;
+	plan.site = site = site_open(sim, seed, &config);
+	plan.has_slow_disks = chance(&plan, 4);
+	plan.cuts_links = chance(&plan, 4);
+	audits = chance(&plan, 3);
+	site->audit.is_paused = !audits;
+	databases_open(sim, audits);
+	site->on_step = databases_step;
+	run_outages(&plan);
+	for (uint16_t i = 0; i < config.nodes; i++)
+		site_cut_power_within(site, i, 0);
+	site_await_complete(site);
+	site->on_step = NULL;
+	site_settle(site);
+	site_await_complete(site);
+	if (!sim->failure[0])
+		databases_close(sim);
+	site_run(site, 10 * SITE_STEP_NS);
+	site_compare_copies(site);
 	site_close(site);
 	return !sim->failure[0];
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "tests/sim/bank.h"
+#include "tests/sim/databases.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
@@ -314,5 +315,29 @@ promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 		stack_verify(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		process_protect_keys(i, 0);
+	return !sim->failure[0];
+}
+
+bool
+promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	if (seed % 2)
+		return power_run_databases(sim, seed, mutation, verbose);
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open_clients(sim);
+	stack_quiet(sim);
+	databases_open(sim, false);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	if (seed % 4 == 0)
+		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	run_faults(sim, databases_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	if (!sim->failure[0])
+		databases_close(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
 	return !sim->failure[0];
 }

@@ -1,6 +1,5 @@
 #include "tests/sim/queues.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,27 +7,14 @@
 #include "base/check.h"
 #include "replication/types.h"
 #include "store/shard.h"
-#include "tests/sim/client.h"
+#include "tests/sim/caller.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
 
 enum {
 	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, ELEMENTS_MAX = 2048,
 	HOARD_MAX = 1500, HOARD_BATCH = 16, HOARD_LEN = 500, SMALL_NODE_KEYS = 100, LARGE_NODE_KEYS = 6000,
-	STEP_MS = 20, WAIT_MS_MAX = 800, WAKE_MS_MAX = 60, PATIENCE_STEPS = 1500, TEXT_SIZE = 16384,
-};
-
-/* A connection with at most one request in flight, which ends with a PING. */
-struct caller {
-	struct client_socket socket;
-	uint64_t boot;         /* of its node; 0: it is not connected */
-	bool is_busy;
-	bool must_take_nothing;
-	bool ended_in_order;   /* it hung up, and then the node closed */
-	uint32_t queue;        /* of a consumer */
-	uint32_t first, count; /* the elements or keys of the request */
-	uint32_t len;
-	char text[TEXT_SIZE];
+	STEP_MS = 20, WAIT_MS_MAX = 800, WAKE_MS_MAX = 60, PATIENCE_STEPS = 1500,
 };
 
 struct job {
@@ -65,74 +51,6 @@ draw(uint32_t below)
 	return (uint32_t)prng_below(&state.prng, below);
 }
 
-/* --- connections ------------------------------------------------------------------------------ */
-
-static struct pipe *
-pipe_of(const struct sim *sim, const struct caller *caller)
-{
-	const struct sim_node *node = &sim->nodes[caller->socket.node];
-
-	return caller->boot != 0 && node->up && node->cluster.config.boot == caller->boot ?
-	    stack_pipe(sim, &caller->socket) : NULL;
-}
-
-/* Returns false while the caller is busy, or if the node that it has drawn is down. */
-static bool
-is_ready(struct sim *sim, struct caller *caller)
-{
-	const uint16_t node = (uint16_t)draw(sim->node_count);
-
-	if (caller->boot == 0 && stack_process(sim, node) &&
-	    stack_connect(sim, node, SERVICE_RESP, (uint16_t)(1 + draw(60000)), &caller->socket))
-		caller->boot = sim->nodes[node].cluster.config.boot;
-	return pipe_of(sim, caller) && !caller->is_busy;
-}
-
-static void __attribute__((format(printf, 2, 3)))
-say(struct caller *caller, const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	caller->len += (uint32_t)vsnprintf(caller->text + caller->len, TEXT_SIZE - caller->len, format, args);
-	va_end(args);
-	CHECK(caller->len < TEXT_SIZE);
-}
-
-static void
-send_request(struct sim *sim, struct caller *caller)
-{
-	say(caller, "PING\n");
-	CHECK(pipe_write(pipe_of(sim, caller), (const uint8_t *)caller->text, caller->len) == caller->len);
-	caller->len = 0;
-	caller->is_busy = true;
-	sim_command(sim, caller->socket.node, CLUSTER_TICK);
-}
-
-/* Returns true when a request is over. `text` has its replies then, or those that came before the connection ended. */
-static bool
-receive(struct sim *sim, struct caller *caller)
-{
-	struct pipe *pipe = pipe_of(sim, caller);
-	const bool was_busy = caller->is_busy;
-
-	if (pipe && !pipe->dead)
-		caller->len += pipe_read(stack_pipes(sim, &caller->socket), pipe, (uint8_t *)caller->text + caller->len,
-		    TEXT_SIZE - 1 - caller->len);
-	caller->text[caller->len] = 0;
-	if (!pipe || pipe->dead || (pipe->closing && !stack_pipes(sim, &caller->socket)->in_round && !pipe->out.len)) {
-		caller->ended_in_order = pipe && !pipe->dead && pipe->finished;
-		if (pipe)
-			pipe->dead = true;
-		caller->boot = 0;
-	} else if (pipe->finished || !strstr(caller->text, "+PONG\r\n")) {
-		return false;
-	}
-	caller->is_busy = false;
-	caller->len = 0;
-	return was_busy;
-}
-
 static enum fate
 fate_of(struct sim *sim, const char *line)
 {
@@ -144,12 +62,6 @@ fate_of(struct sim *sim, const char *line)
 	if (fate == SENT || (is_full && state.hoard_max == 0))
 		sim_fail(sim, "unexpected reply to a client of a queue: %.80s", line);
 	return fate;
-}
-
-static const char *
-next_line(const char *line)
-{
-	return strchr(line, '\n') ? strchr(line, '\n') + 1 : "";
 }
 
 /* --- queues ----------------------------------------------------------------------------------- */
@@ -165,14 +77,14 @@ push(struct sim *sim, struct caller *caller, uint32_t queue, uint32_t count)
 {
 	caller->first = state.element_count;
 	caller->count = count;
-	say(caller, "%s {%u}", is_sorted(queue) ? "ZADD" : "RPUSH", queue);
+	caller_say(caller, "%s {%u}", is_sorted(queue) ? "ZADD" : "RPUSH", queue);
 	for (; count > 0; count--) {
 		CHECK(state.element_count < ELEMENTS_MAX);
 		state.elements[state.element_count] = (struct job){ .fate = SENT, .queue = (uint8_t)queue };
-		say(caller, " %se%u", is_sorted(queue) ? "0 " : "", state.element_count++);
+		caller_say(caller, " %se%u", is_sorted(queue) ? "0 " : "", state.element_count++);
 	}
-	say(caller, "\n");
-	send_request(sim, caller);
+	caller_say(caller, "\n");
+	caller_send(sim, caller);
 }
 
 static void
@@ -181,12 +93,12 @@ pop(struct sim *sim, struct caller *caller, uint32_t queue, const char *timeout)
 	caller->queue = queue;
 	caller->must_take_nothing = caller->ended_in_order = false;
 	if (is_sorted(queue))
-		say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
+		caller_say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
 	else if (draw(3)) /* with keys of one slot, or of two */
-		say(caller, "BLPOP {%u}none {%u} %s\n", queue + draw(2), queue, timeout);
+		caller_say(caller, "BLPOP {%u}none {%u} %s\n", queue + draw(2), queue, timeout);
 	else
-		say(caller, "BLMOVE {%u} {%u}taken RIGHT LEFT %s\n", queue, queue, timeout);
-	send_request(sim, caller);
+		caller_say(caller, "BLMOVE {%u} {%u}taken RIGHT LEFT %s\n", queue, queue, timeout);
+	caller_send(sim, caller);
 }
 
 static void
@@ -212,7 +124,7 @@ note_pop(struct sim *sim, const struct caller *caller)
 static bool
 is_waiting(const struct sim *sim, const struct caller *caller)
 {
-	const struct pipes *pipes = pipe_of(sim, caller) ? stack_pipes(sim, &caller->socket) : NULL;
+	const struct pipes *pipes = caller_pipe(sim, caller) ? stack_pipes(sim, &caller->socket) : NULL;
 
 	return pipes && workers_is_waiting(&stack_process(sim, caller->socket.node)->workers, pipes, caller->socket.id);
 }
@@ -223,7 +135,7 @@ hang_up(struct sim *sim, struct caller *caller)
 {
 	caller->must_take_nothing = is_waiting(sim, caller);
 	state.closed_asleep += caller->must_take_nothing;
-	pipe_of(sim, caller)->finished = true;
+	caller_pipe(sim, caller)->finished = true;
 	sim_command(sim, caller->socket.node, CLUSTER_TICK);
 }
 
@@ -240,9 +152,9 @@ hoard(struct sim *sim, struct caller *caller)
 	caller->first = key % state.hoard_max;
 	for (caller->count = 0; caller->count < HOARD_BATCH && key < state.hoard_max && state.hoard[key] == REFUSED;
 	    caller->count++)
-		say(caller, "SET k%u %0*d\n", key++, HOARD_LEN, 0);
+		caller_say(caller, "SET k%u %0*d\n", key++, HOARD_LEN, 0);
 	if (caller->count > 0)
-		send_request(sim, caller);
+		caller_send(sim, caller);
 }
 
 static void
@@ -265,10 +177,10 @@ static void
 read_queues(struct sim *sim)
 {
 	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
-		for (uint32_t i = receive(sim, caller) ? caller->count : 0; i-- > 0;)
+		for (uint32_t i = caller_receive(sim, caller) ? caller->count : 0; i-- > 0;)
 			state.elements[caller->first + i].fate = fate_of(sim, caller->text);
 	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
-		if (receive(sim, caller))
+		if (caller_receive(sim, caller))
 			note_pop(sim, caller);
 }
 
@@ -277,9 +189,9 @@ read_hoarder(struct sim *sim)
 {
 	const char *line = state.hoarder.text;
 
-	if (!receive(sim, &state.hoarder))
+	if (!caller_receive(sim, &state.hoarder))
 		return;
-	for (uint32_t i = 0; i < state.hoarder.count; i++, line = next_line(line))
+	for (uint32_t i = 0; i < state.hoarder.count; i++, line = caller_next_line(line))
 		state.hoard[state.hoarder.first + i] = fate_of(sim, line);
 }
 
@@ -292,14 +204,14 @@ queues_step(struct sim *sim)
 	read_hoarder(sim);
 	check_overshoot(sim);
 	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
-		if (is_ready(sim, caller))
+		if (caller_is_ready(sim, &state.prng, caller))
 			pop(sim, caller, draw(QUEUES), timeouts[draw(4)]);
-		else if (pipe_of(sim, caller) && !pipe_of(sim, caller)->finished && draw(25) == 0)
+		else if (caller_pipe(sim, caller) && !caller_pipe(sim, caller)->finished && draw(25) == 0)
 			hang_up(sim, caller);
 	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
-		if (is_ready(sim, caller) && draw(3) == 0)
+		if (caller_is_ready(sim, &state.prng, caller) && draw(3) == 0)
 			push(sim, caller, draw(QUEUES), 1 + draw(3));
-	if (state.hoard_max > 0 && is_ready(sim, &state.hoarder))
+	if (state.hoard_max > 0 && caller_is_ready(sim, &state.prng, &state.hoarder))
 		hoard(sim, &state.hoarder);
 }
 
@@ -323,7 +235,7 @@ note_deletions(struct sim *sim, const struct caller *caller)
 	const char *line = caller->text;
 	uint32_t left = 0;
 
-	for (uint32_t key = caller->first; key < caller->first + caller->count; key++, line = next_line(line)) {
+	for (uint32_t key = caller->first; key < caller->first + caller->count; key++, line = caller_next_line(line)) {
 		const enum fate fate = fate_of(sim, line), stored = state.hoard[key];
 
 		if (fate == DONE && stored == (line[1] == '0' ? DONE : REFUSED))
@@ -345,13 +257,13 @@ queues_make_room(struct sim *sim)
 	while (caller->is_busy && wait_a_step(sim, &steps, "a SET"))
 		read_hoarder(sim);
 	for (caller->first = 0; caller->first < state.hoard_max && wait_a_step(sim, &steps, "deleting keys");) {
-		if (receive(sim, caller) && note_deletions(sim, caller) == 0)
+		if (caller_receive(sim, caller) && note_deletions(sim, caller) == 0)
 			caller->first += caller->count;
-		if (caller->first == state.hoard_max || !is_ready(sim, caller))
+		if (caller->first == state.hoard_max || !caller_is_ready(sim, &state.prng, caller))
 			continue;
 		for (caller->count = 0; caller->count < 100 && caller->first + caller->count < state.hoard_max;)
-			say(caller, "DEL k%u\n", caller->first + caller->count++);
-		send_request(sim, caller);
+			caller_say(caller, "DEL k%u\n", caller->first + caller->count++);
+		caller_send(sim, caller);
 	}
 }
 
@@ -387,7 +299,7 @@ check_wake(struct sim *sim, const struct caller *consumer)
 	const uint32_t number = state.element_count;
 	uint32_t steps = 0;
 
-	if (!is_waiting(sim, consumer) || has_elements(sim, consumer->queue) || !is_ready(sim, state.producers))
+	if (!is_waiting(sim, consumer) || has_elements(sim, consumer->queue) || !caller_is_ready(sim, &state.prng, state.producers))
 		return;
 	push(sim, state.producers, consumer->queue, 1);
 	while (steps < WAKE_MS_MAX / STEP_MS)
@@ -402,7 +314,7 @@ close_all(struct sim *sim)
 	uint32_t steps = 0;
 
 	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
-		if (pipe_of(sim, caller) && !pipe_of(sim, caller)->finished)
+		if (caller_pipe(sim, caller) && !caller_pipe(sim, caller)->finished)
 			hang_up(sim, caller);
 	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
 		while (caller->boot != 0 && wait_a_step(sim, &steps, "closing a waiter"))
@@ -419,7 +331,7 @@ drain(struct sim *sim, uint32_t queue)
 	uint32_t steps = 0, missing = 0;
 
 	while ((has_elements(sim, queue) || caller->is_busy) && wait_a_step(sim, &steps, "emptying a queue"))
-		if (has_elements(sim, queue) && is_ready(sim, caller))
+		if (has_elements(sim, queue) && caller_is_ready(sim, &state.prng, caller))
 			pop(sim, caller, queue, "0.001");
 	for (uint32_t n = 0; n < state.element_count; n++) {
 		const struct job *element = &state.elements[n];
@@ -445,8 +357,8 @@ queues_close(struct sim *sim)
 	for (uint32_t queue = 0; queue < QUEUES; queue++)
 		drain(sim, queue);
 	for (uint32_t i = 0; i < sizeof left / sizeof left[0]; i++)
-		if (pipe_of(sim, left[i]))
-			pipe_of(sim, left[i])->dead = true;
+		if (caller_pipe(sim, left[i]))
+			caller_pipe(sim, left[i])->dead = true;
 	if (sim->verbose)
 		printf("%u elements, %u pops in doubt, %u waiters closed, %u keys, %u replies OOM\n",
 		    state.element_count, state.doubts[0] + state.doubts[1] + state.doubts[2] + state.doubts[3],

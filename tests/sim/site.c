@@ -383,6 +383,8 @@ site_run(struct site *site, uint64_t ns)
 
 	for (uint64_t end_ns = sim->now_ns + ns; sim->now_ns < end_ns && !sim->failure[0];) {
 		audit_step(sim, &site->audit);
+		if (site->on_step)
+			site->on_step(sim);
 		if (site->config.is_full) {
 			filler_step(sim, &site->filler);
 			audit_keep_hot(sim, &site->audit);
@@ -484,6 +486,8 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	stack_quiet(sim);
 	if (config->is_full)
 		filler_open(sim, &site->filler, &site->audit);
+	else if (config->has_connections)
+		stack_set_small(sim, 16 << 20);
 	stack_watch_tables(sim, on_table);
 	for (uint16_t i = 0; i < config->nodes; i++)
 		site->machines[i].storage = create_storage(site);

@@ -30,6 +30,7 @@ struct site_config {
 	uint64_t checkpoint_bytes; /* 0: more than any run writes */
 	bool empties_on_rollback;
 	bool is_full;              /* filler.h */
+	bool has_connections;      /* nodes accept them; is_full implies it */
 	bool has_witness;          /* the last node is one */
 	struct custody *custody;   /* it replaces the checks that assume one history at a time; or NULL */
 	uint32_t mutation;
@@ -51,6 +52,7 @@ struct site {
 	struct site_config config;
 	struct site_machine machines[SITE_NODES_MAX];
 	uint64_t stall_gap_ns; /* set by the caller (stalls.h) */
+	void (*on_step)(struct sim *sim); /* likewise, for further clients; or NULL */
 	struct custody *custody;
 	struct peer_history history; /* of the newest table */
 	uint64_t epoch, rollbacks;
