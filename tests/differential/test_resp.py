@@ -216,9 +216,9 @@ def nested_times(theirs, ours):
                                                int(x[1:]) > 60) for x, y in zip(a, b))
 
 
-def run_stream(pair, seed, count, hashes=0):
+def run_stream(pair, seed, count, hashes=0, kind=Commands):
     """hashes: so many times more of their commands."""
-    commands = Commands(random.Random(seed))
+    commands = kind(random.Random(seed))
     commands.makers += [commands.make_hash, commands.make_hash_change, commands.make_hash_read] * hashes
     stream = [commands.make() for _ in range(count)]
     print(f"seed {seed}")

@@ -96,6 +96,20 @@ def test_a_new_key_ends_the_wait(compare, proto):
         assert compare(scenario)[1] == b"$4\r\nnext\r\n"
 
 
+def test_waiters_for_one_name_in_several_databases(compare):
+    def scenario(server):
+        waiters = [server.block(tagged(pop), before=[["SELECT", database]], others=i) for i, (database, pop) in
+                   enumerate(((0, "BLPOP a 0"), (2, "BLPOP b a 0"), (15, "BLMOVE a b LEFT LEFT 0"), (3, "BRPOP a 0")))]
+        server.pusher.ask_all([["SELECT", 4], ["RPUSH", "{t}a", "copied"], ["SELECT", 2], ["FLUSHDB"]])
+        replies = []
+        for waiter, database in ((2, 15), (1, 2), (0, 0)):
+            server.pusher.ask_all([["SELECT", database], ["RPUSH", "{t}a", database, "stays"]])
+            replies += [waiters[waiter].reply(), server.contents()]
+        server.pusher.ask_all([["SELECT", 4], ["COPY", "{t}a", "{t}a", "DB", 3]])
+        return waiters[3].reply(), replies
+    assert compare(scenario)[0].endswith(b"copied\r\n")
+
+
 def test_keys_of_all_workers_and_nodes(compare):
     def scenario(server):
         waiters = [server.block(["BLPOP", f"k{i}", 0], others=i) for i in range(12)]

@@ -149,7 +149,7 @@ def test_lists_of_channels(clients):
         clients.run(0, ["PUBSUB", command, "a", "b"])
     theirs, ours = (re.findall(rb"pubsub\w*:\d+", side[0]) for side in clients.send(0, ["INFO", "stats"]))
     assert ours == theirs == [b"pubsub_channels:10", b"pubsub_patterns:1", b"pubsubshard_channels:5"]
-    theirs, ours = (sorted(re.findall(rb" (flags=\w+) db=0 (sub=\d+ psub=\d+ ssub=\d+)", side[0]))
+    theirs, ours = (sorted(re.findall(rb" (flags=\w+ db=\d+) (sub=\d+ psub=\d+ ssub=\d+)", side[0]))
                     for side in clients.send(0, ["CLIENT", "LIST", "TYPE", "pubsub"]))
     assert ours == theirs and len(ours) == 2
 
@@ -236,7 +236,7 @@ def compare_events(clients, *commands):
     for index in (1, 2):
         theirs, ours = clients.received(index)
         assert ours == theirs, commands
-    return re.findall(rb"__keyevent@0__:(\w+)", b"".join(ours))
+    return re.findall(rb"__keyevent@\d+__:(\w+)", b"".join(ours))
 
 
 def test_events_of_collections(listening, request):
@@ -271,6 +271,13 @@ def test_events_of_strings_keys_and_hashes(listening, form):
         seen.update(compare_events(listening, *{"plain": [args], "transaction": [["MULTI"], args, ["EXEC"]],
                                                 "script": [["EVAL", CALL, 1, "{t}", *args]]}[form]))
     assert len(seen) == 16, seen
+
+
+def test_events_name_their_database(listening):
+    for commands in ([["SELECT", 12], ["SET", "{t}k", 1]], [["COPY", "{t}k", "{t}k", "DB", 0]],
+                     [["MULTI"], ["DEL", "{t}k"], ["SELECT", 0], ["DEL", "{t}k"], ["EXEC"]],
+                     [["EVAL", "redis.call('select', 3) redis.call('sadd', KEYS[1], 'm')", 1, "{t}k"]]):
+        assert len(compare_events(listening, *commands)) == 2
 
 
 def test_an_aborted_script_has_no_events(listening):

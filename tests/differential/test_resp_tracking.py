@@ -164,6 +164,31 @@ def test_collections(both):
     """)
 
 
+def test_a_name_is_tracked_in_all_databases(both):
+    both.run("""
+        a HELLO 3
+        a SELECT 2
+        a CLIENT TRACKING ON
+        c HELLO 3
+        c CLIENT TRACKING ON BCAST PREFIX k
+        a GET k
+        b SELECT 2
+        b SET k 1
+        a < k
+        a GET k
+        b SELECT 0
+        b SET k 1
+        a < k
+        a SMEMBERS ks
+        b SELECT 3
+        b SADD ks m
+        c < ks
+        a GET k
+        b FLUSHDB
+        a < all
+    """)
+
+
 def test_keys_that_were_read(both):
     both.run("""
         a HELLO 3

@@ -118,8 +118,10 @@ act(struct sim *sim, struct user *user)
 static void
 note_store(struct sim *sim, struct key *key, const char *line)
 {
-	const enum fate fate = line[0] == 0 ? UNKNOWN : line[0] == '+' ? DONE : judge_fate(view_text(line));
+	enum fate fate = line[0] == 0 ? UNKNOWN : line[0] == '+' ? DONE : judge_fate(view_text(line));
 
+	if (strncmp(line, "-MISCONF", 8) == 0) /* a disk fails just before its power does */
+		fate = REFUSED;
 	if (fate == SENT || (fate == REFUSED && key->known != 0))
 		sim_fail(sim, "unexpected reply to a SET: %.80s", line);
 	key->fate = fate;

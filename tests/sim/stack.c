@@ -51,6 +51,7 @@ struct stack {
 	struct emptied emptied;
 	struct storage *storages[64];
 	uint64_t shard_bytes;
+	bool accepts_connections;
 	void (*on_table)(struct sim *sim, const struct authority *authority);
 };
 
@@ -108,7 +109,7 @@ stack_open_load(struct sim *sim)
 uint64_t
 stack_load_packets_per_s(const struct sim *sim)
 {
-	if (sim->stack && sim->stack->shard_bytes > 0)
+	if (sim->stack && sim->stack->accepts_connections)
 		return FILLER_PACKETS_PER_S;
 	return sim->stack && sim->stack->load ? load_bytes_per_s_max(sim->stack->load) / UDP_PAYLOAD_MAX : 0;
 }
@@ -198,6 +199,13 @@ void
 stack_set_small(struct sim *sim, uint64_t shard_bytes)
 {
 	sim->stack->shard_bytes = shard_bytes;
+	stack_accept_connections(sim);
+}
+
+void
+stack_accept_connections(struct sim *sim)
+{
+	sim->stack->accepts_connections = true;
 }
 
 void
@@ -235,7 +243,7 @@ stack_start(struct sim *sim, uint16_t node)
 	struct stack_node *n = aligned_alloc(_Alignof(struct stack_node), sizeof *n);
 	uint64_t lives = sim->nodes[node].lives, drawn = prng_first(sim->seed ^ (lives << 32 | node));
 	struct process_config config = { .worker_count = (uint32_t)(1 + drawn % WORKERS_MAX), .hosted = drawn >> 32 & 1,
-		.connections = stack_has_clients(sim) || sim->stack->shard_bytes > 0,
+		.connections = stack_has_clients(sim) || sim->stack->accepts_connections,
 		.shard_bytes = sim->stack->shard_bytes, .prng = &sim->stack->rounds, .on_reply = reply_came,
 		.on_home = mail_came_home, .on_published = published, .on_fence = fenced,
 		.storage = sim->stack->storages[node] };

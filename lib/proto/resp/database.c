@@ -7,6 +7,8 @@ enum { KEPT_KEYS_SIZE = 1024 }; /* a piece up to this size stays with its connec
 enum resp_reply_code
 resp_database_of(const struct database_rules *rules, int64_t number, uint8_t *database)
 {
+	if (number < INT32_MIN || number > INT32_MAX)
+		return RESP_REPLY_NOT_INT32;
 	if (number == rules->alias)
 		number = 0;
 	if (number < 0 || number >= DATABASE_COUNT)
@@ -22,7 +24,7 @@ select_database(const struct database_rules *rules, struct view argument, uint8_
 {
 	int64_t number;
 
-	if (!resp_number(argument, &number) || number < INT32_MIN || number > INT32_MAX)
+	if (!resp_number(argument, &number))
 		return RESP_REPLY_NOT_INTEGER;
 	return resp_database_of(rules, number, database);
 }

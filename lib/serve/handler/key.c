@@ -17,8 +17,6 @@ read_database(struct call *call, uint32_t arg, uint8_t *database)
 	const int64_t number = call_integer(call, arg);
 	const enum resp_reply_code code = resp_database_of(&call->facts->databases, number, database);
 
-	if (number < INT32_MIN || number > INT32_MAX)
-		call_fail(call, "-ERR value is out of range, value must between -2147483648 and 2147483647");
 	if (code != RESP_REPLY_OK)
 		call_refuse(call, code);
 }
