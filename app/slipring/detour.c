@@ -178,7 +178,7 @@ judge_item(struct cli *cli, const json_t *item, bool writes, struct record *reco
 static void
 run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t count, int *codes)
 {
-	json_t *items = json_array(), *body = json_pack("{s:o}", "items", items);
+	json_t *items = json_array();
 	struct control_answer answer = { 0 };
 	char path[PATH_SIZE];
 	bool was_held;
@@ -194,13 +194,13 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 	}
 	code = begin_request(cli, records[0]->database, path, &was_held);
 	if (code == EXIT_OK)
-		code = control_ask(cli, "POST", path, body, &answer);
+		code = control_ask(cli, "POST", path, json_pack("{s:O}", "items", items), &answer);
 	for (uint32_t i = 0; i < count; i++)
 		codes[i] = code != EXIT_OK ? EXIT_REFUSED :
 		    judge_item(cli, json_array_get(json_object_get(answer.json, "items"), i), writes, records[i]);
 	cli->complaint->hold = was_held;
 	control_free(&answer);
-	json_decref(body);
+	json_decref(items);
 }
 
 void

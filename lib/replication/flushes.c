@@ -31,9 +31,22 @@ flushes_is_orphan(const struct replication *repl, const struct change *change, u
 	return false;
 }
 
-static void
-raise_flush_version(uint64_t *below, const void *named, uint64_t version)
+/*
+ * No takeover waits for a node that is out of sync, so the leader may since have acknowledged writes below the version
+ * of such a flush. Repeating it in a later takeover would delete them. The node's resync removes its fence instead.
+ */
+void
+flushes_on_table(struct replication *repl)
 {
+	for (uint16_t slot = 0; slot < SLOT_COUNT && !MUTATED(&repl->config, STALE_FLUSH_REPEATED); slot++)
+		if (!slot_set_has(&repl->synced, slot) && !slot_set_has(&repl->eligible, slot))
+			repl->lapsed[slot] = repl->epoch;
+}
+
+static void
+raise_flush_version(const struct replication *repl, const struct repl_batch *batch, const struct change *flush)
+{
+	const void *named = flush->kind == CHANGE_FLUSH_SLOTS ? (const void *)flush->key.data : batch->flushed;
 	struct slot_set slots;
 
 	if (!named)
@@ -41,9 +54,10 @@ raise_flush_version(uint64_t *below, const void *named, uint64_t version)
 	memcpy(&slots, named, sizeof slots); /* in a message it is not aligned */
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots.bits[word]; left != 0; left &= left - 1) {
-			uint64_t *here = &below[word * 64 + (uint32_t)__builtin_ctzll(left)];
+			const uint32_t slot = word * 64 + (uint32_t)__builtin_ctzll(left);
 
-			*here = version > *here ? version : *here;
+			if (repl->lapsed[slot] <= batch->epoch && flush->version > repl->flushed_below[slot])
+				repl->flushed_below[slot] = flush->version;
 		}
 }
 
@@ -65,9 +79,7 @@ collect_flushes(const struct replication *repl, uint8_t scope)
 				continue;
 			scopes |= 1u << change.scope;
 			if (change.scope == scope)
-				raise_flush_version(repl->flushed_below,
-				    change.kind == CHANGE_FLUSH_SLOTS ? (const void *)change.key.data : batch->flushed,
-				    change.version);
+				raise_flush_version(repl, batch, &change);
 		}
 	}
 	return scopes;

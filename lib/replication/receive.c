@@ -16,7 +16,7 @@ repl_batch_take(struct replication *repl, const struct repl_record *record)
 		return NULL;
 	}
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
-		.len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
+		.epoch = repl->epoch, .len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
 		.page = record->flags & REPL_PAGE, .durable = record->flags & REPL_DURABLE,
 		.is_takeover = !(record->flags & REPL_READY) };
 	if (record->body.len > 0)

@@ -21,6 +21,7 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->scratch = calloc(1, LINK_MESSAGE_MAX);
 	repl->encoded.bytes = calloc(1, LINK_MESSAGE_MAX);
 	repl->flushed_below = calloc(SLOT_COUNT, sizeof *repl->flushed_below);
+	repl->lapsed = calloc(SLOT_COUNT, sizeof *repl->lapsed);
 	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
 	repl->durable.states = config->persistence ? calloc(SLOT_COUNT, sizeof *repl->durable.states) : NULL;
 	if ((repl->durable.states || !config->persistence) && repl->orphans_seen &&
@@ -28,7 +29,7 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
 	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch &&
-	    repl->encoded.bytes && repl->flushed_below)
+	    repl->encoded.bytes && repl->flushed_below && repl->lapsed)
 		return true;
 	replication_deinit(repl);
 	return false;
@@ -48,6 +49,7 @@ replication_deinit(struct replication *repl)
 	free(repl->scratch);
 	free(repl->encoded.bytes);
 	free(repl->flushed_below);
+	free(repl->lapsed);
 	free(repl->orphans_seen);
 	free(repl->durable.states);
 }
@@ -488,6 +490,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
+	flushes_on_table(repl);
 	repl->cleared = !slot_set_any(&repl->vacated);
 	repl->clears_due = repl->replicated;
 	takeover_begin(repl, now.mono_ns + table->lease_wait_ns, unfinished, table->follows && !first);

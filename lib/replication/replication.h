@@ -270,6 +270,7 @@ struct replication {
 	uint8_t *read_buffers;         /* REPL_READS_MAX buffers for jobs that read a shard */
 	uint8_t *scratch;              /* room for one message */
 	uint64_t *flushed_below;       /* scratch of flushes_compose(), by slot */
+	uint64_t *lapsed;              /* by slot: the last epoch in which this node was neither in sync nor eligible */
 	struct repl_posting posting;
 	struct repl_encoded encoded;
 	struct repl_repair repairs[REPL_REPAIRS_MAX];

@@ -202,6 +202,8 @@ uint64_t eligible_commit_limit(struct replication *repl, uint32_t worker, uint64
 void flushes_restrict(const struct change *change, const struct slot_set *led);
 /* Whether a flush or a deadline is for a slot that the node at position `from` does not lead. */
 bool flushes_is_orphan(const struct replication *repl, const struct change *change, uint16_t from);
+/* Notes the slots in which this node's flushes in doubt no longer count. Needs `synced` and `eligible`. */
+void flushes_on_table(struct replication *repl);
 /* Writes the flushes among the orphans. `out` is an empty message, which has room for 500 of them. */
 void flushes_compose(const struct replication *repl, struct writer *out);
 

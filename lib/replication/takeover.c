@@ -155,8 +155,10 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 	}
 	record.body.len = (uint32_t)(out.at - repl->scratch);
 	batch = record.body.len > 0 ? repl_batch_take(repl, &record) : NULL;
-	if (batch)
+	if (batch) {
+		batch->epoch = repl->epoch - 1;
 		repl_list_add(&repl->orphans, batch);
+	}
 	return number;
 }
 

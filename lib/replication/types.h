@@ -111,6 +111,7 @@ struct repl_posting {
 struct repl_batch {
 	struct repl_batch *next;
 	uint64_t message, upto, leader_ms;
+	uint64_t epoch;           /* the latest one in which its changes can have been executed */
 	uint64_t position;        /* replica_position() of its changes; 0: it is not from a leader's stream */
 	uint32_t workers;         /* bit w: it has changes for worker w, which has not got its job yet */
 	uint32_t out;             /* jobs that are with workers */

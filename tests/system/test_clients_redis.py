@@ -23,11 +23,13 @@ CLIENTS = {
     "perl-redis": ("perl_client.pl", ["redis"], ["/usr/share/doc/libredis-perl"]),
     "redigo": ("redigo.go", [], ["go", REDIGO]),
     "django-redis": ("django_cache.py", ["django-redis"], ["py:django", "py:django_redis"]),
+    "django-databases": ("django_databases.py", [], ["py:django", "py:django_redis"]),
     "django-sets": ("django_sets.py", [DJANGO_REDIS], ["py:redis", f"{DJANGO_REDIS}/django_redis"]),
     "symfony-lock": ("symfony_lock.php", [], ["php", "/usr/share/php/Symfony/Component/Lock"]),
     "celery": ("celery_jobs.py", [], ["py:celery", "py:redis"]),
     "sidekiq": ("sidekiq_jobs.rb", [], ["ruby", "/usr/share/doc/ruby-sidekiq"]),
     "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
+    "laravel-databases": ("laravel_databases.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
     "socket-io": ("socket_io.js", [], ["npm:socket.io"]),
     "laravel-limiters": ("laravel_limiters.php", [], ["php", "/usr/share/php/Illuminate/Redis"]),
@@ -134,11 +136,10 @@ def test_node_with_database_1(transport):
         assert end.run("/usr/bin/python3", "-B", "-c", program, "redis://H:R/1").stdout == "True 1\n"
         assert cli(end, "select", "1").stdout == "OK\n"
         assert cli(end, "-n", "1", "get", "key").stdout == cli(end, "get", "key").stdout == "one\n"
-        for number in (0, 2):
-            assert "DB index is out of range" in cli(end, "select", number).stdout
+        assert cli(end, "-n", "2", "get", "key").stdout == "\n"
         rack.wait_for(lambda: "db1:keys=1," in cli(end, "info", "keyspace").stdout, what="INFO counts the key in db1")
         # StackExchange.Redis refuses a database that is not below this number.
-        assert cli(end, "config", "get", "databases").stdout.split() == ["databases", "2"]
+        assert cli(end, "config", "get", "databases").stdout.split() == ["databases", "16"]
 
 
 # --- redis-benchmark --------------------------------------------------------------------

@@ -213,3 +213,13 @@ def test_a_cluster_of_release_72ea2e8_opens_whole(cluster):
         assert cluster.ask("MGET", "deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
         assert history(cluster) == "00000001"
         cluster.kill()
+    cluster.start(*ALL)
+    cluster.settle()
+    cluster.await_error("set cluster.min_feature_level to 7", "SELECT", 1)
+    cluster.terminate(1)
+    cluster.start(1, options=("--cluster.min-feature-level=7",))
+    assert cluster.ask("SELECT", 1, node=2)
+    cluster.kill()
+    cluster.start(*ALL)  # the disks have the level
+    cluster.settle()
+    assert cluster.ask("COPY", "key:0", "key:0", "DB", 1) and cluster.ask("DBSIZE") == 308

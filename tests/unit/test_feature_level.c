@@ -94,6 +94,79 @@ the_level_follows_the_disk(void **state)
 	}
 }
 
+/* --- the minimum ------------------------------------------------------------------------------ */
+
+static void
+found_with(uint8_t level)
+{
+	teardown(NULL);
+	common.copies = true;
+	common.feature_level = level;
+	begin();
+}
+
+static void
+expect_databases(bool available, uint8_t minimum)
+{
+	for (int i = 0; i < count; i++) {
+		assert_int_equal(cluster_may_store(&nodes[i], FEATURE_DATABASES), available);
+		assert_int_equal(nodes[i].authority.levels.minimum, minimum);
+	}
+}
+
+static void
+a_new_cluster_admits_older_nodes_until_it_uses_databases(void **state)
+{
+	(void)state;
+	found_with(FEATURE_DATABASES);
+	expect_databases(true, FEATURE_NONE);
+	restart(1, FEATURE_LISTS);
+	assert_int_equal(state_of(0, 1), PEER_ALIVE);
+	expect_databases(false, FEATURE_NONE);
+	restart(1, FEATURE_DATABASES);
+	expect_databases(true, FEATURE_NONE);
+
+	cluster_require_level(&nodes[2], FEATURE_DATABASES);
+	pass(200);
+	expect_databases(true, FEATURE_DATABASES);
+	restart(1, FEATURE_LISTS);
+	assert_int_not_equal(state_of(0, 1), PEER_ALIVE);
+	assert_int_equal(cluster_topology(&nodes[1])->epoch, 0);
+	restart(1, FEATURE_DATABASES);
+	assert_int_equal(state_of(0, 1), PEER_ALIVE);
+	expect_databases(true, FEATURE_DATABASES);
+}
+
+static void
+an_upgraded_cluster_needs_the_setting(void **state)
+{
+	(void)state;
+	found_with(FEATURE_LISTS);
+	for (int i = 0; i < count; i++) {
+		restart(i, FEATURE_DATABASES);
+		expect_databases(false, FEATURE_NONE);
+	}
+	nodes[1].config.min_feature_level = FEATURE_DATABASES;
+	pass(200);
+	expect_databases(true, FEATURE_DATABASES);
+	restart(1, FEATURE_DATABASES);
+	expect_databases(true, FEATURE_DATABASES);
+}
+
+static void
+the_setting_waits_for_the_last_upgrade(void **state)
+{
+	(void)state;
+	found_with(FEATURE_LISTS);
+	common.min_feature_level = FEATURE_DATABASES;
+	for (int i = 0; i < count; i++) {
+		expect_databases(false, FEATURE_NONE);
+		restart(i, FEATURE_DATABASES);
+		assert_int_equal(state_of(i, count - 1), PEER_ALIVE);
+	}
+	expect_databases(true, FEATURE_DATABASES);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int
@@ -105,6 +178,9 @@ main(void)
 		TEST(a_level_that_an_older_node_has_dropped_is_fetched),
 		TEST(an_owner_without_a_record_lowers_only_the_certain_level),
 		TEST(the_level_follows_the_disk),
+		TEST(a_new_cluster_admits_older_nodes_until_it_uses_databases),
+		TEST(an_upgraded_cluster_needs_the_setting),
+		TEST(the_setting_waits_for_the_last_upgrade),
 	};
 
 	assert_true(seal_start());

@@ -144,27 +144,51 @@ take_over(uint64_t lacking, bool vacant)
 	assert_true(slot_set_any(&repl.own));
 }
 
-static void
-a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
+/* This node also leads LEADER's slots, and flushes all. The next table is without `lacking`. */
+static struct slot_set
+flush_and_lose_slots(uint64_t lacking)
 {
 	struct slot_set own;
-	uint32_t slots;
 
-	(void)state;
-	take_over(0, true);
+	take_over(LEADER, true);
 	own = repl.own;
 	assert_true(slot_set_count(&own) > SLOT_COUNT / NODES / 2);
 	shard_stage(store_shard(store, 0), true);
 	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &own, 0));
 	assert_true(store_flush_slots(store, 0, SCOPE_ALL, &own, 0));
 	shard_submit(store_shard(store, 0));
-	table(SELF, false);
+	table(lacking, false);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
 	/* workers commit writes in slots that moved away */
 	shard_commit(store_shard(store, 0), store_submitted(store, 0));
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	return own;
+}
+
+static void
+a_leader_that_loses_slots_reports_its_uncommitted_flushes(void **state)
+{
+	const struct slot_set own = flush_and_lose_slots(0);
+	uint32_t slots;
+
+	(void)state;
 	assert_true(flushes_reported(&slots) >= 1);
 	assert_int_equal(slots, slot_set_count(&own));
+}
+
+/* The new leader has not waited for this node, so it may have acknowledged writes that the flush would delete. */
+static void
+a_leader_that_falls_out_of_sync_never_reports_its_flushes(void **state)
+{
+	uint32_t slots;
+
+	(void)state;
+	flush_and_lose_slots(SELF);
+	assert_int_equal(flushes_reported(&slots), 0);
+	table(0, false);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_non_null(repl.orphans.first);
+	assert_int_equal(flushes_reported(&slots), 0);
 }
 
 /* Each new leader sends the key again, and loses the slot before it has finished. */
@@ -808,6 +832,7 @@ main(void)
 		TEST(a_stopping_node_accepts_no_resync),
 		TEST(a_takeover_restages_no_key_before_its_slot_is_cleared),
 		TEST(a_leader_that_loses_slots_reports_its_uncommitted_flushes),
+		TEST(a_leader_that_falls_out_of_sync_never_reports_its_flushes),
 		TEST(interrupted_takeovers_leave_each_key_in_doubt_once),
 		TEST(a_flush_applies_only_to_slots_that_its_sender_still_leads),
 		TEST(a_new_leader_repeats_an_uncommitted_flush_and_deadline),

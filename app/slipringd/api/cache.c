@@ -101,7 +101,8 @@ bytes_request(const struct cache_op *op)
 {
 	uint32_t max = op->op == OP_GET ? NATIVE_GET_VALUE_MAX : NATIVE_CHUNK_MAX, left = bytes_left(op);
 	struct request request = { .op = OP_GET, .flags = REQUEST_RANGE | level_of_rest(op), .key = op->key, .slot = op->slot,
-		.version = op->version, .offset = op->way.at, .length = left < max ? left : max };
+		.version = op->version, .offset = op->way.at, .length = left < max ? left : max,
+		.database = op->database };
 
 	if (op->op == OP_GET)
 		return request;
@@ -120,7 +121,8 @@ next_request(const struct cache_op *op)
 	if (op->way.step == STEP_BYTES)
 		return bytes_request(op);
 	if (op->way.step == STEP_LAST && op->op == OP_GET)
-		return (struct request){ .op = OP_META, .flags = level_of_rest(op), .key = op->key, .slot = op->slot };
+		return (struct request){ .op = OP_META, .flags = level_of_rest(op), .key = op->key, .slot = op->slot,
+			.database = op->database };
 	if (op->way.step == STEP_LAST)
 		return (struct request){ .op = good ? OP_UPLOAD_COMMIT : OP_UPLOAD_ABORT, .slot = op->slot,
 			.handle = op->way.handle, .flags = good ? op->flags : 0, .version = op->version };
