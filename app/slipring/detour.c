@@ -17,8 +17,8 @@ require_databases(struct cli *cli)
 	struct control_answer answer = { 0 };
 	int code = control_ask(cli, "GET", "/cluster/status", NULL, &answer);
 
-	cli->node_knows_databases =
-	    code == EXIT_OK && json_integer_value(json_object_get(answer.json, "node_feature_level")) >= FEATURE_DATABASES;
+	cli->node_knows_databases = code == EXIT_OK &&
+	    json_integer_value(json_object_get(answer.json, "node_feature_level")) >= FEATURE_DATABASES;
 	control_free(&answer);
 	if (code != EXIT_OK || cli->node_knows_databases)
 		return code;
@@ -40,7 +40,8 @@ begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was
 	code = cli->control ? EXIT_OK : control_open_beside_cache(cli);
 	if (code != EXIT_OK || database == 0)
 		return code;
-	CHECK(control_query(path, PATH_SIZE, "database", number, (size_t)snprintf(number, sizeof number, "%u", database)));
+	snprintf(number, sizeof number, "%u", database);
+	CHECK(control_query(path, PATH_SIZE, "database", number, strlen(number)));
 	return cli->node_knows_databases ? EXIT_OK : require_databases(cli);
 }
 
@@ -158,7 +159,8 @@ detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char
 static json_t *
 item_of(const struct record *record, bool with_value)
 {
-	json_t *item = json_pack("{s:o, s:s}", "key", base64_json(record->key, record->key_len), "key_encoding", "base64");
+	json_t *item =
+	    json_pack("{s:o, s:s}", "key", base64_json(record->key, record->key_len), "key_encoding", "base64");
 
 	if (with_value)
 		json_object_update_new(item, json_pack("{s:o, s:s, s:I, s:I}", "value",

@@ -117,7 +117,7 @@ Invalid keys, values and times are refused before anything is sent.
 	cluster counters instead.
 
 *keys* [_PREFIX_]
-	Lists the cluster's keys, one per line, in no order. A key that exists during the whole
+	Lists a database's keys, one per line, in no order. A key that exists during the whole
 	listing is printed at least once; a key that is added or removed meanwhile may be missing.
 	If slots change their leader, the listing starts again and keys repeat. Leaders that do not
 	answer are named on standard error, and the exit status is then 1.
@@ -302,6 +302,9 @@ scheme explicitly, for example for a node with _control.insecure_.
 *-m*, *--limit* _N_
 	*keys*: lists at most _N_ keys.
 
+*-n*, *--database* _N_
+	*keys*, *export*: the database of Redis clients, 0 to 15; 0 by default.
+
 ## Keys and values
 
 *-x*, *--hex*
@@ -370,11 +373,12 @@ One JSON object per line:
 
 ```
 {"key":"greeting","value":"hello","flags":7,"ttl_ms":60000,"expires_at_ms":1798000060000}
-{"key_base64":"AP8=","value_base64":"/w=="}
+{"key_base64":"AP8=","value_base64":"/w==","database":1}
 ```
 
 A key or value that is not UTF-8 goes in _key_base64_ or _value_base64_ (RFC 4648, with padding).
-_flags_ defaults to 0. Numbers must be whole, but may be written as 7.0. Other fields are refused. A
+_flags_ and _database_ default to 0; an older release refuses a line with _database_.
+Numbers must be whole, but may be written as 7.0. Other fields are refused. A
 line has at most 8 MiB; blank lines are skipped. Files may be UTF-8, with or without a byte-order
 mark, or UTF-16, with any line endings. For a CSV file or a JSON array, *import* prints a command
 that converts it.
@@ -386,9 +390,9 @@ time has passed. To store those too, remove the field: *jq -c 'del(.expires_at_m
 needed to import with an older release that does not know the field. Files from such releases have
 only _ttl_ms_, which counts from the import.
 
-Redis clients can store keys of up to 8192 bytes. Keys over 250 bytes do not fit the
-native protocol, so both commands send them through the node's control plane, one at
-a time. It is found as for *keys*, and *--control*, *--token-file*, *--ca* and *--cert*
+Redis clients can store keys of up to 8192 bytes. Keys over 250 bytes and those outside database 0
+do not fit the native protocol, so both commands send them through the node's control
+plane. It is found as for *keys*, and *--control*, *--token-file*, *--ca* and *--cert*
 apply. If it cannot be reached, the command fails at that line.
 
 *export* reads keys, one per line (hexadecimal digits with *--hex*), and prints their items in the

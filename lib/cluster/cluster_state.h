@@ -128,7 +128,7 @@ struct phi_config probe_phi(const struct cluster *c, const struct member *member
 /* Whether a packet's sender has the cluster's minimum level. `in` is at its first section. */
 bool levels_admit(struct arrival *arrival, struct reader in);
 /* Raises the minimum level and the founder's to these. */
-void levels_adopt(struct cluster *c, const struct peer_levels *levels);
+void levels_adopt(struct cluster *c, const struct peer_levels *told);
 void levels_tick(struct cluster *c);
 
 /* pause.c */

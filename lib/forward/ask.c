@@ -10,7 +10,8 @@
 
 enum { BODY_MAX = LINK_MESSAGE_MAX - CALL_RECORD_LEN - BATCH_HEAD_LEN };
 
-_Static_assert(BODY_MAX >= BATCH_REQUEST_LEN + BATCH_NUMBER_LEN + STORED_KEY_LEN_MAX + VALUE_LEN_MAX, "any one request fits a message");
+_Static_assert(BODY_MAX >= BATCH_REQUEST_LEN + BATCH_NUMBER_LEN + STORED_KEY_LEN_MAX + VALUE_LEN_MAX,
+    "any one request fits a message");
 
 bool
 forward_ask_init(struct forward *forward)

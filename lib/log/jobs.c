@@ -195,7 +195,8 @@ log_baseline(struct recorder *recorder, uint32_t worker, const struct repl_job *
 			if (!slot_set_has(job->slots, slot) || slot_worker(slot, job->stream_count) != stream)
 				continue;
 			position.number = job->reached[stream];
-			log_slots_flush(recorder->config.slots, slot, store_last_fence_of(recorder->config.store, slot));
+			log_slots_flush(recorder->config.slots, slot,
+			    store_last_fence_of(recorder->config.store, slot));
 			log_slots_align(recorder->config.slots, slot, position, job->flushed_below);
 		}
 }

@@ -141,8 +141,8 @@ struct recorder {
 	bool has_cancelled;
 	uint64_t cancel_retry_ns;
 	uint8_t *block;        /* of changes */
-	uint32_t body_len;
 	uint64_t fences[SCOPE_COUNT]; /* of a single node, as the log has them since the last checkpoint began */
+	uint32_t body_len;
 	bool flushed;          /* the next block must be written even if it is empty */
 	bool stopping, has_ended; /* recorder_stop() was called; nothing more will be written */
 	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */

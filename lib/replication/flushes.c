@@ -135,7 +135,7 @@ flushes_compose(const struct replication *repl, struct writer *out)
 	uint32_t scopes = 1u << SCOPE_ALL; /* the first look finds the others */
 
 	compose_deadlines(repl, out);
-	for (uint8_t scope = SCOPE_ALL; scope < SCOPE_COUNT; scope++) {
+	for (uint8_t scope = SCOPE_ALL; scope < (uint8_t)SCOPE_COUNT; scope++) {
 		if (scopes >> scope & 1)
 			scopes = collect_flushes(repl, scope);
 		if (scopes >> scope & 1)

@@ -110,7 +110,7 @@ facts_count_keys(struct serve *serve, const struct now *now)
 {
 	const struct slot_set *led = serve->ring ? &serve->ring->own : NULL;
 
-	for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
+	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
 		struct store_keys count = { 0, 0 };
 
 		if (condition_refusal(serve) == OP_STATUS_OK)

@@ -154,8 +154,8 @@ keys(struct serve *serve, const struct now *now, const struct request *request, 
 enum { RANDOM_PROBES = 64, RANDOM_NEAR = 64 };
 
 /*
- * Counts up to RANDOM_NEAR listed keys from `from` on, looking at no more than *steps items. *position is that of number
- * `nth`, if there are so many.
+ * Counts up to RANDOM_NEAR listed keys from `from` on, looking at no more than *steps items. *position is that of
+ * number `nth`, if there are so many.
  */
 static ON_WORKER uint32_t
 count_from(struct serve *serve, const struct now *now, const struct request *request, uint32_t from, uint32_t nth,

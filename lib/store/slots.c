@@ -166,7 +166,7 @@ slots_flush(struct slot_counts *slots, uint64_t floor)
 void
 slots_swept(struct slot_counts *slots, const struct fence *fence, uint64_t raised)
 {
-	for (uint8_t database = 0; database < DATABASE_COUNT; database++)
+	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++)
 		if (slots->in[database].items > 0)
 			see_fences(slots, fence, database);
 	if (fence_raised(fence) != raised || slots->needs_sweep)

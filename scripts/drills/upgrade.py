@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import time
+from collections.abc import Iterator
 
 from kit import Drill, drill  # must be first: it sets the import path
 import loads
@@ -14,6 +15,8 @@ from replication import COPIES, Clients, await_replication, compare
 
 LEASE, LEASE_TIME = "cluster.lease_time", "200ms"  # as the lab sets it; releases without replication do not know it
 MODE = "persistence.mode"
+MIN_LEVEL, DATABASES_LEVEL = "cluster.min_feature_level", 7
+PREFIX = r"\xff{ \xc1\x9d\xf7\x00\x01"  # of the keys of database 1, for a command in double quotes
 BEFORE = os.environ.get("SLIPRING_BEFORE", "")
 
 
@@ -88,7 +91,45 @@ def check_pubsub(d: Drill) -> None:
     d.check(f"{len(nodes)} of {len(d.nodes)} nodes have pub/sub, and it works", counted and received == payloads)
 
 
-def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
+def check_only_database_0(d: Drill) -> None:
+    """Older nodes accept the stored keys of database 1 from clients, and forward and replicate them."""
+    for node in d.nodes:
+        talk(d, node, [f'SET "{PREFIX}{node}-{number}" crafted' for number in range(30)])
+    d.check("no node selects database 1", all(talk(d, node, ["SELECT 1"])[0] == "-ERR" for node in d.nodes))
+
+
+def check_databases_after_upgrade(d: Drill) -> None:
+    first, last = d.nodes[0], d.nodes[-1]
+    d.check(f"SELECT names {MIN_LEVEL}", MIN_LEVEL in talk(d, last, ["SELECT 1"]))
+    d.lab("kill", first)
+    d.lab("start", first, "--set", f"{MIN_LEVEL}={DATABASES_LEVEL}")
+    d.settles(f"{first} is back with {MIN_LEVEL}", 30)
+    await_replication(d)
+    words = talk(d, last, ["SELECT 1", "KEYS *", "SET name one", "SELECT 0", "EXISTS name", "SELECT 1", "GET name"])
+    d.check("database 1 works, and has no crafted key", words == "+OK *0 +OK +OK :0 +OK $3 one +OK".split(), str(words))
+
+    d.lab("kill", last)
+    with older_release(d):
+        d.lab("start", last, "--set", f"{MIN_LEVEL}=", "--set", f"{MODE}=", "--no-wait")
+    wait_for(lambda: "minimum feature level" in d.lab("logs", first).stdout, 30, f"{first} to name the older node")
+    d.check("an older node is ignored", talk(d, first, ["SELECT 1", "GET name"])[2] == "one" and
+            "one" not in talk(d, last, ["GET name", f'GET "{PREFIX}name"']))
+    d.lab("kill", last)
+    d.lab("start", last)
+    d.settles(f"{last} is back", 30)
+
+
+@contextlib.contextmanager
+def older_release(d: Drill) -> Iterator[None]:
+    present = dict(d.lab.env)
+    d.lab.env["SLIPRING_BUILD"] = BEFORE
+    try:
+        yield
+    finally:
+        d.lab.env = present
+
+
+def restart_all(d: Drill, clients: Clients, *settings: str, had_databases: bool = True) -> None:
     """Restarts each node in turn, waiting for the cluster to settle in between. Afterwards no write may be lost."""
     for node in d.nodes:
         d.lab("kill", node)
@@ -97,6 +138,8 @@ def restart_all(d: Drill, clients: Clients, *settings: str) -> None:
         check_feature_level(d, node)
         check_transactions(d)
         check_pubsub(d)
+        if not had_databases:
+            check_only_database_0(d)
     await_replication(d)
     time.sleep(loads.TCP_TIMEOUT)  # a client waits this long for the replies of a stopped node
     clients.keep()
@@ -124,12 +167,11 @@ def kill_all(d: Drill) -> None:
        alone=True, lacks=lacks_release)
 def upgrade(d: Drill) -> None:
     replicates, persists = release_knows(LEASE), release_knows(MODE)
-    present = dict(d.lab.env)
+    had_databases = release_knows(MIN_LEVEL)
     kill_all(d)
-    d.lab.env["SLIPRING_BUILD"] = BEFORE
-    d.lab("start", *d.nodes, "--set", f"{LEASE}={LEASE_TIME if replicates else ''}",
-          "--set", f"{MODE}={'batch' if persists else ''}")
-    d.lab.env = present
+    with older_release(d):
+        d.lab("start", *d.nodes, "--set", f"{LEASE}={LEASE_TIME if replicates else ''}",
+              "--set", f"{MODE}={'batch' if persists else ''}")
     d.settles("the older release forms a cluster", 30)
     d.tell("it replicates; it has persistence", f"{replicates}; {persists}")
     if replicates:
@@ -138,7 +180,7 @@ def upgrade(d: Drill) -> None:
     try:
         if replicates:
             check_other_lease_time(d)
-        restart_all(d, clients, "--set", f"{LEASE}={LEASE_TIME}")
+        restart_all(d, clients, "--set", f"{LEASE}={LEASE_TIME}", had_databases=had_databases)
     finally:
         clients.end()
     if persists:
@@ -148,6 +190,8 @@ def upgrade(d: Drill) -> None:
         await_replication(d)
         compare(d, COPIES, {key: values for client in clients.all for key, values in client.may_be.items()})
         d.check("no slot was rolled back", d.lab.status("n1")["persistence"]["slots_rolled_back"] == 0)
+    if replicates and not had_databases:
+        check_databases_after_upgrade(d)
 
 
 @drill("copies-grow", f"rolling restart that raises the replication factor from 1 to {COPIES}", 90, alone=True)

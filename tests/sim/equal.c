@@ -52,7 +52,7 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			listed++;
 		}
 	}
-	for (uint8_t database = 0; database < DATABASE_COUNT; database++) {
+	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
 		const struct store_keys part = store_count_keys(workers->store, &now, database, NULL);
 
 		counted.keys += part.keys;

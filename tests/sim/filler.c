@@ -43,7 +43,7 @@ filler_open(struct sim *sim, struct filler *filler, struct audit *audit)
 	CHECK(sim->node_count <= FILLER_CLIENTS);
 	*filler = (struct filler){ .audit = audit };
 	current = filler;
-	stack_set_small(sim, SHARD_BYTES);
+	stack_accept_connections(sim, SHARD_BYTES);
 }
 
 void

@@ -299,7 +299,8 @@ check_wake(struct sim *sim, const struct caller *consumer)
 	const uint32_t number = state.element_count;
 	uint32_t steps = 0;
 
-	if (!is_waiting(sim, consumer) || has_elements(sim, consumer->queue) || !caller_is_ready(sim, &state.prng, state.producers))
+	if (!is_waiting(sim, consumer) || has_elements(sim, consumer->queue) ||
+	    !caller_is_ready(sim, &state.prng, state.producers))
 		return;
 	push(sim, state.producers, consumer->queue, 1);
 	while (steps < WAKE_MS_MAX / STEP_MS)

@@ -196,15 +196,9 @@ stack_quiet(struct sim *sim)
 }
 
 void
-stack_set_small(struct sim *sim, uint64_t shard_bytes)
+stack_accept_connections(struct sim *sim, uint64_t shard_bytes)
 {
 	sim->stack->shard_bytes = shard_bytes;
-	stack_accept_connections(sim);
-}
-
-void
-stack_accept_connections(struct sim *sim)
-{
 	sim->stack->accepts_connections = true;
 }
 

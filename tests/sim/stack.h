@@ -43,10 +43,8 @@ uint32_t stack_damage(struct sim *sim, uint16_t node);
 /* NULL: the node is down. */
 struct process *stack_process(const struct sim *sim, uint16_t node);
 
-/* The next processes have this much memory for each worker, and accept connections. */
-void stack_set_small(struct sim *sim, uint64_t shard_bytes);
-/* The next processes accept connections, although the stack has no clients of its own. */
-void stack_accept_connections(struct sim *sim);
+/* The next processes accept connections, and have this much memory for each worker; 0: more than any run writes. */
+void stack_accept_connections(struct sim *sim, uint64_t shard_bytes);
 /* The node's next processes have this disk (storage.h); NULL: none. */
 void stack_set_storage(struct sim *sim, uint16_t node, struct storage *storage);
 /* Calls the function whenever a node adopts a table. */

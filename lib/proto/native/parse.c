@@ -295,8 +295,8 @@ is_plain_set(const uint8_t *payload, uint16_t len)
 
 	/* Here, too, one number holds key_len, extras_len and reserved. The lengths are compared with the frame's, so they cannot overflow. */
 	return len > fixed_len && load_le64(payload) == PLAIN_ONE_OP && load_le16(op) == OP_SET && load_le16(op + 2) < SLOT_COUNT &&
-	    load_le32(op + 4) - (SET_EXTRAS_LEN << 16) - 1 < KEY_LEN_MAX && load_le32(op + 8) == len - fixed_len - load_le16(op + 4) &&
-	    payload[fixed_len] != DATABASE_MARK_FIRST;
+	    load_le32(op + 4) - (SET_EXTRAS_LEN << 16) - 1 < KEY_LEN_MAX &&
+	    load_le32(op + 8) == len - fixed_len - load_le16(op + 4) && payload[fixed_len] != DATABASE_MARK_FIRST;
 }
 
 static void

@@ -51,7 +51,7 @@ enum {
 	/* Messages that end in one segment: each is an action of the receiver's step. */
 	LINK_MESSAGES_MAX = 32,
 	/* The largest value with what a request says around it. */
-	LINK_MESSAGE_MAX = VALUE_LEN_MAX + 16384, /* a value with a key of STORED_KEY_LEN_MAX, and what is said about them */
+	LINK_MESSAGE_MAX = VALUE_LEN_MAX + 16384, /* a value with the longest key, and their headers */
 };
 
 enum link_chunk_kind {

@@ -239,7 +239,7 @@ keyspace(struct info *info)
 {
 	const struct stream_facts *facts = info->facts;
 
-	for (uint8_t database = 0; database < DATABASE_COUNT; database++)
+	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++)
 		if (facts->led_keys[database] > 0 && (database == 0 || database != facts->databases.alias))
 			resp_format(&info->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n",
 			    database_number(&facts->databases, database), (unsigned long long)facts->led_keys[database],
