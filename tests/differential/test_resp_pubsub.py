@@ -249,6 +249,8 @@ def test_events_of_collections(listening, request):
             seen.update(compare_events(listening, source.pick((args, args, script))))
     seen.update(compare_events(listening, ["SADD", "{t}p", "a", "b"], ["SPOP", "{t}p"], ["SPOP", "{t}p", 5]))
     assert len(seen) >= 26, seen
+    undone = ["BITFIELD", "{t}p", "INCRBY", "u8", 0, 1, "INCRBY", "u8", 0, -1]
+    assert compare_events(listening, undone, undone) == [b"new", b"setbit", b"setbit"]
 
 
 STRING_CASES = """

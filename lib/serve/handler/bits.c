@@ -327,8 +327,8 @@ read_field(struct view string, const struct field *field)
 	return wrap(field, number);
 }
 
-/* Writes a field and its reply. */
-static void
+/* Writes a field and its reply. Returns whether the field has changed. */
+static bool
 write_field(struct call *call, uint8_t *bytes, const struct field *field, int64_t old)
 {
 	const __int128 most = ((__int128)1 << (field->width - field->is_signed)) - 1;
@@ -340,13 +340,14 @@ write_field(struct call *call, uint8_t *bytes, const struct field *field, int64_
 
 	if (number != wanted && field->overflow == FAIL) {
 		reply_null(call);
-		return;
+		return false;
 	}
 	if (number != wanted && field->overflow == SATURATE)
 		number = (int64_t)(wanted > most ? most : least);
 	for (uint64_t i = 0, offset = field->offset; i < field->width; i++, offset++)
 		change_bit(&bytes[offset / 8], offset, (uint64_t)number >> (field->width - 1 - i) & 1);
 	reply_integer(call, field->action == FIELD_SET ? old : number);
+	return number != old;
 }
 
 /* The length that a string needs for the fields that are written; 0 if there are none. */
@@ -372,6 +373,7 @@ handle_bitfield(struct call *call)
 	const struct view old = call_find_typed(call, 1, TYPE_STRING).value;
 	struct view string = old;
 	uint8_t *copy = NULL;
+	bool has_changed = needed > old.len; /* as in Redis, also if a later field undoes the change */
 
 	if (needed > 0) {
 		check_writable(call, 8 * (uint64_t)needed - 1);
@@ -388,8 +390,8 @@ handle_bitfield(struct call *call)
 		if (!copy || fields[i].action == FIELD_GET)
 			reply_integer(call, read_field(string, &fields[i]));
 		else
-			write_field(call, copy, &fields[i], read_field(string, &fields[i]));
+			has_changed |= write_field(call, copy, &fields[i], read_field(string, &fields[i]));
 	}
-	if (copy && !view_equal(string, old))
+	if (has_changed)
 		call_write(call, 1, (struct request){ .op = OP_SETRANGE, .value = view_of(copy, needed) });
 }
