@@ -169,7 +169,8 @@ keep_value(struct cache_job *job, struct cache_op *op, struct view part)
 		return;
 	}
 	job->room -= op->total_len;
-	memcpy(op->data, part.data, part.len);
+	if (part.len > 0)
+		memcpy(op->data, part.data, part.len);
 	op->way.at = part.len;
 }
 
