@@ -127,21 +127,24 @@ store_batch(struct put *put)
 	}
 }
 
+static bool
+fits_batch(const struct put *put, const struct record *record)
+{
+	return detour_is_needed(record) && put->batch_count < DETOUR_BATCH_MAX &&
+	    put->batch_len + detour_batch_len(record) <= DETOUR_BATCH_BYTES &&
+	    (put->batch_count == 0 || put->batch[0]->record.database == record->database);
+}
+
 /* A batch has no conditions, so --add goes record by record. */
 static void
 add_to_batch(struct put *put, struct put_entry *entry)
 {
-	const size_t len = detour_batch_len(&entry->record);
-
-	if (put->batch_count == DETOUR_BATCH_MAX || put->batch_len + len > DETOUR_BATCH_BYTES ||
-	    (put->batch_count > 0 && put->batch[0]->record.database != entry->record.database))
-		store_batch(put);
-	if (put->cli->add || len > DETOUR_BATCH_BYTES) {
+	if (put->cli->add || !fits_batch(put, &entry->record)) {
 		store_by_detour(put, entry);
 		return;
 	}
 	put->batch[put->batch_count++] = entry;
-	put->batch_len += len;
+	put->batch_len += detour_batch_len(&entry->record);
 }
 
 static void
@@ -178,6 +181,12 @@ put_submit(struct put *put, uint64_t line)
 	put->vacant = entry->next;
 	entry->line = line;
 	put->bytes += entry->record.value_len;
+	if (put->batch_count > 0 && !fits_batch(put, &entry->record))
+		store_batch(put); /* so that no later line overtakes one that fails */
+	if (put->failed_line != 0) {
+		release_entry(entry);
+		return;
+	}
 	if (!apply_date(put, entry))
 		return;
 	if (detour_is_needed(&entry->record))

@@ -11,7 +11,9 @@ from conftest import BUILD, ROOT
 
 import slipring
 
-EXPORTS = sorted(glob.glob(os.path.join(ROOT, "tests/released/*/export.jsonl")))
+# Other databases need a control plane, so tests/system/test_databases.py imports those.
+EXPORTS = sorted(path for path in glob.glob(os.path.join(ROOT, "tests/released/*/export.jsonl"))
+                 if "/released/databases-" not in path)
 
 
 def bytes_of(line, name):
