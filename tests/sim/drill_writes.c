@@ -195,7 +195,7 @@ write_at_a_replica_that_is_not_heard(uint64_t seed, uint32_t mutation)
 	expect(next, SERVICE_RESP, "GET k\r\n", "$1\r\nv\r\n");
 }
 
-/* The leader commits two transactions and dies, and their replies are lost. SELECT keeps one from being delegated. */
+/* The leader commits two transactions and dies, and their replies are lost. CLIENT keeps one from being delegated. */
 static void
 replies_of_transactions_are_lost(uint64_t seed, uint32_t mutation)
 {
@@ -211,7 +211,7 @@ replies_of_transactions_are_lost(uint64_t seed, uint32_t mutation)
 	expect(other, SERVICE_RESP, "SET k old\r\n", "+OK\r\n");
 	cut(leader, other, true);
 	delegated = send_text(other, SERVICE_RESP, "MULTI\nGET k\nSET k mine\nGET k\nEXEC\n");
-	joined = send_text(other, SERVICE_RESP, "MULTI\nSELECT 0\nSET {k}2 mine\nGET {k}2\nEXEC\n");
+	joined = send_text(other, SERVICE_RESP, "MULTI\nCLIENT SETNAME a\nSET {k}2 mine\nGET {k}2\nEXEC\n");
 	run_ms(20);
 	expect(leader, SERVICE_RESP, "GETSET k theirs\nGETSET {k}2 theirs\n", "$4\r\nmine\r\n$4\r\nmine\r\n");
 	crash(leader);
