@@ -14,6 +14,7 @@
 #include "io/io.h"
 #include "net/net.h"
 #include "node/host.h"
+#include "serve/state.h"
 #include "store/keymap_rte.h"
 
 enum { WORKERS_MAX = 2, VALUE_LEN = 64, MAILS_OUT_MAX = 128, VERIFY_EVERY = 64, PORT = 7411 };
@@ -34,7 +35,7 @@ struct worker {
 	struct template get, set;
 	struct mailbox *mailbox;
 	pthread_t thread;
-	uint32_t index, mails_out;
+	uint32_t index;
 	uint32_t *any_keys, *own_keys, position; /* traces */
 	uint64_t cookie, sequence, rounds, succeeded;
 	double rates[LOAD_COUNT];
@@ -98,11 +99,10 @@ run_round(struct worker *w, const struct template *t, const uint32_t *keys, uint
 	rig_now(&burst->now);
 	rig_refill(&w->rig);
 	burst->datagram_count = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		w->mails_out -= mails[i]->done;
+	for (uint32_t i = 0; i < n; i++)
 		CHECK(host_accept(w->rig.serve, burst, &w->rig.counters, mails[i]));
-	}
-	n = w->mails_out >= MAILS_OUT_MAX ? 0 : BURST_MAX - burst->datagram_count;
+	/* This counts SETs that wait for memory too. Without a free mail they are refused, and lose their keys. */
+	n = w->rig.serve->mails.out >= MAILS_OUT_MAX ? 0 : BURST_MAX - burst->datagram_count;
 	n = n < most ? n : most;
 	receive(w, t, keys, n);
 	serve_parse(w->rig.serve, burst);
@@ -110,13 +110,8 @@ run_round(struct worker *w, const struct template *t, const uint32_t *keys, uint
 	serve_compose(w->rig.serve, burst);
 	net_output(&w->net, burst->replies, burst->reply_count);
 	take_replies(w, t == &w->get && w->rounds++ % VERIFY_EVERY == 0 ? keys : NULL);
-	for (uint32_t i = 0; i < burst->outbox.count; i++) {
-		struct mail *mail = burst->outbox.mails[i].mail;
-		struct worker *to = &workers[burst->outbox.mails[i].to];
-
-		w->mails_out += !mail->done && to != w; /* a SET that waits for memory is mailed to its own worker */
-		CHECK(mailbox_send(to->mailbox, mail));
-	}
+	for (uint32_t i = 0; i < burst->outbox.count; i++)
+		CHECK(mailbox_send(workers[burst->outbox.mails[i].to].mailbox, burst->outbox.mails[i].mail));
 	serve_tick(w->rig.serve, &burst->now, 4);
 	reclaim_quiescent();
 	return n;
@@ -128,7 +123,7 @@ run_round(struct worker *w, const struct template *t, const uint32_t *keys, uint
 static void
 end_phase(struct worker *w, uint32_t phases)
 {
-	while (w->mails_out > 0)
+	while (w->rig.serve->mails.out > 0)
 		run_round(w, &w->set, NULL, 0);
 	phases_ended++;
 	while (phases_ended < phases * options.workers)
