@@ -14,7 +14,8 @@
  * Several nodes at once: each may rely on the others, so that all ask to be removed and none is. When the handover
  *   times out for that reason, the node waits for every resync of its slots, not only for the exposed ones.
  * Threads: the control core's. Memory: the caller's. Pure.
- * Bounds: ends at most stall_ns + handover_ns after the last page that this node delivered, or after its start.
+ * Bounds: ends at most stall_ns + handover_ns after the last page that this node delivered, or after its start. Pages
+ *   for a replica that has refused a resync since that start do not count, because it drops them again.
  */
 #ifndef NODE_DEPARTURE_H
 #define NODE_DEPARTURE_H

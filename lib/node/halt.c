@@ -17,9 +17,10 @@ static ON_CORE enum node_halt
 begin_halt(struct node_logic *logic, struct node_action *action)
 {
 	const struct cluster *cluster = logic->config.cluster;
-	const struct replication *repl = &logic->replication;
+	struct replication *repl = &logic->replication;
 
 	departure_begin(&logic->departure, &cluster->config, logic->now.mono_ns);
+	replication_forget_refusals(repl); /* a replica may have room by now, and its resync may take long */
 	if (repl->ring && repl->replicated && (counts_on_disk(logic) ? cluster->standing <= PEER_ALIVE :
 	    repl->ring->topology.replication > 1 && cluster->standing == PEER_ALIVE))
 		return HALT_RESYNCS;

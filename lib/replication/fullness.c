@@ -3,7 +3,8 @@
  *
  * A full replica says so in its acknowledgements, and repeats that. Its leaders then refuse writes that would add data
  * to its slots, so a cluster is full when one of its owners is. Changes that do not fit are neither applied nor
- * acknowledged. A resync that does not fit is aborted, and tried again after a pause.
+ * acknowledged. A resync that does not fit is aborted, and tried again after a pause. That can go on for ever, so the
+ * pages of such repetitions are no progress that a start or a stop would wait for.
  */
 #include "replication/state.h"
 
@@ -113,9 +114,17 @@ fullness_on_ack(struct replication *repl, struct now now, struct repl_peer *peer
 	    record->run != peer->out[record->stream].run)
 		return;
 	resync_abort(repl, now, peer);
+	peer->has_no_room = true;
 	peer->resync_due_ns = now.mono_ns + RESYNC_PAUSE_NS;
 	/* A partial resync would not remove what the replica has too much of. */
 	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
+}
+
+void
+replication_forget_refusals(struct replication *repl)
+{
+	for (uint16_t i = 0; i < repl->peer_count; i++)
+		repl->peers[i].has_no_room = false;
 }
 
 /* --- both ------------------------------------------------------------------------------------- */

@@ -15,7 +15,7 @@ readiness_is_coming(struct readiness_wait *wait, const struct readiness_report *
 {
 	bool founding = report->first_start && report->readiness == READINESS_JOINING;
 
-	if (report->readiness > wait->last.readiness || report->pages != wait->last.pages)
+	if (report->readiness > wait->last.readiness || (report->pages != wait->last.pages && !report->had_no_room))
 		wait->progress_ns = now_ns;
 	wait->last = *report;
 	return now_ns < wait->progress_ns + (founding ? READINESS_FOUNDING_NS : READINESS_STALL_NS);

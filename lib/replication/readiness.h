@@ -36,6 +36,7 @@ struct readiness_report {
 	bool is_lease_refused;    /* its lease time differs where it may not (cluster/lease.h) */
 	bool is_in_sync;          /* it is ready, and in sync in every slot that it owns */
 	bool has_lost_slots;      /* it has seen slots emptied or rolled back */
+	bool had_no_room;         /* it has refused a resync of protected keys, so further pages are no progress */
 	uint32_t places, lacking; /* as in struct stake */
 	uint32_t dormant;         /* as in struct census */
 	uint64_t pages, bytes;    /* received by resyncs since the process started */

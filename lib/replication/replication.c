@@ -185,7 +185,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->boot = peer->busy_ns = peer->full_until_ns = 0;
 	peer->resync = RESYNC_NONE;
 	peer->summary = peer->last_summary = (struct resync_summary){ 0 };
-	peer->silent = peer->ready = peer->ready_sent = peer->partial = peer->keeps_items = false;
+	peer->silent = peer->ready = peer->ready_sent = peer->partial = peer->keeps_items = peer->has_no_room = false;
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
 	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;

@@ -134,6 +134,8 @@ void replication_on_mail(struct replication *repl, struct mail *mail);
 void replication_tick(struct replication *repl, struct now now);
 /* When the next tick is due: mono_ns, or UINT64_MAX for never. */
 uint64_t replication_deadline(const struct replication *repl, struct now now);
+/* Lets the pages for replicas that had no room count in resync_pages_out, until they refuse a resync again. */
+void replication_forget_refusals(struct replication *repl);
 
 /* --- output ----------------------------------------------------------------------------------- */
 
@@ -202,7 +204,7 @@ struct replication_counters {
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t resyncs_partial;          /* those of resyncs_done that were partial */
 	uint64_t resyncs_refused;          /* runs of resyncs of this node that found no room */
-	uint64_t resync_pages_out;         /* pages of resyncs that replicas have acknowledged */
+	uint64_t resync_pages_out;         /* acknowledged pages of resyncs, but not after a refusal (fullness.c) */
 	uint64_t resync_pages_in, resync_bytes_in;
 	uint64_t slots_without_data;       /* tables counted on this node for them, and it did not have their data */
 	uint64_t under_replicated_writes;  /* committed with fewer copies than the replication factor */

@@ -10,6 +10,7 @@
 void
 resync_on_table(struct repl_peer *peer, bool follows)
 {
+	peer->has_no_room &= peer->needs_resync;
 	/* A table that this node has missed may have taken slots from the peer, which has then removed their items. */
 	if (follows && peer->resync >= RESYNC_READING && !peer->silent && peer->needs_resync &&
 	    slot_set_covers(&peer->resync_slots, &peer->missing)) {
@@ -215,6 +216,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		}
 	} else if (record->kind == REPL_COMPLETE_ACK && peer->resync == RESYNC_ENDING) {
 		peer->resync = RESYNC_DONE;
+		peer->has_no_room = false;
 		record_summary(peer, now);
 		repl->reports_due = true;
 		repl->counters.resyncs_done++;

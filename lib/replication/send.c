@@ -91,7 +91,7 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 	for (uint64_t m = stream->acked + 1; m <= record->message; m++) {
 		const struct repl_sent *sent = sent_at(stream, m);
 
-		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING;
+		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING && !peer->has_no_room;
 		acknowledge_message(stream, now, sent);
 	}
 	stream->acked = record->message;

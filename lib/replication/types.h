@@ -273,6 +273,7 @@ struct repl_peer {
 	uint8_t resync;               /* enum resync_state */
 	bool silent;                  /* it has acknowledged nothing for silent_ns */
 	bool unreachable;             /* it has not answered the request that begins its resync */
+	bool has_no_room;             /* it has refused a resync of protected keys, and has finished none since */
 	bool partial;                 /* the resync sends only the keys in the backlog, up to backlog_end */
 	bool keeps_items;             /* the other direction: the peer's resync of this node is partial */
 	uint64_t resync_run, resync_due_ns; /* identifies the resync; when to begin it or repeat its request */

@@ -94,7 +94,7 @@ show_replica(const struct replication *repl, struct now now, const struct repl_p
 
 	slot_set_remove_all(&synced, &peer->missing);
 	*out = (struct replication_replica){ .id = peer->id, .synced = slot_set_count(&synced),
-		.missing = slot_set_count(&peer->missing) };
+		.missing = slot_set_count(&peer->missing), .has_no_room = peer->has_no_room };
 	out->missing += slot_set_count(&peer->eligible);
 	show_lag(repl, now, peer, out);
 	show_resync(repl, now, peer, out);
@@ -131,6 +131,6 @@ replication_view_drop_absent(struct replication_view *view, const struct ring_to
 			continue;
 		replica->missing += replica->synced;
 		replica->synced = replica->permille = 0;
-		replica->resyncing = false;
+		replica->resyncing = replica->has_no_room = false;
 	}
 }

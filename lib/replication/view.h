@@ -20,6 +20,7 @@ struct replication_replica {
 	uint64_t lag;             /* writes that it has not acknowledged */
 	uint64_t lag_ns;          /* how long this node has waited for an acknowledgement; 0: it does not wait */
 	bool resyncing;             /* false with missing slots: it is not ready for them, or is unreachable */
+	bool has_no_room;         /* it has refused the last resync, because protected keys fill it */
 	uint32_t permille;        /* progress of the current resync */
 	uint64_t left_ns;         /* estimated time to its end; UINT64_MAX: not known yet */
 	struct resync_summary last; /* the last finished resync */

@@ -139,6 +139,10 @@ the_service_manager_waits_only_while_there_is_progress(void **state)
 	for (report.readiness = READINESS_RESYNCING; report.pages < 100; report.pages++)
 		assert_true(readiness_is_coming(&wait, &report, now_ns += 40 * NS_PER_SEC));
 	assert_false(readiness_is_coming(&wait, &wait.last, now_ns + 30 * NS_PER_SEC));
+	report.had_no_room = true;
+	assert_true(readiness_is_coming(&wait, &report, now_ns + 29 * NS_PER_SEC));
+	report.pages++;
+	assert_false(readiness_is_coming(&wait, &report, now_ns + 30 * NS_PER_SEC));
 }
 
 static void

@@ -2,8 +2,10 @@
 
 #include <time.h>
 
+#include "slipringd/api/replication.h"
 #include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
+#include "slipringd/core/replication_status.h"
 #include "store/protection.h"
 
 /* Equal nodes differ a little: in their shares of the slots, and in `memory` if it is a percentage of the machine's. */
@@ -70,6 +72,20 @@ warn_of_fullness(struct store *store, json_t *warnings)
 }
 
 static void
+warn_of_refused_resyncs(const struct api_view *view, json_t *warnings)
+{
+	const struct replication_view *copies = &view->now.copies;
+	char name[PEER_ID_MAX + 1];
+
+	for (uint16_t i = 0; i < copies->count; i++) {
+		if (!copies->replicas[i].has_no_room)
+			continue;
+		api_replication_node_name(view, copies->replicas[i].id, name);
+		json_array_append_new(warnings, json_sprintf(REPLICATION_STATUS_NO_ROOM, name));
+	}
+}
+
+static void
 warn_of_tls(const struct api_view *view, json_t *warnings)
 {
 	const struct node_config *node = node_config(view->config->node);
@@ -112,6 +128,7 @@ api_warnings(const struct api_view *view)
 		json_array_append_new(warnings, json_string("The last snapshot or checkpoint has failed. "
 		    "Free disk space or repair the disk, and run SAVE."));
 	warn_of_fullness(store, warnings);
+	warn_of_refused_resyncs(view, warnings);
 	warn_of_tls(view, warnings);
 	for (uint16_t i = 0; i < view->now.cluster.count; i++)
 		if (view->now.cluster.members[i].self)

@@ -2,8 +2,8 @@
  * warnings.h - what works, but probably not as intended: `warnings` in GET /cluster/status.
  *
  * Purpose: finds nodes with less memory than their peers. Slots are shared out by weight and not by memory, so such a
- *   node evicts keys while the others still have room. It also reports a disk that cannot be written, a store that is
- *   full of protected keys, and settings that differ between nodes.
+ *   node evicts keys while the others still have room. It also reports a disk that cannot be written, a store or a
+ *   replica that is full of protected keys, and settings that differ between nodes.
  * Threads: the control plane's, after api_view_take(). Memory: the caller owns the result.
  * Bounds: a node learns all this of others from their heartbeats. It says nothing about nodes of older releases, nor
  *   about those that it does not watch in a cluster of more than 17.

@@ -182,7 +182,8 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 		snprintf(text, ADVICE_TEXT_SIZE, "dormant: %u slots wait for a disk; see slipring recover",
 		    report->dormant);
 	else if (report->readiness == READINESS_RESYNCING)
-		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received",
-		    report->lacking, report->places, (double)report->bytes / 1e6);
+		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received%s",
+		    report->lacking, report->places, (double)report->bytes / 1e6, !report->had_no_room ? "" :
+		    ". Protected keys have found no room on this node: delete keys, or raise its memory setting");
 	return report->readiness != READINESS_READY || report->is_disputed || report->is_lease_refused;
 }

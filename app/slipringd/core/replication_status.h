@@ -21,6 +21,10 @@ enum replication_status {
 
 enum { ADVICE_TEXT_SIZE = 384 };
 
+/* A format for the name of a replica that refuses its resyncs. */
+#define REPLICATION_STATUS_NO_ROOM \
+	"%s has no room for the protected keys that this node must send it. Delete keys, or raise its memory setting."
+
 enum replication_status replication_status_of(const struct cluster_view *cluster);
 const char *replication_status_name(enum replication_status status); /* "none", "kept", "waiting" */
 

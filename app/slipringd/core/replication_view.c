@@ -179,6 +179,20 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 	core->replication_logged.resyncs_ns = core->now.mono_ns;
 }
 
+static void
+log_no_room(struct core *core, const struct replication_view *copies)
+{
+	static struct log_limit limit = LOG_LIMIT(60000);
+
+	if (core->replication_logged.aborted == copies->counters.resyncs_aborted)
+		return;
+	core->replication_logged.aborted = copies->counters.resyncs_aborted;
+	for (uint16_t i = 0; i < copies->count; i++)
+		if (copies->replicas[i].has_no_room)
+			log_limited(&limit, LOG_LEVEL_WARN, "replication: " REPLICATION_STATUS_NO_ROOM,
+			    name_of(core, copies->replicas[i].id));
+}
+
 void
 core_replication_log_silent(const struct core *core, uint64_t id)
 {
@@ -269,6 +283,7 @@ core_replication_log(struct core *core)
 	log_without_data(core, &view->copies);
 	log_differences(core, &view->copies);
 	log_resyncs(core, &view->copies);
+	log_no_room(core, &view->copies);
 	log_expired_lease(core, &view->cluster);
 	log_refused_writes(core);
 	log_readiness(core, &view->readiness);
@@ -290,7 +305,7 @@ core_replication_view(struct core *core, struct core_view *view)
 		.first_start = core->cluster.config.epoch_floor == 0, .places = survey->stake.places,
 		.lacking = survey->stake.lacking, .dormant = survey->census.dormant, .pages = counters->resync_pages_in,
 		.bytes = counters->resync_bytes_in, .has_lost_slots = core->cluster.authority.has_seen_loss,
-		.is_disputed = core->cluster.authority.is_disputed,
+		.is_disputed = core->cluster.authority.is_disputed, .had_no_room = counters->resyncs_refused > 0,
 		.is_lease_refused = core->logic.lease_prospect == LEASE_REFUSED,
 		.is_in_sync = survey->readiness == READINESS_READY && survey->stake.held == survey->stake.places };
 }

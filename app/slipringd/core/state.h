@@ -48,7 +48,7 @@ struct core_replication_logged {
 	enum core_replication_state state;
 	uint64_t since_ns; /* when `state` last matched the cluster */
 	uint64_t due_ns;   /* rate limit: the lines so far have used the budget up to this time */
-	uint64_t emptied, differences, leases, resyncs, resyncs_ns;
+	uint64_t emptied, differences, leases, resyncs, resyncs_ns, aborted;
 	enum readiness readiness;
 	uint64_t restored, without_data;
 	bool strict;       /* writes are refused in some slots */
