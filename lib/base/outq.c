@@ -339,11 +339,18 @@ copy_run(struct blocks *blocks, struct outq *q, struct outq_run **link)
 	return true;
 }
 
+/* Many peers may stall on the same shared bytes, and a copy for each would use up the blocks. */
+static bool
+is_worth_copying(const struct blocks *blocks, const struct outq_run *run)
+{
+	return is_in_item(run) || (run->pins && blocks->used + run->len < blocks->region_size / 2);
+}
+
 bool
 outq_copy_out(struct blocks *blocks, struct outq *q)
 {
 	for (struct outq_run **link = &q->first; *link; link = &(*link)->next)
-		if ((*link)->pins && !copy_run(blocks, q, link))
+		if (is_worth_copying(blocks, *link) && !copy_run(blocks, q, link))
 			return false;
 	return true;
 }

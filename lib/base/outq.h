@@ -63,7 +63,10 @@ uint16_t outq_refer(struct outq *q, uint32_t offset, uint16_t len, uint16_t min,
 struct pkt_tail outq_piece(struct outq *q, uint32_t offset, uint16_t len);
 /* The first `len` bytes are not needed any more. */
 void outq_drop(struct blocks *blocks, struct outq *q, uint32_t len);
-/* Pinned runs become copies, so that a peer that does not answer holds no item. False: no room for all. */
+/*
+ * Pinned runs become copies, so that a peer that does not answer holds no item. Shared bytes are copied only while half
+ * of the blocks stay free. False: no room for all.
+ */
 bool outq_copy_out(struct blocks *blocks, struct outq *q);
 /* Moves all of `from` to the end of `to`. */
 void outq_splice(struct outq *to, struct outq *from);

@@ -5,6 +5,7 @@ import json
 import signal
 import socket
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -131,6 +132,7 @@ def test_the_largest_message_reaches_more_subscribers_than_copies_would_fit(node
     readers = [node.connect().subscribed("news") for _ in range(100)]
     publisher = node.connect()
     publish_all(publisher, "news", numbered(1, MIB))
+    time.sleep(3)  # so they count as stalled, which must not give each a copy of its own
     with ThreadPoolExecutor(len(readers)) as pool:
         assert all(pool.map(lambda reader: reader.payloads(1) == numbered(1, MIB), readers))
     for command, error in ((("PUBLISH", "news", bytes(MIB + 1)), "a message has at most 1 MiB"),

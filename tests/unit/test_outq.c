@@ -187,6 +187,32 @@ test_outq_a_copied_value_takes_little_more_than_its_bytes(void **state)
 }
 
 static void
+test_outq_copies_of_shared_bytes_leave_half_of_the_blocks(void **state)
+{
+	enum { QUEUES = 200 };
+	static uint8_t message[64 << 10];
+	struct outq queues[QUEUES] = { 0 };
+	struct blocks blocks;
+	uint16_t pins = QUEUES;
+
+	(void)state;
+	assert_true(blocks_init(&blocks, 2 * BLOCK_MAX));
+	for (struct outq *q = queues; q < queues + QUEUES; q++)
+		assert_true(outq_put_shared(&blocks, q, view_of(message, sizeof message), &pins));
+	for (struct outq *q = queues; q < queues + QUEUES; q++)
+		assert_true(outq_copy_out(&blocks, q));
+	assert_in_range(pins, 1, QUEUES - 1);
+	assert_in_range(blocks.used, BLOCK_MAX - sizeof message, BLOCK_MAX + sizeof message);
+	for (struct outq *q = queues; q < queues + QUEUES; q++) {
+		assert_int_equal(q->len, sizeof message);
+		outq_check(q);
+		outq_clear(&blocks, q);
+	}
+	assert_int_equal(pins, 0);
+	blocks_deinit(&blocks);
+}
+
+static void
 test_outq_pins_are_not_counted_past_their_limit(void **state)
 {
 	uint16_t pins = UINT16_MAX;
@@ -205,6 +231,7 @@ main(void)
 		cmocka_unit_test(test_outq_is_a_byte_array),
 		cmocka_unit_test(test_outq_a_put_without_room_appends_nothing),
 		cmocka_unit_test(test_outq_a_copied_value_takes_little_more_than_its_bytes),
+		cmocka_unit_test(test_outq_copies_of_shared_bytes_leave_half_of_the_blocks),
 		cmocka_unit_test(test_outq_pins_are_not_counted_past_their_limit),
 	};
 
