@@ -5,8 +5,8 @@
  *   node evicts keys while the others still have room. It also reports a disk that cannot be written, a store or a
  *   replica that is full of protected keys, and settings that differ between nodes.
  * Threads: the control plane's, after api_view_take(). Memory: the caller owns the result.
- * Bounds: a node learns all this of others from their heartbeats. It says nothing about nodes of older releases, nor
- *   about those that it does not watch in a cluster of more than 17.
+ * Bounds: a node learns the memory and settings of others from their heartbeats. It says nothing about those of older
+ *   releases, nor about those that it does not watch in a cluster of more than 17.
  */
 #ifndef SLIPRINGD_API_WARNINGS_H
 #define SLIPRINGD_API_WARNINGS_H
