@@ -77,7 +77,7 @@ def wake_us(address: Address, count: int) -> float:
 
 
 @contextlib.contextmanager
-def cluster(build: str) -> Iterator[tuple[Address, list[int]]]:
+def cluster(build: str, *flags: object) -> Iterator[tuple[Address, list[int]]]:
     """Three nodes with three copies, on an address of their own."""
     host = f"127.57.{os.getpid() // 250 % 250}.{1 + os.getpid() % 250}"
     with contextlib.ExitStack() as stack:
@@ -85,7 +85,7 @@ def cluster(build: str) -> Iterator[tuple[Address, list[int]]]:
         nodes = [stack.enter_context(serving([
             program("slipringd", build), "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder,
             "--bind", host, "--port-offset", n, "--node-id", f"n{n + 1}", "--join", f"{host}:7946", "--workers", 1,
-            "--cluster.replication-factor", 3, "--cluster.lease-time", "500ms"], {})) for n in range(3)]
+            "--cluster.replication-factor", 3, "--cluster.lease-time", "500ms", *flags], {})) for n in range(3)]
 
         def is_formed() -> bool:
             with contextlib.suppress(OSError), connect((host, 6379)) as client:

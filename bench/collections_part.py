@@ -1,80 +1,200 @@
-"""Compares commands on sets and sorted sets of several sizes with Valkey and Redis, over loopback and without root."""
+"""Compares reads and updates of collections of several sizes with Valkey and Redis, over loopback and without root."""
 from __future__ import annotations
 
 import contextlib
 import functools
+import random
+import select
 import shutil
 import socket
+import time
 from argparse import Namespace
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 from beside import builds, in_turn
+from blocking_part import cluster, cpu_seconds
 from cpu_guard import stopped, undisturbed
-from harness import BenchError, median, output, redis_figures, table
+from harness import BenchError, median, output, read, table, wait_for
 from peers_client import RespClient, command
-from places import CLIENT_CPU, SERVER_CPU
-from sockets_part import HOST, NODE, Server, node, redis
+from places import SERVER_CPU
+from sockets_part import HOST, NODE, free_ports, node, redis, serving
 
-SIZES = (10, 1000, 10000)
-CONNECTIONS, DEPTH, BATCH = 16, 16, 1000
-MEMBER = "m:__rand_int__"
-# By label: the command, and the requests of a turn of one second.
-LOADS = {"SISMEMBER": (["SISMEMBER", "set", MEMBER], 200000), "ZSCORE": (["ZSCORE", "board", MEMBER], 200000),
-         "ZRANGE of 10": (["ZRANGE", "board", "0", "9", "WITHSCORES"], 100000),
-         "ZINCRBY": (["ZINCRBY", "board", "1", MEMBER], 100000)}
+SIZES = (10, 1000, 100_000, 1_000_000)
+CONNECTIONS, DEPTH, BATCHES, FILL_BATCH = 16, 16, 8192, 1000
+GROWTH_MAX = 4  # CPU time of an update at the largest size, relative to the smallest
+Address = tuple[str, int]
+Words = list[object]
 
 
-def fill(name: str, server: Server, size: int) -> None:
-    """Stores the members that redis-benchmark asks for."""
-    with RespClient(name, socket.create_connection((HOST, server.ports["RESP"]), 60)) as client:
-        client.ask("FLUSHALL")
-        for first in range(0, size, BATCH):
-            numbers = range(first, min(first + BATCH, size))
-            client.connection.sendall(
-                command("SADD", "set", *(f"m:{i:012}" for i in numbers)) +
-                command("ZADD", "board", *(word for i in numbers for word in (i, f"m:{i:012}"))))
-            if (reply := client.receive(b"\r\n", 2)) != b":%d\r\n" % len(numbers) * 2:
-                raise client.unexpected(reply)
+class Load(NamedTuple):
+    """`make` gives the commands for one element. Their replies have `lines` lines."""
+    make: Callable[[int], list[Words]]
+    lines: int
+    writes: bool
 
 
-def rate_of(server: Server, words: list[str], size: int, count: int) -> float:
-    said = output("taskset", "-c", str(CLIENT_CPU), "redis-benchmark", "-h", HOST, "-p", str(server.ports["RESP"]),
-                  "--csv", "-r", str(size), "-c", str(CONNECTIONS), "-P", str(DEPTH),
-                  "-n", str(max(count, 8 * CONNECTIONS * DEPTH)), *words)
-    if '"test"' not in said or "Error" in said:
-        raise BenchError(f"{words[0]}: {said[-200:]}")
-    return float(redis_figures(said[said.index('"test"'):])["requests_per_s"])
+def member(number: int) -> str:
+    return f"m:{number:012}"
 
 
-def measure(servers: dict[str, Server], args: Namespace, label: str, size: int) -> dict[str, list[float]]:
-    words, count = LOADS[label]
-    if label == "ZINCRBY":  # it copies the whole item
-        count //= 1 + size // 1000
-    rates: dict[str, list[float]] = {name: [] for name in servers}
-    for turn in range(args.repeat):
-        for name in in_turn(list(servers), turn):
-            with stopped([other.pid for other in servers.values() if other is not servers[name]]):
-                rates[name].append(undisturbed(name, [servers[name].pid], {SERVER_CPU}, functools.partial(
-                    rate_of, servers[name], words, size, int(count * args.seconds))))
-    return rates
+FILLS: dict[str, tuple[str, Callable[[int], Words]]] = {
+    "hash": ("HSET", lambda i: [member(i), f"{i:010}"]), "set": ("SADD", lambda i: [member(i)]),
+    "zset": ("ZADD", lambda i: [i, member(i)]), "list": ("RPUSH", lambda i: [member(i)])}
+LOADS = {
+    "HGET": Load(lambda i: [["HGET", "{c}hash", member(i)]], 2, False),
+    "HSET": Load(lambda i: [["HSET", "{c}hash", member(i), f"{random.randrange(10 ** 10):010}"]], 1, True),
+    "SISMEMBER": Load(lambda i: [["SISMEMBER", "{c}set", member(i)]], 1, False),
+    "SREM, SADD": Load(lambda i: [["SREM", "{c}set", member(i)], ["SADD", "{c}set", member(i)]], 2, True),
+    "ZSCORE": Load(lambda i: [["ZSCORE", "{c}zset", member(i)]], 2, False),
+    "ZRANGE of 10": Load(lambda _: [["ZRANGE", "{c}zset", 0, 9, "WITHSCORES"]], 41, False),
+    "ZINCRBY": Load(lambda i: [["ZINCRBY", "{c}zset", random.randint(-1000, 1000), member(i)]], 2, True),
+    "LINDEX": Load(lambda i: [["LINDEX", "{c}list", i]], 2, False),
+    "RPUSH, LPOP": Load(lambda i: [["RPUSH", "{c}list", member(i)], ["LPOP", "{c}list"]], 3, True)}
 
 
-def part_collections(args: Namespace) -> dict[str, Any]:
-    peers = [name for name in ("valkey-server", "redis-server") if shutil.which(name)]
-    if not peers or not shutil.which("redis-benchmark"):
-        raise BenchError("redis-server or redis-benchmark is not on PATH: run `scripts/deps`")
-    rows = [[f"requests/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer"]]
-    runs = {}
+class Target(NamedTuple):
+    address: Address
+    pids: list[int]
+
+
+class Result(NamedTuple):
+    rate: float
+    cpu_us: float  # of all the target's processes
+
+
+def connect(address: Address) -> RespClient:
+    return RespClient(str(address), socket.create_connection(address, 60))
+
+
+def resident_bytes(pid: int) -> int:
+    return int(read(f"/proc/{pid}/statm").split()[1]) * 4096
+
+
+def fill(target: Target, size: int, grown_from: int) -> dict[str, float]:
+    """Grows one collection of each type. Returns the resident bytes that each new element has cost."""
+    costs = {}
+    with connect(target.address) as client:
+        for kind, (name, element) in FILLS.items():
+            before = resident_bytes(target.pids[0])
+            for first in range(grown_from, size, FILL_BATCH):
+                client.call(name, "{c}" + kind,
+                            *(word for i in range(first, min(first + FILL_BATCH, size)) for word in element(i)))
+            time.sleep(1.5 if size == SIZES[-1] else 0)  # for servers to return what they have freed
+            costs[kind] = (resident_bytes(target.pids[0]) - before) / (size - grown_from)
+    return costs
+
+
+def prepare(load: Load, size: int, seconds: float) -> tuple[list[bytes], int]:
+    """Pipelines of DEPTH commands, and the lines of each one's replies."""
+    elements = DEPTH // len(load.make(0))
+    return [b"".join(command(*words) for _ in range(elements) for words in load.make(random.randrange(size)))
+            for _ in range(max(CONNECTIONS, int(BATCHES * min(seconds, 1))))], elements * load.lines
+
+
+def drive(target: Target, batches: list[bytes], lines: int, seconds: float) -> Result:
     with contextlib.ExitStack() as stack:
-        servers = {NODE: stack.enter_context(node(builds(args)[0]))}
-        servers.update({name: stack.enter_context(redis(name)) for name in peers})
-        for size in SIZES:
-            for name, server in servers.items():
-                fill(name, server, size)
-            for label in LOADS:
-                rates = runs[f"{label}, {size} members"] = measure(servers, args, label, size)
-                medians = [median(rates[name]) for name in servers]
-                rows.append([f"{label}, {size} members", *(f"{rate:.0f}" for rate in medians),
-                             f"{medians[0] / max(medians[1:]):.2f}"])
+        left = {stack.enter_context(socket.create_connection(target.address, 60)): 0 for _ in range(CONNECTIONS)}
+        ready, sent, began, cpu = list(left), 0, time.monotonic(), sum(map(cpu_seconds, target.pids))
+        while True:
+            for connection in ready if sent < CONNECTIONS or time.monotonic() < began + seconds else ():
+                connection.sendall(batches[sent % len(batches)])
+                left[connection], sent = lines, sent + 1
+            if not any(left.values()):
+                break
+            ready = []
+            for connection in select.select(list(left), [], [], 60)[0]:
+                reply = connection.recv(1 << 16)
+                if not reply or b"-ERR" in reply or b"-OOM" in reply or b"-TRYAGAIN" in reply:
+                    raise BenchError(f"{target.address}: {reply[:200]!r}")
+                left[connection] -= reply.count(b"\n")
+                ready += [connection] * (left[connection] == 0)
+        return Result(sent * DEPTH / (time.monotonic() - began),
+                      (sum(map(cpu_seconds, target.pids)) - cpu) * 1e6 / (sent * DEPTH))
+
+
+def measure(targets: dict[str, Target], args: Namespace, load: Load, size: int) -> dict[str, Result]:
+    batches, lines = prepare(load, size, args.seconds)
+    results: dict[str, list[Result]] = {name: [] for name in targets}
+    for turn in range(args.repeat):
+        for name in in_turn(list(targets), turn):
+            with stopped([pid for other in targets.values() if other is not targets[name] for pid in other.pids]):
+                results[name].append(undisturbed(name, targets[name].pids, {SERVER_CPU}, functools.partial(
+                    drive, targets[name], batches, lines, args.seconds)))
+    return {name: Result(*map(median, zip(*turns))) for name, turns in results.items()}
+
+
+def one_copy(args: Namespace, peers: list[str], sizes: list[int], judge: Callable[..., None]) -> dict[str, Any]:
+    rows = [[f"requests/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "node's CPU us"]]
+    runs: dict[str, dict[str, Result]] = {}
+    with contextlib.ExitStack() as stack:
+        servers = {NODE: stack.enter_context(node(builds(args)[0], "--memory=1G")),
+                   **{name: stack.enter_context(redis(name)) for name in peers}}
+        targets = {name: Target((HOST, server.ports["RESP"]), [server.pid]) for name, server in servers.items()}
+        for smaller, size in zip([0, *sizes], sizes):
+            memory = {name: fill(target, size, smaller) for name, target in targets.items()}
+            for label, load in LOADS.items():
+                results = runs[f"{label}, {size} elements"] = measure(targets, args, load, size)
+                rates = [result.rate for result in results.values()]
+                rows.append([f"{label}, {size} elements", *(f"{rate:.0f}" for rate in rates),
+                             f"{rates[0] / max(rates[1:]):.2f}", f"{results[NODE].cpu_us:.2f}"])
     table(rows)
-    return {"rates": runs, "versions": {name: output(name, "--version") for name in peers}}
+    table([["resident bytes per element", *memory], *([kind, *(f"{costs[kind]:.0f}" for costs in memory.values())]
+                                                      for kind in FILLS)])
+    for label in (label for label, load in LOADS.items() if load.writes):
+        least, most = (runs[f"{label}, {size} elements"][NODE].cpu_us for size in (sizes[0], sizes[-1]))
+        judge(f"{label}: CPU time among {sizes[-1]} elements, relative to {sizes[0]}", most / least, GROWTH_MAX)
+    return {"one_copy": runs, "memory": memory}
+
+
+@contextlib.contextmanager
+def replicated_peer(name: str) -> Iterator[Target]:
+    """A primary with two replicas. Unlike a leader here, it answers without waiting for them."""
+    with contextlib.ExitStack() as stack:
+        primary = stack.enter_context(redis(name))
+        address, pids = (HOST, primary.ports["RESP"]), [primary.pid]
+        with connect(address) as client:
+            client.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+            for ports in (free_ports("RESP"), free_ports("RESP")):
+                pids.append(stack.enter_context(serving([
+                    name, "--bind", HOST, "--port", ports["RESP"], "--save", "", "--repl-diskless-load", "swapdb",
+                    "--replicaof", *address], ports)).pid)
+            wait_for(lambda: client.ask("INFO", "replication").count(b"state=online") == 2, 60, "two replicas")
+        yield Target(address, pids)
+
+
+@contextlib.contextmanager
+def replicated_node(build: str) -> Iterator[Target]:
+    """The leader of the collections' slot."""
+    with cluster(build, "--memory=1G") as ((host, port), pids), connect((host, port)) as client:
+        slot = int(client.call("CLUSTER", "KEYSLOT", "{c}")[1:])
+        client.call("SET", "{c}", "")
+
+        def leads(address: Address) -> bool:
+            with connect(address) as other:
+                return other.call("CLUSTER", "COUNTKEYSINSLOT", slot) == b":1\r\n"
+        yield Target(next(filter(leads, ((host, port + n) for n in range(len(pids))))), pids)
+
+
+def three_copies(args: Namespace, peer: str, size: int) -> dict[str, Any]:
+    """All three processes of a system share one CPU, so a rate counts the work of the replicas too."""
+    runs: dict[str, dict[str, Result]] = {label: {} for label, load in LOADS.items() if load.writes}
+    for name, system in ((NODE, replicated_node(builds(args)[0])), (peer, replicated_peer(peer))):
+        with system as target:
+            fill(target, size, 0)
+            for label in runs:
+                runs[label].update(measure({name: target}, args, LOADS[label], size))
+    table([[f"three copies, {size} elements", NODE, peer, "ratio"],
+           *([f"{label} with three copies", f"{run[NODE].rate:.0f}", f"{run[peer].rate:.0f}",
+              f"{run[NODE].rate / run[peer].rate:.2f}"] for label, run in runs.items())])
+    return {"three_copies": runs}
+
+
+def part_collections(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+    """A run of less than a tenth of a second only tries the benchmark out, with smaller collections."""
+    peers = [name for name in ("valkey-server", "redis-server") if shutil.which(name)]
+    if not peers:
+        raise BenchError("redis-server is not on PATH: run `scripts/deps`")
+    sizes = list(SIZES if args.seconds >= 0.1 else SIZES[:2])
+    return {**one_copy(args, peers, sizes, judge), **three_copies(args, peers[0], sizes[-1]),
+            "versions": {name: output(name, "--version") for name in peers}}

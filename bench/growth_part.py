@@ -1,4 +1,4 @@
-"""bench/run growth: checks that the cost of an operation is linear in its size, at 1, 10 and 100 times."""
+"""bench/run growth: checks that the cost of an operation is linear in its size, and that of an update hardly grows."""
 from __future__ import annotations
 
 import socket
@@ -7,6 +7,7 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any
 
+from collections_part import part_collections
 from harness import BUILD, ROOT, end, program, read, run_json, start, table
 from places import Lab
 
@@ -47,7 +48,7 @@ def cluster_slots() -> list[dict[str, Any]]:
         end(node)
 
 
-def part_growth(_: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_growth(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
     runs = in_lab() + cluster_slots()
     rows = [["CPU time of node and client, ms", "typical size", "1x", "10x", "100x", "wall time", "growth per key"]]
     growth: dict[str, float] = {}
@@ -65,4 +66,4 @@ def part_growth(_: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
     if growth:
         worst = max(growth, key=lambda operation: growth[operation])
         judge(f"{worst} grows most: cost per key at 100x, relative to 10x", growth[worst], GROWTH_MAX)
-    return {"runs": runs, "growth": growth}
+    return {"runs": runs, "growth": growth, "collections": part_collections(args, judge)}

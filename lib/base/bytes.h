@@ -29,6 +29,7 @@ static inline uint32_t load_be32(const void *p) { return __builtin_bswap32(load_
 static inline uint64_t load_be64(const void *p) { return __builtin_bswap64(load_le64(p)); }
 static inline void store_be16(void *p, uint16_t v) { store_le16(p, __builtin_bswap16(v)); }
 static inline void store_be32(void *p, uint32_t v) { store_le32(p, __builtin_bswap32(v)); }
+static inline void store_be64(void *p, uint64_t v) { store_le64(p, __builtin_bswap64(v)); }
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "loads assume a little-endian machine");
 

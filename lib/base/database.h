@@ -3,8 +3,9 @@
  *
  * Purpose: a key outside database 0 is stored behind a reserved prefix. Lookup, forwarding, replication and repair
  *   identify a key by its bytes, so they cannot confuse databases. The key without the prefix is its *name*.
- * Format: six fixed bytes, a kind (0), and the database's number. The fixed bytes are not UTF-8. They contain a blank,
- *   so no key of memcached's text protocol has them, and a '{', so slot_of_key() looks for them only in tagged keys.
+ * Format: six fixed bytes, a kind (0; pages have 1, see tree_format.h), and the database's number. The fixed bytes are
+ *   not UTF-8. They contain a blank, so no key of memcached's text protocol has them, and a '{', so slot_of_key() looks
+ *   for them only in tagged keys.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: 1. No name is reserved: every parser of clients' requests refuses such keys.
  *   2. A key has the slot of its name.

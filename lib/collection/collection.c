@@ -1,5 +1,6 @@
 #include "collection/collection.h"
 
+#include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/check.h"
@@ -10,29 +11,43 @@ enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4 };
 /* A member's newest state, or one insertion or removal in a list. */
 struct edit {
 	struct element element;
-	uint32_t old_rank; /* or PACKED_NO_RANK */
+	uint32_t old_rank; /* or PACKED_NO_RANK; 0 for any member that pages have */
 	uint32_t before;   /* the rank of an insertion */
+	uint32_t number;   /* of the insertion or removal */
 	bool is_present;
 	struct edit *older;
 };
-
-static uint32_t
-member_overhead(const struct collection *collection)
-{
-	return collection->packed.has_scores ? SORTED_SET_MEMBER_OVERHEAD : SET_MEMBER_OVERHEAD;
-}
 
 struct collection
 collection_open(struct workspace *space, enum value_type type, struct view value)
 {
 	struct collection collection = { .value = value, .type = type,
-		.packed = packed_open(space, value, type == TYPE_SORTED_SET) };
+		.packed = packed_open(space, value, type == TYPE_SORTED_SET),
+		.flat_len = value.len > 0 ? value.len : PACKED_HEADER_LEN };
 
 	CHECK(type == TYPE_SET || type == TYPE_SORTED_SET || type == TYPE_LIST);
-	collection.count = collection.packed.count;
-	collection.size =
-	    COLLECTION_OVERHEAD + collection.packed.members.len + collection.count * member_overhead(&collection);
+	collection.count = collection.applied_count = collection.packed.count;
 	return collection;
+}
+
+/* After a fault, `paged` may be NULL. */
+static struct collection
+open_pages(struct workspace *space, enum value_type type, struct paged *paged)
+{
+	struct collection collection = collection_open(space, type, view_of(NULL, 0));
+
+	if (space->fault != FAULT_NONE)
+		return collection;
+	collection.paged = paged;
+	collection.count = collection.applied_count = paged_count(paged);
+	collection.flat_len = paged->pages.head.flat_len;
+	return collection;
+}
+
+struct collection
+collection_open_paged(struct workspace *space, enum value_type type, const struct tree_head *head)
+{
+	return open_pages(space, type, paged_open(space, type, head));
 }
 
 /* --- edits ------------------------------------------------------------------------------------ */
@@ -86,6 +101,7 @@ static bool
 look_up(struct collection *collection, struct view member, struct edit *state)
 {
 	const struct packed *packed = &collection->packed;
+	struct paged_element found;
 	const struct edit *edit;
 
 	if (!workspace_charge(packed->space, WORK_PER_SEARCH + member.len))
@@ -95,12 +111,15 @@ look_up(struct collection *collection, struct view member, struct edit *state)
 		*state = *edit;
 		return true;
 	}
-	*state = (struct edit){ .element.member = member, .old_rank = find_rank(collection, member),
-		.older = collection->newest };
+	*state = (struct edit){ .element.member = member, .older = collection->newest };
+	if (collection->paged)
+		state->old_rank = paged_find(collection->paged, member, &found) ? 0 : PACKED_NO_RANK;
+	else
+		state->old_rank = find_rank(collection, member);
 	state->is_present = state->old_rank != PACKED_NO_RANK;
 	if (state->is_present)
-		state->element.score = packed_at(packed, state->old_rank).score;
-	return true;
+		state->element.score = (collection->paged ? found.element : packed_at(packed, state->old_rank)).score;
+	return packed->space->fault == FAULT_NONE;
 }
 
 static bool
@@ -123,20 +142,20 @@ note_edit(struct collection *collection, const struct edit *state)
 	return true;
 }
 
-void
-collection_apply(struct collection *collection)
+/* --- applying --------------------------------------------------------------------------------- */
+
+static struct view
+merge_edits(const struct collection *collection)
 {
 	struct workspace *space = collection->packed.space;
 	const uint32_t words = collection->packed.count / 64 + 1;
 	struct changes changes = { .is_list = collection->type == TYPE_LIST };
 	struct addition *room;
 
-	if (collection->edit_count == 0)
-		return;
 	changes.removals = workspace_take(space, words, sizeof *changes.removals);
 	room = workspace_take(space, collection->edit_count, sizeof *room);
 	if (!changes.removals || !room)
-		return;
+		return view_of(NULL, 0);
 	memset(changes.removals, 0, words * sizeof *changes.removals);
 	changes.additions = room + collection->edit_count; /* filled backwards, to keep the order of the puts */
 	for (const struct edit *edit = collection->newest; edit; edit = edit->older) {
@@ -149,8 +168,81 @@ collection_apply(struct collection *collection)
 			changes.addition_count++;
 		}
 	}
-	*collection = collection_open(space, collection->type, merge_packed(&collection->packed, &changes));
+	return merge_packed(&collection->packed, &changes);
+}
+
+/* By rank. Insertions come in front of the element there, and keep their order. */
+static int
+compare_list_edits(const void *a, const void *b)
+{
+	const struct edit *one = *(const struct edit *const *)a, *other = *(const struct edit *const *)b;
+	const uint32_t rank = one->is_present ? one->before : one->old_rank;
+	const uint32_t other_rank = other->is_present ? other->before : other->old_rank;
+
+	if (rank != other_rank)
+		return rank < other_rank ? -1 : 1;
+	if (one->is_present != other->is_present)
+		return one->is_present ? -1 : 1;
+	return one->number < other->number ? -1 : 1;
+}
+
+static void
+edit_pages(const struct collection *collection, struct paged *paged)
+{
+	struct workspace *space = collection->packed.space;
+	const struct edit **edits = workspace_take(space, collection->edit_count, sizeof(struct edit *));
+	uint32_t count = collection->edit_count, growth = 0;
+
+	for (const struct edit *edit = collection->newest; edits && edit; edit = edit->older)
+		edits[--count] = edit;
+	if (edits && collection->type == TYPE_LIST && collection->edit_count > 1)
+		qsort(edits, collection->edit_count, sizeof(struct edit *), compare_list_edits);
+	for (uint32_t i = 0; i < collection->edit_count && space->fault == FAULT_NONE; i++) {
+		const struct edit *edit = edits[i];
+
+		if (collection->type != TYPE_LIST && edit->is_present)
+			paged_put(paged, &(struct paged_element){ .element = edit->element });
+		else if (collection->type != TYPE_LIST)
+			paged_remove(paged, edit->element.member);
+		else if (edit->is_present)
+			paged_insert_at(paged, edit->before + growth++, edit->element.member);
+		else
+			paged_remove_at(paged, edit->old_rank + growth--);
+	}
+}
+
+static bool
+needs_pages(const struct collection *collection)
+{
+	if (collection->paged ||
+	    collection_size(collection->type, collection->count, collection->flat_len) > COLLECTION_SIZE_MAX)
+		return collection->paged || collection->is_temporary || collection->packed.space->source->may_store;
+	return !collection->is_temporary && paged_is_due(collection->packed.space->source, collection->type,
+	    collection->count, collection->flat_len, 0, collection->value.len);
+}
+
+void
+collection_apply(struct collection *collection)
+{
+	struct workspace *space = collection->packed.space;
+	const bool is_temporary = collection->is_temporary;
+	struct paged *paged = collection->paged;
+
+	if (collection->edit_count == 0)
+		return;
+	if (collection->count == 0) { /* pages without a head are swept away */
+		*collection = collection_open(space, collection->type, view_of(NULL, 0));
+	} else if (!needs_pages(collection)) {
+		*collection = collection_open(space, collection->type, merge_edits(collection));
+	} else {
+		if (paged || (paged = paged_create(space, collection->type, collection->value)) != NULL)
+			edit_pages(collection, paged);
+		if (paged && paged_count(paged) != collection->count) /* a forged flat value may repeat members */
+			workspace_fail(space, FAULT_DAMAGED);
+		*collection = open_pages(space, collection->type, paged);
+	}
 	collection->has_changed = true;
+	collection->is_temporary = is_temporary;
 }
 
 /* --- the five operations ---------------------------------------------------------------------- */
@@ -167,12 +259,22 @@ collection_find(struct collection *collection, struct view member, double *score
 	return true;
 }
 
-static bool
-has_room(const struct collection *collection, uint32_t size)
+static uint32_t
+len_of(const struct collection *collection, struct view member)
 {
-	if (collection->size + size > COLLECTION_SIZE_MAX)
-		workspace_fail(collection->packed.space, FAULT_TOO_LARGE);
-	return collection->packed.space->fault == FAULT_NONE;
+	return paged_element_len(collection->type, &(struct paged_element){ .element.member = member });
+}
+
+static bool
+has_room(const struct collection *collection, struct view member)
+{
+	struct workspace *space = collection->packed.space;
+
+	if (!collection->paged && !collection->is_temporary && !space->source->may_store &&
+	    collection_size(collection->type, collection->count + 1, collection->flat_len + len_of(collection, member)) >
+	    COLLECTION_SIZE_MAX)
+		workspace_fail(space, FAULT_TOO_LONG);
+	return space->fault == FAULT_NONE;
 }
 
 /* Unlike ==, this tells -0 from 0. */
@@ -185,7 +287,6 @@ is_same_score(double a, double b)
 bool
 collection_put(struct collection *collection, struct view member, double score)
 {
-	const uint32_t size = member.len + member_overhead(collection);
 	struct edit state;
 	bool is_new;
 
@@ -195,14 +296,14 @@ collection_put(struct collection *collection, struct view member, double score)
 	if (!look_up(collection, member, &state) || (state.is_present && is_same_score(state.element.score, score)))
 		return false;
 	is_new = !state.is_present;
-	if (is_new && !has_room(collection, size))
+	if (is_new && !has_room(collection, member))
 		return false;
 	state.element.score = score;
 	state.is_present = true;
 	if (!note_edit(collection, &state) || !is_new)
 		return false;
 	collection->count++;
-	collection->size += size;
+	collection->flat_len += len_of(collection, member);
 	return true;
 }
 
@@ -217,7 +318,7 @@ collection_remove(struct collection *collection, struct view member)
 	if (!note_edit(collection, &state))
 		return false;
 	collection->count--;
-	collection->size -= member.len + member_overhead(collection);
+	collection->flat_len -= len_of(collection, member);
 	return true;
 }
 
@@ -226,7 +327,7 @@ collection_rank(struct collection *collection, const struct bound *bound)
 {
 	if (!workspace_charge(collection->packed.space, WORK_PER_SEARCH + bound->at.member.len))
 		return 0;
-	return packed_rank(&collection->packed, bound);
+	return collection->paged ? paged_rank(collection->paged, bound) : packed_rank(&collection->packed, bound);
 }
 
 struct ranks
@@ -242,20 +343,44 @@ struct collection_iterator
 collection_iterate(struct collection *collection, struct ranks ranks, bool backwards)
 {
 	CHECK(ranks.from <= ranks.to &&
-	    (ranks.to <= collection->packed.count || collection->packed.space->fault != FAULT_NONE));
+	    (ranks.to <= collection->applied_count || collection->packed.space->fault != FAULT_NONE));
 	return (struct collection_iterator){ collection, ranks, backwards };
+}
+
+/* Passes the element at last_rank. */
+static bool
+walk_pages(struct collection *collection, bool backwards, struct element *element)
+{
+	struct workspace *space = collection->packed.space;
+	const uint32_t start = collection->last_rank + backwards;
+	struct paged_element next;
+
+	if (!collection->walk || collection->walk_rank != start) {
+		if (!collection->walk && !(collection->walk = workspace_take(space, 1, sizeof *collection->walk)))
+			return false;
+		paged_walk(collection->walk, collection->paged, start);
+	}
+	collection->walk_rank = collection->last_rank + !backwards;
+	if (!paged_next(collection->walk, backwards, &next)) {
+		workspace_fail(space, FAULT_DAMAGED); /* the head has promised it */
+		return false;
+	}
+	*element = next.element;
+	return true;
 }
 
 bool
 collection_next(struct collection_iterator *iterator, struct element *element)
 {
-	const struct packed *packed = &iterator->collection->packed;
+	struct collection *collection = iterator->collection;
 	struct ranks *left = &iterator->left;
 
-	if (left->from == left->to || !workspace_charge(packed->space, WORK_PER_STEP))
+	if (left->from == left->to || !workspace_charge(collection->packed.space, collection->paged ? 0 : WORK_PER_STEP))
 		return false;
-	iterator->collection->last_rank = iterator->backwards ? --left->to : left->from++;
-	*element = packed_at(packed, iterator->collection->last_rank);
+	collection->last_rank = iterator->backwards ? --left->to : left->from++;
+	if (collection->paged)
+		return walk_pages(collection, iterator->backwards, element);
+	*element = packed_at(&collection->packed, collection->last_rank);
 	return true;
 }
 
@@ -271,6 +396,7 @@ append_edit(struct collection *list, struct edit state)
 		return false;
 	*edit = state;
 	edit->older = list->newest;
+	edit->number = list->edit_count;
 	list->newest = edit;
 	list->edit_count++;
 	list->has_changed = true;
@@ -283,11 +409,11 @@ collection_insert(struct collection *list, uint32_t rank, struct view member)
 	const struct edit state = { .element = { member, 1 }, .old_rank = PACKED_NO_RANK, .before = rank,
 		.is_present = true };
 
-	if (!has_room(list, member.len + SET_MEMBER_OVERHEAD) || !append_edit(list, state))
+	if (!has_room(list, member) || !append_edit(list, state))
 		return;
-	CHECK(rank <= list->packed.count);
+	CHECK(rank <= list->applied_count);
 	list->count++;
-	list->size += member.len + SET_MEMBER_OVERHEAD;
+	list->flat_len += len_of(list, member);
 }
 
 void
@@ -296,5 +422,55 @@ collection_remove_at(struct collection *list, uint32_t rank)
 	if (!append_edit(list, (struct edit){ .old_rank = rank }))
 		return;
 	list->count--;
-	list->size -= packed_at(&list->packed, rank).member.len + SET_MEMBER_OVERHEAD;
+	if (!list->paged) /* pages count their bytes when they change */
+		list->flat_len -= len_of(list, packed_at(&list->packed, rank).member);
+}
+
+/* --- ranges ----------------------------------------------------------------------------------- */
+
+static void
+remove_range(struct collection *collection, struct ranks ranks)
+{
+	struct collection_iterator range = collection_iterate(collection, ranks, false);
+	struct element element;
+
+	while (collection_next(&range, &element))
+		if (collection->type == TYPE_LIST)
+			collection_remove_at(collection, collection->last_rank);
+		else
+			collection_remove(collection, element.member);
+}
+
+static void
+copy_range(struct collection *to, struct collection *from, struct ranks ranks)
+{
+	struct collection_iterator range = collection_iterate(from, ranks, false);
+	struct element element;
+
+	while (collection_next(&range, &element))
+		if (to->type == TYPE_LIST)
+			collection_insert(to, 0, element.member);
+		else
+			collection_put(to, element.member, element.score);
+}
+
+/* If few elements stay, they become a new collection, and the old pages are swept away later. */
+void
+collection_remove_ranges(struct collection *collection, struct ranks first, struct ranks second)
+{
+	const uint32_t count = collection->count, removed = first.to - first.from + second.to - second.from;
+	struct collection rest;
+
+	CHECK(collection->edit_count == 0 && first.to <= second.from && second.to <= count);
+	if (!collection->paged || removed <= count - removed) {
+		remove_range(collection, first);
+		remove_range(collection, second);
+		return;
+	}
+	rest = collection_open(collection->packed.space, collection->type, view_of(NULL, 0));
+	copy_range(&rest, collection, (struct ranks){ 0, first.from });
+	copy_range(&rest, collection, (struct ranks){ first.to, second.from });
+	copy_range(&rest, collection, (struct ranks){ second.to, count });
+	*collection = rest;
+	collection->has_changed = true;
 }

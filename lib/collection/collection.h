@@ -3,19 +3,20 @@
  *
  * Purpose: commands know only these five operations and the count, so the storage behind them can change.
  * How: put and remove only note the change. Find and the count see such notes at once. Rank and iterate see them after
- *   collection_apply(), which merges all of them in one copy. So a command may remove what it iterates over.
+ *   collection_apply(). So a command may remove what it iterates over. A flat value (packed.h) gets all changes in one
+ *   copy. When it has grown enough it gets pages (paged.h), for good.
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
- * Bounds: COLLECTION_SIZE_MAX. A put that would exceed it is FAULT_TOO_LARGE.
+ * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
  */
 #ifndef COLLECTION_COLLECTION_H
 #define COLLECTION_COLLECTION_H
 
-#include "collection/type.h"
+#include "collection/paged.h"
 
 /*
- * A collection's size is that of its longest reply, not that of its value, so that one reply can always hold all of
- * it: the members' bytes, and these overheads.
+ * A collection's size is that of its longest reply, not that of its value, so that one reply can always hold all of a
+ * flat one: the members' bytes, and these overheads.
  */
 enum {
 	COLLECTION_SIZE_MAX = VALUE_LEN_MAX,
@@ -27,20 +28,33 @@ enum {
 struct edit;
 
 struct collection {
-	struct view value; /* as opened or last applied; empty if there is no element */
+	struct view value; /* flat, as opened or last applied; empty if there is no element, or there are pages */
 	struct packed packed;
+	struct paged *paged;     /* NULL: it is flat */
+	struct paged_walk *walk; /* of iterators over pages; it stands in front of walk_rank */
+	uint32_t walk_rank;
 	enum value_type type;
 	uint32_t count;
-	uint32_t size;
-	bool has_changed;  /* since it was opened */
+	uint32_t applied_count;  /* without the changes that are only noted */
+	uint64_t flat_len;       /* that its value would have */
+	bool has_changed;        /* since it was opened */
+	bool is_temporary;       /* it is never stored, so it stays flat as long as it can */
 	uint32_t last_rank; /* that was found or iterated over */
 	struct edit **edits; /* a hash table by member, with linear probing */
 	struct edit *newest; /* the same as a list */
 	uint32_t edit_count, edit_places;
 };
 
-/* `value` has this type, or is empty. */
+static inline uint64_t
+collection_size(enum value_type type, uint32_t count, uint64_t flat_len)
+{
+	return COLLECTION_OVERHEAD + flat_len - packed_tables_end(count, type == TYPE_SORTED_SET) +
+	    (uint64_t)count * (type == TYPE_SORTED_SET ? SORTED_SET_MEMBER_OVERHEAD : SET_MEMBER_OVERHEAD);
+}
+
+/* `value` is a flat one of this type, or is empty. */
 struct collection collection_open(struct workspace *space, enum value_type type, struct view value);
+struct collection collection_open_paged(struct workspace *space, enum value_type type, const struct tree_head *head);
 
 /* `score` may be NULL. */
 bool collection_find(struct collection *collection, struct view member, double *score);
@@ -76,6 +90,7 @@ clamp(int64_t number, int64_t least, int64_t most)
 /* The ranks from `start` to `stop` among `count`, as commands give them: with `stop`, and from the end if negative. */
 struct ranks ranks_between(int64_t start, int64_t stop, uint32_t count);
 
+/* A set with pages has no ranks. It can only be iterated from its start, and by one iterator at a time. */
 struct collection_iterator collection_iterate(struct collection *collection, struct ranks ranks, bool backwards);
 /* The element's rank is the collection's last_rank then. */
 bool collection_next(struct collection_iterator *iterator, struct element *element);
@@ -83,8 +98,11 @@ bool collection_next(struct collection_iterator *iterator, struct element *eleme
 static inline struct collection_iterator
 collection_iterate_all(struct collection *collection)
 {
-	return collection_iterate(collection, (struct ranks){ 0, collection->packed.count }, false);
+	return collection_iterate(collection, (struct ranks){ 0, collection->applied_count }, false);
 }
+
+/* Removes two ranges, of which the second may be empty, from a list or a sorted set without noted changes. */
+void collection_remove_ranges(struct collection *collection, struct ranks first, struct ranks second);
 
 void collection_apply(struct collection *collection);
 

@@ -1,5 +1,5 @@
 /*
- * hash.h - how a Redis hash is stored in an item's value, and how its fields are found.
+ * hash.h - how a small Redis hash is stored in an item's value, and how its fields are found.
  *
  * Purpose: a hash is an ordinary item whose client flags are HASH_FLAGS. So code that knows nothing about hashes
  *   replicates, forwards, evicts and exports it, even on nodes of older releases.

@@ -65,20 +65,12 @@ packed_at(const struct packed *packed, uint32_t rank)
 
 /* --- orders ----------------------------------------------------------------------------------- */
 
-static int
-byte_order(struct view a, struct view b)
-{
-	int order = memcmp(a.data, b.data, a.len < b.len ? a.len : b.len);
-
-	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 int
 packed_score_order(const struct element *a, const struct element *b)
 {
 	if (a->score != b->score)
 		return a->score < b->score ? -1 : 1;
-	return byte_order(a->member, b->member);
+	return packed_byte_order(a->member, b->member);
 }
 
 /* --- searches --------------------------------------------------------------------------------- */
@@ -91,7 +83,7 @@ is_in_front(const struct element *element, const struct bound *bound)
 	if (bound->by == BOUND_SCORE)
 		order = (element->score > bound->at.score) - (element->score < bound->at.score);
 	else if (bound->by == BOUND_MEMBER)
-		order = byte_order(element->member, bound->at.member);
+		order = packed_byte_order(element->member, bound->at.member);
 	else
 		order = packed_score_order(element, &bound->at);
 	return order < 0 || (order == 0 && bound->is_behind);

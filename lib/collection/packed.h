@@ -1,5 +1,5 @@
 /*
- * packed.h - how a set, a sorted set or a list is stored in an item's value. Commands use collection.h instead.
+ * packed.h - how a small set, sorted set or list is stored in an item's value. Commands use collection.h instead.
  *
  * Format, little-endian and without padding. Logs, backups and export files contain it, so it never changes; a new
  * format would get other flags.
@@ -71,6 +71,14 @@ uint32_t packed_find(const struct packed *packed, struct view member);
 
 /* Comparisons, with results as memcmp()'s. */
 int packed_score_order(const struct element *a, const struct element *b);
+
+static inline int
+packed_byte_order(struct view a, struct view b)
+{
+	int order = a.len > 0 && b.len > 0 ? memcmp(a.data, b.data, a.len < b.len ? a.len : b.len) : 0;
+
+	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
 
 /* For the usual short members, a call of memcmp() would be most of a search or a sort. */
 static inline int

@@ -1,13 +1,15 @@
 /*
  * type.h - what kind of value an item has for Redis clients.
  *
- * Purpose: a collection is an ordinary item, marked by its client flags. Clients of other protocols choose their flags
- *   freely, and did so before sets existed. So a set's value must also have the right header, or it is a string.
+ * Purpose: a collection is an ordinary item, marked by its client flags. The item is *flat* and has all elements, or is
+ *   the head of pages (paged.h). Clients of other protocols choose their flags freely, and did so before sets existed.
+ *   So a set's value must also have the right header, or it is a string.
  * Threads: any. Memory: none. Pure.
  */
 #ifndef COLLECTION_TYPE_H
 #define COLLECTION_TYPE_H
 
+#include "base/tree_format.h"
 #include "collection/hash.h"
 #include "collection/packed.h"
 
@@ -18,6 +20,8 @@ enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET 
 static inline enum value_type
 type_of_flags(uint32_t client_flags)
 {
+	if (tree_has_flags(client_flags))
+		client_flags--;
 	if (client_flags == HASH_FLAGS)
 		return TYPE_HASH;
 	if (client_flags == SET_FLAGS)
@@ -27,6 +31,7 @@ type_of_flags(uint32_t client_flags)
 	return client_flags == SORTED_SET_FLAGS ? TYPE_SORTED_SET : TYPE_STRING;
 }
 
+/* Of the flat form. */
 static inline uint32_t
 type_flags(enum value_type type)
 {
@@ -35,11 +40,19 @@ type_flags(enum value_type type)
 	return flags[type];
 }
 
+static inline uint32_t
+type_head_flags(enum value_type type)
+{
+	return type_flags(type) + 1;
+}
+
 static inline enum value_type
 type_of(uint32_t client_flags, struct view value)
 {
 	enum value_type type = client_flags == 0 ? TYPE_STRING : type_of_flags(client_flags);
 
+	if (tree_has_flags(client_flags))
+		return tree_is_head(client_flags, value) ? type : TYPE_STRING;
 	return type <= TYPE_HASH || packed_is_valid(value, type == TYPE_SORTED_SET) ? type : TYPE_STRING;
 }
 

@@ -14,15 +14,21 @@ enum workspace_fault {
 	FAULT_NONE,
 	FAULT_WORK,      /* *work_left is negative */
 	FAULT_MEMORY,    /* the region is used up */
-	FAULT_TOO_LARGE, /* a collection would exceed COLLECTION_SIZE_MAX */
+	FAULT_TOO_LONG,  /* a collection that may not get pages would exceed COLLECTION_SIZE_MAX */
+	FAULT_TOO_LARGE, /* a limit of paged.h or tree.h */
+	FAULT_MISSING,   /* a page, so the collection counts as evicted */
 	FAULT_DAMAGED,   /* a value has a collection's header, but not its contents */
 	FAULT_CALLER,    /* the caller knows the reason */
 };
+
+struct page_source;
 
 struct workspace {
 	struct writer region; /* aligned for any type */
 	int64_t *work_left;   /* about nanoseconds */
 	uint64_t seed;        /* keeps clients from choosing members that all collide */
+	uint64_t seed_of_ids; /* of large collections; differs for each command */
+	struct page_source *source;
 	enum workspace_fault fault;
 };
 

@@ -2,6 +2,7 @@
 
 #include "serve/load.h"
 #include "store/load.h"
+#include "store/reap.h"
 
 enum { STEP_BYTES = 64 << 10 };
 
@@ -42,6 +43,21 @@ overflows(const struct log_replay *replay, struct error *error)
 	return false;
 }
 
+/* The sweep would take the key for one that has lost its pages. */
+static bool
+has_strays(const struct log_replay *replay, struct error *error)
+{
+	for (uint32_t w = 0; w < store_writer_count(replay->store); w++) {
+		if (!reap_has_strays(store_shard(replay->store, w), w, store_writer_count(replay->store)))
+			continue;
+		error_set(error, STATUS_INVALID, "persistence: a collection of more than 1 MiB was renamed into another "
+		    "slot, so this log needs `writers: one`. To change that setting, move the data with a backup. The "
+		    "data is unchanged");
+		return true;
+	}
+	return false;
+}
+
 enum log_read
 log_replay_step(struct log_replay *replay, struct error *error)
 {
@@ -62,5 +78,5 @@ log_replay_step(struct log_replay *replay, struct error *error)
 	}
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
 		shard_load_end(store_shard(replay->store, w), &replay->now);
-	return found == LOG_READ_END && overflows(replay, error) ? LOG_READ_FAILED : found;
+	return found == LOG_READ_END && (overflows(replay, error) || has_strays(replay, error)) ? LOG_READ_FAILED : found;
 }

@@ -34,6 +34,8 @@ node_logic_begin(struct node_logic *logic, struct now now)
 	logic->busy = false;
 	if (store_uses_databases(logic->config.store)) /* before any packet, since a log may have brought them */
 		cluster_require_level(logic->config.cluster, FEATURE_DATABASES);
+	if (store_uses_pages(logic->config.store))
+		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
 }
 
 /* The cluster's time starts with its first step. Packets sent before the network is up would be lost. */

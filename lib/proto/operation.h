@@ -131,6 +131,12 @@ op_is_delegated(enum op op)
 	return op == OP_COMMAND || op == OP_QUERY;
 }
 
+static inline bool
+op_writes_hash(enum op op)
+{
+	return op >= OP_HSET && op <= OP_HINCR;
+}
+
 /* Whether it is not idempotent, so that its result is kept in the deduplication table. */
 static inline bool
 op_is_once(enum op op)

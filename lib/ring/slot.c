@@ -1,7 +1,7 @@
 #include "ring/slot.h"
 
 #include "base/bytes.h"
-#include "base/database.h"
+#include "base/tree_format.h"
 
 /*
  * A CRC is linear: the entry of a byte is the xor of the entries of its bits. So a
@@ -55,6 +55,15 @@ slot_crc16(const void *data, uint32_t len)
 	return crc;
 }
 
+/* The CRC of two bytes is their shift through the register, which this undoes. */
+uint16_t
+slot_tag(uint16_t slot)
+{
+	for (int bit = 0; bit < 16; bit++)
+		slot = slot & 1 ? (uint16_t)((slot ^ 0x1021) >> 1 | 0x8000) : slot >> 1;
+	return __builtin_bswap16(slot);
+}
+
 /* Not 0 if one of these eight bytes is a '{'. */
 static inline uint64_t
 find_brace(const uint8_t *at)
@@ -80,6 +89,8 @@ slot_hashed_part(struct view key)
 		return key;
 	open = memchr(key.data, '{', key.len);
 	if (open && key_is_reserved(key)) { /* that brace is the prefix's */
+		if (key_is_page(key))
+			return view_of(key.data + PAGE_TAG_AT, 2);
 		key = key_name(key);
 		open = memchr(key.data, '{', key.len);
 	}

@@ -28,6 +28,15 @@ struct view slot_hashed_part(struct view key);
 /* 0..SLOT_COUNT-1. */
 uint16_t slot_of_key(struct view key);
 
+/* Two bytes, as a little-endian number, whose slot is this one. */
+uint16_t slot_tag(uint16_t slot);
+
+static inline uint16_t
+slot_of_tag(uint16_t tag)
+{
+	return slot_crc16((const uint8_t[]){ (uint8_t)tag, (uint8_t)(tag >> 8) }, 2) & (SLOT_COUNT - 1);
+}
+
 /* Which of a node's workers owns a slot. Clients and nodes count alike: worker i listens on the first native port + i. */
 static inline uint32_t
 slot_worker(uint32_t slot, uint32_t worker_count)

@@ -120,7 +120,7 @@ level_reads_here(const struct serve *serve, struct request *request)
 	lookup.digest = store_digest(store, request->key);
 	lookup.shard = serve_owner(serve, request->slot);
 	store_find(store, &serve->now, &lookup, 1, &item, &expired);
-	if (!item || !replica_may_read(serve->config.replica, request->slot))
+	if (!item || item_is_head(item) || !replica_may_read(serve->config.replica, request->slot))
 		return false;
 	if ((request->flags & REQUEST_RANGE) && request->version != 0 && request->version != item->version)
 		return false;

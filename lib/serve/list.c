@@ -35,7 +35,7 @@ has_copies(const struct serve *serve, const struct request *request)
 static bool
 is_listed(const struct serve *serve, const struct request *request, const struct item *item)
 {
-	return key_database(item_key(item)) == key_database(request->key) &&
+	return key_database(item_key(item)) == key_database(request->key) && !item_is_page(item) &&
 	    (!has_copies(serve, request) || slot_set_has(&serve->ring->own, slot_of_key(item_key(item))));
 }
 

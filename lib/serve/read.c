@@ -3,30 +3,43 @@
 #include "base/check.h"
 #include "base/version.h"
 
+void
+read_cut_range(const struct request *request, struct response *response)
+{
+	const struct view whole = response->value;
+
+	if (request->version != 0 && request->version != response->version) {
+		respond(response, OP_STATUS_CHANGED);
+	} else if (request->offset > whole.len) {
+		respond(response, OP_STATUS_BAD_RANGE);
+	} else {
+		response->offset = request->offset;
+		response->value = view_after(whole, request->offset);
+		response->value.len = request->length < response->value.len ? request->length : response->value.len;
+	}
+}
+
 static ON_WORKER void
 get_range(struct read_tally *tally, const struct request *request, const struct item *item,
     struct response *response)
 {
-	struct view whole = item_value(item);
-	uint32_t left;
-
-	if (request->version != 0 && request->version != item->version) {
-		respond(response, OP_STATUS_CHANGED);
-		return;
-	}
-	if (request->offset > whole.len) {
-		respond(response, OP_STATUS_BAD_RANGE);
-		return;
-	}
-	if (request->offset == 0) {
+	respond_item(response, item);
+	response->value = item_value(item);
+	read_cut_range(request, response);
+	if (response->status == OP_STATUS_OK && request->offset == 0) {
 		tally->hits++;
 		item_read(item);
 	}
-	left = whole.len - request->offset;
-	respond_item(response, item);
-	response->offset = request->offset;
-	response->value = view_of(whole.data + request->offset,
-	    request->length < left ? request->length : left);
+}
+
+/* A large collection is described as its flat value (proto/flat.h). */
+static void
+describe_head(const struct item *item, struct response *response)
+{
+	const uint64_t len = item_head(item).flat_len;
+
+	response->client_flags = type_flags(serve_type_of(item));
+	response->total_len = len == 0 ? 1 : len < UINT32_MAX ? (uint32_t)len : UINT32_MAX;
 }
 
 void
@@ -102,6 +115,8 @@ read_other(struct read_tally *tally, const struct now *now, const struct request
 		response->number = __atomic_load_n(&item->freq, __ATOMIC_RELAXED) & ITEM_FREQ_MASK;
 		response->state = item_state(item) & ITEM_FETCHED ? RESPONSE_FETCHED : 0;
 		response->state |= serve_type_of(item) != TYPE_STRING ? RESPONSE_COLLECTION : 0;
+		if (item_is_head(item))
+			describe_head(item, response);
 	} else if (request->flags & REQUEST_RANGE) {
 		get_range(tally, request, item, response);
 	} else {

@@ -64,6 +64,9 @@ void read_for_memcached(const struct now *now, const struct request *request, co
 void read_other(struct read_tally *tally, const struct now *now, const struct request *request, const struct item *item,
     struct response *response) ON_WORKER;
 
+/* Leaves the range that a request asks for of a response's whole value, or says why not. */
+void read_cut_range(const struct request *request, struct response *response);
+
 /* Takes a read out of the tally, because another worker repeats it. */
 void read_uncount(struct read_tally *tally, const struct request *request, const struct response *response);
 

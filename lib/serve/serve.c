@@ -7,7 +7,9 @@
 #include "seal/digest.h"
 #include "serve/command/command.h"
 #include "serve/notify/notify.h"
+#include "serve/sweep.h"
 #include "store/evicted.h"
+#include "store/reap.h"
 
 static void
 check_config(const struct serve_config *config)
@@ -91,6 +93,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	admit_init(&serve->admit, config->cookie_secret, config->boot);
 	uploads_init(&serve->uploads, serve->shard, (uint8_t)config->worker, (uint32_t)seed_of(config, 2));
 	numbers_init(&serve->numbers, seed_of(config, 3));
+	serve->tree_ids.state = seed_of(config, 4);
 	return serve;
 
 no_exit:
@@ -206,7 +209,11 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	uploads_tick(&serve->uploads, now);
 	if (__builtin_expect(serve->lent_replies > 0, 0))
 		command_tick(serve);
+	if (__builtin_expect(serve->flat_cache.count > 0, 0))
+		flat_cache_tick(&serve->flat_cache, serve->shard, now);
 	is_due = shard_tick(serve->shard, now, steps);
+	if (__builtin_expect(shard_has_trees(serve->shard), 0))
+		is_due |= sweep_tick(serve, now);
 	if (__builtin_expect(serve->notifies, 0))
 		is_due |= notify_tick(serve, now);
 	return is_due || (serve->budget.active && budget_is_due(serve)) || commit_wait_is_due(serve);

@@ -12,6 +12,7 @@
 #include "serve/log_wait.h"
 #include "serve/notify/notify.h"
 #include "serve/owner.h"
+#include "serve/paged/request.h"
 #include "serve/read.h"
 #include "serve/room.h"
 #include "serve/route.h"
@@ -44,7 +45,7 @@ struct run {
 	uint32_t planned_end; /* the budget was planned for the requests before this one */
 	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
 	bool has_turn;        /* the frame's mail has just left the budget's queue */
-	uint8_t why;          /* with this status */
+	uint8_t why;          /* with this status; OK: they wait behind a request that is deferred */
 	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
 	struct hand_over over; /* their mails */
 	struct command_turn commands;
@@ -241,10 +242,15 @@ bar(struct run *run, const struct request *guard, uint32_t place, uint8_t why)
 
 /* A request whose guard has failed. It gets the guard's status: only CHANGED says that a key has changed. */
 static ON_WORKER void
-skip(struct run *run, const struct request *request, struct response *response)
+skip(struct run *run, struct request *request, struct response *response)
 {
 	if (request->op == OP_ANSWERED)
 		return;
+	if (run->why == OP_STATUS_OK) {
+		respond(response, request->op == OP_NONE ? request->local : OP_STATUS_BUSY);
+		request->flags |= request->op == OP_NONE ? 0 : REQUEST_FOREIGN;
+		return;
+	}
 	if (op_is_write(request->op) && (request->options & REQUEST_ITEM))
 		shard_give(run->serve->shard, request->item);
 	respond(response, run->why);
@@ -292,6 +298,143 @@ write_in_step(struct run *run, const struct request *request, struct response *r
 		shard_end_step(run->serve->shard);
 }
 
+/* The mail's frame does not run in this round. */
+static void
+return_mail(struct run *run, const struct mail *mail)
+{
+	run->frame->travels = true;
+	run->frame->travel_to = (uint8_t)run->serve->config.worker;
+	run->frame->travel_from = mail->first_op;
+}
+
+/* Requests of other slices of a mail are neither executed nor answered now. */
+static void
+leave_out(struct run *run, uint32_t from, uint32_t end)
+{
+	for (uint32_t i = from; i < end; i++) {
+		run->burst->requests[i].flags |= REQUEST_FOREIGN;
+		run->burst->requests[i].op = OP_NONE;
+	}
+}
+
+/* The mail runs up to request `end` now, and continues later. */
+static void
+pause_mail(struct run *run, struct mail *mail, uint32_t end)
+{
+	struct frame *frame = run->frame;
+
+	if (end == run->from) {
+		return_mail(run, mail);
+	} else if (frame->service == SERVICE_MEMCACHED) {
+		run->wait_from = end; /* it may travel to another worker before that */
+		return;
+	} else {
+		leave_out(run, end, run->frame_end);
+		frame->travel_from = (uint16_t)(end - frame->first);
+	}
+	mail->budget = MAIL_PAUSED;
+}
+
+/* --- requests that run as attempts (command/command.h) ---------------------------------------- */
+
+/* Only RESP's passes can be divided, and not within a step. */
+static bool
+may_defer(const struct run *run, uint32_t place)
+{
+	const struct frame *frame = run->frame;
+
+	return (frame->service == SERVICE_RESP || frame->service == SERVICE_ASK) &&
+	    (place == frame->first || !(run->burst->requests[place - 1].options & REQUEST_JOINS_NEXT));
+}
+
+/* Returns false if the request must wait without a try. */
+static ON_WORKER bool
+begin_attempt(struct run *run, bool must_run, bool writes)
+{
+	const struct frame *frame = run->frame;
+
+	if (run->commands.frame != frame)
+		run->commands = (struct command_turn){ .frame = frame, .granted = frame->datagram->mail && run->has_turn };
+	else if (writes && !must_run)
+		shard_group(run->serve->shard, serve_shares_writes(run->serve)); /* each attempt may fill a group */
+	run->commands.must_run = must_run;
+	if (must_run)
+		return true;
+	if (run->in_step)
+		shard_end_step(run->serve->shard);
+	run->in_step = false;
+	return !frame->rereads;
+}
+
+/* If the request has not run, it waits with all behind it, as a mail in the budget's queue. */
+static ON_WORKER void
+end_attempt(struct run *run, bool has_run, struct request *request, uint32_t place, struct response *response)
+{
+	struct mail *mail = run->frame->datagram->mail;
+
+	run->written = UINT64_MAX; /* even an aborted attempt may have evicted a key */
+	if (has_run) {
+		run->tight = room_is_tight(run->serve);
+		run->rare |= run->tight;
+	} else if (mail) {
+		pause_mail(run, mail, place);
+	} else {
+		run->frame->rereads = true; /* stream_keep() leaves them unanswered, like deferred reads */
+		run->barred = run->frame_end;
+		run->why = OP_STATUS_OK;
+		skip(run, request, response);
+	}
+}
+
+/* A transaction, a script or a large command. */
+static ON_WORKER void __attribute__((noinline))
+run_delegated(struct run *run, struct request *request, uint32_t place, struct response *response)
+{
+	struct serve *serve = run->serve;
+
+	if (serve_owner(serve, request->slot) != serve->config.worker || place >= run->wait_from)
+		respond(response, OP_STATUS_BUSY);
+	else
+		end_attempt(run, begin_attempt(run, false, true) &&
+		    command_run(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+}
+
+/* Returns false if the hash is small, so that this is an ordinary write. */
+static ON_WORKER bool __attribute__((noinline))
+run_on_large_hash(struct run *run, struct request *request, uint32_t place, struct response *response)
+{
+	struct serve *serve = run->serve;
+	bool has_run;
+
+	if (!paged_may_write(serve, request, shard_find(serve->shard, run->now, request->key, request->digest)))
+		return false;
+	has_run = begin_attempt(run, !may_defer(run, place), true);
+	if (has_run && (request->options & REQUEST_JOINS_NEXT) && !run->in_step) {
+		shard_begin_step(serve->shard);
+		run->in_step = true;
+	}
+	has_run = has_run && command_run(serve, run->now, run->frame, request, &run->commands, response);
+	if (run->in_step && !(has_run && (request->options & REQUEST_JOINS_NEXT))) {
+		shard_end_step(serve->shard);
+		run->in_step = false;
+	}
+	end_attempt(run, has_run, request, place, response);
+	return true;
+}
+
+static ON_WORKER void __attribute__((noinline))
+finish_gat(struct run *run, const struct request *request, struct response *response)
+{
+	if (response->status != OP_STATUS_OK || !tree_is_head(response->client_flags, response->value) ||
+	    !paged_wants_flat(run->frame, request))
+		return;
+	begin_attempt(run, true, false);
+	paged_finish_gat(run->serve, run->now, run->frame, &run->commands, request, response);
+	run->written = UINT64_MAX;
+}
+
+/* --- writes and reads ------------------------------------------------------------------------- */
+
 /* A write, or a job for a whole shard: only the slot's worker executes it. */
 static ON_WORKER void
 run_owned(struct run *run, struct request *request, uint32_t place, struct response *response)
@@ -312,7 +455,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
 		list_execute(serve, run->now, request, response);
-	} else {
+	} else if (!op_writes_hash(request->op) || !run_on_large_hash(run, request, place, response)) {
 		run->written |= doubts(request);
 		if (__builtin_expect(run->in_step || (request->options & REQUEST_JOINS_NEXT), 0))
 			write_in_step(run, request, response);
@@ -321,6 +464,8 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted |= owner_tells_of_key(response);
 		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
 			bar(run, request, place, response->status);
+		else if (__builtin_expect(request->op == OP_GAT, 0))
+			finish_gat(run, request, response);
 	}
 }
 
@@ -362,20 +507,30 @@ is_plain_get(const struct request *request)
 	return request->op == OP_GET && !(request->flags & (REQUEST_RANGE | REQUEST_NO_VALUE | REQUEST_STATE | REQUEST_MEMCACHED));
 }
 
-/* Leaves a read to its owner if the lookup has overlapped a step there (isolation.h). */
-static ON_WORKER bool __attribute__((noinline))
+static ON_WORKER void __attribute__((noinline))
 read_at_owner(struct run *run, struct request *request, struct response *response)
 {
-	uint32_t owner = serve_owner(run->serve, request->slot);
-
-	if (!(run->overlapped >> owner & 1))
-		return false;
 	if (run->frame->turn) {
 		isolation_defer(run->serve, run->frame, request, response);
 	} else {
 		serve_count(run->serve, COUNTER_READS_REPEATED);
-		run_elsewhere(run, request, owner, response);
+		run_elsewhere(run, request, serve_owner(run->serve, request->slot), response);
 	}
+}
+
+/* Returns false if the item is no head, or the head is all that the read wants. */
+static ON_WORKER bool __attribute__((noinline))
+read_pages(struct run *run, struct request *request, uint32_t place, const struct item *item, struct response *response)
+{
+	struct serve *serve = run->serve;
+
+	if (!item_is_head(item) || !paged_wants_flat(run->frame, request))
+		return false;
+	if (serve_owner(serve, request->slot) != serve->config.worker)
+		read_at_owner(run, request, response);
+	else
+		end_attempt(run, begin_attempt(run, !may_defer(run, place), false) &&
+		    paged_get(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
 	return true;
 }
 
@@ -414,18 +569,23 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 			return false;
 		}
 	}
-	if (run->overlapped != 0 && read_at_owner(run, request, response))
+	if (run->overlapped >> serve_owner(run->serve, request->slot) & 1) { /* isolation.h */
+		read_at_owner(run, request, response);
 		return false;
+	}
 	if (run->serve->config.notes_reads && *item && is_plain_get(request) && !(request->flags & REQUEST_NO_BUMP))
 		read_note(run->now, *item);
 	return true;
 }
 
 static ON_WORKER void
-run_read(struct run *run, struct request *request, const struct item *item, struct response *response)
+run_read(struct run *run, struct request *request, uint32_t place, const struct item *item, struct response *response)
 {
 	if (__builtin_expect(!item || (run->written | run->mailed | run->careful | (request->flags & REQUEST_LEVEL)) != 0, 0) &&
 	    !read_again(run, request, &item, response))
+		return;
+	if (item_has_options(item) && tree_has_flags(item_client_flags(item)) &&
+	    read_pages(run, request, place, item, response))
 		return;
 	if (is_plain_get(request))
 		read_get(&run->tally, item, response);
@@ -448,75 +608,6 @@ run_flush(struct run *run, const struct request *request, struct response *respo
 	run->frame->uncommitted |= serve_shares_writes(run->serve);
 	run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */
 	respond(response, request->local ? request->local : status); /* what it came to on other nodes comes first */
-}
-
-/* The mail's frame does not run in this round. */
-static void
-return_mail(struct run *run, const struct mail *mail)
-{
-	run->frame->travels = true;
-	run->frame->travel_to = (uint8_t)run->serve->config.worker;
-	run->frame->travel_from = mail->first_op;
-}
-
-/* Requests of other slices of a mail are neither executed nor answered now. */
-static void
-leave_out(struct run *run, uint32_t from, uint32_t end)
-{
-	for (uint32_t i = from; i < end; i++) {
-		run->burst->requests[i].flags |= REQUEST_FOREIGN;
-		run->burst->requests[i].op = OP_NONE;
-	}
-}
-
-/* The mail runs up to request `end` now, and continues later. */
-static void
-pause_mail(struct run *run, struct mail *mail, uint32_t end)
-{
-	struct frame *frame = run->frame;
-
-	if (end == run->from) {
-		return_mail(run, mail);
-	} else if (frame->service == SERVICE_MEMCACHED) {
-		run->wait_from = end; /* it may travel to another worker before that */
-		return;
-	} else {
-		leave_out(run, end, run->frame_end);
-		frame->travel_from = (uint16_t)(end - frame->first);
-	}
-	mail->budget = MAIL_PAUSED;
-}
-
-/* A transaction, a script or a large command. If it must wait, it does so as a mail in the budget's queue. */
-static ON_WORKER void __attribute__((noinline))
-run_delegated(struct run *run, struct request *request, uint32_t place, struct response *response)
-{
-	struct serve *serve = run->serve;
-	struct frame *frame = run->frame;
-	struct mail *mail = frame->datagram->mail;
-
-	if (serve_owner(serve, request->slot) != serve->config.worker || place >= run->wait_from) {
-		respond(response, OP_STATUS_BUSY);
-		return;
-	}
-	if (run->in_step)
-		shard_end_step(serve->shard);
-	run->in_step = false;
-	if (run->commands.frame != frame)
-		run->commands = (struct command_turn){ .frame = frame, .granted = mail && run->has_turn };
-	else
-		shard_group(serve->shard, serve_shares_writes(serve)); /* each script may fill a group */
-	if (!frame->rereads && command_run(serve, run->now, frame, request, &run->commands, response)) {
-		run->written = UINT64_MAX;
-		run->tight = room_is_tight(serve);
-		run->rare |= run->tight;
-	} else if (mail) {
-		pause_mail(run, mail, place);
-	} else {
-		respond(response, OP_STATUS_BUSY);
-		frame->rereads = true; /* stream_keep() leaves it and all behind it unanswered, like deferred reads */
-		request->flags |= REQUEST_FOREIGN;
-	}
 }
 
 static ON_WORKER void
@@ -664,7 +755,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 			continue;
 		}
 		if (op_is_read(requests[i].op))
-			run_read(run, &requests[i], batch.items[i], &responses[i]);
+			run_read(run, &requests[i], place, batch.items[i], &responses[i]);
 		else
 			run_other(run, &requests[i], place, &responses[i]);
 	}

@@ -7,6 +7,7 @@
 #define SERVE_STATE_H
 
 #include "seal/seal.h"
+#include "base/prng.h"
 #include "base/seen.h"
 #include "collection/type.h"
 #include "pubsub/waiters.h"
@@ -22,6 +23,7 @@
 #include "serve/notify/notices.h"
 #include "serve/notify/track.h"
 #include "serve/number.h"
+#include "serve/paged/flat_cache.h"
 #include "serve/previous.h"
 #include "serve/once.h"
 #include "serve/serve.h"
@@ -80,6 +82,9 @@ struct serve {
 	uint32_t lent_replies; /* items in attempt->lent */
 	struct attempt *attempt; /* command/attempt.h */
 	struct replies *replies;
+	struct prng tree_ids;    /* of new large collections */
+	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (sweep.h) */
+	struct flat_cache flat_cache;
 	struct keyspace keyspace;
 	struct pubsub pubsub;
 	struct waiters waiters;

@@ -1,6 +1,8 @@
 #include "serve/write_hash.h"
 
 #include "serve/decimal.h"
+#include "serve/paged/hash.h"
+#include "serve/paged/request.h"
 #include "serve/write.h"
 
 /*
@@ -143,6 +145,17 @@ filter_of(struct view list, bool values)
 	return filter;
 }
 
+/* After the first pass. */
+static bool
+needs_pages(const struct serve *serve, const struct merge *merge)
+{
+	const struct page_source source = storage_source(serve);
+	const uint32_t added = merge->request->op == OP_HSET ? merge->counted : merge->to == 0;
+
+	return merge->len > paged_len_min(&source) && merge->request->op != OP_HDEL && paged_is_due(&source, TYPE_HASH,
+	    hash_count(merge->old) + added, merge->len, merge->request->value.len, merge->old.len);
+}
+
 static ON_WORKER void
 store_merged(struct serve *serve, const struct now *now, struct merge *merge, struct item *old,
     struct response *response)
@@ -151,6 +164,10 @@ store_merged(struct serve *serve, const struct now *now, struct merge *merge, st
 	struct item *item;
 
 	merge_into(merge, NULL);
+	if (needs_pages(serve, merge)) {
+		paged_write_hash(serve->attempt, request, old, response);
+		return;
+	}
 	respond(response, OP_STATUS_OK);
 	if (!old && merge->len == 0) {
 		respond(response, OP_STATUS_NOT_FOUND);
@@ -176,7 +193,6 @@ add_to_field(struct serve *serve, const struct now *now, struct merge merge, str
 	struct view value;
 	int64_t number = 0;
 
-	serve_count(serve, old ? COUNTER_INCR_HITS : COUNTER_INCR_MISSES);
 	if (hash_find(merge.old, merge.request->value, &value) && !decimal_parse_signed(value, &number)) {
 		respond(response, OP_STATUS_NOT_A_NUMBER);
 	} else if (__builtin_add_overflow(number, (int64_t)merge.request->delta, &number)) {
@@ -196,11 +212,19 @@ write_hash(struct serve *serve, const struct now *now, const struct request *req
 
 	if (old && serve_type_of(old) != TYPE_HASH) {
 		respond(response, OP_STATUS_WRONG_TYPE);
+		return;
+	}
+	if (!serve->attempt->is_running && paged_may_write(serve, request, old)) {
+		command_execute(serve, now, request, response); /* it comes here again, under a write set */
+		return;
+	}
+	serve_count(serve, request->op != OP_HINCR ? COUNTER_CMD_SET : old ? COUNTER_INCR_HITS : COUNTER_INCR_MISSES);
+	if (old && item_is_head(old)) {
+		paged_write_hash(serve->attempt, request, old, response);
 	} else if (request->op == OP_HINCR) {
 		merge.filter = filter_bit(request->value);
 		add_to_field(serve, now, merge, old, response);
 	} else {
-		serve_count(serve, COUNTER_CMD_SET);
 		merge.filter = filter_of(request->value, request->op == OP_HSET);
 		hash_index_build(&merge.given, serve->hash_places, request->value, request->op == OP_HSET,
 		    request->digest);

@@ -2,7 +2,7 @@
  * write_hash.h - writes that change fields of a hash (collection/hash.h).
  *
  * Purpose: HSET, HDEL and HINCR. Like all writes, each creates a new item. A hash without fields is removed. A write
- *   that fails leaves the hash unchanged.
+ *   that fails leaves the hash unchanged. A large hash is left to paged/hash.h.
  * Threads: the owner's lcore. Memory: shard_take, and the index in struct serve.
  */
 #ifndef SERVE_WRITE_HASH_H

@@ -17,7 +17,7 @@ is_hidden(const struct shard *shard, const struct now *now, const struct item *i
 void
 departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause)
 {
-	if (shard->departures && !is_hidden(shard, now, item) &&
+	if (shard->departures && !is_hidden(shard, now, item) && !item_is_page(item) &&
 	    slot_set_has(&shard->departures->led, slot_of_key(item_key(item))))
 		event_ring_put(&shard->departures->keys, 0, cause, item_key(item));
 }

@@ -3,6 +3,7 @@
 #include "store/departures.h"
 #include "store/evicted.h"
 #include "store/heat.h"
+#include "store/reap.h"
 #include "store/staged.h"
 
 enum {
@@ -28,8 +29,10 @@ void
 evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position)
 {
 	departures_note(shard, now, item, DEPARTURE_EXPIRED);
+	if (item_is_head(item))
+		trees_doom(shard, item);
+	figure_add(&shard->expired_reclaimed, !item_is_page(item));
 	shard_unlink(shard, position, item, keymap_digest_of(shard->map, item));
-	figure_add(&shard->expired_reclaimed, 1);
 }
 
 uint32_t
@@ -61,7 +64,7 @@ resolve(const struct shard *shard, struct s3fifo_entry *entry)
 	if (__builtin_expect(entry->position < shard->growth.first, 0))
 		entry->position = keymap_moved_to(shard->map, entry->position);
 	item = taken_has(&shard->taken, entry->position) ? staged_at(shard, entry->position) : NULL;
-	return item && item_queue(item) == entry->mark && !shard_protects(shard, item_expiry_ms(item)) ? item : NULL;
+	return item && item_queue(item) == entry->mark && shard_queues(shard, item) ? item : NULL;
 }
 
 static bool
@@ -120,6 +123,23 @@ may_look(struct shard *shard, uint32_t looks)
 	return true;
 }
 
+void
+evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest)
+{
+	departures_note(shard, now, item, DEPARTURE_EVICTED);
+	if (item_is_head(item))
+		trees_doom(shard, item);
+	shard_unlink(shard, position, item, digest);
+	figure_add(&shard->evictions, 1);
+	evicted_put(shard, item);
+}
+
+bool
+evict_is_possible(const struct shard *shard)
+{
+	return shard->queue.items > 0 || reap_can_evict(shard);
+}
+
 uint32_t
 evict(struct shard *shard, const struct now *now)
 {
@@ -128,7 +148,7 @@ evict(struct shard *shard, const struct now *now)
 	uint64_t digest, last_digest = 0;
 	uint32_t last_position = 0, looks = 0, stale = 0;
 
-	if (evict_expired(shard, now, 4) > 0)
+	if (evict_expired(shard, now, 4) > 0 || (shard->trees.pages > 0 && reap_evict(shard, false)))
 		return 1;
 	while (may_look(shard, looks) && stale < STALE_MAX && s3fifo_next(&shard->queue, &entry)) {
 		item = resolve(shard, &entry);
@@ -151,11 +171,8 @@ evict(struct shard *shard, const struct now *now)
 			break;
 	}
 	if (!last)
-		return 0;
-	departures_note(shard, now, last, DEPARTURE_EVICTED);
-	shard_unlink(shard, last_position, last, last_digest);
-	figure_add(&shard->evictions, 1);
-	evicted_put(shard, last);
+		return shard->queue.items == 0 && reap_evict(shard, true);
+	evict_item(shard, now, last, last_position, last_digest);
 	shard->looks_owed -= shard->looks_owed < LOOKS_EARNED ? shard->looks_owed : LOOKS_EARNED;
 	return 1 + (looks - 1) / LOOKS_MAX;
 }

@@ -59,7 +59,7 @@ shard_raise_heat(struct shard *shard, const struct now *now, struct view key, ui
 
 	if (!item || shard_gone(shard, item, now->wall_ms))
 		return false;
-	if (shard_protects(shard, item_expiry_ms(item)))
+	if (!shard_queues(shard, item))
 		return true;
 	if (!(item_heat(item) & HEAT_MAIN) && (heat & HEAT_MAIN) && !move_to_main(shard, item, position))
 		count = S3FIFO_FREQ_MAX; /* eviction will move it */

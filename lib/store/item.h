@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/tree_format.h"
 
 enum { ITEM_VALUE_LEN_BITS = 21, ITEM_KEY_CODE_BITS = 11, ITEM_LONG_KEY = 1 << (ITEM_KEY_CODE_BITS - 1) };
 
@@ -268,6 +269,25 @@ static inline uint32_t
 item_client_flags(const struct item *item)
 {
 	return item_has_options(item) ? ((const struct item_options *)item_memory(item))->client_flags : 0;
+}
+
+static inline bool
+item_is_page(const struct item *item)
+{
+	return __builtin_expect(item->bytes[0] == DATABASE_MARK_FIRST, 0) && key_is_page(item_key(item));
+}
+
+/* Whether it is the head of a large collection. */
+static inline bool
+item_is_head(const struct item *item)
+{
+	return item_has_options(item) && tree_is_head(item_client_flags(item), item_value(item));
+}
+
+static inline struct tree_head
+item_head(const struct item *item)
+{
+	return tree_head_read(item_value(item), key_database(item_key(item)));
 }
 
 /* These two are for unpublished items. An item without options (shard_take_plain) accepts only 0. */

@@ -56,13 +56,13 @@ defragment(struct shard *shard)
 static bool
 evict_batch(struct shard *shard, const struct now *now)
 {
-	const uint64_t items = shard->queue.items;
+	const bool is_possible = evict_is_possible(shard);
 
-	while (shard->queue.items > 0 && shard->retired.bytes <= shard_arena_limit(shard) / BATCH_PART &&
+	while (evict_is_possible(shard) && shard->retired.bytes <= shard_arena_limit(shard) / BATCH_PART &&
 	    shard->retired.chain.count < RETIRED_MAX)
 		evict(shard, now);
 	free_retired(shard);
-	return items > 0;
+	return is_possible;
 }
 
 static void
@@ -122,6 +122,8 @@ shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64
 	uint32_t position;
 	const struct item *item = staged_find(shard, digest, eviction->key, &position);
 
+	if (key_is_page(eviction->key)) /* they are in no queue */
+		return;
 	evict_pass_survivors(shard, false, eviction->version);
 	if (eviction->heat & HEAT_MAIN)
 		evict_pass_survivors(shard, true, eviction->version);
@@ -135,7 +137,7 @@ shard_load_end(struct shard *shard, const struct now *now)
 	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
 	shard_forget_demand(shard);
 	shard->is_loading = false;
-	while (shard->queue.items > 0 && shard_is_overfull(shard)) {
+	while (evict_is_possible(shard) && shard_is_overfull(shard)) {
 		evict(shard, now);
 		if (shard->retired.chain.count >= RETIRED_MAX || !shard_is_overfull(shard))
 			free_retired(shard);

@@ -99,6 +99,12 @@ protection_admits(const struct shard *shard, const struct gain *gain, uint16_t s
 }
 
 bool
+protection_is_nearly_full(const struct shard *shard)
+{
+	return shard->eviction != EVICTION_ALL && is_beyond(shard, MARK_NEARLY);
+}
+
+bool
 protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest)
 {
 	const uint16_t slot = shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0;

@@ -46,6 +46,7 @@ void gain_add(struct gain *gain, const struct shard *shard, const struct item *i
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
 /* The same for one item. It may first reclaim what was flushed, and counts a refusal. */
 bool protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest);
+bool protection_is_nearly_full(const struct shard *shard);
 /* The most that protected items may take before the shard is full, under this limit of the arena. */
 uint64_t protection_bytes_max(uint64_t limit);
 /* Whether the table may take so much more memory. */

@@ -320,7 +320,7 @@ shard_is_watched(const struct shard *shard)
 void
 shard_write_event(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author)
 {
-	if (!shard_hides(shard, item, figure_read(&shard->floor)))
+	if (!shard_hides(shard, item, figure_read(&shard->floor)) && !item_is_page(item))
 		event_ring_put(shard->events, digest, author, item_key(item));
 }
 
@@ -436,9 +436,12 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 	} else if (!same_size) {
 		uint64_t old_bytes = item_bytes(old), bytes = item_bytes(item);
 
-		s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
+		if (!item_is_page(item))
+			s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
 		count_items(shard, 0, (int64_t)bytes - (int64_t)old_bytes);
 	}
+	if (item_has_options(old) || item_has_options(item))
+		trees_replace(shard, old, item);
 	if (old->version < shard->stale_floor)
 		taken_add(&shard->shown, position);
 	slots_replace(&shard->slots, shard->fence, old, item);
@@ -474,10 +477,12 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 	slots_add(&shard->slots, shard->fence, item);
 	if (shard_protects(shard, item_expiry_ms(item)))
 		protection_add(shard, item, 1);
-	else
+	else if (!item_is_page(item))
 		item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, bytes) :
 		    s3fifo_insert(&shard->queue, *position, digest, bytes));
 	count_items(shard, 1, (int64_t)bytes);
+	if (item_is_page(item) || item_is_head(item))
+		trees_add(shard, item);
 	return true;
 }
 
@@ -536,8 +541,10 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 
 	if (shard_protects(shard, item_expiry_ms(item)))
 		protection_add(shard, item, -1);
-	else
+	else if (!item_is_page(item))
 		s3fifo_remove(&shard->queue, item_queue(item), bytes);
+	if (item_is_page(item) || item_is_head(item))
+		trees_remove(shard, item);
 	taken_remove(&shard->taken, position);
 	taken_remove(&shard->shown, position);
 	slots_remove(&shard->slots, shard->fence, item);
@@ -789,6 +796,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 
 	set_floor(shard, shard_flushed_below(shard, now->wall_ms));
 	shard_count_tables(shard);
+	shard->trees.now_ms = now->wall_ms;
 	shard->retired.limit -= shard->retired.overdraft;
 	shard->retired.overdraft = 0;
 	retire_stamp(&shard->retired);

@@ -27,6 +27,7 @@
 #include "store/slots.h"
 #include "store/store.h"
 #include "store/taken.h"
+#include "store/trees.h"
 
 /*
  * Items that readers may still see: unlinked, waiting for a grace period. They go in and
@@ -108,12 +109,14 @@ struct shard {
 	struct taken taken;    /* positions that hold an item */
 	struct taken shown;    /* ... that was not flushed: what walks tell of */
 	struct slot_counts slots;
+	struct trees trees;
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
 	uint64_t last_step;    /* the last staged write that belongs to a step */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
+	uint8_t open_steps;    /* a write set may be committed within a step */
 	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
@@ -165,8 +168,12 @@ void shard_evict_ahead(struct shard *shard, const struct now *now);
 /* An item that only has a key, and will be in no table. NULL: there is no room. */
 struct item *shard_take_name(struct shard *shard, struct view key);
 
-/* Evicts one item, an expired one first. Returns the work done, in ordinary evictions; 0 if none may go. */
+/* Evicts one item: first an expired one, or a page that is of no use. Returns the work done, in ordinary evictions; 0 if none may go. */
 uint32_t evict(struct shard *shard, const struct now *now);
+/* Evicts the item at a position. */
+void evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest);
+/* Whether evict() has anything to take. */
+bool evict_is_possible(const struct shard *shard);
 /* An item of this version was evicted from one of the queues. Spares those that eviction must have passed before. */
 void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
 /* Whether the tick would evict. */
@@ -259,6 +266,13 @@ shard_protects(const struct shard *shard, uint64_t expiry_ms)
 {
 	return __builtin_expect(shard->eviction != EVICTION_ALL, 0) &&
 	    (shard->eviction == EVICTION_NONE || expiry_ms == 0);
+}
+
+/* Whether an item is in an eviction queue. */
+static inline bool
+shard_queues(const struct shard *shard, const struct item *item)
+{
+	return !shard_protects(shard, item_expiry_ms(item)) && !item_is_page(item);
 }
 
 static inline bool

@@ -17,7 +17,8 @@ shard_count_tables(struct shard *shard)
 	uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&shard->taken);
 
 	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
-	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool));
+	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool) +
+	    shard->trees.bytes);
 }
 
 /* Everything that is indexed by position is allocated for the largest table. Untouched pages cost nothing. */
@@ -64,6 +65,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	struct sizing size = sizing_of(config);
 	struct arena_pages pages;
 
+	trees_init(&shard->trees, config->secret);
 	shard->clock.node = config->node;
 	shard->flush = flush;
 	shard->fence = fence;
@@ -99,6 +101,7 @@ shard_deinit(struct shard *shard)
 	staged_destroy(shard->staged);
 	free(shard->events);
 	free(shard->evicted);
+	trees_deinit(&shard->trees);
 	slots_deinit(&shard->slots);
 	taken_deinit(&shard->spared);
 	taken_deinit(&shard->shown);
@@ -108,15 +111,24 @@ shard_deinit(struct shard *shard)
 	chain_pool_deinit(&shard->retired.pool);
 }
 
+uint64_t
+shard_budget(const struct shard *shard)
+{
+	return figure_read(&shard->budget_bytes);
+}
+
 void
 shard_stats(const struct shard *shard, struct shard_stats *stats)
 {
+	const uint64_t items = figure_read(&shard->items), pages = figure_read(&shard->trees.pages);
+
 	if (!shard->has_slots) {
 		*stats = (struct shard_stats){ 0 };
 		return;
 	}
 	*stats = (struct shard_stats){
-		.items = figure_read(&shard->items),
+		.items = items > pages ? items - pages : 0,
+		.pages = pages,
 		.item_bytes = figure_read(&shard->item_bytes),
 		.active_bytes = arena_active(shard->arena),
 		.table_bytes = figure_read(&shard->table_bytes),

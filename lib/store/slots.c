@@ -126,6 +126,8 @@ slots_add(struct slot_counts *slots, struct fence *fence, const struct item *ite
 	if (!visible)
 		slots->needs_sweep = true; /* a leader may send an item after the flush that hides it */
 	counts->items++;
+	if (item_is_page(item))
+		return;
 	tally_add(&counts->keys, slot, visible);
 	if (item_expiry_ms(item) != 0)
 		tally_add(&counts->expiring, slot, visible);
@@ -139,6 +141,8 @@ slots_remove(struct slot_counts *slots, const struct fence *fence, const struct 
 	const bool visible = is_visible(slots, fence, item);
 
 	counts->items--;
+	if (item_is_page(item))
+		return;
 	tally_remove(&counts->keys, slot, visible);
 	if (item_expiry_ms(item) != 0)
 		tally_remove(&counts->expiring, slot, visible);

@@ -11,7 +11,7 @@
  * Threads: the owner, except for slots_sum().
  * Memory: reserved at init. Each database in use touches 64 KiB a shard, keys that expire another 64 KiB, and flushes
  *   and fences 256 KiB.
- * Invariants: 1. A slot's visible and hidden counts add up to its items in the table.
+ * Invariants: 1. A slot's visible and hidden counts add up to its items in the table, without pages.
  */
 #ifndef STORE_SLOTS_H
 #define STORE_SLOTS_H
@@ -33,7 +33,7 @@ struct database_counts {
 	struct slot_tally expiring; /* those of `keys` that have an expiry */
 	uint64_t *fences;           /* by slot: its fence, as last seen */
 	uint64_t fenced;            /* fence_raised_for(), likewise */
-	uint64_t items;             /* visible and hidden ones */
+	uint64_t items;             /* visible and hidden ones, and pages */
 };
 
 struct slot_counts {

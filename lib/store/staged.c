@@ -441,16 +441,17 @@ shard_group(struct shard *shard, bool begins)
 void
 shard_begin_step(struct shard *shard)
 {
-	if (!shard->staging)
+	if (shard->open_steps++ == 0 && !shard->staging)
 		sequence_write_begin(&shard->steps);
 }
 
 void
 shard_end_step(struct shard *shard)
 {
+	shard->open_steps--;
 	if (shard->staging)
 		shard->last_step = shard->staging->put;
-	else
+	else if (shard->open_steps == 0)
 		sequence_write_end(&shard->steps);
 }
 

@@ -389,6 +389,12 @@ store_scopes(const struct store *store)
 	return fence_scopes(store->fence);
 }
 
+bool
+store_uses_pages(const struct store *store)
+{
+	return __atomic_load_n(&store->fence->has_pages, __ATOMIC_ACQUIRE);
+}
+
 /* Readers may act on a fence as soon as `newest` has it, which is before it is counted. */
 uint64_t
 store_fence_stamp(const struct store *store)

@@ -400,6 +400,8 @@ struct shard_stats {
 #undef FIGURE
 };
 void shard_stats(const struct shard *shard, struct shard_stats *stats);
+/* Only its budget_bytes. */
+uint64_t shard_budget(const struct shard *shard);
 /* All shards together. Any thread. */
 void store_stats(struct store *store, struct shard_stats *sum);
 
@@ -416,5 +418,8 @@ store_uses_databases(const struct store *store)
 {
 	return (store_scopes(store) & ~(1u << SCOPE_ALL)) != 0;
 }
+
+/* The same for FEATURE_PAGES. */
+bool store_uses_pages(const struct store *store);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/table_size.h"
+#include "store/reap.h"
 #include "store/staged.h"
 
 enum {
@@ -174,18 +175,24 @@ static ON_WORKER bool
 put_private(struct write_set *set, struct item *item, uint64_t digest, enum action action, uint8_t keeps)
 {
 	struct entry *entry = entry_for(set, item, digest);
+	struct item *unused = NULL;
 
 	if (!entry) {
 		shard_give(set->shard, item);
 		return false;
 	}
-	if (entry->is_private) {
+	if (entry->is_private && item_is_page(entry->item)) { /* no response refers to a page */
+		set->private_bytes -= item_bytes(entry->item);
+		unused = entry->item;
+	} else if (entry->is_private) {
 		CHECK(set->replaced_count < FRAME_OPS_MAX);
 		set->replaced[set->replaced_count++] = entry->item;
 		set->usage.replaced_bytes += item_bytes(entry->item);
 		set->private_bytes -= item_bytes(entry->item);
 	}
 	change_entry(set, entry, item, action, keeps);
+	if (unused)
+		shard_give(set->shard, unused);
 	entry->is_private = true;
 	set->private_bytes += item_bytes(item);
 	note_demand(set, 0);
@@ -284,7 +291,7 @@ write_set_growth(const struct write_set *set, const struct now *now, uint8_t dat
 		const struct item *old;
 		uint32_t position;
 
-		if (key_database(item_key(entry->item)) != database)
+		if (key_database(item_key(entry->item)) != database || item_is_page(entry->item))
 			continue;
 		old = staged_find(set->shard, entry->digest, item_key(entry->item), &position);
 		growth += (entry->action != ACTION_REMOVE) - (old && !shard_hides(set->shard, old, flushed_below));
@@ -333,7 +340,7 @@ require_entries(struct write_set *set)
 		    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64);
 }
 
-/* While flushed items still take room, the set waits for the sweep. */
+/* While flushed items or pages without a key still take room, the set waits for the sweep. */
 static void
 require_admission(struct write_set *set, const struct now *now)
 {
@@ -348,7 +355,7 @@ require_admission(struct write_set *set, const struct now *now)
 		gain_add(&gain, shard, staged_find(shard, entry->digest, item_key(entry->item), &position), -1);
 	}
 	if (!protection_admits(shard, &gain, set->slot))
-		fail(set, evict_has_swept(shard, now) ? WRITE_SET_FULL : WRITE_SET_BUSY);
+		fail(set, evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);
 	else if (shard->growth.due_at == 0 && gain.keys > 0 &&
 	    (int64_t)shard->items + gain.keys - evictable > shard->items_limit)
 		fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */

@@ -6,6 +6,7 @@
 #include "base/database.h"
 #include "base/outq.h"
 #include "proto/ask.h"
+#include "proto/flat.h"
 
 struct single_ask {
 	struct ask ask; /* first, so that mail->ask points to the whole struct */
@@ -38,6 +39,8 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	single->request.value = copy_view(single->bytes + key_size, request->value);
 	if (request->expiry_ms != 0)
 		single->request.expiry_ms = expiry_at((int64_t)(now->wall_ms + request->expiry_ms));
+	if (request->op == OP_GET)
+		request_want_flat(&single->request, FLAT_WHOLE);
 	if (request->op == OP_KEYS) {
 		single->request.options = REQUEST_WIDE;
 		single->request.delta = mail->target;

@@ -258,6 +258,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.require_auth = config->native_require_auth;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;
+	node->serve.page_size = config->resp_page_size;
 	node->serve.resp_scripts_off = !config->resp_scripts;
 	node->serve.resp_database = config->resp_database;
 	node->serve.keyspace_events = config_keyspace_events(config);

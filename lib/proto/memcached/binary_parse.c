@@ -60,7 +60,8 @@ add(struct parser *p, enum op op)
 	*request = (struct request){
 		.op = (uint8_t)op, .verb = p->header.wire_opcode, .index = (uint8_t)p->count, .length = p->header.opaque,
 		.text_at = p->at, .key = op_has_key(op) ? p->key : view_of(NULL, 0),
-		.flags = op == OP_GET || op == OP_GAT || op == OP_TOUCH ? REQUEST_MEMCACHED : 0,
+		.flags = op == OP_GET || op == OP_GAT ? REQUEST_MEMCACHED | REQUEST_FLAT :
+		    op == OP_TOUCH ? REQUEST_MEMCACHED : 0,
 	};
 	p->count++;
 	return request;

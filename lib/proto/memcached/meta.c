@@ -143,8 +143,8 @@ quiet_verb(const struct flags *flags, enum memcached_verb verb)
 static void
 get_options(struct request *request, const struct flags *flags)
 {
-	request->flags = (uint16_t)(REQUEST_STATE | REQUEST_MEMCACHED | (flags->value ? 0 : REQUEST_NO_VALUE) |
-	    (flags->no_bump ? REQUEST_NO_BUMP : 0));
+	request->flags = (uint16_t)(REQUEST_STATE | REQUEST_MEMCACHED |
+	    (flags->value ? REQUEST_FLAT : REQUEST_NO_VALUE) | (flags->no_bump ? REQUEST_NO_BUMP : 0));
 	request->expiry_ms = flags->expiry_ms;
 	request->initial = flags->has_ttl && !flags->vivify_last ? flags->expiry_ms : flags->vivify_ms;
 	request->handle = flags->recache_ms;

@@ -143,6 +143,7 @@ add_keys(struct memcached_parser *p, struct memcached_tokens *tokens, uint32_t f
 			if (!request)
 				return !p->session || leave_keys(p, view_of(key, (uint32_t)(end - key)), op, verb, expiry_ms);
 			request->key = tokens->at[i];
+			request->flags |= REQUEST_FLAT;
 			request->expiry_ms = expiry_ms;
 		}
 		if (tokens->rest.len == 0)

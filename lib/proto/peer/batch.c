@@ -1,6 +1,6 @@
 #include "proto/peer/batch.h"
 
-#include "base/database.h"
+#include "base/tree_format.h"
 
 /* The flags that one node sends to another with a request. The others are the sender's own. */
 enum {
@@ -173,7 +173,7 @@ makes_sense(const struct request *request)
 {
 	if (request->op == OP_FLUSH || request->op == OP_SUBSCRIBERS)
 		return request->key.len == 0 && (request->op != OP_FLUSH || request->client_flags < SCOPE_COUNT);
-	if (key_name(request->key).len > RESP_KEY_LEN_MAX ||
+	if (key_name(request->key).len > RESP_KEY_LEN_MAX || key_is_page(request->key) ||
 	    (key_is_reserved(request->key) && key_database(request->key) == 0))
 		return false;
 	if (request->op == OP_KEYS) /* of this node: a prefix */

@@ -1,6 +1,9 @@
 #include "proto/peer/change.h"
 
+#include "base/tree_format.h"
 #include "ring/slot.h"
+
+enum { MARK_OF_PAGE = 128 };
 
 /* Whether a record's slot and lengths are valid for its kind. */
 static bool
@@ -24,6 +27,13 @@ static bool
 has_key(const struct change *change)
 {
 	return change->kind == CHANGE_SET || change->kind == CHANGE_DELETE || change->kind == CHANGE_COMPARE;
+}
+
+/* Releases without pages refuse a log that has some, because this is not the key's database. */
+static uint8_t
+mark_of_key(struct view key)
+{
+	return key_database(key) | (key_is_page(key) ? MARK_OF_PAGE : 0);
 }
 
 bool
@@ -63,7 +73,7 @@ change_next(struct reader *in, struct change *change)
 		if (!has_key(change) || (at[31] == 0 && !key_is_reserved(change->key)))
 			return true;
 		if (at[31] != 0) {
-			in->failed = at[31] != key_database(change->key);
+			in->failed = at[31] != mark_of_key(change->key);
 			return !in->failed;
 		}
 		cas = 0;
@@ -94,7 +104,7 @@ change_compose(struct writer *out, const struct change *change)
 	store_le32(at + 24, change->client_flags);
 	store_le16(at + 28, (uint16_t)change->key.len);
 	at[30] = change->heat;
-	at[31] = has_key(change) ? key_database(change->key) : change->scope;
+	at[31] = has_key(change) ? mark_of_key(change->key) : change->scope;
 	if (change->key.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN, change->key.data, change->key.len);
 	if (change->value.len > 0)

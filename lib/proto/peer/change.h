@@ -9,7 +9,7 @@
  *    8 u64 version
  *   16 u64 expiry in milliseconds of the sender's clock, whose time is in the enclosing message; 0: never
  *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown
- *   31 u8 database of the key, which has its prefix (base/database.h)
+ *   31 u8 database of the key, which has its prefix (base/database.h); plus 128 for a page (base/tree_format.h)
  *   32 key, then the value
  * Some kinds use the fields differently:
  *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.

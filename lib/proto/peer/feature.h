@@ -20,7 +20,8 @@ enum feature_level {
 	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/handler/call.h) */
 	FEATURE_LISTS = 6,       /* ... and commands on lists, and blocking pops (proto/resp/blocking.h) */
 	FEATURE_DATABASES = 7,   /* it knows prefixes of keys, and scopes of flushes (base/database.h) */
-	FEATURE_LATEST = FEATURE_DATABASES,
+	FEATURE_PAGES = 8,       /* it knows large collections (base/tree_format.h) */
+	FEATURE_LATEST = FEATURE_PAGES,
 };
 
 #endif

@@ -64,7 +64,8 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 		return;
 	if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, response->number == STEP_LIMIT_WORK ? RESP_REPLY_HANDLED_WORK :
-		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY : RESP_REPLY_HANDLED_MEMORY);
+		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY :
+		    run->requests->op == OP_COMMAND ? RESP_REPLY_HANDLED_WRITES : RESP_REPLY_HANDLED_MEMORY);
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
 		resp_reply(c, run->command->flags & RESP_FLAG_LEVEL_6 ? RESP_REPLY_LISTS_LATER :
 		    RESP_REPLY_HANDLED_LATER);

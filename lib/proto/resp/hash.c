@@ -1,9 +1,15 @@
 /*
  * hash.c - commands on hashes.
  *
- * Writes are operations of their own. Reads get the whole hash (collection/hash.h), and pick their fields from it here.
+ * Writes are operations of their own. Reads get a flat hash (collection/hash.h), and pick their fields from it here. Of
+ * a large hash, the owner puts only the wanted fields into it (proto/flat.h).
  */
 #include "proto/resp/resp.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proto/flat.h"
 
 /* --- writes ------------------------------------------------------------------------- */
 
@@ -19,6 +25,7 @@ ask_with_list(struct resp_parse *p, enum op op, struct view key, struct view lis
 	request = resp_key_request(p, op, key);
 	if (request)
 		request->value = list;
+	p->pass->settle = true; /* it may be deferred (serve/paged/request.h) */
 	return request;
 }
 
@@ -39,28 +46,45 @@ resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struc
 	at = memory->made.bytes;
 	for (uint32_t i = 0; i < count; i++)
 		at = hash_put_string(at, strings[i]);
-	p->stop = p->pass->settle = true;
+	p->stop = true;
 	request = ask_with_list(p, op, key, view_of(memory->made.bytes, len));
 	if (!request)
 		resp_piece_give(&memory->made, p->pass->blocks);
 	return request;
 }
 
-/* HSET, HMSET, HSETNX, HDEL. The arguments after the key are already in hash format, except in an inline command. */
+/* The arguments after the key are already in hash format, except in an inline command. */
+static struct request *
+ask_with_arguments(struct resp_parse *p, enum op op)
+{
+	const struct resp_args *args = &p->args;
+
+	return args->is_inline ? resp_hash_request(p, op, args->at[1], args->at + 2, args->count - 2) :
+	    ask_with_list(p, op, args->at[1], view_after(args->text, resp_walk_from(args, 2).at));
+}
+
+/* Gives back the list that resp_hash_request() has made. */
+static void
+forget_list(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_memory *memory = c->state->memory;
+
+	if (memory && run->requests->value.data == memory->made.bytes)
+		resp_piece_give(&memory->made, c->reply->blocks);
+}
+
+/* HSET, HMSET, HSETNX, HDEL. */
 void
 resp_parse_hash_write(struct resp_parse *p)
 {
-	const struct resp_args *args = &p->args;
 	enum op op = p->command->verb == RESP_HDEL ? OP_HDEL : OP_HSET;
-	uint32_t at = resp_walk_from(args, 2).at;
 	struct request *request;
 
-	if (op == OP_HSET && args->count % 2 != 0) {
+	if (op == OP_HSET && p->args.count % 2 != 0) {
 		resp_refuse(p, RESP_REPLY_ARITY);
 		return;
 	}
-	request = args->is_inline ? resp_hash_request(p, op, args->at[1], args->at + 2, args->count - 2) :
-	    ask_with_list(p, op, args->at[1], view_of(args->text.data + at, args->text.len - at));
+	request = ask_with_arguments(p, op);
 	if (request && p->command->verb == RESP_HSETNX)
 		request->flags = REQUEST_ADD;
 }
@@ -84,13 +108,13 @@ resp_parse_hincrby(struct resp_parse *p)
 void
 resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
 {
-	struct resp_memory *memory = c->state->memory;
 	uint8_t status = run->responses->status;
 
-	if (memory && run->requests->value.data == memory->made.bytes)
-		resp_piece_give(&memory->made, c->reply->blocks);
+	forget_list(c, run);
 	if (status == OP_STATUS_TOO_LARGE)
 		resp_reply(c, RESP_REPLY_HASH_TOO_LARGE);
+	else if (status == OP_STATUS_OVER_LIMIT)
+		resp_reply(c, RESP_REPLY_HANDLED_WRITES);
 	else if (status == OP_STATUS_NOT_A_NUMBER)
 		resp_reply(c, RESP_REPLY_FIELD_NOT_INTEGER);
 	else if (status == OP_STATUS_OK && run->command->verb == RESP_HMSET)
@@ -103,6 +127,30 @@ resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
 
 /* --- reads -------------------------------------------------------------------------- */
 
+/* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */
+void
+resp_parse_hash_read(struct resp_parse *p)
+{
+	struct request *request = resp_key_request(p, OP_GET, p->args.at[1]);
+
+	if (!request)
+		return;
+	request_want_flat(request, p->args.count > 2 ? FLAT_FIELD : FLAT_HASH);
+	if (p->args.count > 2)
+		request->value = p->args.at[2];
+}
+
+/* More names than one message holds get the whole hash. */
+void
+resp_parse_hmget(struct resp_parse *p)
+{
+	const bool has_list = p->args.text.len <= VALUE_LEN_MAX;
+	struct request *request = has_list ? ask_with_arguments(p, OP_GET) : resp_key_request(p, OP_GET, p->args.at[1]);
+
+	if (request)
+		request_want_flat(request, has_list ? FLAT_FIELDS : FLAT_OR_HEAD);
+}
+
 /* Sets *hash to the hash that was read, which is empty for a missing key. Returns false after composing an error. */
 static bool
 read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
@@ -111,6 +159,10 @@ read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
 	const bool is_hash = resp_type_of(response) == TYPE_HASH;
 
 	*hash = is_hash ? response->value : view_of(NULL, 0);
+	if (response->status == OP_STATUS_TOO_LARGE || (is_hash && tree_has_flags(response->client_flags))) {
+		resp_reply(c, RESP_REPLY_HASH_REPLY);
+		return false;
+	}
 	if (response->status != OP_STATUS_OK || is_hash)
 		return !resp_failed(c, response);
 	resp_reply(c, RESP_REPLY_WRONG_TYPE);
@@ -154,6 +206,7 @@ resp_compose_hmget(struct resp_compose *c, const struct resp_run *run)
 	struct view hash, name;
 	uint32_t size, *places;
 
+	forget_list(c, run);
 	if (!read_hash(c, run, &hash))
 		return;
 	size = hash_index_places(hash, true) * (uint32_t)sizeof *places;
@@ -181,7 +234,9 @@ resp_compose_hlen(struct resp_compose *c, const struct resp_run *run)
 {
 	struct view hash;
 
-	if (read_hash(c, run, &hash))
+	if (resp_type_of(run->responses) == TYPE_HASH && tree_has_flags(run->responses->client_flags))
+		resp_integer(&c->out, tree_head_read(run->responses->value, 0).count);
+	else if (read_hash(c, run, &hash))
 		resp_integer(&c->out, hash_count(hash));
 }
 
@@ -210,12 +265,18 @@ resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_hscan(struct resp_parse *p)
 {
+	struct request *request = NULL;
 	struct resp_scan scan;
 
 	if (resp_scan_options(&p->args, 2, &scan) == RESP_REPLY_BAD_CURSOR)
 		resp_refuse(p, RESP_REPLY_BAD_CURSOR);
 	else
-		resp_parse_get(p);
+		request = resp_key_request(p, OP_GET, p->args.at[1]);
+	if (!request)
+		return;
+	request_want_flat(request, FLAT_SCAN);
+	request->handle = scan.cursor;
+	request->delta = (uint64_t)scan.count;
 }
 
 static bool
@@ -229,7 +290,7 @@ next_match(struct view *rest, const struct resp_scan *scan, struct glob_effort *
 	return false;
 }
 
-/* Returns all fields in one call, whatever the cursor and COUNT are, as Redis does for small hashes. */
+/* Of a small hash it returns all fields in one call, whatever the cursor and COUNT are, as Redis does. */
 void
 resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 {
@@ -239,12 +300,13 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 	struct resp_scan scan;
 	struct glob_effort counting = { 0 }, writing = { 0 };
 	uint64_t count = 0;
+	char cursor[16];
 
 	if (!read_hash(c, run, &hash))
 		return;
 	resp_args_of(c, run, &args);
 	code = resp_scan_options(&args, 2, &scan);
-	if (code != RESP_REPLY_COMPOSED && hash.len > 0) {
+	if (code != RESP_REPLY_COMPOSED && run->responses->status == OP_STATUS_OK) {
 		resp_reply(c, code);
 		return;
 	}
@@ -255,7 +317,8 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 		return;
 	}
 	resp_array(&c->out, 2);
-	resp_bulk_text(&c->out, "0");
+	snprintf(cursor, sizeof cursor, "%" PRIu32, run->responses->status == OP_STATUS_OK ? run->responses->offset : 0);
+	resp_bulk_text(&c->out, cursor);
 	resp_array(&c->out, scan.no_values ? count : 2 * count);
 	for (; count > 0 && next_match(&hash, &scan, &writing, &name, &value); count--) {
 		resp_bulk(&c->out, name);

@@ -87,12 +87,14 @@ is_compact(struct view value, enum value_type type)
 
 /* What Redis would choose if it were given this value at once. */
 static const char *
-encoding_of(struct view value, enum value_type type)
+encoding_of(struct view value, enum value_type type, bool is_paged)
 {
 	int64_t number;
 
 	if (type == TYPE_LIST)
 		return "quicklist";
+	if (is_paged)
+		return type == TYPE_SORTED_SET ? "skiplist" : "hashtable";
 	if (type == TYPE_SET)
 		return is_compact(value, type) ? "intset" : "hashtable";
 	if (type != TYPE_STRING)
@@ -104,7 +106,8 @@ void
 resp_compose_object_encoding(struct resp_compose *c, const struct resp_run *run)
 {
 	if (!is_missing(c, run->responses))
-		resp_bulk_text(&c->out, encoding_of(run->responses->value, resp_type_of(run->responses)));
+		resp_bulk_text(&c->out, encoding_of(run->responses->value, resp_type_of(run->responses),
+		    tree_is_head(run->responses->client_flags, run->responses->value)));
 }
 
 void

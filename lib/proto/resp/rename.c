@@ -17,10 +17,14 @@
  * releases take it for a plain guard.
  * Rejected: deleting first. The value would be lost if the node ended between the two steps. A loser would also be
  * answered before the destination is stored, and its next write to that key would be overwritten.
+ * A large collection keeps its pages within a slot. Into another slot it travels as a flat value (proto/flat.h). One
+ * that is too large for that can only go where one writer has both slots.
  * A read is not replicated. So if it finds no item, a guard confirms the miss, which removes the key on replicas too.
  */
+#include "proto/flat.h"
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate.h"
+#include "ring/slot.h"
 
 enum { READING, CLAIMING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
 enum { TRIES_MAX = 8, GUARDED_REQUESTS = 3 };
@@ -77,11 +81,21 @@ ask_set(struct resp_parse *p, const struct resp_piece *piece)
 }
 
 static void
+ask_item(struct resp_parse *p, struct view key)
+{
+	struct request *request = resp_key_request(p, OP_GET, key);
+
+	request->flags = REQUEST_NO_BUMP;
+	if (slot_of_key(p->args.at[1]) != slot_of_key(p->args.at[2]))
+		request_want_flat(request, FLAT_OR_HEAD);
+}
+
+static void
 ask_read(struct resp_parse *p, const struct resp_memory *memory)
 {
-	resp_key_request(p, OP_GET, p->args.at[1])->flags = REQUEST_NO_BUMP;
+	ask_item(p, p->args.at[1]);
 	if (memory->rename.stored_version == 0 && !resp_has_one_owner(span_of(p)))
-		resp_key_request(p, OP_GET, p->args.at[2])->flags = REQUEST_NO_BUMP;
+		ask_item(p, p->args.at[2]);
 }
 
 static void
@@ -221,6 +235,13 @@ read_again(struct resp_compose *c)
 		fail_rename(c, RESP_REPLY_KEEPS_CHANGING);
 }
 
+static bool
+has_head(const struct response *response)
+{
+	return response->status == OP_STATUS_OK && tree_is_head(response->client_flags, response->value);
+}
+
+/* A head cannot be put back, because its pages are swept away meanwhile. */
 static void
 on_destination_read(struct resp_compose *c, const struct response *response)
 {
@@ -231,7 +252,7 @@ on_destination_read(struct resp_compose *c, const struct response *response)
 	memory->replaced.len = 0;
 	if (error != RESP_REPLY_COUNT)
 		fail_rename(c, error);
-	else if (memory->ends < CONDITIONAL_TRIES_MAX && !keep_item(c, &memory->replaced, response))
+	else if (memory->ends < CONDITIONAL_TRIES_MAX && !has_head(response) && !keep_item(c, &memory->replaced, response))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 }
 
@@ -246,6 +267,8 @@ on_read(struct resp_compose *c, const struct resp_run *run)
 		memory->phase = CONFIRMING_MISS;
 	else if (view_equal(args.at[1], args.at[2]))
 		end_with_reply(c, RESP_REPLY_OK);
+	else if (has_head(run->responses) && (run->requests->flags & REQUEST_FLAT) && !c->reply->facts->one_writer)
+		fail_rename(c, RESP_REPLY_RENAME_TOO_LARGE);
 	else if (!keep_item(c, &memory->made, run->responses))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 	else if (run->count > 1)

@@ -7,7 +7,9 @@
 #include "serve/handler/run.h"
 #include "serve/level.h"
 #include "serve/list.h"
+#include "serve/paged/read.h"
 #include "serve/write.h"
+#include "serve/write_hash.h"
 #include "store/departures.h"
 
 enum {
@@ -26,6 +28,38 @@ attempt_status_of(enum write_set_state state)
 		[WRITE_SET_FULL] = OP_STATUS_OUT_OF_MEMORY };
 
 	return statuses[state];
+}
+
+/* --- the workspace ---------------------------------------------------------------------------- */
+
+struct workspace
+attempt_workspace(struct attempt *attempt)
+{
+	return storage_workspace(&attempt->storage,
+	    writer_of(attempt->workspace + attempt->kept, WORKSPACE_SIZE - attempt->kept), &attempt->work_left);
+}
+
+struct view
+attempt_keep(struct attempt *attempt, struct view value)
+{
+	uint8_t *kept = attempt->workspace + attempt->kept;
+
+	CHECK(value.len <= VALUE_LEN_MAX && attempt->kept + value.len <= WORKSPACE_SIZE);
+	if (value.len > 0)
+		memmove(kept, value.data, value.len);
+	attempt->kept += (value.len + 7) & ~7u;
+	return attempt->flat = view_of(kept, value.len);
+}
+
+/* Only a forged head can be damaged, so that is as good as gone too. */
+bool
+attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response)
+{
+	if (space->fault == FAULT_NONE)
+		return true;
+	attempt->lacks_page |= space->fault == FAULT_MISSING || space->fault == FAULT_DAMAGED;
+	respond(response, space->fault == FAULT_TOO_LARGE ? OP_STATUS_TOO_LARGE : OP_STATUS_OVER_LIMIT);
+	return false;
 }
 
 /* --- one request ------------------------------------------------------------------------------ */
@@ -55,6 +89,8 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 			return;
 	}
 	read_other(&attempt->tally, now, request, item, response);
+	if ((request->flags & REQUEST_FLAT) && response->value.len > 0 && item_is_head(item))
+		paged_read(attempt, request, response);
 	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
 	if (item || !attempt->acts_on_misses || !serve->commit_wait)
 		return;
@@ -87,7 +123,9 @@ execute_write(struct attempt *attempt, const struct request *delegated, const st
 	if (attempt->work_left < 0)
 		return;
 	serve->config.counters = attempt->counters;
-	if (serve->commit_wait && delegated->op == OP_COMMAND)
+	if (request == delegated) /* its caller reports the events, and replicates a miss */
+		write_hash(serve, attempt->nested.now, request, response);
+	else if (serve->commit_wait && delegated->op == OP_COMMAND)
 		write_execute_staged(serve, attempt->nested.now, request, response);
 	else
 		write_execute(serve, attempt->nested.now, request, response);
@@ -128,6 +166,8 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 		execute_listing(attempt, request, response);
 	else
 		execute_write(attempt, delegated, request, response);
+	if (attempt->lacks_page)
+		return OP_STATUS_BUSY;
 	if (attempt->work_left < 0)
 		return OP_STATUS_OVER_LIMIT;
 	if (usage->state != WRITE_SET_OK)
@@ -218,6 +258,7 @@ compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t fr
 	if (replies->len > 0)
 		outq_read(replies, 0, to, replies->len);
 	outq_clear(&attempt->blocks, replies);
+	attempt->kept = 0;
 	write_set_free_replaced(attempt->writes);
 	return true;
 }
@@ -239,7 +280,7 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 				respond(&nested->responses[end++], response->status);
 		CHECK(end <= nested->count);
 		if (end < nested->count &&
-		    (usage->replaced_bytes <= REPLACED_BYTES_MAX || !resp_nested_is_boundary(nested, end)))
+		    (usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX || !resp_nested_is_boundary(nested, end)))
 			continue;
 		if (!compose_replies(attempt, nested, composed, end, out))
 			return OP_STATUS_OVER_LIMIT;
@@ -278,19 +319,37 @@ add_messages(struct attempt *attempt)
 	return OP_STATUS_OVER_LIMIT;
 }
 
+static void
+begin(struct attempt *attempt, const struct now *now, const struct request *delegated)
+{
+	attempt->delegated = delegated;
+	attempt->nested.now = now;
+	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	attempt->scripts = attempt->kept = 0;
+	attempt->lacks_page = false;
+	attempt->flat = view_of(NULL, 0);
+	attempt->tally = (struct read_tally){ 0 };
+	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
+	storage_begin(&attempt->storage, attempt->serve, now);
+}
+
+enum op_status
+attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
+    struct response *response)
+{
+	begin(attempt, now, request);
+	return execute_request(attempt, request, request, response);
+}
+
 enum op_status
 attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated)
 {
 	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
-	attempt->delegated = delegated;
-	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	begin(attempt, now, delegated);
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
-	attempt->scripts = 0;
-	attempt->tally = (struct read_tally){ 0 };
-	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
 	resp_nested_open(nested, now, delegated);
 	status = delegated->value.len > delegated->offset ? check_watched(attempt, delegated) : OP_STATUS_OK;
 	if (status == OP_STATUS_OK)
@@ -308,6 +367,6 @@ attempt_count(const struct attempt *attempt)
 	read_count(counters, &attempt->tally);
 	for (uint32_t counter = COUNTED_FIRST; counter < COUNTED_END; counter++)
 		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
-	counter_add(counters, COUNTER_DELEGATED_RUN, 1);
+	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->delegated->op));
 	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);
 }

@@ -9,10 +9,13 @@
 
 #include "proto/resp/delegate.h"
 #include "proto/resp/nested.h"
+#include "serve/paged/storage.h"
 #include "serve/read.h"
 #include "store/write_set.h"
 
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32 };
+/* Any command on a flat collection needs less. */
+enum { WORKSPACE_SIZE = 16 << 20 };
 
 /* Each worker has one. */
 struct attempt {
@@ -24,14 +27,18 @@ struct attempt {
 	struct item *lent[LENT_REPLIES_MAX]; /* replies of earlier attempts; further ones are retired */
 	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES } wait;
 	uint64_t work;          /* that it has done */
+	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
+	bool is_running;
 	/* results */
+	bool lacks_page;        /* it has ended for that reason (serve/paged/storage.h) */
 	bool read_staged;       /* it may have seen an uncommitted write */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply` */
+	struct view flat;       /* the last value that attempt_keep() has kept */
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
 	struct writer collected;
 	struct read_tally tally;
@@ -41,7 +48,9 @@ struct attempt {
 	/* scripts and handlers */
 	uint64_t seed;
 	bool acts_on_misses; /* the script or handler that reads may write */
-	uint8_t *workspace;  /* of handlers */
+	uint8_t *workspace;  /* of handlers and large collections */
+	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
+	struct storage storage;
 	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
@@ -55,10 +64,19 @@ attempt_reply(const struct attempt *attempt)
 
 /* Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
 enum op_status attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated) ON_WORKER;
+/* The same for one request of serve/paged/request.h, which gets its own response. */
+enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
+    struct response *response) ON_WORKER;
 /* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
 enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
 /* Executes one request of a handler. Returns OK, or the reason to abort. */
 enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
+/* The workspace behind what is kept. */
+struct workspace attempt_workspace(struct attempt *attempt);
+/* Moves a value from there to what is kept. */
+struct view attempt_keep(struct attempt *attempt, struct view value);
+/* Whether a request's workspace has no fault. Otherwise the response has an error, and the attempt ends if it must. */
+bool attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response);
 /* Another random number for each script or handler. */
 uint64_t attempt_draw_seed(struct attempt *attempt);
 /* Adds an attempt that was not aborted to the worker's counters. */

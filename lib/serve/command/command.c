@@ -5,7 +5,6 @@
 #include "base/mutation.h"
 #include "script/script.h"
 #include "serve/command/attempt.h"
-#include "serve/handler/run.h"
 #include "serve/owner.h"
 #include "serve/room.h"
 
@@ -13,6 +12,7 @@ enum {
 	BLOCKS_BYTES = 4 * BLOCK_MAX, /* a pass's replies and keys, and the value that RENAME moves */
 	SHORT_REPLY_LEN = 1024,       /* needs no item, and so no room in the shard */
 	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
+	DEBT_MAX = 8 * WORK_SLICE,       /* with more, a heavy read that cannot wait is refused */
 };
 
 bool
@@ -26,7 +26,7 @@ command_init(struct serve *serve)
 	attempt->writes = write_set_create();
 	attempt->out.at = attempt->reply = malloc(VALUE_LEN_MAX);
 	attempt->messages = malloc(VALUE_LEN_MAX);
-	attempt->workspace = malloc(HANDLER_MEMORY);
+	attempt->workspace = malloc(WORKSPACE_SIZE);
 	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
 	serve->replies = replies_create();
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
@@ -130,12 +130,19 @@ margin_for(uint64_t bytes)
 	return bytes < ROOM_PLENTY ? bytes : ROOM_PLENTY;
 }
 
+/* What must outlast the attempt: the replies of commands, or the value of a read that is in no item. */
+static struct view
+reply_of(const struct attempt *attempt)
+{
+	return op_is_delegated(attempt->delegated->op) ? attempt_reply(attempt) : attempt->flat;
+}
+
 static ON_WORKER enum op_status
 prepare(struct attempt *attempt, const struct now *now)
 {
 	const struct serve *serve = attempt->serve;
 	enum op_status status = attempt_status_of(write_set_prepare(attempt->writes, now));
-	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt_reply(attempt).len;
+	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + reply_of(attempt).len;
 
 	if (status == OP_STATUS_OK && attempt->may_wait && bytes > WORK_LIGHT &&
 	    shard_room(serve->shard) < serve->room_kept + margin_for(bytes))
@@ -148,7 +155,7 @@ static ON_WORKER enum op_status
 commit(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	struct view reply = attempt_reply(attempt);
+	struct view reply = reply_of(attempt);
 	bool is_kept = (request->flags & REQUEST_ONCE) && reply.len > 0 && reply.len <= REPLY_LEN_MAX;
 	enum op_status status = prepare(attempt, now);
 	struct item *for_replicas = NULL;
@@ -156,7 +163,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 	if (status == OP_STATUS_OK && is_kept && serve->copied && !MUTATED(&serve->config, REPLIES_NOT_REPLICATED)) {
 		for_replicas = reply_in_item(serve, now, request->key, reply, response);
 		status = for_replicas ? OP_STATUS_OK : OP_STATUS_OUT_OF_MEMORY;
-	} else if (status == OP_STATUS_OK) {
+	} else if (status == OP_STATUS_OK && reply.data) {
 		status = place_reply(serve, now, request->key, reply, response);
 	}
 	if (status != OP_STATUS_OK)
@@ -189,6 +196,8 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;
 	if (attempt->wait != WAIT_NONE)
 		return OP_STATUS_BUSY;
+	if (lacks_room && request->op == OP_GET)
+		return OP_STATUS_BUSY;
 	if (lacks_room && request->op == OP_QUERY) /* plain reads need none */
 		status = OP_STATUS_OVER_LIMIT;
 	if (status == OP_STATUS_OVER_LIMIT || status == OP_STATUS_OUT_OF_MEMORY)
@@ -210,35 +219,32 @@ respond_abort(struct serve *serve, const struct request *request, enum op_status
 		response->number = attempt->limit != STEP_WITHIN_LIMITS ? attempt->limit : STEP_LIMIT_WRITES;
 }
 
+/* The size of an ordinary request bounds its work. */
 static int64_t
-work_limit(const struct serve *serve)
+work_limit(const struct serve *serve, const struct request *request)
 {
+	if (!op_is_delegated(request->op))
+		return INT64_MAX;
 	if (serve->config.resp_work_limit_ns != 0)
 		return (int64_t)serve->config.resp_work_limit_ns;
 	return (int64_t)((serve->config.ring ? COMMAND_WORK_CLUSTER_MS : COMMAND_WORK_ALONE_MS) * NS_PER_MS);
 }
 
-void
-command_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+/* Returns OK if the attempt is committed, or else the reason why it was aborted. */
+static ON_WORKER enum op_status
+try_once(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	const int64_t allowed = attempt->has_turn ? work_limit(serve) : WORK_LIGHT;
 	enum op_status status;
 
-	attempt->limit = STEP_WITHIN_LIMITS;
-	/* The number of keys alone may show that an attempt would be wasted. */
-	attempt->work_left = allowed - (int64_t)request->length * WORK_PER_REQUEST;
-	if (attempt->work_left < 0 ||
-	    (MUTATED(&serve->config, LONG_EXEC_IN_PASSES) && request->length > FRAME_OPS_MAX)) {
-		respond_abort(serve, request, OP_STATUS_OVER_LIMIT, response);
-		return;
-	}
-	attempt->work_left = allowed;
 	write_set_open(attempt->writes, serve->shard, now, request->slot);
+	attempt->is_running = true;
 	if (serve->keyspace.flags != 0)
 		keyspace_begin_step(serve);
-	status = attempt_run(attempt, now, request);
-	respond(response, status);
+	if (op_is_delegated(request->op))
+		respond(response, status = attempt_run(attempt, now, request));
+	else
+		status = attempt_run_one(attempt, now, request, response);
 	/* A watched key that is missing here is removed on replicas too (write_replicate_miss). */
 	if (status == OP_STATUS_OK || status == OP_STATUS_CHANGED)
 		status = commit(serve, now, request, response);
@@ -247,11 +253,38 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	} else {
 		if (MUTATED(&serve->config, ABORT_KEEPS_WRITES) && prepare(attempt, now) == OP_STATUS_OK)
 			write_set_commit(attempt->writes, now);
+		attempt->wanted = write_set_usage(attempt->writes)->peak_bytes + reply_of(attempt).len;
 		write_set_abort(attempt->writes);
-		respond_abort(serve, request, status, response);
 	}
+	attempt->is_running = false;
 	if (serve->keyspace.flags != 0)
 		keyspace_end_step(serve, status == OP_STATUS_OK);
+	return status;
+}
+
+void
+command_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	struct attempt *attempt = serve->attempt;
+	const int64_t allowed = attempt->has_turn ? work_limit(serve, request) : WORK_LIGHT;
+	const uint32_t keys = op_is_delegated(request->op) ? request->length : 0;
+	enum op_status status;
+
+	attempt->limit = STEP_WITHIN_LIMITS;
+	/* The number of keys alone may show that an attempt would be wasted. */
+	attempt->work_left = allowed - (int64_t)keys * WORK_PER_REQUEST;
+	if (attempt->work_left < 0 || (MUTATED(&serve->config, LONG_EXEC_IN_PASSES) && keys > FRAME_OPS_MAX)) {
+		respond_abort(serve, request, OP_STATUS_OVER_LIMIT, response);
+		return;
+	}
+	attempt->work_left = allowed;
+	do
+		status = try_once(serve, now, request, response);
+	while (attempt->lacks_page && storage_evict_missing(&attempt->storage));
+	if (attempt->lacks_page)
+		respond(response, request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
+	else if (status != OP_STATUS_OK)
+		respond_abort(serve, request, status, response);
 	attempt->work = (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
 	budget_charge_reply(serve, attempt->work);
 }
@@ -262,9 +295,25 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 static uint64_t
 room_for_next(const struct attempt *attempt)
 {
-	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + attempt_reply(attempt).len;
+	return attempt->wanted + attempt->wanted / 4 + margin_for(attempt->wanted);
+}
 
-	return bytes + bytes / 4 + margin_for(bytes);
+/* Returns false if the request should not even be tried in this round. */
+static ON_WORKER bool
+admit(struct serve *serve, const struct now *now, struct mail *mail, const struct command_turn *turn, bool is_query)
+{
+	struct attempt *attempt = serve->attempt;
+
+	if (turn->must_run) {
+		attempt->may_wait = false;
+		attempt->has_turn = !is_query || serve->budget.debt < DEBT_MAX;
+		return true;
+	}
+	attempt->may_wait = !mail || mail->room_since_ns == 0 || room_waits(now, mail);
+	attempt->has_turn = (turn->granted && turn->work <= WORK_LIGHT) ||
+	    (is_query ? budget_reply_limit(serve) : budget_write_limit(serve)) > WORK_LIGHT;
+	return turn->work < (turn->granted ? WORK_SLICE : FRAME_WORK_MAX) &&
+	    !(mail && mail->room_wanted > 0 && attempt->may_wait && !room_has(serve, now, mail->room_wanted));
 }
 
 bool
@@ -273,25 +322,20 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 {
 	struct attempt *attempt = serve->attempt;
 	struct mail *mail = frame->datagram->mail;
-	bool is_query = request->op == OP_QUERY;
+	bool is_query = !op_is_write(request->op);
 
-	attempt->may_wait = !mail || mail->room_since_ns == 0 || room_waits(now, mail);
-	attempt->has_turn = (turn->granted && turn->work <= WORK_LIGHT) ||
-	    (is_query ? budget_reply_limit(serve) : budget_write_limit(serve)) > WORK_LIGHT;
 	attempt->work = 0;
 	attempt->wait = WAIT_NONE;
 	attempt->read_staged = false;
 	respond(response, OP_STATUS_BUSY);
-	if (turn->work >= (turn->granted ? WORK_SLICE : FRAME_WORK_MAX))
-		return false;
-	if (mail && mail->room_wanted > 0 && attempt->may_wait && !room_has(serve, now, mail->room_wanted))
+	if (!admit(serve, now, mail, turn, is_query))
 		return false;
 	if (is_query)
 		command_execute(serve, now, request, response);
 	else
 		owner_execute(serve, now, frame, request, response);
 	turn->work += attempt->work;
-	if (attempt->wait == WAIT_NONE) {
+	if (attempt->wait == WAIT_NONE || turn->must_run) {
 		frame->uncommitted |= is_query ? attempt->read_staged : owner_tells_of_key(response);
 		return true;
 	}

@@ -6,6 +6,7 @@
  *   resulting items as one group, never the commands.
  * Waiting: an attempt is never suspended. If it lacks memory (serve/room.h), or is heavy while others have the turn
  *   (serve/budget.h), it aborts, and the request runs again from its beginning in a later round.
+ * Large collections: ordinary requests that need pages (serve/paged/request.h) are attempts too, without a work limit.
  * Retries: OP_COMMAND is numbered like any write (serve/once.h), and replies.h keeps its reply.
  * Threads: the owner. Memory: a long reply is an item that is in no table, so that it can be pinned like a value.
  * Bounds: those of the write set and of the reply, and serve_config.resp_work_limit_ns. Beyond them: OVER_LIMIT.
@@ -28,6 +29,7 @@ void command_tick(struct serve *serve) ON_WORKER;
 struct command_turn {
 	const struct frame *frame;
 	bool granted;  /* it has just left the budget's queue */
+	bool must_run; /* the request at hand cannot wait for a later round */
 	uint64_t work; /* of its requests so far */
 };
 
@@ -35,7 +37,7 @@ struct command_turn {
 bool command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response) ON_WORKER;
 
-/* For owner_execute(), which command_run() calls: one attempt. */
+/* For owner_execute(), which command_run() calls: one attempt, and another for each key that lacks a page. */
 void command_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 /* Adds the reply to a retry's response. Returns false if it is not kept any more. */

@@ -96,7 +96,9 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 		return false;
 	request->verb = (uint16_t)call->verb;
 	keyspace->named = event;
+	call->attempt->kept = (uint32_t)(call->space.region.at - call->attempt->workspace);
 	call->status = attempt_request(call->attempt, request, response);
+	call->attempt->kept = 0;
 	keyspace->named = KEY_EVENT_NONE;
 	if (call->status != OP_STATUS_OK)
 		workspace_fail(&call->space, FAULT_CALLER);
@@ -104,16 +106,27 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 }
 
 struct found
-call_find(struct call *call, uint32_t arg)
+call_find_in(struct call *call, uint8_t database, uint32_t arg)
 {
-	struct request request = { .op = OP_GET, .key = key_at(call, arg, call->database) };
+	struct request request = { .op = OP_GET, .key = key_at(call, arg, database) };
 	struct response response;
+	struct found found;
 
 	if (!execute(call, &request, KEY_EVENT_NONE, &response) || response.status == OP_STATUS_NOT_FOUND)
 		return (struct found){ .value = view_text("") };
 	CHECK(response.status == OP_STATUS_OK); /* a read that is refused aborts the step, and is no miss */
-	return (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
-		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value };
+	found = (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
+		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value,
+		.is_paged = tree_is_head(response.client_flags, response.value) };
+	if (found.is_paged)
+		found.head = storage_head(&call->space, request.key, response.value);
+	return call_has_failed(call) ? (struct found){ .value = view_text("") } : found;
+}
+
+struct found
+call_find(struct call *call, uint32_t arg)
+{
+	return call_find_in(call, call->database, arg);
 }
 
 struct found
@@ -142,6 +155,17 @@ call_write(struct call *call, uint32_t arg, struct request request)
 	return call_write_in(call, call->database, arg, request);
 }
 
+enum op_status
+call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged, struct request request)
+{
+	uint8_t head[TREE_HEAD_LEN];
+
+	if (call_has_failed(call))
+		return OP_STATUS_BAD_REQUEST;
+	request.value = storage_save(paged, key_at(call, arg, database), head);
+	return call_write_in(call, database, arg, request);
+}
+
 /* --- collections ------------------------------------------------------------------------------ */
 
 /* Without `key`, the collection is never stored. */
@@ -154,7 +178,9 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 		call->nothing = collection_open(&call->space, type, view_of(NULL, 0));
 		return &call->nothing;
 	}
-	opened->collection = collection_open(&call->space, type, found->value);
+	opened->collection = found->is_paged ? collection_open_paged(&call->space, type, &found->head) :
+	    collection_open(&call->space, type, found->value);
+	opened->collection.is_temporary = !key;
 	if (key) {
 		opened->key = *key;
 		opened->expiry_ms = found->expiry_ms;
@@ -231,14 +257,19 @@ call_store(struct call *call)
 		const enum keyspace_event event =
 		    opened->replaces && opened->collection.count == 0 ? KEY_EVENT_NONE : opened->event;
 		struct response response;
+		uint8_t head[TREE_HEAD_LEN];
 
-		if (!opened->collection.has_changed)
+		if (!opened->collection.has_changed || call_has_failed(call))
 			continue;
 		if (opened->collection.count > 0) {
 			request.op = OP_SET;
 			request.value = opened->collection.value;
 			request.client_flags = type_flags(opened->type);
 			request.expiry_ms = opened->expiry_ms;
+		}
+		if (opened->collection.paged) {
+			request.value = storage_save(opened->collection.paged, opened->key, head);
+			request.client_flags = type_head_flags(opened->type);
 		}
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
 		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {

@@ -87,9 +87,12 @@ struct found {
 	uint32_t client_flags;
 	uint64_t expiry_ms;
 	struct view value;
+	bool is_paged;         /* the value is a head, */
+	struct tree_head head; /* and this is in it */
 };
 
 struct found call_find(struct call *call, uint32_t arg) ON_WORKER;
+struct found call_find_in(struct call *call, uint8_t database, uint32_t arg) ON_WORKER;
 /* Fails if the key has another type. */
 struct found call_find_typed(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /*
@@ -98,6 +101,10 @@ struct found call_find_typed(struct call *call, uint32_t arg, enum value_type ty
  */
 enum op_status call_write(struct call *call, uint32_t arg, struct request request) ON_WORKER;
 enum op_status call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request request) ON_WORKER;
+
+/* Writes the pages of a new collection, and then its head as call_write_in() does. `request` lacks the value. */
+enum op_status call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged,
+    struct request request) ON_WORKER;
 
 /* These never return NULL. A missing key is an empty collection, and an empty collection is deleted. */
 struct collection *call_open(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;

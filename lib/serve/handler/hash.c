@@ -25,21 +25,35 @@ set_field(struct call *call, struct view name, struct view value)
 		return;
 	hash_put_string(hash_put_string(field, name), value);
 	if (len > VALUE_LEN_MAX ||
-	    call_write(call, 1, (struct request){ .op = OP_HSET, .value = view_of(field, len) }) == OP_STATUS_TOO_LARGE)
+	    call_write(call, 1, (struct request){ .op = OP_HSET, .value = view_of(field, len) }) != OP_STATUS_OK)
 		call_refuse(call, RESP_REPLY_HASH_TOO_LARGE);
+}
+
+static ON_WORKER bool
+find_field(struct call *call, struct view name, struct view *value)
+{
+	const struct found hash = call_find_typed(call, 1, TYPE_HASH);
+	struct paged *paged = hash.is_paged ? paged_open(&call->space, TYPE_HASH, &hash.head) : NULL;
+	struct paged_element field;
+
+	if (!paged)
+		return workspace_charge(&call->space, hash.value.len) && hash_find(hash.value, name, value);
+	if (!paged_find(paged, name, &field))
+		return false;
+	*value = field.value;
+	return true;
 }
 
 void
 handle_hincrbyfloat(struct call *call)
 {
 	long double sum = parse_number(call, call->args[3], resp_reply_text(RESP_REPLY_NOT_FLOAT));
-	struct view hash, value;
+	struct view value;
 	char text[FLOAT_LEN_MAX];
 
 	if (isinf(sum))
 		call_fail(call, "-ERR value is NaN or Infinity");
-	hash = call_find_typed(call, 1, TYPE_HASH).value;
-	if (workspace_charge(&call->space, hash.len) && hash_find(hash, call->args[2], &value))
+	if (find_field(call, call->args[2], &value))
 		sum += parse_number(call, value, "-ERR hash value is not a float");
 	if (!isfinite(sum))
 		call_refuse(call, RESP_REPLY_NOT_FINITE);

@@ -87,10 +87,7 @@ handle_ltrim(struct call *call)
 	const uint32_t count = list->count;
 
 	list->has_changed = count > 0; /* in Redis, even a trim of nothing has an event, and fails a WATCH */
-	for (uint32_t rank = 0; rank < kept.left.from; rank++)
-		collection_remove_at(list, rank);
-	for (uint32_t rank = kept.left.to; rank < count; rank++)
-		collection_remove_at(list, rank);
+	collection_remove_ranges(list, (struct ranks){ 0, kept.left.from }, (struct ranks){ kept.left.to, count });
 	reply_ok(call);
 }
 

@@ -76,10 +76,13 @@ describe_fault(const struct call *call)
 {
 	switch (call->space.fault) {
 	case FAULT_MEMORY:
-		return "-ERR command needs more than 16 MiB of working memory; name fewer keys";
-	case FAULT_TOO_LARGE:
+		return "-ERR command needs more than 16 MiB of working memory; take fewer keys or elements at a time";
+	case FAULT_TOO_LONG:
 		return "-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for "
-		    "each element, and 44 in a sorted set; nothing was changed";
+		    "each element, and 44 in a sorted set, until all nodes are upgraded and cluster.min_feature_level "
+		    "is 8; nothing was changed";
+	case FAULT_TOO_LARGE:
+		return "-ERR a collection has at most 2147483647 elements of just under 1 MiB each; nothing was changed";
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a list, set or sorted set, but not "
 		    "its format; delete the key";
@@ -95,6 +98,11 @@ finish(struct call *call, struct writer *out)
 
 	if (call->status != OP_STATUS_OK)
 		return call->status;
+	call->attempt->lacks_page = call->space.fault == FAULT_MISSING;
+	if (call->attempt->lacks_page)
+		return OP_STATUS_BUSY;
+	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
+		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
 	if (call->space.fault == FAULT_WORK)
 		return OP_STATUS_OVER_LIMIT;
 	if (error) {
@@ -117,8 +125,7 @@ handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *
 	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
 		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
 		.event = events[request->verb], .database = resp_state(&nested->state)->database,
-		.space = { .region = writer_of(attempt->workspace, HANDLER_MEMORY), .work_left = &attempt->work_left,
-		    .seed = seed ^ attempt->delegated->digest } };
+		.space = attempt_workspace(attempt) };
 	struct resp_args args;
 	struct resp_hole hole;
 

@@ -1,15 +1,12 @@
 /*
  * run.h - runs a handler (call.h) within an attempt (serve/command/attempt.h).
  *
- * Threads: the owner. Memory: the attempt's workspace of HANDLER_MEMORY bytes, mapped on first use.
+ * Threads: the owner. Memory: the attempt's workspace.
  */
 #ifndef SERVE_HANDLER_RUN_H
 #define SERVE_HANDLER_RUN_H
 
 #include "serve/command/attempt.h"
-
-/* Any command on one key needs less. */
-enum { HANDLER_MEMORY = 16 << 20 };
 
 /* Runs the only request of a nested connection's pass, and writes its reply. Returns OK, or the reason to abort. */
 enum op_status handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;

@@ -1,7 +1,8 @@
-/* scan.c - SSCAN and ZSCAN. They return all matches in one call, as Redis does for small collections. */
+/* scan.c - SSCAN and ZSCAN. Of a flat collection they return all matches in one call, as Redis does. */
+#include "serve/decimal.h"
 #include "serve/handler/reply.h"
 
-enum { WORK_PER_MATCH_STEP = 4 };
+enum { WORK_PER_MATCH_STEP = 4, FOUND_MAX = PAGED_SCAN_LEN / 2 /* twice the shortest members */ };
 
 static bool
 matches(struct call *call, const struct resp_scan *scan, struct glob_effort *effort, struct view member)
@@ -16,6 +17,35 @@ matches(struct call *call, const struct resp_scan *scan, struct glob_effort *eff
 	return is_match;
 }
 
+struct matches {
+	struct element *elements;
+	uint32_t count;
+	uint64_t cursor;
+};
+
+static struct matches
+find_matches(struct call *call, struct collection *collection, const struct resp_scan *scan)
+{
+	const uint32_t most = collection->paged ? FOUND_MAX : collection->count;
+	struct matches found = { .elements = workspace_take(&call->space, most, sizeof *found.elements) };
+	struct collection_iterator all = collection_iterate_all(collection);
+	struct glob_effort effort = { 0 };
+	struct paged_element next;
+	struct paged_scan pages;
+
+	if (!collection->paged) {
+		while (found.elements && collection_next(&all, &found.elements[found.count]))
+			found.count += matches(call, scan, &effort, found.elements[found.count].member);
+		return found;
+	}
+	for (paged_scan(&pages, collection->paged, scan->cursor, (uint64_t)scan->count);
+	    found.elements && found.count < most && paged_scan_next(&pages, &next);)
+		if (matches(call, scan, &effort, next.element.member))
+			found.elements[found.count++] = next.element;
+	found.cursor = pages.cursor;
+	return found;
+}
+
 /* Redis checks the cursor first, then the key, and the options only if the key exists. */
 void
 handle_scan(struct call *call)
@@ -23,26 +53,22 @@ handle_scan(struct call *call)
 	const bool has_scores = call->verb == RESP_ZSCAN;
 	struct resp_scan scan;
 	enum resp_reply_code refusal = resp_scan_options(call->parsed, 2, &scan);
-	struct glob_effort effort = { 0 };
+	char cursor[DECIMAL_LEN_MAX];
 	struct collection *collection;
-	struct collection_iterator all;
-	struct element *found;
-	uint32_t count = 0;
+	struct matches found;
 
 	if (refusal == RESP_REPLY_BAD_CURSOR)
 		call_refuse(call, refusal);
 	collection = call_open(call, 1, has_scores ? TYPE_SORTED_SET : TYPE_SET);
 	if (collection->count > 0 && (refusal != RESP_REPLY_COMPOSED || scan.no_values))
 		call_refuse(call, scan.no_values ? RESP_REPLY_SYNTAX : refusal);
-	found = workspace_take(&call->space, collection->count, sizeof *found);
-	for (all = collection_iterate_all(collection); found && collection_next(&all, &found[count]);)
-		count += matches(call, &scan, &effort, found[count].member);
+	found = find_matches(call, collection, &scan);
 	reply_array(call, 2);
-	reply_bulk(call, view_text("0"));
-	reply_elements_head(call, count, has_scores ? FORM_FLAT : FORM_MEMBERS);
-	for (uint32_t i = 0; i < count && !call_has_failed(call); i++) {
-		reply_bulk(call, found[i].member);
+	reply_bulk(call, view_of(cursor, decimal_compose(found.cursor, cursor)));
+	reply_elements_head(call, found.count, has_scores ? FORM_FLAT : FORM_MEMBERS);
+	for (uint32_t i = 0; i < found.count && !call_has_failed(call); i++) {
+		reply_bulk(call, found.elements[i].member);
 		if (has_scores)
-			reply_score_text(call, found[i].score);
+			reply_score_text(call, found.elements[i].score);
 	}
 }

@@ -161,10 +161,8 @@ handle_zremrange(struct call *call)
 {
 	struct range range;
 	struct collection_iterator elements = open_range(call, 1, &range);
-	struct element element;
-	int64_t removed = 0;
+	const struct ranks ranks = elements.left;
 
-	while (collection_next(&elements, &element))
-		removed += collection_remove(elements.collection, element.member);
-	reply_integer(call, removed);
+	collection_remove_ranges(elements.collection, ranks, (struct ranks){ ranks.to, ranks.to });
+	reply_integer(call, ranks.to - ranks.from);
 }

@@ -1,0 +1,108 @@
+/*
+ * tree_format.h - the items of a large collection: one *head* under the client's key, and *pages* under reserved keys.
+ *
+ * Purpose: pages are ordinary items, so replication, takeover, resync and the log need no records of their own. This
+ *   file has what the store must know of them. collection/tree.h has the contents of a page.
+ * Formats, little-endian. Logs contain them, so they never change; a new format would get other flags.
+ *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
+ *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
+ *     Its client flags are those of the flat form (collection/type.h), with a '2' in place of the '1'.
+ * Threads: any. Memory: borrowed. Pure.
+ * Invariants: 1. Each update writes the head and the pages that it changes as one step. So a page is current or absent.
+ *   2. No client can name a page, but any protocol can store a value that looks like a head.
+ */
+#ifndef BASE_TREE_FORMAT_H
+#define BASE_TREE_FORMAT_H
+
+#include "base/database.h"
+
+#define TREE_MAGIC 0x455254f5u /* 0xf5, which no UTF-8 text has, and "TRE" */
+
+enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44 };
+
+/* What the keys of a collection's pages have in common. */
+struct tree_name {
+	uint64_t id;  /* random */
+	uint16_t tag; /* its two bytes are the hash tag of the pages: slot_tag() of the slot of the first key */
+	uint8_t database;
+};
+
+struct tree_head {
+	struct tree_name name;
+	uint64_t flat_len;  /* of the value that would hold all elements */
+	uint32_t count;     /* of elements; at least 1 */
+	uint32_t pages;
+	uint32_t last_page; /* the number that was given out last */
+	uint32_t roots[2];  /* page numbers; 0: the type has no such tree */
+};
+
+static inline bool
+key_is_page(struct view key)
+{
+	return key.len == PAGE_KEY_LEN && key_is_reserved(key) && key.data[DATABASE_PREFIX_LEN - 2] == PAGE_KIND;
+}
+
+static inline struct view
+page_key(uint8_t room[PAGE_KEY_LEN], const struct tree_name *name, uint32_t number)
+{
+	store_le64(room, DATABASE_MARK | (uint64_t)PAGE_KIND << 48 | (uint64_t)name->database << 56);
+	store_le16(room + PAGE_TAG_AT, name->tag);
+	store_le64(room + 10, name->id);
+	store_le32(room + 18, number);
+	return view_of(room, PAGE_KEY_LEN);
+}
+
+static inline struct tree_name
+page_key_tree(struct view key)
+{
+	return (struct tree_name){ load_le64(key.data + 10), load_le16(key.data + PAGE_TAG_AT), key_database(key) };
+}
+
+static inline uint32_t
+page_key_number(struct view key)
+{
+	return load_le32(key.data + 18);
+}
+
+/* "HSH2", "SET2", "ZST2" or "LST2". */
+static inline bool
+tree_has_flags(uint32_t flags)
+{
+	return __builtin_expect((flags & 0xff) == '2', 0) &&
+	    (flags == 0x48534832u || flags == 0x53455432u || flags == 0x5a535432u || flags == 0x4c535432u);
+}
+
+static inline bool
+tree_is_head(uint32_t client_flags, struct view value)
+{
+	return tree_has_flags(client_flags) && value.len == TREE_HEAD_LEN && load_le32(value.data) == TREE_MAGIC &&
+	    load_le32(value.data + 24) > 0;
+}
+
+/* `value` is a head, under a key of this database. */
+static inline struct tree_head
+tree_head_read(struct view value, uint8_t database)
+{
+	const uint8_t *at = value.data;
+
+	return (struct tree_head){ .name = { load_le64(at + 8), load_le16(at + 4), database },
+		.flat_len = load_le64(at + 16), .count = load_le32(at + 24), .pages = load_le32(at + 28),
+		.last_page = load_le32(at + 32), .roots = { load_le32(at + 36), load_le32(at + 40) } };
+}
+
+static inline struct view
+tree_head_write(uint8_t room[TREE_HEAD_LEN], const struct tree_head *head)
+{
+	store_le32(room, TREE_MAGIC);
+	store_le32(room + 4, head->name.tag);
+	store_le64(room + 8, head->name.id);
+	store_le64(room + 16, head->flat_len);
+	store_le32(room + 24, head->count);
+	store_le32(room + 28, head->pages);
+	store_le32(room + 32, head->last_page);
+	store_le32(room + 36, head->roots[0]);
+	store_le32(room + 40, head->roots[1]);
+	return view_of(room, TREE_HEAD_LEN);
+}
+
+#endif

@@ -1,0 +1,92 @@
+#include "collection/flatten.h"
+
+#include "collection/collection.h"
+#include "collection/merge.h"
+
+enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX, MEMBERS_MAX = VALUE_LEN_MAX / SET_MEMBER_OVERHEAD };
+
+bool
+flatten_fits(enum value_type type, const struct tree_head *head)
+{
+	return head->flat_len <= VALUE_LEN_MAX &&
+	    (type == TYPE_HASH || collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX);
+}
+
+/* Returns false if the next element would exceed *len_left. The walk stays in front of it then. */
+static bool
+take_next(struct paged_walk *walk, bool is_first, uint32_t *len_left, struct paged_element *element)
+{
+	uint32_t len;
+
+	if (!paged_next(walk, false, element)) {
+		workspace_fail(walk->paged->pages.space, FAULT_DAMAGED); /* the head has promised it */
+		return false;
+	}
+	len = paged_element_len(walk->paged->type, element);
+	if (len > *len_left && !is_first) {
+		paged_next(walk, true, element);
+		return false;
+	}
+	*len_left -= len < *len_left ? len : *len_left;
+	return true;
+}
+
+static struct view
+flatten_fields(struct paged_walk *walk, uint32_t *count, uint32_t len)
+{
+	struct workspace *space = walk->paged->pages.space;
+	uint8_t *value = workspace_take(space, VALUE_LEN_MAX + 2 * PAGE_SIZE_DEFAULT, 1), *at = value;
+	const uint32_t most = *count;
+	struct paged_element field;
+
+	for (*count = 0; value && *count < most && take_next(walk, *count == 0, &len, &field); ++*count) {
+		workspace_charge(space, WORK_PER_FIELD + (field.element.member.len + field.value.len) / 4);
+		at = hash_put_string(hash_put_string(at, field.element.member), field.value);
+	}
+	return view_of(value, space->fault == FAULT_NONE ? (uint32_t)(at - value) : 0);
+}
+
+static struct view
+flatten_members(struct paged_walk *walk, uint32_t *count, uint32_t len)
+{
+	const enum value_type type = walk->paged->type;
+	const uint32_t limit = type == TYPE_SORTED_SET ? ELEMENTS_MAX : MEMBERS_MAX;
+	const uint32_t most = *count < limit ? *count : limit;
+	struct workspace *space = walk->paged->pages.space;
+	const struct packed empty = packed_open(space, view_of(NULL, 0), type == TYPE_SORTED_SET);
+	uint64_t no_removals = 0;
+	struct changes changes = { .removals = &no_removals, .is_list = type == TYPE_LIST,
+		.additions = workspace_take(space, most, sizeof *changes.additions) };
+	struct paged_element next;
+
+	len -= PACKED_HEADER_LEN;
+	while (changes.additions && changes.addition_count < most &&
+	    take_next(walk, changes.addition_count == 0, &len, &next))
+		changes.additions[changes.addition_count++] = (struct addition){ next.element, 0 };
+	*count = changes.addition_count;
+	return merge_packed(&empty, &changes);
+}
+
+struct view
+flatten_walk(struct paged_walk *walk, uint32_t *count, uint32_t len)
+{
+	const struct view value = (walk->paged->type == TYPE_HASH ? flatten_fields : flatten_members)(walk, count, len);
+
+	if (value.len > VALUE_LEN_MAX)
+		workspace_fail(walk->paged->pages.space, FAULT_DAMAGED);
+	return value.len > VALUE_LEN_MAX ? view_of(NULL, 0) : value;
+}
+
+struct view
+flatten_all(struct paged *paged)
+{
+	uint32_t count = paged_count(paged);
+	struct paged_walk walk;
+	struct view value;
+
+	paged_walk(&walk, paged, 0);
+	value = flatten_walk(&walk, &count, VALUE_LEN_MAX);
+	if (count != paged_count(paged))
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	return value;
+}

@@ -1,0 +1,166 @@
+#include "collection/node.h"
+
+#include "base/check.h"
+#include "collection/packed.h"
+
+bool
+node_is_sound(struct view page)
+{
+	const uint32_t count = node_count(page), least = node_level(page) > 0 ? 1 + NODE_CHILD_LEN : 1;
+	const uint8_t *ends = page.data + NODE_HEADER_LEN;
+	uint32_t faults = load_le32(ends) < least;
+
+	for (size_t i = 1; i < count; i++)
+		faults |= (load_le32(ends + 4 * i) < load_le32(ends + 4 * (i - 1))) |
+		    (load_le32(ends + 4 * i) - load_le32(ends + 4 * (i - 1)) < least);
+	return faults == 0 && node_start(page, count) == page.len - NODE_HEADER_LEN - 4 * count &&
+	    load_le16(page.data + 2) <= (node_level(page) > 0 ? count : 0) &&
+	    (node_level(page) == 0 || count < UINT16_MAX / 2);
+}
+
+static inline int
+compare_key(struct view stored, const struct node_key *key, uint32_t first_word)
+{
+	const uint32_t len = stored.len < key->front.len ? stored.len : key->front.len;
+	int order;
+
+	if (len >= 4 && load_be32(stored.data) != first_word)
+		return load_be32(stored.data) < first_word ? -1 : 1;
+	order = packed_byte_order(view_of(stored.data, len), key->front);
+	return order != 0 ? order : packed_byte_order(view_after(stored, len), key->rest);
+}
+
+uint32_t
+node_search(struct view page, uint32_t from, const struct node_key *key, bool *is_equal)
+{
+	const uint32_t first_word = load_be32(key->front.data);
+	uint32_t end = node_count(page);
+
+	*is_equal = false;
+	while (from < end) {
+		const uint32_t middle = (from + end) / 2;
+		const int order = compare_key(node_entry(page, middle).key, key, first_word);
+
+		if (order == 0) {
+			*is_equal = true;
+			return middle;
+		}
+		if (order < 0)
+			from = middle + 1;
+		else
+			end = middle;
+	}
+	return from;
+}
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+void
+node_begin(struct page_copy *page, uint32_t level)
+{
+	memset(page->bytes, 0, NODE_HEADER_LEN);
+	page->bytes[0] = (uint8_t)level;
+	page->len = NODE_HEADER_LEN;
+}
+
+static uint8_t *
+put_bytes(uint8_t *at, struct view bytes)
+{
+	if (bytes.len > 0)
+		memcpy(at, bytes.data, bytes.len);
+	return at + bytes.len;
+}
+
+void
+node_insert(struct page_copy *page, uint32_t index, const struct node_key *key, struct view value)
+{
+	const uint32_t count = node_count(node_of(page)), start = node_start(node_of(page), index);
+	const uint32_t len = node_entry_len(key, value) - 4;
+	uint8_t *ends = page->bytes + NODE_HEADER_LEN, *at = ends + 4 * count + start;
+
+	CHECK(index <= count && page->len + 4 + len <= page->size);
+	memmove(at + 4 + len, at, (size_t)(page->bytes + page->len - at));
+	memmove(ends + 4 * index + 4, ends + 4 * index, 4 * (count - index) + start);
+	store_le32(ends + 4 * index, start);
+	for (size_t i = index; i <= count; i++)
+		store_le32(ends + 4 * i, load_le32(ends + 4 * i) + len);
+	at += 4;
+	*at++ = value.len < NODE_LONG_VALUE ? (uint8_t)value.len : NODE_LONG_VALUE;
+	if (value.len >= NODE_LONG_VALUE) {
+		store_le32(at, value.len);
+		at += 4;
+	}
+	put_bytes(put_bytes(put_bytes(at, key->front), key->rest), value);
+	store_le32(page->bytes + 4, count + 1);
+	page->len += 4 + len;
+}
+
+void
+node_remove(struct page_copy *page, uint32_t index)
+{
+	const uint32_t count = node_count(node_of(page)), start = node_start(node_of(page), index);
+	const uint32_t len = node_start(node_of(page), index + 1) - start;
+	uint8_t *ends = page->bytes + NODE_HEADER_LEN, *at = ends + 4 * count + start;
+
+	CHECK(index < count);
+	memmove(ends + 4 * index, ends + 4 * index + 4, 4 * (count - index - 1) + start);
+	memmove(at - 4, at + len, (size_t)(page->bytes + page->len - at) - len);
+	for (size_t i = index; i + 1 < count; i++)
+		store_le32(ends + 4 * i, load_le32(ends + 4 * i) - len);
+	store_le32(page->bytes + 4, count - 1);
+	page->len -= 4 + len;
+}
+
+void
+node_cut(struct page_copy *page, uint32_t index, struct page_copy *right)
+{
+	const struct view all = node_of(page);
+	const uint32_t count = node_count(all), moved = count - index, start = node_start(all, index);
+	const uint32_t len = node_start(all, count) - start;
+	uint8_t *ends = page->bytes + NODE_HEADER_LEN;
+
+	CHECK(index > 0 && index < count && right->len + 4 * moved + len <= right->size);
+	for (uint32_t i = 0; i < moved; i++)
+		store_le32(right->bytes + NODE_HEADER_LEN + 4 * i, node_start(all, index + i + 1) - start);
+	memcpy(right->bytes + NODE_HEADER_LEN + 4 * moved, ends + 4 * count + start, len);
+	store_le32(right->bytes + 4, moved);
+	right->len += 4 * moved + len;
+	memmove(ends + 4 * index, ends + 4 * count, start);
+	store_le32(page->bytes + 4, index);
+	page->len -= 4 * moved + len;
+}
+
+/* --- children --------------------------------------------------------------------------------- */
+
+static uint8_t *
+child_value(const struct page_copy *page, uint32_t index)
+{
+	const struct view all = node_of(page);
+
+	return page->bytes + NODE_HEADER_LEN + 4 * node_count(all) + node_start(all, index + 1) - NODE_CHILD_LEN;
+}
+
+void
+node_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below)
+{
+	store_le32(child_value(page, index), child);
+	store_le32(child_value(page, index) + 4, below);
+}
+
+void
+node_settle(struct page_copy *page, uint32_t total)
+{
+	const uint32_t implicit = load_le16(page->bytes + 2);
+
+	if (implicit != 0)
+		store_le32(child_value(page, implicit - 1) + 4, total - load_le32(page->bytes + 8));
+	store_le16(page->bytes + 2, 0);
+}
+
+void
+node_make_implicit(struct page_copy *page, uint32_t index, uint32_t total)
+{
+	node_settle(page, total);
+	store_le32(page->bytes + 8, total - node_below(node_of(page), index, total));
+	store_le16(page->bytes + 2, (uint16_t)(index + 1));
+}

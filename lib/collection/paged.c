@@ -1,0 +1,390 @@
+#include "collection/paged.h"
+
+#include <xxhash.h>
+
+#include "base/check.h"
+#include "base/prng.h"
+
+enum {
+	DIGEST_LEN = 4, SCORE_LEN = 8,
+	WORK_PER_STEP = 16,
+	SAMPLE_WINDOW = 64,
+	/* in pages */
+	FLAT_PAGES = 4,
+	ORDERED_PAGES = 18,
+	/* Up to these counts, Redis keeps the fields of a hash in their order, and sorts a set of integers. */
+	ORDERED_FIELDS = 128, ORDERED_MEMBERS = 512,
+};
+
+/* --- when ------------------------------------------------------------------------------------- */
+
+uint32_t
+paged_len_min(const struct page_source *source)
+{
+	return source->page_size < PAGE_SIZE_ORDINARY ? 0 : FLAT_PAGES * source->page_size;
+}
+
+/*
+ * Programs come to rely on the order of small collections, so those stay flat longer. So does a hash of a few large
+ * fields that are written together. A collection that shrinks stays flat, because a full node must accept a pop.
+ */
+bool
+paged_is_due(const struct page_source *source, enum value_type type, uint32_t count, uint64_t len, uint64_t written,
+    uint64_t old_len)
+{
+	const uint32_t ordered = type == TYPE_HASH ? ORDERED_FIELDS : type == TYPE_SET ? ORDERED_MEMBERS : 0;
+
+	if (!source->may_store || len <= paged_len_min(source) || len < old_len || count == 0)
+		return false;
+	return source->page_size < PAGE_SIZE_ORDINARY || len > VALUE_LEN_MAX || count > ordered ||
+	    len > written + ORDERED_PAGES * source->page_size;
+}
+
+/* --- opening ---------------------------------------------------------------------------------- */
+
+static struct paged *
+open_head(struct workspace *space, enum value_type type, const struct tree_head *head, bool is_stored)
+{
+	struct paged *paged = workspace_take(space, 1, sizeof *paged);
+
+	if (!paged)
+		return NULL;
+	paged->type = type;
+	pages_open(&paged->pages, space, head, is_stored);
+	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], head->count, false };
+	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, true };
+	return paged;
+}
+
+struct paged *
+paged_open(struct workspace *space, enum value_type type, const struct tree_head *head)
+{
+	if (head->count > PAGED_COUNT_MAX)
+		workspace_fail(space, FAULT_DAMAGED);
+	return open_head(space, type, head, true);
+}
+
+struct paged *
+paged_create(struct workspace *space, enum value_type type, struct view flat)
+{
+	const struct tree_head head = { .name.id = space->seed_of_ids = prng_first(space->seed_of_ids + 1),
+		.flat_len = type == TYPE_HASH ? 0 : PACKED_HEADER_LEN };
+	const struct packed packed = packed_open(space, type == TYPE_HASH ? view_of(NULL, 0) : flat,
+	    type == TYPE_SORTED_SET);
+	struct paged *paged = open_head(space, type, &head, false);
+	struct paged_element field = { 0 };
+
+	while (type == TYPE_HASH && space->fault == FAULT_NONE && hash_next(&flat, &field.element.member, &field.value))
+		paged_put(paged, &field);
+	for (uint32_t rank = 0; rank < packed.count && space->fault == FAULT_NONE; rank++)
+		if (type == TYPE_LIST)
+			paged_insert_at(paged, rank, packed_at(&packed, rank).member);
+		else
+			paged_put(paged, &(struct paged_element){ .element = packed_at(&packed, rank) });
+	return space->fault == FAULT_NONE ? paged : NULL;
+}
+
+/* --- keys ------------------------------------------------------------------------------------- */
+
+static struct node_key
+digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
+{
+	store_be32(room, digest);
+	return (struct node_key){ view_of(room, DIGEST_LEN), member };
+}
+
+static struct node_key
+member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
+{
+	workspace_charge(paged->pages.space, member.len / 4);
+	return digest_key(room, (uint32_t)XXH3_64bits_withSeed(member.data, member.len, paged->pages.head.name.id),
+	    member);
+}
+
+/* The sum turns -0 into 0, because they are equal. */
+static uint64_t
+ordered_of(double score)
+{
+	uint64_t bits;
+
+	score += 0.0;
+	memcpy(&bits, &score, sizeof bits);
+	return bits >> 63 ? ~bits : bits | 1ull << 63;
+}
+
+static struct node_key
+score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
+{
+	store_be64(room, ordered);
+	return (struct node_key){ view_of(room, SCORE_LEN), member };
+}
+
+/* Returns false, with a fault, if the entry does not suit its tree. */
+static bool
+read_entry(const struct paged *paged, const struct tree *tree, struct node_entry entry, struct paged_element *read)
+{
+	const bool is_scored = paged->type == TYPE_SORTED_SET;
+	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
+	uint64_t bits;
+
+	if (entry.key.len < front_len || (is_scored && tree == &paged->by_member && entry.value.len != SCORE_LEN)) {
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+		return false;
+	}
+	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, 1 },
+		entry.value };
+	if (!is_scored)
+		return true;
+	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
+	if (tree == &paged->by_rank)
+		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
+	memcpy(&read->element.score, &bits, sizeof bits);
+	if (read->element.score != read->element.score)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	return paged->pages.space->fault == FAULT_NONE;
+}
+
+/* --- by member -------------------------------------------------------------------------------- */
+
+uint32_t
+paged_element_len(enum value_type type, const struct paged_element *element)
+{
+	if (type == TYPE_HASH)
+		return hash_string_size(element->element.member) + hash_string_size(element->value);
+	return (uint32_t)packed_tables_end(1, type == TYPE_SORTED_SET) - PACKED_HEADER_LEN +
+	    element->element.member.len;
+}
+
+/* An element is added, with `sign` 1, or removed, with -1. Each must fit into a flat value and a reply by itself. */
+static void
+count_element(struct paged *paged, const struct paged_element *element, int sign)
+{
+	struct tree_head *head = &paged->pages.head;
+	const uint32_t len = paged_element_len(paged->type, element);
+
+	head->count += (uint32_t)sign;
+	head->flat_len += (uint64_t)((int64_t)sign * len);
+	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > VALUE_LEN_MAX - PACKED_HEADER_LEN))
+		workspace_fail(paged->pages.space, sign > 0 ? FAULT_TOO_LARGE : FAULT_DAMAGED);
+}
+
+bool
+paged_find(struct paged *paged, struct view member, struct paged_element *found)
+{
+	uint8_t room[DIGEST_LEN];
+	const struct node_key key = member_key(room, paged, member);
+	struct tree_place place;
+
+	return tree_seek(&place, &paged->by_member, &key) &&
+	    read_entry(paged, &paged->by_member, tree_entry(&place), found);
+}
+
+/* Adds a sorted set's member to the tree of ranks, or removes it there. */
+static void
+change_rank(struct paged *paged, struct view member, double score, bool adds)
+{
+	uint8_t room[SCORE_LEN];
+	const struct node_key key = score_key(room, ordered_of(score), member);
+	struct tree_place place;
+
+	if (tree_seek(&place, &paged->by_rank, &key) == adds)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	else if (adds)
+		tree_insert(&place, &key, view_of(NULL, 0));
+	else
+		tree_remove(&place);
+}
+
+/* Takes the member at a place out of the counts and ranks. Returns false after a fault. */
+static bool
+forget_member(struct paged *paged, const struct tree_place *place, struct view member)
+{
+	struct paged_element old;
+
+	if (!read_entry(paged, &paged->by_member, tree_entry(place), &old))
+		return false;
+	count_element(paged, &old, -1);
+	if (paged->type == TYPE_SORTED_SET)
+		change_rank(paged, member, old.element.score, false);
+	return paged->pages.space->fault == FAULT_NONE;
+}
+
+bool
+paged_put(struct paged *paged, const struct paged_element *element)
+{
+	uint8_t room[DIGEST_LEN], score[SCORE_LEN];
+	const struct view member = element->element.member;
+	const struct node_key key = member_key(room, paged, member);
+	struct view value = paged->type == TYPE_HASH ? element->value : view_of(NULL, 0);
+	struct tree_place place;
+	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
+
+	if (!is_new && !forget_member(paged, &place, member))
+		return false;
+	count_element(paged, element, 1);
+	if (paged->type == TYPE_SORTED_SET) {
+		memcpy(score, &element->element.score, sizeof score);
+		value = view_of(score, sizeof score);
+	}
+	(is_new ? tree_insert : tree_replace)(&place, &key, value);
+	if (paged->type == TYPE_SORTED_SET)
+		change_rank(paged, member, element->element.score, true);
+	return is_new;
+}
+
+bool
+paged_remove(struct paged *paged, struct view member)
+{
+	uint8_t room[DIGEST_LEN];
+	const struct node_key key = member_key(room, paged, member);
+	struct tree_place place;
+
+	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, member))
+		return false;
+	tree_remove(&place);
+	return true;
+}
+
+/* The gaps between digests differ widely, so this goes on for a random number of members, as if they were a ring. */
+bool
+paged_sample(struct paged *paged, uint64_t random, struct paged_element *found)
+{
+	const uint32_t window = paged_count(paged) < SAMPLE_WINDOW ? paged_count(paged) : SAMPLE_WINDOW;
+	uint8_t room[DIGEST_LEN];
+	const struct node_key key = digest_key(room, (uint32_t)random, view_text(""));
+	struct tree_place place;
+	struct node_entry entry;
+
+	workspace_charge(paged->pages.space, SAMPLE_WINDOW * WORK_PER_STEP / 4);
+	tree_seek(&place, &paged->by_member, &key);
+	for (uint32_t left = 1 + (uint32_t)(random >> 32) % window; left > 0; left--) {
+		if (tree_next(&place, &entry))
+			continue;
+		tree_seek_rank(&place, &paged->by_member, 0);
+		if (!tree_next(&place, &entry))
+			return false;
+	}
+	return read_entry(paged, &paged->by_member, entry, found);
+}
+
+/* --- by rank ---------------------------------------------------------------------------------- */
+
+/* A bound by member has a meaning only if all scores are equal, so it gets the first one. */
+uint32_t
+paged_rank(struct paged *paged, const struct bound *bound)
+{
+	struct paged_element first = { .element = bound->at };
+	struct paged_walk walk;
+	uint8_t room[SCORE_LEN];
+	struct node_key key;
+	bool is_equal;
+
+	if (bound->by == BOUND_FIRST || bound->by == BOUND_LAST)
+		return bound->by == BOUND_FIRST ? 0 : paged_count(paged);
+	if (bound->by == BOUND_MEMBER) {
+		paged_walk(&walk, paged, 0);
+		paged_next(&walk, false, &first);
+	}
+	key = bound->by == BOUND_SCORE ? score_key(room, ordered_of(bound->at.score) + bound->is_behind, view_text("")) :
+	    score_key(room, ordered_of(first.element.score), bound->at.member);
+	is_equal = tree_seek(&walk.place, &paged->by_rank, &key);
+	walk.place.path[0].index += is_equal && bound->is_behind && bound->by != BOUND_SCORE;
+	return tree_rank(&walk.place);
+}
+
+void
+paged_insert_at(struct paged *paged, uint32_t rank, struct view member)
+{
+	struct tree_place place;
+
+	if (paged->pages.space->fault != FAULT_NONE)
+		return;
+	tree_seek_rank(&place, &paged->by_rank, rank);
+	count_element(paged, &(struct paged_element){ .element.member = member }, 1);
+	tree_insert(&place, &(struct node_key){ 0 }, member);
+}
+
+void
+paged_remove_at(struct paged *paged, uint32_t rank)
+{
+	struct tree_place place;
+
+	if (paged->pages.space->fault != FAULT_NONE)
+		return;
+	tree_seek_rank(&place, &paged->by_rank, rank);
+	if (place.levels == 0)
+		return;
+	count_element(paged, &(struct paged_element){ .element.member = tree_entry(&place).value }, -1);
+	tree_remove(&place);
+}
+
+/* --- walks ------------------------------------------------------------------------------------ */
+
+static struct tree *
+walked_tree(struct paged *paged)
+{
+	return paged->type == TYPE_HASH || paged->type == TYPE_SET ? &paged->by_member : &paged->by_rank;
+}
+
+void
+paged_walk(struct paged_walk *walk, struct paged *paged, uint32_t rank)
+{
+	walk->paged = paged;
+	tree_seek_rank(&walk->place, walked_tree(paged), rank);
+}
+
+void
+paged_walk_on(struct paged_walk *walk, struct paged *paged, const struct tree_mark *mark)
+{
+	walk->paged = paged;
+	tree_seek_mark(&walk->place, walked_tree(paged), mark);
+}
+
+bool
+paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element)
+{
+	const struct paged *paged = walk->paged;
+	struct node_entry entry;
+
+	if (!workspace_charge(paged->pages.space, WORK_PER_STEP) ||
+	    !(backwards ? tree_previous : tree_next)(&walk->place, &entry) ||
+	    !read_entry(paged, walk->place.tree, entry, element))
+		return false;
+	if (walk->place.tree == &paged->by_member)
+		walk->digest = load_be32(entry.key.data);
+	return true;
+}
+
+void
+paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count)
+{
+	uint8_t room[DIGEST_LEN];
+	const struct node_key key = digest_key(room, (uint32_t)cursor, view_text(""));
+
+	scan->walk.paged = paged;
+	scan->walk.digest = 0;
+	scan->left = count > 0 ? count : 1;
+	scan->len_left = PAGED_SCAN_LEN;
+	scan->cursor = 0;
+	tree_seek(&scan->walk.place, &paged->by_member, &key);
+}
+
+/* Members of one digest are never parted, because a cursor cannot point between them. */
+bool
+paged_scan_next(struct paged_scan *scan, struct paged_element *element)
+{
+	const uint32_t digest = scan->walk.digest;
+	const bool is_first = scan->len_left == PAGED_SCAN_LEN;
+	uint32_t len;
+
+	if (scan->cursor != 0 || !paged_next(&scan->walk, false, element))
+		return false;
+	len = paged_element_len(scan->walk.paged->type, element);
+	if (!is_first && scan->walk.digest > digest && (scan->left == 0 || len > scan->len_left)) {
+		scan->cursor = scan->walk.digest;
+		return false;
+	}
+	scan->left -= scan->left > 0;
+	scan->len_left -= len < scan->len_left ? len : scan->len_left;
+	return true;
+}

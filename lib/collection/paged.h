@@ -1,0 +1,94 @@
+/*
+ * paged.h - a large hash, set, sorted set or list as trees (tree.h), during one command.
+ *
+ * Format: a head (base/tree_format.h) has up to two trees. Numbers in keys are big-endian, so that they ascend.
+ *   type        roots[0], by member             roots[1], counted
+ *   hash        u32 digest, name -> value
+ *   set         u32 digest, member
+ *   sorted set  u32 digest, member -> f64       u64 score in an order-preserving form, member
+ *   list                                        -> element
+ *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
+ *   inner pages short, and is the cursor of a scan.
+ * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
+ * Bounds: PAGED_COUNT_MAX elements, each of a little less than VALUE_LEN_MAX bytes. Beyond them: FAULT_TOO_LARGE.
+ */
+#ifndef COLLECTION_PAGED_H
+#define COLLECTION_PAGED_H
+
+#include "collection/tree.h"
+#include "collection/type.h"
+
+enum {
+	PAGED_COUNT_MAX = INT32_MAX,
+	PAGED_SCAN_LEN = 128 << 10, /* of the elements of one call, whatever its count is */
+};
+
+struct paged {
+	enum value_type type;
+	struct tree by_member, by_rank;
+	struct pages pages; /* with the head */
+};
+
+/* An element of any type. Only a hash has values. */
+struct paged_element {
+	struct element element;
+	struct view value;
+};
+
+struct paged_walk {
+	struct paged *paged;
+	uint32_t digest; /* of the last element, in a walk by member */
+	struct tree_place place;
+};
+
+/*
+ * Whether a flat collection gets pages by a write that gives it `count` elements in `len` bytes. The write has brought
+ * `written` of these bytes, and the collection had `old_len`.
+ */
+bool paged_is_due(const struct page_source *source, enum value_type type, uint32_t count, uint64_t len,
+    uint64_t written, uint64_t old_len);
+/* Below this length, paged_is_due() is false. */
+uint32_t paged_len_min(const struct page_source *source);
+
+/* These return NULL after a fault. A new collection gets the elements of `flat`, and its name when it is stored. */
+struct paged *paged_open(struct workspace *space, enum value_type type, const struct tree_head *head);
+struct paged *paged_create(struct workspace *space, enum value_type type, struct view flat);
+
+static inline uint32_t
+paged_count(const struct paged *paged)
+{
+	return paged->pages.head.count;
+}
+
+/* By member; not for lists. paged_put() returns whether the member is new, and paged_remove() whether it was there. */
+bool paged_find(struct paged *paged, struct view member, struct paged_element *found);
+bool paged_put(struct paged *paged, const struct paged_element *element);
+bool paged_remove(struct paged *paged, struct view member);
+/* Any member, each with about the same chance; not for lists. Returns false after a fault. */
+bool paged_sample(struct paged *paged, uint64_t random, struct paged_element *found);
+/* How many elements of a sorted set are in front of a bound. */
+uint32_t paged_rank(struct paged *paged, const struct bound *bound);
+/* For lists. */
+void paged_insert_at(struct paged *paged, uint32_t rank, struct view member);
+void paged_remove_at(struct paged *paged, uint32_t rank);
+
+/* Begins in front of a rank. Hashes and sets have only rank 0, and are walked by member. */
+void paged_walk(struct paged_walk *walk, struct paged *paged, uint32_t rank);
+/* The same at the place of an earlier such walk. */
+void paged_walk_on(struct paged_walk *walk, struct paged *paged, const struct tree_mark *mark);
+bool paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element);
+
+/* A scan returns each member that stays from its first call to its last exactly once. Not for lists. */
+struct paged_scan {
+	struct paged_walk walk;
+	uint64_t left, len_left; /* that it should still return */
+	uint64_t cursor;         /* at its end: where to go on, or 0 */
+};
+
+void paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count);
+bool paged_scan_next(struct paged_scan *scan, struct paged_element *element);
+
+/* What an element adds to a flat value. */
+uint32_t paged_element_len(enum value_type type, const struct paged_element *element);
+
+#endif

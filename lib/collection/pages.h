@@ -1,0 +1,55 @@
+/*
+ * pages.h - the pages of one large collection during one command: those that it reads, and copies of those it changes.
+ *
+ * Purpose: nothing is stored before the command has succeeded. Its caller then stores the list `changed`.
+ * Threads: one worker. Memory: the workspace; pages that are only read are borrowed for the command.
+ */
+#ifndef COLLECTION_PAGES_H
+#define COLLECTION_PAGES_H
+
+#include "base/tree_format.h"
+#include "collection/workspace.h"
+
+enum {
+	PAGE_SIZE_DEFAULT = 1024,
+	PAGE_SIZE_ORDINARY = 256, /* with smaller pages every collection has them, however small it is */
+	PAGES_RECENT = 16,
+};
+
+/* Where stored pages come from. */
+struct page_source {
+	/* Returns a view without data if the page is missing. */
+	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
+	uint32_t page_size; /* a page with several entries is split beyond it */
+	bool may_store;     /* false: no further collection may get pages */
+};
+
+struct page_copy {
+	uint8_t *bytes;
+	uint32_t number, len, size;
+	bool is_new, is_freed;
+	struct page_copy *next;
+};
+
+struct pages {
+	struct workspace *space;
+	struct tree_head head;
+	bool is_stored;            /* false: the command has created the collection */
+	struct page_copy *changed; /* newest first */
+	/* private */
+	struct page_copy **table;  /* the same by number, with linear probing */
+	uint32_t changed_count, places;
+	uint32_t recent_numbers[PAGES_RECENT];
+	struct view recent[PAGES_RECENT];
+};
+
+void pages_open(struct pages *pages, struct workspace *space, const struct tree_head *head, bool is_stored);
+
+/* The view is empty after a fault. That of a changed page lasts until its next change. */
+struct view pages_read(struct pages *pages, uint32_t number);
+/* These two return a page with room for `more` bytes behind `len`, or NULL after a fault. */
+struct page_copy *pages_change(struct pages *pages, uint32_t number, uint32_t more);
+struct page_copy *pages_add(struct pages *pages, uint32_t more);
+void pages_free(struct pages *pages, uint32_t number);
+
+#endif

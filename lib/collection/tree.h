@@ -1,0 +1,68 @@
+/*
+ * tree.h - a B+tree of keys and values in pages (node.h); private to this folder.
+ *
+ * Purpose: a change rewrites a number of pages that is logarithmic in the entries, and mostly one.
+ * Order: by the keys' bytes, or only by rank if all keys are empty.
+ * Counts: the inner pages of a *counted* tree know the entries below each child, which gives ranks. One child's count
+ *   is *implicit*: it is what the others leave of the total. That is the child which changed last. So a run of changes
+ *   in one place, as at the end of a queue, rewrites no inner page.
+ * Sizes: a page is split beyond the page size, and merged with a neighbour below a quarter of it. An entry that is
+ *   larger than a page has a leaf to itself.
+ * Threads: one worker. Memory: the workspace.
+ * Bounds: a page has at most VALUE_LEN_MAX bytes, and a tree TREE_LEVELS_MAX levels. Beyond them: FAULT_TOO_LARGE.
+ */
+#ifndef COLLECTION_TREE_H
+#define COLLECTION_TREE_H
+
+#include "collection/node.h"
+
+enum { TREE_LEVELS_MAX = 20 };
+
+struct tree {
+	struct pages *pages;
+	uint32_t *root; /* 0: the tree is empty */
+	uint32_t count;
+	bool is_counted;
+};
+
+/* A place in front of an entry, or at the end of a leaf. A change of the tree ends all places. */
+struct tree_place {
+	struct tree *tree;
+	uint32_t levels; /* 0: the tree is empty, or there was a fault */
+	struct tree_step {
+		struct view page;
+		uint32_t number, index;
+		uint32_t total; /* entries below the page, in a counted tree */
+	} path[TREE_LEVELS_MAX]; /* from the leaf upwards */
+};
+
+/* A place that lasts between commands, as long as the tree does not change. */
+struct tree_mark {
+	uint32_t indexes[TREE_LEVELS_MAX];
+};
+
+/* Goes in front of the first key that is not below this one. Returns whether they are equal. */
+bool tree_seek(struct tree_place *place, struct tree *tree, const struct node_key *key);
+/* These two need a counted tree, except for rank 0. The rank may be the count. */
+void tree_seek_rank(struct tree_place *place, struct tree *tree, uint32_t rank);
+uint32_t tree_rank(const struct tree_place *place);
+void tree_seek_mark(struct tree_place *place, struct tree *tree, const struct tree_mark *mark);
+struct tree_mark tree_mark_of(const struct tree_place *place);
+
+/* These two pass an entry. They return false at the end, and after a fault. */
+bool tree_next(struct tree_place *place, struct node_entry *entry);
+bool tree_previous(struct tree_place *place, struct node_entry *entry);
+
+/* The entry behind a place. That needs a tree_seek() which has found its key, or a rank below the count. */
+static inline struct node_entry
+tree_entry(const struct tree_place *place)
+{
+	return node_entry(place->path[0].page, place->path[0].index);
+}
+
+void tree_insert(struct tree_place *place, const struct node_key *key, struct view value);
+/* These two change that entry. `key` is its key, but is not in the tree's memory. */
+void tree_replace(struct tree_place *place, const struct node_key *key, struct view value);
+void tree_remove(struct tree_place *place);
+
+#endif

@@ -1,0 +1,33 @@
+/*
+ * flat.h - reads that want the elements of a large collection, and not its head (base/tree_format.h).
+ *
+ * Purpose: the owner answers them with a flat value and its flags. So composers, other protocols and export files need
+ *   not know of pages. A key without pages is read as ever, on any worker.
+ * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
+ *   protocol wants FLAT_WHOLE. Earlier releases ignore all this.
+ * Threads: any. Memory: none.
+ */
+#ifndef PROTO_FLAT_H
+#define PROTO_FLAT_H
+
+#include "proto/request.h"
+
+/* These numbers travel between nodes. */
+enum flat_wish {
+	FLAT_WHOLE = 0,   /* all elements, or TOO_LARGE */
+	FLAT_OR_HEAD = 1, /* all elements, or else the head */
+	/* Of a hash; for other types they get the head. */
+	FLAT_FIELD = 3,   /* the field that `value` names */
+	FLAT_FIELDS = 4,  /* those that it lists, as HDEL does; or TOO_LARGE */
+	FLAT_SCAN = 5,    /* about `delta` fields from the cursor `handle` on. The response's `offset` is the next one */
+	FLAT_HASH = 6,    /* all fields */
+};
+
+static inline void
+request_want_flat(struct request *request, enum flat_wish wish)
+{
+	request->flags |= REQUEST_FLAT;
+	request->client_flags = wish;
+}
+
+#endif

@@ -1,0 +1,91 @@
+#include "serve/paged/read.h"
+
+#include "collection/flatten.h"
+#include "proto/flat.h"
+
+/* Returns false if the field does not fit. */
+static bool
+add_field(struct writer *out, const struct paged_element *field)
+{
+	uint8_t *at = writer_take(out, paged_element_len(TYPE_HASH, field));
+
+	if (at)
+		hash_put_string(hash_put_string(at, field->element.member), field->value);
+	return at != NULL;
+}
+
+static void
+add_named(struct writer *out, struct paged *hash, struct view name)
+{
+	struct paged_element field;
+
+	if (paged_find(hash, name, &field) && workspace_charge(hash->pages.space, field.value.len))
+		add_field(out, &field);
+}
+
+/* Returns the cursor of a scan. */
+static uint32_t
+add_wanted(struct writer *out, struct paged *hash, const struct request *request)
+{
+	struct view names = request->value, name;
+	struct paged_element field;
+	struct paged_scan scan;
+
+	if (request->client_flags == FLAT_FIELD)
+		add_named(out, hash, request->value);
+	while (request->client_flags == FLAT_FIELDS && !out->failed && hash_next_string(&names, &name))
+		add_named(out, hash, name);
+	if (request->client_flags != FLAT_SCAN)
+		return 0;
+	for (paged_scan(&scan, hash, request->handle, request->delta); paged_scan_next(&scan, &field);)
+		if (!workspace_charge(hash->pages.space, field.value.len) || !add_field(out, &field))
+			break;
+	return (uint32_t)scan.cursor;
+}
+
+/* Sets the response's value and offset. Returns false if the value would be too large. */
+static bool
+make_flat(struct paged *paged, const struct request *request, struct response *response)
+{
+	const enum flat_wish wish = request->client_flags;
+	struct writer out;
+	uint8_t *room;
+
+	if (wish != FLAT_FIELD && wish != FLAT_FIELDS && wish != FLAT_SCAN) {
+		if (!flatten_fits(paged->type, &paged->pages.head))
+			return false;
+		response->value = flatten_all(paged);
+		return true;
+	}
+	room = workspace_take(paged->pages.space, VALUE_LEN_MAX, 1);
+	out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	response->offset = add_wanted(&out, paged, request);
+	response->value = view_of(room, (uint32_t)(out.at - room));
+	return !out.failed;
+}
+
+void
+paged_read(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	const enum value_type type = type_of_flags(response->client_flags);
+	const enum flat_wish wish = request->client_flags;
+	struct workspace space = attempt_workspace(attempt);
+	const struct tree_head head = storage_head(&space, request->key, response->value);
+	struct paged *paged = paged_open(&space, type, &head);
+	bool fits = true;
+
+	if (paged && wish >= FLAT_FIELD && type != TYPE_HASH)
+		return;
+	if (paged)
+		fits = make_flat(paged, request, response);
+	if (!attempt_is_sound(attempt, &space, response) || (!fits && wish == FLAT_OR_HEAD))
+		return;
+	if (!fits) {
+		respond(response, OP_STATUS_TOO_LARGE);
+		return;
+	}
+	response->value = attempt_keep(attempt, response->value);
+	response->pins = NULL;
+	response->total_len = response->value.len;
+	response->client_flags = type_flags(type);
+}

@@ -1,0 +1,14 @@
+/*
+ * read.h - answers a read of a large collection with a flat value (proto/flat.h), within an attempt.
+ *
+ * Threads: the owner. Memory: the value stays in the attempt's workspace until its reply is composed or placed.
+ */
+#ifndef SERVE_PAGED_READ_H
+#define SERVE_PAGED_READ_H
+
+#include "serve/command/attempt.h"
+
+/* `response` has the head. It keeps that if the wish says so. After a fault the attempt must end. */
+void paged_read(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;
+
+#endif

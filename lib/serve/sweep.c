@@ -1,0 +1,38 @@
+#include "serve/sweep.h"
+
+#include "base/mutation.h"
+#include "serve/level.h"
+#include "serve/route.h"
+#include "store/reap.h"
+
+enum { STEPS_PER_TICK = 64, RECALL_MS = 250 };
+
+/* A write would cost a frozen slot its eligible replicas. */
+static bool
+may_sweep(const struct serve *serve, uint16_t slot)
+{
+	if (MUTATED(&serve->config, REPLICAS_SWEEP))
+		return true;
+	return !MUTATED(&serve->config, PARTS_ARE_SERVED) && route_is_ours(serve, slot) && !level_is_frozen(serve, slot) &&
+	    !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
+}
+
+bool
+sweep_tick(struct serve *serve, const struct now *now)
+{
+	uint32_t steps = 0, taken = 1;
+	uint16_t slot;
+
+	if (now->mono_ns >= serve->recall_ns && !MUTATED(&serve->config, SUSPECTS_FORGOTTEN)) {
+		serve->recall_ns = now->mono_ns + RECALL_MS * NS_PER_MS;
+		reap_recall(serve->shard);
+	}
+	for (; steps < STEPS_PER_TICK && taken > 0 && reap_next(serve->shard, &slot); steps += taken)
+		if (may_sweep(serve, slot))
+			taken = reap_some(serve->shard, now, STEPS_PER_TICK - steps);
+		else
+			reap_park(serve->shard);
+	if (steps > 0)
+		shard_submit(serve->shard); /* the next round tells the core */
+	return steps > 0;
+}

@@ -1,0 +1,41 @@
+/*
+ * reap.h - frees the pages of large collections that are not whole (trees.h).
+ *
+ * Purpose: deleting a key takes constant time. Its pages go a few at a time, between requests.
+ * Threads: the shard's owner, while no write set is open. Memory: none.
+ */
+#ifndef STORE_REAP_H
+#define STORE_REAP_H
+
+#include "store/store.h"
+
+/* Whether the table has a head and all pages of a collection. True as well if it has nothing of it. */
+bool shard_has_whole(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/* Evicts the head of a collection that lacks a page, at `key` or at its last known key. False: there is none. */
+bool shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_name *name,
+    struct view key) ON_WORKER;
+
+/* The sweep, by the slot's leader. */
+
+/* False until the shard has had a head or a page. */
+bool shard_has_trees(const struct shard *shard);
+/* The slot of the next collection that should go: a suspect, or one that EVICTION_VOLATILE needs the memory of. */
+bool reap_next(const struct shard *shard, uint16_t *slot) ON_WORKER;
+/* Removes up to `limit` of its items. Returns the steps that it has taken; 0: too many writes wait for a commit. */
+uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) ON_WORKER;
+/* Sets it aside instead, until it changes or is recalled. */
+void reap_park(struct shard *shard) ON_WORKER;
+void reap_recall(struct shard *shard) ON_WORKER;
+
+/* Whether a head names pages in a slot of another shard. That takes a RENAME on a node with one writer. */
+bool reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_count);
+
+/* For lib/store. */
+
+/* Whether the sweep is about to free protected memory. */
+bool reap_will_free(const struct shard *shard);
+/* Evicts one page of a suspect. Unless `is_urgent`, it spares those that may still become whole. */
+bool reap_evict(struct shard *shard, bool is_urgent);
+bool reap_can_evict(const struct shard *shard);
+
+#endif

@@ -1,0 +1,292 @@
+#include "store/trees.h"
+
+#include <stdlib.h>
+
+#include "base/prng.h"
+#include "store/shard.h"
+
+enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256 };
+
+static void
+begin_link(struct tree_link *link)
+{
+	link->next = link->previous = link;
+}
+
+static void
+remove_link(struct tree_link *link)
+{
+	link->previous->next = link->next;
+	link->next->previous = link->previous;
+	begin_link(link);
+}
+
+void
+tree_link_move(struct tree_link *link, struct tree_link *next)
+{
+	if (link == next)
+		return;
+	remove_link(link);
+	*link = (struct tree_link){ next, next->previous };
+	next->previous = link->previous->next = link;
+}
+
+void
+trees_init(struct trees *trees, const uint8_t secret[16])
+{
+	memcpy(trees->secret, secret, sizeof trees->secret);
+	begin_link(&trees->suspects);
+	begin_link(&trees->expiring);
+	begin_link(&trees->parked);
+	begin_link(&trees->victims);
+}
+
+/* A record's first group is the start of its memory. */
+void
+trees_deinit(struct trees *trees)
+{
+	for (uint32_t i = 0; trees->buckets && i <= trees->mask; i++)
+		for (struct tree_group *group = trees->buckets[i], *next; group; group = next) {
+			next = group->next;
+			if (group->index == 0)
+				free(group->record->key);
+			free(group);
+		}
+	free(trees->buckets);
+}
+
+/* --- the table -------------------------------------------------------------------------------- */
+
+/* A replica cannot refuse a page, so there is no way to go on without this memory. */
+static void *
+take_memory(struct trees *trees, size_t size)
+{
+	void *memory = calloc(1, size);
+
+	CHECK(memory);
+	trees->bytes += size;
+	return memory;
+}
+
+static void
+give_memory(struct trees *trees, void *memory, size_t size)
+{
+	trees->bytes -= size;
+	free(memory);
+}
+
+/* The table never grows, because a rehash would stall the worker. */
+static void
+make_buckets(struct shard *shard)
+{
+	struct trees *trees = &shard->trees;
+	uint32_t count = BUCKETS_MIN;
+
+	while (count < shard->budget_max / BYTES_PER_BUCKET)
+		count *= 2;
+	trees->buckets = take_memory(trees, count * sizeof(struct tree_group *));
+	trees->mask = count - 1;
+}
+
+/* The link that leads to a group, or the end of its bucket. */
+static struct tree_group **
+link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
+{
+	struct tree_group **link =
+	    &trees->buckets[prng_first(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+
+	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
+	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
+		link = &(*link)->next;
+	return link;
+}
+
+struct tree_record *
+trees_find(const struct trees *trees, const struct tree_name *name)
+{
+	const struct tree_group *first = trees->buckets ? *link_of(trees, name, 0) : NULL;
+
+	return first ? first->record : NULL;
+}
+
+static struct tree_record *
+record_for(struct shard *shard, const struct tree_name *name)
+{
+	struct trees *trees = &shard->trees;
+	struct tree_record *record = trees_find(trees, name);
+
+	if (record)
+		return record;
+	if (!trees->buckets)
+		make_buckets(shard);
+	record = take_memory(trees, sizeof *record);
+	record->name = *name;
+	record->first.record = record;
+	begin_link(&record->first.link);
+	begin_link(&record->groups);
+	begin_link(&record->duty);
+	begin_link(&record->victim);
+	*link_of(trees, name, 0) = &record->first;
+	return record;
+}
+
+void
+trees_file(struct shard *shard, struct tree_record *record)
+{
+	struct trees *trees = &shard->trees;
+
+	if (tree_is_whole(record) || record->pages == 0)
+		remove_link(&record->victim);
+	else if (record->is_doomed || tree_link_is_alone(&record->victim))
+		tree_link_move(&record->victim, record->is_doomed ? trees->victims.next : &trees->victims);
+	remove_link(&record->duty);
+	if (record->heads == 0 && record->pages == 0) {
+		*link_of(trees, &record->name, 0) = record->first.next;
+		give_memory(trees, record->key, record->key_len);
+		give_memory(trees, record, sizeof *record);
+	} else if (!tree_is_whole(record)) {
+		tree_link_move(&record->duty, &trees->suspects);
+	} else if (record->expires && shard->eviction == EVICTION_VOLATILE) {
+		tree_link_move(&record->duty, &trees->expiring);
+	}
+}
+
+/* Whatever is added shows that somebody still wants the collection. */
+static void
+note_addition(struct shard *shard, struct tree_record *record)
+{
+	record->is_doomed = false;
+	record->changed_ms = shard->trees.now_ms;
+	remove_link(&record->victim);
+	trees_file(shard, record);
+}
+
+/* --- pages ------------------------------------------------------------------------------------ */
+
+static void
+add_page(struct shard *shard, struct view key)
+{
+	const struct tree_name name = page_key_tree(key);
+	const uint32_t number = page_key_number(key);
+	struct tree_record *record = record_for(shard, &name);
+	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
+
+	if (!*link) {
+		*link = take_memory(&shard->trees, sizeof **link);
+		(*link)->record = record;
+		(*link)->index = number / TREE_GROUP_PAGES;
+		begin_link(&(*link)->link);
+	}
+	if ((*link)->present == 0)
+		tree_link_move(&(*link)->link, &record->groups);
+	(*link)->present |= 1ull << number % TREE_GROUP_PAGES;
+	record->pages++;
+	figure_add(&shard->trees.pages, 1);
+	if (!__atomic_load_n(&shard->fence->has_pages, __ATOMIC_RELAXED))
+		__atomic_store_n(&shard->fence->has_pages, true, __ATOMIC_RELEASE);
+	note_addition(shard, record);
+}
+
+static void
+remove_page(struct shard *shard, struct view key)
+{
+	const struct tree_name name = page_key_tree(key);
+	const uint32_t number = page_key_number(key);
+	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
+	struct tree_record *record;
+
+	CHECK(group && (group->present >> number % TREE_GROUP_PAGES & 1));
+	record = group->record;
+	group->present ^= 1ull << number % TREE_GROUP_PAGES;
+	if (group->present == 0)
+		remove_link(&group->link);
+	if (group->present == 0 && group->index != 0) {
+		*link = group->next;
+		give_memory(&shard->trees, group, sizeof *group);
+	}
+	record->pages--;
+	figure_add(&shard->trees.pages, (uint64_t)-1);
+	trees_file(shard, record);
+}
+
+/* --- heads ------------------------------------------------------------------------------------ */
+
+static struct tree_record *
+record_of_head(const struct shard *shard, const struct item *item)
+{
+	const struct tree_head head = item_head(item);
+	struct tree_record *record = trees_find(&shard->trees, &head.name);
+
+	CHECK(record && record->heads > 0);
+	return record;
+}
+
+/* `more` is 0 if it replaces a head of the same collection. */
+static void
+add_head(struct shard *shard, const struct item *item, uint32_t more)
+{
+	const struct tree_head head = item_head(item);
+	const struct view key = item_key(item);
+	struct tree_record *record = record_for(shard, &head.name);
+
+	if (!view_equal(key, view_of(record->key, record->key_len))) {
+		give_memory(&shard->trees, record->key, record->key_len);
+		record->key = memcpy(take_memory(&shard->trees, key.len), key.data, key.len);
+		record->key_len = key.len;
+	}
+	record->heads += more;
+	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
+	record->expires = item_expiry_ms(item) != 0;
+	record->owes_removal = false;
+	note_addition(shard, record);
+}
+
+static void
+remove_head(struct shard *shard, const struct item *item)
+{
+	struct tree_record *record = record_of_head(shard, item);
+
+	record->heads--;
+	record->changed_ms = shard->trees.now_ms; /* a RENAME may be about to store it again */
+	trees_file(shard, record);
+}
+
+void
+trees_add(struct shard *shard, const struct item *item)
+{
+	if (item_is_page(item))
+		add_page(shard, item_key(item));
+	else
+		add_head(shard, item, 1);
+}
+
+void
+trees_remove(struct shard *shard, const struct item *item)
+{
+	if (item_is_page(item))
+		remove_page(shard, item_key(item));
+	else
+		remove_head(shard, item);
+}
+
+void
+trees_replace(struct shard *shard, const struct item *old, const struct item *item)
+{
+	const bool was_head = item_is_head(old), is_head = item_is_head(item);
+	const bool stays = was_head && is_head && item_head(old).name.id == item_head(item).name.id &&
+	    item_head(old).name.tag == item_head(item).name.tag;
+
+	if (was_head && !stays)
+		remove_head(shard, old);
+	if (is_head)
+		add_head(shard, item, !stays);
+}
+
+void
+trees_doom(struct shard *shard, const struct item *head)
+{
+	struct tree_record *record = record_of_head(shard, head);
+
+	record->is_doomed = true;
+	record->owes_removal = !shard_hides(shard, head, figure_read(&shard->floor));
+}

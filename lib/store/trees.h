@@ -1,0 +1,94 @@
+/*
+ * trees.h - which heads and pages of large collections (base/tree_format.h) a shard has.
+ *
+ * Purpose: a collection is *whole* if the shard has its head, and as many pages as that names. Any other is a
+ *   *suspect*: its key was deleted, replaced, evicted or has expired, or a resync has brought only a part so far. The
+ *   records follow the table, so nothing of them is logged or replicated.
+ * Who frees pages: the slot's leader sweeps suspects away with ordinary deletes (reap.h). A replica must not, because a
+ *   resync may bring pages first, and a takeover may undo a DEL.
+ * Eviction: pages are in no queue, and a collection leaves when its head does. With EVICTION_ALL a shard that is short
+ *   of memory first takes the pages of suspects, also as a replica. Under the other policies pages are protected.
+ * Threads: the shard's owner. Memory: malloc, counted in the shard's tables; about 150 bytes for each collection.
+ */
+#ifndef STORE_TREES_H
+#define STORE_TREES_H
+
+#include "store/store.h"
+
+enum { TREE_GROUP_PAGES = 64 };
+
+/* A circular list; a link that is in none points to itself. */
+struct tree_link {
+	struct tree_link *next, *previous;
+};
+
+/* The pages of one collection that have the same number / TREE_GROUP_PAGES. */
+struct tree_group {
+	struct tree_group *next; /* in the bucket */
+	struct tree_record *record;
+	struct tree_link link;   /* in the record's `groups`, while it has pages */
+	uint64_t present;
+	uint32_t index;
+};
+
+struct tree_record {
+	struct tree_group first;  /* index 0; the record is found by it */
+	struct tree_name name;
+	struct tree_link groups;
+	struct tree_link duty;    /* in `suspects`, `expiring` or `parked` */
+	struct tree_link victim;  /* in `victims` */
+	uint64_t changed_ms;      /* when it last got a page or a head as a suspect */
+	uint8_t *key;             /* of the last head; NULL: it has had none */
+	uint32_t key_len;
+	uint32_t heads, pages, named_pages;
+	bool expires;
+	bool is_doomed;           /* no head is expected any more */
+	bool owes_removal;        /* its head has left without a write, so replicas may still have it */
+};
+
+struct trees {
+	struct tree_group **buckets; /* NULL before the first collection */
+	uint32_t mask;
+	uint8_t secret[16];
+	struct tree_link suspects;
+	struct tree_link expiring; /* whole ones that EVICTION_VOLATILE may evict, in the order of their last writes */
+	struct tree_link parked;   /* of those two, the ones that another node leads */
+	struct tree_link victims;  /* suspects with pages: first the doomed ones, then by `changed_ms` */
+	uint64_t now_ms;           /* of the last tick */
+	uint64_t bytes;
+	uint64_t pages;            /* figure */
+};
+
+#define TREE_OF(link, type, member) ((type *)(void *)((char *)(link) - offsetof(type, member)))
+
+static inline bool
+tree_link_is_alone(const struct tree_link *link)
+{
+	return link->next == link;
+}
+
+/* Moves a link in front of another one. That is the end of a list, if the other one is the list itself. */
+void tree_link_move(struct tree_link *link, struct tree_link *next);
+
+void trees_init(struct trees *trees, const uint8_t secret[16]);
+void trees_deinit(struct trees *trees);
+
+/* A page or a head has entered the table, or left it. */
+void trees_add(struct shard *shard, const struct item *item);
+void trees_remove(struct shard *shard, const struct item *item);
+/* Either item may be a head. */
+void trees_replace(struct shard *shard, const struct item *old, const struct item *item);
+/* A head is about to leave without a write. */
+void trees_doom(struct shard *shard, const struct item *head);
+
+struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);
+/* Puts a record on the lists that its state asks for, and frees it if nothing is left. */
+void trees_file(struct shard *shard, struct tree_record *record);
+
+static inline bool
+tree_is_whole(const struct tree_record *record)
+{
+	return record->heads > 0 && record->pages == record->named_pages;
+}
+
+#endif
