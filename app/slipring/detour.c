@@ -8,7 +8,7 @@
 #include "control.h"
 #include "proto/peer/feature.h"
 
-enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 96, HEADER_SIZE = 48 };
+enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 192, HEADER_SIZE = 48 };
 
 /* An older release ignores the parameter, and would take the key for one of database 0. */
 static int
@@ -61,6 +61,17 @@ begin_key_request(struct cli *cli, const struct record *record, char path[PATH_S
 	return begin_request(cli, record->database, path, was_held);
 }
 
+/* The same for the route of large collections, which has the same kind of path. */
+static int
+begin_collection_request(struct cli *cli, const struct record *record, char path[PATH_SIZE], bool *was_held)
+{
+	char of_key[PATH_SIZE];
+	const int code = begin_key_request(cli, record, of_key, was_held);
+
+	CHECK(snprintf(path, PATH_SIZE, "/v1/collections/%s", of_key + strlen("/v1/cache/")) < PATH_SIZE);
+	return code;
+}
+
 /* Maps a response to an exit code. The error code `negative` is not a failure and gives EXIT_NO. */
 static int
 judge_answer(struct cli *cli, const struct record *record, const struct control_answer *answer, const char *negative,
@@ -75,7 +86,8 @@ judge_answer(struct cli *cli, const struct record *record, const struct control_
 		return cli_fail(cli, EXIT_REFUSED, "it answers HTTP %ld", answer->status);
 	if (strcmp(code, negative) == 0)
 		return EXIT_NO;
-	if (strcmp(code, "bad_key") == 0 && !key_is_reserved(view_of(record->key, (uint32_t)record->key_len)))
+	if (strcmp(code, "unknown_path") == 0 ||
+	    (strcmp(code, "bad_key") == 0 && !key_is_reserved(view_of(record->key, (uint32_t)record->key_len))))
 		return cli_fail(cli, EXIT_REFUSED, "the node's release cannot do that; upgrade it");
 	return cli_fail(cli, strstr(code, "timeout") ? timeout_exit : EXIT_REFUSED, "%s", error);
 }
@@ -90,6 +102,8 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
 		    cli->node_knows_databases ? "" : " needs the control plane (--control SOCKET|URL)",
 		    cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(record))
+		snprintf(why, EXPLAIN_SIZE, "a large collection: %.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO)
 		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
 		    record->key_len, cli->complaint->text);
@@ -112,27 +126,50 @@ take_item(struct cli *cli, const json_t *item, struct record *record)
 	return EXIT_OK;
 }
 
+/* Without a cursor it reads a whole value. */
 int
-detour_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
+detour_get_part(struct cli *cli, struct record *record, char cursor[DETOUR_CURSOR_SIZE], char why[EXPLAIN_SIZE])
 {
 	struct control_answer answer = { 0 };
 	char path[PATH_SIZE];
 	bool was_held;
-	int code = begin_key_request(cli, record, path, &was_held);
+	int code = (cursor ? begin_collection_request : begin_key_request)(cli, record, path, &was_held);
 
 	add_read_level(cli, path);
+	if (cursor && strcmp(cursor, "first") != 0)
+		CHECK(control_query(path, PATH_SIZE, "part", cursor, strlen(cursor)));
 	if (code == EXIT_OK)
 		code = control_send(cli, &(struct control_request){ .method = "GET", .path = path }, &answer);
 	if (code == EXIT_OK)
 		code = judge_answer(cli, record, &answer, "not_found", EXIT_UNREACHABLE);
 	if (code == EXIT_OK)
 		code = take_item(cli, answer.json, record);
+	if (code == EXIT_OK && cursor)
+		snprintf(cursor, DETOUR_CURSOR_SIZE, "%s", json_text(answer.json, "next_part"));
+	record->is_too_large = strcmp(json_text(answer.json, "code"), "too_large") == 0;
 	control_free(&answer);
 	return finish_request(cli, record, was_held, code, why);
 }
 
 int
-detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE])
+detour_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE])
+{
+	return detour_get_part(cli, record, NULL, why);
+}
+
+static void
+add_upload(char path[PATH_SIZE], const struct detour_upload *upload)
+{
+	char id[24];
+
+	snprintf(id, sizeof id, "%llu", (unsigned long long)upload->id);
+	CHECK(control_query(path, PATH_SIZE, "upload", id, strlen(id)));
+	CHECK(control_query(path, PATH_SIZE, "step", upload->step, strlen(upload->step)));
+}
+
+/* Without a step it stores the record itself. */
+int
+detour_upload(struct cli *cli, const struct record *record, struct detour_upload *upload, char why[EXPLAIN_SIZE])
 {
 	char path[PATH_SIZE], ttl[HEADER_SIZE], flags[HEADER_SIZE];
 	const char *headers[] = {
@@ -141,17 +178,32 @@ detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char
 	const struct control_request request = { "PUT", path, headers, record->value, record->value_len };
 	struct control_answer answer = { 0 };
 	bool was_held;
-	int code = begin_key_request(cli, record, path, &was_held);
+	int code = (upload->step ? begin_collection_request : begin_key_request)(cli, record, path, &was_held);
 
+	if (upload->step)
+		add_upload(path, upload);
 	snprintf(ttl, sizeof ttl, "Slipring-TTL-Ms: %llu", (unsigned long long)record->ttl_ms);
 	snprintf(flags, sizeof flags, "Slipring-Flags: %u", record->flags);
 	if (code == EXIT_OK)
 		code = control_send(cli, &request, &answer);
 	if (code == EXIT_OK)
 		code = judge_answer(cli, record, &answer, "not_stored", EXIT_UNKNOWN);
-	*has_no_room = strcmp(json_text(answer.json, "code"), "out_of_memory") == 0;
+	upload->has_no_room = strcmp(json_text(answer.json, "code"), "out_of_memory") == 0 ||
+	    (upload->step && strcmp(json_text(answer.json, "code"), "not_found") == 0); /* it was evicted */
+	upload->before = (uint64_t)json_integer_value(json_object_get(answer.json, "elements_before"));
+	upload->after = (uint64_t)json_integer_value(json_object_get(answer.json, "elements"));
 	control_free(&answer);
 	return finish_request(cli, record, was_held, code, why);
+}
+
+int
+detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE])
+{
+	struct detour_upload whole = { 0 };
+	const int code = detour_upload(cli, record, &whole, why);
+
+	*has_no_room = whole.has_no_room;
+	return code;
 }
 
 /* --- batches ---------------------------------------------------------------------------------- */

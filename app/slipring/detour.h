@@ -1,7 +1,8 @@
 /*
  * detour.h - reads and stores the records that the native protocol cannot name, through the node's control plane.
  *
- * Purpose: only Redis clients have keys of more than SLIPRING_KEY_MAX bytes, and databases other than 0.
+ * Purpose: only Redis clients have keys of more than SLIPRING_KEY_MAX bytes, databases other than 0, and collections
+ *   of more than one value.
  * How: one request at a time, for one record or for a batch of one database. A batch only says what has succeeded. The
  *   caller repeats the rest record by record, which tells the reasons. The control plane is opened for the first.
  * Threads: one. Memory: a request and its answer.
@@ -32,6 +33,19 @@ detour_batch_len(const struct record *record)
  */
 int detour_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE]);
 int detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE]);
+
+/* A large collection is read in parts. `cursor` is "first" at first, and empty after the last part. */
+enum { DETOUR_CURSOR_SIZE = 48 };
+int detour_get_part(struct cli *cli, struct record *record, char cursor[DETOUR_CURSOR_SIZE], char why[EXPLAIN_SIZE]);
+
+/* One step of storing such a collection; doc/HTTP.md has the steps. */
+struct detour_upload {
+	uint64_t id;
+	const char *step;
+	uint64_t before, after; /* afterwards: the elements that the target had and has, if a part was added */
+	bool has_no_room;
+};
+int detour_upload(struct cli *cli, const struct record *record, struct detour_upload *upload, char why[EXPLAIN_SIZE]);
 
 /* These set codes[i] to EXIT_OK, to EXIT_NO if a key that is read is missing, or else to EXIT_REFUSED. */
 void detour_get_batch(struct cli *cli, struct record *const *records, uint32_t count, int *codes);

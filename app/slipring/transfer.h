@@ -58,6 +58,7 @@ struct record {
 	uint8_t *value; /* of malloc */
 	size_t value_len;
 	uint32_t flags;
+	bool is_too_large; /* it was not read, because it is a collection of more than one value */
 	uint64_t ttl_ms; /* 0: none is given */
 	uint64_t expires_at_ms; /* 0: none is given */
 };

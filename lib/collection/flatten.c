@@ -35,7 +35,7 @@ static struct view
 flatten_fields(struct paged_walk *walk, uint32_t *count, uint32_t len)
 {
 	struct workspace *space = walk->paged->pages.space;
-	uint8_t *value = workspace_take(space, VALUE_LEN_MAX + 2 * PAGE_SIZE_DEFAULT, 1), *at = value;
+	uint8_t *value = workspace_take(space, 2 * VALUE_LEN_MAX, 1), *at = value;
 	const uint32_t most = *count;
 	struct paged_element field;
 

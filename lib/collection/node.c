@@ -158,6 +158,15 @@ node_settle(struct page_copy *page, uint32_t total)
 }
 
 void
+node_add_below(struct page_copy *page, uint32_t index, int change)
+{
+	uint8_t *below = child_value(page, index) + 4;
+
+	store_le32(below, load_le32(below) + (uint32_t)change);
+	store_le32(page->bytes + 8, load_le32(page->bytes + 8) + (uint32_t)change);
+}
+
+void
 node_make_implicit(struct page_copy *page, uint32_t index, uint32_t total)
 {
 	node_settle(page, total);

@@ -130,6 +130,8 @@ void node_cut(struct page_copy *page, uint32_t index, struct page_copy *right);
 void node_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below);
 /* Stores the counts of all children. Entries of an inner page may be added or removed only after this. */
 void node_settle(struct page_copy *page, uint32_t total);
+/* Changes the count of a child that is not implicit. */
+void node_add_below(struct page_copy *page, uint32_t index, int change);
 /* From now on, changes of the total are those of this child. */
 void node_make_implicit(struct page_copy *page, uint32_t index, uint32_t total);
 

@@ -10,8 +10,8 @@ enum {
 	WORK_PER_STEP = 16,
 	SAMPLE_WINDOW = 64,
 	/* in pages */
-	FLAT_PAGES = 4,
-	ORDERED_PAGES = 18,
+	FLAT_PAGES = 8,
+	ORDERED_PAGES = 36,
 	/* Up to these counts, Redis keeps the fields of a hash in their order, and sorts a set of integers. */
 	ORDERED_FIELDS = 128, ORDERED_MEMBERS = 512,
 };
@@ -36,6 +36,8 @@ paged_is_due(const struct page_source *source, enum value_type type, uint32_t co
 
 	if (!source->may_store || len <= paged_len_min(source) || len < old_len || count == 0)
 		return false;
+	if (source->is_reluctant || (count == 1 && len > PAGED_ELEMENT_MAX / 2))
+		return len > VALUE_LEN_MAX;
 	return source->page_size < PAGE_SIZE_ORDINARY || len > VALUE_LEN_MAX || count > ordered ||
 	    len > written + ORDERED_PAGES * source->page_size;
 }
@@ -51,8 +53,8 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 		return NULL;
 	paged->type = type;
 	pages_open(&paged->pages, space, head, is_stored);
-	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], head->count, false };
-	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, true };
+	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count };
+	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, .is_counted = true };
 	return paged;
 }
 
@@ -74,6 +76,7 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 	struct paged *paged = open_head(space, type, &head, false);
 	struct paged_element field = { 0 };
 
+	space->source->has_created = true;
 	while (type == TYPE_HASH && space->fault == FAULT_NONE && hash_next(&flat, &field.element.member, &field.value))
 		paged_put(paged, &field);
 	for (uint32_t rank = 0; rank < packed.count && space->fault == FAULT_NONE; rank++)
@@ -155,7 +158,7 @@ paged_element_len(enum value_type type, const struct paged_element *element)
 	    element->element.member.len;
 }
 
-/* An element is added, with `sign` 1, or removed, with -1. Each must fit into a flat value and a reply by itself. */
+/* An element is added, with `sign` 1, or removed, with -1. */
 static void
 count_element(struct paged *paged, const struct paged_element *element, int sign)
 {
@@ -164,7 +167,7 @@ count_element(struct paged *paged, const struct paged_element *element, int sign
 
 	head->count += (uint32_t)sign;
 	head->flat_len += (uint64_t)((int64_t)sign * len);
-	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > VALUE_LEN_MAX - PACKED_HEADER_LEN))
+	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > PAGED_ELEMENT_MAX))
 		workspace_fail(paged->pages.space, sign > 0 ? FAULT_TOO_LARGE : FAULT_DAMAGED);
 }
 
@@ -219,6 +222,7 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	struct tree_place place;
 	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
 
+	paged->by_rank.is_moving = !is_new;
 	if (!is_new && !forget_member(paged, &place, member))
 		return false;
 	count_element(paged, element, 1);
@@ -229,6 +233,7 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	(is_new ? tree_insert : tree_replace)(&place, &key, value);
 	if (paged->type == TYPE_SORTED_SET)
 		change_rank(paged, member, element->element.score, true);
+	paged->by_rank.is_moving = false;
 	return is_new;
 }
 

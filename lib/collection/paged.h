@@ -10,7 +10,7 @@
  *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
  *   inner pages short, and is the cursor of a scan.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
- * Bounds: PAGED_COUNT_MAX elements, each of a little less than VALUE_LEN_MAX bytes. Beyond them: FAULT_TOO_LARGE.
+ * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes. Beyond them: FAULT_TOO_LARGE.
  */
 #ifndef COLLECTION_PAGED_H
 #define COLLECTION_PAGED_H
@@ -20,6 +20,7 @@
 
 enum {
 	PAGED_COUNT_MAX = INT32_MAX,
+	PAGED_ELEMENT_MAX = VALUE_LEN_MAX - 1024, /* so that it fits into a part of a reply, and a step of a restore */
 	PAGED_SCAN_LEN = 128 << 10, /* of the elements of one call, whatever its count is */
 };
 

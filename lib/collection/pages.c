@@ -113,6 +113,8 @@ pages_change(struct pages *pages, uint32_t number, uint32_t more)
 
 	if (pages->space->fault != FAULT_NONE || (!page && !(page = note_change(pages, number))))
 		return NULL;
+	if (page->size == 0)
+		page->stored = bytes;
 	return page->size >= bytes.len + more ? page : move_to_room(pages, page, bytes, more);
 }
 

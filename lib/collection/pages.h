@@ -11,9 +11,9 @@
 #include "collection/workspace.h"
 
 enum {
-	PAGE_SIZE_DEFAULT = 1024,
+	PAGE_SIZE_DEFAULT = 512,
 	PAGE_SIZE_ORDINARY = 256, /* with smaller pages every collection has them, however small it is */
-	PAGES_RECENT = 16,
+	PAGES_RECENT = 32,
 };
 
 /* Where stored pages come from. */
@@ -22,10 +22,13 @@ struct page_source {
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
 	uint32_t page_size; /* a page with several entries is split beyond it */
 	bool may_store;     /* false: no further collection may get pages */
+	bool is_reluctant;  /* only one that outgrows a flat value gets them */
+	bool has_created;   /* one has got them */
 };
 
 struct page_copy {
 	uint8_t *bytes;
+	struct view stored; /* empty if it is new */
 	uint32_t number, len, size;
 	bool is_new, is_freed;
 	struct page_copy *next;
@@ -51,5 +54,12 @@ struct view pages_read(struct pages *pages, uint32_t number);
 struct page_copy *pages_change(struct pages *pages, uint32_t number, uint32_t more);
 struct page_copy *pages_add(struct pages *pages, uint32_t more);
 void pages_free(struct pages *pages, uint32_t number);
+
+/* Changes may cancel each other out. */
+static inline bool
+page_has_changed(const struct page_copy *page)
+{
+	return page->is_freed ? !page->is_new : !view_equal(page->stored, view_of(page->bytes, page->len));
+}
 
 #endif

@@ -23,6 +23,7 @@ struct tree {
 	uint32_t *root; /* 0: the tree is empty */
 	uint32_t count;
 	bool is_counted;
+	bool is_moving; /* an insertion will make up for a removal, so the counts above both should stay as they are */
 };
 
 /* A place in front of an entry, or at the end of a leaf. A change of the tree ends all places. */

@@ -6,6 +6,7 @@
 enum {
 	CHILDREN_MIN = 3,      /* of each half of an inner page that is split */
 	SEPARATOR_LEN_MIN = 4, /* node_search() is faster with these */
+	LONE_MERGE_LEN = 2048, /* an inner page with one child joins a small one, however small pages should be */
 	WORK_PER_CHANGE = 48,
 };
 
@@ -67,7 +68,9 @@ count_change(struct tree_place *place, int change)
 		struct page_copy *page = level > 0 && !node_is_implicit(step->page, step->index) ?
 		    change_step(place, step, 0) : NULL;
 
-		if (page)
+		if (page && place->tree->is_moving)
+			node_add_below(page, step->index, change);
+		else if (page)
 			node_make_implicit(page, step->index, step->total);
 		step->total += (uint32_t)change;
 	}
@@ -318,7 +321,7 @@ merge_page(struct tree_place *place, uint32_t level)
 		return false;
 	}
 	if (own.page.len + other.page.len + node_entry(parent->page, parent->index + (index > parent->index)).key.len >
-	    (is_lone && node_count(other.page) <= CHILDREN_MIN ? 2 * PAGE_SIZE_DEFAULT : page_size(place) / 4 * 3))
+	    (is_lone && node_count(other.page) <= CHILDREN_MIN ? LONE_MERGE_LEN : page_size(place) / 4 * 3))
 		return false;
 	if (index < parent->index)
 		join_pages(place, parent, index, other, own);

@@ -14,13 +14,14 @@
 
 /* These numbers travel between nodes. */
 enum flat_wish {
-	FLAT_WHOLE = 0,   /* all elements, or TOO_LARGE */
-	FLAT_OR_HEAD = 1, /* all elements, or else the head */
+	FLAT_WHOLE = 0,    /* all elements, or TOO_LARGE */
+	FLAT_OR_HEAD = 1,  /* all elements, or else the head */
+	FLAT_IN_PARTS = 2, /* all elements, in parts (part.h) of up to `length` */
 	/* Of a hash; for other types they get the head. */
-	FLAT_FIELD = 3,   /* the field that `value` names */
-	FLAT_FIELDS = 4,  /* those that it lists, as HDEL does; or TOO_LARGE */
-	FLAT_SCAN = 5,    /* about `delta` fields from the cursor `handle` on. The response's `offset` is the next one */
-	FLAT_HASH = 6,    /* all fields */
+	FLAT_FIELD = 3,    /* the field that `value` names */
+	FLAT_FIELDS = 4,   /* those that it lists, as HDEL does; or TOO_LARGE */
+	FLAT_SCAN = 5,     /* about `delta` fields from the cursor `handle` on. The response's `offset` is the next one */
+	FLAT_HASH = 6,     /* all fields; in parts if they exceed one value */
 };
 
 static inline void

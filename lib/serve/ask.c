@@ -462,7 +462,8 @@ ask_doubt(const struct ask *ask, struct response *responses)
 static bool
 is_reading(const struct request *request)
 {
-	return op_is_read(request->op) || request->op == OP_QUERY || (request->op == OP_GUARD && request->length == 0);
+	return op_has_trait(request->op, OP_TRAIT_READ | OP_TRAIT_QUERY) ||
+	    (request->op == OP_GUARD && request->length == 0);
 }
 
 static bool

@@ -71,7 +71,7 @@ condition_explain(const struct serve *serve, const struct request *requests, str
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request *request = &requests[i];
 		uint8_t *status = &responses[i].status;
-		bool reads_key = op_is_read(request->op) || request->op == OP_QUERY;
+		bool reads_key = op_has_trait(request->op, OP_TRAIT_READ | OP_TRAIT_QUERY);
 		bool reads = reads_key || request->op == OP_KEYS;
 		bool refused = *status == OP_STATUS_BUSY || *status == OP_STATUS_OWNER_DEAD ||
 		    *status == OP_STATUS_STALE_EPOCH || (reads && *status == OP_STATUS_OWNER_TIMEOUT);

@@ -121,6 +121,7 @@ serve_destroy(struct serve *serve)
 	commit_wait_destroy(serve);
 	budget_deinit(serve);
 	streams_deinit(serve);
+	long_replies_tick(&serve->long_replies, NULL);
 	command_deinit(serve);
 	notify_deinit(serve);
 	facts_deinit(&serve->facts);
@@ -211,6 +212,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		command_tick(serve);
 	if (__builtin_expect(serve->flat_cache.count > 0, 0))
 		flat_cache_tick(&serve->flat_cache, serve->shard, now);
+	if (__builtin_expect(serve->long_replies.count > 0, 0))
+		long_replies_tick(&serve->long_replies, now);
 	is_due = shard_tick(serve->shard, now, steps);
 	if (__builtin_expect(shard_has_trees(serve->shard), 0))
 		is_due |= sweep_tick(serve, now);

@@ -627,6 +627,7 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 		break;
 	case OP_COMMAND:
 	case OP_QUERY:
+	case OP_PART:
 		run_delegated(run, request, place, response);
 		break;
 	case OP_PERSIST:

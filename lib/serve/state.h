@@ -16,6 +16,7 @@
 #include "serve/budget.h"
 #include "serve/command/replies.h"
 #include "serve/commit_wait.h"
+#include "serve/long_reply.h"
 #include "serve/mails.h"
 #include "serve/facts.h"
 #include "serve/notify/keyspace.h"
@@ -82,8 +83,9 @@ struct serve {
 	uint32_t lent_replies; /* items in attempt->lent */
 	struct attempt *attempt; /* command/attempt.h */
 	struct replies *replies;
-	struct prng tree_ids;    /* of new large collections */
+	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (sweep.h) */
+	struct long_replies long_replies;
 	struct flat_cache flat_cache;
 	struct keyspace keyspace;
 	struct pubsub pubsub;

@@ -460,6 +460,18 @@ account_reply(struct serve *serve, struct burst *burst, struct frame *frame, str
 	budget_charge_reply(serve, reply->work);
 }
 
+/* The connection gets passes until a long reply is complete, also if it was to end. */
+static void __attribute__((noinline))
+follow_long_reply(struct turn *turn, struct stream *stream, bool goes_on)
+{
+	if (turn->pause)
+		return;
+	stream->closes_later |= stream->closing;
+	stream->closing = turn->close = !goes_on && stream->closes_later;
+	turn->again = !turn->close;
+	turn->wanted = 0;
+}
+
 void
 stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 {
@@ -486,6 +498,8 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		turn->abort = true;
 	if (__builtin_expect(reply.work != 0 || reply.unfinished, 0))
 		account_reply(serve, burst, frame, &reply);
+	if (__builtin_expect(reply.goes_on || stream->closes_later, 0))
+		follow_long_reply(turn, stream, reply.goes_on);
 	if (__builtin_expect(serve->notifies || reply.tracks, 0))
 		track_reply(serve, &reply, turn->id.index, asked ? stream->ask->since : serve->tracks.round);
 	if (serve->numbers.floor != serve->numbers.next)

@@ -34,6 +34,7 @@ struct stream {
 	uint32_t generation;      /* of the connection */
 	uint8_t service;          /* 0: none is open */
 	bool closing;             /* the connection ends when its ask has been answered */
+	bool closes_later;        /* ... or when a reply no longer goes on */
 };
 
 _Static_assert(sizeof(struct stream) == 64, "a cache line a connection");

@@ -149,11 +149,12 @@ filter_of(struct view list, bool values)
 static bool
 needs_pages(const struct serve *serve, const struct merge *merge)
 {
-	const struct page_source source = storage_source(serve);
+	const struct page_source *source = &serve->attempt->storage.source;
 	const uint32_t added = merge->request->op == OP_HSET ? merge->counted : merge->to == 0;
 
-	return merge->len > paged_len_min(&source) && merge->request->op != OP_HDEL && paged_is_due(&source, TYPE_HASH,
-	    hash_count(merge->old) + added, merge->len, merge->request->value.len, merge->old.len);
+	return serve->attempt->is_running && merge->len > paged_len_min(source) && merge->request->op != OP_HDEL &&
+	    paged_is_due(source, TYPE_HASH, hash_count(merge->old) + added, merge->len, merge->request->value.len,
+	    merge->old.len);
 }
 
 static ON_WORKER void

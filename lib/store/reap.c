@@ -1,6 +1,7 @@
 #include "store/reap.h"
 
 #include "store/evicted.h"
+#include "store/snapshot.h"
 #include "store/staged.h"
 
 enum {
@@ -175,6 +176,10 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 		if (!key.item && !shard_remove_absent(shard, key_of(record), key.digest))
 			return 0;
 		record->owes_removal = false;
+	}
+	if (snapshots_read(shard, &record->name)) {
+		reap_park(shard);
+		return 1;
 	}
 	record->is_doomed = true;
 	/* The last page takes the record with it. */

@@ -7,6 +7,7 @@
 #include "store/flush.h"
 #include "store/heat.h"
 #include "store/reclaim.h"
+#include "store/snapshot.h"
 #include "store/staged.h"
 #include "store/write_set.h"
 
@@ -606,6 +607,8 @@ put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t he
 
 	shard->staging = NULL;
 	old = keymap_find(shard->map, digest, item_key(item), position);
+	if (old && shard->trees.snapshots) /* this node may lead the slot again before their readers go on */
+		snapshots_keep(shard, old);
 	if (old)
 		done = shard_has_place(shard) && replace(shard, *position, old, item, digest, 0);
 	else

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "store/shard.h"
+#include "store/snapshot.h"
 
 enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256 };
 
@@ -263,6 +264,7 @@ trees_add(struct shard *shard, const struct item *item)
 void
 trees_remove(struct shard *shard, const struct item *item)
 {
+	snapshots_keep(shard, item);
 	if (item_is_page(item))
 		remove_page(shard, item_key(item));
 	else

@@ -54,6 +54,8 @@ struct trees {
 	struct tree_link expiring; /* whole ones that EVICTION_VOLATILE may evict, in the order of their last writes */
 	struct tree_link parked;   /* of those two, the ones that another node leads */
 	struct tree_link victims;  /* suspects with pages: first the doomed ones, then by `changed_ms` */
+	struct snapshot *snapshots; /* snapshot.h */
+	uint64_t kept_bytes;        /* by those */
 	uint64_t now_ms;           /* of the last tick */
 	uint64_t bytes;
 	uint64_t pages;            /* figure */

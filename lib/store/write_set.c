@@ -4,6 +4,7 @@
 
 #include "base/table_size.h"
 #include "store/reap.h"
+#include "store/snapshot.h"
 #include "store/staged.h"
 
 enum {
@@ -399,7 +400,11 @@ static ON_WORKER void
 commit_store(struct write_set *set, const struct now *now, const struct entry *entry)
 {
 	struct shard *shard = set->shard;
+	const struct item *old;
+	uint32_t position;
 
+	if (shard->trees.snapshots && (old = staged_find(shard, entry->digest, item_key(entry->item), &position)))
+		snapshots_keep(shard, old);
 	entry->item->version = set->version;
 	shard_count_demand(shard, item_bytes(entry->item));
 	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps))

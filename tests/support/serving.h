@@ -39,6 +39,15 @@ serving_commit_delay(void)
 	return text ? (uint32_t)strtoul(text, NULL, 10) : 0;
 }
 
+/* Of large collections; 0: the default. */
+static inline uint32_t
+serving_page_size(void)
+{
+	const char *text = getenv("SLIPRING_TEST_PAGE_SIZE");
+
+	return text ? (uint32_t)strtoul(text, NULL, 10) : 0;
+}
+
 /* Writes of a shard that may be staged meanwhile. */
 static inline uint32_t
 serving_staged_max(void)
@@ -54,6 +63,8 @@ serving_start(struct serving *const *servings, uint32_t count, struct serve_conf
 
 	if (config->commit_delay == 0 && !commit)
 		config->commit_delay = serving_commit_delay();
+	if (config->page_size == 0)
+		config->page_size = serving_page_size();
 	for (uint32_t i = 0; i < count; i++)
 		config->all_counters[i] = &servings[i]->counters;
 	for (uint32_t i = 0; i < count; i++) {

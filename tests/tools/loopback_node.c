@@ -305,7 +305,7 @@ start_node(struct node *node, struct error *error)
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
 		.keyspace_events = settings.keyspace_events, .resp_scripts_off = settings.no_lua,
-		.commit_delay = serving_commit_delay() };
+		.commit_delay = serving_commit_delay(), .page_size = serving_page_size() };
 
 	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
 	config.scripts = node->scripts = script_cache_create();

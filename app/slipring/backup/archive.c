@@ -10,7 +10,7 @@
 #define MAGIC "SLIPBACK"
 
 enum { MAGIC_LEN = 8, CHECKSUM_LEN = 8, HEADER_CHECKSUM_AT = 24, END_VALUE_LEN = 16, COMPRESSION_LEVEL = 1 };
-enum record_kind { KIND_ITEM = 1, KIND_END = 2 };
+enum record_kind { KIND_ITEM = 1, KIND_END = 2, KIND_PART = 32, KIND_LAST_PART = 33 };
 
 _Static_assert((int)ARCHIVE_KEY_MAX == (int)RESP_KEY_LEN_MAX, "longer keys need a new version of the format");
 _Static_assert((int)ARCHIVE_VALUE_MAX == (int)VALUE_LEN_MAX, "larger values need a new version of the format");
@@ -106,8 +106,9 @@ archive_add(struct archive *archive, const struct archive_item *item, struct err
 	if (!has_valid_lengths(item))
 		return error_set(error, STATUS_INVALID, "an archive cannot hold a key of %u bytes with a value of %u",
 		    item->key.len, item->value.len);
-	put_record(archive, KIND_ITEM, item);
-	archive->items++;
+	put_record(archive,
+	    item->part == ARCHIVE_WHOLE ? KIND_ITEM : item->part == ARCHIVE_PART ? KIND_PART : KIND_LAST_PART, item);
+	archive->items += item->part != ARCHIVE_PART;
 	return archive->records_len < ARCHIVE_RECORDS_WANT ? STATUS_OK : archive_write_block(archive, error);
 }
 
@@ -224,9 +225,10 @@ read_record(struct archive *archive, uint8_t *kind, struct archive_item *item, s
 	item->key = reader_view(&in, key_len);
 	item->value = reader_view(&in, value_len);
 	archive->records_read = (uint32_t)(in.at - archive->records);
-	if (in.failed || (*kind == KIND_ITEM && !has_valid_lengths(item)))
+	item->part = *kind == KIND_PART ? ARCHIVE_PART : *kind == KIND_LAST_PART ? ARCHIVE_LAST_PART : ARCHIVE_WHOLE;
+	if (in.failed || ((*kind == KIND_ITEM || item->part != ARCHIVE_WHOLE) && !has_valid_lengths(item)))
 		return fail_damaged(archive, "has a record with an impossible length", error);
-	if (*kind != KIND_ITEM && *kind != KIND_END)
+	if (*kind != KIND_ITEM && *kind != KIND_END && item->part == ARCHIVE_WHOLE)
 		return fail_unknown(archive, "the kind of record", *kind, error);
 	return item->database < DATABASE_COUNT ? STATUS_OK : fail_unknown(archive, "database", item->database, error);
 }
@@ -242,6 +244,18 @@ check_end(struct archive *archive, struct view value, struct error *error)
 	return ferror(archive->file) ? fail_io(archive, error) : STATUS_OK;
 }
 
+static enum status
+check_parts(struct archive *archive, const struct archive_item *item, struct error *error)
+{
+	const uint64_t digest = item->part == ARCHIVE_WHOLE ? 0 :
+	    XXH3_64bits_withSeed(item->key.data, item->key.len, (uint64_t)item->database << 32 | item->flags) | 1;
+
+	if (archive->unfinished != 0 && archive->unfinished != digest)
+		return fail_damaged(archive, "has a collection without its last part", error);
+	archive->unfinished = item->part == ARCHIVE_PART ? digest : 0;
+	return STATUS_OK;
+}
+
 enum archive_read
 archive_next(struct archive *archive, struct archive_item *item, struct error *error)
 {
@@ -249,10 +263,10 @@ archive_next(struct archive *archive, struct archive_item *item, struct error *e
 
 	if (archive->records_read == archive->records_len && read_block(archive, error) != STATUS_OK)
 		return ARCHIVE_FAILED;
-	if (read_record(archive, &kind, item, error) != STATUS_OK)
+	if (read_record(archive, &kind, item, error) != STATUS_OK || check_parts(archive, item, error) != STATUS_OK)
 		return ARCHIVE_FAILED;
 	if (kind == KIND_END)
 		return check_end(archive, item->value, error) == STATUS_OK ? ARCHIVE_END : ARCHIVE_FAILED;
-	archive->items++;
+	archive->items += item->part != ARCHIVE_PART;
 	return ARCHIVE_ITEM;
 }

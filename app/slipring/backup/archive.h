@@ -31,7 +31,11 @@ enum {
 	ARCHIVE_FRAME_MAX = ZSTD_COMPRESSBOUND(ARCHIVE_RECORDS_MAX),
 };
 
+/* A large collection is several records in a row, which count as one item. */
+enum archive_part { ARCHIVE_WHOLE, ARCHIVE_PART, ARCHIVE_LAST_PART };
+
 struct archive_item {
+	enum archive_part part;
 	struct view key, value;
 	uint32_t flags;
 	uint64_t expires_at_ms; /* since 1970; 0: never */
@@ -45,6 +49,7 @@ struct archive {
 	uint64_t items, blocks;      /* written or read so far */
 	uint64_t offset;             /* of the next block */
 	uint64_t checksum;           /* the last one */
+	uint64_t unfinished;         /* a reader's digest of the key whose last part is still to come; 0: none */
 	uint32_t records_len, records_read;
 	uint8_t records[ARCHIVE_RECORDS_MAX];
 	uint8_t block[ARCHIVE_BLOCK_HEADER_LEN + ARCHIVE_FRAME_MAX];

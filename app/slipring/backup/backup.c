@@ -11,6 +11,7 @@
 #include "slipring/backup/archive.h"
 #include "slipring/backup/backup_file.h"
 #include "slipring/clock.h"
+#include "slipring/detour.h"
 #include "slipring/fetch.h"
 #include "slipring/listing.h"
 #include "slipring/task.h"
@@ -34,6 +35,7 @@ struct backup {
 	uint64_t missing;         /* listed in this pass, but gone when they were read */
 	uint64_t give_up_ns;      /* of the request that is being repeated; 0: none has failed */
 	uint32_t passes;
+	char cursor[DETOUR_CURSOR_SIZE]; /* of the next part of the first place's key; empty: it has no more */
 	struct backup_file file;
 	struct fetch fetch;
 	struct archive archive;
@@ -115,14 +117,33 @@ request_page(struct backup *backup)
 	return backup->listing.restarted ? READ_AGAIN : listing_require_all(&backup->listing);
 }
 
+/* Only the first part has the expiry. If the leader has dropped the others, the archive must not keep that one. */
+static int
+fetch_part(struct backup *backup, struct fetch_place *place)
+{
+	const bool is_first = strcmp(backup->cursor, "first") == 0;
+	const uint64_t asked_ms = clock_date_ms();
+	const int code = detour_get_part(backup->cli, &place->record, backup->cursor, place->why);
+
+	if (is_first)
+		place->record.expires_at_ms = place->record.ttl_ms ? asked_ms + place->record.ttl_ms : 0;
+	if (code == EXIT_NO)
+		backup->cursor[0] = '\0';
+	return code == EXIT_NO && !is_first ? READ_AGAIN : code;
+}
+
 /* A key that is missing leaves its record without a value. */
 static int
 request_item(struct backup *backup)
 {
 	struct fetch_place *place = fetch_first(&backup->fetch);
-	int code = fetch_await(&backup->fetch);
+	int code = backup->cursor[0] ? EXIT_OK : fetch_await(&backup->fetch);
 	char *key;
 
+	if (!backup->cursor[0] && place->record.is_too_large)
+		strcpy(backup->cursor, "first");
+	if (backup->cursor[0] && (code = fetch_part(backup, place)) == READ_AGAIN)
+		return code;
 	if (code == EXIT_NO) {
 		free(place->record.value);
 		place->record.value = NULL;
@@ -146,14 +167,17 @@ request_verdict(struct backup *backup)
 
 /* --- a pass ----------------------------------------------------------------------------------- */
 
+/* Saves the first place's item, or the next part of it. */
 static int
 save_item(struct backup *backup)
 {
 	const struct record *record = &fetch_first(&backup->fetch)->record;
+	const bool has_begun = backup->cursor[0] != '\0';
 	int code = repeat_request(backup, request_item);
 	const struct archive_item item = { .key = view_of(record->key, (uint32_t)record->key_len),
 		.value = view_of(record->value, (uint32_t)record->value_len), .flags = record->flags,
-		.expires_at_ms = record->expires_at_ms, .database = record->database };
+		.expires_at_ms = record->expires_at_ms, .database = record->database,
+		.part = backup->cursor[0] ? ARCHIVE_PART : has_begun ? ARCHIVE_LAST_PART : ARCHIVE_WHOLE };
 	struct error error;
 
 	if (code != EXIT_OK)
@@ -162,7 +186,8 @@ save_item(struct backup *backup)
 		backup->missing++;
 	else if (archive_add(&backup->archive, &item, &error) != STATUS_OK)
 		return cli_fail(backup->cli, EXIT_REFUSED, "%s", error.text);
-	fetch_release(&backup->fetch);
+	if (item.part != ARCHIVE_PART)
+		fetch_release(&backup->fetch);
 	show_progress(backup);
 	return interrupted() ? fail_interrupted(backup) : EXIT_OK;
 }
@@ -202,6 +227,7 @@ run_pass(struct backup *backup)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	backup->passes++;
 	backup->missing = 0;
+	backup->cursor[0] = '\0';
 	backup->listing = (struct listing){ .cli = cli, .goes_on = true, .is_impatient = true };
 	task_step(&backup->task, "backup", "saved");
 	while (code == EXIT_OK && !backup->listing.ended) {

@@ -8,11 +8,12 @@
 static void
 print_item(const struct cli *cli, const struct archive *archive, const struct archive_item *item)
 {
+	const char *kind = item->part == ARCHIVE_WHOLE ? "set" : item->part == ARCHIVE_PART ? "part" : "last_part";
 	char date[DATE_SIZE], database[DATABASE_NOTE_SIZE], *key;
 	json_t *object;
 
 	if (cli->json) {
-		object = json_pack("{s:s}", "kind", "set");
+		object = json_pack("{s:s}", "kind", kind);
 		json_set_number(object, "block", archive->blocks);
 		json_set_bytes(object, "key", item->key.data, item->key.len);
 		json_set_number(object, "database", item->database);
@@ -23,8 +24,8 @@ print_item(const struct cli *cli, const struct archive *archive, const struct ar
 		return;
 	}
 	key = text_shown(item->key.data, item->key.len, "");
-	printf("%llu\tset\t%s\t%u bytes, expires %s%s\n", (unsigned long long)archive->blocks, key, item->value.len,
-	    format_date(item->expires_at_ms, date), database_note(item->database, database));
+	printf("%llu\t%s\t%s\t%u bytes, expires %s%s\n", (unsigned long long)archive->blocks, kind, key,
+	    item->value.len, format_date(item->expires_at_ms, date), database_note(item->database, database));
 	free(key);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/tree_format.h"
 #include "log/aside.h"
 #include "log/files.h"
 #include "log/repair.h"
@@ -25,6 +26,18 @@ date_of(const struct log_stamp *stamp, uint64_t wall_ms)
 
 /* --- dump ------------------------------------------------------------------------------------- */
 
+enum { PAGE_NAME_SIZE = 64 };
+
+static struct view
+name_of(struct view key, char page[PAGE_NAME_SIZE])
+{
+	if (!key_is_page(key))
+		return key_name(key);
+	snprintf(page, PAGE_NAME_SIZE, "(page %u of collection %016llx)", page_key_number(key),
+	    (unsigned long long)page_key_tree(key).id);
+	return view_text(page);
+}
+
 static bool
 is_flushed(const struct log_reader *reader, const struct change *change)
 {
@@ -37,7 +50,8 @@ is_flushed(const struct log_reader *reader, const struct change *change)
 static void
 print_record_json(const struct log_reader *reader, const struct log_block *block, const struct change *change)
 {
-	const struct view name = key_name(change->key);
+	char page[PAGE_NAME_SIZE];
+	const struct view name = name_of(change->key, page);
 	json_t *object = json_pack("{s:s}", "kind", change->kind == CHANGE_SET ? "set" : "delete");
 
 	json_set_number(object, "block", block->number);
@@ -58,7 +72,8 @@ print_record_json(const struct log_reader *reader, const struct log_block *block
 static void
 print_record(const struct log_reader *reader, const struct log_block *block, const struct change *change)
 {
-	const struct view name = key_name(change->key);
+	char page[PAGE_NAME_SIZE];
+	const struct view name = name_of(change->key, page);
 	char *key = text_shown(name.data, name.len, ""), date[DATE_SIZE], database[DATABASE_NOTE_SIZE];
 
 	database_note(key_database(change->key), database);

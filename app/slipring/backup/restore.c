@@ -6,6 +6,7 @@
 
 #include "slipring/backup/archive.h"
 #include "slipring/backup/backup_file.h"
+#include "slipring/backup/restore_parts.h"
 #include "slipring/listing.h"
 #include "slipring/put.h"
 #include "slipring/task.h"
@@ -16,6 +17,7 @@ struct restore {
 	struct task task;
 	struct watch watch;
 	struct put put;
+	struct restore_parts parts;
 	uint64_t size;      /* of the archive */
 	uint64_t evictions; /* by all nodes, while items were stored */
 	bool are_evictions_partial, has_begun;
@@ -95,7 +97,10 @@ store_items(struct restore *restore)
 	restore->has_begun = true;
 	task_step(&restore->task, "restore", "stored");
 	while (!put->failed_line && !interrupted() && (found = archive_next(archive, &item, &error)) == ARCHIVE_ITEM) {
-		store_item(put, &item, archive->items);
+		if (item.part == ARCHIVE_WHOLE)
+			store_item(put, &item, archive->items);
+		else
+			restore_part(&restore->parts, put, &item, archive->items + (item.part == ARCHIVE_PART));
 		task_show(&restore->task, archive->items, total, put->stored);
 	}
 	put_flush(put);

@@ -305,6 +305,20 @@ get_cache(void *context, const struct http_request *request, struct http_reply *
 }
 
 static void
+get_collection(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	if (may_read(context, request, reply))
+		api_collection_get(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
+}
+
+static void
+put_collection(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	if (is_serving(context, reply))
+		api_collection_put(((struct api *)context)->cache, ((struct api *)context)->view, request, reply);
+}
+
+static void
 put_cache(void *context, const struct http_request *request, struct http_reply *reply)
 {
 	if (!is_serving(context, reply))
@@ -392,6 +406,8 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_CACHE_GET] = get_cache,
 	[ROUTE_CACHE_PUT] = put_cache,
 	[ROUTE_CACHE_DELETE] = delete_cache,
+	[ROUTE_COLLECTION_GET] = get_collection,
+	[ROUTE_COLLECTION_PUT] = put_collection,
 	[ROUTE_BATCH_GET] = post_batch,
 	[ROUTE_BATCH_PUT] = post_batch,
 	[ROUTE_BATCH_DELETE] = post_batch,

@@ -7,6 +7,8 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "proto/ask.h"
+#include "proto/flat.h"
 #include "proto/level.h"
 #include "proto/native/rule.h"
 #include "ring/slot.h"
@@ -60,7 +62,8 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 static bool
 needs_ask(const struct cache_op *op)
 {
-	return op->op == OP_KEYS || op->key.len > KEY_LEN_MAX || op->database != 0;
+	return op->op == OP_KEYS || op->op == OP_COMMAND || op->in_parts || op->key.len > KEY_LEN_MAX ||
+	    op->database != 0;
 }
 
 static bool
@@ -126,6 +129,10 @@ next_request(const struct cache_op *op)
 	if (op->way.step == STEP_LAST)
 		return (struct request){ .op = good ? OP_UPLOAD_COMMIT : OP_UPLOAD_ABORT, .slot = op->slot,
 			.handle = op->way.handle, .flags = good ? op->flags : 0, .version = op->version };
+	if (op->in_parts) {
+		request.client_flags = FLAT_IN_PARTS;
+		request.offset = op->parts_left;
+	}
 	if (is_upload(op)) {
 		request.op = OP_UPLOAD_BEGIN;
 		request.length = op->value.len;
@@ -177,7 +184,7 @@ keep_value(struct cache_job *job, struct cache_op *op, struct view part)
 static void
 take_first(struct cache_job *job, struct cache_op *op, const struct native_result *result)
 {
-	enum native_answer answer = native_rule((uint8_t)op->op)->answer;
+	enum native_answer answer = op_is_native(op->op) ? native_rule((uint8_t)op->op)->answer : NATIVE_ANSWER_ITEM;
 
 	op->way.handle = result->number;
 	switch (answer) {
@@ -257,7 +264,7 @@ next_step(struct cache_job *job, struct cache_op *op)
 		op->way.at = 0;
 		op->way.tries++;
 		op->way.step = STEP_FIRST;
-	} else if (op->way.step == STEP_FIRST && good && (upload || op->op == OP_GET)) {
+	} else if (op->way.step == STEP_FIRST && good && (upload || (op->op == OP_GET && !op->in_parts))) {
 		op->way.step = bytes_left(op) > 0 ? STEP_BYTES : STEP_LAST;
 	} else if (op->way.step == STEP_BYTES && (upload || good)) {
 		op->way.step = STEP_LAST;
@@ -361,6 +368,10 @@ arrive(struct cache *cache, struct mail *mail)
 		CHECK(mail->ask || mail->reply_len == 0 || read_reply(mail, &result, &op->epoch));
 		if (mail->ask && op->op == OP_KEYS)
 			op->epoch = (uint32_t)result.version;
+		if (op->in_parts) {
+			op->cursor = result.number;
+			op->parts_left = mail->ask->responses->offset;
+		}
 		take(flight, &result);
 		land(flight);
 		if (op->way.out == 0 && !wants_more(op))

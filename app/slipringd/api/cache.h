@@ -35,7 +35,7 @@ enum { CACHE_TIMEOUT = 256 };
 
 /* One operation, zero where nothing is said; key and value are the maker's until `done`. */
 struct cache_op {
-	enum op op;            /* OP_GET, OP_META, OP_SET, OP_DELETE, OP_FLUSH, OP_KEYS, OP_EVICT, OP_EXPIRE */
+	enum op op;            /* OP_GET, OP_META, OP_SET, OP_DELETE, OP_FLUSH, OP_KEYS, OP_EVICT, OP_EXPIRE, OP_PART, OP_COMMAND */
 	struct view key, value; /* KEYS: the prefix */
 	uint64_t target;       /* FLUSH and those after it: id of the member that is to do it; 0: this node */
 	uint16_t slot;         /* KEYS, EVICT, EXPIRE: names a shard; others: the module's */
@@ -47,6 +47,8 @@ struct cache_op {
 	uint32_t client_flags; /* SET; afterwards the item's */
 	bool here;             /* GET, META: what this very node holds, whoever leads the key's slot */
 	uint8_t database;      /* of the key, or of a listing */
+	bool in_parts;         /* GET of any collection, and PART (proto/part.h): `cursor` is the handle, */
+	uint32_t parts_left;   /* and this the offset. Afterwards both are those of the next part */
 	bool long_key;         /* the key may have up to RESP_KEY_LEN_MAX bytes */
 	/* afterwards */
 	int status;            /* enum op_status, or CACHE_TIMEOUT */

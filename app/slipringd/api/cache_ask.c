@@ -40,7 +40,11 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (request->expiry_ms != 0)
 		single->request.expiry_ms = expiry_at((int64_t)(now->wall_ms + request->expiry_ms));
 	if (request->op == OP_GET)
-		request_want_flat(&single->request, FLAT_WHOLE);
+		request_want_flat(&single->request, request->client_flags == FLAT_IN_PARTS ? FLAT_IN_PARTS : FLAT_WHOLE);
+	if (request->op == OP_COMMAND) { /* proto/resp/delegate.h */
+		single->request.offset = request->value.len;
+		single->request.length = 1;
+	}
 	if (request->op == OP_KEYS) {
 		single->request.options = REQUEST_WIDE;
 		single->request.delta = mail->target;
@@ -62,6 +66,10 @@ cache_ask_result(const struct mail *mail, const struct now *now)
 		.ttl_ms = UINT64_MAX,
 	};
 
+	if (result.op == OP_COMMAND)
+		result.total_len = result.value.len;
+	if (response->status == OP_STATUS_OVER_LIMIT)
+		result.status = OP_STATUS_TOO_LARGE;
 	if (response->expiry_ms != 0)
 		result.ttl_ms = response->expiry_ms > now->wall_ms ? response->expiry_ms - now->wall_ms : 0;
 	return result;

@@ -11,11 +11,12 @@
 #include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/replicas.h"
+#include "slipringd/api/upload.h"
 
 /* A hundred years, as the client library has it. */
 #define TTL_MS_MAX (100ull * 365 * 24 * 3600 * MS_PER_SEC)
 
-enum { EXPLANATION_SIZE = 320 };
+enum { EXPLANATION_SIZE = 320, PART_ELEMENTS = 1000 /* which a restore can store in one step */ };
 
 /* One request on its way through the cache. */
 struct errand {
@@ -29,6 +30,8 @@ struct errand {
 	struct cache_op *ops;
 	struct api_replicas *replicas;    /* by operation */
 	uint8_t *values;                  /* decoded from base64; or the path's key */
+	uint8_t *commands;                /* of an upload's step */
+	enum upload_step step;
 };
 
 static void
@@ -42,6 +45,7 @@ free_errand(struct errand *errand)
 	free(errand->replicas);
 	free(errand->ops);
 	free(errand->values);
+	free(errand->commands);
 	free(errand->refused);
 	free(errand);
 }
@@ -100,8 +104,10 @@ read_status_text(int status)
 static void
 explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 {
-	const char *why = op_is_read(op->op) ? read_status_text(op->status) : status_text(op->status);
+	const char *why = !op_is_write(op->op) && op_has_key(op->op) ? read_status_text(op->status) : status_text(op->status);
 
+	if (op->status == OP_STATUS_TOO_LARGE && op->op == OP_GET)
+		why = "the value is over 1 MiB, or over what is left of a batch; /v1/collections reads a large collection";
 	if (op->status == OP_STATUS_STALE_EPOCH)
 		why = refusals[REFUSAL_STALE_EPOCH].text; /* which also covers dormant slots */
 	snprintf(text, EXPLANATION_SIZE, "%s%s%s", why, op->missing[0] ? ". Missing: " : "", op->missing);
@@ -419,6 +425,123 @@ api_cache_delete(struct cache *cache, const struct api_view *view, const struct 
 		submit(cache, view, errand, 1, deleted);
 	else
 		refuse_header(errand);
+}
+
+/* --- large collections ------------------------------------------------------------------------ */
+
+static void
+got_part(struct cache_job *job)
+{
+	struct errand *errand = (struct errand *)job;
+	const struct cache_op *op = &errand->ops[0];
+	json_t *part;
+
+	if (op->status == OP_STATUS_OK) {
+		errand->reply->json = part = json_pack("{s:I, s:o, s:o}", "flags", (json_int_t)op->client_flags, "ttl_ms",
+		    op->ttl_ms == UINT64_MAX ? json_null() : json_integer((json_int_t)op->ttl_ms), "next_part",
+		    op->parts_left == 0 ? json_null() : json_sprintf("%" PRIu64 "-%" PRIu32, op->cursor, op->parts_left));
+		api_set_bytes(part, "value", "encoding", view_of(op->data, op->total_len));
+	} else {
+		refuse_op(errand->reply, op);
+	}
+	settle(errand);
+}
+
+/* Returns false if ?part= is not the next_part of an answer. */
+static bool
+read_part(const struct http_request *request, struct cache_op *op)
+{
+	char text[48], *dash;
+	uint64_t left;
+
+	if (!http_query(request, "part", text, sizeof text) || !(dash = strchr(text, '-')))
+		return false;
+	*dash = '\0';
+	if (!api_parse_number(text, UINT64_MAX, &op->cursor) || !api_parse_number(dash + 1, UINT32_MAX, &left))
+		return false;
+	op->op = OP_PART;
+	op->flags = 0;
+	op->parts_left = (uint32_t)left;
+	return true;
+}
+
+void
+api_collection_get(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
+{
+	struct errand *errand = errand_of_key(view, request, reply, OP_GET);
+
+	if (!errand)
+		return;
+	errand->ops[0].in_parts = true;
+	errand->ops[0].limit = PART_ELEMENTS;
+	if (!http_has_query(request, "part") || read_part(request, &errand->ops[0])) {
+		submit(cache, view, errand, 1, got_part);
+		return;
+	}
+	http_refuse(reply, REFUSAL_BAD_REQUEST, "part must be the next_part of an answer");
+	free_errand(errand);
+}
+
+static void
+uploaded(struct cache_job *job)
+{
+	struct errand *errand = (struct errand *)job;
+	struct cache_op *op = &errand->ops[0];
+	const struct upload_result result = upload_read(errand->step, view_of(op->data, op->data ? op->total_len : 0));
+	char error[EXPLANATION_SIZE] = "the key's leader has an older release";
+
+	if (op->status == OP_STATUS_OK)
+		op->status = result.status;
+	if (result.error.len > 0)
+		snprintf(error, sizeof error, "%.*s", (int)result.error.len, (const char *)result.error.data);
+	if (op->status == OP_STATUS_OK)
+		errand->reply->json = json_pack("{s:I, s:I}", "elements_before", (json_int_t)result.before, "elements",
+		    (json_int_t)result.after);
+	else if (op->status == OP_STATUS_BAD_REQUEST)
+		http_refuse(errand->reply, REFUSAL_BAD_REQUEST, error);
+	else
+		refuse_op(errand->reply, op);
+	settle(errand);
+}
+
+static bool
+read_upload(const struct http_request *request, struct errand *errand)
+{
+	static const char *const steps[] = { [UPLOAD_ADD] = "add", [UPLOAD_END] = "end", [UPLOAD_DROP] = "drop" };
+	char text[24];
+	uint64_t id;
+
+	if (!http_query(request, "upload", text, sizeof text) || !api_parse_number(text, UINT64_MAX, &id) ||
+	    !http_query(request, "step", text, sizeof text) || (errand->ops[0].flags & REQUEST_CAS))
+		return false;
+	for (errand->step = UPLOAD_ADD; errand->step <= UPLOAD_DROP; errand->step++)
+		if (strcmp(text, steps[errand->step]) == 0)
+			return upload_compose(&errand->ops[0], errand->step, id, errand->commands);
+	return false;
+}
+
+void
+api_collection_put(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
+{
+	struct errand *errand = errand_of_key(view, request, reply, OP_SET);
+
+	if (!errand)
+		return;
+	errand->commands = malloc(UPLOAD_ROOM);
+	if (!read_put(request, &errand->ops[0])) {
+		refuse_header(errand);
+	} else if (errand->commands && read_upload(request, errand)) {
+		submit(cache, view, errand, 1, uploaded);
+	} else {
+		if (errand->commands)
+			http_refuse(reply, REFUSAL_BAD_REQUEST, "upload must be a number, and step add, end or drop; add "
+			    "takes a part as GET has returned it, with its flags");
+		else
+			out_of_memory(reply);
+		free_errand(errand);
+	}
 }
 
 /* --- many keys ------------------------------------------------------------------------------ */

@@ -21,6 +21,10 @@ void api_cache_put(
     struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 void api_cache_delete(
     struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_collection_get(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
+void api_collection_put(
+    struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 /* For the three batch routes. */
 void api_cache_batch(
     struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);

@@ -380,5 +380,6 @@ resp_is_between(const struct stream_state *stream_state)
 	if (!memory)
 		return true;
 	/* RENAME writes in several passes, and only the last one composes a reply. */
-	return !memory->unfinished && memory->owed == 0 && (memory->going != RESP_RENAME || memory->finished);
+	return !memory->unfinished && memory->owed == 0 && !memory->parts &&
+	    (memory->going != RESP_RENAME || memory->finished);
 }

@@ -4,7 +4,9 @@
 #include <limits.h>
 
 #include "base/check.h"
+#include "proto/part.h"
 #include "proto/resp/eval.h"
+#include "proto/resp/parts.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
@@ -127,6 +129,8 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		resp_compose_reply(c, run);
 	if (memory)
 		note_unfinished(c, run, owed, before);
+	if (run->command && response_has_parts(run->responses))
+		resp_note_parts(c, run);
 }
 
 bool
@@ -140,6 +144,12 @@ resp_compose_pass(struct stream_reply *reply)
 	c.resp3 = c.state->shown & RESP_SHOWN_3;
 	resp_out_begin(&c.out, reply->blocks, reply->out);
 	i = reply->first = c.state->composed;
+	if (resp_has_parts(c.state) && resp_is_part(reply)) {
+		resp_compose_part(&c);
+		i++;
+	} else if (resp_has_parts(c.state)) {
+		c.out.queue = resp_parts_queue(c.state);
+	}
 	while (i < reply->count) {
 		struct resp_run run;
 
@@ -160,5 +170,6 @@ resp_compose_pass(struct stream_reply *reply)
 	c.state->composed = reply->unfinished ? (uint8_t)i : 0;
 	c.state->shown &= (uint8_t)~RESP_SHOWN_VOID;
 	resp_flush(&c.out);
+	reply->goes_on = resp_has_parts(c.state);
 	return !c.out.failed;
 }

@@ -113,13 +113,14 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	return request;
 }
 
-void
+struct request *
 resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched)
 {
 	const struct resp_piece *text = survey->has_scripts ? &p->state->memory->expanded : &p->state->memory->text;
 	struct view commands = view_of(text->bytes, text->len), key = view_of(NULL, 0);
 	struct reader in = reader_of(text->bytes + text->len, watched.len);
 	struct resp_text_keys keys;
+	struct request *request;
 	uint64_t version;
 
 	CHECK(text->len + watched.len <= text->size);
@@ -127,7 +128,9 @@ resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struc
 		memcpy(text->bytes + text->len, watched.data, watched.len);
 	resp_text_keys_begin(&keys, commands);
 	CHECK(survey->keys == 0 || resp_watched_next(&in, &key, &version) || resp_text_keys_next(&keys, &key));
-	resp_delegate(p, survey, key, commands)->value.len += watched.len;
+	request = resp_delegate(p, survey, key, commands);
+	request->value.len += watched.len;
+	return request;
 }
 
 bool

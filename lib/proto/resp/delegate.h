@@ -10,7 +10,7 @@
  *   length        how many keys the commands name
  *   client_flags  the RESP version of the replies
  *   delta         1: the response may carry messages (pubsub.h). Earlier releases send 0
- *   handle        the sender's struct database_rules: `alias` in 16 bits, then `are_withheld`
+ *   handle        the sender's struct database_rules: `alias` in 16 bits, then `are_withheld`; proto/part.h has the rest
  *   version       of a blocking pop that may wait: enum waiter_try (blocking.h); else 0
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
@@ -19,7 +19,8 @@
  * Threads: the connection's worker. Memory: the connection's text.
  * Invariants: 1. The pass executes no other request, or only those of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
- * Bounds: value and reply have at most VALUE_LEN_MAX bytes, which one message between nodes holds.
+ * Bounds: the value has at most VALUE_LEN_MAX bytes, which one message between nodes holds. So has the reply, unless it
+ *   may come in parts.
  */
 #ifndef PROTO_RESP_DELEGATE_H
 #define PROTO_RESP_DELEGATE_H
@@ -51,7 +52,7 @@ bool resp_delegation_has_room(struct resp_parse *p);
 struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key,
     struct view commands);
 /* Delegates the connection's text, expanded if it has scripts. That piece must have room for `watched`. */
-void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
+struct request *resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);
 

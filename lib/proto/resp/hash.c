@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "proto/flat.h"
+#include "proto/resp/parts.h"
 
 /* --- writes ------------------------------------------------------------------------- */
 
@@ -138,6 +139,8 @@ resp_parse_hash_read(struct resp_parse *p)
 	request_want_flat(request, p->args.count > 2 ? FLAT_FIELD : FLAT_HASH);
 	if (p->args.count > 2)
 		request->value = p->args.at[2];
+	else
+		p->may_be_long = true;
 }
 
 /* More names than one message holds get the whole hash. */
@@ -240,25 +243,36 @@ resp_compose_hlen(struct resp_compose *c, const struct resp_run *run)
 		resp_integer(&c->out, hash_count(hash));
 }
 
-/* HGETALL, HKEYS, HVALS. */
+void
+resp_put_fields(struct resp_compose *c, enum resp_verb verb, const struct response *response)
+{
+	struct view rest = response->value, name, value;
+
+	while (hash_next(&rest, &name, &value)) {
+		if (verb != RESP_HVALS)
+			resp_bulk(&c->out, name);
+		if (verb != RESP_HKEYS)
+			resp_value(c, &(struct response){ .value = value, .pins = response->pins });
+	}
+}
+
+/* HGETALL, HKEYS, HVALS. The fields of further parts count too. */
 void
 resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
 {
 	enum resp_verb verb = run->command->verb;
-	struct view hash, name, value;
+	struct view hash;
+	uint64_t count;
 
 	if (!read_hash(c, run, &hash))
 		return;
+	count = hash.len > 0 ? (uint64_t)hash_count(hash) + run->responses->offset : 0;
 	if (verb == RESP_HGETALL)
-		resp_map(c, hash_count(hash));
+		resp_map(c, count);
 	else
-		resp_array(&c->out, hash_count(hash));
-	while (hash_next(&hash, &name, &value)) {
-		if (verb != RESP_HVALS)
-			resp_bulk(&c->out, name);
-		if (verb != RESP_HKEYS)
-			put_value(c, run, value);
-	}
+		resp_array(&c->out, count);
+	if (count > 0)
+		resp_put_fields(c, verb, run->responses);
 }
 
 /* Redis checks the cursor first, then the key, and the options only if the hash exists. */

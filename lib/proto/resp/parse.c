@@ -8,6 +8,7 @@
 #include "proto/resp/database.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/nested.h"
+#include "proto/resp/parts.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/single.h"
@@ -124,6 +125,7 @@ release(struct stream_state *stream_state, struct blocks *blocks)
 	if (state->memory) {
 		forget_text(state->memory, blocks);
 		outq_clear(blocks, &state->memory->gathered);
+		resp_forget_parts(state->memory, blocks);
 		resp_piece_give(&state->memory->expanded, blocks);
 		resp_piece_give(&state->memory->keys, blocks);
 		resp_piece_give(&state->memory->words, blocks);
@@ -756,7 +758,8 @@ parse_one(struct resp_parse *p)
 		stop_refused(p, &hole);
 		return true;
 	case RESP_CUT:
-		if (!ask_for_body(p, &hole))
+		p->retry = p->may_be_long; /* the parts must come before a large value is received */
+		if (!p->retry && !ask_for_body(p, &hole))
 			pass->wanted = hole.wanted;
 		return false;
 	default:
@@ -820,6 +823,10 @@ parse_general(struct stream_pass *pass)
 	resp_parse_begin(&p, pass);
 	if (!p.state->opened)
 		open_connection(p.state, pass->facts);
+	if (resp_has_parts(p.state)) {
+		resp_ask_for_part(&p);
+		return;
+	}
 	if (memory && memory->expanded.bytes) /* its pass has been answered */
 		resp_piece_give(&memory->expanded, pass->blocks);
 	while (memory && resp_text_left(memory)) {

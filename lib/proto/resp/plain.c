@@ -19,7 +19,7 @@ is_at_rest(const struct stream_pass *pass, const struct resp_state *state)
 	    pass->body_done || (pass->facts->ring && pass->facts->redirect))
 		return false;
 	return !memory || (!memory->text.bytes && !memory->spent.bytes && !memory->expanded.bytes &&
-	    memory->queue_at == 0 && memory->long_left == 0 && !memory->oversized);
+	    memory->queue_at == 0 && memory->long_left == 0 && !memory->oversized && !memory->parts);
 }
 
 /* `at` follows the '$' of an argument. Returns its end, or NULL if it is empty, cut or longer than a key may be. */

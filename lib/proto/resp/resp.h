@@ -218,6 +218,7 @@ struct resp_memory {
 	struct resp_piece made;
 	struct resp_piece replaced; /* what RENAME has overwritten */
 	struct resp_rename rename;
+	struct resp_parts *parts;   /* long replies that are still to be fetched (parts.h) */
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };
@@ -350,6 +351,7 @@ struct resp_parse {
 	bool replayed;        /* it stands in the connection's text */
 	bool stop;            /* the pass ends behind it */
 	bool retry;           /* ... before it: the next pass has room */
+	bool may_be_long;     /* the pass has a read whose reply may come in parts */
 	bool stay;            /* it goes on: the next pass is its */
 	struct resp_args args;
 };

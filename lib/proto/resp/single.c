@@ -1,6 +1,7 @@
 #include "proto/resp/single.h"
 
 #include "base/check.h"
+#include "proto/part.h"
 #include "proto/resp/keys.h"
 
 enum {
@@ -110,10 +111,13 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 {
 	struct resp_keys keys = resp_keys_of(p->command, &p->args);
 	struct view key = view_of(NULL, 0);
+	struct request *request;
 
 	CHECK(survey->keys == 0 || resp_keys_next(&keys, &key));
-	resp_delegate(p, survey, key, text)->local = RESP_REPLY_SINGLE;
-	p->pass->settle = true;
+	request = resp_delegate(p, survey, key, text);
+	request->local = RESP_REPLY_SINGLE;
+	request->handle |= PARTS_ALLOWED | (p->command->flags & RESP_FLAG_HANDLED ? PARTS_OF_ONE_COMMAND : 0);
+	p->pass->settle = p->may_be_long = true;
 }
 
 void

@@ -44,7 +44,7 @@ attempt_keep(struct attempt *attempt, struct view value)
 {
 	uint8_t *kept = attempt->workspace + attempt->kept;
 
-	CHECK(value.len <= VALUE_LEN_MAX && attempt->kept + value.len <= WORKSPACE_SIZE);
+	CHECK(value.len <= KEPT_LEN_MAX && attempt->kept + value.len <= WORKSPACE_SIZE);
 	if (value.len > 0)
 		memmove(kept, value.data, value.len);
 	attempt->kept += (value.len + 7) & ~7u;
@@ -162,6 +162,8 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
 		execute_read(attempt, request, response);
+	else if (request->op == OP_PART)
+		long_reply_write_part(attempt, request, response);
 	else if (request->op == OP_KEYS)
 		execute_listing(attempt, request, response);
 	else
@@ -311,9 +313,10 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 static enum op_status
 add_messages(struct attempt *attempt)
 {
-	resp_prepend_messages(&attempt->out, attempt->reply,
-	    view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages)));
-	if (!attempt->out.failed)
+	const struct view messages = view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages));
+
+	resp_prepend_messages(&attempt->out, attempt->out_start, messages);
+	if (!attempt->out.failed && RESP_MESSAGES_HEAD_LEN + messages.len <= VALUE_LEN_MAX) /* in the first part */
 		return OP_STATUS_OK;
 	attempt->limit = STEP_LIMIT_REPLY;
 	return OP_STATUS_OVER_LIMIT;
@@ -325,12 +328,14 @@ begin(struct attempt *attempt, const struct now *now, const struct request *dele
 	attempt->delegated = delegated;
 	attempt->nested.now = now;
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	attempt->out_start = attempt->reply;
 	attempt->scripts = attempt->kept = 0;
 	attempt->lacks_page = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
 	storage_begin(&attempt->storage, attempt->serve, now);
+	attempt->storage.source.is_reluctant = attempt->is_reluctant;
 }
 
 enum op_status
@@ -348,6 +353,10 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 	enum op_status status;
 
 	begin(attempt, now, delegated);
+	if (attempt->is_long && !long_reply_begin_whole(attempt)) {
+		attempt->limit = STEP_LIMIT_REPLY;
+		return OP_STATUS_OVER_LIMIT;
+	}
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
 	resp_nested_open(nested, now, delegated);

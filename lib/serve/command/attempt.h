@@ -15,7 +15,7 @@
 
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32 };
 /* Any command on a flat collection needs less. */
-enum { WORKSPACE_SIZE = 16 << 20 };
+enum { WORKSPACE_SIZE = 16 << 20, KEPT_LEN_MAX = 4 << 20 };
 
 /* Each worker has one. */
 struct attempt {
@@ -31,13 +31,17 @@ struct attempt {
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
 	bool is_running;
+	bool is_long;           /* an earlier one has exceeded `reply` */
+	bool is_reluctant;      /* an earlier one was too large with new pages */
 	/* results */
 	bool lacks_page;        /* it has ended for that reason (serve/paged/storage.h) */
 	bool read_staged;       /* it may have seen an uncommitted write */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
-	struct writer out;      /* into `reply` */
+	struct writer out;      /* into `reply`, or into the buffer of a long one */
+	uint8_t *out_start;
+	struct long_reply *long_reply; /* that it has begun, or reads a part of */
 	struct view flat;       /* the last value that attempt_keep() has kept */
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
 	struct writer collected;
@@ -59,7 +63,7 @@ struct attempt {
 static inline struct view
 attempt_reply(const struct attempt *attempt)
 {
-	return view_of(attempt->reply, (uint32_t)(attempt->out.at - attempt->reply));
+	return view_of(attempt->out_start, (uint32_t)(attempt->out.at - attempt->out_start));
 }
 
 /* Returns OK, CHANGED if a watched key has changed, or the reason to abort. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "proto/part.h"
 #include "script/script.h"
 #include "serve/command/attempt.h"
 #include "serve/owner.h"
@@ -24,7 +25,7 @@ command_init(struct serve *serve)
 		return false;
 	attempt->serve = serve;
 	attempt->writes = write_set_create();
-	attempt->out.at = attempt->reply = malloc(VALUE_LEN_MAX);
+	attempt->out.at = attempt->out_start = attempt->reply = malloc(VALUE_LEN_MAX);
 	attempt->messages = malloc(VALUE_LEN_MAX);
 	attempt->workspace = malloc(WORKSPACE_SIZE);
 	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
@@ -134,7 +135,7 @@ margin_for(uint64_t bytes)
 static struct view
 reply_of(const struct attempt *attempt)
 {
-	return op_is_delegated(attempt->delegated->op) ? attempt_reply(attempt) : attempt->flat;
+	return op_is_delegated(attempt->delegated->op) ? long_reply_first_part(attempt) : attempt->flat;
 }
 
 static ON_WORKER enum op_status
@@ -196,7 +197,7 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;
 	if (attempt->wait != WAIT_NONE)
 		return OP_STATUS_BUSY;
-	if (lacks_room && request->op == OP_GET)
+	if (lacks_room && (request->op == OP_GET || request->op == OP_PART))
 		return OP_STATUS_BUSY;
 	if (lacks_room && request->op == OP_QUERY) /* plain reads need none */
 		status = OP_STATUS_OVER_LIMIT;
@@ -224,7 +225,7 @@ static int64_t
 work_limit(const struct serve *serve, const struct request *request)
 {
 	if (!op_is_delegated(request->op))
-		return INT64_MAX;
+		return INT64_MAX / 4;
 	if (serve->config.resp_work_limit_ns != 0)
 		return (int64_t)serve->config.resp_work_limit_ns;
 	return (int64_t)((serve->config.ring ? COMMAND_WORK_CLUSTER_MS : COMMAND_WORK_ALONE_MS) * NS_PER_MS);
@@ -257,9 +258,32 @@ try_once(struct serve *serve, const struct now *now, const struct request *reque
 		write_set_abort(attempt->writes);
 	}
 	attempt->is_running = false;
+	if (attempt->long_reply)
+		long_reply_end_attempt(attempt, status == OP_STATUS_OK ? response : NULL);
 	if (serve->keyspace.flags != 0)
 		keyspace_end_step(serve, status == OP_STATUS_OK);
 	return status;
+}
+
+/* After an abort. Returns whether another attempt may succeed, and prepares it. */
+static ON_WORKER bool
+should_repeat(struct attempt *attempt, const struct request *request, enum op_status status, int64_t allowed)
+{
+	if (attempt->lacks_page)
+		return storage_evict_missing(&attempt->storage);
+	if (status != OP_STATUS_OVER_LIMIT || !attempt->has_turn)
+		return false;
+	if (attempt->limit == STEP_LIMIT_REPLY && op_is_delegated(request->op) && (request->handle & PARTS_ALLOWED) &&
+	    !attempt->is_long)
+		attempt->is_long = true;
+	else if (attempt->limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->is_reluctant)
+		attempt->is_reluctant = true; /* a flat value takes less work, and one key */
+	else
+		return false;
+	attempt->work += (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
+	attempt->work_left = allowed;
+	attempt->limit = STEP_WITHIN_LIMITS;
+	return true;
 }
 
 void
@@ -278,14 +302,16 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		return;
 	}
 	attempt->work_left = allowed;
+	attempt->work = 0;
+	attempt->is_long = attempt->is_reluctant = false;
 	do
 		status = try_once(serve, now, request, response);
-	while (attempt->lacks_page && storage_evict_missing(&attempt->storage));
+	while (should_repeat(attempt, request, status, allowed));
 	if (attempt->lacks_page)
 		respond(response, request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
 	else if (status != OP_STATUS_OK)
 		respond_abort(serve, request, status, response);
-	attempt->work = (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
+	attempt->work += (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
 	budget_charge_reply(serve, attempt->work);
 }
 

@@ -37,7 +37,7 @@ struct command_turn {
 bool command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response) ON_WORKER;
 
-/* For owner_execute(), which command_run() calls: one attempt, and another for each key that lacks a page. */
+/* For owner_execute(), which command_run() calls: one attempt, and more if they may do better. */
 void command_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 /* Adds the reply to a retry's response. Returns false if it is not kept any more. */

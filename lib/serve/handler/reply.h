@@ -38,9 +38,14 @@ reply_paired_form(const struct call *call)
 /* The head of an array of so many elements. */
 void reply_elements_head(struct call *call, int64_t count, enum reply_form form);
 void reply_element(struct call *call, const struct element *element, enum reply_form form);
+/* The same without a call, for a part of a long reply. Returns its work. */
+uint32_t reply_write_element(struct writer *out, const struct element *element, enum reply_form form, bool resp3);
+
+/* These two must end the reply, because it may go on in parts (serve/long_reply.h). */
+
 /* An array of all that the iterator has left. */
-void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form);
+void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form) ON_WORKER;
 /* All members, as a set. */
-void reply_members(struct call *call, struct collection *set);
+void reply_members(struct call *call, struct collection *set) ON_WORKER;
 
 #endif

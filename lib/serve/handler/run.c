@@ -82,7 +82,7 @@ describe_fault(const struct call *call)
 		    "each element, and 44 in a sorted set, until all nodes are upgraded and cluster.min_feature_level "
 		    "is 8; nothing was changed";
 	case FAULT_TOO_LARGE:
-		return "-ERR a collection has at most 2147483647 elements of just under 1 MiB each; nothing was changed";
+		return "-ERR a collection has at most 2147483647 elements, each below 1023 KiB; nothing was changed";
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a list, set or sorted set, but not "
 		    "its format; delete the key";

@@ -35,6 +35,10 @@ add_wanted(struct writer *out, struct paged *hash, const struct request *request
 		add_named(out, hash, request->value);
 	while (request->client_flags == FLAT_FIELDS && !out->failed && hash_next_string(&names, &name))
 		add_named(out, hash, name);
+	if (request->client_flags == FLAT_HASH)
+		for (paged_walk(&scan.walk, hash, 0); !out->failed && paged_next(&scan.walk, false, &field);)
+			if (workspace_charge(hash->pages.space, field.value.len / 4))
+				add_field(out, &field);
 	if (request->client_flags != FLAT_SCAN)
 		return 0;
 	for (paged_scan(&scan, hash, request->handle, request->delta); paged_scan_next(&scan, &field);)
@@ -43,25 +47,35 @@ add_wanted(struct writer *out, struct paged *hash, const struct request *request
 	return (uint32_t)scan.cursor;
 }
 
-/* Sets the response's value and offset. Returns false if the value would be too large. */
+/* Sets the response's value and offset. Returns false if it would be too large; fields have room for `size`. */
 static bool
-make_flat(struct paged *paged, const struct request *request, struct response *response)
+make_flat(struct paged *paged, const struct request *request, uint32_t size, struct response *response)
 {
 	const enum flat_wish wish = request->client_flags;
 	struct writer out;
 	uint8_t *room;
 
-	if (wish != FLAT_FIELD && wish != FLAT_FIELDS && wish != FLAT_SCAN) {
+	if (wish < FLAT_FIELD) {
 		if (!flatten_fits(paged->type, &paged->pages.head))
 			return false;
 		response->value = flatten_all(paged);
 		return true;
 	}
-	room = workspace_take(paged->pages.space, VALUE_LEN_MAX, 1);
-	out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	if (wish == FLAT_HASH && paged->pages.head.flat_len > size)
+		return false;
+	room = workspace_take(paged->pages.space, size, 1);
+	out = writer_of(room, room ? size : 0);
 	response->offset = add_wanted(&out, paged, request);
 	response->value = view_of(room, (uint32_t)(out.at - room));
 	return !out.failed;
+}
+
+/* Within a transaction or a script the collection may still change, so there the hash is one value. */
+static bool
+comes_in_parts(const struct attempt *attempt, const struct request *request, const struct tree_head *head)
+{
+	return attempt->delegated == request && (request->client_flags == FLAT_IN_PARTS ||
+	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head)));
 }
 
 void
@@ -76,8 +90,17 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 
 	if (paged && wish >= FLAT_FIELD && type != TYPE_HASH)
 		return;
+	if (paged && comes_in_parts(attempt, request, &head)) {
+		if (long_reply_begin_range(attempt, &(struct long_range){ head, type, { 0, head.count }, .is_flat = true }))
+			long_reply_write_part(attempt, request, response);
+		else
+			respond(response, OP_STATUS_BUSY);
+		attempt->lacks_page = response->status == OP_STATUS_NOT_FOUND && attempt->work_left >= 0;
+		return;
+	}
 	if (paged)
-		fits = make_flat(paged, request, response);
+		fits = make_flat(paged, request,
+		    wish == FLAT_HASH && attempt->delegated != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
 	if (!attempt_is_sound(attempt, &space, response) || (!fits && wish == FLAT_OR_HEAD))
 		return;
 	if (!fits) {

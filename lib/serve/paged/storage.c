@@ -17,7 +17,7 @@ storage_of(const struct workspace *space)
 static void
 prefetch_page(struct view page)
 {
-	for (uint32_t at = 0; at < page.len && at < PAGE_SIZE_DEFAULT; at += 64)
+	for (uint32_t at = 0; at < page.len && at < 2 * PAGE_SIZE_DEFAULT; at += 64)
 		__builtin_prefetch(page.data + at);
 }
 
@@ -104,7 +104,7 @@ write_page(const struct storage *storage, const struct tree_name *name, const st
 	struct item *item;
 
 	if (page->is_freed) {
-		item = page->is_new ? NULL : shard_find(shard, storage->now, key, digest);
+		item = shard_find(shard, storage->now, key, digest);
 		if (item)
 			shard_remove(shard, item, digest);
 		return true;
@@ -125,9 +125,9 @@ storage_save(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 		pages->head.name.tag = slot_tag(slot_of_key(key));
 		pages->head.name.database = key_database(key);
 	}
-	for (const struct page_copy *page = pages->changed;
-	    page && workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8); page = page->next)
-		if (!write_page(storage_of(pages->space), &pages->head.name, page))
+	for (const struct page_copy *page = pages->changed; page; page = page->next)
+		if (page_has_changed(page) && workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) &&
+		    !write_page(storage_of(pages->space), &pages->head.name, page))
 			workspace_fail(pages->space, FAULT_CALLER);
 	return tree_head_write(room, &pages->head);
 }

@@ -1,0 +1,144 @@
+#include "slipringd/api/upload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "collection/type.h"
+#include "proto/resp/writing.h"
+#include "ring/slot.h"
+#include "serve/decimal.h"
+#include "serve/floats.h"
+
+enum { IDLE_MS = 60000, TAG_LEN = 4 };
+
+/* Four letters reach every slot. */
+static struct view
+temporary_key(uint8_t room[UPLOAD_KEY_SIZE], struct view key, uint64_t id)
+{
+	static const char letters[] = "0123456789abcdefghijklmnopqrstuvwxyz";
+	const uint16_t slot = slot_of_key(key);
+	char tag[TAG_LEN + 1] = "";
+
+	for (uint32_t number = 0; number == 0 || slot_of_key(view_of(tag, TAG_LEN)) != slot; number++)
+		for (uint32_t i = 0, rest = number; i < TAG_LEN; i++, rest /= sizeof letters - 1)
+			tag[i] = letters[rest % (sizeof letters - 1)];
+	return view_of(room, (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "{%s}slipring-upload:%" PRIu64, tag, id));
+}
+
+/* `more` arguments must follow. */
+static void
+begin_command(struct writer *out, const char *name, struct view key, uint32_t more)
+{
+	resp_write_head(out, '*', 2 + (int64_t)more);
+	resp_write_bulk(out, view_text(name));
+	resp_write_bulk(out, key);
+}
+
+static void
+put_expiry(struct writer *out, struct view key, uint64_t ttl_ms)
+{
+	char text[DECIMAL_LEN_MAX];
+
+	begin_command(out, ttl_ms != 0 ? "PEXPIRE" : "PERSIST", key, ttl_ms != 0);
+	if (ttl_ms != 0)
+		resp_write_bulk(out, view_of(text, decimal_compose(ttl_ms, text)));
+}
+
+/* Returns false if the value is damaged. */
+static bool
+put_elements(struct writer *out, struct view key, enum value_type type, struct view value)
+{
+	struct workspace space = { 0 };
+	struct view name, field;
+	struct packed packed;
+	char score[SCORE_LEN_MAX];
+
+	if (type == TYPE_HASH) {
+		begin_command(out, "HSET", key, 2 * hash_count(value));
+		while (hash_next(&value, &name, &field)) {
+			resp_write_bulk(out, name);
+			resp_write_bulk(out, field);
+		}
+		return value.len == 0;
+	}
+	packed = packed_open(&space, value, type == TYPE_SORTED_SET);
+	begin_command(out, type == TYPE_SET ? "SADD" : type == TYPE_LIST ? "RPUSH" : "ZADD", key,
+	    packed.count << packed.has_scores);
+	for (uint32_t rank = 0; rank < packed.count && !out->failed; rank++) {
+		const struct element element = packed_at(&packed, rank);
+
+		if (packed.has_scores)
+			resp_write_bulk(out, view_of(score, score_compose(element.score, score)));
+		resp_write_bulk(out, element.member);
+	}
+	return space.fault == FAULT_NONE;
+}
+
+static bool
+put_addition(struct writer *out, struct view key, const struct cache_op *op)
+{
+	static const char *const counts[TYPE_COUNT] = { NULL, "HLEN", "SCARD", "ZCARD", "LLEN" };
+	const enum value_type type = type_of(op->client_flags, op->value);
+
+	if (type == TYPE_STRING || tree_has_flags(op->client_flags) || (type == TYPE_HASH && hash_count(op->value) == 0))
+		return false;
+	begin_command(out, counts[type], key, 0);
+	if (!put_elements(out, key, type, op->value))
+		return false;
+	put_expiry(out, key, IDLE_MS);
+	begin_command(out, counts[type], key, 0);
+	return true;
+}
+
+bool
+upload_compose(struct cache_op *op, enum upload_step step, uint64_t id, uint8_t *room)
+{
+	const struct view key = temporary_key(room, op->key, id);
+	struct writer out = writer_of(room + UPLOAD_KEY_SIZE, VALUE_LEN_MAX);
+
+	if (step == UPLOAD_ADD && !put_addition(&out, key, op))
+		return false;
+	if (step == UPLOAD_END) {
+		put_expiry(&out, key, op->ttl_ms);
+		begin_command(&out, op->flags & REQUEST_ADD ? "RENAMENX" : "RENAME", key, 1);
+		resp_write_bulk(&out, op->key);
+	}
+	if (step != UPLOAD_ADD)
+		begin_command(&out, "DEL", key, 0);
+	*op = (struct cache_op){ .op = OP_COMMAND, .key = key, .database = op->database, .long_key = true,
+		.value = view_of(room + UPLOAD_KEY_SIZE, (uint32_t)(out.at - room - UPLOAD_KEY_SIZE)),
+		.flags = op->flags & (REQUEST_LEVEL | REQUEST_DURABLE) };
+	return !out.failed;
+}
+
+/* Every reply of these commands is one line. */
+static struct view
+take_line(struct view *replies)
+{
+	const uint8_t *end = replies->len > 0 ? memchr(replies->data, '\r', replies->len) : NULL;
+	const struct view line = view_of(replies->data, end ? (uint32_t)(end - replies->data) : replies->len);
+
+	*replies = view_after(*replies, line.len + 2 < replies->len ? line.len + 2 : replies->len);
+	return line;
+}
+
+struct upload_result
+upload_read(enum upload_step step, struct view replies)
+{
+	struct upload_result result = { .status = OP_STATUS_OK };
+
+	for (uint32_t i = 0; replies.len > 0 && result.status == OP_STATUS_OK; i++) {
+		const struct view line = take_line(&replies);
+
+		if (view_begins_with(line, view_text("-"))) {
+			result.status = step == UPLOAD_END ? OP_STATUS_NOT_FOUND : OP_STATUS_BAD_REQUEST;
+			result.error = view_after(line, 1);
+		} else if (step == UPLOAD_END && i == 1 && view_equal(line, view_text(":0"))) {
+			result.status = OP_STATUS_NOT_STORED;
+		} else if (step == UPLOAD_ADD && line.len > 0) {
+			decimal_parse(view_after(line, 1), i == 0 ? &result.before : &result.after);
+		}
+	}
+	return result;
+}

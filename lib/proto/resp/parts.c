@@ -1,0 +1,122 @@
+#include "proto/resp/parts.h"
+
+#include "proto/part.h"
+
+enum { REFUSALS_MAX = 16 };
+
+struct resp_parts {
+	struct resp_parts *next;
+	struct outq behind;
+	uint64_t handle;
+	uint32_t left, key_len;
+	uint16_t verb;    /* of a read of a hash, whose parts are flat values; else RESP_NONE */
+	uint8_t refusals; /* in a row */
+	uint8_t key[];
+};
+
+static void
+drop_first(struct resp_memory *memory, struct blocks *blocks)
+{
+	struct resp_parts *parts = memory->parts;
+
+	memory->parts = parts->next;
+	outq_clear(blocks, &parts->behind);
+	blocks_give(blocks, parts, (uint32_t)sizeof *parts + parts->key_len);
+}
+
+void
+resp_forget_parts(struct resp_memory *memory, struct blocks *blocks)
+{
+	while (memory->parts)
+		drop_first(memory, blocks);
+}
+
+struct outq *
+resp_parts_queue(const struct resp_state *state)
+{
+	struct resp_parts *last = state->memory->parts;
+
+	while (last->next)
+		last = last->next;
+	return &last->behind;
+}
+
+/* A hash's `offset` may also be the cursor of HSCAN. */
+static bool
+has_parts(const struct resp_run *run)
+{
+	const struct request *request = run->requests;
+
+	if (!response_has_parts(run->responses))
+		return false;
+	if (op_is_delegated(request->op))
+		return request->handle & PARTS_ALLOWED;
+	return request->op == OP_GET && run->command->compose == resp_compose_hash_all;
+}
+
+void
+resp_note_parts(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct request *request = run->requests;
+	struct resp_parts *parts, **end;
+
+	if (!has_parts(run) || c->out.muted)
+		return;
+	parts = resp_memory(c->state, c->reply->blocks) ?
+	    blocks_take(c->reply->blocks, (uint32_t)sizeof *parts + request->key.len) : NULL;
+	c->out.failed |= !parts;
+	if (!parts)
+		return;
+	*parts = (struct resp_parts){ .handle = run->responses->number, .left = run->responses->offset,
+		.key_len = request->key.len, .verb = request->op == OP_GET ? request->verb : RESP_NONE };
+	memcpy(parts->key, request->key.data, request->key.len);
+	for (end = &c->state->memory->parts; *end;)
+		end = &(*end)->next;
+	*end = parts;
+	resp_flush(&c->out);
+	c->out.queue = &parts->behind;
+}
+
+void
+resp_ask_for_part(struct resp_parse *p)
+{
+	const struct resp_parts *parts = p->state->memory->parts;
+	struct request *request = resp_request(p, OP_PART);
+
+	request->local = RESP_REPLY_PART;
+	request->key = view_of(parts->key, parts->key_len);
+	request->database = 0; /* the key has its prefix */
+	request->handle = parts->handle;
+	request->offset = parts->left;
+	p->pass->settle = p->pass->more = true;
+}
+
+bool
+resp_is_part(const struct stream_reply *reply)
+{
+	return reply->count == 1 && reply->requests->local == RESP_REPLY_PART;
+}
+
+void
+resp_compose_part(struct resp_compose *c)
+{
+	const struct response *response = c->reply->responses;
+	struct resp_memory *memory = c->state->memory;
+	struct resp_parts *parts = memory->parts;
+
+	if (response->status != OP_STATUS_OK) {
+		c->out.failed |= response->status != OP_STATUS_BUSY || ++parts->refusals == REFUSALS_MAX;
+		return;
+	}
+	if (parts->verb == RESP_NONE)
+		resp_put_value(&c->out, response);
+	else
+		resp_put_fields(c, parts->verb, response);
+	parts->refusals = 0;
+	parts->left = response->offset;
+	if (parts->left > 0)
+		return;
+	resp_flush(&c->out);
+	outq_splice(c->out.queue, &parts->behind);
+	drop_first(memory, c->reply->blocks);
+}

@@ -1,0 +1,35 @@
+/*
+ * parts.h - fetches the rest of a long reply (proto/part.h) for a connection.
+ *
+ * How: later commands of the same pass have run already, so their replies wait in a queue behind the long one. The
+ *   following passes ask for one part each, and parse no input. A part that cannot be had resets the connection,
+ *   because no error can stand within a reply.
+ * Threads: the connection's worker. Memory: a block for each long reply, and those of the queues.
+ */
+#ifndef PROTO_RESP_PARTS_H
+#define PROTO_RESP_PARTS_H
+
+#include "proto/resp/resp.h"
+
+static inline bool
+resp_has_parts(const struct resp_state *state)
+{
+	return __builtin_expect(state->memory && state->memory->parts, 0);
+}
+
+/* Makes the pass that asks for the next part. */
+void resp_ask_for_part(struct resp_parse *p);
+/* Whether a pass is that one. */
+bool resp_is_part(const struct stream_reply *reply);
+void resp_compose_part(struct resp_compose *c);
+
+/* After a run that may have got only a first part. Later replies are composed behind the rest then. */
+void resp_note_parts(struct resp_compose *c, const struct resp_run *run);
+/* Where the next reply goes. */
+struct outq *resp_parts_queue(const struct resp_state *state);
+void resp_forget_parts(struct resp_memory *memory, struct blocks *blocks);
+
+/* Composes the fields of a flat hash for HGETALL, HKEYS or HVALS, without a head. */
+void resp_put_fields(struct resp_compose *c, enum resp_verb verb, const struct response *response);
+
+#endif
