@@ -2,7 +2,7 @@
  * tree_format.h - the items of a large collection: one *head* under the client's key, and *pages* under reserved keys.
  *
  * Purpose: pages are ordinary items, so replication, takeover, resync and the log need no records of their own. This
- *   file has what the store must know of them. collection/tree.h has the contents of a page.
+ *   file has what the store must know of them. collection/entries.h has the contents of a page.
  * Formats, little-endian. Logs contain them, so they never change; a new format would get other flags.
  *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].

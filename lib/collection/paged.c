@@ -89,14 +89,14 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
-static struct node_key
+static struct entry_key
 digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
 {
 	store_be32(room, digest);
-	return (struct node_key){ view_of(room, DIGEST_LEN), member };
+	return (struct entry_key){ view_of(room, DIGEST_LEN), member };
 }
 
-static struct node_key
+static struct entry_key
 member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
 {
 	workspace_charge(paged->pages.space, member.len / 4);
@@ -115,16 +115,16 @@ ordered_of(double score)
 	return bits >> 63 ? ~bits : bits | 1ull << 63;
 }
 
-static struct node_key
+static struct entry_key
 score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
 {
 	store_be64(room, ordered);
-	return (struct node_key){ view_of(room, SCORE_LEN), member };
+	return (struct entry_key){ view_of(room, SCORE_LEN), member };
 }
 
 /* Returns false, with a fault, if the entry does not suit its tree. */
 static bool
-read_entry(const struct paged *paged, const struct tree *tree, struct node_entry entry, struct paged_element *read)
+read_entry(const struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
 {
 	const bool is_scored = paged->type == TYPE_SORTED_SET;
 	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
@@ -175,7 +175,7 @@ bool
 paged_find(struct paged *paged, struct view member, struct paged_element *found)
 {
 	uint8_t room[DIGEST_LEN];
-	const struct node_key key = member_key(room, paged, member);
+	const struct entry_key key = member_key(room, paged, member);
 	struct tree_place place;
 
 	return tree_seek(&place, &paged->by_member, &key) &&
@@ -187,7 +187,7 @@ static void
 change_rank(struct paged *paged, struct view member, double score, bool adds)
 {
 	uint8_t room[SCORE_LEN];
-	const struct node_key key = score_key(room, ordered_of(score), member);
+	const struct entry_key key = score_key(room, ordered_of(score), member);
 	struct tree_place place;
 
 	if (tree_seek(&place, &paged->by_rank, &key) == adds)
@@ -217,7 +217,7 @@ paged_put(struct paged *paged, const struct paged_element *element)
 {
 	uint8_t room[DIGEST_LEN], score[SCORE_LEN];
 	const struct view member = element->element.member;
-	const struct node_key key = member_key(room, paged, member);
+	const struct entry_key key = member_key(room, paged, member);
 	struct view value = paged->type == TYPE_HASH ? element->value : view_of(NULL, 0);
 	struct tree_place place;
 	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
@@ -241,7 +241,7 @@ bool
 paged_remove(struct paged *paged, struct view member)
 {
 	uint8_t room[DIGEST_LEN];
-	const struct node_key key = member_key(room, paged, member);
+	const struct entry_key key = member_key(room, paged, member);
 	struct tree_place place;
 
 	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, member))
@@ -256,9 +256,9 @@ paged_sample(struct paged *paged, uint64_t random, struct paged_element *found)
 {
 	const uint32_t window = paged_count(paged) < SAMPLE_WINDOW ? paged_count(paged) : SAMPLE_WINDOW;
 	uint8_t room[DIGEST_LEN];
-	const struct node_key key = digest_key(room, (uint32_t)random, view_text(""));
+	const struct entry_key key = digest_key(room, (uint32_t)random, view_text(""));
 	struct tree_place place;
-	struct node_entry entry;
+	struct entry entry;
 
 	workspace_charge(paged->pages.space, SAMPLE_WINDOW * WORK_PER_STEP / 4);
 	tree_seek(&place, &paged->by_member, &key);
@@ -281,7 +281,7 @@ paged_rank(struct paged *paged, const struct bound *bound)
 	struct paged_element first = { .element = bound->at };
 	struct paged_walk walk;
 	uint8_t room[SCORE_LEN];
-	struct node_key key;
+	struct entry_key key;
 	bool is_equal;
 
 	if (bound->by == BOUND_FIRST || bound->by == BOUND_LAST)
@@ -306,7 +306,7 @@ paged_insert_at(struct paged *paged, uint32_t rank, struct view member)
 		return;
 	tree_seek_rank(&place, &paged->by_rank, rank);
 	count_element(paged, &(struct paged_element){ .element.member = member }, 1);
-	tree_insert(&place, &(struct node_key){ 0 }, member);
+	tree_insert(&place, &(struct entry_key){ 0 }, member);
 }
 
 void
@@ -349,7 +349,7 @@ bool
 paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element)
 {
 	const struct paged *paged = walk->paged;
-	struct node_entry entry;
+	struct entry entry;
 
 	if (!workspace_charge(paged->pages.space, WORK_PER_STEP) ||
 	    !(backwards ? tree_previous : tree_next)(&walk->place, &entry) ||
@@ -364,7 +364,7 @@ void
 paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count)
 {
 	uint8_t room[DIGEST_LEN];
-	const struct node_key key = digest_key(room, (uint32_t)cursor, view_text(""));
+	const struct entry_key key = digest_key(room, (uint32_t)cursor, view_text(""));
 
 	scan->walk.paged = paged;
 	scan->walk.digest = 0;

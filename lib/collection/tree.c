@@ -25,10 +25,10 @@ enter_root(struct tree_place *place, struct tree *tree)
 	if (*tree->root == 0)
 		return tree->count > 0 && fail_place(place);
 	page = pages_read(tree->pages, *tree->root);
-	if (!node_has_header(page) || node_level(page) >= TREE_LEVELS_MAX)
+	if (!entries_have_header(page) || entries_level(page) >= TREE_LEVELS_MAX)
 		return fail_place(place);
-	place->levels = node_level(page) + 1;
-	place->path[node_level(page)] = (struct tree_step){ page, *tree->root, 0, tree->count };
+	place->levels = entries_level(page) + 1;
+	place->path[entries_level(page)] = (struct tree_step){ page, *tree->root, 0, tree->count };
 	return workspace_charge(tree->pages->space, WORK_PER_LEVEL * place->levels) || fail_place(place);
 }
 
@@ -37,31 +37,31 @@ static bool
 enter_child(struct tree_place *place, uint32_t level)
 {
 	const struct tree_step *step = &place->path[level];
-	const uint32_t number = node_child(step->page, step->index);
+	const uint32_t number = entries_child(step->page, step->index);
 	const struct view page = pages_read(place->tree->pages, number);
 
-	if (!node_has_header(page) || node_level(page) != level - 1)
+	if (!entries_have_header(page) || entries_level(page) != level - 1)
 		return fail_place(place);
 	place->path[level - 1] = (struct tree_step){ page, number, 0,
-		place->tree->is_counted ? node_below(step->page, step->index, step->total) : 0 };
+		place->tree->is_counted ? entries_below(step->page, step->index, step->total) : 0 };
 	return true;
 }
 
 bool
-tree_seek(struct tree_place *place, struct tree *tree, const struct node_key *key)
+tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *key)
 {
 	bool is_equal;
 
 	if (!enter_root(place, tree))
 		return false;
 	for (uint32_t level = place->levels - 1; level > 0; level--) {
-		const uint32_t behind = node_search(place->path[level].page, 1, key, &is_equal);
+		const uint32_t behind = entries_search(place->path[level].page, 1, key, &is_equal);
 
 		place->path[level].index = behind - !is_equal;
 		if (!enter_child(place, level))
 			return false;
 	}
-	place->path[0].index = node_search(place->path[0].page, 0, key, &is_equal);
+	place->path[0].index = entries_search(place->path[0].page, 0, key, &is_equal);
 	return is_equal;
 }
 
@@ -69,19 +69,19 @@ tree_seek(struct tree_place *place, struct tree *tree, const struct node_key *ke
 static uint32_t
 choose_child(struct tree_step *step, uint32_t rank)
 {
-	const uint32_t last = node_count(step->page) - 1;
+	const uint32_t last = entries_count(step->page) - 1;
 	uint32_t below;
 
 	if (rank > step->total / 2) {
 		uint32_t start = step->total;
 
 		for (step->index = last;; step->index--) {
-			start -= node_below(step->page, step->index, step->total);
+			start -= entries_below(step->page, step->index, step->total);
 			if (start <= rank || step->index == 0)
 				return rank - start;
 		}
 	}
-	for (; rank > 0 && step->index < last && rank >= (below = node_below(step->page, step->index, step->total));
+	for (; rank > 0 && step->index < last && rank >= (below = entries_below(step->page, step->index, step->total));
 	    step->index++)
 		rank -= below;
 	return rank;
@@ -101,7 +101,7 @@ tree_seek_rank(struct tree_place *place, struct tree *tree, uint32_t rank)
 			return;
 	}
 	place->path[0].index = rank;
-	if ((uint64_t)rank + !is_end > node_count(place->path[0].page))
+	if ((uint64_t)rank + !is_end > entries_count(place->path[0].page))
 		fail_place(place);
 }
 
@@ -112,7 +112,7 @@ tree_rank(const struct tree_place *place)
 
 	for (const struct tree_step *step = place->path + 1; step < place->path + place->levels; step++)
 		for (uint32_t i = 0; i < step->index; i++)
-			rank += node_below(step->page, i, step->total);
+			rank += entries_below(step->page, i, step->total);
 	return rank < place->tree->count ? rank : place->tree->count;
 }
 
@@ -122,7 +122,7 @@ tree_seek_mark(struct tree_place *place, struct tree *tree, const struct tree_ma
 	if (!enter_root(place, tree))
 		return;
 	for (uint32_t level = place->levels; level-- > 0;) {
-		CHECK(mark->indexes[level] + (level > 0) <= node_count(place->path[level].page));
+		CHECK(mark->indexes[level] + (level > 0) <= entries_count(place->path[level].page));
 		place->path[level].index = mark->indexes[level];
 		if (level > 0 && !enter_child(place, level))
 			return;
@@ -146,7 +146,7 @@ enter_next_leaf(struct tree_place *place)
 {
 	uint32_t level = 1;
 
-	while (level < place->levels && place->path[level].index + 1 == node_count(place->path[level].page))
+	while (level < place->levels && place->path[level].index + 1 == entries_count(place->path[level].page))
 		level++;
 	if (level == place->levels)
 		return false;
@@ -157,13 +157,13 @@ enter_next_leaf(struct tree_place *place)
 }
 
 bool
-tree_next(struct tree_place *place, struct node_entry *entry)
+tree_next(struct tree_place *place, struct entry *entry)
 {
 	struct tree_step *leaf = place->path;
 
-	if (place->levels == 0 || (leaf->index == node_count(leaf->page) && !enter_next_leaf(place)))
+	if (place->levels == 0 || (leaf->index == entries_count(leaf->page) && !enter_next_leaf(place)))
 		return false;
-	*entry = node_entry(leaf->page, leaf->index++);
+	*entry = entries_at(leaf->page, leaf->index++);
 	return true;
 }
 
@@ -180,18 +180,18 @@ enter_previous_leaf(struct tree_place *place)
 		place->path[level].index--;
 		if (!enter_child(place, level))
 			return false;
-		place->path[level - 1].index = node_count(place->path[level - 1].page);
+		place->path[level - 1].index = entries_count(place->path[level - 1].page);
 	}
 	return true;
 }
 
 bool
-tree_previous(struct tree_place *place, struct node_entry *entry)
+tree_previous(struct tree_place *place, struct entry *entry)
 {
 	struct tree_step *leaf = place->path;
 
 	if (place->levels == 0 || (leaf->index == 0 && !enter_previous_leaf(place)))
 		return false;
-	*entry = node_entry(leaf->page, --leaf->index);
+	*entry = entries_at(leaf->page, --leaf->index);
 	return true;
 }

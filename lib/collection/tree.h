@@ -1,5 +1,5 @@
 /*
- * tree.h - a B+tree of keys and values in pages (node.h); private to this folder.
+ * tree.h - a B+tree of keys and values in pages (entries.h); private to this folder.
  *
  * Purpose: a change rewrites a number of pages that is logarithmic in the entries, and mostly one.
  * Order: by the keys' bytes, or only by rank if all keys are empty.
@@ -14,7 +14,7 @@
 #ifndef COLLECTION_TREE_H
 #define COLLECTION_TREE_H
 
-#include "collection/node.h"
+#include "collection/entries.h"
 
 enum { TREE_LEVELS_MAX = 20 };
 
@@ -43,7 +43,7 @@ struct tree_mark {
 };
 
 /* Goes in front of the first key that is not below this one. Returns whether they are equal. */
-bool tree_seek(struct tree_place *place, struct tree *tree, const struct node_key *key);
+bool tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *key);
 /* These two need a counted tree, except for rank 0. The rank may be the count. */
 void tree_seek_rank(struct tree_place *place, struct tree *tree, uint32_t rank);
 uint32_t tree_rank(const struct tree_place *place);
@@ -51,19 +51,19 @@ void tree_seek_mark(struct tree_place *place, struct tree *tree, const struct tr
 struct tree_mark tree_mark_of(const struct tree_place *place);
 
 /* These two pass an entry. They return false at the end, and after a fault. */
-bool tree_next(struct tree_place *place, struct node_entry *entry);
-bool tree_previous(struct tree_place *place, struct node_entry *entry);
+bool tree_next(struct tree_place *place, struct entry *entry);
+bool tree_previous(struct tree_place *place, struct entry *entry);
 
 /* The entry behind a place. That needs a tree_seek() which has found its key, or a rank below the count. */
-static inline struct node_entry
+static inline struct entry
 tree_entry(const struct tree_place *place)
 {
-	return node_entry(place->path[0].page, place->path[0].index);
+	return entries_at(place->path[0].page, place->path[0].index);
 }
 
-void tree_insert(struct tree_place *place, const struct node_key *key, struct view value);
+void tree_insert(struct tree_place *place, const struct entry_key *key, struct view value);
 /* These two change that entry. `key` is its key, but is not in the tree's memory. */
-void tree_replace(struct tree_place *place, const struct node_key *key, struct view value);
+void tree_replace(struct tree_place *place, const struct entry_key *key, struct view value);
 void tree_remove(struct tree_place *place);
 
 #endif

@@ -5,7 +5,7 @@
 
 enum {
 	CHILDREN_MIN = 3,      /* of each half of an inner page that is split */
-	SEPARATOR_LEN_MIN = 4, /* node_search() is faster with these */
+	SEPARATOR_LEN_MIN = 4, /* entries_search() is faster with these */
 	LONE_MERGE_LEN = 2048, /* an inner page with one child joins a small one, however small pages should be */
 	WORK_PER_CHANGE = 48,
 };
@@ -28,12 +28,12 @@ change_step(struct tree_place *place, struct tree_step *step, uint32_t more)
 {
 	struct page_copy *page = pages_change(place->tree->pages, step->number, more);
 
-	if (page && page->bytes != step->page.data && !node_is_sound(node_of(page))) {
+	if (page && page->bytes != step->page.data && !entries_are_sound(page_bytes(page))) {
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 		return NULL;
 	}
 	if (page)
-		step->page = node_of(page);
+		step->page = page_bytes(page);
 	return page;
 }
 
@@ -44,17 +44,17 @@ settle_step(struct tree_place *place, struct tree_step *step, uint32_t more)
 	struct page_copy *page = change_step(place, step, more);
 
 	if (page)
-		node_settle(page, step->total);
+		entries_settle(page, step->total);
 	return page;
 }
 
 static struct page_copy *
-add_node(struct tree_place *place, uint32_t level, uint32_t more)
+add_page(struct tree_place *place, uint32_t level, uint32_t more)
 {
-	struct page_copy *page = pages_add(place->tree->pages, NODE_HEADER_LEN + more);
+	struct page_copy *page = pages_add(place->tree->pages, PAGE_HEADER_LEN + more);
 
 	if (page)
-		node_begin(page, level);
+		entries_begin(page, level);
 	return page;
 }
 
@@ -65,13 +65,13 @@ count_change(struct tree_place *place, int change)
 	place->tree->count += (uint32_t)change;
 	for (uint32_t level = 0; place->tree->is_counted && level < place->levels; level++) {
 		struct tree_step *step = &place->path[level];
-		struct page_copy *page = level > 0 && !node_is_implicit(step->page, step->index) ?
+		struct page_copy *page = level > 0 && !entries_is_implicit(step->page, step->index) ?
 		    change_step(place, step, 0) : NULL;
 
 		if (page && place->tree->is_moving)
-			node_add_below(page, step->index, change);
+			entries_add_below(page, step->index, change);
 		else if (page)
-			node_make_implicit(page, step->index, step->total);
+			entries_make_implicit(page, step->index, step->total);
 		step->total += (uint32_t)change;
 	}
 	return workspace_charge(space_of(place), WORK_PER_CHANGE);
@@ -94,17 +94,17 @@ separator_of(struct view left, struct view right)
 static void
 insert_child(struct page_copy *page, uint32_t index, struct view separator, uint32_t child, uint32_t below)
 {
-	uint8_t value[NODE_CHILD_LEN];
+	uint8_t value[CHILD_LEN];
 
 	store_le32(value, child);
 	store_le32(value + 4, below);
-	node_insert(page, index, &(struct node_key){ .front = separator }, view_of(value, sizeof value));
+	entries_insert(page, index, &(struct entry_key){ .front = separator }, view_of(value, sizeof value));
 }
 
 static uint32_t
 child_len(struct view separator)
 {
-	return node_entry_len(&(struct node_key){ .front = separator }, view_of(NULL, NODE_CHILD_LEN));
+	return entry_len(&(struct entry_key){ .front = separator }, view_of(NULL, CHILD_LEN));
 }
 
 static bool
@@ -115,11 +115,11 @@ add_root(struct tree_place *place)
 
 	if (place->levels == TREE_LEVELS_MAX)
 		workspace_fail(space_of(place), FAULT_TOO_LARGE);
-	root = add_node(place, place->levels, child_len(view_of(NULL, 0)));
+	root = add_page(place, place->levels, child_len(view_of(NULL, 0)));
 	if (!root)
 		return false;
 	insert_child(root, 0, view_of(NULL, 0), old->number, old->total);
-	place->path[place->levels++] = (struct tree_step){ node_of(root), root->number, 0, old->total };
+	place->path[place->levels++] = (struct tree_step){ page_bytes(root), root->number, 0, old->total };
 	*place->tree->root = root->number;
 	return true;
 }
@@ -128,32 +128,32 @@ add_root(struct tree_place *place)
 static void
 link_pair(struct tree_place *place, uint32_t level, struct tree_step left, struct tree_step right)
 {
-	struct view separator = node_entry(right.page, 0).key;
+	struct view separator = entries_at(right.page, 0).key;
 	struct tree_step *step = &place->path[level + 1];
 	struct page_copy *parent;
 
 	if (level == 0)
-		separator = separator_of(node_entry(left.page, node_count(left.page) - 1).key, separator);
+		separator = separator_of(entries_at(left.page, entries_count(left.page) - 1).key, separator);
 	if ((level + 1 == place->levels && !add_root(place)) ||
 	    !(parent = settle_step(place, step, child_len(separator))))
 		return;
-	node_set_child(parent, step->index, left.number, left.total);
+	entries_set_child(parent, step->index, left.number, left.total);
 	insert_child(parent, step->index + 1, separator, right.number, right.total);
-	step->page = node_of(parent);
+	step->page = page_bytes(parent);
 	place->path[level] = left;
 }
 
 static uint32_t
 entries_min(struct view page)
 {
-	return node_level(page) > 0 ? CHILDREN_MIN : 1;
+	return entries_level(page) > 0 ? CHILDREN_MIN : 1;
 }
 
 /* The bytes of the entries from `index` on. */
 static uint32_t
 len_from(struct view page, uint32_t index)
 {
-	return node_start(page, node_count(page)) - node_start(page, index) + 4 * (node_count(page) - index);
+	return entries_start(page, entries_count(page)) - entries_start(page, index) + 4 * (entries_count(page) - index);
 }
 
 /* Moves up to half of a changed page to a new one on its right. */
@@ -162,23 +162,23 @@ split_page(struct tree_place *place, uint32_t level)
 {
 	struct tree_step left = place->path[level];
 	const uint32_t half = left.page.len / 2 < page_size(place) ? left.page.len / 2 : page_size(place);
-	const uint32_t count = node_count(left.page), least = entries_min(left.page);
+	const uint32_t count = entries_count(left.page), least = entries_min(left.page);
 	struct page_copy *page = settle_step(place, &left, 0), *right;
 	uint32_t cut = count - least, moved = 0;
 
-	while (cut > least && NODE_HEADER_LEN + len_from(left.page, cut - 1) <= half)
+	while (cut > least && PAGE_HEADER_LEN + len_from(left.page, cut - 1) <= half)
 		cut--;
-	right = add_node(place, level, len_from(left.page, cut));
+	right = add_page(place, level, len_from(left.page, cut));
 	if (!page || !right)
 		return;
 	for (uint32_t i = cut; place->tree->is_counted && i < count; i++)
-		moved += level > 0 ? node_below(left.page, i, left.total) : 1;
-	node_cut(page, cut, right);
+		moved += level > 0 ? entries_below(left.page, i, left.total) : 1;
+	entries_cut(page, cut, right);
 	if (right->len > VALUE_LEN_MAX)
 		workspace_fail(space_of(place), FAULT_TOO_LARGE);
-	left.page = node_of(page);
+	left.page = page_bytes(page);
 	left.total -= moved;
-	link_pair(place, level, left, (struct tree_step){ node_of(right), right->number, 0, moved });
+	link_pair(place, level, left, (struct tree_step){ page_bytes(right), right->number, 0, moved });
 }
 
 /* Splits what has become too large, from a level upwards. */
@@ -189,7 +189,7 @@ split_from(struct tree_place *place, uint32_t level)
 		const struct tree_step *step = &place->path[level];
 
 		for (has_split = false; step->page.len > page_size(place) && space_of(place)->fault == FAULT_NONE &&
-		    node_count(step->page) >= 2 * entries_min(step->page); has_split = true)
+		    entries_count(step->page) >= 2 * entries_min(step->page); has_split = true)
 			split_page(place, level);
 		if (step->page.len > VALUE_LEN_MAX)
 			workspace_fail(space_of(place), FAULT_TOO_LARGE);
@@ -200,23 +200,23 @@ split_from(struct tree_place *place, uint32_t level)
 
 /* Makes a leaf of one entry. Returns false after a fault. */
 static bool
-add_leaf(struct tree_place *place, const struct node_key *key, struct view value, struct tree_step *leaf)
+add_leaf(struct tree_place *place, const struct entry_key *key, struct view value, struct tree_step *leaf)
 {
 	struct page_copy *page;
 
-	if (NODE_HEADER_LEN + node_entry_len(key, value) > VALUE_LEN_MAX)
+	if (PAGE_HEADER_LEN + entry_len(key, value) > VALUE_LEN_MAX)
 		workspace_fail(space_of(place), FAULT_TOO_LARGE);
-	page = add_node(place, 0, node_entry_len(key, value));
+	page = add_page(place, 0, entry_len(key, value));
 	if (!page)
 		return false;
-	node_insert(page, 0, key, value);
-	*leaf = (struct tree_step){ node_of(page), page->number, 0, place->tree->is_counted };
+	entries_insert(page, 0, key, value);
+	*leaf = (struct tree_step){ page_bytes(page), page->number, 0, place->tree->is_counted };
 	return true;
 }
 
 /* A full leaf stays as it is if the entry belongs at one of its ends. So lists have full leaves. */
 static void
-insert_beside(struct tree_place *place, const struct node_key *key, struct view value)
+insert_beside(struct tree_place *place, const struct entry_key *key, struct view value)
 {
 	struct tree_step old = place->path[0], added;
 
@@ -231,9 +231,9 @@ insert_beside(struct tree_place *place, const struct node_key *key, struct view 
 }
 
 void
-tree_insert(struct tree_place *place, const struct node_key *key, struct view value)
+tree_insert(struct tree_place *place, const struct entry_key *key, struct view value)
 {
-	const uint32_t len = node_entry_len(key, value);
+	const uint32_t len = entry_len(key, value);
 	struct tree_step *leaf = place->path;
 	struct page_copy *page;
 
@@ -242,17 +242,17 @@ tree_insert(struct tree_place *place, const struct node_key *key, struct view va
 	if (place->levels == 0) {
 		*place->tree->root = add_leaf(place, key, value, leaf) ? leaf->number : 0;
 	} else if (leaf->page.len + len > page_size(place) &&
-	    (leaf->index == 0 || leaf->index == node_count(leaf->page))) {
+	    (leaf->index == 0 || leaf->index == entries_count(leaf->page))) {
 		insert_beside(place, key, value);
 	} else if ((page = change_step(place, leaf, len)) != NULL) {
-		node_insert(page, leaf->index, key, value);
-		leaf->page = node_of(page);
+		entries_insert(page, leaf->index, key, value);
+		leaf->page = page_bytes(page);
 		split_from(place, 0);
 	}
 }
 
 void
-tree_replace(struct tree_place *place, const struct node_key *key, struct view value)
+tree_replace(struct tree_place *place, const struct entry_key *key, struct view value)
 {
 	struct tree_step *leaf = place->path;
 	const bool has_same_len = tree_entry(place).value.len == value.len;
@@ -265,9 +265,9 @@ tree_replace(struct tree_place *place, const struct node_key *key, struct view v
 			memcpy(page->bytes + (tree_entry(place).value.data - page->bytes), value.data, value.len);
 		return;
 	}
-	node_remove(page, leaf->index);
-	node_insert(page, leaf->index, key, value);
-	leaf->page = node_of(page);
+	entries_remove(page, leaf->index);
+	entries_insert(page, leaf->index, key, value);
+	leaf->page = page_bytes(page);
 	split_from(place, 0);
 }
 
@@ -279,28 +279,28 @@ join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, s
     struct tree_step right)
 {
 	struct page_copy *above = settle_step(place, parent, 0);
-	const struct view separator = node_entry(parent->page, index + 1).key;
+	const struct view separator = entries_at(parent->page, index + 1).key;
 	struct page_copy *page = settle_step(place, &left, right.page.len + separator.len);
 
-	if (!node_is_sound(right.page))
+	if (!entries_are_sound(right.page))
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 	if (space_of(place)->fault != FAULT_NONE)
 		return;
-	for (uint32_t i = 0; i < node_count(right.page); i++) {
-		const struct node_entry entry = node_entry(right.page, i);
-		const uint32_t end = node_count(node_of(page));
+	for (uint32_t i = 0; i < entries_count(right.page); i++) {
+		const struct entry entry = entries_at(right.page, i);
+		const uint32_t end = entries_count(page_bytes(page));
 
-		if (node_level(right.page) == 0)
-			node_insert(page, end, &(struct node_key){ .front = entry.key }, entry.value);
+		if (entries_level(right.page) == 0)
+			entries_insert(page, end, &(struct entry_key){ .front = entry.key }, entry.value);
 		else
-			insert_child(page, end, i == 0 || entry.value.len != NODE_CHILD_LEN ? view_of(separator.data,
-			    i == 0 ? separator.len : 0) : entry.key, node_child(right.page, i),
-			    node_below(right.page, i, right.total));
+			insert_child(page, end, i == 0 || entry.value.len != CHILD_LEN ? view_of(separator.data,
+			    i == 0 ? separator.len : 0) : entry.key, entries_child(right.page, i),
+			    entries_below(right.page, i, right.total));
 	}
 	pages_free(place->tree->pages, right.number);
-	node_set_child(above, index, left.number, left.total + right.total);
-	node_remove(above, index + 1);
-	parent->page = node_of(above);
+	entries_set_child(above, index, left.number, left.total + right.total);
+	entries_remove(above, index + 1);
+	parent->page = page_bytes(above);
 }
 
 /* Merges a level's page with a neighbour if both are small. Returns whether it has. */
@@ -309,19 +309,19 @@ merge_page(struct tree_place *place, uint32_t level)
 {
 	struct tree_step *parent = &place->path[level + 1], own = place->path[level], other = { 0 };
 	const uint32_t index = parent->index > 0 ? parent->index - 1 : 1;
-	const bool is_lone = level > 0 && node_count(own.page) == 1;
+	const bool is_lone = level > 0 && entries_count(own.page) == 1;
 
-	if (node_count(parent->page) < 2 || (own.page.len >= page_size(place) / 4 && !is_lone))
+	if (entries_count(parent->page) < 2 || (own.page.len >= page_size(place) / 4 && !is_lone))
 		return false;
-	other.number = node_child(parent->page, index);
+	other.number = entries_child(parent->page, index);
 	other.page = pages_read(place->tree->pages, other.number);
-	other.total = place->tree->is_counted ? node_below(parent->page, index, parent->total) : 0;
-	if (!node_has_header(other.page) || node_level(other.page) != level || other.number == own.number) {
+	other.total = place->tree->is_counted ? entries_below(parent->page, index, parent->total) : 0;
+	if (!entries_have_header(other.page) || entries_level(other.page) != level || other.number == own.number) {
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 		return false;
 	}
-	if (own.page.len + other.page.len + node_entry(parent->page, parent->index + (index > parent->index)).key.len >
-	    (is_lone && node_count(other.page) <= CHILDREN_MIN ? LONE_MERGE_LEN : page_size(place) / 4 * 3))
+	if (own.page.len + other.page.len + entries_at(parent->page, parent->index + (index > parent->index)).key.len >
+	    (is_lone && entries_count(other.page) <= CHILDREN_MIN ? LONE_MERGE_LEN : page_size(place) / 4 * 3))
 		return false;
 	if (index < parent->index)
 		join_pages(place, parent, index, other, own);
@@ -335,9 +335,9 @@ drop_lone_roots(struct tree_place *place)
 {
 	struct view page = place->path[place->levels - 1].page;
 
-	while (node_has_header(page) && node_level(page) > 0 && node_count(page) == 1) {
+	while (entries_have_header(page) && entries_level(page) > 0 && entries_count(page) == 1) {
 		pages_free(place->tree->pages, *place->tree->root);
-		*place->tree->root = node_child(page, 0);
+		*place->tree->root = entries_child(page, 0);
 		page = pages_read(place->tree->pages, *place->tree->root);
 	}
 }
@@ -352,7 +352,7 @@ tree_remove(struct tree_place *place)
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 	if (!count_change(place, -1))
 		return;
-	for (; level < place->levels && node_count(place->path[level].page) == 1; level++)
+	for (; level < place->levels && entries_count(place->path[level].page) == 1; level++)
 		pages_free(place->tree->pages, place->path[level].number);
 	if (level == place->levels) {
 		*place->tree->root = 0;
@@ -361,8 +361,8 @@ tree_remove(struct tree_place *place)
 	page = settle_step(place, &place->path[level], 0);
 	if (!page)
 		return;
-	node_remove(page, place->path[level].index);
-	place->path[level].page = node_of(page);
+	entries_remove(page, place->path[level].index);
+	place->path[level].page = page_bytes(page);
 	while (level + 1 < place->levels && merge_page(place, level))
 		level++;
 	drop_lone_roots(place);

@@ -13,20 +13,11 @@
 #define SERVE_LONG_REPLY_H
 
 #include "collection/collection.h"
-#include "proto/request.h"
-#include "store/store.h"
+#include "serve/state.h"
 
 enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = 64 << 20, LONG_REPLY_IDLE_MS = 10000 };
 
 struct attempt;
-struct long_reply;
-
-struct long_replies {
-	struct long_reply *first;
-	uint32_t count;
-	uint64_t bytes;   /* of the whole ones */
-	uint64_t next_ns; /* when the tick looks at them again */
-};
 
 struct long_range {
 	struct tree_head head;

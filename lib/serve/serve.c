@@ -6,6 +6,7 @@
 #include "proto/native/native.h"
 #include "seal/digest.h"
 #include "serve/command/command.h"
+#include "serve/long_reply.h"
 #include "serve/notify/notify.h"
 #include "serve/sweep.h"
 #include "store/evicted.h"

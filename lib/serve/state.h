@@ -16,7 +16,6 @@
 #include "serve/budget.h"
 #include "serve/command/replies.h"
 #include "serve/commit_wait.h"
-#include "serve/long_reply.h"
 #include "serve/mails.h"
 #include "serve/facts.h"
 #include "serve/notify/keyspace.h"
@@ -40,6 +39,14 @@ struct flush_checked {
 	uint64_t expirations; /* deadline_expirations() */
 	uint64_t epoch;       /* of the table; the node gets slots with a new epoch, or when its takeover finishes */
 	bool unfinished;
+};
+
+/* See long_reply.h. */
+struct long_replies {
+	struct long_reply *first;
+	uint32_t count;
+	uint64_t bytes;   /* of the whole ones */
+	uint64_t next_ns; /* when the tick looks at them again */
 };
 
 struct serve {

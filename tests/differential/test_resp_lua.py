@@ -5,6 +5,7 @@ Both nodes of a cluster are asked in turn, so every script is once sent through 
 import contextlib
 import hashlib
 import random
+import re
 
 import pytest
 
@@ -266,6 +267,7 @@ def test_random_records(pair, seeded):
     succeeded = 0
     for _ in range(600):
         form = "".join(seeded.choices(fields, k=seeded.randrange(6)))
+        form = re.sub(r"([fd][x<>!24 ?]*)c0", r"\1c3", form)  # in Redis, a length beyond 2**64 is undefined
         values = ", ".join(str(seeded.choice([*EDGES, 1.5, -0.1])) for _ in range(seeded.choice((1, 6, 10))))
         data = bytes(seeded.choices(b"\0\1\2a\x7f\x80\xf0", k=seeded.randrange(40)))
         script = (f"{SHOW} return show{{{{pcall(struct.pack, ARGV[1], {values})}}, {{pcall(struct.size, ARGV[1])}},"

@@ -21,6 +21,7 @@
 #include "store/reclaim.h"
 #include "store/store.h"
 #include "tests/support/aligned.h"
+#include "tests/support/serving.h"
 
 enum { RESP_END_BLOCKS = 64 << 20, RESP_END_CONNECTIONS = 4, RESP_END_CONNECTIONS_MAX = 1000 };
 
@@ -106,6 +107,7 @@ resp_node_create(const char *password)
 	config.counters = &node->counters;
 	config.scripts = node->scripts = script_cache_create();
 	config.all_counters[0] = &node->counters;
+	config.page_size = serving_page_size();
 	node->serve = serve_create(&config, &error);
 	CHECK(node->serve);
 	node->facts = (struct stream_facts){ .version = "0.0.0", .node_name = "n1", .password = password,

@@ -34,8 +34,9 @@ end_writing(void)
 static enum status
 add_item(uint32_t key_len, uint32_t value_len)
 {
-	return archive_add(&archive, &(struct archive_item){ view_of(pattern, key_len), view_of(pattern, value_len),
-	    ~key_len, UINT64_MAX - value_len, (uint8_t)(key_len % DATABASE_COUNT) }, &error);
+	return archive_add(&archive, &(struct archive_item){ ARCHIVE_WHOLE, view_of(pattern, key_len),
+	    view_of(pattern, value_len), ~key_len, UINT64_MAX - value_len, (uint8_t)(key_len % DATABASE_COUNT) },
+	    &error);
 }
 
 /* Two blocks of one item each, which have the same length, and a block with the end record. */

@@ -27,8 +27,11 @@ static uint32_t stored_len;
 static struct collection
 open_stored(enum value_type type)
 {
+	static struct page_source no_pages = { .page_size = PAGE_SIZE_DEFAULT };
+
 	work_left = WORK;
-	space = (struct workspace){ .region = writer_of(region, sizeof region), .work_left = &work_left };
+	space = (struct workspace){ .region = writer_of(region, sizeof region), .work_left = &work_left,
+		.source = &no_pages };
 	return collection_open(&space, type, view_of(stored, stored_len));
 }
 
@@ -129,9 +132,9 @@ random_changes_agree_with_a_model(void **state)
 
 			for (uint64_t left = 1ull << prng_below(&prng, 12); left > 0; left--)
 				change_at_random(&collection, &prng, removals_in_8);
-			size = collection.size;
+			size = (uint32_t)collection.flat_len;
 			store(&collection);
-			assert_int_equal(open_stored(type).size, size);
+			assert_int_equal(open_stored(type).flat_len, size);
 			compare_with_model(type);
 		}
 	}

@@ -86,7 +86,7 @@ static const struct {
 	{ "local t = setmetatable({}, { __index = function(t, k) return t[k + 1] + 1 end }) return t[1]", DEPTH },
 	{ "local function f() error('x') end xpcall(f, f)", DEPTH },
 	{ "local t = {} t[1] = t return t", DEPTH },
-	{ "return ('x'):rep(2^20)", REPLY },
+	{ "local s, t = ('x'):rep(2^20), {} for i = 1, 64 do t[i] = s end return t", NULL },
 	{ "local t = { ('x'):rep(1e3) } for i = 1, 60 do t = { t, t } end return t", REPLY },
 	{ "error(('x'):rep(2^20))", REPLY },
 	{ "redis.call('setrange', 'v', 1e6, 'x') redis.pcall('mget', 'v', 'v', 'v', 'v', 'v')", REPLY },

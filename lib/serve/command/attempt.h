@@ -9,6 +9,7 @@
 
 #include "proto/resp/delegate.h"
 #include "proto/resp/nested.h"
+#include "serve/long_reply.h"
 #include "serve/paged/storage.h"
 #include "serve/read.h"
 #include "store/write_set.h"

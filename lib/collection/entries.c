@@ -1,25 +1,25 @@
-#include "collection/node.h"
+#include "collection/entries.h"
 
 #include "base/check.h"
 #include "collection/packed.h"
 
 bool
-node_is_sound(struct view page)
+entries_are_sound(struct view page)
 {
-	const uint32_t count = node_count(page), least = node_level(page) > 0 ? 1 + NODE_CHILD_LEN : 1;
-	const uint8_t *ends = page.data + NODE_HEADER_LEN;
+	const uint32_t count = entries_count(page), least = entries_level(page) > 0 ? 1 + CHILD_LEN : 1;
+	const uint8_t *ends = page.data + PAGE_HEADER_LEN;
 	uint32_t faults = load_le32(ends) < least;
 
 	for (size_t i = 1; i < count; i++)
 		faults |= (load_le32(ends + 4 * i) < load_le32(ends + 4 * (i - 1))) |
 		    (load_le32(ends + 4 * i) - load_le32(ends + 4 * (i - 1)) < least);
-	return faults == 0 && node_start(page, count) == page.len - NODE_HEADER_LEN - 4 * count &&
-	    load_le16(page.data + 2) <= (node_level(page) > 0 ? count : 0) &&
-	    (node_level(page) == 0 || count < UINT16_MAX / 2);
+	return faults == 0 && entries_start(page, count) == page.len - PAGE_HEADER_LEN - 4 * count &&
+	    load_le16(page.data + 2) <= (entries_level(page) > 0 ? count : 0) &&
+	    (entries_level(page) == 0 || count < UINT16_MAX / 2);
 }
 
 static inline int
-compare_key(struct view stored, const struct node_key *key, uint32_t first_word)
+compare_key(struct view stored, const struct entry_key *key, uint32_t first_word)
 {
 	const uint32_t len = stored.len < key->front.len ? stored.len : key->front.len;
 	int order;
@@ -31,15 +31,15 @@ compare_key(struct view stored, const struct node_key *key, uint32_t first_word)
 }
 
 uint32_t
-node_search(struct view page, uint32_t from, const struct node_key *key, bool *is_equal)
+entries_search(struct view page, uint32_t from, const struct entry_key *key, bool *is_equal)
 {
 	const uint32_t first_word = load_be32(key->front.data);
-	uint32_t end = node_count(page);
+	uint32_t end = entries_count(page);
 
 	*is_equal = false;
 	while (from < end) {
 		const uint32_t middle = (from + end) / 2;
-		const int order = compare_key(node_entry(page, middle).key, key, first_word);
+		const int order = compare_key(entries_at(page, middle).key, key, first_word);
 
 		if (order == 0) {
 			*is_equal = true;
@@ -56,11 +56,11 @@ node_search(struct view page, uint32_t from, const struct node_key *key, bool *i
 /* --- entries ---------------------------------------------------------------------------------- */
 
 void
-node_begin(struct page_copy *page, uint32_t level)
+entries_begin(struct page_copy *page, uint32_t level)
 {
-	memset(page->bytes, 0, NODE_HEADER_LEN);
+	memset(page->bytes, 0, PAGE_HEADER_LEN);
 	page->bytes[0] = (uint8_t)level;
-	page->len = NODE_HEADER_LEN;
+	page->len = PAGE_HEADER_LEN;
 }
 
 static uint8_t *
@@ -72,11 +72,11 @@ put_bytes(uint8_t *at, struct view bytes)
 }
 
 void
-node_insert(struct page_copy *page, uint32_t index, const struct node_key *key, struct view value)
+entries_insert(struct page_copy *page, uint32_t index, const struct entry_key *key, struct view value)
 {
-	const uint32_t count = node_count(node_of(page)), start = node_start(node_of(page), index);
-	const uint32_t len = node_entry_len(key, value) - 4;
-	uint8_t *ends = page->bytes + NODE_HEADER_LEN, *at = ends + 4 * count + start;
+	const uint32_t count = entries_count(page_bytes(page)), start = entries_start(page_bytes(page), index);
+	const uint32_t len = entry_len(key, value) - 4;
+	uint8_t *ends = page->bytes + PAGE_HEADER_LEN, *at = ends + 4 * count + start;
 
 	CHECK(index <= count && page->len + 4 + len <= page->size);
 	memmove(at + 4 + len, at, (size_t)(page->bytes + page->len - at));
@@ -85,8 +85,8 @@ node_insert(struct page_copy *page, uint32_t index, const struct node_key *key, 
 	for (size_t i = index; i <= count; i++)
 		store_le32(ends + 4 * i, load_le32(ends + 4 * i) + len);
 	at += 4;
-	*at++ = value.len < NODE_LONG_VALUE ? (uint8_t)value.len : NODE_LONG_VALUE;
-	if (value.len >= NODE_LONG_VALUE) {
+	*at++ = value.len < LONG_VALUE ? (uint8_t)value.len : LONG_VALUE;
+	if (value.len >= LONG_VALUE) {
 		store_le32(at, value.len);
 		at += 4;
 	}
@@ -96,11 +96,11 @@ node_insert(struct page_copy *page, uint32_t index, const struct node_key *key, 
 }
 
 void
-node_remove(struct page_copy *page, uint32_t index)
+entries_remove(struct page_copy *page, uint32_t index)
 {
-	const uint32_t count = node_count(node_of(page)), start = node_start(node_of(page), index);
-	const uint32_t len = node_start(node_of(page), index + 1) - start;
-	uint8_t *ends = page->bytes + NODE_HEADER_LEN, *at = ends + 4 * count + start;
+	const uint32_t count = entries_count(page_bytes(page)), start = entries_start(page_bytes(page), index);
+	const uint32_t len = entries_start(page_bytes(page), index + 1) - start;
+	uint8_t *ends = page->bytes + PAGE_HEADER_LEN, *at = ends + 4 * count + start;
 
 	CHECK(index < count);
 	memmove(ends + 4 * index, ends + 4 * index + 4, 4 * (count - index - 1) + start);
@@ -112,17 +112,17 @@ node_remove(struct page_copy *page, uint32_t index)
 }
 
 void
-node_cut(struct page_copy *page, uint32_t index, struct page_copy *right)
+entries_cut(struct page_copy *page, uint32_t index, struct page_copy *right)
 {
-	const struct view all = node_of(page);
-	const uint32_t count = node_count(all), moved = count - index, start = node_start(all, index);
-	const uint32_t len = node_start(all, count) - start;
-	uint8_t *ends = page->bytes + NODE_HEADER_LEN;
+	const struct view all = page_bytes(page);
+	const uint32_t count = entries_count(all), moved = count - index, start = entries_start(all, index);
+	const uint32_t len = entries_start(all, count) - start;
+	uint8_t *ends = page->bytes + PAGE_HEADER_LEN;
 
 	CHECK(index > 0 && index < count && right->len + 4 * moved + len <= right->size);
 	for (uint32_t i = 0; i < moved; i++)
-		store_le32(right->bytes + NODE_HEADER_LEN + 4 * i, node_start(all, index + i + 1) - start);
-	memcpy(right->bytes + NODE_HEADER_LEN + 4 * moved, ends + 4 * count + start, len);
+		store_le32(right->bytes + PAGE_HEADER_LEN + 4 * i, entries_start(all, index + i + 1) - start);
+	memcpy(right->bytes + PAGE_HEADER_LEN + 4 * moved, ends + 4 * count + start, len);
 	store_le32(right->bytes + 4, moved);
 	right->len += 4 * moved + len;
 	memmove(ends + 4 * index, ends + 4 * count, start);
@@ -135,20 +135,20 @@ node_cut(struct page_copy *page, uint32_t index, struct page_copy *right)
 static uint8_t *
 child_value(const struct page_copy *page, uint32_t index)
 {
-	const struct view all = node_of(page);
+	const struct view all = page_bytes(page);
 
-	return page->bytes + NODE_HEADER_LEN + 4 * node_count(all) + node_start(all, index + 1) - NODE_CHILD_LEN;
+	return page->bytes + PAGE_HEADER_LEN + 4 * entries_count(all) + entries_start(all, index + 1) - CHILD_LEN;
 }
 
 void
-node_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below)
+entries_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below)
 {
 	store_le32(child_value(page, index), child);
 	store_le32(child_value(page, index) + 4, below);
 }
 
 void
-node_settle(struct page_copy *page, uint32_t total)
+entries_settle(struct page_copy *page, uint32_t total)
 {
 	const uint32_t implicit = load_le16(page->bytes + 2);
 
@@ -158,7 +158,7 @@ node_settle(struct page_copy *page, uint32_t total)
 }
 
 void
-node_add_below(struct page_copy *page, uint32_t index, int change)
+entries_add_below(struct page_copy *page, uint32_t index, int change)
 {
 	uint8_t *below = child_value(page, index) + 4;
 
@@ -167,9 +167,9 @@ node_add_below(struct page_copy *page, uint32_t index, int change)
 }
 
 void
-node_make_implicit(struct page_copy *page, uint32_t index, uint32_t total)
+entries_make_implicit(struct page_copy *page, uint32_t index, uint32_t total)
 {
-	node_settle(page, total);
-	store_le32(page->bytes + 8, total - node_below(node_of(page), index, total));
+	entries_settle(page, total);
+	store_le32(page->bytes + 8, total - entries_below(page_bytes(page), index, total));
 	store_le16(page->bytes + 2, (uint16_t)(index + 1));
 }

@@ -1,0 +1,101 @@
+/*
+ * Damages the pages and the head of a large collection, and then reads and changes it. Logs and peers bring pages, and
+ * any protocol can store a head. No operation may leave a page, or go on without end.
+ *
+ * The first byte chooses the type. Each three bytes behind it are a page (0: the head), a place in it, and a byte.
+ */
+#include "collection/flatten.h"
+#include "tests/support/page_store.h"
+
+enum { ELEMENTS = 60, PAGE_SIZE = 64, WORK = 1 << 20 };
+
+static struct page_store store;
+
+static void
+put(struct paged *paged, uint8_t number)
+{
+	const uint8_t name[3] = { number, number, number };
+	const struct view member = view_of(name, 1 + number % 3);
+
+	if (paged->type == TYPE_LIST)
+		paged_insert_at(paged, (uint32_t)(number % (paged_count(paged) + 1ull)), member);
+	else
+		paged_put(paged, &(struct paged_element){ { .member = member, .score = number % 7 },
+		    view_of(name, paged->type == TYPE_HASH) });
+}
+
+static void
+remove_one(struct paged *paged, uint8_t number)
+{
+	const uint8_t name[3] = { number, number, number };
+
+	if (paged->type != TYPE_LIST)
+		paged_remove(paged, view_of(name, 1 + number % 3));
+	else if (paged_count(paged) > 0)
+		paged_remove_at(paged, number % paged_count(paged));
+}
+
+static void
+read_all(struct paged *paged, uint8_t choice)
+{
+	uint32_t count = ELEMENTS;
+	struct paged_element element;
+	struct paged_scan scan;
+	struct paged_walk walk;
+
+	paged_walk(&walk, paged, 0);
+	flatten_walk(&walk, &count, VALUE_LEN_MAX);
+	if (paged->type >= TYPE_SORTED_SET)
+		for (paged_walk(&walk, paged, choice % paged_count(paged)); paged_next(&walk, true, &element);)
+			;
+	if (paged->type == TYPE_SORTED_SET)
+		paged_rank(paged, &(struct bound){ .by = choice % 3, .at.score = choice % 7 });
+	if (paged->type == TYPE_LIST)
+		return;
+	paged_sample(paged, choice, &element);
+	for (paged_scan(&scan, paged, (uint64_t)choice << 24, 20); paged_scan_next(&scan, &element);)
+		;
+}
+
+static bool
+damage(enum value_type type, struct view changes)
+{
+	uint8_t room[TREE_HEAD_LEN];
+	const struct view head = tree_head_write(room, &store.head);
+
+	for (const uint8_t *at = changes.data; at + 3 <= changes.data + changes.len; at += 3) {
+		const struct view page = at[0] == 0 ? head : store.pages[at[0] % store.highest + 1];
+
+		if (page.len > 0)
+			((uint8_t *)(uintptr_t)page.data)[at[1] % page.len] = at[2];
+	}
+	store.head = tree_head_read(head, 0);
+	return type_of(type_head_flags(type), head) == type;
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	enum value_type type;
+	struct paged *paged;
+
+	if (size < 1 || size > 256)
+		return 0;
+	type = TYPE_HASH + data[0] % 4;
+	page_store_clear(&store, PAGE_SIZE);
+	paged = page_store_open(&store, type);
+	for (uint8_t i = 0; i < ELEMENTS; i++)
+		put(paged, i);
+	page_store_save(&store, paged);
+	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
+		return 0;
+	for (uint32_t step = 0; step < 3; step++) { /* each begins anew, since a fault ends all work */
+		paged = page_store_open(&store, type);
+		store.work_left = WORK;
+		if (paged && step == 0)
+			read_all(paged, data[0]);
+		for (uint8_t i = 0; paged && step > 0 && i < ELEMENTS && store.space.fault == FAULT_NONE; i++)
+			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));
+	}
+	return 0;
+}

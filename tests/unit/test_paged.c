@@ -1,0 +1,300 @@
+/* Large collections against a model: contents, order, ranks, cursors and the number of pages (collection/paged.h). */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/prng.h"
+#include "collection/flatten.h"
+#include "ring/slot.h"
+#include "tests/support/page_store.h"
+#include "tests/support/seed.h"
+
+enum { MEMBERS = 2000, NAME_SIZE = 8, FILL_LEN = 700, LIST_MAX = 4000 };
+
+static const uint32_t page_sizes[] = { 32, 100, PAGE_SIZE_DEFAULT };
+static struct page_store store;
+static char names[MEMBERS][NAME_SIZE + FILL_LEN];
+static struct {
+	bool is_present;
+	double score;
+	uint32_t value; /* an index of names */
+} model[MEMBERS];
+static uint32_t list[LIST_MAX], list_len;
+
+static int
+clear(void **state)
+{
+	(void)state;
+	page_store_clear(&store, PAGE_SIZE_DEFAULT);
+	memset(model, 0, sizeof model);
+	list_len = 0;
+	for (uint32_t i = 1; i < MEMBERS; i++) /* the first is empty, and some are longer than a page */
+		(void)snprintf(names[i], sizeof names[i], "%-*u", i % 50 == 0 ? (int)(i % FILL_LEN) : 1, i);
+	return 0;
+}
+
+static uint32_t
+index_of(struct view member)
+{
+	uint32_t index = 0;
+
+	for (uint32_t i = 0; i < member.len && member.data[i] != ' '; i++)
+		index = 10 * index + member.data[i] - '0';
+	assert_true(index < MEMBERS && view_equal(member, view_text(names[index])));
+	return index;
+}
+
+static void
+change_member(struct paged *paged, struct prng *prng, bool removes, uint32_t index)
+{
+	struct paged_element element = { .element.member = view_text(names[index]) };
+
+	if (removes) {
+		assert_int_equal(paged_remove(paged, element.element.member), model[index].is_present);
+	} else {
+		model[index].score = prng_below(prng, 2) ? model[index].score + 1 : (double)prng_below(prng, 40) - 20.5;
+		model[index].value = (uint32_t)prng_below(prng, MEMBERS);
+		element.element.score = paged->type == TYPE_SORTED_SET ? model[index].score : 0;
+		element.value = view_text(paged->type == TYPE_HASH ? names[model[index].value] : "");
+		assert_int_equal(paged_put(paged, &element), !model[index].is_present);
+	}
+	model[index].is_present = !removes;
+}
+
+static void
+change_list(struct paged *paged, struct prng *prng, bool removes, uint32_t index)
+{
+	const uint32_t places = list_len + !removes, where = (uint32_t)prng_below(prng, 3);
+	uint32_t rank;
+
+	if (places == 0 || places > LIST_MAX)
+		return;
+	rank = where == 0 ? 0 : where == 1 ? places - 1 : (uint32_t)prng_below(prng, places);
+	if (removes) {
+		paged_remove_at(paged, rank);
+		memmove(list + rank, list + rank + 1, (--list_len - rank) * sizeof *list);
+	} else {
+		paged_insert_at(paged, rank, view_text(names[index]));
+		memmove(list + rank + 1, list + rank, (list_len++ - rank) * sizeof *list);
+		list[rank] = index;
+	}
+}
+
+static void
+compare_element(struct paged *paged, const struct paged_element *element, uint32_t rank)
+{
+	const uint32_t index = index_of(element->element.member);
+	struct paged_element found;
+
+	if (paged->type == TYPE_LIST) {
+		assert_int_equal(index, list[rank]);
+		return;
+	}
+	assert_true(model[index].is_present && paged_find(paged, element->element.member, &found));
+	if (paged->type == TYPE_HASH)
+		assert_int_equal(index_of(element->value), model[index].value);
+	if (paged->type != TYPE_SORTED_SET)
+		return;
+	assert_true(element->element.score == model[index].score && found.element.score == model[index].score);
+	assert_int_equal(paged_rank(paged, &(struct bound){ .by = BOUND_ELEMENT, .at = element->element }), rank);
+}
+
+static void
+compare_with_model(enum value_type type, struct prng *prng)
+{
+	struct paged *paged = page_store_open(&store, type);
+	uint32_t expected = list_len, rank = 0, count;
+	struct paged_element element;
+	struct paged_walk walk;
+
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		expected += model[i].is_present;
+	assert_int_equal(paged_count(paged), expected);
+	assert_int_equal(paged->pages.head.pages, store.count);
+	if (expected == 0) {
+		assert_int_equal(store.count, 0);
+		return;
+	}
+	for (paged_walk(&walk, paged, 0); paged_next(&walk, false, &element); rank++)
+		compare_element(paged, &element, rank);
+	assert_int_equal(rank, expected);
+	if (type >= TYPE_SORTED_SET) {
+		rank = (uint32_t)prng_below(prng, expected + 1);
+		for (paged_walk(&walk, paged, rank); paged_next(&walk, true, &element);)
+			compare_element(paged, &element, --rank);
+		assert_int_equal(rank, 0);
+	}
+	paged_walk(&walk, paged, 0);
+	count = expected;
+	assert_int_equal(flatten_walk(&walk, &count, VALUE_LEN_MAX).len, store.head.flat_len);
+	assert_int_equal(store.space.fault, FAULT_NONE);
+}
+
+static void
+change_at_random(enum value_type type, struct prng *prng, uint32_t removals_in_8)
+{
+	struct paged *paged = page_store_open(&store, type);
+
+	for (uint64_t left = 1ull << prng_below(prng, 11); left > 0; left--)
+		(type == TYPE_LIST ? change_list : change_member)(paged, prng, prng_below(prng, 8) < removals_in_8,
+		    (uint32_t)prng_below(prng, MEMBERS));
+	page_store_save(&store, paged);
+}
+
+static void
+random_changes_agree_with_a_model_and_leave_no_page(void **state)
+{
+	struct prng prng = { test_seed(1) };
+
+	for (uint32_t run = 0; run < 4 * 3; run++) {
+		const enum value_type type = TYPE_HASH + run % 4;
+		struct paged *paged;
+
+		clear(state);
+		store.source.page_size = page_sizes[run / 4];
+		for (uint32_t round = 0; round < 60; round++) {
+			change_at_random(type, &prng, (uint32_t)prng_below(&prng, round < 40 ? 5 : 9));
+			compare_with_model(type, &prng);
+		}
+		paged = page_store_open(&store, type);
+		for (uint32_t i = 0; i < (type == TYPE_LIST ? LIST_MAX : MEMBERS); i++)
+			(type == TYPE_LIST ? change_list : change_member)(paged, &prng, true, i);
+		page_store_save(&store, paged);
+		compare_with_model(type, &prng);
+	}
+}
+
+static void
+a_scan_beside_changes_returns_each_lasting_member_once(void **state)
+{
+	struct prng prng = { test_seed(2) };
+
+	for (enum value_type type = TYPE_HASH; type <= TYPE_SORTED_SET; type++) {
+		uint32_t seen[MEMBERS] = { 0 }, calls = 0;
+		struct paged_scan scan = { .cursor = 0 };
+		struct paged_element element;
+		struct paged *paged;
+
+		clear(state);
+		paged = page_store_open(&store, type);
+		for (uint32_t i = 0; i < MEMBERS; i += 2)
+			change_member(paged, &prng, false, i);
+		do {
+			for (uint32_t i = 0; i < 50; i++)
+				change_member(paged, &prng, calls / 30 % 2, (uint32_t)prng_below(&prng, MEMBERS) | 1);
+			page_store_save(&store, paged);
+			paged = page_store_open(&store, type);
+			for (paged_scan(&scan, paged, scan.cursor, 10); paged_scan_next(&scan, &element);)
+				seen[index_of(element.element.member)]++;
+			calls++;
+		} while (scan.cursor != 0);
+		assert_in_range(calls, MEMBERS / 2 / 11, MEMBERS / 10 + 1);
+		for (uint32_t i = 0; i < MEMBERS; i++)
+			assert_in_range(seen[i], i % 2 == 0, 1);
+	}
+}
+
+/* The log and the replicas get just these bytes. */
+static void
+an_update_of_a_large_collection_writes_few_pages(void **state)
+{
+	enum { COUNT = 100000, UPDATES = 1000 };
+	struct prng prng = { test_seed(3) };
+
+	for (enum value_type type = TYPE_HASH; type <= TYPE_LIST; type++) {
+		uint64_t written = 0;
+
+		clear(state);
+		for (uint32_t round = 0; round < 100 + UPDATES; round++) {
+			struct paged *paged = page_store_open(&store, type);
+
+			for (uint32_t i = 0; i < (round < 100 ? COUNT / 100 : 1); i++) {
+				const uint64_t name = prng_next(&prng);
+				const struct element element = { .member = view_of(&name, 8), .score = (double)name };
+
+				if (type == TYPE_LIST)
+					paged_insert_at(paged, paged_count(paged), element.member);
+				else
+					paged_put(paged, &(struct paged_element){ .element = element });
+			}
+			page_store_save(&store, paged);
+			written += round >= 100 ? store.written : 0;
+		}
+		assert_int_equal(store.head.count, COUNT + UPDATES);
+		assert_in_range(written / UPDATES, 1, (type == TYPE_SORTED_SET ? 6 : 2) * PAGE_SIZE_DEFAULT);
+	}
+}
+
+static void
+a_missing_page_is_a_fault_and_not_a_shorter_collection(void **state)
+{
+	struct prng prng = { test_seed(4) };
+	struct paged_element element;
+	struct paged_walk walk;
+	struct paged *paged;
+
+	(void)state;
+	paged = page_store_open(&store, TYPE_SET);
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		change_member(paged, &prng, false, i);
+	page_store_save(&store, paged);
+	for (uint32_t number = 0; number <= store.highest; number++) {
+		const struct view page = store.pages[number];
+
+		store.pages[number] = view_of(NULL, 0);
+		for (paged_walk(&walk, page_store_open(&store, TYPE_SET), 0); paged_next(&walk, false, &element);)
+			;
+		assert_int_equal(store.space.fault, page.len > 0 ? FAULT_MISSING : FAULT_NONE);
+		store.pages[number] = page;
+	}
+}
+
+static void
+the_format_is_as_documented(void **state)
+{
+	static const char page[] = "\0\0\0\0\2\0\0\0\0\0\0\0" "\3\0\0\0\5\0\0\0" "\2ab" "\1c";
+	static const char head[] = "\xf5TRE\2\1\0\0" "\7\0\0\0\0\0\0\0" "\x13\0\0\0\0\0\0\0" "\2\0\0\0\1\0\0\0\1\0\0\0"
+				   "\0\0\0\0\1\0\0\0";
+	struct paged *paged = page_store_open(&store, TYPE_LIST);
+	uint8_t room[TREE_HEAD_LEN];
+
+	(void)state;
+	paged_insert_at(paged, 0, view_text("c"));
+	paged_insert_at(paged, 0, view_text("ab"));
+	page_store_save(&store, paged);
+	store.head.name = (struct tree_name){ .id = 7, .tag = 0x102, .database = 3 };
+	assert_true(view_equal(store.pages[1], view_of(page, sizeof page - 1)));
+	assert_memory_equal(tree_head_write(room, &store.head).data, head, TREE_HEAD_LEN);
+	assert_memory_equal(page_key(room, &store.head.name, 9).data + 6, "\1\3\2\1\7\0\0\0\0\0\0\0\11\0\0\0", 16);
+}
+
+static void
+pages_can_be_given_any_slot(void **state)
+{
+	uint8_t room[PAGE_KEY_LEN];
+
+	(void)state;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		assert_int_equal(slot_of_key(page_key(room, &(struct tree_name){ '{' << 8, slot_tag(slot), 1 }, '}')),
+		    slot);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, clear, clear)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(random_changes_agree_with_a_model_and_leave_no_page),
+		TEST(a_scan_beside_changes_returns_each_lasting_member_once),
+		TEST(an_update_of_a_large_collection_writes_few_pages),
+		TEST(a_missing_page_is_a_fault_and_not_a_shorter_collection),
+		TEST(the_format_is_as_documented),
+		TEST(pages_can_be_given_any_slot),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
