@@ -67,12 +67,12 @@ log_block_len(struct view bytes)
 	return body_len <= LOG_BODY_MAX ? LOG_HEADER_LEN + (uint32_t)body_len : 0;
 }
 
-static uint8_t
-database_limit(uint8_t kind)
+static bool
+is_known_database(uint8_t kind, uint8_t database)
 {
-	if (kind == CHANGE_FLUSH_SLOTS)
-		return SCOPE_COUNT;
-	return kind == CHANGE_SET || kind == CHANGE_DELETE ? DATABASE_COUNT : 1;
+	if (kind == CHANGE_SET || kind == CHANGE_DELETE)
+		return (database & ~CHANGE_MARK_OF_PAGE) < DATABASE_COUNT;
+	return database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
 }
 
 bool
@@ -81,7 +81,7 @@ log_record_next(struct reader *in, struct log_record *record)
 	uint32_t len = reader_left(in) >= CHANGE_HEADER_LEN ? load_le32(in->at) : 0;
 	const uint8_t *at = len >= CHANGE_HEADER_LEN ? reader_take(in, len) : NULL;
 
-	in->failed |= at ? at[RECORD_DATABASE_AT] >= database_limit(at[RECORD_KIND_AT]) : reader_left(in) > 0;
+	in->failed |= at ? !is_known_database(at[RECORD_KIND_AT], at[RECORD_DATABASE_AT]) : reader_left(in) > 0;
 	if (!at || in->failed)
 		return false;
 	*record = (struct log_record){ at[RECORD_KIND_AT], view_of(at + CHANGE_HEADER_LEN, len - CHANGE_HEADER_LEN) };

@@ -15,7 +15,7 @@
 #include "collection/collection.h"
 #include "serve/state.h"
 
-enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = 64 << 20, LONG_REPLY_IDLE_MS = 10000 };
+enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = 64 << 20, LONG_REPLY_IDLE_MS = 60000 };
 
 struct attempt;
 

@@ -179,7 +179,7 @@ parse_datagrams(struct serve *serve, struct burst *burst)
 		frame->datagram = datagram;
 		frame->first = burst->request_count;
 		frame->service = datagram->service;
-		frame->travels = frame->uncommitted = false;
+		frame->travels = frame->uncommitted = frame->rereads = false;
 		frame->turn = NULL;
 		frame->flush_mail = NULL;
 		if (!parse(serve, burst, frame))

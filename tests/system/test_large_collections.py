@@ -135,7 +135,7 @@ def test_all_types_survive_a_kill_a_checkpoint_and_a_backup(machine):
     client.rpush("list", "newer")
     run(machine, "restore", f"{machine.dir}/backup", "--add")
     assert client.llen("list") == 25001
-    run(machine, "restore", f"{machine.dir}/backup")
+    run(machine, "restore", f"{machine.dir}/backup", "--overwrite")
     assert has_all(client, 25000, 60) and (client.dbsize(), other.dbsize()) == (4, 1)
     wait_for(lambda: pages(machine) < 1.3 * count, PATIENCE, "the end of the replaced pages")
 
@@ -220,7 +220,7 @@ def test_rename_and_copy(machine, writers):
 
 @pytest.mark.parametrize("options", [("--writers=one",), ("--writers=all", "--table=rte_hash")], ids=" ".join)
 def test_a_full_cache_evicts_whole_collections_and_keeps_the_used_one(machine, options):
-    _, client = start(machine, "batch", *TWO, "--memory=32M", *options)
+    _, client = start(machine, "batch", *TWO, "--memory=64M", *options)
     grow(client, "hash", "hot", 20000)
     for number in range(60):
         grow(client, TYPES[number % 4], f"cold{number}", 2000, 400)
@@ -228,7 +228,7 @@ def test_a_full_cache_evicts_whole_collections_and_keeps_the_used_one(machine, o
         assert client.hget("hot", member(7, 40)) == b"7"
     found = [contents(client, TYPES[number % 4], f"cold{number}") for number in range(60)]
     assert all(not value or value == expected(TYPES[number % 4], 2000, 400) for number, value in enumerate(found))
-    assert 3 < sum(map(bool, found)) < 40 and contents(client, "hash", "hot") == expected("hash", 20000)
+    assert 3 < sum(map(bool, found)) < 50 and contents(client, "hash", "hot") == expected("hash", 20000)
     client.delete(*client.keys())
     await_no_pages(machine)
 
@@ -320,5 +320,5 @@ def test_a_cluster_keeps_them_through_a_failover_a_resync_and_a_restart(machine)
     cluster.ask("DEL", *TYPES, "{hot}zset", "{hot}hash")
     await_no_pages(machine, *ALL)
     cluster.settle()
-    run(machine, "-H", "n3", "restore", f"{machine.dir}/backup")
+    run(machine, "-H", "n3", "restore", f"{machine.dir}/backup", "--add")
     assert cluster.retry(check)

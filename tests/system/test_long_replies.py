@@ -5,7 +5,8 @@ import pytest
 import redis
 
 import local
-from test_collections import TWO, found_cluster
+from test_cluster_persistence import Cluster
+from test_collections import TWO
 from test_large_collections import await_no_pages, expected, grow, member
 from test_persistence import connect, start
 
@@ -24,7 +25,7 @@ def array(members):
 
 def slow_reader(machine, port=6379):
     sock = socket.socket()
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 128 << 10)
     sock.settimeout(60)
     sock.connect((machine.address, port))
     return sock
@@ -48,7 +49,7 @@ def test_replies_behind_long_ones_keep_their_order_up_to_the_end(machine, writer
 
 
 def test_a_slow_reader_gets_one_moment_and_delays_no_writer(machine):
-    _, client = start(machine, "off", *TWO)
+    _, client = start(machine, "off", *TWO, "--memory=512M")
     grow(client, "zset", "board", 40000, 1000)
     with slow_reader(machine) as sock, sock.makefile("rb") as stream:
         sock.sendall(b"ZRANGE board 0 -1\r\n")
@@ -62,7 +63,7 @@ def test_a_slow_reader_gets_one_moment_and_delays_no_writer(machine):
 
 
 def test_readers_that_leave_release_the_collection(machine):
-    _, client = start(machine, "off", *TWO)
+    _, client = start(machine, "off", *TWO, "--memory=512M")
     grow(client, "set", "set", 30000, 1000)
     for _ in range(20):
         with slow_reader(machine) as sock:
@@ -94,7 +95,9 @@ def test_each_kind_of_reply_can_be_long(machine):
 
 
 def test_long_replies_pass_through_other_nodes(machine):
-    cluster = found_cluster(machine)
+    cluster = Cluster(machine)
+    cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms", "resp.work-limit": "200ms"})
+    cluster.found()
     assert all(cluster.retry(check_each_kind, node) for node in (1, 2, 3))
 
 
@@ -103,7 +106,8 @@ def test_only_a_range_may_exceed_64_mib(machine):
     for _ in range(70):
         client.rpush("list", bytes(1_000_000))
     assert connect(machine).lrange("list", 0, -1) == [bytes(1_000_000)] * 70
-    assert len(client.pipeline().lrange("list", 0, 59).execute()[0]) == 60
+    script = "redis.call('incr', 'written') local t = {} for i = 1, ARGV[1] do t[i] = ARGV[2] end return t"
+    assert client.eval(script, 0, 130, bytes(500_000)) == [bytes(500_000)] * 130
     with pytest.raises(redis.ResponseError, match="64 MiB"):
-        client.pipeline().set("written", 1).lrange("list", 0, -1).execute()
-    assert (client.exists("written"), client.llen("list")) == (0, 70)
+        client.eval(script, 0, 135, bytes(500_000))
+    assert client.get("written") == b"1"

@@ -3,8 +3,6 @@
 #include "base/tree_format.h"
 #include "ring/slot.h"
 
-enum { MARK_OF_PAGE = 128 };
-
 /* Whether a record's slot and lengths are valid for its kind. */
 static bool
 is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
@@ -33,7 +31,7 @@ has_key(const struct change *change)
 static uint8_t
 mark_of_key(struct view key)
 {
-	return key_database(key) | (key_is_page(key) ? MARK_OF_PAGE : 0);
+	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
 }
 
 bool
