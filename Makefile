@@ -181,6 +181,11 @@ dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf fil
 
 differential: $(call needs,tests/differential/) ## replies compared with memcached's and Redis', byte for byte
 	@$(PYTEST) tests/differential
+	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_collections.py \
+	  tests/differential/test_resp_hashes.py -k 'alone or whole'
+
+tiny-pages: $(call needs,tests/differential/) ## the comparisons with Redis again, with every collection in 64-byte pages
+	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential -k 'not memcached'
 
 LATE := $(patsubst %,$(BUILD)/tests/unit/test_%,conversation memcached_conversation serve stream stream_cluster)
 late-commits: export SLIPRING_TEST_COMMIT_DELAY := 3

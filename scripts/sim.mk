@@ -49,6 +49,9 @@ sim-queues: $(SIM) ## producers, blocking pops and full nodes under the faults o
 sim-databases: $(SIM) ## FLUSHDB under the faults of sim-stalls (even seeds) or sim-power (odd ones): SEED=
 	@$(SIM) databases $(SEED) -v
 
+sim-collections: $(SIM) ## collections in tiny pages under the faults of sim-databases, also in full caches: SEED=
+	@$(SIM) collections $(SEED) -v
+
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 

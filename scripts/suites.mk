@@ -35,7 +35,7 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 
 SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
 SUITES_1 := system-1+sim-long+tcp-sim-test
-SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race
+SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race tiny-pages
 SUITES_3 := system-3+dev-unit-programs+asan-programs+asan-dpdk-programs system-timed new-seeds late-commits \
   asan-unit asan-dpdk-cli
 

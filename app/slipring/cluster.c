@@ -164,7 +164,9 @@ print_feature_level(const json_t *status)
 	if (number_of(status, "min_feature_level") > 0)
 		printf("; nodes below %lld are ignored", number_of(status, "min_feature_level"));
 	else if (level >= FEATURE_DATABASES && number_of(status, "databases") == 1)
-		printf("; for databases other than 0, set cluster.min_feature_level to %d", FEATURE_DATABASES);
+		printf("; for databases other than 0%s, set cluster.min_feature_level to %d",
+		    level >= FEATURE_PAGES ? " and large collections" : "",
+		    level >= FEATURE_PAGES ? FEATURE_PAGES : FEATURE_DATABASES);
 	putchar('\n');
 }
 

@@ -97,9 +97,8 @@ level_set_reads(enum level level, struct request *requests, uint32_t count)
 			requests[i].flags |= level_flags(level);
 }
 
-/* Whether this node is in sync in a slot that another one leads. */
-static bool
-is_replica(const struct serve_ring *ring, uint16_t slot)
+bool
+level_is_replica(const struct serve_ring *ring, uint16_t slot)
 {
 	for (unsigned n = 1; ring->copied && n < ring_places(&ring->snapshot.table, slot); n++)
 		if (ring_owner(&ring->snapshot.table, slot, n) == ring->self)
@@ -115,7 +114,7 @@ level_reads_here(const struct serve *serve, struct request *request)
 	const struct item *item;
 	uint64_t expired = 0;
 
-	if (!serve->config.replica || request_level(request) != LEVEL_ONE || !is_replica(serve->ring, request->slot))
+	if (!serve->config.replica || request_level(request) != LEVEL_ONE || !level_is_replica(serve->ring, request->slot))
 		return false;
 	lookup.digest = store_digest(store, request->key);
 	lookup.shard = serve_owner(serve, request->slot);

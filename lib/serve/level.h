@@ -41,6 +41,8 @@ void level_set_reads(enum level level, struct request *requests, uint32_t count)
 
 /* Whether this replica answers a read of a slot that another node leads, in this burst. If so, sets request->item. */
 bool level_reads_here(const struct serve *serve, struct request *request) ON_WORKER;
+/* Whether this node is in sync for a slot that another one leads. */
+bool level_is_replica(const struct serve_ring *ring, uint16_t slot);
 
 /*
  * Executes a read of level all on the slot's worker: finds the newest item and stages it again. The frame waits for the

@@ -17,6 +17,17 @@ may_sweep(const struct serve *serve, uint16_t slot)
 	    !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
 }
 
+static ON_WORKER uint32_t
+leave_to_leader(struct serve *serve, uint16_t slot, uint32_t limit)
+{
+	const uint32_t steps = serve->ring && level_is_replica(serve->ring, slot) ?
+	    reap_abandoned(serve->shard, limit) : 0;
+
+	if (steps == 0)
+		reap_park(serve->shard);
+	return steps > 0 ? steps : 1;
+}
+
 bool
 sweep_tick(struct serve *serve, const struct now *now)
 {
@@ -28,10 +39,8 @@ sweep_tick(struct serve *serve, const struct now *now)
 		reap_recall(serve->shard);
 	}
 	for (; steps < STEPS_PER_TICK && taken > 0 && reap_next(serve->shard, &slot); steps += taken)
-		if (may_sweep(serve, slot))
-			taken = reap_some(serve->shard, now, STEPS_PER_TICK - steps);
-		else
-			reap_park(serve->shard);
+		taken = may_sweep(serve, slot) ? reap_some(serve->shard, now, STEPS_PER_TICK - steps) :
+		    leave_to_leader(serve, slot, STEPS_PER_TICK - steps);
 	if (steps > 0)
 		shard_submit(serve->shard); /* the next round tells the core */
 	return steps > 0;

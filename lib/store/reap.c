@@ -7,6 +7,7 @@
 enum {
 	/* A replica applies a step change by change, and a resync brings pages in any order. */
 	SUSPECT_GRACE_MS = 5000,
+	ABANDONED_MS = 10000,
 	/* Other writes are committed behind the sweep's. It takes only a few steps while so many wait. */
 	STAGED_MAX = 1024, STEPS_BEHIND = 4,
 };
@@ -216,20 +217,42 @@ reap_can_evict(const struct shard *shard)
 	return shard->eviction == EVICTION_ALL && !tree_link_is_alone(&shard->trees.victims);
 }
 
+/* The last page of a collection without a head takes the record with it. */
+static ON_WORKER void
+evict_page(struct shard *shard, struct tree_record *record)
+{
+	const struct located page = locate_any_page(shard, record);
+
+	record->is_doomed = true;
+	shard_unlink(shard, page.position, page.item, page.digest);
+	evicted_put(shard, page.item);
+}
+
 bool
 reap_evict(struct shard *shard, bool is_urgent)
 {
 	struct tree_record *record = TREE_OF(shard->trees.victims.next, struct tree_record, victim);
-	struct located page;
 
 	if (!reap_can_evict(shard) ||
 	    (!record->is_doomed && !is_urgent && shard->trees.now_ms < record->changed_ms + SUSPECT_GRACE_MS))
 		return false;
 	figure_add(&shard->evictions, !record->is_doomed);
 	figure_set(&shard->evictions_inherited, 1); /* other owners still have the page */
-	record->is_doomed = true;
-	page = locate_any_page(shard, record);
-	shard_unlink(shard, page.position, page.item, page.digest);
-	evicted_put(shard, page.item);
+	evict_page(shard, record);
 	return true;
+}
+
+uint32_t
+reap_abandoned(struct shard *shard, uint32_t limit)
+{
+	struct tree_record *record = next_record(shard);
+	const uint32_t steps = record->pages < limit ? record->pages : limit;
+
+	/* Without evictions its leader has all of these pages, and a takeover may yet bring the head back. */
+	if (shard->eviction != EVICTION_ALL || !shard_has_lost(shard) || record->heads > 0 ||
+	    shard->trees.now_ms < record->changed_ms + ABANDONED_MS)
+		return 0;
+	for (uint32_t step = 0; step < steps; step++)
+		evict_page(shard, record);
+	return steps;
 }

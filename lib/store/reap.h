@@ -23,6 +23,11 @@ bool shard_has_trees(const struct shard *shard);
 bool reap_next(const struct shard *shard, uint16_t *slot) ON_WORKER;
 /* Removes up to `limit` of its items. Returns the steps that it has taken; 0: too many writes wait for a commit. */
 uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) ON_WORKER;
+/*
+ * The same for a replica in sync, if the collection has long been without a head. A leader that has evicted pages
+ * sends no deletes for them. Returns 0 if they must stay.
+ */
+uint32_t reap_abandoned(struct shard *shard, uint32_t limit) ON_WORKER;
 /* Sets it aside instead, until it changes or is recalled. */
 void reap_park(struct shard *shard) ON_WORKER;
 void reap_recall(struct shard *shard) ON_WORKER;

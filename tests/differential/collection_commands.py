@@ -258,7 +258,7 @@ NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFST
 # See blocking-in-script in resp_deviations.py.
 NOT_IN_SCRIPTS = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
-UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", *SAMPLES}
+UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS", *SAMPLES}
 
 
 def split_array(reply: bytes) -> tuple[bytes, list[bytes]]:
@@ -284,11 +284,13 @@ def comparable(args: Command, reply: bytes) -> object:
     """A reply without what Redis leaves unspecified: the order of a set or map, and how ZSCAN writes a score."""
     if reply[:1] not in b"*~%":
         return reply
-    if args[0] in ("SSCAN", "ZSCAN"):
+    if args[0] in ("HSCAN", "SSCAN", "ZSCAN"):
         cursor, page = split_array(reply)[1]
         found = split_array(page)[1]
         if args[0] == "SSCAN":
             return cursor, sorted(found)
+        if args[0] == "HSCAN":
+            return cursor, sorted(zip(found[::2], found[1::2]))
         return cursor, sorted(zip(found[::2], (float(score.split()[1]) for score in found[1::2])))
     if args[0] not in UNORDERED:
         return reply

@@ -2,6 +2,8 @@
 import os
 import zlib
 
+import pytest
+
 import resp_ends
 
 
@@ -17,6 +19,8 @@ def pytest_addoption(parser):
 
 
 def pytest_runtest_setup(item):
+    if resp_ends.TINY_PAGES and item.get_closest_marker("flat"):
+        pytest.skip("is about collections without pages")
     chosen = item.config.getoption("--database")
     by_seed = (zlib.crc32(item.path.name.encode()) + item.config.getoption("--seed")) % 2
     resp_ends.database = by_seed if chosen is None else chosen
@@ -24,3 +28,4 @@ def pytest_runtest_setup(item):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "of_a_node: not for a cluster")
+    config.addinivalue_line("markers", "flat: not with SLIPRING_TEST_PAGE_SIZE")

@@ -8,6 +8,8 @@ import time
 from ends import ROOT, ended_on_failure, free_port
 
 HERE = "127.0.0.1"
+# Every collection has pages then, so that small ones have no order and no compact encoding.
+TINY_PAGES = int(os.environ.get("SLIPRING_TEST_PAGE_SIZE", "256")) < 256
 database = 0  # that every new connection selects; conftest.py sets it
 
 
@@ -38,6 +40,11 @@ def tree(reply, at=0):
         part, at = tree(reply, at)
         parts.append(part)
     return parts, at
+
+
+def only_order_differs(theirs, ours):
+    """For replies that have the fields of a hash with tiny pages somewhere in them."""
+    return TINY_PAGES and sorted(theirs.split(b"\r\n")) == sorted(ours.split(b"\r\n"))
 
 
 def pairs(parts):

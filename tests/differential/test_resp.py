@@ -12,6 +12,7 @@ import re
 import pytest
 
 import resp_ends
+from collection_commands import comparable
 from resp_deviations import DEVIATIONS
 
 KEYS = [b"a", b"b", b"c", b"{t}1", b"{t}2", b"key:with:colons", b"\x00\xff binary", b"k" * 300]
@@ -161,8 +162,22 @@ def is_time(args):
     return args[0].upper() in ("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME")
 
 
+def same_in_pages(name, theirs, ours):
+    """A hash with pages has no order, and its HSCAN has a cursor."""
+    if name == "HSCAN":
+        (_, whole), (cursor, page) = comparable([name], theirs), comparable([name], ours)
+        return page == whole if cursor == b"$1\r\n0\r\n" else set(page) <= set(whole)
+    if name in ("HGETALL", "HKEYS", "HVALS"):
+        return comparable([name], theirs) == comparable([name], ours)
+    return (name, ours) == ("OBJECT", b"$9\r\nhashtable\r\n") or (
+        name == "EXEC" and resp_ends.only_order_differs(theirs, ours))
+
+
 def same(args, theirs, ours):
     if theirs == ours:
+        return True
+    if (resp_ends.TINY_PAGES or len(theirs) > 4096) and theirs[:1] == ours[:1] != b"-" and same_in_pages(
+            args[0].upper(), theirs, ours):
         return True
     if is_time(args) and theirs[:1] == ours[:1] == b":":
         # Redis keeps 64 bits of milliseconds, an item 48.

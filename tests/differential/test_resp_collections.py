@@ -12,7 +12,6 @@ from test_resp_wrapped import ENDS, open_pair, run_transaction
 
 CALL = "if ARGV[1] == '3' then redis.setresp(3) end return redis.pcall(unpack(ARGV, 2))"
 MIB = 1 << 20
-TOO_LARGE = b"-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes)"
 
 
 @pytest.fixture(scope="module", params=ENDS)
@@ -125,12 +124,14 @@ def test_pipelines_that_alternate_with_expire(pair):
     same(pair, *commands, *[[name, f"k{i}"] for i in range(20) for name in ("SMEMBERS", "PERSIST")])
 
 
+@pytest.mark.flat
 def test_typed_commands(pair):
     text = (b'SADD s 1 2\r\nSADD s 3\r\nZADD z 1 "with blank" 2 \'\'\r\nZRANGE z 0 -1\r\nMULTI\r\nSREM s 2\r\n'
             b'SMEMBERS s\r\nEXEC\r\nCLIENT REPLY SKIP\r\nSADD s 4\r\nCLIENT REPLY SKIP\r\nHELLO 3\r\nSMEMBERS s\r\n')
     assert pair.node.talk(text) == pair.redis.talk(text)
 
 
+@pytest.mark.flat
 def test_keys_tell_their_types(pair):
     same(pair, ["SET", "string", 1], ["HSET", "hash", "f", 1], ["SADD", "numbers", 1, 2], ["SADD", "words", "a"],
          ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1],
@@ -164,7 +165,7 @@ def test_samples_are_random_and_have_the_right_size(pair, name, fill):
     if name != "SRANDMEMBER":
         flat = sample(-20, "WITHSCORES" if name == "ZRANDMEMBER" else "WITHVALUES")
         assert len(flat) == 40 and set(zip(flat[::2], flat[1::2])) <= set(zip("abcdef", "123456"))
-    assert pair.node.ask(name, "k", -(1 << 61)).startswith(b"-ERR command exceeded its reply limit of 1 MiB")
+    assert re.match(rb"-ERR .*(reply limit of 64 MiB|resp.work_limit)", pair.node.ask(name, "k", -(1 << 61)))
 
 
 def test_spop_returns_each_member_once(pair):
@@ -175,34 +176,53 @@ def test_spop_returns_each_member_once(pair):
     assert popped != members and sorted(popped) == sorted(members) and pair.node.ask("EXISTS", "k") == b":0\r\n"
 
 
-@pytest.mark.parametrize("add, score, overhead", [("SADD", [], 12), ("ZADD", ["-1.2345678901234567e-100"], 44)])
-def test_a_full_collection_refuses_more_and_can_be_read_whole(pair, add, score, overhead):
-    count, rest = divmod(MIB - 64, 100 + overhead)
-    members = [f"{i:0100}" for i in range(count - 1)] + ["x" * (100 + rest)]
-    for part in (members[:5000], members[5000:]):
-        same(pair, [add, "{t}k", *[word for member in part for word in (*score, member)]])
-    pair.node.ask("SADD", "{t}source", "m")
-    for args in ([add, "{t}k", *score, members[0], *score, ""], ["ZUNIONSTORE", "{t}k", 2, "{t}k", "{t}source"],
-                 *[["SMOVE", "{t}source", "{t}k", "m"]][:add == "SADD"]):
-        assert pair.node.ask(*args).startswith(TOO_LARGE), args[0]
-    assert pair.node.ask("SCARD", "{t}source") == b":1\r\n"
-    for proto in ("2", "3"):
-        pair.both("HELLO", proto)
-        same(pair, ["SMEMBERS", "{t}k"], ["ZRANGE", "{t}k", 0, -1, "WITHSCORES"])
-    page = split_array(pair.node.ask(add[0] + "SCAN", "{t}k", 0))[1][1]
-    assert page.startswith(b"*%d\r\n" % (count * (1 + len(score))))
-    same(pair, [add[0] + "REM", "{t}k", *members[:5000]], [add, "{t}k", *score, ""], [add[0] + "CARD", "{t}k"])
+def fill_large(pair, key, numbers):
+    """The key's last letter is its type. Some elements are longer than a page."""
+    name, words = {"h": ("HSET", lambda i, text: (text, i)), "s": ("SADD", lambda i, text: (text,)),
+                   "z": ("ZADD", lambda i, text: (i % 700 / 4, text)), "l": ("RPUSH", lambda i, text: (text,))}[key[-1]]
+    same(pair, *[[name, key, *[word for i in numbers[first:first + 500] for word in words(i, large_member(i))]]
+                 for first in range(0, len(numbers), 500)])
 
 
-def test_a_full_list_refuses_more_and_can_be_read_whole(pair):
-    count, rest = divmod(MIB - 64, 100 + 12)
-    elements = [f"{i:0100}" for i in range(count - 1)] + ["x" * (100 + rest)]
-    same(pair, ["RPUSH", "{t}k", *elements[:5000]], ["RPUSH", "{t}k", *elements[5000:]], ["RPUSH", "{t}source", ""])
-    for args in (["LPUSH", "{t}k", ""], ["LSET", "{t}k", 0, "y" * 101], ["RPOPLPUSH", "{t}source", "{t}k"],
-                 ["LINSERT", "{t}k", "AFTER", elements[9], ""], ["BRPOPLPUSH", "{t}source", "{t}k", 0]):
-        assert pair.node.ask(*args).startswith(TOO_LARGE), args[0]
-    same(pair, ["LSET", "{t}k", 0, "y" * 100], ["RPOPLPUSH", "{t}k", "{t}k"], ["LRANGE", "{t}k", 0, -1],
-         ["LLEN", "{t}source"], ["LPOP", "{t}k", count])
+def large_member(number):
+    return f"{number:0{900 if number % 97 == 0 else 6}}"
+
+
+@pytest.mark.parametrize("proto", ("2", "3"))
+def test_commands_on_thousands_of_elements(pair, request, proto):
+    chance = random.Random(request.config.getoption("--seed"))
+    pair.both("HELLO", proto)
+    for kind in "hszl":
+        fill_large(pair, "{t}" + kind, range(4000))
+    fill_large(pair, "{t}2s", range(3000, 5000))
+    for _ in range(12):
+        a, b = sorted(chance.randrange(4000) for _ in "ab")
+        some, near = [large_member(chance.randrange(4500)) for _ in range(30)], a + chance.randrange(90)
+        for line in (f"HDEL h {' '.join(some[9:])}; HMGET h {' '.join(some)}; HINCRBY h {some[0]} 5; HLEN h",
+                     f"SREM s {' '.join(some[9:])}; SMISMEMBER s {' '.join(some)}; SMOVE s {{t}}2s {some[1]}",
+                     f"SINTER s {{t}}2s; SDIFFSTORE d {{t}}2s {{t}}s; SMEMBERS d; ZINCRBY z -3.5 {some[2]}",
+                     f"ZRANGE z {a} {near} WITHSCORES; ZREVRANK z {some[3]}; ZCOUNT z ({a // 25} {b // 25}",
+                     f"ZRANGE z {b // 25} ({a // 25} BYSCORE REV LIMIT 7 50; ZREMRANGEBYRANK z {a} {near}",
+                     f"ZPOPMAX z 9; ZRANGESTORE d {{t}}z {a} {b}; ZRANGE d 0 -1; LINDEX l -{a}; LSET l {a // 2} x",
+                     f"LINSERT l BEFORE {some[4]} y; LREM l -1 {some[5]}; LPOS l {some[6]}; LRANGE l {a} {near}",
+                     "LTRIM l 20 -30; RPOP l 15; LMOVE l {t}l LEFT RIGHT; COPY l {t}d REPLACE; LRANGE d 0 -1"):
+            same(pair, *[[name, "{t}" + key, *args] for name, key, *args in map(str.split, line.split(";"))])
+    same(pair, ["HGETALL", "{t}h"], ["HVALS", "{t}h"], ["SMEMBERS", "{t}s"], ["ZRANGE", "{t}z", 0, -1, "WITHSCORES"],
+         ["LRANGE", "{t}l", 0, -1], *[["OBJECT", "ENCODING", "{t}" + kind] for kind in "szl"])
+
+
+@pytest.mark.parametrize("kind", "hsz")
+def test_a_cursor_returns_what_stays_in_short_pages(pair, kind):
+    key, cursor, found, calls = "{t}" + kind, 0, [], 0
+    fill_large(pair, key, range(3000))
+    while cursor != "0":
+        cursor, page = resp_ends.tree(pair.node.ask(kind + "SCAN", key, cursor, "COUNT", 50))[0]
+        found += page[::1 if kind == "s" else 2]
+        assert len(page) <= 110
+        calls += 1
+        fill_large(pair, key, range(3000 + 20 * calls, 3020 + 20 * calls))
+        same(pair, [kind.upper() + ("DEL" if kind == "h" else "REM"), key, large_member(2000 + calls)])
+    assert len(found) == len(set(found)) and set(found) >= set(map(large_member, range(2000))) and calls < 120
 
 
 def test_the_most_elements_stay_within_the_work_limit(pair):
@@ -214,11 +234,12 @@ def test_the_most_elements_stay_within_the_work_limit(pair):
         assert replies[1] == b":%d\r\n" % count and replies[2][:1] != b"-" and replies[3] == b":%d\r\n" % length
 
 
+@pytest.mark.flat
 def test_the_most_members_stay_within_the_work_limit(pair):
     members = [i.to_bytes(3, "big") for i in range((MIB - 64) // 15)]
     count = b":%d\r\n" % len(members)
     assert pair.node.ask_all([["SADD", "{t}k", *members], ["SUNIONSTORE", "{t}j", "{t}k"],
-                              ["SREM", "{t}k", *members]]) == [count] * 3
+                              ["SREM", "{t}k", *members[:20000]]]) == [count, count, b":20000\r\n"]
     pair.node.socket.sendall(resp_ends.command("SPOP", "{t}j", len(members) - 1))
     assert pair.node.line() == b"*%d" % (len(members) - 1)
 

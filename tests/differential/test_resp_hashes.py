@@ -6,6 +6,8 @@ import random
 import re
 import time
 
+import pytest
+
 import resp_ends
 from test_resp import both_same, fresh, pair, scan  # noqa: F401
 
@@ -23,6 +25,7 @@ def test_all_reads_over_resp3(pair):
     both_same(pair, "OBJECT", "ENCODING", "h")
 
 
+@pytest.mark.flat
 def test_typed_commands(pair):
     text = (b'HSET h a 1 b 2\r\nHSET h "with blank" "" c 3\r\nHSETNX h a 9\r\nHDEL h b x\r\nHMGET h a b\r\n'
             b'MULTI\r\nHSET h d 4\r\nRENAME h g\r\nHGETALL g\r\nEXEC\r\nRENAME g h\r\nHGETALL h\r\n')
@@ -36,7 +39,7 @@ def test_many_fields_and_large_values(pair):
                  ["HMGET", "h", *names[::-3], "none"], ["HSET", "h", "field:7", large], ["HGET", "h", "field:7"],
                  ["HDEL", "h", *names[::2] * 2],
                  ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"],
-                 ["HSCAN", "g", "0", "MATCH", "*99"], ["HDEL", "g", *names], ["EXISTS", "g"]):
+                 ["HSCAN", "g", "0", "MATCH", "*99", "COUNT", "9999"], ["HDEL", "g", *names], ["EXISTS", "g"]):
         both_same(pair, *args)
 
 

@@ -61,7 +61,7 @@ def test_written_cases(pair, group, command, proto):
     for script in GROUPS[group]:
         commands = [(command, script, *ARGUMENTS), ("MGET", "{t}a", "{t}b"), ("FLUSHALL",)]
         theirs, ours = pair.redis.ask_all(commands), pair.node.ask_all(commands)
-        if ours != theirs:
+        if ours != theirs and not ("hgetall" in script and resp_ends.only_order_differs(theirs[0], ours[0])):
             differences.append(f"{script}\n  redis:    {theirs!r:.300}\n  slipring: {ours!r:.300}")
     assert not differences, "\n".join(differences)
 

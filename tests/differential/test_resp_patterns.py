@@ -19,7 +19,8 @@ def test_random_patterns_match_the_same_fields(pair):
     names = {"".join(chance.choices("ab-]^\\", k=chance.randint(1, 4))) for _ in range(100)}
     both_same(pair, "HSET", "h", *[part for name in sorted(names) for part in (name, "")])
     for _ in range(1000):
-        both_same(pair, "HSCAN", "h", "0", "MATCH", "".join(chance.choices("aabb***??[]-^\\", k=chance.randint(1, 7))))
+        pattern = "".join(chance.choices("aabb***??[]-^\\", k=chance.randint(1, 7)))
+        both_same(pair, "HSCAN", "h", "0", "MATCH", pattern, "COUNT", "1000")
 
 
 @pytest.mark.parametrize("command", [

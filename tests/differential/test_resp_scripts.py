@@ -183,7 +183,7 @@ def alike(theirs, ours):
 
 def both_same(pair, *args):
     theirs, ours = pair.both(*args)
-    assert alike(theirs, ours), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}"
+    assert alike(theirs, ours) or resp_ends.only_order_differs(theirs, ours), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}"
     return ours
 
 

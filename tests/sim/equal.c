@@ -49,7 +49,7 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 			if (!item || item_expiry_ms(item) != 0)
 				continue;
 			sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
-			listed++;
+			listed += !item_is_page(item);
 		}
 	}
 	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {

@@ -1,4 +1,5 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
+#include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
 #include "tests/sim/site.h"
 #include "tests/sim/stalls.h"
@@ -202,32 +203,67 @@ power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	return !sim->failure[0];
 }
 
-bool
-power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+/* In mode always, with connections for a run's own clients. */
+static struct plan
+open_for_clients(struct sim *sim, uint64_t seed, uint32_t mutation, uint64_t shard_bytes)
 {
 	const struct site_config drawn = draw_config(seed, mutation);
 	const struct site_config config = { .nodes = drawn.nodes, .replication = drawn.replication,
 		.mode = PERSISTENCE_ALWAYS, .checkpoint_bytes = drawn.checkpoint_bytes, .has_connections = true,
-		.mutation = mutation };
+		.shard_bytes = shard_bytes, .mutation = mutation };
 	struct plan plan = { .prng = &sim->prng };
-	struct site *site;
-	bool audits;
 
-	sim->verbose = verbose;
-	plan.site = site = site_open(sim, seed, &config);
+	plan.site = site_open(sim, seed, &config);
 	plan.has_slow_disks = chance(&plan, 4);
 	plan.cuts_links = chance(&plan, 4);
-	audits = chance(&plan, 3);
-	site->audit.is_paused = !audits;
-	databases_open(sim, audits);
-	site->on_step = databases_step;
-	run_outages(&plan);
-	for (uint16_t i = 0; i < config.nodes; i++)
+	return plan;
+}
+
+static void
+run_clients(const struct plan *plan, void (*step)(struct sim *sim))
+{
+	struct site *site = plan->site;
+
+	site->on_step = step;
+	run_outages(plan);
+	for (uint16_t i = 0; i < site->config.nodes; i++)
 		site_cut_power_within(site, i, 0);
 	site_await_complete(site);
 	site->on_step = NULL;
 	site_settle(site);
 	site_await_complete(site);
+}
+
+void
+power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const bool is_small = seed / 2 % 2;
+	struct plan plan;
+
+	sim->verbose = verbose;
+	plan = open_for_clients(sim, seed, mutation, is_small ? COLLECTIONS_SMALL_SHARD : 0);
+	plan.site->audit.is_paused = true;
+	collections_open(sim, is_small);
+	run_clients(&plan, collections_step);
+	if (!sim->failure[0])
+		collections_close(sim);
+	site_close(plan.site);
+}
+
+bool
+power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	struct plan plan;
+	struct site *site;
+	bool audits;
+
+	sim->verbose = verbose;
+	plan = open_for_clients(sim, seed, mutation, 0);
+	site = plan.site;
+	audits = chance(&plan, 3);
+	site->audit.is_paused = !audits;
+	databases_open(sim, audits);
+	run_clients(&plan, databases_step);
 	if (!sim->failure[0])
 		databases_close(sim);
 	site_run(site, 10 * SITE_STEP_NS);

@@ -18,7 +18,7 @@ enum {
 #define IDLE_ROUND_NS (5 * NS_PER_MS)
 
 static struct process *running;
-static uint32_t keyspace_events;
+static uint32_t keyspace_events, page_size;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
@@ -80,7 +80,7 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)cluster->config.boot,
 		.start_wall_ms = sim_now(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated",
 		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies,
-		.keyspace_events = keyspace_events,
+		.keyspace_events = keyspace_events, .page_size = page_size,
 		.connections_max = config->connections ? PIPES_MAX : 0,
 		.protocols = { [SERVICE_RESP] = &resp_stream_protocol,
 			[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol } };
@@ -114,6 +114,12 @@ void
 process_set_keyspace_events(uint32_t flags)
 {
 	keyspace_events = flags;
+}
+
+void
+process_set_page_size(uint32_t bytes)
+{
+	page_size = bytes;
 }
 
 void

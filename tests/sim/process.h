@@ -60,6 +60,8 @@ struct process {
 void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);
 /* For all processes that start from now on; enum keyspace_flag. */
 void process_set_keyspace_events(uint32_t flags);
+/* The same for the pages of large collections; 0: the default. */
+void process_set_page_size(uint32_t bytes);
 /* The node's next processes evict nothing, and are full at about so many keys for each worker. 0: as usual. */
 void process_protect_keys(uint16_t node, uint32_t keys_max);
 void process_stop(struct process *process);

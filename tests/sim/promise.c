@@ -6,7 +6,9 @@
 #include <stdio.h>
 
 #include "tests/sim/bank.h"
+#include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
+#include "tests/sim/equal.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
@@ -339,5 +341,41 @@ promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool ve
 		databases_close(sim);
 	if (!sim->failure[0])
 		stack_verify(sim);
+	return !sim->failure[0];
+}
+
+static void
+run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const bool is_small = seed / 2 % 2;
+
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, is_small ? COLLECTIONS_SMALL_SHARD : 0);
+	collections_open(sim, is_small);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	if (seed / 4 % 2)
+		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	run_faults(sim, collections_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	sim_run(sim, sim->now_ns + 2 * NS_PER_SEC);
+	for (uint16_t i = 0; !is_small && i < sim->node_count && !sim->failure[0]; i++)
+		equal_record(sim, i, &stack_process(sim, i)->workers, false);
+	if (!is_small && !sim->failure[0])
+		equal_check(sim, &stack_ring(sim)->snapshot);
+	if (!sim->failure[0])
+		collections_close(sim);
+}
+
+bool
+promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	process_set_page_size(COLLECTIONS_PAGE_SIZE);
+	(seed % 2 ? power_run_collections : run_collections)(sim, seed, mutation, verbose);
+	process_set_page_size(0);
 	return !sim->failure[0];
 }

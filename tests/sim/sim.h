@@ -83,11 +83,14 @@ bool promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool 
 bool promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... and with those of databases.h. Odd seeds are runs of power_run_databases(). */
 bool promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* The same with those of collections.h. Half of the seeds have caches that are too small. */
+bool promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... in mode always and without losing a disk, with the clients of databases.h. */
 bool power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* volumes.c: they come back late, or with other volumes. */
 bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* drill_power.c: what has cost other systems data after a restart; the first failure's text. */

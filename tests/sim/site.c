@@ -487,7 +487,7 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	if (config->is_full)
 		filler_open(sim, &site->filler, &site->audit);
 	else if (config->has_connections)
-		stack_accept_connections(sim, 0);
+		stack_accept_connections(sim, config->shard_bytes);
 	stack_watch_tables(sim, on_table);
 	for (uint16_t i = 0; i < config->nodes; i++)
 		site->machines[i].storage = create_storage(site);

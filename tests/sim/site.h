@@ -30,6 +30,7 @@ struct site_config {
 	uint64_t checkpoint_bytes; /* 0: more than any run writes */
 	bool empties_on_rollback;
 	bool is_full;              /* filler.h */
+	uint64_t shard_bytes;      /* with has_connections; 0: more than any run writes */
 	bool has_connections;      /* nodes accept them; is_full implies it */
 	bool has_witness;          /* the last node is one */
 	struct custody *custody;   /* it replaces the checks that assume one history at a time; or NULL */

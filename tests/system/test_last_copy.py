@@ -223,3 +223,8 @@ def test_a_cluster_of_release_72ea2e8_opens_whole(cluster):
     cluster.start(*ALL)  # the disks have the level
     cluster.settle()
     assert cluster.ask("COPY", "key:0", "key:0", "DB", 1) and cluster.ask("DBSIZE") == 308
+    assert cluster.ask("RPUSH", "list", *[bytes(1000)] * 600) == 600
+    cluster.await_error("min_feature_level", "RPUSH", "list", *[bytes(1000)] * 600)
+    cluster.terminate(1)
+    cluster.start(1, options=("--cluster.min-feature-level=8",))
+    assert cluster.ask("RPUSH", "list", *[bytes(1000)] * 600, node=2) == 1200

@@ -80,7 +80,7 @@ verify_min_level(const struct verify *verify)
 
 	if (level != FEATURE_NONE && level < FEATURE_DATABASES)
 		complain(verify, CONFIG_cluster_min_feature_level, "no feature needs a minimum of %u; give %d for "
-		    "databases, or 0", level, FEATURE_DATABASES);
+		    "databases, %d for large collections too, or 0", level, FEATURE_DATABASES, FEATURE_PAGES);
 }
 
 static void

@@ -162,7 +162,7 @@ call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged
 
 	if (call_has_failed(call))
 		return OP_STATUS_BAD_REQUEST;
-	request.value = storage_save(paged, key_at(call, arg, database), head);
+	request.value = storage_write(paged, key_at(call, arg, database), head);
 	return call_write_in(call, database, arg, request);
 }
 
@@ -268,7 +268,7 @@ call_store(struct call *call)
 			request.expiry_ms = opened->expiry_ms;
 		}
 		if (opened->collection.paged) {
-			request.value = storage_save(opened->collection.paged, opened->key, head);
+			request.value = storage_write(opened->collection.paged, opened->key, head);
 			request.client_flags = type_head_flags(opened->type);
 		}
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */

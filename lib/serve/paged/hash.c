@@ -68,7 +68,7 @@ store_hash(struct attempt *attempt, const struct request *request, struct paged 
 	const struct now *now = attempt->storage.now;
 	const uint64_t number = response->number;
 	uint8_t room[TREE_HEAD_LEN];
-	const struct view value = storage_save(hash, request->key, room);
+	const struct view value = storage_write(hash, request->key, room);
 	struct item *head = attempt_is_sound(attempt, hash->pages.space, response) ?
 	    write_take(attempt->serve, now, request->key, value.len, response) : NULL;
 

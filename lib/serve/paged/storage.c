@@ -117,7 +117,7 @@ write_page(const struct storage *storage, const struct tree_name *name, const st
 }
 
 struct view
-storage_save(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
+storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 {
 	struct pages *pages = &paged->pages;
 

@@ -33,7 +33,7 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  * Writes the changed pages of a collection that has elements, and returns the value of its head, which the caller
  * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
-struct view storage_save(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
+struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
 /* A collection with the elements of a stored one, which has other pages once it is saved. NULL after a fault. */
 struct paged *storage_copy(struct workspace *space, enum value_type type, const struct tree_head *head) ON_WORKER;
 

@@ -1,0 +1,22 @@
+/*
+ * collections.h - Redis clients that change large hashes, sets, sorted sets and lists, through any node.
+ *
+ * Pages are tiny, so each command writes several. Each key has one writer, which adds and removes batches of elements.
+ * Checks: 1. A reply has all elements of a batch, or none. 2. It has no batch that was refused, removed or deleted.
+ *   3. It lacks an acknowledged batch only if the key may have been evicted or deleted, and then all earlier ones too.
+ *   4. When all keys are deleted, no node keeps a page, except as a victim in a shard that has never been full.
+ * Threads: none. Memory: static.
+ */
+#ifndef TESTS_SIM_COLLECTIONS_H
+#define TESTS_SIM_COLLECTIONS_H
+
+#include "tests/sim/sim.h"
+
+enum { COLLECTIONS_PAGE_SIZE = 64, COLLECTIONS_SMALL_SHARD = 96 << 10 };
+
+void collections_open(const struct sim *sim, bool may_evict);
+void collections_step(struct sim *sim);
+/* In a healthy cluster. */
+void collections_close(struct sim *sim);
+
+#endif
