@@ -180,7 +180,7 @@ forward_ask_next(struct forward *forward, struct now now, struct forward_job *jo
 	job->later = 0;
 	if (forward->ring) {
 		forward_extend(forward, now, job);
-		forward_ask_owners(forward, job, forward_ask_parse(forward, job), ops);
+		forward_ask_owners(forward, now, job, forward_ask_parse(forward, job), ops);
 	} else {
 		forward_fail(job, ops, OP_STATUS_BUSY);
 	}

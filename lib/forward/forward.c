@@ -105,6 +105,8 @@ job_take(struct forward *forward, struct now now, struct mail *mail)
 		return NULL;
 	forward->free_jobs = job->after;
 	*job = (struct forward_job){ .mail = mail, .ask = mail->ask, .start_ns = now.mono_ns };
+	if (job->ask && job->ask->forwarded_ns == 0)
+		job->ask->forwarded_ns = now.mono_ns;
 	job_append(forward, now, job);
 	return job;
 }
@@ -270,9 +272,23 @@ forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t membe
 		forward_call_add(forward, job, member, ops);
 }
 
+/*
+ * Whether `ops` repeat a write at a process that is younger than its first try. That may have loaded the write from its
+ * disk, where outcomes are not kept. Native clients name the boot themselves (serve/owner.c).
+ */
+static bool
+may_have_forgotten(const struct forward *forward, const struct forward_job *job, uint16_t position, uint64_t ops)
+{
+	const uint64_t restarted_ns = forward->restarted_ns[forward->ring->topology.members[position].index];
+
+	if (job->ask)
+		return (ops & (job->ask->unsure | job->doubtful)) && restarted_ns > job->ask->forwarded_ns;
+	return job->memcached && (ops & job->doubtful) && restarted_ns > job->start_ns;
+}
+
 /* Calls for requests [0, count) in forward->requests of the operations `ops`, one for each owner. */
 void
-forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t count, uint64_t ops)
+forward_ask_owners(struct forward *forward, struct now now, struct forward_job *job, uint32_t count, uint64_t ops)
 {
 	const struct ring_topology *topology = &forward->ring->topology;
 	uint16_t owners[FRAME_OPS_MAX];
@@ -298,6 +314,8 @@ forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t co
 		}
 		if (owner == RING_NOBODY)
 			forward_fail(job, same, OP_STATUS_BUSY);
+		else if (may_have_forgotten(forward, job, owner, same)) /* a replica may be about to take over */
+			forward_wait(forward, now, job, topology->members[owner].id, same, OP_STATUS_STALE_EPOCH);
 		else
 			forward_ask_one(forward, job, topology->members[owner].id, same);
 	}
@@ -334,7 +352,7 @@ job_start(struct forward *forward, struct now now, struct forward_job *job)
 	} else {
 		if (job->flushes != 0)
 			forward_ask_all(forward, job, job->flushes);
-		forward_ask_owners(forward, job, count, mail->ops & ~job->flushes);
+		forward_ask_owners(forward, now, job, count, mail->ops & ~job->flushes);
 	}
 	forward_finish_if_done(forward, now, job);
 }
@@ -385,7 +403,7 @@ ask_again(struct forward *forward, struct now now, struct forward_job *job, uint
 	forward_fail(job, settled, OP_STATUS_OUTCOME_UNKNOWN);
 	ops &= ~settled;
 	forward->counters.retried += (uint64_t)__builtin_popcountll(ops);
-	forward_ask_owners(forward, job, count, ops);
+	forward_ask_owners(forward, now, job, count, ops);
 }
 
 /* Not the owner, it says. If our table is another one by now, that is why; else time will tell. */
@@ -561,6 +579,16 @@ forward_gone(struct forward *forward, struct now now, uint64_t member)
 	for (uint32_t i = 0; i < FORWARD_CALLS_MAX; i++)
 		if (forward->calls[i].state == FORWARD_ASKED && forward->calls[i].member == member)
 			on_lost(forward, now, &forward->calls[i]);
+}
+
+void
+forward_restarted(struct forward *forward, struct now now, uint64_t member)
+{
+	uint16_t position = forward->ring ? ring_find_id(&forward->ring->topology, member) : RING_NOBODY;
+
+	if (position != RING_NOBODY) /* later than any job of this round */
+		forward->restarted_ns[forward->ring->topology.members[position].index] = now.mono_ns + 1;
+	forward_gone(forward, now, member);
 }
 
 void

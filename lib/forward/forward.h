@@ -179,6 +179,7 @@ struct forward {
 	bool taking_over;                 /* set by the caller: this node does not execute all slots that it leads */
 	uint64_t replaced[RING_MEMBERS_MAX / 64]; /* bit i: member i leads slots of which others have everything, too */
 	uint64_t gone_ns[RING_MEMBERS_MAX];       /* by node index: since when a member is known to be gone, if it is */
+	uint64_t restarted_ns[RING_MEMBERS_MAX];  /* the same for its last restart */
 	struct forward_job *jobs, *free_jobs, *first_job, *last_job;
 	struct forward_call *calls, *free_calls;
 	struct forward_queue { struct forward_call *first, *last; } queued, waiting;
@@ -232,6 +233,8 @@ void forward_lost(struct forward *forward, struct now now, uint64_t tag);
 
 /* A member died or restarted: it answers nothing of what it was asked. */
 void forward_gone(struct forward *forward, struct now now, uint64_t member);
+/* For a restart, in place of that. */
+void forward_restarted(struct forward *forward, struct now now, uint64_t member);
 
 /* What time brings: deadlines, retries. */
 void forward_tick(struct forward *forward, struct now now);

@@ -167,7 +167,7 @@ forward_memcached_results(struct forward *forward, struct now now, struct forwar
 
 /* Sends the operations before the next flush, or the flush itself if there are none. */
 static void
-start_stage(struct forward *forward, struct forward_job *job, uint32_t count)
+start_stage(struct forward *forward, struct now now, struct forward_job *job, uint32_t count)
 {
 	uint64_t flush = job->later & job->flushes & -(job->later & job->flushes);
 	uint64_t before = job->later & (flush - 1); /* all of them if there is no flush */
@@ -177,7 +177,7 @@ start_stage(struct forward *forward, struct forward_job *job, uint32_t count)
 	if (stage == flush)
 		forward_ask_all(forward, job, stage);
 	else
-		forward_ask_owners(forward, job, count, stage);
+		forward_ask_owners(forward, now, job, count, stage);
 }
 
 void
@@ -194,7 +194,7 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 	if (forward->ring->exact && (job->mail->ops & ~job->reads & ~job->flushes))
 		job->sequence = forward->sequence += FRAME_OPS_MAX;
 	job->later = job->mail->ops;
-	start_stage(forward, job, count);
+	start_stage(forward, now, job, count);
 }
 
 bool
@@ -204,7 +204,7 @@ forward_memcached_next(struct forward *forward, struct now now, struct forward_j
 		if (job->flush_round != 0)
 			forward_flush_next(forward, now, job);
 		else if (job->later != 0)
-			start_stage(forward, job, forward_memcached_parse(forward, now, job));
+			start_stage(forward, now, job, forward_memcached_parse(forward, now, job));
 		else
 			return false;
 	}

@@ -54,7 +54,8 @@ void forward_results_lost(struct forward_job *job, uint64_t ops, enum op_status 
 /* Takes a call and queues it for sending. Answers `ops` with BUSY if no call is free. */
 struct forward_call *forward_call_add(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);
 /* Makes calls to the owners of `ops`. The job's `count` requests must be in forward->requests. */
-void forward_ask_owners(struct forward *forward, struct forward_job *job, uint32_t count, uint64_t ops);
+void forward_ask_owners(struct forward *forward, struct now now, struct forward_job *job, uint32_t count,
+    uint64_t ops);
 void forward_note_kinds(struct forward *forward, struct forward_job *job, uint32_t count);
 /* Makes calls to one member, in the job's protocol. */
 void forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t member, uint64_t ops);

@@ -4,13 +4,11 @@
 
 _Static_assert((int)BURST_MAX <= (int)NODE_MAILS_BURST, "an action has room for a worker's burst");
 
-/* Whether the member has died, left or restarted, so that it will not answer pending requests. */
+/* Whether the member has died or left, so that it will not answer pending requests. */
 static bool
 is_gone(const struct cluster_action *action)
 {
-	if (action->news == CLUSTER_STATE)
-		return action->state == PEER_DEAD || action->state == PEER_LEFT;
-	return action->news == CLUSTER_RESTARTED;
+	return action->news == CLUSTER_STATE && (action->state == PEER_DEAD || action->state == PEER_LEFT);
 }
 
 void
@@ -22,6 +20,8 @@ forwarding_on_action(struct node_logic *logic, const struct cluster_action *acti
 		forward_lost(&logic->forward, logic->now, action->tag);
 	else if (action->kind == CLUSTER_NEWS && is_gone(action))
 		forward_gone(&logic->forward, logic->now, action->id);
+	else if (action->kind == CLUSTER_NEWS && action->news == CLUSTER_RESTARTED)
+		forward_restarted(&logic->forward, logic->now, action->id);
 }
 
 /* Read repair: replicas are asked for keys that this node may have evicted, and the reads resume afterwards. */

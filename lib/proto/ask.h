@@ -45,6 +45,7 @@ struct ask {
 	uint64_t since;            /* the round in which the pass was parsed (serve/notify/track.h) */
 	uint64_t stamp;            /* as in its frame */
 	uint64_t unsure;           /* writes that were asked for again: an earlier try may have been executed */
+	uint64_t forwarded_ns;     /* when the control core first had it, by that core's clock; 0: never */
 	uint8_t repeats;           /* how often that was done */
 	bool abandoned;            /* the connection is gone, and has left what follows */
 	uint8_t service;           /* the pass's protocol */

@@ -399,6 +399,7 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 		restore_ops(ask->requests, stream->ask);
 		ask->unsure = stream->ask->unsure;
 		ask->repeats = stream->ask->repeats;
+		ask->forwarded_ns = stream->ask->forwarded_ns;
 		for (uint32_t i = 0; stream->ask->flushed && i < ask->count; i++)
 			ask->ops |= (uint64_t)(ask->requests[i].op == OP_FLUSH) << i;
 		ask_release(serve, stream->ask);

@@ -26,12 +26,12 @@ KILL = Outage("kills of all nodes", signal.SIGKILL)
 POWER_LOSS = Outage("power losses", signal.SIGKILL, cuts_power=True)
 WIPEOUT = Outage(KILL.name, signal.SIGKILL, empties=True)
 
-# For each mode, the outages of a round with room, of one with a full cache, and of one with flushes.
+# For each mode, the outages of a round with room, of one with a full cache, of one with flushes, and of the hash.
 OUTAGES: dict[str, tuple[tuple[Outage, ...], ...]] = {
-    "off": ((), (), (WIPEOUT,)),
-    "snapshot": ((STOP,), (STOP,), (WIPEOUT,)),
-    "batch": ((KILL, POWER_LOSS), (KILL,), (KILL,)),
-    "always": ((KILL, POWER_LOSS), (POWER_LOSS,), (STOP,)),
+    "off": ((), (), (WIPEOUT,), ()),
+    "snapshot": ((STOP,), (STOP,), (WIPEOUT,), (STOP,)),
+    "batch": ((KILL, POWER_LOSS), (KILL,), (KILL,), (KILL,)),
+    "always": ((KILL, POWER_LOSS), (POWER_LOSS,), (STOP,), (POWER_LOSS,)),
 }
 
 

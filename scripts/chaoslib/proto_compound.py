@@ -33,25 +33,46 @@ class Fields(Resp):
             super().record(op, line)
 
 
+def parse_fields(words: list[bytes]) -> dict[bytes, bytes]:
+    fields = dict(zip(words[::2], words[1::2]))
+    if 2 * len(fields) != len(words):
+        raise BadReply(f"{len(words) // 2} fields have only {len(fields)} names")
+    for name, value in fields.items():
+        parse_value(name, value)
+    return fields
+
+
 class FieldScan(Resp):
     """Reads a field by an HSCAN of all fields whose names differ from it only in the last character."""
 
     name = "resp-hash-scan"
     kinds = frozenset({Kind.GET})
 
-    def compose(self, op: Op) -> bytes:
-        return encode(b"HSCAN", prefix_of(op.key), b"0", b"MATCH", op.key[:-1] + b"?")
+    def execute(self, ops: list[Op]) -> None:
+        for op in ops:
+            cursor, words = b"", []
+            while cursor != b"0":
+                cursor, more = self.call(b"HSCAN", prefix_of(op.key), cursor or b"0", b"MATCH", op.key[:-1] + b"?",
+                                         b"COUNT", b"40")
+                words += more
+            if any(name[:-1] != op.key[:-1] for name in words[::2]):
+                raise BadReply(f"HSCAN for {op.key!r} returned the fields {words[::2]}")
+            op.complete_value(dict(zip(words[::2], words[1::2])).get(op.key))
+            stamp_end(op)
 
-    def record(self, op: Op, line: bytes) -> None:
-        if record_error(op, line):
-            return
-        cursor, words = self.take_tree(line)
-        fields = dict(zip(words[::2], words[1::2]))
-        if cursor != b"0" or 2 * len(fields) != len(words) or any(name[:-1] != op.key[:-1] for name in fields):
-            raise BadReply(f"HSCAN for {op.key!r} returned cursor {cursor!r} and the fields {words[::2]}")
-        for name, value in fields.items():
-            parse_value(name, value)
-        op.complete_value(fields.get(op.key))
+
+class AllFields(Resp):
+    """Reads the fields of a batch by one HGETALL."""
+
+    name = "resp-hash-all"
+    kinds = frozenset({Kind.GET})
+    needs_healthy_cluster = True
+
+    def execute(self, ops: list[Op]) -> None:
+        fields = parse_fields(self.call(b"HGETALL", prefix_of(ops[0].key))) if ops else {}
+        for op in ops:
+            op.complete_value(fields.get(op.key))
+            stamp_end(op)
 
 
 class MultiKey(Resp):

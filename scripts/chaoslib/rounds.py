@@ -1,8 +1,9 @@
 """A run is a series of rounds. Each starts with an empty cache, runs clients under faults, heals, and checks.
 
-Three kinds of rounds follow each other: a cache with room, a full one, and one that is flushed again and again. If no
-node has counted an eviction, no key may vanish. In a full cache old values still must not return, no more keys may
-vanish than were evicted, and most hot keys must stay. A flush deletes the keys of all loads, so it runs alone.
+Four kinds of rounds follow each other: a cache with room, a full one, one that is flushed again and again, and one with
+a single large hash. If no node has counted an eviction, no key may vanish. In a full cache old values still must not
+return, no more keys may vanish than were evicted, and most hot keys must stay. A flush deletes the keys of all loads,
+so it runs alone.
 """
 import random
 import signal
@@ -19,13 +20,13 @@ from proto_cluster import why_listings_differ
 from proto_resp import Resp
 from proto_tracking import Tracking
 from testbed import Failed, Testbed
-from workloads import LOADS, Cold, Filler, Flushed, Load
+from workloads import LOADS, Cold, Filler, Flushed, HotHash, Load
 
 ROOMY = tuple(load for load in LOADS if not load.needs_full_cache)
 Loads = tuple[type[Load], ...]
 # The loads of each round, and its share of the time.
-CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.4), (LOADS, 0.4), ((Flushed,), 0.2))
-CYCLE_S = 50
+CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.35), (LOADS, 0.35), ((Flushed,), 0.15), ((HotHash,), 0.15))
+CYCLE_S = 60
 EXTRA_ROUNDS_MAX = 3  # for a run in which every round has evicted, or a kind of client has had no success
 ANSWERED_PER_S_MIN = 50  # a small fraction of what the clients attempt
 EVICTIONS = ("evictions", "evictions_table_full", "refused_memory", "refused_retired")
@@ -55,7 +56,7 @@ class Run:
         self.faults: Counter[str] = Counter()
         self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
         self.round_of: dict[str, Loads] = {}  # for each name in `answered`, the first round that has it
-        self.evicting_rounds = self.exact_rounds = 0  # with and without evictions; rounds of flushes are neither
+        self.evicting_rounds = self.exact_rounds = 0  # with and without evictions; rounds of one load are neither
 
     def run(self) -> None:
         """Raises Failed after a violation."""
@@ -90,7 +91,7 @@ class Run:
         bed.note(f"round {number}")
         self.clear()
         before = bed.totals()
-        self.loads = [load(number, len(bed.nodes)) for load in loads]
+        self.loads = [load(number, len(bed.nodes), bed.shape.workers) for load in loads]
         self.outages = outages
         for load in self.loads:
             Client(bed, load, (load.plain,), seed).execute_with_retries(load.prepare(random.Random(seed)))
@@ -114,7 +115,7 @@ class Run:
         emptied = (Flushed in loads and counted[EMPTIED] > 0) or any(outage.empties for outage in self.outages)
         self.check(counted, evictions, emptied)
         self.check_caches(clients, final, evictions > 0)
-        if Flushed not in loads:
+        if Cold in loads:
             self.evicting_rounds += evictions > 0
             self.exact_rounds += evictions == 0
         for client in clients:

@@ -11,7 +11,7 @@ from connection import Connection
 from history import STORES, VALUE_MAX, Kind, Op, Violation, by_key, without_reads_in_doubt
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
-from proto_compound import Fields, FieldScan, Flushing, MultiKey, Racing, Scan
+from proto_compound import AllFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
 from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
@@ -39,8 +39,8 @@ class Load(abc.ABC):
     read_kind = Kind.GET
     plain: type[Connection] = Resp  # prepares the keys, and reads them after the faults
 
-    def __init__(self, round_number: int, node_count: int) -> None:
-        self.name, self.node_count = type(self).__name__.lower(), node_count
+    def __init__(self, round_number: int, node_count: int, workers: int = 1) -> None:
+        self.name, self.node_count, self.workers = type(self).__name__.lower(), node_count, workers
         self.prefix = f"{round_number}:{self.name}:".encode()
         self.keys = [self.prefix + b"%d" % i for i in range(self.key_count)]
         self.history: list[Op] = []
@@ -100,8 +100,8 @@ class Filler(Load):
     SIZE = 16000
     HOT_KEYS_LOST_MAX = 0.5
 
-    def __init__(self, round_number: int, node_count: int) -> None:
-        super().__init__(round_number, node_count)
+    def __init__(self, round_number: int, node_count: int, workers: int = 1) -> None:
+        super().__init__(round_number, node_count, workers)
         self.written: list[bytes] = []
         self.touches: list[Op] = []
 
@@ -218,7 +218,7 @@ class Tracked(Load):
 
 
 class LargeHash(Load):
-    """Pipelines on the fields of a hash of 300 kB. Each write copies and replicates the whole hash."""
+    """Pipelines on the fields of a hash of 300 kB."""
 
     clients = ((Fields,), (Fields,), (FieldScan,))
     key_count = 100
@@ -231,6 +231,23 @@ class LargeHash(Load):
 
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return self.mix(rng, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, rng.choice((1, 20, 60)), (self.SIZE,))
+
+
+class HotHash(Load):
+    """All clients use one hash of 20 MB, or half of that where two workers share a node's memory. It runs alone."""
+
+    clients = ((Fields,),) * 4 + ((AllFields,),)
+    key_count = 5000
+    plain = Fields
+    SIZE = 4000
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, self.SIZE // self.workers) for key in self.keys]
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        if protocol is AllFields:
+            return self.mix(rng, {Kind.GET: 1}, 500 * (rng.random() < self.pause_s), ())
+        return self.mix(rng, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, 30, (self.SIZE // self.workers,))
 
 
 class HashCounters(Counters):

@@ -73,6 +73,7 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 
 	if (!storage || storage->process.startup.damaged || storage->process.startup.downtime_unknown)
 		return;
+	store_stats(process->workers.store, &stats);
 	for (const struct mirror_item *copy = mirror->items; copy < mirror->items + mirror->count; copy++) {
 		const struct view key = view_of(copy->key, copy->key_len), name = key_name(key);
 		const struct item *item = stack_item(sim, node, key);
@@ -80,9 +81,10 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 		if (item && digest_of(item) != copy->digest)
 			sim_fail(sim, "n%u has loaded another item for %.*s than it had", node + 1u, (int)name.len,
 			    name.data);
+		if (key_is_page(key) && stats.evictions > 0) /* one eviction takes all pages of a collection */
+			continue;
 		missing += !item && (copy->expiry_ms == 0 || copy->expiry_ms > sim_now(sim, node).wall_ms + SKEW_MS);
 	}
-	store_stats(process->workers.store, &stats);
 	if (missing > stats.evictions ||
 	    (process->workers.count == mirror->worker_count && missing > 4 + mirror->count / 16))
 		sim_fail(sim, "n%u has not loaded %u of the %u items that it had", node + 1u, missing, mirror->count);
