@@ -109,8 +109,8 @@ def drive(target: Target, batches: list[bytes], lines: int, seconds: float) -> R
                     raise BenchError(f"{target.address}: {reply[:200]!r}")
                 left[connection] -= reply.count(b"\n")
                 ready += [connection] * (left[connection] == 0)
-        return Result(sent * DEPTH / (time.monotonic() - began),
-                      (sum(map(cpu_seconds, target.pids)) - cpu) * 1e6 / (sent * DEPTH))
+        took, cpu = time.monotonic() - began, sum(map(cpu_seconds, target.pids)) - cpu
+    return Result(sent * DEPTH / took, cpu * 1e6 / (sent * DEPTH))
 
 
 def measure(targets: dict[str, Target], args: Namespace, load: Load, size: int) -> dict[str, Result]:

@@ -271,8 +271,8 @@ has_room(const struct collection *collection, struct view member)
 	struct workspace *space = collection->packed.space;
 
 	if (!collection->paged && !collection->is_temporary && !space->source->may_store &&
-	    collection_size(collection->type, collection->count + 1, collection->flat_len + len_of(collection, member)) >
-	    COLLECTION_SIZE_MAX)
+	    collection_size(collection->type, collection->count + 1,
+	    collection->flat_len + len_of(collection, member)) > COLLECTION_SIZE_MAX)
 		workspace_fail(space, FAULT_TOO_LONG);
 	return space->fault == FAULT_NONE;
 }
@@ -375,7 +375,8 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	struct collection *collection = iterator->collection;
 	struct ranks *left = &iterator->left;
 
-	if (left->from == left->to || !workspace_charge(collection->packed.space, collection->paged ? 0 : WORK_PER_STEP))
+	if (left->from == left->to ||
+	    !workspace_charge(collection->packed.space, collection->paged ? 0 : WORK_PER_STEP))
 		return false;
 	collection->last_rank = iterator->backwards ? --left->to : left->from++;
 	if (collection->paged)

@@ -11,8 +11,8 @@ entries_are_sound(struct view page)
 	uint32_t faults = load_le32(ends) < least;
 
 	for (size_t i = 1; i < count; i++)
-		faults |= (load_le32(ends + 4 * i) < load_le32(ends + 4 * (i - 1))) |
-		    (load_le32(ends + 4 * i) - load_le32(ends + 4 * (i - 1)) < least);
+		faults |= (uint32_t)(load_le32(ends + 4 * i) < load_le32(ends + 4 * (i - 1))) |
+		    (uint32_t)(load_le32(ends + 4 * i) - load_le32(ends + 4 * (i - 1)) < least);
 	return faults == 0 && entries_start(page, count) == page.len - PAGE_HEADER_LEN - 4 * count &&
 	    load_le16(page.data + 2) <= (entries_level(page) > 0 ? count : 0) &&
 	    (entries_level(page) == 0 || count < UINT16_MAX / 2);

@@ -290,7 +290,8 @@ paged_rank(struct paged *paged, const struct bound *bound)
 		paged_walk(&walk, paged, 0);
 		paged_next(&walk, false, &first);
 	}
-	key = bound->by == BOUND_SCORE ? score_key(room, ordered_of(bound->at.score) + bound->is_behind, view_text("")) :
+	key = bound->by == BOUND_SCORE ?
+	    score_key(room, ordered_of(bound->at.score) + bound->is_behind, view_text("")) :
 	    score_key(room, ordered_of(first.element.score), bound->at.member);
 	is_equal = tree_seek(&walk.place, &paged->by_rank, &key);
 	walk.place.path[0].index += is_equal && bound->is_behind && bound->by != BOUND_SCORE;

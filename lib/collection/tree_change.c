@@ -153,7 +153,8 @@ entries_min(struct view page)
 static uint32_t
 len_from(struct view page, uint32_t index)
 {
-	return entries_start(page, entries_count(page)) - entries_start(page, index) + 4 * (entries_count(page) - index);
+	return entries_start(page, entries_count(page)) - entries_start(page, index) +
+	    4 * (entries_count(page) - index);
 }
 
 /* Moves up to half of a changed page to a new one on its right. */

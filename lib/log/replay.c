@@ -50,9 +50,9 @@ has_strays(const struct log_replay *replay, struct error *error)
 	for (uint32_t w = 0; w < store_writer_count(replay->store); w++) {
 		if (!reap_has_strays(store_shard(replay->store, w), w, store_writer_count(replay->store)))
 			continue;
-		error_set(error, STATUS_INVALID, "persistence: a collection of more than 1 MiB was renamed into another "
-		    "slot, so this log needs `writers: one`. To change that setting, move the data with a backup. The "
-		    "data is unchanged");
+		error_set(error, STATUS_INVALID, "persistence: a collection of more than 1 MiB was renamed into "
+		    "another slot, so this log needs `writers: one`. To change that setting, move the data with a "
+		    "backup. The data is unchanged");
 		return true;
 	}
 	return false;
@@ -78,5 +78,7 @@ log_replay_step(struct log_replay *replay, struct error *error)
 	}
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
 		shard_load_end(store_shard(replay->store, w), &replay->now);
-	return found == LOG_READ_END && (overflows(replay, error) || has_strays(replay, error)) ? LOG_READ_FAILED : found;
+	if (found == LOG_READ_END && (overflows(replay, error) || has_strays(replay, error)))
+		return LOG_READ_FAILED;
+	return found;
 }

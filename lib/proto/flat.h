@@ -20,7 +20,7 @@ enum flat_wish {
 	/* Of a hash; for other types they get the head. */
 	FLAT_FIELD = 3,    /* the field that `value` names */
 	FLAT_FIELDS = 4,   /* those that it lists, as HDEL does; or TOO_LARGE */
-	FLAT_SCAN = 5,     /* about `delta` fields from the cursor `handle` on. The response's `offset` is the next one */
+	FLAT_SCAN = 5,     /* about `delta` fields from the cursor `handle` on; the response's `offset` is the next */
 	FLAT_HASH = 6,     /* all fields; in parts if they exceed one value */
 };
 

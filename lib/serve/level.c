@@ -114,7 +114,8 @@ level_reads_here(const struct serve *serve, struct request *request)
 	const struct item *item;
 	uint64_t expired = 0;
 
-	if (!serve->config.replica || request_level(request) != LEVEL_ONE || !level_is_replica(serve->ring, request->slot))
+	if (!serve->config.replica || request_level(request) != LEVEL_ONE ||
+	    !level_is_replica(serve->ring, request->slot))
 		return false;
 	lookup.digest = store_digest(store, request->key);
 	lookup.shard = serve_owner(serve, request->slot);

@@ -6,8 +6,8 @@
  *   asked for. So its length is not limited, it stalls nobody, and it shows one moment.
  *   Any other reply is written whole, within its step.
  * Threads: the owner. Memory: malloc, outside the budget.
- * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's budget
- *   together. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
+ * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's
+ *   budget together. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
  */
 #ifndef SERVE_LONG_REPLY_H
 #define SERVE_LONG_REPLY_H

@@ -13,8 +13,8 @@ may_sweep(const struct serve *serve, uint16_t slot)
 {
 	if (MUTATED(&serve->config, REPLICAS_SWEEP))
 		return true;
-	return !MUTATED(&serve->config, PARTS_ARE_SERVED) && route_is_ours(serve, slot) && !level_is_frozen(serve, slot) &&
-	    !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
+	return !MUTATED(&serve->config, PARTS_ARE_SERVED) && route_is_ours(serve, slot) &&
+	    !level_is_frozen(serve, slot) && !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
 }
 
 static ON_WORKER uint32_t

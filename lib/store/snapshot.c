@@ -108,7 +108,8 @@ snapshots_keep(struct shard *shard, const struct item *item)
 {
 	const struct view key = item_key(item);
 
-	for (struct snapshot *snapshot = shard->trees.snapshots; snapshot && key_is_page(key); snapshot = snapshot->next)
+	for (struct snapshot *snapshot = shard->trees.snapshots; snapshot && key_is_page(key);
+	    snapshot = snapshot->next)
 		if (snapshot->name.id == page_key_tree(key).id && item->version < snapshot->version &&
 		    !snapshot->is_lost && !find_kept(snapshot, page_key_number(key)))
 			keep_page(shard, snapshot, page_key_number(key), item_value(item));

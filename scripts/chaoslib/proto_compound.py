@@ -4,7 +4,7 @@ import time
 
 from connection import Connection, stamp_end
 from history import BadReply, Kind, Op, parse_value
-from proto_resp import Resp, encode, record_error
+from proto_resp import Resp, encode
 from testbed import Testbed
 
 

@@ -6,7 +6,7 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import ALL_KEYS, LEX, NOT_IN_SCRIPTS, CollectionCommands, comparable, split_array
+from collection_commands import ALL_KEYS, LEX, NOT_IN_SCRIPTS, CollectionCommands, comparable
 from test_resp import scan
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 

@@ -84,17 +84,19 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	type = TYPE_HASH + data[0] % 4;
 	page_store_clear(&store, PAGE_SIZE);
 	paged = page_store_open(&store, type);
-	for (uint8_t i = 0; i < ELEMENTS; i++)
-		put(paged, i);
+	for (uint32_t i = 0; i < ELEMENTS; i++)
+		put(paged, (uint8_t)i);
 	page_store_save(&store, paged);
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
 	for (uint32_t step = 0; step < 3; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);
 		store.work_left = WORK;
-		if (paged && step == 0)
+		if (!paged)
+			break;
+		if (step == 0)
 			read_all(paged, data[0]);
-		for (uint8_t i = 0; paged && step > 0 && i < ELEMENTS && store.space.fault == FAULT_NONE; i++)
+		for (uint32_t i = 0; step > 0 && i < ELEMENTS && store.space.fault == FAULT_NONE; i++)
 			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));
 	}
 	return 0;

@@ -13,7 +13,7 @@ from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE
 from test_collections import TWO, found_cluster, run
 from test_eviction import fill_up, is_full, refused
-from test_persistence import connect, data, fill, launch, memcached, start, stop
+from test_persistence import data, fill, launch, memcached, start, stop
 
 MIB = 1 << 20
 TYPES = ("hash", "set", "zset", "list")
@@ -247,7 +247,8 @@ def test_a_collection_that_outgrows_the_cache(machine, policy):
         assert client.llen("queue") == lengths[-1] == 100 * len(lengths)
         while client.lpop("queue", 1000):
             pass
-    wait_for(lambda: not is_full(client.pipeline().rpush("queue", 1).execute(raise_on_error=False)[0]), PATIENCE, "room")
+    wait_for(lambda: not is_full(client.pipeline().rpush("queue", 1).execute(raise_on_error=False)[0]), PATIENCE,
+             "room")
 
 
 def test_with_eviction_volatile_only_expiring_collections_make_room(machine):

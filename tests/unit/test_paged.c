@@ -18,9 +18,9 @@ static const uint32_t page_sizes[] = { 32, 100, PAGE_SIZE_DEFAULT };
 static struct page_store store;
 static char names[MEMBERS][NAME_SIZE + FILL_LEN];
 static struct {
-	bool is_present;
 	double score;
 	uint32_t value; /* an index of names */
+	bool is_present;
 } model[MEMBERS];
 static uint32_t list[LIST_MAX], list_len;
 
@@ -87,7 +87,7 @@ static void
 compare_element(struct paged *paged, const struct paged_element *element, uint32_t rank)
 {
 	const uint32_t index = index_of(element->element.member);
-	struct paged_element found;
+	struct paged_element found = { 0 };
 
 	if (paged->type == TYPE_LIST) {
 		assert_int_equal(index, list[rank]);
@@ -277,9 +277,9 @@ pages_can_be_given_any_slot(void **state)
 	uint8_t room[PAGE_KEY_LEN];
 
 	(void)state;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
-		assert_int_equal(slot_of_key(page_key(room, &(struct tree_name){ '{' << 8, slot_tag(slot), 1 }, '}')),
-		    slot);
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		assert_int_equal(slot_of_key(page_key(room,
+		    &(struct tree_name){ '{' << 8, slot_tag((uint16_t)slot), 1 }, '}')), slot);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, clear, clear)

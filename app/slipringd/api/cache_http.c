@@ -645,7 +645,8 @@ op_of(enum route_id route)
 }
 
 void
-api_cache_batch(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
+api_cache_batch(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
 {
 	struct errand *errand;
 	json_t *body, *items;

@@ -23,7 +23,8 @@ temporary_key(uint8_t room[UPLOAD_KEY_SIZE], struct view key, uint64_t id)
 	for (uint32_t number = 0; number == 0 || slot_of_key(view_of(tag, TAG_LEN)) != slot; number++)
 		for (uint32_t i = 0, rest = number; i < TAG_LEN; i++, rest /= sizeof letters - 1)
 			tag[i] = letters[rest % (sizeof letters - 1)];
-	return view_of(room, (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "{%s}slipring-upload:%" PRIu64, tag, id));
+	return view_of(room,
+	    (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "{%s}slipring-upload:%" PRIu64, tag, id));
 }
 
 /* `more` arguments must follow. */
@@ -81,7 +82,8 @@ put_addition(struct writer *out, struct view key, const struct cache_op *op)
 	static const char *const counts[TYPE_COUNT] = { NULL, "HLEN", "SCARD", "ZCARD", "LLEN" };
 	const enum value_type type = type_of(op->client_flags, op->value);
 
-	if (type == TYPE_STRING || tree_has_flags(op->client_flags) || (type == TYPE_HASH && hash_count(op->value) == 0))
+	if (type == TYPE_STRING || tree_has_flags(op->client_flags) ||
+	    (type == TYPE_HASH && hash_count(op->value) == 0))
 		return false;
 	begin_command(out, counts[type], key, 0);
 	if (!put_elements(out, key, type, op->value))

@@ -1,8 +1,8 @@
 /*
  * upload.h - stores a large collection that comes over HTTP in parts, as the Redis commands of one step each.
  *
- * How: the parts are added to a temporary key in the same slot, which expires if they stop coming. The last step renames
- *   it. So clients see the collection whole or not at all.
+ * How: the parts are added to a temporary key in the same slot, which expires if they stop coming. The last step
+ *   renames it. So clients see the collection whole or not at all.
  * Threads: any. Memory: the caller's.
  */
 #ifndef SLIPRINGD_API_UPLOAD_H

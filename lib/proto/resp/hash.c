@@ -331,7 +331,8 @@ resp_compose_hscan(struct resp_compose *c, const struct resp_run *run)
 		return;
 	}
 	resp_array(&c->out, 2);
-	snprintf(cursor, sizeof cursor, "%" PRIu32, run->responses->status == OP_STATUS_OK ? run->responses->offset : 0);
+	snprintf(cursor, sizeof cursor, "%" PRIu32,
+	    run->responses->status == OP_STATUS_OK ? run->responses->offset : 0);
 	resp_bulk_text(&c->out, cursor);
 	resp_array(&c->out, scan.no_values ? count : 2 * count);
 	for (; count > 0 && next_match(&hash, &scan, &writing, &name, &value); count--) {

@@ -252,7 +252,8 @@ on_destination_read(struct resp_compose *c, const struct response *response)
 	memory->replaced.len = 0;
 	if (error != RESP_REPLY_COUNT)
 		fail_rename(c, error);
-	else if (memory->ends < CONDITIONAL_TRIES_MAX && !has_head(response) && !keep_item(c, &memory->replaced, response))
+	else if (memory->ends < CONDITIONAL_TRIES_MAX && !has_head(response) &&
+	    !keep_item(c, &memory->replaced, response))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 }
 

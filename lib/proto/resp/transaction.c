@@ -327,7 +327,8 @@ resp_parse_exec(struct resp_parse *p)
 	memory->text_exec = delegates;
 	memory->text_database = p->state->database;
 	if (delegates)
-		resp_delegate_text(p, &survey, view_of(memory->spent.bytes, memory->spent.len))->handle |= PARTS_ALLOWED;
+		resp_delegate_text(p, &survey,
+		    view_of(memory->spent.bytes, memory->spent.len))->handle |= PARTS_ALLOWED;
 	else
 		resp_exec_in_passes(p);
 }

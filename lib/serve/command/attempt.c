@@ -282,7 +282,8 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 				respond(&nested->responses[end++], response->status);
 		CHECK(end <= nested->count);
 		if (end < nested->count &&
-		    (usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX || !resp_nested_is_boundary(nested, end)))
+		    (usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX ||
+		    !resp_nested_is_boundary(nested, end)))
 			continue;
 		if (!compose_replies(attempt, nested, composed, end, out))
 			return OP_STATUS_OVER_LIMIT;

@@ -48,7 +48,8 @@ flat_cache_add(struct flat_cache *cache, struct shard *shard, const struct now *
 	if (shard_take_plain(shard, now, item_key(head), value.len, &item) != STORE_OK)
 		return;
 	memcpy(item_value_room(item), value.data, value.len);
-	cache->values[cache->count++] = (struct flat_value){ item, item_head(head).name.id, head->version, now->mono_ns };
+	cache->values[cache->count++] =
+	    (struct flat_value){ item, item_head(head).name.id, head->version, now->mono_ns };
 	cache->bytes += value.len;
 }
 

@@ -91,7 +91,8 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	if (paged && wish >= FLAT_FIELD && type != TYPE_HASH)
 		return;
 	if (paged && comes_in_parts(attempt, request, &head)) {
-		if (long_reply_begin_range(attempt, &(struct long_range){ head, type, { 0, head.count }, .is_flat = true }))
+		if (long_reply_begin_range(attempt,
+		    &(struct long_range){ head, type, { 0, head.count }, .is_flat = true }))
 			long_reply_write_part(attempt, request, response);
 		else
 			respond(response, OP_STATUS_BUSY);

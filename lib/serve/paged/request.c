@@ -66,7 +66,8 @@ paged_get(struct serve *serve, const struct now *now, struct frame *frame, const
 		if (!command_run(serve, now, frame, &whole, turn, response))
 			return false;
 		head = shard_find(serve->shard, now, request->key, request->digest);
-		if (response->status == OP_STATUS_OK && response->value.len > UNCACHED_LEN && head && item_is_head(head))
+		if (response->status == OP_STATUS_OK && response->value.len > UNCACHED_LEN &&
+		    head && item_is_head(head))
 			flat_cache_add(&serve->flat_cache, serve->shard, now, head, response->value);
 	}
 	if (response->status == OP_STATUS_OK && (request->flags & REQUEST_RANGE))

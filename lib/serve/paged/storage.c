@@ -88,7 +88,8 @@ storage_evict_missing(struct storage *storage)
 	const struct serve *serve = storage->serve;
 	const struct view key = view_of(storage->key, storage->key_len);
 
-	return route_is_ours(serve, slot_of_key(key)) && shard_evict_tree(serve->shard, storage->now, &storage->name, key);
+	return route_is_ours(serve, slot_of_key(key)) &&
+	    shard_evict_tree(serve->shard, storage->now, &storage->name, key);
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
