@@ -36,7 +36,7 @@ open_pages(struct workspace *space, enum value_type type, struct paged *paged)
 {
 	struct collection collection = collection_open(space, type, view_of(NULL, 0));
 
-	if (space->fault != FAULT_NONE)
+	if (!paged || space->fault != FAULT_NONE)
 		return collection;
 	collection.paged = paged;
 	collection.count = collection.applied_count = paged_count(paged);

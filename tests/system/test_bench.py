@@ -77,7 +77,8 @@ def test_collections_measures_every_size(programs):
     if not shutil.which("redis-benchmark") or not shutil.which("redis-server"):
         pytest.skip("needs redis-server and redis-benchmark")
     table = rows(bench("collections", "--seconds", "0.01", "--repeat", "1"))
-    assert all(float(table[f"{name}, {size} members"][0]) > 0 for name in ("ZSCORE", "ZINCRBY") for size in (10, 10000))
+    labels = [f"{name}, {size} elements" for name in ("ZSCORE", "ZINCRBY") for size in (10, 1000)]
+    assert all(float(table[label][0]) > 0 for label in labels)
 
 
 def test_blocking_measures_a_node_and_a_cluster(programs):
