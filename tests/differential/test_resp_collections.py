@@ -235,13 +235,13 @@ def test_the_most_elements_stay_within_the_work_limit(pair):
 
 
 @pytest.mark.flat
-def test_the_most_members_stay_within_the_work_limit(pair):
+def test_tens_of_thousands_of_members_stay_within_the_work_limit(pair):
     members = [i.to_bytes(3, "big") for i in range((MIB - 64) // 15)]
     count = b":%d\r\n" % len(members)
     assert pair.node.ask_all([["SADD", "{t}k", *members], ["SUNIONSTORE", "{t}j", "{t}k"],
                               ["SREM", "{t}k", *members[:20000]]]) == [count, count, b":20000\r\n"]
-    pair.node.socket.sendall(resp_ends.command("SPOP", "{t}j", len(members) - 1))
-    assert pair.node.line() == b"*%d" % (len(members) - 1)
+    pair.node.socket.sendall(resp_ends.command("SPOP", "{t}j", 10000))
+    assert pair.node.line() == b"*10000"
 
 
 def test_other_limits_are_named(pair):

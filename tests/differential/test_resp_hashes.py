@@ -39,7 +39,7 @@ def test_many_fields_and_large_values(pair):
                  ["HMGET", "h", *names[::-3], "none"], ["HSET", "h", "field:7", large], ["HGET", "h", "field:7"],
                  ["HDEL", "h", *names[::2] * 2],
                  ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"],
-                 ["HSCAN", "g", "0", "MATCH", "*99", "COUNT", "9999"], ["HDEL", "g", *names], ["EXISTS", "g"]):
+                 ["HSCAN", "g", "0", "MATCH", "*1299", "COUNT", "9999"], ["HDEL", "g", *names], ["EXISTS", "g"]):
         both_same(pair, *args)
 
 

@@ -123,7 +123,7 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
         "keys": lambda more: [("MSET", *(word for i in range(KEYS_MAX + more) for word in (i, 1)))],
         "written": lambda more: [("SETRANGE", i, 1000000, "x") for i in range(8 + more)],
         "commands": lambda more: [("SET", i, bytes(100000)) for i in range(10 + more)],
-        "replies": lambda more: [("SET", 0, bytes(100000)), *[("GET", 0)] * (10 + more)],
+        "replies": lambda more: [("SET", 0, bytes(100000)), *[("GET", 0)] * (20 + 380 * more)],
         "work": lambda more: [("SET", 0, bytes(100000)), *[("APPEND", 0, "x")] * (250 + 100 * more)],
         "exponents": lambda more: [("SET", 0, 1), *[("INCRBYFLOAT", 0, "1e-4900")] * (1000 + 2000 * more)],
     }
