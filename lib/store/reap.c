@@ -218,7 +218,7 @@ reap_can_evict(const struct shard *shard)
 }
 
 /* The last page of a collection without a head takes the record with it. */
-static ON_WORKER void
+static void
 evict_page(struct shard *shard, struct tree_record *record)
 {
 	const struct located page = locate_any_page(shard, record);

@@ -86,7 +86,8 @@ compose_transfer(struct teller *teller)
 		say(teller, "DECRBY {@}%u %u", draw(ACCOUNTS), amount);
 	if (teller->task == TASK_OVERSIZED || draw(16) == 0)
 		say(teller, "SETRANGE {@}padding %u x", PADDING_LEN);
-	for (uint32_t i = 0; teller->task == TASK_OVERSIZED && i <= VALUE_LEN_MAX / PADDING_LEN; i++)
+	/* A long reply may take an eighth of a shard, which is less than this here. */
+	for (uint32_t i = 0; teller->task == TASK_OVERSIZED && i <= 2 * VALUE_LEN_MAX / PADDING_LEN; i++)
 		say(teller, "GET {@}padding");
 	for (uint32_t i = 0; i < moves; i++)
 		say(teller, "INCRBY {@}%u %u", draw(ACCOUNTS), amount);

@@ -436,8 +436,8 @@ replies_are_what_openapi_says(void **state)
 
 		if (strcmp(routes[i].method, "POST") == 0 || routes[i].reply == REPLY_EVENTS)
 			continue; /* test_api_cluster.c */
-		if (strncmp(routes[i].path, "/v1/cache", 9) == 0)
-			continue; /* they have a test of their own */
+		if (strncmp(routes[i].path, "/v1/cache", 9) == 0 || strncmp(routes[i].path, "/v1/collections", 15) == 0)
+			continue; /* they have tests of their own; the latter: test_large_collections.py */
 		json_t *schema = at(document, (const char *const []){ "paths", routes[i].path, get ? "get" : "put", "responses",
 		    "200", "content", "application/json", "schema", NULL });
 		char url[128];

@@ -40,7 +40,8 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (request->expiry_ms != 0)
 		single->request.expiry_ms = expiry_at((int64_t)(now->wall_ms + request->expiry_ms));
 	if (request->op == OP_GET)
-		request_want_flat(&single->request, request->client_flags == FLAT_IN_PARTS ? FLAT_IN_PARTS : FLAT_WHOLE);
+		request_want_flat(&single->request, request->client_flags == FLAT_IN_PARTS ?
+		    FLAT_IN_PARTS : FLAT_WHOLE);
 	if (request->op == OP_COMMAND) { /* proto/resp/delegate.h */
 		single->request.offset = request->value.len;
 		single->request.length = 1;

@@ -104,10 +104,12 @@ read_status_text(int status)
 static void
 explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 {
-	const char *why = !op_is_write(op->op) && op_has_key(op->op) ? read_status_text(op->status) : status_text(op->status);
+	const char *why = !op_is_write(op->op) && op_has_key(op->op) ?
+	    read_status_text(op->status) : status_text(op->status);
 
 	if (op->status == OP_STATUS_TOO_LARGE && op->op == OP_GET)
-		why = "the value is over 1 MiB, or over what is left of a batch; /v1/collections reads a large collection";
+		why = "the value is over 1 MiB, or over what is left of a batch; "
+		    "/v1/collections reads a large collection";
 	if (op->status == OP_STATUS_STALE_EPOCH)
 		why = refusals[REFUSAL_STALE_EPOCH].text; /* which also covers dormant slots */
 	snprintf(text, EXPLANATION_SIZE, "%s%s%s", why, op->missing[0] ? ". Missing: " : "", op->missing);
@@ -137,13 +139,15 @@ set_item(json_t *object, const struct cache_op *op)
 	api_set_bytes(object, "value", "encoding", view_of(op->data, op->total_len));
 	json_object_set_new(object, "version", version_json(op->version));
 	json_object_set_new(object, "flags", json_integer(op->client_flags));
-	json_object_set_new(object, "ttl_ms", op->ttl_ms == UINT64_MAX ? json_null() : json_integer((json_int_t)op->ttl_ms));
+	json_object_set_new(object, "ttl_ms", op->ttl_ms == UINT64_MAX ?
+	    json_null() : json_integer((json_int_t)op->ttl_ms));
 }
 
 /* --- submitting --------------------------------------------------------------------------- */
 
 static void
-submit(struct cache *cache, const struct api_view *view, struct errand *errand, uint32_t count, void (*done)(struct cache_job *job))
+submit(struct cache *cache, const struct api_view *view, struct errand *errand, uint32_t count,
+    void (*done)(struct cache_job *job))
 {
 	const struct http_request *request = errand->request;
 	struct http_reply *reply = errand->reply;
@@ -335,7 +339,8 @@ wants_json(const struct http_request *request)
 
 /* A HEAD asks for no value, and is no hit. */
 void
-api_cache_get(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
+api_cache_get(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
 {
 	struct errand *errand;
 	bool here;
@@ -372,7 +377,8 @@ read_put(const struct http_request *request, struct cache_op *op)
 	const char *ttl = http_header(request, "Slipring-TTL-Ms"), *flags = http_header(request, "Slipring-Flags");
 	uint64_t number = 0;
 
-	if ((ttl && !api_parse_number(ttl, TTL_MS_MAX, &op->ttl_ms)) || (flags && !api_parse_number(flags, UINT32_MAX, &number)))
+	if ((ttl && !api_parse_number(ttl, TTL_MS_MAX, &op->ttl_ms)) ||
+	    (flags && !api_parse_number(flags, UINT32_MAX, &number)))
 		return false;
 	op->client_flags = (uint32_t)number;
 	op->value = view_of(request->body, (uint32_t)request->body_len);
@@ -388,7 +394,8 @@ refuse_header(struct errand *errand)
 }
 
 void
-api_cache_put(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
+api_cache_put(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
 {
 	struct errand *errand = errand_of_key(view, request, reply, OP_SET);
 
@@ -415,7 +422,8 @@ deleted(struct cache_job *job)
 }
 
 void
-api_cache_delete(struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply)
+api_cache_delete(struct cache *cache, const struct api_view *view, const struct http_request *request,
+    struct http_reply *reply)
 {
 	struct errand *errand = errand_of_key(view, request, reply, OP_DELETE);
 
@@ -437,9 +445,11 @@ got_part(struct cache_job *job)
 	json_t *part;
 
 	if (op->status == OP_STATUS_OK) {
-		errand->reply->json = part = json_pack("{s:I, s:o, s:o}", "flags", (json_int_t)op->client_flags, "ttl_ms",
+		errand->reply->json = part = json_pack("{s:I, s:o, s:o}", "flags", (json_int_t)op->client_flags,
+		    "ttl_ms",
 		    op->ttl_ms == UINT64_MAX ? json_null() : json_integer((json_int_t)op->ttl_ms), "next_part",
-		    op->parts_left == 0 ? json_null() : json_sprintf("%" PRIu64 "-%" PRIu32, op->cursor, op->parts_left));
+		    op->parts_left == 0 ?
+		    json_null() : json_sprintf("%" PRIu64 "-%" PRIu32, op->cursor, op->parts_left));
 		api_set_bytes(part, "value", "encoding", view_of(op->data, op->total_len));
 	} else {
 		refuse_op(errand->reply, op);
@@ -536,8 +546,8 @@ api_collection_put(struct cache *cache, const struct api_view *view, const struc
 		submit(cache, view, errand, 1, uploaded);
 	} else {
 		if (errand->commands)
-			http_refuse(reply, REFUSAL_BAD_REQUEST, "upload must be a number, and step add, end or drop; add "
-			    "takes a part as GET has returned it, with its flags");
+			http_refuse(reply, REFUSAL_BAD_REQUEST, "upload must be a number, and step add, end or drop; "
+			    "add takes a part as GET has returned it, with its flags");
 		else
 			out_of_memory(reply);
 		free_errand(errand);
@@ -558,7 +568,8 @@ read_bytes(const json_t *text, const json_t *encoding, uint8_t *room, struct vie
 		*bytes = view_of(json_string_value(text), (uint32_t)len);
 		return true;
 	}
-	len = strcmp(json_string_value(encoding), "base64") == 0 ? base64_decode(json_string_value(text), len, room) : BASE64_BAD;
+	len = strcmp(json_string_value(encoding), "base64") == 0 ?
+	    base64_decode(json_string_value(text), len, room) : BASE64_BAD;
 	*bytes = view_of(room, (uint32_t)len);
 	return len != BASE64_BAD;
 }
@@ -626,11 +637,13 @@ batch_done(struct cache_job *job)
 
 	for (uint32_t i = 0; i < errand->items; i++) {
 		if (errand->refused[i]) {
-			json_array_append_new(list, json_pack("{s:n, s:s, s:s, s:s}", "key", "key_encoding", "utf-8", "status",
+			json_array_append_new(list,
+			    json_pack("{s:n, s:s, s:s, s:s}", "key", "key_encoding", "utf-8", "status",
 			    "bad_request", "error",
 			    "the item lacks a field, or a field has the wrong type or is out of range"));
 		} else {
-			json_array_append_new(list, item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
+			json_array_append_new(list,
+			    item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
 			at++;
 		}
 	}

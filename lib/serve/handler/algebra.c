@@ -201,7 +201,7 @@ compare_sizes(const void *a, const void *b)
 	return order != 0 ? order : (int)one->position - (int)other->position;
 }
 
-static void
+static ON_WORKER void
 combine(struct call *call, struct algebra *algebra)
 {
 	struct collection *result =
