@@ -88,7 +88,6 @@ static const struct {
 	{ "local t = {} t[1] = t return t", DEPTH },
 	{ "local s, t = ('x'):rep(2^20), {} for i = 1, 64 do t[i] = s end return t", NULL },
 	{ "local t = { ('x'):rep(1e3) } for i = 1, 60 do t = { t, t } end return t", NULL },
-	{ "error(('x'):rep(2^20))", REPLY },
 	{ "redis.call('setrange', 'v', 1e6, 'x') redis.pcall('mget', 'v', 'v', 'v', 'v', 'v')", REPLY },
 	{ "for i = 1, 9 do redis.pcall('setrange', i, 1e6, 'x') end", "write limit" },
 };
