@@ -12,8 +12,7 @@ enum change_kind {
 	CHANGE_NOTHING = 0, /* never sent: a write that replicas do not need */
 	CHANGE_SET = 1,     /* the key has this value */
 	CHANGE_DELETE = 2,  /* the key was deleted */
-	/* No key. Flushes lower versions in all slots of the leader. Only earlier releases send it. */
-	CHANGE_FLUSH = 3,
+	/* 3 is reserved: no release sends it, but some would read it as a flush. */
 	CHANGE_FLUSH_SLOTS = 4, /* flushes lower versions in the struct slot_set that the key holds */
 	/* No key. The outcome of a numbered write (base/outcome.h); the write's change, if any, is the next record. */
 	CHANGE_OUTCOME = 5,
@@ -25,9 +24,9 @@ enum change_kind {
 	CHANGE_REPLY = 10,      /* no key: the value is the reply that belongs to the next record, an outcome */
 };
 
-/* Whether the key of such a change is a struct slot_set. */
+/* The key of a flush, immediate or delayed, is a struct slot_set. */
 static inline bool
-change_names_slots(unsigned kind)
+change_is_flush(unsigned kind)
 {
 	return kind == CHANGE_FLUSH_SLOTS || kind == CHANGE_FLUSH_LATER;
 }

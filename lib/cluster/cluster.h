@@ -331,7 +331,8 @@ bool cluster_votes(const struct cluster *cluster);
 /* The nonce of a life, of a random number and the boot id that clients know (proto/native/native.h), which is not 0. */
 uint64_t cluster_boot(uint64_t drawn, uint16_t native);
 /*
- * Boot ids that clients know, by position in the table in force; 0: this member does not tell outcomes. Whether all owners do, in a table with copies.
+ * Sets the boot ids that clients know, by position in the current table; 0 for a member that is unknown or does not
+ * replicate. Returns whether the table has copies, and all its owners replicate.
  */
 bool cluster_outcomes(const struct cluster *cluster, uint16_t boots[RING_MEMBERS_MAX]);
 

@@ -15,7 +15,7 @@ cluster_outcomes(const struct cluster *c, uint16_t boots[RING_MEMBERS_MAX])
 
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		const struct member *member = members_find(&c->members, table->ring.members[i].id);
-		bool replicates = member && (member->record.abilities & PEER_TELLS_OUTCOMES);
+		bool replicates = member && (member->record.abilities & PEER_KEEPS_COPIES);
 
 		boots[i] = replicates ? (uint16_t)table->boots[i] : 0;
 		all &= replicates || !ring_state_owns(table->ring.members[i].state);

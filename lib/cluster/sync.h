@@ -73,7 +73,6 @@ struct sync {
 	bool forced;                             /* a new epoch is needed even if the table stays the same */
 	/* Slots may change owners without replication. sync_build_table() makes sure that their data moves first. */
 	bool moves;
-	bool has_keeper_place;                   /* a keeper gets an extra place behind the new owners */
 	bool lists_eligible;                     /* the new table may list eligible replicas */
 	/* Hash of all inputs of the next table, and its value when a build last produced no change. */
 	uint64_t key, unchanged_key;

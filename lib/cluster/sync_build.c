@@ -94,6 +94,7 @@ set_in_sync_set(const struct authority *authority, uint16_t slot, struct authori
 	const struct sync *sync = authority->config.sync;
 	const struct ring_table *after = &sync->after;
 	const unsigned count = after->owner_count, all = (1u << count) - 1;
+	const bool has_keeper_place = count < RING_OWNERS_MAX;
 	uint16_t keeper = RING_NOBODY;
 	unsigned synced = next_bits(sync, slot, sync->next_in_sync[slot]);
 
@@ -103,10 +104,10 @@ set_in_sync_set(const struct authority *authority, uint16_t slot, struct authori
 	}
 	if (MUTATED(&authority->config, OWNERS_IN_SYNC))
 		synced = all;
-	if (synced != all && (sync->has_keeper_place || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
+	if (synced != all && (has_keeper_place || synced == 0) && !MUTATED(&authority->config, NO_KEEPERS))
 		keeper = best_data_holder(sync, slot, true);
 	if (keeper != RING_NOBODY)
-		synced |= 1u << (sync->has_keeper_place ? count : count - 1);
+		synced |= 1u << (has_keeper_place ? count : count - 1);
 	marks->synced[slot] = (uint8_t)synced;
 	marks->eligible[slot] = eligible_of(sync, slot, synced, wanted->ring.replication);
 	marks->keeper[slot] = keeper == RING_NOBODY ? 0 : (uint16_t)(keeper + 1);
@@ -125,41 +126,27 @@ first_owner_leads(const struct sync *sync, uint32_t slot)
 	    sync->before.owners[__builtin_ctz(leader)][slot] == sync->was[sync->after.owners[0][slot]];
 }
 
-/*
- * Whether replication can end, because each slot's first owner in sync->after already leads it. If not, *missed is the
- * next-table position of a member that has the data of an unfinished slot.
- */
+/* Whether each slot that has data is already led by its first owner in sync->after. */
 static bool
-first_owners_suffice(const struct sync *sync, uint16_t *missed)
+first_owners_suffice(const struct sync *sync)
 {
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		uint16_t former =
-		    sync->next_in_sync[slot] ? best_data_holder(sync, (uint16_t)slot, false) : RING_NOBODY;
-
-		if (former != RING_NOBODY && !first_owner_leads(sync, slot)) {
-			*missed = former;
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		if (sync->next_in_sync[slot] && best_data_holder(sync, (uint16_t)slot, false) != RING_NOBODY &&
+		    !first_owner_leads(sync, slot))
 			return false;
-		}
-	}
 	return true;
 }
 
 /*
- * Keeps replication on until the future single owners have all their data. Older releases do not support a keeper
- * beside a single owner. Until they are upgraded, slots keep two owners, and a leaving member stays if it is one of the
- * last two.
+ * Whether a table that needs no copies must replicate nevertheless, until the future single owners have their data.
+ * With a member that cannot replicate, slots move without their data.
  */
-static void
-keep_replicating(struct sync *sync, struct authority_table *wanted, uint16_t missed)
+static bool
+must_move_data(const struct sync *sync, const struct members *members, const struct ring_topology *ring)
 {
-	wanted->copied = true;
-	if (sync->has_keeper_place)
-		return;
-	if (wanted->ring.replication < 2)
-		wanted->ring.replication = 2;
-	if (ring_owner_count(&wanted->ring) < 2)
-		wanted->ring.members[missed].state = RING_ALIVE;
-	ring_build(&wanted->ring, sync->scratch, &sync->after);
+	if (sync->moves && !sync_all_can(members, ring, PEER_KEEPS_COPIES | PEER_WITNESS))
+		return false;
+	return !first_owners_suffice(sync);
 }
 
 /* --- voters --------------------------------------------------------------------------------------- */
@@ -304,7 +291,6 @@ bool
 sync_build_table(const struct authority *authority, const struct members *members, struct authority_table *wanted)
 {
 	struct sync *sync = authority->config.sync;
-	uint16_t missed = RING_NOBODY;
 
 	sync_owners(authority);
 	sync->dormant.next_count = sync->dormant.rollbacks = 0;
@@ -316,14 +302,11 @@ sync_build_table(const struct authority *authority, const struct members *member
 		sync->dormant.next_count = 0;
 	positions_map(authority, wanted);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
-	sync->has_keeper_place = sync->after.owner_count < RING_OWNERS_MAX &&
-	    sync_all_can(members, &wanted->ring, PEER_KEEPS_BESIDE);
 	/* With two copies, writes continue on one of them by default. Freezing slots would only delay that. */
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
 	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
-	if (!wanted->copied && (!sync->moves || sync->has_keeper_place) && !first_owners_suffice(sync, &missed) &&
-	    !MUTATED(&authority->config, COPIES_END_EARLY))
-		keep_replicating(sync, wanted, missed);
+	if (!wanted->copied && !MUTATED(&authority->config, COPIES_END_EARLY))
+		wanted->copied = must_move_data(sync, members, &wanted->ring);
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 			set_in_sync_set(authority, slot, wanted);

@@ -117,7 +117,7 @@ is_known(const struct log_record *record, bool is_first)
 		return is_first && record->body.len == sizeof(struct slot_set);
 	if (record->kind != LOG_SLOT_STATES)
 		return record->kind == CHANGE_SET || record->kind == CHANGE_DELETE || record->kind == CHANGE_CAS ||
-		    change_names_slots(record->kind);
+		    change_is_flush(record->kind);
 	while (slot_state_next(&in, &slot, &state))
 		continue;
 	return !in.failed;

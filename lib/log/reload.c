@@ -72,7 +72,7 @@ distribute_block(struct recorder *recorder)
 
 	while (change_next(&in, &change)) {
 		CHECK(recorder->worker_count > 0);
-		if (change_names_slots(change.kind)) {
+		if (change_is_flush(change.kind)) {
 			const struct slot_set selected = select_slots(recorder, change.key.data);
 
 			for (uint32_t w = 0; slot_set_any(&selected) && w < recorder->worker_count; w++) {

@@ -76,7 +76,7 @@ struct repl_job {
 	uint64_t epoch;               /* RESTAGE is void under a newer table, which may have declared the slots empty */
 	struct view changes;          /* READ_KEYS: the version of each record is the cursor that leads to it */
 	uint64_t leader_ms;           /* APPLY: the leader's wall_ms at sending, to correct expiries for clock skew */
-	const struct slot_set *slots; /* READ, COMPARE, CLEAR, FORGET; APPLY, RESTAGE: the slots of a flush */
+	const struct slot_set *slots; /* READ, COMPARE, CLEAR, FORGET; RESTAGE: the slots of a flush */
 	const struct slot_set *outcome_slots; /* READ: `slots`, and slots of which only refusals are read; or NULL */
 	uint64_t cursor;              /* where to continue, 0 at first. READ_KEYS: the cursor after the last key */
 	uint8_t *out;                 /* READ, READ_KEYS, COMPARE: room for at least CHANGE_LEN_MAX */

@@ -31,7 +31,7 @@ eligible_keeps_in_doubt(const struct replication *repl, const struct change *cha
 {
 	if (!repl->any_frozen || MUTATED(&repl->config, FROZEN_TAIL_FORGOTTEN))
 		return false;
-	return change_is_flush(change) ? slot_set_any(&repl->eligible) : slot_set_has(&repl->frozen, change->slot);
+	return change_is_flush(change->kind) ? slot_set_any(&repl->eligible) : slot_set_has(&repl->frozen, change->slot);
 }
 
 bool
@@ -49,7 +49,7 @@ needs_unfreeze(const struct replication *repl, const struct store_change *change
 
 	if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE)
 		return slot_set_has(&repl->frozen, change->slot) && slot_set_has(&repl->own, change->slot);
-	if (!change_names_slots(change->kind))
+	if (!change_is_flush(change->kind))
 		return false;
 	memcpy(&flushed, item_key(change->item).data, sizeof flushed);
 	led = repl->own;

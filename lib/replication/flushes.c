@@ -22,7 +22,7 @@ flushes_is_orphan(const struct replication *repl, const struct change *change, u
 {
 	struct slot_set slots;
 
-	if (!change_names_slots(change->kind) || MUTATED(&repl->config, FLUSH_LEFT_UNEQUAL))
+	if (MUTATED(&repl->config, FLUSH_LEFT_UNEQUAL))
 		return false;
 	memcpy(&slots, change->key.data, sizeof slots);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
@@ -46,12 +46,9 @@ flushes_on_table(struct replication *repl)
 static void
 raise_flush_version(const struct replication *repl, const struct repl_batch *batch, const struct change *flush)
 {
-	const void *named = flush->kind == CHANGE_FLUSH_SLOTS ? (const void *)flush->key.data : batch->flushed;
 	struct slot_set slots;
 
-	if (!named)
-		return;
-	memcpy(&slots, named, sizeof slots); /* in a message it is not aligned */
+	memcpy(&slots, flush->key.data, sizeof slots); /* in a message it is not aligned */
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots.bits[word]; left != 0; left &= left - 1) {
 			const uint32_t slot = word * 64 + (uint32_t)__builtin_ctzll(left);
@@ -75,7 +72,7 @@ collect_flushes(const struct replication *repl, uint8_t scope)
 		struct change change;
 
 		while (change_next(&in, &change)) {
-			if (!change_is_flush(&change) || change.kind == CHANGE_FLUSH_LATER)
+			if (change.kind != CHANGE_FLUSH_SLOTS)
 				continue;
 			scopes |= 1u << change.scope;
 			if (change.scope == scope)

@@ -23,7 +23,7 @@ drop_duplicates(struct replication *repl, struct repl_batch *batch)
 	uint32_t len = 0;
 
 	for (; change_next(&in, &change); from = in.at) {
-		if (!change_is_flush(&change)) {
+		if (!change_is_flush(change.kind)) {
 			uint64_t name[CHANGE_OUTCOME_NAME_WORDS];
 			uint64_t digest = store_digest(repl->config.store, change_name(&change, batch->doubted, name));
 

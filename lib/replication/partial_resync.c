@@ -58,10 +58,8 @@ partial_record_change(struct replication *repl, const struct change *change)
 {
 	struct slot_set flushed;
 
-	if (change_is_flush(change)) { /* A flush affects every key, so fall back to a full resync. */
-		memset(&flushed, 0xff, sizeof flushed);
-		if (change_names_slots(change->kind))
-			memcpy(&flushed, change->key.data, sizeof flushed);
+	if (change_is_flush(change->kind)) { /* A flush affects every key, so fall back to a full resync. */
+		memcpy(&flushed, change->key.data, sizeof flushed);
 		partial_forget(repl, &flushed);
 		return;
 	}

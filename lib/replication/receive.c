@@ -34,18 +34,18 @@ repl_batch_give(struct replication *repl, struct repl_batch *batch)
 }
 
 /*
- * Sets the slots that a flush in the batch applies to: those that the peer leads. Without a peer they are the slots
- * that this node takes over, because their former leader's flush may not have reached all owners.
+ * Limits the flushes of a batch that is to be staged again to the slots that this node takes over, because their former
+ * leader's flush may not have reached all owners.
  */
 static bool
-attach_flushed_slots(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
+attach_flushed_slots(struct replication *repl, struct repl_batch *batch)
 {
 	if (batch->flushed)
 		return true;
 	batch->flushed = blocks_take(&repl->blocks, sizeof *batch->flushed);
 	if (!batch->flushed)
 		return false;
-	*batch->flushed = peer ? peer->led : repl->pending;
+	*batch->flushed = repl->pending;
 	return true;
 }
 
@@ -82,19 +82,19 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 	struct change change;
 
 	while (change_next(&in, &change)) {
-		if (peer && change_names_slots(change.kind))
+		if (peer && change_is_flush(change.kind))
 			flushes_restrict(&change, &peer->led);
 		if (repl->recording)
 			partial_record_change(repl, &change);
 		batch->has_items |= change.kind == CHANGE_SET;
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
-		if (!change_is_flush(&change) && !batch->compares && batch->position != 0)
+		if (!change_is_flush(change.kind) && !batch->compares && batch->position != 0)
 			notes_add(repl, &notes, change.slot, batch->position);
 		if (batch->page && change_is_floor(&change)) /* the leader may have another number of workers */
 			batch->workers = (1u << repl->config.worker_count) - 1;
-		if (!change_is_flush(&change))
+		if (!change_is_flush(change.kind))
 			batch->workers |= 1u << slot_worker(change.slot, repl->config.worker_count);
-		else if ((peer && change_names_slots(change.kind)) || attach_flushed_slots(repl, peer, batch))
+		else if (peer || attach_flushed_slots(repl, batch))
 			batch->workers = (1u << repl->config.worker_count) - 1;
 		else
 			return false;

@@ -146,7 +146,7 @@ concerns_peer(const struct repl_peer *peer, const struct store_change *change)
 {
 	if (peer->needs_resync && eligible_is_refusal_for(peer, change))
 		return true;
-	return change_names_slots(change->kind) ||
+	return change_is_flush(change->kind) ||
 	    (change->kind != CHANGE_NOTHING && slot_set_has(&peer->wanted, change->slot));
 }
 

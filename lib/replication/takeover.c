@@ -15,7 +15,7 @@ is_orphan(const struct replication *repl, const struct repl_batch *batch, uint16
 	struct change change;
 
 	while (change_next(&in, &change))
-		if (from == RING_NOBODY || (change_is_flush(&change) ? flushes_is_orphan(repl, &change, from) :
+		if (from == RING_NOBODY || (change_is_flush(change.kind) ? flushes_is_orphan(repl, &change, from) :
 		    repl_leader(repl, change.slot) != from) ||
 		    eligible_keeps_in_doubt(repl, &change))
 			return true;
@@ -49,7 +49,7 @@ is_change_resolved(const struct replication *repl, const struct change *change)
 
 	if (eligible_keeps_in_doubt(repl, change))
 		return false;
-	if (change_is_flush(change))
+	if (change_is_flush(change->kind))
 		return repl->reported && !repl->any_pending;
 	if (slot_set_has(&repl->own, change->slot))
 		return true;
@@ -107,7 +107,7 @@ takeover_sweep_orphans(struct replication *repl)
 static bool
 is_lost(const struct replication *repl, const struct store_change *write)
 {
-	if (change_names_slots(write->kind))
+	if (change_is_flush(write->kind))
 		return true;
 	if (write->kind != CHANGE_NOTHING &&
 	    (slot_set_has(&repl->retaken, write->slot) || slot_set_has(&repl->frozen, write->slot)))
@@ -120,7 +120,7 @@ is_lost(const struct replication *repl, const struct store_change *write)
 static bool
 compose_lost(const struct store_change *write, struct writer *out)
 {
-	struct change change = { .kind = change_names_slots(write->kind) ? write->kind : CHANGE_DELETE,
+	struct change change = { .kind = change_is_flush(write->kind) ? write->kind : CHANGE_DELETE,
 		.slot = write->slot, .version = write->version, .scope = write->scope };
 	uint32_t len = write->outcome ? CHANGE_OUTCOME_LEN : 0;
 	bool has_key = write->item && write->kind != CHANGE_OUTCOME;
@@ -201,7 +201,7 @@ compose_report(const struct replication *repl, uint16_t leader, uint32_t *skip, 
 		while (change_next(&in, &change)) {
 			struct change key = { .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key };
 
-			if (change_is_flush(&change) || repl_leader(repl, change.slot) != leader)
+			if (change_is_flush(change.kind) || repl_leader(repl, change.slot) != leader)
 				continue;
 			if (ring_is_frozen(&repl->ring->table, change.slot) && !is_in_sync(repl, change.slot))
 				continue; /* the leader does not wait for this node, and may write nothing later */

@@ -125,7 +125,7 @@ struct repl_batch {
 	bool has_items;           /* it has a SET */
 	uint32_t differ;          /* compared keys that differ */
 	uint32_t len, size;       /* of `bytes`; of the whole block */
-	struct slot_set *flushed; /* the slots that a CHANGE_FLUSH in it applies to */
+	struct slot_set *flushed; /* the slots in which its flushes are staged again */
 	uint8_t bytes[];
 };
 

@@ -8,8 +8,8 @@
  *   owner is the node that executes requests.
  * Keepers: when members join or leave, a slot gets owners that have none of its items. Until their resync ends, a
  *   former owner that is in sync stays as the *keeper*, ranked after them. So the slot has as many complete copies as
- *   before, and no data is lost even with a single copy. There is no extra rank after RING_OWNERS_MAX owners, and older
- *   releases do not know it. In these cases the keeper replaces the last owner, and only if no owner is in sync.
+ *   before, and no data is lost even with a single copy. There is no extra rank after RING_OWNERS_MAX owners. There
+ *   the keeper replaces the last owner, and only if no owner is in sync.
  * Eligible replicas: an owner that leaves the in-sync set while less than a majority stays in it is listed as eligible.
  *   No write is acknowledged in a slot that has an eligible replica (the slot is "frozen"), so this replica keeps every
  *   acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.

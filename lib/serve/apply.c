@@ -13,19 +13,15 @@ moved_expiry(const struct now *now, const struct repl_job *job, const struct cha
 }
 
 static ON_WORKER void
-apply_flush(struct serve *serve, const struct repl_job *job, const struct change *change)
+apply_flush(struct serve *serve, const struct change *change)
 {
 	struct slot_set slots;
 
-	if (change->kind == CHANGE_FLUSH_SLOTS) {
-		memcpy(&slots, change->key.data, sizeof slots);
-		store_fence_below(serve->config.store, MUTATED(&serve->config, REPLICA_FLUSHES_ALL) ? SCOPE_ALL :
-		    change->scope, &slots, change->version);
-		if (change->state == CHANGE_SOURCE_EVICTED)
-			shard_inherit_evictions(serve->shard);
-	} else if (job->slots) {
-		store_fence_below(serve->config.store, SCOPE_ALL, job->slots, change->version);
-	}
+	memcpy(&slots, change->key.data, sizeof slots);
+	store_fence_below(serve->config.store, MUTATED(&serve->config, REPLICA_FLUSHES_ALL) ? SCOPE_ALL : change->scope,
+	    &slots, change->version);
+	if (change->state == CHANGE_SOURCE_EVICTED)
+		shard_inherit_evictions(serve->shard);
 	shard_follow(serve->shard, change->version);
 }
 
@@ -57,8 +53,8 @@ apply_change(struct serve *serve, const struct now *now, const struct repl_job *
 		apply_deadline(serve, now, job, change);
 		return;
 	}
-	if (change_is_flush(change)) {
-		apply_flush(serve, job, change);
+	if (change->kind == CHANGE_FLUSH_SLOTS) {
+		apply_flush(serve, change);
 		return;
 	}
 	if (!apply_is_own(serve, change) && !change_is_floor(change))

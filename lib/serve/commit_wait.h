@@ -20,7 +20,7 @@
  *   wakes all workers for it.
  * Topology changes: when a slot moves to another node, its uncommitted writes are in doubt. Waiting frames that touch
  *   such a slot are answered at once, as if they had timed out. Frames of connections are retried at the new leader
- *   instead (ask_repeat). If that leader may run an older release, the slot's entries in the deduplication table
+ *   instead (ask_repeat). If that leader may not replicate, the slot's entries in the deduplication table
  *   (once.h) become invalid, even if the slot returns.
  * With a log: in a cluster the core's commit point waits for it too, under any table. A single node's recorder
  *   (log/recorder.h) takes the place of the control core. It has no lease and no topology, and when its log fails, all

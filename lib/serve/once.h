@@ -21,7 +21,8 @@
  *   client is answered BUSY.
  *   A replayed GAT answers the value as it is now: its touch happened once. What was there before a write is remembered for a moment (previous.h).
  * With copies, results travel with their writes: each owner of a slot remembers what its leader remembers, so that the next leader knows what was
- *   executed (once_learn). Where leaders of an older release take part, which do not tell, the answer is OUTCOME_UNKNOWN instead (commit_wait.h).
+ *   executed (once_learn). While an owner is not known to replicate, the answer is OUTCOME_UNKNOWN instead
+ *   (commit_wait.h).
  *   After a restart nothing is remembered: cookies of the earlier boot are refused
  *   as STALE_BOOT before anything is executed (admit.h).
  * How: an open-addressed table of clients with a bounded probe, entries never

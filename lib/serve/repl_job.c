@@ -157,7 +157,7 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 {
 	const struct item *item;
 
-	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change) ||
+	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change->kind) ||
 	    !apply_is_own(serve, change))
 		return;
 	item = find_item(serve, now, change->key);
@@ -407,10 +407,8 @@ restage_flush(struct serve *serve, const struct repl_job *job, const struct chan
 	if (!job->slots || !serve->copied)
 		return true;
 	slots = *job->slots;
-	if (change_names_slots(change->kind)) {
-		memcpy(&some, change->key.data, sizeof some);
-		slot_set_keep_all(&slots, &some);
-	}
+	memcpy(&some, change->key.data, sizeof some);
+	slot_set_keep_all(&slots, &some);
 	if (change->kind == CHANGE_FLUSH_LATER)
 		return deadline_replicate(serve->config.store, serve->config.worker, &slots, change->version);
 	return store_flush_slots(serve->config.store, serve->config.worker, change->scope, &slots, change->version);
@@ -471,7 +469,7 @@ restage_all(struct serve *serve, const struct now *now, struct repl_job *job)
 
 		if (steps == 0)
 			break;
-		if (change_is_flush(&change))
+		if (change_is_flush(change.kind))
 			done = restage_flush(serve, job, &change);
 		else if (apply_is_own(serve, &change))
 			done = restage_name(serve, now, job, &change);

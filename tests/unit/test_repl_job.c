@@ -479,7 +479,7 @@ each_worker_applies_the_changes_of_its_own_slots(void **state)
 	const char *keys[] = { rig_key_of(0, 0), rig_key_of(0, 1), rig_key_of(1, 0), rig_key_of(0, 2) };
 	struct change change = change_of(CHANGE_SET, keys[0], "one");
 	struct slot_set flushed = { 0 };
-	struct repl_job job = { .kind = REPL_JOB_APPLY, .leader_ms = rig.now.wall_ms - 1000, .slots = &flushed };
+	struct repl_job job = { .kind = REPL_JOB_APPLY, .leader_ms = rig.now.wall_ms - 1000 };
 
 	(void)state;
 	change.expiry_ms = rig.now.wall_ms;
@@ -504,10 +504,11 @@ each_worker_applies_the_changes_of_its_own_slots(void **state)
 	do_job(1, &job);
 	assert_non_null(held(keys[2]));
 	out = writer_of(bytes, sizeof bytes);
-	change = (struct change){ .kind = CHANGE_FLUSH, .version = held(keys[0])->version + 1 };
+	change = (struct change){ .kind = CHANGE_FLUSH_SLOTS, .version = held(keys[0])->version + 1,
+		.key = view_of((const uint8_t *)&flushed, sizeof flushed) };
+	slot_set_add(&flushed, slot_of_key(view_text(keys[0])));
 	change_compose(&out, &change);
 	job.changes = view_of(bytes, (uint32_t)(out.at - bytes));
-	slot_set_add(&flushed, slot_of_key(view_text(keys[0])));
 	do_job(0, &job);
 	assert_true(!held(keys[0]) && held(keys[2]));
 }

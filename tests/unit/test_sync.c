@@ -324,8 +324,8 @@ kept(int *fewest)
 }
 
 /*
- * A node joins while many slots have only one owner with their data. That owner must not be displaced. One member runs
- * an older release, which has no extra place for a keeper beside the owners.
+ * A node joins while slots have only one owner with their data. That owner must not be displaced, although the largest
+ * number of owners leaves no extra place for a keeper.
  */
 static void
 data_stay_when_owners_change(void **state)
@@ -334,20 +334,21 @@ data_stay_when_owners_change(void **state)
 
 	(void)state;
 	teardown(NULL);
-	setup_synced(5, 2);
-	state_set(4, PEER_SUSPECTED);
+	setup_synced(5, RING_OWNERS_MAX);
+	for (uint16_t i = 1; i < 5; i++)
+		state_set(i, PEER_SUSPECTED);
 	pass(150);
 	assert_true(next_table());
-	state_set(4, PEER_ALIVE);
+	for (uint16_t i = 1; i < 5; i++)
+		state_set(i, PEER_ALIVE);
 	pass(10);
-	member_of(1)->record.abilities = PEER_KEEPS_COPIES;
 	join("another");
 	assert_true(next_table());
 	assert_int_equal(authority.committed.ring.count, 6);
-	assert_in_range(kept(&fewest), 100, 4000);
+	assert_in_range(kept(&fewest), 100, SLOT_COUNT / 2);
 	assert_int_equal(fewest, 1);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
-		assert_true(authority.committed.marks->synced[slot] >> 2 == 0);
+		assert_true(authority.committed.marks->synced[slot] >> RING_OWNERS_MAX == 0);
 }
 
 /* A member drops out of all in-sync sets and comes back. */

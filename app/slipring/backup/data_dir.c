@@ -93,7 +93,7 @@ static void
 print_change(const struct cli *cli, const struct log_reader *reader, const struct log_block *block,
     const struct change *change)
 {
-	if (change_names_slots(change->kind))
+	if (change_is_flush(change->kind))
 		data_print_flush(cli, block->number, change, date_of(&reader->stamp, change->expiry_ms));
 	else if (cli->json)
 		print_record_json(reader, block, change);

@@ -12,13 +12,19 @@ is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 		return false;
 	if (change->scope >= SCOPE_COUNT)
 		return false;
-	if (change->kind == CHANGE_FLUSH)
-		return left == 0;
-	if (change_names_slots(change->kind))
+	if (change_is_flush(change->kind))
 		return key_len == sizeof(struct slot_set) && left == key_len;
 	if (change->kind == CHANGE_OUTCOME)
 		return key_len == CHANGE_OUTCOME_KEY && left == key_len;
 	return key_len > 0 && (change->kind == CHANGE_SET || left == key_len);
+}
+
+/* Whether change_next() returns records of this kind. */
+static bool
+is_change(uint8_t kind)
+{
+	return kind == CHANGE_SET || kind == CHANGE_DELETE || kind == CHANGE_OUTCOME || kind == CHANGE_COMPARE ||
+	    change_is_flush(kind);
 }
 
 static bool
@@ -49,7 +55,7 @@ change_next(struct reader *in, struct change *change)
 			in->failed = true;
 			return false;
 		}
-		if (at[4] < CHANGE_SET || (at[4] > CHANGE_COMPARE && at[4] != CHANGE_FLUSH_LATER)) {
+		if (!is_change(at[4])) {
 			if (at[4] == CHANGE_CAS)
 				cas = load_le64(at + 8);
 			else if (at[4] == CHANGE_REPLY && left <= VALUE_LEN_MAX)

@@ -13,10 +13,9 @@
  *   32 key, then the value
  * Some kinds use the fields differently:
  *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.
- *   FLUSH        Items below `version` are removed in all slots that the sender leads.
- *   FLUSH_SLOTS  The same in a set of slots. The key is their bitmap of 2048 bytes, and byte 31 the scope. A record
- *                with no slots ends a resync; its state is CHANGE_SOURCE_EVICTED if the sender may lack keys that
- *                others have.
+ *   FLUSH_SLOTS  Items below `version` are removed in a set of slots. The key is their bitmap of 2048 bytes, and byte
+ *                31 the scope. A record with no slots ends a resync; its state is CHANGE_SOURCE_EVICTED if the sender
+ *                may lack keys that others have.
  *   FLUSH_LATER  Slots as for FLUSH_SLOTS; expiry is their deadline. The record with the highest version counts.
  *   OUTCOME      The result of a write (struct outcome): version is its version, expiry its number, state its status,
  *                and client flags its enum outcome_kind. The key is u64 client, u64 sequence, u64 floor.
@@ -57,12 +56,6 @@ struct change {
 	uint8_t heat;  /* SET: item_heat() */
 	uint8_t scope; /* FLUSH_SLOTS: what is removed in those slots */
 };
-
-static inline bool
-change_is_flush(const struct change *change)
-{
-	return change->kind == CHANGE_FLUSH || change_names_slots(change->kind);
-}
 
 static inline bool
 change_is_eviction(const struct change *change)

@@ -87,10 +87,11 @@ enum peer_flag {
 
 /* What a node can do, in its record. */
 enum peer_ability {
-	PEER_KEEPS_COPIES = 1,
+	PEER_KEEPS_COPIES = 1, /* it replicates, and the last 16 bits of its boot are the boot id that clients know */
 	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives, so that older releases give it none */
-	PEER_TELLS_OUTCOMES = 4, /* as a leader it tells what became of numbered writes, and the last 16 bits of its boot are the boot id that clients know */
-	PEER_KEEPS_BESIDE = 8, /* it knows tables in which a former owner has a place beside a slot's owners (ring/in_sync.h) */
+	/* Always sent with PEER_KEEPS_COPIES, which implies both. Releases 0.1 look for them. */
+	PEER_TELLS_OUTCOMES = 4, /* it replicates the outcomes of numbered writes */
+	PEER_KEEPS_BESIDE = 8,   /* it knows keepers that rank after a slot's owners; a witness sends it too */
 	PEER_KNOWS_ELIGIBLE = 16, /* it knows tables with eligible replicas, and the claims that came with them */
 	PEER_KNOWS_RUNS = 32, /* it knows version 2 of the table, and the stages that lead there (ring/table.h) */
 	PEER_KNOWS_DISKS = PEER_KNOWS_RUNS, /* it knows tables that name disks, which came with the same release */
