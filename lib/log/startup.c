@@ -103,7 +103,7 @@ log_startup_next(struct log_startup *startup, struct log_block *block, struct er
 	return found;
 }
 
-bool
+void
 log_startup_grade(struct log_startup *startup, uint64_t written, uint32_t mutation)
 {
 	const struct { uint32_t mutation; } config = { mutation };
@@ -115,7 +115,6 @@ log_startup_grade(struct log_startup *startup, uint64_t written, uint32_t mutati
 		if (startup->slots->states[slot].grade == SLOT_PREFIX)
 			startup->slots->states[slot].grade = SLOT_COMPLETE;
 	log_slots_end_load(startup->slots, &reader->manifest, has_tail);
-	return has_tail;
 }
 
 enum status

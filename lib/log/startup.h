@@ -37,9 +37,9 @@ enum log_read log_startup_next(struct log_startup *startup, struct log_block *bl
 void log_startup_discard(struct log_startup *startup);
 /*
  * Lowers the grades unless the log is known to have its tail. `written` is what the last process has stored in
- * recorder_config.written, or UINT64_MAX if that has not survived. Returns whether the log has its tail.
+ * recorder_config.written, or UINT64_MAX if that has not survived.
  */
-bool log_startup_grade(struct log_startup *startup, uint64_t written, uint32_t mutation);
+void log_startup_grade(struct log_startup *startup, uint64_t written, uint32_t mutation);
 /*
  * For a node that starts without persistence: marks its log as outdated, because the node's next writes are missing
  * there. Sets *marked if the log was valid until now.

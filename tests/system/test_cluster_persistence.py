@@ -146,6 +146,7 @@ def a_stopped_cluster_starts_warm_in_each_mode(cluster: Cluster, factor: int) ->
         cluster.check_items(2)
         assert cluster.ask("GET", "mode") == mode.encode() and cluster.losses() == (0, 0)
         assert "only 0 of the nodes" not in cluster.nodes[1].log()
+        assert "did not stop cleanly" not in cluster.nodes[1].log()
 
 
 def killing_all_nodes_under_load_loses_nothing(cluster: Cluster, mode: str) -> None:
@@ -161,6 +162,7 @@ def killing_all_nodes_under_load_loses_nothing(cluster: Cluster, mode: str) -> N
     assert all(0 <= found - told <= 1 for found, told in zip(cluster.retry(numbers, 3), acknowledged))
     cluster.check_items()
     assert cluster.losses() == (0, 0)
+    assert all("did not stop cleanly; its data is that of 20" in node.log() for node in cluster.nodes.values())
 
 
 def a_power_loss_is_a_rollback_that_may_empty_the_slots(cluster: Cluster) -> None:

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/mutation.h"
 #include "log/aside.h"
 #include "log/files.h"
 #include "log/hang.h"
@@ -460,7 +461,7 @@ persistence_start(struct persistence *persistence, struct store *store, struct w
 	    set_damaged_aside(persistence, error) != STATUS_OK)
 		return error->status;
 	if (persistence->config.slots)
-		replay_grade(&persistence->startup, *persistence->config.written);
+		log_startup_grade(&persistence->startup, *persistence->config.written, MUTATION_NONE);
 	log_reader_close(reader);
 	log_files_on_sync(persistence->disk, wake_thread, persistence->mailbox);
 	io_now(&now);

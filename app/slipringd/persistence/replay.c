@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <time.h>
 
-#include "base/mutation.h"
 #include "log/replay.h"
 #include "proto/persistence.h"
 #include "serve/state.h"
@@ -66,15 +65,8 @@ report_result(const struct replay *replay, struct store *store)
 		log_warn("persistence: %llu items of the log did not fit into %.0f MB and were dropped; a higher "
 		    "`memory` keeps more", (unsigned long long)(stats.evictions + stats.refused_memory),
 		    (double)stats.budget_bytes / 1e6);
-	if (!replay->log.startup->slots && !(replay->log.startup->reader.manifest.flags & LOG_STOPPED))
+	if (!(replay->log.startup->reader.manifest.flags & LOG_STOPPED))
 		warn_of_crash(&replay->log.startup->reader);
-}
-
-void
-replay_grade(struct log_startup *startup, uint64_t written)
-{
-	if (!log_startup_grade(startup, written, MUTATION_NONE) && startup->reader.manifest.first.segment != 0)
-		warn_of_crash(&startup->reader);
 }
 
 void

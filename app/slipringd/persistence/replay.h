@@ -14,7 +14,5 @@ enum status replay_log(struct log_startup *startup, struct store *store, struct 
     struct error *error) MUST_USE ON_MAIN;
 /* Appends to the error of a damaged log what the operator can do. */
 void replay_advise(const struct log_reader *reader, struct error *error);
-/* In a cluster, after replay_log(): log_startup_grade(), with a warning if writes may be missing. */
-void replay_grade(struct log_startup *startup, uint64_t written);
 
 #endif
