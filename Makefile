@@ -13,7 +13,11 @@ Q := $(if $(V),,@)
 say = $(if $(V),,$(info $()  $(1)	$(2)))
 folder = $(if $(MADE_$(@D)),,$(eval MADE_$(@D) := yes)$(shell mkdir -p $(@D)))
 
-VERSION := 0.1.0
+VERSION := $(shell sed -n 's/^.define SLIPRING_VERSION "\(.*\)"/\1/p' lib/base/release.h)
+# A copy of the sources has no .git, but may lie below another checkout. Whoever builds one passes COMMIT.
+ifeq ($(origin COMMIT),undefined)
+  COMMIT := $(if $(wildcard .git),$(shell git describe --always --abbrev=8 --dirty=-modified --exclude='*' 2>/dev/null))
+endif
 ROOT := $(filter 0,$(shell id -u))
 ifeq ($(MAKELEVEL)$(findstring -j,$(MAKEFLAGS)),0)
   MAKEFLAGS += -j$(shell nproc)
@@ -72,7 +76,7 @@ PIC := $(if $(filter release profile train,$(FLAVOUR)),,-fPIC)
 DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
 # A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
 CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
-  -fno-strict-aliasing -D_GNU_SOURCE -DSLIPRING_VERSION='"$(VERSION)"' -Ilib $(EXTRA_CFLAGS)
+  -fno-strict-aliasing -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
 LDFLAGS := $(SAN) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
 LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-Wno-stringop-overflow) # each file was warned of by itself
 

@@ -69,6 +69,14 @@ $(BUILD)/gen/page_files.o: scripts/embed-page app/slipringd/api/page.h app/slipr
 	$(Q)scripts/embed-page $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS) -Iapp -c $(@:.o=.c) -o $@
 $(LIBPLAIN) $(BUILD)/slipringd: $(BUILD)/gen/page_files.o
 
+# The file changes only with the commit.
+COMMIT_SOURCE := const char build_commit[] = "$(or $(COMMIT),unknown)";
+$(BUILD)/gen/commit.c: FORCE
+	$(folder)
+	$(Q)echo '$(COMMIT_SOURCE)' | cmp -s - $@ || echo '$(COMMIT_SOURCE)' >$@
+$(BUILD)/gen/commit.o: $(BUILD)/gen/commit.c
+	$(Q)$(CC) $(CFLAGS) -fno-lto -c $< -o $@
+
 # What compares and wipes secrets is compiled by itself: nothing is to be known of its callers.
 CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 
@@ -198,8 +206,8 @@ $(BENCHES): $(BUILD)/bench/%: $(BUILD)/obj/bench/%.o $(LIBCLIENT) $(LIBCORE) $(L
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS_WHOLE) -o $@ $(filter-out %.a,$^) $(LIBIO) $(LIBCLIENT) $(LIBCORE) $(LIBLEAF) $(LIBCORE) $(LEAF_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 
-DAEMON_PARTS := $(call obj,$(call in,app/slipringd)) $(LIBCONTROL) $(LIBCORE) $(LIBLEAF) $(LIBIO) $(LIBSOCK) \
-  $(LIBTLS) $(LIBMACHINE)
+DAEMON_PARTS := $(call obj,$(call in,app/slipringd)) $(BUILD)/gen/commit.o $(LIBCONTROL) $(LIBCORE) $(LIBLEAF) \
+  $(LIBIO) $(LIBSOCK) $(LIBTLS) $(LIBMACHINE)
 DAEMON_LIBS = $(LIBCONTROL) $(LIBIO) $(LIBSOCK) $(LIBTLS) $(LIBMACHINE) $(LIBCORE) $(LIBLEAF) $(LIBCORE) \
   $(LEAF_LIBS) -lyaml $(CONTROL_LIBS) $(CORE_LIBS) $(DPDK_LIBS)
 $(BUILD)/slipringd: $(DAEMON_PARTS)
@@ -217,7 +225,7 @@ $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_file
 	$(Q)$(CC) $(LDFLAGS) $(FAILING_CARD_WRAPS:%=-Wl,--wrap=rte_eth_%) -o $@ $(filter-out %.a,$^) $(DAEMON_LIBS)
 
 # The core is for rehearsals, which simulate a cluster.
-$(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
+$(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lzstd -ljansson $(CORE_LIBS)

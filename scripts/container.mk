@@ -8,7 +8,7 @@ IMAGE_FORMAT = $(if $(filter docker,$(notdir $(ENGINE))),,--format docker)
 image: ## the container image, by docker, podman or buildah (ENGINE); BASE=a Debian 12 image, IMAGE=its name
 	$(if $(ENGINE),,$(error make image needs docker, podman or buildah, and none of them is installed))
 	$(ENGINE) build $(IMAGE_FORMAT) -f scripts/container/Dockerfile -t $(IMAGE):$(VERSION) -t $(IMAGE):latest \
-	  $(if $(BASE),--build-arg BASE=$(BASE)) $(IMAGE_FLAGS) .
+	  --build-arg COMMIT=$(COMMIT) $(if $(BASE),--build-arg BASE=$(BASE)) $(IMAGE_FLAGS) .
 
 containers: ## build the image, run Compose file and chart from it, validate both; result kept (root)
 	@scripts/deps containers

@@ -89,7 +89,7 @@ $(BUILD)/launcher: app/launcher/main.c $(BUILD)/prefix
 
 deb: ## Debian packages of node, library and Python package, in build/deb
 	@scripts/deps deb
-	@scripts/build-deb $(VERSION)
+	@COMMIT=$(COMMIT) scripts/build-deb $(VERSION)
 
 FORCE:
 .PHONY: FORCE

@@ -176,8 +176,11 @@ print_status(const json_t *status)
 	json_t *peers = json_object_get(status, "peers"), *peer, *warning;
 	size_t index;
 
-	printf("node               %s\nnodes              %lld\nepoch              %lld\nreplication factor %lld\n"
-	    "ring size          %lld\nread repair        %s\n", text_of(status, "node_id"), number_of(status, "node_count"),
+	printf("node               %s\n", text_of(status, "node_id"));
+	if (json_object_get(status, "version")) /* releases 0.1 do not report it */
+		printf("version            %s (%s)\n", text_of(status, "version"), text_of(status, "commit"));
+	printf("nodes              %lld\nepoch              %lld\nreplication factor %lld\n"
+	    "ring size          %lld\nread repair        %s\n", number_of(status, "node_count"),
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
 	print_feature_level(status);

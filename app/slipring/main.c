@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/release.h"
 #include "control.h"
 #include "target.h"
 
@@ -100,7 +101,7 @@ main(int argc, char **argv)
 	if (at < 0)
 		return EXIT_USAGE;
 	if (cli.version) {
-		printf("slipring %s\n", SLIPRING_VERSION);
+		printf("slipring %s (%s)\n", SLIPRING_VERSION, build_commit);
 		return EXIT_OK;
 	}
 	if (at == argc) {

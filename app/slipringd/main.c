@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/release.h"
 #include "control/openapi.h"
 #include "io/io.h"
 #include "slipringd/api/api.h"
@@ -108,7 +109,7 @@ start(struct daemon *d, struct error *error)
 	    d->config.log_file, error) != STATUS_OK)
 		return error->status;
 	foreign_log_route();
-	log_info("slipringd %s starting%s%s%s%s", SLIPRING_VERSION,
+	log_info("slipringd %s (%s) starting%s%s%s%s", SLIPRING_VERSION, build_commit,
 	    config_has_card(&d->config) ? ", profile " : " on the kernel's sockets", d->profile.name,
 	    *d->config.file ? ", configuration " : "", d->config.file);
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
@@ -126,7 +127,8 @@ start(struct daemon *d, struct error *error)
 	d->reload.read_stamp = node_config(d->node)->tls.stamp;
 	reload_init(&d->reload, &d->config, d->node, d->security);
 	d->api_reload = (struct api_reload){ run_reload, show_config, &d->reload };
-	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload };
+	const struct api_config api = { &d->config, d->node, &d->condition, d->security, &d->api_reload,
+		build_commit };
 	if (launch(d, &api, error) != STATUS_OK)
 		return error->status;
 	d->telemetry = api_telemetry_start(&api);
@@ -366,7 +368,7 @@ informed(enum config_action action)
 	if (action == CONFIG_HELP)
 		config_print_help(stdout);
 	else if (action == CONFIG_VERSION)
-		printf("slipringd %s\n", SLIPRING_VERSION);
+		printf("slipringd %s (%s)\n", SLIPRING_VERSION, build_commit);
 	else if (action == CONFIG_MANUAL)
 		config_print_manual(stdout);
 	else if (action == CONFIG_HTTP)

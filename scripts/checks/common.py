@@ -37,7 +37,7 @@ def run(*command, **how):
 def compiler_flags():
     """For gcc and clang: what every source and header compiles with."""
     dpdk = run("pkg-config", "--cflags", "libdpdk").stdout.split()
-    return ["-std=gnu11", "-D_GNU_SOURCE", "-DSLIPRING_VERSION=\"\"", "-march=x86-64-v3", "-Wall", "-Wextra",
+    return ["-std=gnu11", "-D_GNU_SOURCE", "-march=x86-64-v3", "-Wall", "-Wextra",
             *(f for f in dpdk if not f.startswith("-march")), "-Ilib", "-Iapp", "-I."]
 
 

@@ -15,7 +15,9 @@ COPY tests/support tests/support
 COPY app app
 # An image moves between machines, so the default needs no AVX2.
 ARG MARCH=x86-64-v2
-RUN make all MARCH=${MARCH} && strip --strip-debug build/release/slipringd build/release/slipring
+# For --version. The context has no .git.
+ARG COMMIT
+RUN make all MARCH=${MARCH} COMMIT=${COMMIT} && strip --strip-debug build/release/slipringd build/release/slipring
 
 # `--build-context programs=FOLDER` replaces this stage with programs that are already built.
 FROM scratch AS programs

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/release.h"
 #include "proto/request.h"
 #include "serve/serve.h"
 #include "store/reclaim.h"

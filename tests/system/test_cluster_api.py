@@ -16,7 +16,7 @@ from rack import wait_for
 NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
           "read_repair_enabled", "copies", "persistence", "warnings", "progress", "feature_level", "node_feature_level",
-          "min_feature_level", "databases"}
+          "min_feature_level", "databases", "version", "commit"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation", "feature_level"}
 
 
@@ -387,6 +387,7 @@ def test_the_telemetry_socket_goes_with_its_node(start, netns, tmp_path):  # noq
 def test_a_node_by_itself_is_a_cluster_of_one(lab):
     status = get(lab, "n1", "/cluster/status")
     assert status.pop("copies")["state"] == "none" and status.pop("persistence")["mode"] == "off"
+    assert status.pop("version") and status.pop("commit")
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
                       "feature_level": 8, "node_feature_level": 8, "min_feature_level": 0, "databases": 16}

@@ -30,6 +30,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/release.h"
 #include "proto/native/native.h"
 #include "pubsub/keyspace.h"
 #include "seal/seal.h"

@@ -555,7 +555,8 @@ start(void **state)
 	}
 	if (api_security(&config, &security, &error) != STATUS_OK)
 		return -1;
-	api = api_start(&(struct api_config){ &config, NULL, &condition, security, &reload_of_rig }, &error);
+	api = api_start(&(struct api_config){ &config, NULL, &condition, security, &reload_of_rig, "0123abcd" },
+	    &error);
 	return api ? 0 : -1;
 }
 

@@ -200,7 +200,7 @@ a_socket_in_use_is_not_taken(void **state)
 	struct error error;
 
 	(void)state;
-	assert_null(api_start(&(struct api_config){ &config, NULL, &condition, NULL, NULL }, &error));
+	assert_null(api_start(&(struct api_config){ &config, NULL, &condition, NULL, NULL, "" }, &error));
 	assert_non_null(strstr(error.text, "another process listens on"));
 	assert_int_equal(ask("GET", "/healthz", "", NULL), 200); /* the first still answers */
 }

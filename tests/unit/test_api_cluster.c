@@ -6,6 +6,7 @@
 
 #include "api_cluster_rig.h"
 #include "app/slipringd/api/events.h"
+#include "base/release.h"
 #include "proto/level.h"
 #include "ring/in_sync.h"
 
@@ -20,7 +21,8 @@ the_status_is_what_people_expect(void **state)
 	assert_int_equal(json_object_del(body, "copies"), 0); /* below */
 	assert_int_equal(json_object_del(body, "persistence"), 0);
 	expect_json(body,
-	    "{\"node_id\": \"n1\", \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
+	    "{\"node_id\": \"n1\", \"version\": \"" SLIPRING_VERSION "\", \"commit\": \"0123abcd\","
+	    " \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
 	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"progress\": [],"
 	    " \"feature_level\": 0, \"node_feature_level\": 8, \"min_feature_level\": 0,"
 	    " \"databases\": 1, \"peers\": ["

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "base/bytes.h"
+#include "base/release.h"
 #include "proto/native/native.h"
 #include "tests/unit/loopback.h"
 #include "wire/checksum.h"
@@ -264,7 +265,7 @@ help_explains_every_command(void **state)
 
 	(void)state;
 	assert_int_equal(shell("slipring --version"), 0);
-	assert_string_equal(output, "slipring " SLIPRING_VERSION "\n");
+	assert_ptr_equal(strstr(output, "slipring " SLIPRING_VERSION " ("), output);
 	assert_int_equal(shell("slipring --help"), 0);
 	assert_non_null(strstr(output, "default $SLIPRING_HOST, 127.0.0.1, or n1 in the lab"));
 	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {

@@ -58,12 +58,31 @@ an_invalid_file_is_reported(void **state)
 	assert_int_equal(clock_file_write("/nowhere/n1.clock", 1, 1, &error), STATUS_IO);
 }
 
+/* The machine that wrote them has restarted since, so the clock continues only if the date is before theirs. */
+static void
+what_releases_wrote_is_read(void **state)
+{
+	static const struct { const char *path; uint64_t written_ms; } files[] = {
+		{ "tests/released/6916fa9/n1.clock", 1798265707091 },
+		{ "tests/released/72ea2e8/n1.clock", 1798432376087 },
+	};
+	uint64_t ms;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+		assert_int_equal(access(files[i].path, F_OK), 0);
+		assert_int_equal(clock_file_read(files[i].path, &ms, &error), STATUS_OK);
+		assert_true(ms == 0 || ms == files[i].written_ms + 3600000);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_clock_continues_until_the_machine_restarts),
 		cmocka_unit_test(an_invalid_file_is_reported),
+		cmocka_unit_test(what_releases_wrote_is_read),
 	};
 
 	return cmocka_run_group_tests_name("clock file", tests, scratch_begin, scratch_end);

@@ -6,6 +6,7 @@
 #include <math.h>
 
 #include "api_rig.h"
+#include "base/release.h"
 #include "control/base64.h"
 
 /* --- who may -------------------------------------------------------------------------- */

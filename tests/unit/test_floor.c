@@ -68,6 +68,8 @@ what_releases_wrote_is_read(void **state)
 {
 	static const struct { const char *path; uint64_t epoch; } files[] = {
 		{ "tests/released/0d21145/n1.epoch", 1 },
+		{ "tests/released/6916fa9/n1.epoch", 3 },
+		{ "tests/released/72ea2e8/n1.epoch", 2 },
 	};
 	uint64_t epoch;
 

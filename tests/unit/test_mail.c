@@ -2,6 +2,7 @@
  * Unit tests of what travels between workers: a memcached datagram whose writes belong
  * to three workers, mails, statistics of all.
  */
+#include "base/release.h"
 #include "serve/mails.h"
 #define RIG_MEMORY (64ull << 20)
 #include "tests/unit/serve_rig.h"

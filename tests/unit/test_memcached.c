@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/mail.h"
 #include "base/prng.h"
+#include "base/release.h"
 #include "proto/memcached/memcached.h"
 #include "proto/memcached/parser.h"
 #include "proto/memcached/stream.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/release.h"
 #include "control/http.h"
 #include "control/listen.h"
 #include "control/openapi.h"

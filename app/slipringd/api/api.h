@@ -29,6 +29,7 @@ struct api_config {
 	const struct condition *condition; /* of the workers */
 	struct security *security;       /* api_security's; NULL without control.listen */
 	const struct api_reload *reload; /* NULL: `config` is always in force */
+	const char *commit;              /* build_commit, which tests do not link */
 };
 
 struct api;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/release.h"
 #include "slipringd/api/cluster.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/process.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/release.h"
 #include "control/exposition.h"
 #include "proto/operation.h"
 #include "proto/relay.h"

@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/release.h"
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose_addresses.h"

@@ -12,6 +12,7 @@
 #include <sys/signalfd.h>
 
 #include "base/endpoint.h"
+#include "base/release.h"
 #include "seal/aead.h"
 #include "seal/seal.h"
 #include "slipringd/config/compose_cluster.h"
@@ -335,8 +336,8 @@ witness_run(const struct config *config, struct reload *reload, enum witness_end
 	static struct witness w; /* too large for a stack */
 	char address[PEER_TEXT_SIZE];
 
-	log_info("slipringd %s starting as a witness%s%s", SLIPRING_VERSION, *config->file ? ", configuration " : "",
-	    config->file);
+	log_info("slipringd %s (%s) starting as a witness%s%s", SLIPRING_VERSION, build_commit,
+	    *config->file ? ", configuration " : "", config->file);
 	if (start_witness(&w, config, error) != STATUS_OK)
 		return error->status; /* the process exits, which frees everything */
 	w.reload = reload;

@@ -1,4 +1,5 @@
 #include "base/bytes.h"
+#include "base/release.h"
 #include "proto/memcached/binary.h"
 #include "proto/memcached/stream.h"
 

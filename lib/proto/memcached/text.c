@@ -1,6 +1,7 @@
 #include "proto/memcached/text.h"
 
 #include "base/check.h"
+#include "base/release.h"
 #include "proto/request.h"
 
 struct view

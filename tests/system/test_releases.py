@@ -1,0 +1,73 @@
+"""The version that the programs report, and the files of a single node that earlier releases wrote."""
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import local
+from rack import ROOT
+from test_collections import run
+from test_persistence import start, stop
+
+SAMPLES = Path(ROOT, "tests/released/72ea2e8")
+
+
+@pytest.fixture
+def machine():
+    with local.machine() as made:
+        yield made
+
+
+def version_of(program):
+    said = subprocess.run([f"{local.BUILD}/{program}", "--version"], text=True, capture_output=True, check=True).stdout
+    return re.fullmatch(rf"{program} (\d+\.\d+\.\d+) \(([0-9a-f]{{8,}}(?:-modified)?|unknown)\)\n", said).groups()
+
+
+def test_the_version_and_the_commit_are_shown(machine):
+    version, commit = version_of("slipringd")
+    node, _ = start(machine, "off")
+    assert f"slipringd {version} ({commit}) starting" in node.log()
+    assert f"\nversion            {version} ({commit})\n" in machine.cli("status").stdout
+    status = json.loads(machine.cli("status", "--json").stdout)
+    assert (status["version"], status["commit"]) == (version, commit)
+    if Path(ROOT, ".git").exists() and commit != "unknown":
+        subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit.removesuffix("-modified")], check=True)
+
+
+def test_all_parts_have_the_same_version():
+    version = version_of("slipring")[0]
+    major, minor, _ = version.split(".")
+    for path, text in {"lib/client/slipring.h": f"_MAJOR {major}\n#define SLIPRING_VERSION_MINOR {minor}\n",
+                       "lib/client/python/slipring/_library.py": f"VERSION_MINOR = {major}, {minor}\n",
+                       "scripts/container/chart/Chart.yaml": f"\nversion: {version}\nappVersion: {version}\n"}.items():
+        assert text in Path(ROOT, path).read_text(), path
+
+
+def check_sample_keys(machine, client):
+    assert client.mget("deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
+    assert client.dbsize() == 308
+
+    def items(text):
+        return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
+                for line in map(json.loads, text.splitlines())}
+    written = items((SAMPLES / "export.jsonl").read_text())
+    keys = Path(machine.dir, "keys")
+    keys.write_text("".join(f"{key}\n" for key in written))
+    assert items(machine.cli("export", keys).stdout) == written
+
+
+def test_a_single_node_of_release_72ea2e8_opens_whole(machine):
+    shutil.copytree(SAMPLES / "single", machine.dir, dirs_exist_ok=True)
+    for _ in range(2):
+        node, client = start(machine, "batch")
+        check_sample_keys(machine, client)
+        stop(node)
+
+
+def test_a_backup_of_release_72ea2e8_is_restored_whole(machine):
+    _, client = start(machine, "off")
+    run(machine, "restore", shutil.copy(SAMPLES / "cache.backup", machine.dir))
+    check_sample_keys(machine, client)
