@@ -2,7 +2,7 @@
  * tcp.h - TCP-lite: passive opens only, one instance a worker.
  *
  * Purpose: segments, time and the application's calls come in; segments and events come out.
- *   doc/TCP.md has the requirements of RFC 9293 by name, where each is kept, and where we deviate.
+ *   tests/conversations/tcp/README.md has the requirements of RFC 9293, where each is kept, and where we deviate.
  * How: a connection belongs to one lcore. In-order payload is offered where it stands in the frame; what the
  *   application leaves unread is kept. Replies are queued (base/outq.h) and cut into segments at
  *   the end of the round, so that one segment carries the acknowledgement and every reply of a burst.

@@ -121,7 +121,7 @@ def test_docs(tree, text, expected):
 
 def test_requirements(tree):
     """The tree's own page and conversations pass; each change of one is found."""
-    page, window = "doc/TCP.md", "tests/conversations/tcp/window.txt"
+    page, window = "tests/conversations/tcp/README.md", "tests/conversations/tcp/window.txt"
     paths = [page] + glob.glob("tests/conversations/tcp/*.txt", root_dir=ROOT)
     files = {path: pathlib.Path(ROOT, path).read_text() for path in paths}
     assert check("requirements", tree(files=files)) == (0, "")
