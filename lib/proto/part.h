@@ -13,7 +13,7 @@
 
 #include "proto/request.h"
 
-/* In the `handle` of a delegated request. Earlier releases ignore both. */
+/* In the `handle` of a delegated request. */
 enum {
 	PARTS_ALLOWED = 1 << 17,
 	PARTS_OF_ONE_COMMAND = 1 << 18, /* the text is one command, so a range can be the end of the reply */

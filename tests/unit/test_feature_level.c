@@ -84,10 +84,10 @@ the_level_follows_the_disk(void **state)
 		assert_int_equal(out.at - bytes, peer_record_len(&record));
 		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_LATEST);
 		assert_int_equal(read.lease_us, 100000);
-		store_le16(bytes, load_le16(bytes) - 4); /* what older releases read */
+		store_le16(bytes, load_le16(bytes) - 4); /* a level without its lease time */
 		in = reader_of(bytes, sizeof bytes);
-		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_STEPS && read.lease_us == 0);
-		store_le16(bytes, load_le16(bytes) - 1);
+		assert_false(peer_record_parse(&in, &read));
+		store_le16(bytes, load_le16(bytes) - 1); /* as release 72ea2e8 passes it on */
 		in = reader_of(bytes, sizeof bytes);
 		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_NONE);
 		assert_int_equal(read.disk, record.disk);

@@ -233,14 +233,12 @@ record_body(struct reader *in, struct peer_record *record)
 	has_disk = record->clients.known && reader_left(in) >= 8;
 	record->disk = has_disk ? reader_le64(in) : 0;
 	record->feature_level = has_disk && reader_left(in) ? reader_u8(in) : FEATURE_NONE;
-	if (record->feature_level >= FEATURE_LEASE_TIMES && reader_left(in) < 4)
-		record->feature_level = FEATURE_STEPS; /* a node of that level has passed it on without its end */
 	record->lease_us = record->feature_level >= FEATURE_LEASE_TIMES ? reader_le32(in) : 0;
 	if (record->feature_level >= FEATURE_LEASE_TIMES && reader_left(in) >= 4) {
 		record->clients.resp_tls_port = reader_le16(in);
 		record->clients.resp_tls_cluster_port = reader_le16(in);
 	}
-	return memchr(record->id, 0, id.len) == NULL;
+	return !in->failed && memchr(record->id, 0, id.len) == NULL;
 }
 
 bool

@@ -9,7 +9,7 @@
  *                 (0: missing), u32 length, the key with its prefix
  *   length        how many keys the commands name
  *   client_flags  the RESP version of the replies
- *   delta         1: the response may carry messages (pubsub.h). Earlier releases send 0
+ *   delta         1: the response may carry messages (pubsub.h)
  *   handle        the sender's struct database_rules: `alias` in 16 bits, then `are_withheld`; the rest: proto/part.h
  *   version       of a blocking pop that may wait: enum waiter_try (blocking.h); else 0
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
