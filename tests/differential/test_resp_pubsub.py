@@ -127,7 +127,10 @@ def random_command(source, in_cluster):
 
 def test_random_commands(clients, request):
     source, pushes = source_of(request), 0
-    for _ in range(5 * request.config.getoption("--conversations")):
+    least = 5 * request.config.getoption("--conversations")
+    for count in range(least + 2000):
+        if count >= least and pushes > 0:  # a short run may not have come to a push yet
+            break
         index = source.randrange(len(clients.ends))
         if source.random() < 0.1:
             theirs, ours = clients.send(index, ["HELLO", source.choice((2, 3, 3))])
