@@ -236,7 +236,7 @@ with *-*.
 	Explains the command.
 
 *-V*, *--version*
-	Before a command: prints the version.
+	Before a command: prints the version and the commit.
 
 ## Every command that talks to a node
 

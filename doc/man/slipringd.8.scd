@@ -86,7 +86,7 @@ refuses clients until then. Without it a node starts empty.
 	List all keys.
 
 *--version*
-	Print the version.
+	Print the version and the commit.
 
 # WITNESS
 
