@@ -31,7 +31,9 @@ eligible_keeps_in_doubt(const struct replication *repl, const struct change *cha
 {
 	if (!repl->any_frozen || MUTATED(&repl->config, FROZEN_TAIL_FORGOTTEN))
 		return false;
-	return change_is_flush(change->kind) ? slot_set_any(&repl->eligible) : slot_set_has(&repl->frozen, change->slot);
+	if (change_is_flush(change->kind))
+		return slot_set_any(&repl->eligible);
+	return slot_set_has(&repl->frozen, change->slot);
 }
 
 bool
