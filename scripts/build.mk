@@ -183,6 +183,7 @@ $(BUILD)/tests/dpdk/test_workers $(BUILD)/tests/dpdk/test_tails: CORE_LIBS += -l
 $(BUILD)/tests/dpdk/test_workers: $(POLL_LOOP)
 $(BUILD)/tests/dpdk/test_tails: $(POLL_LOOP) $(call obj,tests/tcp/segment.c)
 $(BUILD)/tests/dpdk/test_peer_io: $(call obj,app/slipringd/core/peer_io.c)
+$(BUILD)/tests/dpdk/test_interfaces: LDFLAGS += -Wl,--wrap=netdev_is_nic
 $(BUILD)/tests/dpdk/test_shared_port: LDFLAGS += -Wl,--wrap=rte_eth_stats_get
 
 $(DPDK_TESTS): $(BUILD)/tests/dpdk/%: $(BUILD)/obj/tests/dpdk/%.o $(LIBCORE) $(LIBLEAF) $(LIBIO)

@@ -48,13 +48,14 @@ health_subscribe(const struct port *port, struct error *error)
 
 /*
  * When ENA's driver meets a bad descriptor in a burst, it marks the card for a reset. Its watchdog then returns early
- * for good, without raising the event (ena_timer_wd_callback in DPDK 22.11). Only these counters show it.
+ * for good, without raising the event (ena_timer_wd_callback). Only these counters show it. DPDK 22.11 lacks
+ * bad_desc and unknown_error.
  */
 void
 health_find_counters(struct port *port, uint32_t queues)
 {
 	static const char *const names[PORT_FATAL_PER_QUEUE][2] = { { "rx", "bad_desc_num" }, { "rx", "bad_req_id" },
-		{ "tx", "bad_req_id" }, { "tx", "prepare_ctx_err" } };
+		{ "rx", "bad_desc" }, { "rx", "unknown_error" }, { "tx", "bad_req_id" }, { "tx", "prepare_ctx_err" } };
 	char name[RTE_ETH_XSTATS_NAME_SIZE];
 	struct rte_eth_dev_info info;
 

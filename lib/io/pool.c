@@ -21,6 +21,7 @@ enum {
 	OUTSIDE_RINGS = 2048,
 };
 
+_Static_assert(PAGE + LINE < 2 * PAGED, "a piece of the paged pool has room for one buffer only");
 _Static_assert(SPARE_MAX + POOL_CACHED + TX_BACKLOG_MAX + 8 * BURST_MAX <= OUTSIDE_RINGS, "what a worker may hold");
 
 static const struct {
@@ -66,7 +67,17 @@ free_pages(struct rte_mempool_memhdr *piece, void *zone)
 	rte_memzone_free(zone);
 }
 
-/* Each buffer is a piece of memory of its own to the pool; the first one takes all along when it goes. A page more: pool_shared_count(). */
+static size_t
+paged_offset(uint32_t buffer)
+{
+	return (size_t)buffer * PAGE + buffer % PLACES * LINE;
+}
+
+/*
+ * DPDK puts a buffer at the start of each piece of memory, so each buffer is a piece of its own. A piece ends where the
+ * next one begins, because the AF_XDP driver of DPDK 24.11 refuses a pool with gaps. The first piece frees the zone,
+ * which has a page more for the end of the last piece and for pool_shared_count().
+ */
 static int
 populate_pages(struct rte_mempool *pool)
 {
@@ -74,8 +85,8 @@ populate_pages(struct rte_mempool *pool)
 	int rc = zone ? 1 : -ENOMEM;
 
 	for (uint32_t i = 0; i < pool->size && rc == 1; i++)
-		rc = rte_mempool_populate_iova(pool, (char *)zone->addr + (size_t)i * PAGE + i % PLACES * LINE, RTE_BAD_IOVA, PAGED,
-		    i ? NULL : free_pages, i ? NULL : (void *)(uintptr_t)zone);
+		rc = rte_mempool_populate_iova(pool, (char *)zone->addr + paged_offset(i), RTE_BAD_IOVA,
+		    paged_offset(i + 1) - paged_offset(i), i ? NULL : free_pages, i ? NULL : (void *)(uintptr_t)zone);
 	return rc;
 }
 
@@ -110,7 +121,7 @@ populate(struct rte_mempool *pool, enum pool_layout layout)
 	}
 	if (error < 0)
 		return error;
-	/* AF_XDP's driver shares the first piece of memory only. */
+	/* The AF_XDP driver of DPDK 22.11 shares the first piece of memory only. */
 	if (layout == POOL_DENSE && pool->nb_mem_chunks != 1)
 		return -ENOMEM;
 	rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);

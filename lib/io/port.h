@@ -14,7 +14,7 @@
 #include "io/tx_backlog.h"
 
 enum {
-	PORT_FATAL_PER_QUEUE = 4,
+	PORT_FATAL_PER_QUEUE = 6,
 	PORT_TX_RETRIES = 64, /* rte_eth_tx_burst calls without progress before a frame is dropped */
 };
 

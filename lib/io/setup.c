@@ -190,11 +190,11 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s queue %u: its driver refused %u receive "
 		    "and %u transmit descriptors (%s); see DPDK's message above", port->interface, port->queue,
 		    profile->rx_descriptors, profile->tx_descriptors, rte_strerror(-rc));
+	/* Another process is not a likely cause: the daemon has locked the interface and looked for XDP programs. */
 	return error_set(error, STATUS_UNAVAILABLE,
-	    "interface %s queue %u: %s could not set up its queues (%s); is another process "
-	    "attached to it? (ip link show %s; ip link set %s xdp off)",
-	    port->interface, port->queue, port->driver, rte_strerror(-rc),
-	    port->interface, port->interface);
+	    "interface %s queue %u: %s could not set up its queues (%s); DPDK's message above names the step that "
+	    "failed. Without the card, the node can serve on the kernel's sockets (doc/SOCKETS.md)",
+	    port->interface, port->queue, port->driver, rte_strerror(-rc));
 }
 
 /*

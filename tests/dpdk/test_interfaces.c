@@ -1,7 +1,11 @@
 /*
  * Ports on kernel interfaces: the interface is configured as the node needs, a failed start names the remedy, and the
- * interface is restored on exit. Each case runs in its own process and network namespace. Needs root.
+ * interface is restored on exit. AF_XDP carries frames in every buffer of both its pools. Each case runs in its own
+ * process and network namespace. Needs root.
  */
+#include <arpa/inet.h>
+#include <linux/if_ether.h>
+#include <linux/if_packet.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,9 +19,11 @@
 #include <unistd.h>
 
 #include <cmocka.h>
+#include <rte_ethdev.h>
 
 #include "base/check.h"
 #include "io/netdev.h"
+#include "io/pool.h"
 #include "io/port.h"
 
 static const struct io_profile af_xdp = { .name = "af_xdp", .driver = "net_af_xdp",
@@ -163,6 +169,88 @@ odd_descriptors_are_named(void)
 	return check_start_fails(&odd, "rx_descriptors: 3000");
 }
 
+/* With this set, the veth passes for a card, and gets a card's pool. */
+static bool is_card;
+
+bool
+__wrap_netdev_is_nic(const char *name)
+{
+	(void)name;
+	return is_card;
+}
+
+enum { TEST_ETHERTYPE = 0x88b5 }; /* reserved for experiments */
+
+static int
+peer_socket(void)
+{
+	struct sockaddr_ll address = { .sll_family = AF_PACKET, .sll_protocol = htons(TEST_ETHERTYPE),
+		.sll_ifindex = (int)if_nametoindex("peer") };
+	struct timeval patience = { .tv_sec = 10 };
+	int fd = socket(AF_PACKET, SOCK_RAW, 0);
+
+	CHECK(fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0);
+	CHECK(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) == 0);
+	return fd;
+}
+
+/* Sends a full frame to the port and back. Returns whether its buffer carried a frame for the first time. */
+static bool
+echo_frame(const struct port *port, int peer, uint32_t number)
+{
+	uint8_t sent[ETH_FRAME_LEN], back[ETH_FRAME_LEN + 1];
+	struct rte_mbuf *mbuf;
+	bool first;
+
+	memset(sent, (int)number, sizeof sent);
+	memcpy(sent, foreign_mac, ETH_ALEN);
+	((struct ethhdr *)sent)->h_proto = htons(TEST_ETHERTYPE);
+	CHECK(send(peer, sent, sizeof sent, 0) == sizeof sent);
+	while (rte_eth_rx_burst(port->id, port->queue, &mbuf, 1) == 0) /* the alarm ends the wait for a lost frame */
+		sched_yield();
+	CHECK(mbuf->data_len == sizeof sent);
+	first = mbuf->dynfield1[0]++ == 0;
+	CHECK(rte_eth_tx_burst(port->id, port->queue, &mbuf, 1) == 1);
+	CHECK(recv(peer, back, sizeof back, 0) == sizeof sent && memcmp(back, sent, sizeof sent) == 0);
+	return first;
+}
+
+static int
+every_buffer_carries_frames(void)
+{
+	struct error error = { 0 };
+	struct port_info info;
+	struct port *port;
+	uint32_t unused;
+	int peer;
+
+	run("echo 1 >/proc/sys/net/ipv6/conf/peer/disable_ipv6"); /* the kernel then sends no frames of its own */
+	port = open_port(&af_xdp, &error);
+	if (!port) {
+		printf("%s\n", error.text);
+		return 1;
+	}
+	CHECK(link_becomes(port, true, &info));
+	CHECK((port->pool->nb_mem_chunks > 1) == is_card);
+	/* Without its cache the pool hands out all buffers in turn. */
+	rte_mempool_cache_flush(NULL, port->pool);
+	port->pool->cache_size = 0;
+	peer = peer_socket();
+	unused = port->pool->size;
+	for (uint32_t i = 0; unused > 0 && i < 4 * port->pool->size; i++)
+		unused -= echo_frame(port, peer, i);
+	port_close(port);
+	io_stop();
+	return unused > 0;
+}
+
+static int
+every_buffer_of_a_card_carries_frames(void)
+{
+	is_card = true;
+	return every_buffer_carries_frames();
+}
+
 /*
  * DPDK 22.11's AF_XDP driver leaks the 80 bytes of libxdp's UMEM handle: eth_dev_close decrements its reference count
  * once too often.
@@ -216,12 +304,28 @@ a_refused_start_names_the_setting(void **state)
 	in_a_namespace(odd_descriptors_are_named);
 }
 
+static void
+af_xdp_works_with_the_dense_pool(void **state)
+{
+	(void)state;
+	in_a_namespace(every_buffer_carries_frames);
+}
+
+static void
+af_xdp_works_with_the_paged_pool(void **state)
+{
+	(void)state;
+	in_a_namespace(every_buffer_of_a_card_carries_frames);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_interface_is_restored_on_exit),
 		cmocka_unit_test(a_refused_start_names_the_setting),
+		cmocka_unit_test(af_xdp_works_with_the_dense_pool),
+		cmocka_unit_test(af_xdp_works_with_the_paged_pool),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

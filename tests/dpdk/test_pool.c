@@ -95,6 +95,30 @@ a_card_behind_an_iommu_finds_each_buffer_in_one_page(void **state)
 }
 
 static void
+append_piece(struct rte_mempool *pool, void *end, struct rte_mempool_memhdr *piece, unsigned index)
+{
+	(void)pool;
+	if (index > 0)
+		assert_ptr_equal(piece->addr, *(char **)end);
+	*(char **)end = (char *)piece->addr + piece->len;
+}
+
+/* The AF_XDP driver of DPDK 24.11 shares the pool's pieces, and refuses gaps between them. */
+static void
+the_pieces_of_a_paged_pool_fill_its_zone_without_gaps(void **state)
+{
+	struct rte_mempool *pool = pool_create("pieces", POOL_PAGED, COUNT);
+	const struct rte_memzone *zone = rte_memzone_lookup("pieces");
+	char *end = NULL;
+
+	(void)state;
+	assert_true(pool && zone);
+	rte_mempool_mem_iter(pool, append_piece, &end);
+	assert_in_range(end - (char *)zone->addr, (size_t)COUNT * PAGE, zone->len);
+	rte_mempool_free(pool);
+}
+
+static void
 check_ready(enum pool_layout layout)
 {
 	struct rte_mempool *pool = pool_create("ready", layout, COUNT);
@@ -151,6 +175,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(buffers_stand_without_gaps),
 		cmocka_unit_test(a_card_behind_an_iommu_finds_each_buffer_in_one_page),
+		cmocka_unit_test(the_pieces_of_a_paged_pool_fill_its_zone_without_gaps),
 		cmocka_unit_test(af_xdp_on_a_virtual_interface_gets_no_more_buffers_than_it_can_use),
 		cmocka_unit_test(buffers_are_ready_for_frames),
 		cmocka_unit_test(a_card_keeps_its_buffers_within_pages),

@@ -2,9 +2,10 @@
  * failing_card.c - linked into a copy of slipringd, makes its first virtual device fail like a real NIC.
  *
  * Like ENA's driver, it starts a periodic DPDK timer with the device and raises events from that timer. CARD_FAULT
- * names a file that selects the event. The linker routes the daemon's calls to the __wrap_ functions
- * (scripts/build.mk).
+ * names a file that selects the event, or a counter to raise. With CARD_OF_22_11 the card has only the counters of that
+ * DPDK. The linker routes the daemon's calls to the __wrap_ functions (scripts/build.mk).
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,14 +16,19 @@
 
 #include "base/check.h"
 
-enum { FATAL_ID = 1000 };
+enum { FIRST_COUNTER_ID = 1000 };
+
+/* ENA's counters of a failure in DPDK 24.11. Those of 22.11 come first. */
+static const char *const counter_names[] = { "rx_q0_bad_desc_num", "rx_q0_bad_req_id", "tx_q0_bad_req_id",
+	"tx_q0_prepare_ctx_err", "rx_q0_bad_desc", "rx_q0_unknown_error" };
+enum { COUNTERS_OF_22_11 = 4 };
 
 /* DPDK's interface for drivers, whose header is not installed. The array begins with port 0. */
 extern char rte_eth_devices[];
 int rte_eth_dev_callback_process(void *device, enum rte_eth_event_type event, void *result);
 
 static struct rte_timer timer;
-static uint64_t bad_descriptors;
+static uint64_t counts[RTE_DIM(counter_names)];
 
 static void
 on_timer(struct rte_timer *expired, void *path)
@@ -41,7 +47,8 @@ on_timer(struct rte_timer *expired, void *path)
 	if (!file)
 		return;
 	if (fgets(fault, sizeof fault, file))
-		bad_descriptors += strcmp(fault, "bad-descriptor") == 0;
+		for (size_t i = 0; i < RTE_DIM(counts); i++)
+			counts[i] += strcmp(fault, counter_names[i]) == 0;
 	fclose(file);
 	for (size_t i = 0; i < RTE_DIM(events); i++)
 		if (strcmp(fault, events[i].name) == 0)
@@ -77,9 +84,15 @@ __wrap_rte_eth_dev_info_get(uint16_t id, struct rte_eth_dev_info *info)
 int
 __wrap_rte_eth_xstats_get_id_by_name(uint16_t id, const char *name, uint64_t *counter)
 {
+	size_t known = getenv("CARD_OF_22_11") ? COUNTERS_OF_22_11 : RTE_DIM(counter_names);
+
 	(void)id;
-	*counter = FATAL_ID + (strcmp(name, "tx_q0_bad_req_id") != 0);
-	return 0;
+	for (size_t i = 0; i < known; i++)
+		if (strcmp(name, counter_names[i]) == 0) {
+			*counter = FIRST_COUNTER_ID + i;
+			return 0;
+		}
+	return -EINVAL;
 }
 
 int
@@ -87,7 +100,7 @@ __wrap_rte_eth_xstats_get_by_id(uint16_t id, const uint64_t *counters, uint64_t 
 {
 	(void)id;
 	for (unsigned i = 0; i < count; i++)
-		values[i] = counters[i] == FATAL_ID ? bad_descriptors : 0;
+		values[i] = counts[counters[i] - FIRST_COUNTER_ID];
 	return (int)count;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

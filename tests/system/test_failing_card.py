@@ -19,7 +19,9 @@ def fault(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("event, reason", [
     ("reset", "the card needs a reset"),
-    ("bad-descriptor", "the card needs a reset after a bad descriptor"),
+    *((counter, "the card needs a reset after a bad descriptor") for counter in (
+        "rx_q0_bad_desc_num", "rx_q0_bad_req_id", "rx_q0_bad_desc", "rx_q0_unknown_error", "tx_q0_bad_req_id",
+        "tx_q0_prepare_ctx_err")),
     ("removed", "the card was removed"),
     ("not-recovered", "the driver could not recover the card from an error"),
 ])
@@ -35,6 +37,12 @@ def test_a_node_with_a_dead_card_ends_to_be_restarted(start, netns, fault, tmp_p
         assert f" ERROR n1 interface e0: {reason};" in log
         assert f"STATUS=interface e0: {reason}" in (manager.recv(1000).decode() for _ in range(10))
     assert xdp_of(netns) is None
+
+
+def test_counters_that_the_driver_lacks_do_not_hide_the_others(start, fault):  # noqa: F811
+    node = start("--interfaces", "e0", CARD_FAULT=str(fault), CARD_OF_22_11="yes").ready()
+    fault.write_text("tx_q0_prepare_ctx_err")
+    assert "a reset after a bad descriptor" in node.process.communicate(timeout=10)[1]
 
 
 def test_a_node_is_unready_while_the_driver_recovers_its_card(start, fault):  # noqa: F811
