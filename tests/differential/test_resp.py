@@ -12,8 +12,9 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import comparable
 from resp_deviations import DEVIATIONS
+from resp_replies import check
+from resp_streams import compare_stream
 
 KEYS = [b"a", b"b", b"c", b"{t}1", b"{t}2", b"key:with:colons", b"\x00\xff binary", b"k" * 300]
 NUMBERS = [b"0", b"1", b"-1", b"5", b"10", b"-10", b"100", b"9223372036854775807", b"-9223372036854775808",
@@ -157,44 +158,6 @@ class Commands:
                           ["EVAL", "return 1", "-1"], ["SCRIPT", "EXISTS", "0" * 40, "x"]])
 
 
-# A reply that may be some moments older than the other's.
-def is_time(args):
-    return args[0].upper() in ("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME")
-
-
-def same_in_pages(name, theirs, ours):
-    """A hash with pages has no order, and its HSCAN has a cursor."""
-    if name == "HSCAN":
-        (_, whole), (cursor, page) = comparable([name], theirs), comparable([name], ours)
-        return page == whole if cursor == b"$1\r\n0\r\n" else set(page) <= set(whole)
-    if name in ("HGETALL", "HKEYS", "HVALS"):
-        return comparable([name], theirs) == comparable([name], ours)
-    return (name, ours) == ("OBJECT", b"$9\r\nhashtable\r\n") or (
-        name == "EXEC" and resp_ends.only_order_differs(theirs, ours))
-
-
-def same(args, theirs, ours):
-    if theirs == ours:
-        return True
-    if (resp_ends.TINY_PAGES or len(theirs) > 4096) and theirs[:1] == ours[:1] != b"-" and same_in_pages(
-            args[0].upper(), theirs, ours):
-        return True
-    if is_time(args) and theirs[:1] == ours[:1] == b":":
-        # Redis keeps 64 bits of milliseconds, an item 48.
-        a, b = int(theirs[1:]), int(ours[1:])
-        return abs(a - b) <= 1500 or (a > b > 1 << 37)
-    return False
-
-
-def is_scan(args, theirs, ours):
-    """Cursors are each end's own."""
-    return args[0].upper() == "SCAN" and theirs[:4] == ours[:4] == b"*2\r\n"
-
-
-def check(args, theirs, ours, context=()):
-    assert same(args, theirs, ours), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}\n after: {context!r}"
-
-
 ENDS = {"whole": (resp_ends.start_node,), "portions_of_7": (resp_ends.start_node, "-s", "7"),
         "three_workers": (resp_ends.start_workers, "--workers", "3"),
         "one_writer": (resp_ends.start_workers, "--workers", "3", "--one-writer"),
@@ -223,36 +186,17 @@ def fresh(pair, request):
 of_a_node = pytest.mark.of_a_node
 
 
-def nested_times(theirs, ours):
-    """EXEC's reply, element by element."""
-    split = re.compile(rb"\r\n(?=[-+:$*_])")
-    a, b = split.split(theirs), split.split(ours)
-    return len(a) == len(b) and all(x == y or (x[:1] == y[:1] == b":" and x[1:].strip().lstrip(b"-").isdigit() and
-                                               int(x[1:]) > 60) for x, y in zip(a, b))
-
-
 def run_stream(pair, seed, count, hashes=0, kind=Commands):
     """hashes: so many times more of their commands."""
     commands = kind(random.Random(seed))
     commands.makers += [commands.make_hash, commands.make_hash_change, commands.make_hash_read] * hashes
-    stream = [commands.make() for _ in range(count)]
     print(f"seed {seed}")
-    for start in range(0, count, 40):
-        part = stream[start:start + 40]
-        theirs, ours = pair.redis.ask_all(part), pair.node.ask_all(part)
-        for i, args in enumerate(part):
-            if args[0].upper() == "EXEC" and theirs[i] == b"*-1\r\n" != ours[i]:
-                return  # watch-missing in resp_deviations.py: from here on the two differ
-            if args[0].upper() == "EXEC" and nested_times(theirs[i], ours[i]) or is_scan(args, theirs[i], ours[i]):
-                continue
-            check(args, theirs[i], ours[i], stream[max(0, start + i - 12):start + i])
+    compare_stream(pair, [commands.make() for _ in range(count)])
 
 
 def test_random_streams(pair, request):
     seed = request.config.getoption("--seed")
     for i in range(12):
-        pair.renew()
-        pair.both("FLUSHALL")
         run_stream(pair, seed + i, 400, hashes=i % 2 * 12)
 
 

@@ -8,6 +8,7 @@ import shlex
 import pytest
 
 import resp_ends
+from resp_replies import check
 
 MAX, MIN = "9223372036854775807", "-9223372036854775808"
 
@@ -129,11 +130,7 @@ def hold(pair, script, proto):
     if proto == "3":
         pair.both("HELLO", "3")
     for args in script:
-        theirs, ours = pair.both(*args)
-        if theirs != ours and args[0] in ("PEXPIRETIME", "PTTL", "TTL") and theirs[:1] == ours[:1] == b":":
-            assert abs(int(theirs[1:]) - int(ours[1:])) <= 1500 or int(theirs[1:]) > 1 << 37, (args, theirs, ours)
-            continue
-        assert theirs == ours, f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}\n in: {script!r}"
+        check(args, *pair.both(*args), script)
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))

@@ -9,7 +9,8 @@ import pytest
 
 import resp_ends
 from collection_commands import ALL_KEYS, NOT_IN_SCRIPTS, CollectionCommands
-from test_resp import KEYS, Commands, both_same, check, elements, fill, run_stream, scan
+from resp_replies import check
+from test_resp import KEYS, Commands, both_same, elements, fill, run_stream, scan
 from test_resp_collections import compare, compare_contents, is_queued, same
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 
@@ -75,8 +76,6 @@ def compare_all_contents(pair):
 
 def test_random_streams(pair, request):
     for i in range(10):
-        pair.renew()
-        pair.both("FLUSHALL")
         run_stream(pair, request.config.getoption("--seed") + i, 600, hashes=i % 2 * 3, kind=SwitchingCommands)
 
 

@@ -11,7 +11,7 @@ import pytest
 
 import resp_ends
 from lua_cases import GROUPS
-from test_resp import check
+from resp_replies import check
 from test_resp_wrapped import ENDS, TaggedCommands, open_pair, run_transaction
 
 ARGUMENTS = (2, "{t}a", "{t}b", "one", 2, "")
@@ -61,7 +61,8 @@ def test_written_cases(pair, group, command, proto):
     for script in GROUPS[group]:
         commands = [(command, script, *ARGUMENTS), ("MGET", "{t}a", "{t}b"), ("FLUSHALL",)]
         theirs, ours = pair.redis.ask_all(commands), pair.node.ask_all(commands)
-        if ours != theirs and not ("hgetall" in script and resp_ends.only_order_differs(theirs[0], ours[0])):
+        reordered = "hgetall" in script and resp_ends.only_order_differs(theirs[0], ours[0])
+        if ours[1:] != theirs[1:] or (ours[0] != theirs[0] and not reordered):
             differences.append(f"{script}\n  redis:    {theirs!r:.300}\n  slipring: {ours!r:.300}")
     assert not differences, "\n".join(differences)
 

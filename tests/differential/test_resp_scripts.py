@@ -7,6 +7,8 @@ import re
 import pytest
 
 import resp_ends
+from collection_commands import split_array
+from resp_replies import same
 
 GET = "redis.call('get', KEYS[1])"
 SET = "redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2])"
@@ -173,17 +175,22 @@ def fresh(pair):
     pair.both("SCRIPT", "FLUSH")
 
 
-def alike(theirs, ours):
-    """But for the times in them. The recognizer's errors lack the script's line."""
-    times = re.compile(rb":(\d\d\d+)\r\n")
-    a, b = times.findall(theirs), times.findall(ours)
-    same = times.sub(b"", theirs).split(b" script: ")[0].rstrip() == times.sub(b"", ours).split(b" script: ")[0].rstrip() and len(a) == len(b)
-    return same and all(abs(int(x) - int(y)) < 1500 for x, y in zip(a, b))
+def alike(args, theirs, ours):
+    """A script that reads a time to live returns it as the second of two. The recognizer's errors lack the script's line."""
+    if args[0] not in ("EVAL", "EVAL_RO"):
+        return same(args, theirs, ours)
+    if theirs[:1] == b"-":
+        return theirs.split(b" script: ")[0].rstrip() == ours.split(b" script: ")[0].rstrip()
+    reads = re.search(r"call\('(p?ttl)'", args[1], re.I)
+    if reads and theirs[:4] == ours[:4] == b"*2\r\n":
+        (their_value, their_time), (our_value, our_time) = split_array(theirs)[1], split_array(ours)[1]
+        return their_value == our_value and same([reads[1]], their_time, our_time)
+    return theirs == ours
 
 
 def both_same(pair, *args):
     theirs, ours = pair.both(*args)
-    assert alike(theirs, ours) or resp_ends.only_order_differs(theirs, ours), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}"
+    assert alike(args, theirs, ours), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}"
     return ours
 
 
@@ -266,7 +273,7 @@ def test_scripts_of_rate_limiters(pair, name):
                 if "word" in args and not pair.runs_lua:  # Redis has counted by then
                     assert ours.startswith((b"-ERR value is not an integer", b":", b"*")), (before, args, ours)
                     break
-                assert alike(theirs, ours), (before, args, theirs, ours)
+                assert alike(["EVAL", LIMITERS[name]], theirs, ours), (before, args, theirs, ours)
             else:
                 both_same(pair, "GET", "n")
                 both_same(pair, "PTTL", "n")

@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import resp_ends
-from test_resp import (KEYS, Commands, both_same, check, test_commands_longer_than_the_input,  # noqa: F401
+from resp_replies import check
+from test_resp import (KEYS, Commands, both_same, test_commands_longer_than_the_input,  # noqa: F401
                        test_commands_of_many_keys, test_large_values, test_random_streams)
 from test_resp_cases import test_floats, test_scripts  # noqa: F401
 from test_resp_hashes import (test_all_reads_over_resp3, test_ifeq_in_random_order,  # noqa: F401

@@ -212,5 +212,5 @@ def test_no_protocol_takes_the_stored_key_of_another_database(machine):
         assert b"bad_key" in ask_http(machine, "POST", f"/v1/cache/batch/{action}", items)[1]
     assert b"name" not in ask_http(machine, "GET", f"/v1/cache/keys?prefix={urllib.parse.quote(PREFIX)}")[1]
     imported = machine.cli("import", "-", input=json.dumps({"key_base64": text.decode(), "value": "x"}))
-    assert imported.returncode != 0 and "reserved" in imported.stderr
+    assert imported.returncode == 2 and "reserved" in imported.stderr
     assert (first.keys(), first.get("name"), client.dbsize()) == ([b"name"], b"secret", 0)

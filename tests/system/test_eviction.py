@@ -88,7 +88,7 @@ def test_a_full_node_refuses_more_and_keeps_what_it_has(machine, policy, mode, o
     with open(f"{machine.dir}/value", "wb") as file:
         file.write(large)
     with open(file.name, "rb") as value:
-        assert machine.cli("set", "{a}lock", "-", stdin=value).returncode != 0
+        assert machine.cli("set", "{a}lock", "-", stdin=value).returncode == 4
     assert client.get("{a}lock") == b"owner" and not client.exists("{a}new")
 
     assert client.set("{a}lock", "other", xx=True) and client.expire("{a}lock", 999) and client.hdel("{a}hash", "a")

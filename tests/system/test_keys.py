@@ -75,7 +75,7 @@ def test_the_table_is_chosen_or_falls_back_to_the_one_that_fits(start):
 def test_the_native_port(start, client):
     start("--interfaces", "e0", "--native.port", "7500").ready()
     assert cli(client, "-p", "7500", "set", "k", "v").returncode == 0
-    assert cli(client, "set", "k", "v").returncode != 0
+    assert cli(client, "set", "k", "v").returncode == 3
 
 
 def test_the_echo_port_is_off_by_default(start, client):
@@ -120,8 +120,8 @@ def test_only_holders_of_the_shared_key_are_served(start, client, tmp_path):
     node = start("--interfaces", "e0", "--native.shared-key-file", right, "--native.require-auth").ready()
     assert cli(client, "--key-file", right, "set", "k", "v").returncode == 0
     assert cli(client, "--key-file", right, "get", "k").stdout.strip() == "v"
-    assert cli(client, "get", "k").returncode != 0
-    assert cli(client, "--key-file", wrong, "get", "k").returncode != 0
+    assert cli(client, "get", "k").returncode == 4
+    assert cli(client, "--key-file", wrong, "get", "k").returncode == 4
     assert node.get("/stats")["drops"]["native_auth"] >= 2
 
 

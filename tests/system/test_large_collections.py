@@ -149,7 +149,7 @@ def test_a_restore_that_does_not_fit_leaves_no_part(machine):
     for policy in ("none", "all"):
         node, client = start(machine, "off", "--memory=32M", f"--eviction={policy}")
         result = machine.cli("restore", f"{machine.dir}/backup")
-        assert result.returncode != 0 and set(client.keys()) <= {b"small"}, result
+        assert result.returncode == 1 and set(client.keys()) <= {b"small"}, result
         await_no_pages(machine)
         stop(node)
 
@@ -181,7 +181,7 @@ def test_other_protocols_and_exports_get_one_value_while_it_fits(machine):
     with open(keys.name, "w") as keys:
         keys.write("huge\n")
     result = machine.cli("export", keys.name)
-    assert result.returncode != 0 and "backup" in result.stderr
+    assert result.returncode == 2 and "backup" in result.stderr
     client.flushall()
     run(machine, "import", export.name)
     assert has_all(client, 3000)

@@ -143,7 +143,7 @@ def test_a_bad_configuration_is_refused(tmp_path, text, words):
     done = subprocess.run([DAEMON, "--config", tmp_path / "bad.yaml", "--check-config"], text=True, capture_output=True,
                           timeout=20, cwd=ROOT)
     said = done.stdout + done.stderr
-    assert done.returncode != 0 and all(w in said for w in words), (done.returncode, said)
+    assert done.returncode == 2 and all(w in said for w in words), (done.returncode, said)
 
 
 def test_a_good_configuration_passes(tmp_path):

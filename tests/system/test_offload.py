@@ -177,4 +177,4 @@ def test_a_card_needs_tcp_mtu_for_jumbo_frames_between_nodes() -> None:
     done = subprocess.run([f"{BUILD}/slipringd", "--config", "/dev/null", "--check-config", "--interfaces", "e0",
                            "--ipv4", f"{IPV4}/24", "--cluster.enabled=true", "--cluster.insecure=true",
                            "--cluster.mtu", "9000"], capture_output=True, text=True, timeout=30)
-    assert done.returncode != 0 and "set tcp.mtu: 9000 too" in done.stderr
+    assert done.returncode == 2 and "set tcp.mtu: 9000 too" in done.stderr

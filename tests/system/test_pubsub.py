@@ -181,7 +181,7 @@ def test_a_reload_turns_on_the_events_of_all_protocols_and_of_a_full_cache(machi
         with open(settings.name, "w") as changed:
             changed.write(f"resp: {{notify_keyspace_events: '{letters}'}}\n")
         result = machine.cli("reload")
-        assert (result.returncode != 0) == bool(problem) and problem in result.stdout + result.stderr, result
+        assert result.returncode == (4 if problem else 0) and problem in result.stdout + result.stderr, result
     assert client.config_get("notify-keyspace-events") == {"notify-keyspace-events": "g$eE"}
     assert memcached(machine, b"set a 0 100 1\r\n1\r\nincr a 1\r\ndelete a\r\n", 3) == b"STORED\r\n2\r\nDELETED\r\n"
     assert machine.cli("set", "b", "-", input="x" * 100000).returncode == 0  # an upload

@@ -101,10 +101,10 @@ def test_a_reload_changes_the_certificate_or_nothing(machine, authority):
     authority.issue("expired", machine.address, valid=(-2 * DAY, -DAY))
     shutil.copy(f"{machine.dir}/renewed.pem", f"{machine.dir}/server.pem")
     done = machine.cli("reload")
-    assert done.returncode != 0 and "this is not the key" in done.stderr and connect().name_of_server() == "server"
+    assert done.returncode == 4 and "this is not the key" in done.stderr and connect().name_of_server() == "server"
     install(authority, "expired")
     done = machine.cli("reload")
-    assert done.returncode != 0 and "expired on" in done.stderr and connect().name_of_server() == "server"
+    assert done.returncode == 4 and "expired on" in done.stderr and connect().name_of_server() == "server"
     install(authority, "renewed")
     assert machine.cli("reload").returncode == 0 and connect().name_of_server() == "renewed"
     assert old.ping() and begun.ping() and connect(old.tls.session).tls.session_reused
