@@ -1,10 +1,12 @@
 # Slipring. `make help` lists what can be made.
 
-FLAVOUR ?= release
+# What is installed or measured is tuned, which takes three passes of the compiler. Everything else takes one.
+TUNED_GOALS := install bench bench-cluster bench-programs test-long drills
+export FLAVOUR ?= $(if $(filter $(TUNED_GOALS),$(MAKECMDGOALS)),tuned,release)
 # Builds for different CPUs need folders of their own.
 OUT := build
 BUILD := $(OUT)/$(FLAVOUR)
-FLAVOURS := release dev asan tsan fuzz cover profile train
+FLAVOURS := release tuned dev asan tsan fuzz cover profile train
 $(if $(filter $(FLAVOUR),$(FLAVOURS)),,$(error there is no FLAVOUR '$(FLAVOUR)'; use one of: $(FLAVOURS)))
 # Tests, the lab and the other scripts take their programs from here.
 export SLIPRING_BUILD := $(abspath $(BUILD))
@@ -36,10 +38,19 @@ STRINGS := -mstringop-strategy=libcall
 OPT := -O3 $(STRINGS)
 SAN :=
 LTO :=
+LINKER :=
+ifeq ($(FLAVOUR),release)
+  OPT := -O2 -g1 $(STRINGS) -fno-semantic-interposition
+endif
+# Optimizing the unit tests would take longer than it saves. lld links their many programs three times as fast as ld.
 ifeq ($(FLAVOUR),asan)
   CC := clang
   OPT := -O1 -g1 -fno-omit-frame-pointer
   SAN := -fsanitize=address,undefined -fno-sanitize-recover=undefined
+  CFLAGS_tests_unit := -O0
+  LINKER := -fuse-ld=lld
+  # Clearing the shadow of a large buffer by mmap() costs a page fault for each page again.
+  export ASAN_OPTIONS ?= clear_shadow_mmap_threshold=1000000000
 endif
 ifeq ($(FLAVOUR),tsan)
   CC := clang
@@ -58,10 +69,10 @@ ifeq ($(FLAVOUR),profile)
   OPT := -O3 $(STRINGS) -fno-omit-frame-pointer
 endif
 # slipringd and the benchmarks are optimized as a whole; tests are linked of the same objects, which are machine code as well.
-ifneq ($(filter release profile,$(FLAVOUR)),)
+ifneq ($(filter tuned profile,$(FLAVOUR)),)
   LTO := -flto=auto -ffat-lto-objects
 endif
-# The development build: no profile and no link-time optimization, so that a change is rebuilt in seconds.
+# The development build: little optimization, so that a change is rebuilt in seconds.
 ifeq ($(FLAVOUR),dev)
   OPT := -O1 -g1
   CFLAGS_tests_unit := -O0
@@ -71,13 +82,13 @@ ifeq ($(FLAVOUR),cover)
   SAN := --coverage
 endif
 # Objects for the shared library are compiled apart where that costs speed, else all are as it needs them.
-PIC := $(if $(filter release profile train,$(FLAVOUR)),,-fPIC)
+PIC := $(if $(filter tuned profile train,$(FLAVOUR)),,-fPIC)
 # Asked for once, and only by what needs it: `make run` may have to install pkg-config first.
 DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
 # A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
 CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
-  -fno-strict-aliasing -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
-LDFLAGS := $(SAN) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
+  -pipe -fno-strict-aliasing -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
+LDFLAGS := $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
 LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-Wno-stringop-overflow) # each file was warned of by itself
 
 include scripts/build.mk
@@ -97,7 +108,7 @@ endif
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' Makefile scripts/*.mk
 	@echo
-	@echo "  V=1 shows commands; FLAVOUR=dev|asan|tsan|fuzz|cover builds into build/FLAVOUR"
+	@echo "  V=1 shows commands; FLAVOUR=tuned|dev|asan|tsan|fuzz|cover builds into build/FLAVOUR"
 
 # Only programs that have sources.
 PROGRAMS := $(foreach p,slipringd slipring,$(if $(wildcard app/$(p)/*.c),$(BUILD)/$(p)))
@@ -160,31 +171,37 @@ include scripts/needs.mk
 include scripts/suites.mk
 CHECKS := layers purity length headers docs words requirements lint
 PYTEST := env PYTHONHASHSEED=0 /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
+# For tests that mostly wait. Each file stays in one process, so that its tests share fixtures and keep their order.
+PYTEST_JOBS ?= 4
+PYTEST_PARALLEL := $(PYTEST) -n $(PYTEST_JOBS) --dist loadfile
 
 # Its parts run side by side and print when they end. The purity check reads the objects of the development build.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
 
 check-static:
-	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-roles check-rules
+	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=release check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def
-	@scripts/run-checks $(CHECKS) && $(PYTEST) tests/checks
+	@SLIPRING_PURE=$(BUILD)/obj/lib scripts/run-checks $(CHECKS) && $(PYTEST) tests/checks
 
 check-roles: roles
+
+analyze: $(BUILD)/gen/pmds.def ## clang's path-sensitive analyzer on the new C files that have not passed it yet
+	@scripts/run-checks analyzer
 
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
 
 unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
 	@TEST_JOBS=$${TEST_JOBS:-2} scripts/run-tests $(UNIT)
-	@$(if $(filter release,$(FLAVOUR)),scripts/threaded --verify $(UNIT))
+	@$(if $(SAN),,scripts/threaded --verify $(UNIT))
 
 dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf files of lib/LAYERS
 	@scripts/run-tests $(DPDK_TESTS)
 
 differential: $(call needs,tests/differential/) ## replies compared with memcached's and Redis', byte for byte
-	@$(PYTEST) tests/differential
+	@$(PYTEST_PARALLEL) tests/differential
 	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_collections.py \
 	  tests/differential/test_resp_hashes.py -k 'alone or whole'
 

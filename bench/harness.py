@@ -14,7 +14,8 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
-BUILD = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release")
+BUILD = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/tuned")
+os.environ["SLIPRING_BUILD"] = BUILD  # for scripts/lab and the tests' helpers, whose default is another build
 HISTORY = os.environ.get("SLIPRING_BENCH_HISTORY") or os.path.join(ROOT, "bench/history")
 HUGE_COUNT = "/proc/sys/vm/nr_hugepages"
 

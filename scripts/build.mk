@@ -85,10 +85,10 @@ $(BUILD)/obj/tests/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
-# in every release build, so that the tests meet the same.
+# in the release and tuned builds too, so that the tests meet the same.
 FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,backup machine rehearse) \
   app/slipringd $(addprefix app/slipringd/,api config persistence witness)
-ifeq ($(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS)),release)
+ifneq ($(filter release tuned,$(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS))),)
 $(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
 endif
 

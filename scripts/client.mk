@@ -7,7 +7,7 @@ CLIENT_PIC := $(patsubst %.c,$(BUILD)/$(if $(PIC),obj,pic)/%.o,$(CLIENT_SRC))
 LOOPBACK_NODE := $(BUILD)/tests/tools/loopback_node
 EXAMPLES := $(patsubst doc/examples/%.c,$(BUILD)/examples/%,$(wildcard doc/examples/*.c))
 
-ifneq ($(filter release dev,$(FLAVOUR)),)
+ifneq ($(filter release tuned dev,$(FLAVOUR)),)
 # One relocatable object, so that the library's own calls stay resolved when all
 # other names become local; applications may then have a lane_open of their own.
 $(LIBCLIENT): scripts/client.mk

@@ -6,51 +6,50 @@
 NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drill-upgrade drills-pci-slice
 RUN_ALL := NEED_ROOT='$(NEED_ROOT)' scripts/run-all
 system_files = $(patsubst %,tests/system/test_%.py,$(1))
-SYSTEM_LAST := $(call system_files,nothing_left)
 
 # --- make test ----------------------------------------------------------------------
 
 SUITES := programs \
-  system-short,differential,python,dpdk+check-static+sim-short+tcp-sim-test+dev-programs \
-  unit containers-slice
+  system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+other-programs \
+  asan-unit
 SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
   databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup transactions \
-  writers)
+  writers nothing_left)
 
-test: ## install what is missing, then run what CI runs, with fixed seeds; about 30 minutes
+test: ## install what is missing, then run what CI runs, with fixed seeds; about 15 minutes
 	@scripts/deps test
 	@TEST_TIMED=no $(RUN_ALL) $(SUITES)
 
-programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/) $(UNIT) $(DPDK_TESTS) $(SIM) $(TCPSIM)
+programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/)
 
-# Only compiled, so that CI notices a change that breaks the development build or a benchmark.
-dev-programs:
-	@$(MAKE) --no-print-directory FLAVOUR=dev all $(patsubst $(BUILD)/%,$(OUT)/dev/%,$(BENCHES) $(FAILING_CARD))
+# The prerequisites are only compiled, so that CI notices a change that breaks them.
+other-programs: $(BENCHES) $(FAILING_CARD)
+	@$(MAKE) --no-print-directory asan-programs
 
 system-short: $(call needs,$(SYSTEM_SHORT))
-	@$(PYTEST) $(SYSTEM_SHORT) $(SYSTEM_LAST)
+	@TEST_TIMED=no $(PYTEST_PARALLEL) $(SYSTEM_SHORT)
 
 # --- make test-long -----------------------------------------------------------------
 
-SUITES_0 := system-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
-SUITES_1 := system-1+sim-long+tcp-sim-test
-SUITES_2 := system-2+fuzz-programs+race-programs fuzz-slice race tiny-pages
-SUITES_3 := system-3+dev-unit-programs+asan-programs+asan-dpdk-programs system-timed new-seeds late-commits \
-  asan-unit asan-dpdk-cli
+SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
+SUITES_1 := system-1+sim-long+tcp-sim-test+analyze-1 system-short
+SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages
+SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 system-timed new-seeds \
+  late-commits asan-unit asan-dpdk-cli
 
 SYSTEM_0 := $(call system_files,install packages)
 SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \
   offload)
 SYSTEM_3 := $(call system_files,debian_13 oracles tour upkeep witness)
 # All others, so that no new file is left out.
-SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_LAST) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
+SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
 
 ALL_PARTS := 0 1 2 3
 PARTS := $(or $(PART),$(ALL_PARTS))
 
-test-long: ## the other tests, with new seeds; PART=0, 1, 2 or 3 runs a quarter of them
+test-long: ## the other tests, on the tuned build and with new seeds; PART=0, 1, 2 or 3 runs a quarter of them
 	$(if $(filter-out $(ALL_PARTS),$(PARTS)),$(error there is no PART '$(PART)'; use one of: $(ALL_PARTS)))
 	@scripts/deps test
 	@TEST_SEED=$${TEST_SEED:-$$(shuf -n 1 -i 1-999999999)} \
@@ -62,7 +61,11 @@ long-programs: $(call needs,$(foreach part,$(PARTS),$(SYSTEM_$(part))))
 $(foreach part,$(ALL_PARTS),$(eval system-$(part): $(call needs,$(SYSTEM_$(part)))))
 .PHONY: $(ALL_PARTS:%=system-%)
 $(ALL_PARTS:%=system-%): system-%:
-	@$(PYTEST) $(SYSTEM_$*) $(SYSTEM_LAST)
+	@$(PYTEST) $(SYSTEM_$*)
+
+.PHONY: $(ALL_PARTS:%=analyze-%)
+$(ALL_PARTS:%=analyze-%): analyze-%:
+	@SLIPRING_ANALYZER_PART=$* $(MAKE) --no-print-directory analyze
 
 # The next two run what `make test` leaves out of its suites: timed tests, and other seeds.
 system-timed: $(call needs,$(SYSTEM_SHORT))
@@ -72,5 +75,5 @@ new-seeds:
 	@status=0; for suite in unit python differential; do \
 	  SUITE=$$suite $(MAKE) --no-print-directory FLAVOUR=dev $$suite || status=1; done; exit $$status
 
-dev-unit-programs:
-	@$(MAKE) --no-print-directory FLAVOUR=dev unit-programs
+dev-programs:
+	@$(MAKE) --no-print-directory FLAVOUR=dev all unit-programs

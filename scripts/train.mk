@@ -1,4 +1,4 @@
-# What a release knows of itself: GCC optimizes lib/ by how often each way through it was taken while the benchmarks below ran, built
+# The tuned build's profile: GCC optimizes lib/ by how often each way through it was taken while the benchmarks below ran, built
 # with counters into build/train. That saves a GET over TCP an eighth of its cycles, and a forwarded one a seventh.
 # A function that was changed since is compiled without its counts: after large changes, `make train`.
 # Not the comparisons of secrets (lib/seal/seal.c): they are to take the same time whichever way they go.
@@ -7,7 +7,7 @@ TRAINED := $(OUT)/train/done
 TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
 
 # TRAIN=no builds without counts.
-ifneq ($(and $(filter release profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
+ifneq ($(and $(filter tuned profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
 TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c)))
 $(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.

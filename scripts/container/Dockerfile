@@ -17,11 +17,12 @@ COPY app app
 ARG MARCH=x86-64-v2
 # For --version. The context has no .git.
 ARG COMMIT
-RUN make all MARCH=${MARCH} COMMIT=${COMMIT} && strip --strip-debug build/release/slipringd build/release/slipring
+RUN make all FLAVOUR=tuned MARCH=${MARCH} COMMIT=${COMMIT} \
+ && strip --strip-debug build/tuned/slipringd build/tuned/slipring
 
 # `--build-context programs=FOLDER` replaces this stage with programs that are already built.
 FROM scratch AS programs
-COPY --from=build /src/build/release/slipringd /src/build/release/slipring /
+COPY --from=build /src/build/tuned/slipringd /src/build/tuned/slipring /
 COPY --from=build /usr/share/doc/libdpdk-dev/copyright /copyright.dpdk
 
 FROM ${BASE}

@@ -168,7 +168,7 @@ def released(tree):
     git("add", "-A")
     git("commit", "-qm", "First release")
     since = git("rev-parse", "HEAD")
-    return root, lambda: check("lint", root, SLIPRING_LINT_SINCE=since)
+    return root, lambda name="lint", **more: check(name, root, SLIPRING_LINT_SINCE=since, **more)
 
 
 @pytest.mark.parametrize("path,text,expected", [
@@ -176,7 +176,8 @@ def released(tree):
     ("scripts/tool", "#!/usr/bin/python3\nimport os\n", "F401"),
     ("scripts/tool.py", "def double(n):\n    return 2 * n\n", "missing a type annotation"),
     ("tests/test_tool.py", "def test_double():\n    assert 2 * 2 == 4\n", None),
-    ("lib/base/new.c", "int f(int n);\nint\nf(int n)\n{\n\tint m;\n\n\tif (n)\n\t\tm = 1;\n\treturn m;\n}\n", "garbage"),
+    ("lib/base/new.c", "int f(int n);\nint\nf(int n)\n{\n\treturn n - n;\n}\n", "misc-redundant-expression"),
+    ("lib/base/new.h", "#define TWICE(n) 2 * n\n", "bugprone-macro-parentheses"),
 ])
 def test_lint_looks_at_new_files(released, path, text, expected):
     root, lint = released
@@ -185,6 +186,15 @@ def test_lint_looks_at_new_files(released, path, text, expected):
     (root / path).write_text(text)
     status, said = lint()
     assert (status, said) == (0, "") if expected is None else status == 1 and expected in said and path in said, said
+
+
+def test_the_analyzer_finds_what_lint_passes_in_exactly_one_part(released):
+    root, lint = released
+    (root / "lib/base/new.c").write_text("int f(void);\nint\nf(void)\n{\n\tint *p = 0;\n\n\treturn *p;\n}\n")
+    assert lint() == (0, "")
+    status, said = lint("analyzer")
+    assert status == 1 and "lib/base/new.c:7: error: Dereference of null pointer" in said, said
+    assert sorted(lint("analyzer", SLIPRING_ANALYZER_PART=part)[0] for part in "0123") == [0, 0, 0, 1]
 
 
 @pytest.mark.parametrize("path,head,comment", [

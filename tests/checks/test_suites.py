@@ -32,11 +32,19 @@ def test_the_parts_together_are_the_long_run():
     assert parts == suites("test-long")[1:] and len(set(parts)) == len(parts)
 
 
-def test_each_file_of_system_tests_runs_once(tmp_path):
-    targets = [suite for suite in suites("test") + suites("test-long") if re.fullmatch(r"system-(short|\d)", suite)]
+def test_the_long_run_has_each_file_of_system_tests_once(tmp_path):
+    targets = [suite for suite in suites("test-long") if re.fullmatch(r"system-(short|\d)", suite)]
     named = re.findall(r"tests/system/(test_\w+\.py)", plan(f"OUT={tmp_path}", *targets))
     present = [path.name for path in ROOT.glob("tests/system/test_*.py")]
-    assert sorted(named) == sorted(present + ["test_nothing_left.py"] * (len(targets) - 1))
+    assert sorted(named) == sorted(present)
+
+
+@pytest.mark.parametrize("goal, flavour", [
+    ("all", "release"), ("install", "tuned"), ("bench-programs", "tuned"), ("system-short", "release"),
+])
+def test_only_what_is_installed_or_measured_is_tuned(tmp_path, goal, flavour):
+    commands = run("make", "-n", "V=1", f"OUT={tmp_path}", "TRAIN=no", goal).stdout
+    assert f" -o {tmp_path}/{flavour}/slipringd " in commands and (" -flto" in commands) == (flavour == "tuned")
 
 
 @pytest.mark.parametrize("file, programs", [
@@ -52,7 +60,7 @@ def test_only_the_programs_of_a_test_are_linked(tmp_path, file, programs):
 
 @pytest.mark.parametrize("arguments, message", [
     (["t"], "usage: make t T=PATTERN"), (["t", "T=no such ' test"], "no test matches 'no such ' test'"),
-    (["test-long", "PART=4"], "use one of: 0 1 2 3"), (["all", "FLAVOUR=debug"], "use one of: release dev"),
+    (["test-long", "PART=4"], "use one of: 0 1 2 3"), (["all", "FLAVOUR=debug"], "use one of: release tuned dev"),
 ])
 def test_a_wrong_choice_is_refused(arguments, message):
     done = run("make", *arguments)

@@ -172,9 +172,6 @@ def surviving(end, nodes=("n1",)):
         "a node did not survive:\n" + "".join(end.lab.log(name)[-3000:] for name in nodes)
 
 
-shared = contextlib.ExitStack()  # what lives as long as the session, or until the look at what is left
-
-
 @contextlib.contextmanager
 def both(suffix="c", **up):
     """{"oracle": End, "node": End} in one lab of its own; the node is the lab's n1."""

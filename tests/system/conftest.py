@@ -1,40 +1,16 @@
-"""Fixtures of the system tests: one lab for most, and a picture of the machine from before."""
-import os
-import re
-import subprocess
-
+"""Fixtures of the system tests: one lab for most."""
 import pytest
 
 import clients
+import leftovers
 import rack
 from nodes import connect, netns, start  # noqa: F401 (fixtures)
 
 ECHO = 7
 
 
-def machine():
-    """What a lab makes and must take away again."""
-    links = re.findall(r"^\d+: ([^:@]+)", subprocess.run(["ip", "-o", "link"], text=True, capture_output=True).stdout, re.M)
-    spaces = os.listdir("/run/netns") if os.path.isdir("/run/netns") else []
-    ours = [s for s in spaces if s.startswith(f"t{os.getpid()}")]
-    runs = [d for d in os.listdir("/run/slipring-lab") if d[0] != "."] if os.path.isdir("/run/slipring-lab") else []
-    return {"interfaces": sorted(links), "our namespaces": ours,
-            "our run directories": [d for d in runs if d.startswith(f"t{os.getpid()}")],
-            "other labs": [d for d in runs if not d.startswith(f"t{os.getpid()}")]}
-
-
-def huge_page_count():
-    with open("/proc/sys/vm/nr_hugepages") as f:
-        return int(f.read())
-
-
 def pytest_configure(config):
-    config.before, config.huge_pages_before = machine(), huge_page_count()
-
-
-def pytest_collection_modifyitems(items):
-    """The look at what is left comes last."""
-    items.sort(key=lambda item: item.fspath.basename == "test_nothing_left.py")
+    config.pluginmanager.register(leftovers)
 
 
 @pytest.fixture(scope="session")
@@ -70,8 +46,8 @@ def fresh():
 @pytest.fixture(scope="session")
 def ends_session():
     """The servers that real clients meet, in one lab: {"oracle": Redis and memcached, "node": ours with two workers}."""
-    yield clients.shared.enter_context(clients.both(workers=2))
-    clients.shared.close()
+    with clients.both(workers=2) as ends:
+        yield ends
 
 
 @pytest.fixture(scope="session")

@@ -42,7 +42,7 @@ def rows(text):
 
 
 def test_the_next_build_uses_the_counts_of_a_new_training(programs):
-    plan = subprocess.run(["make", "-n", "-W", "build/train/done", "FLAVOUR=release", "build/release/slipringd"],
+    plan = subprocess.run(["make", "-n", "-W", "build/train/done", "FLAVOUR=tuned", "build/tuned/slipringd"],
                           cwd=ROOT, text=True, capture_output=True)
     assert re.search(r"-fprofile-use .*lib/serve/serve_run\.c", plan.stdout), plan.stderr
 

@@ -1,0 +1,73 @@
+"""What the checks of new code share: which files are new, and how clang-tidy runs on them.
+
+A file is new if it was added since the first release; moving a file does not make it new. Without git the new files
+cannot be determined, so there are none.
+"""
+import hashlib
+import os
+import re
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from common import ROOT, compiler_flags, read, report, run
+
+FIRST_RELEASE = os.environ.get("SLIPRING_LINT_SINCE") or "0d21145ecee1c1a5de289d96fcc2ebd4e782c117"
+PASSED = os.path.join(ROOT, "build/lint")
+
+
+def new_files() -> list[str]:
+    if not os.path.exists(os.path.join(ROOT, ".git")):
+        return []
+    added = run("git", "diff", "-M", "-l9999", "--diff-filter=A", "--name-only", FIRST_RELEASE, "--", ".")
+    if added.returncode:
+        report(".git", 0, f"the first release, commit {FIRST_RELEASE[:7]}, is not in this clone",
+               "git fetch --unshallow")
+        return []
+    loose = run("git", "ls-files", "--others", "--exclude-standard").stdout
+    paths = sorted({*added.stdout.splitlines(), *loose.splitlines()})
+    return [path for path in paths if os.path.isfile(os.path.join(ROOT, path))]
+
+
+def have(tool: str) -> bool:
+    if not shutil.which(tool):
+        report(tool, 0, "is not installed", f"apt-get install {tool}")
+    return bool(shutil.which(tool))
+
+
+def report_findings(output: str, advice: str) -> None:
+    """Reports each line of a tool's output that has the form FILE:LINE:COLUMN: text."""
+    found = re.findall(r"^(?:%s/)?([^\s:]+):(\d+):(?:\d+:)? (.*)$" % re.escape(ROOT), output, re.M)
+    for path, line, text in found or [("lint", 0, output.strip()[:400])]:
+        report(path, line, text, advice)
+
+
+def pass_marker(path: str, checks: str) -> str:
+    return os.path.join(PASSED, hashlib.sha256((read(".clang-tidy") + checks + path + read(path)).encode()).hexdigest())
+
+
+def tidy_batch(paths: list[str], checks: str, flags: list[str]) -> None:
+    markers = [pass_marker(path, checks) for path in paths]  # before the run, during which a file may be edited
+    # A header's inline functions are called only by the files that include it.
+    alone = ["-Wno-unused-function"] if paths[0].endswith(".h") else []
+    done = run("clang-tidy", "--quiet", f"--checks={checks}", *paths, "--", "-x", "c", *flags, *alone)
+    if done.returncode:
+        found = re.findall(r"^.*: (?:error|warning): .*$", done.stdout, re.M)
+        report_findings("\n".join(found) or f"clang-tidy {' '.join(paths)}: {done.stderr[-200:]}",
+                        "the name in brackets is the rule; .clang-tidy lists our rules")
+        return
+    os.makedirs(PASSED, exist_ok=True)
+    for marker in markers:
+        with open(marker, "w"):
+            pass
+
+
+def tidy(paths: list[str], checks: str, batch_size: int) -> None:
+    """Applies `checks` to the rules of .clang-tidy. A file that passed is skipped until it or the rules change."""
+    flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]
+    flags += [f"-Ibuild/{flavour}/gen" for flavour in ("dev", "release", "tuned")]
+    batches = []
+    for suffix in ".c", ".h":
+        due = [path for path in paths if path.endswith(suffix) and not os.path.exists(pass_marker(path, checks))]
+        batches += [due[start:start + batch_size] for start in range(0, len(due), batch_size)]
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(lambda batch: tidy_batch(batch, checks, flags), batches))
