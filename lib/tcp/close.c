@@ -54,8 +54,17 @@ void
 tcp_close_reset(struct tcp *tcp, struct tcp_conn *conn, enum tcp_reason reason)
 {
 	/* RFC 9293 3.10.5: <SEQ=SND.NXT><CTL=RST> */
-	tcp_loose(tcp, &(struct tcp_loose){ .peer = conn->peer, .seq = conn->snd_nxt, .ack = conn->rcv_nxt,
-		.flags = TCP_RST | TCP_ACK, .scale = 0xff });
+	struct tcp_loose reset = { .peer = conn->peer, .seq = conn->snd_una, .ack = conn->rcv_nxt,
+		.flags = TCP_RST | TCP_ACK, .scale = 0xff };
+
+	/*
+	 * A peer with a closed window accepts a RST only with the exact sequence number that it expects. That is snd_una, or
+	 * snd_nxt if it has received everything, so both are sent. A node that stops gets no second chance.
+	 */
+	if (conn->snd_una != conn->snd_nxt && (conn->snd_field == 0 || tcp->stopping == TCP_RESETTING))
+		tcp_loose(tcp, &reset);
+	reset.seq = conn->snd_nxt;
+	tcp_loose(tcp, &reset);
 	counter_add(tcp->counters, COUNTER_TCP_RESETS_OUT, 1);
 	tcp_close_gone(tcp, conn, reason);
 }

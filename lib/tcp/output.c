@@ -465,10 +465,22 @@ send_keepalive(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink)
 	return true;
 }
 
+/*
+ * The sequence number of an ACK without data. The peer discards a segment beyond its window, with the acknowledgment and
+ * the window in it (RFC 9293 3.10.7.4). snd_nxt lies there after a window probe, and when the window has shrunk.
+ */
+static uint32_t
+ack_seq(const struct tcp_conn *conn)
+{
+	uint32_t edge = conn->snd_una + conn_snd_wnd(conn);
+
+	return seq_lt(edge, conn->snd_nxt) ? edge : conn->snd_nxt;
+}
+
 static bool
 send_acks(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink)
 {
-	struct cut cut = { .seq = conn->snd_nxt };
+	struct cut cut = { .seq = ack_seq(conn) };
 
 	if (!conn_is(conn, CONN_COLD))
 		return true;
@@ -550,7 +562,7 @@ send_conn(struct tcp *tcp, struct tcp_conn *conn, struct sink *sink, uint32_t *b
 		return false;
 	if (!conn_is(conn, CONN_ACK) && !wants_update(tcp, conn))
 		return true;
-	cut.seq = conn->snd_nxt;
+	cut.seq = ack_seq(conn);
 	counter_add(tcp->counters, COUNTER_TCP_PURE_ACKS, 1);
 	return emit(tcp, conn, sink, &cut);
 }

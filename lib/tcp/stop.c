@@ -27,19 +27,6 @@ tcp_stop_finished(const struct tcp *tcp, const struct tcp_conn *conn)
 	return tcp->stopping >= TCP_ENDING && !conn_is(conn, CONN_PARTIAL);
 }
 
-/*
- * A peer with a closed window accepts a RST only with the exact sequence number that it expects. That is snd_una, or
- * snd_nxt if it has received everything, so both are sent.
- */
-static void
-reset(struct tcp *tcp, struct tcp_conn *conn)
-{
-	if (conn->snd_una != conn->snd_nxt)
-		tcp_loose(tcp, &(struct tcp_loose){ .peer = conn->peer, .seq = conn->snd_una, .ack = conn->rcv_nxt,
-			.flags = TCP_RST | TCP_ACK, .scale = 0xff });
-	tcp_close_reset(tcp, conn, TCP_ABORTED);
-}
-
 uint32_t
 tcp_stop(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how)
 {
@@ -56,7 +43,7 @@ tcp_stop(struct tcp *tcp, uint64_t now_ns, enum tcp_stopping how)
 			continue;
 		tcp->stop_left++;
 		if (how == TCP_RESETTING && tcp->loose_count < LOOSE_SPARE)
-			reset(tcp, conn);
+			tcp_close_reset(tcp, conn, TCP_ABORTED);
 		else if (how == TCP_ENDING && !conn_is(conn, CONN_CLOSE))
 			tcp_news(tcp, conn);
 	}
