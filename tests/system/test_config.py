@@ -76,6 +76,16 @@ def test_a_broken_profile_is_refused_with_its_line(file, tmp_path):
     assert f"{tmp_path}/mine.yaml:2:17: rx_descriptors: 'many' is not a whole number (allowed: 64..32768)" in done.stderr
 
 
+def test_a_long_path_is_named_in_full_or_refused(tmp_path):
+    path = tmp_path / ("x" * (158 - len(str(tmp_path))))
+    path.write_text("workers: many\n")
+    assert f" {path}:1:10: workers: " in slipringd("--check-config", "--config", path).stderr
+    path.write_text("workers: 1\n")
+    assert f"# {path}:1:10\n" in slipringd("--print-config", "--config", path).stdout
+    for done in slipringd("--check-config", f"--config={path}x"), slipringd("--check-config", SLIPRING_CONFIG=f"{path}x"):
+        assert done.returncode == 2 and "the path has 160 bytes, and at most 159 are allowed" in done.stderr
+
+
 def test_each_value_is_printed_with_its_origin(file):
     path = file(GOOD)
     done = slipringd("--print-config", "--config", path, "--workers", "2", SLIPRING_LOG_LEVEL="debug",

@@ -26,6 +26,17 @@ path_of(const char *name, bool variable, char *path, size_t size)
 	path[at] = '\0';
 }
 
+/* A path that was cut short could name another file. */
+static void
+set_file(struct config *config, const char *source, const char *path, struct problems *problems)
+{
+	if (strlen(path) < sizeof config->file)
+		strcpy(config->file, path);
+	else
+		problems_add(problems, false, "%s: the path has %zu bytes, and at most %zu are allowed; use a shorter "
+		    "one, such as a symbolic link", source, strlen(path), sizeof config->file - 1);
+}
+
 /* Sets a key from one text of the environment or a flag. */
 static void
 override(const struct schema *schema, struct config *config, uint32_t index, enum source source,
@@ -244,9 +255,9 @@ read_flags(const struct schema *schema, struct config *config, int argc, char *c
 		} else if (strcmp(flag.name, "config") == 0) {
 			const char *file = flag.value ? flag.value : next;
 
-			if (file)
-				snprintf(config->file, sizeof config->file, "%s", file);
-			else if (set_keys)
+			if (file && !set_keys)
+				set_file(config, "--config", file, problems);
+			else if (!file && set_keys)
 				problems_add(problems, false, "--config: the name of a file must follow");
 			i += flag.value ? 1 : 2;
 		} else {
@@ -279,6 +290,7 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 	const struct cgroup_limits limits = cgroup_limits_read("");
 	struct schema schema = config_schema(limits_ram_bytes(&limits, ram_bytes));
 	const char *variable = find_variable(environment, "SLIPRING_CONFIG");
+	uint32_t errors_before = problems->errors;
 
 	memset(config, 0, sizeof *config);
 	*action = CONFIG_RUN;
@@ -287,9 +299,11 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 	if (*action == CONFIG_HELP || *action == CONFIG_VERSION || *action == CONFIG_MANUAL || *action == CONFIG_HTTP)
 		return;
 	if (!*config->file && variable)
-		snprintf(config->file, sizeof config->file, "%s", variable);
+		set_file(config, "SLIPRING_CONFIG", variable, problems);
 	if (!*config->file && access(default_config_file, F_OK) == 0)
 		snprintf(config->file, sizeof config->file, "%s", default_config_file);
+	if (problems->errors > errors_before)
+		return;
 	if (*config->file)
 		schema_read_file(&schema, config->file, config, config->origins, problems);
 	read_environment(&schema, config, environment, problems);

@@ -52,7 +52,7 @@ config_place(const struct config *config, const struct schema *schema, uint32_t 
 
 	switch (origin->source) {
 	case SOURCE_FILE:
-		snprintf(text, size, "%.80s:%u:%u", config->file, origin->line, origin->column);
+		snprintf(text, size, "%s:%u:%u", config->file, origin->line, origin->column);
 		return;
 	case SOURCE_ENVIRONMENT:
 		config_environment_name(path, text, size);

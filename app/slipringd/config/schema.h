@@ -26,7 +26,7 @@ enum {
 	SCHEMA_KEYS_MAX = 128,
 	SCHEMA_PATH_SIZE = 64,
 	PROBLEMS_MAX = 16,
-	PLACE_SIZE = 120,
+	PLACE_SIZE = VALUE_TEXT_SIZE + 24, /* a file's path, a line and a column */
 	YAML_SIZE_MAX = 1 << 20, /* bytes of a file; ours have a few thousand */
 };
 

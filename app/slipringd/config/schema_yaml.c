@@ -28,7 +28,7 @@ struct walk {
 static void
 place_print(const struct walk *walk, const yaml_mark_t *mark, char place[PLACE_SIZE])
 {
-	snprintf(place, PLACE_SIZE, "%.90s:%zu:%zu", walk->name, mark->line + 1, mark->column + 1);
+	snprintf(place, PLACE_SIZE, "%.*s:%zu:%zu", VALUE_TEXT_SIZE - 1, walk->name, mark->line + 1, mark->column + 1);
 }
 
 static void
