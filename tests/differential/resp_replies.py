@@ -1,4 +1,4 @@
-"""When Redis' reply and a node's say the same. Bytes may differ only in times, and in the order of a hash with pages."""
+"""When Redis' reply and a node's say the same. Only times may differ, and the order of a hash with pages."""
 import time
 
 import resp_ends
@@ -45,4 +45,5 @@ def same(args, theirs, ours, queued=()):
 
 
 def check(args, theirs, ours, context=(), queued=()):
-    assert same(args, theirs, ours, queued), f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}\n after: {context!r}"
+    assert same(args, theirs, ours, queued), \
+        f"{args!r}\n redis:    {theirs!r}\n slipring: {ours!r}\n after: {context!r}"

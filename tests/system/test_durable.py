@@ -14,7 +14,7 @@ import local
 import native
 from cluster import Asker
 from rack import ROOT, wait_for
-from test_persistence import EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH, connect, mounted
+from test_persistence import EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH, connect, mounted_image
 
 DURABLE, NO_DURABILITY = 128, 27
 LARGE, LONG_KEY = b"x" * 100000, "k" * 300
@@ -75,7 +75,7 @@ def test_each_durable_write_survives_the_loss_of_unsynced_pages(machine):
     image, expected = f"{machine.dir}/image", None
     subprocess.run(["mkfs.ext4", "-q", image, "64M"], check=True, capture_output=True)
     for step in [*steps, None]:
-        with mounted(machine, "-o", "loop", image) as folder:
+        with mounted_image(machine, image) as folder:
             machine.start("--persistence.mode", "batch", "--persistence.sync-interval", "500ms", "--state-dir", folder,
                           "--workers", 2, "--float-lcores").ready()
             if expected:

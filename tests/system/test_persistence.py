@@ -358,6 +358,16 @@ def mounted(machine, *arguments, name="disk"):
         subprocess.run(["umount", "--lazy", folder], check=True)
 
 
+@contextlib.contextmanager
+def mounted_image(machine, image):
+    """Afterwards the image is a copy of itself. A lab that started meanwhile still has the original mounted, and
+    mounting that again would only give the same file system, in the state in which a test has left it."""
+    with mounted(machine, "-o", "loop", image) as folder:
+        yield folder
+    subprocess.run(["cp", "--sparse=always", image, f"{image}.copy"], check=True)
+    os.replace(f"{image}.copy", image)
+
+
 def fill_volume(folder):
     with pytest.raises(OSError), open(f"{folder}/other", "ab", buffering=0) as other:
         for _ in range(1000):
@@ -419,7 +429,7 @@ def test_a_file_system_that_drops_unsynced_writes_keeps_the_promised_ones(machin
         pytest.skip("needs mkfs.ext4")
     image = f"{machine.dir}/image"
     subprocess.run(["mkfs.ext4", "-q", image, "64M"], check=True, capture_output=True)
-    with mounted(machine, "-o", "loop", image) as folder:
+    with mounted_image(machine, image) as folder:
         node, client = start(machine, mode, "--state-dir", folder)
         with writers(machine) as acknowledged:
             wait_for(lambda: min(acknowledged) > 20, 120, "writes")
@@ -430,7 +440,7 @@ def test_a_file_system_that_drops_unsynced_writes_keeps_the_promised_ones(machin
                 fcntl.ioctl(unsynced, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
             wait_for(lambda: "writes are refused" in node.log(), 60, "the error")
             node.kill()
-    with mounted(machine, "-o", "loop", image) as folder:
+    with mounted_image(machine, image) as folder:
         assert not os.path.exists(f"{folder}/unsynced") or os.path.getsize(f"{folder}/unsynced") == 0
         _, client = start(machine, mode, "--state-dir", folder)
         promised = acknowledged if mode == "always" else promised
