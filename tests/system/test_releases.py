@@ -1,18 +1,21 @@
-"""The version that the programs report, and the files of a single node that earlier releases wrote."""
+"""The version that the programs report, and the files that earlier releases wrote."""
 import json
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
 
 import local
 from rack import ROOT
+from test_cluster_persistence import ALL, Cluster
 from test_collections import run
 from test_persistence import start, stop
 
-SAMPLES = Path(ROOT, "tests/released/72ea2e8")
+SAMPLES = Path(ROOT, "tests/released")
+KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316}
 
 
 @pytest.fixture
@@ -46,28 +49,52 @@ def test_all_parts_have_the_same_version():
         assert text in Path(ROOT, path).read_text(), path
 
 
-def check_sample_keys(machine, client):
+def check_collections_and_databases(client):
+    for size, count in ("small", 5), ("large", 1500):
+        assert client.hgetall(f"hash:{size}") == {b"field%d" % i: b"%d" % i for i in range(count)}
+        assert client.smembers(f"set:{size}") == {b"member%d" % i for i in range(count)}
+        assert client.zrange(f"zset:{size}", 0, -1, withscores=True) == [(b"member%d" % i, i / 2) for i in range(count)]
+        assert client.lrange(f"list:{size}", 0, -1) == [b"element%d" % i for i in range(count)]
+    assert time.gmtime(client.execute_command("EXPIRETIME", "hash:large")).tm_year == 2100
+    assert client.pipeline(transaction=False).select(3).get("key:0").dbsize().select(0).execute()[1:3] == [b"third", 1]
+
+
+def check_sample_keys(machine, client, release):
     assert client.mget("deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
-    assert client.dbsize() == 308
+    assert client.dbsize() == KEY_COUNTS[release]
+    if release != "72ea2e8":
+        check_collections_and_databases(client)
 
     def items(text):
         return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
                 for line in map(json.loads, text.splitlines())}
-    written = items((SAMPLES / "export.jsonl").read_text())
+    written = items((SAMPLES / release / "export.jsonl").read_text())
     keys = Path(machine.dir, "keys")
     keys.write_text("".join(f"{key}\n" for key in written))
     assert items(machine.cli("export", keys).stdout) == written
 
 
-def test_a_single_node_of_release_72ea2e8_opens_whole(machine):
-    shutil.copytree(SAMPLES / "single", machine.dir, dirs_exist_ok=True)
+@pytest.mark.parametrize("release", KEY_COUNTS)
+def test_a_single_node_opens_whole(machine, release):
+    shutil.copytree(SAMPLES / release / "single", machine.dir, dirs_exist_ok=True)
     for _ in range(2):
         node, client = start(machine, "batch")
-        check_sample_keys(machine, client)
+        check_sample_keys(machine, client, release)
         stop(node)
 
 
-def test_a_backup_of_release_72ea2e8_is_restored_whole(machine):
+@pytest.mark.parametrize("release", KEY_COUNTS)
+def test_a_backup_is_restored_whole(machine, release):
     _, client = start(machine, "off")
-    run(machine, "restore", shutil.copy(SAMPLES / "cache.backup", machine.dir))
-    check_sample_keys(machine, client)
+    run(machine, "restore", shutil.copy(SAMPLES / release / "cache.backup", machine.dir))
+    check_sample_keys(machine, client, release)
+
+
+def test_a_cluster_of_release_55b20bd_opens_whole(machine):
+    shutil.copytree(SAMPLES / "55b20bd", machine.dir, dirs_exist_ok=True)
+    cluster = Cluster(machine)
+    cluster.start(*ALL)
+    cluster.settle()
+    assert cluster.ask("MGET", "deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
+    assert cluster.ask("DBSIZE") == KEY_COUNTS["55b20bd"]
+    cluster.retry(check_collections_and_databases)
