@@ -42,12 +42,11 @@ LINKER :=
 ifeq ($(FLAVOUR),release)
   OPT := -O2 -g1 $(STRINGS) -fno-semantic-interposition
 endif
-# Optimizing the unit tests would take longer than it saves. lld links their many programs three times as fast as ld.
+# lld links the unit tests' many programs faster than ld.
 ifeq ($(FLAVOUR),asan)
   CC := clang
   OPT := -O1 -g1 -fno-omit-frame-pointer
   SAN := -fsanitize=address,undefined -fno-sanitize-recover=undefined
-  CFLAGS_tests_unit := -O0
   LINKER := -fuse-ld=lld
   # Clearing the shadow of a large buffer by mmap() costs a page fault for each page again.
   export ASAN_OPTIONS ?= clear_shadow_mmap_threshold=1000000000
@@ -172,10 +171,10 @@ include scripts/suites.mk
 CHECKS := layers purity length headers docs words requirements lint
 PYTEST := env PYTHONHASHSEED=0 /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
 # For tests that mostly wait. Each file stays in one process, so that its tests share fixtures and keep their order.
-PYTEST_JOBS ?= 4
+PYTEST_JOBS ?= 3
 PYTEST_PARALLEL := $(PYTEST) -n $(PYTEST_JOBS) --dist loadfile
 
-# Its parts run side by side and print when they end. The purity check reads the objects of the development build.
+# Its parts run side by side and print when they end. The purity check reads the objects of the chosen build.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
 
@@ -216,7 +215,7 @@ late-commits: $(LATE) $(DIFFERENTIAL) $(LOOPBACK_NODE) $(SIM) ## protocol and di
 	@$(PYTEST) tests/differential --conversations 20 -k 'three_workers and not long and not connections_end'
 
 python: $(call needs,tests/python/) ## tests of the Python package and of the command line client
-	@$(PYTEST) tests/python
+	@$(PYTEST_PARALLEL) tests/python
 
 python-cli: $(BUILD)/slipring $(LOOPBACK_NODE)
 	@$(PYTEST) tests/python -k 'test_cli or test_connections'

@@ -84,6 +84,12 @@ CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 $(BUILD)/obj/tests/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 
+# Under the sanitizers, optimizing these folders takes longer than it saves the tests.
+ifeq ($(FLAVOUR),asan)
+UNOPTIMIZED := app tests/unit $(addprefix lib/,client control forward machine net node proto script serve sock tls)
+$(foreach folder,$(UNOPTIMIZED),$(BUILD)/obj/$(folder)/%.o): CFLAGS += -O0
+endif
+
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in the release and tuned builds too, so that the tests meet the same.
 FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,backup machine rehearse) \

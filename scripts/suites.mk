@@ -29,7 +29,8 @@ other-programs: $(BENCHES) $(FAILING_CARD)
 	@$(MAKE) --no-print-directory asan-programs
 
 system-short: $(call needs,$(SYSTEM_SHORT))
-	@TEST_TIMED=no $(PYTEST_PARALLEL) $(SYSTEM_SHORT)
+	@status=0; $(PYTEST_PARALLEL) $(SYSTEM_SHORT) -m 'not timed and not alone' || status=1; \
+	  $(PYTEST) $(SYSTEM_SHORT) -m 'not timed and alone' && exit $$status
 
 # --- make test-long -----------------------------------------------------------------
 

@@ -34,7 +34,8 @@ def test_the_parts_together_are_the_long_run():
 
 def test_the_long_run_has_each_file_of_system_tests_once(tmp_path):
     targets = [suite for suite in suites("test-long") if re.fullmatch(r"system-(short|\d)", suite)]
-    named = re.findall(r"tests/system/(test_\w+\.py)", plan(f"OUT={tmp_path}", *targets))
+    named = [name for target in targets
+             for name in set(re.findall(r"tests/system/(test_\w+\.py)", plan(f"OUT={tmp_path}", target)))]
     present = [path.name for path in ROOT.glob("tests/system/test_*.py")]
     assert sorted(named) == sorted(present)
 

@@ -42,6 +42,18 @@ def test_make_run_and_make_cluster_serve(root, user, cli):
         assert "got value\n" in output, output
 
 
+def test_a_node_serves_with_the_pool_of_a_real_card(root):
+    output = isolated(root, """gcc -shared -fPIC -o /tmp/bus_address.so tests/system/bus_address.c
+        LD_PRELOAD=/tmp/bus_address.so scripts/lab up; scripts/lab exec slipring set key value
+        echo got $(scripts/lab exec slipring get key); scripts/lab logs n1; make stop""")
+    assert "got value\n" in output and "e0 has a bus address" in output, output
+
+
+def test_the_tests_of_dpdk_pass(root):
+    root.run("apt-get install -y --no-install-recommends libcmocka-dev")
+    assert " passed, 0 failed, " in isolated(root, "make dpdk; chown -R user build")
+
+
 def test_a_user_installs_at_home(root):
     output = isolated(root, """make install PREFIX=$HOME/p; cd; PATH=$HOME/p/bin:$HOME/p/sbin:$PATH
         echo 'node_id: mine' >>p/etc/slipring/slipring.yaml

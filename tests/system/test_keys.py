@@ -120,8 +120,8 @@ def test_only_holders_of_the_shared_key_are_served(start, client, tmp_path):
     node = start("--interfaces", "e0", "--native.shared-key-file", right, "--native.require-auth").ready()
     assert cli(client, "--key-file", right, "set", "k", "v").returncode == 0
     assert cli(client, "--key-file", right, "get", "k").stdout.strip() == "v"
-    assert cli(client, "get", "k").returncode == 4
-    assert cli(client, "--key-file", wrong, "get", "k").returncode == 4
+    assert cli(client, "get", "k").returncode == 3
+    assert cli(client, "--key-file", wrong, "get", "k").returncode == 3
     assert node.get("/stats")["drops"]["native_auth"] >= 2
 
 

@@ -10,6 +10,7 @@ import tempfile
 import pytest
 import yaml
 
+from local import preloading
 from nodes import BUILD, DAEMON, ROOT, connect, ip, netns, start  # noqa: F401 (fixtures)
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -70,6 +71,14 @@ def test_a_kernel_interface(start, connect, profile):
     assert (worker["interface"], worker["driver"]) == ("e0", "net_" + profile)
     assert worker["rx_frames"] >= 2
     assert worker["large_values"] == {"af_xdp": "copied:profile", "af_packet": "referred"}[profile]
+    assert node.stop() == 0
+
+
+def test_af_xdp_with_the_pool_of_a_real_card(start, connect, tmp_path):
+    client = connect("e0")
+    node = start("--interfaces", "e0", **preloading("bus_address", tmp_path)).ready()
+    cli(client, "set", "k", "v")
+    assert cli(client, "get", "k").strip() == "v" and "e0 has a bus address" in node.said
     assert node.stop() == 0
 
 
