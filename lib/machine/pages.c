@@ -40,7 +40,7 @@ default_kb(const char *root)
 }
 
 void
-pages_read(const char *root, struct pages *pages)
+huge_pages_read(const char *root, struct pages *pages)
 {
 	struct dirent *entry;
 	char path[256];

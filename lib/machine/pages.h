@@ -26,7 +26,7 @@ struct pages {
 };
 
 /* `root` is a prefix for /sys and /proc: "" or a test tree. */
-void pages_read(const char *root, struct pages *pages);
+void huge_pages_read(const char *root, struct pages *pages);
 /* Returns NULL if the kernel has no pages of this size. */
 const struct pages_pool *pages_find(const struct pages *pages, uint64_t size_kb);
 

@@ -257,7 +257,7 @@ add_pages(struct maker *m)
 }
 
 enum status
-plan_make(const char *root, const struct devices *devices, const struct device *device,
+plan_create(const char *root, const struct devices *devices, const struct device *device,
     const struct plan_options *options, struct plan *plan, struct error *error)
 {
 	struct maker m = { root, devices, device, options, plan, error };

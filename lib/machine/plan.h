@@ -37,7 +37,7 @@ struct plan_options {
 };
 
 /* Makes a plan without changing anything. An error names the obstacle and a remedy. */
-enum status plan_make(const char *root, const struct devices *devices, const struct device *device,
+enum status plan_create(const char *root, const struct devices *devices, const struct device *device,
     const struct plan_options *options, struct plan *plan, struct error *error) MUST_USE;
 
 /* --- plan_known.c ------------------------------------------------------------------------ */

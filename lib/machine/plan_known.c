@@ -100,7 +100,7 @@ plan_renew(const char *root, const struct devices *devices, const struct device 
 	const struct plan_options options = { plan->profile, plan->workers, 0, plan->take_nic };
 	struct plan old = *plan, fresh;
 
-	if (plan_make(root, devices, device, &options, &fresh, error) != STATUS_OK)
+	if (plan_create(root, devices, device, &options, &fresh, error) != STATUS_OK)
 		return error->status;
 	plan->count = 0;
 	snprintf(plan->id, sizeof plan->id, "%s", device->id);

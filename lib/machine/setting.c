@@ -64,7 +64,7 @@ setting_free_pages(const struct place *place, uint64_t *page_bytes)
 {
 	struct pages pages;
 
-	pages_read(place->root, &pages);
+	huge_pages_read(place->root, &pages);
 	const struct pages_pool *pool = pages_find(&pages, pages.default_kb);
 	*page_bytes = pages.default_kb << 10;
 	return !pool ? 0 : place->node < 0 ? pool->all.free : pool->nodes[place->node].free;
@@ -76,7 +76,7 @@ pages_path(const struct place *place, char *path, size_t size)
 {
 	struct pages pages;
 
-	pages_read(place->root, &pages);
+	huge_pages_read(place->root, &pages);
 	if (place->node < 0)
 		snprintf(path, size, "%s/proc/sys/vm/nr_hugepages", place->root);
 	else

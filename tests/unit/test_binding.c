@@ -147,7 +147,7 @@ planned_driver(const char *id)
 
 	driver[0] = error.text[0] = '\0';
 	assert_int_equal(devices_read(root, &devices, &error), STATUS_OK);
-	if (plan_make(root, &devices, device_find(&devices, id), &wish, &plan, &error) == STATUS_OK)
+	if (plan_create(root, &devices, device_find(&devices, id), &wish, &plan, &error) == STATUS_OK)
 		for (uint32_t i = 0; i < plan.count; i++)
 			if (plan.settings[i].kind == SETTING_DRIVER)
 				snprintf(driver, sizeof driver, "%s", plan.settings[i].wanted);

@@ -210,7 +210,7 @@ facts_read(const char *root, struct facts *facts)
 {
 	cpus_read(root, &facts->cpus);
 	choose_watched(facts);
-	pages_read(root, &facts->pages);
+	huge_pages_read(root, &facts->pages);
 	read_cards(root, facts);
 	read_irqbalance(root, facts);
 	facts->container =

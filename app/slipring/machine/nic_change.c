@@ -100,7 +100,7 @@ make_plan(const struct cli *cli, const struct devices *devices, const struct dev
 		again.profile = old.profile;
 	if (known && !wish.workers)
 		again.workers = old.workers;
-	if (plan_make(nic_root(), devices, device, &again, plan, &error) != STATUS_OK)
+	if (plan_create(nic_root(), devices, device, &again, plan, &error) != STATUS_OK)
 		return cli_fail(cli, error.status == STATUS_INVALID ? EXIT_USAGE : EXIT_REFUSED, "%s", error.text);
 	if (known)
 		plan_continue(plan, &old);
