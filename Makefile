@@ -192,8 +192,8 @@ analyze: $(BUILD)/gen/pmds.def ## clang's path-sensitive analyzer on the new C f
 check-unit: $(UNIT)
 	@SUITE=unit TEST_JOBS=4 scripts/run-tests $(UNIT)
 
-unit: $(UNIT) ## unit tests, two programs at a time (TEST_JOBS)
-	@TEST_JOBS=$${TEST_JOBS:-2} scripts/run-tests $(UNIT)
+unit: $(UNIT) ## unit tests, three programs at a time (TEST_JOBS)
+	@TEST_JOBS=$${TEST_JOBS:-3} scripts/run-tests $(UNIT)
 	@$(if $(SAN),,scripts/threaded --verify $(UNIT))
 
 dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf files of lib/LAYERS

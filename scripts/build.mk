@@ -129,7 +129,7 @@ DPDK_WHOLE = $(call installed,bus_vdev bus_pci bus_auxiliary bus_vmbus mempool_r
 DPDK_GROUP = $(call installed,vhost cryptodev dmadev hash rcu ethdev mbuf mempool ring eal argparse log telemetry \
   kvargs net meter pci gso security ip_frag timer bpf cmdline metrics cfgfile sched bitratestats)
 # lib/io/tsc_rate.c replaces a function of EAL.
-DPDK_LIBS = -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
+DPDK_LIBS = $(FAST_LINKER) -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
   -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group $(if $(call installed,net_mana),-lmana) \
   -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic -lIPSec_MB -lpcap
@@ -230,6 +230,11 @@ $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_file
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) $(FAILING_CARD_WRAPS:%=-Wl,--wrap=rte_eth_%) -o $@ $(filter-out %.a,$^) $(DAEMON_LIBS)
+
+# ld takes a second for each program with DPDK. Those that only tests run are linked by lld, if it is installed.
+ifeq ($(FLAVOUR),release)
+$(DPDK_TESTS) $(BENCHES) $(FAILING_CARD): private FAST_LINKER = $(if $(shell command -v ld.lld),-fuse-ld=lld)
+endif
 
 # The core is for rehearsals, which simulate a cluster.
 $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)

@@ -82,7 +82,7 @@ sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simula
 sim-promises: $(SIM) ## detection times, restarts, 24 simulated hours at 20 % loss
 	@scripts/keep sim-promises - $(SIM) promises $(SEED) long
 
-sim-short: $(SIM) ## two minutes of fixed seeds with replicas, stalls and power loss, as in `make test`
+sim-short: $(SIM) ## fixed seeds with replicas, stalls and power loss, as in `make test`
 	@scripts/run-sim $(SIM) short
 
 sim-long: $(SIM)

@@ -20,7 +20,7 @@ SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis 
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 15 minutes
 	@scripts/deps test
-	@TEST_TIMED=no $(RUN_ALL) $(SUITES)
+	@TEST_TIMED=no TEST_LONG=no $(RUN_ALL) $(SUITES)
 
 programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/)
 

@@ -11,14 +11,16 @@ os.environ["TEST_SEED"] = os.environ.get("TEST_SEED") or "1"
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "timed: fails if the machine stalls, so `make test` leaves it out")
+    config.addinivalue_line("markers", "long: a costly variant of another test, so `make test` leaves it out")
     config.addinivalue_line("markers", "alone: needs the CPUs, so no other test runs beside it")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # fixtures take away what they made, as after Ctrl-C
 
 
 def pytest_collection_modifyitems(config, items):
-    if os.environ.get("TEST_TIMED") == "no":
-        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("timed")])
-        items[:] = [item for item in items if not item.get_closest_marker("timed")]
+    for marker in "timed", "long":
+        if os.environ.get(f"TEST_{marker.upper()}") == "no":
+            config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker(marker)])
+            items[:] = [item for item in items if not item.get_closest_marker(marker)]
 
 
 @pytest.fixture(autouse=True)
@@ -41,7 +43,7 @@ def report_skips(terminalreporter):
 def pytest_terminal_summary(terminalreporter):
     report_skips(terminalreporter)
     path = os.environ.get("SLIPRING_COUNTS")
-    if not path:
+    if not path or hasattr(terminalreporter.config, "workerinput"):  # the main process counts the tests of its workers
         return
     stats = terminalreporter.stats
     failed = len(stats.get("failed", [])) + len(stats.get("error", []))

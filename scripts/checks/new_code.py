@@ -64,6 +64,7 @@ def tidy_batch(paths: list[str], checks: str, flags: list[str]) -> None:
 def tidy(paths: list[str], checks: str, batch_size: int) -> None:
     """Applies `checks` to the rules of .clang-tidy. A file that passed is skipped until it or the rules change."""
     flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]
+    flags += ["-D__SCE__"]  # clang's immintrin.h then leaves out what -march lacks, which is most of a file with DPDK
     flags += [f"-Ibuild/{flavour}/gen" for flavour in ("dev", "release", "tuned")]
     batches = []
     for suffix in ".c", ".h":

@@ -91,18 +91,25 @@ def test_patterns_select_files_and_tests(tmp_path, pattern, tally):
     assert (done.returncode == 0) == tally.endswith(" 0 failed")
 
 
-def test_cases_change_only_with_the_seed_and_timed_tests_can_be_left_out(tmp_path):
+def test_cases_change_only_with_the_seed_and_marked_tests_can_be_left_out(tmp_path):
     shutil.copy(ROOT / "tests/conftest.py", tmp_path)
     (tmp_path / "test_a.py").write_text("import pytest, random\n"
                                         "@pytest.mark.timed\ndef test_b(): print('drew', random.random())\n"
-                                        "def test_c(): print('drew', random.random())\n")
+                                        "@pytest.mark.long\ndef test_c(): print('drew', random.random())\n")
 
     def drawn(**variables):
         return re.findall(r"drew (\S+)", run(sys.executable, "-m", "pytest", "-s", cwd=tmp_path, **variables).stdout)
 
-    timed, plain = drawn()
-    assert drawn(TEST_TIMED="no") == [plain]
-    assert len({timed, plain, *drawn(TEST_SEED="2")}) == 4
+    timed, long = drawn()
+    assert drawn(TEST_TIMED="no") == [long] and drawn(TEST_LONG="no") == [timed]
+    assert len({timed, long, *drawn(TEST_SEED="2")}) == 4
+
+
+def test_a_parallel_run_counts_each_test_once(tmp_path):
+    shutil.copy(ROOT / "tests/conftest.py", tmp_path)
+    (tmp_path / "test_a.py").write_text("def test_b(): assert 1\ndef test_c(): assert 0\n")
+    run(sys.executable, "-m", "pytest", "-n", "2", cwd=tmp_path, SLIPRING_COUNTS="counts")
+    assert (tmp_path / "counts").read_text() == "1 1 0 pytest\n"
 
 
 @pytest.mark.parametrize("recipe, good, last", [

@@ -22,7 +22,7 @@ DJANGO_REDIS = os.path.join(BUILT, "django-redis")  # likewise, with its Django
 GOPATH = "/usr/share/gocode"
 GOMEMCACHE, REDIGO = (f"{GOPATH}/src/github.com/{name}" for name in ("bradfitz/gomemcache", "gomodule/redigo"))
 SPYMEMCACHED = "/usr/share/java/spymemcached.jar"
-SETTINGS = {"memory": "128M", "idle_polls": 200}  # a polling worker would keep the clients from its CPU
+SETTINGS = {"memory": "128M", "idle_polls": 16}  # a worker that polls longer would keep the clients from its CPU
 TRANSPORTS = ("card", "sockets")
 
 

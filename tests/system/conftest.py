@@ -63,7 +63,8 @@ def chosen_end(request):
     return request.getfixturevalue("ends_session")["node" if request.param == "card" else "oracle"]
 
 
-@pytest.fixture(params=("oracle", *clients.TRANSPORTS))
+@pytest.fixture(params=(pytest.param("oracle", marks=pytest.mark.long), "card",
+                        pytest.param("sockets", marks=pytest.mark.long)))
 def end(request):
     """Each server in turn; the node must outlive each test."""
     with clients.surviving(chosen_end(request)) as it:
