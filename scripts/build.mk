@@ -88,6 +88,8 @@ $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 ifeq ($(FLAVOUR),asan)
 UNOPTIMIZED := app tests/unit $(addprefix lib/,client control forward machine net node proto script serve sock tls)
 $(foreach folder,$(UNOPTIMIZED),$(BUILD)/obj/$(folder)/%.o): CFLAGS += -O0
+# See tests/model/shadow.c.
+KEEP_SHADOW := -Wl,--wrap=_ZN11__sanitizer16internal_madviseEmmi
 endif
 
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
@@ -158,7 +160,8 @@ $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSET
   $(LIBCONTROL) $(LIBCLIENT) $(LIBSOCK) $(LIBTLS) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(filter %.a,$^) $(LIBCORE) -lcmocka -lyaml $(CONTROL_LIBS) $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) $(KEEP_SHADOW) -o $@ $(filter-out %.a,$^) $(filter %.a,$^) $(LIBCORE) -lcmocka -lyaml \
+	  $(CONTROL_LIBS) $(CORE_LIBS)
 
 # What the command line's doctor says of made-up machines.
 $(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks memory cpu card facts))

@@ -22,7 +22,7 @@ $(TCP_SLOW): $(TCP_CORE:%.c=$(BUILD)/obj-slow/%.o) $(BUILD)/obj-slow/tests/tcp/a
 $(TCP_TESTS): $(BUILD)/tests/tcp/%: $(BUILD)/obj/tests/tcp/%.o $(TCP_RIG) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBCORE) -lcmocka $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) $(KEEP_SHADOW) -o $@ $^ $(LIBCORE) -lcmocka $(CORE_LIBS)
 
 # --- the simulator of peers ---------------------------------------------------------
 

@@ -11,7 +11,7 @@ os.environ["TEST_SEED"] = os.environ.get("TEST_SEED") or "1"
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "timed: fails if the machine stalls, so `make test` leaves it out")
-    config.addinivalue_line("markers", "long: a costly variant of another test, so `make test` leaves it out")
+    config.addinivalue_line("markers", "long: takes much CPU time, so `make test` leaves it out")
     config.addinivalue_line("markers", "alone: needs the CPUs, so no other test runs beside it")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # fixtures take away what they made, as after Ctrl-C
 

@@ -95,6 +95,7 @@ def test_a_planned_change_keeps_the_only_copy(clusters, order):
         assert results[failure]["runs"] > 0 and results[failure]["runs_with_lost_keys"] == 0, failure
 
 
+@pytest.mark.long
 def test_two_deaths_of_three_nodes(clusters):
     """No majority is left, and the rehearsal reports that."""
     code, _, results = rehearse(clusters[3, 3], "kill", "n1")
@@ -102,6 +103,7 @@ def test_two_deaths_of_three_nodes(clusters):
     assert results["a link is cut"]["runs_with_lost_keys"] == results["packets are lost"]["runs_with_lost_keys"] == 0
 
 
+@pytest.mark.long
 def test_two_nodes_and_a_witness(tmp_path):
     """Either node may die. No other node can take its slots."""
     cluster = live(2, 2)
@@ -222,6 +224,7 @@ def test_errors(plane, tmp_path, clusters):
 
 
 @pytest.mark.parametrize("encoding", ("utf-8-sig", "utf-16", "utf-16-be"))
+@pytest.mark.long
 def test_a_kept_file_as_editors_save_it(tmp_path, clusters, encoding):
     file = tmp_path / "cluster.json"
     text = json.dumps(json.loads(clusters[3, 3].read_text()), indent=1)

@@ -41,6 +41,7 @@ def repository(tmp_path):
     return where
 
 
+@pytest.mark.long
 def test_from_a_git_url(python, repository, node):
     run(python, "-m", "pip", "install", f"git+file://{repository}")
     shutil.rmtree(repository)

@@ -114,6 +114,7 @@ def test_nobody_there(lab):
     assert status == UNREACHABLE and "n99" in err
 
 
+@pytest.mark.long
 def test_help_of_every_command(lab):
     listed = re.findall(r"^  ([a-z]+) ", run(lab, "--help")[1].split("Options")[0], re.M)
     assert {"get", "set", "del", "incr", "touch", "meta", "mget", "stats", "ping", "workers", "sockets"} <= set(listed)

@@ -151,6 +151,7 @@ def test_benchmark(end, arguments):
 
 @pytest.mark.parametrize("arguments", (["-c", "20", "-n", "2000", "-d", "20000"], ["-c", "200", "-n", "50000", "-P", "100", "--threads", "2"]),
                          ids=" ".join)
+@pytest.mark.long
 def test_benchmark_of_large_values_and_long_pipelines(node_end, arguments):
     """An MSET of ten such values is longer than the window that is offered at first."""
     benchmark(node_end, arguments)

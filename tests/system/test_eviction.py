@@ -173,6 +173,7 @@ def test_a_replica_with_less_memory_loses_nothing(machine, copies):
     assert cluster.retry(lambda client: count_present(client, keys)) == len(keys[1::2])
 
 
+@pytest.mark.long
 def test_a_resync_that_does_not_fit_never_ends(machine):
     def in_sync(node):
         members = json.loads(cluster.cli("ring", "--json", "--timeout=60s").stdout)["members"]

@@ -79,6 +79,7 @@ def await_no_pages(machine, *nodes):
     wait_for(lambda: all(pages(machine, node) == 0 for node in nodes or (1,)), PATIENCE, "the end of all pages")
 
 
+@pytest.mark.long
 def test_a_million_members_are_deleted_in_the_background(machine):
     _, client = start(machine, "off", *TWO)
     empty = client.info()["used_memory"]
@@ -140,6 +141,7 @@ def test_all_types_survive_a_kill_a_checkpoint_and_a_backup(machine):
     wait_for(lambda: pages(machine) < 1.3 * count, PATIENCE, "the end of the replaced pages")
 
 
+@pytest.mark.long
 def test_a_restore_that_does_not_fit_leaves_no_part(machine):
     node, client = start(machine, "off")
     grow(client, "list", "list", 50000, 1000)

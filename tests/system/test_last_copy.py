@@ -171,6 +171,7 @@ def test_an_outdated_node_and_a_witness_wait_for_the_late_disk(cluster, returns)
     assert cluster.losses() == (0 if returns else SLOTS, 0)
 
 
+@pytest.mark.long
 def test_full_caches_with_equal_logs_wake_together(cluster):
     cluster.settings.update({"memory": "48M", "workers": 2, "cluster.lease-time": "500ms"})
     cluster.found()

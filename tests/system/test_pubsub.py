@@ -203,6 +203,7 @@ def found_cluster(machine):
     return cluster
 
 
+@pytest.mark.long
 def test_socket_io_with_its_servers_on_different_nodes(machine):
     clients.have("npm:socket.io")
     found_cluster(machine)

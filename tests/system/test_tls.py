@@ -93,6 +93,7 @@ def is_reset_or_closed(plain):
     ("ioredis.js", "resp", ["ioredis"], ["npm:ioredis"]),
     ("php_client.php", "resp", ["redis"], ["php", "/usr/share/doc/php-redis"]),
     ("pymemcache_client.py", "memcached", [], ["py:pymemcache"])))
+@pytest.mark.long
 def test_client(node, program, protocol, arguments, wanted):
     clients.have(*wanted)
     node.tls_end.program(program, protocol, *arguments, f"tls={node.authority.folder}")

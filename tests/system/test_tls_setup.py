@@ -205,6 +205,7 @@ def test_tls_alone_does_not_open_a_port_to_other_machines(machine, authority, gu
 
 # --- a cluster ----------------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_a_cluster_turns_tls_on_node_by_node_and_then_closes_its_plain_ports(machine, authority):
     clients.have("py:redis", "npm:ioredis", "npm:redis")
     authority.issue("client")

@@ -48,6 +48,7 @@ def test_a_full_cache_keeps_its_hot_keys_and_knows_them(machine, how, options):
     assert client.exists(*HOT) >= 0.99 * hot
 
 
+@pytest.mark.long
 def test_a_full_cluster_keeps_its_hot_keys(machine):
     nodes = Cluster(machine)
     nodes.settings.update({"memory": "32M", "cluster.lease-time": "500ms"})
