@@ -41,7 +41,7 @@ uint32_t pool_buffer_bytes(enum pool_layout layout);
 
 /*
  * How many buffers AF_XDP's driver has to be told of, one behind the other from the first on, for all of the pool to be shared;
- * pool_attach() tells it, and sets the port's queue up. Only DPDK 22.11 needs that; 24.11 shares all pieces of the pool.
+ * pool_attach() tells it, and sets the port's queue up. Only DPDK 22.11 needs the count; 24.11 shares all pieces.
  */
 uint32_t pool_shared_count(const struct rte_mempool *pool);
 int pool_attach(struct rte_mempool *pool, uint16_t port, uint16_t queue, uint16_t descriptors) MUST_USE ON_MAIN;

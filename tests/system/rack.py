@@ -91,7 +91,8 @@ class Lab:
         return f"/run/slipring-lab/{self.name}/{node}.sock"
 
     def log(self, node="n1"):
-        return self("logs", node).stdout
+        with open(f"/run/slipring-lab/{self.name}/{node}.log", errors="replace") as f:  # tests poll this
+            return f.read()
 
     def pid(self, node="n1"):
         """Of the daemon; None when it is not running."""
