@@ -18,7 +18,7 @@ SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis 
   databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup transactions \
   writers nothing_left)
 
-test: ## install what is missing, then run what CI runs, with fixed seeds; about 15 minutes
+test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test
 	@TEST_TIMED=no TEST_LONG=no $(RUN_ALL) $(SUITES)
 

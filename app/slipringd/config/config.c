@@ -31,7 +31,7 @@ static void
 set_file(struct config *config, const char *source, const char *path, struct problems *problems)
 {
 	if (strlen(path) < sizeof config->file)
-		strcpy(config->file, path);
+		memcpy(config->file, path, strlen(path) + 1);
 	else
 		problems_add(problems, false, "%s: the path has %zu bytes, and at most %zu are allowed; use a shorter "
 		    "one, such as a symbolic link", source, strlen(path), sizeof config->file - 1);
