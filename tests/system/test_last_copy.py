@@ -220,6 +220,7 @@ def test_a_cluster_of_release_72ea2e8_opens_whole(cluster):
     cluster.terminate(1)
     cluster.start(1, options=("--cluster.min-feature-level=7",))
     assert cluster.ask("SELECT", 1, node=2)
+    cluster.settle()  # the level reaches the disks with the votes on the next epoch, at the latest
     cluster.kill()
     cluster.start(*ALL)  # the disks have the level
     cluster.settle()
