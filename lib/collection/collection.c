@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "collection/merge.h"
 
-enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4 };
+enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4, ENTRY_OVERHEAD = 8 };
 
 /* A member's newest state, or one insertion or removal in a list. */
 struct edit {
@@ -455,7 +455,25 @@ copy_range(struct collection *to, struct collection *from, struct ranks ranks)
 			collection_put(to, element.member, element.score);
 }
 
-/* If few elements stay, they become a new collection, and the old pages are swept away later. */
+/*
+ * If fewer elements stay than go, it is cheaper to make a new collection of them, and to leave the old pages to the
+ * sweep. But until then a node needs room for both, so a full one copies only a small rest. Takes that room.
+ */
+static bool
+may_copy_rest(const struct collection *collection, uint32_t rest)
+{
+	struct page_source *source = collection->packed.space->source;
+	const struct tree_head *head = &collection->paged->pages.head;
+	const uint64_t trees = collection->type == TYPE_SORTED_SET ? 2 : 1;
+	/* Headers and size classes add up to half. */
+	const uint64_t bytes = trees * (head->flat_len / head->count + ENTRY_OVERHEAD) * rest * 3 / 2;
+
+	if (rest >= head->count - rest || bytes > source->room)
+		return false;
+	source->room -= bytes;
+	return true;
+}
+
 void
 collection_remove_ranges(struct collection *collection, struct ranks first, struct ranks second)
 {
@@ -463,9 +481,16 @@ collection_remove_ranges(struct collection *collection, struct ranks first, stru
 	struct collection rest;
 
 	CHECK(collection->edit_count == 0 && first.to <= second.from && second.to <= count);
-	if (!collection->paged || removed <= count - removed) {
+	if (!collection->paged || removed == 0) {
 		remove_range(collection, first);
 		remove_range(collection, second);
+		return;
+	}
+	if (!may_copy_rest(collection, count - removed)) {
+		paged_remove_range(collection->paged, second.from, second.to - second.from);
+		paged_remove_range(collection->paged, first.from, first.to - first.from);
+		*collection = open_pages(collection->packed.space, collection->type, collection->paged);
+		collection->has_changed = true;
 		return;
 	}
 	rest = collection_open(collection->packed.space, collection->type, view_of(NULL, 0));

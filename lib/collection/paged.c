@@ -324,6 +324,44 @@ paged_remove_at(struct paged *paged, uint32_t rank)
 	tree_remove(&place);
 }
 
+/* Takes an entry of the tree of ranks out of the counts, and a sorted set's out of the other tree. */
+static void
+forget_ranked(struct paged *paged, struct entry entry)
+{
+	uint8_t room[DIGEST_LEN];
+	struct paged_element old;
+	struct tree_place place;
+	struct entry_key key;
+
+	if (!workspace_charge(paged->pages.space, WORK_PER_STEP) || !read_entry(paged, &paged->by_rank, entry, &old))
+		return;
+	count_element(paged, &old, -1);
+	if (paged->type == TYPE_LIST)
+		return;
+	key = member_key(room, paged, old.element.member);
+	if (tree_seek(&place, &paged->by_member, &key))
+		tree_remove(&place);
+	else
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+}
+
+void
+paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
+{
+	struct tree_place place;
+
+	for (uint32_t run; count > 0 && paged->pages.space->fault == FAULT_NONE; count -= run) {
+		CHECK(rank + count <= paged_count(paged));
+		tree_seek_rank(&place, &paged->by_rank, rank);
+		if (place.levels == 0)
+			return;
+		run = tree_run_len(&place) < count ? tree_run_len(&place) : count;
+		for (uint32_t i = 0; i < run; i++)
+			forget_ranked(paged, entries_at(place.path[0].page, place.path[0].index + i));
+		tree_remove_run(&place, run);
+	}
+}
+
 /* --- walks ------------------------------------------------------------------------------------ */
 
 static struct tree *

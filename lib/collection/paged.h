@@ -72,6 +72,8 @@ uint32_t paged_rank(struct paged *paged, const struct bound *bound);
 /* For lists. */
 void paged_insert_at(struct paged *paged, uint32_t rank, struct view member);
 void paged_remove_at(struct paged *paged, uint32_t rank);
+/* Removes `count` elements from a rank on, of a list or a sorted set. */
+void paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count);
 
 /* Begins in front of a rank. Hashes and sets have only rank 0, and are walked by member. */
 void paged_walk(struct paged_walk *walk, struct paged *paged, uint32_t rank);

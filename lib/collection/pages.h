@@ -20,6 +20,7 @@ enum {
 struct page_source {
 	/* Returns a view without data if the page is missing. */
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
+	uint64_t room;      /* bytes that copies may still take in the place of larger collections */
 	uint32_t page_size; /* a page with several entries is split beyond it */
 	bool may_store;     /* false: no further collection may get pages */
 	bool is_reluctant;  /* only one that outgrows a flat value gets them */

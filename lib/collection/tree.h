@@ -61,9 +61,18 @@ tree_entry(const struct tree_place *place)
 	return entries_at(place->path[0].page, place->path[0].index);
 }
 
+/* How many entries of its leaf are behind a place. */
+static inline uint32_t
+tree_run_len(const struct tree_place *place)
+{
+	return entries_count(place->path[0].page) - place->path[0].index;
+}
+
 void tree_insert(struct tree_place *place, const struct entry_key *key, struct view value);
 /* These two change that entry. `key` is its key, but is not in the tree's memory. */
 void tree_replace(struct tree_place *place, const struct entry_key *key, struct view value);
 void tree_remove(struct tree_place *place);
+/* Removes that entry and the following ones, `count` in all, which are in its leaf. A whole leaf is not copied. */
+void tree_remove_run(struct tree_place *place, uint32_t count);
 
 #endif

@@ -1,4 +1,8 @@
-/* tree_change.c - inserts into a tree and removes from it, and splits and merges its pages. */
+/*
+ * tree_change.c - inserts into a tree and removes from it, and splits and merges its pages.
+ *
+ * Stored pages may be damaged, which is a fault. So the assertions cover only what this code guarantees by itself.
+ */
 #include "collection/tree.h"
 
 #include "base/check.h"
@@ -22,6 +26,26 @@ page_size(const struct tree_place *place)
 	return space_of(place)->source->page_size;
 }
 
+static bool
+has_failed(const struct tree_place *place)
+{
+	return space_of(place)->fault != FAULT_NONE;
+}
+
+/* The path leads from the root to a leaf: each page has its level, and is the child that its parent's index names. */
+static void
+check_path(const struct tree_place *place)
+{
+	CHECK(place->levels <= TREE_LEVELS_MAX);
+	for (uint32_t level = 0; level < place->levels; level++) {
+		const struct tree_step *step = &place->path[level];
+
+		CHECK(entries_level(step->page) == level && step->index + (level > 0) <= entries_count(step->page));
+		CHECK(step->number ==
+		    (level + 1 < place->levels ? entries_child(step[1].page, step[1].index) : *place->tree->root));
+	}
+}
+
 /* A step's page, with room for `more` bytes. NULL after a fault. */
 static struct page_copy *
 change_step(struct tree_place *place, struct tree_step *step, uint32_t more)
@@ -32,8 +56,10 @@ change_step(struct tree_place *place, struct tree_step *step, uint32_t more)
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 		return NULL;
 	}
-	if (page)
-		step->page = page_bytes(page);
+	if (!page)
+		return NULL;
+	CHECK(page->number == step->number && !page->is_freed && page->len + more <= page->size);
+	step->page = page_bytes(page);
 	return page;
 }
 
@@ -58,10 +84,13 @@ add_page(struct tree_place *place, uint32_t level, uint32_t more)
 	return page;
 }
 
-/* The leaf gets one entry more, or one less. Returns false after a fault. */
+/* The leaf gets `change` more entries. Returns false after a fault. */
 static bool
 count_change(struct tree_place *place, int change)
 {
+	if (has_failed(place))
+		return false;
+	check_path(place);
 	place->tree->count += (uint32_t)change;
 	for (uint32_t level = 0; place->tree->is_counted && level < place->levels; level++) {
 		struct tree_step *step = &place->path[level];
@@ -132,11 +161,13 @@ link_pair(struct tree_place *place, uint32_t level, struct tree_step left, struc
 	struct tree_step *step = &place->path[level + 1];
 	struct page_copy *parent;
 
+	CHECK(left.number != right.number && entries_level(left.page) == level && entries_level(right.page) == level);
 	if (level == 0)
 		separator = separator_of(entries_at(left.page, entries_count(left.page) - 1).key, separator);
 	if ((level + 1 == place->levels && !add_root(place)) ||
 	    !(parent = settle_step(place, step, child_len(separator))))
 		return;
+	CHECK(step->index < entries_count(step->page));
 	entries_set_child(parent, step->index, left.number, left.total);
 	insert_child(parent, step->index + 1, separator, right.number, right.total);
 	step->page = page_bytes(parent);
@@ -167,6 +198,7 @@ split_page(struct tree_place *place, uint32_t level)
 	struct page_copy *page = settle_step(place, &left, 0), *right;
 	uint32_t cut = count - least, moved = 0;
 
+	CHECK(count >= 2 * least);
 	while (cut > least && PAGE_HEADER_LEN + len_from(left.page, cut - 1) <= half)
 		cut--;
 	right = add_page(place, level, len_from(left.page, cut));
@@ -175,6 +207,8 @@ split_page(struct tree_place *place, uint32_t level)
 	for (uint32_t i = cut; place->tree->is_counted && i < count; i++)
 		moved += level > 0 ? entries_below(left.page, i, left.total) : 1;
 	entries_cut(page, cut, right);
+	CHECK(entries_count(page_bytes(page)) >= least && entries_count(page_bytes(right)) >= least &&
+	    entries_count(page_bytes(page)) + entries_count(page_bytes(right)) == count);
 	if (right->len > VALUE_LEN_MAX)
 		workspace_fail(space_of(place), FAULT_TOO_LARGE);
 	left.page = page_bytes(page);
@@ -189,7 +223,7 @@ split_from(struct tree_place *place, uint32_t level)
 	for (bool has_split = true; has_split && level < place->levels; level++) {
 		const struct tree_step *step = &place->path[level];
 
-		for (has_split = false; step->page.len > page_size(place) && space_of(place)->fault == FAULT_NONE &&
+		for (has_split = false; step->page.len > page_size(place) && !has_failed(place) &&
 		    entries_count(step->page) >= 2 * entries_min(step->page); has_split = true)
 			split_page(place, level);
 		if (step->page.len > VALUE_LEN_MAX)
@@ -221,6 +255,7 @@ insert_beside(struct tree_place *place, const struct entry_key *key, struct view
 {
 	struct tree_step old = place->path[0], added;
 
+	CHECK(old.index == 0 || old.index == entries_count(old.page));
 	if (!add_leaf(place, key, value, &added))
 		return;
 	old.total -= added.total;
@@ -241,6 +276,7 @@ tree_insert(struct tree_place *place, const struct entry_key *key, struct view v
 	if (!count_change(place, 1))
 		return;
 	if (place->levels == 0) {
+		CHECK(*place->tree->root == 0 && place->tree->count == 1);
 		*place->tree->root = add_leaf(place, key, value, leaf) ? leaf->number : 0;
 	} else if (leaf->page.len + len > page_size(place) &&
 	    (leaf->index == 0 || leaf->index == entries_count(leaf->page))) {
@@ -261,6 +297,8 @@ tree_replace(struct tree_place *place, const struct entry_key *key, struct view 
 
 	if (!page)
 		return;
+	check_path(place);
+	CHECK(tree_run_len(place) > 0);
 	if (has_same_len) {
 		if (value.len > 0)
 			memcpy(page->bytes + (tree_entry(place).value.data - page->bytes), value.data, value.len);
@@ -279,14 +317,18 @@ static void
 join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, struct tree_step left,
     struct tree_step right)
 {
+	const uint32_t count = entries_count(left.page) + entries_count(right.page);
 	struct page_copy *above = settle_step(place, parent, 0);
 	const struct view separator = entries_at(parent->page, index + 1).key;
 	struct page_copy *page = settle_step(place, &left, right.page.len + separator.len);
 
 	if (!entries_are_sound(right.page))
 		workspace_fail(space_of(place), FAULT_DAMAGED);
-	if (space_of(place)->fault != FAULT_NONE)
+	if (has_failed(place))
 		return;
+	CHECK(left.number != right.number && entries_level(left.page) == entries_level(right.page));
+	CHECK(entries_child(parent->page, index) == left.number &&
+	    entries_child(parent->page, index + 1) == right.number);
 	for (uint32_t i = 0; i < entries_count(right.page); i++) {
 		const struct entry entry = entries_at(right.page, i);
 		const uint32_t end = entries_count(page_bytes(page));
@@ -298,6 +340,7 @@ join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, s
 			    i == 0 ? separator.len : 0) : entry.key, entries_child(right.page, i),
 			    entries_below(right.page, i, right.total));
 	}
+	CHECK(entries_count(page_bytes(page)) == count);
 	pages_free(place->tree->pages, right.number);
 	entries_set_child(above, index, left.number, left.total + right.total);
 	entries_remove(above, index + 1);
@@ -328,7 +371,7 @@ merge_page(struct tree_place *place, uint32_t level)
 		join_pages(place, parent, index, other, own);
 	else
 		join_pages(place, parent, parent->index, own, other);
-	return space_of(place)->fault == FAULT_NONE;
+	return !has_failed(place);
 }
 
 static void
@@ -344,16 +387,18 @@ drop_lone_roots(struct tree_place *place)
 }
 
 void
-tree_remove(struct tree_place *place)
+tree_remove_run(struct tree_place *place, uint32_t count)
 {
 	struct page_copy *page;
 	uint32_t level = 0;
 
-	if (place->tree->count == 0)
+	if (place->tree->count < count)
 		workspace_fail(space_of(place), FAULT_DAMAGED);
-	if (!count_change(place, -1))
+	if (!count_change(place, -(int)count))
 		return;
-	for (; level < place->levels && entries_count(place->path[level].page) == 1; level++)
+	CHECK(place->levels > 0 && count > 0 && count <= tree_run_len(place));
+	/* A page that becomes empty is one entry of its parent. */
+	for (; level < place->levels && entries_count(place->path[level].page) == count; level++, count = 1)
 		pages_free(place->tree->pages, place->path[level].number);
 	if (level == place->levels) {
 		*place->tree->root = 0;
@@ -362,9 +407,17 @@ tree_remove(struct tree_place *place)
 	page = settle_step(place, &place->path[level], 0);
 	if (!page)
 		return;
-	entries_remove(page, place->path[level].index);
+	for (; count > 0; count--)
+		entries_remove(page, place->path[level].index);
+	CHECK(entries_count(page_bytes(page)) > 0);
 	place->path[level].page = page_bytes(page);
 	while (level + 1 < place->levels && merge_page(place, level))
 		level++;
 	drop_lone_roots(place);
+}
+
+void
+tree_remove(struct tree_place *place)
+{
+	tree_remove_run(place, 1);
 }

@@ -5,6 +5,7 @@
  *   not know of pages. A key without pages is read as ever, on any worker.
  * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
  *   protocol wants FLAT_WHOLE. Earlier releases ignore all this.
+ * META with REQUEST_FLAT gets the bytes that the pages take as its `number`, if the key has any.
  * Threads: any. Memory: none.
  */
 #ifndef PROTO_FLAT_H

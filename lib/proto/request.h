@@ -43,7 +43,7 @@ const char *op_status_text_of_read(enum op_status status);
 enum request_flag {
 	REQUEST_ADD = 1,       /* SET, UPLOAD_COMMIT only when missing; GUARD: claim the item */
 	REQUEST_REPLACE = 2,   /* SET, UPLOAD_COMMIT, SIGNED INCR only when present */
-	REQUEST_FLAT = 2,      /* the same bit with GET, GAT: the elements of a large collection are wanted (flat.h) */
+	REQUEST_FLAT = 2,      /* the same bit with GET, GAT, META: a large collection's pages are wanted (flat.h) */
 	REQUEST_CAS = 4,       /* only when the version is `version` */
 	REQUEST_CREATE = 8,    /* INCR, DECR: create from `initial` when missing */
 	REQUEST_RANGE = 16,    /* GET: from `offset` of `version` */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/peer/hot_key.h"
+#include "store/heat.h"
 
 enum { LIST_SIZE = HOT_LIST_LEN + HOT_KEY_LEN_MAX };
 
@@ -91,6 +92,19 @@ queue_peek(const struct hot_queue *queue, uint8_t *to, uint64_t *count)
 	}
 	memcpy(to, queue->bytes, len);
 	return view_of(to, len);
+}
+
+/* Queues a key that this node lacks, to be fetched from the slot's other owners. */
+static void
+want_key(struct replication *repl, const struct hot_key *hot)
+{
+	struct repl_peer *leader = repl_peer_at(repl, repl_leader(repl, hot->slot));
+
+	/* In other slots this node is not in sync, and the resync brings the key. */
+	if (slot_set_has(&repl->own, hot->slot) || slot_set_has(&repl->pending, hot->slot))
+		queue_add(repl, &repl->hot.lacking, hot);
+	else if (leader && slot_set_has(&repl->complete, hot->slot))
+		queue_add(repl, &leader->hot.missing, hot);
 }
 
 /* --- reporting -------------------------------------------------------------------------------- */
@@ -182,23 +196,30 @@ list_next(struct replication *repl, struct now now)
 	}
 }
 
+static void
+report_key(struct replication *repl, const struct hot_key *hot)
+{
+	const struct ring_table *table = &repl->ring->table;
+
+	for (unsigned n = 0; n < ring_places(table, hot->slot); n++) {
+		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, hot->slot, n));
+
+		/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
+		if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
+			queue_add(repl, &peer->hot.reports, hot);
+	}
+}
+
 void
 hot_on_listed(struct replication *repl, struct repl_mail *mail)
 {
 	const struct repl_job *job = &mail->job;
-	const struct ring_table *table = &repl->ring->table;
 	struct hot_worker *worker = &repl->hot.workers[mail->mail.to];
 	struct reader in = reader_of(job->out, job->out_len);
 	struct hot_key hot;
 
 	while (repl->replicated && hot_key_next(&in, &hot))
-		for (unsigned n = 0; n < ring_places(table, hot.slot); n++) {
-			struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, hot.slot, n));
-
-			/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
-			if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
-				queue_add(repl, &peer->hot.reports, &hot);
-		}
+		(hot.heat & HEAT_LACKING ? want_key : report_key)(repl, &hot);
 	worker->busy = job->keys > 0;
 	worker->all &= job->cursor != REPL_JOB_END;
 	worker->cursor = job->cursor == REPL_JOB_END ? 0 : (uint32_t)job->cursor;
@@ -262,15 +283,8 @@ hot_on_marked(struct replication *repl, struct repl_mail *mail)
 	struct reader in = reader_of(mail->job.out, mail->job.out_len);
 	struct hot_key hot;
 
-	while (repl->replicated && hot_key_next(&in, &hot)) {
-		struct repl_peer *leader = repl_peer_at(repl, repl_leader(repl, hot.slot));
-
-		/* In other slots this node is not in sync, and the resync brings the key. */
-		if (slot_set_has(&repl->own, hot.slot) || slot_set_has(&repl->pending, hot.slot))
-			queue_add(repl, &repl->hot.lacking, &hot);
-		else if (leader && slot_set_has(&repl->complete, hot.slot))
-			queue_add(repl, &leader->hot.missing, &hot);
-	}
+	while (repl->replicated && hot_key_next(&in, &hot))
+		want_key(repl, &hot);
 	repl->hot.mark_count--;
 	blocks_give(&repl->blocks, mail->job.out, mail->job.out_size);
 	repl_mail_give(repl, mail);

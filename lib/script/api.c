@@ -8,6 +8,8 @@ enum { WORK_PER_ARGUMENT = 32, WORK_PER_DOUBLE = 256, WORK_PER_HASHED_BYTE = 4 }
 enum { LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE, LOG_WARNING };
 enum { REPL_NONE, REPL_AOF, REPL_REPLICA, REPL_ALL };
 
+static const char too_large[] = "ERR command is too large: 2031616 bytes at most";
+
 static int
 raise_error(lua_State *lua, const char *text)
 {
@@ -56,7 +58,7 @@ compose_command(lua_State *lua, struct view *text)
 	}
 	*text = view_of(vm->call_text, (uint32_t)(out.at - vm->call_text));
 	meter_charge(lua, count * WORK_PER_ARGUMENT + text->len / 8);
-	return out.failed ? "ERR command is too large: 2031616 bytes at most" : NULL;
+	return out.failed ? too_large : NULL;
 }
 
 /* Pushes the reply, and returns whether it is an error. */
@@ -69,6 +71,8 @@ execute_command(lua_State *lua)
 	const char *error = compose_command(lua, &call.text);
 
 	lua_settop(lua, 0);
+	if (error == too_large) /* the script may have deleted what it tries to store */
+		meter_stop(lua, STEP_LIMIT_COMMAND);
 	if (error) {
 		convert_push_error(lua, view_text(error));
 		return true;

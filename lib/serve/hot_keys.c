@@ -2,22 +2,16 @@
 
 #include "base/check.h"
 #include "proto/peer/hot_key.h"
+#include "serve/paged/fetch.h"
 #include "serve/state.h"
 #include "store/heat.h"
 
-enum {
-	SPARED_STEPS = 1024,
-	/*
-	 * An owner that lacks an item does not fetch it if it expires sooner than this. Replicas expire an item
-	 * slightly later than the leader, so the leader could otherwise fetch a key that has just expired there.
-	 */
-	FETCH_LEFT_MS = 5000,
-};
+enum { SPARED_STEPS = 1024 };
 
 static void
 list_item(struct repl_job *job, struct writer *out, const struct now *now, const struct item *item, bool hot)
 {
-	bool lasts = item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + FETCH_LEFT_MS;
+	bool lasts = heat_may_fetch(item_expiry_ms(item), now->wall_ms);
 
 	hot_key_compose(out, &(struct hot_key){ .key = item_key(item), .slot = slot_of_key(item_key(item)),
 	    .value_len = item->value_len, .heat = item_heat(item) | (hot && lasts ? HEAT_HOT : 0) });
@@ -28,15 +22,16 @@ void
 hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	struct writer out = writer_of(job->out, job->out_size);
-	uint32_t position = (uint32_t)job->cursor, steps = SPARED_STEPS;
+	uint32_t position = (uint32_t)job->cursor, steps = SPARED_STEPS, fetched;
 	const struct item *item;
 
 	CHECK(job->out_size >= job->out_want + HOT_KEY_LEN_MAX);
-	job->out_len = 0;
+	fetched = fetch_list(serve, now, &out, job->out_want / 2);
+	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 	while (job->out_len < job->out_want && (item = shard_next_spared(serve->shard, now, &steps)))
 		if (item_take_unreported(item))
 			list_item(job, &out, now, item, true);
-	job->keys = SPARED_STEPS - steps;
+	job->keys = SPARED_STEPS - steps + fetched;
 	steps = job->steps;
 	while (job->out_len < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint8_t heat = item_heat(item);

@@ -19,6 +19,7 @@
 #include "store/evicted.h"
 #include "store/heat.h"
 #include "store/protection.h"
+#include "store/wanted.h"
 
 enum {
 	OUTCOME_STEPS = ONCE_RESULTS / 8, /* entries of the deduplication table per job */
@@ -27,12 +28,15 @@ enum {
 	COMPARE_BYTES = 256 << 10, /* bytes of values read per job */
 };
 
-static struct change
-change_of(const struct item *item, uint16_t slot)
+static ON_WORKER struct change
+change_of(const struct serve *serve, const struct item *item, uint16_t slot)
 {
+	const uint8_t heat = item_is_page(item) && !MUTATED(&serve->config, HOT_PAGES_UNWANTED) ?
+	    wanted_heat_of(serve->shard, item) : item_heat(item);
+
 	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item),
 		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item_client_flags(item),
-		.state = item_state(item), .cas = item_own_cas(item), .heat = item_heat(item) };
+		.state = item_state(item), .cas = item_own_cas(item), .heat = heat };
 }
 
 static ON_WORKER const struct item *
@@ -310,7 +314,7 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 	    (item = job->with_unreported ? shard_walk_unreported(serve->shard, now, &position, &steps) :
 	    shard_walk(serve->shard, now, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));
-		struct change change = change_of(item, slot);
+		struct change change = change_of(serve, item, slot);
 
 		if (!slot_set_has(job->slots, slot))
 			continue;
@@ -360,7 +364,7 @@ read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 		item = !job->with_unreported ? find_item(serve, now, name.key) :
 		    shard_now_unreported(serve->shard, now, name.key, store_digest(serve->config.store, name.key));
 		if (item)
-			change = change_of(item, name.slot);
+			change = change_of(serve, item, name.slot);
 		if (job->out_size - writer_left(&out) >= job->out_want || change_len(&change) > writer_left(&out)) {
 			job->cursor = name.version;
 			break;
@@ -383,7 +387,7 @@ read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 		const struct item *item = slot_set_has(job->slots, hot.slot) ? find_item(serve, now, hot.key) : NULL;
 
 		if (item && slot_of_key(hot.key) == hot.slot) {
-			struct change change = change_of(item, hot.slot);
+			struct change change = change_of(serve, item, hot.slot);
 
 			if (change_len(&change) > writer_left(&out))
 				break;

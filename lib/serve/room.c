@@ -1,6 +1,7 @@
 #include "serve/room.h"
 
 #include "serve/route.h"
+#include "store/arena.h"
 #include "store/reclaim.h"
 
 bool
@@ -28,7 +29,7 @@ present_len(struct serve *serve, const struct now *now, const struct request *re
 	return item ? item->value_len : 0;
 }
 
-/* The size of the item that a request creates, with an allowance for size classes; 0 if it creates none. */
+/* The size of the item that a request creates, with its size class and padding at worst; 0 if it creates none. */
 static ON_WORKER uint64_t
 bytes_for(struct serve *serve, const struct now *now, struct request *request)
 {
@@ -49,7 +50,7 @@ bytes_for(struct serve *serve, const struct now *now, struct request *request)
 		size = removal;
 	else
 		size += present_len(serve, now, request) + (request->op == OP_SETRANGE ? request->offset : 0);
-	return size + size / 4;
+	return size + size / 4 + (size > ARENA_LARGE_MIN / 8 * 7 ? ARENA_LARGE_PADDING : 0);
 }
 
 bool
@@ -77,7 +78,7 @@ room_lacks(struct serve *serve, const struct now *now, struct request *requests,
 }
 
 bool
-room_waits(const struct now *now, struct mail *mail)
+room_waits(const struct serve *serve, const struct now *now, struct mail *mail)
 {
 	uint64_t period = reclaim_completed(), waited_ns;
 
@@ -87,6 +88,9 @@ room_waits(const struct now *now, struct mail *mail)
 	}
 	/* The wait may have begun on another worker, whose clock can be a few microseconds ahead. */
 	waited_ns = now->mono_ns > mail->room_since_ns ? now->mono_ns - mail->room_since_ns : 0;
-	return waited_ns < ROOM_WAIT_MS * NS_PER_MS ||
-	    (period < mail->room_since_period + ROOM_WAIT_PERIODS && waited_ns < ROOM_WAIT_MAX_MS * NS_PER_MS);
+	if (waited_ns < ROOM_WAIT_MS * NS_PER_MS)
+		return true;
+	/* A shard with nothing to free asks for no grace periods. A forwarded pop would run after its timeout then. */
+	return shard_may_gain_room(serve->shard) && period < mail->room_since_period + ROOM_WAIT_PERIODS &&
+	    waited_ns < ROOM_WAIT_MAX_MS * NS_PER_MS;
 }

@@ -6,9 +6,10 @@
  *   frame in a mail. It arrives again in the next round, as if another worker had sent it. Only its own connection
  *   waits for it.
  * Threads: the worker's lcore.
- * Bounds: a wait ends after ROOM_WAIT_MS and ROOM_WAIT_PERIODS grace periods, which are long on an overloaded machine,
- *   but at the latest after ROOM_WAIT_MAX_MS. A write that still has no memory is then refused: slow readers or uploads
- *   hold the memory. Without a free mail, nothing waits.
+ * Bounds: a wait ends after ROOM_WAIT_MS. While the shard has something to free, the wait also lasts for
+ *   ROOM_WAIT_PERIODS grace periods, which are long on an overloaded machine, but at most for ROOM_WAIT_MAX_MS. A write
+ *   that still has no memory is then refused: slow readers or uploads hold the memory. Without a free mail, nothing
+ *   waits.
  */
 #ifndef SERVE_ROOM_H
 #define SERVE_ROOM_H
@@ -34,6 +35,6 @@ bool room_has(struct serve *serve, const struct now *now, uint64_t bytes) ON_WOR
 bool room_lacks(struct serve *serve, const struct now *now, struct request *requests, uint32_t count) ON_WORKER;
 
 /* Whether a mail that found no memory may wait for another round. */
-bool room_waits(const struct now *now, struct mail *mail);
+bool room_waits(const struct serve *serve, const struct now *now, struct mail *mail) ON_WORKER;
 
 #endif

@@ -677,7 +677,7 @@ begin_mail(struct run *run, struct mail *mail)
 	}
 	slice = plan_frame(run);
 	if (room_lacks(run->serve, run->now, run->burst->requests + run->from, slice.count) &&
-	    room_waits(run->now, mail)) {
+	    room_waits(run->serve, run->now, mail)) {
 		return_mail(run, mail);
 		return;
 	}

@@ -9,6 +9,7 @@
 #include "seal/seal.h"
 #include "base/prng.h"
 #include "base/seen.h"
+#include "collection/gaps.h"
 #include "collection/type.h"
 #include "pubsub/waiters.h"
 #include "serve/admit.h"
@@ -92,6 +93,7 @@ struct serve {
 	struct replies *replies;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (sweep.h) */
+	struct gap_walk gaps;    /* of the collection whose pages are being fetched (paged/fetch.h) */
 	struct long_replies long_replies;
 	struct flat_cache flat_cache;
 	struct keyspace keyspace;

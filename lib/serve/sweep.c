@@ -17,6 +17,13 @@ may_sweep(const struct serve *serve, uint16_t slot)
 	    !level_is_frozen(serve, slot) && !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
 }
 
+/* The sweep would delete a popular collection at the owners that are about to complete it (serve/paged/fetch.h). */
+static ON_WORKER bool
+awaits_pages(const struct serve *serve)
+{
+	return serve->copied && reap_next_is_wanted(serve->shard) && !MUTATED(&serve->config, HOT_PAGES_UNWANTED);
+}
+
 static ON_WORKER uint32_t
 leave_to_leader(struct serve *serve, uint16_t slot, uint32_t limit)
 {
@@ -39,7 +46,8 @@ sweep_tick(struct serve *serve, const struct now *now)
 		reap_recall(serve->shard);
 	}
 	for (; steps < STEPS_PER_TICK && taken > 0 && reap_next(serve->shard, &slot); steps += taken)
-		taken = may_sweep(serve, slot) ? reap_some(serve->shard, now, STEPS_PER_TICK - steps) :
+		taken = may_sweep(serve, slot) && !awaits_pages(serve) ?
+		    reap_some(serve->shard, now, STEPS_PER_TICK - steps) :
 		    leave_to_leader(serve, slot, STEPS_PER_TICK - steps);
 	if (steps > 0)
 		shard_submit(serve->shard); /* the next round tells the core */

@@ -26,7 +26,7 @@
 #include "base/status.h"
 
 /* From here on jemalloc takes whole pages for an allocation. */
-enum { ARENA_LARGE_MIN = 16384 };
+enum { ARENA_LARGE_MIN = 16384, ARENA_LARGE_PADDING = 4096 };
 enum { ARENA_FINE_MAX = 224, ARENA_ABOVE_512 = 576, ARENA_ABOVE_1024 = 1104 };
 
 struct arena;
@@ -78,7 +78,7 @@ arena_is_above_power(size_t size)
 }
 
 /*
- * What a request of `size` really takes: its size class. Classes are 16 bytes apart up to ARENA_FINE_MAX. Above that
+ * The size class of a request of `size`. Classes are 16 bytes apart up to ARENA_FINE_MAX. Above that
  * they are jemalloc's, four between one power of two and the next, and two more (arena_is_above_power). Sixteen per
  * power of two were rejected: with mixed sizes, their free blocks cost as much as they save.
  */
@@ -93,6 +93,18 @@ arena_rounded(size_t size)
 		return size <= ARENA_ABOVE_512 ? ARENA_ABOVE_512 : ARENA_ABOVE_1024;
 	step = (size_t)1 << (61 - __builtin_clzll(size - 1));
 	return (size + step - 1) & ~(step - 1);
+}
+
+/*
+ * The active bytes that a request of `size` adds. jemalloc starts a large block at a random place in its first page, to
+ * spread blocks over the cache's sets, and takes one more page for that. Version 5.3.0 ignores the option against it.
+ */
+static inline size_t
+arena_cost(size_t size)
+{
+	const size_t rounded = arena_rounded(size);
+
+	return rounded < ARENA_LARGE_MIN ? rounded : rounded + ARENA_LARGE_PADDING;
 }
 
 /* Bytes of pages that hold at least one live allocation, or are cached for the owner. */

@@ -81,7 +81,7 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 
 	if (is_staged(shard, entry->position))
 		count = S3FIFO_FREQ_MAX; /* it may not go: its turn comes again */
-	if (s3fifo_judge(&shard->queue, entry, digest, item_bytes(item), &queue, &count))
+	if (s3fifo_judge(&shard->queue, entry, digest, item_weight(item), &queue, &count))
 		return false;
 	if (shard->staging && (freq & ITEM_UNREPORTED) && (freq & ITEM_FREQ_MASK) >= HEAT_HOT_COUNT)
 		taken_add(&shard->spared, entry->position);

@@ -1,6 +1,7 @@
 #include "store/heat.h"
 
 #include "store/staged.h"
+#include "store/wanted.h"
 
 _Static_assert((int)HEAT_COUNT == ITEM_FREQ_MASK && (int)HEAT_MAIN == S3FIFO_MARK_MAIN &&
     (int)HEAT_HOT_COUNT >= S3FIFO_PROMOTE_FREQ, "heat is made of eviction's own bits");
@@ -44,8 +45,8 @@ move_to_main(struct shard *shard, struct item *item, uint32_t position)
 {
 	if (s3fifo_sweep_due(&shard->queue))
 		return false;
-	s3fifo_remove(&shard->queue, item_queue(item), item_bytes(item));
-	item_set_queue(item, s3fifo_insert_main(&shard->queue, position, item_bytes(item)));
+	s3fifo_remove(&shard->queue, item_queue(item), item_weight(item));
+	item_set_queue(item, s3fifo_insert_main(&shard->queue, position, item_weight(item)));
 	return true;
 }
 
@@ -61,6 +62,8 @@ shard_raise_heat(struct shard *shard, const struct now *now, struct view key, ui
 		return false;
 	if (!shard_queues(shard, item))
 		return true;
+	if ((heat & HEAT_HOT) && item_is_head(item))
+		wanted_add(shard, item);
 	if (!(item_heat(item) & HEAT_MAIN) && (heat & HEAT_MAIN) && !move_to_main(shard, item, position))
 		count = S3FIFO_FREQ_MAX; /* eviction will move it */
 	freq = __atomic_load_n(&item->freq, __ATOMIC_RELAXED);

@@ -16,6 +16,7 @@
 /* The values are part of the protocol between nodes. */
 enum heat {
 	HEAT_COUNT = 0x03, /* mask of the S3-FIFO counter */
+	HEAT_LACKING = 0x20, /* only in a worker's list: this node lacks the key, and should fetch it */
 	HEAT_HOT = 0x40,   /* in reports: an owner that lacks the key should fetch it */
 	HEAT_MAIN = 0x80,  /* the item is in the main queue */
 };
@@ -39,6 +40,16 @@ static inline bool
 heat_is_popular(uint8_t heat)
 {
 	return (heat & HEAT_MAIN) || heat_is_hot(heat);
+}
+
+/*
+ * Whether an owner that lacks an item with this expiry may fetch it. Replicas expire an item slightly later than the
+ * leader, so the leader could otherwise fetch a key that has just expired there.
+ */
+static inline bool
+heat_may_fetch(uint64_t expiry_ms, uint64_t wall_ms)
+{
+	return expiry_ms == 0 || expiry_ms > wall_ms + 5 * MS_PER_SEC;
 }
 
 /* Whether the item was read here since the last call for it. */

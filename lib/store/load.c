@@ -90,7 +90,7 @@ void
 shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 {
 	const uint64_t limit = shard_arena_limit(shard);
-	uint64_t bytes = arena_rounded(size);
+	uint64_t bytes = arena_cost(size);
 
 	if (shard->retired.chain.count >= RETIRED_MAX || shard->retired.bytes > limit / BATCH_PART)
 		free_retired(shard);
@@ -113,7 +113,9 @@ shard_load_overflows(const struct shard *shard)
 {
 	const uint64_t limit = shard_arena_limit(shard);
 
-	return shard->protection.has_lost || shard->protection.bytes > limit + (shard->is_loading ? limit / 4 : 0);
+	/* Earlier releases did not count the padding, and what they have stored must load. */
+	return shard->protection.has_lost ||
+	    shard->protection.bytes - shard->protection.padding > limit + (shard->is_loading ? limit / 4 : 0);
 }
 
 void
@@ -128,7 +130,7 @@ shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64
 	if (eviction->heat & HEAT_MAIN)
 		evict_pass_survivors(shard, true, eviction->version);
 	else if (item)
-		ghost_put(&shard->queue.ghost, digest, item_bytes(item));
+		ghost_put(&shard->queue.ghost, digest, item_weight(item));
 }
 
 void

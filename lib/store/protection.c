@@ -10,13 +10,20 @@ enum {
 	RESERVE_PART_OF_KEYS = 16,
 	RETIRED_BYTES_MIN = 16 << 20, /* a replica waits for a grace period beyond this, or a quarter of its limit */
 	CHANGE_LEN_MIN = 32,          /* and an item takes less than twice the length of its change */
+	PAGE_BYTES_MIN = 256,         /* about the least that a page of a new collection takes */
 	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
 };
 
 /* Quarters of the reserve. */
-enum mark { MARK_NEARLY = -1, MARK_FULL = 0, MARK_RESYNC = 2, MARK_CHANGES = 3 };
+enum mark { MARK_NEARLY = -1, MARK_FULL = 0, MARK_EXCHANGE = 1, MARK_RESYNC = 2, MARK_CHANGES = 3 };
 
 /* --- room ------------------------------------------------------------------------------------- */
+
+static int64_t
+least(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
 
 uint64_t
 protection_bytes_max(uint64_t limit)
@@ -64,12 +71,27 @@ protection_lets_grow(const struct shard *shard, int64_t bytes)
 
 /* --- writes ----------------------------------------------------------------------------------- */
 
+/* A head that is only rewritten or renamed is counted with both signs. */
+static void
+add_pages_of(struct gain *gain, const struct shard *shard, const struct item *item, int sign)
+{
+	const struct tree_head head = item_head(item);
+	const struct tree_record *record = trees_find(&shard->trees, &head.name);
+
+	if (!record)
+		return;
+	gain->abandoned_pages -= sign * (int64_t)record->pages;
+	gain->abandoned_bytes -= sign * (int64_t)record->bytes;
+}
+
 void
 gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign)
 {
 	const int64_t bytes = item ? sign * (int64_t)item_bytes(item) : 0;
 	const int64_t data = item ? sign * (int64_t)item_len(item) : 0;
 
+	if (item && item_is_head(item))
+		add_pages_of(gain, shard, item, sign);
 	gain->keys += item ? sign : 0;
 	gain->bytes += bytes;
 	gain->data += data;
@@ -94,8 +116,22 @@ protection_admits(const struct shard *shard, const struct gain *gain, uint16_t s
 
 	if (gain->keys <= 0 && gain->data <= 0 && gain->protected_data <= 0)
 		return gain->protected_bytes <= 0 || gain->protected_bytes <= bytes_below(shard, MARK_RESYNC);
+	/* The sweep will free more than this adds. Until then both take room. */
+	if (gain->abandoned_pages > 0 && bytes <= gain->abandoned_bytes && gain->keys <= gain->abandoned_pages)
+		return bytes <= bytes_below(shard, MARK_EXCHANGE) && gain->keys <= keys_below(shard, MARK_EXCHANGE);
 	return bytes <= bytes_below(shard, MARK_FULL) && gain->keys <= keys_below(shard, MARK_FULL) &&
 	    !has_full_replica(&shard->protection, slot);
+}
+
+uint64_t
+protection_exchange_room(const struct shard *shard)
+{
+	int64_t room;
+
+	if (shard->eviction == EVICTION_ALL)
+		return UINT64_MAX;
+	room = least(bytes_below(shard, MARK_EXCHANGE), keys_below(shard, MARK_EXCHANGE) * PAGE_BYTES_MIN);
+	return room > 0 ? (uint64_t)room : 0;
 }
 
 bool
@@ -132,6 +168,8 @@ protection_add(struct shard *shard, const struct item *item, int sign)
 {
 	figure_add(&shard->protection.items, (uint64_t)sign);
 	figure_add(&shard->protection.bytes, (uint64_t)sign * item_bytes(item));
+	if (item_bytes(item) > ARENA_LARGE_MIN)
+		shard->protection.padding += (uint64_t)sign * ARENA_LARGE_PADDING;
 }
 
 void
@@ -141,28 +179,22 @@ protection_replace(struct shard *shard, uint32_t position, const struct item *ol
 	const bool is_protected = shard_protects(shard, item_expiry_ms(item));
 
 	if (!was_protected && !is_protected) {
-		s3fifo_resize(&shard->queue, item_queue(item), item_bytes(old), item_bytes(item));
+		s3fifo_resize(&shard->queue, item_queue(item), item_weight(old), item_weight(item));
 		return;
 	}
 	if (was_protected)
 		protection_add(shard, old, -1);
 	else
-		s3fifo_remove(&shard->queue, item_queue(item), item_bytes(old));
+		s3fifo_remove(&shard->queue, item_queue(item), item_weight(old));
 	if (is_protected) {
 		protection_add(shard, item, 1);
 		item_set_queue(item, 0);
 		return;
 	}
-	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_bytes(item)));
+	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_weight(item)));
 }
 
 /* --- the control core ------------------------------------------------------------------------- */
-
-static int64_t
-least(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
 
 /* Removed items keep their memory and their places for a grace period. */
 static int64_t

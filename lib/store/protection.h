@@ -4,6 +4,7 @@
  * Purpose: under EVICTION_VOLATILE the items without an expiry are *protected*, and under EVICTION_NONE all. They are
  *   in no eviction queue. They may take the shard's memory and table except for a *reserve*, which is used in steps:
  *     none of it       beyond this the shard is *full*. It refuses writes that add data, and says so to leaders
+ *     a quarter        the end of writes that put something smaller in the place of a large collection
  *     half             the end of a resync, and of writes that add only an expiry
  *     three quarters   the end of a leader's changes, which were on their way when it learned that
  *   The rest is for pops, which copy their item, and for replies.
@@ -24,6 +25,7 @@ enum fullness { FULLNESS_NONE, FULLNESS_NEARLY, FULLNESS_FULL, FULLNESS_NO_RESYN
 
 struct protection {
 	uint64_t items, bytes;         /* figures */
+	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
 	uint64_t refused;              /* figure: writes */
 	bool has_lost;                 /* a load could not store a protected item */
 	bool overdraws;                /* the item that is being taken may exceed the budget */
@@ -39,6 +41,7 @@ struct protection {
 struct gain {
 	int64_t keys, bytes, data;     /* data: the lengths of keys and values */
 	int64_t protected_bytes, protected_data;
+	int64_t abandoned_pages, abandoned_bytes; /* of collections that lose their heads; the sweep frees them later */
 };
 
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
@@ -46,6 +49,8 @@ void gain_add(struct gain *gain, const struct shard *shard, const struct item *i
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
 /* The same for one item. It may first reclaim what was flushed, and counts a refusal. */
 bool protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest);
+/* The most bytes that a step may put in the place of a large collection. */
+uint64_t protection_exchange_room(const struct shard *shard);
 bool protection_is_nearly_full(const struct shard *shard);
 /* The most that protected items may take before the shard is full, under this limit of the arena. */
 uint64_t protection_bytes_max(uint64_t limit);

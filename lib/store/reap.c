@@ -3,6 +3,7 @@
 #include "store/evicted.h"
 #include "store/snapshot.h"
 #include "store/staged.h"
+#include "store/wanted.h"
 
 enum {
 	/* A replica applies a step change by change, and a resync brings pages in any order. */
@@ -10,6 +11,7 @@ enum {
 	ABANDONED_MS = 10000,
 	/* Other writes are committed behind the sweep's. It takes only a few steps while so many wait. */
 	STAGED_MAX = 1024, STEPS_BEHIND = 4,
+	PAGE_POSITION_BYTES = 16, /* about what a page takes of the table */
 };
 
 struct located {
@@ -67,20 +69,33 @@ shard_has_whole(const struct shard *shard, const struct tree_name *name)
 	return !record || tree_is_whole(record);
 }
 
+uint64_t
+shard_tree_bytes(const struct shard *shard, const struct tree_name *name)
+{
+	const struct tree_record *record = trees_find(&shard->trees, name);
+
+	return record ? record->bytes + record->pages * (uint64_t)PAGE_POSITION_BYTES + sizeof *record : 0;
+}
+
 bool
 shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_name *name, struct view key)
 {
-	const struct tree_record *record = trees_find(&shard->trees, name);
+	struct tree_record *record = trees_find(&shard->trees, name);
 	struct located head = locate_head(shard, name, key);
 
 	CHECK(!shard->write_set);
 	if (!head.item && record)
 		head = locate_head(shard, name, key_of(record));
-	if (head.item && shard_gone(shard, head.item, now->wall_ms))
+	if (!head.item)
+		return false;
+	if (shard_gone(shard, head.item, now->wall_ms)) {
 		evict_gone(shard, now, head.item, head.position);
-	else if (head.item)
-		evict_item(shard, now, head.item, head.position, head.digest);
-	return head.item != NULL;
+		return true;
+	}
+	if (record)
+		record->awaits_head = record->is_wanted;
+	evict_item(shard, now, head.item, head.position, head.digest);
+	return true;
 }
 
 /* --- the sweep -------------------------------------------------------------------------------- */
@@ -114,6 +129,12 @@ reap_next(const struct shard *shard, uint16_t *slot)
 }
 
 bool
+reap_next_is_wanted(const struct shard *shard)
+{
+	return next_record(shard)->is_wanted;
+}
+
+bool
 reap_will_free(const struct shard *shard)
 {
 	return next_record(shard) != NULL;
@@ -122,7 +143,10 @@ reap_will_free(const struct shard *shard)
 void
 reap_park(struct shard *shard)
 {
-	tree_link_move(&next_record(shard)->duty, &shard->trees.parked);
+	struct tree_record *record = next_record(shard);
+
+	trees_set_leaving(&shard->trees, record, false);
+	tree_link_move(&record->duty, &shard->trees.parked);
 }
 
 void
@@ -167,6 +191,10 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 
 	if (staging_allows(shard, limit) == 0)
 		return 0;
+	if (record->is_wanted) {
+		wanted_drop(shard, record);
+		return 1;
+	}
 	if (record->heads > 0) {
 		reap_head(shard, now, record);
 		return 1;
@@ -183,6 +211,7 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 		return 1;
 	}
 	record->is_doomed = true;
+	trees_set_leaving(&shard->trees, record, shard->eviction == EVICTION_VOLATILE);
 	/* The last page takes the record with it. */
 	for (const uint32_t pages = record->pages; steps < pages && steps < staging_allows(shard, limit); steps++) {
 		const struct located page = locate_any_page(shard, record);
@@ -214,7 +243,8 @@ reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_count
 bool
 reap_can_evict(const struct shard *shard)
 {
-	return shard->eviction == EVICTION_ALL && !tree_link_is_alone(&shard->trees.victims);
+	return shard->eviction == EVICTION_ALL &&
+	    (!tree_link_is_alone(&shard->trees.victims) || !tree_link_is_alone(&shard->trees.wanted));
 }
 
 /* The last page of a collection without a head takes the record with it. */
@@ -231,10 +261,15 @@ evict_page(struct shard *shard, struct tree_record *record)
 bool
 reap_evict(struct shard *shard, bool is_urgent)
 {
-	struct tree_record *record = TREE_OF(shard->trees.victims.next, struct tree_record, victim);
+	struct trees *trees = &shard->trees;
+	struct tree_record *record;
 
-	if (!reap_can_evict(shard) ||
-	    (!record->is_doomed && !is_urgent && shard->trees.now_ms < record->changed_ms + SUSPECT_GRACE_MS))
+	while (is_urgent && tree_link_is_alone(&trees->victims) && !tree_link_is_alone(&trees->wanted))
+		wanted_drop(shard, TREE_OF(trees->wanted.next, struct tree_record, victim));
+	if (shard->eviction != EVICTION_ALL || tree_link_is_alone(&trees->victims))
+		return false;
+	record = TREE_OF(trees->victims.next, struct tree_record, victim);
+	if (!record->is_doomed && !is_urgent && trees->now_ms < record->changed_ms + SUSPECT_GRACE_MS)
 		return false;
 	figure_add(&shard->evictions, !record->is_doomed);
 	figure_set(&shard->evictions_inherited, 1); /* other owners still have the page */
@@ -249,7 +284,7 @@ reap_abandoned(struct shard *shard, uint32_t limit)
 	const uint32_t steps = record->pages < limit ? record->pages : limit;
 
 	/* Without evictions its leader has all of these pages, and a takeover may yet bring the head back. */
-	if (shard->eviction != EVICTION_ALL || !shard_has_lost(shard) || record->heads > 0 ||
+	if (shard->eviction != EVICTION_ALL || !shard_has_lost(shard) || record->heads > 0 || record->is_wanted ||
 	    shard->trees.now_ms < record->changed_ms + ABANDONED_MS)
 		return 0;
 	for (uint32_t step = 0; step < steps; step++)

@@ -11,7 +11,12 @@
 
 /* Whether the table has a head and all pages of a collection. True as well if it has nothing of it. */
 bool shard_has_whole(const struct shard *shard, const struct tree_name *name) ON_WORKER;
-/* Evicts the head of a collection that lacks a page, at `key` or at its last known key. False: there is none. */
+/* The memory that a collection takes beside its head, without what an open write set changes. */
+uint64_t shard_tree_bytes(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/*
+ * Evicts the head of a collection that lacks a page, at `key` or at its last known key. False: there is none.
+ * A wanted collection (wanted.h) stays wanted, and gets its head back last.
+ */
 bool shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_name *name,
     struct view key) ON_WORKER;
 
@@ -21,6 +26,8 @@ bool shard_evict_tree(struct shard *shard, const struct now *now, const struct t
 bool shard_has_trees(const struct shard *shard);
 /* The slot of the next collection that should go: a suspect, or one that EVICTION_VOLATILE needs the memory of. */
 bool reap_next(const struct shard *shard, uint16_t *slot) ON_WORKER;
+/* Whether other owners may still complete it (wanted.h). */
+bool reap_next_is_wanted(const struct shard *shard) ON_WORKER;
 /* Removes up to `limit` of its items. Returns the steps that it has taken; 0: too many writes wait for a commit. */
 uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) ON_WORKER;
 /*
@@ -39,7 +46,7 @@ bool reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_
 
 /* Whether the sweep is about to free protected memory. */
 bool reap_will_free(const struct shard *shard);
-/* Evicts one page of a suspect. Unless `is_urgent`, it spares those that may still become whole. */
+/* Evicts one page of a suspect. Unless `is_urgent`, it spares those that are wanted or may still become whole. */
 bool reap_evict(struct shard *shard, bool is_urgent);
 bool reap_can_evict(const struct shard *shard);
 

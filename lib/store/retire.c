@@ -117,7 +117,7 @@ next_free(struct retire_list *list, uint64_t completed, size_t *size)
 	item = item_of(record);
 	*size = item_taken(item);
 	if (!(record[0] & FOUND_PINNED))
-		list->bytes -= arena_rounded(*size);
+		list->bytes -= arena_cost(*size);
 	chain_drop(&list->pool, &list->chain);
 	if (++list->freed == stamp->upto) {
 		list->first_stamp = (list->first_stamp + 1) % RETIRE_STAMPS;

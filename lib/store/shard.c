@@ -6,9 +6,11 @@
 #include "store/evicted.h"
 #include "store/flush.h"
 #include "store/heat.h"
+#include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
 #include "store/staged.h"
+#include "store/wanted.h"
 #include "store/write_set.h"
 
 /* For each step of the tick so many positions are swept, and items freed, after a flush: a worker at work does 16 a round. */
@@ -82,7 +84,7 @@ static bool
 lacks_pages(const struct shard *shard, uint64_t more)
 {
 	uint64_t limit = shard_arena_limit(shard), active = arena_active(shard->arena);
-	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes;
+	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes + shard->trees.leaving_bytes;
 
 	return (active > leaving ? active - leaving : 0) + more > limit - reserve_of(shard, limit);
 }
@@ -91,7 +93,7 @@ lacks_pages(const struct shard *shard, uint64_t more)
 static bool
 short_of(const struct shard *shard, uint64_t more)
 {
-	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes + more;
+	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes - shard->trees.leaving_bytes + more;
 
 	if (bytes + arena_overhead(shard->arena) + spare_blocks(shard, limit) > limit - reserve_of(shard, limit))
 		return true;
@@ -204,6 +206,14 @@ shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 	return false;
 }
 
+bool
+shard_may_gain_room(const struct shard *shard)
+{
+	return shard->retired.chain.count > 0 || (shard->staging && shard->staging->put != shard->staging->gone) ||
+	    evict_is_possible(shard) || reap_will_free(shard) || shard->defrag.stage != DEFRAG_IDLE ||
+	    shard->sweep_position > 0;
+}
+
 /* Writes the options, the header and the key of an item into memory that was just taken. */
 static inline struct item *
 begin_item(uint8_t *memory, bool has_options, struct view key, uint32_t value_len)
@@ -225,7 +235,7 @@ shard_take_name(struct shard *shard, struct view key)
 	size_t size = item_size(key.len, 0);
 	uint8_t *memory;
 
-	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_rounded(size) > shard_arena_limit(shard))
+	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_cost(size) > shard_arena_limit(shard))
 		return NULL;
 	memory = arena_take(shard->arena, size);
 	return memory ? begin_item(memory, true, key, 0) : NULL;
@@ -236,7 +246,7 @@ take_item(struct shard *shard, const struct now *now, struct view key, uint32_t 
     uint32_t extra_size, struct item **item)
 {
 	size_t size = item_size(key.len, value_len) - (has_options ? 0 : ITEM_OPTIONS_LEN) + extra_size;
-	uint64_t rounded = arena_rounded(size), limit = shard_arena_limit(shard);
+	uint64_t rounded = arena_cost(size), limit = shard_arena_limit(shard);
 	uint8_t *memory;
 	bool is_roomy;
 
@@ -421,7 +431,7 @@ static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
-	bool same_size = item_has_size_of(item, old);
+	bool same_size = item_has_size_of(item, old), has_head = item_is_head(item) || item_is_head(old);
 
 	/* A write is a use of the key like a read. */
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
@@ -434,14 +444,12 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0)) {
 		protection_replace(shard, position, old, item, digest);
 		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
-	} else if (!same_size) {
-		uint64_t old_bytes = item_bytes(old), bytes = item_bytes(item);
-
+	} else if (!same_size || has_head) {
 		if (!item_is_page(item))
-			s3fifo_resize(&shard->queue, item_queue(item), old_bytes, bytes);
-		count_items(shard, 0, (int64_t)bytes - (int64_t)old_bytes);
+			s3fifo_resize(&shard->queue, item_queue(item), item_weight(old), item_weight(item));
+		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
 	}
-	if (item_has_options(old) || item_has_options(item))
+	if (has_head || (!same_size && item_is_page(item)))
 		trees_replace(shard, old, item);
 	if (old->version < shard->stale_floor)
 		taken_add(&shard->shown, position);
@@ -469,7 +477,7 @@ make_place(struct shard *shard, const struct now *now)
 static inline __attribute__((always_inline)) bool
 insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat, uint32_t *position)
 {
-	uint64_t bytes = item_bytes(item);
+	uint64_t bytes = item_bytes(item), weight = item_weight(item);
 
 	if (!shard_has_place(shard) || !staged_put(shard, item, digest, keeps, position))
 		return false;
@@ -479,11 +487,11 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 	if (shard_protects(shard, item_expiry_ms(item)))
 		protection_add(shard, item, 1);
 	else if (!item_is_page(item))
-		item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, bytes) :
-		    s3fifo_insert(&shard->queue, *position, digest, bytes));
+		item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, weight) :
+		    s3fifo_insert(&shard->queue, *position, digest, weight));
 	count_items(shard, 1, (int64_t)bytes);
 	if (item_is_page(item) || item_is_head(item))
-		trees_add(shard, item);
+		trees_add(shard, item, heat_is_popular(heat));
 	return true;
 }
 
@@ -543,7 +551,7 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 	if (shard_protects(shard, item_expiry_ms(item)))
 		protection_add(shard, item, -1);
 	else if (!item_is_page(item))
-		s3fifo_remove(&shard->queue, item_queue(item), bytes);
+		s3fifo_remove(&shard->queue, item_queue(item), item_weight(item));
 	if (item_is_page(item) || item_is_head(item))
 		trees_remove(shard, item);
 	taken_remove(&shard->taken, position);
@@ -704,11 +712,18 @@ shard_repair(struct shard *shard, const struct now *now, const struct store_copy
 {
 	const uint64_t floor = settle_flush(shard, now);
 	const uint64_t since = fence_below(shard->fence, key_database(copy->key), copy->slot);
+	const struct item *item;
 
 	if (!shard->staging || staged_last(shard->staging, copy->digest) > after || copy->version < floor || copy->version < since ||
 	    shard_now(shard, now, copy->key, copy->digest))
 		return false;
-	return shard_apply(shard, now, copy);
+	if (!shard_apply(shard, now, copy))
+		return false;
+	/* A head alone would be swept away, and the other owners' collection with it. */
+	item = shard_now(shard, now, copy->key, copy->digest);
+	if (item && item_is_head(item))
+		wanted_add(shard, item);
+	return true;
 }
 
 void

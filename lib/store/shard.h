@@ -242,7 +242,32 @@ shard_arena_limit(const struct shard *shard)
 static inline uint64_t
 item_bytes(const struct item *item)
 {
-	return arena_rounded(item_taken(item));
+	return arena_cost(item_taken(item));
+}
+
+/* About what the pages of a head take. A sorted set has each member in two trees. */
+static inline uint64_t
+head_weight(const struct tree_head *head)
+{
+	const uint64_t len_max = 1ull << 36, page_overhead = 128; /* any protocol can forge a head */
+
+	return (head->flat_len < len_max ? head->flat_len : len_max) * (head->roots[0] && head->roots[1] ? 2 : 1) +
+	    head->pages * page_overhead;
+}
+
+/*
+ * What an item counts for in the eviction queues. A head stands for its pages too. They are estimated from the head,
+ * because a weight must not change while pages come and go.
+ */
+static inline uint64_t
+item_weight(const struct item *item)
+{
+	struct tree_head head;
+
+	if (!item_is_head(item))
+		return item_bytes(item);
+	head = item_head(item);
+	return item_bytes(item) + head_weight(&head);
 }
 
 static inline void

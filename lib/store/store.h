@@ -139,6 +139,8 @@ uint64_t shard_room(const struct shard *shard);
  * that can wait asks again in the next round.
  */
 bool shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes) MUST_USE ON_WORKER;
+/* Whether eviction, a sweep, a commit or a grace period may still free memory. */
+bool shard_may_gain_room(const struct shard *shard) ON_WORKER;
 /* Owner, after a part of a bulk load. Its rate is not to raise the reserve that eviction keeps for SETs. */
 void shard_forget_demand(struct shard *shard) ON_WORKER;
 /* Owner. Gives an unpublished item back. */

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "store/shard.h"
 #include "store/snapshot.h"
+#include "store/wanted.h"
 
 enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256 };
 
@@ -40,6 +41,7 @@ trees_init(struct trees *trees, const uint8_t secret[16])
 	begin_link(&trees->expiring);
 	begin_link(&trees->parked);
 	begin_link(&trees->victims);
+	begin_link(&trees->wanted);
 }
 
 /* A record's first group is the start of its memory. */
@@ -132,22 +134,41 @@ record_for(struct shard *shard, const struct tree_name *name)
 }
 
 void
+trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving)
+{
+	trees->leaving_bytes += (is_leaving ? record->bytes : 0) - (record->is_leaving ? record->bytes : 0);
+	record->is_leaving = is_leaving;
+}
+
+static void
+count_bytes(struct trees *trees, struct tree_record *record, int64_t bytes)
+{
+	record->bytes += (uint64_t)bytes;
+	if (record->is_leaving)
+		trees->leaving_bytes += (uint64_t)bytes;
+}
+
+void
 trees_file(struct shard *shard, struct tree_record *record)
 {
 	struct trees *trees = &shard->trees;
 
-	if (tree_is_whole(record) || record->pages == 0)
+	CHECK((record->pages == 0) == (record->bytes == 0));
+	record->is_wanted &= !tree_is_whole(record);
+	if (record->is_wanted)
+		tree_link_move(&record->victim, &trees->wanted);
+	else if (tree_is_whole(record) || record->pages == 0)
 		remove_link(&record->victim);
 	else if (record->is_doomed || tree_link_is_alone(&record->victim))
 		tree_link_move(&record->victim, record->is_doomed ? trees->victims.next : &trees->victims);
 	remove_link(&record->duty);
-	if (record->heads == 0 && record->pages == 0) {
+	if (record->heads == 0 && record->pages == 0 && !record->is_wanted) {
 		*link_of(trees, &record->name, 0) = record->first.next;
 		give_memory(trees, record->key, record->key_len);
 		give_memory(trees, record, sizeof *record);
 	} else if (!tree_is_whole(record)) {
 		tree_link_move(&record->duty, &trees->suspects);
-	} else if (record->expires && shard->eviction == EVICTION_VOLATILE) {
+	} else if (record->expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE) {
 		tree_link_move(&record->duty, &trees->expiring);
 	}
 }
@@ -165,10 +186,10 @@ note_addition(struct shard *shard, struct tree_record *record)
 /* --- pages ------------------------------------------------------------------------------------ */
 
 static void
-add_page(struct shard *shard, struct view key)
+add_page(struct shard *shard, const struct item *page)
 {
-	const struct tree_name name = page_key_tree(key);
-	const uint32_t number = page_key_number(key);
+	const struct tree_name name = page_key_tree(item_key(page));
+	const uint32_t number = page_key_number(item_key(page));
 	struct tree_record *record = record_for(shard, &name);
 	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
 
@@ -182,6 +203,8 @@ add_page(struct shard *shard, struct view key)
 		tree_link_move(&(*link)->link, &record->groups);
 	(*link)->present |= 1ull << number % TREE_GROUP_PAGES;
 	record->pages++;
+	record->asked_ms = 0;
+	count_bytes(&shard->trees, record, (int64_t)item_bytes(page));
 	figure_add(&shard->trees.pages, 1);
 	if (!__atomic_load_n(&shard->fence->has_pages, __ATOMIC_RELAXED))
 		__atomic_store_n(&shard->fence->has_pages, true, __ATOMIC_RELEASE);
@@ -189,10 +212,10 @@ add_page(struct shard *shard, struct view key)
 }
 
 static void
-remove_page(struct shard *shard, struct view key)
+remove_page(struct shard *shard, const struct item *page)
 {
-	const struct tree_name name = page_key_tree(key);
-	const uint32_t number = page_key_number(key);
+	const struct tree_name name = page_key_tree(item_key(page));
+	const uint32_t number = page_key_number(item_key(page));
 	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
 	struct tree_record *record;
 
@@ -206,8 +229,20 @@ remove_page(struct shard *shard, struct view key)
 		give_memory(&shard->trees, group, sizeof *group);
 	}
 	record->pages--;
+	record->is_wanted &= record->pages > 0 || record->heads > 0;
+	count_bytes(&shard->trees, record, -(int64_t)item_bytes(page));
 	figure_add(&shard->trees.pages, (uint64_t)-1);
 	trees_file(shard, record);
+}
+
+static void
+resize_page(struct shard *shard, const struct item *old, const struct item *page)
+{
+	const struct tree_name name = page_key_tree(item_key(page));
+	const int64_t growth = (int64_t)item_bytes(page) - (int64_t)item_bytes(old);
+
+	if (growth != 0)
+		count_bytes(&shard->trees, trees_find(&shard->trees, &name), growth);
 }
 
 /* --- heads ------------------------------------------------------------------------------------ */
@@ -237,8 +272,10 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	}
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
-	record->expires = item_expiry_ms(item) != 0;
-	record->owes_removal = false;
+	record->expiry_ms = item_expiry_ms(item);
+	memcpy(record->roots, head.roots, sizeof record->roots);
+	record->owes_removal = record->awaits_head = false;
+	trees_set_leaving(&shard->trees, record, false);
 	note_addition(shard, record);
 }
 
@@ -249,16 +286,23 @@ remove_head(struct shard *shard, const struct item *item)
 
 	record->heads--;
 	record->changed_ms = shard->trees.now_ms; /* a RENAME may be about to store it again */
+	if (record->is_wanted && !record->awaits_head) {
+		record->is_wanted = false;
+		remove_link(&record->victim);
+	}
+	trees_set_leaving(&shard->trees, record, shard->eviction == EVICTION_VOLATILE && record->heads == 0);
 	trees_file(shard, record);
 }
 
 void
-trees_add(struct shard *shard, const struct item *item)
+trees_add(struct shard *shard, const struct item *item, bool is_popular)
 {
 	if (item_is_page(item))
-		add_page(shard, item_key(item));
+		add_page(shard, item);
 	else
 		add_head(shard, item, 1);
+	if (is_popular)
+		wanted_add(shard, item);
 }
 
 void
@@ -266,7 +310,7 @@ trees_remove(struct shard *shard, const struct item *item)
 {
 	snapshots_keep(shard, item);
 	if (item_is_page(item))
-		remove_page(shard, item_key(item));
+		remove_page(shard, item);
 	else
 		remove_head(shard, item);
 }
@@ -278,6 +322,8 @@ trees_replace(struct shard *shard, const struct item *old, const struct item *it
 	const bool stays = was_head && is_head && item_head(old).name.id == item_head(item).name.id &&
 	    item_head(old).name.tag == item_head(item).name.tag;
 
+	if (item_is_page(item))
+		resize_page(shard, old, item);
 	if (was_head && !stays)
 		remove_head(shard, old);
 	if (is_head)

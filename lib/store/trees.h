@@ -6,9 +6,10 @@
  *   records follow the table, so nothing of them is logged or replicated.
  * Who frees pages: the slot's leader sweeps suspects away with ordinary deletes (reap.h). A replica must not, because a
  *   resync may bring pages first, and a takeover may undo a DEL.
- * Eviction: pages are in no queue, and a collection leaves when its head does. With EVICTION_ALL a shard that is short
- *   of memory first takes the pages of suspects, also as a replica. Under the other policies pages are protected.
- * Threads: the shard's owner. Memory: malloc, counted in the shard's tables; about 150 bytes for each collection.
+ * Eviction: pages are in no queue. The head has their weight (item_weight), and a collection leaves when its head does.
+ *   With EVICTION_ALL a shard that is short of memory first takes the pages of suspects, also as a replica, but spares
+ *   the popular ones (wanted.h). Under the other policies pages are protected.
+ * Threads: the shard's owner. Memory: malloc, counted in the shard's tables; about 190 bytes for each collection.
  */
 #ifndef STORE_TREES_H
 #define STORE_TREES_H
@@ -36,12 +37,18 @@ struct tree_record {
 	struct tree_name name;
 	struct tree_link groups;
 	struct tree_link duty;    /* in `suspects`, `expiring` or `parked` */
-	struct tree_link victim;  /* in `victims` */
+	struct tree_link victim;  /* in `victims` or `wanted` */
 	uint64_t changed_ms;      /* when it last got a page or a head as a suspect */
-	uint8_t *key;             /* of the last head; NULL: it has had none */
+	uint64_t asked_ms;        /* since when other owners have been asked for its pages in vain; 0: they have not */
+	uint64_t bytes;           /* of its pages, as allocated */
+	uint64_t expiry_ms;       /* of the last head, like the next three */
+	uint32_t roots[2];
+	uint8_t *key;             /* NULL: it has had no head */
 	uint32_t key_len;
 	uint32_t heads, pages, named_pages;
-	bool expires;
+	bool is_wanted;           /* wanted.h */
+	bool awaits_head;         /* it stays wanted, although a command has found a page missing and evicted the head */
+	bool is_leaving;          /* it counts in `leaving_bytes` */
 	bool is_doomed;           /* no head is expected any more */
 	bool owes_removal;        /* its head has left without a write, so replicas may still have it */
 };
@@ -54,8 +61,10 @@ struct trees {
 	struct tree_link expiring; /* whole ones that EVICTION_VOLATILE may evict, in the order of their last writes */
 	struct tree_link parked;   /* of those two, the ones that another node leads */
 	struct tree_link victims;  /* suspects with pages: first the doomed ones, then by `changed_ms` */
+	struct tree_link wanted;   /* the popular suspects instead */
 	struct snapshot *snapshots; /* snapshot.h */
 	uint64_t kept_bytes;        /* by those */
+	uint64_t leaving_bytes;     /* with EVICTION_VOLATILE: of pages that the sweep is about to free */
 	uint64_t now_ms;           /* of the last tick */
 	uint64_t bytes;
 	uint64_t pages;            /* figure */
@@ -75,15 +84,17 @@ void tree_link_move(struct tree_link *link, struct tree_link *next);
 void trees_init(struct trees *trees, const uint8_t secret[16]);
 void trees_deinit(struct trees *trees);
 
-/* A page or a head has entered the table, or left it. */
-void trees_add(struct shard *shard, const struct item *item);
+/* A page or a head has entered the table, or left it. `is_popular`: another owner says so of its collection. */
+void trees_add(struct shard *shard, const struct item *item, bool is_popular);
 void trees_remove(struct shard *shard, const struct item *item);
-/* Either item may be a head. */
+/* Both items are pages, or either may be a head. */
 void trees_replace(struct shard *shard, const struct item *old, const struct item *item);
 /* A head is about to leave without a write. */
 void trees_doom(struct shard *shard, const struct item *head);
 
 struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);
+/* Adds a record's pages to `leaving_bytes`, or takes them out. */
+void trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving);
 /* Puts a record on the lists that its state asks for, and frees it if nothing is left. */
 void trees_file(struct shard *shard, struct tree_record *record);
 

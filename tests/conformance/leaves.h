@@ -42,7 +42,7 @@ an_arena_gives_apart_memory_and_counts_it(void **state)
 		assert_non_null(blocks[i]);
 		memset(blocks[i], i & 0xff, sizes[i]);
 		assert_true(arena_rounded(sizes[i]) >= sizes[i]);
-		total += arena_rounded(sizes[i]);
+		total += arena_cost(sizes[i]);
 	}
 	assert_true(arena_active(arena) >= total);
 	for (int i = 0; i < BLOCKS; i++) {
@@ -79,6 +79,34 @@ every_small_class_fills_its_pages_and_frees_them(void **state)
 			arena_give(arena, blocks[i], size);
 		arena_flush(arena);
 		assert_int_equal(arena_active(arena), 0);
+	}
+	arena_destroy(arena);
+}
+
+/* The reserve of a full shard is a twelfth, and must not go to what the items' sizes leave out. */
+static void
+every_class_costs_what_the_store_counts(void **state)
+{
+	enum { BYTES = 4 << 20 };
+	static void *blocks[BYTES / 16];
+	struct error error;
+	struct arena *arena = arena_create(NULL, &error);
+
+	(void)state;
+	assert_non_null(arena);
+	for (size_t below = 0; below <= 1 << 20; below = arena_rounded(below + 1)) {
+		const size_t sizes[] = { below < 16 ? 16 : below + 1, arena_rounded(below + 1) };
+
+		for (const size_t *size = sizes; size < sizes + 2; size++) {
+			const size_t count = BYTES / arena_cost(*size), counted = count * arena_cost(*size);
+
+			for (size_t i = 0; i < count; i++)
+				assert_non_null(blocks[i] = arena_take(arena, *size));
+			arena_flush(arena);
+			assert_in_range(arena_active(arena), counted, counted + counted / 40);
+			for (size_t i = 0; i < count; i++)
+				arena_give(arena, blocks[i], *size);
+		}
 	}
 	arena_destroy(arena);
 }
@@ -138,6 +166,7 @@ a_grace_period_waits_for_readers_online_only(void **state)
 static const struct CMUnitTest leaf_tests[] = {
 	cmocka_unit_test(an_arena_gives_apart_memory_and_counts_it),
 	cmocka_unit_test(every_small_class_fills_its_pages_and_frees_them),
+	cmocka_unit_test(every_class_costs_what_the_store_counts),
 	cmocka_unit_test(destroying_an_arena_gives_everything_back),
 	cmocka_unit_test(a_grace_period_waits_for_readers_online_only),
 };

@@ -39,7 +39,7 @@ give_block(struct arena *arena, struct block *block)
 {
 	block->next->previous = block->previous;
 	block->previous->next = block->next;
-	atomic_fetch_sub_explicit(&arena->active, arena_rounded(block->size), memory_order_relaxed);
+	atomic_fetch_sub_explicit(&arena->active, arena_cost(block->size), memory_order_relaxed);
 	free(block);
 }
 
@@ -68,7 +68,7 @@ arena_take(struct arena *arena, size_t size)
 	*block = (struct block){ arena->all.next, &arena->all, size, 0 };
 	block->next->previous = block;
 	arena->all.next = block;
-	atomic_fetch_add_explicit(&arena->active, arena_rounded(size), memory_order_relaxed);
+	atomic_fetch_add_explicit(&arena->active, arena_cost(size), memory_order_relaxed);
 	return block + 1;
 }
 

@@ -9,7 +9,7 @@
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
 
-enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, DOUBTS_MAX = 50 };
+enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, HOT_LIVE_MAX = 6, DOUBTS_MAX = 50 };
 enum { STEP_MS = 10, PATIENCE_STEPS = 3000 };
 
 enum standing { ABSENT, PRESENT, IN_DOUBT };
@@ -41,18 +41,36 @@ static struct {
 	struct prng prng;
 	struct key keys[KEYS];
 	struct user users[KEYS + READERS];
-	bool may_evict;
+	bool may_evict, are_hot;
+	uint32_t resting; /* the first so many keys are only read */
 	uint32_t writes, reads, vanished;
 } state;
 
 void
-collections_open(const struct sim *sim, bool may_evict)
+collections_open(const struct sim *sim, enum collections_cache cache)
 {
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed ^ 0xc011;
-	state.may_evict = may_evict;
+	state.may_evict = cache != CACHE_ROOMY;
+	state.are_hot = cache == CACHE_HOT;
 	for (uint32_t i = 0; i < KEYS; i++)
-		state.keys[i].may_vanish = may_evict;
+		state.keys[i].may_vanish = cache == CACHE_SMALL;
+}
+
+void
+collections_rest(bool may_miss)
+{
+	state.resting = COLLECTIONS_RESTING;
+	for (uint32_t i = 0; i < state.resting; i++)
+		state.keys[i].may_vanish = may_miss;
+}
+
+struct view
+collections_resting_key(uint32_t index)
+{
+	static const char *const names[COLLECTIONS_RESTING] = { "c0", "c1", "c2", "c3" };
+
+	return view_text(names[index]);
 }
 
 static uint32_t
@@ -103,11 +121,12 @@ act(struct sim *sim, struct user *user)
 	const uint32_t index = (uint32_t)(user - state.users), kind = draw(100);
 	struct key *key = &state.keys[user->key = index < KEYS ? index : draw(KEYS)];
 
-	if (index >= KEYS || kind < 20 || key->doubts >= DOUBTS_MAX || key->count == BATCHES) {
+	if (index >= KEYS || index < state.resting || kind < (state.are_hot ? 70 : 20) || key->doubts >= DOUBTS_MAX ||
+	    key->count == BATCHES) {
 		user->action = READS;
 	} else if (kind < 22) {
 		user->action = DELETES;
-	} else if (key->live >= LIVE_MAX || (key->live > 0 && kind < 40)) {
+	} else if (key->live >= (state.are_hot ? HOT_LIVE_MAX : LIVE_MAX) || (key->live > 0 && kind < 40)) {
 		user->action = REMOVES;
 		for (user->batch = draw(key->count); key->batches[user->batch] != PRESENT;)
 			user->batch = (user->batch + 1) % key->count;

@@ -12,9 +12,18 @@
 
 #include "tests/sim/sim.h"
 
-enum { COLLECTIONS_PAGE_SIZE = 64, COLLECTIONS_SMALL_SHARD = 96 << 10 };
+enum { COLLECTIONS_PAGE_SIZE = 64, COLLECTIONS_SMALL_SHARD = 96 << 10, COLLECTIONS_RESTING = 4 };
 
-void collections_open(const struct sim *sim, bool may_evict);
+enum collections_cache {
+	CACHE_ROOMY,
+	CACHE_SMALL, /* collections are evicted */
+	CACHE_HOT,   /* other keys are. The collections are small, and are never deleted or emptied, so they stay hot */
+};
+
+void collections_open(const struct sim *sim, enum collections_cache cache);
+/* From now on, one key of each type is only read. `may_miss` says whether reads of these may find nothing. */
+void collections_rest(bool may_miss);
+struct view collections_resting_key(uint32_t index);
 void collections_step(struct sim *sim);
 /* In a healthy cluster. */
 void collections_close(struct sim *sim);

@@ -243,7 +243,7 @@ power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool ve
 	sim->verbose = verbose;
 	plan = open_for_clients(sim, seed, mutation, is_small ? COLLECTIONS_SMALL_SHARD : 0);
 	plan.site->audit.is_paused = true;
-	collections_open(sim, is_small);
+	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
 	run_clients(&plan, collections_step);
 	if (!sim->failure[0])
 		collections_close(sim);

@@ -13,6 +13,7 @@
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
 #include "tests/sim/queues.h"
+#include "tests/sim/slow_resync.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
 
@@ -353,7 +354,7 @@ run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	stack_open(sim);
 	stack_quiet(sim);
 	stack_accept_connections(sim, is_small ? COLLECTIONS_SMALL_SHARD : 0);
-	collections_open(sim, is_small);
+	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		sim_start(sim, i);
 	await_complete(sim);
@@ -371,11 +372,28 @@ run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 		collections_close(sim);
 }
 
+static void
+run_hot_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, SLOW_RESYNC_SHARD);
+	collections_open(sim, CACHE_HOT);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	slow_resync_run(sim);
+	if (!sim->failure[0])
+		collections_close(sim);
+}
+
 bool
 promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
 	process_set_page_size(COLLECTIONS_PAGE_SIZE);
-	(seed % 2 ? power_run_collections : run_collections)(sim, seed, mutation, verbose);
+	(seed % 2 ? power_run_collections : seed % 8 == 6 ? run_hot_collections : run_collections)(sim, seed, mutation,
+	    verbose);
 	process_set_page_size(0);
 	return !sim->failure[0];
 }

@@ -100,7 +100,7 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 	uint32_t owed = memory ? memory->owed : 0;
 	uint64_t before = written(c);
 
-	if (memory && run->requests->local == RESP_REPLY_DELEGATED && resp_falls_back(run))
+	if (memory && run->requests->local == RESP_REPLY_DELEGATED && resp_falls_back(memory, run))
 		return;
 	if (ring && ring->table.copied && run->command &&
 	    ((run->command->flags & RESP_FLAG_WRITE) || run->requests->op == OP_COMMAND))

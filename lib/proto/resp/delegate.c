@@ -150,9 +150,13 @@ resp_delegate_command(struct resp_parse *p)
 
 /* BAD_REQUEST comes from a node of an earlier release that has just joined. */
 bool
-resp_falls_back(const struct resp_run *run)
+resp_falls_back(struct resp_memory *memory, const struct resp_run *run)
 {
-	return run->responses->status == OP_STATUS_OVER_LIMIT || run->responses->status == OP_STATUS_BAD_REQUEST;
+	const struct response *response = run->responses;
+
+	if (response->status == OP_STATUS_OVER_LIMIT && run->requests->op == OP_COMMAND)
+		memory->text_limit = (uint8_t)response->number;
+	return response->status == OP_STATUS_OVER_LIMIT || response->status == OP_STATUS_BAD_REQUEST;
 }
 
 /* The owner has run them on a connection of its own. */

@@ -15,7 +15,9 @@
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
  * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are
- *   parsed from there as if they could not be delegated, so resp.non_atomic decides (atomic.h).
+ *   parsed from there as if they could not be delegated, so resp.non_atomic decides (atomic.h). But a transaction that
+ *   writes fails whole after STEP_LIMIT_DATA or STEP_LIMIT_COMMAND, unless the setting is `all`: it may be about to
+ *   delete what it could not read.
  * Threads: the connection's worker. Memory: the connection's text.
  * Invariants: 1. The pass executes no other request, or only those of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
@@ -35,6 +37,8 @@ enum step_limit {
 	STEP_LIMIT_MEMORY = 3, /* of a script */
 	STEP_LIMIT_DEPTH = 4,  /* likewise */
 	STEP_LIMIT_REPLY = 5,
+	STEP_LIMIT_DATA = 6,    /* of several commands: stored data has taken them over the work, writes or reply */
+	STEP_LIMIT_COMMAND = 7, /* one of several commands, or of a script's, would fail at a size limit of its own */
 };
 
 /* Whether a command needs nothing of its connection but the database, and nothing of the node but its own keys. */
@@ -56,8 +60,8 @@ struct request *resp_delegate_text(struct resp_parse *p, const struct resp_surve
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);
 
-/* Whether a delegated run gets no reply yet, because its commands fall back. */
-bool resp_falls_back(const struct resp_run *run);
+/* Whether a delegated run gets no reply yet, because its commands fall back. Notes the reason. */
+bool resp_falls_back(struct resp_memory *memory, const struct resp_run *run);
 void resp_compose_delegated(struct resp_compose *c, const struct resp_run *run);
 
 static inline struct view

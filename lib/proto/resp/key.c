@@ -135,6 +135,7 @@ void
 resp_parse_memory_usage(struct resp_parse *p)
 {
 	const struct view *args = p->args.at;
+	struct request *request;
 	int64_t samples;
 
 	for (uint32_t i = 3; i < p->args.held; i += 2) {
@@ -151,7 +152,9 @@ resp_parse_memory_usage(struct resp_parse *p)
 			return;
 		}
 	}
-	resp_key_request(p, OP_META, args[2]);
+	request = resp_key_request(p, OP_META, args[2]);
+	if (request)
+		request->flags |= REQUEST_FLAT;
 }
 
 /* An item's header and its position in the table (store/item.h, store/keymap.h), beside its key and value. */
@@ -160,8 +163,12 @@ enum { ITEM_OVERHEAD = 28 + 28 };
 void
 resp_compose_memory_usage(struct resp_compose *c, const struct resp_run *run)
 {
-	if (!is_missing(c, run->responses))
-		resp_integer(&c->out, ITEM_OVERHEAD + (int64_t)run->requests->key.len + run->responses->total_len);
+	const struct response *response = run->responses;
+	/* Without pages, and from an earlier release, `number` is only a count of reads up to 3. */
+	const uint64_t len = response->number > ITEM_OVERHEAD ? response->number : response->total_len;
+
+	if (!is_missing(c, response))
+		resp_integer(&c->out, (int64_t)(ITEM_OVERHEAD + run->requests->key.len + len));
 }
 
 /* --- expiries ----------------------------------------------------------------------- */

@@ -177,6 +177,7 @@ struct resp_memory {
 	struct resp_piece keys;       /* of the last pass, with their prefixes (database.h) */
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
+	uint8_t text_limit;           /* enum step_limit that it has exceeded at its owner, if it writes */
 	uint8_t text_database;        /* that was selected before EXEC */
 	/* the command that goes on */
 	uint16_t going;               /* its verb, or RESP_NONE */

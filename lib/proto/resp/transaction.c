@@ -211,9 +211,33 @@ ask_guards_first(struct resp_parse *p, uint32_t guards)
 	memory->total = memory->done = 0;
 }
 
+/* Whether a request of the pass could meet a limit by itself, while the others run. */
+static bool
+may_fail_alone(const struct stream_pass *pass)
+{
+	for (const struct request *request = pass->requests; request < pass->requests + pass->count; request++)
+		if (op_is_delegated(request->op) || (request->op == OP_GET && (request->flags & REQUEST_FLAT)))
+			return true;
+	return false;
+}
+
+/* One pass on strings is still a step, however large they are. */
+static bool
+must_fail_whole(const struct resp_parse *p, enum resp_span span)
+{
+	const enum step_limit limit = p->state->memory->text_limit;
+
+	if (p->pass->facts->non_atomic == NON_ATOMIC_ALL)
+		return false;
+	return limit == STEP_LIMIT_COMMAND ||
+	    (limit == STEP_LIMIT_DATA && (span != SPAN_ATOMIC || may_fail_alone(p->pass)));
+}
+
 static enum resp_reply_code
 find_refusal(const struct resp_parse *p, enum resp_span span, uint32_t guards)
 {
+	if (must_fail_whole(p, span))
+		return p->state->memory->text_limit == STEP_LIMIT_DATA ? RESP_REPLY_EXEC_DATA : RESP_REPLY_EXEC_COMMAND;
 	if (span == SPAN_PASSES && p->state->memory->survey.crosses_slots)
 		span = SPAN_WORKERS;
 	if (guards > 0) /* forwarding never splits what is guarded */
@@ -325,6 +349,7 @@ resp_parse_exec(struct resp_parse *p)
 	memory->watched = (struct resp_piece){ 0 };
 	memory->queue_count = memory->watched_count = 0;
 	memory->text_exec = delegates;
+	memory->text_limit = STEP_WITHIN_LIMITS;
 	memory->text_database = p->state->database;
 	if (delegates)
 		resp_delegate_text(p, &survey,

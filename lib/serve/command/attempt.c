@@ -2,6 +2,7 @@
 
 #include "base/prng.h"
 #include "proto/resp/pubsub.h"
+#include "serve/command/limits.h"
 #include "serve/command/run_script.h"
 #include "serve/floats.h"
 #include "serve/handler/run.h"
@@ -91,6 +92,8 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 	read_other(&attempt->tally, now, request, item, response);
 	if ((request->flags & REQUEST_FLAT) && response->value.len > 0 && item_is_head(item))
 		paged_read(attempt, request, response);
+	else if ((request->flags & REQUEST_FLAT) && request->op == OP_META && item && item_is_head(item))
+		response->number = paged_bytes(serve, item);
 	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
 	if (item || !attempt->acts_on_misses || !serve->commit_wait)
 		return;
@@ -147,7 +150,7 @@ execute_listing(struct attempt *attempt, const struct request *request, struct r
 	attempt->read_staged |= serve->commit_wait != NULL;
 }
 
-/* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not end it. */
+/* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not; a limit does. */
 static ON_WORKER enum op_status
 execute_request(struct attempt *attempt, const struct request *delegated, const struct request *request,
     struct response *response)
@@ -157,7 +160,8 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	attempt->work_left -= WORK_PER_REQUEST;
 	if (request->op == OP_NONE) {
 		respond(response, request->local);
-		return attempt->work_left < 0 ? OP_STATUS_OVER_LIMIT : OP_STATUS_OK;
+		return attempt->work_left < 0 || limits_end_at_refusal(attempt, request->local) ? OP_STATUS_OVER_LIMIT :
+		    OP_STATUS_OK;
 	}
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
@@ -177,6 +181,9 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	if (response->status == OP_STATUS_OUT_OF_MEMORY || response->status == OP_STATUS_BUSY ||
 	    level_has_refused(response->status))
 		return response->status;
+	if ((response->status == OP_STATUS_TOO_LARGE || response->status == OP_STATUS_OVER_LIMIT) &&
+	    limits_end_at_command(attempt))
+		return OP_STATUS_OVER_LIMIT;
 	return OP_STATUS_OK;
 }
 
@@ -298,6 +305,8 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 	enum op_status status = OP_STATUS_OK;
 
 	while (status == OP_STATUS_OK && resp_text_left(resp_state(&nested->state)->memory)) {
+		const struct limits_mark mark = limits_mark(attempt);
+
 		if (!resp_nested_parse(nested))
 			return OP_STATUS_BAD_REQUEST;
 		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
@@ -307,6 +316,8 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 			status = execute_pass(attempt, nested, out);
 		else
 			status = OP_STATUS_BAD_REQUEST;
+		if (nested == &attempt->nested)
+			limits_weigh_pass(attempt, &mark);
 	}
 	return status;
 }
@@ -358,6 +369,7 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 		attempt->limit = STEP_LIMIT_REPLY;
 		return OP_STATUS_OVER_LIMIT;
 	}
+	attempt->data_lead = 0; /* not earlier: if a long reply finds no room, the former attempt shows why it is long */
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
 	resp_nested_open(nested, now, delegated);

@@ -38,6 +38,7 @@ struct attempt {
 	bool lacks_page;        /* it has ended for that reason (serve/paged/storage.h) */
 	bool read_staged;       /* it may have seen an uncommitted write */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
+	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
@@ -52,6 +53,7 @@ struct attempt {
 	struct resp_nested nested;
 	/* scripts and handlers */
 	uint64_t seed;
+	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
 	uint8_t *workspace;  /* of handlers and large collections */
 	uint32_t kept;       /* bytes at its start that a handler or a response still needs */

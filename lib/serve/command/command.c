@@ -5,7 +5,7 @@
 #include "base/mutation.h"
 #include "proto/part.h"
 #include "script/script.h"
-#include "serve/command/attempt.h"
+#include "serve/command/limits.h"
 #include "serve/owner.h"
 #include "serve/room.h"
 
@@ -191,7 +191,7 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 
 	if (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL)
 		attempt->wait = WAIT_NONE; /* no wait would help */
-	else if (attempt->work_left < 0 && !attempt->has_turn)
+	else if ((attempt->work_left < 0 || attempt->limit == STEP_LIMIT_REPLY) && !attempt->has_turn)
 		attempt->wait = WAIT_TURN;
 	else if (lacks_room && attempt->may_wait)
 		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;
@@ -209,15 +209,9 @@ judge_abort(struct serve *serve, const struct request *request, enum op_status s
 static void
 respond_abort(struct serve *serve, const struct request *request, enum op_status status, struct response *response)
 {
-	const struct attempt *attempt = serve->attempt;
-
 	respond(response, judge_abort(serve, request, status));
-	if (response->status != OP_STATUS_OVER_LIMIT)
-		return;
-	if (attempt->work_left < 0 && attempt->limit != STEP_LIMIT_MEMORY && attempt->limit != STEP_LIMIT_DEPTH)
-		response->number = STEP_LIMIT_WORK;
-	else
-		response->number = attempt->limit != STEP_WITHIN_LIMITS ? attempt->limit : STEP_LIMIT_WRITES;
+	if (response->status == OP_STATUS_OVER_LIMIT)
+		response->number = limits_exceeded(serve->attempt, request);
 }
 
 /* The size of an ordinary request bounds its work. */
@@ -295,6 +289,7 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	enum op_status status;
 
 	attempt->limit = STEP_WITHIN_LIMITS;
+	attempt->data_lead = 0;
 	/* The number of keys alone may show that an attempt would be wasted. */
 	attempt->work_left = allowed - (int64_t)keys * WORK_PER_REQUEST;
 	if (attempt->work_left < 0 || (MUTATED(&serve->config, LONG_EXEC_IN_PASSES) && keys > FRAME_OPS_MAX)) {
@@ -335,7 +330,7 @@ admit(struct serve *serve, const struct now *now, struct mail *mail, const struc
 		attempt->has_turn = !is_query || serve->budget.debt < DEBT_MAX;
 		return true;
 	}
-	attempt->may_wait = !mail || mail->room_since_ns == 0 || room_waits(now, mail);
+	attempt->may_wait = !mail || mail->room_since_ns == 0 || room_waits(serve, now, mail);
 	attempt->has_turn = (turn->granted && turn->work <= WORK_LIGHT) ||
 	    (is_query ? budget_reply_limit(serve) : budget_write_limit(serve)) > WORK_LIGHT;
 	return turn->work < (turn->granted ? WORK_SLICE : FRAME_WORK_MAX) &&
@@ -366,7 +361,7 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 		return true;
 	}
 	if (mail && attempt->wait != WAIT_TURN) {
-		room_waits(now, mail); /* this starts the time */
+		room_waits(serve, now, mail); /* this starts the time */
 		mail->room_wanted = attempt->wait == WAIT_MEMORY ? room_for_next(attempt) : 1;
 	}
 	return false;

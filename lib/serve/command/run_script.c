@@ -40,7 +40,9 @@ run_script(struct attempt *attempt, const struct request *script)
 	resp_eval_read(script, &args, &run.eval);
 	run.seed = attempt_draw_seed(attempt);
 	resp_nested_open_script(&attempt->calls, &attempt->nested);
+	attempt->is_in_script = true;
 	limit = script_run(attempt->vm, &run);
+	attempt->is_in_script = false;
 	resp_nested_close(&attempt->calls);
 	attempt->scripts += !run.eval.only_compiles;
 	if (host.status != OP_STATUS_OK)

@@ -1,6 +1,7 @@
 #include "serve/handler/run.h"
 
 #include "proto/resp/single.h"
+#include "serve/command/limits.h"
 #include "serve/handler/call.h"
 
 enum { WORK_PER_ARGUMENT = 8 };
@@ -91,6 +92,14 @@ describe_fault(const struct call *call)
 	}
 }
 
+static bool
+is_at_limit(const struct call *call)
+{
+	const enum workspace_fault fault = call->space.fault;
+
+	return fault == FAULT_MEMORY || fault == FAULT_TOO_LONG || fault == FAULT_TOO_LARGE;
+}
+
 static enum op_status
 finish(struct call *call, struct writer *out)
 {
@@ -103,7 +112,7 @@ finish(struct call *call, struct writer *out)
 		return OP_STATUS_BUSY;
 	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
 		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
-	if (call->space.fault == FAULT_WORK)
+	if (call->space.fault == FAULT_WORK || (is_at_limit(call) && limits_end_at_command(call->attempt)))
 		return OP_STATUS_OVER_LIMIT;
 	if (error) {
 		writer_text(out, error);

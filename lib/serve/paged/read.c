@@ -2,6 +2,7 @@
 
 #include "collection/flatten.h"
 #include "proto/flat.h"
+#include "store/reap.h"
 
 /* Returns false if the field does not fit. */
 static bool
@@ -78,6 +79,16 @@ comes_in_parts(const struct attempt *attempt, const struct request *request, con
 	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head)));
 }
 
+/* The shard does not know the pages of a collection that the running step has created. */
+uint64_t
+paged_bytes(const struct serve *serve, const struct item *item)
+{
+	const struct tree_head head = item_head(item);
+	const uint64_t bytes = shard_tree_bytes(serve->shard, &head.name);
+
+	return TREE_HEAD_LEN + (bytes > head.flat_len ? bytes : head.flat_len);
+}
+
 void
 paged_read(struct attempt *attempt, const struct request *request, struct response *response)
 {
@@ -102,7 +113,9 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	if (paged)
 		fits = make_flat(paged, request,
 		    wish == FLAT_HASH && attempt->delegated != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
-	if (!attempt_is_sound(attempt, &space, response) || (!fits && wish == FLAT_OR_HEAD))
+	/* The head is of no use to an HMGET, and within a script that limit must end the step. */
+	if (!attempt_is_sound(attempt, &space, response) ||
+	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))
 		return;
 	if (!fits) {
 		respond(response, OP_STATUS_TOO_LARGE);

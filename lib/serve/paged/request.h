@@ -17,6 +17,8 @@ bool paged_may_write(const struct serve *serve, const struct request *request, c
 static inline bool
 paged_wants_flat(const struct frame *frame, const struct request *request)
 {
+	if (request->op == OP_META)
+		return frame->service != SERVICE_NATIVE && (request->flags & REQUEST_FLAT);
 	return (request->op == OP_GET || request->op == OP_GAT) && !(request->flags & REQUEST_NO_VALUE) &&
 	    (frame->service == SERVICE_NATIVE || (request->flags & REQUEST_FLAT));
 }

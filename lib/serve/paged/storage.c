@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "base/prng.h"
 #include "serve/route.h"
+#include "store/protection.h"
 #include "store/reap.h"
 
 enum { WORK_PER_WRITE = 200 };
@@ -50,6 +51,7 @@ void
 storage_begin(struct storage *storage, struct serve *serve, const struct now *now)
 {
 	storage->source = storage_source(serve);
+	storage->source.room = protection_exchange_room(serve->shard);
 	storage->serve = serve;
 	storage->now = now;
 	storage->key_len = 0;

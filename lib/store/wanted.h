@@ -1,0 +1,49 @@
+/*
+ * wanted.h - popular collections of which a shard has only a part (trees.h).
+ *
+ * Purpose: a resync brings pages in any order, and the repair of a hot key (replication/hot.h) first brings only its
+ *   head. Eviction would take such a part as useless, and a leader's sweep would then delete the collection at all
+ *   owners. So a suspect is *wanted* if another owner has called it popular. Eviction spares it while the shard has
+ *   anything else, the sweep waits for it, and the node fetches what it lacks (serve/paged/fetch.h).
+ * The end: it becomes whole, its head is removed or evicted as cold, or no page comes for WANTED_PATIENCE_MS.
+ * Only with EVICTION_ALL, because the other policies never evict a page.
+ * Threads: the shard's owner, while no write set is open. Memory: none.
+ */
+#ifndef STORE_WANTED_H
+#define STORE_WANTED_H
+
+#include "store/store.h"
+
+enum { WANTED_PATIENCE_MS = 3000 };
+
+struct tree_record;
+
+struct wanted {
+	struct tree_name name;
+	uint32_t roots[2];    /* 0 if the shard has not seen a head */
+	uint32_t page_len;    /* the mean of those that it has; 0: it has none */
+	struct view head_key; /* empty unless only the head is missing; it lasts until the shard's next write */
+	uint64_t expiry_ms;
+	bool is_empty;        /* the shard has neither its head nor a page */
+};
+
+/* The heat of a page's collection, for another owner that gets the page. */
+uint8_t wanted_heat_of(const struct shard *shard, const struct item *page) ON_WORKER;
+
+/* How many collections are wanted, but at most `most`. */
+uint32_t wanted_count(const struct shard *shard, uint32_t most) ON_WORKER;
+/* The wanted collection whose turn it is. Returns false if there is none. */
+bool wanted_next(struct shard *shard, struct wanted *wanted) ON_WORKER;
+/* Returns false if this one is not wanted any more. */
+bool wanted_find(const struct shard *shard, const struct tree_name *name, struct wanted *wanted) ON_WORKER;
+/* Other owners have been asked for all that it lacks. Gives it up if that has long been in vain. */
+void wanted_note_asked(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;
+
+/* For lib/store. */
+
+/* The collection of a head or a page in the table is popular. */
+void wanted_add(struct shard *shard, const struct item *item);
+/* Makes it an ordinary suspect. That may free the record. */
+void wanted_drop(struct shard *shard, struct tree_record *record);
+
+#endif
