@@ -337,7 +337,7 @@ chaos-outages: all client ## the same in each persistence.mode, with outages of 
 	  --jobs $(CHAOS_JOBS) --persistence off snapshot batch always
 
 chaos-slice: all client
-	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch
+	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch --eviction all none
 
 # --- the rest -----------------------------------------------------------------------
 

@@ -15,8 +15,8 @@ SUITES := programs \
 SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
-  databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup transactions \
-  writers nothing_left)
+  collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup \
+  transactions writers nothing_left)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test

@@ -74,8 +74,14 @@ class Client:
             if op.outcome is Outcome.DONE:
                 self.last_end = op.end = max(op.end, op.start)
 
+    def execute_once(self, ops: list[Op]) -> None:
+        for first in range(0, len(ops), 100):
+            self.bed.wait_until(lambda: None if self.connect() else "no node accepts a connection")
+            self.execute(ops[first:first + 100])
+        self.disconnect()
+
     def execute_with_retries(self, ops: list[Op]) -> None:
-        """Repeats each operation until it has succeeded. Use it only while no faults are injected."""
+        """Repeats each operation until it has succeeded. Use it only when faults have ended, or are ending."""
         def attempt() -> str | None:
             if self.connect():
                 self.execute(batch)

@@ -3,7 +3,8 @@
 Four kinds of rounds follow each other: a cache with room, a full one, one that is flushed again and again, and one with
 a single large hash. If no node has counted an eviction, no key may vanish. In a full cache old values still must not
 return, no more keys may vanish than were evicted, and most hot keys must stay. A flush deletes the keys of all loads,
-so it runs alone.
+so it runs alone. With `eviction: none` the full cache refuses writes instead, but no deletion or pop,
+and loses nothing.
 """
 import random
 import signal
@@ -13,14 +14,14 @@ from dataclasses import dataclass
 
 from check_replicas import why_replicas_differ
 from client import Client
-from history import READS, Kind, Op, Outcome, Violation, by_key
+from history import READS, REMOVALS, Kind, Op, Outcome, Violation, by_key
 from nemesis import Nemesis
 from outages import OUTAGES, Outage
 from proto_cluster import why_listings_differ
 from proto_resp import Resp
 from proto_tracking import Tracking
 from testbed import Failed, Testbed
-from workloads import LOADS, Cold, Filler, Flushed, HotHash, Load
+from workloads import LOADS, Cold, Filler, Flushed, Hoard, HotHash, Load
 
 ROOMY = tuple(load for load in LOADS if not load.needs_full_cache)
 Loads = tuple[type[Load], ...]
@@ -29,7 +30,8 @@ CYCLE: tuple[tuple[Loads, float], ...] = ((ROOMY, 0.35), (LOADS, 0.35), ((Flushe
 CYCLE_S = 60
 EXTRA_ROUNDS_MAX = 3  # for a run in which every round has evicted, or a kind of client has had no success
 ANSWERED_PER_S_MIN = 50  # a small fraction of what the clients attempt
-EVICTIONS = ("evictions", "evictions_table_full", "refused_memory", "refused_retired")
+EVICTIONS = ("evictions", "evictions_table_full")
+REFUSALS = ("refused_memory", "refused_retired")
 EMPTIED = "cluster_slots_emptied"
 MUST_STAY_ZERO = (EMPTIED, "copies_differences", "copies_slots_without_data")
 
@@ -43,11 +45,6 @@ class Plan:
     allow_undo: bool
 
 
-def count_evictions(counted: Counter[str]) -> int:
-    """A write that is refused for lack of memory removes the old value, so it counts too."""
-    return sum(counted[name] for name in EVICTIONS)
-
-
 class Run:
     def __init__(self, bed: Testbed, plan: Plan) -> None:
         self.bed, self.plan = bed, plan
@@ -56,7 +53,12 @@ class Run:
         self.faults: Counter[str] = Counter()
         self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
         self.round_of: dict[str, Loads] = {}  # for each name in `answered`, the first round that has it
-        self.evicting_rounds = self.exact_rounds = 0  # with and without evictions; rounds of one load are neither
+        self.full_rounds = self.exact_rounds = 0  # the latter have no evictions; rounds of one load are neither
+        self.evicts = bed.shape.eviction == "all"
+
+    def count_evictions(self, counted: Counter[str]) -> int:
+        """In a cache that evicts, a write that is refused for lack of memory removes the old value."""
+        return sum(counted[name] for name in EVICTIONS + REFUSALS * self.evicts)
 
     def run(self) -> None:
         """Raises Failed after a violation."""
@@ -74,9 +76,9 @@ class Run:
         idle = [name for name, successes in self.answered.items() if not successes]
         if idle or answered < ANSWERED_PER_S_MIN * self.plan.seconds:
             raise self.bed.fail(Violation(f"too few operations succeeded to prove anything: {dict(self.answered)}"))
-        if not (self.evicting_rounds and self.exact_rounds):
-            raise self.bed.fail(Violation(f"{self.evicting_rounds} rounds evicted and {self.exact_rounds} did not; "
-                                          "a run needs both kinds"))
+        if not (self.full_rounds and self.exact_rounds):
+            raise self.bed.fail(Violation(f"{self.full_rounds} rounds filled the cache and {self.exact_rounds} evicted "
+                                          "nothing; a run needs both kinds"))
 
     def choose_extra_round(self) -> Loads:
         """A stall can fill a node with replaced items, so a round with room sometimes evicts too. And in a short
@@ -91,10 +93,14 @@ class Run:
         bed.note(f"round {number}")
         self.clear()
         before = bed.totals()
+        if Filler in loads and not self.evicts:
+            loads = (*ROOMY, Hoard)
         self.loads = [load(number, len(bed.nodes), bed.shape.workers) for load in loads]
         self.outages = outages
         for load in self.loads:
-            Client(bed, load, (load.plain,), seed).execute_with_retries(load.prepare(random.Random(seed)))
+            client = Client(bed, load, (load.plain,), seed)
+            (client.execute_once if load.may_be_refused else client.execute_with_retries)(
+                load.prepare(random.Random(seed)))
         clients = [Client(bed, load, protocols, f"{seed} {load.name} {index}")
                    for load in self.loads for index, protocols in enumerate(load.clients)]
         self.disturb(clients, seed, seconds)
@@ -104,19 +110,19 @@ class Run:
             self.sabotage(seed)
         final = [read for load in self.loads for read in self.read_all(load, seed)]
         bed.note("all keys were read")
-        if not count_evictions(bed.totals() - before):
+        if not self.count_evictions(bed.totals() - before):
             # A difference that goes away was a resync in progress, or it is counted in copies_differences.
             bed.wait_until(lambda: why_replicas_differ(bed, self.loads[0].keys))
         if Flushed in loads:  # in other rounds keys expire or are evicted while they are counted
             bed.wait_until(lambda: why_listings_differ(bed))
         counted = bed.totals() - before
-        evictions = count_evictions(counted)
+        evictions = self.count_evictions(counted)
         # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/CLUSTER.md).
         emptied = (Flushed in loads and counted[EMPTIED] > 0) or any(outage.empties for outage in self.outages)
         self.check(counted, evictions, emptied)
         self.check_caches(clients, final, evictions > 0)
         if Cold in loads:
-            self.evicting_rounds += evictions > 0
+            self.full_rounds += evictions + counted["refused_full"] > 0
             self.exact_rounds += evictions == 0
         for client in clients:
             client.disconnect()
@@ -141,11 +147,17 @@ class Run:
         self.bed.note("faults begin")
         stop = threading.Event()
         threads = [self.bed.start_thread(client.run, stop) for client in clients]
-        threads += Nemesis(self.bed, stop, self.faults, self.outages).start(seed, self.plan.faults)
+        faults = Nemesis(self.bed, stop, self.faults, self.outages).start(seed, self.plan.faults)
         self.bed.failed.wait(seconds)
         stop.set()
         for thread in threads:
             thread.join()
+        try:
+            for load in self.loads:
+                Client(self.bed, load, (load.plain,), seed).execute_with_retries(load.make_room())
+        finally:
+            for thread in faults:
+                thread.join()
         self.bed.note("faults have ended")
         if self.bed.failed.is_set():
             raise Failed
@@ -171,6 +183,8 @@ class Run:
     def check(self, counted: Counter[str], evictions: int, emptied: bool) -> None:
         violations = [Violation(f"{name} rose by {counted[name]}") for name in MUST_STAY_ZERO
                       if counted[name] and not (emptied and name == EMPTIED)]
+        if not self.evicts:
+            violations += self.check_refusals(evictions)
         for load in self.loads:
             # An eligible replica has all acknowledged writes, but perhaps no others. Its disk may be the chosen one.
             if counted["cluster_slots_restored"] or self.outages or self.plan.allow_undo:
@@ -187,6 +201,15 @@ class Run:
             self.bed.fail(violation)
         if self.bed.failed.is_set():
             raise Failed
+
+    def check_refusals(self, evictions: int) -> list[Violation]:
+        """Without eviction, a write that finds no memory leaves the old value. The later checks rely on that."""
+        violations = [Violation(f"{evictions} keys were evicted")] if evictions else []
+        for op in (op for load in self.loads for op in load.history if op.outcome is Outcome.NO_MEMORY):
+            op.outcome = Outcome.UNKNOWN
+            if op.kind in (*READS, *REMOVALS, Kind.POP):
+                violations.append(Violation("a full node refused a command that adds nothing", [op]))
+        return violations
 
     def check_caches(self, clients: list[Client], final: list[Op], evicting: bool) -> None:
         """Writes have ended, so each entry in a tracking client's cache must be current or get invalidated."""
@@ -211,9 +234,10 @@ class Run:
         unknown = sum(op.outcome not in (Outcome.DONE, Outcome.REFUSED) and op.kind not in READS for op in ops)
         hot = "".join(f", {load.hot_keys_lost()} of {load.key_count} hot keys lost"
                       for load in self.loads if isinstance(load, Filler))
+        full = f", {counted['refused_full']} writes refused by full nodes" if counted["refused_full"] else ""
         restored = ", eligible replicas took over" if counted["cluster_slots_restored"] else ""
         flushes = [op.outcome is Outcome.DONE for op in ops if op.kind is Kind.FLUSH]
         flushed = f", {sum(flushes)} of {len(flushes)} flushes acknowledged" if flushes else ""
         print(f"  ok    {title}: {answered} operations succeeded, {refused} refused, {unknown} writes in doubt, "
-              f"{counted['copies_takeovers']} takeovers, {count_evictions(counted)} evictions{hot}{flushed}{restored}",
-              flush=True)
+              f"{counted['copies_takeovers']} takeovers, {self.count_evictions(counted)} evictions"
+              f"{hot}{full}{flushed}{restored}", flush=True)

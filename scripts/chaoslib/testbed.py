@@ -20,6 +20,7 @@ from history import Violation
 
 COPIES = 3
 TRANSPORTS = ("card", "sockets", "mixed")
+EVICTION_POLICIES = ("all", "none")
 MEMORY = 48 << 20  # of each node
 CHECKPOINT_SIZE = "16M"  # small, so that faults meet checkpoints
 RECOVERY_S = 120  # the bound on anything that must happen once all faults have ended
@@ -40,13 +41,15 @@ class Shape:
     read_repair: bool
     transport: str
     persistence: str = "none"  # a persistence.mode asks for outages of all nodes
+    eviction: str = "all"
 
     @staticmethod
     def draw(seed: int) -> "Shape":
         """Four consecutive seeds cover all combinations of workers and control core, and three all transports."""
         rng = random.Random(seed)
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
-        return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3])
+        return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3],
+                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0])
 
     def socket_nodes(self) -> list[str]:
         """In a mixed cluster every second node uses kernel sockets."""
@@ -55,7 +58,8 @@ class Shape:
 
     def __str__(self) -> str:
         return (f"{self.nodes} nodes, workers {self.workers}, cluster.core {self.core}, "
-                f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}"
+                f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}, "
+                f"eviction {self.eviction}"
                 + f", persistence {self.persistence}" * (self.persistence != "none"))
 
 
@@ -140,7 +144,8 @@ class Testbed:
         libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # daemons become our children, so we get their exit status
         self.lab.env["SLIPRING_LAB_TIMEOUT"] = str(RECOVERY_S)
         settings = [f"memory={MEMORY >> 20}M", f"cluster.core={self.shape.core}", "tcp.stop_timeout=300ms",
-                    f"cluster.read_repair_enabled={str(self.shape.read_repair).lower()}", "idle_polls=100"]
+                    f"cluster.read_repair_enabled={str(self.shape.read_repair).lower()}", "idle_polls=100",
+                    f"eviction={self.shape.eviction}"]
         sockets = [f"--sockets={','.join(nodes)}"] if (nodes := self.shape.socket_nodes()) else []
         mode = [f"--persistence={self.shape.persistence}"] if self.shape.persistence not in ("none", "off") else []
         settings += [f"persistence.checkpoint_size={CHECKPOINT_SIZE}"] if mode else []

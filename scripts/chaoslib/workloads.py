@@ -8,7 +8,7 @@ from check_queue import check_queue
 from check_register import check_register
 from check_rename import check_rename
 from connection import Connection
-from history import STORES, VALUE_MAX, Kind, Op, Violation, by_key, without_reads_in_doubt
+from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key, without_reads_in_doubt
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
 from proto_compound import AllFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
@@ -18,6 +18,7 @@ from proto_native import Frames, Library
 from proto_queue import Queueing
 from proto_resp import Resp
 from proto_script import Scripting
+from proto_sets import Members, OtherDatabase, Scores
 from proto_tracking import Tracking
 from testbed import COPIES, MEMORY
 
@@ -36,6 +37,7 @@ class Load(abc.ABC):
     pause_s = 0.05  # the mean time between two batches of a client
     ordered = False  # there is one client, and its operations must take effect in the order of its pipelines
     needs_full_cache = False
+    may_be_refused = False  # its writes before the faults are tried only once
     read_kind = Kind.GET
     plain: type[Connection] = Resp  # prepares the keys, and reads them after the faults
 
@@ -52,6 +54,10 @@ class Load(abc.ABC):
     @abc.abstractmethod
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         """Returns a client's next batch. Operations that its protocol lacks are dropped."""
+
+    def make_room(self) -> list[Op]:
+        """Returns the deletions that are made when the faults end, so that every resync fits."""
+        return []
 
     def final_reads(self) -> list[Op]:
         """Returns the reads that are made after the faults."""
@@ -133,14 +139,48 @@ class Filler(Load):
             yield Violation(f"{self.hot_keys_lost()} of {self.key_count} keys vanished that were read all the time")
 
 
+class Hoard(Load):
+    """Keeps nodes full that never evict. Its deletions let some writes of all loads through."""
+
+    clients = (STREAMS,)
+    key_count = 0
+    pause_s = 0.1
+    needs_full_cache = may_be_refused = True
+    SIZE = 16000
+
+    def write_new_keys(self, count: int) -> list[Op]:
+        self.keys += [self.prefix + b"%d" % (len(self.keys) + i) for i in range(count)]
+        return [Op(Kind.SET, key, self.SIZE) for key in self.keys[-count:]]
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return self.write_new_keys(MEMORY * self.node_count // COPIES // self.SIZE)
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.GET: 1, Kind.DELETE: 1}, 8, ()) + self.write_new_keys(4)
+
+    def make_room(self) -> list[Op]:
+        return [Op(Kind.DELETE, key) for index, key in enumerate(self.keys) if index % 4]
+
+
 class Shared(Load):
     """Clients of all protocols race for a few keys."""
 
-    clients = (*((protocol,) for protocol in ALL), (Routing,))
+    clients: tuple[Protocols, ...] = (*((protocol,) for protocol in ALL), (Routing,))
     key_count = 40
 
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return self.mix(rng, MIX, rng.choice((1, 1, 4, 16)), (0, 100, 1200))
+
+
+class Namesakes(Shared):
+    """The same names in another database. A value that crosses over was never written there."""
+
+    clients = ((OtherDatabase,),) * 2
+    plain = OtherDatabase
+
+    def __init__(self, round_number: int, node_count: int, workers: int = 1) -> None:
+        super().__init__(round_number, node_count, workers)
+        self.keys = Shared(round_number, node_count).keys
 
 
 class Pipelines(Load):
@@ -253,10 +293,59 @@ class HotHash(Load):
 class HashCounters(Counters):
     """Counters in one hash."""
 
-    clients = ((Fields,),) * 2
+    clients: tuple[Protocols, ...] = ((Fields,),) * 2
     key_count = 100
     pause_s = 0.3
-    plain = Fields
+    plain: type[Connection] = Fields
+
+
+class LargeSet(Load):
+    """Pipelines on the members of a set that has pages."""
+
+    clients = ((Members,),) * 2
+    key_count = 800
+    pause_s = 0.2
+    read_kind = Kind.TOUCH
+    plain = Members
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.ADD, key) for key in self.keys]
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.TOUCH: 2, Kind.ADD: 1, Kind.DELETE: 1}, rng.choice((1, 20, 60)), (0,))
+
+    def forget_reads_in_doubt(self) -> None:
+        """These reads do not name the write that they saw."""
+        in_doubt = {op.key for op in self.history if op.kind is not Kind.TOUCH and op.outcome is Outcome.UNKNOWN}
+        self.history = [op for op in self.history if op.kind is not Kind.TOUCH or op.key not in in_doubt]
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        """An evicted set may return after a read has missed it."""
+        histories = ([op for op in ops if not (evicting and op.kind is Kind.TOUCH and op.hit is False)]
+                     for ops in self.histories())
+        return filter(None, (check_register(ops, evicting) for ops in histories))
+
+
+class Leaderboard(Load):
+    """Pipelines on the members of a sorted set that has pages, in another database."""
+
+    clients = ((Scores,),) * 2
+    key_count = 400
+    pause_s = 0.2
+    plain = Scores
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key) for key in self.keys]
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, MIX, rng.choice((1, 20, 60)), (0,))
+
+
+class ScoreCounters(HashCounters):
+    """Counters in one sorted set, which is flat."""
+
+    clients = ((Scores,),) * 2
+    plain = Scores
 
 
 class ScriptCounters(Counters):
@@ -385,5 +474,6 @@ class Flushed(Load):
 
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
-LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Pipelines, Large, Expiring, Counters, Tracked, LargeHash,
-                                 HashCounters, ScriptCounters, Transfers, ManyKeys, Listed, Renames, Queues)
+LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Expiring, Counters, Tracked,
+                                 LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
+                                 Transfers, ManyKeys, Listed, Renames, Queues)

@@ -5,6 +5,7 @@
  * The first byte chooses the type. Each three bytes behind it are a page (0: the head), a place in it, and a byte.
  */
 #include "collection/flatten.h"
+#include "collection/gaps.h"
 #include "tests/support/page_store.h"
 
 enum { ELEMENTS = 60, PAGE_SIZE = 64, WORK = 1 << 20 };
@@ -57,6 +58,16 @@ read_all(struct paged *paged, uint8_t choice)
 		;
 }
 
+static void
+find_gaps(void)
+{
+	struct gap_walk walk;
+
+	gaps_begin(&walk, &store.head.name, store.head.roots);
+	for (uint32_t steps = 0; steps < 10 * ELEMENTS && !gaps_have_ended(&walk); steps++)
+		gaps_step(&walk, &store.source);
+}
+
 static bool
 damage(enum value_type type, struct view changes)
 {
@@ -89,14 +100,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	page_store_save(&store, paged);
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
-	for (uint32_t step = 0; step < 3; step++) { /* each begins anew, since a fault ends all work */
+	find_gaps();
+	for (uint32_t step = 0; step < 4; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);
 		store.work_left = WORK;
 		if (!paged)
 			break;
 		if (step == 0)
 			read_all(paged, data[0]);
-		for (uint32_t i = 0; step > 0 && i < ELEMENTS && store.space.fault == FAULT_NONE; i++)
+		if (step == 3 && type >= TYPE_SORTED_SET)
+			paged_remove_range(paged, data[0] / 16 % paged_count(paged) / 2, paged_count(paged) / 2);
+		for (uint32_t i = 0; (step == 1 || step == 2) && i < ELEMENTS && store.space.fault == FAULT_NONE;
+		    i++)
 			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));
 	}
 	return 0;

@@ -32,9 +32,9 @@ write_cold_keys(struct sim *sim)
 }
 
 static void
-run_ms(struct sim *sim, uint64_t ms)
+run_ns(struct sim *sim, uint64_t ns)
 {
-	for (const uint64_t end_ns = sim->now_ns + ms * NS_PER_MS; sim->now_ns < end_ns && !sim->failure[0];) {
+	for (const uint64_t end_ns = sim->now_ns + ns; sim->now_ns < end_ns && !sim->failure[0];) {
 		if (sim->now_ns >= state.step_ns) {
 			state.step_ns = sim->now_ns + STEP_MS * NS_PER_MS;
 			collections_step(sim);
@@ -42,6 +42,12 @@ run_ms(struct sim *sim, uint64_t ms)
 		}
 		sim_run(sim, now_earlier(end_ns, state.step_ns));
 	}
+}
+
+static void
+run_ms(struct sim *sim, uint64_t ms)
+{
+	run_ns(sim, ms * NS_PER_MS);
 }
 
 /* --- a restart -------------------------------------------------------------------------------- */
@@ -93,8 +99,9 @@ restart_slowly(struct sim *sim, uint16_t node, bool loses_pages)
 	sim_crash(sim, node);
 	run_ms(sim, prng_below(&state.prng, 1000));
 	sim_start(sim, node);
-	for (uint32_t ms = 0; ms < PATIENCE_MS && stats_of(sim, node).pages < pages / 2 && !sim->failure[0]; ms++)
-		run_ms(sim, 1);
+	for (const uint64_t end_ns = sim->now_ns + PATIENCE_MS * NS_PER_MS;
+	    sim->now_ns < end_ns && stats_of(sim, node).pages < pages / 6 && !sim->failure[0];)
+		run_ns(sim, 50 * NS_PER_US);
 	pause_resyncs(sim, true);
 	run_ms(sim, 100);
 	arrived = stats_of(sim, node).pages;
@@ -142,6 +149,8 @@ slow_resync_run(struct sim *sim)
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed ^ 0x510;
 	loses_pages = prng_below(&state.prng, 2);
+	if (sim->verbose && loses_pages)
+		printf("resyncing nodes lose pages\n");
 	run_ms(sim, 3000);
 	collections_rest(loses_pages);
 	for (uint32_t i = 0; i < RESTARTS && !sim->failure[0]; i++) {

@@ -123,7 +123,6 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
         "keys": lambda more: [("MSET", *(word for i in range(KEYS_MAX + more) for word in (i, 1)))],
         "written": lambda more: [("SETRANGE", i, 1000000, "x") for i in range(8 + more)],
         "commands": lambda more: [("SET", i, bytes(100000)) for i in range(10 + more)],
-        "replies": lambda more: [("SET", 0, bytes(100000)), *[("GET", 0)] * (20 + 380 * more)],
         "work": lambda more: [("SET", 0, bytes(100000)), *[("APPEND", 0, "x")] * (250 + 100 * more)],
         "exponents": lambda more: [("SET", 0, 1), *[("INCRBYFLOAT", 0, "1e-4900")] * (1000 + 2000 * more)],
     }
@@ -136,6 +135,11 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
         assert len(execute(client, commands(1) + padding)) == len(commands(1) + padding)
         client.flushall()
     counters = machine.counters(7411)
-    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (6, 10, 6)
+    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (5, 8, 5)
+    replies = [("SET", 0, bytes(100000)), *[("GET", 0)] * 400, *padding]  # stored data is the cause here
+    with pytest.raises(redis.exceptions.ExecAbortError, match="resp.work_limit.*nothing was changed"):
+        execute(client, replies)
+    assert client.dbsize() == 0 and execute(client, replies[:21] + padding, watch="0")[0]
+    assert execute(client, replies[1:])[0] == bytes(100000)
     with pytest.raises(redis.ResponseError, match="not allowed inside a transaction"):
         execute(client, [("SAVE",)])

@@ -8,6 +8,7 @@
 
 #include "base/prng.h"
 #include "collection/flatten.h"
+#include "collection/gaps.h"
 #include "ring/slot.h"
 #include "tests/support/page_store.h"
 #include "tests/support/seed.h"
@@ -168,6 +169,67 @@ random_changes_agree_with_a_model_and_leave_no_page(void **state)
 }
 
 static void
+remove_range(struct paged *paged, uint32_t rank, uint32_t count)
+{
+	struct paged_element element;
+	struct paged_walk walk;
+
+	paged_walk(&walk, paged, rank);
+	for (uint32_t i = 0; paged->type == TYPE_SORTED_SET && i < count && paged_next(&walk, false, &element); i++)
+		model[index_of(element.element.member)].is_present = false;
+	if (paged->type == TYPE_LIST) {
+		list_len -= count;
+		memmove(list + rank, list + rank + count, (list_len - rank) * sizeof *list);
+	}
+	paged_remove_range(paged, rank, count);
+}
+
+static void
+removed_ranges_agree_with_a_model_and_leave_no_page(void **state)
+{
+	struct prng prng = { test_seed(5) };
+
+	for (uint32_t run = 0; run < 2 * 3; run++) {
+		const enum value_type type = TYPE_SORTED_SET + run % 2;
+
+		clear(state);
+		store.source.page_size = page_sizes[run / 2];
+		for (uint32_t round = 0; round < 20; round++) {
+			struct paged *paged;
+			uint32_t count, rank;
+
+			change_at_random(type, &prng, 0);
+			paged = page_store_open(&store, type);
+			count = round == 19 ? paged_count(paged) : (uint32_t)prng_below(&prng, paged_count(paged) + 1);
+			rank = (uint32_t)prng_below(&prng, paged_count(paged) - count + 1);
+			remove_range(paged, round % 3 == 0 ? 0 : rank, count);
+			page_store_save(&store, paged);
+			compare_with_model(type, &prng);
+		}
+	}
+}
+
+/* A full node has little room for copies. */
+static void
+a_range_of_a_list_goes_without_copies_of_its_leaves(void **state)
+{
+	struct paged *paged = page_store_open(&store, TYPE_LIST);
+	uint32_t pages;
+
+	(void)state;
+	for (uint32_t i = 0; i < 20000; i++)
+		paged_insert_at(paged, i, view_text("an element of some thirty bytes"));
+	page_store_save(&store, paged);
+	pages = store.count;
+	paged = page_store_open(&store, TYPE_LIST);
+	paged_remove_range(paged, 1000, 15000);
+	assert_in_range(store.space.region.at - (uint8_t *)store.region, 1, pages * PAGE_SIZE_DEFAULT / 2);
+	page_store_save(&store, paged);
+	assert_in_range(store.count, pages / 4, pages / 4 + 10);
+	assert_in_range(store.written, 1, 10 * PAGE_SIZE_DEFAULT);
+}
+
+static void
 a_scan_beside_changes_returns_each_lasting_member_once(void **state)
 {
 	struct prng prng = { test_seed(2) };
@@ -253,6 +315,45 @@ a_missing_page_is_a_fault_and_not_a_shorter_collection(void **state)
 }
 
 static void
+walks_find_all_missing_pages_level_by_level(void **state)
+{
+	static struct view lost[4 * MEMBERS];
+	struct prng prng = { test_seed(6) };
+	struct paged *paged;
+
+	(void)state;
+	store.source.page_size = page_sizes[1];
+	paged = page_store_open(&store, TYPE_SORTED_SET);
+	for (uint32_t i = 0; i < MEMBERS; i++)
+		change_member(paged, &prng, false, i);
+	page_store_save(&store, paged);
+	assert_true(store.highest < 4 * MEMBERS);
+	for (uint32_t one_in = 1; one_in < 100; one_in *= 9) {
+		uint32_t missing = 0, number;
+		struct gap_walk walk;
+
+		for (number = 1; number <= store.highest; number++) {
+			if (!store.pages[number].data || prng_below(&prng, one_in) != 0)
+				continue;
+			lost[number] = store.pages[number];
+			store.pages[number] = view_of(NULL, 0);
+			missing++;
+		}
+		for (uint32_t walks = 0; missing > 0; walks++) {
+			assert_true(walks < TREE_LEVELS_MAX);
+			for (gaps_begin(&walk, &store.head.name, store.head.roots); !gaps_have_ended(&walk);) {
+				if ((number = gaps_step(&walk, &store.source)) == 0)
+					continue;
+				assert_true(lost[number].data && !store.pages[number].data);
+				store.pages[number] = lost[number];
+				missing--;
+			}
+		}
+	}
+	compare_with_model(TYPE_SORTED_SET, &prng);
+}
+
+static void
 the_format_is_as_documented(void **state)
 {
 	static const char page[] = "\0\0\0\0\2\0\0\0\0\0\0\0" "\3\0\0\0\5\0\0\0" "\2ab" "\1c";
@@ -289,9 +390,12 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(random_changes_agree_with_a_model_and_leave_no_page),
+		TEST(removed_ranges_agree_with_a_model_and_leave_no_page),
+		TEST(a_range_of_a_list_goes_without_copies_of_its_leaves),
 		TEST(a_scan_beside_changes_returns_each_lasting_member_once),
 		TEST(an_update_of_a_large_collection_writes_few_pages),
 		TEST(a_missing_page_is_a_fault_and_not_a_shorter_collection),
+		TEST(walks_find_all_missing_pages_level_by_level),
 		TEST(the_format_is_as_documented),
 		TEST(pages_can_be_given_any_slot),
 	};

@@ -82,7 +82,7 @@ a_write_times_out_if_nothing_can_be_evicted(void **state)
 		status = ask(upload(key), &ms);
 	}
 	assert_int_equal(status, OP_STATUS_OUT_OF_MEMORY);
-	assert_true(ms >= 300 && ms <= 3100);
+	assert_in_range(ms, 300, 400); /* a node that has forwarded it gives up after 800 ms */
 	rig_stop();
 }
 

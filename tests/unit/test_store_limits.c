@@ -2,6 +2,7 @@
 #include "tests/conformance/store.h"
 
 #include "base/prng.h"
+#include "store/load.h"
 #include "store/shard.h"
 
 static void
@@ -226,6 +227,50 @@ the_budget_stays_above_the_protected_items(void **state)
 }
 
 static void
+large_protected_items_leave_the_reserve_free(void **state)
+{
+	enum { MIB = 1 << 20 };
+	static const uint32_t lens[] = { 14000, 15000, 16384, 20000, 30000, 100000 };
+	static uint8_t value[100000];
+	char key[16];
+
+	(void)state;
+	for (const uint32_t *len = lens; len < lens + sizeof lens / sizeof *lens; len++) {
+		struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB,
+		    .items_max = 4000, .eviction = EVICTION_NONE });
+		uint32_t number = 0;
+
+		do
+			snprintf(key, sizeof key, "k%u", number++);
+		while (set(store, at_ms(0), key, view_of(value, *len), 0) == STORE_OK);
+		assert_in_range(shard_room(store_shard(store, 0)), 4 * MIB, 8 * MIB);
+		store_destroy(store);
+	}
+}
+
+/* Replicas of earlier releases could take more than their budget in such items. */
+static void
+the_padding_of_large_items_does_not_fail_a_load(void **state)
+{
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 << 20,
+	    .items_max = 4000, .eviction = EVICTION_NONE });
+	struct shard *shard = store_shard(store, 0);
+	const uint32_t fitting = (uint32_t)(shard_arena_limit(shard) / ARENA_LARGE_MIN);
+	const struct now now = at_ms(0);
+	static uint8_t value[16000];
+	char key[16];
+
+	(void)state;
+	for (uint32_t number = 1; number <= fitting + 1; number++) {
+		snprintf(key, sizeof key, "k%u", number);
+		assert_true(shard_apply(shard, &now, &(struct store_copy){ .key = view_text(key), .version = number,
+		    .value = view_of(value, sizeof value), .digest = store_digest(store, view_text(key)) }));
+		assert_int_equal(shard_load_overflows(shard), number > fitting);
+	}
+	store_destroy(store);
+}
+
+static void
 a_plain_item_is_smaller_and_keys_of_any_length_are_found(void **state)
 {
 	static const uint32_t lengths[] = { 16, 1023, 1024, 1025, 2048, RESP_KEY_LEN_MAX };
@@ -259,6 +304,8 @@ main(void)
 		cmocka_unit_test(a_plain_item_is_smaller_and_keys_of_any_length_are_found),
 		cmocka_unit_test(the_budget_changes_while_writes_go_on),
 		cmocka_unit_test(the_budget_stays_above_the_protected_items),
+		cmocka_unit_test(large_protected_items_leave_the_reserve_free),
+		cmocka_unit_test(the_padding_of_large_items_does_not_fail_a_load),
 		cmocka_unit_test(tables_too_large_for_the_budget_are_refused_with_a_hint),
 		cmocka_unit_test(tables_follow_from_memory_and_the_expected_size),
 		cmocka_unit_test(churn_leaves_no_more_queue_entries_than_positions),

@@ -1,9 +1,10 @@
 #include "serve/command/limits.h"
 
 enum {
-	ORDINARY_WORK = 64 << 10,   /* of a command: it may rewrite a flat collection, or some pages */
+	ORDINARY_WORK = 64 << 10,     /* of a command: it may rewrite a flat collection, or some pages */
 	ORDINARY_WORK_PER_BYTE = 256, /* of its text: each element may change pages of its own */
 	ORDINARY_REPLY_LEN = 1024,
+	WORK_PER_REWRITE = 3 * VALUE_LEN_MAX,
 };
 
 static bool
@@ -36,6 +37,18 @@ limits_end_at_refusal(struct attempt *attempt, enum resp_reply_code code)
 	    limits_end_at_command(attempt);
 }
 
+/* The requests of a pass that may copy a whole value in order to change a part of it. */
+static int64_t
+count_rewrites(const struct resp_nested *nested)
+{
+	int64_t count = 0;
+
+	for (const struct request *request = nested->requests; request < nested->requests + nested->count; request++)
+		count += request->op == OP_COMMAND ? request->verb == RESP_SETBIT || request->verb == RESP_BITFIELD :
+		    op_is_write(request->op);
+	return count;
+}
+
 void
 limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 {
@@ -44,10 +57,12 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 	/* A reply that did not fit was neither written nor charged. */
 	const int64_t refused = attempt->limit == STEP_LIMIT_REPLY ? (int64_t)writer_left(&mark->out) : 0;
 	const int64_t work = mark->work_left - attempt->work_left + refused;
-	const int64_t ordinary = attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len ?
-	    count * (WORK_PER_REQUEST + ORDINARY_REPLY_LEN) + text_len :
-	    count * ORDINARY_WORK + text_len * ORDINARY_WORK_PER_BYTE;
+	int64_t ordinary = count * ORDINARY_WORK + text_len * ORDINARY_WORK_PER_BYTE;
 
+	if (attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len)
+		ordinary = count * (WORK_PER_REQUEST + ORDINARY_REPLY_LEN) + text_len;
+	else if (work > ordinary)
+		ordinary += count_rewrites(&attempt->nested) * WORK_PER_REWRITE;
 	attempt->data_lead += work > ordinary ? work - 2 * ordinary : -work;
 }
 
