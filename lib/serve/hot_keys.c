@@ -36,6 +36,8 @@ hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 	while (job->out_len < job->out_want && (item = shard_walk(serve->shard, now, &position, &steps))) {
 		uint8_t heat = item_heat(item);
 
+		if (item_is_page(item)) /* its head speaks for it */
+			continue;
 		if (heat_is_popular(heat) && (item_take_unreported(item) || (job->all && heat_is_hot(heat))))
 			list_item(job, &out, now, item, heat_is_hot(heat));
 	}
