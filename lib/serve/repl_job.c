@@ -32,7 +32,7 @@ static ON_WORKER struct change
 change_of(const struct serve *serve, const struct item *item, uint16_t slot)
 {
 	const uint8_t heat = item_is_page(item) && !MUTATED(&serve->config, HOT_PAGES_UNWANTED) ?
-	    wanted_heat_of(serve->shard, item) : item_heat(item);
+	    wanted_heat_of(serve->shard, item_key(item)) : item_heat(item);
 
 	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item),
 		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item_client_flags(item),

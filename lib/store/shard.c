@@ -647,7 +647,9 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 {
 	enum store_result result;
 
-	shard->protection.overdraws = shard_protects(shard, copy->expiry_ms);
+	shard->protection.overdraws = shard_protects(shard, copy->expiry_ms) ||
+	    (arena_active(shard->arena) + 2 * (item_size(copy->key.len, copy->value.len) + ITEM_EXTRA_SIZE) >
+	    shard_arena_limit(shard) && wanted_may_overdraw(shard, copy));
 	if (copy->cas != 0)
 		result = shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, item);
 	else if (copy->expiry_ms != 0 || copy->client_flags != 0)

@@ -6,8 +6,8 @@
  * Invariants: 1. every item in `map` came from `arena` and is in no other table.
  *   2. an item leaves `map` before it is retired, and `arena` gets it back only
  *   after a grace period with pins == 0. 3. arena_active + table_bytes <=
- *   budget_bytes, but for protected copies. 4. items <= items_limit. 5. items and retired items together are at most
- *   retired.capacity, but for what is staged.
+ *   budget_bytes, but for protected and wanted copies. 4. items <= items_limit.
+ *   5. items and retired items together are at most retired.capacity, but for what is staged.
  */
 #ifndef STORE_SHARD_H
 #define STORE_SHARD_H

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
+#include "store/heat.h"
 #include "store/shard.h"
 #include "store/snapshot.h"
 #include "store/wanted.h"
@@ -258,7 +259,7 @@ record_of_head(const struct shard *shard, const struct item *item)
 }
 
 /* `more` is 0 if it replaces a head of the same collection. */
-static void
+static const struct tree_record *
 add_head(struct shard *shard, const struct item *item, uint32_t more)
 {
 	const struct tree_head head = item_head(item);
@@ -277,6 +278,7 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	record->owes_removal = record->awaits_head = false;
 	trees_set_leaving(&shard->trees, record, false);
 	note_addition(shard, record);
+	return record;
 }
 
 static void
@@ -326,8 +328,9 @@ trees_replace(struct shard *shard, const struct item *old, const struct item *it
 		resize_page(shard, old, item);
 	if (was_head && !stays)
 		remove_head(shard, old);
-	if (is_head)
-		add_head(shard, item, !stays);
+	/* A replica may have had no room for a page, and a part can seem whole while a step is being applied. */
+	if (is_head && !tree_is_whole(add_head(shard, item, !stays)) && heat_is_popular(item_heat(item)))
+		wanted_add(shard, item);
 }
 
 void

@@ -10,9 +10,9 @@ key_of(const struct tree_record *record)
 }
 
 uint8_t
-wanted_heat_of(const struct shard *shard, const struct item *page)
+wanted_heat_of(const struct shard *shard, struct view page)
 {
-	const struct tree_name name = page_key_tree(item_key(page));
+	const struct tree_name name = page_key_tree(page);
 	const struct tree_record *record = shard->eviction == EVICTION_ALL ? trees_find(&shard->trees, &name) : NULL;
 	const struct item *head;
 	uint32_t position;
@@ -21,6 +21,19 @@ wanted_heat_of(const struct shard *shard, const struct item *page)
 		return 0;
 	head = staged_find(shard, keymap_digest(shard->trees.secret, key_of(record)), key_of(record), &position);
 	return head ? item_heat(head) : 0;
+}
+
+/* The heat of a page that has just been written says nothing about its collection. */
+bool
+wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy)
+{
+	const uint64_t limit = shard_arena_limit(shard);
+	const bool is_page = key_is_page(copy->key);
+
+	if ((!is_page && !tree_is_head(copy->client_flags, copy->value)) || shard->eviction != EVICTION_ALL ||
+	    arena_active(shard->arena) + copy->value.len > limit + limit / WANTED_OVERDRAFT_PART)
+		return false;
+	return !is_page || heat_is_popular(copy->heat) || heat_is_popular(wanted_heat_of(shard, copy->key));
 }
 
 void

@@ -6,6 +6,8 @@
  *   owners. So a suspect is *wanted* if another owner has called it popular. Eviction spares it while the shard has
  *   anything else, the sweep waits for it, and the node fetches what it lacks (serve/paged/fetch.h).
  * The end: it becomes whole, its head is removed or evicted as cold, or no page comes for WANTED_PATIENCE_MS.
+ * Overdrafts: a replica drops copies while evicted memory awaits its grace period, and one dropped page would cost a
+ *   whole collection. So heads, and the pages of popular collections, may exceed the budget by 1/WANTED_OVERDRAFT_PART.
  * Only with EVICTION_ALL, because the other policies never evict a page.
  * Threads: the shard's owner, while no write set is open. Memory: none.
  */
@@ -14,7 +16,7 @@
 
 #include "store/store.h"
 
-enum { WANTED_PATIENCE_MS = 3000 };
+enum { WANTED_PATIENCE_MS = 3000, WANTED_OVERDRAFT_PART = 32 };
 
 struct tree_record;
 
@@ -27,8 +29,8 @@ struct wanted {
 	bool is_empty;        /* the shard has neither its head nor a page */
 };
 
-/* The heat of a page's collection, for another owner that gets the page. */
-uint8_t wanted_heat_of(const struct shard *shard, const struct item *page) ON_WORKER;
+/* The heat of the collection of a page's key, for another owner that gets the page. */
+uint8_t wanted_heat_of(const struct shard *shard, struct view page) ON_WORKER;
 
 /* How many collections are wanted, but at most `most`. */
 uint32_t wanted_count(const struct shard *shard, uint32_t most) ON_WORKER;
@@ -41,6 +43,8 @@ void wanted_note_asked(struct shard *shard, const struct now *now, const struct 
 
 /* For lib/store. */
 
+/* Whether a copy from another owner may exceed the budget. */
+bool wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy);
 /* The collection of a head or a page in the table is popular. */
 void wanted_add(struct shard *shard, const struct item *item);
 /* Makes it an ordinary suspect. That may free the record. */
