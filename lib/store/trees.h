@@ -47,7 +47,7 @@ struct tree_record {
 	uint32_t key_len;
 	uint32_t heads, pages, named_pages;
 	bool is_wanted;           /* wanted.h */
-	bool awaits_head;         /* it stays wanted, although a command has found a page missing and evicted the head */
+	bool awaits_head;         /* it stays wanted, although a command has evicted its head for a missing page */
 	bool is_leaving;          /* it counts in `leaving_bytes` */
 	bool is_doomed;           /* no head is expected any more */
 	bool owes_removal;        /* its head has left without a write, so replicas may still have it */

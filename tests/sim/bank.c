@@ -120,7 +120,6 @@ begin_task(struct sim *sim, struct teller *teller)
 	static const enum task tasks[] = { TASK_WATCH, TASK_AUDIT, TASK_TRANSFER, TASK_TRANSFER };
 	bool as_script = sim->seed % 4 == 3 && !teller->watches && draw(4) != 0;
 
-	/* Without WATCH an oversized transaction would run in passes. */
 	teller->task = !teller->watches ? tasks[draw(4)] : draw(3) ? TASK_TRANSFER : TASK_OVERSIZED;
 	if (as_script && teller->task == TASK_TRANSFER && draw(8) == 0)
 		teller->task = TASK_OVERSIZED;
@@ -164,7 +163,7 @@ static void
 check_reply(struct sim *sim, const struct teller *teller)
 {
 	struct transfer transfer = { .fate = REFUSED };
-	const char *reply = teller->text, *limit = teller->watches ? "be atomic" : "reply limit";
+	const char *reply = teller->text, *limit = teller->watches ? "more data than one step" : "reply limit";
 
 	while (reply[0] == '+')
 		reply = strchr(reply, '\n') + 1;

@@ -109,8 +109,8 @@ restart_slowly(struct sim *sim, uint16_t node, bool loses_pages)
 		lose_pages(sim, node, collections_resting_key(i));
 	run_ms(sim, PAUSE_MS + prng_below(&state.prng, 2000));
 	if (sim->verbose)
-		printf("n%u had %llu of about %llu pages when its resync paused, and has evicted %llu items\n", node + 1u,
-		    (unsigned long long)arrived, (unsigned long long)pages,
+		printf("n%u had %llu of about %llu pages when its resync paused, and has evicted %llu items\n",
+		    node + 1u, (unsigned long long)arrived, (unsigned long long)pages,
 		    (unsigned long long)stats_of(sim, node).evictions);
 	pause_resyncs(sim, false);
 	for (uint32_t ms = 0; !stack_is_complete(sim) && !sim->failure[0]; ms += STEP_MS) {
@@ -134,8 +134,9 @@ check_owners(struct sim *sim, struct view key)
 		const struct workers *workers = &stack_process(sim, node)->workers;
 		const struct item *item = stack_item(sim, node, key);
 		const struct tree_head head = item && item_is_head(item) ? item_head(item) : (struct tree_head){ 0 };
+		const struct shard *shard = store_shard(workers->store, slot_worker(slot, workers->count));
 
-		if (!item || !shard_has_whole(store_shard(workers->store, slot_worker(slot, workers->count)), &head.name))
+		if (!item || !shard_has_whole(shard, &head.name))
 			sim_fail(sim, "n%u lacks the hot collection %.*s, or pages of it", node + 1u, (int)key.len,
 			    (const char *)key.data);
 	}

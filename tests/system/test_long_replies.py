@@ -89,14 +89,16 @@ def check_each_kind(client):
 
 
 def test_each_kind_of_reply_can_be_long(machine):
-    _, client = start(machine, "batch", *TWO, "--writers=all")
+    _, client = start(machine, "batch", *TWO, "--writers=all", "--memory=256M")
     check_each_kind(client)
     check_each_kind(redis.Redis(machine.address, db=2))
+    assert machine.counters(7411)["exec_non_atomic"] == 0
 
 
 def test_long_replies_pass_through_other_nodes(machine):
     cluster = Cluster(machine)
-    cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms", "resp.work-limit": "200ms"})
+    cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms", "resp.work-limit": "200ms",
+                             "memory": "256M"})
     cluster.found()
     assert all(cluster.retry(check_each_kind, node) for node in (1, 2, 3))
 

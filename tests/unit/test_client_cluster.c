@@ -558,7 +558,8 @@ increments_execute_once_while_slots_change_hands(void **state)
 		unknown += tallies[k].unknown;
 	}
 	print_message("%u executed, %u unknown\n", total, unknown);
-	assert_in_range(unknown, 0, total / 20);
+	/* A stall across a change of owners leaves all writes in flight unknown. */
+	assert_in_range(unknown, 0, total / (timing_is_checked() ? 20 : 2));
 }
 
 /* Numbers of a second boot start here, so that each answer tells which boot gave it. */

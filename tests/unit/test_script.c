@@ -158,8 +158,8 @@ unusual_arguments_cost_nothing(void **state)
 	expect("return table.concat({}, '', -2^31, 2^31 - 1)", "invalid value (nil) at index -2147483648");
 	expect("return ('a'):rep(300):find(('a?'):rep(300))", "pattern too complex");
 	expect("return ('a'):rep(1e5):find(('a'):rep(5e4) .. 'b', 1, true)", "$-1");
-	expect("return redis.pcall('set', 'k', ('x'):rep(2^20 + 1))", "exceeds maximum allowed size");
-	expect("return redis.pcall('set', 'k', ('x'):rep(2^21))", "command is too large");
+	expect("return redis.pcall('set', 'k', ('x'):rep(2^20 + 1))", "exceeds a size limit");
+	expect("return redis.pcall('set', 'k', ('x'):rep(2^21))", "exceeds a size limit");
 	expect("error({})", "-ERR unknown error script: ");
 }
 

@@ -369,7 +369,8 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 		attempt->limit = STEP_LIMIT_REPLY;
 		return OP_STATUS_OVER_LIMIT;
 	}
-	attempt->data_lead = 0; /* not earlier: if a long reply finds no room, the former attempt shows why it is long */
+	/* Not earlier: if a long reply finds no room, the former attempt shows why the reply is long. */
+	attempt->data_lead = 0;
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
 	resp_nested_open(nested, now, delegated);
