@@ -198,20 +198,20 @@ change_rank(struct paged *paged, struct view member, double score, bool adds)
 		tree_remove(&place);
 }
 
-/* Takes the member at a place out of the counts and ranks. Returns false after a fault. */
+/* Takes the member at a place out of the counts, and gives its score. Returns false after a fault. */
 static bool
-forget_member(struct paged *paged, const struct tree_place *place, struct view member)
+forget_member(struct paged *paged, const struct tree_place *place, double *score)
 {
 	struct paged_element old;
 
 	if (!read_entry(paged, &paged->by_member, tree_entry(place), &old))
 		return false;
 	count_element(paged, &old, -1);
-	if (paged->type == TYPE_SORTED_SET)
-		change_rank(paged, member, old.element.score, false);
+	*score = old.element.score;
 	return paged->pages.space->fault == FAULT_NONE;
 }
 
+/* Here and below, no place is kept across a change of the other tree, because damaged trees may share pages. */
 bool
 paged_put(struct paged *paged, const struct paged_element *element)
 {
@@ -221,9 +221,9 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	struct view value = paged->type == TYPE_HASH ? element->value : view_of(NULL, 0);
 	struct tree_place place;
 	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
+	double old_score = 0;
 
-	paged->by_rank.is_moving = !is_new;
-	if (!is_new && !forget_member(paged, &place, member))
+	if (!is_new && !forget_member(paged, &place, &old_score))
 		return false;
 	count_element(paged, element, 1);
 	if (paged->type == TYPE_SORTED_SET) {
@@ -231,8 +231,12 @@ paged_put(struct paged *paged, const struct paged_element *element)
 		value = view_of(score, sizeof score);
 	}
 	(is_new ? tree_insert : tree_replace)(&place, &key, value);
-	if (paged->type == TYPE_SORTED_SET)
-		change_rank(paged, member, element->element.score, true);
+	if (paged->type != TYPE_SORTED_SET)
+		return is_new;
+	paged->by_rank.is_moving = !is_new;
+	if (!is_new)
+		change_rank(paged, member, old_score, false);
+	change_rank(paged, member, element->element.score, true);
 	paged->by_rank.is_moving = false;
 	return is_new;
 }
@@ -243,10 +247,13 @@ paged_remove(struct paged *paged, struct view member)
 	uint8_t room[DIGEST_LEN];
 	const struct entry_key key = member_key(room, paged, member);
 	struct tree_place place;
+	double score;
 
-	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, member))
+	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, &score))
 		return false;
 	tree_remove(&place);
+	if (paged->type == TYPE_SORTED_SET)
+		change_rank(paged, member, score, false);
 	return true;
 }
 
@@ -324,19 +331,17 @@ paged_remove_at(struct paged *paged, uint32_t rank)
 	tree_remove(&place);
 }
 
-/* Takes an entry of the tree of ranks out of the counts, and a sorted set's out of the other tree. */
+/* Takes the member of a rank out of a sorted set's other tree. */
 static void
-forget_ranked(struct paged *paged, struct entry entry)
+remove_member_at(struct paged *paged, uint32_t rank)
 {
 	uint8_t room[DIGEST_LEN];
 	struct paged_element old;
 	struct tree_place place;
 	struct entry_key key;
 
-	if (!workspace_charge(paged->pages.space, WORK_PER_STEP) || !read_entry(paged, &paged->by_rank, entry, &old))
-		return;
-	count_element(paged, &old, -1);
-	if (paged->type == TYPE_LIST)
+	tree_seek_rank(&place, &paged->by_rank, rank);
+	if (place.levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(&place), &old))
 		return;
 	key = member_key(room, paged, old.element.member);
 	if (tree_seek(&place, &paged->by_member, &key))
@@ -348,16 +353,22 @@ forget_ranked(struct paged *paged, struct entry entry)
 void
 paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 {
+	struct workspace *space = paged->pages.space;
+	struct paged_element old;
 	struct tree_place place;
 
-	for (uint32_t run; count > 0 && paged->pages.space->fault == FAULT_NONE; count -= run) {
-		CHECK(rank + count <= paged_count(paged));
+	CHECK(space->fault != FAULT_NONE || rank + count <= paged_count(paged));
+	for (uint32_t i = 0; paged->type == TYPE_SORTED_SET && i < count && space->fault == FAULT_NONE; i++)
+		remove_member_at(paged, rank + i);
+	for (uint32_t run; count > 0 && space->fault == FAULT_NONE; count -= run) {
 		tree_seek_rank(&place, &paged->by_rank, rank);
 		if (place.levels == 0)
 			return;
 		run = tree_run_len(&place) < count ? tree_run_len(&place) : count;
-		for (uint32_t i = 0; i < run; i++)
-			forget_ranked(paged, entries_at(place.path[0].page, place.path[0].index + i));
+		workspace_charge(space, (uint64_t)run * WORK_PER_STEP);
+		for (uint32_t i = place.path[0].index; i < place.path[0].index + run; i++)
+			if (read_entry(paged, &paged->by_rank, entries_at(place.path[0].page, i), &old))
+				count_element(paged, &old, -1);
 		tree_remove_run(&place, run);
 	}
 }

@@ -213,3 +213,32 @@ def test_hot_collections_survive_a_slow_resync_into_a_full_cache(machine):
             done.set()
     job.result()
     assert cluster.retry(count_hot) == len(hot)
+
+
+@pytest.mark.long
+def test_a_small_replica_fetches_a_large_collection_that_has_become_hot(machine):
+    def slot_leader_port(key):
+        slot = cluster.ask("CLUSTER", "KEYSLOT", key)
+        return next(leader[1] for first, last, leader, *_ in cluster.ask("CLUSTER SLOTS") if first <= slot <= last)
+
+    def has_fetched():
+        return client.zcard(key) == 100000 and pages(machine, 3) == count
+
+    cluster = Cluster(machine)
+    cluster.settings.update({"persistence.mode": "batch", "resp.cluster": "redirect", "resp.cluster-port": 6379})
+    cluster.start(1, 2, options=("--memory=512M",))
+    cluster.start(3, options=("--memory=64M",))
+    cluster.settle()
+    key = next(key for key in map("board{}".format, range(100)) if slot_leader_port(key) == 6379)
+    client = cluster.client(1)
+    grow(client, "zset", key, 100000)
+    count = pages(machine)
+    for turn in range(200):
+        names = [f"{{{key}}}cold{turn}-{i}" for i in range(200)]
+        store(client, names, bytes(8000))
+        store(client, names, bytes(8000))  # a second use takes them to the main queue, where the collection is
+        if pages(machine, 3) == 0:
+            break
+    assert pages(machine, 3) == 0 and pages(machine) == count
+    wait_for(has_fetched, PATIENCE, "all pages at the replica")
+    assert contents(client, "zset", key) == expected("zset", 100000)
