@@ -92,6 +92,9 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 	const uint64_t limit = shard_arena_limit(shard);
 	uint64_t bytes = arena_cost(size);
 
+	/* No tick has set the clock yet, so loaded pages would seem to have lacked their heads for ever (reap.h). */
+	if (shard->trees.now_ms == 0)
+		shard->trees.now_ms = now->wall_ms;
 	if (shard->retired.chain.count >= RETIRED_MAX || shard->retired.bytes > limit / BATCH_PART)
 		free_retired(shard);
 	else if (shard->total_items % RETIRED_MAX == 0)
