@@ -258,13 +258,14 @@ record_of_head(const struct shard *shard, const struct item *item)
 	return record;
 }
 
-/* `more` is 0 if it replaces a head of the same collection. */
-static const struct tree_record *
+/* `more` is 0 if it replaces a head of the same collection. Returns whether the collection is whole. */
+static bool
 add_head(struct shard *shard, const struct item *item, uint32_t more)
 {
 	const struct tree_head head = item_head(item);
 	const struct view key = item_key(item);
 	struct tree_record *record = record_for(shard, &head.name);
+	bool is_whole;
 
 	if (!view_equal(key, view_of(record->key, record->key_len))) {
 		give_memory(&shard->trees, record->key, record->key_len);
@@ -277,8 +278,9 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	memcpy(record->roots, head.roots, sizeof record->roots);
 	record->owes_removal = record->awaits_head = false;
 	trees_set_leaving(&shard->trees, record, false);
+	is_whole = tree_is_whole(record);
 	note_addition(shard, record);
-	return record;
+	return is_whole;
 }
 
 static void
@@ -329,7 +331,7 @@ trees_replace(struct shard *shard, const struct item *old, const struct item *it
 	if (was_head && !stays)
 		remove_head(shard, old);
 	/* A replica may have had no room for a page, and a part can seem whole while a step is being applied. */
-	if (is_head && !tree_is_whole(add_head(shard, item, !stays)) && heat_is_popular(item_heat(item)))
+	if (is_head && !add_head(shard, item, !stays) && heat_is_popular(item_heat(item)))
 		wanted_add(shard, item);
 }
 
