@@ -249,7 +249,7 @@ $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(L
 .SECONDARY:
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
 
-# Compilers and clang-tidy take about a tenth less time with their heaps on transparent huge pages.
+# Compilers and clang-tidy have fewer page faults and TLB misses with their heaps on transparent huge pages.
 HUGE_HEAP := glibc.malloc.hugetlb=1
 %.o: export GLIBC_TUNABLES := $(HUGE_HEAP)
 check-static analyze: export GLIBC_TUNABLES := $(HUGE_HEAP)
