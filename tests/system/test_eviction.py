@@ -153,7 +153,7 @@ def found_cluster(machine, memories, copies=3):
     return cluster
 
 
-@pytest.mark.parametrize("copies", (2, 3))
+@pytest.mark.parametrize("copies", (2, pytest.param(3, marks=pytest.mark.long)))
 def test_a_replica_with_less_memory_loses_nothing(machine, copies):
     cluster = found_cluster(machine, ("96M", "96M", "24M"), copies)
     client, keys = cluster.client(), []

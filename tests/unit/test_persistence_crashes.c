@@ -4,6 +4,7 @@
  * they have had, and in none before the last one that the mode has promised.
  * TEST_SEED selects the first seed, and TEST_SEEDS their number.
  */
+#include "tests/support/long.h"
 #include "tests/support/seed.h"
 #include "tests/unit/log_rig.h"
 
@@ -293,7 +294,7 @@ static void
 run_seeds(enum persistence_mode mode)
 {
 	const char *count = getenv("TEST_SEEDS");
-	uint64_t seeds = count ? strtoull(count, NULL, 10) : 10;
+	uint64_t seeds = count ? strtoull(count, NULL, 10) : short_or_long(4, 10);
 
 	memset(&seen, 0, sizeof seen);
 	seed = test_seed(1);

@@ -1,4 +1,5 @@
 /* Unit tests of lib/ring/build and share: every rule of the table, on all small topologies and on random ones. */
+#include "tests/support/long.h"
 #include "tests/unit/ring_rig.h"
 
 static struct ring_snapshot one, two;
@@ -174,11 +175,12 @@ all_small_topologies(void **state)
 {
 	static const uint32_t ways[] = { 0, 1, 4, 27 };
 	static const uint32_t weighings[] = { 0, 3, 9, 27 };
+	const uint32_t step = short_or_long(14, 2);
 
 	(void)state;
 	for (uint16_t count = 1; count <= 3; count++)
 		for (uint32_t racks = 0; racks < ways[count]; racks++)
-			for (uint32_t weights = 0; weights < weighings[count]; weights += count < 3 ? 1 : 2)
+			for (uint32_t weights = 0; weights < weighings[count]; weights += count < 3 ? 1 : step)
 				for (uint8_t replication = 1; replication <= (count < 4 ? count : 4); replication++)
 					build_small(count, replication, weights, racks);
 }
@@ -223,7 +225,7 @@ random_topologies(void **state)
 	const char *given = getenv("RING_SEED");
 	uint64_t seed = given ? strtoull(given, NULL, 0) : 1;
 	struct prng prng = { seed };
-	uint32_t rounds = given ? 5000 : 100;
+	uint32_t rounds = given ? 5000 : short_or_long(30, 100);
 
 	(void)state;
 	print_message("RING_SEED=%lu, %u topologies\n", seed, rounds);

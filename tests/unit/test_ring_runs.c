@@ -1,4 +1,5 @@
 /* Unit tests of lib/ring/runs.c: version 2 of the table, and the stages between the versions. */
+#include "tests/support/long.h"
 #include "tests/unit/ring_rig.h"
 
 #include "ring/slot.h"
@@ -164,7 +165,7 @@ each_stage_replaces_one_owner_and_keeps_the_racks(void **state)
 	struct prng prng;
 
 	(void)state;
-	for (uint32_t rounds = begin_random(&prng, 10); rounds > 0; rounds--) {
+	for (uint32_t rounds = begin_random(&prng, short_or_long(3, 10)); rounds > 0; rounds--) {
 		draw_topology(&prng, &one.topology);
 		build_stage(&one, 0);
 		for (unsigned stage = 1; stage <= RING_STAGE_LAST; stage++) {

@@ -4,6 +4,7 @@
  */
 #include "tests/conformance/store.h"
 #include "tests/conformance/traces.h"
+#include "tests/support/long.h"
 
 #include "store/s3fifo.h"
 
@@ -56,8 +57,8 @@ on_a_zipf_trace_it_misses_like_the_reference(void **state)
 {
 	(void)state;
 	trace_zipf(trace);
-	compare("zipf 0.99", 800);
-	compare("zipf 0.99", 13000);
+	for (uint32_t i = 0; i < short_or_long(1, 2); i++)
+		compare("zipf 0.99", i ? 13000 : 800);
 }
 
 static void
@@ -65,8 +66,8 @@ on_a_trace_with_scans_it_misses_like_the_reference(void **state)
 {
 	(void)state;
 	trace_scans(trace);
-	compare("zipf 0.9, once, scans", 1600);
-	compare("zipf 0.9, once, scans", 13000);
+	for (uint32_t i = 0; i < short_or_long(1, 2); i++)
+		compare("zipf 0.9, once, scans", i ? 1600 : 13000);
 }
 
 static struct s3fifo
