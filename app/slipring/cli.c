@@ -87,11 +87,28 @@ exit_code_of(enum slipring_status status)
 	}
 }
 
+static bool
+has_answered(const struct cli *cli)
+{
+	struct slipring_counters counters;
+
+	slipring_counters(cli->cache, &counters);
+	return counters.frames_received > 0;
+}
+
 const char *
 cli_why(const struct cli *cli, enum slipring_status status)
 {
 	const char *text = cli->control ? cli->complaint->text : slipring_error(cli->cache);
+	static char with_hint[512];
 
+	/* A node does not answer frames without a valid tag, so a missing key looks like a missing node. */
+	if (!cli->control && status == SLIPRING_TIMEOUT && !has_answered(cli)) {
+		snprintf(with_hint, sizeof with_hint, "%s. %s", text[0] ? text : slipring_status_text(status),
+		    cli->key_file ? "If the node runs, check that -K has a key of its native.shared_key_file" :
+		    "If the node has native.require_auth or auth.required, give its key with -K FILE");
+		return with_hint;
+	}
 	return text[0] ? text : slipring_status_text(status);
 }
 

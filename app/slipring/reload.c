@@ -31,7 +31,8 @@ command_reload(struct cli *cli, int argc, char **argv)
 		print_list("changed: ", changed);
 		print_list("needs a rolling restart: ", restart);
 		if (json_array_size(changed) + json_array_size(restart) == 0)
-			printf("no setting differs; the files of keys, tokens and certificates were read again\n");
+			puts("no setting differs; the files of passwords, keys, tokens and certificates "
+			    "were read again");
 	}
 	control_free(&answer);
 	return EXIT_OK;

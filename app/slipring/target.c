@@ -78,6 +78,18 @@ native_address(struct cli *cli, const json_t *sockets)
 	return NULL;
 }
 
+static bool
+has_native_port(const json_t *sockets)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach(sockets, i, entry)
+		if (strcmp(json_text(entry, "service"), "native") == 0)
+			return true;
+	return false;
+}
+
 /* Returns the answer of the node at cli->control_at, or NULL without a complaint. */
 static json_t *
 ask_quietly(struct cli *cli, const char *route)
@@ -148,53 +160,74 @@ ask_for_host(const struct cli *cli)
 
 /*
  * Nodes of this machine have no host names, and may have shifted ports. So the node's control socket is asked for its
- * address. If that fails, nothing changes, and the caller reports the name.
+ * address. If that fails, nothing changes, and the caller reports the name. False: the node's native port is closed.
  */
-static void
+static bool
 find_local_node(struct cli *cli)
 {
 	char *path = cli_alloc(cli, PATH_MAX);
 	const char *address;
 	json_t *sockets;
+	bool is_closed;
 
 	if (cli->port || !control_find_socket(cli, path, PATH_MAX) || (cli->host && resolves(cli->host)))
-		return;
+		return true;
 	cli->control_at = path;
 	sockets = ask_quietly(cli, "/sockets");
 	address = native_address(cli, sockets);
+	is_closed = !cli->host && json_is_array(sockets) && !has_native_port(sockets);
 	json_decref(sockets);
 	if (address)
 		cli->host = address;
 	else
 		cli->control_at = NULL;
+	if (is_closed)
+		cli_fail(cli, EXIT_UNREACHABLE, "%s needs the node's native port, which is closed because it has no "
+		    "secret. Set native.shared_key_file and native.require_auth, and give that key with -K FILE",
+		    cli->command->name);
+	return !is_closed;
 }
 
 /*
  * A command that uses both ways must reach the same cluster by both. So unless a host is named, the control socket is
- * asked for it, and no host is guessed for a control plane that was named. False after complaining.
+ * asked for it, and no host is guessed for a control plane that was named.
  */
-static bool
+static int
 find_host_of_control(struct cli *cli)
 {
 	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL");
 
 	if (cli->host || (host && host[0]))
-		return true;
+		return EXIT_OK;
 	if (!cli->control_at && where && where[0])
 		cli->control_at = where;
 	where = cli->control_at;
-	find_local_node(cli);
-	if (where && !cli->host)
-		cli_fail(cli, EXIT_USAGE, "%s does not say where its node is; name the node with -H HOST, too", where);
-	return !where || cli->host;
+	if (!find_local_node(cli))
+		return EXIT_UNREACHABLE;
+	if (!where || cli->host)
+		return EXIT_OK;
+	return cli_fail(cli, EXIT_USAGE, "%s does not say where its node is; name the node with -H HOST, too", where);
+}
+
+/* export and import use the control plane for some records. Without any name, both ways lead to the local node. */
+static bool
+asks_control_first(const struct cli *cli)
+{
+	const char *where = getenv("SLIPRING_CONTROL");
+	const bool transfers = cli->command->run == command_export || cli->command->run == command_import;
+
+	return cli->command->way == WAY_BOTH || (transfers && !cli->control_at && !(where && where[0]));
 }
 
 int
 target_find_host(struct cli *cli)
 {
-	if (cli->command->way == WAY_BOTH && !find_host_of_control(cli))
-		return EXIT_USAGE;
+	const int code = asks_control_first(cli) ? find_host_of_control(cli) : EXIT_OK;
+
+	if (code != EXIT_OK)
+		return code;
 	find_host(cli);
-	find_local_node(cli);
+	if (!find_local_node(cli))
+		return EXIT_UNREACHABLE;
 	return cli->host ? EXIT_OK : ask_for_host(cli);
 }

@@ -18,7 +18,7 @@ look_around(struct cli *cli, struct top_nodes *nodes, struct look *look)
 		if (json_object_get(one, "stats"))
 			look->status = SLIPRING_OK;
 	if (look->status != SLIPRING_OK)
-		snprintf(look->why, sizeof look->why, "%s", slipring_error(cli->cache));
+		snprintf(look->why, sizeof look->why, "%s", cli_why(cli, look->status));
 	look->taken_ns = clock_ns();
 }
 

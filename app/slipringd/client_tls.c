@@ -34,10 +34,10 @@ own_secret(void)
 }
 
 static bool
-read_pem(struct tls_pem *pem, bool is_secret, struct error *error)
+read_pem(struct tls_pem *pem, struct error *error)
 {
 	if (*pem->path)
-		pem->text = secret_file_read(pem->setting, pem->path, is_secret, error);
+		pem->text = secret_file_read_certificates(pem->setting, pem->path, error);
 	return !*pem->path || pem->text;
 }
 
@@ -50,8 +50,9 @@ client_tls_load(const struct config *config, const uint8_t *cluster_key, struct 
 	struct tls_credentials *credentials = NULL;
 
 	memcpy(sources.secret, cluster_key ? cluster_key : own_secret(), sizeof sources.secret);
-	if (read_pem(&sources.cert, false, error) && read_pem(&sources.key, true, error) &&
-	    read_pem(&sources.client_ca, false, error))
+	if (read_pem(&sources.cert, error))
+		sources.key.text = secret_file_read_key("tls.key", config->tls_key, sources.cert.text, error);
+	if (sources.key.text && read_pem(&sources.client_ca, error))
 		credentials = tls_credentials_load(&sources, error);
 	secret_file_free(sources.cert.text);
 	secret_file_free(sources.key.text);
@@ -103,6 +104,11 @@ client_tls_judge(struct tls_validity validity, int64_t now_s, char text[CLIENT_T
 		    "the node.", date);
 		return CERTIFICATE_EXPIRING;
 	}
+	if (validity.forbids_signing) {
+		snprintf(text, CLIENT_TLS_TEXT_SIZE, "The key usage of the certificate in tls.cert lacks "
+		    "digitalSignature, so strict clients such as Java's reject it. Issue one with that usage.");
+		return CERTIFICATE_MISISSUED;
+	}
 	snprintf(text, CLIENT_TLS_TEXT_SIZE, "The certificate in tls.cert is valid until %s.", date);
 	return CERTIFICATE_VALID;
 }
@@ -111,7 +117,8 @@ void
 client_tls_log(struct tls_validity validity)
 {
 	static const enum log_level levels[] = { [CERTIFICATE_VALID] = LOG_LEVEL_INFO,
-		[CERTIFICATE_EXPIRING] = LOG_LEVEL_WARN, [CERTIFICATE_INVALID] = LOG_LEVEL_ERROR };
+		[CERTIFICATE_EXPIRING] = LOG_LEVEL_WARN, [CERTIFICATE_MISISSUED] = LOG_LEVEL_WARN,
+		[CERTIFICATE_INVALID] = LOG_LEVEL_ERROR };
 	char text[CLIENT_TLS_TEXT_SIZE];
 	enum certificate_state state = client_tls_judge(validity, time(NULL), text);
 

@@ -21,7 +21,7 @@ struct tls_credentials *client_tls_load(const struct config *config, const uint8
 /* A number that changes when one of the files is written or replaced. */
 uint64_t client_tls_stamp(const struct config *config);
 
-enum certificate_state { CERTIFICATE_VALID, CERTIFICATE_EXPIRING, CERTIFICATE_INVALID };
+enum certificate_state { CERTIFICATE_VALID, CERTIFICATE_EXPIRING, CERTIFICATE_MISISSUED, CERTIFICATE_INVALID };
 
 /* Any thread. Also writes a sentence about that state, for operators. */
 enum certificate_state client_tls_judge(struct tls_validity validity, int64_t now_s, char text[CLIENT_TLS_TEXT_SIZE]);

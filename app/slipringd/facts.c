@@ -105,7 +105,7 @@ list_card(const struct node_config *config, struct facts_socket *sockets)
 	char detail[24];
 
 	CHECK(config->io.worker_count <= WORKER_MAX);
-	for (uint32_t i = 0; i < config->io.worker_count; i++) {
+	for (uint32_t i = 0; i < config->io.worker_count && !config->native_is_closed; i++) {
 		snprintf(detail, sizeof detail, "worker %u", i);
 		count += add_sockets(config, "udp", config->serve.native_port + i, "native", detail, &sockets[count]);
 	}

@@ -11,7 +11,10 @@
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose.h"
+#include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/config.h"
+#include "slipringd/config/doors.h"
+#include "slipringd/config/ports.h"
 #include "slipringd/core/floor.h"
 #include "slipringd/graceful_close.h"
 #include "slipringd/foreign_log.h"
@@ -24,6 +27,7 @@
 #include "slipringd/config/secrets.h"
 #include "slipringd/reload.h"
 #include "slipringd/restart.h"
+#include "slipringd/run_as.h"
 #include "slipringd/sockets.h"
 #include "slipringd/startup.h"
 #include "slipringd/supervise.h"
@@ -112,6 +116,7 @@ start(struct daemon *d, struct error *error)
 	log_info("slipringd %s (%s) starting%s%s%s%s", SLIPRING_VERSION, build_commit,
 	    config_has_card(&d->config) ? ", profile " : " on the kernel's sockets", d->profile.name,
 	    *d->config.file ? ", configuration " : "", d->config.file);
+	run_as_user(&d->config);
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
@@ -195,10 +200,25 @@ report_startup(struct daemon *d)
 }
 
 static void
+describe_native_port(const struct daemon *d, char *text, size_t size)
+{
+	const struct config *c = &d->config;
+	const struct node_config *node = node_config(d->node);
+	const enum reach reach = config_has_card(c) && ports_serve_native(c) ? REACH_NETWORK :
+	    compose_sockets_reach(&node->sockets, SOCK_KIND_UDP, c->native_port);
+
+	if (reach == REACH_NOBODY)
+		snprintf(text, size, "closed");
+	else
+		snprintf(text, size, "%u%s", c->native_port,
+		    reach == REACH_LOOPBACK && !sock_ip_is_loopback(node->address) ? " on loopback only" : "");
+}
+
+static void
 tell_ready(struct daemon *d)
 {
 	const struct config *c = &d->config;
-	char address[SOCK_ADDRESS_TEXT_SIZE];
+	char address[SOCK_ADDRESS_TEXT_SIZE], native[32];
 
 	sockets_log(&node_config(d->node)->sockets);
 	if (*c->control_listen)
@@ -209,7 +229,8 @@ tell_ready(struct daemon *d)
 		value_ipv4_prefix_print(&c->ipv4, address, sizeof address);
 	else
 		sock_ip_print(node_config(d->node)->address, 0, address);
-	log_info("ready: %s, native port %u, %u worker%s", address, c->native_port, c->workers,
+	describe_native_port(d, native, sizeof native);
+	log_info("ready: %s, native port %s, %u worker%s", address, native, c->workers,
 	    c->workers == 1 ? "" : node_config(d->node)->store.one_writer ? "s, one writer" : "s");
 	startup_begin(&d->startup, address, c->workers, clock_ms() * NS_PER_MS);
 	report_startup(d);
@@ -398,6 +419,8 @@ main(int argc, char **argv)
 		secrets_check(&daemon.config, &problems);
 		compose_check_tables(&daemon.config, &problems);
 	}
+	if (!problems.errors && action == CONFIG_CHECK)
+		doors_warn(&daemon.config, &problems);
 	print_problems(&problems);
 	if (problems.errors && action == CONFIG_MACHINE && *daemon.profile.name)
 		check_machine(&daemon);

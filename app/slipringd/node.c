@@ -29,6 +29,8 @@ _Static_assert(PORT_TAIL_MIN >= sizeof(struct pkt_tail), "a reply's tail leaves 
 
 struct node {
 	struct node_config config;
+	struct serve_secrets *secrets; /* in force: config.secrets and other_secrets take turns */
+	struct serve_secrets other_secrets;
 	struct store *store;
 	struct port *ports[WORKER_MAX];      /* NULL without a card */
 	struct sock_group *sockets;          /* NULL without sockets */
@@ -131,7 +133,7 @@ fill_net(struct node *node, uint32_t worker, struct net_config *net)
 	net->verify_checksums = config->io.profile.verify_checksums;
 	net->tx_checksum_offload = info.tx_checksum;
 	net->tcp = config->tcp.listen_count > 0;
-	for (uint32_t i = 0; i < config->io.worker_count; i++)
+	for (uint32_t i = 0; i < config->io.worker_count && !config->native_is_closed; i++)
 		add_port(net, (uint16_t)(config->serve.native_port + i), SERVICE_NATIVE);
 	add_port(net, config->memcached_port, SERVICE_MEMCACHED);
 	add_port(net, config->echo_port, SERVICE_ECHO);
@@ -401,6 +403,7 @@ node_create(const struct node_config *config, struct error *error)
 	CHECK(seal_start());
 	aead_start();
 	draw_secrets(&node->config);
+	node->config.serve.secrets = node->secrets = &node->config.secrets;
 	if (start(node, error) == STATUS_OK)
 		return node;
 	node_stop(node);
@@ -572,6 +575,21 @@ node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic
 		serve_reload(node->workers[i]->serve, read_level, non_atomic);
 		serve_reload_keyspace(node->workers[i]->serve, keyspace_events);
 	}
+}
+
+void
+node_reload_secrets(struct node *node, const struct serve_secrets *secrets)
+{
+	struct serve_secrets *former = node->secrets;
+
+	if (memcmp(former, secrets, sizeof *secrets) == 0)
+		return;
+	node->secrets = former == &node->config.secrets ? &node->other_secrets : &node->config.secrets;
+	*node->secrets = *secrets;
+	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
+		serve_reload_secrets(node->workers[i]->serve, node->secrets);
+	reclaim_wait();
+	explicit_bzero(former, sizeof *former);
 }
 
 void

@@ -37,6 +37,7 @@ struct node_config {
 	struct io_config io;
 	struct store_config store; /* shard_count is set from io.worker_count, secret is drawn */
 	struct serve_config serve; /* what operators set: auth, allow-list, native_port; the rest is filled in */
+	struct serve_secrets secrets; /* of the start */
 	enum worker_idle idle;
 	uint32_t idle_polls, idle_sleep_ms; /* as in struct worker_config */
 	struct sock_listeners sockets; /* count 0: none */
@@ -48,6 +49,7 @@ struct node_config {
 	uint32_t echoes_per_s, unreachables_per_s; /* each worker's; 0: net.h's */
 	bool has_mac;              /* mac below instead of the first port's own */
 	uint8_t mac[6];
+	bool native_is_closed;     /* by auth.required */
 	uint16_t memcached_port;   /* 0: off */
 	uint16_t echo_port;        /* 0: off */
 	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */
@@ -66,6 +68,8 @@ struct node *node_create(const struct node_config *config, struct error *error) 
 enum status node_launch(struct node *node, struct error *error) MUST_USE ON_MAIN;
 /* Workers finish their round, ports are closed, memory is given back. */
 void node_stop(struct node *node) ON_MAIN;
+/* When it returns, no login succeeds with a former secret. One call at a time, from any thread but a worker. */
+void node_reload_secrets(struct node *node, const struct serve_secrets *secrets);
 
 /* Figures; valid until node_stop. */
 const struct node_config *node_config(const struct node *node); /* as it came to be: MAC, secrets drawn */

@@ -14,6 +14,7 @@
 #include "nic.h"
 #include "rights.h"
 #include "slipringd/config/compose_sockets.h"
+#include "slipringd/config/doors.h"
 #include "usocket.h"
 #include "xdp_note.h"
 
@@ -196,6 +197,7 @@ preflight_look(const struct config *config, const struct io_profile *profile, pi
 	if (config_has_card(config))
 		look_at_address(config, problems);
 	compose_sockets_warn(config, problems);
+	doors_warn(config, problems);
 	if (is_driver(profile, "pci"))
 		tell(problems, devices_read("", &devices, &error), &error);
 	for (uint32_t i = 0; i < config->interfaces.count; i++)

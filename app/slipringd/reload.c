@@ -61,6 +61,13 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 	/* The authorities may be all that guards a port which the start has bound to a public address. */
 	if (!*next->tls_client_ca != !*read->tls_client_ca)
 		config_defer(changes, CONFIG_tls_client_ca);
+	/* The same holds for the clients' secrets. */
+	if (!*next->resp_password_file != !*read->resp_password_file)
+		config_defer(changes, CONFIG_resp_password_file);
+	if (!*next->memcached_password_file != !*read->memcached_password_file)
+		config_defer(changes, CONFIG_memcached_password_file);
+	if (!*next->native_shared_key_file != !*read->native_shared_key_file)
+		config_defer(changes, CONFIG_native_shared_key_file);
 	for (uint32_t i = 0; i < changes->live.count; i++)
 		config_take(next, read, (enum config_key)changes->live.keys[i]);
 	config_verify(&schema, next, problems);
@@ -92,16 +99,16 @@ renew_client_tls(const struct reload *reload, struct tls_credentials *credential
 
 /* Secret files are read even if their paths are unchanged, because their contents may have changed. */
 static bool
-read_secrets(
-    const struct reload *reload, const struct config *next, struct core_settings *core, struct problems *problems)
+read_secrets(const struct reload *reload, const struct config *next, struct core_settings *core,
+    struct serve_secrets *clients, struct problems *problems)
 {
 	struct cluster_config cluster = { .key_count = 0 };
 	struct tls_credentials *credentials = NULL;
 	struct error error;
-	enum status status = STATUS_OK;
+	enum status status = reload->node ? secrets_clients(next, clients, &error) : STATUS_OK;
 
 	core->write_level = (enum level)next->cluster_write_consistency;
-	if (next->cluster_enabled)
+	if (status == STATUS_OK && next->cluster_enabled)
 		status = secrets_cluster(next, &cluster, &error);
 	core->key_count = cluster.key_count;
 	memcpy(core->keys, cluster.keys, sizeof core->keys);
@@ -164,7 +171,8 @@ log_result(
 		return;
 	}
 	config_list_print(&changes->live, text, sizeof text);
-	log_info("reload: read %s, and the files of keys, tokens and certificates; settings changed: %s", file, text);
+	log_info("reload: read %s, and the files of passwords, keys, tokens and certificates; settings changed: %s",
+	    file, text);
 	config_list_print(&changes->restart, text, sizeof text);
 	if (changes->restart.count > 0)
 		log_warn("reload: these settings differ and need a rolling restart: %s", text);
@@ -175,19 +183,23 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 {
 	struct config *read = calloc(2, sizeof *read), *next = read + 1;
 	struct core_settings core = { .key_count = 0 };
+	struct serve_secrets clients;
 	enum config_action action;
 	bool good = false;
 
 	if (read) {
 		config_load(read, reload->argc, reload->argv, environ, &action, problems);
 		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) &&
-		       read_secrets(reload, next, &core, problems);
+		       read_secrets(reload, next, &core, &clients, problems);
 	} else {
 		problems_add(problems, false, "no memory to read the configuration again");
 	}
+	if (good && reload->node)
+		node_reload_secrets(reload->node, &clients);
 	if (good)
 		apply_settings(reload, next, &core, changes);
 	explicit_bzero(&core, sizeof core);
+	explicit_bzero(&clients, sizeof clients);
 	free(read);
 	return good;
 }

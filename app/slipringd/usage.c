@@ -6,6 +6,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "slipringd/logins.h"
+
 /* The kernel counts huge pages apart from the resident set. */
 static uint64_t
 resident_bytes(void)
@@ -40,6 +42,7 @@ usage_update(struct stream_usage *usage, struct store *store)
 		usage->system_us = microseconds(used.ru_stime);
 	}
 	usage->resident_bytes = resident_bytes();
+	usage->http_logins_failed = logins_failed_over_http();
 	usage->machine_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 	store_stats(store, &stats);
 	if (stats.active_bytes + stats.table_bytes > usage->peak_bytes)

@@ -145,8 +145,9 @@ detected before anything is sent.
 ## Shared key
 
 With _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
-answers without a valid tag are ignored. A node with a shared key drops frames without it, so a
-wrong key looks like silence. Values are not encrypted.
+answers without a valid tag are ignored. A node drops frames with a wrong tag, so a wrong key
+looks like silence. It drops frames without a tag only if it has *native.require_auth* or
+*auth.required*; a key alone keeps nobody out. Values are not encrypted.
 
 ## Memory
 

@@ -90,6 +90,7 @@ struct mail {
 	 */
 	uint64_t flush_epoch;
 	uint64_t cookie;     /* native frames for other nodes: the cookie for the answers */
+	uint8_t tag_key[16]; /* native frames with a tag: the key that made it, which the answers get too */
 	struct ask *ask;     /* SERVICE_ASK: the requests that `ops` names */
 	struct repl_job *job; /* SERVICE_COPY */
 	struct endpoint peer;

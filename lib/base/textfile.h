@@ -46,5 +46,7 @@ const char *textfile_foreign(const void *bytes, size_t len);
 
 /* Parses a key of key_len bytes from hexadecimal digits. Only white space may surround them. */
 bool textfile_key(const char *text, uint8_t *key, size_t key_len);
+/* Parses up to `max` such keys, each on a line of its own, and cuts the text into lines. Returns 0 for other text. */
+uint32_t textfile_keys(char *text, uint8_t *keys, size_t key_len, uint32_t max);
 
 #endif

@@ -174,6 +174,22 @@ by_tcp(const struct http *http, struct MHD_Connection *connection, struct identi
 	return (struct verdict){ REFUSAL_UNAUTHENTICATED, "a bearer token is needed" };
 }
 
+static void
+report_login(const struct http *http, struct MHD_Connection *connection)
+{
+	const struct sockaddr *from =
+	    MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+	const struct sockaddr_in *four = (const void *)from;
+	const struct sockaddr_in6 *six = (const void *)from;
+	struct endpoint peer = { .port = ntohs(from->sa_family == AF_INET ? four->sin_port : six->sin6_port) };
+
+	if (from->sa_family == AF_INET)
+		endpoint_map_ipv4(peer.ip, (const uint8_t *)&four->sin_addr);
+	else
+		memcpy(peer.ip, &six->sin6_addr, sizeof peer.ip);
+	http->config.report_login(LOGIN_HTTP, &peer);
+}
+
 struct verdict
 guard_caller(const struct http *http, struct MHD_Connection *connection, bool tcp, enum control_scope wanted,
     struct identity *who)
@@ -184,9 +200,12 @@ guard_caller(const struct http *http, struct MHD_Connection *connection, bool tc
 	if (wanted == SCOPE_NONE)
 		return fine;
 	verdict = tcp ? by_tcp(http, connection, who) : by_unix(connection, who);
+	if (http->config.report_login &&
+	    (verdict.refusal == REFUSAL_BAD_TOKEN || verdict.refusal == REFUSAL_NO_CERTIFICATE))
+		report_login(http, connection);
 	if (!verdict.refusal && who->scope < wanted)
-		return (struct verdict){ REFUSAL_FORBIDDEN, wanted == SCOPE_ADMIN ?
-			"this needs scope admin" : "this needs scope write" };
+		return (struct verdict){ REFUSAL_FORBIDDEN, wanted == SCOPE_ADMIN ? "this needs scope admin" :
+			wanted == SCOPE_WRITE ? "this needs scope write" : "this needs scope read" };
 	return verdict;
 }
 

@@ -28,6 +28,7 @@
 #include "base/status.h"
 #include "control/route.h"
 #include "control/security.h"
+#include "proto/login.h"
 
 enum {
 	HTTP_UNIX_MAX = 32,
@@ -116,6 +117,7 @@ struct http_config {
 	struct security *security;     /* with tcp_fd; TLS where it has a certificate */
 	const char *hosts[HTTP_HOSTS_MAX]; /* names by which TCP clients may call us, beside addresses and localhost */
 	uint32_t host_count;
+	login_report *report_login;    /* is told of wrong tokens and certificates; NULL: nobody is */
 	void *context;                 /* of the handlers */
 	http_handler handlers[ROUTE_COUNT];
 };

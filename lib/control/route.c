@@ -49,7 +49,7 @@ const struct parameter parameters[] = {
 #undef FIELD
 const uint32_t parameter_count = sizeof parameters / sizeof *parameters;
 
-static const char *const scopes[] = { "none", "read", "write", "admin" };
+static const char *const scopes[] = { "none", "metrics", "read", "write", "admin" };
 
 const char *
 scope_name(enum control_scope scope)
@@ -60,7 +60,7 @@ scope_name(enum control_scope scope)
 bool
 scope_parse(const char *text, enum control_scope *scope)
 {
-	for (int i = SCOPE_READ; i <= SCOPE_ADMIN; i++) {
+	for (int i = SCOPE_METRICS; i <= SCOPE_ADMIN; i++) {
 		if (strcmp(text, scopes[i]) != 0)
 			continue;
 		*scope = (enum control_scope)i;

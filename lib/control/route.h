@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 /* What a caller may do; each includes the ones before it. */
-enum control_scope { SCOPE_NONE = 0, SCOPE_READ, SCOPE_WRITE, SCOPE_ADMIN };
+enum control_scope { SCOPE_NONE = 0, SCOPE_METRICS, SCOPE_READ, SCOPE_WRITE, SCOPE_ADMIN };
 
 enum reply_kind { REPLY_OBJECT, REPLY_LIST, REPLY_TEXT, REPLY_BYTES, REPLY_EVENTS, REPLY_FILE };
 
@@ -70,8 +70,8 @@ extern const uint32_t field_count;
 extern const struct parameter parameters[];
 extern const uint32_t parameter_count;
 
-const char *scope_name(enum control_scope scope); /* "none", "read", "write", "admin" */
-bool scope_parse(const char *text, enum control_scope *scope); /* read, write, admin */
+const char *scope_name(enum control_scope scope); /* "none", "metrics", "read", "write", "admin" */
+bool scope_parse(const char *text, enum control_scope *scope); /* all but none */
 
 /* All that a route may answer, as a set: its own, and those of any route, or of any with a scope. */
 uint64_t route_refusals(const struct route *route);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,36 +10,80 @@
 #include <unistd.h>
 
 #include "base/textfile.h"
+#include "tls/key.h"
 
-enum { TEXT_SIZE = TEXTFILE_ROOM(SECRET_FILE_MAX) };
+/* Readers cut a text into pieces, so its size is kept before it. */
+struct held {
+	size_t size;
+	char text[];
+};
 
-/* Up to one byte more than allowed, which is enough to know. */
+static char *
+text_create(size_t size)
+{
+	struct held *held = malloc(sizeof *held + size);
+
+	if (!held)
+		return NULL;
+	held->size = size;
+	return held->text;
+}
+
 static ssize_t
-read_all(int fd, char *bytes)
+read_all(int fd, char *bytes, size_t size)
 {
 	size_t len = 0;
 	ssize_t got;
 
-	while ((got = read(fd, bytes + len, SECRET_FILE_MAX + 1 - len)) > 0)
+	while ((got = read(fd, bytes + len, size - len)) > 0)
 		len += (size_t)got;
 	return got < 0 ? got : (ssize_t)len;
 }
 
-/* What is wrong with the file, or NULL and its text is there. */
+/* Names the binary formats of certificates and keys, which all but Java's begin with an ASN.1 sequence. */
 static const char *
-read_text(int fd, char *text)
+binary_format(const uint8_t *bytes, size_t len)
 {
-	char *bytes = malloc(SECRET_FILE_MAX + 1);
-	ssize_t len = bytes ? read_all(fd, bytes) : -1;
-	const char *wrong = len < 0 ? "cannot be read" : len > SECRET_FILE_MAX ? "longer than 64 KiB" : NULL;
+	static const uint8_t jks[] = { 0xfe, 0xed, 0xfe, 0xed }, version_3[] = { 0x02, 0x01, 0x03 };
+	size_t content;
+
+	if (len < 16)
+		return NULL;
+	if (memcmp(bytes, jks, sizeof jks) == 0)
+		return "a Java keystore; PEM is needed: convert it with keytool -importkeystore -deststoretype PKCS12, "
+		    "and then with openssl pkcs12 -nodes";
+	if (bytes[0] != 0x30 || bytes[1] > 0x84 || (bytes[1] < 0x80 && bytes[2] != 0x02))
+		return NULL;
+	content = bytes[1] < 0x80 ? 2 : 2 + (bytes[1] & 0x7fu);
+	if (memcmp(bytes + content, version_3, sizeof version_3) == 0)
+		return "a PKCS#12 file; PEM is needed: openssl pkcs12 -in FILE -nodes -out NEW";
+	return bytes[content] == 0x02 ? "a key in DER format; PEM is needed: openssl pkey -inform der -in FILE -out NEW" :
+	    "in DER format; PEM is needed: openssl x509 -inform der -in FILE -out NEW";
+}
+
+/* What is wrong with the file, or NULL and its text is there. Reads one byte more than allowed, which tells enough. */
+static const char *
+read_text(int fd, bool is_pem, char **text)
+{
+	const size_t max = is_pem ? SECRET_FILE_PEM_MAX : SECRET_FILE_MAX;
+	char *bytes = malloc(max + 1);
+	const ssize_t got = bytes ? read_all(fd, bytes, max + 1) : -1;
+	const size_t len = got < 0 ? 0 : (size_t)got;
+	const char *wrong = got < 0 ? "cannot be read" : NULL;
 	size_t text_len;
 
-	if (!wrong)
-		wrong = textfile_whole(bytes, (size_t)len, text, &text_len);
-	if (!wrong && strlen(text) != text_len)
+	if (!wrong && len > max)
+		wrong = is_pem ? "longer than 4 MiB" : "longer than 64 KiB";
+	if (!wrong && is_pem)
+		wrong = binary_format((const uint8_t *)bytes, len);
+	if (!wrong) {
+		*text = text_create(TEXTFILE_ROOM(len));
+		wrong = *text ? textfile_whole(bytes, len, *text, &text_len) : "no memory to read it";
+	}
+	if (!wrong && strlen(*text) != text_len)
 		wrong = "not a text file";
 	if (bytes)
-		explicit_bzero(bytes, SECRET_FILE_MAX + 1);
+		explicit_bzero(bytes, got < 0 ? max + 1 : len);
 	free(bytes);
 	return wrong;
 }
@@ -65,11 +110,11 @@ exposure(int fd, const struct stat *st)
 }
 
 static char *
-read_open(int fd, const char *key, const char *path, bool secret, struct error *error)
+read_open(int fd, const char *key, const char *path, bool secret, bool is_pem, struct error *error)
 {
 	const char *wrong;
 	struct stat st;
-	char *text;
+	char *text = NULL;
 
 	if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
 		error_set(error, STATUS_INVALID, "%s %s: not a regular file", key, path);
@@ -81,8 +126,7 @@ read_open(int fd, const char *key, const char *path, bool secret, struct error *
 		    "process)", key, path, wrong, st.st_mode & 07777, path);
 		return NULL;
 	}
-	text = malloc(TEXT_SIZE);
-	wrong = text ? read_text(fd, text) : "no memory to read it";
+	wrong = read_text(fd, is_pem, &text);
 	if (!wrong)
 		return text;
 	error_set(error, STATUS_INVALID, "%s %s: %s", key, path, wrong);
@@ -90,8 +134,8 @@ read_open(int fd, const char *key, const char *path, bool secret, struct error *
 	return NULL;
 }
 
-char *
-secret_file_read(const char *key, const char *path, bool secret, struct error *error)
+static char *
+read_path(const char *key, const char *path, bool secret, bool is_pem, struct error *error)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	char *text;
@@ -100,15 +144,40 @@ secret_file_read(const char *key, const char *path, bool secret, struct error *e
 		error_set(error, STATUS_INVALID, "%s %s: %s", key, path, strerror(errno));
 		return NULL;
 	}
-	text = read_open(fd, key, path, secret, error);
+	text = read_open(fd, key, path, secret, is_pem, error);
 	close(fd);
 	return text;
+}
+
+char *
+secret_file_read(const char *key, const char *path, bool secret, struct error *error)
+{
+	return read_path(key, path, secret, false, error);
+}
+
+char *
+secret_file_read_certificates(const char *key, const char *path, struct error *error)
+{
+	return read_path(key, path, false, true, error);
+}
+
+char *
+secret_file_read_key(const char *key, const char *path, const char *certificates, struct error *error)
+{
+	char *text = read_path(key, path, true, true, error);
+	char *complete = text && certificates ? text_create(TLS_KEY_TEXT_SIZE) : NULL;
+	const bool is_replaced = complete && tls_key_complete(certificates, text, complete);
+
+	secret_file_free(is_replaced ? text : complete);
+	return is_replaced ? complete : text;
 }
 
 void
 secret_file_free(char *text)
 {
-	if (text)
-		explicit_bzero(text, TEXT_SIZE);
-	free(text);
+	struct held *held = text ? (struct held *)(text - offsetof(struct held, text)) : NULL;
+
+	if (held)
+		explicit_bzero(held->text, held->size);
+	free(held);
 }

@@ -8,12 +8,20 @@
 #include "control/server.h"
 
 static bool
-read_optional(const char *key, const char *path, bool secret, char **text, struct error *error)
+read_optional(const char *key, const char *path, char **text, struct error *error)
 {
 	if (!*path)
 		return true;
-	*text = secret_file_read(key, path, secret, error);
+	*text = secret_file_read_certificates(key, path, error);
 	return *text;
+}
+
+static bool
+read_key(struct security *security, const char *path, struct error *error)
+{
+	if (*path)
+		security->key = secret_file_read_key("control.tls_key", path, security->cert, error);
+	return !*path || security->key;
 }
 
 static void
@@ -43,9 +51,9 @@ load_tokens(const struct security_files *files, struct error *error)
 static bool
 read_tls(struct security *security, const struct security_files *files, struct error *error)
 {
-	return read_optional("control.tls_cert", files->cert, false, &security->cert, error) &&
-	    read_optional("control.tls_key", files->key, true, &security->key, error) &&
-	    read_optional("control.tls_client_ca", files->client_ca, false, &security->client_ca, error);
+	return read_optional("control.tls_cert", files->cert, &security->cert, error) &&
+	    read_key(security, files->key, error) &&
+	    read_optional("control.tls_client_ca", files->client_ca, &security->client_ca, error);
 }
 
 static struct https_credentials *
@@ -119,9 +127,9 @@ security_check(const struct security_files *files, struct error errors[SECURITY_
 	}
 	security->tokens = load_tokens(files, &errors[count]);
 	tokens = count += !security->tokens;
-	count += !read_optional("control.tls_cert", files->cert, false, &security->cert, &errors[count]);
-	count += !read_optional("control.tls_key", files->key, true, &security->key, &errors[count]);
-	count += !read_optional("control.tls_client_ca", files->client_ca, false, &security->client_ca, &errors[count]);
+	count += !read_optional("control.tls_cert", files->cert, &security->cert, &errors[count]);
+	count += !read_key(security, files->key, &errors[count]);
+	count += !read_optional("control.tls_client_ca", files->client_ca, &security->client_ca, &errors[count]);
 	if (security->cert && count == tokens) /* all of TLS's files could be read: do they belong together? */
 		count += tls_check(security, &errors[count]) != STATUS_OK;
 	security_free(security);

@@ -39,7 +39,7 @@ add(struct tokens *tokens, char *words[LINE_WORDS])
 	if (by_name(tokens, words[0]))
 		return "the name is already used on an earlier line";
 	if (!scope_parse(words[1], &token->scope))
-		return "the scope must be read, write or admin";
+		return "the scope must be metrics, read, write or admin";
 	token->certificate = strcmp(words[2], "-") == 0;
 	if (!token->certificate && (len < TOKEN_LEN_MIN || len > TOKEN_LEN_MAX || !is_printable(words[2])))
 		return "the token must be 8..256 printable characters, or - for a client certificate";

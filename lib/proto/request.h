@@ -34,6 +34,7 @@ enum op_status {
 	OP_STATUS_WRONG_TYPE = 254,
 	OP_STATUS_OVER_LIMIT = 249, /* likewise: too much for one step, so nothing was executed */
 };
+#include "seal/seal.h"
 
 const char *op_status_name(enum op_status status); /* "unknown" for a number without a name */
 const char *op_status_text(enum op_status status);
@@ -235,6 +236,7 @@ struct frame {
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */
 	/* native */
 	uint64_t client, sequence, cookie;
+	struct seal_key tag_key; /* with `authenticated`. A copy, because the answer may wait beyond a reload */
 	struct mail *flush_mail; /* asks other nodes for its flush, once this node's part is committed; NULL: none */
 	uint32_t epoch;
 	uint16_t boot;        /* the only one that may execute its writes; 0 any */

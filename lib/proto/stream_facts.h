@@ -15,6 +15,7 @@
 #include "base/eviction_policy.h"
 #include "base/limits.h"
 #include "proto/condition.h"
+#include "proto/login.h"
 #include "proto/persistence.h"
 #include "ring/table.h"
 
@@ -67,6 +68,7 @@ struct stream_usage {
 	_Atomic uint64_t resident_bytes; /* with huge pages */
 	_Atomic uint64_t peak_bytes;     /* of items and tables */
 	_Atomic uint64_t machine_bytes;
+	_Atomic uint64_t http_logins_failed; /* counted by the control plane */
 };
 
 /* Which commands may run although they cannot be atomic; in the order of the setting resp.non_atomic. */
@@ -89,7 +91,7 @@ struct stream_facts {
 	/* the node; set once */
 	const char *version;    /* of the release */
 	const char *node_name;  /* node id */
-	const char *password;   /* what AUTH and SASL ask for; NULL: nothing */
+	login_report *report_login; /* NULL: failed logins are only counted */
 	uint64_t start_wall_ms;
 	uint64_t process_id;
 	uint16_t boot;          /* boot id */
@@ -131,6 +133,7 @@ struct stream_facts {
 	struct ring_text *ring_text;      /* answers that tell of the whole ring; NULL: they are composed each time */
 	const uint64_t *const *ids;       /* of every worker, by index of connection: its id, or 0. NULL: not known */
 	/* this pass's connection */
+	const char *password; /* the lines (proto/login.h) that AUTH and SASL accept; NULL: no login is needed */
 	bool redirect;    /* another node's key is answered with MOVED, and listings cover only this node's slots */
 	bool replicas_redirect; /* with `redirect`: so is a key of which this node is a replica */
 	bool tls;         /* a Redis client that uses TLS, and so is directed to TLS ports */
@@ -159,6 +162,14 @@ stream_count(const struct stream_facts *facts, enum counter counter)
 {
 	if (facts && facts->own_counters)
 		counter_add(facts->own_counters, counter, 1);
+}
+
+static inline void
+stream_login_failed(const struct stream_facts *facts, enum login_protocol protocol)
+{
+	stream_count(facts, protocol == LOGIN_RESP ? COUNTER_RESP_LOGINS_FAILED : COUNTER_MEMCACHED_LOGINS_FAILED);
+	if (facts->report_login && facts->client)
+		facts->report_login(protocol, &facts->client->peer);
 }
 
 /* Whether a SET that is refused for its size, or for memory, deletes the value that it would have replaced. */

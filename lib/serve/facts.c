@@ -32,6 +32,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->usage = config->usage;
 	f->persistence = config->persistence;
 	f->own_counters = config->counters;
+	f->report_login = config->report_login;
 	f->scripts = config->scripts;
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
@@ -147,12 +148,10 @@ tracking_of(const struct serve *serve, uint32_t index)
 static void
 note_port(const struct serve_config *config, const struct turn *turn, struct facts_client *entry)
 {
-	const char *password = turn->service == SERVICE_RESP ? config->resp_password : config->memcached_password;
 	const uint16_t port = turn->peer.local_port; /* 0: a Unix socket of a node without clear-text ports */
 	bool second = port != 0 && (port == config->resp_cluster_port || port == config->resp_tls_cluster_port);
 
 	entry->tls = port != 0 && (port == config->resp_tls_port || port == config->resp_tls_cluster_port);
-	entry->password = *password ? password : NULL;
 	entry->redirect = config->resp_redirect != second; /* one port redirects, and the other one forwards */
 	if (config->sockets_forward && turn->peer.socket != ENDPOINT_CARD)
 		entry->redirect = false;
@@ -206,8 +205,10 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	struct stream_facts *f = &serve->facts.facts;
 	struct facts_client *entry = &serve->facts.table[turn->id.index];
 	struct stream_client *client = &entry->client;
+	const struct serve_secrets *secrets = serve->secrets;
+	const char *password = client->service == SERVICE_RESP ? secrets->resp : secrets->memcached;
 
-	f->password = entry->password;
+	f->password = *password ? password : NULL;
 	f->client = client;
 	f->redirect = entry->redirect;
 	f->replicas_redirect = entry->replicas_redirect;

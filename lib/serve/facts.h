@@ -20,7 +20,6 @@ struct facts_client {
 	struct stream_client client; /* first: stream_client.next leads to the next one's */
 	struct facts_client *before;
 	/* as in stream_facts; these depend on the port that it came to */
-	const char *password;
 	bool redirect, replicas_redirect, tls;
 };
 

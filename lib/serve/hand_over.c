@@ -6,6 +6,14 @@
 #include "serve/repair.h"
 #include "serve/route.h"
 
+static void
+pass_key(const struct frame *frame, struct mail *mail)
+{
+	_Static_assert(sizeof mail->tag_key == sizeof frame->tag_key, "a mail holds a whole key");
+	if (frame->authenticated)
+		memcpy(mail->tag_key, &frame->tag_key, sizeof mail->tag_key);
+}
+
 /* A datagram whose requests are being routed in a cluster. */
 struct parcel {
 	struct serve *serve;
@@ -91,6 +99,7 @@ send_native(const struct parcel *parcel)
 			outbox_add(&parcel->burst->outbox, mail, MAIL_CORE);
 	}
 	mail->cookie = frame->cookie;
+	pass_key(frame, mail);
 	timing_pass_on(parcel->frame, mail, parcel->away);
 	mail->flush_epoch = parcel->here != 0 ? parcel->serve->ring->snapshot.topology.epoch : 0;
 	count_sent(parcel);
@@ -245,6 +254,7 @@ hand_over_native(struct serve *serve, struct hand_over *over, struct frame *fram
 
 		if (!mail)
 			return false;
+		pass_key(frame, mail);
 		over->workers |= 1u << to;
 		over->mails[to] = mail;
 		outbox_add(&over->burst->outbox, mail, to);

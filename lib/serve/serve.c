@@ -90,7 +90,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve_reload_keyspace(serve, config->keyspace_events);
 	if (serve->commit_wait)
 		stage(serve);
-	seal_tag_key(&serve->tag_key, config->shared_key);
+	serve_reload_secrets(serve, config->secrets);
 	admit_init(&serve->admit, config->cookie_secret, config->boot);
 	uploads_init(&serve->uploads, serve->shard, (uint8_t)config->worker, (uint32_t)seed_of(config, 2));
 	numbers_init(&serve->numbers, seed_of(config, 3));
@@ -159,6 +159,14 @@ serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_ato
 	__atomic_store_n(&serve->config.read_level, (uint8_t)read_level, __ATOMIC_RELAXED);
 	serve->facts.facts.reads_replicas = read_level == LEVEL_ONE;
 	serve->facts.facts.non_atomic = (uint8_t)non_atomic;
+}
+
+void
+serve_reload_secrets(struct serve *serve, const struct serve_secrets *secrets)
+{
+	static const struct serve_secrets none;
+
+	serve->secrets = secrets ? secrets : &none;
 }
 
 void

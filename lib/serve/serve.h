@@ -25,6 +25,7 @@
 #include "ring/lineage.h"
 #include "ring/slot.h"
 #include "ring/table.h"
+#include "serve/secrets.h"
 #include "store/store.h"
 
 struct serve;
@@ -84,7 +85,8 @@ struct serve_config {
 	uint16_t boot;                                /* boot id in cookies: native_boot_id() */
 	bool require_auth;
 	bool notes_reads;                             /* items remember when they were read; needs store_config.extra_all */
-	uint8_t shared_key[32];
+	const struct serve_secrets *secrets;          /* NULL: none */
+	login_report *report_login;                   /* is told of failed logins; NULL: nobody is */
 	struct serve_prefix memcached_allow[SERVE_PREFIXES_MAX]; /* who may speak memcached over UDP */
 	uint32_t memcached_allow_count;               /* 0: nobody */
 	struct serve_prefix test_networks[SERVE_PREFIXES_MAX]; /* whose frames without client and cookie are executed */
@@ -111,8 +113,6 @@ struct serve_config {
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
 	struct relays *relays;                        /* of the node (relay.h); NULL: there is neither tracking nor pub/sub */
-	char resp_password[128];                      /* "": nobody must give one */
-	char memcached_password[128];                 /* USER:PASSWORD; "": likewise */
 	const struct stream_protocol *protocols[SERVICE_ASK]; /* what is spoken over streams, by service; NULL: nothing */
 	const char *version;                          /* text of the release */
 	const _Atomic uint32_t *unlinked;             /* bit i: worker i's port has no link; NULL: nobody looks */
@@ -133,6 +133,8 @@ struct serve_config {
 
 struct serve *serve_create(const struct serve_config *config, struct error *error) MUST_USE ON_MAIN;
 void serve_destroy(struct serve *serve) ON_MAIN;
+/* Any thread. The former secrets are read until a grace period has passed. */
+void serve_reload_secrets(struct serve *serve, const struct serve_secrets *secrets);
 
 /* Passes of connections in a burst; twice the turns of a round, as a turn may have more than one. */
 enum { BURST_PASSES_MAX = 2 * BURST_MAX };

@@ -8,13 +8,13 @@
 
 /* The tag covers all that stands before it, so it comes last. */
 static void
-write_tags(const struct serve *serve, struct reply *replies, uint32_t n)
+write_tags(const struct seal_key *key, struct reply *replies, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++) {
 		uint8_t *payload = replies[i].pkt->data + PKT_UDP_PAYLOAD_OFFSET;
 		uint16_t len = replies[i].payload_len - SEAL_TAG_LEN;
 
-		seal_tag(&serve->tag_key, payload, len, payload + len);
+		seal_tag(key, payload, len, payload + len);
 	}
 }
 
@@ -42,7 +42,7 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	n = native_compose(frame, &context,
 	    requests, responses, &burst->now, &burst->spares, serve->config.counters, replies);
 	if (frame->authenticated)
-		write_tags(serve, replies, n);
+		write_tags(&frame->tag_key, replies, n);
 	return n;
 }
 
@@ -130,8 +130,12 @@ adopt(struct serve *serve, const struct mail *mail, struct view frame, struct re
 	memcpy(payload, frame.data, frame.len);
 	native_adopt(payload, &(struct native_context){ .cookie = mail->cookie, .epoch = serve->epoch });
 	*reply = (struct reply){ .pkt = reply->pkt, .payload_len = (uint16_t)frame.len, .peer = &mail->peer };
-	if (payload[3] & NATIVE_FLAG_AUTH)
-		write_tags(serve, reply, 1);
+	if (payload[3] & NATIVE_FLAG_AUTH) {
+		struct seal_key key;
+
+		memcpy(&key, mail->tag_key, sizeof key);
+		write_tags(&key, reply, 1);
+	}
 }
 
 /* Sends what other nodes have answered, each frame in a fresh packet; the mail is free then. */

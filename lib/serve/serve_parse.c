@@ -18,7 +18,7 @@ refuse(struct serve *serve, struct burst *burst, const struct frame *frame, enum
 
 	CHECK(len <= datagram->payload_len);
 	if (frame->authenticated)
-		seal_tag(&serve->tag_key, payload, len - SEAL_TAG_LEN, payload + len - SEAL_TAG_LEN);
+		seal_tag(&frame->tag_key, payload, len - SEAL_TAG_LEN, payload + len - SEAL_TAG_LEN);
 	burst->replies[burst->reply_count++] = (struct reply){ .pkt = datagram->pkt, .payload_len = len, .peer = &datagram->peer };
 }
 
@@ -36,21 +36,41 @@ challenge(struct serve *serve, struct burst *burst, const struct frame *frame)
 	}
 }
 
-/* A tag that is there must be right; whether it must be there, the configuration says. */
+/* Whether one of the node's keys has made the frame's tag. The answer gets the same key. */
 static bool
-tag_holds(const struct serve *serve, const struct frame *frame)
+find_key(const struct serve_secrets *secrets, struct frame *frame)
 {
 	const struct datagram *datagram = frame->datagram;
+	const uint16_t len = datagram->payload_len - SEAL_TAG_LEN;
 	uint8_t tag[SEAL_TAG_LEN];
-	uint16_t len;
 
-	if (!frame->authenticated)
-		return !serve->config.require_auth;
 	if (datagram->payload_len < NATIVE_HEADER_LEN + SEAL_TAG_LEN)
 		return false;
-	len = datagram->payload_len - SEAL_TAG_LEN;
-	seal_tag(&serve->tag_key, datagram->payload, len, tag);
-	return seal_equal(tag, datagram->payload + len, SEAL_TAG_LEN);
+	for (uint32_t i = 0; i < secrets->key_count; i++) {
+		seal_tag(&secrets->tag_keys[i], datagram->payload, len, tag);
+		if (seal_equal(tag, datagram->payload + len, SEAL_TAG_LEN)) {
+			frame->tag_key = secrets->tag_keys[i];
+			return true;
+		}
+	}
+	return false;
+}
+
+/* A tag that is there must be right; whether it must be there, the configuration says. */
+static bool
+tag_holds(const struct serve *serve, struct frame *frame)
+{
+	return frame->authenticated ? find_key(serve->secrets, frame) : !serve->config.require_auth;
+}
+
+/* Such frames may come by the million, so each worker bounds the rate before anything is printed. */
+static void
+report_stranger(struct serve *serve, const struct burst *burst, const struct frame *frame)
+{
+	if (!serve->config.report_login || burst->now.mono_ns < serve->report_due_ns)
+		return;
+	serve->report_due_ns = burst->now.mono_ns + NS_PER_SEC;
+	serve->config.report_login(LOGIN_NATIVE, &frame->datagram->peer);
 }
 
 /*
@@ -78,6 +98,7 @@ admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum
 		frame->authenticated = false; /* another version may keep its tag elsewhere */
 		refuse(serve, burst, frame, OP_STATUS_UNSUPPORTED_VERSION);
 	} else if (!tag_holds(serve, frame)) {
+		report_stranger(serve, burst, frame);
 		pkt_drop(pkt, counters, DROP_NATIVE_AUTH);
 	} else if (frame->cookie == fresh || is_replayed(serve, frame) ||
 	    admit_proves(&serve->admit, &frame->datagram->peer, frame->cookie)) {
@@ -104,6 +125,8 @@ parse_native(struct serve *serve, struct burst *burst, struct frame *frame)
 	if (!datagram->mail && !admit_native(serve, burst, frame, verdict, fresh))
 		return false;
 	CHECK(verdict == NATIVE_OK); /* the home worker has parsed the frame of a mail before */
+	if (datagram->mail && frame->authenticated)
+		memcpy(&frame->tag_key, datagram->mail->tag_key, sizeof frame->tag_key);
 	frame->cookie = fresh;
 	return true;
 }

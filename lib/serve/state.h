@@ -56,7 +56,8 @@ struct serve {
 	struct shard *shard; /* this worker's */
 	uint32_t writer_count, first_slot; /* store_writer_count(), and store_first_slot() of this worker */
 	bool reads_others;   /* other workers own keys too */
-	struct seal_key tag_key;
+	const struct serve_secrets *_Atomic secrets; /* never NULL */
+	uint64_t report_due_ns; /* mono_ns from which another native frame without a valid tag is reported */
 	/* owner lcore */
 	struct admit admit;
 	struct mail_pool mails;

@@ -168,6 +168,8 @@ memcached_connections(const struct serve *serve, struct writer *out)
 	line(out, "curr_connections", facts->connections);
 	line(out, "total_connections", facts->connections_total);
 	line(out, "rejected_connections", counters_rejected(serve->config.all_counters, serve->config.worker_count));
+	line(out, "auth_errors",
+	    counters_sum(serve->config.all_counters, serve->config.worker_count, COUNTER_MEMCACHED_LOGINS_FAILED));
 	line(out, "accepting_conns", facts->connections < facts->clients_max);
 }
 
@@ -208,8 +210,8 @@ memcached_settings_group(const struct serve *serve, struct writer *out)
 	line_text(out, "evictions", serve->facts.facts.eviction == EVICTION_NONE ? "off" : "on");
 	line(out, "num_threads", serve->config.worker_count);
 	line_text(out, "cas_enabled", "yes");
-	line_text(out, "auth_enabled_sasl", serve->config.memcached_password[0] ? "yes" : "no");
-	line_text(out, "binding_protocol", serve->config.memcached_password[0] ? "binary" : "auto-negotiate");
+	line_text(out, "auth_enabled_sasl", serve->secrets->memcached[0] ? "yes" : "no");
+	line_text(out, "binding_protocol", serve->secrets->memcached[0] ? "binary" : "auto-negotiate");
 	line_text(out, "flush_enabled", "yes");
 	line_text(out, "lru_crawler", "no");
 	line_text(out, "lru_maintainer_thread", "no");

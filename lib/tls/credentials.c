@@ -6,19 +6,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TICKET_KEY_LEN = 64 };
+enum {
+	TICKET_KEY_LEN = 64,
+	NAMED_AUTHORITIES_MAX = 100, /* their names go into one message, and Java accepts none over 32 KiB */
+};
 
 /* Only suites with forward secrecy and authenticated encryption. Finite-field groups are too slow. */
-static const char priorities[] = "NORMAL:%SERVER_PRECEDENCE:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"
-    ":-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:-KX-ALL:+ECDHE-ECDSA:+ECDHE-RSA"
-    ":-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1:+GROUP-SECP521R1:-SIGN-RSA-SHA1:-SIGN-ECDSA-SHA1";
+#define PRIORITIES "NORMAL:%SERVER_PRECEDENCE:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2" \
+    ":-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:-KX-ALL:+ECDHE-ECDSA:+ECDHE-RSA" \
+    ":-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1:+GROUP-SECP521R1:-SIGN-RSA-SHA1:-SIGN-ECDSA-SHA1"
 
 struct tls_credentials {
 	_Atomic uint32_t holders;
 	gnutls_certificate_credentials_t certificates;
 	gnutls_priority_t priorities;
 	struct tls_validity validity;
-	bool verifies_clients;
+	bool verifies_clients, names_authorities;
 	uint8_t ticket_key[TICKET_KEY_LEN];
 };
 
@@ -65,12 +68,14 @@ read_validity(struct tls_credentials *credentials)
 {
 	struct tls_validity *validity = &credentials->validity;
 	gnutls_x509_crt_t *chain;
-	unsigned count;
+	unsigned count, usage;
 	bool good = true;
 
 	if (gnutls_certificate_get_x509_crt(credentials->certificates, 0, &chain, &count) < 0)
 		return false;
-	*validity = (struct tls_validity){ 0, INT64_MAX };
+	*validity = (struct tls_validity){ .until_s = INT64_MAX,
+		.forbids_signing = gnutls_x509_crt_get_key_usage(chain[0], &usage, NULL) >= 0 &&
+		    !(usage & GNUTLS_KEY_DIGITAL_SIGNATURE) };
 	for (unsigned i = 0; i < count; i++) {
 		int64_t from_s = gnutls_x509_crt_get_activation_time(chain[i]);
 		int64_t until_s = gnutls_x509_crt_get_expiration_time(chain[i]);
@@ -111,6 +116,7 @@ load_authorities(struct tls_credentials *credentials, const struct tls_pem *pem,
 	int result = gnutls_certificate_set_x509_trust_mem(credentials->certificates, &text, GNUTLS_X509_FMT_PEM);
 
 	credentials->verifies_clients = true;
+	credentials->names_authorities = result <= NAMED_AUTHORITIES_MAX;
 	return result > 0 ? STATUS_OK : refuse_certificates(pem, result, error);
 }
 
@@ -135,14 +141,17 @@ static enum status
 load(struct tls_credentials *credentials, const struct tls_sources *sources, struct error *error)
 {
 	if (gnutls_certificate_allocate_credentials(&credentials->certificates) < 0 ||
-	    gnutls_priority_init(&credentials->priorities, priorities, NULL) < 0 ||
 	    !derive_ticket_key(credentials, sources))
-		return error_set(error, STATUS_UNAVAILABLE, "GnuTLS cannot be set up; is TLS 1.2 or 1.3 allowed in "
-		    "/etc/gnutls/config?");
+		return error_set(error, STATUS_UNAVAILABLE, "GnuTLS cannot be set up");
 	if (check_chain(&sources->cert, error) != STATUS_OK || load_key(credentials, sources, error) != STATUS_OK)
 		return error->status;
 	if (!read_validity(credentials))
 		return refuse(&sources->cert, "the dates of a certificate cannot be read", error);
+	/* OpenSSL's servers and clients use such a certificate. Without this option, GnuTLS fails every handshake. */
+	if (gnutls_priority_init(&credentials->priorities, credentials->validity.forbids_signing ?
+	    PRIORITIES ":%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS" : PRIORITIES, NULL) < 0)
+		return error_set(error, STATUS_UNAVAILABLE, "GnuTLS cannot be set up; is TLS 1.2 or 1.3 allowed in "
+		    "/etc/gnutls/config?");
 	return sources->client_ca.text ? load_authorities(credentials, &sources->client_ca, error) : STATUS_OK;
 }
 
@@ -202,6 +211,7 @@ tls_credentials_apply(const struct tls_credentials *credentials, gnutls_session_
 
 	if (result >= 0)
 		result = gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, credentials->certificates);
+	gnutls_certificate_send_x509_rdn_sequence(session, !credentials->names_authorities); /* 1 leaves them out */
 	if (credentials->verifies_clients)
 		gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
 	return result < 0 ? result : gnutls_session_ticket_enable_server(session, &ticket_key);

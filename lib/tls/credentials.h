@@ -30,6 +30,7 @@ struct tls_sources {
 /* When all certificates of a chain are valid, in seconds since 1970. */
 struct tls_validity {
 	int64_t from_s, until_s;
+	bool forbids_signing; /* by the key usage of the first one, although every handshake is signed */
 };
 
 struct tls_credentials;

@@ -203,6 +203,9 @@ failure_text(int failure)
 		return "the client has no cipher suite with ECDHE and AES-GCM or ChaCha20 that suits tls.cert";
 	case GNUTLS_E_HANDSHAKE_TOO_LARGE:
 		return "the client has sent more than 64 KiB of handshake messages";
+	case GNUTLS_E_RECEIVED_DISALLOWED_NAME: /* that check cannot be turned off or overridden */
+		return "the client has asked for a server name with an underscore or another character that GnuTLS "
+		    "refuses; give this node a name of letters, digits, dots and hyphens, such as redis-cache";
 	case GNUTLS_E_REHANDSHAKE:
 		return "the client has asked for a renegotiation, which is not supported";
 	default:
@@ -293,6 +296,14 @@ tls_session_can_read(const struct tls_session *session, struct view input)
 	return session->status == TLS_OPEN && (session->has_rest || tls_record_len(input) <= input.len);
 }
 
+/* Java ends TLS 1.3 with this alert, before its close_notify. */
+static bool
+is_cancelled(const struct tls_session *session, ssize_t result)
+{
+	return (result == GNUTLS_E_WARNING_ALERT_RECEIVED || result == GNUTLS_E_FATAL_ALERT_RECEIVED) &&
+	    gnutls_alert_get(session->gnutls) == GNUTLS_A_USER_CANCELED;
+}
+
 uint32_t
 tls_session_read(struct tls_session *session, struct view *input, uint8_t *to, uint32_t max)
 {
@@ -310,7 +321,7 @@ tls_session_read(struct tls_session *session, struct view *input, uint8_t *to, u
 	*input = view_after(*input, len);
 	session->has_rest = result == (ssize_t)max && gnutls_record_check_pending(session->gnutls) > 0;
 	session->overhead = result > 0 ? 0 : session->overhead + len;
-	if (result == 0)
+	if (result == 0 || is_cancelled(session, result))
 		session->status = TLS_NOTIFIED;
 	else if (session->overhead > OVERHEAD_MAX)
 		fail(session, GNUTLS_E_HANDSHAKE_TOO_LARGE);

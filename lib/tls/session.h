@@ -24,7 +24,7 @@ enum {
 enum tls_status {
 	TLS_SHAKING,
 	TLS_OPEN,
-	TLS_NOTIFIED, /* the client has sent close_notify. Records can still be written */
+	TLS_NOTIFIED, /* the client has sent close_notify or user_canceled. Records can still be written */
 	TLS_FAILED,   /* an alert has been written, if that was possible */
 };
 

@@ -1,6 +1,7 @@
 """A node on either transport, memcached 1.6.18 and Redis 7.0 hold the same conversations."""
 import pytest
 
+import local
 import loopback
 import rack
 
@@ -9,8 +10,9 @@ AS_REDIS = {"resp.non_atomic": "all"}  # Redis refuses no transaction for its ke
 
 def compare(lab):
     """Runs the differential tests where the lab's clients are."""
-    done = lab.exec("/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/differential",
-                    f"--target={lab.address()}", "--conversations=30", cwd=rack.ROOT, timeout=400, check=False)
+    done = lab.exec("env", f"SLIPRING_BUILD={local.BUILD}", "/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p",
+                    "no:cacheprovider", "tests/differential", f"--target={lab.address()}", "--conversations=30",
+                    cwd=rack.ROOT, timeout=400, check=False)
     assert done.returncode == 0, done.stdout[max(0, done.stdout.find("====")):][:8000]
 
 

@@ -54,6 +54,7 @@ struct worker {
 };
 
 struct node {
+	struct serve_secrets secrets;
 	uint64_t id;
 	uint32_t number;         /* from 1 */
 	uint8_t state;           /* as the topology will tell it */

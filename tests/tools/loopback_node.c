@@ -308,7 +308,10 @@ start_node(struct node *node, struct error *error)
 		.keyspace_events = settings.keyspace_events, .resp_scripts_off = settings.no_lua,
 		.commit_delay = serving_commit_delay(), .page_size = serving_page_size() };
 
-	snprintf(config.memcached_password, sizeof config.memcached_password, "%s", settings.memcached_password);
+	node->secrets.key_count = 1;
+	seal_tag_key(&node->secrets.tag_keys[0], settings.key);
+	snprintf(node->secrets.memcached, sizeof node->secrets.memcached, "%s", settings.memcached_password);
+	config.secrets = &node->secrets;
 	config.scripts = node->scripts = script_cache_create();
 	config.relays = node->relays = relays_create(settings.workers, CONNECTIONS_MAX);
 	if (!node->relays)
@@ -320,7 +323,6 @@ start_node(struct node *node, struct error *error)
 		core_start(node);
 		node_logic_connect(&node->logic, 0, &config); /* without replicas it is the same for all workers */
 	}
-	memcpy(config.shared_key, settings.key, sizeof config.shared_key);
 	seal_random(config.cookie_secret, sizeof config.cookie_secret);
 	while (config.boot == 0 || config.boot == NATIVE_BOOT_NOBODY)
 		seal_random(&config.boot, sizeof config.boot);

@@ -241,7 +241,12 @@ malformed_frames_get_an_error_only_when_proven(void **state)
 static void
 with_a_shared_key(struct serve_config *config)
 {
-	memset(config->shared_key, 0x5a, sizeof config->shared_key);
+	static struct serve_secrets secrets = { .key_count = 1 };
+	uint8_t shared[SEAL_SHARED_KEY_LEN];
+
+	memset(shared, 0x5a, sizeof shared);
+	seal_tag_key(&secrets.tag_keys[0], shared);
+	config->secrets = &secrets;
 	config->require_auth = true;
 }
 

@@ -61,11 +61,16 @@ static bool seen_op[OP_NUMBERS], seen_status[256];
 static void
 configure(struct serve_config *config)
 {
+	static struct serve_secrets secrets = { .key_count = 1 };
+	uint8_t shared[SEAL_SHARED_KEY_LEN];
+
 	config->boot = (uint16_t)(0xb007 + c.restarts);
 	config->cookie_secret[0] ^= (uint8_t)c.restarts;
 	config->require_auth = c.require_auth;
 	for (int i = 0; i < SEAL_SHARED_KEY_LEN; i++)
-		config->shared_key[i] = (uint8_t)i;
+		shared[i] = (uint8_t)i;
+	seal_tag_key(&secrets.tag_keys[0], shared);
+	config->secrets = &secrets;
 }
 
 static void
@@ -114,10 +119,7 @@ demand_all_expected(void)
 static void
 tag_of(const uint8_t *frame, uint32_t len, uint8_t tag[SEAL_TAG_LEN])
 {
-	struct seal_key key;
-
-	seal_tag_key(&key, rig.config.shared_key);
-	seal_tag(&key, frame, len, tag);
+	seal_tag(&rig.config.secrets->tag_keys[0], frame, len, tag);
 }
 
 /* What every response owes its client, whatever it says. */

@@ -39,6 +39,7 @@ struct doctor_node {
 	bool assumed;           /* no usable configuration: the fields describe a node with default settings */
 	char config_error[400];      /* why the configuration is unusable, or "" */
 	char id[64], file[256], driver[32], control_socket[128];
+	char open_ports[2048];  /* sentences about ports without a secret, beside others that have one; or "" */
 	bool floats, busy, huge_pages;
 	uint64_t dpdk_bytes;    /* for packets and tables; on huge pages if possible */
 	uint32_t worker_count;

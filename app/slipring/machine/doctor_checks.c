@@ -5,8 +5,16 @@
 #include "doctor.h"
 #include "machine/user_dirs.h"
 
+static enum verdict
+check_open_ports(const struct facts *facts, struct finding *finding)
+{
+	finding_add(finding->text, "%s", facts->node.open_ports);
+	return *facts->node.open_ports ? VERDICT_PROBLEM : VERDICT_NONE;
+}
+
 const struct check doctor_checks[] = {
 	{ "configuration", check_configuration, NULL },
+	{ "open_ports", check_open_ports, NULL },
 	{ "huge_pages", check_huge_pages, NULL },
 	{ "huge_pages_by_node", check_huge_spread, NULL },
 	{ "huge_pages_size", check_huge_size, NULL },

@@ -127,7 +127,7 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_t
 static void
 take_plan(const json_t *plan, struct doctor_node *node)
 {
-	const json_t *workers = json_object_get(plan, "workers"), *worker;
+	const json_t *workers = json_object_get(plan, "workers"), *worker, *port;
 	size_t i;
 
 	snprintf(node->id, sizeof node->id, "%s", json_text(plan, "node_id"));
@@ -136,6 +136,13 @@ take_plan(const json_t *plan, struct doctor_node *node)
 		snprintf(node->file, sizeof node->file, "%s", json_text(plan, "configuration"));
 	if (!node->control_socket[0])
 		snprintf(node->control_socket, sizeof node->control_socket, "%s", json_text(plan, "control_socket"));
+	node->open_ports[0] = '\0';
+	json_array_foreach(json_object_get(plan, "open_ports"), i, port) {
+		const size_t len = strlen(node->open_ports);
+
+		snprintf(node->open_ports + len, sizeof node->open_ports - len, "%s%s", len ? " " : "",
+		    json_string_value(port));
+	}
 	node->floats = json_is_true(json_object_get(plan, "float_lcores"));
 	node->busy = json_is_true(json_object_get(plan, "busy"));
 	node->huge_pages = json_is_true(json_object_get(plan, "huge_pages"));

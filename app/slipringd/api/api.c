@@ -23,6 +23,7 @@
 #include "slipringd/api/sweep.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
+#include "slipringd/logins.h"
 #include "slipringd/usocket.h"
 
 enum { OK = 200, UNAVAILABLE = 503 };
@@ -443,7 +444,8 @@ fill_http(struct api *api, struct http_config *http)
 {
 	const struct config *config = api->config.config;
 
-	*http = (struct http_config){ .unix_fd = -1, .tcp_fd = -1, .security = api->config.security, .context = api };
+	*http = (struct http_config){ .unix_fd = -1, .tcp_fd = -1, .security = api->config.security, .context = api,
+		.report_login = logins_report };
 	http->hosts[http->host_count++] = config->node_id;
 	for (uint32_t i = 0; i < config->control_host_names.count; i++)
 		http->hosts[http->host_count++] = config->control_host_names.values[i];

@@ -5,6 +5,7 @@
 #include "slipringd/api/replication.h"
 #include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
+#include "slipringd/config/doors.h"
 #include "slipringd/core/replication_status.h"
 #include "store/protection.h"
 
@@ -107,6 +108,16 @@ warn_of_tls(const struct api_view *view, json_t *warnings)
 	}
 }
 
+static void
+warn_of_doors(const struct config *config, json_t *warnings)
+{
+	struct problems open = { .count = 0 };
+
+	doors_warn(config, &open);
+	for (uint32_t i = 0; i < open.count; i++)
+		json_array_append_new(warnings, json_string(open.list[i].text));
+}
+
 json_t *
 api_warnings(const struct api_view *view)
 {
@@ -130,6 +141,7 @@ api_warnings(const struct api_view *view)
 	warn_of_fullness(store, warnings);
 	warn_of_refused_resyncs(view, warnings);
 	warn_of_tls(view, warnings);
+	warn_of_doors(view->config->config, warnings);
 	for (uint16_t i = 0; i < view->now.cluster.count; i++)
 		if (view->now.cluster.members[i].self)
 			warn_of_settings(&view->now.cluster, &view->now.cluster.members[i], warnings);

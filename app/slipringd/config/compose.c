@@ -18,6 +18,7 @@
 #include "slipringd/config/limits.h"
 #include "slipringd/config/ports.h"
 #include "slipringd/log.h"
+#include "slipringd/logins.h"
 #include "machine/cpus.h"
 #include "slipringd/memory.h"
 #include "slipringd/persistence/volume.h"
@@ -256,7 +257,9 @@ fill_services(const struct config *config, struct node_config *node)
 	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
 
 	node->serve.native_port = (uint16_t)config->native_port;
+	node->native_is_closed = !ports_serve_native(config);
 	node->serve.require_auth = config->native_require_auth;
+	node->serve.report_login = logins_report;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;
 	node->serve.page_size = config->resp_page_size;
@@ -411,9 +414,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	fill_telemetry(config, &node->io);
 	fill_services(config, node);
 	fill_address(config, node);
-	if (secrets_native(config, &node->serve, error) != STATUS_OK ||
-	    secrets_resp(config, &node->serve, error) != STATUS_OK ||
-	    secrets_memcached(config, &node->serve, error) != STATUS_OK)
+	if (secrets_clients(config, &node->secrets, error) != STATUS_OK)
 		return error->status;
 	persistence_path(config, node->data_dir);
 	node->persistence = persistence;

@@ -77,16 +77,16 @@ add_client_ports(const struct config *config, struct sock_listeners *listeners)
 	add_tcp_ports(config, listeners, false);
 	add_port(config, listeners, (struct offer){ "memcached.port", SOCK_KIND_UDP, SERVICE_MEMCACHED,
 	    config->memcached_udp ? config->memcached_port : 0, true, 0 });
-	for (uint32_t i = 0; i < config->workers; i++)
+	for (uint32_t i = 0; i < config->workers && ports_serve_native(config); i++)
 		add_port(config, listeners, (struct offer){ "native.port", SOCK_KIND_UDP, SERVICE_NATIVE,
 		    config->native_port + i, config->native_require_auth, i });
 	add_port(config, listeners,
 	    (struct offer){ "echo.port", SOCK_KIND_UDP, SERVICE_ECHO, config->echo_port, true, 0 });
 	/* The number of a closed port may belong to TLS, which Unix sockets do not use. */
 	add_path(listeners, config->resp_socket, (struct offer){ "resp.socket", SOCK_KIND_UNIX, SERVICE_RESP,
-	    config->tls_only ? 0 : config->resp_port, true, 0 });
+	    ports_plain(config).resp, true, 0 });
 	add_path(listeners, config->memcached_socket, (struct offer){ "memcached.socket", SOCK_KIND_UNIX,
-	    SERVICE_MEMCACHED_STREAM, config->tls_only ? 0 : config->memcached_port, true, 0 });
+	    SERVICE_MEMCACHED_STREAM, ports_plain(config).memcached, true, 0 });
 }
 
 void
@@ -98,6 +98,17 @@ compose_sockets(const struct config *config, struct sock_listeners *listeners)
 	if (config->cluster_enabled && !config_has_card(config))
 		add_port(config, listeners,
 		    (struct offer){ "cluster.port", SOCK_KIND_UDP, SERVICE_PEER, config->cluster_port, true, 0 });
+}
+
+enum reach
+compose_sockets_reach(const struct sock_listeners *listeners, enum sock_kind kind, uint32_t port)
+{
+	enum reach reach = REACH_NOBODY;
+
+	for (uint32_t i = 0; i < listeners->count && reach != REACH_NETWORK; i++)
+		if (listeners->list[i].kind == kind && listeners->list[i].port == port)
+			reach = sock_ip_is_loopback(listeners->list[i].ip) ? REACH_LOOPBACK : REACH_NETWORK;
+	return reach;
 }
 
 void

@@ -2,10 +2,13 @@
 
 /* The default yields to the port of memcached, so that every older configuration stays valid. */
 static struct client_ports
-ports_of(const struct config *config, uint32_t resp, uint32_t resp_cluster, uint32_t memcached)
+ports_of(const struct config *config, bool certified, uint32_t resp, uint32_t resp_cluster, uint32_t memcached)
 {
-	struct client_ports ports = { .resp = config->resp_enabled ? (uint16_t)resp : 0,
-		.memcached = config->memcached_tcp ? (uint16_t)memcached : 0 };
+	const bool needs_password = config->auth_required && !certified;
+	const bool serves_resp = config->resp_enabled && (!needs_password || *config->resp_password_file);
+	const bool serves_memcached = config->memcached_tcp && (!needs_password || *config->memcached_password_file);
+	struct client_ports ports = { .resp = serves_resp ? (uint16_t)resp : 0,
+		.memcached = serves_memcached ? (uint16_t)memcached : 0 };
 	uint32_t second = resp_cluster ? resp_cluster : resp + 1;
 
 	if (config->cluster_enabled && ports.resp != 0 && config->resp_cluster != RESP_OFF && second != resp &&
@@ -19,7 +22,7 @@ ports_plain(const struct config *config)
 {
 	if (config->tls_only)
 		return (struct client_ports){ 0 };
-	return ports_of(config, config->resp_port, config->resp_cluster_port, config->memcached_port);
+	return ports_of(config, false, config->resp_port, config->resp_cluster_port, config->memcached_port);
 }
 
 struct client_ports
@@ -27,5 +30,12 @@ ports_tls(const struct config *config)
 {
 	if (!config_has_tls(config))
 		return (struct client_ports){ 0 };
-	return ports_of(config, config->resp_tls_port, config->resp_tls_cluster_port, config->memcached_tls_port);
+	return ports_of(config, *config->tls_client_ca, config->resp_tls_port, config->resp_tls_cluster_port,
+	    config->memcached_tls_port);
+}
+
+bool
+ports_serve_native(const struct config *config)
+{
+	return !config->auth_required || *config->native_shared_key_file;
 }

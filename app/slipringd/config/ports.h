@@ -1,5 +1,5 @@
 /*
- * ports.h - the TCP ports that a configuration opens for Redis and memcached clients.
+ * ports.h - the ports that a configuration opens for clients.
  *
  * Threads: any. Memory: by value.
  */
@@ -15,5 +15,6 @@ struct client_ports {
 
 struct client_ports ports_plain(const struct config *config);
 struct client_ports ports_tls(const struct config *config);
+bool ports_serve_native(const struct config *config);
 
 #endif

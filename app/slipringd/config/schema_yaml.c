@@ -253,6 +253,37 @@ clear_blank_lines(char *text)
 	}
 }
 
+/* libyaml takes quadratic time for deep nesting, so the tokens are counted first. Other errors are left to the load. */
+static bool
+is_too_deep(const struct walk *walk, const char *text, size_t len)
+{
+	enum { DEPTH_MAX = 32 };
+	yaml_parser_t parser;
+	yaml_token_t token;
+	bool ended = false;
+	int depth = 0;
+
+	if (!yaml_parser_initialize(&parser))
+		return false;
+	yaml_parser_set_encoding(&parser, YAML_UTF8_ENCODING);
+	yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
+	while (!ended && yaml_parser_scan(&parser, &token)) {
+		const yaml_token_type_t type = token.type;
+
+		depth += type == YAML_FLOW_SEQUENCE_START_TOKEN || type == YAML_FLOW_MAPPING_START_TOKEN ||
+		    type == YAML_BLOCK_SEQUENCE_START_TOKEN || type == YAML_BLOCK_MAPPING_START_TOKEN;
+		depth -= type == YAML_FLOW_SEQUENCE_END_TOKEN || type == YAML_FLOW_MAPPING_END_TOKEN ||
+		    type == YAML_BLOCK_END_TOKEN;
+		if (depth > DEPTH_MAX)
+			problem_at(walk, &token.start_mark, "lists and groups are nested more than 32 deep");
+		/* Below 0 the load fails at this token, and further ones could nest without being noticed. */
+		ended = depth > DEPTH_MAX || depth < 0 || type == YAML_STREAM_END_TOKEN;
+		yaml_token_delete(&token);
+	}
+	yaml_parser_delete(&parser);
+	return depth > DEPTH_MAX;
+}
+
 void
 schema_read_yaml(const struct schema *schema, const char *name, const void *bytes, size_t len,
     void *object, struct origin *origins, struct problems *problems)
@@ -273,7 +304,8 @@ schema_read_yaml(const struct schema *schema, const char *name, const void *byte
 	clear_blank_lines(text);
 	yaml_parser_set_encoding(&parser, YAML_UTF8_ENCODING);
 	yaml_parser_set_input_string(&parser, (const unsigned char *)text, text_len);
-	read_document(&walk, &parser, text, text_len);
+	if (!is_too_deep(&walk, text, text_len))
+		read_document(&walk, &parser, text, text_len);
 	yaml_parser_delete(&parser);
 	free(text);
 }

@@ -10,56 +10,89 @@
 #include "slipringd/client_tls.h"
 #include "slipringd/config/keyfile.h"
 
-enum status
-secrets_native(const struct config *config, struct serve_config *serve, struct error *error)
+/*
+ * The one or two lines of a password file, without what ends them. Blank lines are none, but blanks within a line may
+ * be meant. False: the text has another form.
+ */
+static bool
+take_lines(char *text, char lines[SECRETS_TEXT_SIZE])
 {
-	if (!*config->native_shared_key_file)
-		return STATUS_OK;
-	return keyfile_read("native.shared_key_file", config->native_shared_key_file, serve->shared_key, error);
+	size_t at = 0, count = 0;
+	bool has_comment = false;
+	char *rest;
+
+	for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+		if (count > 0 && line[strspn(line, " \t")] == '\0')
+			continue;
+		if (++count > LOGIN_SECRETS_MAX || strlen(line) > LOGIN_PASSWORD_MAX)
+			return false;
+		has_comment |= line[strspn(line, " \t")] == '#' || line[strspn(line, " \t")] == '\0';
+		at += (size_t)sprintf(lines + at, "%s%s", at ? "\n" : "", line);
+	}
+	/* Beside another line, a comment or a line of blanks would become a password that anyone can guess. */
+	return count == 1 || (count > 1 && !has_comment);
 }
 
-/* One line, without what ends it. Blank lines around it are none, but blanks in it may be meant. */
 static enum status
-read_password(const char *name, const char *path, char *password, size_t size, struct error *error)
+read_passwords(const char *name, const char *path, char lines[SECRETS_TEXT_SIZE], struct error *error)
 {
-	char *text, *line;
-	size_t len;
+	char *text;
+	bool good;
 
 	if (!*path)
 		return STATUS_OK;
 	text = secret_file_read(name, path, true, error);
 	if (!text)
 		return error->status;
-	line = text + strspn(text, "\n");
-	len = strcspn(line, "\n");
-	if (len == 0 || len >= size || line[len + strspn(line + len, " \t\n")] != '\0') {
-		secret_file_free(text);
-		return error_set(error, STATUS_INVALID, "%s %s: must hold one line of 1 to %zu characters", name, path, size - 1);
-	}
-	memcpy(password, line, len);
-	password[len] = '\0';
+	good = take_lines(text, lines);
 	secret_file_free(text);
-	return STATUS_OK;
+	return good ? STATUS_OK : error_set(error, STATUS_INVALID, "%s %s: must hold one line of 1 to %d characters, "
+	    "or two while a password is replaced, and no comment", name, path, LOGIN_PASSWORD_MAX);
 }
 
-enum status
-secrets_resp(const struct config *config, struct serve_config *serve, struct error *error)
+static enum status
+read_native(const struct config *config, struct serve_secrets *secrets, struct error *error)
 {
-	return read_password("resp.password_file", config->resp_password_file, serve->resp_password,
-	    sizeof serve->resp_password, error);
+	uint8_t keys[LOGIN_SECRETS_MAX][KEYFILE_KEY_LEN];
+	uint32_t count = 0;
+	enum status status = !*config->native_shared_key_file ? STATUS_OK :
+	    keyfile_read_some("native.shared_key_file", config->native_shared_key_file, keys, LOGIN_SECRETS_MAX, &count,
+	    error);
+
+	CHECK(seal_start());
+	for (secrets->key_count = 0; secrets->key_count < count; secrets->key_count++)
+		seal_tag_key(&secrets->tag_keys[secrets->key_count], keys[secrets->key_count]);
+	explicit_bzero(keys, sizeof keys);
+	return status;
 }
 
-enum status
-secrets_memcached(const struct config *config, struct serve_config *serve, struct error *error)
+static enum status
+read_resp(const struct config *config, struct serve_secrets *secrets, struct error *error)
+{
+	return read_passwords("resp.password_file", config->resp_password_file, secrets->resp, error);
+}
+
+static enum status
+read_memcached(const struct config *config, struct serve_secrets *secrets, struct error *error)
 {
 	const char *path = config->memcached_password_file;
 
-	if (read_password("memcached.password_file", path, serve->memcached_password, sizeof serve->memcached_password,
-	    error) != STATUS_OK)
+	if (read_passwords("memcached.password_file", path, secrets->memcached, error) != STATUS_OK)
 		return error->status;
-	if (*serve->memcached_password && !strchr(serve->memcached_password, ':'))
-		return error_set(error, STATUS_INVALID, "memcached.password_file %s: must hold USER:PASSWORD", path);
+	for (const char *line = secrets->memcached; *line; line += strcspn(line, "\n"), line += *line == '\n')
+		if (line[strcspn(line, ":\n")] != ':')
+			return error_set(error, STATUS_INVALID, "memcached.password_file %s: must hold USER:PASSWORD",
+			    path);
 	return STATUS_OK;
+}
+
+enum status
+secrets_clients(const struct config *config, struct serve_secrets *secrets, struct error *error)
+{
+	memset(secrets, 0, sizeof *secrets);
+	if (read_native(config, secrets, error) != STATUS_OK || read_resp(config, secrets, error) != STATUS_OK)
+		return error->status;
+	return read_memcached(config, secrets, error);
 }
 
 /* One pair of keys in 256 (envelope.h, key tag). */
@@ -142,13 +175,13 @@ check_client_tls(const struct config *config, struct problems *problems)
 void
 secrets_check(const struct config *config, struct problems *problems)
 {
-	static struct serve_config serve;
+	struct serve_secrets clients = { .key_count = 0 };
 	struct error error;
 
-	tell(problems, secrets_native(config, &serve, &error), &error);
-	tell(problems, secrets_resp(config, &serve, &error), &error);
-	tell(problems, secrets_memcached(config, &serve, &error), &error);
-	explicit_bzero(&serve, sizeof serve);
+	tell(problems, read_native(config, &clients, &error), &error);
+	tell(problems, read_resp(config, &clients, &error), &error);
+	tell(problems, read_memcached(config, &clients, &error), &error);
+	explicit_bzero(&clients, sizeof clients);
 	if (config->cluster_enabled && !(config->generates_key && access(config->cluster_key_file, F_OK) != 0))
 		check_cluster(config, problems);
 	check_control(config, problems);

@@ -231,10 +231,31 @@ verify_access(const struct verify *verify)
 	if (config->memcached_udp && !config->memcached_allow.count)
 		complain(verify, CONFIG_memcached_udp,
 		    "memcached.allow is empty, so no client would be answered; list the clients' networks");
-	if (config->native_require_auth && !*config->native_shared_key_file)
+	if (config->native_require_auth && !*config->native_shared_key_file && !config->auth_required)
 		complain(verify, CONFIG_native_require_auth,
 		    "native.shared_key_file is empty, so no client could authenticate; make a key: "
 		    "head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'");
+}
+
+static void
+verify_auth_required(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
+
+	if (!config->auth_required)
+		return;
+	if (config->cluster_enabled && config->cluster_insecure)
+		complain(verify, CONFIG_cluster_insecure, "anyone could join, and auth.required is set; use "
+		    "cluster.key_file");
+	if (config->cluster_witness)
+		return;
+	if (config->memcached_udp)
+		complain(verify, CONFIG_memcached_udp, "these datagrams carry no password, and auth.required is set");
+	if (!plain.resp && !plain.memcached && !tls.resp && !tls.memcached && !ports_serve_native(config) &&
+	    !*config->resp_socket && !*config->memcached_socket)
+		complain(verify, CONFIG_auth_required, "no protocol has a secret, so no client could connect; set "
+		    "resp.password_file, memcached.password_file, native.shared_key_file or tls.client_ca");
 }
 
 /* A wildcard has every address of its family, and the kernel lets no port be bound twice. */
@@ -537,6 +558,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_witness(&verify);
 	verify_interfaces(&verify);
 	verify_access(&verify);
+	verify_auth_required(&verify);
 	verify_sockets(&verify);
 	verify_keyspace_events(&verify);
 	verify_test_networks(&verify);

@@ -97,6 +97,11 @@ function* ofReplication({ name, copies, persistence, ring }) {
   if (copies.paused) yield warn("Resync is paused", `${name} resyncs no other nodes until POST /cluster/resume.`);
 }
 
+// The first warning is about the disk if that has failed, and ofPersistence shows it.
+function* ofWarnings({ metrics, warnings }) {
+  for (const text of warnings.slice(metrics.sum("persistence_failed") > 0 ? 1 : 0)) yield warn("Warning", text);
+}
+
 function allWell({ name, clustered, members, copies, ring }) {
   const alive = members.filter((member) => member.status === "Alive").length;
   const kept = copies.state === "kept" ? `${ring.owners} copies` : "one copy";
@@ -111,6 +116,6 @@ function allWell({ name, clustered, members, copies, ring }) {
 // At least one finding, the worst one first.
 export function findings(state, rates) {
   const found = [...ofPersistence(state), ...ofThisNode(state), ...ofMembers(state), ...ofReplication(state),
-    ...ofCounters(state, rates)];
+    ...ofCounters(state, rates), ...ofWarnings(state)];
   return found.length ? found.sort((a, b) => (b.level === "bad") - (a.level === "bad")) : [allWell(state)];
 }

@@ -21,7 +21,7 @@ enum {
 	BINARY_HEADER_LEN = 24,
 	BINARY_RESPONSE_MAGIC = 0x81,
 	BINARY_MECHANISM_MAX = 32, /* MAX_SASL_MECH_LEN */
-	BINARY_CHALLENGE_MAX = 1024, /* two names and a password */
+	BINARY_CHALLENGE_MAX = 2048, /* two names and a password */
 };
 
 enum binary_opcode {

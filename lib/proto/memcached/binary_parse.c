@@ -231,31 +231,15 @@ parse_stat(struct parser *p)
 		add(p, OP_STATS)->key = view_text(name);
 }
 
-/* Compares in a time that tells nothing of the secret. */
-static bool
-is_secret(struct view word, struct view secret)
-{
-	uint8_t differs = word.len != secret.len;
-
-	for (uint32_t i = 0; i < word.len; i++)
-		differs |= word.data[i] ^ secret.data[secret.len > 0 ? i % secret.len : 0];
-	return differs == 0;
-}
-
-/* RFC 4616: authorization id, NUL, name, NUL, password. Who may come in is NAME:PASSWORD, or a password under any name. */
+/* RFC 4616: authorization id, NUL, name, NUL, password. */
 static bool
 plain_passes(struct view challenge, const char *password)
 {
 	const uint8_t *end = challenge.data + challenge.len, *name = memchr(challenge.data, 0, challenge.len), *word;
-	const char *colon = strchr(password, ':');
-	struct view user = view_of(password, colon ? (uint32_t)(colon - password) : 0);
-	bool known;
 
 	word = name && name + 1 < end ? memchr(name + 1, 0, (size_t)(end - name - 1)) : NULL;
-	if (!word)
-		return false;
-	known = !colon || is_secret(view_of(name + 1, (uint32_t)(word - name - 1)), user);
-	return is_secret(view_of(word + 1, (uint32_t)(end - word - 1)), view_text(colon ? colon + 1 : password)) & known;
+	return word && login_has_user(password, view_of(name + 1, (uint32_t)(word - name - 1)),
+	    view_of(word + 1, (uint32_t)(end - word - 1)));
 }
 
 /* AUTH and STEP. False: the challenge is not whole. */
@@ -284,6 +268,8 @@ parse_sasl(struct parser *p, const char *password)
 	} else {
 		p->session->authenticated = plain && plain_passes(challenge, password);
 		p->session->sasl_started = p->session->authenticated;
+		if (!p->session->authenticated)
+			stream_login_failed(p->pass->facts, LOGIN_MEMCACHED);
 		add_reply(p, p->session->authenticated ? BINARY_AUTHENTICATED : BINARY_AUTH_FAILURE);
 	}
 	return true;

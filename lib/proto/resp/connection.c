@@ -120,26 +120,16 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 
 /* --- AUTH, HELLO -------------------------------------------------------------------- */
 
-/* Takes as long whatever the first difference is. */
-static bool
-is_password(const char *password, struct view given)
-{
-	size_t len = strlen(password);
-	uint8_t differs = len != given.len;
-
-	for (uint32_t i = 0; i < given.len; i++)
-		differs |= given.data[i] ^ (uint8_t)password[len > 0 ? i % len : 0];
-	return !differs;
-}
-
 /* There is one user, "default"; without a password any is right for it, as in Redis ("nopass"). */
 static bool
 authenticate(struct resp_parse *p, struct view user, struct view given)
 {
 	const char *password = p->pass->facts->password;
 
-	if (!view_equal(user, view_text("default")) || (password && !is_password(password, given)))
+	if (!view_equal(user, view_text("default")) || (password && !login_has_password(password, given))) {
+		stream_login_failed(p->pass->facts, LOGIN_RESP);
 		return false;
+	}
 	p->state->mode |= RESP_MODE_KNOWN;
 	return true;
 }

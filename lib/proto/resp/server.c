@@ -184,6 +184,20 @@ subscribed_names(const struct stream_facts *facts, enum channel_kind kind)
 }
 
 static void
+failed_logins(struct info *info)
+{
+	const struct stream_facts *facts = info->facts;
+	uint64_t native = 0;
+
+	for (uint32_t i = 0; i < facts->worker_count; i++)
+		native += drop_read(facts->counters[i], DROP_NATIVE_AUTH);
+	line(info, "acl_access_denied_auth", sum(facts, COUNTER_RESP_LOGINS_FAILED));
+	line(info, "failed_logins_memcached", sum(facts, COUNTER_MEMCACHED_LOGINS_FAILED));
+	line(info, "failed_logins_native", native);
+	line(info, "failed_logins_http", facts->usage ? facts->usage->http_logins_failed : 0);
+}
+
+static void
 stats(struct info *info)
 {
 	const struct stream_facts *facts = info->facts;
@@ -202,6 +216,7 @@ stats(struct info *info)
 	line(info, "pubsub_patterns", subscribed_names(facts, CHANNEL_PATTERN));
 	line(info, "pubsubshard_channels", subscribed_names(facts, CHANNEL_SHARDED));
 	line(info, "latest_fork_usec", 0);
+	failed_logins(info);
 }
 
 /* Every node leads some slots, so it is a master. Replicas belong to slots, and CLUSTER SLOTS lists them. */

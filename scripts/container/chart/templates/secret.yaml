@@ -12,6 +12,6 @@ data:
   native.key: {{ get $old "native.key" | default (randBytes 32 | sha256sum | b64enc) | quote }}
   redis-password: {{ $password | b64enc | quote }}
   memcached-password: {{ printf "slipring:%s" $password | b64enc | quote }}
-  {{- $tokens := printf "admin admin %s\nmetrics read %s\n" (randAlphaNum 32) (randAlphaNum 32) }}
+  {{- $tokens := printf "admin admin %s\nmetrics metrics %s\n" (randAlphaNum 32) (randAlphaNum 32) }}
   tokens: {{ get $old "tokens" | default (b64enc $tokens) | quote }}
 {{- end }}

@@ -1,0 +1,67 @@
+#include "slipringd/config/doors.h"
+
+#include "slipringd/config/compose_sockets.h"
+#include "slipringd/config/ports.h"
+
+struct door {
+	const char *setting; /* of its port */
+	enum sock_kind kind;
+	uint32_t port;       /* 0: closed */
+	bool has_secret;
+	const char *remedy;
+};
+
+static bool
+has_client_secret(const struct config *config)
+{
+	return *config->resp_password_file || *config->memcached_password_file || *config->native_shared_key_file ||
+	    *config->tls_client_ca;
+}
+
+static void
+warn_of(const struct config *config, const struct sock_listeners *listeners, const struct door *door,
+    struct problems *problems)
+{
+	enum reach reach;
+
+	if (door->port == 0 || door->has_secret)
+		return;
+	reach = config_has_card(config) ? REACH_NETWORK : compose_sockets_reach(listeners, door->kind, door->port);
+	if (reach != REACH_NOBODY)
+		problems_add(problems, true, "%s (%s %u) asks for no secret, so %s can read and change all keys. %s.",
+		    door->setting, door->kind == SOCK_KIND_UDP ? "UDP" : "TCP", door->port,
+		    reach == REACH_LOOPBACK ? "any user of this machine" : "anyone who reaches that port",
+		    door->remedy);
+}
+
+void
+doors_warn(const struct config *config, struct problems *problems)
+{
+	static const char for_resp[] = "Set resp.password_file, or close the port with auth.required: true";
+	static const char for_memcached[] = "Set memcached.password_file, or close the port with auth.required: true";
+	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
+	const bool resp = *config->resp_password_file, memcached = *config->memcached_password_file;
+	const bool certified = *config->tls_client_ca;
+	const struct door doors[] = {
+		{ "resp.port", SOCK_KIND_TCP, plain.resp, resp, for_resp },
+		{ "resp.cluster_port", SOCK_KIND_TCP, plain.resp_cluster, resp, for_resp },
+		{ "resp.tls_port", SOCK_KIND_TCP, tls.resp, resp || certified, for_resp },
+		{ "resp.tls_cluster_port", SOCK_KIND_TCP, tls.resp_cluster, resp || certified, for_resp },
+		{ "memcached.port", SOCK_KIND_TCP, plain.memcached, memcached, for_memcached },
+		{ "memcached.tls_port", SOCK_KIND_TCP, tls.memcached, memcached || certified, for_memcached },
+		{ "memcached.port", SOCK_KIND_UDP, config->memcached_udp ? config->memcached_port : 0, false,
+		    "memcached.allow only checks source addresses; set memcached.udp: false" },
+		{ "native.port", SOCK_KIND_UDP, config->native_port, config->native_require_auth,
+		    *config->native_shared_key_file ? "Set native.require_auth: true, or auth.required: true" :
+		    "Set native.shared_key_file and native.require_auth, or close the port with auth.required: true" },
+		{ "cluster.port", SOCK_KIND_UDP, config->cluster_enabled ? config->cluster_port : 0,
+		    !config->cluster_insecure, "Set cluster.key_file in place of cluster.insecure" },
+	};
+	struct sock_listeners listeners;
+
+	if (config->cluster_witness || !has_client_secret(config))
+		return;
+	compose_sockets(config, &listeners);
+	for (size_t i = 0; i < sizeof doors / sizeof *doors; i++)
+		warn_of(config, &listeners, &doors[i], problems);
+}
