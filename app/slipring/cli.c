@@ -96,20 +96,37 @@ has_answered(const struct cli *cli)
 	return counters.frames_received > 0;
 }
 
+/* A node does not answer frames without a valid tag, so a missing key looks like a missing node. */
+static const char *
+hint_for(const struct cli *cli, enum slipring_status status)
+{
+	if (status == SLIPRING_UNREACHABLE && cli->command->way == WAY_BOTH)
+		return "Beyond loopback, this port is open only with native.shared_key_file and native.require_auth";
+	if (status != SLIPRING_TIMEOUT)
+		return NULL;
+	return cli->key_file ? "If the node runs, check that -K has a key of its native.shared_key_file" :
+	    "If the node has native.require_auth or auth.required, give its key with -K FILE";
+}
+
+const char *
+cli_why_native(const struct cli *cli, enum slipring_status status)
+{
+	const char *error = slipring_error(cli->cache), *text = error[0] ? error : slipring_status_text(status);
+	const char *hint = has_answered(cli) ? NULL : hint_for(cli, status);
+	static char with_hint[512];
+
+	if (!hint)
+		return text;
+	snprintf(with_hint, sizeof with_hint, "%s. %s", text, hint);
+	return with_hint;
+}
+
 const char *
 cli_why(const struct cli *cli, enum slipring_status status)
 {
-	const char *text = cli->control ? cli->complaint->text : slipring_error(cli->cache);
-	static char with_hint[512];
-
-	/* A node does not answer frames without a valid tag, so a missing key looks like a missing node. */
-	if (!cli->control && status == SLIPRING_TIMEOUT && !has_answered(cli)) {
-		snprintf(with_hint, sizeof with_hint, "%s. %s", text[0] ? text : slipring_status_text(status),
-		    cli->key_file ? "If the node runs, check that -K has a key of its native.shared_key_file" :
-		    "If the node has native.require_auth or auth.required, give its key with -K FILE");
-		return with_hint;
-	}
-	return text[0] ? text : slipring_status_text(status);
+	if (!cli->control)
+		return cli_why_native(cli, status);
+	return cli->complaint->text[0] ? cli->complaint->text : slipring_status_text(status);
 }
 
 int

@@ -138,6 +138,8 @@ void options_each(const char *letters, void (*each)(const struct option_spec *sp
 int cli_fail(const struct cli *cli, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Why an operation failed. */
 const char *cli_why(const struct cli *cli, enum slipring_status status);
+/* The same for the native protocol, also while the control plane is open. Valid until the next call. */
+const char *cli_why_native(const struct cli *cli, enum slipring_status status);
 /* Says why an operation failed and returns the exit code for it. */
 int cli_fail_status(const struct cli *cli, enum slipring_status status);
 int exit_code_of(enum slipring_status status);

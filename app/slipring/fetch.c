@@ -13,12 +13,10 @@ enum { DATE_ERROR_MAX_MS = 1000 }; /* a slower answer with a TTL is asked for ag
 static void
 note_failure(struct fetch_place *place, enum slipring_status status)
 {
-	const char *why = slipring_error(place->cache);
-
 	if (place->status != SLIPRING_OK)
 		return;
 	place->status = status;
-	snprintf(place->why, sizeof place->why, "%s", why[0] ? why : slipring_status_text(status));
+	snprintf(place->why, sizeof place->why, "%s", cli_why_native(place->cli, status));
 }
 
 static void
@@ -58,8 +56,8 @@ ask_once(struct fetch_place *place, enum slipring_op op, slipring_done done)
 	enum slipring_status status;
 
 	place->waiting++;
-	while ((status = slipring_submit(place->cache, &request)) == SLIPRING_WINDOW_FULL)
-		slipring_poll(place->cache, POLL_US);
+	while ((status = slipring_submit(place->cli->cache, &request)) == SLIPRING_WINDOW_FULL)
+		slipring_poll(place->cli->cache, POLL_US);
 	if (status != SLIPRING_OK)
 		done(place, &(struct slipring_result){ .status = status });
 }
@@ -85,7 +83,7 @@ fetch_submit(struct fetch *fetch)
 {
 	struct fetch_place *place = &fetch->places[fetch->next++ % FETCH_WINDOW];
 
-	place->cache = fetch->cli->cache;
+	place->cli = fetch->cli;
 	place->is_asked = false;
 	if (!detour_is_needed(&place->record))
 		ask_both(place);
@@ -110,7 +108,7 @@ await_short_key(struct fetch_place *place)
 		if (!place->is_asked)
 			ask_both(place);
 		while (place->waiting > 0)
-			slipring_poll(place->cache, POLL_US);
+			slipring_poll(place->cli->cache, POLL_US);
 		place->is_asked = false;
 		if (place->status != SLIPRING_OK)
 			return exit_code_of(place->status);
@@ -159,7 +157,7 @@ await_detour(struct fetch *fetch, struct fetch_place *place)
 		ask_batch(fetch);
 	if (place->batch_code == EXIT_OK || place->batch_code == EXIT_NO)
 		return place->batch_code;
-	slipring_flush(place->cache);
+	slipring_flush(place->cli->cache);
 	place->asked_ms = clock_date_ms();
 	return detour_get(fetch->cli, &place->record, place->why);
 }

@@ -20,7 +20,7 @@ struct fetch_place {
 	uint64_t line;               /* the caller's */
 	char why[EXPLAIN_SIZE];      /* of a failure */
 	/* private */
-	struct slipring *cache;
+	const struct cli *cli;
 	enum slipring_status status; /* the first failure of the two requests */
 	uint64_t value_version, meta_version;
 	uint64_t asked_ms, answered_ms; /* dates of the request for the TTL, and of its answer */

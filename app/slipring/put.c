@@ -54,7 +54,6 @@ on_stored(void *context, const struct slipring_result *result)
 {
 	struct put_entry *entry = context;
 	struct put *put = entry->put;
-	const char *why = slipring_error(put->cli->cache);
 	enum slipring_status status = result->status;
 
 	if (status == SLIPRING_OK) {
@@ -64,7 +63,7 @@ on_stored(void *context, const struct slipring_result *result)
 	} else if ((status == SLIPRING_OUT_OF_MEMORY || status == SLIPRING_TOO_LARGE) && put->skips_refused) {
 		put->refused++;
 	} else {
-		put_fail(put, entry->line, exit_code_of(status), why[0] ? why : slipring_status_text(status));
+		put_fail(put, entry->line, exit_code_of(status), cli_why_native(put->cli, status));
 		if (put->failed_line == entry->line)
 			put->status = status;
 	}

@@ -15,7 +15,7 @@
 #include "slipringd/config/secrets.h"
 #include "slipringd/log.h"
 
-enum { OPEN_FOLDERS = 16, SERVICE_FOLDERS = 3 };
+enum { OPEN_FOLDERS = 16, GROUPS_MAX = 128, SERVICE_FOLDERS = 3 };
 
 /* See systemd.exec(5). */
 static const char *const folder_variables[SERVICE_FOLDERS] = { "STATE_DIRECTORY", "RUNTIME_DIRECTORY",
@@ -82,12 +82,27 @@ try_files(const struct config *config, struct problems *problems)
 	try_place("memcached.socket", config->memcached_socket, problems);
 }
 
+/* The groups that the service was given stay, because they may be how it reads its secrets. Root's group does not. */
+static bool
+join_groups(const char *user)
+{
+	gid_t groups[2 * GROUPS_MAX];
+	const int given = getgroups(GROUPS_MAX, groups);
+	int kept = 0, added = GROUPS_MAX;
+
+	for (int i = 0; i < given; i++)
+		if (groups[i] != 0)
+			groups[kept++] = groups[i];
+	return given >= 0 && getgrouplist(user, gid, groups + kept, &added) >= 0 &&
+	    setgroups((size_t)kept + (size_t)added, groups) == 0;
+}
+
 static void
 try_as_user(const struct config *config, struct problems *problems)
 {
 	const gid_t own_gid = getegid();
 
-	if (initgroups(config->user, gid) == 0 && setegid(gid) == 0 && seteuid(uid) == 0)
+	if (join_groups(config->user) && setegid(gid) == 0 && seteuid(uid) == 0)
 		try_files(config, problems);
 	else
 		problems_add(problems, false, "cannot change the user: %s", strerror(errno));
@@ -132,6 +147,8 @@ run_as_user(const struct config *config)
 	} else {
 		uid = account->pw_uid;
 		gid = account->pw_gid;
+		if (is_in_service_folder(config->cluster_key_file)) /* a key that the node has generated */
+			hand_over_folders(&problems);
 		try_as_user(config, &problems);
 	}
 	if (problems.errors == 0)

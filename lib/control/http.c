@@ -204,7 +204,9 @@ listen_tcp(struct http *http)
 		{ MHD_OPTION_END, 0, NULL } };
 	struct MHD_OptionItem tls[] = { { MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)(uintptr_t)security->cert },
 		{ MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)security->key },
-		{ MHD_OPTION_HTTPS_PRIORITIES, 0, "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2" },
+		/* The option admits a certificate without digitalSignature. It would admit such clients too. */
+		{ MHD_OPTION_HTTPS_PRIORITIES, 0, security->client_ca ? "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2" :
+		    "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2:%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS" },
 		{ security->client_ca ? MHD_OPTION_ARRAY : MHD_OPTION_END, 0, trust }, { MHD_OPTION_END, 0, NULL } };
 	struct MHD_OptionItem none[] = { { MHD_OPTION_END, 0, NULL } };
 

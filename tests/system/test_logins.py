@@ -1,4 +1,6 @@
 """Secrets as operators use them: no port stays open unnoticed, and a secret is replaced without a failed login."""
+import ctypes.util
+import hashlib
 import json
 import os
 import pwd
@@ -15,6 +17,7 @@ import redis
 import yaml
 
 import local
+import native
 import rack
 from test_cluster_persistence import ALL, Cluster
 from test_passwords import answer, binary, secret
@@ -23,6 +26,7 @@ sys.path.insert(0, f"{rack.ROOT}/lib/client/python")
 os.environ.setdefault("SLIPRING_LIBRARY", f"{local.BUILD}/libslipring.so.0")
 import slipring  # noqa: E402
 
+SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
 SASL_AUTH, GET = 0x21, 0x00
 OLD = {"resp": "old", "memcached": "app:old", "native": "ab" * 32}
 NEW = {"resp": "n" * 1024, "memcached": "next:" + "n" * 1019, "native": "cd" * 32}
@@ -50,6 +54,30 @@ def redis_admits(machine, password, port=6379):
     with machine.connect(port) as sock:
         sock.sendall(f"AUTH {password}\r\n".encode())
         return sock.recv(100) == b"+OK\r\n"
+
+
+class SigningClient(native.Client):
+    """Sends all keys to one port, so that other workers and nodes answer most. Each answer must have its key's tag."""
+
+    def __init__(self, machine, key):
+        super().__init__(socket.socket(socket.AF_INET, socket.SOCK_DGRAM), machine.address, timeout=30)
+        self.key = hashlib.blake2b(b"slipring frame tag v1", key=bytes.fromhex(key), digest_size=16).digest()
+
+    def tag(self, data):
+        tag = ctypes.create_string_buffer(16)
+        SODIUM.crypto_shorthash_siphashx24(tag, data, ctypes.c_ulonglong(len(data)), self.key)
+        return tag.raw
+
+    def frame(self, *operations, **fields):
+        frame = super().frame(*operations, flags=native.AUTH, **fields)
+        return frame + self.tag(frame)
+
+    def receive(self):
+        data = self.sock.recv(2048)
+        assert data[-16:] == self.tag(data[:-16])
+        received = native.Answer(data[:-16])
+        self.cookie = received.cookie or self.cookie
+        return received
 
 
 def warnings(machine):
@@ -132,11 +160,11 @@ def test_three_nodes_replace_their_secrets_under_load(machine, tmp_path):
         for n in ALL:
             assert memcached_admits(machine, secrets["memcached"], 11210 + n)
             assert redis_admits(machine, secrets["resp"], 6378 + n)
-            # The first operations go out before the topology is known, so other workers and nodes answer some.
             with slipring.Cache(machine.address, 7409 + 2 * n, timeout=30, key=secrets["native"]) as cache:
-                cache.mget([f"key{i}" for i in range(20)])
                 cache.mset({f"key{i}": b"v" for i in range(20)})
-                assert cache.counters().bad_frames == 0
+        client = SigningClient(machine, secrets["native"])
+        for i in range(20):
+            assert client.get(b"key%d" % i) == b"v" and client.set(b"key%d" % i, b"v")
 
     def load():
         try:
@@ -168,7 +196,8 @@ def test_three_nodes_replace_their_secrets_under_load(machine, tmp_path):
         await_rounds()
         before = passed_on()
         await_rounds()
-        assert all(after > earlier for after, earlier in zip(passed_on(), before))
+        for after, earlier in zip(passed_on(), before):
+            assert after > earlier
         reload_all(NEW)
     finally:
         stop.set()
@@ -246,9 +275,10 @@ def test_a_service_becomes_its_user_unless_that_would_lock_it_out(machine):
     own = f"{machine.dir}/own"
     os.mkdir(own, 0o700)
 
-    def start(**variables):
+    def start(groups=(), **variables):
         node = machine.start(f"--resp.password-file={password}", "--persistence.mode=always", "--state-dir", own,
-                             "--run-dir", own, variables={"SLIPRING_USER": "nobody", **variables}).ready()
+                             "--run-dir", own, extra_groups=groups,
+                             variables={"SLIPRING_USER": "nobody", **variables}).ready()
         assert machine.cli("-U", f"{own}/n1.sock", "reload").returncode == 0
         count = redis.Redis(machine.address, password="pw").incr("starts")
         with open(f"/proc/{node.pid}/status") as status:
@@ -263,3 +293,6 @@ def test_a_service_becomes_its_user_unless_that_would_lock_it_out(machine):
     assert (count, uids) == (2, {"0"}) and f"state_dir {own} is missing, or holds files of another user" in log
     assert start(STATE_DIRECTORY=own)[:2] == (3, {str(nobody)})
     assert start()[:2] == (4, {str(nobody)})
+    os.chown(password, 0, 4242)
+    os.chmod(password, 0o640)
+    assert start(groups=[4242])[:2] == (5, {str(nobody)})

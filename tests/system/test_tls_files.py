@@ -91,8 +91,9 @@ def test_a_bundle_of_many_authorities_admits_their_clients(machine, authority):
 
 def test_a_certificate_that_may_not_sign_serves_with_a_warning(machine, authority):
     authority.issue("server", machine.address, key=("rsa:2048",), purpose="serverAuth\nkeyUsage=keyEncipherment")
-    machine.start(*flags(authority.settings())).ready()
+    machine.start(*flags(authority.settings()), *control_flags(machine)).ready()
     for version in VERSIONS:
+        Client(machine.connect(7480), authority.context(version=version)).shake()
         Client(machine.connect(RESP), authority.context(version=version)).shake().ping()
     assert "lacks digitalSignature" in warnings(machine)[0]
 

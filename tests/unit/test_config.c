@@ -228,6 +228,19 @@ a_file_sets_every_kind_of_value(void **state)
 }
 
 static void
+deep_nesting_is_refused_before_it_is_loaded(void **state)
+{
+	static char text[20000];
+
+	(void)state;
+	memset(text, '[', sizeof text - 1);
+	expect_yaml_problem(text, "f:1:33: lists and groups are nested more than 32 deep");
+	for (size_t i = 0; i + 2 < sizeof text; i += 2)
+		memcpy(text + i, "- ", 2);
+	expect_yaml_problem(text, "f:1:65: lists and groups are nested more than 32 deep");
+}
+
+static void
 an_unknown_key_is_refused_with_its_line_and_the_likely_one(void **state)
 {
 	(void)state;
@@ -846,6 +859,7 @@ main(void)
 		cmocka_unit_test(mac_addresses_are_unicast),
 		cmocka_unit_test(every_default_is_valid_and_every_key_has_help),
 		cmocka_unit_test(a_file_sets_every_kind_of_value),
+		cmocka_unit_test(deep_nesting_is_refused_before_it_is_loaded),
 		cmocka_unit_test(an_unknown_key_is_refused_with_its_line_and_the_likely_one),
 		cmocka_unit_test(a_key_given_twice_is_refused_and_both_lines_are_named),
 		cmocka_unit_test(a_value_out_of_range_names_the_value_and_the_range),

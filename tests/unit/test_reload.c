@@ -57,6 +57,13 @@ node_reload(struct node *node, enum level level, enum non_atomic non_atomic, uin
 	reads = level;
 }
 
+void
+node_reload_secrets(struct node *node, const struct serve_secrets *secrets)
+{
+	(void)node;
+	(void)secrets;
+}
+
 /* --- its files ----------------------------------------------------------------------------- */
 
 static char file[64], key[64], next_key[64];
