@@ -209,7 +209,7 @@ Invalid keys, values and times are refused before anything is sent.
 	back an outdated log, even one that was set aside.
 
 *doctor*
-	Finds what slows a node down on this machine; see *THE DOCTOR*.
+	Finds what slows a node down on this machine, and ports that lack a secret; see *THE DOCTOR*.
 
 *completion* *bash*|*zsh*
 	Prints a shell script that completes commands, options and files. The Debian package and

@@ -50,6 +50,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	textfile_whole(data, size, whole, &whole_len);
 	CHECK(whole_len < room && whole[whole_len] == '\0' && !memchr(whole, '\r', whole_len));
 	textfile_key(whole, key, sizeof key);
+	CHECK(textfile_keys(whole, key, sizeof key / 2, 2) <= 2);
 	free(whole);
 	free(parts);
 	return 0;

@@ -60,7 +60,8 @@ def test_a_running_node_does_not_conflict_with_itself(check, start):
 
 
 def test_bad_settings_exit_with_2_and_machine_problems_are_reported_too(check):
-    status, problems, _ = check("--interfaces", "eth9", "--native.shared-key-file", "/nonexistent/key")
+    status, problems, _ = check("--interfaces", "eth9", "--native.shared-key-file", "/nonexistent/key",
+                                "--auth.required")
     assert status == 2
     assert len(problems) == 2 and "/nonexistent/key" in problems[0] and "there is no interface eth9" in problems[1]
 

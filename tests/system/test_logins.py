@@ -21,6 +21,7 @@ import native
 import rack
 from test_cluster_persistence import ALL, Cluster
 from test_passwords import answer, binary, secret
+from test_tls_setup import check_config
 
 sys.path.insert(0, f"{rack.ROOT}/lib/client/python")
 os.environ.setdefault("SLIPRING_LIBRARY", f"{local.BUILD}/libslipring.so.0")
@@ -131,7 +132,7 @@ def test_open_ports_are_named_until_they_are_closed(machine, tmp_path):
     doctor = machine.cli("doctor", "--config", config).stdout
     for text in found:
         assert "auth.required: true" in text and text in node.log() and text in doctor
-    assert "PROBLEM  open ports" in doctor
+    assert "PROBLEM  open ports" in doctor and found[0] in check_config(machine, password)[1]
     node.kill()
     node = machine.start(password, "--auth.required", f"--memcached.socket={tmp_path}/m").ready()
     assert warnings(machine) == [] and "native port closed" in node.log() and redis_admits(machine, "pw")

@@ -9,10 +9,12 @@ import threading
 import pytest
 
 import native
+import rack
 from browser import chromium, needs_chromium
 from cluster import Cluster
 from rack import ROOT
 from test_host_ports import ask, free_ports
+from test_passwords import secret
 
 URL = "http://127.0.0.1:7480/"  # in n1's namespace, where the browser runs
 TOKEN = "dev-reader-token"
@@ -238,6 +240,17 @@ def check_metric_names(lab, tab):
 
 
 @needs_chromium
+def test_a_token_for_metrics_shows_the_ports_without_a_secret(tmp_path):
+    password, tokens = secret(tmp_path / "password", "pw"), secret(tmp_path / "tokens", f"viewer metrics {TOKEN}")
+    with rack.lab("open", settings={"resp.password_file": password, "control.tokens_file": tokens,
+                                    "control.listen": "127.0.0.1:7480"}) as lab, \
+            chromium(f"{lab.name}-n1", tmp_path) as tab:
+        tab.open(URL)
+        log_in(tab)
+        tab.sees("body", r"native\.port \(UDP 7411\) asks for no secret.*auth\.required")
+
+
+@needs_chromium
 def test_five_nodes_of_which_one_is_killed(tmp_path):
     missing = "document.querySelectorAll('#ring .missing').length"
     # The dead node keeps its slots and the resync is paused, so each state lasts until the browser has seen it.
@@ -273,7 +286,7 @@ def test_five_nodes_of_which_one_is_killed(tmp_path):
         tab.sees("#resync", "16,384 of 16,384.*resyncing no node")
         tab.until(lambda: not tab.run(missing), "a whole ring")
 
-        lab("add", "n6", "--witness", timeout=120)
+        lab("add", "n6", "--witness", "--set=cluster.dead_delay=10m", timeout=120)
         tab.sees("#nodes", r"n6 witness \S+ Alive \S+ – –")
         tab.sees("#verdict", "All is well")
         lab("partition", "n1", "n2,n3,n4,n5,n6")

@@ -16,7 +16,7 @@ def check(*arguments, **options):
     done = subprocess.run([DAEMON, "--check-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *map(str, arguments)],
                           env={k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")},  # a test run sets some
                           text=True, capture_output=True, timeout=20, **options)
-    return done.returncode, done.stderr.splitlines()
+    return done.returncode, [line for line in done.stderr.splitlines() if "asks for no secret" not in line]
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def secret(tmp_path):
 LISTEN = "--control.listen", "127.0.0.1:7480"
 CASES = {
     "--native.shared-key-file": ((), KEY, "abc\n", "must hold 64 hex digits"),
-    "--resp.password-file": ((), "word\n", "two\nlines\n", "must hold one line of 1 to"),
+    "--resp.password-file": ((), "word\n", "one\ntwo\nthree\n", "must hold one line of 1 to"),
     "--memcached.password-file": ((), "user:word\n", "word\n", "must hold USER:PASSWORD"),
     "--cluster.key-file": (("--cluster.enabled",), KEY, KEY[1:], "must hold 64 hex digits"),
     "--control.tokens-file": (LISTEN, "boss admin boss-token\n", "boss king boss-token\n", ":1: "),

@@ -47,7 +47,8 @@ def test_sighup_reads_the_tokens_again(start, netns, tmp_path_factory):
     assert status_with(netns, "new-token") == 200  # a bad file changes nothing
     assert node.stop() == 0
     assert re.search(r" INFO n1 reload: read .*; settings changed: none", node.said)
-    assert re.search(r" ERROR n1 reload: .*:1: the scope must be read, write or admin\n.* nothing was changed", node.said)
+    assert re.search(r" ERROR n1 reload: .*:1: the scope must be metrics, read, write or admin\n.* nothing was changed",
+                     node.said)
 
 
 def health(node):
