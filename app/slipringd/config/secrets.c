@@ -47,7 +47,7 @@ read_passwords(const char *name, const char *path, char lines[SECRETS_TEXT_SIZE]
 	good = take_lines(text, lines);
 	secret_file_free(text);
 	return good ? STATUS_OK : error_set(error, STATUS_INVALID, "%s %s: must hold one line of 1 to %d characters, "
-	    "or two while a password is replaced, and no comment", name, path, LOGIN_PASSWORD_MAX);
+	    "or two while a password is replaced, of which none begins with #", name, path, LOGIN_PASSWORD_MAX);
 }
 
 static enum status
