@@ -263,7 +263,7 @@ with *-*.
 
 *-K*, *--key-file* _FILE_
 	Signs every frame with the shared key in _FILE_, 64 hexadecimal digits, and
-	accepts only answers signed with it.
+	accepts only answers signed with it. Of a file with two keys, the first is used.
 
 *-s*, *--spin*
 	Busy-polls the socket. This lowers latency but uses a whole CPU.
@@ -518,6 +518,8 @@ a node with default settings. Without root, the command reports which checks nee
 
 [[ *Check*
 :- *What is a problem*
+|  open ports
+:  a port asks for no secret, although another one does
 |  huge pages
 :  too few, on the wrong NUMA node, or a node that started without
 |  IOMMU

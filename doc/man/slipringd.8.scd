@@ -118,8 +118,9 @@ SIGTERM, SIGINT
 SIGHUP
 	Reopen _log_file_, for programs such as *logrotate*(8) that have renamed it. If that fails,
 	the previous file stays in use, and the error goes to it and to standard error. Reload the
-	configuration and the files that it names for keys, tokens and certificates. These change at
-	once: _cluster.key_file_, _cluster.previous_key_file_, _cluster.write_consistency_,
+	configuration and the files that it names for passwords, keys, tokens and certificates. These change
+	at once: _resp.password_file_, _memcached.password_file_, _native.shared_key_file_,
+	_cluster.key_file_, _cluster.previous_key_file_, _cluster.write_consistency_,
 	_cluster.read_consistency_, _control.tokens_file_, _control.tls_cert_, _control.tls_key_,
 	_tls.cert_, _tls.key_, _tls.client_ca_, _tls.watch_,
 	_resp.non_atomic_, _resp.notify_keyspace_events_, _tcp.stop_timeout_, _log_level_, and

@@ -133,9 +133,12 @@ def test_open_ports_are_named_until_they_are_closed(machine, tmp_path):
     for text in found:
         assert "auth.required: true" in text and text in node.log() and text in doctor
     assert "PROBLEM  open ports" in doctor and found[0] in check_config(machine, password)[1]
+    of_running_node = machine.cli("doctor").stdout
+    assert all(text in of_running_node for text in found)
     node.kill()
     node = machine.start(password, "--auth.required", f"--memcached.socket={tmp_path}/m").ready()
     assert warnings(machine) == [] and "native port closed" in node.log() and redis_admits(machine, "pw")
+    assert "open ports" not in machine.cli("doctor").stdout
     listening = json.loads(machine.cli("sockets", "--json").stdout)
     assert {port["local"] for port in listening} == {f"{tmp_path}/m", f"{machine.address}:6379",
                                                      f"{machine.dir}/n1.sock"}

@@ -124,10 +124,27 @@ run_daemon(struct arguments *arguments, char answer[ANSWER_SIZE], char *errors_t
 	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
+/* Keeps the sentences about ports (slipringd's config/doors.h), of a list that may have other warnings too. */
+static void
+take_open_ports(const json_t *warnings, struct doctor_node *node)
+{
+	const json_t *warning;
+	size_t i;
+
+	node->open_ports[0] = '\0';
+	json_array_foreach(warnings, i, warning) {
+		const size_t len = strlen(node->open_ports);
+		const char *text = json_string_value(warning);
+
+		if (text && strstr(text, " asks for no secret"))
+			snprintf(node->open_ports + len, sizeof node->open_ports - len, "%s%s", len ? " " : "", text);
+	}
+}
+
 static void
 take_plan(const json_t *plan, struct doctor_node *node)
 {
-	const json_t *workers = json_object_get(plan, "workers"), *worker, *port;
+	const json_t *workers = json_object_get(plan, "workers"), *worker;
 	size_t i;
 
 	snprintf(node->id, sizeof node->id, "%s", json_text(plan, "node_id"));
@@ -136,13 +153,7 @@ take_plan(const json_t *plan, struct doctor_node *node)
 		snprintf(node->file, sizeof node->file, "%s", json_text(plan, "configuration"));
 	if (!node->control_socket[0])
 		snprintf(node->control_socket, sizeof node->control_socket, "%s", json_text(plan, "control_socket"));
-	node->open_ports[0] = '\0';
-	json_array_foreach(json_object_get(plan, "open_ports"), i, port) {
-		const size_t len = strlen(node->open_ports);
-
-		snprintf(node->open_ports + len, sizeof node->open_ports - len, "%s%s", len ? " " : "",
-		    json_string_value(port));
-	}
+	take_open_ports(json_object_get(plan, "open_ports"), node);
 	node->floats = json_is_true(json_object_get(plan, "float_lcores"));
 	node->busy = json_is_true(json_object_get(plan, "busy"));
 	node->huge_pages = json_is_true(json_object_get(plan, "huge_pages"));
@@ -293,6 +304,20 @@ ask_settings(struct cli *cli, struct arguments *arguments, struct doctor_node *n
 	return EXIT_OK;
 }
 
+/* The plan of a running node is made from settings that do not include its secrets, so the node itself is asked. */
+static int
+ask_open_ports(struct cli *cli, struct doctor_node *node)
+{
+	struct control_answer answer;
+	const int code = control_ask(cli, "GET", "/cluster/status", NULL, &answer);
+
+	if (code != EXIT_OK)
+		return code;
+	take_open_ports(json_object_get(answer.json, "warnings"), node);
+	control_free(&answer);
+	return EXIT_OK;
+}
+
 /* --- entry points ------------------------------------------------------------------------------------ */
 
 /* Reads the plan of a node with only the mandatory settings. */
@@ -354,7 +379,7 @@ node_read(struct cli *cli, struct doctor_node *node)
 		find_process(node); /* --config may name the file of a running node */
 	node->huge_bytes = huge_bytes_of(node->process);
 	enter_network(node);
-	return EXIT_OK;
+	return cli->control ? ask_open_ports(cli, node) : EXIT_OK;
 }
 
 static void
