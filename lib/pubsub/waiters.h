@@ -1,7 +1,7 @@
 /*
  * waiters.h - the connections of one worker that are in a blocking pop, and when each of them tries again.
  *
- * Purpose: no element is ever reserved or handed over. A waiter repeats an ordinary pop (proto/resp/blocking.h), so a
+ * Purpose: no element is ever reserved or handed over. A waiter repeats an ordinary pop (proto/resp/delegate/blocking.h), so a
  *   message that is lost or needless only costs time.
  * How: each key has a queue of waiters for each type. A waiter enters the queues before its first try, so it misses no
  *   message. Three things wake it:

@@ -13,7 +13,7 @@
 #define SCRIPT_SCRIPT_H
 
 #include "base/bytes.h"
-#include "proto/resp/eval.h"
+#include "proto/resp/delegate/eval.h"
 
 enum {
 	SCRIPT_MEMORY_MAX = 16 << 20,

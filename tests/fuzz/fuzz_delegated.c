@@ -3,7 +3,7 @@
  *
  * The first byte chooses the operation and the RESP version, and the second is the length of the watched keys.
  */
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 #include "proto/resp/keys.h"
 #include "serve/command/command.h"
 #include "tests/support/resp_end.h"

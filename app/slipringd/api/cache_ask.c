@@ -42,7 +42,7 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (request->op == OP_GET)
 		request_want_flat(&single->request, request->client_flags == FLAT_IN_PARTS ?
 		    FLAT_IN_PARTS : FLAT_WHOLE);
-	if (request->op == OP_COMMAND) { /* proto/resp/delegate.h */
+	if (request->op == OP_COMMAND) { /* proto/resp/delegate/delegate.h */
 		single->request.offset = request->value.len;
 		single->request.length = 1;
 	}

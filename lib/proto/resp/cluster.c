@@ -7,11 +7,11 @@
  */
 #include <stdio.h>
 
+#include "proto/resp/delegate/eval.h"
 #include "proto/resp/resp.h"
-#include "proto/resp/eval.h"
 #include "proto/resp/ring_text.h"
-#include "ring/slot.h"
 #include "ring/in_sync.h"
+#include "ring/slot.h"
 
 void
 resp_id_of(const char *name, char id[RESP_ID_SIZE])

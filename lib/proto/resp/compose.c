@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "proto/part.h"
-#include "proto/resp/eval.h"
-#include "proto/resp/parts.h"
+#include "proto/resp/delegate/eval.h"
+#include "proto/resp/delegate/parts.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "proto/flat.h"
-#include "proto/resp/parts.h"
+#include "proto/resp/delegate/parts.h"
 
 /* --- writes ------------------------------------------------------------------------- */
 

@@ -1,7 +1,7 @@
 /* key.c - commands on keys whatever their values, and on all keys: SCAN, KEYS, DBSIZE, RANDOMKEY. */
 #include <stdio.h>
 
-#include "proto/resp/single.h"
+#include "proto/resp/delegate/single.h"
 
 #include "base/bytes.h"
 #include "base/prng.h"

@@ -6,12 +6,12 @@
 #include "base/check.h"
 #include "proto/level.h"
 #include "proto/resp/database.h"
+#include "proto/resp/delegate/nested.h"
+#include "proto/resp/delegate/parts.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
-#include "proto/resp/nested.h"
-#include "proto/resp/parts.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
-#include "proto/resp/single.h"
 #include "ring/slot.h"
 
 /* --- memory ------------------------------------------------------------------------- */

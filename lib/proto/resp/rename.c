@@ -23,7 +23,7 @@
  */
 #include "proto/flat.h"
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 #include "ring/slot.h"
 
 enum { READING, CLAIMING, STORING, DELETING, CONFIRMING_MISS, UNDOING };

@@ -1,6 +1,6 @@
 /* string.c - commands on values: GET, SET and their kin, counters, ranges, several keys at once. */
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 
 /* --- expiries ----------------------------------------------------------------------- */
 

@@ -10,7 +10,7 @@
  */
 #include "proto/part.h"
 #include "proto/resp/atomic.h"
-#include "proto/resp/eval.h"
+#include "proto/resp/delegate/eval.h"
 
 #include "base/bytes.h"
 

@@ -7,8 +7,8 @@
 #ifndef SERVE_COMMAND_ATTEMPT_H
 #define SERVE_COMMAND_ATTEMPT_H
 
-#include "proto/resp/delegate.h"
-#include "proto/resp/nested.h"
+#include "proto/resp/delegate/delegate.h"
+#include "proto/resp/delegate/nested.h"
 #include "serve/long_reply.h"
 #include "serve/paged/storage.h"
 #include "serve/read.h"

@@ -1,5 +1,5 @@
 /*
- * command.h - runs delegated commands (proto/resp/delegate.h) as one step at the owner of their keys.
+ * command.h - runs delegated commands (proto/resp/delegate/delegate.h) as one step at the owner of their keys.
  *
  * How: an *attempt* opens a write set (store/write_set.h), and runs the commands through their ordinary parsers, writes
  *   and composers (attempt.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
@@ -25,7 +25,7 @@ void command_deinit(struct serve *serve);
 /* Frees the items of replies that have been sent. Call it between bursts while serve->lent_replies is not 0. */
 void command_tick(struct serve *serve) ON_WORKER;
 
-/* What a frame may do in this round. It has several delegated requests only as in proto/resp/single.h. */
+/* What a frame may do in this round. It has several delegated requests only as in proto/resp/delegate/single.h. */
 struct command_turn {
 	const struct frame *frame;
 	bool granted;  /* it has just left the budget's queue */

@@ -3,7 +3,7 @@
  *
  * Purpose: a client that reads a key and deletes it in one step must get the data or keep it. Redis has none of our
  *   limits, so no limit may fail one command while the others run. Yet clients also send mere batches as transactions,
- *   and those may fall back to several steps if they are too long (proto/resp/delegate.h).
+ *   and those may fall back to several steps if they are too long (proto/resp/delegate/delegate.h).
  * How they are told apart: a command's own text explains an ordinary amount of work, which includes rewriting one
  *   value. Work beyond that, and that of a long reply, is due to stored data. Whichever is more when the step ends is
  *   the cause.

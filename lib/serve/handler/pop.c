@@ -1,11 +1,11 @@
 /*
  * pop.c - commands that take elements from an end of a list or a sorted set.
  *
- * A blocking one never waits here. Its connection repeats it (proto/resp/blocking.h).
+ * A blocking one never waits here. Its connection repeats it (proto/resp/delegate/blocking.h).
  */
 #include <math.h>
 
-#include "proto/resp/blocking.h"
+#include "proto/resp/delegate/blocking.h"
 #include "serve/command/attempt.h"
 #include "serve/floats.h"
 #include "serve/handler/reply.h"

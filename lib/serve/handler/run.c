@@ -1,6 +1,6 @@
 #include "serve/handler/run.h"
 
-#include "proto/resp/single.h"
+#include "proto/resp/delegate/single.h"
 #include "serve/command/limits.h"
 #include "serve/handler/call.h"
 

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 #include "proto/resp/keys.h"
+#include "serve/notify/track_notice.h"
 #include "serve/route.h"
 #include "serve/state.h"
-#include "serve/notify/track_notice.h"
 #include "store/reclaim.h"
 
 bool

@@ -1,8 +1,8 @@
-#include "proto/resp/nested.h"
+#include "proto/resp/delegate/nested.h"
 
 #include "base/check.h"
 #include "proto/resp/database.h"
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 #include "proto/resp/keys.h"
 #include "ring/slot.h"
 

@@ -1,4 +1,4 @@
-#include "proto/resp/parts.h"
+#include "proto/resp/delegate/parts.h"
 
 #include "proto/part.h"
 

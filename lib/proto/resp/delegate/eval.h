@@ -10,10 +10,10 @@
  * Memory: the connection's piece `expanded`, until the pass is answered.
  * Bounds: an expanded command has at most VALUE_LEN_MAX bytes.
  */
-#ifndef PROTO_RESP_EVAL_H
-#define PROTO_RESP_EVAL_H
+#ifndef PROTO_RESP_DELEGATE_EVAL_H
+#define PROTO_RESP_DELEGATE_EVAL_H
 
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 
 enum { RESP_DIGEST_LEN = 2 * RESP_SHA1_LEN };
 

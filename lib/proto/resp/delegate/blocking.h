@@ -9,8 +9,8 @@
  * Timeout: the null reply follows a try that has found all keys empty. A look that fails is repeated until then.
  * Threads: the connection's worker. Memory: the connection's text, which has the keys of its waiter.
  */
-#ifndef PROTO_RESP_BLOCKING_H
-#define PROTO_RESP_BLOCKING_H
+#ifndef PROTO_RESP_DELEGATE_BLOCKING_H
+#define PROTO_RESP_DELEGATE_BLOCKING_H
 
 #include "proto/resp/resp.h"
 #include "pubsub/waiters.h"

@@ -1,8 +1,8 @@
-#include "proto/resp/blocking.h"
+#include "proto/resp/delegate/blocking.h"
 
 #include "base/check.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
-#include "proto/resp/single.h"
 #include "proto/resp/writing.h"
 
 enum { SEPARATE_KEYS_MAX = 256 }; /* the command is parsed again for each */

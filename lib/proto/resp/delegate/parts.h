@@ -6,8 +6,8 @@
  *   because no error can stand within a reply.
  * Threads: the connection's worker. Memory: a block for each long reply, and those of the queues.
  */
-#ifndef PROTO_RESP_PARTS_H
-#define PROTO_RESP_PARTS_H
+#ifndef PROTO_RESP_DELEGATE_PARTS_H
+#define PROTO_RESP_DELEGATE_PARTS_H
 
 #include "proto/resp/resp.h"
 

@@ -1,10 +1,10 @@
-#include "proto/resp/eval.h"
+#include "proto/resp/delegate/eval.h"
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
-#include "proto/resp/script_cache.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/pubsub.h"
-#include "proto/resp/single.h"
+#include "proto/resp/script_cache.h"
 #include "proto/resp/writing.h"
 
 enum { KEYS_ARG = 3 };

@@ -6,8 +6,8 @@
  * Use: call resp_nested_parse() until it gives no requests. Execute and compose each pass before the next one.
  * Threads: the owner. Memory: the caller's blocks; the text is borrowed.
  */
-#ifndef PROTO_RESP_NESTED_H
-#define PROTO_RESP_NESTED_H
+#ifndef PROTO_RESP_DELEGATE_NESTED_H
+#define PROTO_RESP_DELEGATE_NESTED_H
 
 #include "proto/resp/resp.h"
 

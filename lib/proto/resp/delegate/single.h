@@ -9,10 +9,10 @@
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
  * Bounds: a command has at most VALUE_LEN_MAX bytes.
  */
-#ifndef PROTO_RESP_SINGLE_H
-#define PROTO_RESP_SINGLE_H
+#ifndef PROTO_RESP_DELEGATE_SINGLE_H
+#define PROTO_RESP_DELEGATE_SINGLE_H
 
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 
 /* The error of a command whose handler an owner may lack, or else RESP_REPLY_COMPOSED. `ring` may be NULL. */
 enum resp_reply_code resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring);

@@ -1,9 +1,9 @@
 /* handled.c - the parser and composer of all commands that have a handler at the owner of their keys (single.h). */
-#include "proto/resp/single.h"
+#include "proto/resp/delegate/single.h"
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
-#include "proto/resp/blocking.h"
+#include "proto/resp/delegate/blocking.h"
 
 /* The owner takes only RESP arrays. */
 static struct view

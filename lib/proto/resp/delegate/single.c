@@ -1,4 +1,4 @@
-#include "proto/resp/single.h"
+#include "proto/resp/delegate/single.h"
 
 #include "base/check.h"
 #include "proto/part.h"

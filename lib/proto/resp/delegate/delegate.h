@@ -24,8 +24,8 @@
  * Bounds: the value has at most VALUE_LEN_MAX bytes, which one message between nodes holds. So has the reply, unless it
  *   may come in parts.
  */
-#ifndef PROTO_RESP_DELEGATE_H
-#define PROTO_RESP_DELEGATE_H
+#ifndef PROTO_RESP_DELEGATE_DELEGATE_H
+#define PROTO_RESP_DELEGATE_DELEGATE_H
 
 #include "proto/resp/resp.h"
 

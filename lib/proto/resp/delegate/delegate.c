@@ -1,9 +1,9 @@
-#include "proto/resp/delegate.h"
+#include "proto/resp/delegate/delegate.h"
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/database.h"
-#include "proto/resp/eval.h"
+#include "proto/resp/delegate/eval.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
