@@ -7,7 +7,7 @@ LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store
 MODELS := $(wildcard tests/model/*.c)
 
 # A folder may have folders of its own.
-in = $(wildcard $(1)/*.c $(1)/*/*.c)
+in = $(wildcard $(1)/*.c $(1)/*/*.c $(1)/*/*/*.c)
 pure_src := $(filter-out $(LEAVES),$(foreach l,$(LIBS),$(call in,lib/$(l))))
 obj = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 

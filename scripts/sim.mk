@@ -2,7 +2,7 @@
 
 SIM := $(BUILD)/sim
 SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
-  lib/serve/*/*.c \
+  lib/serve/*/*.c lib/serve/*/*/*.c \
   $(filter-out $(patsubst %,lib/log/%.c,aside directory files reserve),$(wildcard lib/log/*.c)) tests/sim/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c

@@ -8,7 +8,7 @@ TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
 
 # TRAIN=no builds without counts.
 ifneq ($(and $(filter tuned profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
-TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c)))
+TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c lib/*/*/*/*.c)))
 $(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.
 # Without the correction, counts that no longer fit a changed function can stop the build.

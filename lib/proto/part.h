@@ -1,5 +1,5 @@
 /*
- * part.h - a reply that is longer than one response, and comes in parts (serve/long_reply.h).
+ * part.h - a reply that is longer than one response, and comes in parts (serve/redis/pages/long_reply.h).
  *
  * The first response is that of a delegated request or of a flat read (flat.h) which has allowed parts. If its `offset`
  *   is not 0, more follows: that is what is left, in a unit of the owner's, and `number` is a handle.

@@ -8,7 +8,7 @@
  *   3. A replica that lacks a hot key asks the leader, which sends the item in its stream of changes, so that it is
  *   ordered with writes. A leader that lacks one fetches it by read repair (repair.c). 4. After a new table one sweep
  *   reports every hot key, read lately or not, because a new leader or replica may lack it.
- *   5. The lists also name the pages that hot collections lack here (serve/paged/fetch.h), for step 3.
+ *   5. The lists also name the pages that hot collections lack here (serve/redis/pages/fetch.h), for step 3.
  *   All of these are hints: any message may be lost, and a key that is still read is reported again. Earlier releases
  *   skip these messages.
  * Rejected: letting leaders choose what replicas evict. A shard holds slots of many leaders within one budget, and

@@ -5,7 +5,7 @@
  * whole string or table without allocating, as `a < b` does. So the thread's CPU time counts if it is higher, and the
  * hook runs more often while large objects exist.
  * A run ends by an ordinary Lua error, which pcall() and xpcall() raise again. So the interpreter survives, which
- * matters because a heavy script is often stopped only to wait for its turn (serve/command/command.h).
+ * matters because a heavy script is often stopped only to wait for its turn (serve/redis/run/command.h).
  */
 #include "script/vm.h"
 

@@ -3,7 +3,7 @@
  *
  * Purpose: the interpreter is Debian's, unchanged. This folder adds what makes it safe on a worker: an environment that
  *   reaches no file and that no script can change (sandbox.c), and a meter (meter.c). The caller executes the commands
- *   of redis.call(), and undoes them if the script exceeds a limit (serve/command/run_script.h).
+ *   of redis.call(), and undoes them if the script exceeds a limit (serve/redis/run/run_script.h).
  * Threads: one worker. Memory: malloc. The interpreter keeps compiled scripts, and is replaced when it has grown.
  * Invariants: 1. No Lua error passes through the caller's code. 2. A script cannot catch the end of its limits.
  *   3. A script's result depends on no earlier script.
@@ -33,7 +33,7 @@ struct script_run {
 	bool clustered;
 	bool timed;     /* CPU time counts as work too; without it a run is deterministic */
 	uint64_t seed;  /* of math.random() */
-	int64_t *work_left; /* in nanoseconds, as serve/command/attempt.h counts them */
+	int64_t *work_left; /* in nanoseconds, as serve/redis/run/attempt.h counts them */
 	struct writer *reply;
 	/* Executes a command and writes its reply. Returns false to end the script. */
 	bool (*execute)(void *context, struct script_call *call);

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "proto/peer/hot_key.h"
-#include "serve/paged/fetch.h"
+#include "serve/redis/pages/fetch.h"
 #include "serve/state.h"
 #include "store/heat.h"
 

@@ -4,10 +4,10 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
-#include "serve/command/command.h"
 #include "serve/durable.h"
 #include "serve/level.h"
 #include "serve/read.h"
+#include "serve/redis/run/command.h"
 #include "serve/write.h"
 
 static ON_WORKER void __attribute__((noinline))

@@ -5,10 +5,10 @@
 #include "base/check.h"
 #include "proto/native/native.h"
 #include "seal/digest.h"
-#include "serve/command/command.h"
-#include "serve/long_reply.h"
 #include "serve/notify/notify.h"
-#include "serve/sweep.h"
+#include "serve/redis/pages/long_reply.h"
+#include "serve/redis/pages/sweep.h"
+#include "serve/redis/run/command.h"
 #include "store/evicted.h"
 #include "store/reap.h"
 

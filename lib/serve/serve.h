@@ -105,7 +105,7 @@ struct serve_config {
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint16_t resp_tls_port, resp_tls_cluster_port; /* the same two for TLS; 0: none */
 	uint32_t resp_database;                       /* a second number for database 0 */
-	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (command/command.h) */
+	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (redis/run/command.h) */
 	uint32_t page_size;                           /* of large collections; 0: the default (collection/pages.h) */
 	bool resp_scripts_off;                        /* no Lua runs here */
 	uint32_t keyspace_events;                     /* enum keyspace_flag */

@@ -2,7 +2,6 @@
 #include "proto/step.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
-#include "serve/command/command.h"
 #include "serve/durable.h"
 #include "serve/flush.h"
 #include "serve/hand_over.h"
@@ -12,8 +11,9 @@
 #include "serve/log_wait.h"
 #include "serve/notify/notify.h"
 #include "serve/owner.h"
-#include "serve/paged/request.h"
 #include "serve/read.h"
+#include "serve/redis/pages/request.h"
+#include "serve/redis/run/command.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -335,7 +335,7 @@ pause_mail(struct run *run, struct mail *mail, uint32_t end)
 	mail->budget = MAIL_PAUSED;
 }
 
-/* --- requests that run as attempts (command/command.h) ---------------------------------------- */
+/* --- requests that run as attempts (redis/run/command.h) ---------------------------------------- */
 
 /* Only RESP's passes can be divided, and not within a step. */
 static bool

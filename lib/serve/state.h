@@ -6,27 +6,27 @@
 #ifndef SERVE_STATE_H
 #define SERVE_STATE_H
 
-#include "seal/seal.h"
 #include "base/prng.h"
 #include "base/seen.h"
 #include "collection/gaps.h"
 #include "collection/type.h"
 #include "pubsub/waiters.h"
+#include "seal/seal.h"
 #include "serve/admit.h"
 #include "serve/ask.h"
 #include "serve/budget.h"
-#include "serve/command/replies.h"
 #include "serve/commit_wait.h"
-#include "serve/mails.h"
 #include "serve/facts.h"
+#include "serve/mails.h"
 #include "serve/notify/keyspace.h"
 #include "serve/notify/messages.h"
 #include "serve/notify/notices.h"
 #include "serve/notify/track.h"
 #include "serve/number.h"
-#include "serve/paged/flat_cache.h"
-#include "serve/previous.h"
 #include "serve/once.h"
+#include "serve/previous.h"
+#include "serve/redis/pages/flat_cache.h"
+#include "serve/redis/run/replies.h"
 #include "serve/serve.h"
 #include "serve/stream.h"
 #include "serve/timing.h"
@@ -42,7 +42,7 @@ struct flush_checked {
 	bool unfinished;
 };
 
-/* See long_reply.h. */
+/* See redis/pages/long_reply.h. */
 struct long_replies {
 	struct long_reply *first;
 	uint32_t count;
@@ -90,11 +90,11 @@ struct serve {
 	uint32_t scratch_used; /* in this burst */
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
 	uint32_t lent_replies; /* items in attempt->lent */
-	struct attempt *attempt; /* command/attempt.h */
+	struct attempt *attempt; /* redis/run/attempt.h */
 	struct replies *replies;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
-	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (sweep.h) */
-	struct gap_walk gaps;    /* of the collection whose pages are being fetched (paged/fetch.h) */
+	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
+	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */
 	struct long_replies long_replies;
 	struct flat_cache flat_cache;
 	struct keyspace keyspace;

@@ -4,14 +4,14 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
-#include "serve/command/command.h"
 #include "serve/decimal.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
 #include "serve/read.h"
+#include "serve/redis/run/command.h"
 #include "serve/write_hash.h"
-#include "serve/write_text.h"
 #include "serve/write_meta.h"
+#include "serve/write_text.h"
 
 enum op_status
 write_allowed(struct serve *serve, const struct request *request, const struct item *present)

@@ -1,8 +1,8 @@
 #include "serve/write_hash.h"
 
 #include "serve/decimal.h"
-#include "serve/paged/hash.h"
-#include "serve/paged/request.h"
+#include "serve/redis/pages/hash.h"
+#include "serve/redis/pages/request.h"
 #include "serve/write.h"
 
 /*

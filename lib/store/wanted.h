@@ -4,7 +4,7 @@
  * Purpose: a resync brings pages in any order, and the repair of a hot key (replication/hot.h) first brings only its
  *   head. Eviction would take such a part as useless, and a leader's sweep would then delete the collection at all
  *   owners. So a suspect is *wanted* if another owner has called it popular. Eviction spares it while the shard has
- *   anything else, the sweep waits for it, and the node fetches what it lacks (serve/paged/fetch.h).
+ *   anything else, the sweep waits for it, and the node fetches what it lacks (serve/redis/pages/fetch.h).
  * The end: it becomes whole, its head is removed or evicted as cold, or no page comes for WANTED_PATIENCE_MS.
  * Overdrafts: a replica drops copies while evicted memory awaits its grace period, and one dropped page would cost a
  *   whole collection. So heads, and the pages of popular collections, may exceed the budget by 1/WANTED_OVERDRAFT_PART.

@@ -1,7 +1,7 @@
 /*
  * write_set.h - writes of a shard's owner that are published together, or not at all.
  *
- * Purpose: a transaction runs the ordinary code of its commands, and can still be aborted (serve/command/command.h).
+ * Purpose: a transaction runs the ordinary code of its commands, and can still be aborted (serve/redis/run/command.h).
  * How: while a set is open, shard_publish(), shard_remove(), shard_remove_absent() and shard_restage() only record the
  *   key's newest state in it, and shard_find() looks there first. Nothing is evicted, so reads are repeatable.
  *   shard_live() and walks see the set too. Its new keys have the positions behind the table's.

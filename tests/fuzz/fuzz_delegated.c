@@ -5,7 +5,7 @@
  */
 #include "proto/resp/delegate/delegate.h"
 #include "proto/resp/keys.h"
-#include "serve/command/command.h"
+#include "serve/redis/run/command.h"
 #include "tests/support/resp_end.h"
 
 static struct resp_node *node;

@@ -1,8 +1,8 @@
-/* Delegated commands at their owner: waiting, failing as a whole, and stored replies (serve/command). */
+/* Delegated commands at their owner: waiting, failing as a whole, and stored replies (serve/redis/run). */
 #include "tests/unit/resp_fleet_rig.h"
 
 #include "base/prng.h"
-#include "serve/command/replies.h"
+#include "serve/redis/run/replies.h"
 
 enum { HELD_LEN = 100000, HELD_MAX = 1000 };
 

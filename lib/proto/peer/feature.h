@@ -17,7 +17,7 @@ enum feature_level {
 	FEATURE_LEASE_TIMES = 2, /* it announces its lease time, and waits for the longest (cluster/lease.h) */
 	FEATURE_COMMANDS = 3,    /* it runs OP_COMMAND and OP_QUERY, and keeps their replies */
 	FEATURE_SCRIPTS = 4,     /* these may contain Lua scripts (proto/resp/delegate/eval.h) */
-	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/handler/call.h) */
+	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/redis/run/call.h) */
 	FEATURE_LISTS = 6,       /* ... and commands on lists, and blocking pops (proto/resp/delegate/blocking.h) */
 	FEATURE_DATABASES = 7,   /* it knows prefixes of keys, and scopes of flushes (base/database.h) */
 	FEATURE_PAGES = 8,       /* it knows large collections (base/tree_format.h) */

@@ -26,7 +26,7 @@ ask_with_list(struct resp_parse *p, enum op op, struct view key, struct view lis
 	request = resp_key_request(p, op, key);
 	if (request)
 		request->value = list;
-	p->pass->settle = true; /* it may be deferred (serve/paged/request.h) */
+	p->pass->settle = true; /* it may be deferred (serve/redis/pages/request.h) */
 	return request;
 }
 

@@ -1,7 +1,7 @@
 /*
  * delegate.h - hands a transaction, or a command of several passes, to the owner of its keys.
  *
- * Purpose: the owner runs the commands as one step (serve/command/command.h), and the connection copies its reply.
+ * Purpose: the owner runs the commands as one step (serve/redis/run/command.h), and the connection copies its reply.
  * Request, OP_COMMAND or OP_QUERY:
  *   key           any one of the keys' names, with the prefix of the connection's database; it selects the owner.
  *                 Scripts without keys get a made-up one

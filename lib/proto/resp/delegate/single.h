@@ -1,6 +1,6 @@
 /*
  * single.h - commands that only the owner of their keys can run: scripts (eval.h), and those that have a handler
- *   (serve/handler/call.h).
+ *   (serve/redis/run/call.h).
  *
  * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
  *   Consecutive ones share a pass, whatever their owners. At the owner, each is the only request of a nested pass.

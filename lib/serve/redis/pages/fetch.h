@@ -1,0 +1,23 @@
+/*
+ * fetch.h - lists what the wanted collections (store/wanted.h) lack, so that the node fetches it from other owners.
+ *
+ * How: pages are asked for by their keys, like hot keys (replication/hot.h). A page is current or absent at every
+ *   owner, so they may come in any order, and beside writes. The collections take turns, each with one walk through its
+ *   trees (collection/gaps.h). A leader that has evicted the head for a command fetches that last.
+ * Threads: the worker's lcore. Memory: the walk is part of struct serve.
+ * Bounds: one list looks at FETCH_STEPS pages, and names about FETCH_BYTES of them.
+ */
+#ifndef SERVE_REDIS_PAGES_FETCH_H
+#define SERVE_REDIS_PAGES_FETCH_H
+
+#include "serve/state.h"
+
+enum { FETCH_STEPS = 2048, FETCH_BYTES = 256 << 10 };
+
+/*
+ * Writes entries of proto/peer/hot_key.h with HEAT_LACKING, until they have `len` bytes. Returns whether the next list
+ * should follow soon.
+ */
+bool fetch_list(struct serve *serve, const struct now *now, struct writer *out, uint32_t len) ON_WORKER;
+
+#endif

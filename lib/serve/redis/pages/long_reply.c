@@ -1,0 +1,241 @@
+#include "serve/redis/pages/long_reply.h"
+
+#include <stdlib.h>
+
+#include "collection/flatten.h"
+#include "serve/redis/run/attempt.h"
+#include "serve/redis/run/reply.h"
+#include "store/snapshot.h"
+
+enum { PART_LEN = 256 << 10, FIRST_PART_LEN = VALUE_LEN_MAX, SHARD_PART = 8, TICK_MS = 100 };
+
+/* Where a part begins. */
+struct part_start {
+	uint32_t left; /* elements of a range, or bytes */
+	struct tree_mark mark;
+};
+
+struct long_reply {
+	struct page_source source; /* first, for find_page() */
+	struct long_reply *next;
+	struct shard *shard;
+	uint64_t handle, used_ns;
+	struct part_start last, coming; /* the last part may be asked for again */
+	/* a range */
+	struct snapshot *snapshot;
+	struct long_range range;
+	/* a whole reply */
+	uint8_t *bytes;
+	uint32_t len;
+};
+
+/* --- the list --------------------------------------------------------------------------------- */
+
+static ON_WORKER struct view
+find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
+{
+	const struct long_reply *reply = (struct long_reply *)(void *)source;
+
+	(void)name;
+	return snapshot_page(reply->shard, reply->snapshot, number);
+}
+
+static struct long_reply *
+add_reply(struct attempt *attempt)
+{
+	struct serve *serve = attempt->serve;
+	struct long_replies *replies = &serve->long_replies;
+	struct long_reply *reply = replies->count < LONG_REPLIES_MAX ? malloc(sizeof *reply) : NULL;
+
+	CHECK(!attempt->long_reply);
+	if (!reply)
+		return NULL;
+	*reply = (struct long_reply){ .source.find = find_page, .next = replies->first, .shard = serve->shard,
+		.handle = store_digest(serve->config.store, view_of(&serve->tree_ids.state, sizeof(uint64_t))) };
+	prng_next(&serve->tree_ids);
+	replies->count++;
+	return attempt->long_reply = replies->first = reply;
+}
+
+static ON_WORKER void
+drop_reply(struct long_replies *replies, struct long_reply *reply)
+{
+	struct long_reply **link = &replies->first;
+
+	while (*link != reply)
+		link = &(*link)->next;
+	*link = reply->next;
+	replies->count--;
+	replies->bytes -= reply->len;
+	if (reply->snapshot)
+		snapshot_close(reply->shard, reply->snapshot);
+	free(reply->bytes);
+	free(reply);
+}
+
+void
+long_replies_tick(struct long_replies *replies, const struct now *now)
+{
+	if (now && now->mono_ns < replies->next_ns)
+		return;
+	replies->next_ns = now ? now->mono_ns + TICK_MS * NS_PER_MS : 0;
+	for (struct long_reply *reply = replies->first, *next; reply; reply = next) {
+		next = reply->next;
+		if (!now || now->mono_ns > reply->used_ns + LONG_REPLY_IDLE_MS * NS_PER_MS)
+			drop_reply(replies, reply);
+	}
+}
+
+/* --- beginning -------------------------------------------------------------------------------- */
+
+bool
+long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
+{
+	struct long_reply *reply = add_reply(attempt);
+
+	if (!reply)
+		return false;
+	reply->range = *range;
+	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
+	reply->snapshot = snapshot_open(reply->shard, attempt->storage.now, &range->head.name);
+	return reply->snapshot != NULL;
+}
+
+/* Only the pages that the reply touches are mapped. */
+bool
+long_reply_begin_whole(struct attempt *attempt)
+{
+	const struct serve *serve = attempt->serve;
+	const uint64_t share = shard_budget(serve->shard) / SHARD_PART, taken = serve->long_replies.bytes;
+	const uint64_t size = share - taken < LONG_REPLY_LEN_MAX ? share - taken : LONG_REPLY_LEN_MAX;
+	struct long_reply *reply = share > taken + VALUE_LEN_MAX ? add_reply(attempt) : NULL;
+
+	if (!reply || !(reply->bytes = malloc(size)))
+		return false;
+	attempt->out = writer_of(reply->bytes, size);
+	attempt->out_start = reply->bytes;
+	return true;
+}
+
+struct view
+long_reply_first_part(const struct attempt *attempt)
+{
+	const struct view all = attempt_reply(attempt);
+
+	return view_of(all.data, all.len < FIRST_PART_LEN ? all.len : FIRST_PART_LEN);
+}
+
+/* --- parts ------------------------------------------------------------------------------------ */
+
+/* Returns the elements that it has written, and sets *value. */
+static uint32_t
+write_elements(const struct long_range *range, struct paged_walk *walk, uint32_t left, struct view *value)
+{
+	struct workspace *space = walk->paged->pages.space;
+	uint8_t *room = workspace_take(space, VALUE_LEN_MAX, 1);
+	struct writer out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	struct paged_element next;
+	uint32_t count = 0;
+
+	for (; count < left && out.at - room < PART_LEN && paged_next(walk, range->backwards, &next); count++) {
+		if (count > 0 && next.element.member.len > PART_LEN) { /* it may need a whole part */
+			paged_next(walk, !range->backwards, &next);
+			break;
+		}
+		workspace_charge(space, reply_write_element(&out, &next.element, range->form, range->resp3));
+	}
+	if (count == 0 || out.failed)
+		workspace_fail(space, FAULT_DAMAGED);
+	*value = view_of(room, (uint32_t)(out.at - room));
+	return count;
+}
+
+/* Returns false after a fault. */
+static ON_WORKER bool
+write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
+{
+	const struct long_range *range = &reply->range;
+	const struct part_start start = reply->last;
+	struct workspace space = attempt_workspace(attempt);
+	struct paged *paged = paged_open(&space, range->type, &range->head);
+	uint32_t count = most > 0 && most < start.left ? most : start.left;
+	struct paged_walk walk;
+
+	space.source = &reply->source;
+	if (!paged)
+		return false;
+	if (start.left == range->ranks.to - range->ranks.from)
+		paged_walk(&walk, paged, range->backwards ? range->ranks.to : range->ranks.from);
+	else
+		paged_walk_on(&walk, paged, &start.mark);
+	if (range->is_flat)
+		*value = flatten_walk(&walk, &count, PART_LEN);
+	else
+		count = write_elements(range, &walk, count, value);
+	if (space.fault != FAULT_NONE)
+		return false;
+	reply->coming = (struct part_start){ start.left - count, tree_mark_of(&walk.place) };
+	return true;
+}
+
+static struct long_reply *
+find_reply(const struct long_replies *replies, const struct request *request)
+{
+	struct long_reply *reply = replies->first;
+
+	while (reply && reply->handle != request->handle)
+		reply = reply->next;
+	if (reply && request->offset == reply->coming.left)
+		reply->last = reply->coming;
+	return reply && request->offset == reply->last.left ? reply : NULL;
+}
+
+void
+long_reply_write_part(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct long_reply *reply = attempt->long_reply;
+	struct view value;
+
+	if (request->op == OP_PART) {
+		reply = attempt->long_reply = find_reply(&attempt->serve->long_replies, request);
+		respond(response, OP_STATUS_OK);
+	}
+	if (reply && reply->bytes) {
+		const uint32_t left = reply->last.left;
+
+		value = view_of(reply->bytes + reply->len - left, left < PART_LEN ? left : PART_LEN);
+		reply->coming.left = left - value.len;
+	} else if (!reply || !write_range_part(attempt, reply, request->length, &value)) {
+		respond(response, OP_STATUS_NOT_FOUND);
+		return;
+	}
+	response->value = attempt_keep(attempt, value);
+	response->pins = NULL;
+	response->total_len = value.len;
+	if (reply->snapshot)
+		response->client_flags = type_flags(reply->range.type);
+}
+
+void
+long_reply_end_attempt(struct attempt *attempt, struct response *response)
+{
+	struct long_replies *replies = &attempt->serve->long_replies;
+	struct long_reply *reply = attempt->long_reply;
+	const bool is_part = attempt->delegated->op == OP_PART;
+
+	attempt->long_reply = NULL;
+	if (!response && is_part) /* it will be asked for again */
+		return;
+	if (response && reply->bytes && !is_part) {
+		replies->bytes += reply->len = attempt_reply(attempt).len;
+		reply->last.left = reply->coming.left = reply->len - long_reply_first_part(attempt).len;
+	}
+	attempt->out.at = attempt->out_start = attempt->reply;
+	if (!response || response->status != OP_STATUS_OK || reply->coming.left == 0) {
+		drop_reply(replies, reply);
+		return;
+	}
+	reply->used_ns = attempt->storage.now->mono_ns;
+	response->number = reply->handle;
+	response->offset = reply->coming.left;
+}

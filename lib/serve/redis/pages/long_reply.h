@@ -1,0 +1,48 @@
+/*
+ * long_reply.h - replies that stay at their owner, and are fetched in parts (proto/part.h).
+ *
+ * Purpose: one response holds 1 MiB. A longer reply is one of two kinds.
+ *   A *range* of a large collection is read from a snapshot (store/snapshot.h), and each part is written when it is
+ *   asked for. So its length is not limited, it stalls nobody, and it shows one moment.
+ *   Any other reply is written whole, within its step.
+ * Threads: the owner. Memory: malloc, outside the budget.
+ * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's
+ *   budget together. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
+ */
+#ifndef SERVE_REDIS_PAGES_LONG_REPLY_H
+#define SERVE_REDIS_PAGES_LONG_REPLY_H
+
+#include "collection/collection.h"
+#include "serve/state.h"
+
+enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = 64 << 20, LONG_REPLY_IDLE_MS = 60000 };
+
+struct attempt;
+
+struct long_range {
+	struct tree_head head;
+	enum value_type type;
+	struct ranks ranks;
+	bool backwards;
+	bool is_flat;  /* each part is a flat value. Otherwise it is RESP, */
+	bool resp3;
+	uint8_t form;  /* and this is its enum reply_form */
+};
+
+/* These begin the only long reply of an attempt. They return false if there is no room for it. */
+
+bool long_reply_begin_range(struct attempt *attempt, const struct long_range *range) ON_WORKER;
+/* Gives the attempt a buffer for a whole reply, in place of its own. */
+bool long_reply_begin_whole(struct attempt *attempt) ON_WORKER;
+
+/* Writes the next part of the reply that the attempt has begun, or that an OP_PART names. */
+void long_reply_write_part(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;
+/* When the attempt has run: the first part of its reply, which is all of it unless the attempt has begun a long one. */
+struct view long_reply_first_part(const struct attempt *attempt);
+/* When it is committed, with its response, or else aborted. Drops the reply if no more parts are due. */
+void long_reply_end_attempt(struct attempt *attempt, struct response *response) ON_WORKER;
+
+/* Drops those that are idle; with `now` NULL, all. Call it between bursts while `count` is not 0. */
+void long_replies_tick(struct long_replies *replies, const struct now *now) ON_WORKER;
+
+#endif

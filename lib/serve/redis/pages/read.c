@@ -1,0 +1,128 @@
+#include "serve/redis/pages/read.h"
+
+#include "collection/flatten.h"
+#include "proto/flat.h"
+#include "store/reap.h"
+
+/* Returns false if the field does not fit. */
+static bool
+add_field(struct writer *out, const struct paged_element *field)
+{
+	uint8_t *at = writer_take(out, paged_element_len(TYPE_HASH, field));
+
+	if (at)
+		hash_put_string(hash_put_string(at, field->element.member), field->value);
+	return at != NULL;
+}
+
+static void
+add_named(struct writer *out, struct paged *hash, struct view name)
+{
+	struct paged_element field;
+
+	if (paged_find(hash, name, &field) && workspace_charge(hash->pages.space, field.value.len))
+		add_field(out, &field);
+}
+
+/* Returns the cursor of a scan. */
+static uint32_t
+add_wanted(struct writer *out, struct paged *hash, const struct request *request)
+{
+	struct view names = request->value, name;
+	struct paged_element field;
+	struct paged_scan scan;
+
+	if (request->client_flags == FLAT_FIELD)
+		add_named(out, hash, request->value);
+	while (request->client_flags == FLAT_FIELDS && !out->failed && hash_next_string(&names, &name))
+		add_named(out, hash, name);
+	if (request->client_flags == FLAT_HASH)
+		for (paged_walk(&scan.walk, hash, 0); !out->failed && paged_next(&scan.walk, false, &field);)
+			if (workspace_charge(hash->pages.space, field.value.len / 4))
+				add_field(out, &field);
+	if (request->client_flags != FLAT_SCAN)
+		return 0;
+	for (paged_scan(&scan, hash, request->handle, request->delta); paged_scan_next(&scan, &field);)
+		if (!workspace_charge(hash->pages.space, field.value.len) || !add_field(out, &field))
+			break;
+	return (uint32_t)scan.cursor;
+}
+
+/* Sets the response's value and offset. Returns false if it would be too large; fields have room for `size`. */
+static bool
+make_flat(struct paged *paged, const struct request *request, uint32_t size, struct response *response)
+{
+	const enum flat_wish wish = request->client_flags;
+	struct writer out;
+	uint8_t *room;
+
+	if (wish < FLAT_FIELD) {
+		if (!flatten_fits(paged->type, &paged->pages.head))
+			return false;
+		response->value = flatten_all(paged);
+		return true;
+	}
+	if (wish == FLAT_HASH && paged->pages.head.flat_len > size)
+		return false;
+	room = workspace_take(paged->pages.space, size, 1);
+	out = writer_of(room, room ? size : 0);
+	response->offset = add_wanted(&out, paged, request);
+	response->value = view_of(room, (uint32_t)(out.at - room));
+	return !out.failed;
+}
+
+/* Within a transaction or a script the collection may still change, so there the hash is one value. */
+static bool
+comes_in_parts(const struct attempt *attempt, const struct request *request, const struct tree_head *head)
+{
+	return attempt->delegated == request && (request->client_flags == FLAT_IN_PARTS ||
+	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head)));
+}
+
+/* The shard does not know the pages of a collection that the running step has created. */
+uint64_t
+paged_bytes(const struct serve *serve, const struct item *item)
+{
+	const struct tree_head head = item_head(item);
+	const uint64_t bytes = shard_tree_bytes(serve->shard, &head.name);
+
+	return TREE_HEAD_LEN + (bytes > head.flat_len ? bytes : head.flat_len);
+}
+
+void
+paged_read(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	const enum value_type type = type_of_flags(response->client_flags);
+	const enum flat_wish wish = request->client_flags;
+	struct workspace space = attempt_workspace(attempt);
+	const struct tree_head head = storage_head(&space, request->key, response->value);
+	struct paged *paged = paged_open(&space, type, &head);
+	bool fits = true;
+
+	if (paged && wish >= FLAT_FIELD && type != TYPE_HASH)
+		return;
+	if (paged && comes_in_parts(attempt, request, &head)) {
+		if (long_reply_begin_range(attempt,
+		    &(struct long_range){ head, type, { 0, head.count }, .is_flat = true }))
+			long_reply_write_part(attempt, request, response);
+		else
+			respond(response, OP_STATUS_BUSY);
+		attempt->lacks_page = response->status == OP_STATUS_NOT_FOUND && attempt->work_left >= 0;
+		return;
+	}
+	if (paged)
+		fits = make_flat(paged, request,
+		    wish == FLAT_HASH && attempt->delegated != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
+	/* The head is of no use to an HMGET, and within a script that limit must end the step. */
+	if (!attempt_is_sound(attempt, &space, response) ||
+	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))
+		return;
+	if (!fits) {
+		respond(response, OP_STATUS_TOO_LARGE);
+		return;
+	}
+	response->value = attempt_keep(attempt, response->value);
+	response->pins = NULL;
+	response->total_len = response->value.len;
+	response->client_flags = type_flags(type);
+}

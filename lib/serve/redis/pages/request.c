@@ -1,0 +1,95 @@
+#include "serve/redis/pages/request.h"
+
+#include "proto/flat.h"
+#include "serve/read.h"
+#include "serve/redis/pages/storage.h"
+
+enum {
+	FIELD_LEN_MAX = 48,  /* of the sum of an HINCR, with the framing of its field */
+	UNCACHED_LEN = 1024, /* so much fits into one frame */
+};
+
+bool
+paged_may_write(const struct serve *serve, const struct request *request, const struct item *old)
+{
+	const struct page_source source = storage_source(serve);
+
+	if (old && item_is_head(old))
+		return true;
+	return source.may_store && request->op != OP_HDEL &&
+	    (old ? old->value_len : 0) + request->value.len + FIELD_LEN_MAX > paged_len_min(&source);
+}
+
+/* Of a native request, only the fields of its own operation are set. */
+static struct request
+want_whole(const struct request *request)
+{
+	struct request whole = { .op = OP_GET, .key = request->key, .digest = request->digest, .slot = request->slot };
+
+	request_want_flat(&whole, FLAT_WHOLE);
+	return whole;
+}
+
+/* Returns false if the flat value of the key's head is not cached. */
+static ON_WORKER bool
+answer_from_cache(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	const struct item *head = shard_find(serve->shard, now, request->key, request->digest);
+	struct item *flat = head && item_is_head(head) ? flat_cache_find(&serve->flat_cache, now, head) : NULL;
+	const bool is_start = !(request->flags & REQUEST_RANGE) || request->offset == 0;
+
+	if (!flat)
+		return false;
+	read_count(serve->config.counters, &(struct read_tally){ .gets = is_start, .hits = is_start });
+	item_read(head);
+	respond_item(response, head);
+	response->client_flags = type_flags(serve_type_of(head));
+	response->value = item_value(flat);
+	response->total_len = flat->value_len;
+	response->pins = &flat->pins;
+	return true;
+}
+
+bool
+paged_get(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
+    struct command_turn *turn, struct response *response)
+{
+	const bool is_ranged = frame->service == SERVICE_NATIVE || (request->flags & REQUEST_RANGE);
+	const struct item *head;
+	struct request whole;
+
+	if (!is_ranged)
+		return command_run(serve, now, frame, request, turn, response);
+	whole = want_whole(request);
+	frame->uncommitted |= shard_is_staged(serve->shard, request->digest);
+	if (!answer_from_cache(serve, now, request, response)) {
+		if (!command_run(serve, now, frame, &whole, turn, response))
+			return false;
+		head = shard_find(serve->shard, now, request->key, request->digest);
+		if (response->status == OP_STATUS_OK && response->value.len > UNCACHED_LEN &&
+		    head && item_is_head(head))
+			flat_cache_add(&serve->flat_cache, serve->shard, now, head, response->value);
+	}
+	if (response->status == OP_STATUS_OK && (request->flags & REQUEST_RANGE))
+		read_cut_range(request, response);
+	return true;
+}
+
+void
+paged_finish_gat(struct serve *serve, const struct now *now, struct frame *frame, struct command_turn *turn,
+    const struct request *request, struct response *response)
+{
+	struct request whole = want_whole(request);
+	struct response flat;
+
+	whole.flags |= REQUEST_NO_BUMP;
+	command_run(serve, now, frame, &whole, turn, &flat);
+	if (flat.status != OP_STATUS_OK) {
+		respond(response, flat.status);
+		return;
+	}
+	response->value = flat.value;
+	response->pins = flat.pins;
+	response->total_len = flat.total_len;
+	response->client_flags = flat.client_flags;
+}

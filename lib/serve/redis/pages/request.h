@@ -1,0 +1,33 @@
+/*
+ * request.h - ordinary requests that meet a large collection: writes to a hash, and reads of a flat value.
+ *
+ * Purpose: each runs at the owner as an attempt of its own (serve/redis/run/command.h), and so can wait for memory or
+ *   for its turn. Small collections pay only for the questions below.
+ * Threads: the worker's lcore. Memory: none.
+ */
+#ifndef SERVE_REDIS_PAGES_REQUEST_H
+#define SERVE_REDIS_PAGES_REQUEST_H
+
+#include "serve/redis/run/command.h"
+
+/* Whether a write to a hash may use pages. `old` is its key's item, or NULL. */
+bool paged_may_write(const struct serve *serve, const struct request *request, const struct item *old);
+
+/* Whether a read of a head wants more than that. */
+static inline bool
+paged_wants_flat(const struct frame *frame, const struct request *request)
+{
+	if (request->op == OP_META)
+		return frame->service != SERVICE_NATIVE && (request->flags & REQUEST_FLAT);
+	return (request->op == OP_GET || request->op == OP_GAT) && !(request->flags & REQUEST_NO_VALUE) &&
+	    (frame->service == SERVICE_NATIVE || (request->flags & REQUEST_FLAT));
+}
+
+/* Executes such a read at the owner. It returns what command_run() does. */
+bool paged_get(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
+    struct command_turn *turn, struct response *response) ON_WORKER;
+/* Replaces the head in the response of a GAT. */
+void paged_finish_gat(struct serve *serve, const struct now *now, struct frame *frame, struct command_turn *turn,
+    const struct request *request, struct response *response) ON_WORKER;
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * storage.h - connects large collections (collection/paged.h) with the shard of their owner.
+ *
+ * Purpose: reads their pages, and writes the changed ones into the open write set.
+ * A collection that lacks a page counts as evicted. The command that finds this gets FAULT_MISSING, and is aborted.
+ *   storage_evict_missing() then removes the head, and the command runs again.
+ * Threads: the owner. Memory: part of the attempt.
+ */
+#ifndef SERVE_REDIS_PAGES_STORAGE_H
+#define SERVE_REDIS_PAGES_STORAGE_H
+
+#include "collection/paged.h"
+#include "serve/state.h"
+
+struct storage {
+	struct page_source source;
+	struct serve *serve;
+	const struct now *now;
+	struct tree_name name;           /* of the last collection that was opened, or lacked a page */
+	uint32_t key_len;
+	uint8_t key[STORED_KEY_LEN_MAX]; /* of the last one that was opened */
+};
+
+struct page_source storage_source(const struct serve *serve);
+/* Call it at the start of each attempt. */
+void storage_begin(struct storage *storage, struct serve *serve, const struct now *now);
+/* An empty workspace in `region` for one command. */
+struct workspace storage_workspace(struct storage *storage, struct writer region, int64_t *work_left);
+
+/* The head in the value of `key`. Fails the workspace if the shard lacks some of its pages. */
+struct tree_head storage_head(struct workspace *space, struct view key, struct view value) ON_WORKER;
+/*
+ * Writes the changed pages of a collection that has elements, and returns the value of its head, which the caller
+ * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
+ */
+struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
+/* A collection with the elements of a stored one, which has other pages once it is saved. NULL after a fault. */
+struct paged *storage_copy(struct workspace *space, enum value_type type, const struct tree_head *head) ON_WORKER;
+
+/* While no write set is open. Returns whether the request should run again. */
+bool storage_evict_missing(struct storage *storage) ON_WORKER;
+
+#endif

@@ -1,0 +1,395 @@
+#include "serve/redis/run/attempt.h"
+
+#include "base/prng.h"
+#include "proto/resp/pubsub.h"
+#include "serve/floats.h"
+#include "serve/level.h"
+#include "serve/list.h"
+#include "serve/redis/pages/read.h"
+#include "serve/redis/run/limits.h"
+#include "serve/redis/run/run_handler.h"
+#include "serve/redis/run/run_script.h"
+#include "serve/write.h"
+#include "serve/write_hash.h"
+#include "store/departures.h"
+
+enum {
+	REPLACED_BYTES_MAX = 256 << 10, /* with more, replies are composed before the pass ends */
+	WORK_PER_LISTED = 32,           /* for each item that a listing looks at */
+};
+
+/* The counters that write_execute() uses. */
+enum { COUNTED_FIRST = COUNTER_CMD_SET, COUNTED_END = COUNTER_NO_MEMORY };
+
+enum op_status
+attempt_status_of(enum write_set_state state)
+{
+	static const uint8_t statuses[] = { [WRITE_SET_OK] = OP_STATUS_OK, [WRITE_SET_TOO_LARGE] = OP_STATUS_OVER_LIMIT,
+		[WRITE_SET_NO_MEMORY] = OP_STATUS_OUT_OF_MEMORY, [WRITE_SET_BUSY] = OP_STATUS_BUSY,
+		[WRITE_SET_FULL] = OP_STATUS_OUT_OF_MEMORY };
+
+	return statuses[state];
+}
+
+/* --- the workspace ---------------------------------------------------------------------------- */
+
+struct workspace
+attempt_workspace(struct attempt *attempt)
+{
+	return storage_workspace(&attempt->storage,
+	    writer_of(attempt->workspace + attempt->kept, WORKSPACE_SIZE - attempt->kept), &attempt->work_left);
+}
+
+struct view
+attempt_keep(struct attempt *attempt, struct view value)
+{
+	uint8_t *kept = attempt->workspace + attempt->kept;
+
+	CHECK(value.len <= KEPT_LEN_MAX && attempt->kept + value.len <= WORKSPACE_SIZE);
+	if (value.len > 0)
+		memmove(kept, value.data, value.len);
+	attempt->kept += (value.len + 7) & ~7u;
+	return attempt->flat = view_of(kept, value.len);
+}
+
+/* Only a forged head can be damaged, so that is as good as gone too. */
+bool
+attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response)
+{
+	if (space->fault == FAULT_NONE)
+		return true;
+	attempt->lacks_page |= space->fault == FAULT_MISSING || space->fault == FAULT_DAMAGED;
+	respond(response, space->fault == FAULT_TOO_LARGE ? OP_STATUS_TOO_LARGE : OP_STATUS_OVER_LIMIT);
+	return false;
+}
+
+/* --- one request ------------------------------------------------------------------------------ */
+
+/* Sets slot and digest. Returns false if the sender should not have delegated this request. */
+static bool
+admit_request(const struct serve *serve, const struct request *delegated, struct request *request)
+{
+	if (!op_has_key(request->op) ||
+	    (delegated->op == OP_QUERY && op_is_write(request->op) && request->op != OP_GUARD))
+		return false;
+	request->slot = delegated->slot; /* with one writer nothing depends on it */
+	request->digest = store_digest(serve->config.store, request->key);
+	return serve_has_one_writer(serve) || slot_of_key(request->key) == delegated->slot;
+}
+
+static ON_WORKER void
+execute_read(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct serve *serve = attempt->serve;
+	const struct now *now = attempt->nested.now;
+	const struct item *item = shard_find(serve->shard, now, request->key, request->digest);
+
+	if (serve->ring && serve_read_level(serve) == LEVEL_ALL) {
+		attempt->read_staged = true;
+		if (!level_read_all(serve, now, request, &item, response))
+			return;
+	}
+	read_other(&attempt->tally, now, request, item, response);
+	if ((request->flags & REQUEST_FLAT) && response->value.len > 0 && item_is_head(item))
+		paged_read(attempt, request, response);
+	else if ((request->flags & REQUEST_FLAT) && request->op == OP_META && item && item_is_head(item))
+		response->number = paged_bytes(serve, item);
+	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
+	if (item || !attempt->acts_on_misses || !serve->commit_wait)
+		return;
+	shard_take_expired(serve->shard, now, request->key, request->digest); /* the removal would hide its expiry */
+	write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
+}
+
+/* A rewrite may read the whole item even if it changes nothing. */
+static ON_WORKER int64_t
+estimate_write(const struct attempt *attempt, const struct request *request)
+{
+	bool is_float = request->options & REQUEST_FLOAT;
+	const struct item *item = NULL;
+
+	if (is_float || (request->op != OP_DELETE && budget_may_rewrite(1ull << request->op)))
+		item = shard_find(attempt->serve->shard, attempt->nested.now, request->key, request->digest);
+	if (is_float)
+		return float_work(request->value) + (item ? float_work(item_value(item)) : 0);
+	return (int64_t)request->value.len + request->offset + (item ? item->value_len : 0);
+}
+
+static ON_WORKER void
+execute_write(struct attempt *attempt, const struct request *delegated, const struct request *request,
+    struct response *response)
+{
+	struct serve *serve = attempt->serve;
+	struct counters *counters = serve->config.counters;
+
+	attempt->work_left -= estimate_write(attempt, request);
+	if (attempt->work_left < 0)
+		return;
+	serve->config.counters = attempt->counters;
+	if (request == delegated) /* its caller reports the events, and replicates a miss */
+		write_hash(serve, attempt->nested.now, request, response);
+	else if (serve->commit_wait && delegated->op == OP_COMMAND)
+		write_execute_staged(serve, attempt->nested.now, request, response);
+	else
+		write_execute(serve, attempt->nested.now, request, response);
+	serve->config.counters = counters;
+	if (request->options & REQUEST_FLOAT)
+		attempt->work_left -= float_work(response->value);
+}
+
+/* Only scripts list keys, and only on a node with one writer. */
+static ON_WORKER void
+execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct serve *serve = attempt->serve;
+	uint32_t items = list_page(serve, attempt->nested.now, request, attempt->page, response);
+
+	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
+		items += write_set_count(attempt->writes);
+	attempt->work_left -= (int64_t)items * WORK_PER_LISTED;
+	attempt->read_staged |= serve->commit_wait != NULL;
+}
+
+/* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not; a limit does. */
+static ON_WORKER enum op_status
+execute_request(struct attempt *attempt, const struct request *delegated, const struct request *request,
+    struct response *response)
+{
+	const struct write_set_usage *usage = write_set_usage(attempt->writes);
+
+	attempt->work_left -= WORK_PER_REQUEST;
+	if (request->op == OP_NONE) {
+		respond(response, request->local);
+		return attempt->work_left < 0 || limits_end_at_refusal(attempt, request->local) ? OP_STATUS_OVER_LIMIT :
+		    OP_STATUS_OK;
+	}
+	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
+	if (op_is_read(request->op))
+		execute_read(attempt, request, response);
+	else if (request->op == OP_PART)
+		long_reply_write_part(attempt, request, response);
+	else if (request->op == OP_KEYS)
+		execute_listing(attempt, request, response);
+	else
+		execute_write(attempt, delegated, request, response);
+	if (attempt->lacks_page)
+		return OP_STATUS_BUSY;
+	if (attempt->work_left < 0)
+		return OP_STATUS_OVER_LIMIT;
+	if (usage->state != WRITE_SET_OK)
+		return attempt_status_of(usage->state);
+	if (response->status == OP_STATUS_OUT_OF_MEMORY || response->status == OP_STATUS_BUSY ||
+	    level_has_refused(response->status))
+		return response->status;
+	if ((response->status == OP_STATUS_TOO_LARGE || response->status == OP_STATUS_OVER_LIMIT) &&
+	    limits_end_at_command(attempt))
+		return OP_STATUS_OVER_LIMIT;
+	return OP_STATUS_OK;
+}
+
+enum op_status
+attempt_request(struct attempt *attempt, struct request *request, struct response *response)
+{
+	if (!admit_request(attempt->serve, attempt->delegated, request))
+		return OP_STATUS_BAD_REQUEST;
+	return execute_request(attempt, attempt->delegated, request, response);
+}
+
+uint64_t
+attempt_draw_seed(struct attempt *attempt)
+{
+	return attempt->seed = prng_first(attempt->seed ^ attempt->nested.now->mono_ns ^ attempt->serve->config.worker);
+}
+
+static ON_WORKER enum op_status
+check_watched(struct attempt *attempt, const struct request *delegated)
+{
+	struct view value = delegated->value;
+	struct reader in = reader_of(value.data + delegated->offset, value.len - delegated->offset);
+	struct request guard = { .op = OP_GUARD };
+	struct response response = { 0 };
+
+	while (response.status == OP_STATUS_OK && resp_watched_next(&in, &guard.key, &guard.version)) {
+		enum op_status status = attempt_request(attempt, &guard, &response);
+
+		if (status != OP_STATUS_OK)
+			return status;
+	}
+	return in.failed ? OP_STATUS_BAD_REQUEST : response.status;
+}
+
+/* --- one pass --------------------------------------------------------------------------------- */
+
+/* Also looks the keys up in batches, so that their cache misses overlap. */
+static ON_WORKER bool
+admit_pass(struct attempt *attempt, struct resp_nested *nested)
+{
+	const struct serve *serve = attempt->serve;
+	const struct item *items[LOOKUP_BATCH_MAX];
+	struct lookup lookups[LOOKUP_BATCH_MAX];
+
+	for (uint32_t i = 0; i < nested->count;) {
+		uint64_t gets = 0, expired = 0;
+		uint32_t n = 0;
+
+		for (; i < nested->count && n < LOOKUP_BATCH_MAX; i++) {
+			struct request *request = &nested->requests[i];
+
+			if (request->op == OP_NONE || request->op == OP_KEYS)
+				continue;
+			if (!admit_request(serve, attempt->delegated, request))
+				return false;
+			gets |= (uint64_t)(request->op == OP_GET) << n;
+			lookups[n++] = (struct lookup){ request->key, request->digest, serve->config.worker };
+		}
+		if (n > 0)
+			store_find(serve->config.store, nested->now, lookups, n, items, &expired);
+		attempt->tally.expired += (uint64_t)__builtin_popcountll(expired & gets);
+	}
+	return true;
+}
+
+/* Returns false beyond a limit. The replies are copied at once, because they may refer to replaced items. */
+static ON_WORKER bool
+compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t end, struct writer *out)
+{
+	struct outq *replies = &nested->out;
+	bool is_composed = resp_nested_compose(nested, from, end, &attempt->work_left);
+	uint8_t *to = is_composed ? writer_take(out, replies->len) : NULL;
+
+	if (!to) {
+		attempt->limit = STEP_LIMIT_REPLY;
+		return false;
+	}
+	attempt->work_left -= replies->len;
+	if (attempt->work_left < 0)
+		return false;
+	if (replies->len > 0)
+		outq_read(replies, 0, to, replies->len);
+	outq_clear(&attempt->blocks, replies);
+	attempt->kept = 0;
+	write_set_free_replaced(attempt->writes);
+	return true;
+}
+
+static ON_WORKER enum op_status
+execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	const struct write_set_usage *usage = write_set_usage(attempt->writes);
+
+	for (uint32_t composed = 0, end = 0; end < nested->count;) {
+		const struct request *request = &nested->requests[end];
+		struct response *response = &nested->responses[end++];
+		enum op_status status = execute_request(attempt, attempt->delegated, request, response);
+
+		if (status != OP_STATUS_OK)
+			return status;
+		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
+			for (uint32_t skipped = 0; skipped < request->length; skipped++)
+				respond(&nested->responses[end++], response->status);
+		CHECK(end <= nested->count);
+		if (end < nested->count &&
+		    (usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX ||
+		    !resp_nested_is_boundary(nested, end)))
+			continue;
+		if (!compose_replies(attempt, nested, composed, end, out))
+			return OP_STATUS_OVER_LIMIT;
+		composed = end;
+	}
+	return OP_STATUS_OK;
+}
+
+enum op_status
+attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	enum op_status status = OP_STATUS_OK;
+
+	while (status == OP_STATUS_OK && resp_text_left(resp_state(&nested->state)->memory)) {
+		const struct limits_mark mark = limits_mark(attempt);
+
+		if (!resp_nested_parse(nested))
+			return OP_STATUS_BAD_REQUEST;
+		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
+			status = resp_command(nested->requests->verb)->flags & RESP_FLAG_HANDLED ?
+			    handler_run(attempt, nested, out) : run_script(attempt, nested->requests);
+		else if (admit_pass(attempt, nested))
+			status = execute_pass(attempt, nested, out);
+		else
+			status = OP_STATUS_BAD_REQUEST;
+		if (nested == &attempt->nested)
+			limits_weigh_pass(attempt, &mark);
+	}
+	return status;
+}
+
+static enum op_status
+add_messages(struct attempt *attempt)
+{
+	const struct view messages = view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages));
+
+	resp_prepend_messages(&attempt->out, attempt->out_start, messages);
+	if (!attempt->out.failed && RESP_MESSAGES_HEAD_LEN + messages.len <= VALUE_LEN_MAX) /* in the first part */
+		return OP_STATUS_OK;
+	attempt->limit = STEP_LIMIT_REPLY;
+	return OP_STATUS_OVER_LIMIT;
+}
+
+static void
+begin(struct attempt *attempt, const struct now *now, const struct request *delegated)
+{
+	attempt->delegated = delegated;
+	attempt->nested.now = now;
+	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
+	attempt->out_start = attempt->reply;
+	attempt->scripts = attempt->kept = 0;
+	attempt->lacks_page = false;
+	attempt->flat = view_of(NULL, 0);
+	attempt->tally = (struct read_tally){ 0 };
+	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
+	storage_begin(&attempt->storage, attempt->serve, now);
+	attempt->storage.source.is_reluctant = attempt->is_reluctant;
+}
+
+enum op_status
+attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
+    struct response *response)
+{
+	begin(attempt, now, request);
+	return execute_request(attempt, request, request, response);
+}
+
+enum op_status
+attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated)
+{
+	struct resp_nested *nested = &attempt->nested;
+	enum op_status status;
+
+	begin(attempt, now, delegated);
+	if (attempt->is_long && !long_reply_begin_whole(attempt)) {
+		attempt->limit = STEP_LIMIT_REPLY;
+		return OP_STATUS_OVER_LIMIT;
+	}
+	/* Not earlier: if a long reply finds no room, the former attempt shows why the reply is long. */
+	attempt->data_lead = 0;
+	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
+	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
+	resp_nested_open(nested, now, delegated);
+	status = delegated->value.len > delegated->offset ? check_watched(attempt, delegated) : OP_STATUS_OK;
+	if (status == OP_STATUS_OK)
+		status = attempt_execute(attempt, nested, &attempt->out);
+	resp_nested_close(nested);
+	CHECK(attempt->blocks.used == 0);
+	return status == OP_STATUS_OK ? add_messages(attempt) : status;
+}
+
+void
+attempt_count(const struct attempt *attempt)
+{
+	struct counters *counters = attempt->serve->config.counters;
+
+	read_count(counters, &attempt->tally);
+	for (uint32_t counter = COUNTED_FIRST; counter < COUNTED_END; counter++)
+		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
+	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->delegated->op));
+	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);
+}

@@ -1,0 +1,93 @@
+/*
+ * attempt.h - executes a delegated request's commands under an open write set; for this folder and handlers.
+ *
+ * Work is counted as in serve/budget.h, with WORK_PER_REQUEST for each request. A unit is about a nanosecond.
+ * Threads: the owner. Memory: mapped on first use.
+ */
+#ifndef SERVE_REDIS_RUN_ATTEMPT_H
+#define SERVE_REDIS_RUN_ATTEMPT_H
+
+#include "proto/resp/delegate/delegate.h"
+#include "proto/resp/delegate/nested.h"
+#include "serve/read.h"
+#include "serve/redis/pages/long_reply.h"
+#include "serve/redis/pages/storage.h"
+#include "store/write_set.h"
+
+enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32 };
+/* Any command on a flat collection needs less. */
+enum { WORKSPACE_SIZE = 16 << 20, KEPT_LEN_MAX = 4 << 20 };
+
+/* Each worker has one. */
+struct attempt {
+	struct serve *serve;
+	struct write_set *writes;
+	const struct request *delegated;
+	int64_t work_left;      /* the caller sets it; negative: the attempt has ended for that reason */
+	/* command.c */
+	struct item *lent[LENT_REPLIES_MAX]; /* replies of earlier attempts; further ones are retired */
+	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES } wait;
+	uint64_t work;          /* that it has done */
+	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
+	bool has_turn;          /* it may be heavy */
+	bool may_wait;          /* for memory or entries */
+	bool is_running;
+	bool is_long;           /* an earlier one has exceeded `reply` */
+	bool is_reluctant;      /* an earlier one was too large with new pages */
+	/* results */
+	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
+	bool read_staged;       /* it may have seen an uncommitted write */
+	enum step_limit limit;  /* other than work and writes, that has ended it */
+	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
+	uint32_t scripts;       /* that it has run */
+	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
+	struct writer out;      /* into `reply`, or into the buffer of a long one */
+	uint8_t *out_start;
+	struct long_reply *long_reply; /* that it has begun, or reads a part of */
+	struct view flat;       /* the last value that attempt_keep() has kept */
+	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
+	struct writer collected;
+	struct read_tally tally;
+	struct counters *counters; /* what the writes have counted */
+	struct blocks blocks;
+	struct resp_nested nested;
+	/* scripts and handlers */
+	uint64_t seed;
+	bool is_in_script;
+	bool acts_on_misses; /* the script or handler that reads may write */
+	uint8_t *workspace;  /* of handlers and large collections */
+	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
+	struct storage storage;
+	struct script_vm *vm;
+	struct resp_nested calls;
+	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
+};
+
+static inline struct view
+attempt_reply(const struct attempt *attempt)
+{
+	return view_of(attempt->out_start, (uint32_t)(attempt->out.at - attempt->out_start));
+}
+
+/* Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
+enum op_status attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated) ON_WORKER;
+/* The same for one request of serve/redis/pages/request.h, which gets its own response. */
+enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
+    struct response *response) ON_WORKER;
+/* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
+enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
+/* Executes one request of a handler. Returns OK, or the reason to abort. */
+enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
+/* The workspace behind what is kept. */
+struct workspace attempt_workspace(struct attempt *attempt);
+/* Moves a value from there to what is kept. */
+struct view attempt_keep(struct attempt *attempt, struct view value);
+/* Whether a request's workspace has no fault. Otherwise the response has an error, and the attempt ends if it must. */
+bool attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response);
+/* Another random number for each script or handler. */
+uint64_t attempt_draw_seed(struct attempt *attempt);
+/* Adds an attempt that was not aborted to the worker's counters. */
+void attempt_count(const struct attempt *attempt);
+enum op_status attempt_status_of(enum write_set_state state);
+
+#endif

@@ -1,0 +1,282 @@
+#include "serve/redis/run/call.h"
+
+#include "serve/floats.h"
+#include "serve/redis/run/attempt.h"
+
+void
+call_fail(struct call *call, const char *error)
+{
+	if (!call_has_failed(call))
+		call->error = error;
+	workspace_fail(&call->space, FAULT_CALLER);
+}
+
+void
+call_refuse(struct call *call, enum resp_reply_code code)
+{
+	call_fail(call, resp_reply_text(code));
+}
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+static struct view
+argument(const struct call *call, uint32_t arg)
+{
+	CHECK(arg < call->count);
+	return call->args[arg];
+}
+
+bool
+call_is(const struct call *call, uint32_t arg, const char *word)
+{
+	return arg < call->count && resp_is(call->args[arg], word);
+}
+
+int64_t
+call_at_least(struct call *call, uint32_t arg, int64_t least, const char *error)
+{
+	int64_t number;
+
+	if (resp_number(argument(call, arg), &number) && number >= least)
+		return number;
+	call_fail(call, error);
+	return least;
+}
+
+int64_t
+call_integer(struct call *call, uint32_t arg)
+{
+	int64_t number = call_at_least(call, arg, INT64_MIN, resp_reply_text(RESP_REPLY_NOT_INTEGER));
+
+	return call_has_failed(call) ? 0 : number;
+}
+
+int64_t
+call_count(struct call *call, uint32_t arg)
+{
+	return call_at_least(call, arg, 0, "-ERR value is out of range, must be positive");
+}
+
+double
+call_score(struct call *call, uint32_t arg, const char *error)
+{
+	struct view text = argument(call, arg);
+	double score;
+
+	if (workspace_charge(&call->space, (uint64_t)score_work(text)) && score_parse(text, &score))
+		return score;
+	call_fail(call, error ? error : resp_reply_text(RESP_REPLY_NOT_FLOAT));
+	return 0;
+}
+
+/* --- keys ------------------------------------------------------------------------------------- */
+
+/* The key that an argument names in a database. */
+static struct view
+key_at(struct call *call, uint32_t arg, uint8_t database)
+{
+	const struct view name = argument(call, arg);
+	uint8_t *room;
+
+	if (!resp_is_key(name))
+		call_refuse(call, resp_key_error(name));
+	if (database == 0 || call_has_failed(call))
+		return name;
+	room = workspace_take(&call->space, DATABASE_PREFIX_LEN + name.len, 1);
+	return room ? key_in_database(room, database, name) : name;
+}
+
+/* Returns false after a failure. */
+static ON_WORKER bool
+execute(struct call *call, struct request *request, enum keyspace_event event, struct response *response)
+{
+	struct keyspace *keyspace = &call->attempt->serve->keyspace;
+
+	if (call_has_failed(call))
+		return false;
+	request->verb = (uint16_t)call->verb;
+	keyspace->named = event;
+	call->attempt->kept = (uint32_t)(call->space.region.at - call->attempt->workspace);
+	call->status = attempt_request(call->attempt, request, response);
+	call->attempt->kept = 0;
+	keyspace->named = KEY_EVENT_NONE;
+	if (call->status != OP_STATUS_OK)
+		workspace_fail(&call->space, FAULT_CALLER);
+	return call->status == OP_STATUS_OK;
+}
+
+struct found
+call_find_in(struct call *call, uint8_t database, uint32_t arg)
+{
+	struct request request = { .op = OP_GET, .key = key_at(call, arg, database) };
+	struct response response;
+	struct found found;
+
+	if (!execute(call, &request, KEY_EVENT_NONE, &response) || response.status == OP_STATUS_NOT_FOUND)
+		return (struct found){ .value = view_text("") };
+	CHECK(response.status == OP_STATUS_OK); /* a read that is refused aborts the step, and is no miss */
+	found = (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
+		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value,
+		.is_paged = tree_is_head(response.client_flags, response.value) };
+	if (found.is_paged)
+		found.head = storage_head(&call->space, request.key, response.value);
+	return call_has_failed(call) ? (struct found){ .value = view_text("") } : found;
+}
+
+struct found
+call_find(struct call *call, uint32_t arg)
+{
+	return call_find_in(call, call->database, arg);
+}
+
+struct found
+call_find_typed(struct call *call, uint32_t arg, enum value_type type)
+{
+	struct found found = call_find(call, arg);
+
+	if (!found.exists || found.type == type)
+		return found;
+	call_refuse(call, RESP_REPLY_WRONG_TYPE);
+	return (struct found){ .value = view_text("") };
+}
+
+enum op_status
+call_write_in(struct call *call, uint8_t database, uint32_t arg, struct request request)
+{
+	struct response response;
+
+	request.key = key_at(call, arg, database);
+	return execute(call, &request, call->event, &response) ? response.status : OP_STATUS_BAD_REQUEST;
+}
+
+enum op_status
+call_write(struct call *call, uint32_t arg, struct request request)
+{
+	return call_write_in(call, call->database, arg, request);
+}
+
+enum op_status
+call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged, struct request request)
+{
+	uint8_t head[TREE_HEAD_LEN];
+
+	if (call_has_failed(call))
+		return OP_STATUS_BAD_REQUEST;
+	request.value = storage_write(paged, key_at(call, arg, database), head);
+	return call_write_in(call, database, arg, request);
+}
+
+/* --- collections ------------------------------------------------------------------------------ */
+
+/* Without `key`, the collection is never stored. */
+static struct collection *
+open_found(struct call *call, const struct view *key, enum value_type type, const struct found *found)
+{
+	struct opened *opened = workspace_take(&call->space, 1, sizeof *opened);
+
+	if (!opened) {
+		call->nothing = collection_open(&call->space, type, view_of(NULL, 0));
+		return &call->nothing;
+	}
+	opened->collection = found->is_paged ? collection_open_paged(&call->space, type, &found->head) :
+	    collection_open(&call->space, type, found->value);
+	opened->collection.is_temporary = !key;
+	if (key) {
+		opened->key = *key;
+		opened->expiry_ms = found->expiry_ms;
+		opened->type = type;
+		opened->event = call->event;
+		opened->next_event = KEY_EVENT_NONE;
+		opened->replaces = false;
+		opened->next = NULL;
+		*(call->opened ? &call->last_opened->next : &call->opened) = opened;
+		call->last_opened = opened;
+	}
+	return &opened->collection;
+}
+
+struct collection *
+call_open(struct call *call, uint32_t arg, enum value_type type)
+{
+	const struct found found = call_find_typed(call, arg, type);
+	const struct view key = key_at(call, arg, call->database);
+
+	return open_found(call, &key, type, &found);
+}
+
+struct collection *
+call_open_either(struct call *call, uint32_t arg)
+{
+	struct found found = call_find(call, arg);
+
+	if (found.exists && found.type != TYPE_SET && found.type != TYPE_SORTED_SET)
+		call_refuse(call, RESP_REPLY_WRONG_TYPE);
+	return open_found(call, NULL, found.type == TYPE_SET ? TYPE_SET : TYPE_SORTED_SET, &found);
+}
+
+struct collection *
+call_replace(struct call *call, uint32_t arg, enum value_type type)
+{
+	struct view key = key_at(call, arg, call->database);
+	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 });
+
+	collection->has_changed = true;
+	if (collection != &call->nothing)
+		call->last_opened->replaces = true;
+	return collection;
+}
+
+void
+call_add_event(struct call *call, enum keyspace_event event)
+{
+	if (!call_has_failed(call))
+		call->last_opened->next_event = event;
+}
+
+struct collection *
+call_temporary(struct call *call, enum value_type type)
+{
+	return open_found(call, NULL, type, &(struct found){ 0 });
+}
+
+void
+call_store(struct call *call)
+{
+	for (struct opened *opened = call->opened; opened; opened = opened->next) {
+		struct collection *collection = &opened->collection;
+		const int64_t work = collection->has_changed ? 2 * (int64_t)collection->value.len : 0;
+
+		/* The merge and the store each pay for the value. If only the first could, it would be wasted. */
+		if (work > *call->space.work_left)
+			workspace_charge(&call->space, (uint64_t)work);
+		collection_apply(collection);
+	}
+	for (const struct opened *opened = call->opened; opened; opened = opened->next) {
+		struct request request = { .op = OP_DELETE, .key = opened->key };
+		/* An empty result is only a deletion, but a removal is reported before the deletion that it causes. */
+		const enum keyspace_event event =
+		    opened->replaces && opened->collection.count == 0 ? KEY_EVENT_NONE : opened->event;
+		struct response response;
+		uint8_t head[TREE_HEAD_LEN];
+
+		if (!opened->collection.has_changed || call_has_failed(call))
+			continue;
+		if (opened->collection.count > 0) {
+			request.op = OP_SET;
+			request.value = opened->collection.value;
+			request.client_flags = type_flags(opened->type);
+			request.expiry_ms = opened->expiry_ms;
+		}
+		if (opened->collection.paged) {
+			request.value = storage_write(opened->collection.paged, opened->key, head);
+			request.client_flags = type_head_flags(opened->type);
+		}
+		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
+		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {
+			call->status = OP_STATUS_OVER_LIMIT;
+			workspace_fail(&call->space, FAULT_CALLER);
+		}
+		if (opened->next_event != KEY_EVENT_NONE && !call_has_failed(call))
+			keyspace_add(call->attempt->serve, opened->next_event, opened->key);
+	}
+}

@@ -1,0 +1,178 @@
+#include "serve/redis/run/reply.h"
+
+#include "proto/part.h"
+#include "proto/resp/writing.h"
+#include "serve/floats.h"
+#include "serve/redis/run/attempt.h"
+
+enum {
+	WORK_PER_PIECE = 8,
+	RANGE_LEN_MAX = 1024 << 10, /* by an estimate; a longer range comes in parts */
+	RANGE_OVERHEAD = 16,        /* of an element */
+};
+
+/* Whether `len` more bytes may be written. The test of the writer ends loops whose replies have no bound. */
+static bool
+admit(struct call *call, uint32_t len)
+{
+	if (call->out.failed)
+		workspace_fail(&call->space, FAULT_CALLER);
+	return workspace_charge(&call->space, (uint64_t)len + WORK_PER_PIECE);
+}
+
+static void
+put_head(struct call *call, char type, int64_t number)
+{
+	if (admit(call, 0))
+		resp_write_head(&call->out, type, number);
+}
+
+void
+reply_ok(struct call *call)
+{
+	if (admit(call, 0))
+		writer_text(&call->out, "+OK\r\n");
+}
+
+void
+reply_integer(struct call *call, int64_t number)
+{
+	put_head(call, ':', number);
+}
+
+void
+reply_array(struct call *call, int64_t count)
+{
+	put_head(call, '*', count);
+}
+
+void
+reply_set(struct call *call, int64_t count)
+{
+	put_head(call, call->resp3 ? '~' : '*', count);
+}
+
+void
+reply_bulk(struct call *call, struct view bytes)
+{
+	if (admit(call, bytes.len))
+		resp_write_bulk(&call->out, bytes);
+}
+
+/* Returns its work. */
+static uint32_t
+write_score(struct writer *out, double score, bool as_double)
+{
+	char room[SCORE_LEN_MAX];
+	struct view text = view_of(room, score_compose(score, room));
+
+	if (as_double) {
+		writer_u8(out, ',');
+		writer_bytes(out, text.data, text.len);
+		writer_text(out, "\r\n");
+	} else {
+		resp_write_bulk(out, text);
+	}
+	return (uint32_t)score_work(text) + WORK_PER_PIECE;
+}
+
+static void
+put_score(struct call *call, double score, bool as_double)
+{
+	if (admit(call, 0))
+		workspace_charge(&call->space, write_score(&call->out, score, as_double) - WORK_PER_PIECE);
+}
+
+void
+reply_score(struct call *call, double score)
+{
+	put_score(call, score, call->resp3);
+}
+
+void
+reply_score_text(struct call *call, double score)
+{
+	put_score(call, score, false);
+}
+
+void
+reply_null(struct call *call)
+{
+	if (admit(call, 0))
+		writer_text(&call->out, call->resp3 ? "_\r\n" : "$-1\r\n");
+}
+
+void
+reply_null_array(struct call *call)
+{
+	if (admit(call, 0))
+		writer_text(&call->out, call->resp3 ? "_\r\n" : "*-1\r\n");
+}
+
+void
+reply_elements_head(struct call *call, int64_t count, enum reply_form form)
+{
+	reply_array(call, form == FORM_FLAT ? 2 * count : count);
+}
+
+uint32_t
+reply_write_element(struct writer *out, const struct element *element, enum reply_form form, bool resp3)
+{
+	if (form == FORM_PAIRS)
+		resp_write_head(out, '*', 2);
+	resp_write_bulk(out, element->member);
+	return element->member.len + (form == FORM_PAIRS ? 2 : 1) * WORK_PER_PIECE +
+	    (form != FORM_MEMBERS ? write_score(out, element->score, resp3) : 0);
+}
+
+void
+reply_element(struct call *call, const struct element *element, enum reply_form form)
+{
+	if (admit(call, 0))
+		workspace_charge(&call->space,
+		    reply_write_element(&call->out, element, form, call->resp3) - WORK_PER_PIECE);
+}
+
+/* Only a stored collection that the step does not change has a snapshot. Returns whether the range comes in parts. */
+static ON_WORKER bool
+leave_to_parts(struct call *call, const struct collection_iterator *range, enum reply_form form)
+{
+	struct attempt *attempt = call->attempt;
+	const struct paged *paged = range->collection->paged;
+	const struct tree_head *head = paged ? &paged->pages.head : NULL;
+
+	if (!head || !paged->pages.is_stored || attempt->delegated->op != OP_QUERY || call_has_failed(call) ||
+	    !(attempt->delegated->handle & PARTS_OF_ONE_COMMAND) || attempt->long_reply ||
+	    (range->left.to - range->left.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
+		return false;
+	if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, range->left, range->backwards,
+	    .resp3 = call->resp3, .form = (uint8_t)form })) {
+		call->status = OP_STATUS_BUSY;
+		workspace_fail(&call->space, FAULT_CALLER);
+	}
+	return true;
+}
+
+static ON_WORKER void
+put_range(struct call *call, struct collection_iterator range, enum reply_form form)
+{
+	struct element element;
+
+	if (!leave_to_parts(call, &range, form))
+		while (collection_next(&range, &element))
+			reply_element(call, &element, form);
+}
+
+void
+reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form)
+{
+	reply_elements_head(call, iterator.left.to - iterator.left.from, form);
+	put_range(call, iterator, form);
+}
+
+void
+reply_members(struct call *call, struct collection *set)
+{
+	reply_set(call, set->count);
+	put_range(call, collection_iterate_all(set), FORM_MEMBERS);
+}

@@ -1,0 +1,51 @@
+/*
+ * reply.h - the reply of a handler (call.h), in the client's version of RESP.
+ *
+ * Threads: the owner. Memory: the step's reply. One that exceeds it fails the call.
+ */
+#ifndef SERVE_REDIS_RUN_REPLY_H
+#define SERVE_REDIS_RUN_REPLY_H
+
+#include "serve/redis/run/call.h"
+
+void reply_ok(struct call *call);
+void reply_integer(struct call *call, int64_t number);
+void reply_bulk(struct call *call, struct view bytes);
+void reply_score(struct call *call, double score);
+/* A score as a string in both versions. */
+void reply_score_text(struct call *call, double score);
+void reply_null(struct call *call);
+void reply_null_array(struct call *call);
+
+/* Heads, which so many elements must follow. */
+void reply_array(struct call *call, int64_t count);
+void reply_set(struct call *call, int64_t count);
+
+/* How the elements of a collection are written. */
+enum reply_form {
+	FORM_MEMBERS,
+	FORM_FLAT,  /* each member is followed by its score or value */
+	FORM_PAIRS, /* each is an array of both */
+};
+
+/* The form of WITHSCORES and WITHVALUES. */
+static inline enum reply_form
+reply_paired_form(const struct call *call)
+{
+	return call->resp3 ? FORM_PAIRS : FORM_FLAT;
+}
+
+/* The head of an array of so many elements. */
+void reply_elements_head(struct call *call, int64_t count, enum reply_form form);
+void reply_element(struct call *call, const struct element *element, enum reply_form form);
+/* The same without a call, for a part of a long reply. Returns its work. */
+uint32_t reply_write_element(struct writer *out, const struct element *element, enum reply_form form, bool resp3);
+
+/* These two must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
+
+/* An array of all that the iterator has left. */
+void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form) ON_WORKER;
+/* All members, as a set. */
+void reply_members(struct call *call, struct collection *set) ON_WORKER;
+
+#endif

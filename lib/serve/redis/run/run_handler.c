@@ -1,0 +1,146 @@
+#include "serve/redis/run/run_handler.h"
+
+#include "proto/resp/delegate/single.h"
+#include "serve/redis/run/call.h"
+#include "serve/redis/run/limits.h"
+
+enum { WORK_PER_ARGUMENT = 8 };
+
+static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
+#define RESP_COMMAND(...)
+#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, summary, handler) \
+	[RESP_##verb] = handle_##handler,
+#include "proto/resp/command.def"
+#undef RESP_COMMAND
+};
+
+/* Without an entry, the keyspace event is that of the operation, such as "set". */
+static const uint8_t events[RESP_VERB_COUNT] = {
+	[RESP_BITFIELD] = KEY_EVENT_SETBIT, [RESP_COPY] = KEY_EVENT_COPY_TO,
+	[RESP_LINSERT] = KEY_EVENT_LINSERT, [RESP_LREM] = KEY_EVENT_LREM, [RESP_LSET] = KEY_EVENT_LSET,
+	[RESP_LTRIM] = KEY_EVENT_LTRIM, [RESP_HINCRBYFLOAT] = KEY_EVENT_HINCRBYFLOAT, [RESP_SADD] = KEY_EVENT_SADD,
+	[RESP_SDIFFSTORE] = KEY_EVENT_SDIFFSTORE, [RESP_SETBIT] = KEY_EVENT_SETBIT,
+	[RESP_SINTERSTORE] = KEY_EVENT_SINTERSTORE, [RESP_SMOVE] = KEY_EVENT_SREM, [RESP_SPOP] = KEY_EVENT_SPOP,
+	[RESP_SREM] = KEY_EVENT_SREM, [RESP_SUNIONSTORE] = KEY_EVENT_SUNIONSTORE, [RESP_ZADD] = KEY_EVENT_ZADD,
+	[RESP_ZDIFFSTORE] = KEY_EVENT_ZDIFFSTORE, [RESP_ZINCRBY] = KEY_EVENT_ZINCR,
+	[RESP_ZINTERSTORE] = KEY_EVENT_ZINTERSTORE,
+	[RESP_ZPOPMAX] = KEY_EVENT_ZPOPMAX, [RESP_ZPOPMIN] = KEY_EVENT_ZPOPMIN,
+	[RESP_ZRANGESTORE] = KEY_EVENT_ZRANGESTORE, [RESP_ZREM] = KEY_EVENT_ZREM,
+	[RESP_ZREMRANGEBYLEX] = KEY_EVENT_ZREMRANGEBYLEX, [RESP_ZREMRANGEBYRANK] = KEY_EVENT_ZREMRANGEBYRANK,
+	[RESP_ZREMRANGEBYSCORE] = KEY_EVENT_ZREMRANGEBYSCORE, [RESP_ZUNIONSTORE] = KEY_EVENT_ZUNIONSTORE,
+};
+
+static void
+list_arguments(struct call *call, const struct resp_args *args)
+{
+	struct resp_walk walk;
+	struct view *all;
+
+	call->parsed = args;
+	call->count = args->count;
+	call->args = args->at;
+	if (args->count == args->held || !workspace_charge(&call->space, (uint64_t)args->count * WORK_PER_ARGUMENT))
+		return;
+	call->args = all = workspace_take(&call->space, args->count, sizeof *all);
+	walk = resp_walk_from(args, 0);
+	for (uint32_t i = 0; all && i < args->count; i++)
+		CHECK(resp_walk_next(&walk, &all[i]));
+}
+
+static ON_WORKER void
+execute(struct call *call)
+{
+	struct attempt *attempt = call->attempt;
+	const struct serve *serve = attempt->serve;
+	const struct resp_command *command = resp_command(call->verb);
+	const enum resp_reply_code refusal = resp_handler_refusal(command, serve->ring ? &serve->ring->snapshot : NULL);
+	const bool is_write = command->flags & RESP_FLAG_WRITE;
+	const bool acted_on_misses = attempt->acts_on_misses;
+	const struct read_tally tally = attempt->tally;
+
+	/* The sender has checked this too, but not for the commands of a script. */
+	if (refusal != RESP_REPLY_COMPOSED)
+		call_refuse(call, refusal);
+	if (call_has_failed(call))
+		return;
+	attempt->acts_on_misses |= is_write && attempt->delegated->op == OP_COMMAND;
+	handlers[call->verb](call);
+	if (!call->out.failed)
+		call_store(call);
+	attempt->acts_on_misses = acted_on_misses;
+	if (is_write) /* its look-ups are neither hits nor misses */
+		attempt->tally = tally;
+}
+
+static const char *
+describe_fault(const struct call *call)
+{
+	switch (call->space.fault) {
+	case FAULT_MEMORY:
+		return "-ERR command needs more than 16 MiB of working memory; take fewer keys or elements at a time";
+	case FAULT_TOO_LONG:
+		return "-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for "
+		    "each element, and 44 in a sorted set, until all nodes are upgraded and cluster.min_feature_level "
+		    "is 8; nothing was changed";
+	case FAULT_TOO_LARGE:
+		return "-ERR a collection has at most 2147483647 elements, each below 1023 KiB; nothing was changed";
+	case FAULT_DAMAGED:
+		return "-ERR the value is damaged: it has the flags and header of a list, set or sorted set, but not "
+		    "its format; delete the key";
+	default:
+		return call->error;
+	}
+}
+
+static bool
+is_at_limit(const struct call *call)
+{
+	const enum workspace_fault fault = call->space.fault;
+
+	return fault == FAULT_MEMORY || fault == FAULT_TOO_LONG || fault == FAULT_TOO_LARGE;
+}
+
+static enum op_status
+finish(struct call *call, struct writer *out)
+{
+	const char *error = describe_fault(call);
+
+	if (call->status != OP_STATUS_OK)
+		return call->status;
+	call->attempt->lacks_page = call->space.fault == FAULT_MISSING;
+	if (call->attempt->lacks_page)
+		return OP_STATUS_BUSY;
+	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
+		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
+	if (call->space.fault == FAULT_WORK || (is_at_limit(call) && limits_end_at_command(call->attempt)))
+		return OP_STATUS_OVER_LIMIT;
+	if (error) {
+		writer_text(out, error);
+		writer_text(out, "\r\n");
+	} else {
+		*out = call->out;
+	}
+	if (!out->failed)
+		return OP_STATUS_OK;
+	call->attempt->limit = STEP_LIMIT_REPLY;
+	return OP_STATUS_OVER_LIMIT;
+}
+
+enum op_status
+handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	const struct request *request = nested->requests;
+	const uint64_t seed = attempt_draw_seed(attempt);
+	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
+		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
+		.event = events[request->verb], .database = resp_state(&nested->state)->database,
+		.space = attempt_workspace(attempt) };
+	struct resp_args args;
+	struct resp_hole hole;
+
+	CHECK(resp_read(request->value, true, NULL, &args, &hole) == RESP_WHOLE);
+	list_arguments(&call, &args);
+	execute(&call);
+	write_set_free_replaced(attempt->writes);
+	return finish(&call, out);
+}

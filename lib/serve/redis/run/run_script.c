@@ -1,0 +1,52 @@
+#include "serve/redis/run/run_script.h"
+
+#include "script/script.h"
+
+struct script_host {
+	struct attempt *attempt;
+	enum op_status status; /* of the command that has ended the script */
+};
+
+static ON_WORKER bool
+execute_call(void *context, struct script_call *call)
+{
+	struct script_host *host = context;
+	struct attempt *attempt = host->attempt;
+	const struct request *delegated = attempt->delegated;
+	const struct resp_call_rules rules = { .resp3 = call->resp3, .read_only = call->read_only,
+		.all_keys = serve_has_one_writer(attempt->serve),
+		.slot = delegated->length > 0 ? delegated->slot : SLOT_COUNT };
+
+	resp_nested_call(&attempt->calls, call->text, &rules);
+	attempt->acts_on_misses = delegated->op == OP_COMMAND && !call->read_only;
+	host->status = attempt_execute(attempt, &attempt->calls, &call->reply);
+	attempt->acts_on_misses = false;
+	return host->status == OP_STATUS_OK;
+}
+
+enum op_status
+run_script(struct attempt *attempt, const struct request *script)
+{
+	const struct serve_config *config = &attempt->serve->config;
+	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
+	struct script_run run = { .resp3 = attempt->delegated->client_flags == 3, .clustered = config->ring != NULL,
+		.timed = config->times_scripts, .work_left = &attempt->work_left, .reply = &attempt->out,
+		.execute = execute_call, .context = &host };
+	struct resp_args args;
+	enum step_limit limit;
+
+	if (!attempt->vm && !(attempt->vm = script_create()))
+		return OP_STATUS_OUT_OF_MEMORY;
+	resp_eval_read(script, &args, &run.eval);
+	run.seed = attempt_draw_seed(attempt);
+	resp_nested_open_script(&attempt->calls, &attempt->nested);
+	attempt->is_in_script = true;
+	limit = script_run(attempt->vm, &run);
+	attempt->is_in_script = false;
+	resp_nested_close(&attempt->calls);
+	attempt->scripts += !run.eval.only_compiles;
+	if (host.status != OP_STATUS_OK)
+		return host.status;
+	attempt->limit = limit;
+	return limit == STEP_WITHIN_LIMITS ? OP_STATUS_OK : OP_STATUS_OVER_LIMIT;
+}

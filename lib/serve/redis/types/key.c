@@ -1,0 +1,68 @@
+/* key.c - COPY and RENAMENX, which take values of any type. */
+#include "collection/flatten.h"
+#include "proto/resp/database.h"
+#include "serve/redis/pages/storage.h"
+#include "serve/redis/run/reply.h"
+
+/*
+ * Stores an item under the second key. Returns false if that exists and must stay. A large collection that `moves`
+ * keeps its pages.
+ */
+static ON_WORKER bool
+store_copy(struct call *call, const struct found *source, uint8_t database, bool replaces, bool moves)
+{
+	const struct request request = { .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD, .value = source->value,
+		.client_flags = source->client_flags, .expiry_ms = source->expiry_ms };
+
+	if (!source->is_paged || moves)
+		return call_write_in(call, database, 2, request) == OP_STATUS_OK;
+	return (replaces || !call_find_in(call, database, 2).exists) && call_write_paged(call, database, 2,
+	    storage_copy(&call->space, source->type, &source->head), request) == OP_STATUS_OK;
+}
+
+static void
+read_database(struct call *call, uint32_t arg, uint8_t *database)
+{
+	const int64_t number = call_integer(call, arg);
+	const enum resp_reply_code code = resp_database_of(&call->facts->databases, number, database);
+
+	if (code != RESP_REPLY_OK)
+		call_refuse(call, code);
+}
+
+void
+handle_copy(struct call *call)
+{
+	uint8_t database = call->database;
+	bool replaces = false;
+	struct found source;
+
+	for (uint32_t i = 3; i < call->count; i++) {
+		if (call_is(call, i, "replace"))
+			replaces = true;
+		else if (call_is(call, i, "db") && i + 1 < call->count)
+			read_database(call, ++i, &database);
+		else
+			call_refuse(call, RESP_REPLY_SYNTAX);
+	}
+	if (database == call->database && view_equal(call->args[1], call->args[2]))
+		call_fail(call, "-ERR source and destination objects are the same");
+	source = call_find(call, 1);
+	reply_integer(call, source.exists && store_copy(call, &source, database, replaces, false));
+}
+
+void
+handle_renamenx(struct call *call)
+{
+	const struct found source = call_find(call, 1);
+	bool is_stored;
+
+	if (!source.exists)
+		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
+	/* Pages in another slot tie the log to one writer (store/reap.h), so a copy is better while it is cheap. */
+	is_stored = store_copy(call, &source, call->database, false,
+	    slot_of_key(call->args[1]) == slot_of_key(call->args[2]) || !flatten_fits(source.type, &source.head));
+	if (is_stored)
+		call_write(call, 1, (struct request){ .op = OP_DELETE });
+	reply_integer(call, is_stored);
+}

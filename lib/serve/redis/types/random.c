@@ -1,0 +1,183 @@
+/* random.c - commands that choose members or fields at random. */
+#include "serve/redis/run/reply.h"
+
+/* What a command asks for. */
+struct wish {
+	bool has_count;
+	int64_t count; /* negative: so many, which may repeat */
+	enum reply_form form;
+};
+
+/* Draws ranks below `total`. */
+struct sample {
+	struct call *call;
+	uint32_t total;
+	int64_t count, drawn;
+	bool is_whole;      /* all ranks, in order */
+	uint32_t *shuffled; /* for distinct ranks; those from `drawn` on are still to be had */
+};
+
+/* `paired` is the option that adds scores or values, or NULL. */
+static struct wish
+parse_wish(struct call *call, const char *paired)
+{
+	struct wish wish = { .has_count = call->count > 2, .count = 1 };
+
+	if (!paired && call->count > 3)
+		call_refuse(call, RESP_REPLY_SYNTAX);
+	if (wish.has_count)
+		wish.count = call->verb == RESP_SPOP ? call_count(call, 2) : call_integer(call, 2);
+	if (wish.count == INT64_MIN)
+		call_fail(call, "-ERR value is out of range, value must between -9223372036854775807 and "
+		    "9223372036854775807");
+	if (paired && call->count > 3) {
+		wish.form = reply_paired_form(call);
+		if (call->count > 4 || !call_is(call, 3, paired))
+			call_refuse(call, RESP_REPLY_SYNTAX);
+		if (wish.count < -INT64_MAX / 2 || wish.count > INT64_MAX / 2)
+			call_fail(call, "-ERR value is out of range");
+	}
+	wish.count = call_has_failed(call) ? 0 : wish.count;
+	return wish;
+}
+
+/* Also writes the head of the reply, or the null of a missing key. */
+static struct sample
+begin_sample(struct call *call, const struct wish *wish, uint32_t total, bool has_ranks)
+{
+	struct sample sample = { .call = call, .total = total, .is_whole = total == 0 || wish->count >= total };
+
+	sample.count = sample.is_whole ? total : wish->count < 0 ? -wish->count : wish->count;
+	if (has_ranks && !sample.is_whole && wish->count > 1 && workspace_charge(&call->space, total))
+		sample.shuffled = workspace_take(&call->space, total, sizeof *sample.shuffled);
+	for (uint32_t i = 0; sample.shuffled && i < total; i++)
+		sample.shuffled[i] = i;
+	if (wish->has_count && call->verb == RESP_SPOP)
+		reply_set(call, sample.count);
+	else if (wish->has_count)
+		reply_elements_head(call, sample.count, wish->form);
+	else if (total == 0)
+		reply_null(call);
+	return sample;
+}
+
+static bool
+draw(struct sample *sample, uint32_t *rank)
+{
+	struct prng *random = &sample->call->random;
+	uint32_t drawn = (uint32_t)sample->drawn;
+
+	if (sample->drawn++ == sample->count || call_has_failed(sample->call))
+		return false;
+	if (sample->shuffled) {
+		uint32_t *chosen = sample->shuffled + drawn + prng_below(random, sample->total - drawn);
+
+		*rank = *chosen;
+		*chosen = sample->shuffled[drawn];
+	} else {
+		*rank = sample->is_whole ? drawn : (uint32_t)prng_below(random, sample->total);
+	}
+	return true;
+}
+
+static void
+reply_field(struct call *call, enum reply_form form, struct view name, struct view value)
+{
+	if (form == FORM_PAIRS)
+		reply_array(call, 2);
+	reply_bulk(call, name);
+	if (form != FORM_MEMBERS)
+		reply_bulk(call, value);
+}
+
+/* `collection` is NULL for a hash. */
+static void
+take_drawn(struct call *call, const struct wish *wish, struct collection *collection, const struct paged_element *drawn)
+{
+	if (collection)
+		reply_element(call, &drawn->element, wish->form);
+	else
+		reply_field(call, wish->form, drawn->element.member, drawn->value);
+	if (call->verb == RESP_SPOP)
+		collection_remove(collection, drawn->element.member);
+}
+
+/* A few members are drawn until they are distinct. For many, a walk takes each with the chance that is left. */
+static void
+draw_from_pages(struct call *call, const struct wish *wish, struct paged *paged, struct collection *collection)
+{
+	const struct sample sample = begin_sample(call, wish, paged_count(paged), false);
+	struct collection *seen = wish->count > 1 ? call_temporary(call, TYPE_SET) : NULL;
+	int64_t wanted = sample.count;
+	struct paged_element drawn;
+	struct paged_walk walk;
+
+	if (seen && wanted > sample.total / 4) {
+		paged_walk(&walk, paged, 0);
+		for (uint32_t left = sample.total; wanted > 0 && paged_next(&walk, false, &drawn); left--)
+			if ((int64_t)prng_below(&call->random, left) < wanted && wanted-- > 0)
+				take_drawn(call, wish, collection, &drawn);
+	} else {
+		while (wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn))
+			if ((!seen || collection_put(seen, drawn.element.member, 0)) && wanted-- > 0)
+				take_drawn(call, wish, collection, &drawn);
+	}
+	if (wanted > 0)
+		workspace_fail(&call->space, FAULT_DAMAGED); /* unless there is another fault */
+}
+
+/* SRANDMEMBER, ZRANDMEMBER, SPOP. */
+void
+handle_random_members(struct call *call)
+{
+	const bool has_scores = call->verb == RESP_ZRANDMEMBER;
+	const struct wish wish = parse_wish(call, has_scores ? "withscores" : NULL);
+	struct collection *collection = call_open(call, 1, has_scores ? TYPE_SORTED_SET : TYPE_SET);
+	struct paged_element drawn;
+	struct sample sample;
+	uint32_t rank;
+
+	if (collection->paged) {
+		draw_from_pages(call, &wish, collection->paged, collection);
+		return;
+	}
+	sample = begin_sample(call, &wish, collection->count, true);
+	while (draw(&sample, &rank)) {
+		const struct ranks ranks = { rank, rank + 1 };
+		struct collection_iterator one = collection_iterate(collection, ranks, false);
+
+		if (!collection_next(&one, &drawn.element))
+			return;
+		take_drawn(call, &wish, collection, &drawn);
+	}
+}
+
+static void
+draw_from_flat_hash(struct call *call, const struct wish *wish, struct view rest)
+{
+	uint32_t total = workspace_charge(&call->space, 2 * (uint64_t)rest.len) ? hash_count(rest) : 0, rank;
+	struct field {
+		struct view name, value;
+	} *fields = workspace_take(&call->space, total, sizeof *fields);
+	struct sample sample = begin_sample(call, wish, total, true);
+
+	if (!fields)
+		return;
+	for (uint32_t i = 0; i < total; i++)
+		CHECK(hash_next(&rest, &fields[i].name, &fields[i].value));
+	while (draw(&sample, &rank))
+		reply_field(call, wish->form, fields[rank].name, fields[rank].value);
+}
+
+void
+handle_hrandfield(struct call *call)
+{
+	const struct wish wish = parse_wish(call, "withvalues");
+	const struct found hash = call_find_typed(call, 1, TYPE_HASH);
+	struct paged *paged = hash.is_paged ? paged_open(&call->space, TYPE_HASH, &hash.head) : NULL;
+
+	if (paged)
+		draw_from_pages(call, &wish, paged, NULL);
+	else
+		draw_from_flat_hash(call, &wish, hash.value);
+}
