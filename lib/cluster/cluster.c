@@ -126,7 +126,7 @@ own_record(const struct cluster_config *config, uint8_t state)
 	record.clients = config->clients;
 	record.clients.known |= config->disk != 0 || config->feature_level != 0; /* these follow them on the wire */
 	record.feature_level = config->feature_level;
-	if (config->feature_level >= FEATURE_LEASE_TIMES && !config->witness)
+	if (config->feature_level >= FEATURE_DELEGATION && !config->witness)
 		record.lease_us = (uint32_t)(config->lease_ns / NS_PER_US);
 	record.disk = config->disk;
 	if (config->clients.resp_cluster_port != 0)

@@ -69,7 +69,7 @@ struct lease_times {
 	uint64_t lenient_ns;           /* a lease that ends later was granted while lease times had to be equal */
 	uint64_t asking_ns;            /* since when this process asks a majority in vain for such a lease, or 0 */
 	bool has_unknown;              /* the table names a process whose record this node never had */
-	bool may_differ;               /* all members have FEATURE_LEASE_TIMES */
+	bool may_differ;               /* all members have FEATURE_DELEGATION */
 };
 
 struct lease {

@@ -65,7 +65,7 @@ lease_times_update(struct cluster *c)
 	times->named_ns = named_ns;
 	if (named_ns > times->longest_ns || c->now_ns >= times->changed_ns + lease_outlast_ns(c, times->longest_ns))
 		times->longest_ns = named_ns;
-	times->may_differ = cluster_feature_level(c) >= FEATURE_LEASE_TIMES;
+	times->may_differ = cluster_feature_level(c) >= FEATURE_DELEGATION;
 	if (times->may_differ)
 		times->lenient_ns = c->now_ns + c->config.suspicion_max_ns + c->config.lease_ns;
 	if (!is_untried(c) || !cluster_is_named(c) || !cluster_hears_majority(c))

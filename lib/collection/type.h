@@ -14,7 +14,7 @@
 #include "collection/packed.h"
 
 /* These numbers travel between nodes. */
-enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET = 3, TYPE_LIST = 4, TYPE_COUNT };
+enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET = 3, TYPE_LIST = 4, TYPE_COUNT, TYPE_ANY = TYPE_COUNT };
 
 /* The type that these flags stand for, if the value agrees. */
 static inline enum value_type

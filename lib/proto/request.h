@@ -84,23 +84,30 @@ enum request_option {
 	REQUEST_RENEW = 16384,    /* INCR, DECR: a number that is there has expiry `handle` from now on */
 	REQUEST_NEW_CAS = 1 << 15, /* an item that is stored has the CAS value request_new_cas() */
 	REQUEST_EMPTY = 1 << 16,   /* DELETE: store an empty value instead, with `client_flags` and `expiry_ms` */
-	REQUEST_DETAILS = 1 << 17, /* KEYS with WIDE: KEYS_DETAILS_LEN bytes follow each key, and the response's offset says so */
 	REQUEST_WAS_READ = 1 << 19, /* ANSWERED, in a datagram: the operation that another node answered was a read */
 	/* RESP */
 	REQUEST_TTL_ADD = 1 << 20, /* TOUCH: `expiry_ms` milliseconds are added to the present expiry (with TTL_SOME) */
-	REQUEST_WIDE = 1 << 21,    /* KEYS: lengths of keys have two bytes, little-endian, and pages KEYS_WIDE_MAX */
-	REQUEST_TALLY = 1 << 22,   /* KEYS: the shard's items, with IN_SLOT the slot's, are only counted, all at once */
-	REQUEST_RANDOM = 1 << 23,  /* KEYS: any key; by `version`, a random number; `offset` 1: it stands at `handle` or behind */
-	REQUEST_IN_SLOT = 1 << 24, /* KEYS: only keys of this very slot */
 	REQUEST_PAST = 1 << 25,    /* TOUCH, GAT: an expiry that has passed deletes at once */
 	REQUEST_FIRST = 1 << 26,   /* SIGNED INCR: the expiry is set only when the sum is `delta` */
 	REQUEST_ANEW = 1 << 27,    /* SIGNED INCR: what has no expiry counts as missing */
-	REQUEST_HASHES = 1 << 29,  /* KEYS: only those of hashes */
-	REQUEST_STRINGS = 1 << 30, /* KEYS: only those of strings */
-	REQUEST_TYPED = 3 << 29,   /* KEYS: only those of enum value_type `client_flags`; older nodes list none */
 	/* serve */
 	REQUEST_MAY_PAUSE = 1 << 18, /* writes: other clients' requests may run before this one (serve/budget.h) */
-	REQUEST_HELD = 1 << 28,    /* KEYS: also copies of what other nodes lead */
+};
+
+/*
+ * The `options` of OP_KEYS and other shard jobs. Their bits are free in enum request_option: no code may test one of
+ * either kind without knowing the operation.
+ */
+enum listing_option {
+	REQUEST_DETAILS = 1 << 17, /* with WIDE: KEYS_DETAILS_LEN bytes follow each key, as the response's offset says */
+	REQUEST_WIDE = 1 << 21,    /* lengths of keys have two bytes, little-endian, and pages KEYS_WIDE_MAX */
+	REQUEST_TALLY = 1 << 22,   /* the shard's items, with IN_SLOT the slot's, are only counted, all at once */
+	REQUEST_RANDOM = 1 << 23,  /* any key, by the random `version`; with `offset` 1, at `handle` or behind */
+	REQUEST_IN_SLOT = 1 << 24, /* only keys of this very slot */
+	REQUEST_HELD = 1 << 28,    /* also copies of what other nodes lead */
+	REQUEST_HASHES = 1 << 29,  /* only those of hashes */
+	REQUEST_STRINGS = 1 << 30, /* only those of strings */
+	REQUEST_TYPED = 3 << 29,   /* only those of enum value_type `client_flags`; older nodes list none */
 };
 
 /* Bytes of a page of KEYS with REQUEST_WIDE: a key of RESP_KEY_LEN_MAX fits. */

@@ -3,7 +3,7 @@
  *
  * Purpose: a parser joins the requests of a transaction, or of a command with several keys, if one worker owns all of
  *   their keys. They then travel to that worker together, and serve/isolation.h hides their intermediate states.
- * How: every request of a step except the last has REQUEST_JOINS_NEXT. Nodes below feature level 1 ignore it.
+ * How: every request of a step except the last has REQUEST_JOINS_NEXT. Nodes without a feature level ignore it.
  * Threads: any. Memory: none.
  */
 #ifndef PROTO_STEP_H

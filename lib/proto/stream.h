@@ -88,7 +88,7 @@ stream_wants_key_count(const struct stream_reply *reply)
 {
 	const struct request *last = reply->count > 0 ? &reply->requests[reply->count - 1] : NULL;
 
-	return last && last->op != OP_KEYS && (last->options & REQUEST_TALLY);
+	return last && last->op == OP_NONE && (last->options & REQUEST_TALLY);
 }
 
 /* Something that a connection is told without having asked: keys that its client, or another connection's, has cached are not as they were. */

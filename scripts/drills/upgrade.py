@@ -64,7 +64,7 @@ def count_in_transaction(d: Drill, node: str, tag: str, count: int) -> bool:
 
 def check_transactions(d: Drill) -> None:
     """Through every node to every leader, whatever their releases. A stall of the machine may fail an attempt."""
-    runs_lua = all(d.lab.status(node).get("node_feature_level", 0) >= 4 for node in d.nodes)
+    runs_lua = all(d.lab.status(node).get("node_feature_level", 0) > 0 for node in d.nodes)
     for node, tag in itertools.product(d.nodes, range(20)):
         wait_for(lambda: count_in_script(d, node, f"{{{tag}}}script", runs_lua), 5, f"EVAL at {node}")
         wait_for(lambda: count_in_transaction(d, node, f"{{{tag}}}", 100 if tag % 2 else 3), 5, f"EXEC at {node}")
@@ -146,9 +146,9 @@ def restart_all(d: Drill, clients: Clients, *settings: str, had_databases: bool 
 
 
 def check_other_lease_time(d: Drill) -> None:
-    """An older release without feature level 2 grants only leases of its own length."""
+    """An older release without a feature level grants only leases of its own length."""
     first, other = d.nodes[:2]
-    if d.lab.status(other).get("node_feature_level", 0) >= 2:
+    if d.lab.status(other).get("node_feature_level", 0) > 0:
         return
     d.lab("kill", first)
     d.lab("start", first, "--set", f"{LEASE}=400ms")

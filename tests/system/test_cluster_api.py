@@ -390,7 +390,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
     assert status.pop("version") and status.pop("commit")
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
-                      "feature_level": 8, "node_feature_level": 8, "min_feature_level": 0, "databases": 16}
+                      "feature_level": 9, "node_feature_level": 9, "min_feature_level": 0, "databases": 16}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1
     assert [o["node_id"] for o in get(lab, "n1", "/v1/owners/k")["owners"]] == ["n1"]
     for path in ("/cluster/join", "/cluster/leave", "/cluster/drain", "/cluster/probe"):

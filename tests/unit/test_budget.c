@@ -171,7 +171,7 @@ static void
 so_is_one_that_cannot_be_delegated(void **state)
 {
 	(void)state;
-	rings[turn % 2].snapshot.feature_level = FEATURE_COMMANDS - 1;
+	rings[turn % 2].snapshot.feature_level = FEATURE_NONE;
 	check_transaction(10);
 }
 

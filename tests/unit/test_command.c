@@ -216,7 +216,7 @@ beside_an_older_node_only_known_scripts_run(void **state)
 	struct rig_stream *s = resp_connect(0);
 
 	(void)state;
-	fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level = FEATURE_SCRIPTS - 1;
+	fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level = FEATURE_NONE;
 	expect_part(s, known, ":1\r\n");
 	rig_write(s, "WATCH n\nMULTI\n");
 	rig_write(s, known);
@@ -231,15 +231,14 @@ beside_an_older_node_only_known_scripts_run(void **state)
 static void
 beside_an_older_node_no_command_makes_a_set(void **state)
 {
-	static const char *const commands[] = { "SADD s m\n", "MULTI\nZADD z 1 m\nEXEC\n",
-		"EVAL \"return redis.call('sadd', KEYS[1], 'm')\" 1 s\n" };
+	static const char *const commands[] = { "SADD s m\n", "MULTI\nZADD z 1 m\nEXEC\n" };
 	struct rig_stream *s = resp_connect(0);
 
 	(void)state;
 	for (uint32_t node = 0; node < fleet.node_count; node++)
-		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = FEATURE_HANDLERS - 1;
+		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = FEATURE_NONE;
 	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
-		expect_part(s, commands[i], "needs feature level 5; upgrade all nodes");
+		expect_part(s, commands[i], "needs feature level 6; upgrade all nodes");
 	expect_part(s, "EXISTS s z\n", ":0\r\n");
 }
 

@@ -65,8 +65,8 @@ an_owner_without_a_record_lowers_only_the_certain_level(void **state)
 	members_remove(&nodes[0].members, members_find(&nodes[0].members, nodes[1].self->id));
 	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
 	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_LATEST);
-	members_find(&nodes[0].members, nodes[2].self->id)->record.feature_level = FEATURE_SCRIPTS;
-	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_SCRIPTS);
+	members_find(&nodes[0].members, nodes[2].self->id)->record.feature_level = FEATURE_DELEGATION;
+	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_DELEGATION);
 }
 
 static void
@@ -120,7 +120,7 @@ a_new_cluster_admits_older_nodes_until_it_uses_databases(void **state)
 	(void)state;
 	found_with(FEATURE_DATABASES);
 	expect_databases(true, FEATURE_NONE);
-	restart(1, FEATURE_LISTS);
+	restart(1, FEATURE_DELEGATION);
 	assert_int_equal(state_of(0, 1), PEER_ALIVE);
 	expect_databases(false, FEATURE_NONE);
 	restart(1, FEATURE_DATABASES);
@@ -129,7 +129,7 @@ a_new_cluster_admits_older_nodes_until_it_uses_databases(void **state)
 	cluster_require_level(&nodes[2], FEATURE_DATABASES);
 	pass(200);
 	expect_databases(true, FEATURE_DATABASES);
-	restart(1, FEATURE_LISTS);
+	restart(1, FEATURE_DELEGATION);
 	assert_int_not_equal(state_of(0, 1), PEER_ALIVE);
 	assert_int_equal(cluster_topology(&nodes[1])->epoch, 0);
 	restart(1, FEATURE_DATABASES);
@@ -141,7 +141,7 @@ static void
 an_upgraded_cluster_needs_the_setting(void **state)
 {
 	(void)state;
-	found_with(FEATURE_LISTS);
+	found_with(FEATURE_DELEGATION);
 	for (int i = 0; i < count; i++) {
 		restart(i, FEATURE_DATABASES);
 		expect_databases(false, FEATURE_NONE);
@@ -157,7 +157,7 @@ static void
 the_setting_waits_for_the_last_upgrade(void **state)
 {
 	(void)state;
-	found_with(FEATURE_LISTS);
+	found_with(FEATURE_DELEGATION);
 	common.min_feature_level = FEATURE_DATABASES;
 	for (int i = 0; i < count; i++) {
 		expect_databases(false, FEATURE_NONE);

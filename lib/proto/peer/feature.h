@@ -12,16 +12,16 @@
 #define PROTO_PEER_FEATURE_H
 
 enum feature_level {
-	FEATURE_NONE = 0,  /* the member announces no level */
-	FEATURE_STEPS = 1, /* it marks and isolates steps (proto/step.h) */
-	FEATURE_LEASE_TIMES = 2, /* it announces its lease time, and waits for the longest (cluster/lease.h) */
-	FEATURE_COMMANDS = 3,    /* it runs OP_COMMAND and OP_QUERY, and keeps their replies */
-	FEATURE_SCRIPTS = 4,     /* these may contain Lua scripts (proto/resp/delegate/eval.h) */
-	FEATURE_HANDLERS = 5,    /* ... and commands on sets, sorted sets and bits (serve/redis/run/call.h) */
-	FEATURE_LISTS = 6,       /* ... and commands on lists, and blocking pops (proto/resp/delegate/blocking.h) */
+	FEATURE_NONE = 0,        /* the member announces no level. No release has had 1 to 5 */
+	/*
+	 * It isolates steps (proto/step.h), announces its lease time (cluster/lease.h), and runs delegated commands
+	 * (proto/resp/delegate/delegate.h): transactions, scripts and handlers.
+	 */
+	FEATURE_DELEGATION = 6,
 	FEATURE_DATABASES = 7,   /* it knows prefixes of keys, and scopes of flushes (base/database.h) */
 	FEATURE_PAGES = 8,       /* it knows large collections (base/tree_format.h) */
-	FEATURE_LATEST = FEATURE_PAGES,
+	FEATURE_RELEASE_0_3 = 9, /* everything that is added between the releases 0.2 and 0.3 */
+	FEATURE_LATEST = FEATURE_RELEASE_0_3,
 };
 
 #endif

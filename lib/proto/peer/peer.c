@@ -7,18 +7,19 @@ state_known(uint8_t state)
 }
 
 /* One byte was all that a packet had left, beside a range of in_sync.h. */
-_Static_assert(FEATURE_LATEST - FEATURE_LISTS < 4, "the founder's level has two bits");
+enum { LEVEL_BASE = FEATURE_DELEGATION };
+_Static_assert(FEATURE_LATEST - LEVEL_BASE < 4, "the founder's level has two bits");
 
 static uint8_t
 level_of_bits(uint8_t bits)
 {
-	return bits ? FEATURE_LISTS + bits : FEATURE_NONE;
+	return bits ? LEVEL_BASE + bits : FEATURE_NONE;
 }
 
 static uint8_t
 bits_of_level(uint8_t level)
 {
-	return level > FEATURE_LISTS ? level - FEATURE_LISTS : 0;
+	return level > LEVEL_BASE ? level - LEVEL_BASE : 0;
 }
 
 void
@@ -233,8 +234,8 @@ record_body(struct reader *in, struct peer_record *record)
 	has_disk = record->clients.known && reader_left(in) >= 8;
 	record->disk = has_disk ? reader_le64(in) : 0;
 	record->feature_level = has_disk && reader_left(in) ? reader_u8(in) : FEATURE_NONE;
-	record->lease_us = record->feature_level >= FEATURE_LEASE_TIMES ? reader_le32(in) : 0;
-	if (record->feature_level >= FEATURE_LEASE_TIMES && reader_left(in) >= 4) {
+	record->lease_us = record->feature_level >= FEATURE_DELEGATION ? reader_le32(in) : 0;
+	if (record->feature_level >= FEATURE_DELEGATION && reader_left(in) >= 4) {
 		record->clients.resp_tls_port = reader_le16(in);
 		record->clients.resp_tls_cluster_port = reader_le16(in);
 	}
@@ -282,7 +283,7 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 		writer_le64(out, record->disk);
 	if (record->feature_level)
 		writer_u8(out, record->feature_level);
-	if (record->feature_level < FEATURE_LEASE_TIMES)
+	if (record->feature_level < FEATURE_DELEGATION)
 		return;
 	writer_le32(out, record->lease_us);
 	if (record->clients.resp_tls_port == 0)

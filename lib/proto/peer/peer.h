@@ -6,7 +6,7 @@
  *   header, 48 bytes: 0 u8 version (1)  1 u8 state  2 u16 header_len  4 u32 incarnation
  *     8 u64 sender  16 u64 to_boot  24 u64 epoch  32 u64 epoch_digest  40 u64 table_digest
  *   except before PEER_LINK, 16 more: 48 u32 history  52 u32 parent  56 u32 fork_epoch  60 u16 running  62 u8 flags
- *     63 u8 levels, less FEATURE_LISTS: the sender's in bits 0 to 2, the minimum in 3 to 5, the founder's in 6 and 7
+ *     63 u8 levels, less 6: the sender's in bits 0 to 2, the minimum in 3 to 5, the founder's in 6 and 7
  *   then sections until the end: 0 u8 type  1 u8 flags  2 u16 len  4 body[len].
  *   So every packet is a heartbeat too: it says who speaks, in which state and
  *   incarnation, at which epoch, and (by one number) what it believes of all others.
@@ -186,7 +186,7 @@ struct peer_record {
 	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
 	uint64_t disk;        /* random id of its data directory; 0: it has none. If not 0, it follows `clients` */
 	uint8_t feature_level; /* enum feature_level. If not 0, it follows `disk`, which is then always sent */
-	uint32_t lease_us;     /* the length of its leases. It follows from FEATURE_LEASE_TIMES on, and is 0 before */
+	uint32_t lease_us;     /* the length of its leases. It follows from FEATURE_DELEGATION on, and is 0 before */
 };
 
 struct peer_digest {
@@ -313,7 +313,7 @@ peer_record_len(const struct peer_record *record)
 	uint32_t len = PEER_RECORD_LEN_MIN - 1u + record->id_len;
 	uint32_t end_len = record->feature_level ? 9 : record->disk ? 8 : 0;
 
-	if (record->feature_level >= FEATURE_LEASE_TIMES)
+	if (record->feature_level >= FEATURE_DELEGATION)
 		end_len += record->clients.resp_tls_port ? 8 : 4;
 	if (record->clients.known)
 		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + end_len;

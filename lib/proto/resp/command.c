@@ -2,25 +2,33 @@
 #include <ctype.h>
 
 #include "proto/resp/keys.h"
+#include "pubsub/keyspace.h"
 
 enum {
 	SLOW = RESP_FLAG_SLOW, WRITE = RESP_FLAG_WRITE, READ = RESP_FLAG_READ, FAST = RESP_FLAG_FAST, NO_AUTH = RESP_FLAG_NO_AUTH,
 	IN_MULTI = RESP_FLAG_IN_MULTI, CONTAINER = RESP_FLAG_CONTAINER, ALWAYS_OK = RESP_FLAG_ALWAYS_OK,
 	SCRIPT = RESP_FLAG_SCRIPT, HANDLED = RESP_FLAG_HANDLED, PUBLISH = RESP_FLAG_PUBLISH,
-	SHARDED = RESP_FLAG_SHARDED, LISTS = RESP_FLAG_LEVEL_6, BLOCKING = RESP_FLAG_BLOCKING | RESP_FLAG_LEVEL_6,
+	SHARDED = RESP_FLAG_SHARDED, BLOCKING = RESP_FLAG_BLOCKING, BRIEF = RESP_FLAG_BRIEF,
 	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2,
 };
 
+#define COLUMNS(suffix, text, args, marks, from, to, by, family, release, arguments, about) \
+	.verb = RESP_##suffix, .name = text, .arity = args, .flags = marks, .first = from, .last = to, .step = by, \
+	.group = family, .since = release, .syntax = arguments, .summary = about
+
 static const struct resp_command commands[RESP_VERB_COUNT] = {
-#define RESP_COMMAND(suffix, text, args, marks, from, to, by, family, release, about, parser, composer) \
-	[RESP_##suffix] = { .name = text, .arity = args, .flags = marks, .first = from, .last = to, .step = by, \
-		.verb = RESP_##suffix, .group = family, .since = release, .summary = about, \
+#define RESP_COMMAND(suffix, text, args, marks, from, to, by, family, release, parser, composer, ...) \
+	[RESP_##suffix] = { COLUMNS(suffix, text, args, marks, from, to, by, family, release, __VA_ARGS__), \
 		.parse = resp_parse_##parser, .compose = resp_compose_##composer },
+#define RESP_HANDLED(suffix, text, args, marks, from, to, by, family, release, handler, of, reports, needs, ...) \
+	[RESP_##suffix] = { COLUMNS(suffix, text, args, marks | HANDLED, from, to, by, family, release, __VA_ARGS__), \
+		.type = TYPE_##of, .event = KEY_EVENT_##reports, .level = needs, \
+		.parse = resp_parse_handled, .compose = resp_compose_handled },
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
 };
 
-enum { NAME_SIZE = 48 };
+enum { NAME_SIZE = RESP_VERB_NAME_SIZE };
 
 const struct resp_command *
 resp_command(enum resp_verb verb)
@@ -28,26 +36,19 @@ resp_command(enum resp_verb verb)
 	return verb == RESP_NONE ? NULL : &commands[verb];
 }
 
-/* As strcmp(), whose call costs more than the byte or two that mostly decide. */
-static int
-compare_names(const char *a, const char *b)
-{
-	for (; *a == *b && *a != 0; a++)
-		b++;
-	return (uint8_t)*a - (uint8_t)*b;
-}
-
-/* By its name in lower case. */
+/* By its name in lower case, padded with zeros. The first eight bytes mostly decide, and are one comparison. */
 static const struct resp_command *
-find(const char *name)
+find(const char name[NAME_SIZE])
 {
+	const uint64_t word = load_be64(name);
 	uint32_t low = RESP_NONE + 1, high = RESP_VERB_COUNT;
 
 	while (low < high) {
-		uint32_t middle = (low + high) / 2;
-		int order = compare_names(name, commands[middle].name);
+		const uint32_t middle = (low + high) / 2;
+		const uint64_t other = load_be64(commands[middle].name);
+		int order = word < other ? -1 : word > other;
 
-		if (order == 0)
+		if (order == 0 && (name[7] == 0 || (order = strcmp(name, commands[middle].name)) == 0))
 			return &commands[middle];
 		if (order < 0)
 			high = middle;
@@ -69,7 +70,6 @@ lower(struct view text, char *name, uint32_t size)
 			return false;
 		name[i] = (char)(c >= 'A' && c <= 'Z' ? c | 32 : c);
 	}
-	name[text.len] = 0;
 	return true;
 }
 
@@ -89,7 +89,7 @@ const struct resp_command *
 resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container)
 {
 	const struct resp_command *command;
-	char name[NAME_SIZE];
+	char name[NAME_SIZE] = "";
 	uint32_t len = args[0].len;
 
 	*container = NULL;
@@ -100,7 +100,7 @@ resp_command_find(const struct view *args, uint32_t count, const struct resp_com
 		if ((args[0].data[0] | 32) == 's')
 			return &commands[RESP_SET];
 	}
-	if (!lower(args[0], name, sizeof name / 2))
+	if (!lower(args[0], name, sizeof name - 1))
 		return NULL;
 	command = find(name);
 	if (!command || !is_container(command) || count == 1)
@@ -156,7 +156,7 @@ static void
 put_flags(struct resp_compose *c, const struct resp_command *command)
 {
 	static const struct {
-		uint16_t flag;
+		uint32_t flag;
 		const char *name;
 	} names[] = {
 		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" },
@@ -235,16 +235,16 @@ static void
 put_docs(struct resp_compose *c, const struct resp_command *command)
 {
 	resp_bulk_text(&c->out, command->name);
-	resp_map(c, 3 + (uint64_t)is_container(command) + resp_has_syntax(command->verb));
+	resp_map(c, 3 + (uint64_t)is_container(command) + (*command->syntax != 0));
 	resp_bulk_text(&c->out, "summary");
 	resp_bulk_text(&c->out, command->summary);
 	resp_bulk_text(&c->out, "since");
 	resp_bulk_text(&c->out, command->since);
 	resp_bulk_text(&c->out, "group");
 	resp_bulk_text(&c->out, command->group);
-	if (resp_has_syntax(command->verb)) {
+	if (*command->syntax) {
 		resp_bulk_text(&c->out, "arguments");
-		resp_put_syntax(c, command->verb);
+		resp_put_syntax(c, command);
 	}
 	if (!is_container(command))
 		return;
@@ -259,13 +259,12 @@ put_docs(struct resp_compose *c, const struct resp_command *command)
 static const struct resp_command *
 named(struct view arg)
 {
-	char name[NAME_SIZE];
+	char name[NAME_SIZE] = "";
 
 	if (arg.len >= sizeof name || memchr(arg.data, 0, arg.len))
 		return NULL;
 	for (uint32_t i = 0; i < arg.len; i++)
 		name[i] = (char)tolower(arg.data[i]);
-	name[arg.len] = 0;
 	return find(name);
 }
 

@@ -60,7 +60,7 @@ queue_part(struct resp_parse *p, struct view bytes)
 static void
 queue_head(struct resp_parse *p)
 {
-	char head[32];
+	char head[RESP_VERB_NAME_SIZE + 12];
 
 	snprintf(head, sizeof head, "%s %u\n", p->command->name, p->state->memory->total);
 	p->state->memory->survey.must_stay = true;

@@ -37,6 +37,7 @@ enum {
 	RESP_LINE_MAX = 64 * 1024,           /* Redis: PROTO_INLINE_MAX_SIZE */
 	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis: proto-max-bulk-len; more ends the connection */
 	RESP_NAME_MAX = 128,
+	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = 20,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
 	RESP_WATCHED_MAX = FRAME_OPS_MAX,    /* their guards are one pass */
@@ -60,6 +61,7 @@ enum resp_reply_code {
 #undef RESP_REPLY
 	RESP_REPLY_COUNT
 };
+_Static_assert(RESP_VERB_COUNT <= UINT16_MAX && RESP_REPLY_COUNT <= UINT8_MAX, "see `verb` and `local` of a request");
 
 /* `initial` of requests: they are a part of a command that goes on over several passes. */
 enum { RESP_PART = 1 };
@@ -83,7 +85,7 @@ enum resp_flag {
 	RESP_FLAG_PUBLISH = 2048,  /* publishes a message (pubsub.h) */
 	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
 	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (blocking.h) */
-	RESP_FLAG_LEVEL_6 = 16384, /* a handler that needs FEATURE_LISTS */
+	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
 };
 
 /* The parser's part of the state. */
@@ -314,12 +316,13 @@ struct resp_compose;
 struct resp_run;
 
 struct resp_command {
-	const char *name;
+	char name[RESP_VERB_NAME_SIZE]; /* padded with zeros */
+	uint32_t flags;
 	int16_t arity;
-	uint16_t flags;
-	int8_t first, last, step;
 	uint16_t verb;
-	const char *group, *since, *summary;
+	int8_t first, last, step;
+	uint8_t type, event, level;     /* with RESP_FLAG_HANDLED */
+	const char *group, *since, *syntax, *summary;
 	void (*parse)(struct resp_parse *p);
 	void (*compose)(struct resp_compose *c, const struct resp_run *run);
 };
@@ -336,9 +339,8 @@ resp_numkeys_at(const struct resp_command *command)
 	return command->flags & RESP_FLAG_NUMKEYS_1 ? 1 : command->flags & RESP_FLAG_NUMKEYS_2 ? 2 : 0;
 }
 
-/* Whether a command's arguments can be told, and an array of what COMMAND DOCS says of them. */
-bool resp_has_syntax(enum resp_verb verb);
-void resp_put_syntax(struct resp_compose *c, enum resp_verb verb);
+/* An array of what COMMAND DOCS says of a command's arguments. */
+void resp_put_syntax(struct resp_compose *c, const struct resp_command *command);
 
 /* --- parsing ------------------------------------------------------------------------ */
 
@@ -656,7 +658,7 @@ void resp_run_known_script(struct resp_parse *p, uint8_t number, uint32_t keys);
 
 /* --- parsers and composers of commands ---------------------------------------------- */
 
-#define RESP_COMMAND(verb, name, arity, flags, first, last, step, group, since, summary, parser, composer) \
+#define RESP_COMMAND(verb, name, arity, flags, first, last, step, group, since, parser, composer, ...) \
 	void resp_parse_##parser(struct resp_parse *p); \
 	void resp_compose_##composer(struct resp_compose *c, const struct resp_run *run);
 #include "proto/resp/command.def"

@@ -1,13 +1,13 @@
-/* syntax.c - the arguments of commands, as COMMAND DOCS tells them: syntax.def read, and written as maps. */
+/*
+ * syntax.c - the arguments of commands, as COMMAND DOCS tells them and redis-cli hints at them. In command.def:
+ *   word       an argument; of type string, unless types[] knows the name; word/type tells it
+ *   WORD       a token; with an argument behind it, that argument's
+ *   [x]        may be left out        x...       once or more often
+ *   (n: x|y)   one of them            {n: x y}   both, as one argument of name n
+ */
 #include <ctype.h>
 
 #include "proto/resp/resp.h"
-
-static const char *const syntaxes[RESP_VERB_COUNT] = {
-#define RESP_SYNTAX(suffix, text) [RESP_##suffix] = text,
-#include "proto/resp/syntax.def"
-#undef RESP_SYNTAX
-};
 
 /* What is not a string. */
 static const struct {
@@ -166,14 +166,8 @@ put_arguments(struct resp_compose *c, struct view text, const char *ends)
 	}
 }
 
-bool
-resp_has_syntax(enum resp_verb verb)
-{
-	return syntaxes[verb] != NULL;
-}
-
 void
-resp_put_syntax(struct resp_compose *c, enum resp_verb verb)
+resp_put_syntax(struct resp_compose *c, const struct resp_command *command)
 {
-	put_arguments(c, view_text(syntaxes[verb]), "");
+	put_arguments(c, view_text(command->syntax), "");
 }

@@ -54,7 +54,7 @@ resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, 
 	const struct ring_snapshot *ring = p->pass->facts->ring;
 
 	/* A node that has no table yet delegates too, so that it refuses the transaction as a whole. */
-	if (ring && ring->feature_level < FEATURE_COMMANDS)
+	if (ring && ring->feature_level < FEATURE_DELEGATION)
 		return false;
 	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) : survey->keys == 0)
 		return false;

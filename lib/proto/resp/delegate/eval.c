@@ -181,7 +181,7 @@ resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_le
 bool
 resp_runs_lua(const struct stream_facts *facts)
 {
-	return !facts->scripts_off && !(facts->ring && facts->ring->feature_level < FEATURE_SCRIPTS);
+	return !facts->scripts_off && !(facts->ring && facts->ring->feature_level < FEATURE_DELEGATION);
 }
 
 /* Why Lua cannot run the command at hand, or COMPOSED. */

@@ -16,12 +16,16 @@ rewrite_inline(struct resp_parse *p)
 	return view_of(piece->bytes + start, piece->len - start);
 }
 
+static enum resp_reply_code
+level_error(const struct resp_command *command)
+{
+	return command->level > FEATURE_DELEGATION ? RESP_REPLY_NEEDS_LEVEL_9 : RESP_REPLY_NEEDS_LEVEL_6;
+}
+
 enum resp_reply_code
 resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring)
 {
-	if (command->flags & RESP_FLAG_LEVEL_6)
-		return ring && ring->feature_level < FEATURE_LISTS ? RESP_REPLY_LISTS_LATER : RESP_REPLY_COMPOSED;
-	return ring && ring->feature_level < FEATURE_HANDLERS ? RESP_REPLY_HANDLED_LATER : RESP_REPLY_COMPOSED;
+	return ring && ring->feature_level < command->level ? level_error(command) : RESP_REPLY_COMPOSED;
 }
 
 struct request *
@@ -67,8 +71,7 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY :
 		    run->requests->op == OP_COMMAND ? RESP_REPLY_HANDLED_WRITES : RESP_REPLY_HANDLED_MEMORY);
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
-		resp_reply(c, run->command->flags & RESP_FLAG_LEVEL_6 ? RESP_REPLY_LISTS_LATER :
-		    RESP_REPLY_HANDLED_LATER);
+		resp_reply(c, level_error(run->command));
 	else if (!resp_failed(c, response))
 		resp_put_value(&c->out, response);
 }

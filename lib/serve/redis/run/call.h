@@ -35,13 +35,14 @@ struct call {
 	const struct view *args; /* the first is the command's name */
 	uint32_t count;
 	enum resp_verb verb;
+	enum value_type type; /* from command.def */
 	bool resp3;
 	uint8_t database; /* of its keys */
 	const struct resp_args *parsed;
 	const struct stream_facts *facts;
 	struct workspace space;
 	struct prng random;
-	enum keyspace_event event; /* of its writes, and of collections that it opens; from run_handler.c's table at first */
+	enum keyspace_event event; /* of its writes, and of collections that it opens; at first the command's */
 	/* private to this folder's call.c, reply.c and run_handler.c */
 	struct attempt *attempt;
 	struct writer out;
@@ -52,7 +53,7 @@ struct call {
 };
 
 #define RESP_COMMAND(...)
-#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, summary, handler) \
+#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, handler, ...) \
 	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND

@@ -8,26 +8,10 @@ enum { WORK_PER_ARGUMENT = 8 };
 
 static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 #define RESP_COMMAND(...)
-#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, summary, handler) \
+#define RESP_HANDLED(verb, name, arity, flags, first, last, step, group, since, handler, ...) \
 	[RESP_##verb] = handle_##handler,
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
-};
-
-/* Without an entry, the keyspace event is that of the operation, such as "set". */
-static const uint8_t events[RESP_VERB_COUNT] = {
-	[RESP_BITFIELD] = KEY_EVENT_SETBIT, [RESP_COPY] = KEY_EVENT_COPY_TO,
-	[RESP_LINSERT] = KEY_EVENT_LINSERT, [RESP_LREM] = KEY_EVENT_LREM, [RESP_LSET] = KEY_EVENT_LSET,
-	[RESP_LTRIM] = KEY_EVENT_LTRIM, [RESP_HINCRBYFLOAT] = KEY_EVENT_HINCRBYFLOAT, [RESP_SADD] = KEY_EVENT_SADD,
-	[RESP_SDIFFSTORE] = KEY_EVENT_SDIFFSTORE, [RESP_SETBIT] = KEY_EVENT_SETBIT,
-	[RESP_SINTERSTORE] = KEY_EVENT_SINTERSTORE, [RESP_SMOVE] = KEY_EVENT_SREM, [RESP_SPOP] = KEY_EVENT_SPOP,
-	[RESP_SREM] = KEY_EVENT_SREM, [RESP_SUNIONSTORE] = KEY_EVENT_SUNIONSTORE, [RESP_ZADD] = KEY_EVENT_ZADD,
-	[RESP_ZDIFFSTORE] = KEY_EVENT_ZDIFFSTORE, [RESP_ZINCRBY] = KEY_EVENT_ZINCR,
-	[RESP_ZINTERSTORE] = KEY_EVENT_ZINTERSTORE,
-	[RESP_ZPOPMAX] = KEY_EVENT_ZPOPMAX, [RESP_ZPOPMIN] = KEY_EVENT_ZPOPMIN,
-	[RESP_ZRANGESTORE] = KEY_EVENT_ZRANGESTORE, [RESP_ZREM] = KEY_EVENT_ZREM,
-	[RESP_ZREMRANGEBYLEX] = KEY_EVENT_ZREMRANGEBYLEX, [RESP_ZREMRANGEBYRANK] = KEY_EVENT_ZREMRANGEBYRANK,
-	[RESP_ZREMRANGEBYSCORE] = KEY_EVENT_ZREMRANGEBYSCORE, [RESP_ZUNIONSTORE] = KEY_EVENT_ZUNIONSTORE,
 };
 
 static void
@@ -130,10 +114,12 @@ enum op_status
 handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
 {
 	const struct request *request = nested->requests;
+	const struct resp_command *command = resp_command(request->verb);
 	const uint64_t seed = attempt_draw_seed(attempt);
 	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
 		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
-		.event = events[request->verb], .database = resp_state(&nested->state)->database,
+		.type = command->type, .event = command->event,
+		.database = resp_state(&nested->state)->database,
 		.space = attempt_workspace(attempt) };
 	struct resp_args args;
 	struct resp_hole hole;

@@ -7,21 +7,12 @@ handle_push(struct call *call)
 {
 	const bool is_left = call->verb == RESP_LPUSH || call->verb == RESP_LPUSHX;
 	const bool creates = call->verb == RESP_LPUSH || call->verb == RESP_RPUSH;
-	struct collection *list;
-	uint32_t end;
+	struct collection *list = call_open(call, 1, TYPE_LIST);
+	const uint32_t end = list->count;
 
-	call->event = is_left ? KEY_EVENT_LPUSH : KEY_EVENT_RPUSH;
-	list = call_open(call, 1, TYPE_LIST);
-	end = list->count;
 	for (uint32_t i = 2; i < call->count && (creates || end > 0); i++)
 		collection_insert(list, is_left ? 0 : end, call->args[is_left ? call->count + 1 - i : i]);
 	reply_integer(call, list->count);
-}
-
-void
-handle_llen(struct call *call)
-{
-	reply_integer(call, call_open(call, 1, TYPE_LIST)->count);
 }
 
 /* --- by position ------------------------------------------------------------------------------ */

@@ -16,7 +16,7 @@ handle_sadd(struct call *call)
 void
 handle_remove(struct call *call)
 {
-	struct collection *set = call_open(call, 1, call->verb == RESP_SREM ? TYPE_SET : TYPE_SORTED_SET);
+	struct collection *set = call_open(call, 1, call->type);
 	int64_t removed = 0;
 
 	for (uint32_t i = 2; i < call->count; i++)
@@ -28,7 +28,7 @@ handle_remove(struct call *call)
 void
 handle_cardinality(struct call *call)
 {
-	reply_integer(call, call_open(call, 1, call->verb == RESP_SCARD ? TYPE_SET : TYPE_SORTED_SET)->count);
+	reply_integer(call, call_open(call, 1, call->type)->count);
 }
 
 /* SISMEMBER, SMISMEMBER. */
