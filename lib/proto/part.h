@@ -13,12 +13,6 @@
 
 #include "proto/request.h"
 
-/* In the `handle` of a delegated request. */
-enum {
-	PARTS_ALLOWED = 1 << 17,
-	PARTS_OF_ONE_COMMAND = 1 << 18, /* the text is one command, so a range can be the end of the reply */
-};
-
 static inline bool
 response_has_parts(const struct response *response)
 {

@@ -355,8 +355,8 @@ begin_attempt(struct run *run, bool must_run, bool writes)
 
 	if (run->commands.frame != frame)
 		run->commands = (struct command_turn){ .frame = frame, .granted = frame->datagram->mail && run->has_turn };
-	else if (writes && !must_run)
-		shard_group(run->serve->shard, serve_shares_writes(run->serve)); /* each attempt may fill a group */
+	if (writes && !must_run && serve_shares_writes(run->serve))
+		shard_group(run->serve->shard, true); /* each attempt may fill a group */
 	run->commands.must_run = must_run;
 	if (must_run)
 		return true;
@@ -392,11 +392,14 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 {
 	struct serve *serve = run->serve;
 
-	if (serve_owner(serve, request->slot) != serve->config.worker || place >= run->wait_from)
+	if (serve_owner(serve, request->slot) != serve->config.worker || place >= run->wait_from) {
 		respond(response, OP_STATUS_BUSY);
-	else
-		end_attempt(run, begin_attempt(run, false, true) &&
-		    command_run(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+		return;
+	}
+	end_attempt(run, begin_attempt(run, false, true) &&
+	    command_run(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+	if (serve_shares_writes(serve))
+		shard_group(serve->shard, true); /* for the pass's next writes */
 }
 
 /* Returns false if the hash is small, so that this is an ordinary write. */

@@ -40,7 +40,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	request = (struct request){ .op = data[0] & 1 ? OP_QUERY : OP_COMMAND, .key = view_text("k"),
 		.value = view_of(data + 2, (uint32_t)size - 2), .offset = (uint32_t)size - 2 - data[1],
 		.client_flags = data[0] >> 1 & 3 };
-	for (resp_text_keys_begin(&keys, resp_delegated_text(&request)); resp_text_keys_next(&keys, &key);)
+	for (resp_text_keys_begin(&keys, delegation_of(&request).commands); resp_text_keys_next(&keys, &key);)
 		CHECK(key.len > 0 && key.data > data && key.data + key.len < data + size);
 	command_run(node->serve, &node->now, &frame, &request, &(struct command_turn){ .granted = true }, &response);
 	if (response.status != OP_STATUS_OK || request.op == OP_QUERY)

@@ -7,6 +7,7 @@
 #include "base/outq.h"
 #include "proto/ask.h"
 #include "proto/flat.h"
+#include "proto/resp/delegate/delegation.h"
 
 struct single_ask {
 	struct ask ask; /* first, so that mail->ask points to the whole struct */
@@ -42,10 +43,8 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (request->op == OP_GET)
 		request_want_flat(&single->request, request->client_flags == FLAT_IN_PARTS ?
 		    FLAT_IN_PARTS : FLAT_WHOLE);
-	if (request->op == OP_COMMAND) { /* proto/resp/delegate/delegate.h */
-		single->request.offset = request->value.len;
-		single->request.length = 1;
-	}
+	if (request->op == OP_COMMAND)
+		delegation_store(&single->request, &(struct delegation){ single->request.value, .key_count = 1 });
 	if (request->op == OP_KEYS) {
 		single->request.options = REQUEST_WIDE;
 		single->request.delta = mail->target;

@@ -1,7 +1,7 @@
 /* key.c - commands on keys whatever their values, and on all keys: SCAN, KEYS, DBSIZE, RANDOMKEY. */
 #include <stdio.h>
 
-#include "proto/resp/delegate/single.h"
+#include "proto/resp/resp.h"
 
 #include "base/bytes.h"
 #include "base/prng.h"
@@ -219,10 +219,6 @@ resp_parse_expire(struct resp_parse *p)
 	struct request *request;
 	uint32_t options;
 
-	if (resp_ends_with_single(p->pass)) {
-		resp_parse_handled(p);
-		return;
-	}
 	if (!conditions(p, &options))
 		return;
 	if (!resp_number(p->args.at[2], &when)) {

@@ -51,6 +51,15 @@ resp_keys_next(struct resp_keys *keys, struct view *key)
 	return false;
 }
 
+struct view
+resp_any_key(const struct resp_command *command, const struct resp_args *args)
+{
+	struct resp_keys keys = resp_keys_of(command, args);
+	struct view key;
+
+	return resp_keys_next(&keys, &key) ? key : view_of(NULL, 0);
+}
+
 void
 resp_text_keys_begin(struct resp_text_keys *keys, struct view text)
 {

@@ -502,8 +502,7 @@ resp_parse_text(struct resp_parse *p)
 	}
 	p->replayed = true;
 	while (memory->text_at < memory->text.len && p->pass->count < FRAME_OPS_MAX) {
-		if (p->stop && p->pass->count > 0 &&
-		    !resp_single_follows(p->pass, view_of(memory->text.bytes, memory->text.len), memory->text_at))
+		if (p->stop && p->pass->count > 0)
 			break;
 		p->text_at = RESP_IN_TEXT | memory->text_at;
 		p->retry = p->stay = false;
@@ -786,8 +785,7 @@ parse_input(struct resp_parse *p)
 		}
 		if (pass->consumed == pass->input.len)
 			break;
-		if (pass->count == FRAME_OPS_MAX ||
-		    (p->stop && !resp_single_follows(pass, pass->input, pass->consumed))) {
+		if (pass->count == FRAME_OPS_MAX || p->stop) {
 			pass->more = !pass->close;
 			break;
 		}

@@ -355,6 +355,7 @@ struct resp_parse {
 	bool stop;            /* the pass ends behind it */
 	bool retry;           /* ... before it: the next pass has room */
 	bool may_be_long;     /* the pass has a read whose reply may come in parts */
+	uint8_t reply_shares; /* that the pass's delegated commands have taken (delegate/single.c) */
 	bool stay;            /* it goes on: the next pass is its */
 	struct resp_args args;
 };

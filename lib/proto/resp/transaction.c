@@ -8,7 +8,6 @@
  * guards in one of their own, and others' commands may come between. Commands are always run in order, and all of them
  * or, when a guard fails, none.
  */
-#include "proto/part.h"
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate/eval.h"
 
@@ -352,8 +351,7 @@ resp_parse_exec(struct resp_parse *p)
 	memory->text_limit = STEP_WITHIN_LIMITS;
 	memory->text_database = p->state->database;
 	if (delegates)
-		resp_delegate_text(p, &survey,
-		    view_of(memory->spent.bytes, memory->spent.len))->handle |= PARTS_ALLOWED;
+		resp_delegate_text(p, &survey, view_of(memory->spent.bytes, memory->spent.len));
 	else
 		resp_exec_in_passes(p);
 }

@@ -539,7 +539,7 @@ accesses_begin(struct accesses *accesses, const struct request *request, bool re
 	accesses->reads = reads;
 	accesses->done = false;
 	if (op_is_delegated(request->op))
-		resp_text_keys_begin(&accesses->delegated, resp_delegated_text(request));
+		resp_text_keys_begin(&accesses->delegated, delegation_of(request).commands);
 }
 
 static bool

@@ -45,7 +45,6 @@ delegate_for_key(struct resp_parse *p, uint32_t index)
 	const struct view key = argument_at(&p->args, 1 + index);
 	struct resp_survey survey = { .writes = true };
 	struct resp_piece *piece;
-	struct request *request;
 	struct writer out;
 
 	if (!resp_single_admit(p, resp_single_len(&p->args)))
@@ -60,10 +59,7 @@ delegate_for_key(struct resp_parse *p, uint32_t index)
 	CHECK(!out.failed);
 	piece->len = (uint32_t)(out.at - piece->bytes);
 	resp_survey_key(&survey, p->pass->facts, key);
-	request = resp_delegate(p, &survey, key, view_of(piece->bytes, piece->len));
-	request->local = RESP_REPLY_SINGLE;
-	p->pass->settle = true;
-	return request;
+	return resp_delegate_single(p, &survey, key, view_of(piece->bytes, piece->len));
 }
 
 /* --- parsing ---------------------------------------------------------------------------------- */
@@ -111,9 +107,13 @@ enter(struct resp_parse *p)
 static void
 begin_try(struct resp_parse *p, struct request *request)
 {
-	request->version = waiter_begin_try(p->pass->facts->client->waiter);
-	if (request->version == TRY_LOOK)
+	struct delegation delegation = delegation_of(request);
+
+	delegation.try = waiter_begin_try(p->pass->facts->client->waiter);
+	delegation_store(request, &delegation);
+	if (delegation.try == TRY_LOOK)
 		request->op = OP_QUERY;
+	p->stop = true;
 }
 
 static void
@@ -122,7 +122,7 @@ parse_first(struct resp_parse *p)
 	const bool goes_by_key = may_go_by_key(p);
 	struct request *request = NULL;
 
-	if (resp_room(p, 2)) /* resp_go_on() may add a refusal */
+	if (resp_room(p, 2) && resp_delegation_has_room(p)) /* resp_go_on() may add a refusal */
 		request = goes_by_key ? delegate_for_key(p, 0) : resp_delegate_handled(p);
 	if (!request)
 		return;
@@ -181,10 +181,10 @@ read_outcome(const struct response *response, int64_t *outcome)
 static bool
 is_passing_failure(const struct request *request, uint8_t status)
 {
-	if (resp_try_of(request) == TRY_FIRST)
+	if (delegation_of(request).try == TRY_FIRST)
 		return false;
 	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
-	    (status == OP_STATUS_OWNER_TIMEOUT && resp_try_of(request) == TRY_LOOK);
+	    (status == OP_STATUS_OWNER_TIMEOUT && delegation_of(request).try == TRY_LOOK);
 }
 
 static bool

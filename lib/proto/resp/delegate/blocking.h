@@ -17,13 +17,6 @@
 
 enum { TRY_HAS_SEEN = -1 };
 
-/* Of a delegated request. */
-static inline enum waiter_try
-resp_try_of(const struct request *request)
-{
-	return request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE;
-}
-
 void resp_parse_blocking(struct resp_parse *p);
 /* For the response to a try. Returns false if that is the command's reply, which the caller composes. */
 bool resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run);

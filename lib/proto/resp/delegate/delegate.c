@@ -95,7 +95,7 @@ make_up_key(const struct stream_facts *facts)
 }
 
 struct request *
-resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key, struct view commands)
+resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key, struct delegation delegation)
 {
 	/* With several writers, a script without keys may touch none. */
 	bool writes = survey->writes && (survey->keys > 0 || p->pass->facts->one_writer);
@@ -103,24 +103,21 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 
 	request->local = RESP_REPLY_DELEGATED;
 	request->key = survey->keys > 0 ? key_name(key) : make_up_key(p->pass->facts);
-	request->value = commands;
-	request->offset = commands.len;
-	request->length = survey->keys;
-	request->client_flags = p->state->shown & RESP_SHOWN_3 ? 3 : 2;
-	request->delta = p->pass->facts->pubsub != NULL;
-	request->handle = p->pass->facts->databases.alias | (uint32_t)p->pass->facts->databases.are_withheld << 16;
-	p->stop = true;
+	delegation.key_count = survey->keys;
+	delegation.rules = p->pass->facts->databases;
+	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
+	delegation.takes_messages = p->pass->facts->pubsub != NULL;
+	delegation_store(request, &delegation);
 	return request;
 }
 
-struct request *
+void
 resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched)
 {
 	const struct resp_piece *text = survey->has_scripts ? &p->state->memory->expanded : &p->state->memory->text;
 	struct view commands = view_of(text->bytes, text->len), key = view_of(NULL, 0);
 	struct reader in = reader_of(text->bytes + text->len, watched.len);
 	struct resp_text_keys keys;
-	struct request *request;
 	uint64_t version;
 
 	CHECK(text->len + watched.len <= text->size);
@@ -128,9 +125,9 @@ resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struc
 		memcpy(text->bytes + text->len, watched.data, watched.len);
 	resp_text_keys_begin(&keys, commands);
 	CHECK(survey->keys == 0 || resp_watched_next(&in, &key, &version) || resp_text_keys_next(&keys, &key));
-	request = resp_delegate(p, survey, key, commands);
-	request->value.len += watched.len;
-	return request;
+	resp_delegate(p, survey, key, (struct delegation){ commands, view_of(text->bytes + text->len, watched.len),
+	    .takes_parts = p->command->verb == RESP_EXEC });
+	p->stop = true;
 }
 
 bool
@@ -163,10 +160,10 @@ resp_falls_back(struct resp_memory *memory, const struct resp_run *run)
 static void
 follow_selects(struct resp_compose *c, const struct request *request)
 {
-	const struct database_rules rules = resp_delegated_rules(request);
+	const struct delegation sent = delegation_of(request);
 
 	if (c->state->memory->survey.selects)
-		c->state->database = resp_database_after(&rules, resp_delegated_text(request), c->state->database);
+		c->state->database = resp_database_after(&sent.rules, sent.commands, c->state->database);
 }
 
 void

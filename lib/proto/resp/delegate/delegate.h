@@ -2,16 +2,7 @@
  * delegate.h - hands a transaction, or a command of several passes, to the owner of its keys.
  *
  * Purpose: the owner runs the commands as one step (serve/redis/run/command.h), and the connection copies its reply.
- * Request, OP_COMMAND or OP_QUERY:
- *   key           any one of the keys' names, with the prefix of the connection's database; it selects the owner.
- *                 Scripts without keys get a made-up one
- *   value         `offset` bytes of commands as RESP arrays. Then for each watched key, little-endian: u64 version
- *                 (0: missing), u32 length, the key with its prefix
- *   length        how many keys the commands name
- *   client_flags  the RESP version of the replies
- *   delta         1: the response may carry messages (pubsub.h)
- *   handle        the sender's struct database_rules: `alias` in 16 bits, then `are_withheld`; the rest: proto/part.h
- *   version       of a blocking pop that may wait: enum waiter_try (blocking.h); else 0
+ * Request: OP_COMMAND or OP_QUERY, as in delegation.h. Scripts without keys get a made-up key.
  * Response: OK with the replies of all commands as its value, CHANGED if a watched key has changed, OVER_LIMIT with
  *   an enum step_limit as its number, or an error of the whole.
  * Falling back: the commands stay in the connection's text until the response is there. After OVER_LIMIT they are
@@ -27,6 +18,7 @@
 #ifndef PROTO_RESP_DELEGATE_DELEGATE_H
 #define PROTO_RESP_DELEGATE_DELEGATE_H
 
+#include "proto/resp/delegate/delegation.h"
 #include "proto/resp/resp.h"
 
 /* These numbers travel between nodes. */
@@ -52,29 +44,17 @@ void resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 bool resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len);
 /* Whether the pass may get a delegated request. If not, the command at hand is left to the next pass. */
 bool resp_delegation_has_room(struct resp_parse *p);
-/* Makes the request, and ends the pass. `key` is one of the commands' keys, if they have any. */
+/* Makes the request. `key` is one of the commands' keys, if they have any. Adds what the connection knows. */
 struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key,
-    struct view commands);
-/* Delegates the connection's text, expanded if it has scripts. That piece must have room for `watched`. */
-struct request *resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
+    struct delegation delegation);
+/* Delegates the connection's text, expanded if it has scripts, and ends the pass. The piece has room for `watched`. */
+void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);
 
 /* Whether a delegated run gets no reply yet, because its commands fall back. Notes the reason. */
 bool resp_falls_back(struct resp_memory *memory, const struct resp_run *run);
 void resp_compose_delegated(struct resp_compose *c, const struct resp_run *run);
-
-static inline struct view
-resp_delegated_text(const struct request *request)
-{
-	return view_of(request->value.data, request->offset);
-}
-
-static inline struct database_rules
-resp_delegated_rules(const struct request *request)
-{
-	return (struct database_rules){ .alias = (uint16_t)request->handle, .are_withheld = request->handle >> 16 & 1 };
-}
 
 /* Reads a watched key. Returns false at the end, or if the bytes are malformed (in->failed). */
 bool resp_watched_next(struct reader *in, struct view *key, uint64_t *version);

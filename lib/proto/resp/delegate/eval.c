@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/script_cache.h"
 #include "proto/resp/writing.h"
@@ -208,7 +209,10 @@ delegate_script(struct resp_parse *p, const struct resp_survey *survey, const st
 	piece = &p->state->memory->expanded;
 	start = piece->len;
 	expand(piece, p->pass->facts, p->command, &p->args, source);
-	resp_delegate_single(p, survey, view_of(piece->bytes + start, piece->len - start));
+	resp_delegate_single(p, survey, resp_any_key(p->command, &p->args),
+	    view_of(piece->bytes + start, piece->len - start));
+	/* A loaded script is remembered when its reply is composed. For subscribers, see resp_parse_publish(). */
+	p->stop |= p->command->verb == RESP_SCRIPT_LOAD || (p->state->mode & RESP_MODE_SUBSCRIBED);
 }
 
 /* --- at the owner ----------------------------------------------------------------------------- */
@@ -278,8 +282,6 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 		delegate_script(p, &survey, source);
 	else if (source->script.known == 0)
 		resp_refuse(p, obstacle);
-	else if (resp_ends_with_single(p->pass))
-		p->retry = true;
 	else
 		resp_run_known_script(p, source->script.known, keys);
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/blocking.h"
+#include "proto/resp/keys.h"
 
 /* The owner takes only RESP arrays. */
 static struct view
@@ -41,8 +42,8 @@ resp_delegate_handled(struct resp_parse *p)
 	} else if (p->args.text.len > VALUE_LEN_MAX) {
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {
-		resp_delegate_single(p, &survey, is_inline ? rewrite_inline(p) : p->args.text);
-		return &p->pass->requests[p->pass->count - 1];
+		return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),
+		    is_inline ? rewrite_inline(p) : p->args.text);
 	}
 	return NULL;
 }
@@ -64,7 +65,7 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
-	if (resp_try_of(run->requests) != TRY_NONE && resp_goes_on_blocking(c, run))
+	if (delegation_of(run->requests).try != TRY_NONE && resp_goes_on_blocking(c, run))
 		return;
 	if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, response->number == STEP_LIMIT_WORK ? RESP_REPLY_HANDLED_WORK :

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "proto/resp/database.h"
-#include "proto/resp/delegate/delegate.h"
 #include "proto/resp/keys.h"
 #include "ring/slot.h"
 
@@ -15,15 +14,16 @@ resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, st
 }
 
 void
-resp_nested_open(struct resp_nested *nested, const struct now *now, const struct request *delegated)
+resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t database,
+    const struct delegation *delegation)
 {
 	struct resp_state *state = resp_state(&nested->state);
-	struct view text = resp_delegated_text(delegated);
+	const struct view text = delegation->commands;
 
 	nested->now = now;
-	nested->facts.databases = resp_delegated_rules(delegated);
+	nested->facts.databases = delegation->rules;
 	*state = (struct resp_state){ .opened = true, .mode = RESP_MODE_KNOWN | RESP_MODE_NESTED,
-		.shown = delegated->client_flags == 3 ? RESP_SHOWN_3 : 0, .database = key_database(delegated->key) };
+		.shown = delegation->resp3 ? RESP_SHOWN_3 : 0, .database = database };
 	CHECK(resp_memory(state, nested->blocks));
 	state->memory->text = (struct resp_piece){ .bytes = (uint8_t *)(uintptr_t)text.data, .len = text.len };
 }
@@ -31,9 +31,8 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, const struct
 void
 resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller)
 {
-	resp_nested_open(nested, caller->now, &(struct request){ 0 });
-	nested->facts.databases = caller->facts.databases;
-	resp_state(&nested->state)->database = resp_state(&caller->state)->database;
+	resp_nested_open(nested, caller->now, resp_state(&caller->state)->database,
+	    &(struct delegation){ .rules = caller->facts.databases });
 	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
 }
 

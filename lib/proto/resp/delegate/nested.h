@@ -9,7 +9,7 @@
 #ifndef PROTO_RESP_DELEGATE_NESTED_H
 #define PROTO_RESP_DELEGATE_NESTED_H
 
-#include "proto/resp/resp.h"
+#include "proto/resp/delegate/delegate.h"
 
 /* What a script may do. */
 struct resp_call_rules {
@@ -31,7 +31,8 @@ struct resp_nested {
 };
 
 void resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks);
-void resp_nested_open(struct resp_nested *nested, const struct now *now, const struct request *delegated);
+void resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t database,
+    const struct delegation *delegation);
 /* Opens it in the caller's database, without commands. resp_nested_call() gives it one at a time. */
 void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller);
 /* Makes a script's command the text. If the rules forbid it, its reply is an error. */

@@ -1,6 +1,7 @@
 #include "proto/resp/delegate/parts.h"
 
 #include "proto/part.h"
+#include "proto/resp/delegate/delegation.h"
 
 enum { REFUSALS_MAX = 16 };
 
@@ -50,7 +51,7 @@ has_parts(const struct resp_run *run)
 	if (!response_has_parts(run->responses))
 		return false;
 	if (op_is_delegated(request->op))
-		return request->handle & PARTS_ALLOWED;
+		return delegation_of(request).takes_parts;
 	return request->op == OP_GET && run->command->compose == resp_compose_hash_all;
 }
 

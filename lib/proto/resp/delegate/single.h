@@ -3,8 +3,8 @@
  *   (serve/redis/run/call.h).
  *
  * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
- *   Consecutive ones share a pass, whatever their owners. At the owner, each is the only request of a nested pass.
- *   An EXPIRE behind one is delegated in the same way. Pipelines often alternate them, and each pass is a round trip.
+ *   It shares its pass with any other commands, because each pass costs a send and a commit. Only a blocking pop
+ *   (blocking.h) is alone. At the owner, each is the only request of a nested pass.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
  * Bounds: a command has at most VALUE_LEN_MAX bytes.
@@ -19,10 +19,6 @@ enum resp_reply_code resp_handler_refusal(const struct resp_command *command, co
 /* Makes the request for the command at hand, which has a handler. Returns NULL if it is refused, or must wait. */
 struct request *resp_delegate_handled(struct resp_parse *p);
 
-bool resp_ends_with_single(const struct stream_pass *pass);
-/* Whether the command at offset `at` of the text may join those at the end of the pass. */
-bool resp_single_follows(const struct stream_pass *pass, struct view text, uint32_t at);
-
 /* At least the length of a command as a RESP array. */
 uint64_t resp_single_len(const struct resp_args *args);
 /*
@@ -31,7 +27,8 @@ uint64_t resp_single_len(const struct resp_args *args);
  */
 bool resp_single_admit(struct resp_parse *p, uint64_t len);
 /* Makes the request for an admitted command. */
-void resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view text);
+struct request *resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view key,
+    struct view text);
 /* Makes the request on a nested connection: an OP_COMMAND whose value is the command. */
 void resp_parse_nested_single(struct resp_parse *p);
 

@@ -221,7 +221,7 @@ long_reply_end_attempt(struct attempt *attempt, struct response *response)
 {
 	struct long_replies *replies = &attempt->serve->long_replies;
 	struct long_reply *reply = attempt->long_reply;
-	const bool is_part = attempt->delegated->op == OP_PART;
+	const bool is_part = attempt->request->op == OP_PART;
 
 	attempt->long_reply = NULL;
 	if (!response && is_part) /* it will be asked for again */

@@ -75,7 +75,7 @@ make_flat(struct paged *paged, const struct request *request, uint32_t size, str
 static bool
 comes_in_parts(const struct attempt *attempt, const struct request *request, const struct tree_head *head)
 {
-	return attempt->delegated == request && (request->client_flags == FLAT_IN_PARTS ||
+	return attempt->request == request && (request->client_flags == FLAT_IN_PARTS ||
 	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head)));
 }
 
@@ -112,7 +112,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	}
 	if (paged)
 		fits = make_flat(paged, request,
-		    wish == FLAT_HASH && attempt->delegated != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
+		    wish == FLAT_HASH && attempt->request != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
 	/* The head is of no use to an HMGET, and within a script that limit must end the step. */
 	if (!attempt_is_sound(attempt, &space, response) ||
 	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))

@@ -67,8 +67,11 @@ attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct 
 
 /* Sets slot and digest. Returns false if the sender should not have delegated this request. */
 static bool
-admit_request(const struct serve *serve, const struct request *delegated, struct request *request)
+admit_request(const struct attempt *attempt, struct request *request)
 {
+	const struct serve *serve = attempt->serve;
+	const struct request *delegated = attempt->request;
+
 	if (!op_has_key(request->op) ||
 	    (delegated->op == OP_QUERY && op_is_write(request->op) && request->op != OP_GUARD))
 		return false;
@@ -116,8 +119,7 @@ estimate_write(const struct attempt *attempt, const struct request *request)
 }
 
 static ON_WORKER void
-execute_write(struct attempt *attempt, const struct request *delegated, const struct request *request,
-    struct response *response)
+execute_write(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	struct serve *serve = attempt->serve;
 	struct counters *counters = serve->config.counters;
@@ -126,9 +128,9 @@ execute_write(struct attempt *attempt, const struct request *delegated, const st
 	if (attempt->work_left < 0)
 		return;
 	serve->config.counters = attempt->counters;
-	if (request == delegated) /* its caller reports the events, and replicates a miss */
+	if (request == attempt->request) /* its caller reports the events, and replicates a miss */
 		write_hash(serve, attempt->nested.now, request, response);
-	else if (serve->commit_wait && delegated->op == OP_COMMAND)
+	else if (serve->commit_wait && op_is_write(attempt->request->op))
 		write_execute_staged(serve, attempt->nested.now, request, response);
 	else
 		write_execute(serve, attempt->nested.now, request, response);
@@ -152,8 +154,7 @@ execute_listing(struct attempt *attempt, const struct request *request, struct r
 
 /* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not; a limit does. */
 static ON_WORKER enum op_status
-execute_request(struct attempt *attempt, const struct request *delegated, const struct request *request,
-    struct response *response)
+execute_request(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
 
@@ -171,7 +172,7 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 	else if (request->op == OP_KEYS)
 		execute_listing(attempt, request, response);
 	else
-		execute_write(attempt, delegated, request, response);
+		execute_write(attempt, request, response);
 	if (attempt->lacks_page)
 		return OP_STATUS_BUSY;
 	if (attempt->work_left < 0)
@@ -190,9 +191,9 @@ execute_request(struct attempt *attempt, const struct request *delegated, const 
 enum op_status
 attempt_request(struct attempt *attempt, struct request *request, struct response *response)
 {
-	if (!admit_request(attempt->serve, attempt->delegated, request))
+	if (!admit_request(attempt, request))
 		return OP_STATUS_BAD_REQUEST;
-	return execute_request(attempt, attempt->delegated, request, response);
+	return execute_request(attempt, request, response);
 }
 
 uint64_t
@@ -202,10 +203,9 @@ attempt_draw_seed(struct attempt *attempt)
 }
 
 static ON_WORKER enum op_status
-check_watched(struct attempt *attempt, const struct request *delegated)
+check_watched(struct attempt *attempt)
 {
-	struct view value = delegated->value;
-	struct reader in = reader_of(value.data + delegated->offset, value.len - delegated->offset);
+	struct reader in = reader_of(attempt->delegation.watched.data, attempt->delegation.watched.len);
 	struct request guard = { .op = OP_GUARD };
 	struct response response = { 0 };
 
@@ -237,7 +237,7 @@ admit_pass(struct attempt *attempt, struct resp_nested *nested)
 
 			if (request->op == OP_NONE || request->op == OP_KEYS)
 				continue;
-			if (!admit_request(serve, attempt->delegated, request))
+			if (!admit_request(attempt, request))
 				return false;
 			gets |= (uint64_t)(request->op == OP_GET) << n;
 			lookups[n++] = (struct lookup){ request->key, request->digest, serve->config.worker };
@@ -280,7 +280,7 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 	for (uint32_t composed = 0, end = 0; end < nested->count;) {
 		const struct request *request = &nested->requests[end];
 		struct response *response = &nested->responses[end++];
-		enum op_status status = execute_request(attempt, attempt->delegated, request, response);
+		enum op_status status = execute_request(attempt, request, response);
 
 		if (status != OP_STATUS_OK)
 			return status;
@@ -335,9 +335,8 @@ add_messages(struct attempt *attempt)
 }
 
 static void
-begin(struct attempt *attempt, const struct now *now, const struct request *delegated)
+begin(struct attempt *attempt, const struct now *now)
 {
-	attempt->delegated = delegated;
 	attempt->nested.now = now;
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
@@ -351,20 +350,20 @@ begin(struct attempt *attempt, const struct now *now, const struct request *dele
 }
 
 enum op_status
-attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
-    struct response *response)
+attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response)
 {
-	begin(attempt, now, request);
-	return execute_request(attempt, request, request, response);
+	begin(attempt, now);
+	return execute_request(attempt, attempt->request, response);
 }
 
 enum op_status
-attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated)
+attempt_run(struct attempt *attempt, const struct now *now)
 {
+	const struct delegation *delegation = &attempt->delegation;
 	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
-	begin(attempt, now, delegated);
+	begin(attempt, now);
 	if (attempt->is_long && !long_reply_begin_whole(attempt)) {
 		attempt->limit = STEP_LIMIT_REPLY;
 		return OP_STATUS_OVER_LIMIT;
@@ -372,9 +371,10 @@ attempt_run(struct attempt *attempt, const struct now *now, const struct request
 	/* Not earlier: if a long reply finds no room, the former attempt shows why the reply is long. */
 	attempt->data_lead = 0;
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
-	nested->facts.collected = attempt->calls.facts.collected = delegated->delta == 1 ? &attempt->collected : NULL;
-	resp_nested_open(nested, now, delegated);
-	status = delegated->value.len > delegated->offset ? check_watched(attempt, delegated) : OP_STATUS_OK;
+	nested->facts.collected = attempt->calls.facts.collected =
+	    delegation->takes_messages ? &attempt->collected : NULL;
+	resp_nested_open(nested, now, key_database(attempt->request->key), delegation);
+	status = delegation->watched.len > 0 ? check_watched(attempt) : OP_STATUS_OK;
 	if (status == OP_STATUS_OK)
 		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
@@ -390,6 +390,6 @@ attempt_count(const struct attempt *attempt)
 	read_count(counters, &attempt->tally);
 	for (uint32_t counter = COUNTED_FIRST; counter < COUNTED_END; counter++)
 		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
-	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->delegated->op));
+	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->request->op));
 	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);
 }

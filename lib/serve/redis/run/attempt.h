@@ -22,7 +22,8 @@ enum { WORKSPACE_SIZE = 16 << 20, KEPT_LEN_MAX = 4 << 20 };
 struct attempt {
 	struct serve *serve;
 	struct write_set *writes;
-	const struct request *delegated;
+	const struct request *request;
+	struct delegation delegation; /* of that request */
 	int64_t work_left;      /* the caller sets it; negative: the attempt has ended for that reason */
 	/* command.c */
 	struct item *lent[LENT_REPLIES_MAX]; /* replies of earlier attempts; further ones are retired */
@@ -69,11 +70,10 @@ attempt_reply(const struct attempt *attempt)
 	return view_of(attempt->out_start, (uint32_t)(attempt->out.at - attempt->out_start));
 }
 
-/* Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
-enum op_status attempt_run(struct attempt *attempt, const struct now *now, const struct request *delegated) ON_WORKER;
-/* The same for one request of serve/redis/pages/request.h, which gets its own response. */
-enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, const struct request *request,
-    struct response *response) ON_WORKER;
+/* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
+enum op_status attempt_run(struct attempt *attempt, const struct now *now) ON_WORKER;
+/* The same for a request of serve/redis/pages/request.h, which gets its own response. */
+enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response) ON_WORKER;
 /* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
 enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
 /* Executes one request of a handler. Returns OK, or the reason to abort. */

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
-#include "proto/part.h"
 #include "script/script.h"
 #include "serve/owner.h"
 #include "serve/redis/run/limits.h"
@@ -135,7 +134,7 @@ margin_for(uint64_t bytes)
 static struct view
 reply_of(const struct attempt *attempt)
 {
-	return op_is_delegated(attempt->delegated->op) ? long_reply_first_part(attempt) : attempt->flat;
+	return op_is_delegated(attempt->request->op) ? long_reply_first_part(attempt) : attempt->flat;
 }
 
 static ON_WORKER enum op_status
@@ -211,14 +210,16 @@ respond_abort(struct serve *serve, const struct request *request, enum op_status
 {
 	respond(response, judge_abort(serve, request, status));
 	if (response->status == OP_STATUS_OVER_LIMIT)
-		response->number = limits_exceeded(serve->attempt, request);
+		response->number = limits_exceeded(serve->attempt);
 }
 
 /* The size of an ordinary request bounds its work. */
 static int64_t
-work_limit(const struct serve *serve, const struct request *request)
+work_limit(const struct attempt *attempt)
 {
-	if (!op_is_delegated(request->op))
+	const struct serve *serve = attempt->serve;
+
+	if (!op_is_delegated(attempt->request->op) || attempt->delegation.has_no_work_limit)
 		return INT64_MAX / 4;
 	if (serve->config.resp_work_limit_ns != 0)
 		return (int64_t)serve->config.resp_work_limit_ns;
@@ -237,9 +238,9 @@ try_once(struct serve *serve, const struct now *now, const struct request *reque
 	if (serve->keyspace.flags != 0)
 		keyspace_begin_step(serve);
 	if (op_is_delegated(request->op))
-		respond(response, status = attempt_run(attempt, now, request));
+		respond(response, status = attempt_run(attempt, now));
 	else
-		status = attempt_run_one(attempt, now, request, response);
+		status = attempt_run_one(attempt, now, response);
 	/* A watched key that is missing here is removed on replicas too (write_replicate_miss). */
 	if (status == OP_STATUS_OK || status == OP_STATUS_CHANGED)
 		status = commit(serve, now, request, response);
@@ -261,14 +262,13 @@ try_once(struct serve *serve, const struct now *now, const struct request *reque
 
 /* After an abort. Returns whether another attempt may succeed, and prepares it. */
 static ON_WORKER bool
-should_repeat(struct attempt *attempt, const struct request *request, enum op_status status, int64_t allowed)
+should_repeat(struct attempt *attempt, enum op_status status, int64_t allowed)
 {
 	if (attempt->lacks_page)
 		return storage_evict_missing(&attempt->storage);
 	if (status != OP_STATUS_OVER_LIMIT || !attempt->has_turn)
 		return false;
-	if (attempt->limit == STEP_LIMIT_REPLY && op_is_delegated(request->op) && (request->handle & PARTS_ALLOWED) &&
-	    !attempt->is_long)
+	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && !attempt->is_long)
 		attempt->is_long = true;
 	else if (attempt->limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->is_reluctant)
 		attempt->is_reluctant = true; /* a flat value takes less work, and one key */
@@ -284,10 +284,14 @@ void
 command_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	const int64_t allowed = attempt->has_turn ? work_limit(serve, request) : WORK_LIGHT;
-	const uint32_t keys = op_is_delegated(request->op) ? request->length : 0;
+	const struct delegation delegation = delegation_of(request);
+	const uint32_t keys = delegation.key_count;
 	enum op_status status;
+	int64_t allowed;
 
+	attempt->request = request;
+	attempt->delegation = delegation;
+	allowed = attempt->has_turn ? work_limit(attempt) : WORK_LIGHT;
 	attempt->limit = STEP_WITHIN_LIMITS;
 	attempt->data_lead = 0;
 	/* The number of keys alone may show that an attempt would be wasted. */
@@ -301,7 +305,7 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	attempt->is_long = attempt->is_reluctant = false;
 	do
 		status = try_once(serve, now, request, response);
-	while (should_repeat(attempt, request, status, allowed));
+	while (should_repeat(attempt, status, allowed));
 	if (attempt->lacks_page)
 		respond(response, request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
 	else if (status != OP_STATUS_OK)

@@ -25,7 +25,7 @@ void command_deinit(struct serve *serve);
 /* Frees the items of replies that have been sent. Call it between bursts while serve->lent_replies is not 0. */
 void command_tick(struct serve *serve) ON_WORKER;
 
-/* What a frame may do in this round. It has several delegated requests only as in proto/resp/delegate/single.h. */
+/* What a frame may do in this round. */
 struct command_turn {
 	const struct frame *frame;
 	bool granted;  /* it has just left the budget's queue */

@@ -8,20 +8,19 @@ enum {
 };
 
 static bool
-has_several_commands(const struct request *request)
+has_several_commands(const struct attempt *attempt)
 {
-	const struct view text = resp_delegated_text(request);
+	const struct view text = attempt->delegation.commands;
 	struct resp_args args;
 	struct resp_hole hole;
 
-	return op_is_delegated(request->op) && resp_read(text, true, NULL, &args, &hole) == RESP_WHOLE &&
-	    args.text.len < text.len;
+	return text.len > 0 && resp_read(text, true, NULL, &args, &hole) == RESP_WHOLE && args.text.len < text.len;
 }
 
 bool
 limits_end_at_command(struct attempt *attempt)
 {
-	if (!attempt->is_in_script && !has_several_commands(attempt->delegated))
+	if (!attempt->is_in_script && !has_several_commands(attempt))
 		return false;
 	attempt->limit = STEP_LIMIT_COMMAND;
 	return true;
@@ -67,12 +66,12 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 }
 
 enum step_limit
-limits_exceeded(const struct attempt *attempt, const struct request *request)
+limits_exceeded(const struct attempt *attempt)
 {
 	const enum step_limit limit = attempt->limit;
 	const bool is_of_one = limit == STEP_LIMIT_MEMORY || limit == STEP_LIMIT_DEPTH || limit == STEP_LIMIT_COMMAND;
 
-	if ((is_of_one || attempt->data_lead > 0) && has_several_commands(request))
+	if ((is_of_one || attempt->data_lead > 0) && has_several_commands(attempt))
 		return is_of_one ? STEP_LIMIT_COMMAND : STEP_LIMIT_DATA;
 	if (attempt->work_left < 0 && !is_of_one)
 		return STEP_LIMIT_WORK;

@@ -36,7 +36,7 @@ limits_mark(struct attempt *attempt)
 /* After the pass, also if it has ended the attempt. */
 void limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark);
 
-/* What the response names after an attempt at `request` has ended with OVER_LIMIT. */
-enum step_limit limits_exceeded(const struct attempt *attempt, const struct request *request);
+/* What the response names after an attempt has ended with OVER_LIMIT. */
+enum step_limit limits_exceeded(const struct attempt *attempt);
 
 #endif

@@ -1,6 +1,5 @@
 #include "serve/redis/run/reply.h"
 
-#include "proto/part.h"
 #include "proto/resp/writing.h"
 #include "serve/floats.h"
 #include "serve/redis/run/attempt.h"
@@ -141,8 +140,8 @@ leave_to_parts(struct call *call, const struct collection_iterator *range, enum 
 	const struct paged *paged = range->collection->paged;
 	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
-	if (!head || !paged->pages.is_stored || attempt->delegated->op != OP_QUERY || call_has_failed(call) ||
-	    !(attempt->delegated->handle & PARTS_OF_ONE_COMMAND) || attempt->long_reply ||
+	if (!head || !paged->pages.is_stored || attempt->request->op != OP_QUERY || call_has_failed(call) ||
+	    !attempt->delegation.is_one_command || attempt->long_reply ||
 	    (range->left.to - range->left.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
 		return false;
 	if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, range->left, range->backwards,

@@ -47,7 +47,7 @@ execute(struct call *call)
 		call_refuse(call, refusal);
 	if (call_has_failed(call))
 		return;
-	attempt->acts_on_misses |= is_write && attempt->delegated->op == OP_COMMAND;
+	attempt->acts_on_misses |= is_write && attempt->request->op == OP_COMMAND;
 	handlers[call->verb](call);
 	if (!call->out.failed)
 		call_store(call);

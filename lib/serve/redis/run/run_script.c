@@ -12,10 +12,10 @@ execute_call(void *context, struct script_call *call)
 {
 	struct script_host *host = context;
 	struct attempt *attempt = host->attempt;
-	const struct request *delegated = attempt->delegated;
+	const struct request *delegated = attempt->request;
 	const struct resp_call_rules rules = { .resp3 = call->resp3, .read_only = call->read_only,
 		.all_keys = serve_has_one_writer(attempt->serve),
-		.slot = delegated->length > 0 ? delegated->slot : SLOT_COUNT };
+		.slot = attempt->delegation.key_count > 0 ? delegated->slot : SLOT_COUNT };
 
 	resp_nested_call(&attempt->calls, call->text, &rules);
 	attempt->acts_on_misses = delegated->op == OP_COMMAND && !call->read_only;
@@ -29,7 +29,7 @@ run_script(struct attempt *attempt, const struct request *script)
 {
 	const struct serve_config *config = &attempt->serve->config;
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
-	struct script_run run = { .resp3 = attempt->delegated->client_flags == 3, .clustered = config->ring != NULL,
+	struct script_run run = { .resp3 = attempt->delegation.resp3, .clustered = config->ring != NULL,
 		.timed = config->times_scripts, .work_left = &attempt->work_left, .reply = &attempt->out,
 		.execute = execute_call, .context = &host };
 	struct resp_args args;

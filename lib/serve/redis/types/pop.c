@@ -124,7 +124,7 @@ static ON_WORKER bool
 find_source(struct call *call, struct source *source, void (*reply_nothing)(struct call *))
 {
 	struct attempt *attempt = call->attempt;
-	const enum waiter_try try = is_blocking(call) ? resp_try_of(attempt->delegated) : TRY_NONE;
+	const enum waiter_try try = is_blocking(call) ? attempt->delegation.try : TRY_NONE;
 	const uint32_t first = source->key;
 
 	for (; source->key < source->end && !call_has_failed(call); source->key++) {

@@ -1,0 +1,73 @@
+/*
+ * delegation.h - what an OP_COMMAND or OP_QUERY asks for (delegate.h), and where that stands in a request.
+ *
+ * Format: requests travel between nodes, so these places never change. Only this file knows them.
+ *   key           any one of the keys' names, with the prefix of the connection's database; it selects the owner
+ *   value         `offset` bytes of commands, and then the watched keys
+ *   length        key_count
+ *   client_flags  the RESP version of the replies
+ *   delta         1 for takes_messages
+ *   handle        rules.alias in 16 bits, and then the bits of enum delegation_bit
+ *   version       try
+ * Threads: any. Memory: borrowed.
+ */
+#ifndef PROTO_RESP_DELEGATE_DELEGATION_H
+#define PROTO_RESP_DELEGATE_DELEGATION_H
+
+#include "base/check.h"
+#include "proto/request.h"
+#include "proto/stream_facts.h"
+#include "pubsub/waiters.h"
+
+struct delegation {
+	struct view commands; /* RESP arrays */
+	/* Directly behind the commands. For each, little-endian: u64 version (0: missing), u32 length, stored key. */
+	struct view watched;
+	uint32_t key_count;          /* that the commands name */
+	struct database_rules rules; /* of the sender */
+	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
+	bool resp3;
+	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/pubsub.h) */
+	bool takes_parts;       /* the reply may come in parts (proto/part.h) */
+	bool is_one_command;    /* so a range of a collection can be the end of the reply */
+	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */
+};
+
+enum delegation_bit { DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT };
+
+/* All zero for a request of another operation. */
+static inline struct delegation
+delegation_of(const struct request *request)
+{
+	const uint64_t bits = request->handle;
+
+	if (!op_is_delegated(request->op))
+		return (struct delegation){ 0 };
+	return (struct delegation){ .commands = view_of(request->value.data, request->offset),
+		.watched = view_after(request->value, request->offset), .key_count = request->length,
+		.rules = { .alias = (uint16_t)bits, .are_withheld = bits >> DELEGATION_WITHHELD & 1 },
+		.try = request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE,
+		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
+		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
+		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1 };
+}
+
+static inline void
+delegation_store(struct request *request, const struct delegation *delegation)
+{
+	const struct view commands = delegation->commands;
+
+	CHECK(delegation->watched.len == 0 || delegation->watched.data == commands.data + commands.len);
+	request->value = view_of(commands.data, commands.len + delegation->watched.len);
+	request->offset = commands.len;
+	request->length = delegation->key_count;
+	request->client_flags = delegation->resp3 ? 3 : 2;
+	request->delta = delegation->takes_messages;
+	request->handle = delegation->rules.alias | (uint32_t)delegation->rules.are_withheld << DELEGATION_WITHHELD |
+	    (uint32_t)delegation->takes_parts << DELEGATION_PARTS |
+	    (uint32_t)delegation->is_one_command << DELEGATION_ONE |
+	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT;
+	request->version = delegation->try;
+}
+
+#endif
