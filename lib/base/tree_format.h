@@ -6,7 +6,7 @@
  * Formats, little-endian. Logs contain them, so they never change; a new format would get other flags.
  *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
- *     Its client flags are those of the flat form (collection/type.h), with a '2' in place of the '1'.
+ *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: 1. Each update writes the head and the pages that it changes as one step. So a page is current or absent.
  *   2. No client can name a page, but any protocol can store a value that looks like a head.
@@ -64,12 +64,14 @@ page_key_number(struct view key)
 	return load_le32(key.data + 18);
 }
 
-/* "HSH2", "SET2", "ZST2" or "LST2". */
 static inline bool
 tree_has_flags(uint32_t flags)
 {
-	return __builtin_expect((flags & 0xff) == '2', 0) &&
-	    (flags == 0x48534832u || flags == 0x53455432u || flags == 0x5a535432u || flags == 0x4c535432u);
+	return __builtin_expect((flags & 0xff) == '2', 0) && (false
+#define VALUE_TYPE(suffix, number, name, flat_flags, ...) || flags == (flat_flags) + 1
+#include "base/value_type.def"
+#undef VALUE_TYPE
+	    );
 }
 
 static inline bool

@@ -12,21 +12,50 @@ enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4, ENTRY_OVER
 struct edit {
 	struct element element;
 	uint32_t old_rank; /* or PACKED_NO_RANK; 0 for any member that pages have */
-	uint32_t before;   /* the rank of an insertion */
-	uint32_t number;   /* of the insertion or removal */
 	bool is_present;
+	union {
+		struct {
+			uint32_t before; /* the rank of an insertion */
+			uint32_t number; /* of the insertion or removal */
+		};
+		const struct view *value; /* of a field */
+	};
 	struct edit *older;
 };
+
+_Static_assert((uint32_t)HASH_NO_RANK == (uint32_t)PACKED_NO_RANK, "old_rank has either");
+
+static struct collection
+open_flat(struct workspace *space, enum value_type type, struct view value, uint32_t field_count)
+{
+	const struct packed packed = type_open_packed(space, type, value);
+	const bool is_packed = type_has(type, TRAIT_PACKED);
+
+	CHECK(type != TYPE_STRING);
+	return (struct collection){ .space = space, .value = value, .type = type, .packed = packed,
+		.count = is_packed ? packed.count : field_count, .applied_count = is_packed ? packed.count : field_count,
+		.flat_len = value.len == 0 && is_packed ? PACKED_HEADER_LEN : value.len };
+}
+
+/* Returns NULL after a fault. */
+static const struct hash_index *
+index_fields(struct collection *hash)
+{
+	const uint32_t size = hash_index_size(hash->value.len / HASH_FIELD_LEN_MIN);
+	void *room = hash->fields.places ? NULL : workspace_take(hash->space, size, 1);
+
+	if (room)
+		hash->fields = hash_index_build(room, hash->value, hash->space->seed);
+	return workspace_charge(hash->space, room ? hash->fields.count * WORK_PER_STEP : 0) ? &hash->fields : NULL;
+}
 
 struct collection
 collection_open(struct workspace *space, enum value_type type, struct view value)
 {
-	struct collection collection = { .value = value, .type = type,
-		.packed = packed_open(space, value, type == TYPE_SORTED_SET),
-		.flat_len = value.len > 0 ? value.len : PACKED_HEADER_LEN };
+	struct collection collection = open_flat(space, type, value, 0);
 
-	CHECK(type == TYPE_SET || type == TYPE_SORTED_SET || type == TYPE_LIST);
-	collection.count = collection.applied_count = collection.packed.count;
+	if (type_has(type, TRAIT_VALUES) && value.len > 0 && index_fields(&collection))
+		collection.count = collection.applied_count = collection.fields.count;
 	return collection;
 }
 
@@ -57,7 +86,7 @@ static struct edit **
 place_of(const struct collection *collection, struct view member)
 {
 	const uint32_t mask = collection->edit_places - 1;
-	uint32_t i = (uint32_t)XXH3_64bits_withSeed(member.data, member.len, collection->packed.space->seed) & mask;
+	uint32_t i = (uint32_t)XXH3_64bits_withSeed(member.data, member.len, collection->space->seed) & mask;
 
 	while (collection->edits[i] && !view_equal(collection->edits[i]->element.member, member))
 		i = (i + 1) & mask;
@@ -68,7 +97,7 @@ static bool
 grow_table(struct collection *collection)
 {
 	const uint32_t places = collection->edit_places > 0 ? 4 * collection->edit_places : EDIT_PLACES_MIN;
-	struct edit **edits = workspace_take(collection->packed.space, places, sizeof(struct edit *));
+	struct edit **edits = workspace_take(collection->space, places, sizeof(struct edit *));
 
 	if (!edits)
 		return false;
@@ -96,30 +125,43 @@ find_rank(struct collection *collection, struct view member)
 	return rank;
 }
 
-/* Sets *state, whether or not the member was edited. Returns false after a fault. */
-static bool
-look_up(struct collection *collection, struct view member, struct edit *state)
+/* Finds a member as it was last applied. Returns its old rank. */
+static uint32_t
+find_applied(struct collection *collection, struct view member, struct paged_element *found)
 {
-	const struct packed *packed = &collection->packed;
-	struct paged_element found;
+	uint32_t rank = PACKED_NO_RANK;
+
+	if (collection->paged)
+		return paged_find(collection->paged, member, found) ? 0 : PACKED_NO_RANK;
+	if (type_has(collection->type, TRAIT_PACKED)) {
+		if ((rank = find_rank(collection, member)) != PACKED_NO_RANK)
+			found->element = packed_at(&collection->packed, rank);
+	} else if (index_fields(collection) && (rank = hash_index_find(&collection->fields, member)) != HASH_NO_RANK) {
+		hash_index_at(&collection->fields, rank, &found->value);
+	}
+	return rank;
+}
+
+/* Sets *state, whether or not the member was edited, and the value of a field. Returns false after a fault. */
+static bool
+look_up(struct collection *collection, struct view member, struct edit *state, struct view *value)
+{
+	struct paged_element found = { 0 };
 	const struct edit *edit;
 
-	if (!workspace_charge(packed->space, WORK_PER_SEARCH + member.len))
+	if (!workspace_charge(collection->space, WORK_PER_SEARCH + member.len))
 		return false;
 	edit = collection->edit_count > 0 ? *place_of(collection, member) : NULL;
 	if (edit) {
 		*state = *edit;
+		*value = edit->value ? *edit->value : found.value;
 		return true;
 	}
-	*state = (struct edit){ .element.member = member, .older = collection->newest };
-	if (collection->paged)
-		state->old_rank = paged_find(collection->paged, member, &found) ? 0 : PACKED_NO_RANK;
-	else
-		state->old_rank = find_rank(collection, member);
+	*state = (struct edit){ .old_rank = find_applied(collection, member, &found), .older = collection->newest };
 	state->is_present = state->old_rank != PACKED_NO_RANK;
-	if (state->is_present)
-		state->element.score = (collection->paged ? found.element : packed_at(packed, state->old_rank)).score;
-	return packed->space->fault == FAULT_NONE;
+	state->element = (struct element){ member, found.element.score };
+	*value = found.value;
+	return collection->space->fault == FAULT_NONE;
 }
 
 static bool
@@ -131,7 +173,7 @@ note_edit(struct collection *collection, const struct edit *state)
 		return false;
 	place = place_of(collection, state->element.member);
 	if (!*place) {
-		*place = workspace_take(collection->packed.space, 1, sizeof(struct edit));
+		*place = workspace_take(collection->space, 1, sizeof(struct edit));
 		if (!*place)
 			return false;
 		collection->edit_count++;
@@ -145,11 +187,12 @@ note_edit(struct collection *collection, const struct edit *state)
 /* --- applying --------------------------------------------------------------------------------- */
 
 static struct view
-merge_edits(const struct collection *collection)
+merge_edits(struct collection *collection)
 {
-	struct workspace *space = collection->packed.space;
-	const uint32_t words = collection->packed.count / 64 + 1;
-	struct changes changes = { .is_list = collection->type == TYPE_LIST };
+	struct workspace *space = collection->space;
+	const bool has_values = type_has(collection->type, TRAIT_VALUES);
+	const uint32_t words = collection->applied_count / 64 + 1;
+	struct changes changes = { .is_list = !type_has(collection->type, TRAIT_MEMBERS) };
 	struct addition *room;
 
 	changes.removals = workspace_take(space, words, sizeof *changes.removals);
@@ -163,12 +206,19 @@ merge_edits(const struct collection *collection)
 			changes.removals[edit->old_rank / 64] |= 1ull << edit->old_rank % 64;
 			changes.removal_count++;
 		}
-		if (edit->is_present) {
-			*--changes.additions = (struct addition){ edit->element, edit->before };
-			changes.addition_count++;
-		}
+		if (!edit->is_present)
+			continue;
+		changes.addition_count++;
+		*--changes.additions = has_values ? (struct addition){ edit->element, edit->value, edit->old_rank } :
+		    (struct addition){ edit->element, NULL, edit->before };
+		if (has_values && edit->old_rank == PACKED_NO_RANK) /* a field keeps its place, and new ones follow */
+			changes.additions->rank = collection->applied_count + (uint32_t)(changes.additions - room);
 	}
-	return merge_packed(&collection->packed, &changes);
+	if (!has_values)
+		return merge_packed(&collection->packed, &changes);
+	if (collection->flat_len > COLLECTION_SIZE_MAX)
+		workspace_fail(space, FAULT_TOO_LONG);
+	return merge_fields(space, &collection->fields, &changes, (uint32_t)collection->flat_len);
 }
 
 /* By rank. Insertions come in front of the element there, and keep their order. */
@@ -189,20 +239,21 @@ compare_list_edits(const void *a, const void *b)
 static void
 edit_pages(const struct collection *collection, struct paged *paged)
 {
-	struct workspace *space = collection->packed.space;
+	struct workspace *space = collection->space;
 	const struct edit **edits = workspace_take(space, collection->edit_count, sizeof(struct edit *));
 	uint32_t count = collection->edit_count, growth = 0;
+	const struct view none = { 0 };
 
 	for (const struct edit *edit = collection->newest; edits && edit; edit = edit->older)
 		edits[--count] = edit;
-	if (edits && collection->type == TYPE_LIST && collection->edit_count > 1)
+	if (edits && !type_has(collection->type, TRAIT_MEMBERS) && collection->edit_count > 1)
 		qsort(edits, collection->edit_count, sizeof(struct edit *), compare_list_edits);
 	for (uint32_t i = 0; i < collection->edit_count && space->fault == FAULT_NONE; i++) {
 		const struct edit *edit = edits[i];
 
-		if (collection->type != TYPE_LIST && edit->is_present)
-			paged_put(paged, &(struct paged_element){ .element = edit->element });
-		else if (collection->type != TYPE_LIST)
+		if (type_has(collection->type, TRAIT_MEMBERS) && edit->is_present)
+			paged_put(paged, &(struct paged_element){ edit->element, edit->value ? *edit->value : none });
+		else if (type_has(collection->type, TRAIT_MEMBERS))
 			paged_remove(paged, edit->element.member);
 		else if (edit->is_present)
 			paged_insert_at(paged, edit->before + growth++, edit->element.member);
@@ -216,15 +267,15 @@ needs_pages(const struct collection *collection)
 {
 	if (collection->paged ||
 	    collection_size(collection->type, collection->count, collection->flat_len) > COLLECTION_SIZE_MAX)
-		return collection->paged || collection->is_temporary || collection->packed.space->source->may_store;
-	return !collection->is_temporary && paged_is_due(collection->packed.space->source, collection->type,
-	    collection->count, collection->flat_len, 0, collection->value.len);
+		return collection->paged || collection->is_temporary || collection->space->source->may_store;
+	return !collection->is_temporary && paged_is_due(collection->space->source, collection->type,
+	    collection->count, collection->flat_len, collection->written_len, collection->value.len);
 }
 
 void
 collection_apply(struct collection *collection)
 {
-	struct workspace *space = collection->packed.space;
+	struct workspace *space = collection->space;
 	const bool is_temporary = collection->is_temporary;
 	struct paged *paged = collection->paged;
 
@@ -233,7 +284,9 @@ collection_apply(struct collection *collection)
 	if (collection->count == 0) { /* pages without a head are swept away */
 		*collection = collection_open(space, collection->type, view_of(NULL, 0));
 	} else if (!needs_pages(collection)) {
-		*collection = collection_open(space, collection->type, merge_edits(collection));
+		const struct view value = merge_edits(collection);
+
+		*collection = open_flat(space, collection->type, value, value.len > 0 ? collection->count : 0);
 	} else {
 		if (paged || (paged = paged_create(space, collection->type, collection->value)) != NULL)
 			edit_pages(collection, paged);
@@ -251,8 +304,9 @@ bool
 collection_find(struct collection *collection, struct view member, double *score)
 {
 	struct edit state;
+	struct view value;
 
-	if (!look_up(collection, member, &state) || !state.is_present)
+	if (!look_up(collection, member, &state, &value) || !state.is_present)
 		return false;
 	if (score)
 		*score = state.element.score;
@@ -268,7 +322,7 @@ len_of(const struct collection *collection, struct view member)
 static bool
 has_room(const struct collection *collection, struct view member)
 {
-	struct workspace *space = collection->packed.space;
+	struct workspace *space = collection->space;
 
 	if (!collection->paged && !collection->is_temporary && !space->source->may_store &&
 	    collection_size(collection->type, collection->count + 1,
@@ -288,12 +342,14 @@ bool
 collection_put(struct collection *collection, struct view member, double score)
 {
 	struct edit state;
+	struct view value;
 	bool is_new;
 
 	if (!collection->packed.has_scores)
 		score = 1;
 	CHECK(score == score);
-	if (!look_up(collection, member, &state) || (state.is_present && is_same_score(state.element.score, score)))
+	if (!look_up(collection, member, &state, &value) ||
+	    (state.is_present && is_same_score(state.element.score, score)))
 		return false;
 	is_new = !state.is_present;
 	if (is_new && !has_room(collection, member))
@@ -308,24 +364,58 @@ collection_put(struct collection *collection, struct view member, double score)
 }
 
 bool
-collection_remove(struct collection *collection, struct view member)
+collection_find_field(struct collection *hash, struct view name, struct view *value)
 {
 	struct edit state;
 
-	if (!look_up(collection, member, &state) || !state.is_present)
+	return look_up(hash, name, &state, value) && state.is_present;
+}
+
+bool
+collection_put_field(struct collection *hash, struct view name, struct view value)
+{
+	const struct paged_element field = { .element.member = name, .value = value };
+	const uint32_t count = hash->count, len = paged_element_len(hash->type, &field);
+	struct view *noted = workspace_take(hash->space, 1, sizeof *noted), old;
+	struct edit state;
+
+	if (noted && hash->paged && hash->edit_count == 0) { /* a note would cost a second search */
+		paged_put(hash->paged, &field);
+		hash->count = hash->applied_count = paged_count(hash->paged);
+		hash->has_changed = true;
+	} else if (noted && look_up(hash, name, &state, &old)) {
+		hash->count += !state.is_present;
+		hash->flat_len += len;
+		hash->flat_len -= state.is_present ? hash_string_size(name) + hash_string_size(old) : 0;
+		hash->written_len += len;
+		*noted = value;
+		state.value = noted;
+		state.is_present = true;
+		note_edit(hash, &state);
+	}
+	return hash->count > count;
+}
+
+bool
+collection_remove(struct collection *collection, struct view member)
+{
+	struct edit state;
+	struct view value;
+
+	if (!look_up(collection, member, &state, &value) || !state.is_present)
 		return false;
 	state.is_present = false;
 	if (!note_edit(collection, &state))
 		return false;
 	collection->count--;
-	collection->flat_len -= len_of(collection, member);
+	collection->flat_len -= paged_element_len(collection->type, &(struct paged_element){ state.element, value });
 	return true;
 }
 
 uint32_t
 collection_rank(struct collection *collection, const struct bound *bound)
 {
-	if (!workspace_charge(collection->packed.space, WORK_PER_SEARCH + bound->at.member.len))
+	if (!workspace_charge(collection->space, WORK_PER_SEARCH + bound->at.member.len))
 		return 0;
 	return collection->paged ? paged_rank(collection->paged, bound) : packed_rank(&collection->packed, bound);
 }
@@ -343,7 +433,7 @@ struct collection_iterator
 collection_iterate(struct collection *collection, struct ranks ranks, bool backwards)
 {
 	CHECK(ranks.from <= ranks.to &&
-	    (ranks.to <= collection->applied_count || collection->packed.space->fault != FAULT_NONE));
+	    (ranks.to <= collection->applied_count || collection->space->fault != FAULT_NONE));
 	return (struct collection_iterator){ collection, ranks, backwards };
 }
 
@@ -351,7 +441,7 @@ collection_iterate(struct collection *collection, struct ranks ranks, bool backw
 static bool
 walk_pages(struct collection *collection, bool backwards, struct element *element)
 {
-	struct workspace *space = collection->packed.space;
+	struct workspace *space = collection->space;
 	const uint32_t start = collection->last_rank + backwards;
 	struct paged_element next;
 
@@ -376,12 +466,17 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	struct ranks *left = &iterator->left;
 
 	if (left->from == left->to ||
-	    !workspace_charge(collection->packed.space, collection->paged ? 0 : WORK_PER_STEP))
+	    !workspace_charge(collection->space, collection->paged ? 0 : WORK_PER_STEP))
 		return false;
 	collection->last_rank = iterator->backwards ? --left->to : left->from++;
 	if (collection->paged)
 		return walk_pages(collection, iterator->backwards, element);
-	*element = packed_at(&collection->packed, collection->last_rank);
+	if (type_has(collection->type, TRAIT_PACKED))
+		*element = packed_at(&collection->packed, collection->last_rank);
+	else if (index_fields(collection))
+		*element = (struct element){ hash_index_at(&collection->fields, collection->last_rank, NULL), 1 };
+	else
+		return false;
 	return true;
 }
 
@@ -390,10 +485,10 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 static bool
 append_edit(struct collection *list, struct edit state)
 {
-	struct edit *edit = workspace_take(list->packed.space, 1, sizeof *edit);
+	struct edit *edit = workspace_take(list->space, 1, sizeof *edit);
 
-	CHECK(list->type == TYPE_LIST);
-	if (!edit || !workspace_charge(list->packed.space, WORK_PER_STEP))
+	CHECK(!type_has(list->type, TRAIT_MEMBERS));
+	if (!edit || !workspace_charge(list->space, WORK_PER_STEP))
 		return false;
 	*edit = state;
 	edit->older = list->newest;
@@ -436,7 +531,7 @@ remove_range(struct collection *collection, struct ranks ranks)
 	struct element element;
 
 	while (collection_next(&range, &element))
-		if (collection->type == TYPE_LIST)
+		if (!type_has(collection->type, TRAIT_MEMBERS))
 			collection_remove_at(collection, collection->last_rank);
 		else
 			collection_remove(collection, element.member);
@@ -449,7 +544,7 @@ copy_range(struct collection *to, struct collection *from, struct ranks ranks)
 	struct element element;
 
 	while (collection_next(&range, &element))
-		if (to->type == TYPE_LIST)
+		if (!type_has(to->type, TRAIT_MEMBERS))
 			collection_insert(to, 0, element.member);
 		else
 			collection_put(to, element.member, element.score);
@@ -462,9 +557,9 @@ copy_range(struct collection *to, struct collection *from, struct ranks ranks)
 static bool
 may_copy_rest(const struct collection *collection, uint32_t rest)
 {
-	struct page_source *source = collection->packed.space->source;
+	struct page_source *source = collection->space->source;
 	const struct tree_head *head = &collection->paged->pages.head;
-	const uint64_t trees = collection->type == TYPE_SORTED_SET ? 2 : 1;
+	const uint64_t trees = type_has(collection->type, TRAIT_MEMBERS) ? 2 : 1;
 	/* Headers and size classes add up to half. */
 	const uint64_t bytes = trees * (head->flat_len / head->count + ENTRY_OVERHEAD) * rest * 3 / 2;
 
@@ -489,11 +584,11 @@ collection_remove_ranges(struct collection *collection, struct ranks first, stru
 	if (!may_copy_rest(collection, count - removed)) {
 		paged_remove_range(collection->paged, second.from, second.to - second.from);
 		paged_remove_range(collection->paged, first.from, first.to - first.from);
-		*collection = open_pages(collection->packed.space, collection->type, collection->paged);
+		*collection = open_pages(collection->space, collection->type, collection->paged);
 		collection->has_changed = true;
 		return;
 	}
-	rest = collection_open(collection->packed.space, collection->type, view_of(NULL, 0));
+	rest = collection_open(collection->space, collection->type, view_of(NULL, 0));
 	copy_range(&rest, collection, (struct ranks){ 0, first.from });
 	copy_range(&rest, collection, (struct ranks){ first.to, second.from });
 	copy_range(&rest, collection, (struct ranks){ second.to, count });

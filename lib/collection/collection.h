@@ -1,10 +1,10 @@
 /*
- * collection.h - a set, a sorted set or a list during one command: find, put, remove, rank and iterate.
+ * collection.h - a hash, set, sorted set or list during one command: find, put, remove, rank and iterate.
  *
  * Purpose: commands know only these five operations and the count, so the storage behind them can change.
  * How: put and remove only note the change. Find and the count see such notes at once. Rank and iterate see them after
- *   collection_apply(). So a command may remove what it iterates over. A flat value (packed.h) gets all changes in one
- *   copy. When it has grown enough it gets pages (paged.h), for good.
+ *   collection_apply(). So a command may remove what it iterates over. A flat value (hash.h, packed.h) gets all changes
+ *   in one copy. When it has grown enough it gets pages (paged.h), for good.
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
  * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
@@ -16,20 +16,17 @@
 
 /*
  * A collection's size is that of its longest reply, not that of its value, so that one reply can always hold all of a
- * flat one: the members' bytes, and these overheads.
+ * flat one: the members' bytes, and the overheads of base/value_type.def. A hash's value is its reply.
  */
-enum {
-	COLLECTION_SIZE_MAX = VALUE_LEN_MAX,
-	COLLECTION_OVERHEAD = 64,
-	SET_MEMBER_OVERHEAD = 12, /* and of a list's element */
-	SORTED_SET_MEMBER_OVERHEAD = 44,
-};
+enum { COLLECTION_SIZE_MAX = VALUE_LEN_MAX, COLLECTION_OVERHEAD = 64 };
 
 struct edit;
 
 struct collection {
 	struct view value; /* flat, as opened or last applied; empty if there is no element, or there are pages */
+	struct workspace *space;
 	struct packed packed;
+	struct hash_index fields; /* of a flat hash; built when it is needed */
 	struct paged *paged;     /* NULL: it is flat */
 	struct paged_walk *walk; /* of iterators over pages; it stands in front of walk_rank */
 	uint32_t walk_rank;
@@ -37,6 +34,7 @@ struct collection {
 	uint32_t count;
 	uint32_t applied_count;  /* without the changes that are only noted */
 	uint64_t flat_len;       /* that its value would have */
+	uint64_t written_len;    /* of the fields that were put */
 	bool has_changed;        /* since it was opened */
 	bool is_temporary;       /* it is never stored, so it stays flat as long as it can */
 	uint32_t last_rank; /* that was found or iterated over */
@@ -48,8 +46,10 @@ struct collection {
 static inline uint64_t
 collection_size(enum value_type type, uint32_t count, uint64_t flat_len)
 {
-	return COLLECTION_OVERHEAD + flat_len - packed_tables_end(count, type == TYPE_SORTED_SET) +
-	    (uint64_t)count * (type == TYPE_SORTED_SET ? SORTED_SET_MEMBER_OVERHEAD : SET_MEMBER_OVERHEAD);
+	if (!type_has(type, TRAIT_PACKED))
+		return flat_len;
+	return COLLECTION_OVERHEAD + flat_len - packed_tables_end(count, type_has(type, TRAIT_SCORES)) +
+	    (uint64_t)count * type_facts(type)->overhead;
 }
 
 /* `value` is a flat one of this type, or is empty. */
@@ -60,6 +60,9 @@ struct collection collection_open_paged(struct workspace *space, enum value_type
 bool collection_find(struct collection *collection, struct view member, double *score);
 /* Adds a member, or sets its score, which a set ignores. Returns whether it is new. */
 bool collection_put(struct collection *collection, struct view member, double score);
+/* The same two for a hash. A put is a change even if the field has that value, as in Redis. */
+bool collection_find_field(struct collection *hash, struct view name, struct view *value);
+bool collection_put_field(struct collection *hash, struct view name, struct view value);
 /* Returns whether it was there. */
 bool collection_remove(struct collection *collection, struct view member);
 /* How many elements of a sorted set are in front of a bound. */
@@ -90,7 +93,7 @@ clamp(int64_t number, int64_t least, int64_t most)
 /* The ranks from `start` to `stop` among `count`, as commands give them: with `stop`, and from the end if negative. */
 struct ranks ranks_between(int64_t start, int64_t stop, uint32_t count);
 
-/* A set with pages has no ranks. It can only be iterated from its start, and by one iterator at a time. */
+/* A hash or a set with pages has no ranks. It can only be iterated from its start, by one iterator at a time. */
 struct collection_iterator collection_iterate(struct collection *collection, struct ranks ranks, bool backwards);
 /* The element's rank is the collection's last_rank then. */
 bool collection_next(struct collection_iterator *iterator, struct element *element);

@@ -3,13 +3,13 @@
 #include "collection/collection.h"
 #include "collection/merge.h"
 
-enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX, MEMBERS_MAX = VALUE_LEN_MAX / SET_MEMBER_OVERHEAD };
+enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX };
 
 bool
 flatten_fits(enum value_type type, const struct tree_head *head)
 {
 	return head->flat_len <= VALUE_LEN_MAX &&
-	    (type == TYPE_HASH || collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX);
+	    collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX;
 }
 
 /* Returns false if the next element would exceed *len_left. The walk stays in front of it then. */
@@ -50,19 +50,19 @@ static struct view
 flatten_members(struct paged_walk *walk, uint32_t *count, uint32_t len)
 {
 	const enum value_type type = walk->paged->type;
-	const uint32_t limit = type == TYPE_SORTED_SET ? ELEMENTS_MAX : MEMBERS_MAX;
+	const uint32_t limit = type_has(type, TRAIT_SCORES) ? ELEMENTS_MAX : VALUE_LEN_MAX / type_facts(type)->overhead;
 	const uint32_t most = *count < limit ? *count : limit;
 	struct workspace *space = walk->paged->pages.space;
-	const struct packed empty = packed_open(space, view_of(NULL, 0), type == TYPE_SORTED_SET);
+	const struct packed empty = type_open_packed(space, type, view_of(NULL, 0));
 	uint64_t no_removals = 0;
-	struct changes changes = { .removals = &no_removals, .is_list = type == TYPE_LIST,
+	struct changes changes = { .removals = &no_removals, .is_list = !type_has(type, TRAIT_MEMBERS),
 		.additions = workspace_take(space, most, sizeof *changes.additions) };
 	struct paged_element next;
 
 	len -= PACKED_HEADER_LEN;
 	while (changes.additions && changes.addition_count < most &&
 	    take_next(walk, changes.addition_count == 0, &len, &next))
-		changes.additions[changes.addition_count++] = (struct addition){ next.element, 0 };
+		changes.additions[changes.addition_count++] = (struct addition){ .element = next.element };
 	*count = changes.addition_count;
 	return merge_packed(&empty, &changes);
 }
@@ -70,7 +70,8 @@ flatten_members(struct paged_walk *walk, uint32_t *count, uint32_t len)
 struct view
 flatten_walk(struct paged_walk *walk, uint32_t *count, uint32_t len)
 {
-	const struct view value = (walk->paged->type == TYPE_HASH ? flatten_fields : flatten_members)(walk, count, len);
+	const struct view value =
+	    (type_has(walk->paged->type, TRAIT_PACKED) ? flatten_members : flatten_fields)(walk, count, len);
 
 	if (value.len > VALUE_LEN_MAX)
 		workspace_fail(walk->paged->pages.space, FAULT_DAMAGED);

@@ -1,7 +1,8 @@
 #include "collection/hash.h"
 
+#include <xxhash.h>
+
 #include "base/check.h"
-#include "base/prng.h"
 
 bool
 hash_next_string(struct view *rest, struct view *string)
@@ -25,21 +26,15 @@ hash_next(struct view *rest, struct view *name, struct view *value)
 	return hash_next_string(rest, name) && hash_next_string(rest, value);
 }
 
-static uint32_t
-count_strings(struct view list)
-{
-	struct view string;
-	uint32_t count = 0;
-
-	while (hash_next_string(&list, &string))
-		count++;
-	return count;
-}
-
 uint32_t
 hash_count(struct view hash)
 {
-	return count_strings(hash) / 2;
+	struct view name, value;
+	uint32_t count = 0;
+
+	while (hash_next(&hash, &name, &value))
+		count++;
+	return count;
 }
 
 bool
@@ -93,74 +88,70 @@ hash_put_string(uint8_t *at, struct view string)
 
 /* --- the index ---------------------------------------------------------------------------------- */
 
-/* A string takes six bytes at least, so the longest list fills two thirds of HASH_PLACES_MAX. */
-uint32_t
-hash_index_places(struct view list, bool values)
+static uint32_t
+places_for(uint32_t count)
 {
-	uint32_t count = count_strings(list) >> values, places = 16;
+	uint32_t places = 4;
 
-	CHECK(list.len <= VALUE_LEN_MAX);
-	while (places < count + count / 2)
+	while (places <= count + count / 2)
 		places *= 2;
 	return places;
 }
 
-static uint64_t
-digest_of(uint64_t seed, struct view name)
+uint32_t
+hash_index_size(uint32_t count)
 {
-	uint64_t digest = prng_first(seed + name.len);
-
-	for (uint32_t at = 0; at < name.len; at += 8) {
-		uint64_t word = 0;
-
-		memcpy(&word, name.data + at, name.len - at < 8 ? name.len - at : 8);
-		digest = prng_first(digest ^ word);
-	}
-	return digest;
-}
-
-/* Returns the rest of the list, starting at an entry's name. */
-static struct view
-list_at(const struct hash_index *index, uint32_t place)
-{
-	uint32_t at = place % HASH_MARK - 1;
-
-	return view_of(index->list.data + at, index->list.len - at);
-}
-
-uint32_t *
-hash_index_find(const struct hash_index *index, struct view name)
-{
-	uint32_t i = (uint32_t)digest_of(index->seed, name) & index->mask;
-
-	for (; index->places[i] != 0; i = (i + 1) & index->mask) {
-		struct view rest = list_at(index, index->places[i]), there;
-
-		if (hash_next_string(&rest, &there) && view_equal(there, name))
-			break;
-	}
-	return &index->places[i];
-}
-
-void
-hash_index_build(struct hash_index *index, uint32_t *places, struct view list, bool values, uint64_t seed)
-{
-	struct view rest = list, name, value;
-
-	*index = (struct hash_index){
-		.list = list, .places = places, .mask = hash_index_places(list, values) - 1, .seed = seed
-	};
-	memset(places, 0, ((size_t)index->mask + 1) * sizeof *places);
-	for (uint32_t at = 0; hash_next_string(&rest, &name) && (!values || hash_next_string(&rest, &value));
-	    at = list.len - rest.len)
-		*hash_index_find(index, name) = at + 1;
+	return count * (uint32_t)sizeof(struct hash_span) + places_for(count) * (uint32_t)sizeof(uint32_t);
 }
 
 struct view
-hash_index_value(const struct hash_index *index, const uint32_t *place)
+hash_index_at(const struct hash_index *index, uint32_t rank, struct view *value)
 {
-	struct view rest = list_at(index, *place), name, value;
+	struct view rest, name;
 
-	CHECK(hash_next(&rest, &name, &value));
-	return value;
+	CHECK(rank < index->count);
+	rest = view_after(index->hash, index->fields[rank].from);
+	CHECK(hash_next_string(&rest, &name) && (!value || hash_next_string(&rest, value)));
+	return name;
+}
+
+/* The name's place in the table, or the free one that it would get. */
+static uint32_t *
+place_of(const struct hash_index *index, struct view name)
+{
+	uint32_t i = (uint32_t)XXH3_64bits_withSeed(name.data, name.len, index->seed) & index->mask;
+
+	while (index->places[i] != 0 && !view_equal(hash_index_at(index, index->places[i] - 1, NULL), name))
+		i = (i + 1) & index->mask;
+	return &index->places[i];
+}
+
+uint32_t
+hash_index_find(const struct hash_index *index, struct view name)
+{
+	return *place_of(index, name) - 1;
+}
+
+struct hash_index
+hash_index_build(void *room, struct view hash, uint64_t seed)
+{
+	struct hash_index index = { .hash = hash, .fields = room, .seed = seed };
+	struct view rest = hash, name, value;
+	uint32_t kept = 0;
+
+	for (uint32_t from = 0; hash_next(&rest, &name, &value); from = hash.len - rest.len)
+		index.fields[index.count++] = (struct hash_span){ from, hash.len - rest.len };
+	index.places = (uint32_t *)(index.fields + index.count);
+	index.mask = places_for(index.count) - 1;
+	memset(index.places, 0, ((size_t)index.mask + 1) * sizeof *index.places);
+	for (uint32_t rank = 0; rank < index.count; rank++) {
+		uint32_t *place = place_of(&index, hash_index_at(&index, rank, NULL));
+
+		if (*place != 0) /* only a forged value repeats a name */
+			continue;
+		index.fields[kept] = index.fields[rank];
+		*place = ++kept;
+	}
+	index.count = kept;
+	return index;
 }

@@ -1,7 +1,7 @@
 /*
  * hash.h - how a small Redis hash is stored in an item's value, and how its fields are found.
  *
- * Purpose: a hash is an ordinary item whose client flags are HASH_FLAGS. So code that knows nothing about hashes
+ * Purpose: a hash is an ordinary item with its own client flags. So code that knows nothing about hashes
  *   replicates, forwards, evicts and exports it, even on nodes of older releases.
  *   Rejected: a bit in the item's header. It would have to be added to every format between nodes, to the native
  *   protocol and to export files.
@@ -19,8 +19,6 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
-#define HASH_FLAGS 0x48534831u /* "HSH1" */
-
 /* Takes the first string from *rest. False: there is none. */
 bool hash_next_string(struct view *rest, struct view *string);
 /* The same for a field. */
@@ -32,23 +30,26 @@ bool hash_find(struct view hash, struct view name, struct view *value);
 uint32_t hash_string_size(struct view string);
 uint8_t *hash_put_string(uint8_t *at, struct view string);
 
-/* A hash table over a list of fields, or of names only. Among equal names it finds the last. */
+/* The fields of a hash by rank, and a table of their names. Of equal names it has only the first. */
 struct hash_index {
-	struct view list;
-	/* A name's offset in the list plus one, or 0 if free. The bits from HASH_MARK up belong to the caller. */
-	uint32_t *places;
-	uint32_t mask;
+	struct view hash;
+	struct hash_span {
+		uint32_t from, to;
+	} *fields;
+	uint32_t *places; /* a field's rank plus one, or 0 if free */
+	uint32_t count, mask;
 	uint64_t seed;
 };
 
-enum { HASH_PLACES_MAX = VALUE_LEN_MAX / 4, HASH_MARK = 1 << 28 };
+enum { HASH_FIELD_LEN_MIN = 12, HASH_NO_RANK = UINT32_MAX };
 
-/* The number of entries (`places`) that an index of this list needs. */
-uint32_t hash_index_places(struct view list, bool values);
+/* The bytes that an index of up to `count` fields needs. */
+uint32_t hash_index_size(uint32_t count);
 /* `seed` keeps clients from choosing names that all collide. */
-void hash_index_build(struct hash_index *index, uint32_t *places, struct view list, bool values, uint64_t seed);
-/* Returns the entry for a name. It holds 0 if the name is not in the list. */
-uint32_t *hash_index_find(const struct hash_index *index, struct view name);
-struct view hash_index_value(const struct hash_index *index, const uint32_t *place);
+struct hash_index hash_index_build(void *room, struct view hash, uint64_t seed);
+/* The rank of a name, or HASH_NO_RANK. */
+uint32_t hash_index_find(const struct hash_index *index, struct view name);
+/* Returns the name. `value` may be NULL. */
+struct view hash_index_at(const struct hash_index *index, uint32_t rank, struct view *value);
 
 #endif

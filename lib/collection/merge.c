@@ -240,3 +240,54 @@ merge_packed(const struct packed *old, const struct changes *changes)
 	}
 	return view_of(value, old->space->fault == FAULT_NONE ? len : 0);
 }
+
+/* --- hashes ----------------------------------------------------------------------------------- */
+
+static int
+compare_ranks(const void *a, const void *b)
+{
+	const struct addition *one = a, *other = b;
+
+	return one->rank < other->rank ? -1 : one->rank > other->rank;
+}
+
+/* Copies the fields from *rank up to `end`, without those that are removed. */
+static void
+copy_fields(struct writer *out, const struct hash_index *old, const uint64_t *removals, uint32_t *rank, uint32_t end)
+{
+	for (end = end < old->count ? end : old->count; *rank < end; ++*rank) {
+		const uint32_t removal = next_removal(removals, *rank, end);
+		struct hash_span run = old->fields[*rank];
+
+		if (removal == *rank)
+			continue;
+		/* A forged value has gaps where it repeats a name. */
+		while (*rank + 1 < removal && old->fields[*rank + 1].from == run.to)
+			run.to = old->fields[++*rank].to;
+		writer_bytes(out, old->hash.data + run.from, run.to - run.from);
+	}
+}
+
+struct view
+merge_fields(struct workspace *space, const struct hash_index *old, const struct changes *changes, uint32_t len)
+{
+	uint8_t *value = workspace_take(space, len, 1);
+	struct writer out = writer_of(value, value ? len : 0);
+	uint32_t rank = 0;
+
+	if (!workspace_charge(space, len / 8 + (uint64_t)changes->addition_count * WORK_PER_CHANGE))
+		return view_of(NULL, 0);
+	sort_additions(changes, compare_ranks);
+	for (uint32_t i = 0; i < changes->addition_count; i++) {
+		const struct view name = changes->additions[i].element.member, field = *changes->additions[i].value;
+		uint8_t *at;
+
+		copy_fields(&out, old, changes->removals, &rank, changes->additions[i].rank);
+		at = writer_take(&out, hash_string_size(name) + hash_string_size(field));
+		CHECK(at);
+		hash_put_string(hash_put_string(at, name), field);
+	}
+	copy_fields(&out, old, changes->removals, &rank, old->count);
+	CHECK(!out.failed);
+	return view_of(value, (uint32_t)(out.at - value));
+}

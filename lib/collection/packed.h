@@ -21,10 +21,7 @@
 
 #include "collection/workspace.h"
 
-#define SET_FLAGS 0x53455431u        /* "SET1" */
-#define SORTED_SET_FLAGS 0x5a535431u /* "ZST1" */
-#define LIST_FLAGS 0x4c535431u       /* "LST1" */
-#define PACKED_MAGIC 0x4b4350f5u     /* 0xf5, which no UTF-8 text has, and "PCK" */
+#define PACKED_MAGIC 0x4b4350f5u /* 0xf5, which no UTF-8 text has, and "PCK" */
 
 enum { PACKED_HEADER_LEN = 8, PACKED_NO_RANK = UINT32_MAX };
 

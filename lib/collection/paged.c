@@ -12,8 +12,6 @@ enum {
 	/* in pages */
 	FLAT_PAGES = 8,
 	ORDERED_PAGES = 36,
-	/* Up to these counts, Redis keeps the fields of a hash in their order, and sorts a set of integers. */
-	ORDERED_FIELDS = 128, ORDERED_MEMBERS = 512,
 };
 
 /* --- when ------------------------------------------------------------------------------------- */
@@ -32,13 +30,11 @@ bool
 paged_is_due(const struct page_source *source, enum value_type type, uint32_t count, uint64_t len, uint64_t written,
     uint64_t old_len)
 {
-	const uint32_t ordered = type == TYPE_HASH ? ORDERED_FIELDS : type == TYPE_SET ? ORDERED_MEMBERS : 0;
-
 	if (!source->may_store || len <= paged_len_min(source) || len < old_len || count == 0)
 		return false;
 	if (source->is_reluctant || (count == 1 && len > PAGED_ELEMENT_MAX / 2))
 		return len > VALUE_LEN_MAX;
-	return source->page_size < PAGE_SIZE_ORDINARY || len > VALUE_LEN_MAX || count > ordered ||
+	return source->page_size < PAGE_SIZE_ORDINARY || len > VALUE_LEN_MAX || count > type_facts(type)->ordered ||
 	    len > written + ORDERED_PAGES * source->page_size;
 }
 
@@ -70,17 +66,17 @@ struct paged *
 paged_create(struct workspace *space, enum value_type type, struct view flat)
 {
 	const struct tree_head head = { .name.id = space->seed_of_ids = prng_first(space->seed_of_ids + 1),
-		.flat_len = type == TYPE_HASH ? 0 : PACKED_HEADER_LEN };
-	const struct packed packed = packed_open(space, type == TYPE_HASH ? view_of(NULL, 0) : flat,
-	    type == TYPE_SORTED_SET);
+		.flat_len = type_has(type, TRAIT_PACKED) ? PACKED_HEADER_LEN : 0 };
+	const struct packed packed = type_open_packed(space, type, flat);
 	struct paged *paged = open_head(space, type, &head, false);
 	struct paged_element field = { 0 };
 
 	space->source->has_created = true;
-	while (type == TYPE_HASH && space->fault == FAULT_NONE && hash_next(&flat, &field.element.member, &field.value))
+	while (type_has(type, TRAIT_VALUES) && space->fault == FAULT_NONE &&
+	    hash_next(&flat, &field.element.member, &field.value))
 		paged_put(paged, &field);
 	for (uint32_t rank = 0; rank < packed.count && space->fault == FAULT_NONE; rank++)
-		if (type == TYPE_LIST)
+		if (!type_has(type, TRAIT_MEMBERS))
 			paged_insert_at(paged, rank, packed_at(&packed, rank).member);
 		else
 			paged_put(paged, &(struct paged_element){ .element = packed_at(&packed, rank) });
@@ -126,7 +122,7 @@ score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
 static bool
 read_entry(const struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
 {
-	const bool is_scored = paged->type == TYPE_SORTED_SET;
+	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
 	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
 	uint64_t bits;
 
@@ -152,9 +148,9 @@ read_entry(const struct paged *paged, const struct tree *tree, struct entry entr
 uint32_t
 paged_element_len(enum value_type type, const struct paged_element *element)
 {
-	if (type == TYPE_HASH)
+	if (type_has(type, TRAIT_VALUES))
 		return hash_string_size(element->element.member) + hash_string_size(element->value);
-	return (uint32_t)packed_tables_end(1, type == TYPE_SORTED_SET) - PACKED_HEADER_LEN +
+	return (uint32_t)packed_tables_end(1, type_has(type, TRAIT_SCORES)) - PACKED_HEADER_LEN +
 	    element->element.member.len;
 }
 
@@ -218,7 +214,7 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	uint8_t room[DIGEST_LEN], score[SCORE_LEN];
 	const struct view member = element->element.member;
 	const struct entry_key key = member_key(room, paged, member);
-	struct view value = paged->type == TYPE_HASH ? element->value : view_of(NULL, 0);
+	struct view value = type_has(paged->type, TRAIT_VALUES) ? element->value : view_of(NULL, 0);
 	struct tree_place place;
 	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
 	double old_score = 0;
@@ -226,12 +222,12 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	if (!is_new && !forget_member(paged, &place, &old_score))
 		return false;
 	count_element(paged, element, 1);
-	if (paged->type == TYPE_SORTED_SET) {
+	if (type_has(paged->type, TRAIT_SCORES)) {
 		memcpy(score, &element->element.score, sizeof score);
 		value = view_of(score, sizeof score);
 	}
 	(is_new ? tree_insert : tree_replace)(&place, &key, value);
-	if (paged->type != TYPE_SORTED_SET)
+	if (!type_has(paged->type, TRAIT_SCORES))
 		return is_new;
 	paged->by_rank.is_moving = !is_new;
 	if (!is_new)
@@ -252,7 +248,7 @@ paged_remove(struct paged *paged, struct view member)
 	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, &score))
 		return false;
 	tree_remove(&place);
-	if (paged->type == TYPE_SORTED_SET)
+	if (type_has(paged->type, TRAIT_SCORES))
 		change_rank(paged, member, score, false);
 	return true;
 }
@@ -358,7 +354,7 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 	struct tree_place place;
 
 	CHECK(space->fault != FAULT_NONE || rank + count <= paged_count(paged));
-	for (uint32_t i = 0; paged->type == TYPE_SORTED_SET && i < count && space->fault == FAULT_NONE; i++)
+	for (uint32_t i = 0; type_has(paged->type, TRAIT_MEMBERS) && i < count && !space->fault; i++)
 		remove_member_at(paged, rank + i);
 	for (uint32_t run; count > 0 && space->fault == FAULT_NONE; count -= run) {
 		tree_seek_rank(&place, &paged->by_rank, rank);
@@ -378,7 +374,7 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 static struct tree *
 walked_tree(struct paged *paged)
 {
-	return paged->type == TYPE_HASH || paged->type == TYPE_SET ? &paged->by_member : &paged->by_rank;
+	return type_has(paged->type, TRAIT_RANKS) ? &paged->by_rank : &paged->by_member;
 }
 
 void

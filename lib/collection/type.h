@@ -1,5 +1,5 @@
 /*
- * type.h - what kind of value an item has for Redis clients.
+ * type.h - what kind of value an item has for Redis clients, from base/value_type.def.
  *
  * Purpose: a collection is an ordinary item, marked by its client flags. The item is *flat* and has all elements, or is
  *   the head of pages (paged.h). Clients of other protocols choose their flags freely, and did so before sets existed.
@@ -13,37 +13,71 @@
 #include "collection/hash.h"
 #include "collection/packed.h"
 
-/* These numbers travel between nodes. */
-enum value_type { TYPE_STRING = 0, TYPE_HASH = 1, TYPE_SET = 2, TYPE_SORTED_SET = 3, TYPE_LIST = 4, TYPE_COUNT, TYPE_ANY = TYPE_COUNT };
+enum value_type {
+#define VALUE_TYPE(suffix, number, ...) TYPE_##suffix = number,
+#include "base/value_type.def"
+#undef VALUE_TYPE
+	TYPE_COUNT,
+	TYPE_ANY = TYPE_COUNT, /* of a command */
+};
 
-/* The type that these flags stand for, if the value agrees. */
-static inline enum value_type
-type_of_flags(uint32_t client_flags)
+/* Code that serves several types asks for these, and names no type. */
+enum type_trait {
+	TRAIT_MEMBERS = 1,  /* its elements are distinct, and are found by their bytes */
+	TRAIT_RANKS = 2,    /* they have an order that commands can ask for, also in pages */
+	TRAIT_SCORES = 4,
+	TRAIT_VALUES = 8,   /* each member has a value, and the flat form is that of hash.h */
+	TRAIT_PACKED = 16,  /* the flat form is that of packed.h */
+	TRAIT_AWAITED = 32, /* blocking commands wait for such a key */
+};
+
+struct type_facts {
+	uint32_t flags, traits, ordered, overhead;
+	const char *name, *add, *count, *small_encoding, *large_encoding;
+};
+
+static inline const struct type_facts *
+type_facts(enum value_type type)
 {
-	if (tree_has_flags(client_flags))
-		client_flags--;
-	if (client_flags == HASH_FLAGS)
-		return TYPE_HASH;
-	if (client_flags == SET_FLAGS)
-		return TYPE_SET;
-	if (client_flags == LIST_FLAGS)
-		return TYPE_LIST;
-	return client_flags == SORTED_SET_FLAGS ? TYPE_SORTED_SET : TYPE_STRING;
+	static const struct type_facts facts[TYPE_COUNT] = {
+#define VALUE_TYPE(suffix, number, name, flags, traits, ordered, overhead, ...) \
+		[number] = { flags, traits, ordered, overhead, name, __VA_ARGS__ },
+#include "base/value_type.def"
+#undef VALUE_TYPE
+	};
+
+	return &facts[type];
+}
+
+static inline bool
+type_has(enum value_type type, enum type_trait trait)
+{
+	return type_facts(type)->traits & trait;
 }
 
 /* Of the flat form. */
 static inline uint32_t
 type_flags(enum value_type type)
 {
-	static const uint32_t flags[TYPE_COUNT] = { 0, HASH_FLAGS, SET_FLAGS, SORTED_SET_FLAGS, LIST_FLAGS };
-
-	return flags[type];
+	return type_facts(type)->flags;
 }
 
 static inline uint32_t
 type_head_flags(enum value_type type)
 {
 	return type_flags(type) + 1;
+}
+
+/* The type that these flags stand for, if the value agrees. */
+static inline enum value_type
+type_of_flags(uint32_t client_flags)
+{
+	enum value_type type = TYPE_COUNT - 1;
+
+	client_flags -= tree_has_flags(client_flags);
+	while (type > TYPE_STRING && type_flags(type) != client_flags)
+		type--;
+	return type;
 }
 
 static inline enum value_type
@@ -53,16 +87,16 @@ type_of(uint32_t client_flags, struct view value)
 
 	if (tree_has_flags(client_flags))
 		return tree_is_head(client_flags, value) ? type : TYPE_STRING;
-	return type <= TYPE_HASH || packed_is_valid(value, type == TYPE_SORTED_SET) ? type : TYPE_STRING;
+	if (type_has(type, TRAIT_PACKED) && !packed_is_valid(value, type_has(type, TRAIT_SCORES)))
+		return TYPE_STRING;
+	return type;
 }
 
-/* As TYPE and SCAN name it. */
-static inline const char *
-type_name(enum value_type type)
+/* An empty one for a type whose flat form is not packed. */
+static inline struct packed
+type_open_packed(struct workspace *space, enum value_type type, struct view value)
 {
-	static const char *const names[TYPE_COUNT] = { "string", "hash", "set", "zset", "list" };
-
-	return names[type];
+	return packed_open(space, type_has(type, TRAIT_PACKED) ? value : view_of(NULL, 0), type_has(type, TRAIT_SCORES));
 }
 
 #endif

@@ -137,6 +137,13 @@ op_writes_hash(enum op op)
 	return op >= OP_HSET && op <= OP_HINCR;
 }
 
+/* Whether it is a write that its owner runs under a write set (serve/redis/run/command.h). */
+static inline bool
+op_writes_in_attempt(enum op op)
+{
+	return op == OP_COMMAND || op_writes_hash(op);
+}
+
 /* Whether it is not idempotent, so that its result is kept in the deduplication table. */
 static inline bool
 op_is_once(enum op op)

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "proto/peer/feature.h"
 #include "proto/step.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
@@ -342,9 +343,16 @@ static bool
 may_defer(const struct run *run, uint32_t place)
 {
 	const struct frame *frame = run->frame;
+	const struct request *request = &run->burst->requests[place];
+	const struct serve_ring *ring = run->serve->ring;
 
-	return (frame->service == SERVICE_RESP || frame->service == SERVICE_ASK) &&
-	    (place == frame->first || !(run->burst->requests[place - 1].options & REQUEST_JOINS_NEXT));
+	if (frame->service != SERVICE_RESP && frame->service != SERVICE_ASK)
+		return false;
+	if (place == frame->first)
+		return true;
+	if (ring && ring->snapshot.feature_level == FEATURE_NONE) /* the sender may not mark its steps */
+		return request->options & REQUEST_MAY_PAUSE;
+	return !(request[-1].options & REQUEST_JOINS_NEXT);
 }
 
 /* Returns false if the request must wait without a try. */
@@ -402,15 +410,13 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 		shard_group(serve->shard, true); /* for the pass's next writes */
 }
 
-/* Returns false if the hash is small, so that this is an ordinary write. */
-static ON_WORKER bool __attribute__((noinline))
-run_on_large_hash(struct run *run, struct request *request, uint32_t place, struct response *response)
+/* OP_HSET and its kin, which may be a part of a step. */
+static ON_WORKER void __attribute__((noinline))
+run_hash_operation(struct run *run, struct request *request, uint32_t place, struct response *response)
 {
 	struct serve *serve = run->serve;
 	bool has_run;
 
-	if (!paged_may_write(serve, request, shard_find(serve->shard, run->now, request->key, request->digest)))
-		return false;
 	has_run = begin_attempt(run, !may_defer(run, place), true);
 	if (has_run && (request->options & REQUEST_JOINS_NEXT) && !run->in_step) {
 		shard_begin_step(serve->shard);
@@ -422,7 +428,6 @@ run_on_large_hash(struct run *run, struct request *request, uint32_t place, stru
 		run->in_step = false;
 	}
 	end_attempt(run, has_run, request, place, response);
-	return true;
 }
 
 static ON_WORKER void __attribute__((noinline))
@@ -458,7 +463,9 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
 		list_execute(serve, run->now, request, response);
-	} else if (!op_writes_hash(request->op) || !run_on_large_hash(run, request, place, response)) {
+	} else if (op_writes_hash(request->op)) {
+		run_hash_operation(run, request, place, response);
+	} else {
 		run->written |= doubts(request);
 		if (__builtin_expect(run->in_step || (request->options & REQUEST_JOINS_NEXT), 0))
 			write_in_step(run, request, response);

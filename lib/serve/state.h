@@ -106,7 +106,6 @@ struct serve {
 	uint8_t scratch[SCRATCH_SIZE];
 	struct previous_cache previous;
 	struct seen restaged; /* keys and outcomes that the current takeover has staged again */
-	uint32_t hash_places[HASH_PLACES_MAX]; /* of one write to a hash; pages come with their first use */
 };
 
 /* The worker that owns a slot; its shard has the same number. */

@@ -9,7 +9,6 @@
 #include "serve/notify/blocked.h"
 #include "serve/read.h"
 #include "serve/redis/run/command.h"
-#include "serve/write_hash.h"
 #include "serve/write_meta.h"
 #include "serve/write_text.h"
 
@@ -442,15 +441,13 @@ dispatch(struct serve *serve, const struct now *now, const struct request *reque
 	case OP_SETRANGE:
 		write_range(serve, now, request, response);
 		break;
-	case OP_HSET:
-	case OP_HDEL:
-	case OP_HINCR:
-		write_hash(serve, now, request, response);
-		break;
 	case OP_GUARD:
 		guard(serve, now, request, response);
 		break;
 	case OP_COMMAND:
+	case OP_HSET:
+	case OP_HDEL:
+	case OP_HINCR:
 		command_execute(serve, now, request, response);
 		break;
 	case OP_APPEND:
@@ -475,7 +472,7 @@ dispatch_with_events(struct serve *serve, const struct now *now, const struct re
 void
 write_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (__builtin_expect(serve->keyspace.flags != 0, 0) && request->op != OP_COMMAND)
+	if (__builtin_expect(serve->keyspace.flags != 0, 0) && !op_writes_in_attempt(request->op))
 		dispatch_with_events(serve, now, request, response);
 	else
 		dispatch(serve, now, request, response);
@@ -488,7 +485,7 @@ write_execute_staged(struct serve *serve, const struct now *now, const struct re
 	uint64_t written = shard_written(serve->shard);
 
 	write_execute(serve, now, request, response);
-	if (request->op == OP_COMMAND)
+	if (op_writes_in_attempt(request->op))
 		return; /* each of its writes has come through here */
 	if (request->op == OP_GUARD && level_is_frozen(serve, request->slot))
 		return; /* a staged removal would cost the slot its eligible replicas, even if the writes are refused */

@@ -60,7 +60,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size < 2 || size > VALUE_LEN_MAX)
 		return 0;
-	flags = data[0] & 1 ? SORTED_SET_FLAGS : data[0] & 2 ? LIST_FLAGS : SET_FLAGS;
+	flags = data[0] & 1 ? type_flags(TYPE_SORTED_SET) : data[0] & 2 ? type_flags(TYPE_LIST) : type_flags(TYPE_SET);
 	value = view_of(data + 2, (uint32_t)size - 2);
 	type = type_of(flags, value);
 	if (type == TYPE_STRING)

@@ -24,19 +24,19 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct view hash = view_of(data, size < VALUE_LEN_MAX ? (uint32_t)size : VALUE_LEN_MAX), name, value, first;
-	uint32_t *places = malloc(hash_index_places(hash, true) * sizeof *places), count = 0;
+	void *room = malloc(hash_index_size(hash_count(hash)));
 	struct hash_index index;
+	uint32_t count = 0;
 
-	CHECK(places);
-	hash_index_build(&index, places, hash, true, size);
-	for (struct view rest = hash; hash_next(&rest, &name, &value); count++) {
-		const uint32_t *place = hash_index_find(&index, name);
-
-		CHECK(*place != 0 && hash_index_value(&index, place).data >= value.data);
-		CHECK(hash_find(hash, name, &first) && first.data <= value.data);
+	CHECK(room && hash_count(hash) <= hash.len / HASH_FIELD_LEN_MIN);
+	index = hash_index_build(room, hash, size);
+	for (struct view rest = hash, indexed; hash_next(&rest, &name, &value);) {
+		CHECK(view_equal(hash_index_at(&index, hash_index_find(&index, name), &indexed), name));
+		CHECK(hash_find(hash, name, &first) && first.data == indexed.data);
+		count += first.data == value.data;
 		write_and_read(value);
 	}
-	CHECK(count == hash_count(hash));
-	free(places);
+	CHECK(count == index.count);
+	free(room);
 	return 0;
 }

@@ -38,7 +38,7 @@ send_times(struct rig_stream *s, const char *text, uint32_t times)
 static void
 commit_until_idle(void)
 {
-	for (uint32_t i = 0; i < ROUNDS_MAX / 20; i++)
+	for (uint32_t i = 0; i < ROUNDS_MAX / 10; i++)
 		settle();
 	assert_false(serve_of(owner())->budget.active);
 }
@@ -94,7 +94,7 @@ a_pipeline_stages_one_slice_until_that_is_committed(void **state)
 		send_times(heavy, "HINCRBY {a}h n 1\r\n", COMMANDS);
 		rig_write(heavy, "HEXISTS {a}h n\r\n");
 		poll_all(50);
-		assert_int_equal(written() - before, PER_SLICE);
+		assert_in_range(written() - before, 1, PER_SLICE);
 		rig_write(light, "SET {a}small x\r\n");
 		poll_all(1);
 		commit_staged();

@@ -160,10 +160,10 @@ the_format_is_as_documented(void **state)
 	store_numbers(2);
 	assert_int_equal(stored_len, sizeof expected - 1);
 	assert_memory_equal(stored, expected, stored_len);
-	assert_int_equal(type_of(SORTED_SET_FLAGS, view_of(stored, stored_len)), TYPE_SORTED_SET);
-	assert_int_equal(type_of(SET_FLAGS, view_of(stored, stored_len)), TYPE_STRING);
+	assert_int_equal(type_of(type_flags(TYPE_SORTED_SET), view_of(stored, stored_len)), TYPE_SORTED_SET);
+	assert_int_equal(type_of(type_flags(TYPE_SET), view_of(stored, stored_len)), TYPE_STRING);
 	for (uint32_t len = 0; len < stored_len; len++)
-		assert_int_equal(type_of(SORTED_SET_FLAGS, view_of(stored, len)), TYPE_STRING);
+		assert_int_equal(type_of(type_flags(TYPE_SORTED_SET), view_of(stored, len)), TYPE_STRING);
 }
 
 /* Each bit in front of the members is flipped in turn. */
@@ -176,7 +176,7 @@ a_damaged_index_is_never_copied(void **state)
 	store_numbers(COUNT);
 	for (uint32_t bit = 0; bit < 8 * (INDEX_AT + 2 * COUNT); bit++) {
 		stored[bit / 8] ^= (uint8_t)(1 << bit % 8);
-		if (type_of(SORTED_SET_FLAGS, view_of(stored, stored_len)) == TYPE_SORTED_SET) {
+		if (type_of(type_flags(TYPE_SORTED_SET), view_of(stored, stored_len)) == TYPE_SORTED_SET) {
 			struct collection collection = open_stored(TYPE_SORTED_SET);
 
 			collection_remove(&collection, view_text("3"));

@@ -128,7 +128,7 @@ draw_responses(struct prng *prng, struct response *responses)
 		value[prng_below(prng, 32)] = (uint8_t)prng_next(prng);
 		responses[i] = (struct response){ .value = view_of(value, draw_len(prng)), .has_item = kind > 1,
 			.status = kind == 0 ? OP_STATUS_NOT_FOUND : kind == 1 ? OP_STATUS_BUSY : OP_STATUS_OK,
-			.client_flags = kind == 2 ? HASH_FLAGS : 0 };
+			.client_flags = kind == 2 ? type_flags(TYPE_HASH) : 0 };
 	}
 }
 

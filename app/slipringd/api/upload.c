@@ -52,20 +52,16 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 {
 	struct workspace space = { 0 };
 	struct view name, field;
-	struct packed packed;
+	const struct packed packed = type_open_packed(&space, type, value);
+	const bool has_values = type_has(type, TRAIT_VALUES);
 	char score[SCORE_LEN_MAX];
 
-	if (type == TYPE_HASH) {
-		begin_command(out, "HSET", key, 2 * hash_count(value));
-		while (hash_next(&value, &name, &field)) {
-			resp_write_bulk(out, name);
-			resp_write_bulk(out, field);
-		}
-		return value.len == 0;
+	begin_command(out, type_facts(type)->add, key,
+	    has_values ? 2 * hash_count(value) : packed.count << packed.has_scores);
+	while (has_values && hash_next(&value, &name, &field)) {
+		resp_write_bulk(out, name);
+		resp_write_bulk(out, field);
 	}
-	packed = packed_open(&space, value, type == TYPE_SORTED_SET);
-	begin_command(out, type == TYPE_SET ? "SADD" : type == TYPE_LIST ? "RPUSH" : "ZADD", key,
-	    packed.count << packed.has_scores);
 	for (uint32_t rank = 0; rank < packed.count && !out->failed; rank++) {
 		const struct element element = packed_at(&packed, rank);
 
@@ -73,23 +69,22 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 			resp_write_bulk(out, view_of(score, score_compose(element.score, score)));
 		resp_write_bulk(out, element.member);
 	}
-	return space.fault == FAULT_NONE;
+	return has_values ? value.len == 0 : space.fault == FAULT_NONE;
 }
 
 static bool
 put_addition(struct writer *out, struct view key, const struct cache_op *op)
 {
-	static const char *const counts[TYPE_COUNT] = { NULL, "HLEN", "SCARD", "ZCARD", "LLEN" };
 	const enum value_type type = type_of(op->client_flags, op->value);
 
 	if (type == TYPE_STRING || tree_has_flags(op->client_flags) ||
-	    (type == TYPE_HASH && hash_count(op->value) == 0))
+	    (type_has(type, TRAIT_VALUES) && hash_count(op->value) == 0))
 		return false;
-	begin_command(out, counts[type], key, 0);
+	begin_command(out, type_facts(type)->count, key, 0);
 	if (!put_elements(out, key, type, op->value))
 		return false;
 	put_expiry(out, key, IDLE_MS);
-	begin_command(out, counts[type], key, 0);
+	begin_command(out, type_facts(type)->count, key, 0);
 	return true;
 }
 

@@ -1,8 +1,8 @@
 /*
- * hash.c - commands on hashes.
+ * hash.c - commands that read a hash. Those that write have handlers (serve/redis/types/hash.c).
  *
- * Writes are operations of their own. Reads get a flat hash (collection/hash.h), and pick their fields from it here. Of
- * a large hash, the owner puts only the wanted fields into it (proto/flat.h).
+ * A read gets a flat hash (collection/hash.h) at any worker, and picks its fields from it here. Of a large hash, the
+ * owner puts only the wanted fields into it (proto/flat.h).
  */
 #include "proto/resp/resp.h"
 
@@ -11,122 +11,7 @@
 
 #include "proto/flat.h"
 #include "proto/resp/delegate/parts.h"
-
-/* --- writes ------------------------------------------------------------------------- */
-
-static struct request *
-ask_with_list(struct resp_parse *p, enum op op, struct view key, struct view list)
-{
-	struct request *request;
-
-	if (list.len > VALUE_LEN_MAX) {
-		resp_refuse(p, RESP_REPLY_HASH_TOO_LARGE);
-		return NULL;
-	}
-	request = resp_key_request(p, op, key);
-	if (request)
-		request->value = list;
-	p->pass->settle = true; /* it may be deferred (serve/redis/pages/request.h) */
-	return request;
-}
-
-struct request *
-resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struct view *strings, uint32_t count)
-{
-	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
-	struct request *request;
-	uint32_t len = 0;
-	uint8_t *at;
-
-	for (uint32_t i = 0; i < count; i++)
-		len += hash_string_size(strings[i]);
-	if (!memory || !resp_piece_reserve(&memory->made, p->pass->blocks, len)) {
-		resp_refuse(p, RESP_REPLY_NO_BLOCK);
-		return NULL;
-	}
-	at = memory->made.bytes;
-	for (uint32_t i = 0; i < count; i++)
-		at = hash_put_string(at, strings[i]);
-	p->stop = true;
-	request = ask_with_list(p, op, key, view_of(memory->made.bytes, len));
-	if (!request)
-		resp_piece_give(&memory->made, p->pass->blocks);
-	return request;
-}
-
-/* The arguments after the key are already in hash format, except in an inline command. */
-static struct request *
-ask_with_arguments(struct resp_parse *p, enum op op)
-{
-	const struct resp_args *args = &p->args;
-
-	return args->is_inline ? resp_hash_request(p, op, args->at[1], args->at + 2, args->count - 2) :
-	    ask_with_list(p, op, args->at[1], view_after(args->text, resp_walk_from(args, 2).at));
-}
-
-/* Gives back the list that resp_hash_request() has made. */
-static void
-forget_list(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_memory *memory = c->state->memory;
-
-	if (memory && run->requests->value.data == memory->made.bytes)
-		resp_piece_give(&memory->made, c->reply->blocks);
-}
-
-/* HSET, HMSET, HSETNX, HDEL. */
-void
-resp_parse_hash_write(struct resp_parse *p)
-{
-	enum op op = p->command->verb == RESP_HDEL ? OP_HDEL : OP_HSET;
-	struct request *request;
-
-	if (op == OP_HSET && p->args.count % 2 != 0) {
-		resp_refuse(p, RESP_REPLY_ARITY);
-		return;
-	}
-	request = ask_with_arguments(p, op);
-	if (request && p->command->verb == RESP_HSETNX)
-		request->flags = REQUEST_ADD;
-}
-
-void
-resp_parse_hincrby(struct resp_parse *p)
-{
-	struct request *request;
-	int64_t delta;
-
-	if (!resp_number(p->args.at[3], &delta)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-		return;
-	}
-	request = ask_with_list(p, OP_HINCR, p->args.at[1], p->args.at[2]);
-	if (request)
-		request->delta = (uint64_t)delta;
-}
-
-/* Also composes the reply of the script that stores an entry, which returns 1. */
-void
-resp_compose_hash_write(struct resp_compose *c, const struct resp_run *run)
-{
-	uint8_t status = run->responses->status;
-
-	forget_list(c, run);
-	if (status == OP_STATUS_TOO_LARGE)
-		resp_reply(c, RESP_REPLY_HASH_TOO_LARGE);
-	else if (status == OP_STATUS_OVER_LIMIT)
-		resp_reply(c, RESP_REPLY_HANDLED_WRITES);
-	else if (status == OP_STATUS_NOT_A_NUMBER)
-		resp_reply(c, RESP_REPLY_FIELD_NOT_INTEGER);
-	else if (status == OP_STATUS_OK && run->command->verb == RESP_HMSET)
-		resp_reply(c, RESP_REPLY_OK);
-	else if (status == OP_STATUS_OK && (run->command->flags & RESP_FLAG_SCRIPT))
-		resp_reply(c, RESP_REPLY_ONE);
-	else
-		resp_compose_number(c, run);
-}
-
-/* --- reads -------------------------------------------------------------------------- */
+#include "proto/resp/hash_operation.h"
 
 /* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */
 void
@@ -148,7 +33,8 @@ void
 resp_parse_hmget(struct resp_parse *p)
 {
 	const bool has_list = p->args.text.len <= VALUE_LEN_MAX;
-	struct request *request = has_list ? ask_with_arguments(p, OP_GET) : resp_key_request(p, OP_GET, p->args.at[1]);
+	struct request *request =
+	    has_list ? resp_hash_request_of_arguments(p, OP_GET) : resp_key_request(p, OP_GET, p->args.at[1]);
 
 	if (request)
 		request_want_flat(request, has_list ? FLAT_FIELDS : FLAT_OR_HEAD);
@@ -206,30 +92,33 @@ resp_compose_hmget(struct resp_compose *c, const struct resp_run *run)
 {
 	struct hash_index index;
 	struct resp_args args;
-	struct view hash, name;
-	uint32_t size, *places;
+	struct view hash, name, value;
+	uint32_t size;
+	void *room;
 
-	forget_list(c, run);
+	resp_forget_hash_list(c, run);
 	if (!read_hash(c, run, &hash))
 		return;
-	size = hash_index_places(hash, true) * (uint32_t)sizeof *places;
-	places = blocks_take(c->reply->blocks, size);
-	if (!places) {
+	size = hash_index_size(hash_count(hash));
+	room = blocks_take(c->reply->blocks, size);
+	if (!room) {
 		resp_reply(c, RESP_REPLY_NO_BLOCK);
 		return;
 	}
-	hash_index_build(&index, places, hash, true, c->reply->now->mono_ns);
+	index = hash_index_build(room, hash, c->reply->now->mono_ns);
 	resp_args_of(c, run, &args);
 	resp_array(&c->out, args.count - 2);
 	for (struct resp_walk walk = resp_walk_from(&args, 2); resp_walk_next(&walk, &name);) {
-		const uint32_t *place = hash_index_find(&index, name);
+		const uint32_t rank = hash_index_find(&index, name);
 
-		if (*place)
-			put_value(c, run, hash_index_value(&index, place));
-		else
+		if (rank == HASH_NO_RANK) {
 			resp_null(c);
+			continue;
+		}
+		hash_index_at(&index, rank, &value);
+		put_value(c, run, value);
 	}
-	blocks_give(c->reply->blocks, places, size);
+	blocks_give(c->reply->blocks, room, size);
 }
 
 void

@@ -20,7 +20,7 @@ resp_compose_type(struct resp_compose *c, const struct resp_run *run)
 {
 	if (!resp_failed(c, run->responses))
 		resp_simple(&c->out,
-		    run->responses->status == OP_STATUS_OK ? type_name(resp_type_of(run->responses)) : "none");
+		    run->responses->status == OP_STATUS_OK ? type_facts(resp_type_of(run->responses))->name : "none");
 }
 
 /* TTL, PTTL, EXPIRETIME, PEXPIRETIME. */
@@ -73,14 +73,14 @@ static bool
 is_compact(struct view value, enum value_type type)
 {
 	struct workspace space = { 0 };
-	struct packed packed = packed_open(&space, value, type == TYPE_SORTED_SET);
-	bool fits = packed.count <= (type == TYPE_SET ? INTSET_COUNT_MAX : LISTPACK_COUNT_MAX);
+	struct packed packed = type_open_packed(&space, type, value);
+	bool fits = packed.count <= (packed.has_scores ? LISTPACK_COUNT_MAX : INTSET_COUNT_MAX);
 	int64_t number;
 
 	for (uint32_t rank = 0; fits && rank < packed.count; rank++) {
 		struct view member = packed_at(&packed, rank).member;
 
-		fits = type == TYPE_SET ? resp_number(member, &number) : member.len <= LISTPACK_MEMBER_MAX;
+		fits = packed.has_scores ? member.len <= LISTPACK_MEMBER_MAX : resp_number(member, &number);
 	}
 	return fits;
 }
@@ -91,15 +91,11 @@ encoding_of(struct view value, enum value_type type, bool is_paged)
 {
 	int64_t number;
 
-	if (type == TYPE_LIST)
-		return "quicklist";
-	if (is_paged)
-		return type == TYPE_SORTED_SET ? "skiplist" : "hashtable";
-	if (type == TYPE_SET)
-		return is_compact(value, type) ? "intset" : "hashtable";
-	if (type != TYPE_STRING)
-		return type == TYPE_HASH || is_compact(value, type) ? "listpack" : "skiplist";
-	return resp_number(value, &number) ? "int" : value.len <= EMBEDDED_LEN_MAX ? "embstr" : "raw";
+	if (type == TYPE_STRING && resp_number(value, &number))
+		return "int";
+	if (type == TYPE_STRING ? value.len <= EMBEDDED_LEN_MAX : !is_paged && is_compact(value, type))
+		return type_facts(type)->small_encoding;
+	return type_facts(type)->large_encoding;
 }
 
 void
@@ -504,13 +500,11 @@ cursor_parse(struct view text, uint64_t *cursor)
 static void
 choose_type(struct resp_scan *scan, struct view name)
 {
-	static const uint32_t options[TYPE_COUNT + 1] = { REQUEST_STRINGS, REQUEST_HASHES, REQUEST_TYPED, REQUEST_TYPED,
-		REQUEST_TYPED };
-
-	for (scan->type = 0; scan->type < TYPE_COUNT && !resp_is(name, type_name(scan->type));)
+	for (scan->type = 0; scan->type < TYPE_COUNT && !resp_is(name, type_facts(scan->type)->name);)
 		scan->type++;
-	scan->only = options[scan->type];
-	scan->nothing = scan->only == 0;
+	/* Earlier releases know the first two options. */
+	scan->only = scan->type == TYPE_STRING ? REQUEST_STRINGS : scan->type == TYPE_HASH ? REQUEST_HASHES : REQUEST_TYPED;
+	scan->nothing = scan->type == TYPE_COUNT;
 }
 
 enum resp_reply_code

@@ -86,6 +86,7 @@ enum resp_flag {
 	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
 	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (blocking.h) */
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
+	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
 };
 
 /* The parser's part of the state. */
@@ -448,8 +449,6 @@ void resp_set_request(struct request *request, enum resp_verb verb, const struct
 /* IFEQ: puts a guard before the pass's last request, a SET. There is room for RESP_IFEQ_REQUESTS with that one. */
 enum { RESP_IFEQ_REQUESTS = 3 };
 void resp_set_if_equal(struct resp_parse *p, struct view equal);
-/* A write to a hash, with these names, or names and values. NULL: refused. */
-struct request *resp_hash_request(struct resp_parse *p, enum op op, struct view key, const struct view *strings, uint32_t count);
 
 /* Arguments of SCAN and its kin, from the cursor on, which is argument `at`. */
 struct resp_scan {

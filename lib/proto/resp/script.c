@@ -1,5 +1,6 @@
 /* script.c - executes known scripts of locks and counters without Lua, where that cannot run them (eval.h). */
 #include "proto/resp/atomic.h"
+#include "proto/resp/hash_operation.h"
 #include "proto/resp/resp.h"
 
 /* A time to live from an argument, as an expiry; SET refuses one that has passed. */
@@ -391,7 +392,7 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		return;
 	}
 	if (script->action == RESP_SCRIPT_ENTRY) {
-		resp_compose_hash_write(c, run);
+		resp_compose_hash_operation(c, run);
 		return;
 	}
 	if (script->action >= RESP_SCRIPT_COUNT) {

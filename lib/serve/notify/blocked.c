@@ -78,7 +78,7 @@ blocked_before_store(struct serve *serve, const struct now *now, const struct re
 	const enum value_type type = type_of_flags(request->client_flags);
 	const struct item *old;
 
-	if ((type != TYPE_LIST && type != TYPE_SORTED_SET) || !serve->waiters.table ||
+	if (!type_has(type, TRAIT_AWAITED) || !serve->waiters.table ||
 	    !waiters_is_wanted(&serve->waiters, now, request->key))
 		return;
 	old = shard_find(serve->shard, now, request->key, request->digest);

@@ -33,12 +33,6 @@ event_of_change(const struct key_write *write)
 		return KEY_EVENT_APPEND;
 	case OP_SETRANGE:
 		return KEY_EVENT_SETRANGE;
-	case OP_HSET:
-		return KEY_EVENT_HSET;
-	case OP_HDEL:
-		return KEY_EVENT_HDEL;
-	case OP_HINCR:
-		return KEY_EVENT_HINCRBY;
 	default:
 		return KEY_EVENT_SET;
 	}
@@ -62,7 +56,7 @@ key_events_of(const struct key_write *write, enum keyspace_event events[KEY_EVEN
 		if (request->expiry_ms != 0 && !(request->options & REQUEST_KEEP_TTL))
 			events[count++] = KEY_EVENT_EXPIRE;
 	} else if (write->before && !write->after) {
-		events[count++] = is_done && request->op == OP_HDEL ? KEY_EVENT_HDEL : write->named;
+		events[count++] = write->named;
 		if (write->named != KEY_EVENT_RENAME_FROM)
 			events[count++] = KEY_EVENT_DEL;
 	} else if (is_done && write->after) {

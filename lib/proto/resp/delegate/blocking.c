@@ -86,7 +86,6 @@ enter(struct resp_parse *p)
 	const struct stream_facts *facts = p->pass->facts;
 	const struct resp_piece *text = &p->state->memory->text;
 	const enum resp_verb verb = p->command->verb;
-	const bool is_sorted = verb == RESP_BZMPOP || verb == RESP_BZPOPMIN || verb == RESP_BZPOPMAX;
 	uint32_t left = verb == RESP_BLMOVE || verb == RESP_BRPOPLPUSH ? 1 : p->args.count - 2;
 	struct resp_text_keys keys;
 	struct view key;
@@ -95,8 +94,7 @@ enter(struct resp_parse *p)
 	if (p->state->database != 0 && !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
 	    text->len + (uint64_t)left * DATABASE_PREFIX_LEN))
 		return false;
-	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now,
-	    is_sorted ? TYPE_SORTED_SET : TYPE_LIST, left))
+	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, p->command->type, left))
 		return false;
 	for (resp_text_keys_begin(&keys, view_of(text->bytes, text->len)); left > 0 && resp_text_keys_next(&keys, &key);
 	    left--)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/blocking.h"
+#include "proto/resp/hash_operation.h"
 #include "proto/resp/keys.h"
 
 /* The owner takes only RESP arrays. */
@@ -53,6 +54,8 @@ resp_parse_handled(struct resp_parse *p)
 {
 	if (p->state->mode & RESP_MODE_NESTED)
 		resp_parse_nested_single(p);
+	else if (resp_needs_hash_operation(p))
+		resp_parse_hash_operation(p);
 	else if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
 	    (!p->replayed || resp_goes_on(p)))
 		resp_parse_blocking(p);
@@ -67,7 +70,9 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 
 	if (delegation_of(run->requests).try != TRY_NONE && resp_goes_on_blocking(c, run))
 		return;
-	if (response->status == OP_STATUS_OVER_LIMIT)
+	if (run->requests->local != RESP_REPLY_SINGLE)
+		resp_compose_hash_operation(c, run);
+	else if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, response->number == STEP_LIMIT_WORK ? RESP_REPLY_HANDLED_WORK :
 		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY :
 		    run->requests->op == OP_COMMAND ? RESP_REPLY_HANDLED_WRITES : RESP_REPLY_HANDLED_MEMORY);

@@ -2,23 +2,8 @@
 
 #include "proto/flat.h"
 #include "serve/read.h"
-#include "serve/redis/pages/storage.h"
 
-enum {
-	FIELD_LEN_MAX = 48,  /* of the sum of an HINCR, with the framing of its field */
-	UNCACHED_LEN = 1024, /* so much fits into one frame */
-};
-
-bool
-paged_may_write(const struct serve *serve, const struct request *request, const struct item *old)
-{
-	const struct page_source source = storage_source(serve);
-
-	if (old && item_is_head(old))
-		return true;
-	return source.may_store && request->op != OP_HDEL &&
-	    (old ? old->value_len : 0) + request->value.len + FIELD_LEN_MAX > paged_len_min(&source);
-}
+enum { UNCACHED_LEN = 1024 }; /* so much fits into one frame */
 
 /* Of a native request, only the fields of its own operation are set. */
 static struct request

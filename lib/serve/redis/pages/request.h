@@ -1,8 +1,8 @@
 /*
- * request.h - ordinary requests that meet a large collection: writes to a hash, and reads of a flat value.
+ * request.h - ordinary reads that meet a large collection, and want a flat value.
  *
  * Purpose: each runs at the owner as an attempt of its own (serve/redis/run/command.h), and so can wait for memory or
- *   for its turn. Small collections pay only for the questions below.
+ *   for its turn. Small collections pay only for the question below.
  * Threads: the worker's lcore. Memory: none.
  */
 #ifndef SERVE_REDIS_PAGES_REQUEST_H
@@ -10,10 +10,7 @@
 
 #include "serve/redis/run/command.h"
 
-/* Whether a write to a hash may use pages. `old` is its key's item, or NULL. */
-bool paged_may_write(const struct serve *serve, const struct request *request, const struct item *old);
-
-/* Whether a read of a head wants more than that. */
+/* Whether this read needs the collection as one flat value, not only its head. */
 static inline bool
 paged_wants_flat(const struct frame *frame, const struct request *request)
 {

@@ -146,7 +146,7 @@ storage_copy(struct workspace *space, enum value_type type, const struct tree_he
 	if (!from || !to)
 		return NULL;
 	for (paged_walk(&walk, from, 0); paged_next(&walk, false, &element);)
-		if (type == TYPE_LIST)
+		if (!type_has(type, TRAIT_MEMBERS))
 			paged_insert_at(to, paged_count(to), element.element.member);
 		else
 			paged_put(to, &element);

@@ -6,11 +6,11 @@
 #include "serve/level.h"
 #include "serve/list.h"
 #include "serve/redis/pages/read.h"
+#include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
 #include "serve/redis/run/run_script.h"
 #include "serve/write.h"
-#include "serve/write_hash.h"
 #include "store/departures.h"
 
 enum {
@@ -87,7 +87,7 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 	const struct now *now = attempt->nested.now;
 	const struct item *item = shard_find(serve->shard, now, request->key, request->digest);
 
-	if (serve->ring && serve_read_level(serve) == LEVEL_ALL) {
+	if (serve->ring && serve_read_level(serve) == LEVEL_ALL && !attempt->reads_to_write) {
 		attempt->read_staged = true;
 		if (!level_read_all(serve, now, request, &item, response))
 			return;
@@ -128,9 +128,7 @@ execute_write(struct attempt *attempt, const struct request *request, struct res
 	if (attempt->work_left < 0)
 		return;
 	serve->config.counters = attempt->counters;
-	if (request == attempt->request) /* its caller reports the events, and replicates a miss */
-		write_hash(serve, attempt->nested.now, request, response);
-	else if (serve->commit_wait && op_is_write(attempt->request->op))
+	if (serve->commit_wait && op_is_write(attempt->request->op))
 		write_execute_staged(serve, attempt->nested.now, request, response);
 	else
 		write_execute(serve, attempt->nested.now, request, response);
@@ -353,6 +351,8 @@ enum op_status
 attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response)
 {
 	begin(attempt, now);
+	if (op_writes_hash(attempt->request->op))
+		return hash_operation_run(attempt, response);
 	return execute_request(attempt, attempt->request, response);
 }
 

@@ -56,6 +56,7 @@ struct attempt {
 	uint64_t seed;
 	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
+	bool reads_to_write; /* it writes its only key, so the level of reads does not apply, as with INCR */
 	uint8_t *workspace;  /* of handlers and large collections */
 	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
 	struct storage storage;
@@ -72,7 +73,7 @@ attempt_reply(const struct attempt *attempt)
 
 /* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
 enum op_status attempt_run(struct attempt *attempt, const struct now *now) ON_WORKER;
-/* The same for a request of serve/redis/pages/request.h, which gets its own response. */
+/* The same for any other request, which gets its own response. */
 enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response) ON_WORKER;
 /* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
 enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;

@@ -183,7 +183,7 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 	opened->collection.is_temporary = !key;
 	if (key) {
 		opened->key = *key;
-		opened->expiry_ms = found->expiry_ms;
+		opened->expiry_ms = call->new_expiry_ms != 0 ? call->new_expiry_ms : found->expiry_ms;
 		opened->type = type;
 		opened->event = call->event;
 		opened->next_event = KEY_EVENT_NONE;

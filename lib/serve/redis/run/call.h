@@ -43,7 +43,8 @@ struct call {
 	struct workspace space;
 	struct prng random;
 	enum keyspace_event event; /* of its writes, and of collections that it opens; at first the command's */
-	/* private to this folder's call.c, reply.c and run_handler.c */
+	/* private to this folder */
+	uint64_t new_expiry_ms; /* not 0: of the collections that it opens */
 	struct attempt *attempt;
 	struct writer out;
 	const char *error;

@@ -6,7 +6,7 @@
  *   resulting items as one group, never the commands.
  * Waiting: an attempt is never suspended. If it lacks memory (serve/room.h), or is heavy while others have the turn
  *   (serve/budget.h), it aborts, and the request runs again from its beginning in a later round.
- * Large collections: ordinary requests that need pages (serve/redis/pages/request.h) are attempts too, without a work limit.
+ * Other attempts, without a work limit: reads that need pages (serve/redis/pages/request.h), and hash_operation.h.
  * Retries: OP_COMMAND is numbered like any write (serve/once.h), and replies.h keeps its reply.
  * Threads: the owner. Memory: a long reply is an item that is in no table, so that it can be pinned like a value.
  * Bounds: those of the write set and of the reply, and serve_config.resp_work_limit_ns. Beyond them: OVER_LIMIT.

@@ -1,7 +1,6 @@
 #include "serve/redis/run/run_handler.h"
 
 #include "proto/resp/delegate/single.h"
-#include "serve/redis/run/call.h"
 #include "serve/redis/run/limits.h"
 
 enum { WORK_PER_ARGUMENT = 8 };
@@ -47,11 +46,13 @@ execute(struct call *call)
 		call_refuse(call, refusal);
 	if (call_has_failed(call))
 		return;
-	attempt->acts_on_misses |= is_write && attempt->request->op == OP_COMMAND;
+	attempt->acts_on_misses |= is_write && op_is_write(attempt->request->op);
+	attempt->reads_to_write = is_write && command->last == 1 && resp_numkeys_at(command) == 0;
 	handlers[call->verb](call);
 	if (!call->out.failed)
 		call_store(call);
 	attempt->acts_on_misses = acted_on_misses;
+	attempt->reads_to_write = false;
 	if (is_write) /* its look-ups are neither hits nor misses */
 		attempt->tally = tally;
 }
@@ -59,6 +60,8 @@ execute(struct call *call)
 static const char *
 describe_fault(const struct call *call)
 {
+	if (call->type == TYPE_HASH && (call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE))
+		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
 	switch (call->space.fault) {
 	case FAULT_MEMORY:
 		return "-ERR command needs more than 16 MiB of working memory; take fewer keys or elements at a time";
@@ -69,8 +72,8 @@ describe_fault(const struct call *call)
 	case FAULT_TOO_LARGE:
 		return "-ERR a collection has at most 2147483647 elements, each below 1023 KiB; nothing was changed";
 	case FAULT_DAMAGED:
-		return "-ERR the value is damaged: it has the flags and header of a list, set or sorted set, but not "
-		    "its format; delete the key";
+		return "-ERR the value is damaged: it has the flags and header of a collection, but not its format; "
+		    "delete the key";
 	default:
 		return call->error;
 	}
@@ -110,23 +113,37 @@ finish(struct call *call, struct writer *out)
 	return OP_STATUS_OVER_LIMIT;
 }
 
+void
+handler_begin(struct call *call, struct attempt *attempt, enum resp_verb verb, uint8_t database)
+{
+	const struct resp_command *command = resp_command(verb);
+
+	*call = (struct call){ .attempt = attempt, .verb = verb, .type = command->type, .event = command->event,
+		.database = database, .random = { prng_first(attempt_draw_seed(attempt)) },
+		.space = attempt_workspace(attempt) };
+}
+
+enum op_status
+handler_call(struct call *call, struct writer *out)
+{
+	call->out = *out;
+	execute(call);
+	write_set_free_replaced(call->attempt->writes);
+	return finish(call, out);
+}
+
 enum op_status
 handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
 {
-	const struct request *request = nested->requests;
-	const struct resp_command *command = resp_command(request->verb);
-	const uint64_t seed = attempt_draw_seed(attempt);
-	struct call call = { .attempt = attempt, .verb = request->verb, .out = *out, .random = { prng_first(seed) },
-		.resp3 = resp_state(&nested->state)->shown & RESP_SHOWN_3, .facts = &nested->facts,
-		.type = command->type, .event = command->event,
-		.database = resp_state(&nested->state)->database,
-		.space = attempt_workspace(attempt) };
+	const struct resp_state *state = resp_state(&nested->state);
 	struct resp_args args;
 	struct resp_hole hole;
+	struct call call;
 
-	CHECK(resp_read(request->value, true, NULL, &args, &hole) == RESP_WHOLE);
+	handler_begin(&call, attempt, nested->requests->verb, state->database);
+	call.resp3 = state->shown & RESP_SHOWN_3;
+	call.facts = &nested->facts;
+	CHECK(resp_read(nested->requests->value, true, NULL, &args, &hole) == RESP_WHOLE);
 	list_arguments(&call, &args);
-	execute(&call);
-	write_set_free_replaced(attempt->writes);
-	return finish(&call, out);
+	return handler_call(&call, out);
 }

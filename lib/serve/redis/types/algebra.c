@@ -228,7 +228,7 @@ static ON_WORKER void
 run_algebra(struct call *call, enum operation operation)
 {
 	const struct resp_command *command = resp_command(call->verb);
-	struct algebra algebra = { .operation = operation, .type = command->name[0] == 's' ? TYPE_SET : TYPE_SORTED_SET,
+	struct algebra algebra = { .operation = operation, .type = call->type,
 		.outcome = command->flags & RESP_FLAG_WRITE ? STORES : REPLIES };
 
 	if (call->verb == RESP_SINTERCARD || call->verb == RESP_ZINTERCARD)

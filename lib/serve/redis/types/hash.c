@@ -1,11 +1,58 @@
-/* hash.c - HINCRBYFLOAT. Most commands on hashes have operations of their own (proto/resp/hash.c). */
+/*
+ * hash.c - commands that set the fields of a hash. members.c has HDEL, and random.c has HRANDFIELD.
+ *
+ * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
+ *   tree by name (collection/paged.h).
+ * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/hash.c).
+ */
 #include <math.h>
 
+#include "serve/decimal.h"
 #include "serve/floats.h"
 #include "serve/redis/run/reply.h"
 
+/* HSET, HMSET, HSETNX key field value [field value ...] */
+void
+handle_hset(struct call *call)
+{
+	struct collection *hash;
+	struct view present;
+	int64_t added = 0;
+
+	if (call->count % 2 != 0)
+		call_fail(call, call->verb == RESP_HMSET ? "-ERR wrong number of arguments for 'hmset' command" :
+		    "-ERR wrong number of arguments for 'hset' command");
+	hash = call_open(call, 1, TYPE_HASH);
+	for (uint32_t i = 2; i + 1 < call->count; i += 2)
+		if (call->verb != RESP_HSETNX || !collection_find_field(hash, call->args[i], &present))
+			added += collection_put_field(hash, call->args[i], call->args[i + 1]);
+	if (call->verb == RESP_HMSET)
+		reply_ok(call);
+	else
+		reply_integer(call, added);
+}
+
+/* HINCRBY key field increment */
+void
+handle_hincrby(struct call *call)
+{
+	const int64_t increment = call_integer(call, 3);
+	struct collection *hash = call_open(call, 1, TYPE_HASH);
+	char *text = workspace_take(&call->space, DECIMAL_LEN_MAX + 1, 1);
+	struct view value;
+	int64_t sum = 0;
+
+	if (collection_find_field(hash, call->args[2], &value) && !decimal_parse_signed(value, &sum))
+		call_refuse(call, RESP_REPLY_FIELD_NOT_INTEGER);
+	if (__builtin_add_overflow(sum, increment, &sum))
+		call_refuse(call, RESP_REPLY_OVERFLOW);
+	if (text)
+		collection_put_field(hash, call->args[2], view_of(text, decimal_compose_signed(sum, text)));
+	reply_integer(call, sum);
+}
+
 static long double
-parse_number(struct call *call, struct view text, const char *error)
+parse_float(struct call *call, struct view text, const char *error)
 {
 	long double number;
 
@@ -15,52 +62,27 @@ parse_number(struct call *call, struct view text, const char *error)
 	return 0;
 }
 
-static ON_WORKER void
-set_field(struct call *call, struct view name, struct view value)
-{
-	const uint32_t len = hash_string_size(name) + hash_string_size(value);
-	uint8_t *field = workspace_take(&call->space, len, 1);
-
-	if (!field)
-		return;
-	hash_put_string(hash_put_string(field, name), value);
-	if (len > VALUE_LEN_MAX ||
-	    call_write(call, 1, (struct request){ .op = OP_HSET, .value = view_of(field, len) }) != OP_STATUS_OK)
-		call_refuse(call, RESP_REPLY_HASH_TOO_LARGE);
-}
-
-static ON_WORKER bool
-find_field(struct call *call, struct view name, struct view *value)
-{
-	const struct found hash = call_find_typed(call, 1, TYPE_HASH);
-	struct paged *paged = hash.is_paged ? paged_open(&call->space, TYPE_HASH, &hash.head) : NULL;
-	struct paged_element field;
-
-	if (!paged)
-		return workspace_charge(&call->space, hash.value.len) && hash_find(hash.value, name, value);
-	if (!paged_find(paged, name, &field))
-		return false;
-	*value = field.value;
-	return true;
-}
-
+/* HINCRBYFLOAT key field increment */
 void
 handle_hincrbyfloat(struct call *call)
 {
-	long double sum = parse_number(call, call->args[3], resp_reply_text(RESP_REPLY_NOT_FLOAT));
+	long double sum = parse_float(call, call->args[3], resp_reply_text(RESP_REPLY_NOT_FLOAT));
+	struct collection *hash;
 	struct view value;
-	char text[FLOAT_LEN_MAX];
+	char *text;
 
 	if (isinf(sum))
 		call_fail(call, "-ERR value is NaN or Infinity");
-	if (find_field(call, call->args[2], &value))
-		sum += parse_number(call, value, "-ERR hash value is not a float");
+	hash = call_open(call, 1, TYPE_HASH);
+	if (collection_find_field(hash, call->args[2], &value))
+		sum += parse_float(call, value, "-ERR hash value is not a float");
 	if (!isfinite(sum))
 		call_refuse(call, RESP_REPLY_NOT_FINITE);
-	if (call_has_failed(call))
+	text = workspace_take(&call->space, FLOAT_LEN_MAX, 1);
+	if (!text)
 		return;
 	value = view_of(text, float_compose(sum, text));
 	workspace_charge(&call->space, (uint64_t)float_work(value));
-	set_field(call, call->args[2], value);
+	collection_put_field(hash, call->args[2], value);
 	reply_bulk(call, value);
 }

@@ -1,4 +1,9 @@
-/* list.c - commands on the elements of a list, except those that take one (pop.c). */
+/*
+ * list.c - commands on the elements of a list, except those that take one (pop.c).
+ *
+ * Encodings: a small list is one value with a table of where its elements end (collection/packed.h). A large one is a
+ *   tree that counts its elements (collection/paged.h).
+ */
 #include "serve/redis/run/reply.h"
 
 /* LPUSH, RPUSH, LPUSHX, RPUSHX. */

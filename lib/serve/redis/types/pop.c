@@ -12,7 +12,6 @@
 
 /* Where a command takes from. */
 struct source {
-	enum value_type type;
 	bool from_end;       /* the right one, or the highest score */
 	uint32_t key, end;   /* the arguments that name keys; find_source() moves `key` to the one that has elements */
 	int64_t timeout_ms;
@@ -21,11 +20,11 @@ struct source {
 static ON_WORKER struct collection *
 open_source(struct call *call, const struct source *source)
 {
-	if (source->type == TYPE_LIST)
+	if (call->type == TYPE_LIST)
 		call->event = source->from_end ? KEY_EVENT_RPOP : KEY_EVENT_LPOP;
 	else
 		call->event = source->from_end ? KEY_EVENT_ZPOPMAX : KEY_EVENT_ZPOPMIN;
-	return call_open(call, source->key, source->type);
+	return call_open(call, source->key, call->type);
 }
 
 /* Removes up to `wanted` elements, and returns an iterator over them. */
@@ -39,7 +38,7 @@ take(struct collection *from, const struct source *source, int64_t wanted)
 	struct element element;
 
 	for (struct collection_iterator left = taken; collection_next(&left, &element);)
-		if (source->type == TYPE_LIST)
+		if (from->type == TYPE_LIST)
 			collection_remove_at(from, from->last_rank);
 		else
 			collection_remove(from, element.member);
@@ -62,7 +61,7 @@ take_one(struct collection *from, const struct source *source)
 void
 handle_lpop(struct call *call)
 {
-	const struct source source = { TYPE_LIST, call->verb == RESP_RPOP, .key = 1 };
+	const struct source source = { call->verb == RESP_RPOP, .key = 1 };
 	const bool has_count = call->count > 2;
 	struct collection *list;
 	int64_t count;
@@ -84,7 +83,7 @@ handle_lpop(struct call *call)
 void
 handle_zpop(struct call *call)
 {
-	const struct source source = { TYPE_SORTED_SET, call->verb == RESP_ZPOPMAX, .key = 1 };
+	const struct source source = { call->verb == RESP_ZPOPMAX, .key = 1 };
 	const bool has_count = call->count > 2;
 	int64_t count;
 
@@ -129,9 +128,9 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 
 	for (; source->key < source->end && !call_has_failed(call); source->key++) {
 		const struct found found =
-		    try > TRY_FIRST ? call_find(call, source->key) : call_find_typed(call, source->key, source->type);
+		    try > TRY_FIRST ? call_find(call, source->key) : call_find_typed(call, source->key, call->type);
 
-		if (found.type != source->type)
+		if (found.type != call->type)
 			continue;
 		if (try == TRY_LOOK)
 			reply_integer(call, TRY_HAS_SEEN);
@@ -148,31 +147,31 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 }
 
 static ON_WORKER void
-pop_one_with_key(struct call *call, enum value_type type, bool from_end)
+pop_one_with_key(struct call *call, bool from_end)
 {
-	struct source source = { type, from_end, 1, call->count - 1, parse_timeout(call, call->count - 1) };
+	struct source source = { from_end, 1, call->count - 1, parse_timeout(call, call->count - 1) };
 	struct element element;
 
 	if (!find_source(call, &source, reply_null_array))
 		return;
 	element = take_one(open_source(call, &source), &source);
-	reply_array(call, type == TYPE_LIST ? 2 : 3);
+	reply_array(call, call->type == TYPE_LIST ? 2 : 3);
 	reply_bulk(call, call->args[source.key]);
-	reply_element(call, &element, type == TYPE_LIST ? FORM_MEMBERS : FORM_FLAT);
+	reply_element(call, &element, call->type == TYPE_LIST ? FORM_MEMBERS : FORM_FLAT);
 }
 
 /* BLPOP, BRPOP. */
 void
 handle_blpop(struct call *call)
 {
-	pop_one_with_key(call, TYPE_LIST, call->verb == RESP_BRPOP);
+	pop_one_with_key(call, call->verb == RESP_BRPOP);
 }
 
 /* BZPOPMIN, BZPOPMAX. */
 void
 handle_bzpop(struct call *call)
 {
-	pop_one_with_key(call, TYPE_SORTED_SET, call->verb == RESP_BZPOPMAX);
+	pop_one_with_key(call, call->verb == RESP_BZPOPMAX);
 }
 
 /* Returns whether the argument is the second word. */
@@ -185,11 +184,11 @@ parse_end(struct call *call, uint32_t arg, const char *front, const char *end)
 }
 
 static ON_WORKER void
-pop_many_with_key(struct call *call, enum value_type type, const char *front, const char *end)
+pop_many_with_key(struct call *call, const char *front, const char *end)
 {
 	const uint32_t first = is_blocking(call) ? 3 : 2;
 	const int64_t keys = call_at_least(call, first - 1, 1, "-ERR numkeys should be greater than 0");
-	struct source source = { type, .key = first, .end = keys < call->count ? first + (uint32_t)keys : call->count };
+	struct source source = { .key = first, .end = keys < call->count ? first + (uint32_t)keys : call->count };
 	const bool has_count = call_is(call, source.end + 1, "count") && source.end + 2 < call->count;
 	int64_t count = 1;
 
@@ -205,21 +204,21 @@ pop_many_with_key(struct call *call, enum value_type type, const char *front, co
 	reply_array(call, 2);
 	reply_bulk(call, call->args[source.key]);
 	reply_elements(call, take(open_source(call, &source), &source, count),
-	    type == TYPE_LIST ? FORM_MEMBERS : FORM_PAIRS);
+	    call->type == TYPE_LIST ? FORM_MEMBERS : FORM_PAIRS);
 }
 
 /* LMPOP, BLMPOP. */
 void
 handle_lmpop(struct call *call)
 {
-	pop_many_with_key(call, TYPE_LIST, "left", "right");
+	pop_many_with_key(call, "left", "right");
 }
 
 /* ZMPOP, BZMPOP. */
 void
 handle_zmpop(struct call *call)
 {
-	pop_many_with_key(call, TYPE_SORTED_SET, "min", "max");
+	pop_many_with_key(call, "min", "max");
 }
 
 /* LMOVE, RPOPLPUSH, BLMOVE, BRPOPLPUSH. */
@@ -227,7 +226,7 @@ void
 handle_lmove(struct call *call)
 {
 	const bool names_ends = call->verb == RESP_LMOVE || call->verb == RESP_BLMOVE;
-	struct source source = { TYPE_LIST, !names_ends || parse_end(call, 3, "left", "right"), .key = 1, .end = 2 };
+	struct source source = { !names_ends || parse_end(call, 3, "left", "right"), .key = 1, .end = 2 };
 	const bool to_end = names_ends && parse_end(call, 4, "left", "right");
 	struct collection *from, *to;
 	struct element element;

@@ -81,31 +81,25 @@ draw(struct sample *sample, uint32_t *rank)
 }
 
 static void
-reply_field(struct call *call, enum reply_form form, struct view name, struct view value)
-{
-	if (form == FORM_PAIRS)
-		reply_array(call, 2);
-	reply_bulk(call, name);
-	if (form != FORM_MEMBERS)
-		reply_bulk(call, value);
-}
-
-/* `collection` is NULL for a hash. */
-static void
 take_drawn(struct call *call, const struct wish *wish, struct collection *collection, const struct paged_element *drawn)
 {
-	if (collection)
+	if (type_has(call->type, TRAIT_VALUES) && wish->form != FORM_MEMBERS) {
+		if (wish->form == FORM_PAIRS)
+			reply_array(call, 2);
+		reply_bulk(call, drawn->element.member);
+		reply_bulk(call, drawn->value);
+	} else {
 		reply_element(call, &drawn->element, wish->form);
-	else
-		reply_field(call, wish->form, drawn->element.member, drawn->value);
+	}
 	if (call->verb == RESP_SPOP)
 		collection_remove(collection, drawn->element.member);
 }
 
 /* A few members are drawn until they are distinct. For many, a walk takes each with the chance that is left. */
 static void
-draw_from_pages(struct call *call, const struct wish *wish, struct paged *paged, struct collection *collection)
+draw_from_pages(struct call *call, const struct wish *wish, struct collection *collection)
 {
+	struct paged *paged = collection->paged;
 	const struct sample sample = begin_sample(call, wish, paged_count(paged), false);
 	struct collection *seen = wish->count > 1 ? call_temporary(call, TYPE_SET) : NULL;
 	int64_t wanted = sample.count;
@@ -126,19 +120,20 @@ draw_from_pages(struct call *call, const struct wish *wish, struct paged *paged,
 		workspace_fail(&call->space, FAULT_DAMAGED); /* unless there is another fault */
 }
 
-/* SRANDMEMBER, ZRANDMEMBER, SPOP. */
+/* HRANDFIELD, SRANDMEMBER, ZRANDMEMBER, SPOP. */
 void
 handle_random_members(struct call *call)
 {
-	const bool has_scores = call->verb == RESP_ZRANDMEMBER;
-	const struct wish wish = parse_wish(call, has_scores ? "withscores" : NULL);
-	struct collection *collection = call_open(call, 1, has_scores ? TYPE_SORTED_SET : TYPE_SET);
+	const bool has_values = type_has(call->type, TRAIT_VALUES);
+	const struct wish wish =
+	    parse_wish(call, has_values ? "withvalues" : type_has(call->type, TRAIT_SCORES) ? "withscores" : NULL);
+	struct collection *collection = call_open(call, 1, call->type);
 	struct paged_element drawn;
 	struct sample sample;
 	uint32_t rank;
 
 	if (collection->paged) {
-		draw_from_pages(call, &wish, collection->paged, collection);
+		draw_from_pages(call, &wish, collection);
 		return;
 	}
 	sample = begin_sample(call, &wish, collection->count, true);
@@ -146,38 +141,9 @@ handle_random_members(struct call *call)
 		const struct ranks ranks = { rank, rank + 1 };
 		struct collection_iterator one = collection_iterate(collection, ranks, false);
 
-		if (!collection_next(&one, &drawn.element))
+		if (!collection_next(&one, &drawn.element) ||
+		    (has_values && !collection_find_field(collection, drawn.element.member, &drawn.value)))
 			return;
 		take_drawn(call, &wish, collection, &drawn);
 	}
-}
-
-static void
-draw_from_flat_hash(struct call *call, const struct wish *wish, struct view rest)
-{
-	uint32_t total = workspace_charge(&call->space, 2 * (uint64_t)rest.len) ? hash_count(rest) : 0, rank;
-	struct field {
-		struct view name, value;
-	} *fields = workspace_take(&call->space, total, sizeof *fields);
-	struct sample sample = begin_sample(call, wish, total, true);
-
-	if (!fields)
-		return;
-	for (uint32_t i = 0; i < total; i++)
-		CHECK(hash_next(&rest, &fields[i].name, &fields[i].value));
-	while (draw(&sample, &rank))
-		reply_field(call, wish->form, fields[rank].name, fields[rank].value);
-}
-
-void
-handle_hrandfield(struct call *call)
-{
-	const struct wish wish = parse_wish(call, "withvalues");
-	const struct found hash = call_find_typed(call, 1, TYPE_HASH);
-	struct paged *paged = hash.is_paged ? paged_open(&call->space, TYPE_HASH, &hash.head) : NULL;
-
-	if (paged)
-		draw_from_pages(call, &wish, paged, NULL);
-	else
-		draw_from_flat_hash(call, &wish, hash.value);
 }

@@ -50,7 +50,7 @@ find_matches(struct call *call, struct collection *collection, const struct resp
 void
 handle_scan(struct call *call)
 {
-	const bool has_scores = call->verb == RESP_ZSCAN;
+	const bool has_scores = type_has(call->type, TRAIT_SCORES);
 	struct resp_scan scan;
 	enum resp_reply_code refusal = resp_scan_options(call->parsed, 2, &scan);
 	char cursor[DECIMAL_LEN_MAX];
@@ -59,7 +59,7 @@ handle_scan(struct call *call)
 
 	if (refusal == RESP_REPLY_BAD_CURSOR)
 		call_refuse(call, refusal);
-	collection = call_open(call, 1, has_scores ? TYPE_SORTED_SET : TYPE_SET);
+	collection = call_open(call, 1, call->type);
 	if (collection->count > 0 && (refusal != RESP_REPLY_COMPOSED || scan.no_values))
 		call_refuse(call, scan.no_values ? RESP_REPLY_SYNTAX : refusal);
 	found = find_matches(call, collection, &scan);

@@ -1,4 +1,9 @@
-/* set.c - commands on the members of a set. Those that also suit sorted sets serve both. */
+/*
+ * set.c - commands on the members of a set. See also members.c, algebra.c, random.c and scan.c.
+ *
+ * Encodings: a small set is one value with its members in sorted order (collection/packed.h). A large one is a tree by
+ *   member (collection/paged.h).
+ */
 #include "serve/redis/run/reply.h"
 
 void
@@ -10,25 +15,6 @@ handle_sadd(struct call *call)
 	for (uint32_t i = 2; i < call->count; i++)
 		added += collection_put(set, call->args[i], 0);
 	reply_integer(call, added);
-}
-
-/* SREM, ZREM. */
-void
-handle_remove(struct call *call)
-{
-	struct collection *set = call_open(call, 1, call->type);
-	int64_t removed = 0;
-
-	for (uint32_t i = 2; i < call->count; i++)
-		removed += collection_remove(set, call->args[i]);
-	reply_integer(call, removed);
-}
-
-/* SCARD, ZCARD. */
-void
-handle_cardinality(struct call *call)
-{
-	reply_integer(call, call_open(call, 1, call->type)->count);
 }
 
 /* SISMEMBER, SMISMEMBER. */

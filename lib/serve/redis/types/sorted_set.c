@@ -1,6 +1,12 @@
-/* sorted_set.c - commands on the members of a sorted set and their scores. */
+/*
+ * sorted_set.c - commands on a sorted set. See also members.c, algebra.c, pop.c, random.c and scan.c.
+ *
+ * Encodings: a small one is one value in the order of its scores, with an index by member (collection/packed.h). A
+ *   large one has two trees: by member, and counted by score (collection/paged.h).
+ */
 #include <math.h>
 
+#include "serve/floats.h"
 #include "serve/redis/run/reply.h"
 
 struct zadd {
@@ -132,4 +138,171 @@ handle_zrank(struct call *call)
 	reply_integer(call, call->verb == RESP_ZRANK ? rank : (int64_t)zset->count - 1 - rank);
 	if (with_score)
 		reply_score(call, bound.at.score);
+}
+
+/* --- ranges: by rank, by score, or by the members' bytes ---------------------------------------- */
+
+enum range_kind { BY_RANK, BY_SCORE, BY_LEX };
+
+struct range {
+	enum range_kind kind;
+	bool backwards;
+	int64_t start, stop;   /* BY_RANK; in the direction of the range */
+	struct bound min, max; /* the others */
+	int64_t offset, limit; /* a negative limit is none */
+	bool with_scores;
+};
+
+/* What a command's name says about its range. */
+static struct range
+range_of_verb(enum resp_verb verb)
+{
+	struct range range = { .limit = -1 };
+
+	if (verb == RESP_ZRANGEBYSCORE || verb == RESP_ZREVRANGEBYSCORE || verb == RESP_ZREMRANGEBYSCORE ||
+	    verb == RESP_ZCOUNT)
+		range.kind = BY_SCORE;
+	if (verb == RESP_ZRANGEBYLEX || verb == RESP_ZREVRANGEBYLEX || verb == RESP_ZREMRANGEBYLEX ||
+	    verb == RESP_ZLEXCOUNT)
+		range.kind = BY_LEX;
+	range.backwards = verb == RESP_ZREVRANGE || verb == RESP_ZREVRANGEBYSCORE || verb == RESP_ZREVRANGEBYLEX;
+	return range;
+}
+
+static void
+parse_options(struct call *call, uint32_t first, struct range *range)
+{
+	const bool stores = call->verb == RESP_ZRANGESTORE, may_choose = stores || call->verb == RESP_ZRANGE;
+
+	for (uint32_t i = first; i < call->count && !call_has_failed(call); i++) {
+		if (!stores && call_is(call, i, "withscores")) {
+			range->with_scores = true;
+		} else if (call_is(call, i, "limit") && i + 2 < call->count) {
+			range->offset = call_integer(call, ++i);
+			range->limit = call_integer(call, ++i);
+		} else if (may_choose && !range->backwards && call_is(call, i, "rev")) {
+			range->backwards = true;
+		} else if (may_choose && range->kind == BY_RANK && call_is(call, i, "byscore")) {
+			range->kind = BY_SCORE;
+		} else if (may_choose && range->kind == BY_RANK && call_is(call, i, "bylex")) {
+			range->kind = BY_LEX;
+		} else {
+			call_refuse(call, RESP_REPLY_SYNTAX);
+		}
+	}
+	if (range->limit != -1 && range->kind == BY_RANK)
+		call_fail(call, "-ERR syntax error, LIMIT is only supported in combination with either BYSCORE or "
+		    "BYLEX");
+	if (range->with_scores && range->kind == BY_LEX)
+		call_fail(call, "-ERR syntax error, WITHSCORES not supported in combination with BYLEX");
+}
+
+static struct bound
+parse_bound(struct call *call, enum range_kind kind, struct view text, bool is_max)
+{
+	const uint8_t mark = text.len > 0 ? text.data[0] : 0;
+	const struct view rest = mark != 0 ? view_of(text.data + 1, text.len - 1) : text;
+	struct bound bound = { .by = BOUND_SCORE, .is_behind = is_max != (mark == '(') };
+
+	if (kind == BY_SCORE) {
+		if (workspace_charge(&call->space, (uint64_t)score_work(text)) &&
+		    !score_parse_bound(mark == '(' ? rest : text, &bound.at.score))
+			call_fail(call, "-ERR min or max is not a float");
+	} else if (mark == '(' || mark == '[') {
+		bound.by = BOUND_MEMBER;
+		bound.at.member = rest;
+	} else if ((mark == '-' || mark == '+') && (rest.len == 0 || rest.data[0] == 0)) {
+		bound.by = mark == '-' ? BOUND_FIRST : BOUND_LAST;
+	} else {
+		call_fail(call, "-ERR min or max not valid string range item");
+	}
+	return bound;
+}
+
+/* The two ends follow the key. */
+static void
+parse_ends(struct call *call, uint32_t key, struct range *range)
+{
+	if (range->kind == BY_RANK) {
+		range->start = call_integer(call, key + 1);
+		range->stop = call_integer(call, key + 2);
+	} else {
+		range->min = parse_bound(call, range->kind, call->args[key + (range->backwards ? 2 : 1)], false);
+		range->max = parse_bound(call, range->kind, call->args[key + (range->backwards ? 1 : 2)], true);
+	}
+}
+
+static struct collection_iterator
+iterate_range(struct collection *zset, const struct range *range)
+{
+	int64_t from = 0, to = zset->count, skipped, count;
+
+	if (range->kind == BY_RANK) {
+		const struct ranks ranks = ranks_between(range->start, range->stop, zset->count);
+
+		skipped = ranks.from;
+		count = ranks.to - ranks.from;
+	} else {
+		from = collection_rank(zset, &range->min);
+		to = clamp(collection_rank(zset, &range->max), from, to);
+		skipped = range->offset < 0 ? to - from : clamp(range->offset, 0, to - from);
+		count = range->limit < 0 ? to - from - skipped : clamp(range->limit, 0, to - from - skipped);
+	}
+	from = range->backwards ? to - skipped - count : from + skipped;
+	return collection_iterate(zset, (struct ranks){ (uint32_t)from, (uint32_t)(from + count) }, range->backwards);
+}
+
+/* Parses the arguments from the key on, and opens it. */
+static ON_WORKER struct collection_iterator
+open_range(struct call *call, uint32_t key, struct range *range)
+{
+	*range = range_of_verb(call->verb);
+	parse_options(call, key + 3, range);
+	parse_ends(call, key, range);
+	return iterate_range(call_open(call, key, TYPE_SORTED_SET), range);
+}
+
+/* ZRANGE and its older forms. */
+void
+handle_zrange(struct call *call)
+{
+	struct range range;
+	struct collection_iterator elements = open_range(call, 1, &range);
+
+	reply_elements(call, elements, range.with_scores ? reply_paired_form(call) : FORM_MEMBERS);
+}
+
+void
+handle_zrangestore(struct call *call)
+{
+	struct range range;
+	struct collection_iterator elements = open_range(call, 2, &range);
+	struct collection *destination = call_replace(call, 1, TYPE_SORTED_SET);
+	struct element element;
+
+	while (collection_next(&elements, &element))
+		collection_put(destination, element.member, element.score);
+	reply_integer(call, destination->count);
+}
+
+/* ZCOUNT, ZLEXCOUNT. */
+void
+handle_zcount(struct call *call)
+{
+	struct range range;
+	struct ranks ranks = open_range(call, 1, &range).left;
+
+	reply_integer(call, ranks.to - ranks.from);
+}
+
+/* ZREMRANGEBYRANK, ZREMRANGEBYSCORE, ZREMRANGEBYLEX. */
+void
+handle_zremrange(struct call *call)
+{
+	struct range range;
+	struct collection_iterator elements = open_range(call, 1, &range);
+	const struct ranks ranks = elements.left;
+
+	collection_remove_ranges(elements.collection, ranks, (struct ranks){ ranks.to, ranks.to });
+	reply_integer(call, ranks.to - ranks.from);
 }

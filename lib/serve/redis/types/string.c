@@ -1,4 +1,9 @@
-/* string.c - commands on the bits of a string. Bit 0 is the highest of the first byte, and missing bytes are 0. */
+/*
+ * string.c - commands on the bits of a string. Bit 0 is the highest of the first byte, and missing bytes are 0.
+ *
+ * Encoding: a string is the value of its item. The other commands on strings are operations, which all protocols share
+ *   (proto/resp/string.c).
+ */
 #include "serve/redis/run/reply.h"
 
 /* Redis refuses offsets from here on. Below it, reads work beyond the longest value. */
