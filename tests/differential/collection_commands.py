@@ -1,4 +1,4 @@
-"""Random commands on sets, sorted sets, lists and bits, and the comparison of their replies with Redis'."""
+"""Random commands on hashes, sets, sorted sets, lists and bits, and the comparison of their replies with Redis'."""
 import random
 from collections.abc import Callable, Sequence
 from typing import TypeVar
@@ -232,15 +232,18 @@ class CollectionCommands:
 
     def make_hash(self) -> Command:
         key, field = self.key("hash"), self.pick(MEMBERS[:4])
-        return self.pick([["HINCRBYFLOAT", key, field, self.score()], ["HSET", key, field, self.score()],
-                          ["HGETALL", key]])
+        pairs = self.several(lambda: [self.pick(MEMBERS[:4]), self.pick([self.score(), self.pick(INDEXES)])])
+        return self.pick([[self.pick(["HINCRBYFLOAT", "HSETNX"]), key, field, self.score()],
+                          [self.pick(["HSET", "HMSET"]), key, *pairs], ["HDEL", key, *self.members()],
+                          ["HINCRBY", key, field, self.integer(INDEXES)], ["HGETALL", key]])
 
     def make_key(self) -> Command:
         kind = self.pick(list(KEYS))
         key, other = self.key(kind), self.key(kind)
         options = self.maybe("REPLACE") + self.maybe("DB", self.mostly(["0"], ["1", "-1", "x", "99999999999"]))
         return self.pick([["COPY", key, other, *options], [self.pick(["RENAMENX", "RENAME"]), key, other],
-                          ["EXPIREAT", key, "4000000000"], [self.pick(["EXPIRETIME", "TYPE", "EXISTS", "DEL"]), key]])
+                          ["EXPIREAT", key, "4000000000"], [self.pick(["EXPIRETIME", "TYPE", "EXISTS", "DEL"]), key],
+                          ["MOVE", key, self.mostly(["1", "2"], ["0", "16", "-1", "x", "99999999999"])]])
 
     def make_other_type(self) -> Command:
         """Commands on strings and hashes meet collections."""

@@ -65,7 +65,6 @@ DEVIATIONS = [
     Deviation("hyperloglog", ("PFADD", "p", "v"), rb":1\r\n", UNKNOWN),
     Deviation("blocking-in-script", ("EVAL", "return redis.pcall('blpop', KEYS[1], 0)", "1", "none"),
               rb"-ERR This Redis command is not allowed from script\r\n", rb"\$-1\r\n"),
-    Deviation("move", ("MOVE", "none", "2"), rb":0\r\n", UNKNOWN),
     Deviation("dump", ("DUMP", "a"), rb"\$\d+\r\n.*", UNKNOWN, (("SET", "a", "x"),)),
     Deviation("sort", ("SORT", "none"), rb"\*0\r\n", UNKNOWN),
     Deviation("lcs", ("LCS", "a", "b"), rb"\$0\r\n\r\n", UNKNOWN),

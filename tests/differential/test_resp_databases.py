@@ -62,6 +62,9 @@ class SwitchingCollections(CollectionCommands):
     def make_select(self):
         return ["SELECT", str(self.mostly(USED, NO_DATABASES))]
 
+    def make_move(self):
+        return ["MOVE", "{t}" + self.pick(ALL_KEYS), str(self.mostly(USED, NO_DATABASES))]
+
     def make_copy_to_database(self):
         source, target = ("{t}" + self.pick(ALL_KEYS) for _ in range(2))
         return ["COPY", source, self.pick((source, target)), "DB", str(self.mostly(USED, NO_DATABASES)),
@@ -110,6 +113,7 @@ def test_random_scripts(pair, request):
 
 @pytest.mark.parametrize("change, aborts", [
     ("SELECT 2; SET k x", True), ("SELECT 2; FLUSHDB", True), ("SELECT 3; SET k x; COPY k k DB 2 REPLACE", True),
+    ("SELECT 2; MOVE k 3", True), ("SELECT 3; SET k x; MOVE k 2", False),
     ("SELECT 3; FLUSHALL", True), ("SELECT 0; SET k x; DEL k", False), ("SELECT 3; SET k x; FLUSHDB", False)])
 def test_a_watch_stays_in_its_database(pair, change, aborts):
     for end, address in ((pair.redis, pair.redis_address), (pair.node, pair.node_address)):

@@ -283,6 +283,8 @@ def test_events_name_their_database(listening):
                      [["MULTI"], ["DEL", "{t}k"], ["SELECT", 0], ["DEL", "{t}k"], ["EXEC"]],
                      [["EVAL", "redis.call('select', 3) redis.call('sadd', KEYS[1], 'm')", 1, "{t}k"]]):
         assert len(compare_events(listening, *commands)) == 2
+    compare_events(listening, ["SET", "{t}k", 1, "EX", 100], ["MOVE", "{t}k", 3])
+    assert compare_events(listening, ["MOVE", "{t}k", 4]) == [b"new", b"move_from", b"move_to"]
 
 
 def test_an_aborted_script_has_no_events(listening):

@@ -176,6 +176,31 @@ so_is_one_that_cannot_be_delegated(void **state)
 }
 
 static void
+commands_of_all_types_share_a_pass_and_its_commit(void **state)
+{
+	static const char commands[] = "SET {a}k 1\r\nSADD {a}s m\r\nINCR {a}k\r\nHSET {a}h f v\r\nHGET {a}h f\r\n"
+	    "SCARD {a}s\r\nDEL {a}s\r\nSCARD {a}s\r\nCOPY {a}k {a}s\r\nGET {a}s\r\nDEL {a}h {a}s\r\n";
+
+	(void)state;
+	for (uint32_t worker = 0; worker < WORKERS; worker++) {
+		struct rig_stream *s = open_stream(worker, worker, SERVICE_RESP);
+
+		rig_write(s, commands);
+		poll_all(10);
+		assert_string_equal(rig_read(s), "");
+		commit_staged();
+		poll_all(10);
+		assert_string_equal(rig_read(s),
+		    "+OK\r\n:1\r\n:2\r\n:1\r\n$1\r\nv\r\n:1\r\n:1\r\n:0\r\n:1\r\n$1\r\n2\r\n:2\r\n");
+		send_times(s, "*4\r\n$4\r\nHSET\r\n$7\r\n{a}many\r\n$1\r\nf\r\n$1\r\nv\r\n", FRAME_OPS_MAX);
+		poll_all(10);
+		commit_staged();
+		poll_all(10);
+		assert_int_equal(strlen(rig_read(s)), FRAME_OPS_MAX * strlen(":0\r\n"));
+	}
+}
+
+static void
 an_item_that_grows_within_the_pass_counts(void **state)
 {
 	struct rig_stream *s = open_stream(owner(), 0, SERVICE_RESP);
@@ -406,6 +431,7 @@ main(void)
 		TEST(many_clients_share_the_bound_and_take_turns),
 		TEST(a_transaction_is_not_divided_and_stages_its_last_version_only),
 		TEST(so_is_one_that_cannot_be_delegated),
+		TEST(commands_of_all_types_share_a_pass_and_its_commit),
 		TEST(an_item_that_grows_within_the_pass_counts),
 		TEST(memcached_connections_have_the_same_bound),
 		TEST(native_frames_run_in_slices_and_in_order),

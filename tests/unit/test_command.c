@@ -210,6 +210,24 @@ in_a_cluster_a_script_has_the_slot_of_its_keys(void **state)
 }
 
 static void
+set_feature_level(uint8_t level)
+{
+	for (uint32_t node = 0; node < fleet.node_count; node++)
+		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = level;
+}
+
+static uint64_t
+delegated_runs(void)
+{
+	uint64_t runs = 0;
+
+	for (rig_node = 0; rig_node < fleet.node_count; rig_node++)
+		runs += rig_counter(COUNTER_DELEGATED_RUN);
+	rig_node = 0;
+	return runs;
+}
+
+static void
 beside_an_older_node_only_known_scripts_run(void **state)
 {
 	static const char known[] = "EVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 1\n";
@@ -223,9 +241,7 @@ beside_an_older_node_only_known_scripts_run(void **state)
 	expect_part(s, "EXEC\n", "*1\r\n:2\r\n");
 	expect_part(s, "EVAL \"return 1\" 0\n", "until all nodes of the cluster are upgraded");
 	expect_part(s, "SCRIPT LOAD \"return 1\"\n", "until all nodes of the cluster are upgraded");
-	for (rig_node = 0; rig_node < fleet.node_count; rig_node++)
-		assert_int_equal(rig_counter(COUNTER_DELEGATED_RUN), 0);
-	rig_node = 0;
+	assert_int_equal(delegated_runs(), 0);
 }
 
 static void
@@ -235,11 +251,52 @@ beside_an_older_node_no_command_makes_a_set(void **state)
 	struct rig_stream *s = resp_connect(0);
 
 	(void)state;
-	for (uint32_t node = 0; node < fleet.node_count; node++)
-		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = FEATURE_NONE;
+	set_feature_level(FEATURE_NONE);
 	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
 		expect_part(s, commands[i], "needs feature level 6; upgrade all nodes");
 	expect_part(s, "EXISTS s z\n", ":0\r\n");
+}
+
+static void
+a_new_command_waits_for_its_level(void **state)
+{
+	static const char *const commands[] = { "MOVE k 1\n", "MULTI\nMOVE k 1\nEXEC\n",
+		"EVAL \"return redis.call('move', KEYS[1], 1)\" 1 k\n" };
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	set_feature_level(FEATURE_PAGES);
+	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+		expect_part(s, commands[i], "needs feature level 9; upgrade all nodes");
+}
+
+/* The keys have leaders on all nodes. */
+static void
+writes_to_a_hash_have_the_same_replies_as_operations(void **state)
+{
+	static const uint8_t levels[] = { FEATURE_NONE, FEATURE_PAGES, FEATURE_LATEST };
+	static const char *const script[][2] = { { "HSET %u a 1 b 2 a 3", ":2" }, { "HMSET %u c x b 9", "+OK" },
+		{ "HSETNX %u a 0", ":0" }, { "HSETNX %u d 0", ":1" }, { "HINCRBY %u a -5", ":-2" },
+		{ "HINCRBY %u c 1", "-ERR hash value is not an integer" }, { "HDEL %u c c none", ":1" },
+		{ "HINCRBY %u b 9223372036854775807", "-ERR increment or decrement would overflow" },
+		{ "HMSET %u a 1 b", "-ERR wrong number of arguments for 'hmset' command" },
+		{ "HSET %u e #600000", ":1" }, { "HSET %u f #600000", "-ERR a hash has 1048576 bytes at most" },
+		{ "HDEL %u e", ":1" }, { "HVALS %u", "*3\r\n$2\r\n-2\r\n$1\r\n9\r\n$1\r\n0" },
+		{ "HDEL %u a b d", ":3" }, { "HDEL %u a", ":0" }, { "SETNX %u text", ":1" },
+		{ "HSET %u a 1", "-WRONGTYPE" }, { "DEL %u", ":1" } };
+	struct rig_stream *s = resp_connect(0);
+
+	(void)state;
+	for (uint32_t run = 0; run < 8 * sizeof levels; run++) {
+		set_feature_level(levels[run / 8]);
+		for (uint32_t i = 0; i < sizeof script / sizeof script[0]; i++) {
+			const char *word = strchr(script[i][0], '%');
+
+			resp_send(s, "%.*s%u%s", (int)(word - script[i][0]), script[i][0], run % 8, word + 2);
+			assert_memory_equal(resp_replies(s), script[i][1], strlen(script[i][1]));
+		}
+		assert_int_equal(delegated_runs() > 0, levels[run / 8] == FEATURE_LATEST);
+	}
 }
 
 static void
@@ -278,6 +335,8 @@ main(void)
 		RESP_FLEET_TEST(in_a_cluster_a_script_has_the_slot_of_its_keys),
 		RESP_FLEET_TEST(beside_an_older_node_only_known_scripts_run),
 		RESP_FLEET_TEST(beside_an_older_node_no_command_makes_a_set),
+		RESP_FLEET_TEST(a_new_command_waits_for_its_level),
+		RESP_FLEET_TEST(writes_to_a_hash_have_the_same_replies_as_operations),
 		cmocka_unit_test(a_stored_reply_is_right_or_missing),
 	};
 

@@ -440,6 +440,27 @@ a_read_without_a_level_uses_the_configured_one(void **state)
 	assert_int_equal(store_submitted(rig.store, 0), submitted + 1);
 }
 
+static void
+a_write_of_one_key_does_not_read_at_the_level_of_reads(void **state)
+{
+	struct rig_stream *s = connect_redis();
+	const char *mine;
+	char text[256];
+
+	(void)state;
+	publish(3, 1, LEVEL_ONE);
+	mine = key_of(SELF, 0, 0);
+	rig.workers[0]->s.serve->config.read_level = LEVEL_ALL;
+	snprintf(text, sizeof text, "HSET %s f v\r\n", mine);
+	rig_write(s, text);
+	settle();
+	assert_string_equal(rig_read(s), ":1\r\n");
+	snprintf(text, sizeof text, "HLEN %s\r\n", mine);
+	rig_write(s, text);
+	settle();
+	assert_int_equal(rig_read(s)[0], '-');
+}
+
 /* --- names --------------------------------------------------------------------------------------- */
 
 static void
@@ -530,6 +551,7 @@ main(void)
 		level_test(a_read_is_forwarded_if_the_replica_can_no_longer_answer_it),
 		level_test(a_read_of_level_all_waits_for_the_replicas),
 		level_test(a_read_without_a_level_uses_the_configured_one),
+		level_test(a_write_of_one_key_does_not_read_at_the_level_of_reads),
 		cmocka_unit_test(levels_have_names_and_synonyms),
 		level_test(a_changed_level_applies_in_the_same_epoch),
 		level_test(a_frozen_slot_needs_a_majority_from_the_first_table_on),

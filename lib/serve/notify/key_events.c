@@ -57,7 +57,7 @@ key_events_of(const struct key_write *write, enum keyspace_event events[KEY_EVEN
 			events[count++] = KEY_EVENT_EXPIRE;
 	} else if (write->before && !write->after) {
 		events[count++] = write->named;
-		if (write->named != KEY_EVENT_RENAME_FROM)
+		if (!key_event_leaves(write->named))
 			events[count++] = KEY_EVENT_DEL;
 	} else if (is_done && write->after) {
 		events[count++] = event_of_change(write);

@@ -19,6 +19,13 @@ struct key_write {
 	enum keyspace_event named;         /* 0, or the event of the command that the write is a part of */
 };
 
+/* Whether it is that of a key which has gone elsewhere. The event with the next number is that of its arrival. */
+static inline bool
+key_event_leaves(enum keyspace_event event)
+{
+	return event == KEY_EVENT_RENAME_FROM || event == KEY_EVENT_MOVE_FROM;
+}
+
 /* Returns how many there are. */
 uint32_t key_events_of(const struct key_write *write, enum keyspace_event events[KEY_EVENTS_MAX]);
 

@@ -161,12 +161,12 @@ keyspace_after(struct serve *serve, const struct now *now, const struct request 
 	count = key_events_of(&write, events);
 	take_departures(serve);
 	for (uint32_t i = 0; i < count; i++) {
-		if (events[i] == KEY_EVENT_RENAME_TO) /* it is stored first, but Redis reports it last */
+		if (key_event_leaves(events[i] - 1)) /* it is stored first, but Redis reports it last */
 			queues->renamed_to = request->key;
 		else
 			keyspace_add(serve, events[i], request->key);
-		if (events[i] == KEY_EVENT_RENAME_FROM)
-			keyspace_add(serve, KEY_EVENT_RENAME_TO, queues->renamed_to);
+		if (key_event_leaves(events[i]))
+			keyspace_add(serve, events[i] + 1, queues->renamed_to);
 	}
 }
 

@@ -1,22 +1,25 @@
-/* key.c - COPY and RENAMENX, which take values of any type. */
+/* key.c - COPY, MOVE and RENAMENX, which take values of any type. */
 #include "collection/flatten.h"
 #include "proto/resp/database.h"
 #include "serve/redis/pages/storage.h"
 #include "serve/redis/run/reply.h"
 
+static const char same_keys[] = "-ERR source and destination objects are the same";
+
 /*
- * Stores an item under the second key. Returns false if that exists and must stay. A large collection that `moves`
- * keeps its pages.
+ * Stores an item under the command's last key. Returns false if that exists and must stay. A large collection that
+ * `moves` keeps its pages.
  */
 static ON_WORKER bool
 store_copy(struct call *call, const struct found *source, uint8_t database, bool replaces, bool moves)
 {
+	const uint32_t key = (uint32_t)resp_command(call->verb)->last;
 	const struct request request = { .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD, .value = source->value,
 		.client_flags = source->client_flags, .expiry_ms = source->expiry_ms };
 
 	if (!source->is_paged || moves)
-		return call_write_in(call, database, 2, request) == OP_STATUS_OK;
-	return (replaces || !call_find_in(call, database, 2).exists) && call_write_paged(call, database, 2,
+		return call_write_in(call, database, key, request) == OP_STATUS_OK;
+	return (replaces || !call_find_in(call, database, key).exists) && call_write_paged(call, database, key,
 	    storage_copy(&call->space, source->type, &source->head), request) == OP_STATUS_OK;
 }
 
@@ -46,9 +49,28 @@ handle_copy(struct call *call)
 			call_refuse(call, RESP_REPLY_SYNTAX);
 	}
 	if (database == call->database && view_equal(call->args[1], call->args[2]))
-		call_fail(call, "-ERR source and destination objects are the same");
+		call_fail(call, same_keys);
 	source = call_find(call, 1);
 	reply_integer(call, source.exists && store_copy(call, &source, database, replaces, false));
+}
+
+/* MOVE key db. The keys of pages name their database, so a large collection is copied. */
+void
+handle_move(struct call *call)
+{
+	uint8_t database = call->database;
+	struct found source;
+	bool is_stored;
+
+	read_database(call, 2, &database);
+	if (database == call->database)
+		call_fail(call, same_keys);
+	source = call_find(call, 1);
+	is_stored = source.exists && store_copy(call, &source, database, false, false);
+	call->event = KEY_EVENT_MOVE_FROM;
+	if (is_stored)
+		call_write(call, 1, (struct request){ .op = OP_DELETE });
+	reply_integer(call, is_stored);
 }
 
 void
