@@ -112,6 +112,9 @@ def test_too_few_replicas_are_named_and_nothing_is_executed(three):
         status, body = put(three, node, "key", "never", "all")
         assert (status, body["code"]) == (503, "not_all_in_sync")
         assert "level all" in body["error"] and body["error"].endswith("Missing: n3")
+        # Such a key travels between nodes as those of Redis clients do.
+        status, _, body = three.http(node, "PUT", f"/v1/cache/{'k' * 300}?long_keys=true&consistency=all", "never")
+        assert (status, json.loads(body)["error"][-11:]) == (503, "Missing: n3")
         status, headers, value = ask(three, node, "GET", "key", "all")  # a majority can confirm it
         assert (status, value) == (200, f"quorum at {node}".encode())
         assert (headers["Slipring-Effective-Replicas"], headers["Slipring-Dead-Peers"]) == ("2", "n3")
