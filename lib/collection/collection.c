@@ -37,16 +37,16 @@ open_flat(struct workspace *space, enum value_type type, struct view value, uint
 		.flat_len = value.len == 0 && is_packed ? PACKED_HEADER_LEN : value.len };
 }
 
-/* Returns NULL after a fault. */
-static const struct hash_index *
+/* Returns NULL after a fault. The charge also covers writing the hash again. */
+static struct hash_index *
 index_fields(struct collection *hash)
 {
 	const uint32_t size = hash_index_size(hash->value.len / HASH_FIELD_LEN_MIN);
-	void *room = hash->fields.places ? NULL : workspace_take(hash->space, size, 1);
+	void *room = hash->fields.fields ? NULL : workspace_take(hash->space, size, 1);
 
 	if (room)
 		hash->fields = hash_index_build(room, hash->value, hash->space->seed);
-	return workspace_charge(hash->space, room ? hash->fields.count * WORK_PER_STEP : 0) ? &hash->fields : NULL;
+	return workspace_charge(hash->space, room ? hash->value.len : 0) ? &hash->fields : NULL;
 }
 
 struct collection
@@ -290,7 +290,8 @@ collection_apply(struct collection *collection)
 	} else {
 		if (paged || (paged = paged_create(space, collection->type, collection->value)) != NULL)
 			edit_pages(collection, paged);
-		if (paged && paged_count(paged) != collection->count) /* a forged flat value may repeat members */
+		/* A forged flat value may repeat members. A hash merely loses the repetitions. */
+		if (paged && paged_count(paged) != collection->count && type_has(collection->type, TRAIT_PACKED))
 			workspace_fail(space, FAULT_DAMAGED);
 		*collection = open_pages(space, collection->type, paged);
 	}

@@ -4,26 +4,40 @@
 
 #include "base/check.h"
 
-bool
-hash_next_string(struct view *rest, struct view *string)
-{
-	uint32_t at = 1, len = 0;
+enum { SEARCHES_WITHOUT_TABLE = 16 };
 
-	if (rest->len == 0 || rest->data[0] != '$')
+static inline __attribute__((always_inline)) bool
+take_string(struct view *rest, struct view *string)
+{
+	const uint8_t *bytes = rest->data;
+	uint32_t at = 2, len, digit;
+
+	if (rest->len < HASH_FIELD_LEN_MIN / 2 || bytes[0] != '$' || (len = bytes[1] - (uint32_t)'0') > 9)
 		return false;
-	for (; at < rest->len && len <= VALUE_LEN_MAX && rest->data[at] >= '0' && rest->data[at] <= '9'; at++)
-		len = len * 10 + (rest->data[at] - '0');
-	if (at == 1 || rest->len - at < len + 4 || rest->data[at] != '\r')
+	if (bytes[at] != '\r' && (digit = bytes[at] - (uint32_t)'0') <= 9) { /* most lengths need no loop */
+		len = len * 10 + digit;
+		at++;
+	}
+	for (; bytes[at] != '\r'; len = len * 10 + digit)
+		if ((digit = bytes[at] - (uint32_t)'0') > 9 || len > VALUE_LEN_MAX || ++at == rest->len)
+			return false;
+	if (rest->len - at < len + 4)
 		return false;
-	*string = view_of(rest->data + at + 2, len);
+	*string = view_of(bytes + at + 2, len);
 	*rest = view_of(string->data + len + 2, rest->len - at - len - 4);
 	return true;
 }
 
 bool
+hash_next_string(struct view *rest, struct view *string)
+{
+	return take_string(rest, string);
+}
+
+bool
 hash_next(struct view *rest, struct view *name, struct view *value)
 {
-	return hash_next_string(rest, name) && hash_next_string(rest, value);
+	return take_string(rest, name) && take_string(rest, value);
 }
 
 uint32_t
@@ -115,6 +129,26 @@ hash_index_at(const struct hash_index *index, uint32_t rank, struct view *value)
 	return name;
 }
 
+static uint32_t
+tag_of(struct view name)
+{
+	if (name.len >= 4)
+		return name.len + load_le32(name.data + name.len - 4);
+	return name.len > 0 ? name.len << 8 | name.data[name.len - 1] : 0;
+}
+
+struct hash_index
+hash_index_build(void *room, struct view hash, uint64_t seed)
+{
+	struct hash_span *fields = room;
+	struct view rest = hash, name, value;
+	uint32_t count = 0;
+
+	for (uint32_t from = 0; take_string(&rest, &name) && take_string(&rest, &value); from = hash.len - rest.len)
+		fields[count++] = (struct hash_span){ from, hash.len - rest.len, tag_of(name) };
+	return (struct hash_index){ .hash = hash, .fields = fields, .count = count, .seed = seed };
+}
+
 /* The name's place in the table, or the free one that it would get. */
 static uint32_t *
 place_of(const struct hash_index *index, struct view name)
@@ -126,32 +160,39 @@ place_of(const struct hash_index *index, struct view name)
 	return &index->places[i];
 }
 
-uint32_t
-hash_index_find(const struct hash_index *index, struct view name)
+static void
+build_table(struct hash_index *index)
 {
-	return *place_of(index, name) - 1;
+	index->places = (uint32_t *)(index->fields + index->count);
+	index->mask = places_for(index->count) - 1;
+	memset(index->places, 0, ((size_t)index->mask + 1) * sizeof *index->places);
+	for (uint32_t rank = 0; rank < index->count; rank++) {
+		uint32_t *place = place_of(index, hash_index_at(index, rank, NULL));
+
+		if (*place == 0)
+			*place = rank + 1;
+		else
+			index->fields[rank].to = index->fields[rank].from;
+	}
 }
 
-struct hash_index
-hash_index_build(void *room, struct view hash, uint64_t seed)
+uint32_t
+hash_index_find(struct hash_index *index, struct view name)
 {
-	struct hash_index index = { .hash = hash, .fields = room, .seed = seed };
-	struct view rest = hash, name, value;
-	uint32_t kept = 0;
+	const uint32_t tag = tag_of(name);
+	uint32_t found = HASH_NO_RANK;
 
-	for (uint32_t from = 0; hash_next(&rest, &name, &value); from = hash.len - rest.len)
-		index.fields[index.count++] = (struct hash_span){ from, hash.len - rest.len };
-	index.places = (uint32_t *)(index.fields + index.count);
-	index.mask = places_for(index.count) - 1;
-	memset(index.places, 0, ((size_t)index.mask + 1) * sizeof *index.places);
-	for (uint32_t rank = 0; rank < index.count; rank++) {
-		uint32_t *place = place_of(&index, hash_index_at(&index, rank, NULL));
-
-		if (*place != 0) /* only a forged value repeats a name */
+	if (index->searches++ == SEARCHES_WITHOUT_TABLE)
+		build_table(index);
+	if (index->places)
+		return *place_of(index, name) - 1;
+	for (uint32_t rank = 0; rank < index->count; rank++) {
+		if (index->fields[rank].tag != tag || !view_equal(hash_index_at(index, rank, NULL), name))
 			continue;
-		index.fields[kept] = index.fields[rank];
-		*place = ++kept;
+		if (found == HASH_NO_RANK)
+			found = rank;
+		else
+			index->fields[rank].to = index->fields[rank].from;
 	}
-	index.count = kept;
-	return index;
+	return found;
 }

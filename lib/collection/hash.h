@@ -30,14 +30,18 @@ bool hash_find(struct view hash, struct view name, struct view *value);
 uint32_t hash_string_size(struct view string);
 uint8_t *hash_put_string(uint8_t *at, struct view string);
 
-/* The fields of a hash by rank, and a table of their names. Of equal names it has only the first. */
+/*
+ * The fields of a hash by rank. The first searches go through all of them, and later ones use a table of their names.
+ * A forged value may repeat a name. A search finds the first such field, and empties the spans of the others.
+ */
 struct hash_index {
 	struct view hash;
 	struct hash_span {
 		uint32_t from, to;
+		uint32_t tag; /* of the name; it rules out most fields */
 	} *fields;
 	uint32_t *places; /* a field's rank plus one, or 0 if free */
-	uint32_t count, mask;
+	uint32_t count, mask, searches;
 	uint64_t seed;
 };
 
@@ -48,7 +52,7 @@ uint32_t hash_index_size(uint32_t count);
 /* `seed` keeps clients from choosing names that all collide. */
 struct hash_index hash_index_build(void *room, struct view hash, uint64_t seed);
 /* The rank of a name, or HASH_NO_RANK. */
-uint32_t hash_index_find(const struct hash_index *index, struct view name);
+uint32_t hash_index_find(struct hash_index *index, struct view name);
 /* Returns the name. `value` may be NULL. */
 struct view hash_index_at(const struct hash_index *index, uint32_t rank, struct view *value);
 

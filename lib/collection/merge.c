@@ -275,7 +275,7 @@ merge_fields(struct workspace *space, const struct hash_index *old, const struct
 	struct writer out = writer_of(value, value ? len : 0);
 	uint32_t rank = 0;
 
-	if (!workspace_charge(space, len / 8 + (uint64_t)changes->addition_count * WORK_PER_CHANGE))
+	if (!value)
 		return view_of(NULL, 0);
 	sort_additions(changes, compare_ranks);
 	for (uint32_t i = 0; i < changes->addition_count; i++) {

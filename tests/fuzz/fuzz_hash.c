@@ -33,7 +33,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	for (struct view rest = hash, indexed; hash_next(&rest, &name, &value);) {
 		CHECK(view_equal(hash_index_at(&index, hash_index_find(&index, name), &indexed), name));
 		CHECK(hash_find(hash, name, &first) && first.data == indexed.data);
-		count += first.data == value.data;
+		CHECK((index.fields[count].to > index.fields[count].from) == (first.data == value.data));
+		count++;
 		write_and_read(value);
 	}
 	CHECK(count == index.count);

@@ -184,6 +184,7 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 	if (key) {
 		opened->key = *key;
 		opened->expiry_ms = call->new_expiry_ms != 0 ? call->new_expiry_ms : found->expiry_ms;
+		opened->len = found->is_paged ? 0 : found->value.len;
 		opened->type = type;
 		opened->event = call->event;
 		opened->next_event = KEY_EVENT_NONE;
@@ -271,6 +272,10 @@ call_store(struct call *call)
 			request.value = storage_write(opened->collection.paged, opened->key, head);
 			request.client_flags = type_head_flags(opened->type);
 		}
+		/* A hash has paid for its rewrite when it was opened, like a string that APPEND rewrites. */
+		if (type_has(opened->type, TRAIT_VALUES))
+			*call->space.work_left += WORK_PER_REQUEST + (int64_t)(request.value.len < opened->len ?
+			    request.value.len : opened->len);
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
 		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {
 			call->status = OP_STATUS_OVER_LIMIT;

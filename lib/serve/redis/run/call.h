@@ -25,6 +25,7 @@ struct opened {
 	struct collection collection;
 	struct view key;
 	uint64_t expiry_ms;
+	uint32_t len; /* of the flat value that it had */
 	enum value_type type;
 	enum keyspace_event event, next_event;
 	bool replaces;

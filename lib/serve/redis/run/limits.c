@@ -43,8 +43,9 @@ count_rewrites(const struct resp_nested *nested)
 	int64_t count = 0;
 
 	for (const struct request *request = nested->requests; request < nested->requests + nested->count; request++)
-		count += request->op == OP_COMMAND ? request->verb == RESP_SETBIT || request->verb == RESP_BITFIELD :
-		    op_is_write(request->op);
+		count += request->op != OP_COMMAND ? op_is_write(request->op) :
+		    request->verb == RESP_SETBIT || request->verb == RESP_BITFIELD ||
+		    (resp_command(request->verb)->flags & RESP_FLAG_HASH_WRITE);
 	return count;
 }
 
