@@ -67,11 +67,16 @@ page_key_number(struct view key)
 static inline bool
 tree_has_flags(uint32_t flags)
 {
-	return __builtin_expect((flags & 0xff) == '2', 0) && (false
-#define VALUE_TYPE(suffix, number, name, flat_flags, ...) || flags == (flat_flags) + 1
+	if (__builtin_expect((flags & 0xff) != '2', 1))
+		return false;
+	switch (flags - 1) {
+#define VALUE_TYPE(suffix, number, name, flat_flags, ...) case flat_flags:
 #include "base/value_type.def"
 #undef VALUE_TYPE
-	    );
+		return true;
+	default:
+		return false;
+	}
 }
 
 static inline bool

@@ -30,10 +30,11 @@ open_flat(struct workspace *space, enum value_type type, struct view value, uint
 {
 	const struct packed packed = type_open_packed(space, type, value);
 	const bool is_packed = type_has(type, TRAIT_PACKED);
+	const uint32_t count = is_packed ? packed.count : field_count;
 
 	CHECK(type != TYPE_STRING);
 	return (struct collection){ .space = space, .value = value, .type = type, .packed = packed,
-		.count = is_packed ? packed.count : field_count, .applied_count = is_packed ? packed.count : field_count,
+		.count = count, .applied_count = count,
 		.flat_len = value.len == 0 && is_packed ? PACKED_HEADER_LEN : value.len };
 }
 

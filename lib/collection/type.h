@@ -96,7 +96,8 @@ type_of(uint32_t client_flags, struct view value)
 static inline struct packed
 type_open_packed(struct workspace *space, enum value_type type, struct view value)
 {
-	return packed_open(space, type_has(type, TRAIT_PACKED) ? value : view_of(NULL, 0), type_has(type, TRAIT_SCORES));
+	value.len = type_has(type, TRAIT_PACKED) ? value.len : 0;
+	return packed_open(space, value, type_has(type, TRAIT_SCORES));
 }
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * waiters.h - the connections of one worker that are in a blocking pop, and when each of them tries again.
  *
- * Purpose: no element is ever reserved or handed over. A waiter repeats an ordinary pop (proto/resp/delegate/blocking.h), so a
- *   message that is lost or needless only costs time.
+ * Purpose: no element is ever reserved or handed over. A waiter repeats an ordinary pop
+ *   (proto/resp/delegate/blocking.h), so a message that is lost or needless only costs time.
  * How: each key has a queue of waiters for each type. A waiter enters the queues before its first try, so it misses no
  *   message. Three things wake it:
  *   - A MESSAGE_READY wakes the first of a queue. A key's leader publishes it when the key is created, if a waiter on

@@ -62,10 +62,26 @@ def count_in_transaction(d: Drill, node: str, tag: str, count: int) -> bool:
     return talk(d, node, commands)[2 + count:] == expected
 
 
+def mix_types(d: Drill, node: str, tag: int, has_sets: bool) -> bool:
+    """One pass has commands on several types, for keys of several leaders."""
+    a, b, c = (f"{{{tag}}}mixed", f"{{{tag}}}other", f"mixed:{tag}")
+    talk(d, node, [f"DEL {a} {b} {c}"])
+    steps = [(f"HSET {a} f 1 g x", ":2"), (f"INCR {b}", ":1"), (f"HINCRBY {a} f 4", ":5"), (f"HGET {a} f", "$1 5"),
+             (f"HSETNX {b} f 1", "-WRONGTYPE Operation against a key holding the wrong kind of value"),
+             (f"HDEL {a} f g", ":2"), (f"EXISTS {a}", ":0")]
+    if has_sets:
+        steps += [(f"SADD {c} m", ":1"), (f"RPUSH {a} e", ":1"), (f"TYPE {c}", "+set"), (f"INCR {b}", ":2"),
+                  (f"LPOP {a}", "$1 e"), (f"SET {a} v", "+OK"), (f"SREM {c} m", ":1"), (f"GETDEL {a}", "$1 v")]
+    steps.append((f"DEL {b}", ":1"))
+    return talk(d, node, [command for command, _ in steps])[:-1] == " ".join(reply for _, reply in steps).split()
+
+
 def check_transactions(d: Drill) -> None:
     """Through every node to every leader, whatever their releases. A stall of the machine may fail an attempt."""
     runs_lua = all(d.lab.status(node).get("node_feature_level", 0) > 0 for node in d.nodes)
+    has_hashes = all(talk(d, node, ["COMMAND INFO hset"])[1] == "*10" for node in d.nodes)
     for node, tag in itertools.product(d.nodes, range(20)):
+        wait_for(lambda: not has_hashes or mix_types(d, node, tag, runs_lua), 5, f"a mixed pipeline at {node}")
         wait_for(lambda: count_in_script(d, node, f"{{{tag}}}script", runs_lua), 5, f"EVAL at {node}")
         wait_for(lambda: count_in_transaction(d, node, f"{{{tag}}}", 100 if tag % 2 else 3), 5, f"EXEC at {node}")
 

@@ -164,7 +164,8 @@ beside_an_older_node_a_step_is_one_pass(void **state)
 		bool is_conditional = i % 2, is_older = i < 6;
 		const char *error = forbids(s, settings[i / 2 % 3], is_conditional) && is_older ? TOO_LONG : NULL;
 
-		fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level = is_older ? FEATURE_NONE : FEATURE_DELEGATION;
+		fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level =
+		    is_older ? FEATURE_NONE : FEATURE_DELEGATION;
 		for (uint32_t more = 0; more <= 1; more++) {
 			send_pairs(s, is_conditional ? "MSETNX" : "MSET", (is_conditional ? 32 : 64) + more);
 			expect_outcome(s, more ? error : NULL);

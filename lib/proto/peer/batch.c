@@ -164,7 +164,8 @@ next_record(struct batch_reader *batch, uint32_t fixed, uint32_t key_at, uint32_
 	batch->left--;
 	if (reader_left(&batch->in) >= fixed) {
 		len += (key_at ? load_le16(at + key_at) : 0) + (uint64_t)load_le32(at + value_at);
-		batch->in.failed = load_le32(at) != len || load_le32(at + value_at) > VALUE_LEN_MAX || at[4] >= FRAME_OPS_MAX;
+		batch->in.failed = load_le32(at) != len || load_le32(at + value_at) > VALUE_LEN_MAX ||
+		    at[4] >= FRAME_OPS_MAX;
 	}
 	return batch->in.failed ? NULL : reader_take(&batch->in, len);
 }
@@ -213,12 +214,14 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 bool
 batch_number_next(struct batch_reader *batch, uint32_t *index, struct request *number)
 {
-	const uint8_t *at = batch->left == 0 && !batch->in.failed && reader_left(&batch->in) >= BATCH_NUMBER_LEN ? reader_take(&batch->in, BATCH_NUMBER_LEN) : NULL;
+	const uint8_t *at = batch->left == 0 && !batch->in.failed && reader_left(&batch->in) >= BATCH_NUMBER_LEN ?
+	    reader_take(&batch->in, BATCH_NUMBER_LEN) : NULL;
 
 	if (!at || at[24] >= FRAME_OPS_MAX)
 		return false;
 	*index = at[24];
-	*number = (struct request){ .flags = REQUEST_ONCE, .client = load_le64(at), .sequence = load_le64(at + 8), .floor = load_le64(at + 16) };
+	*number = (struct request){ .flags = REQUEST_ONCE, .client = load_le64(at), .sequence = load_le64(at + 8),
+		.floor = load_le64(at + 16) };
 	return true;
 }
 
@@ -234,7 +237,7 @@ batch_response_next(struct batch_reader *batch, uint32_t *index, struct response
 		batch->value = view_of(at + BATCH_RESPONSE_LEN, load_le32(at + 44));
 	*response = (struct response){ .status = at[5], .has_item = at[6] & HAS_ITEM, .state = at[7],
 		.version = load_le64(at + 8), .value = batch->value,
-		.expiry_ms = moved(batch, load_le64(at + 16)), .number = load_le64(at + 24), .offset = load_le32(at + 32),
-		.total_len = load_le32(at + 36), .client_flags = load_le32(at + 40) };
+		.expiry_ms = moved(batch, load_le64(at + 16)), .number = load_le64(at + 24),
+		.offset = load_le32(at + 32), .total_len = load_le32(at + 36), .client_flags = load_le32(at + 40) };
 	return true;
 }

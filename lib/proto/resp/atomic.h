@@ -3,7 +3,7 @@
  *
  * Purpose: a command is atomic if its requests fit into one pass and its keys are within the *scope*: the whole node if
  *   that has one writer and no cluster, and otherwise one slot. Its requests are then joined (proto/step.h).
- *   Larger commands within the scope, and transactions, come here only if they cannot be delegated (delegate.h).
+ *   Larger commands within the scope, and transactions, come here only if they cannot be delegated (delegate/).
  *   Keys of different slots that happen to have the same worker are beyond the scope, so that a program is refused
  *   for all such keys and not for a random part of them.
  * Threads: the connection's worker. Memory: none.

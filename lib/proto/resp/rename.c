@@ -1,7 +1,7 @@
 /*
  * rename.c - RENAME, by which Spring gives a session a new id when its user logs in.
  *
- * Within the node's scope it is delegated (delegate.h), and what follows happens at the owner.
+ * Within the node's scope it is delegated (delegate/delegate.h), and what follows happens at the owner.
  * Where one worker has both keys, the source is read, and then stored and deleted in one step behind a guard.
  * Otherwise each step is a pass of its own:
  *   1. Read both keys.

@@ -81,10 +81,10 @@ enum resp_flag {
 	RESP_FLAG_ALWAYS_OK = 128, /* needs no memory and no key */
 	RESP_FLAG_NUMKEYS_1 = 256, /* argument 1 is the number of keys that follow it */
 	RESP_FLAG_NUMKEYS_2 = 512, /* argument 2 is */
-	RESP_FLAG_HANDLED = 1024,  /* has a handler (single.h) */
+	RESP_FLAG_HANDLED = 1024,  /* has a handler (delegate/single.h) */
 	RESP_FLAG_PUBLISH = 2048,  /* publishes a message (pubsub.h) */
 	RESP_FLAG_SHARDED = 4096,  /* what stands in the places of keys are channels */
-	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (blocking.h) */
+	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (delegate/blocking.h) */
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
 	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
 };
@@ -97,7 +97,7 @@ enum resp_mode {
 	RESP_MODE_ASKING = 8,    /* the next command is served here, whoever owns its key */
 	RESP_MODE_READONLY = 16, /* any replica in sync may answer reads (proto/level.h) */
 	RESP_MODE_SUBSCRIBED = 32, /* over RESP2, little else can be asked then */
-	RESP_MODE_NESTED = 64,   /* the connection of nested.h */
+	RESP_MODE_NESTED = 64,   /* the connection of delegate/nested.h */
 	RESP_MODE_SCRIPT = 128,  /* ... on which a script runs its commands */
 };
 
@@ -161,7 +161,7 @@ struct resp_rename {
 	uint32_t polls;           /* times that it has found such a claim */
 };
 
-/* What is known of commands that may be delegated (delegate.h). All zero: there are none yet. */
+/* What is known of commands that may be delegated (delegate/delegate.h). All zero: there are none yet. */
 struct resp_survey {
 	uint32_t keys;
 	uint16_t slot;
@@ -176,7 +176,7 @@ struct resp_memory {
 	/* text, and where parsing is in it */
 	struct resp_piece text;
 	struct resp_piece spent;      /* what requests still refer to until they are answered */
-	struct resp_piece expanded;   /* commands that were rewritten for their owner (single.h), likewise */
+	struct resp_piece expanded;   /* commands that were rewritten for their owner (delegate/single.h), likewise */
 	struct resp_piece keys;       /* of the last pass, with their prefixes (database.h) */
 	uint32_t text_at, text_count; /* commands */
 	bool text_exec;               /* EXEC has delegated it */
@@ -222,7 +222,7 @@ struct resp_memory {
 	struct resp_piece made;
 	struct resp_piece replaced; /* what RENAME has overwritten */
 	struct resp_rename rename;
-	struct resp_parts *parts;   /* long replies that are still to be fetched (parts.h) */
+	struct resp_parts *parts;   /* long replies that are still to be fetched (delegate/parts.h) */
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };

@@ -1,4 +1,4 @@
-/* script.c - executes known scripts of locks and counters without Lua, where that cannot run them (eval.h). */
+/* script.c - executes known scripts of locks and counters without Lua, where that cannot run them (delegate/eval.h). */
 #include "proto/resp/atomic.h"
 #include "proto/resp/hash_operation.h"
 #include "proto/resp/resp.h"

@@ -3,7 +3,7 @@
  *
  * MULTI queues commands as they came, in blocks; EXEC makes them the connection's text and runs it. WATCH asks for the
  * versions of its keys; EXEC asks by guards whether they are the same still.
- * EXEC delegates the transaction to the owner of its keys if it can (delegate.h). Otherwise it is one step only if it
+ * EXEC delegates the transaction to the owner of its keys if it can (delegate/). Otherwise it is one step only if it
  * fits into one pass (atomic.h). Any other is refused, or if resp.non_atomic allows it, runs in several passes, the
  * guards in one of their own, and others' commands may come between. Commands are always run in order, and all of them
  * or, when a guard fails, none.

@@ -10,7 +10,7 @@
  *   writes fails whole after STEP_LIMIT_DATA or STEP_LIMIT_COMMAND, unless the setting is `all`: it may be about to
  *   delete what it could not read.
  * Threads: the connection's worker. Memory: the connection's text.
- * Invariants: 1. The pass executes no other request, or only those of single.h.
+ * Invariants: 1. The pass executes no other request, unless this is one of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
  * Bounds: the value has at most VALUE_LEN_MAX bytes, which one message between nodes holds. So has the reply, unless it
  *   may come in parts.

@@ -17,7 +17,7 @@ may_sweep(const struct serve *serve, uint16_t slot)
 	    !level_is_frozen(serve, slot) && !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
 }
 
-/* The sweep would delete a popular collection at the owners that are about to complete it (serve/redis/pages/fetch.h). */
+/* The sweep would delete a popular collection at the owners that are about to complete it (fetch.h). */
 static ON_WORKER bool
 awaits_pages(const struct serve *serve)
 {
