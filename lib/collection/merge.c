@@ -272,11 +272,12 @@ struct view
 merge_fields(struct workspace *space, const struct hash_index *old, const struct changes *changes, uint32_t len)
 {
 	uint8_t *value = workspace_take(space, len, 1);
-	struct writer out = writer_of(value, value ? len : 0);
+	struct writer out;
 	uint32_t rank = 0;
 
 	if (!value)
 		return view_of(NULL, 0);
+	out = writer_of(value, len);
 	sort_additions(changes, compare_ranks);
 	for (uint32_t i = 0; i < changes->addition_count; i++) {
 		const struct view name = changes->additions[i].element.member, field = *changes->additions[i].value;

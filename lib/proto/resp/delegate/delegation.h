@@ -35,13 +35,13 @@ struct delegation {
 
 enum delegation_bit { DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT };
 
-/* All zero for a request of another operation. */
+/* All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. */
 static inline struct delegation
 delegation_of(const struct request *request)
 {
 	const uint64_t bits = request->handle;
 
-	if (!op_is_delegated(request->op))
+	if (!op_is_delegated(request->op) && request->op != OP_ANSWERED)
 		return (struct delegation){ 0 };
 	return (struct delegation){ .commands = view_of(request->value.data, request->offset),
 		.watched = view_after(request->value, request->offset), .key_count = request->length,

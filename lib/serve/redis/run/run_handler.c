@@ -99,6 +99,9 @@ finish(struct call *call, struct writer *out)
 		return OP_STATUS_BUSY;
 	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
 		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
+	/* New pages may have used the memory up. The next attempt keeps the collection flat if it can. */
+	if (call->space.fault == FAULT_MEMORY && call->space.source->has_created && !call->attempt->is_reluctant)
+		return OP_STATUS_OVER_LIMIT;
 	if (call->space.fault == FAULT_WORK || (is_at_limit(call) && limits_end_at_command(call->attempt)))
 		return OP_STATUS_OVER_LIMIT;
 	if (error) {
