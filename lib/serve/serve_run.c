@@ -74,8 +74,8 @@ doubts(const struct request *request)
 	return op_has_key(request->op) ? bit_of(request->digest) : UINT64_MAX;
 }
 
-/* Sets the digests of the requests that have a key. */
-static inline void
+/* Sets the digests of the requests that have a key. Flattened, because a call costs a GET 1 % more instructions. */
+static inline void __attribute__((flatten))
 digest_keys(const struct store *store, struct request *requests, uint32_t n)
 {
 	for (struct request *at = requests, *end = requests + n; at < end;) {
