@@ -88,7 +88,7 @@ DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed '
 CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
   -pipe -fno-strict-aliasing -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
 LDFLAGS := $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
-LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-Wno-stringop-overflow) # each file was warned of by itself
+LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-w) # each file was warned of by itself
 
 include scripts/build.mk
 include scripts/train.mk

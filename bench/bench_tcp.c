@@ -14,10 +14,12 @@
 
 #include "base/bytes.h"
 #include "base/histogram.h"
+#include "bench/everyday.h"
 #include "bench/rig.h"
 #include "bench/tcp_client.h"
 #include "net/net.h"
 #include "net/tcp_frame.h"
+#include "proto/resp/script_cache.h"
 #include "proto/stream.h"
 
 enum {
@@ -34,6 +36,7 @@ struct options {
 	uint32_t keys, rounds, connections, pipeline;
 	uint16_t value_len;
 	bool memcached, huge, checksums, set;
+	const struct everyday_load *load; /* NULL: GETs or SETs */
 };
 
 struct bench {
@@ -120,6 +123,8 @@ take(struct bench *b, struct tcp_conn *conn, const struct tcp_seen *seen)
 		return;
 	conn->ack = end;
 	b->reply_bytes += fresh;
+	if (b->options.load && everyday_has_error(view_of(seen->payload, seen->len)))
+		rig_fail("a command was refused");
 }
 
 static void
@@ -187,12 +192,38 @@ requests(struct bench *b, const uint32_t *keys, uint32_t per, bool set)
 	return n;
 }
 
+/* Likewise, with the commands of a load. With `fills`, the numbers count the elements of all collections. */
+static uint32_t
+commands(struct bench *b, const uint32_t *numbers, uint32_t per, bool fills)
+{
+	b->client.tick++;
+	for (uint32_t i = 0; i < BURST_MAX; i++) {
+		struct link link = link_of(b, b->next);
+		struct tcp_conn *conn = &b->conns[b->next];
+		uint8_t *start, *end;
+
+		b->pkts[i] = rig_pkt(&b->rig);
+		start = end = tcp_client_stamped(&b->client, conn, &link, b->pkts[i].data, FLAG_ACK | FLAG_PSH);
+		for (uint32_t k = 0; k < per; k++)
+			end = fills ? everyday_put_fill(end, numbers[i * per + k]) :
+			    everyday_put(end, b->options.load, numbers[i * per + k]);
+		b->pkts[i].len = tcp_client_sent(&b->client, conn, b->pkts[i].data, start, end);
+		b->next = b->next + 1 < b->options.connections ? b->next + 1 : 0;
+	}
+	return BURST_MAX;
+}
+
 static void
 preload(struct bench *b)
 {
 	uint32_t keys[BURST_MAX * 8];
 
-	for (uint32_t first = 0; first < b->options.keys; first += BURST_MAX * 8) {
+	for (uint32_t first = 0; b->options.load && first < EVERYDAY_FILLS; first += BURST_MAX) {
+		for (uint32_t i = 0; i < BURST_MAX; i++)
+			keys[i] = first + i;
+		exchange(b, commands(b, keys, 1, true));
+	}
+	for (uint32_t first = 0; !b->options.load && first < b->options.keys; first += BURST_MAX * 8) {
 		for (uint32_t i = 0; i < BURST_MAX * 8; i++)
 			keys[i] = (first + i) % b->options.keys;
 		exchange(b, requests(b, keys, 8, true));
@@ -204,16 +235,18 @@ run(struct bench *b, const uint32_t *trace, uint32_t rounds, bool measure)
 {
 	uint64_t at[STAGE_COUNT + 1];
 	uint32_t position = 0, step = BURST_MAX * b->options.pipeline;
+	const uint32_t least_reply_len = b->options.set || b->options.load ? 1 : b->options.value_len;
 
 	for (uint32_t round = 0; round < rounds; round++) {
 		uint64_t bytes = b->reply_bytes;
 		uint32_t n;
 
 		rig_now(&b->rig.burst.now);
-		n = requests(b, trace + position, b->options.pipeline, b->options.set);
+		n = b->options.load ? commands(b, trace + position, b->options.pipeline, false) :
+		    requests(b, trace + position, b->options.pipeline, b->options.set);
 		position = position + 2 * step <= TRACE_LEN ? position + step : 0;
 		receive(b, measured_round(b, n, at));
-		if (b->reply_bytes - bytes < (uint64_t)n * b->options.pipeline * (b->options.set ? 1 : b->options.value_len))
+		if (b->reply_bytes - bytes < (uint64_t)n * b->options.pipeline * least_reply_len)
 			b->short_rounds++; /* a stall of the machine: what nobody acknowledged meanwhile is sent again first */
 		b->replies += n * b->options.pipeline;
 		for (int i = 0; i < STAGE_COUNT && measure; i++)
@@ -267,9 +300,10 @@ print_report(const struct bench *b)
 
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
-    "                 [--rounds N] [--checksums] [--huge] [--set]\n"
+    "                 [--rounds N] [--checksums] [--huge] [--set] [--load hset|sadd|everyday]\n"
     "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
     "--set: SETs instead, at most 8 in a pipeline.\n"
+    "--load: Redis commands on small collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options
@@ -277,8 +311,9 @@ parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "protocol", 1, 0, 'p' }, { "connections", 1, 0, 'c' }, { "pipeline", 1, 0, 'n' },
 		{ "keys", 1, 0, 'k' }, { "value", 1, 0, 'v' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
-		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { 0 } };
+		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .connections = 1024, .pipeline = 1 };
+	bool is_known = true;
 
 	for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
 		switch (c) {
@@ -290,12 +325,14 @@ parse_options(int argc, char **argv)
 		case 'r': options.rounds = (uint32_t)atoi(optarg); break;
 		case 'H': options.huge = true; break;
 		case 's': options.set = true; break;
+		case 'l': options.load = everyday_find(optarg); is_known = options.load != NULL; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
 		}
 	}
 	if (options.pipeline < 1 || options.pipeline > PIPELINE_MAX || options.keys < 1024 || options.connections < BURST_MAX ||
-	    options.value_len > 100 || (options.set && options.pipeline > 8)) {
+	    options.value_len > 100 || (options.set && options.pipeline > 8) || !is_known ||
+	    (options.load && (options.pipeline > EVERYDAY_PIPELINE_MAX || options.memcached))) {
 		/* Eight SETs and sixteen replies each fit a segment. */
 		fputs(usage, stderr);
 		exit(2);
@@ -314,6 +351,8 @@ main(int argc, char **argv)
 	b->rig.config.connections_max = b->options.connections + 64;
 	b->rig.config.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
 	b->rig.config.protocols[SERVICE_RESP] = &resp_stream_protocol;
+	b->rig.config.scripts = b->options.load ? script_cache_create() : NULL;
+	b->rig.config.times_scripts = true;
 	rig_start(&b->rig, "bench_tcp", b->options.huge, b->options.keys, b->options.value_len);
 	b->client = (struct tcp_client){ .link = { .mac = { 2, 0, 0, 0, 0, 2 }, .peer_mac = { 2, 0, 0, 0, 0, 1 }, .peer_ip = { 10, 9, 0, 1 } },
 		.memcached = b->options.memcached, .checksums = b->options.checksums, .value_len = b->options.value_len };

@@ -149,6 +149,15 @@ tcp_client_put_set(const struct tcp_client *c, uint8_t *out, uint32_t key)
 	return tcp_client_put(out + c->value_len, "\r\n");
 }
 
+/* Ends a segment whose payload, from `start` to `end`, follows tcp_client_stamped(). */
+static inline uint16_t
+tcp_client_sent(const struct tcp_client *c, struct tcp_conn *conn, uint8_t *frame, const uint8_t *start,
+    const uint8_t *end)
+{
+	conn->seq += (uint32_t)(end - start);
+	return tcp_client_finish(c, frame, (uint16_t)(TCP_CLIENT_HEADER + TCP_CLIENT_OPTIONS + (end - start)));
+}
+
 /* A segment with requests for keys[0..n). */
 static inline uint16_t
 tcp_client_requests(const struct tcp_client *c, struct tcp_conn *conn, const struct link *link, uint8_t *frame,
@@ -158,8 +167,7 @@ tcp_client_requests(const struct tcp_client *c, struct tcp_conn *conn, const str
 
 	for (uint32_t k = 0; k < n; k++)
 		end = set ? tcp_client_put_set(c, end, keys[k]) : tcp_client_put_get(c, end, keys[k]);
-	conn->seq += (uint32_t)(end - start);
-	return tcp_client_finish(c, frame, (uint16_t)(TCP_CLIENT_HEADER + TCP_CLIENT_OPTIONS + (end - start)));
+	return tcp_client_sent(c, conn, frame, start, end);
 }
 
 /* Reads a frame of the server; remembers its timestamp. `len` bytes of TCP, as the IP header says. */

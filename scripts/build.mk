@@ -177,6 +177,9 @@ $(DIFFERENTIAL): $(BUILD)/tests/differential/%: $(BUILD)/obj/tests/differential/
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $^ $(LIBCORE) $(CORE_LIBS)
 
+# It acts between a handler and the publication of its result.
+$(BUILD)/tests/unit/test_direct: LDFLAGS += -Wl,--wrap=shard_publish_successor
+
 # It looks at the moment at which the control core fences slots.
 $(BUILD)/tests/race/test_ring: LDFLAGS += -Wl,--wrap=store_fence
 

@@ -13,6 +13,9 @@ $(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.
 # Without the correction, counts that no longer fit a changed function can stop the build.
 $(TRAINED_OBJ): COUNTS = -fprofile-use -fprofile-partial-training -fprofile-correction -dumpdir $(OUT)/train/obj/$(<D)/ -w
+# By default, the last hundredth of what ran is optimized for size. That would be most commands on collections.
+CFLAGS += --param=hot-bb-count-ws-permille=999
+LDFLAGS_WHOLE += --param=hot-bb-count-ws-permille=999
 endif
 
 $(TRAINED):

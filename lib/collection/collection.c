@@ -6,7 +6,10 @@
 #include "base/check.h"
 #include "collection/merge.h"
 
-enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, EDIT_PLACES_MIN = 4, ENTRY_OVERHEAD = 8 };
+enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, ENTRY_OVERHEAD = 8 };
+enum { EDITS_WITHOUT_TABLE = 4, EDIT_PLACES_MIN = 16 };
+/* An index of a hash costs as much as several scans. Few hashes of more bytes are flat. */
+enum { SCANNED_LEN_MAX = 16 << 10, SPLICED_LEN_MAX = 32 << 10 };
 
 /* A member's newest state, or one insertion or removal in a list. */
 struct edit {
@@ -25,20 +28,20 @@ struct edit {
 
 _Static_assert((uint32_t)HASH_NO_RANK == (uint32_t)PACKED_NO_RANK, "old_rank has either");
 
-static struct collection
-open_flat(struct workspace *space, enum value_type type, struct view value, uint32_t field_count)
+static void
+open_flat(struct collection *collection, struct workspace *space, enum value_type type, struct view value,
+    uint32_t field_count)
 {
-	const struct packed packed = type_open_packed(space, type, value);
 	const bool is_packed = type_has(type, TRAIT_PACKED);
-	const uint32_t count = is_packed ? packed.count : field_count;
 
 	CHECK(type != TYPE_STRING);
-	return (struct collection){ .space = space, .value = value, .type = type, .packed = packed,
-		.count = count, .applied_count = count,
+	*collection = (struct collection){ .space = space, .value = value, .type = type,
 		.flat_len = value.len == 0 && is_packed ? PACKED_HEADER_LEN : value.len };
+	collection->packed = type_open_packed(space, type, value);
+	collection->count = collection->applied_count = is_packed ? collection->packed.count : field_count;
 }
 
-/* Returns NULL after a fault. The charge also covers writing the hash again. */
+/* Returns NULL after a fault. The charge also covers writing the hash again, and is due only once. */
 static struct hash_index *
 index_fields(struct collection *hash)
 {
@@ -47,16 +50,35 @@ index_fields(struct collection *hash)
 
 	if (room)
 		hash->fields = hash_index_build(room, hash->value, hash->space->seed);
-	return workspace_charge(hash->space, room ? hash->value.len : 0) ? &hash->fields : NULL;
+	return workspace_charge(hash->space, room && !hash->is_uncounted ? hash->value.len : 0) ? &hash->fields : NULL;
+}
+
+static void
+count_fields(struct collection *hash)
+{
+	hash->count = hash->applied_count = hash->value.len > 0 && index_fields(hash) ? hash->fields.count : 0;
+	hash->is_uncounted = false;
+}
+
+void
+collection_init(struct collection *collection, struct workspace *space, enum value_type type, struct view value,
+    bool counts)
+{
+	open_flat(collection, space, type, value, value.len > 0);
+	if (!type_has(type, TRAIT_VALUES))
+		return;
+	if (counts || value.len > SPLICED_LEN_MAX)
+		count_fields(collection);
+	else
+		collection->is_uncounted = workspace_charge(space, value.len);
 }
 
 struct collection
 collection_open(struct workspace *space, enum value_type type, struct view value)
 {
-	struct collection collection = open_flat(space, type, value, 0);
+	struct collection collection;
 
-	if (type_has(type, TRAIT_VALUES) && value.len > 0 && index_fields(&collection))
-		collection.count = collection.applied_count = collection.fields.count;
+	collection_init(&collection, space, type, value, true);
 	return collection;
 }
 
@@ -94,6 +116,18 @@ place_of(const struct collection *collection, struct view member)
 	return &collection->edits[i];
 }
 
+static struct edit *
+find_edit(const struct collection *collection, struct view member)
+{
+	struct edit *edit = collection->newest;
+
+	if (collection->edits)
+		return *place_of(collection, member);
+	while (edit && !view_equal(edit->element.member, member))
+		edit = edit->older;
+	return edit;
+}
+
 static bool
 grow_table(struct collection *collection)
 {
@@ -117,12 +151,14 @@ find_rank(struct collection *collection, struct view member)
 	const struct packed *packed = &collection->packed;
 	uint32_t rank = collection->last_rank;
 
-	for (; rank < collection->last_rank + 2 && rank < packed->count; rank++)
+	for (; collection->has_last_rank && rank < collection->last_rank + 2 && rank < packed->count; rank++)
 		if (packed_member_order(packed_at(packed, rank).member, member) == 0)
 			return collection->last_rank = rank;
 	rank = packed_find(packed, member);
-	if (rank != PACKED_NO_RANK)
+	if (rank != PACKED_NO_RANK) {
 		collection->last_rank = rank;
+		collection->has_last_rank = true;
+	}
 	return rank;
 }
 
@@ -135,7 +171,8 @@ find_applied(struct collection *collection, struct view member, struct paged_ele
 	if (collection->paged)
 		return paged_find(collection->paged, member, found) ? 0 : PACKED_NO_RANK;
 	if (type_has(collection->type, TRAIT_PACKED)) {
-		if ((rank = find_rank(collection, member)) != PACKED_NO_RANK)
+		found->element.score = 1;
+		if ((rank = find_rank(collection, member)) != PACKED_NO_RANK && collection->packed.has_scores)
 			found->element = packed_at(&collection->packed, rank);
 	} else if (index_fields(collection) && (rank = hash_index_find(&collection->fields, member)) != HASH_NO_RANK) {
 		hash_index_at(&collection->fields, rank, &found->value);
@@ -152,8 +189,9 @@ look_up(struct collection *collection, struct view member, struct edit *state, s
 
 	if (!workspace_charge(collection->space, WORK_PER_SEARCH + member.len))
 		return false;
-	edit = collection->edit_count > 0 ? *place_of(collection, member) : NULL;
-	if (edit) {
+	if (collection->is_uncounted)
+		count_fields(collection);
+	if ((edit = find_edit(collection, member)) != NULL) {
 		*state = *edit;
 		*value = edit->value ? *edit->value : found.value;
 		return true;
@@ -168,11 +206,15 @@ look_up(struct collection *collection, struct view member, struct edit *state, s
 static bool
 note_edit(struct collection *collection, const struct edit *state)
 {
-	struct edit **place;
+	struct edit *edit = NULL, **place = &edit;
 
-	if (collection->edit_count >= collection->edit_places / 4 * 3 && !grow_table(collection))
+	if (collection->edit_count >= EDITS_WITHOUT_TABLE && collection->edit_count >= collection->edit_places / 4 * 3 &&
+	    !grow_table(collection))
 		return false;
-	place = place_of(collection, state->element.member);
+	if (collection->edits)
+		place = place_of(collection, state->element.member);
+	else
+		edit = find_edit(collection, state->element.member);
 	if (!*place) {
 		*place = workspace_take(collection->space, 1, sizeof(struct edit));
 		if (!*place)
@@ -185,7 +227,76 @@ note_edit(struct collection *collection, const struct edit *state)
 	return true;
 }
 
+/* --- a hash without an index ------------------------------------------------------------------ */
+
+/* Returns false if the hash has been scanned often enough, or has an index, and after a fault. */
+static bool
+scan_for(struct collection *hash, struct view name, struct hash_spot *spot)
+{
+	if (!hash->is_uncounted || hash->scanned_len > SCANNED_LEN_MAX ||
+	    !workspace_charge(hash->space, WORK_PER_SEARCH + name.len))
+		return false;
+	hash->scanned_len += hash->value.len;
+	hash_find(hash->value, name, spot);
+	return true;
+}
+
+/* Puts a field into the place of a spot, or nothing if `value` is NULL. Returns false if notes must do that. */
+static bool
+splice(struct collection *hash, const struct hash_spot *spot, struct view name, const struct view *value)
+{
+	const struct page_source *source = hash->space->source;
+	const uint32_t field_len = value ? hash_string_size(name) + hash_string_size(*value) : 0;
+	const bool is_new = spot->from == spot->to;
+	struct view rest = is_new ? view_of(NULL, 0) : view_after(hash->value, spot->to);
+	struct hash_spot other;
+	uint8_t *bytes;
+	uint32_t len;
+
+	/* A forged value may repeat the name, or end with bytes that are no field. */
+	if (!value && hash_find(rest, name, &other))
+		return false;
+	rest.len = value ? rest.len : other.to;
+	len = spot->from + field_len + rest.len;
+	if (len > SPLICED_LEN_MAX || (len > paged_len_min(source) && paged_is_due(source, hash->type,
+	    hash_count(hash->value) + is_new, len, hash->written_len + field_len, hash->value.len)))
+		return false;
+	if (!(bytes = workspace_take(hash->space, len, 1)))
+		return true;
+	if (spot->from > 0)
+		memcpy(bytes, hash->value.data, spot->from);
+	if (value)
+		hash_put_string(hash_put_string(bytes + spot->from, name), *value);
+	if (rest.len > 0)
+		memcpy(bytes + len - rest.len, rest.data, rest.len);
+	hash->value = view_of(bytes, len);
+	hash->flat_len = len;
+	hash->written_len += field_len;
+	hash->count = hash->applied_count = len > 0;
+	hash->has_changed = true;
+	return true;
+}
+
 /* --- applying --------------------------------------------------------------------------------- */
+
+/* Whether the only edit adds or removes an element of a set or list that has others. */
+static bool
+has_simple_edit(const struct collection *collection)
+{
+	return collection->edit_count == 1 && collection->packed.count > 0 && !collection->packed.has_scores &&
+	    collection->count != collection->applied_count;
+}
+
+static struct view
+merge_simple_edit(const struct collection *collection)
+{
+	const struct edit *edit = collection->newest;
+
+	if (!edit->is_present)
+		return merge_one(&collection->packed, edit->old_rank, NULL);
+	return merge_one(&collection->packed, !type_has(collection->type, TRAIT_MEMBERS) ? edit->before :
+	    packed_member_place(&collection->packed, edit->element.member), &edit->element.member);
+}
 
 static struct view
 merge_edits(struct collection *collection)
@@ -285,9 +396,10 @@ collection_apply(struct collection *collection)
 	if (collection->count == 0) { /* pages without a head are swept away */
 		*collection = collection_open(space, collection->type, view_of(NULL, 0));
 	} else if (!needs_pages(collection)) {
-		const struct view value = merge_edits(collection);
+		const struct view value = has_simple_edit(collection) ? merge_simple_edit(collection) :
+		    merge_edits(collection);
 
-		*collection = open_flat(space, collection->type, value, value.len > 0 ? collection->count : 0);
+		open_flat(collection, space, collection->type, value, value.len > 0 ? collection->count : 0);
 	} else {
 		if (paged || (paged = paged_create(space, collection->type, collection->value)) != NULL)
 			edit_pages(collection, paged);
@@ -368,13 +480,17 @@ collection_put(struct collection *collection, struct view member, double score)
 bool
 collection_find_field(struct collection *hash, struct view name, struct view *value)
 {
+	struct hash_spot spot;
 	struct edit state;
 
-	return look_up(hash, name, &state, value) && state.is_present;
+	if (!scan_for(hash, name, &spot))
+		return look_up(hash, name, &state, value) && state.is_present;
+	*value = spot.value;
+	return spot.to > spot.from;
 }
 
-bool
-collection_put_field(struct collection *hash, struct view name, struct view value)
+static bool
+note_field(struct collection *hash, struct view name, struct view value)
 {
 	const struct paged_element field = { .element.member = name, .value = value };
 	const uint32_t count = hash->count, len = paged_element_len(hash->type, &field);
@@ -399,11 +515,26 @@ collection_put_field(struct collection *hash, struct view name, struct view valu
 }
 
 bool
+collection_put_field(struct collection *hash, struct view name, struct view value)
+{
+	struct hash_spot spot;
+
+	if (scan_for(hash, name, &spot) && splice(hash, &spot, name, &value))
+		return spot.from == spot.to;
+	if (hash->is_uncounted)
+		count_fields(hash);
+	return note_field(hash, name, value);
+}
+
+bool
 collection_remove(struct collection *collection, struct view member)
 {
+	struct hash_spot spot;
 	struct edit state;
 	struct view value;
 
+	if (scan_for(collection, member, &spot) && (spot.from == spot.to || splice(collection, &spot, member, NULL)))
+		return spot.to > spot.from;
 	if (!look_up(collection, member, &state, &value) || !state.is_present)
 		return false;
 	state.is_present = false;
@@ -434,7 +565,7 @@ ranks_between(int64_t start, int64_t stop, uint32_t count)
 struct collection_iterator
 collection_iterate(struct collection *collection, struct ranks ranks, bool backwards)
 {
-	CHECK(ranks.from <= ranks.to &&
+	CHECK(ranks.from <= ranks.to && !collection->is_uncounted &&
 	    (ranks.to <= collection->applied_count || collection->space->fault != FAULT_NONE));
 	return (struct collection_iterator){ collection, ranks, backwards };
 }
@@ -471,6 +602,7 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	    !workspace_charge(collection->space, collection->paged ? 0 : WORK_PER_STEP))
 		return false;
 	collection->last_rank = iterator->backwards ? --left->to : left->from++;
+	collection->has_last_rank = true;
 	if (collection->paged)
 		return walk_pages(collection, iterator->backwards, element);
 	if (type_has(collection->type, TRAIT_PACKED))

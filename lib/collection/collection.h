@@ -5,6 +5,7 @@
  * How: put and remove only note the change. Find and the count see such notes at once. Rank and iterate see them after
  *   collection_apply(). So a command may remove what it iterates over. A flat value (hash.h, packed.h) gets all changes
  *   in one copy. When it has grown enough it gets pages (paged.h), for good.
+ *   A short flat hash that was opened without its count needs no notes: each change splices its value at once.
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
  * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
@@ -31,15 +32,18 @@ struct collection {
 	struct paged_walk *walk; /* of iterators over pages; it stands in front of walk_rank */
 	uint32_t walk_rank;
 	enum value_type type;
-	uint32_t count;
+	uint32_t count;          /* while is_uncounted, only 0 or 1 */
 	uint32_t applied_count;  /* without the changes that are only noted */
 	uint64_t flat_len;       /* that its value would have */
 	uint64_t written_len;    /* of the fields that were put */
 	bool has_changed;        /* since it was opened */
 	bool is_temporary;       /* it is never stored, so it stays flat as long as it can */
-	uint32_t last_rank; /* that was found or iterated over */
-	struct edit **edits; /* a hash table by member, with linear probing */
-	struct edit *newest; /* the same as a list */
+	bool is_uncounted;       /* a flat hash whose fields have no index yet */
+	bool has_last_rank;
+	uint32_t last_rank;      /* that was found or iterated over */
+	uint32_t scanned_len;    /* by the searches and splices while is_uncounted */
+	struct edit *newest;     /* the list of edits */
+	struct edit **edits;     /* a table of them by member, with linear probing; NULL while they are few */
 	uint32_t edit_count, edit_places;
 };
 
@@ -54,6 +58,9 @@ collection_size(enum value_type type, uint32_t count, uint64_t flat_len)
 
 /* `value` is a flat one of this type, or is empty. */
 struct collection collection_open(struct workspace *space, enum value_type type, struct view value);
+/* The same in place. Without `counts`, the caller only finds, puts, removes and applies. */
+void collection_init(struct collection *collection, struct workspace *space, enum value_type type, struct view value,
+    bool counts);
 struct collection collection_open_paged(struct workspace *space, enum value_type type, const struct tree_head *head);
 
 /* `score` may be NULL. */

@@ -40,27 +40,99 @@ hash_next(struct view *rest, struct view *name, struct view *value)
 	return take_string(rest, name) && take_string(rest, value);
 }
 
+/* --- scanning --------------------------------------------------------------------------------- */
+
+/*
+ * The last short name or value that a scan has passed. The next one mostly has the same length. One comparison then
+ * shows that, and the CPU need not wait for the digits to know where the string ends.
+ */
+struct stride {
+	uint32_t head; /* the first four bytes, which have all digits */
+	uint32_t len;
+	size_t size;   /* with the head and the line end */
+};
+
+#define FIRST_STRIDE ((struct stride){ load_le32("$0\r\n"), 0, HASH_FIELD_LEN_MIN / 2 })
+
+/* Moves *at behind a string, and sets *len. Returns false if there is none. */
+static inline __attribute__((always_inline)) bool
+pass_string(const uint8_t **at, const uint8_t *end, struct stride *last, uint32_t *len)
+{
+	struct view rest, string;
+
+	if ((size_t)(end - *at) >= last->size && load_le32(*at) == last->head) {
+		*at += last->size;
+		*len = last->len;
+		return true;
+	}
+	rest = view_of(*at, (uint32_t)(end - *at));
+	if (!take_string(&rest, &string))
+		return false;
+	if (string.data - *at <= 5)
+		*last = (struct stride){ load_le32(*at), string.len, (size_t)(rest.data - *at) };
+	*at = rest.data;
+	*len = string.len;
+	return true;
+}
+
 uint32_t
 hash_count(struct view hash)
 {
-	struct view name, value;
-	uint32_t count = 0;
+	const uint8_t *at = hash.data, *end = view_after(hash, hash.len).data;
+	struct stride names = FIRST_STRIDE, values = FIRST_STRIDE;
+	uint32_t count = 0, len;
 
-	while (hash_next(&hash, &name, &value))
+	while (pass_string(&at, end, &names, &len) && pass_string(&at, end, &values, &len))
 		count++;
 	return count;
 }
 
 bool
-hash_find(struct view hash, struct view name, struct view *value)
+hash_is_canonical(struct view hash)
 {
-	struct view here;
+	const uint16_t line_end = load_le16("\r\n");
+	struct view string;
+	uint32_t count = 0;
 
-	while (hash_next(&hash, &here, value))
-		if (view_equal(here, name))
+	for (const uint8_t *at = hash.data; take_string(&hash, &string); at = hash.data, count++)
+		if (load_le16(string.data - 2) != line_end || load_le16(hash.data - 2) != line_end ||
+		    (at[1] == '0' && at[2] != '\r'))
+			return false;
+	return hash.len == 0 && count % 2 == 0;
+}
+
+/* Names of one length mostly differ at their ends. */
+static inline uint32_t
+ending_of(const uint8_t *end, uint32_t len)
+{
+	return len >= 4 ? load_le32(end - 4) : len > 0 ? end[-1] : 0;
+}
+
+bool
+hash_find(struct view hash, struct view name, struct hash_spot *spot)
+{
+	const uint8_t *at = hash.data, *end = view_after(hash, hash.len).data, *field;
+	const uint32_t ending = ending_of(view_after(name, name.len).data, name.len);
+	struct stride names = FIRST_STRIDE, values = FIRST_STRIDE;
+	uint32_t len;
+
+	for (field = at; pass_string(&at, end, &names, &len); field = at) {
+		const bool is_it = len == name.len && ending_of(at - 2, name.len) == ending &&
+		    view_equal(view_of(at - 2 - len, len), name);
+
+		if (!pass_string(&at, end, &values, &len))
+			break;
+		if (is_it) {
+			*spot = (struct hash_spot){ (uint32_t)(field - hash.data), (uint32_t)(at - hash.data),
+				view_of(at - 2 - len, len) };
 			return true;
+		}
+	}
+	*spot = (struct hash_spot){ (uint32_t)(field - hash.data), (uint32_t)(field - hash.data), { 0 } };
 	return false;
 }
+
+/* --- writing ---------------------------------------------------------------------------------- */
 
 static uint32_t
 digits_of(uint32_t number)

@@ -11,7 +11,7 @@
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: any protocol can store any bytes under these flags. Readers stop at the first malformed bytes, and never
  *   read outside the value.
- * Bounds: VALUE_LEN_MAX bytes. A command reads the whole hash once or twice, however many fields it names.
+ * Bounds: VALUE_LEN_MAX bytes. A command reads a long hash a few times at most, however many fields it names.
  */
 #ifndef COLLECTION_HASH_H
 #define COLLECTION_HASH_H
@@ -24,7 +24,17 @@ bool hash_next_string(struct view *rest, struct view *string);
 /* The same for a field. */
 bool hash_next(struct view *rest, struct view *name, struct view *value);
 uint32_t hash_count(struct view hash);
-bool hash_find(struct view hash, struct view name, struct view *value);
+/* Whether all bytes are fields, exactly as hash_put_string() writes them. Then a reply may copy them. */
+bool hash_is_canonical(struct view hash);
+
+/* Where a field stands. Of a missing one, `from` and `to` are the end of the last field. */
+struct hash_spot {
+	uint32_t from, to;
+	struct view value;
+};
+
+/* Finds the first field of this name. */
+bool hash_find(struct view hash, struct view name, struct hash_spot *spot);
 
 /* The encoded size of a string, and its encoder, which returns the position after the string. */
 uint32_t hash_string_size(struct view string);

@@ -52,18 +52,21 @@ next_removal(const uint64_t *removals, uint32_t from, uint32_t end)
 
 /* --- the elements, by rank -------------------------------------------------------------------- */
 
+static inline void
+copy_ends(uint8_t *restrict to, const uint8_t *restrict from, size_t count, uint32_t shift)
+{
+	for (size_t i = 0; i < count; i++)
+		store_le32(to + 4 * i, load_le32(from + 4 * i) + shift);
+}
+
 static void
 copy_run(struct merge *merge, uint32_t end)
 {
 	const struct packed *old = merge->old;
 	const uint32_t from = merge->next, count = end - from, first = merge->count;
 	const uint32_t start = start_of(old, from), len = start_of(old, end) - start;
-	const uint32_t shift = merge->members_len - start;
-	const uint8_t *old_ends = old->ends + 4 * from;
-	uint8_t *ends = merge->ends + 4 * first;
 
-	for (size_t i = 0; i < count; i++)
-		store_le32(ends + 4 * i, load_le32(old_ends + 4 * i) + shift);
+	copy_ends(merge->ends + 4 * first, old->ends + 4 * from, count, merge->members_len - start);
 	memcpy(merge->members + merge->members_len, old->members.data + start, len);
 	if (old->has_scores) {
 		uint16_t *new_ranks = merge->new_ranks + from;
@@ -239,6 +242,35 @@ merge_packed(const struct packed *old, const struct changes *changes)
 		merge_index(&merge, changes);
 	}
 	return view_of(value, old->space->fault == FAULT_NONE ? len : 0);
+}
+
+struct view
+merge_one(const struct packed *old, uint32_t rank, const struct view *member)
+{
+	const uint32_t count = member ? old->count + 1 : old->count - 1, behind = member ? rank : rank + 1;
+	const uint32_t added = member ? member->len : 0, start = start_of(old, rank), end = start_of(old, behind);
+	const uint32_t tables_end = (uint32_t)packed_tables_end(count, false);
+	const uint32_t len = tables_end + old->members.len - (end - start) + added;
+	uint8_t *value, *ends;
+
+	CHECK(!old->has_scores && old->count > 0 && count > 0 && behind <= old->count);
+	if (workspace_charge(old->space, tables_end + old->members.len + WORK_PER_CHANGE) && !has_sound_tables(old))
+		workspace_fail(old->space, FAULT_DAMAGED);
+	if (!(value = workspace_take(old->space, len, 1)))
+		return view_of(NULL, 0);
+	store_le32(value, PACKED_MAGIC);
+	store_le32(value + 4, count);
+	ends = value + PACKED_HEADER_LEN;
+	copy_ends(ends, old->ends, rank, 0);
+	if (member)
+		store_le32(ends + 4 * rank, start + added);
+	copy_ends(ends + 4 * (member ? rank + 1 : rank), old->ends + 4 * behind, old->count - behind,
+	    start + added - end);
+	memcpy(value + tables_end, old->members.data, start);
+	if (added > 0)
+		memcpy(value + tables_end + start, member->data, added);
+	memcpy(value + tables_end + start + added, old->members.data + end, old->members.len - end);
+	return view_of(value, len);
 }
 
 /* --- hashes ----------------------------------------------------------------------------------- */

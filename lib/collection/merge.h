@@ -25,6 +25,8 @@ struct changes {
 
 /* Returns the new value, which is empty if no element remains, or after a fault. */
 struct view merge_packed(const struct packed *old, const struct changes *changes);
+/* The same for one change of a set or list that keeps an element: inserts in front of a rank, or with NULL removes. */
+struct view merge_one(const struct packed *old, uint32_t rank, const struct view *member);
 /* The same for a hash. Additions have distinct ranks, which may be beyond the end. `len` bounds the new value. */
 struct view merge_fields(struct workspace *space, const struct hash_index *old, const struct changes *changes,
     uint32_t len);

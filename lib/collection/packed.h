@@ -81,19 +81,22 @@ packed_byte_order(struct view a, struct view b)
 static inline int
 packed_member_order(struct view a, struct view b)
 {
-	uint32_t at = 0;
+	const size_t len = a.len;
+	size_t at = 0;
 
 	if (a.len != b.len)
 		return a.len < b.len ? -1 : 1;
-	if (a.len > 64)
-		return memcmp(a.data, b.data, a.len);
-	for (; at + 8 <= a.len; at += 8)
-		if (load_le64(a.data + at) != load_le64(b.data + at))
-			return load_be64(a.data + at) < load_be64(b.data + at) ? -1 : 1;
-	for (; at < a.len; at++)
-		if (a.data[at] != b.data[at])
-			return a.data[at] - b.data[at];
-	return 0;
+	if (len > 64)
+		return memcmp(a.data, b.data, len);
+	if (len < 8) {
+		while (at < len && a.data[at] == b.data[at])
+			at++;
+		return at < len ? a.data[at] - b.data[at] : 0;
+	}
+	while (at < len - 8 && load_le64(a.data + at) == load_le64(b.data + at))
+		at += 8;
+	at = at < len - 8 ? at : len - 8; /* the last word overlaps bytes that are equal */
+	return (load_be64(a.data + at) > load_be64(b.data + at)) - (load_be64(a.data + at) < load_be64(b.data + at));
 }
 
 #endif

@@ -61,15 +61,22 @@ reply_error(lua_State *lua, const char *error, struct view detail)
 
 /* Pushes the script's function. Otherwise returns false, and has replied. */
 static bool
-push_function(lua_State *lua, const struct resp_eval *eval, const struct shebang *shebang)
+push_function(lua_State *lua, const struct script_run *run, const struct shebang *shebang)
 {
+	const struct resp_eval *eval = &run->eval;
+	struct view text = view_after(eval->text, shebang->len);
+
 	lua_pushlstring(lua, (const char *)eval->digest.data, eval->digest.len);
 	lua_pushvalue(lua, -1);
 	lua_rawget(lua, LUA_REGISTRYINDEX);
 	if (lua_isfunction(lua, -1))
 		return true;
 	lua_pop(lua, 1);
-	if (!compile(lua, view_of(eval->text.data + shebang->len, eval->text.len - shebang->len))) {
+	if (eval->lacks_text && !(text = run->fetch_text(run->context, eval->digest)).data) {
+		convert_put_line(run->reply, '-', resp_reply_text(RESP_REPLY_NO_SCRIPT) + 1);
+		return false;
+	}
+	if (!compile(lua, text)) {
 		reply_error(lua, "ERR Error compiling script (new function): ", vm_string(lua, -1));
 		return false;
 	}
@@ -168,7 +175,7 @@ run_protected(lua_State *lua)
 	vm->read_only = run->eval.read_only || shebang.no_writes;
 	if (shebang.error)
 		reply_error(lua, shebang.error, shebang.word);
-	else if (!push_function(lua, &run->eval, &shebang))
+	else if (!push_function(lua, run, &shebang))
 		return 0;
 	else if (run->eval.only_compiles)
 		resp_write_bulk(run->reply, run->eval.digest);

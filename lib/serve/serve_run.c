@@ -95,32 +95,25 @@ digest_keys(const struct store *store, struct request *requests, uint32_t n)
 	}
 }
 
-/* Where one worker has all keys, only the write set of a delegated command depends on the slot. */
-static inline uint16_t
-slot_for(const struct serve *serve, const struct request *request)
-{
-	return serve_has_one_writer(serve) && (request->op == OP_GET || request->op == OP_SET) ? 0 :
-	    slot_of_key(request->key);
-}
-
 /*
  * Slot and shard of the request's key; whether it is to be looked up. A write
  * run here is looked up for the sake of its cache lines: it then finds table and item near.
  */
 static inline bool
-prepare(struct run *run, struct request *request)
+prepare(struct run *run, struct request *request, uint32_t *owner)
 {
-	uint32_t worker = run->serve->config.worker, owner;
+	uint32_t worker = run->serve->config.worker;
 
 	if (!op_has_key(request->op))
 		return false;
+	/* Where one worker has all keys, nothing depends on the slot. */
 	if (!(request->flags & (REQUEST_TRUST_SLOT | REQUEST_SLOT_KNOWN)))
-		request->slot = slot_for(run->serve, request);
-	owner = serve_owner(run->serve, request->slot);
-	run->mis_steered += owner != worker;
+		request->slot = serve_has_one_writer(run->serve) ? 0 : slot_of_key(request->key);
+	*owner = serve_owner(run->serve, request->slot);
+	run->mis_steered += *owner != worker;
 	if (op_is_read(request->op))
 		return true;
-	if (owner != worker)
+	if (*owner != worker)
 		return false;
 	if (request->flags & REQUEST_ONCE)
 		once_prefetch(run->serve->once, request->client, request->sequence);
@@ -162,12 +155,12 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 	digest_keys(store, requests, n);
 	for (uint32_t i = 0; i < n; i++) {
 		struct request *request = &requests[i];
+		uint32_t owner;
 
-		if (!prepare(run, request))
+		if (!prepare(run, request, &owner))
 			continue;
 		batch->places[wanted] = (uint8_t)i;
-		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest,
-			serve_owner(run->serve, request->slot) };
+		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest, owner };
 	}
 	if (wanted == 0)
 		return;

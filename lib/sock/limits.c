@@ -35,9 +35,15 @@ sock_is_due(const struct sock *sock, const struct sock_conn *conn)
 }
 
 static bool
+is_blocked(const struct sock_conn *conn)
+{
+	return conn->out.len > 0 && !conn->corked;
+}
+
+static bool
 needs_timer(const struct sock *sock, const struct sock_conn *conn)
 {
-	return conn->out.len > 0 || conn->partial || conn->state != SOCK_OPEN || sock->limits.idle_timeout_s != 0;
+	return is_blocked(conn) || conn->partial || conn->state != SOCK_OPEN || sock->limits.idle_timeout_s != 0;
 }
 
 void
@@ -52,7 +58,7 @@ sock_settle(struct sock *sock, struct sock_conn *conn)
 	if (sock_is_due(sock, conn) || (takes && sock_has_more(conn) && !sock_must_wait(conn)))
 		sock_list(sock, conn);
 	/* A listed connection keeps its worker awake in any case, which saves a system call now and one later. */
-	events = (!conn->eof && (takes || conn->listed) ? EPOLLIN : 0) | (conn->out.len > 0 ? EPOLLOUT : 0);
+	events = (!conn->eof && (takes || conn->listed) ? EPOLLIN : 0) | (is_blocked(conn) ? EPOLLOUT : 0);
 	if (events != conn->watched && !conn->hung_up) {
 		conn->watched = events;
 		if (!sock_watch(sock, EPOLL_CTL_MOD, conn->fd, events, SOCK_SOURCE_CONN, index)) {
@@ -93,7 +99,7 @@ tick(struct sock *sock, struct sock_conn *conn)
 
 	conn->idle_s++;
 	conn->partial_s += conn->partial;
-	conn->blocked_s += conn->out.len > 0 || conn->state == SOCK_SHUT;
+	conn->blocked_s += is_blocked(conn) || conn->state == SOCK_SHUT;
 	sock_send(sock, conn); /* epoll reports free space only when there is much of it */
 	if (conn->state == SOCK_GONE)
 		return;

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 
+enum { CORKED_LEN_MAX = 1024 };
+
 /* A client with Nagle's algorithm sends the rest of a request only when its beginning has been acknowledged. */
 static void
 acknowledge_now(const struct sock_conn *conn)
@@ -41,6 +43,7 @@ fill_turn(struct sock *sock, struct sock_conn *conn, struct turn *turn)
 static bool
 prepare(struct sock *sock, struct sock_conn *conn)
 {
+	conn->corked = false;
 	if (conn->state != SOCK_GONE)
 		sock_receive(sock, conn);
 	if (conn->state == SOCK_GONE)
@@ -86,6 +89,17 @@ note_partial(struct sock *sock, struct sock_conn *conn, bool progress)
 	conn->partial = partial;
 }
 
+/*
+ * A pipeline may take several turns, for example one for each transaction. One system call for all its replies is much
+ * cheaper. The application must go on at once, with input that is there, so no reply waits for the peer or for a timer.
+ */
+static bool
+may_cork(const struct sock_conn *conn, const struct turn *turn)
+{
+	return conn->state == SOCK_OPEN && conn->forced && !sock_must_wait(conn) && !(conn->watched & EPOLLOUT) &&
+	    turn->consumed > 0 && conn->in.input.len > 0 && conn->out.len < CORKED_LEN_MAX;
+}
+
 static void
 apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
 {
@@ -108,7 +122,8 @@ apply_turn(struct sock *sock, struct sock_conn *conn, const struct turn *turn)
 		conn->fresh |= intake_consume(&conn->in, turn);
 		sock_keep_input(sock, conn);
 	}
-	if (conn->state != SOCK_GONE)
+	conn->corked = may_cork(conn, turn);
+	if (conn->state != SOCK_GONE && !conn->corked)
 		sock_send(sock, conn);
 	if (conn->state == SOCK_OPEN)
 		note_partial(sock, conn, progress);

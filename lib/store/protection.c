@@ -141,17 +141,21 @@ protection_is_nearly_full(const struct shard *shard)
 }
 
 bool
+protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest)
+{
+	struct gain gain = { 0 };
+	uint32_t position;
+
+	gain_add(&gain, shard, item, 1);
+	gain_add(&gain, shard, staged_find(shard, digest, item_key(item), &position), -1);
+	return protection_admits(shard, &gain, shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0);
+}
+
+bool
 protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest)
 {
-	const uint16_t slot = shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0;
-
 	for (uint32_t swept = 0;; swept += SWEEP_STEP) {
-		struct gain gain = { 0 };
-		uint32_t position;
-
-		gain_add(&gain, shard, item, 1);
-		gain_add(&gain, shard, staged_find(shard, digest, item_key(item), &position), -1);
-		if (protection_admits(shard, &gain, slot))
+		if (protection_has_room_for(shard, item, digest))
 			return true;
 		if (swept == SWEEP_MAX || evict_has_swept(shard, now))
 			break;

@@ -47,7 +47,9 @@ struct gain {
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
 void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
-/* The same for one item. It may first reclaim what was flushed, and counts a refusal. */
+/* The same for one item. */
+bool protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest);
+/* Likewise, but it may first reclaim what was flushed, and counts a refusal. */
 bool protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest);
 /* The most bytes that a step may put in the place of a large collection. */
 uint64_t protection_exchange_room(const struct shard *shard);

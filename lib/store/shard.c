@@ -542,6 +542,21 @@ shard_publish(struct shard *shard, const struct now *now, struct item *item, uin
 	return STORE_NO_MEMORY;
 }
 
+bool
+shard_publish_successor(struct shard *shard, const struct now *now, struct item *item, uint64_t digest,
+    const struct item *old)
+{
+	CHECK(!shard->write_set);
+	item->version = shard_fresh_version(shard, now);
+	/* After the version is taken, so that a later flush hides what was computed from a flushed item. */
+	if ((!old || !shard_hides(shard, old, shard_flushed_below(shard, now->wall_ms))) &&
+	    (shard->eviction == EVICTION_ALL || protection_has_room_for(shard, item, digest)) &&
+	    shard_put(shard, now, item, digest, 0))
+		return true;
+	shard_give(shard, item);
+	return false;
+}
+
 /* The item that the owner saw at a position is gone. */
 static void
 count_out(struct shard *shard, uint32_t position, const struct item *item)

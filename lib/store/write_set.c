@@ -9,6 +9,7 @@
 
 enum {
 	INDEX_SIZE = 2 * WRITE_SET_KEYS_MAX,
+	SMALL_INDEX_SIZE = 64, /* most sets use no more of the index, so that it stays in the CPU's cache */
 	RECORD_OVERHEAD = 64, /* more than the headers of a change */
 	RETIRED_PER_WRITE = 5, /* an insertion into a full table also reclaims up to four expired items */
 	MEMORY_PART = 4,      /* a set may hold this fraction of the shard's memory */
@@ -33,6 +34,7 @@ struct write_set {
 	struct demand demand;   /* likewise */
 	uint64_t version;       /* of all its items, once it is prepared */
 	uint32_t count, replaced_count;
+	uint32_t mask;          /* of the part of the index that is used */
 	uint16_t slot;
 	struct item *replaced[FRAME_OPS_MAX];
 	uint16_t index[INDEX_SIZE]; /* linear probing; an entry's number plus 1 */
@@ -70,6 +72,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	shard_evict_ahead(shard, now);
 	set->shard = shard;
 	set->slot = slot;
+	set->mask = SMALL_INDEX_SIZE - 1;
 	set->usage = (struct write_set_usage){ 0 };
 	set->private_bytes = 0;
 	set->flush_stamp = flush_stamp(set, now);
@@ -102,9 +105,9 @@ fail(struct write_set *set, enum write_set_state state)
 static uint32_t
 place_of(const struct write_set *set, struct view key, uint64_t digest)
 {
-	uint32_t place = digest % INDEX_SIZE;
+	uint32_t place = digest & set->mask;
 
-	for (; set->index[place] != 0; place = (place + 1) % INDEX_SIZE) {
+	for (; set->index[place] != 0; place = (place + 1) & set->mask) {
 		const struct entry *entry = &set->entries[set->index[place] - 1];
 
 		if (entry->digest == digest && item_has_key(entry->item, key))
@@ -130,12 +133,28 @@ record_len(const struct entry *entry)
 	    (entry->action == ACTION_REMOVE ? 0 : (uint32_t)entry->item->value_len);
 }
 
+static void __attribute__((noinline))
+widen_index(struct write_set *set)
+{
+	memset(set->index, 0, SMALL_INDEX_SIZE * sizeof *set->index);
+	set->mask = INDEX_SIZE - 1;
+	for (uint32_t i = 0; i < set->count; i++) {
+		struct entry *entry = &set->entries[i];
+
+		entry->place = (uint16_t)place_of(set, item_key(entry->item), entry->digest);
+		set->index[entry->place] = (uint16_t)(i + 1);
+	}
+}
+
 /* The entry of an item's key. A new one restages that item. Returns NULL if the set is full. */
 static struct entry *
 entry_for(struct write_set *set, struct item *item, uint64_t digest)
 {
-	uint32_t place = place_of(set, item_key(item), digest);
+	uint32_t place;
 
+	if (set->count == SMALL_INDEX_SIZE / 2 && set->mask < SMALL_INDEX_SIZE)
+		widen_index(set);
+	place = place_of(set, item_key(item), digest);
 	if (set->index[place] == 0) {
 		if (set->count == WRITE_SET_KEYS_MAX) {
 			fail(set, WRITE_SET_TOO_LARGE);

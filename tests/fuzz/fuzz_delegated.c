@@ -39,7 +39,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	request = (struct request){ .op = data[0] & 1 ? OP_QUERY : OP_COMMAND, .key = view_text("k"),
 		.value = view_of(data + 2, (uint32_t)size - 2), .offset = (uint32_t)size - 2 - data[1],
-		.client_flags = data[0] >> 1 & 3 };
+		.client_flags = data[0] >> 1 & 3, .handle = (uint64_t)(data[0] >> 3 & 1) << DELEGATION_ONE };
+	request.digest = store_digest(node->serve->config.store, request.key);
 	for (resp_text_keys_begin(&keys, delegation_of(&request).commands); resp_text_keys_next(&keys, &key);)
 		CHECK(key.len > 0 && key.data > data && key.data + key.len < data + size);
 	command_run(node->serve, &node->now, &frame, &request, &(struct command_turn){ .granted = true }, &response);

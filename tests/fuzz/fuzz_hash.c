@@ -7,37 +7,46 @@
 #include "base/check.h"
 #include "collection/hash.h"
 
-static void
-write_and_read(struct view string)
+/* Checks a round trip. Returns whether *text begins with the written string, and moves behind that. */
+static bool
+is_written_so(struct view *text, struct view string)
 {
 	uint32_t size = hash_string_size(string);
 	uint8_t *room = malloc(size);
 	struct view rest, again;
+	bool is_same;
 
 	CHECK(room && hash_put_string(room, string) == room + size);
 	rest = view_of(room, size);
 	CHECK(hash_next_string(&rest, &again) && rest.len == 0 && view_equal(again, string));
+	is_same = view_begins_with(*text, view_of(room, size));
+	*text = view_after(*text, is_same ? size : 0);
 	free(room);
+	return is_same;
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct view hash = view_of(data, size < VALUE_LEN_MAX ? (uint32_t)size : VALUE_LEN_MAX), name, value, first;
+	struct view hash = view_of(data, size < VALUE_LEN_MAX ? (uint32_t)size : VALUE_LEN_MAX), name, value;
 	void *room = malloc(hash_index_size(hash_count(hash)));
 	struct hash_index index;
+	struct hash_spot first;
+	struct view canonical = hash;
+	bool is_canonical = true;
 	uint32_t count = 0;
 
 	CHECK(room && hash_count(hash) <= hash.len / HASH_FIELD_LEN_MIN);
 	index = hash_index_build(room, hash, size);
 	for (struct view rest = hash, indexed; hash_next(&rest, &name, &value);) {
 		CHECK(view_equal(hash_index_at(&index, hash_index_find(&index, name), &indexed), name));
-		CHECK(hash_find(hash, name, &first) && first.data == indexed.data);
-		CHECK((index.fields[count].to > index.fields[count].from) == (first.data == value.data));
+		CHECK(hash_find(hash, name, &first) && first.value.data == indexed.data);
+		CHECK((index.fields[count].to > index.fields[count].from) == (first.value.data == value.data));
 		count++;
-		write_and_read(value);
+		is_canonical &= is_written_so(&canonical, name) && is_written_so(&canonical, value);
 	}
-	CHECK(count == index.count);
+	CHECK(count == index.count && count == hash_count(hash));
+	CHECK(hash_is_canonical(hash) == (is_canonical && canonical.len == 0));
 	free(room);
 	return 0;
 }

@@ -100,6 +100,34 @@ def test_a_full_node_refuses_more_and_keeps_what_it_has(machine, policy, mode, o
     assert client.pipeline(transaction=False).flushall().set("a", bytes(MIB)).sadd("b", large).execute()
 
 
+@pytest.mark.parametrize("policy, mode, writers", [("all", "batch", "all"), ("volatile", "off", "one"),
+                                                   ("none", "off", "all")])
+def test_small_collections_stay_whole_in_a_full_cache(machine, policy, mode, writers):
+    _, client = start(machine, mode, *TWO, "--memory=32M", f"--eviction={policy}", f"--writers={writers}")
+    element, lengths = bytes(1000), {}
+    for first in range(0, 20_000, 250):
+        keys, pipeline = [f"list{i}" for i in range(first, first + 250)], client.pipeline(transaction=False)
+        for key in keys:
+            pipeline.rpush(key, element).rpush(key, element).hincrby("hot", "count", 1)
+            if policy == "volatile":
+                pipeline.expire(key, 999)
+        replies = pipeline.execute(raise_on_error=False)
+        step = len(replies) // len(keys)
+        assert all(isinstance(reply, int) or (policy == "none" and is_full(reply)) for reply in replies)
+        lengths.update({key: sum(not is_full(reply) for reply in replies[step * i:step * i + 2])
+                        for i, key in enumerate(keys)})
+        counts = [reply for reply in replies[2::step] if not is_full(reply)]
+        assert not counts or counts == list(range(counts[0], int(client.hget("hot", "count")) + 1))
+    pipeline = client.pipeline(transaction=False)
+    for key in lengths:
+        pipeline.lrange(key, 0, -1)
+    found = dict(zip(lengths, pipeline.execute()))
+    whole = [key for key in lengths if found[key] == [element] * 2]
+    assert 3000 < len(whole) < len(lengths) and (client.info()["evicted_keys"] > 0) == (policy != "none")
+    assert all(found[key] == [element] * lengths[key] for key in lengths if policy == "none" or found[key])
+    assert client.lpop(whole[-1]) == element and client.llen(whole[-1]) == 1
+
+
 def test_volatile_evicts_only_keys_with_an_expiry(machine):
     _, client = start(machine, "off", *TWO, "--memory=32M", "--eviction=volatile")
     kept, freed = [f"kept{i}" for i in range(4000)], [f"freed{i}" for i in range(12000)]

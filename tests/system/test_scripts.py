@@ -137,6 +137,18 @@ def test_in_a_full_cache_a_script_waits_for_room_and_can_delete_by_pattern(machi
     assert (counters["scripts_run"], counters["store_no_memory"]) == (2, 0) and client.info()["evicted_keys"] > 0
 
 
+def test_a_script_that_was_never_compiled_here_runs_by_its_digest_until_a_flush(machine):
+    _, client = start(machine, "off", "--workers=2", "--writers=all")
+    for text in ("return redis.call('incr', KEYS[1])", ""):
+        digest = client.script_load(text)
+        pipeline = client.pipeline(transaction=False)
+        for key in range(8):  # of both workers, but only one has compiled the script
+            pipeline.evalsha(digest.upper() if key == 7 else digest, 1, key)
+        *replies, flushed, refused = pipeline.script_flush().evalsha(digest, 0).execute(raise_on_error=False)
+        assert replies == [1 if text else None] * 8 and flushed is True
+        assert isinstance(refused, redis.exceptions.NoScriptError)
+
+
 def test_with_scripts_off_only_known_ones_run(machine):
     _, client = start(machine, "off", "--resp.scripts=off")
     with client.lock("lock", timeout=100) as lock:

@@ -88,6 +88,22 @@ def test_connections_go_to_the_worker_that_has_fewest(machine):
     assert len(clients[0].client_list()) == 9
 
 
+def test_transactions_of_a_pipeline_share_a_write_but_no_reply_waits_for_a_later_one(machine):
+    machine.start("--workers", 1).ready()
+    sock, transaction = machine.connect(), command("MULTI") + command("SADD", "s", 1) + command("EXEC")
+    replies = b"+OK\r\n+QUEUED\r\n*1\r\n:0\r\n"
+    sock.sendall(command("SADD", "s", 1))
+    assert read(sock, 4) == b":1\r\n"
+    before = machine.counters()["socket_writes"]
+    sock.sendall(transaction * 30)
+    assert read(sock, 30 * len(replies)) == replies * 30
+    assert machine.counters()["socket_writes"] - before < 15  # these count the answers about counters too
+    for rest in (command("BLPOP", "none", 0), b"*2\r\n$3\r\nGET"):
+        sock = machine.connect()
+        sock.sendall(transaction * 2 + rest)
+        assert read(sock, 2 * len(replies)) == replies * 2
+
+
 def test_a_client_may_write_its_whole_pipeline_before_it_reads(machine):
     machine.start("--workers", 2).ready()
     sock, value, count = machine.connect(), b"v" * 100, 400000

@@ -211,6 +211,67 @@ a_lack_of_work_or_memory_at_any_point_is_a_fault(void **state)
 	}
 }
 
+/* Returns a number that stands for all results. */
+static uint64_t
+change_fields(struct collection *hash, uint64_t seed)
+{
+	static const char text[1200] = "any value";
+	struct prng prng = { seed };
+	uint64_t results = 0;
+
+	for (uint64_t left = 1ull << prng_below(&prng, 7); left > 0; left--) {
+		const struct view name = view_text(names[prng_below(&prng, MEMBERS / 2)]);
+		const uint32_t len = (uint32_t)prng_below(&prng, prng_below(&prng, 8) ? 12 : sizeof text);
+		struct view value;
+
+		results = prng_first(results + (collection_find_field(hash, name, &value) ? value.len + 1 : 0));
+		results += prng_below(&prng, 3) ? collection_put_field(hash, name, view_of(text, len)) :
+		    collection_remove(hash, name);
+	}
+	collection_apply(hash);
+	return results + (hash->count > 0);
+}
+
+static void
+a_hash_that_is_spliced_equals_one_with_an_index(void **state)
+{
+	struct prng prng = { test_seed(1) };
+	uint32_t spliced = 0;
+
+	(void)state;
+	for (uint32_t round = 0; round < 1000; round++) {
+		const uint64_t seed = prng_next(&prng);
+		struct collection indexed = open_stored(TYPE_HASH), uncounted;
+
+		collection_init(&uncounted, &space, TYPE_HASH, view_of(stored, stored_len), false);
+		assert_int_equal(change_fields(&uncounted, seed), change_fields(&indexed, seed));
+		assert_true(view_equal(uncounted.value, indexed.value) && hash_is_canonical(indexed.value));
+		assert_int_equal(hash_count(indexed.value), indexed.count);
+		spliced += uncounted.is_uncounted && uncounted.has_changed;
+		store(&uncounted);
+	}
+	assert_in_range(spliced, 50, 950);
+}
+
+static void
+a_forged_hash_loses_all_fields_of_a_name_and_what_is_no_field(void **state)
+{
+	static const char *const cases[][2] = {
+		{ "$1\r\na\r\n$0\r\n\r\n$1\r\nb\r\n$0\r\n\r\n$1\r\na\r\n$0\r\n\r\n", "$1\r\nb\r\n$0\r\n\r\n" },
+		{ "$1\r\na\r\n$0\r\n\r\n$1\r\nb\r\nnoise", "" } };
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+		struct collection hash = open_stored(TYPE_HASH);
+
+		collection_init(&hash, &space, TYPE_HASH, view_text(cases[i][0]), false);
+		assert_true(collection_remove(&hash, view_text("a")));
+		collection_apply(&hash);
+		assert_true(view_equal(hash.value, view_text(cases[i][1])));
+		assert_int_equal(hash.count > 0, i == 0);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, clear, clear)
 
 int
@@ -218,6 +279,8 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(random_changes_agree_with_a_model),
+		TEST(a_hash_that_is_spliced_equals_one_with_an_index),
+		TEST(a_forged_hash_loses_all_fields_of_a_name_and_what_is_no_field),
 		TEST(the_format_is_as_documented),
 		TEST(a_damaged_index_is_never_copied),
 		TEST(a_lack_of_work_or_memory_at_any_point_is_a_fault),

@@ -6,6 +6,7 @@
 
 #include "base/change_kind.h"
 #include "serve/owner.h"
+#include "store/shard.h"
 
 #define KEY "{a}key"
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
@@ -303,6 +304,27 @@ a_transaction_removes_a_watched_key(void **state)
 	assert_string_equal(rig_read(s), "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 }
 
+/* A write set would end a step. The direct way (serve/redis/run/direct.h) has none. */
+static void
+a_direct_command_removes_a_key_that_it_misses(void **state)
+{
+	struct rig_stream *s = rig_connect(0, 0);
+
+	(void)state;
+	s->service = SERVICE_RESP;
+	for (enum absence absence = EVICTED; absence < ABSENCES; absence++) {
+		const uint64_t written = lose_key(absence), last_step = owner()->shard->last_step;
+
+		rig_write(s, "rpop " KEY "\r\n");
+		poll_all(12);
+		assert_true(is_replicated(written));
+		assert_int_equal(owner()->shard->last_step, last_step);
+		assert_string_equal(rig_read(s), "");
+		settle();
+		assert_string_equal(rig_read(s), "$-1\r\n");
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -316,6 +338,7 @@ main(void)
 		TEST(every_redis_write_reaches_the_replicas),
 		TEST(every_memcached_write_reaches_the_replicas),
 		TEST(a_transaction_removes_a_watched_key),
+		TEST(a_direct_command_removes_a_key_that_it_misses),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

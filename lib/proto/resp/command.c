@@ -31,6 +31,11 @@ static const struct resp_command commands[RESP_VERB_COUNT] = {
 
 enum { NAME_SIZE = RESP_VERB_NAME_SIZE };
 
+/* The verbs of all but subcommands, by their names' first eight bytes and lengths, with linear probing. */
+enum { INDEX_BITS = 10, INDEX_SIZE = 1 << INDEX_BITS };
+static uint16_t index_of_names[INDEX_SIZE];
+_Static_assert(RESP_VERB_COUNT <= INDEX_SIZE / 2, "searches stay short");
+
 const struct resp_command *
 resp_command(enum resp_verb verb)
 {
@@ -69,7 +74,7 @@ lower(struct view text, char *name, uint32_t size)
 
 		if (c == 0 || c == '|')
 			return false;
-		name[i] = (char)(c >= 'A' && c <= 'Z' ? c | 32 : c);
+		name[i] = resp_lower(c);
 	}
 	return true;
 }
@@ -86,29 +91,85 @@ is_subcommand(const struct resp_command *command)
 	return strchr(command->name, '|') != NULL;
 }
 
+/* The first eight bytes of a name that is not empty, in lower case and padded with zeros. */
+static inline uint64_t
+first_word(struct view name)
+{
+	const uint64_t ones = UINT64_MAX / 255;
+	const uint32_t len = name.len;
+	uint64_t word, seven_bits;
+
+	if (len >= 8)
+		word = load_le64(name.data);
+	else if (len >= 4)
+		word = load_le32(name.data) | (uint64_t)load_le32(name.data + len - 4) << 8 * (len - 4);
+	else
+		word = name.data[0] | (uint32_t)name.data[len / 2] << 8 * (len / 2) |
+		    (uint32_t)name.data[len - 1] << 8 * (len - 1);
+	seven_bits = word & ones * 127;
+	return word | ((seven_bits + ones * (128 - 'A')) & ~(seven_bits + ones * (127 - 'Z')) & ones * 128) >> 2;
+}
+
+static inline uint32_t
+first_place(uint64_t word, uint32_t len)
+{
+	return (uint32_t)((word + len) * 0x9e3779b97f4a7c15ull >> (64 - INDEX_BITS));
+}
+
+static void __attribute__((constructor))
+index_names(void)
+{
+	for (uint32_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
+		uint32_t place = first_place(load_le64(commands[verb].name), (uint32_t)strlen(commands[verb].name));
+
+		while (index_of_names[place] != RESP_NONE)
+			place = (place + 1) % INDEX_SIZE;
+		index_of_names[place] = is_subcommand(&commands[verb]) ? RESP_NONE : (uint16_t)verb;
+	}
+}
+
+static const struct resp_command *
+find_indexed(struct view name)
+{
+	uint64_t word;
+
+	if (name.len == 0 || name.len >= NAME_SIZE)
+		return NULL;
+	word = first_word(name);
+	for (uint32_t place = first_place(word, name.len); index_of_names[place] != RESP_NONE;
+	    place = (place + 1) % INDEX_SIZE) {
+		const struct resp_command *command = &commands[index_of_names[place]];
+		uint32_t same = 8;
+
+		/* The name may end with a NUL, which looks like padding. */
+		if (load_le64(command->name) != word || command->name[name.len] || !command->name[name.len - 1])
+			continue;
+		while (same < name.len && resp_lower(name.data[same]) == command->name[same])
+			same++;
+		if (same >= name.len)
+			return command;
+	}
+	return NULL;
+}
+
+static const struct resp_command * __attribute__((noinline))
+find_subcommand(const struct resp_command *container, struct view word)
+{
+	const uint32_t len = (uint32_t)strlen(container->name);
+	char name[NAME_SIZE];
+
+	memcpy(name, container->name, sizeof name);
+	name[len] = '|';
+	return lower(word, name + len + 1, NAME_SIZE - len - 1) ? find(name) : NULL;
+}
+
 const struct resp_command *
 resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container)
 {
-	const struct resp_command *command;
-	char name[NAME_SIZE] = "";
-	uint32_t len = args[0].len;
+	const struct resp_command *command = find_indexed(args[0]);
 
-	*container = NULL;
-	/* What nearly all commands are. */
-	if (len == 3 && (args[0].data[1] | 32) == 'e' && (args[0].data[2] | 32) == 't') {
-		if ((args[0].data[0] | 32) == 'g')
-			return &commands[RESP_GET];
-		if ((args[0].data[0] | 32) == 's')
-			return &commands[RESP_SET];
-	}
-	if (!lower(args[0], name, sizeof name - 1))
-		return NULL;
-	command = find(name);
-	if (!command || !is_container(command) || count == 1)
-		return command;
-	name[len] = '|';
-	*container = command;
-	return lower(args[1], name + len + 1, sizeof name - len - 1) ? find(name) : NULL;
+	*container = command && is_container(command) && count > 1 ? command : NULL;
+	return *container ? find_subcommand(command, args[1]) : command;
 }
 
 bool

@@ -69,20 +69,21 @@ put_value(struct resp_compose *c, const struct resp_run *run, struct view value)
 void
 resp_compose_hash_field(struct resp_compose *c, const struct resp_run *run)
 {
-	struct view hash, value;
+	struct hash_spot spot;
 	struct resp_args args;
+	struct view hash;
 	bool found;
 
 	if (!read_hash(c, run, &hash))
 		return;
 	resp_args_of(c, run, &args);
-	found = hash_find(hash, args.at[2], &value);
+	found = hash_find(hash, args.at[2], &spot);
 	if (run->command->verb == RESP_HEXISTS)
 		resp_integer(&c->out, found);
 	else if (run->command->verb == RESP_HSTRLEN)
-		resp_integer(&c->out, found ? value.len : 0);
+		resp_integer(&c->out, spot.value.len);
 	else if (found)
-		put_value(c, run, value);
+		put_value(c, run, spot.value);
 	else
 		resp_null(c);
 }
@@ -137,6 +138,10 @@ resp_put_fields(struct resp_compose *c, enum resp_verb verb, const struct respon
 {
 	struct view rest = response->value, name, value;
 
+	if (verb == RESP_HGETALL && hash_is_canonical(rest)) {
+		resp_put_value(&c->out, response);
+		return;
+	}
 	while (hash_next(&rest, &name, &value)) {
 		if (verb != RESP_HVALS)
 			resp_bulk(&c->out, name);

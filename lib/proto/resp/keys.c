@@ -54,9 +54,12 @@ resp_keys_next(struct resp_keys *keys, struct view *key)
 struct view
 resp_any_key(const struct resp_command *command, const struct resp_args *args)
 {
-	struct resp_keys keys = resp_keys_of(command, args);
+	struct resp_keys keys;
 	struct view key;
 
+	if (resp_has_one_key(command) && args->held > 1)
+		return resp_is_key(args->at[1]) ? args->at[1] : view_of(NULL, 0);
+	keys = resp_keys_of(command, args);
 	return resp_keys_next(&keys, &key) ? key : view_of(NULL, 0);
 }
 

@@ -1,5 +1,7 @@
 #include "proto/resp/plain.h"
 
+#include "proto/part.h"
+
 /* "*2 $3 GET $" with its line ends. The shortest command has a key of one byte behind that. */
 enum { HEAD_LEN = 14, COMMAND_LEN_MIN = HEAD_LEN + 6, DIGITS_MAX = 4 };
 
@@ -124,17 +126,42 @@ put_value(struct resp_out *out, struct view value)
 	memcpy(at + 2, value.data, value.len);
 }
 
+static inline void
+put_bytes(struct resp_out *out, const void *bytes, uint32_t len)
+{
+	memcpy(take_room(out, len), bytes, len);
+	out->used += len;
+}
+
+/* A handler has composed its reply itself. In a cluster, WAIT needs a note of a write. */
+static bool __attribute__((noinline))
+compose_other(struct resp_compose *c, const struct request *request, const struct response *response)
+{
+	if (request->local == RESP_REPLY_QUEUED && request->op == OP_NONE && !c->reply->facts->ring) {
+		put_bytes(&c->out, "+QUEUED\r\n", 9);
+		return true;
+	}
+	if (request->local != RESP_REPLY_SINGLE || response->status != OP_STATUS_OK || response_has_parts(response) ||
+	    response->value.len - 1 >= OUTQ_PIN_MIN - 1 || (c->reply->facts->ring && request->op != OP_QUERY) ||
+	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED)
+		return false;
+	put_bytes(&c->out, response->value.data, response->value.len);
+	return true;
+}
+
 bool
 resp_plain_compose(struct resp_compose *c, uint32_t i)
 {
-	static const char stored[] = "+OK\r\n";
 	const struct request *request = &c->reply->requests[i];
 	const struct response *response = &c->reply->responses[i];
 	const struct resp_memory *memory = c->state->memory;
 
-	if (request->local != RESP_REPLY_COMPOSED || (request->text_at & RESP_IN_TEXT) ||
-	    response->status != OP_STATUS_OK || (c->state->shown & ~RESP_SHOWN_3) ||
+	if ((request->text_at & RESP_IN_TEXT) || (c->state->shown & ~RESP_SHOWN_3) ||
 	    (memory && (memory->owed > 0 || memory->unfinished)))
+		return false;
+	if (request->local != RESP_REPLY_COMPOSED)
+		return compose_other(c, request, response);
+	if (response->status != OP_STATUS_OK)
 		return false;
 	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && response->client_flags == 0) {
 		put_value(&c->out, response->value);
@@ -144,7 +171,6 @@ resp_plain_compose(struct resp_compose *c, uint32_t i)
 	if (request->verb != RESP_SET || request->op != OP_SET || (request->options & REQUEST_OLD) ||
 	    c->reply->facts->ring)
 		return false;
-	memcpy(take_room(&c->out, sizeof stored), stored, sizeof stored);
-	c->out.used += sizeof stored - 1;
+	put_bytes(&c->out, "+OK\r\n", 5);
 	return true;
 }

@@ -10,6 +10,10 @@ resp_number(struct view text, int64_t *number)
 	uint32_t i = negative;
 	uint64_t n = 0;
 
+	if (text.len == 1 && text.data[0] >= '0' && text.data[0] <= '9') {
+		*number = text.data[0] - '0';
+		return true;
+	}
 	if (text.len == i || text.len > 20)
 		return false;
 	if (text.data[i] == '0' && (negative || text.len > 1))
@@ -23,12 +27,6 @@ resp_number(struct view text, int64_t *number)
 		return false;
 	*number = negative ? (int64_t)(0 - n) : (int64_t)n;
 	return true;
-}
-
-bool
-resp_is(struct view arg, const char *word)
-{
-	return arg.len == strlen(word) && strncasecmp((const char *)arg.data, word, arg.len) == 0;
 }
 
 /* --- inline commands ---------------------------------------------------------------- */
@@ -163,30 +161,38 @@ read_inline(struct view bytes, struct resp_piece *words, struct resp_args *args,
 
 /* --- multibulk commands ------------------------------------------------------------- */
 
-/* Most lengths are from 1 to 99. Returns how many bytes such a one takes with the * or $ before it and the line end; 0: it is another, or not all there. */
-static inline uint32_t
-read_short_length(const uint8_t *line, uint32_t left, int64_t *number)
+enum { SHORT_HEAD_LEN_MAX = 5 };
+
+/* Most lengths are from 1 to 99. Returns the end of such a line, of which SHORT_HEAD_LEN_MAX bytes are read, or NULL. */
+static inline const uint8_t *
+read_short_length(const uint8_t *line, size_t *number)
 {
-	if (left < 5 || line[1] < '1' || line[1] > '9')
-		return 0;
-	*number = line[1] - '0';
+	const size_t first = line[1] - (size_t)'0', second = line[2] - (size_t)'0';
+
+	*number = first;
+	if (first - 1 > 8)
+		return NULL;
 	if (line[2] == '\r')
-		return 4;
-	*number = *number * 10 + line[2] - '0';
-	return line[2] >= '0' && line[2] <= '9' && line[3] == '\r' ? 5 : 0;
+		return line + 4;
+	*number = first * 10 + second;
+	return second <= 9 && line[3] == '\r' ? line + 5 : NULL;
 }
 
 /* The number behind the byte at `*at`, which is no CR, up to CR and one byte more. */
 static inline enum resp_found
 read_length(struct view bytes, uint32_t *at, int64_t *number, uint8_t too_big, uint8_t bad, struct resp_hole *hole)
 {
-	const uint8_t *start = bytes.data + *at, *end;
-	uint32_t left = bytes.len - *at, taken = read_short_length(start, left, number);
+	const uint32_t left = bytes.len - *at;
+	size_t short_length;
+	const uint8_t *start = bytes.data + *at;
+	const uint8_t *end = left >= SHORT_HEAD_LEN_MAX ? read_short_length(start, &short_length) : NULL;
 
 	hole->wanted = bytes.len + 1;
-	*at += taken;
-	if (taken > 0)
+	if (end) {
+		*number = (int64_t)short_length;
+		*at = (uint32_t)(end - bytes.data);
 		return RESP_WHOLE;
+	}
 	end = left > 0 ? memchr(start, '\r', left) : NULL;
 	if (!end) {
 		hole->error = too_big;
@@ -250,19 +256,20 @@ resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct r
 static inline uint32_t
 hold_short_bulks(struct view bytes, uint32_t at, struct resp_args *args)
 {
-	uint32_t held = 0, count = args->count <= RESP_ARGS_HELD ? args->count : 0;
+	const uint8_t *next = bytes.data + at, *const end = bytes.data + bytes.len;
+	struct view *held = args->at, *const last = held + (args->count <= RESP_ARGS_HELD ? args->count : 0);
 
-	for (; held < count; held++) {
-		int64_t len;
-		uint32_t left = bytes.len - at, taken = read_short_length(bytes.data + at, left, &len);
+	for (; held < last && end - next >= SHORT_HEAD_LEN_MAX && next[0] == '$'; held++) {
+		size_t len;
+		const uint8_t *data = read_short_length(next, &len);
 
-		if (taken == 0 || bytes.data[at] != '$' || left < taken + (uint32_t)len + 2)
+		if (!data || (size_t)(end - data) < len + 2)
 			break;
-		args->at[held] = view_of(bytes.data + at + taken, (uint32_t)len);
-		at += taken + (uint32_t)len + 2;
+		*held = view_of(data, (uint32_t)len);
+		next = data + len + 2;
 	}
-	args->held = held;
-	return at;
+	args->held = (uint32_t)(held - args->at);
+	return (uint32_t)(next - bytes.data);
 }
 
 enum resp_found

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/resp/keys.h"
+#include "proto/resp/writing.h"
 #include "ring/slot.h"
 
 void
@@ -59,27 +60,23 @@ resp_format(struct resp_out *out, const char *format, ...)
 
 /* A type's byte, a number, CRLF. */
 static void
-head(struct resp_out *out, char type, uint64_t number, bool negative)
+head(struct resp_out *out, char type, int64_t number)
 {
-	char digits[24];
-	uint32_t at = sizeof digits;
+	struct writer room;
 
-	digits[--at] = '\n';
-	digits[--at] = '\r';
-	do {
-		digits[--at] = (char)('0' + number % 10);
-		number /= 10;
-	} while (number > 0);
-	if (negative)
-		digits[--at] = '-';
-	digits[--at] = type;
-	resp_put(out, digits + at, (uint32_t)sizeof digits - at);
+	if (out->muted || out->failed)
+		return;
+	if (RESP_OUT_SIZE - out->used < RESP_HEAD_LEN_MAX)
+		resp_flush(out);
+	room = writer_of(out->bytes + out->used, RESP_HEAD_LEN_MAX);
+	resp_write_head(&room, type, number);
+	out->used = (uint32_t)(room.at - out->bytes);
 }
 
 void
 resp_integer(struct resp_out *out, int64_t number)
 {
-	head(out, ':', number < 0 ? 0 - (uint64_t)number : (uint64_t)number, number < 0);
+	head(out, ':', number);
 }
 
 void
@@ -93,7 +90,7 @@ resp_simple(struct resp_out *out, const char *text)
 void
 resp_bulk(struct resp_out *out, struct view bytes)
 {
-	head(out, '$', bytes.len, false);
+	head(out, '$', bytes.len);
 	resp_put(out, bytes.data, bytes.len);
 	resp_text(out, "\r\n");
 }
@@ -107,26 +104,26 @@ resp_bulk_text(struct resp_out *out, const char *text)
 void
 resp_array(struct resp_out *out, uint64_t count)
 {
-	head(out, '*', count, false);
+	head(out, '*', (int64_t)count);
 }
 
 void
 resp_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind)
 {
-	head(out, resp3 ? '>' : '*', count, false);
+	head(out, resp3 ? '>' : '*', (int64_t)count);
 	resp_bulk_text(out, kind);
 }
 
 void
 resp_map(struct resp_compose *c, uint64_t pairs)
 {
-	head(&c->out, c->resp3 ? '%' : '*', c->resp3 ? pairs : 2 * pairs, false);
+	head(&c->out, c->resp3 ? '%' : '*', (int64_t)(c->resp3 ? pairs : 2 * pairs));
 }
 
 void
 resp_set(struct resp_compose *c, uint64_t count)
 {
-	head(&c->out, c->resp3 ? '~' : '*', count, false);
+	head(&c->out, c->resp3 ? '~' : '*', (int64_t)count);
 }
 
 void
@@ -157,7 +154,7 @@ resp_refer(struct resp_out *out, struct view bytes, uint16_t *pins)
 void
 resp_value(struct resp_compose *c, const struct response *response)
 {
-	head(&c->out, '$', response->value.len, false);
+	head(&c->out, '$', response->value.len);
 	resp_put_value(&c->out, response);
 	resp_text(&c->out, "\r\n");
 }
@@ -172,10 +169,10 @@ resp_verbatim(struct resp_compose *c, struct resp_out *from)
 		return;
 	}
 	if (c->resp3) {
-		head(&c->out, '=', from->queue->len + 4, false);
+		head(&c->out, '=', from->queue->len + 4);
 		resp_text(&c->out, "txt:");
 	} else {
-		head(&c->out, '$', from->queue->len, false);
+		head(&c->out, '$', from->queue->len);
 	}
 	resp_flush(&c->out);
 	if (!c->out.failed)

@@ -298,8 +298,25 @@ resp_key_error(struct view arg)
 
 /* Digits with an optional '-', nothing else, as Redis' string2ll. */
 bool resp_number(struct view text, int64_t *number);
+
+static inline char
+resp_lower(uint8_t c)
+{
+	return (char)(c >= 'A' && c <= 'Z' ? c | 32 : c);
+}
+
 /* Whether an argument is this word (lower case), in any case. */
-bool resp_is(struct view arg, const char *word);
+static inline bool
+resp_is(struct view arg, const char *word)
+{
+	uint32_t same = 0;
+
+	if (arg.len != strlen(word))
+		return false;
+	while (same < arg.len && resp_lower(arg.data[same]) == resp_lower((uint8_t)word[same]))
+		same++;
+	return same == arg.len;
+}
 
 /* Returns -1 for any other character. */
 static inline int
@@ -338,6 +355,14 @@ static inline uint32_t
 resp_numkeys_at(const struct resp_command *command)
 {
 	return command->flags & RESP_FLAG_NUMKEYS_1 ? 1 : command->flags & RESP_FLAG_NUMKEYS_2 ? 2 : 0;
+}
+
+/* Whether the first argument is the command's only key. */
+static inline bool
+resp_has_one_key(const struct resp_command *command)
+{
+	return command->first == 1 && command->last == 1 &&
+	    !(command->flags & (RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_SHARDED));
 }
 
 /* An array of what COMMAND DOCS says of a command's arguments. */

@@ -163,6 +163,15 @@ script_cache_find(struct script_cache *cache, struct cached_script *script)
 }
 
 bool
+script_cache_is_plain_and_young(struct script_cache *cache, const struct cached_script *script)
+{
+	uint8_t start[8];
+
+	read_bytes(cache, script->position + HEAD_WORDS, start, sizeof start);
+	return script->len > 0 && start[0] != '#' && !is_aging(cache, script);
+}
+
+bool
 script_cache_read(struct script_cache *cache, const struct cached_script *script, uint8_t *text)
 {
 	read_bytes(cache, script->position + HEAD_WORDS, text, script->len);

@@ -30,6 +30,8 @@ void script_cache_destroy(struct script_cache *cache);
 
 /* Completes *script from its `sha1`. Returns false if it is not kept. */
 bool script_cache_find(struct script_cache *cache, struct cached_script *script);
+/* Whether a script that was found has no shebang, and is too new to be overwritten soon. */
+bool script_cache_is_plain_and_young(struct script_cache *cache, const struct cached_script *script);
 /* Copies the text of a script that was found. Returns false if it has been overwritten since. */
 bool script_cache_read(struct script_cache *cache, const struct cached_script *script, uint8_t *text);
 void script_cache_put(struct script_cache *cache, const struct cached_script *script, const uint8_t *text);

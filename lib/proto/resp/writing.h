@@ -8,13 +8,28 @@
 
 #include "base/bytes.h"
 
+enum { RESP_HEAD_LEN_MAX = 24 };
+
 /* A type's byte, a number and a line end. */
 static inline void
 resp_write_head(struct writer *out, char type, int64_t number)
 {
 	uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
-	char text[24], *end = text + sizeof text, *at = end;
+	char text[RESP_HEAD_LEN_MAX], *end = text + sizeof text, *at = end;
 
+	/* Most numbers are short. Copying bytes that were just stored one by one would stall the CPU. */
+	if (number >= 0 && number < 100) {
+		const uint32_t len = number < 10 ? 4 : 5;
+		uint8_t *to = writer_take(out, len);
+
+		if (!to)
+			return;
+		to[0] = (uint8_t)type;
+		to[1] = (uint8_t)('0' + rest / 10);
+		to[len - 3] = (uint8_t)('0' + rest % 10);
+		store_be16(to + len - 2, '\r' << 8 | '\n');
+		return;
+	}
 	*--at = '\n';
 	*--at = '\r';
 	do

@@ -33,19 +33,28 @@ resp_survey_key(struct resp_survey *survey, const struct stream_facts *facts, st
 	survey->keys++;
 }
 
-void
-resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
+static void
+survey_keys(struct resp_survey *survey, const struct resp_parse *p)
 {
 	struct resp_keys keys = resp_keys_of(p->command, &p->args);
 	struct view key;
 
+	while (!survey->crosses_slots && resp_keys_next(&keys, &key))
+		resp_survey_key(survey, p->pass->facts, key);
+}
+
+void
+resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
+{
 	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
 	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) &&
 	    !resp_is_read_only_script(p->command);
 	survey->selects |= p->command->verb == RESP_SELECT;
 	survey->must_stay |= !resp_may_delegate(p->command);
-	while (!survey->crosses_slots && resp_keys_next(&keys, &key))
-		resp_survey_key(survey, p->pass->facts, key);
+	if (!resp_has_one_key(p->command))
+		survey_keys(survey, p);
+	else if (!survey->crosses_slots && resp_is_key(p->args.at[1]))
+		resp_survey_key(survey, p->pass->facts, p->args.at[1]);
 }
 
 bool

@@ -31,19 +31,19 @@ resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN]
 static bool
 find_by_digest(const struct stream_facts *facts, struct view digest, struct source *source)
 {
-	uint8_t *sha1 = source->script.sha1;
+	uint8_t *restrict sha1 = source->script.sha1;
+	int all = 0;
 
 	if (digest.len != RESP_DIGEST_LEN)
 		return false;
 	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++) {
-		int high = resp_hex_digit(digest.data[2 * i]), low = resp_hex_digit(digest.data[2 * i + 1]);
+		const int high = resp_hex_digit(digest.data[2 * i]), low = resp_hex_digit(digest.data[2 * i + 1]);
 
-		if ((high | low) < 0)
-			return false;
-		sha1[i] = (uint8_t)(high << 4 | low);
+		all |= high | low; /* no branch, so that the loop is vectorized */
+		sha1[i] = (uint8_t)((unsigned)high << 4 | (unsigned)low);
 	}
 	source->text = NULL;
-	return script_cache_find(facts->scripts, &source->script);
+	return all >= 0 && script_cache_find(facts->scripts, &source->script);
 }
 
 static void
@@ -198,19 +198,36 @@ find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, cons
 	return expanded_len(&p->args, source) > VALUE_LEN_MAX ? RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
+/* Interpreters know their compiled scripts by digests in lower case. A replayed SCRIPT FLUSH may share the pass. */
+static bool
+needs_expansion(const struct resp_parse *p, const struct source *source)
+{
+	const uint64_t lower_case = UINT64_MAX / 255 * 32;
+	uint64_t all = lower_case;
+
+	if (source->text || p->pass->facts->clustered || p->args.is_inline || p->replayed)
+		return true;
+	for (uint32_t at = 0; at < RESP_DIGEST_LEN; at += 8)
+		all &= load_le64(p->args.at[1].data + at);
+	return all != lower_case || !script_cache_is_plain_and_young(p->pass->facts->scripts, &source->script);
+}
+
 static void
 delegate_script(struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
 {
-	struct resp_piece *piece;
-	uint32_t start;
+	const bool expands = needs_expansion(p, source);
+	struct view text = p->args.text;
 
-	if (!resp_single_admit(p, expanded_len(&p->args, source)))
+	if (!resp_single_admit(p, expands ? expanded_len(&p->args, source) : 0))
 		return;
-	piece = &p->state->memory->expanded;
-	start = piece->len;
-	expand(piece, p->pass->facts, p->command, &p->args, source);
-	resp_delegate_single(p, survey, resp_any_key(p->command, &p->args),
-	    view_of(piece->bytes + start, piece->len - start));
+	if (expands) {
+		struct resp_piece *piece = &p->state->memory->expanded;
+		const uint32_t start = piece->len;
+
+		expand(piece, p->pass->facts, p->command, &p->args, source);
+		text = view_of(piece->bytes + start, piece->len - start);
+	}
+	resp_delegate_single(p, survey, resp_any_key(p->command, &p->args), text);
 	/* A loaded script is remembered when its reply is composed. For subscribers, see resp_parse_publish(). */
 	p->stop |= p->command->verb == RESP_SCRIPT_LOAD || (p->state->mode & RESP_MODE_SUBSCRIBED);
 }
@@ -229,17 +246,15 @@ parse_nested(struct resp_parse *p)
 }
 
 void
-resp_eval_read(const struct request *request, struct resp_args *args, struct resp_eval *eval)
+resp_eval_read(const struct stream_facts *facts, const struct resp_command *command, const struct resp_args *args,
+    struct resp_eval *eval)
 {
-	const struct resp_command *command = resp_command(request->verb);
-	struct resp_hole hole;
-	struct view script;
+	const struct view script = args->at[script_argument(command)];
 	int64_t keys;
 
-	CHECK(resp_read(request->value, true, NULL, args, &hole) == RESP_WHOLE);
-	script = args->at[script_argument(command)];
 	*eval = (struct resp_eval){ .digest = view_of(script.data, RESP_DIGEST_LEN),
 		.text = view_of(script.data + RESP_DIGEST_LEN, script.len - RESP_DIGEST_LEN),
+		.lacks_text = script.len == RESP_DIGEST_LEN && is_by_digest(command) && !facts->clustered,
 		.read_only = resp_is_read_only_script(command), .only_compiles = command->verb == RESP_SCRIPT_LOAD };
 	if (eval->only_compiles)
 		return;
@@ -247,6 +262,16 @@ resp_eval_read(const struct request *request, struct resp_args *args, struct res
 	eval->arguments = resp_walk_from(args, KEYS_ARG);
 	eval->key_count = (uint32_t)keys;
 	eval->value_count = args->count - KEYS_ARG - eval->key_count;
+}
+
+struct view
+resp_script_text(const struct stream_facts *facts, struct view digest, uint8_t *room)
+{
+	struct source source;
+
+	if (!find_by_digest(facts, digest, &source) || !script_cache_read(facts->scripts, &source.script, room))
+		return view_of(NULL, 0);
+	return view_of(room, source.script.len);
 }
 
 /* --- EVAL ------------------------------------------------------------------------------------- */
@@ -391,6 +416,8 @@ resp_parse_script_flush(struct resp_parse *p)
 	bool good = args->count == 2 ||
 	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
 
+	if (!p->replayed && !resp_delegation_has_room(p)) /* an earlier EVALSHA may still need its text */
+		return;
 	if (good)
 		script_cache_clear(p->pass->facts->scripts);
 	resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);

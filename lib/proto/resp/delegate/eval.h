@@ -4,6 +4,7 @@
  * How: a script is a delegated command (single.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
  *   script becomes "?", or empty if it is no digest.
+ *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
  *   resp.scripts off, for keys beyond the scope, beyond the size of a message, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
@@ -20,6 +21,7 @@ enum { RESP_DIGEST_LEN = 2 * RESP_SHA1_LEN };
 /* An expanded command. */
 struct resp_eval {
 	struct view digest, text;
+	bool lacks_text;            /* the command was not expanded; the script has no shebang */
 	struct resp_walk arguments; /* the keys, and then the values */
 	uint32_t key_count, value_count;
 	bool read_only, only_compiles;
@@ -34,7 +36,10 @@ bool resp_runs_lua(const struct stream_facts *facts);
 bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 
-/* Reads the value of a request that a nested connection has made for a script. *eval refers to *args. */
-void resp_eval_read(const struct request *request, struct resp_args *args, struct resp_eval *eval);
+/* Describes a script that a nested connection has parsed. *eval refers to *args. */
+void resp_eval_read(const struct stream_facts *facts, const struct resp_command *command, const struct resp_args *args,
+    struct resp_eval *eval);
+/* Copies a cached script into VALUE_LEN_MAX bytes of room. `data` is NULL if the cache has lost it. */
+struct view resp_script_text(const struct stream_facts *facts, struct view digest, uint8_t *room);
 
 #endif

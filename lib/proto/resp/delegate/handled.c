@@ -36,7 +36,11 @@ resp_delegate_handled(struct resp_parse *p)
 	const bool is_inline = p->args.is_inline;
 	struct resp_survey survey = { 0 };
 
-	resp_survey_command(&survey, p);
+	if (resp_has_one_key(p->command)) /* a survey would also compute its slot */
+		survey = (struct resp_survey){ .keys = resp_is_key(p->args.at[1]),
+			.writes = p->command->flags & RESP_FLAG_WRITE };
+	else
+		resp_survey_command(&survey, p);
 	if (survey.crosses_slots) {
 		resp_refuse(p,
 		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);

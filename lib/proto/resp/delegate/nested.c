@@ -102,10 +102,10 @@ resp_nested_parse(struct resp_nested *nested)
 {
 	struct stream_pass pass = { .now = nested->now, .state = &nested->state, .blocks = nested->blocks,
 		.facts = &nested->facts, .requests = nested->requests };
-	struct resp_parse p;
 
-	resp_parse_begin(&p, &pass);
-	resp_parse_text(&p);
+	resp_parse_begin(&nested->parse, &pass);
+	resp_parse_text(&nested->parse);
+	nested->parse.pass = NULL;
 	resp_prefix_keys(&pass);
 	nested->count = pass.count;
 	return !pass.close;

@@ -28,6 +28,7 @@ struct resp_nested {
 	struct request requests[FRAME_OPS_MAX];
 	struct response responses[FRAME_OPS_MAX];
 	uint32_t count;
+	struct resp_parse parse; /* of the last pass; `args` are those of a script or a handled command there */
 };
 
 void resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks);

@@ -81,11 +81,27 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 	return request;
 }
 
+/* The text may come from another node. The nested connection refuses whatever is malformed. */
+bool
+resp_read_single(struct resp_parse *p, uint8_t database, const struct delegation *delegation)
+{
+	const struct resp_command *container;
+	struct resp_hole hole;
+
+	if (!delegation->is_one_command || delegation->watched.len > 0 ||
+	    (database != 0 && delegation->rules.are_withheld) ||
+	    resp_read(delegation->commands, true, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
+	    p->args.count == 0 || p->args.text.len != delegation->commands.len)
+		return false;
+	p->command = resp_command_find(p->args.at, p->args.held, &container);
+	return p->command && (p->command->flags & RESP_FLAG_HANDLED) && resp_command_arity(p->command, p->args.count);
+}
+
 void
 resp_parse_nested_single(struct resp_parse *p)
 {
 	if (!resp_room(p, FRAME_OPS_MAX)) /* earlier replies are composed before this one is written */
 		return;
-	resp_request(p, OP_COMMAND)->value = p->args.text;
+	resp_request(p, OP_COMMAND);
 	p->stop = true;
 }

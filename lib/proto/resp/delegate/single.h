@@ -4,7 +4,8 @@
  *
  * How: outside a delegated transaction, each is a delegated request of its own (delegate.h), and never falls back.
  *   It shares its pass with any other commands, because each pass costs a send and a commit. Only a blocking pop
- *   (blocking.h) is alone. At the owner, each is the only request of a nested pass.
+ *   (blocking.h) is alone. The owner calls the handler directly. A script, and a command within a script or a
+ *   transaction, is the only request of a nested pass.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
  * Bounds: a command has at most VALUE_LEN_MAX bytes.
@@ -29,7 +30,12 @@ bool resp_single_admit(struct resp_parse *p, uint64_t len);
 /* Makes the request for an admitted command. */
 struct request *resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, struct view key,
     struct view text);
-/* Makes the request on a nested connection: an OP_COMMAND whose value is the command. */
+/*
+ * At the owner: reads a request that is one command with a handler into p->command and p->args. Such a request needs no
+ * nested connection. Returns false for any other.
+ */
+bool resp_read_single(struct resp_parse *p, uint8_t database, const struct delegation *delegation);
+/* Makes the request on a nested connection: an OP_COMMAND, which ends the pass, so that p->args stay. */
 void resp_parse_nested_single(struct resp_parse *p);
 
 #endif

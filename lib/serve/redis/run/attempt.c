@@ -65,29 +65,60 @@ attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct 
 
 /* --- one request ------------------------------------------------------------------------------ */
 
+/* Returns false if the key is in another slot than the delegated request's. */
+static bool
+admit_key(const struct attempt *attempt, struct view key, uint64_t *digest)
+{
+	const struct serve *serve = attempt->serve;
+	const struct request *delegated = attempt->request;
+
+	if (key.len == delegated->key.len && (key.data == delegated->key.data || view_equal(key, delegated->key))) {
+		*digest = delegated->digest;
+		return true;
+	}
+	*digest = store_digest(serve->config.store, key);
+	return serve_has_one_writer(serve) || slot_of_key(key) == delegated->slot;
+}
+
 /* Sets slot and digest. Returns false if the sender should not have delegated this request. */
 static bool
 admit_request(const struct attempt *attempt, struct request *request)
 {
-	const struct serve *serve = attempt->serve;
 	const struct request *delegated = attempt->request;
 
 	if (!op_has_key(request->op) ||
 	    (delegated->op == OP_QUERY && op_is_write(request->op) && request->op != OP_GUARD))
 		return false;
 	request->slot = delegated->slot; /* with one writer nothing depends on it */
-	request->digest = store_digest(serve->config.store, request->key);
-	return serve_has_one_writer(serve) || slot_of_key(request->key) == delegated->slot;
+	return admit_key(attempt, request->key, &request->digest);
+}
+
+static bool
+reads_all_copies(const struct attempt *attempt)
+{
+	return attempt->serve->ring && serve_read_level(attempt->serve) == LEVEL_ALL && !attempt->reads_to_write;
+}
+
+/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
+static ON_WORKER void
+replicate_miss(struct attempt *attempt, struct view key, uint64_t digest, struct response *response)
+{
+	struct serve *serve = attempt->serve;
+
+	if (!attempt->acts_on_misses || !serve->commit_wait)
+		return;
+	shard_take_expired(serve->shard, attempt->now, key, digest); /* the removal would hide its expiry */
+	write_replicate_miss(serve, attempt->now, key, digest, shard_written(serve->shard), response);
 }
 
 static ON_WORKER void
 execute_read(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	struct serve *serve = attempt->serve;
-	const struct now *now = attempt->nested.now;
+	const struct now *now = attempt->now;
 	const struct item *item = shard_find(serve->shard, now, request->key, request->digest);
 
-	if (serve->ring && serve_read_level(serve) == LEVEL_ALL && !attempt->reads_to_write) {
+	if (reads_all_copies(attempt)) {
 		attempt->read_staged = true;
 		if (!level_read_all(serve, now, request, &item, response))
 			return;
@@ -97,11 +128,8 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 		paged_read(attempt, request, response);
 	else if ((request->flags & REQUEST_FLAT) && request->op == OP_META && item && item_is_head(item))
 		response->number = paged_bytes(serve, item);
-	/* A script or handler may act on a miss, such as a free lock. So the key must not return from a replica. */
-	if (item || !attempt->acts_on_misses || !serve->commit_wait)
-		return;
-	shard_take_expired(serve->shard, now, request->key, request->digest); /* the removal would hide its expiry */
-	write_replicate_miss(serve, now, request->key, request->digest, shard_written(serve->shard), response);
+	if (!item)
+		replicate_miss(attempt, request->key, request->digest, response);
 }
 
 /* A rewrite may read the whole item even if it changes nothing. */
@@ -112,7 +140,7 @@ estimate_write(const struct attempt *attempt, const struct request *request)
 	const struct item *item = NULL;
 
 	if (is_float || (request->op != OP_DELETE && budget_may_rewrite(1ull << request->op)))
-		item = shard_find(attempt->serve->shard, attempt->nested.now, request->key, request->digest);
+		item = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
 	if (is_float)
 		return float_work(request->value) + (item ? float_work(item_value(item)) : 0);
 	return (int64_t)request->value.len + request->offset + (item ? item->value_len : 0);
@@ -127,11 +155,14 @@ execute_write(struct attempt *attempt, const struct request *request, struct res
 	attempt->work_left -= estimate_write(attempt, request);
 	if (attempt->work_left < 0)
 		return;
+	if (!attempt->has_counted)
+		memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
+	attempt->has_counted = true;
 	serve->config.counters = attempt->counters;
 	if (serve->commit_wait && op_is_write(attempt->request->op))
-		write_execute_staged(serve, attempt->nested.now, request, response);
+		write_execute_staged(serve, attempt->now, request, response);
 	else
-		write_execute(serve, attempt->nested.now, request, response);
+		write_execute(serve, attempt->now, request, response);
 	serve->config.counters = counters;
 	if (request->options & REQUEST_FLOAT)
 		attempt->work_left -= float_work(response->value);
@@ -142,7 +173,7 @@ static ON_WORKER void
 execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	struct serve *serve = attempt->serve;
-	uint32_t items = list_page(serve, attempt->nested.now, request, attempt->page, response);
+	uint32_t items = list_page(serve, attempt->now, request, attempt->page, response);
 
 	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
 		items += write_set_count(attempt->writes);
@@ -151,11 +182,27 @@ execute_listing(struct attempt *attempt, const struct request *request, struct r
 }
 
 /* Returns OK unless the attempt must end. A command's own error, such as a wrong type, does not; a limit does. */
-static ON_WORKER enum op_status
-execute_request(struct attempt *attempt, const struct request *request, struct response *response)
+static enum op_status
+judge_request(struct attempt *attempt, enum op_status status)
 {
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
 
+	if (attempt->lacks_page)
+		return OP_STATUS_BUSY;
+	if (attempt->work_left < 0)
+		return OP_STATUS_OVER_LIMIT;
+	if (usage->state != WRITE_SET_OK)
+		return attempt_status_of(usage->state);
+	if (status == OP_STATUS_OUT_OF_MEMORY || status == OP_STATUS_BUSY || level_has_refused(status))
+		return status;
+	if ((status == OP_STATUS_TOO_LARGE || status == OP_STATUS_OVER_LIMIT) && limits_end_at_command(attempt))
+		return OP_STATUS_OVER_LIMIT;
+	return OP_STATUS_OK;
+}
+
+static ON_WORKER enum op_status
+execute_request(struct attempt *attempt, const struct request *request, struct response *response)
+{
 	attempt->work_left -= WORK_PER_REQUEST;
 	if (request->op == OP_NONE) {
 		respond(response, request->local);
@@ -171,19 +218,38 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		execute_listing(attempt, request, response);
 	else
 		execute_write(attempt, request, response);
-	if (attempt->lacks_page)
-		return OP_STATUS_BUSY;
-	if (attempt->work_left < 0)
-		return OP_STATUS_OVER_LIMIT;
-	if (usage->state != WRITE_SET_OK)
-		return attempt_status_of(usage->state);
-	if (response->status == OP_STATUS_OUT_OF_MEMORY || response->status == OP_STATUS_BUSY ||
-	    level_has_refused(response->status))
-		return response->status;
-	if ((response->status == OP_STATUS_TOO_LARGE || response->status == OP_STATUS_OVER_LIMIT) &&
-	    limits_end_at_command(attempt))
-		return OP_STATUS_OVER_LIMIT;
-	return OP_STATUS_OK;
+	return judge_request(attempt, response->status);
+}
+
+/* As execute_read() with a plain GET, but a handler needs no response. */
+enum op_status
+attempt_find(struct attempt *attempt, struct view key, const struct item **item)
+{
+	struct serve *serve = attempt->serve;
+	struct response response;
+	uint64_t digest;
+
+	if (!admit_key(attempt, key, &digest))
+		return OP_STATUS_BAD_REQUEST;
+	attempt->work_left -= WORK_PER_REQUEST;
+	attempt->read_staged |= shard_is_staged(serve->shard, digest) || reads_all_copies(attempt);
+	*item = shard_find(serve->shard, attempt->now, key, digest);
+	response.status = OP_STATUS_OK;
+	if (reads_all_copies(attempt) && !level_read_all(serve, attempt->now,
+	    &(struct request){ .op = OP_GET, .key = key, .digest = digest, .slot = attempt->request->slot }, item,
+	    &response)) {
+		CHECK(judge_request(attempt, response.status) != OP_STATUS_OK); /* a refused read is no miss */
+		return judge_request(attempt, response.status);
+	}
+	attempt->tally.gets++;
+	if (*item) {
+		attempt->tally.hits++;
+		item_read(*item);
+		read_note(attempt->now, *item);
+	} else {
+		replicate_miss(attempt, key, digest, &response);
+	}
+	return judge_request(attempt, response.status);
 }
 
 enum op_status
@@ -197,7 +263,7 @@ attempt_request(struct attempt *attempt, struct request *request, struct respons
 uint64_t
 attempt_draw_seed(struct attempt *attempt)
 {
-	return attempt->seed = prng_first(attempt->seed ^ attempt->nested.now->mono_ns ^ attempt->serve->config.worker);
+	return attempt->seed = prng_first(attempt->seed ^ attempt->now->mono_ns ^ attempt->serve->config.worker);
 }
 
 static ON_WORKER enum op_status
@@ -297,6 +363,17 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 	return OP_STATUS_OK;
 }
 
+static ON_WORKER enum op_status
+execute_single(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+{
+	const struct resp_state *state = resp_state(&nested->state);
+
+	if (nested->parse.command->flags & RESP_FLAG_HANDLED)
+		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
+	CHECK(nested == &attempt->nested); /* a script cannot run another */
+	return run_script(attempt);
+}
+
 enum op_status
 attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
 {
@@ -308,8 +385,7 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 		if (!resp_nested_parse(nested))
 			return OP_STATUS_BAD_REQUEST;
 		if (nested->count == 1 && nested->requests->op == OP_COMMAND)
-			status = resp_command(nested->requests->verb)->flags & RESP_FLAG_HANDLED ?
-			    handler_run(attempt, nested, out) : run_script(attempt, nested->requests);
+			status = execute_single(attempt, nested, out);
 		else if (admit_pass(attempt, nested))
 			status = execute_pass(attempt, nested, out);
 		else
@@ -333,47 +409,48 @@ add_messages(struct attempt *attempt)
 }
 
 static void
-begin(struct attempt *attempt, const struct now *now)
+begin(struct attempt *attempt)
 {
-	attempt->nested.now = now;
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
 	attempt->scripts = attempt->kept = 0;
-	attempt->lacks_page = false;
+	attempt->lacks_page = attempt->has_counted = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
-	memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
-	storage_begin(&attempt->storage, attempt->serve, now);
+	storage_begin(&attempt->storage, attempt->serve, attempt->now);
 	attempt->storage.source.is_reluctant = attempt->is_reluctant;
 }
 
 enum op_status
-attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response)
+attempt_run_one(struct attempt *attempt, struct response *response)
 {
-	begin(attempt, now);
+	begin(attempt);
 	if (op_writes_hash(attempt->request->op))
 		return hash_operation_run(attempt, response);
 	return execute_request(attempt, attempt->request, response);
 }
 
 enum op_status
-attempt_run(struct attempt *attempt, const struct now *now)
+attempt_run(struct attempt *attempt)
 {
 	const struct delegation *delegation = &attempt->delegation;
+	const uint8_t database = key_database(attempt->request->key);
 	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
-	begin(attempt, now);
+	begin(attempt);
 	if (attempt->is_long && !long_reply_begin_whole(attempt)) {
 		attempt->limit = STEP_LIMIT_REPLY;
 		return OP_STATUS_OVER_LIMIT;
 	}
 	/* Not earlier: if a long reply finds no room, the former attempt shows why the reply is long. */
 	attempt->data_lead = 0;
+	if (attempt->is_single)
+		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
 	    delegation->takes_messages ? &attempt->collected : NULL;
-	resp_nested_open(nested, now, key_database(attempt->request->key), delegation);
+	resp_nested_open(nested, attempt->now, database, delegation);
 	status = delegation->watched.len > 0 ? check_watched(attempt) : OP_STATUS_OK;
 	if (status == OP_STATUS_OK)
 		status = attempt_execute(attempt, nested, &attempt->out);
@@ -388,7 +465,7 @@ attempt_count(const struct attempt *attempt)
 	struct counters *counters = attempt->serve->config.counters;
 
 	read_count(counters, &attempt->tally);
-	for (uint32_t counter = COUNTED_FIRST; counter < COUNTED_END; counter++)
+	for (uint32_t counter = COUNTED_FIRST; attempt->has_counted && counter < COUNTED_END; counter++)
 		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
 	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->request->op));
 	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);

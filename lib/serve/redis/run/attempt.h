@@ -7,6 +7,7 @@
 #ifndef SERVE_REDIS_RUN_ATTEMPT_H
 #define SERVE_REDIS_RUN_ATTEMPT_H
 
+#include "collection/collection.h"
 #include "proto/resp/delegate/delegate.h"
 #include "proto/resp/delegate/nested.h"
 #include "serve/read.h"
@@ -22,6 +23,7 @@ enum { WORKSPACE_SIZE = 16 << 20, KEPT_LEN_MAX = 4 << 20 };
 struct attempt {
 	struct serve *serve;
 	struct write_set *writes;
+	const struct now *now;
 	const struct request *request;
 	struct delegation delegation; /* of that request */
 	int64_t work_left;      /* the caller sets it; negative: the attempt has ended for that reason */
@@ -32,7 +34,7 @@ struct attempt {
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
-	bool is_running;
+	bool is_single;         /* it is one command with a handler, which nested.parse has */
 	bool is_long;           /* an earlier one has exceeded `reply` */
 	bool is_reluctant;      /* an earlier one was too large with new pages */
 	/* results */
@@ -49,7 +51,8 @@ struct attempt {
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
 	struct writer collected;
 	struct read_tally tally;
-	struct counters *counters; /* what the writes have counted */
+	struct counters *counters; /* what the writes have counted, */
+	bool has_counted;          /* if there was one */
 	struct blocks blocks;
 	struct resp_nested nested;
 	/* scripts and handlers */
@@ -60,6 +63,7 @@ struct attempt {
 	uint8_t *workspace;  /* of handlers and large collections */
 	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
 	struct storage storage;
+	struct collection nothing; /* what a handler opens after a failure */
 	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
@@ -72,12 +76,14 @@ attempt_reply(const struct attempt *attempt)
 }
 
 /* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
-enum op_status attempt_run(struct attempt *attempt, const struct now *now) ON_WORKER;
+enum op_status attempt_run(struct attempt *attempt) ON_WORKER;
 /* The same for any other request, which gets its own response. */
-enum op_status attempt_run_one(struct attempt *attempt, const struct now *now, struct response *response) ON_WORKER;
+enum op_status attempt_run_one(struct attempt *attempt, struct response *response) ON_WORKER;
 /* Executes the rest of a connection's text, and writes the replies. Returns OK, or the reason to abort. */
 enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writer *out) ON_WORKER;
-/* Executes one request of a handler. Returns OK, or the reason to abort. */
+/* Finds a key for a handler; *item is NULL if it is missing. Returns OK, or the reason to abort. */
+enum op_status attempt_find(struct attempt *attempt, struct view key, const struct item **item) ON_WORKER;
+/* Executes one write of a handler. Returns OK, or the reason to abort. */
 enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
 /* The workspace behind what is kept. */
 struct workspace attempt_workspace(struct attempt *attempt);

@@ -1,7 +1,7 @@
 #include "serve/redis/run/call.h"
 
 #include "serve/floats.h"
-#include "serve/redis/run/attempt.h"
+#include "serve/redis/run/direct.h"
 
 void
 call_fail(struct call *call, const char *error)
@@ -94,6 +94,7 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 
 	if (call_has_failed(call))
 		return false;
+	CHECK(!call->direct);
 	request->verb = (uint16_t)call->verb;
 	keyspace->named = event;
 	call->attempt->kept = (uint32_t)(call->space.region.at - call->attempt->workspace);
@@ -105,22 +106,43 @@ execute(struct call *call, struct request *request, enum keyspace_event event, s
 	return call->status == OP_STATUS_OK;
 }
 
+static ON_WORKER void
+find(struct call *call, struct view key, struct found *found)
+{
+	const struct item *item = call->direct ? call->direct->found : NULL;
+
+	if (!call->direct && !call_has_failed(call) &&
+	    (call->status = attempt_find(call->attempt, key, &item)) != OP_STATUS_OK)
+		workspace_fail(&call->space, FAULT_CALLER);
+	if (item && (found->is_paged = item_is_head(item)))
+		found->head = storage_head(&call->space, key, item_value(item));
+	if (!item || call_has_failed(call)) {
+		*found = (struct found){ .value = view_text("") };
+		return;
+	}
+	found->exists = true;
+	found->client_flags = item_client_flags(item);
+	found->expiry_ms = item_expiry_ms(item);
+	found->value = item_value(item);
+	found->type = type_of(found->client_flags, found->value);
+}
+
+static void
+require_type(struct call *call, struct found *found, enum value_type type)
+{
+	if (!found->exists || found->type == type)
+		return;
+	call_refuse(call, RESP_REPLY_WRONG_TYPE);
+	*found = (struct found){ .value = view_text("") };
+}
+
 struct found
 call_find_in(struct call *call, uint8_t database, uint32_t arg)
 {
-	struct request request = { .op = OP_GET, .key = key_at(call, arg, database) };
-	struct response response;
-	struct found found;
+	struct found found = { 0 };
 
-	if (!execute(call, &request, KEY_EVENT_NONE, &response) || response.status == OP_STATUS_NOT_FOUND)
-		return (struct found){ .value = view_text("") };
-	CHECK(response.status == OP_STATUS_OK); /* a read that is refused aborts the step, and is no miss */
-	found = (struct found){ .exists = true, .type = type_of(response.client_flags, response.value),
-		.client_flags = response.client_flags, .expiry_ms = response.expiry_ms, .value = response.value,
-		.is_paged = tree_is_head(response.client_flags, response.value) };
-	if (found.is_paged)
-		found.head = storage_head(&call->space, request.key, response.value);
-	return call_has_failed(call) ? (struct found){ .value = view_text("") } : found;
+	find(call, key_at(call, arg, database), &found);
+	return found;
 }
 
 struct found
@@ -134,10 +156,8 @@ call_find_typed(struct call *call, uint32_t arg, enum value_type type)
 {
 	struct found found = call_find(call, arg);
 
-	if (!found.exists || found.type == type)
-		return found;
-	call_refuse(call, RESP_REPLY_WRONG_TYPE);
-	return (struct found){ .value = view_text("") };
+	require_type(call, &found, type);
+	return found;
 }
 
 enum op_status
@@ -170,16 +190,18 @@ call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged
 
 /* Without `key`, the collection is never stored. */
 static struct collection *
-open_found(struct call *call, const struct view *key, enum value_type type, const struct found *found)
+open_found(struct call *call, const struct view *key, enum value_type type, const struct found *found, bool counts)
 {
 	struct opened *opened = workspace_take(&call->space, 1, sizeof *opened);
 
 	if (!opened) {
-		call->nothing = collection_open(&call->space, type, view_of(NULL, 0));
-		return &call->nothing;
+		call->attempt->nothing = collection_open(&call->space, type, view_of(NULL, 0));
+		return &call->attempt->nothing;
 	}
-	opened->collection = found->is_paged ? collection_open_paged(&call->space, type, &found->head) :
-	    collection_open(&call->space, type, found->value);
+	if (found->is_paged)
+		opened->collection = collection_open_paged(&call->space, type, &found->head);
+	else
+		collection_init(&opened->collection, &call->space, type, found->value, counts);
 	opened->collection.is_temporary = !key;
 	if (key) {
 		opened->key = *key;
@@ -196,13 +218,27 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 	return &opened->collection;
 }
 
+static ON_WORKER struct collection *
+open_key(struct call *call, uint32_t arg, enum value_type type, bool counts)
+{
+	const struct view key = key_at(call, arg, call->database);
+	struct found found;
+
+	find(call, key, &found);
+	require_type(call, &found, type);
+	return open_found(call, &key, type, &found, counts);
+}
+
 struct collection *
 call_open(struct call *call, uint32_t arg, enum value_type type)
 {
-	const struct found found = call_find_typed(call, arg, type);
-	const struct view key = key_at(call, arg, call->database);
+	return open_key(call, arg, type, true);
+}
 
-	return open_found(call, &key, type, &found);
+struct collection *
+call_open_members(struct call *call, uint32_t arg, enum value_type type)
+{
+	return open_key(call, arg, type, false);
 }
 
 struct collection *
@@ -212,17 +248,17 @@ call_open_either(struct call *call, uint32_t arg)
 
 	if (found.exists && found.type != TYPE_SET && found.type != TYPE_SORTED_SET)
 		call_refuse(call, RESP_REPLY_WRONG_TYPE);
-	return open_found(call, NULL, found.type == TYPE_SET ? TYPE_SET : TYPE_SORTED_SET, &found);
+	return open_found(call, NULL, found.type == TYPE_SET ? TYPE_SET : TYPE_SORTED_SET, &found, true);
 }
 
 struct collection *
 call_replace(struct call *call, uint32_t arg, enum value_type type)
 {
 	struct view key = key_at(call, arg, call->database);
-	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 });
+	struct collection *collection = open_found(call, &key, type, &(struct found){ 0 }, true);
 
 	collection->has_changed = true;
-	if (collection != &call->nothing)
+	if (collection != &call->attempt->nothing)
 		call->last_opened->replaces = true;
 	return collection;
 }
@@ -237,7 +273,7 @@ call_add_event(struct call *call, enum keyspace_event event)
 struct collection *
 call_temporary(struct call *call, enum value_type type)
 {
-	return open_found(call, NULL, type, &(struct found){ 0 });
+	return open_found(call, NULL, type, &(struct found){ 0 }, true);
 }
 
 void

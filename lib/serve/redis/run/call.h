@@ -19,6 +19,7 @@
 #include "pubsub/keyspace.h"
 
 struct attempt;
+struct direct;
 
 /* A collection that is stored when the handler returns, if it has changed. */
 struct opened {
@@ -40,18 +41,18 @@ struct call {
 	bool resp3;
 	uint8_t database; /* of its keys */
 	const struct resp_args *parsed;
-	const struct stream_facts *facts;
+	const struct database_rules *rules;
 	struct workspace space;
 	struct prng random;
 	enum keyspace_event event; /* of its writes, and of collections that it opens; at first the command's */
 	/* private to this folder */
 	uint64_t new_expiry_ms; /* not 0: of the collections that it opens */
 	struct attempt *attempt;
+	const struct direct *direct; /* not NULL: it has found the only key, and stores the result */
 	struct writer out;
 	const char *error;
 	enum op_status status; /* not OK: the whole step is aborted */
 	struct opened *opened, *last_opened;
-	struct collection nothing;
 };
 
 #define RESP_COMMAND(...)
@@ -111,6 +112,8 @@ enum op_status call_write_paged(struct call *call, uint8_t database, uint32_t ar
 
 /* These never return NULL. A missing key is an empty collection, and an empty collection is deleted. */
 struct collection *call_open(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
+/* Faster, for a handler that only finds, puts and removes members, and does not look at the count. */
+struct collection *call_open_members(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /* A set or a sorted set, which the handler does not change. */
 struct collection *call_open_either(struct call *call, uint32_t arg) ON_WORKER;
 /* An empty collection that replaces whatever the key has, with its expiry. */

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "proto/resp/delegate/single.h"
 #include "script/script.h"
 #include "serve/owner.h"
+#include "serve/redis/run/direct.h"
 #include "serve/redis/run/limits.h"
 #include "serve/room.h"
 
@@ -115,10 +117,45 @@ command_replay(struct serve *serve, const struct now *now, const struct request 
 
 	if (MUTATED(&serve->config, RETRY_RUNS_AGAIN))
 		command_execute(serve, now, &(struct request){ .op = OP_COMMAND, .key = request->key,
-		    .slot = request->slot, .value = request->value, .offset = request->offset }, response);
+		    .digest = request->digest, .slot = request->slot, .value = request->value,
+		    .offset = request->offset }, response);
 	if (MUTATED(&serve->config, RETRY_GETS_LAST_REPLY) && attempt_reply(serve->attempt).len > 0)
 		reply = attempt_reply(serve->attempt);
 	return reply.data && place_reply(serve, now, request->key, reply, response) == OP_STATUS_OK;
+}
+
+static bool
+is_kept(const struct request *request, struct view reply)
+{
+	return (request->flags & REQUEST_ONCE) && reply.len > 0 && reply.len <= REPLY_LEN_MAX;
+}
+
+/* Before a commit, which must not fail later. If *for_replicas is not NULL, the caller must keep it or give it back. */
+static ON_WORKER enum op_status
+take_reply(struct serve *serve, const struct now *now, struct view reply, struct response *response,
+    struct item **for_replicas)
+{
+	const struct request *request = serve->attempt->request;
+
+	*for_replicas = NULL;
+	if (!is_kept(request, reply) || !serve->copied || MUTATED(&serve->config, REPLIES_NOT_REPLICATED))
+		return reply.data ? place_reply(serve, now, request->key, reply, response) : OP_STATUS_OK;
+	*for_replicas = reply_in_item(serve, now, request->key, reply, response);
+	return *for_replicas ? OP_STATUS_OK : OP_STATUS_OUT_OF_MEMORY;
+}
+
+/* After the commit, for retries. */
+static ON_WORKER void
+keep_reply(struct serve *serve, struct view reply, struct response *response, struct item *for_replicas)
+{
+	const struct request *request = serve->attempt->request;
+
+	if (for_replicas)
+		shard_stage_reply(serve->shard, for_replicas);
+	if (is_kept(request, reply)) {
+		response->number = replies_checksum(reply);
+		replies_put(serve->replies, request->client, request->sequence, response->number, reply);
+	}
 }
 
 /* --- one attempt ------------------------------------------------------------------------------ */
@@ -152,31 +189,21 @@ prepare(struct attempt *attempt, const struct now *now)
 
 /* Commits the attempt and puts its reply into the response. Otherwise returns the reason, and the set stays open. */
 static ON_WORKER enum op_status
-commit(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+commit(struct serve *serve, const struct now *now, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
 	struct view reply = reply_of(attempt);
-	bool is_kept = (request->flags & REQUEST_ONCE) && reply.len > 0 && reply.len <= REPLY_LEN_MAX;
 	enum op_status status = prepare(attempt, now);
 	struct item *for_replicas = NULL;
 
-	if (status == OP_STATUS_OK && is_kept && serve->copied && !MUTATED(&serve->config, REPLIES_NOT_REPLICATED)) {
-		for_replicas = reply_in_item(serve, now, request->key, reply, response);
-		status = for_replicas ? OP_STATUS_OK : OP_STATUS_OUT_OF_MEMORY;
-	} else if (status == OP_STATUS_OK && reply.data) {
-		status = place_reply(serve, now, request->key, reply, response);
-	}
+	if (status == OP_STATUS_OK)
+		status = take_reply(serve, now, reply, response, &for_replicas);
 	if (status != OP_STATUS_OK)
 		return status;
 	if (MUTATED(&serve->config, WRITE_SET_UNGROUPED))
 		shard_group(serve->shard, false);
 	write_set_commit(attempt->writes, now);
-	if (for_replicas)
-		shard_stage_reply(serve->shard, for_replicas);
-	if (is_kept) {
-		response->number = replies_checksum(reply);
-		replies_put(serve->replies, request->client, request->sequence, response->number, reply);
-	}
+	keep_reply(serve, reply, response, for_replicas);
 	attempt_count(attempt);
 	return OP_STATUS_OK;
 }
@@ -234,16 +261,15 @@ try_once(struct serve *serve, const struct now *now, const struct request *reque
 	enum op_status status;
 
 	write_set_open(attempt->writes, serve->shard, now, request->slot);
-	attempt->is_running = true;
 	if (serve->keyspace.flags != 0)
 		keyspace_begin_step(serve);
 	if (op_is_delegated(request->op))
-		respond(response, status = attempt_run(attempt, now));
+		respond(response, status = attempt_run(attempt));
 	else
-		status = attempt_run_one(attempt, now, response);
+		status = attempt_run_one(attempt, response);
 	/* A watched key that is missing here is removed on replicas too (write_replicate_miss). */
 	if (status == OP_STATUS_OK || status == OP_STATUS_CHANGED)
-		status = commit(serve, now, request, response);
+		status = commit(serve, now, response);
 	if (status == OP_STATUS_OK) {
 		budget_charge_staged(serve, now, write_set_usage(attempt->writes)->record_bytes);
 	} else {
@@ -252,12 +278,34 @@ try_once(struct serve *serve, const struct now *now, const struct request *reque
 		attempt->wanted = write_set_usage(attempt->writes)->peak_bytes + reply_of(attempt).len;
 		write_set_abort(attempt->writes);
 	}
-	attempt->is_running = false;
 	if (attempt->long_reply)
 		long_reply_end_attempt(attempt, status == OP_STATUS_OK ? response : NULL);
 	if (serve->keyspace.flags != 0)
 		keyspace_end_step(serve, status == OP_STATUS_OK);
 	return status;
+}
+
+/* Returns false if nothing has changed, and an attempt must run the command. */
+static ON_WORKER bool
+try_direct(struct serve *serve, const struct now *now, int64_t allowed, struct response *response)
+{
+	struct attempt *attempt = serve->attempt;
+	struct item *for_replicas;
+	struct direct direct;
+
+	attempt->work_left = allowed = allowed < WORK_LIGHT ? allowed : WORK_LIGHT;
+	respond(response, OP_STATUS_OK);
+	if (!direct_prepare(attempt, &direct) ||
+	    take_reply(serve, now, attempt_reply(attempt), response, &for_replicas) != OP_STATUS_OK)
+		return false;
+	if (!direct_commit(attempt, &direct)) {
+		if (for_replicas)
+			shard_give(serve->shard, for_replicas);
+		return false;
+	}
+	keep_reply(serve, attempt_reply(attempt), response, for_replicas);
+	attempt->work = (uint64_t)(allowed - attempt->work_left);
+	return true;
 }
 
 /* After an abort. Returns whether another attempt may succeed, and prepares it. */
@@ -284,14 +332,18 @@ void
 command_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	const struct delegation delegation = delegation_of(request);
-	const uint32_t keys = delegation.key_count;
 	enum op_status status;
 	int64_t allowed;
+	uint32_t keys;
 
+	attempt->now = now;
 	attempt->request = request;
-	attempt->delegation = delegation;
+	attempt->delegation = delegation_of(request);
+	keys = attempt->delegation.key_count;
 	allowed = attempt->has_turn ? work_limit(attempt) : WORK_LIGHT;
+	attempt->is_single = resp_read_single(&attempt->nested.parse, key_database(request->key), &attempt->delegation);
+	if (attempt->is_single && try_direct(serve, now, allowed, response))
+		return;
 	attempt->limit = STEP_WITHIN_LIMITS;
 	attempt->data_lead = 0;
 	/* The number of keys alone may show that an attempt would be wasted. */

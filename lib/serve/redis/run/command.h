@@ -4,6 +4,7 @@
  * How: an *attempt* opens a write set (store/write_set.h), and runs the commands through their ordinary parsers, writes
  *   and composers (attempt.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
  *   resulting items as one group, never the commands.
+ *   An everyday command on a small collection takes a shorter way first (direct.h).
  * Waiting: an attempt is never suspended. If it lacks memory (serve/room.h), or is heavy while others have the turn
  *   (serve/budget.h), it aborts, and the request runs again from its beginning in a later round.
  * Other attempts, without a work limit: reads that need pages (serve/redis/pages/request.h), and hash_operation.h.

@@ -47,7 +47,7 @@ execute(struct call *call)
 	if (call_has_failed(call))
 		return;
 	attempt->acts_on_misses |= is_write && op_is_write(attempt->request->op);
-	attempt->reads_to_write = is_write && command->last == 1 && resp_numkeys_at(command) == 0;
+	attempt->reads_to_write = is_write && resp_has_one_key(command);
 	handlers[call->verb](call);
 	if (!call->out.failed)
 		call_store(call);
@@ -123,7 +123,7 @@ handler_begin(struct call *call, struct attempt *attempt, enum resp_verb verb, u
 
 	*call = (struct call){ .attempt = attempt, .verb = verb, .type = command->type, .event = command->event,
 		.database = database, .random = { prng_first(attempt_draw_seed(attempt)) },
-		.space = attempt_workspace(attempt) };
+		.rules = &attempt->delegation.rules, .space = attempt_workspace(attempt) };
 }
 
 enum op_status
@@ -135,18 +135,22 @@ handler_call(struct call *call, struct writer *out)
 	return finish(call, out);
 }
 
-enum op_status
-handler_run(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
+void
+handler_invoke(struct call *call, const struct resp_args *args, bool resp3, const struct writer *out)
 {
-	const struct resp_state *state = resp_state(&nested->state);
-	struct resp_args args;
-	struct resp_hole hole;
+	call->resp3 = resp3;
+	call->out = *out;
+	list_arguments(call, args);
+	handlers[call->verb](call);
+}
+
+enum op_status
+handler_run(struct attempt *attempt, const struct resp_parse *parsed, uint8_t database, bool resp3, struct writer *out)
+{
 	struct call call;
 
-	handler_begin(&call, attempt, nested->requests->verb, state->database);
-	call.resp3 = state->shown & RESP_SHOWN_3;
-	call.facts = &nested->facts;
-	CHECK(resp_read(nested->requests->value, true, NULL, &args, &hole) == RESP_WHOLE);
-	list_arguments(&call, &args);
+	handler_begin(&call, attempt, parsed->command->verb, database);
+	call.resp3 = resp3;
+	list_arguments(&call, &parsed->args);
 	return handler_call(&call, out);
 }

@@ -24,20 +24,30 @@ execute_call(void *context, struct script_call *call)
 	return host->status == OP_STATUS_OK;
 }
 
+/* No handler has the workspace while a script is compiled. */
+static struct view
+fetch_text(void *context, struct view digest)
+{
+	const struct attempt *attempt = ((struct script_host *)context)->attempt;
+
+	CHECK(attempt->kept == 0);
+	return resp_script_text(&attempt->serve->facts.facts, digest, attempt->workspace);
+}
+
 enum op_status
-run_script(struct attempt *attempt, const struct request *script)
+run_script(struct attempt *attempt)
 {
 	const struct serve_config *config = &attempt->serve->config;
+	const struct resp_parse *parsed = &attempt->nested.parse;
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
 	struct script_run run = { .resp3 = attempt->delegation.resp3, .clustered = config->ring != NULL,
 		.timed = config->times_scripts, .work_left = &attempt->work_left, .reply = &attempt->out,
-		.execute = execute_call, .context = &host };
-	struct resp_args args;
+		.execute = execute_call, .fetch_text = fetch_text, .context = &host };
 	enum step_limit limit;
 
 	if (!attempt->vm && !(attempt->vm = script_create()))
 		return OP_STATUS_OUT_OF_MEMORY;
-	resp_eval_read(script, &args, &run.eval);
+	resp_eval_read(&attempt->serve->facts.facts, parsed->command, &parsed->args, &run.eval);
 	run.seed = attempt_draw_seed(attempt);
 	resp_nested_open_script(&attempt->calls, &attempt->nested);
 	attempt->is_in_script = true;

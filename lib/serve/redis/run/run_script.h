@@ -10,7 +10,7 @@
 
 #include "serve/redis/run/attempt.h"
 
-/* Appends the script's reply to the attempt's. Returns OK, or the reason to abort. */
-enum op_status run_script(struct attempt *attempt, const struct request *script) ON_WORKER;
+/* Runs the script that attempt->nested has parsed, and appends its reply. Returns OK, or the reason to abort. */
+enum op_status run_script(struct attempt *attempt) ON_WORKER;
 
 #endif

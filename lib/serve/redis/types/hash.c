@@ -22,7 +22,7 @@ handle_hset(struct call *call)
 	if (call->count % 2 != 0)
 		call_fail(call, call->verb == RESP_HMSET ? "-ERR wrong number of arguments for 'hmset' command" :
 		    "-ERR wrong number of arguments for 'hset' command");
-	hash = call_open(call, 1, TYPE_HASH);
+	hash = call_open_members(call, 1, TYPE_HASH);
 	for (uint32_t i = 2; i + 1 < call->count; i += 2)
 		if (call->verb != RESP_HSETNX || !collection_find_field(hash, call->args[i], &present))
 			added += collection_put_field(hash, call->args[i], call->args[i + 1]);
@@ -37,7 +37,7 @@ void
 handle_hincrby(struct call *call)
 {
 	const int64_t increment = call_integer(call, 3);
-	struct collection *hash = call_open(call, 1, TYPE_HASH);
+	struct collection *hash = call_open_members(call, 1, TYPE_HASH);
 	char *text = workspace_take(&call->space, DECIMAL_LEN_MAX + 1, 1);
 	struct view value;
 	int64_t sum = 0;
@@ -73,7 +73,7 @@ handle_hincrbyfloat(struct call *call)
 
 	if (isinf(sum))
 		call_fail(call, "-ERR value is NaN or Infinity");
-	hash = call_open(call, 1, TYPE_HASH);
+	hash = call_open_members(call, 1, TYPE_HASH);
 	if (collection_find_field(hash, call->args[2], &value))
 		sum += parse_float(call, value, "-ERR hash value is not a float");
 	if (!isfinite(sum))

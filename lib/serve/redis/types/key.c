@@ -27,7 +27,7 @@ static void
 read_database(struct call *call, uint32_t arg, uint8_t *database)
 {
 	const int64_t number = call_integer(call, arg);
-	const enum resp_reply_code code = resp_database_of(&call->facts->databases, number, database);
+	const enum resp_reply_code code = resp_database_of(call->rules, number, database);
 
 	if (code != RESP_REPLY_OK)
 		call_refuse(call, code);

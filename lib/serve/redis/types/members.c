@@ -5,7 +5,7 @@
 void
 handle_remove(struct call *call)
 {
-	struct collection *collection = call_open(call, 1, call->type);
+	struct collection *collection = call_open_members(call, 1, call->type);
 	int64_t removed = 0;
 
 	for (uint32_t i = 2; i < call->count; i++)

@@ -1,0 +1,28 @@
+/*
+ * direct.h - the short way for an everyday command: one handler on one small collection, without a write set.
+ *
+ * Purpose: such a command replaces or removes at most one item, which is atomic by itself. It has the same handler as
+ *   in an attempt (attempt.h), and so the same reply.
+ * How: direct_prepare() runs the handler in the workspace. The caller then finds room for the reply, and calls
+ *   direct_commit(). Either gives up at anything unusual: an error, pages, much work, little memory, keyspace events, a
+ *   flush that has come between. Nothing has changed then, and an attempt runs the command.
+ * Threads: the owner. Memory: the attempt's.
+ */
+#ifndef SERVE_REDIS_RUN_DIRECT_H
+#define SERVE_REDIS_RUN_DIRECT_H
+
+#include "serve/redis/run/attempt.h"
+
+struct opened;
+
+struct direct {
+	struct item *found;           /* NULL: the key is missing */
+	const struct opened *changed; /* NULL: the key stays as it is */
+};
+
+/* Runs the attempt's single command within attempt->work_left, and writes its reply. Returns false if it gives up. */
+bool direct_prepare(struct attempt *attempt, struct direct *direct) ON_WORKER;
+/* Publishes or stages the result, and counts it. Returns false if it gives up. */
+bool direct_commit(struct attempt *attempt, const struct direct *direct) ON_WORKER;
+
+#endif
