@@ -18,7 +18,7 @@ struct edit {
 	bool is_present;
 	union {
 		struct {
-			uint32_t before; /* the rank of an insertion */
+			uint32_t before; /* the rank of an insertion, or of a new member of a flat set */
 			uint32_t number; /* of the insertion or removal */
 		};
 		const struct view *value; /* of a field */
@@ -104,6 +104,12 @@ collection_open_paged(struct workspace *space, enum value_type type, const struc
 
 /* --- edits ------------------------------------------------------------------------------------ */
 
+static bool
+has_value(const struct collection *collection, const struct edit *edit)
+{
+	return type_has(collection->type, TRAIT_VALUES) && edit->value;
+}
+
 /* The member's place in the table, or the free one that it would get. */
 static struct edit **
 place_of(const struct collection *collection, struct view member)
@@ -154,7 +160,8 @@ find_rank(struct collection *collection, struct view member)
 	for (; collection->has_last_rank && rank < collection->last_rank + 2 && rank < packed->count; rank++)
 		if (packed_member_order(packed_at(packed, rank).member, member) == 0)
 			return collection->last_rank = rank;
-	rank = packed_find(packed, member);
+	collection->last_place = packed_member_place(packed, member);
+	rank = packed_find(packed, member, collection->last_place);
 	if (rank != PACKED_NO_RANK) {
 		collection->last_rank = rank;
 		collection->has_last_rank = true;
@@ -193,12 +200,14 @@ look_up(struct collection *collection, struct view member, struct edit *state, s
 		count_fields(collection);
 	if ((edit = find_edit(collection, member)) != NULL) {
 		*state = *edit;
-		*value = edit->value ? *edit->value : found.value;
+		*value = has_value(collection, edit) ? *edit->value : found.value;
 		return true;
 	}
 	*state = (struct edit){ .old_rank = find_applied(collection, member, &found), .older = collection->newest };
 	state->is_present = state->old_rank != PACKED_NO_RANK;
 	state->element = (struct element){ member, found.element.score };
+	if (type_has(collection->type, TRAIT_PACKED))
+		state->before = collection->last_place;
 	*value = found.value;
 	return collection->space->fault == FAULT_NONE;
 }
@@ -294,8 +303,7 @@ merge_simple_edit(const struct collection *collection)
 
 	if (!edit->is_present)
 		return merge_one(&collection->packed, edit->old_rank, NULL);
-	return merge_one(&collection->packed, !type_has(collection->type, TRAIT_MEMBERS) ? edit->before :
-	    packed_member_place(&collection->packed, edit->element.member), &edit->element.member);
+	return merge_one(&collection->packed, edit->before, &edit->element.member);
 }
 
 static struct view
@@ -364,7 +372,8 @@ edit_pages(const struct collection *collection, struct paged *paged)
 		const struct edit *edit = edits[i];
 
 		if (type_has(collection->type, TRAIT_MEMBERS) && edit->is_present)
-			paged_put(paged, &(struct paged_element){ edit->element, edit->value ? *edit->value : none });
+			paged_put(paged, &(struct paged_element){ edit->element,
+			    has_value(collection, edit) ? *edit->value : none });
 		else if (type_has(collection->type, TRAIT_MEMBERS))
 			paged_remove(paged, edit->element.member);
 		else if (edit->is_present)

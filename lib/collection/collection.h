@@ -41,6 +41,7 @@ struct collection {
 	bool is_uncounted;       /* a flat hash whose fields have no index yet */
 	bool has_last_rank;
 	uint32_t last_rank;      /* that was found or iterated over */
+	uint32_t last_place;     /* in member order, of the last search in a packed value */
 	uint32_t scanned_len;    /* by the searches and splices while is_uncounted */
 	struct edit *newest;     /* the list of edits */
 	struct edit **edits;     /* a table of them by member, with linear probing; NULL while they are few */

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-enum { SEARCHES_WITHOUT_TABLE = 16 };
+enum { SEARCHES_WITHOUT_TABLE = 16, PREFETCH_AHEAD = 768 };
 
 static inline __attribute__((always_inline)) bool
 take_string(struct view *rest, struct view *string)
@@ -108,6 +108,24 @@ ending_of(const uint8_t *end, uint32_t len)
 	return len >= 4 ? load_le32(end - 4) : len > 0 ? end[-1] : 0;
 }
 
+/* Passes the fields that have the lengths of the last one, up to one whose name may be the wanted one. */
+static inline const uint8_t *
+pass_alike(const uint8_t *at, const uint8_t *end, const struct stride *names, const struct stride *values,
+    struct view name, uint32_t ending)
+{
+	const size_t size = names->size + values->size;
+
+	if (names->len == name.len && name.len < 4)
+		return at;
+	for (size_t left = (size_t)(end - at); left >= size; left -= size, at += size) {
+		__builtin_prefetch((const void *)((uintptr_t)at + PREFETCH_AHEAD));
+		if (load_le32(at) != names->head || load_le32(at + names->size) != values->head ||
+		    load_le32(at + names->size - 6) == ending)
+			break;
+	}
+	return at;
+}
+
 bool
 hash_find(struct view hash, struct view name, struct hash_spot *spot)
 {
@@ -127,6 +145,7 @@ hash_find(struct view hash, struct view name, struct hash_spot *spot)
 				view_of(at - 2 - len, len) };
 			return true;
 		}
+		at = pass_alike(at, end, &names, &values, name, ending);
 	}
 	*spot = (struct hash_spot){ (uint32_t)(field - hash.data), (uint32_t)(field - hash.data), { 0 } };
 	return false;

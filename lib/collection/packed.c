@@ -135,9 +135,8 @@ packed_member_place(const struct packed *packed, struct view member)
 }
 
 uint32_t
-packed_find(const struct packed *packed, struct view member)
+packed_find(const struct packed *packed, struct view member, uint32_t place)
 {
-	uint32_t place = packed_member_place(packed, member);
 	uint32_t rank = place < packed->count ? rank_at_place(packed, place) : PACKED_NO_RANK;
 
 	return rank < packed->count && view_equal(member_at(packed, rank), member) ? rank : PACKED_NO_RANK;

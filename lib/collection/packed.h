@@ -63,8 +63,8 @@ struct element packed_at(const struct packed *packed, uint32_t rank);
 uint32_t packed_rank(const struct packed *packed, const struct bound *bound);
 /* How many members are in front of this one in member order. */
 uint32_t packed_member_place(const struct packed *packed, struct view member);
-/* The member's rank, or PACKED_NO_RANK. */
-uint32_t packed_find(const struct packed *packed, struct view member);
+/* The member's rank, or PACKED_NO_RANK. `place` is its packed_member_place(). */
+uint32_t packed_find(const struct packed *packed, struct view member, uint32_t place);
 
 /* Comparisons, with results as memcmp()'s. */
 int packed_score_order(const struct element *a, const struct element *b);

@@ -123,7 +123,7 @@ prepare(struct run *run, struct request *request, uint32_t *owner)
 
 /*
  * The lookup has brought in an item's head; its value is copied when the whole burst
- * has run. Two lines more hold most values, and the hardware sees long copies coming.
+ * has run. A few lines more hold most values, and the hardware sees long copies coming.
  * Measured with 64-byte values of a million keys: 440 cycles a GET without, 300 with.
  */
 static inline void
@@ -133,7 +133,12 @@ prefetch_value(const struct item *item)
 	size_t size = item_len(item);
 
 	__builtin_prefetch(head + 64);
-	__builtin_prefetch(head + (size < 192 ? size - 1 : 128));
+	if (__builtin_expect(size <= 192, 1)) {
+		__builtin_prefetch(head + size - 1);
+		return;
+	}
+	for (size_t at = 128; at < size && at < 512; at += 64)
+		__builtin_prefetch(head + at);
 }
 
 static inline void

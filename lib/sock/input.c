@@ -53,6 +53,7 @@ read_kernel(struct sock *sock, struct sock_conn *conn, uint8_t *to, uint32_t max
 	conn->readable = len == (ssize_t)max;
 	if (len > 0) {
 		conn->idle_s = 0;
+		conn->owes_ack = true;
 		counter_add(sock->counters, COUNTER_SOCKET_READS, 1);
 		counter_add(sock->counters, COUNTER_RX_BYTES, (uint64_t)len);
 		return (uint32_t)len;

@@ -44,6 +44,7 @@ sock_send(struct sock *sock, struct sock_conn *conn)
 	if (sent > 0) {
 		outq_drop(sock->blocks, &conn->out, (uint32_t)sent);
 		conn->idle_s = conn->blocked_s = 0;
+		conn->owes_ack = false;
 		counter_add(sock->counters, COUNTER_SOCKET_WRITES, 1);
 		counter_add(sock->counters, COUNTER_TX_BYTES, (uint64_t)sent);
 	}

@@ -45,6 +45,7 @@ struct sock_conn {
 	bool reset;         /* the peer reads no more */
 	bool fresh;         /* there is input that the application has not seen */
 	bool forced;        /* it gets a turn even without new input */
+	bool owes_ack;      /* nothing was sent since the last input */
 	bool corked;        /* its output waits for the replies of the next turn */
 	bool paused;        /* until sock_resume() */
 	bool backlogged;    /* too much output waits, so nothing more is executed */

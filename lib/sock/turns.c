@@ -9,9 +9,11 @@ enum { CORKED_LEN_MAX = 1024 };
 
 /* A client with Nagle's algorithm sends the rest of a request only when its beginning has been acknowledged. */
 static void
-acknowledge_now(const struct sock_conn *conn)
+acknowledge_now(struct sock_conn *conn)
 {
-	(void)setsockopt(conn->fd, IPPROTO_TCP, TCP_QUICKACK, &(int){ 1 }, sizeof(int));
+	if (conn->owes_ack)
+		(void)setsockopt(conn->fd, IPPROTO_TCP, TCP_QUICKACK, &(int){ 1 }, sizeof(int));
+	conn->owes_ack = false;
 }
 
 static void

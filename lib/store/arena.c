@@ -59,7 +59,7 @@ struct pool {
 enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 41, GIVES_PER_EASE = 256 };
 
 /* Memory is brought near so many SETs before it is written, and so much of it: the hardware sees longer copies coming. */
-enum { AHEAD = 8, AHEAD_BYTES = 192 };
+enum { AHEAD = 8, AHEAD_BYTES = 448 };
 
 /*
  * jemalloc has no classes of 144, 176, 208, 576 and 1104 bytes. Such blocks are cut from slabs of a few pages, from

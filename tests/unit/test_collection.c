@@ -217,6 +217,7 @@ change_fields(struct collection *hash, uint64_t seed)
 {
 	static const char text[1200] = "any value";
 	struct prng prng = { seed };
+	const bool puts = prng_below(&prng, 3) > 0; /* no command does both */
 	uint64_t results = 0;
 
 	for (uint64_t left = 1ull << prng_below(&prng, 7); left > 0; left--) {
@@ -225,8 +226,7 @@ change_fields(struct collection *hash, uint64_t seed)
 		struct view value;
 
 		results = prng_first(results + (collection_find_field(hash, name, &value) ? value.len + 1 : 0));
-		results += prng_below(&prng, 3) ? collection_put_field(hash, name, view_of(text, len)) :
-		    collection_remove(hash, name);
+		results += puts ? collection_put_field(hash, name, view_of(text, len)) : collection_remove(hash, name);
 	}
 	collection_apply(hash);
 	return results + (hash->count > 0);

@@ -85,7 +85,10 @@ resp_text_keys_next(struct resp_text_keys *keys, struct view *key)
 		keys->command = resp_command_find(args->at, args->held, &container);
 		if (!keys->command)
 			return false;
-		keys->keys = resp_keys_of(keys->command, args);
+		if (!resp_has_one_key(keys->command))
+			keys->keys = resp_keys_of(keys->command, args);
+		else if ((*key = resp_any_key(keys->command, args)).len > 0)
+			break;
 	}
 	return true;
 }

@@ -6,6 +6,7 @@
 enum {
 	SERVER_TEXT_LEN = 16 << 10, /* the charge for a reply that describes the server */
 	PATTERN_LEN_PER_PASS = 32,  /* this many bytes of a pattern are charged as one more pass over the names */
+	SHORT_HASH_LEN = 8 << 10,   /* a search in a hash of up to this length is charged as a quarter of a pass */
 };
 
 /* How often a composer goes through its bytes. Writing a field to the reply counts as three passes. */
@@ -43,6 +44,8 @@ estimate_run(struct resp_compose *c, const struct resp_run *run)
 		factor += args.text.len / PATTERN_LEN_PER_PASS;
 	} else if (len <= WORK_SMALL_LEN) {
 		return 0;
+	} else if (factor == 1 && len <= SHORT_HASH_LEN) {
+		return len / 4;
 	}
 	return len * (factor < UINT8_MAX ? factor : UINT8_MAX);
 }

@@ -306,7 +306,7 @@ admit_pass(struct attempt *attempt, struct resp_nested *nested)
 			gets |= (uint64_t)(request->op == OP_GET) << n;
 			lookups[n++] = (struct lookup){ request->key, request->digest, serve->config.worker };
 		}
-		if (n > 0)
+		if (n > 1 || gets != 0)
 			store_find(serve->config.store, nested->now, lookups, n, items, &expired);
 		attempt->tally.expired += (uint64_t)__builtin_popcountll(expired & gets);
 	}

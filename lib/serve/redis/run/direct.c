@@ -11,6 +11,7 @@ enum {
 	FOUND_LEN_MAX = WORK_LIGHT / 2,
 	/* The new item and the reply have at most WORK_LIGHT bytes each. The rest is for size classes. */
 	ROOM_MIN = 4 * WORK_LIGHT,
+	PREFETCHED_LEN_MAX = 2048,
 };
 
 static bool
@@ -39,6 +40,14 @@ node_allows(const struct attempt *attempt)
 	return shard_room(serve->shard) >= serve->room_kept + ROOM_MIN;
 }
 
+/* A binary search would wait for one cache miss after the other. The burst has asked for the first lines. */
+static void
+prefetch_rest(struct view value)
+{
+	for (uint32_t at = 448; at < value.len && at < PREFETCHED_LEN_MAX; at += 64)
+		__builtin_prefetch(value.data + at);
+}
+
 bool
 direct_prepare(struct attempt *attempt, struct direct *direct)
 {
@@ -52,6 +61,8 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	direct->changed = NULL;
 	if (direct->found && (direct->found->value_len > FOUND_LEN_MAX || item_is_head(direct->found)))
 		return false;
+	if (direct->found)
+		prefetch_rest(item_value(direct->found));
 	attempt->work_left -= WORK_PER_REQUEST;
 	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
 	attempt->kept = 0;
