@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import hashlib
 import random
 import select
 import shutil
@@ -21,6 +22,7 @@ from places import SERVER_CPU
 from sockets_part import HOST, NODE, free_ports, node, redis, serving
 
 SIZES = (10, 1000, 100_000, 1_000_000)
+MANY_KEYS = {10: 2000, 100: 200}  # of each type, by their number of elements
 CONNECTIONS, DEPTH, BATCHES, FILL_BATCH = 16, 16, 8192, 1000
 GROWTH_MAX = 4  # CPU time of an update at the largest size, relative to the smallest
 Address = tuple[str, int]
@@ -28,8 +30,8 @@ Words = list[object]
 
 
 class Load(NamedTuple):
-    """`make` gives the commands for one element. Their replies have `lines` lines."""
-    make: Callable[[int], list[Words]]
+    """`make` gives the commands for the keys with a tag, and one element. Their replies have `lines` lines."""
+    make: Callable[[str, int], list[Words]]
     lines: int
     writes: bool
 
@@ -42,15 +44,34 @@ FILLS: dict[str, tuple[str, Callable[[int], Words]]] = {
     "hash": ("HSET", lambda i: [member(i), f"{i:010}"]), "set": ("SADD", lambda i: [member(i)]),
     "zset": ("ZADD", lambda i: [i, member(i)]), "list": ("RPUSH", lambda i: [member(i)])}
 LOADS = {
-    "HGET": Load(lambda i: [["HGET", "{c}hash", member(i)]], 2, False),
-    "HSET": Load(lambda i: [["HSET", "{c}hash", member(i), f"{random.randrange(10 ** 10):010}"]], 1, True),
-    "SISMEMBER": Load(lambda i: [["SISMEMBER", "{c}set", member(i)]], 1, False),
-    "SREM, SADD": Load(lambda i: [["SREM", "{c}set", member(i)], ["SADD", "{c}set", member(i)]], 2, True),
-    "ZSCORE": Load(lambda i: [["ZSCORE", "{c}zset", member(i)]], 2, False),
-    "ZRANGE of 10": Load(lambda _: [["ZRANGE", "{c}zset", 0, 9, "WITHSCORES"]], 41, False),
-    "ZINCRBY": Load(lambda i: [["ZINCRBY", "{c}zset", random.randint(-1000, 1000), member(i)]], 2, True),
-    "LINDEX": Load(lambda i: [["LINDEX", "{c}list", i]], 2, False),
-    "RPUSH, LPOP": Load(lambda i: [["RPUSH", "{c}list", member(i)], ["LPOP", "{c}list"]], 3, True)}
+    "HGET": Load(lambda tag, i: [["HGET", tag + "hash", member(i)]], 2, False),
+    "HSET": Load(lambda tag, i: [["HSET", tag + "hash", member(i), f"{random.randrange(10 ** 10):010}"]], 1, True),
+    "SISMEMBER": Load(lambda tag, i: [["SISMEMBER", tag + "set", member(i)]], 1, False),
+    "SREM, SADD": Load(lambda tag, i: [["SREM", tag + "set", member(i)], ["SADD", tag + "set", member(i)]], 2, True),
+    "ZSCORE": Load(lambda tag, i: [["ZSCORE", tag + "zset", member(i)]], 2, False),
+    "ZRANGE of 10": Load(lambda tag, _: [["ZRANGE", tag + "zset", 0, 9, "WITHSCORES"]], 41, False),
+    "ZINCRBY": Load(lambda tag, i: [["ZINCRBY", tag + "zset", random.randint(-1000, 1000), member(i)]], 2, True),
+    "LINDEX": Load(lambda tag, i: [["LINDEX", tag + "list", i]], 2, False),
+    "RPUSH, LPOP": Load(lambda tag, i: [["RPUSH", tag + "list", member(i)], ["LPOP", tag + "list"]], 3, True)}
+LOCK = ("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end "
+        "return redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])")
+LOCK_DIGEST = hashlib.sha1(LOCK.encode(), usedforsecurity=False).hexdigest()
+# These run only on many small keys.
+EVERYDAY_LOADS = {
+    "ZADD": Load(lambda tag, i: [["ZADD", tag + "zset", random.randrange(100_000), member(i)]], 1, True),
+    "INCR": Load(lambda tag, _: [["INCR", tag + "count"]], 1, True),
+    "lock script": Load(lambda tag, _: [["EVALSHA", LOCK_DIGEST, 1, tag + "lock", "owner", 300_000]], 1, True),
+    "mixed pipeline": Load(lambda tag, i: [["SET", tag + "text", "v" * 64], ["SISMEMBER", tag + "set", member(i)],
+                                           ["GET", tag + "text"], ["ZINCRBY", tag + "zset", 1, member(i)]], 6, True),
+    "MULTI of 3": Load(lambda tag, i: [["MULTI"], ["INCR", tag + "count"], ["HSET", tag + "hash", member(i), "0" * 10],
+                                       ["EXPIRE", tag + "count", 100_000], ["EXEC"]], 8, True)}
+
+
+class Batches(NamedTuple):
+    """Pipelines, each of as many commands, whose replies have as many lines."""
+    texts: list[bytes]
+    commands: int
+    lines: int
 
 
 class Target(NamedTuple):
@@ -85,52 +106,91 @@ def fill(target: Target, size: int, grown_from: int) -> dict[str, float]:
     return costs
 
 
-def prepare(load: Load, size: int, seconds: float) -> tuple[list[bytes], int]:
-    """Pipelines of DEPTH commands, and the lines of each one's replies."""
-    elements = DEPTH // len(load.make(0))
-    return [b"".join(command(*words) for _ in range(elements) for words in load.make(random.randrange(size)))
-            for _ in range(max(CONNECTIONS, int(BATCHES * min(seconds, 1))))], elements * load.lines
+def fill_many(target: Target, tags: list[str], size: int) -> None:
+    with connect(target.address) as client:
+        client.call("SCRIPT", "LOAD", LOCK)
+        for tag in tags:
+            for kind, (name, element) in FILLS.items():
+                client.call(name, tag + kind, *(word for i in range(size) for word in element(i)))
 
 
-def drive(target: Target, batches: list[bytes], lines: int, seconds: float) -> Result:
+def prepare(load: Load, tags: list[str], size: int, seconds: float) -> Batches:
+    each = len(load.make("", 0))
+    elements = DEPTH // each
+    texts = [b"".join(command(*words) for _ in range(elements)
+                      for words in load.make(random.choice(tags), random.randrange(size)))
+             for _ in range(max(CONNECTIONS, int(BATCHES * min(seconds, 1))))]
+    return Batches(texts, elements * each, elements * load.lines)
+
+
+def drive(target: Target, batches: Batches, seconds: float) -> Result:
     with contextlib.ExitStack() as stack:
         left = {stack.enter_context(socket.create_connection(target.address, 60)): 0 for _ in range(CONNECTIONS)}
         ready, sent, began, cpu = list(left), 0, time.monotonic(), sum(map(cpu_seconds, target.pids))
         while True:
             for connection in ready if sent < CONNECTIONS or time.monotonic() < began + seconds else ():
-                connection.sendall(batches[sent % len(batches)])
-                left[connection], sent = lines, sent + 1
+                connection.sendall(batches.texts[sent % len(batches.texts)])
+                left[connection], sent = batches.lines, sent + 1
             if not any(left.values()):
                 break
             ready = []
             for connection in select.select(list(left), [], [], 60)[0]:
                 reply = connection.recv(1 << 16)
-                if not reply or b"-ERR" in reply or b"-OOM" in reply or b"-TRYAGAIN" in reply:
+                if not reply or any(error in reply for error in (b"-ERR", b"-OOM", b"-TRYAGAIN", b"-NOSCRIPT")):
                     raise BenchError(f"{target.address}: {reply[:200]!r}")
                 left[connection] -= reply.count(b"\n")
                 ready += [connection] * (left[connection] == 0)
         took, cpu = time.monotonic() - began, sum(map(cpu_seconds, target.pids)) - cpu
-    return Result(sent * DEPTH / took, cpu * 1e6 / (sent * DEPTH))
+    return Result(sent * batches.commands / took, cpu * 1e6 / (sent * batches.commands))
 
 
-def measure(targets: dict[str, Target], args: Namespace, load: Load, size: int) -> dict[str, Result]:
-    batches, lines = prepare(load, size, args.seconds)
+def measure(targets: dict[str, Target], args: Namespace, load: Load, size: int,
+            tags: list[str] | None = None) -> dict[str, Result]:
+    """The medians of the turns."""
+    batches = prepare(load, tags or ["{c}"], size, args.seconds)
     results: dict[str, list[Result]] = {name: [] for name in targets}
     for turn in range(args.repeat):
         for name in in_turn(list(targets), turn):
             with stopped([pid for other in targets.values() if other is not targets[name] for pid in other.pids]):
                 results[name].append(undisturbed(name, targets[name].pids, {SERVER_CPU}, functools.partial(
-                    drive, targets[name], batches, lines, args.seconds)))
+                    drive, targets[name], batches, args.seconds)))
     return {name: Result(*map(median, zip(*turns))) for name, turns in results.items()}
+
+
+@contextlib.contextmanager
+def single_servers(args: Namespace, peers: list[str]) -> Iterator[dict[str, Target]]:
+    with contextlib.ExitStack() as stack:
+        servers = {NODE: stack.enter_context(node(builds(args)[0], "--memory=1G")),
+                   **{name: stack.enter_context(redis(name)) for name in peers}}
+        yield {name: Target((HOST, server.ports["RESP"]), [server.pid]) for name, server in servers.items()}
+
+
+def many_keys(args: Namespace, peers: list[str]) -> dict[str, Any]:
+    """The client may be the limit of these rates, so the CPU times are compared too."""
+    rows = [[f"many keys: commands/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "by CPU time"]]
+    runs: dict[str, dict[str, Result]] = {}
+    with single_servers(args, peers) as targets:
+        for size, keys in MANY_KEYS.items():
+            tags = [f"{{{size}:{number}}}" for number in range(keys if args.seconds >= 0.1 else keys // 20)]
+            for target in targets.values():
+                fill_many(target, tags, size)
+            for label, load in {**LOADS, **EVERYDAY_LOADS}.items():
+                if label in ("INCR", "lock script") and size > min(MANY_KEYS):
+                    continue
+                name = f"{label}, {size} elements each"
+                runs[name] = measure(targets, args, load, size, tags)
+                ours, *theirs = runs[name].values()
+                rows.append([name, *(f"{result.rate:.0f}" for result in (ours, *theirs)),
+                             f"{ours.rate / max(result.rate for result in theirs):.2f}",
+                             f"{min(result.cpu_us for result in theirs) / max(ours.cpu_us, 0.01):.2f}"])
+    table(rows)
+    return {"many_keys": runs}
 
 
 def one_copy(args: Namespace, peers: list[str], sizes: list[int], judge: Callable[..., None]) -> dict[str, Any]:
     rows = [[f"requests/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "node's CPU us"]]
     runs: dict[str, dict[str, Result]] = {}
-    with contextlib.ExitStack() as stack:
-        servers = {NODE: stack.enter_context(node(builds(args)[0], "--memory=1G")),
-                   **{name: stack.enter_context(redis(name)) for name in peers}}
-        targets = {name: Target((HOST, server.ports["RESP"]), [server.pid]) for name, server in servers.items()}
+    with single_servers(args, peers) as targets:
         for smaller, size in zip([0, *sizes], sizes):
             memory = {name: fill(target, size, smaller) for name, target in targets.items()}
             for label, load in LOADS.items():
@@ -196,5 +256,5 @@ def part_collections(args: Namespace, judge: Callable[..., None]) -> dict[str, A
     if not peers:
         raise BenchError("redis-server is not on PATH: run `scripts/deps`")
     sizes = list(SIZES if args.seconds >= 0.1 else SIZES[:2])
-    return {**one_copy(args, peers, sizes, judge), **three_copies(args, peers[0], sizes[-1]),
+    return {**many_keys(args, peers), **one_copy(args, peers, sizes, judge), **three_copies(args, peers[0], sizes[-1]),
             "versions": {name: output(name, "--version") for name in peers}}

@@ -56,10 +56,10 @@ struct pool {
 /*
  * What waits of a size class: as much as SETs of this size take while a grace period passes, so that what one period frees serves the next.
  */
-enum { WAITING_MAX = 1024, WAITING_BYTES = 128 << 10, CLASSES = 41, GIVES_PER_EASE = 256 };
+enum { WAITING_MAX = 1024, WAITING_BYTES = 512 << 10, CLASSES = 41, GIVES_PER_EASE = 256 };
 
 /* Memory is brought near so many SETs before it is written, and so much of it: the hardware sees longer copies coming. */
-enum { AHEAD = 8, AHEAD_BYTES = 448 };
+enum { AHEAD = 4, AHEAD_BYTES = 2048 };
 
 /*
  * jemalloc has no classes of 144, 176, 208, 576 and 1104 bytes. Such blocks are cut from slabs of a few pages, from

@@ -78,6 +78,7 @@ def test_collections_measures_every_size(programs):
         pytest.skip("needs redis-server and redis-benchmark")
     table = rows(bench("collections", "--seconds", "0.01", "--repeat", "1"))
     labels = [f"{name}, {size} elements" for name in ("ZSCORE", "ZINCRBY") for size in (10, 1000)]
+    labels += [f"{name}, 100 elements each" for name in ("HSET", "mixed pipeline", "MULTI of 3")]
     assert all(float(table[label][0]) > 0 for label in labels)
 
 
