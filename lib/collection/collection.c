@@ -5,11 +5,10 @@
 
 #include "base/check.h"
 #include "collection/merge.h"
+#include "collection/splice.h"
 
-enum { WORK_PER_SEARCH = 64, WORK_PER_STEP = 16, ENTRY_OVERHEAD = 8 };
+enum { WORK_PER_STEP = 16, ENTRY_OVERHEAD = 8 };
 enum { EDITS_WITHOUT_TABLE = 4, EDIT_PLACES_MIN = 16 };
-/* An index of a hash costs as much as several scans. Few hashes of more bytes are flat. */
-enum { SCANNED_LEN_MAX = 16 << 10, SPLICED_LEN_MAX = 32 << 10 };
 
 /* A member's newest state, or one insertion or removal in a list. */
 struct edit {
@@ -217,8 +216,8 @@ note_edit(struct collection *collection, const struct edit *state)
 {
 	struct edit *edit = NULL, **place = &edit;
 
-	if (collection->edit_count >= EDITS_WITHOUT_TABLE && collection->edit_count >= collection->edit_places / 4 * 3 &&
-	    !grow_table(collection))
+	if (collection->edit_count >= EDITS_WITHOUT_TABLE &&
+	    collection->edit_count >= collection->edit_places / 4 * 3 && !grow_table(collection))
 		return false;
 	if (collection->edits)
 		place = place_of(collection, state->element.member);
@@ -233,56 +232,6 @@ note_edit(struct collection *collection, const struct edit *state)
 	}
 	**place = *state;
 	collection->has_changed = true;
-	return true;
-}
-
-/* --- a hash without an index ------------------------------------------------------------------ */
-
-/* Returns false if the hash has been scanned often enough, or has an index, and after a fault. */
-static bool
-scan_for(struct collection *hash, struct view name, struct hash_spot *spot)
-{
-	if (!hash->is_uncounted || hash->scanned_len > SCANNED_LEN_MAX ||
-	    !workspace_charge(hash->space, WORK_PER_SEARCH + name.len))
-		return false;
-	hash->scanned_len += hash->value.len;
-	hash_find(hash->value, name, spot);
-	return true;
-}
-
-/* Puts a field into the place of a spot, or nothing if `value` is NULL. Returns false if notes must do that. */
-static bool
-splice(struct collection *hash, const struct hash_spot *spot, struct view name, const struct view *value)
-{
-	const struct page_source *source = hash->space->source;
-	const uint32_t field_len = value ? hash_string_size(name) + hash_string_size(*value) : 0;
-	const bool is_new = spot->from == spot->to;
-	struct view rest = is_new ? view_of(NULL, 0) : view_after(hash->value, spot->to);
-	struct hash_spot other;
-	uint8_t *bytes;
-	uint32_t len;
-
-	/* A forged value may repeat the name, or end with bytes that are no field. */
-	if (!value && hash_find(rest, name, &other))
-		return false;
-	rest.len = value ? rest.len : other.to;
-	len = spot->from + field_len + rest.len;
-	if (len > SPLICED_LEN_MAX || (len > paged_len_min(source) && paged_is_due(source, hash->type,
-	    hash_count(hash->value) + is_new, len, hash->written_len + field_len, hash->value.len)))
-		return false;
-	if (!(bytes = workspace_take(hash->space, len, 1)))
-		return true;
-	if (spot->from > 0)
-		memcpy(bytes, hash->value.data, spot->from);
-	if (value)
-		hash_put_string(hash_put_string(bytes + spot->from, name), *value);
-	if (rest.len > 0)
-		memcpy(bytes + len - rest.len, rest.data, rest.len);
-	hash->value = view_of(bytes, len);
-	hash->flat_len = len;
-	hash->written_len += field_len;
-	hash->count = hash->applied_count = len > 0;
-	hash->has_changed = true;
 	return true;
 }
 
@@ -492,7 +441,7 @@ collection_find_field(struct collection *hash, struct view name, struct view *va
 	struct hash_spot spot;
 	struct edit state;
 
-	if (!scan_for(hash, name, &spot))
+	if (!splice_find(hash, name, &spot))
 		return look_up(hash, name, &state, value) && state.is_present;
 	*value = spot.value;
 	return spot.to > spot.from;
@@ -528,7 +477,7 @@ collection_put_field(struct collection *hash, struct view name, struct view valu
 {
 	struct hash_spot spot;
 
-	if (scan_for(hash, name, &spot) && splice(hash, &spot, name, &value))
+	if (splice_find(hash, name, &spot) && splice_put(hash, &spot, name, &value))
 		return spot.from == spot.to;
 	if (hash->is_uncounted)
 		count_fields(hash);
@@ -542,7 +491,8 @@ collection_remove(struct collection *collection, struct view member)
 	struct edit state;
 	struct view value;
 
-	if (scan_for(collection, member, &spot) && (spot.from == spot.to || splice(collection, &spot, member, NULL)))
+	if (splice_find(collection, member, &spot) &&
+	    (spot.from == spot.to || splice_put(collection, &spot, member, NULL)))
 		return spot.to > spot.from;
 	if (!look_up(collection, member, &state, &value) || !state.is_present)
 		return false;

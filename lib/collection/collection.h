@@ -5,7 +5,7 @@
  * How: put and remove only note the change. Find and the count see such notes at once. Rank and iterate see them after
  *   collection_apply(). So a command may remove what it iterates over. A flat value (hash.h, packed.h) gets all changes
  *   in one copy. When it has grown enough it gets pages (paged.h), for good.
- *   A short flat hash that was opened without its count needs no notes: each change splices its value at once.
+ *   A short flat hash that was opened without its count needs no notes: each change is made at once (splice.h).
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
  * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
@@ -20,6 +20,7 @@
  * flat one: the members' bytes, and the overheads of base/value_type.def. A hash's value is its reply.
  */
 enum { COLLECTION_SIZE_MAX = VALUE_LEN_MAX, COLLECTION_OVERHEAD = 64 };
+enum { WORK_PER_SEARCH = 64 }; /* and the length of the member */
 
 struct edit;
 

@@ -156,8 +156,8 @@ bool shard_retire(struct shard *shard, struct item *item) MUST_USE ON_WORKER;
 enum store_result shard_publish(struct shard *shard, const struct now *now, struct item *item,
     uint64_t digest) MUST_USE ON_WORKER;
 /*
- * Owner, without a write set. The same for an item that was computed from `old`, which shard_find() has returned in this
- * burst, and which may be NULL. Also fails if a flush has hidden `old` since. A failure is not counted as a refusal.
+ * Owner, without a write set. The same for an item that was computed from `old`, which shard_find() has returned in
+ * this burst, and which may be NULL. Also fails if a flush has hidden `old` since. No failure counts as a refusal.
  */
 bool shard_publish_successor(struct shard *shard, const struct now *now, struct item *item, uint64_t digest,
     const struct item *old) MUST_USE ON_WORKER;

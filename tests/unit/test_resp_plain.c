@@ -47,17 +47,17 @@ put_argument(char *out, struct prng *prng)
 static struct view
 draw_input(struct prng *prng)
 {
-	static const char *const names[] = { "GET", "get", "GeT", "SET", "set", "TTL" };
+	static const char *const names[] = { "GET", "get", "GeT", "SET", "set", "TTL", "SADD", "SISMEMBER", "MULTI" };
 	static const char noise[] = "\r\n$*0129-gG\0";
 	static char text[TEXT_SIZE];
 	uint32_t len = 0;
 	char *exact;
 
 	for (uint64_t left = 1 + prng_below(prng, prng_below(prng, 4) ? 3 : 80); left-- > 0 && len < TEXT_SIZE / 2;) {
-		const uint64_t name = prng_below(prng, prng_below(prng, 8) ? 5 : 6);
-		const uint32_t count = (name < 3 ? 2 : 3) + (prng_below(prng, 50) == 0);
+		const uint64_t name = prng_below(prng, prng_below(prng, 4) ? 5 : 9);
+		const uint32_t count = (name < 3 ? 2 : name == 8 ? 1 : 3) + (prng_below(prng, 50) == 0);
 
-		len += (uint32_t)sprintf(text + len, "*%u\r\n$3\r\n%s\r\n", count, names[name]);
+		len += (uint32_t)sprintf(text + len, "*%u\r\n$%zu\r\n%s\r\n", count, strlen(names[name]), names[name]);
 		for (uint32_t i = 1; i < count; i++)
 			len += put_argument(text + len, prng);
 	}
@@ -98,7 +98,7 @@ assert_same_passes(const struct stream_pass *a, const struct stream_pass *b)
 	}
 }
 
-/* That a connection listens changes no reply to GET and SET, but the short way declines it. */
+/* That a connection listens changes none of these replies, but the short way declines it. */
 static uint32_t
 compose(struct parsed *parsed, const struct response *responses, bool is_general, uint8_t *text)
 {

@@ -2,6 +2,7 @@
  * plain.h - the short way for what most RESP traffic is: GET and SET without options, on a connection at rest.
  *
  * Purpose: these two need neither an array of arguments, nor the table of commands, nor a composer of their own.
+ *   The replies of handlers, and +QUEUED, need no composer either.
  * Threads: the connection's worker. Memory: borrowed.
  * Invariants: 1. Requests and replies equal those of parse.c and compose.c, which take whatever is declined here
  *   (tests/unit/test_resp_plain.c).

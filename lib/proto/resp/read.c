@@ -163,7 +163,7 @@ read_inline(struct view bytes, struct resp_piece *words, struct resp_args *args,
 
 enum { SHORT_HEAD_LEN_MAX = 5 };
 
-/* Most lengths are from 1 to 99. Returns the end of such a line, of which SHORT_HEAD_LEN_MAX bytes are read, or NULL. */
+/* Most lengths are from 1 to 99. Returns the end of such a line, or NULL. `line` has SHORT_HEAD_LEN_MAX bytes. */
 static inline const uint8_t *
 read_short_length(const uint8_t *line, size_t *number)
 {
