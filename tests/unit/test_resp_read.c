@@ -8,6 +8,27 @@
 #include "base/prng.h"
 #include "proto/resp/resp.h"
 
+/* test_resp.c finds every command by its right name. */
+static void
+test_names_that_resemble_a_command(void **state)
+{
+	static const struct {
+		const char *text;
+		uint32_t len;
+		enum resp_verb verb;
+	} names[] = { { "gEt", 3, RESP_GET }, { "ZREMrangeBYSCORE", 16, RESP_ZREMRANGEBYSCORE },
+		{ "Eval_RO", 7, RESP_EVAL_RO }, { "eval\177ro", 7, RESP_NONE }, { "get\0", 4, RESP_NONE },
+		{ "ge\364", 3, RESP_NONE }, { "g", 1, RESP_NONE }, { "", 0, RESP_NONE }, { "\0", 1, RESP_NONE },
+		{ "smembers\0", 9, RESP_NONE }, { "sismembeq", 9, RESP_NONE }, { "sismembe", 8, RESP_NONE },
+		{ "client|id", 9, RESP_NONE }, { "zremrangebyscore-zremrangebyscore", 33, RESP_NONE } };
+	const struct resp_command *container;
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
+		assert_ptr_equal(resp_command_find(&(struct view){ (const uint8_t *)names[i].text, names[i].len }, 1,
+		    &container), resp_command(names[i].verb));
+}
+
 static void
 test_numbers(void **state)
 {
@@ -143,6 +164,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_names_that_resemble_a_command),
 		cmocka_unit_test(test_numbers),
 		cmocka_unit_test(test_lengths),
 		cmocka_unit_test(test_glob_of_many_stars),

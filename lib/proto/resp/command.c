@@ -31,10 +31,16 @@ static const struct resp_command commands[RESP_VERB_COUNT] = {
 
 enum { NAME_SIZE = RESP_VERB_NAME_SIZE };
 
-/* The verbs of all but subcommands, by their names' first eight bytes and lengths, with linear probing. */
-enum { INDEX_BITS = 10, INDEX_SIZE = 1 << INDEX_BITS };
-static uint16_t index_of_names[INDEX_SIZE];
-_Static_assert(RESP_VERB_COUNT <= INDEX_SIZE / 2, "searches stay short");
+/* One byte for each name, from its first eight bytes and its length. memchr() finds a command by that very quickly. */
+#define TAG(word, len) ((uint8_t)(((word) + (len)) * 0x9e3779b97f4a7c15ull >> 56))
+#define BYTE(text, i) ((uint64_t)(text "\0\0\0\0\0\0\0")[i] << 8 * (i))
+#define WORD(t) (BYTE(t, 0) | BYTE(t, 1) | BYTE(t, 2) | BYTE(t, 3) | BYTE(t, 4) | BYTE(t, 5) | BYTE(t, 6) | BYTE(t, 7))
+
+static const uint8_t tags[RESP_VERB_COUNT] = {
+#define RESP_COMMAND(suffix, text, ...) [RESP_##suffix] = TAG(WORD(text), sizeof text - 1),
+#include "proto/resp/command.def"
+#undef RESP_COMMAND
+};
 
 const struct resp_command *
 resp_command(enum resp_verb verb)
@@ -110,45 +116,33 @@ first_word(struct view name)
 	return word | ((seven_bits + ones * (128 - 'A')) & ~(seven_bits + ones * (127 - 'Z')) & ones * 128) >> 2;
 }
 
-static inline uint32_t
-first_place(uint64_t word, uint32_t len)
+static inline bool
+has_name(const struct resp_command *command, struct view name, uint64_t word)
 {
-	return (uint32_t)((word + len) * 0x9e3779b97f4a7c15ull >> (64 - INDEX_BITS));
-}
+	const uint64_t ones = UINT64_MAX / 255, bars = word ^ ones * '|';
+	uint32_t same = 8;
 
-static void __attribute__((constructor))
-index_names(void)
-{
-	for (uint32_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
-		uint32_t place = first_place(load_le64(commands[verb].name), (uint32_t)strlen(commands[verb].name));
-
-		while (index_of_names[place] != RESP_NONE)
-			place = (place + 1) % INDEX_SIZE;
-		index_of_names[place] = is_subcommand(&commands[verb]) ? RESP_NONE : (uint16_t)verb;
-	}
+	/* The name may end with a NUL, which looks like padding, or be that of a subcommand. */
+	if (load_le64(command->name) != word || command->name[name.len] || !command->name[name.len - 1] ||
+	    ((bars - ones) & ~bars & ones << 7))
+		return false;
+	while (same < name.len && resp_lower(name.data[same]) == command->name[same] && name.data[same] != '|')
+		same++;
+	return same >= name.len;
 }
 
 static const struct resp_command *
-find_indexed(struct view name)
+find_by_tag(struct view name)
 {
+	const uint8_t *const end = tags + RESP_VERB_COUNT;
 	uint64_t word;
 
 	if (name.len == 0 || name.len >= NAME_SIZE)
 		return NULL;
 	word = first_word(name);
-	for (uint32_t place = first_place(word, name.len); index_of_names[place] != RESP_NONE;
-	    place = (place + 1) % INDEX_SIZE) {
-		const struct resp_command *command = &commands[index_of_names[place]];
-		uint32_t same = 8;
-
-		/* The name may end with a NUL, which looks like padding. */
-		if (load_le64(command->name) != word || command->name[name.len] || !command->name[name.len - 1])
-			continue;
-		while (same < name.len && resp_lower(name.data[same]) == command->name[same])
-			same++;
-		if (same >= name.len)
-			return command;
-	}
+	for (const uint8_t *at = tags; (at = memchr(at, TAG(word, name.len), (size_t)(end - at))) != NULL; at++)
+		if (has_name(&commands[at - tags], name, word))
+			return &commands[at - tags];
 	return NULL;
 }
 
@@ -166,7 +160,7 @@ find_subcommand(const struct resp_command *container, struct view word)
 const struct resp_command *
 resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container)
 {
-	const struct resp_command *command = find_indexed(args[0]);
+	const struct resp_command *command = find_by_tag(args[0]);
 
 	*container = command && is_container(command) && count > 1 ? command : NULL;
 	return *container ? find_subcommand(command, args[1]) : command;
