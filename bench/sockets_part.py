@@ -60,11 +60,13 @@ def serving(command: Sequence[object], ports: dict[str, int]) -> Iterator[Server
     with tempfile.NamedTemporaryFile() as log:
         process = start(["taskset", "-c", SERVER_CPU, *command], log.name, limit=3600, env=environment)
         try:
-            wait_for(lambda: process.poll() is not None or all(map(listens, ports.values())), 30,
+            def child() -> str:  # of timeout(1)
+                return str(output("pgrep", "-P", str(process.pid)))
+            wait_for(lambda: process.poll() is not None or (child() and all(map(listens, ports.values()))), 30,
                      f"the start of {command[0]}")
             if process.poll() is not None:
                 raise BenchError(f"{command[0]} did not start: {read(log.name)[-300:]}")
-            yield Server(int(output("pgrep", "-P", str(process.pid))), ports)  # the child of timeout(1)
+            yield Server(int(child()), ports)
         finally:
             end(process)
 
