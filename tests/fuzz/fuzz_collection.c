@@ -24,6 +24,22 @@ change_list(struct collection *list, uint8_t choice)
 	collection_insert(list, list->packed.count, view_text("last"));
 }
 
+/* A single change has a merge of its own. */
+static void
+change_one(struct collection *collection, uint8_t choice)
+{
+	const uint32_t rank = choice / 2 % collection->count;
+
+	if (collection->type == TYPE_LIST && choice % 2)
+		collection_remove_at(collection, rank);
+	else if (collection->type == TYPE_LIST)
+		collection_insert(collection, rank, view_text("one"));
+	else if (choice % 2)
+		collection_remove(collection, packed_at(&collection->packed, rank).member);
+	else
+		collection_put(collection, view_of(&"0123456789"[choice % 10], 1), choice);
+}
+
 static void
 read_and_change(struct collection *collection, uint8_t choice)
 {
@@ -66,12 +82,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (type == TYPE_STRING)
 		return 0;
 	collection = collection_open(&space, type, value);
-	read_and_change(&collection, data[1]);
+	(data[1] & 128 ? change_one : read_and_change)(&collection, data[1]);
 	count = collection.count;
 	collection_apply(&collection);
 	if (space.fault != FAULT_NONE)
 		return 0;
-	CHECK(collection.count == count && type_of(flags, collection.value) == type);
+	CHECK(collection.count == count && (count == 0 || type_of(flags, collection.value) == type));
 	read_and_change(&collection, data[0]);
 	collection_apply(&collection);
 	return 0;

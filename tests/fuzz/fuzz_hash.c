@@ -1,11 +1,11 @@
 /*
  * Treats arbitrary bytes as a hash, since any protocol can store them. Checks that no read is out of bounds, that the
- * index finds every field, and that fields survive a round trip.
+ * index finds every field, that fields survive a round trip, and that a field can be set and removed.
  */
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "collection/hash.h"
+#include "collection/collection.h"
 
 /* Checks a round trip. Returns whether *text begins with the written string, and moves behind that. */
 static bool
@@ -23,6 +23,28 @@ is_written_so(struct view *text, struct view string)
 	*text = view_after(*text, is_same ? size : 0);
 	free(room);
 	return is_same;
+}
+
+static void
+set_and_remove(struct view value, struct view name)
+{
+	static uint64_t region[(16 << 20) / 8];
+	struct workspace space = { .region = writer_of(region, sizeof region), .work_left = &(int64_t){ 1 << 26 },
+		.source = &(struct page_source){ .page_size = PAGE_SIZE_DEFAULT } };
+	struct collection hash;
+	struct hash_spot spot;
+	const bool is_new = !hash_find(value, name, &spot);
+
+	collection_init(&hash, &space, TYPE_HASH, value, false);
+	CHECK(collection_put_field(&hash, name, view_text("new")) == is_new);
+	collection_apply(&hash);
+	if (space.fault == FAULT_TOO_LONG)
+		return;
+	CHECK(hash_find(hash.value, name, &spot) && view_equal(spot.value, view_text("new")));
+	collection_init(&hash, &space, TYPE_HASH, hash.value, false);
+	CHECK(collection_remove(&hash, name));
+	collection_apply(&hash);
+	CHECK(!hash_find(hash.value, name, &spot) && (hash.count > 0) == (hash_count(hash.value) > 0));
 }
 
 int
@@ -45,6 +67,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		count++;
 		is_canonical &= is_written_so(&canonical, name) && is_written_so(&canonical, value);
 	}
+	set_and_remove(hash, count > 0 && size % 4 ? hash_index_at(&index, size % count, NULL) : view_text("name"));
 	CHECK(count == index.count && count == hash_count(hash));
 	CHECK(hash_is_canonical(hash) == (is_canonical && canonical.len == 0));
 	free(room);
