@@ -265,6 +265,7 @@ def cpus_of_core(lab, node):
     return None
 
 
+@pytest.mark.long
 def test_the_core_has_a_thread_where_it_has_a_cpu(three, place):
     last = os.cpu_count() - 1
     pinned = ("--set", "float_lcores=false", "--set", f"worker_cpus={last}")

@@ -167,6 +167,7 @@ def found_cluster(machine):
     return cluster
 
 
+@pytest.mark.long
 def test_libraries_in_a_cluster(machine):
     have("php", "/usr/share/php/Symfony/Component/Lock", "/usr/share/php/Illuminate/Cache",
          f"{DJANGO_REDIS}/django_redis")

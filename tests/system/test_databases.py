@@ -105,6 +105,7 @@ def test_earlier_files_go_into_database_0(machine, release):
     assert client.dbsize() > 0 and list(client.info("keyspace")) == ["db0"]
 
 
+@pytest.mark.long
 def test_a_cluster_keeps_databases_apart_through_failovers_and_restarts(machine):
     cluster = found_cluster(machine)
     assert (cluster.status()["databases"], cluster.status()["min_feature_level"]) == (16, 0)

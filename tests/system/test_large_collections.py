@@ -113,6 +113,7 @@ def test_no_page_outlasts_its_collection(machine, end):
     await_no_pages(machine)
 
 
+@pytest.mark.long
 def test_all_types_survive_a_kill_a_checkpoint_and_a_backup(machine):
     node, client = start(machine, "always", *TWO)
     other = redis.Redis(machine.address, db=3)

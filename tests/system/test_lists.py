@@ -104,6 +104,7 @@ def test_symfony_invalidates_by_tag(machine, policy):
     run_client(machine, "symfony_tags.php", 6379)
 
 
+@pytest.mark.long
 def test_waiters_and_job_queues_in_a_cluster(machine):
     clients.have("py:celery", "ruby", "/usr/share/doc/ruby-sidekiq")
     cluster = found_cluster(machine)

@@ -95,6 +95,7 @@ def test_each_kind_of_reply_can_be_long(machine):
     assert machine.counters(7411)["exec_non_atomic"] == 0
 
 
+@pytest.mark.long
 def test_long_replies_pass_through_other_nodes(machine):
     cluster = Cluster(machine)
     cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms", "resp.work-limit": "200ms",
