@@ -322,6 +322,28 @@ a_stored_reply_is_right_or_missing(void **state)
 	replies_destroy(replies);
 }
 
+/* With more and more fields, the work that is allowed without a turn ends at every stage of the command. */
+static void
+wherever_its_light_work_ends_a_command_waits_for_its_turn(void **state)
+{
+	struct rig_stream *s = start_alone(1);
+	char fields[4096];
+
+	(void)state;
+	for (uint32_t i = 0; i < 5000; i += 2) {
+		resp_send(s, "HSET h %u #40 %u #40", i, i + 1);
+		rig_talk(s, "", ":2\r\n");
+	}
+	for (uint32_t round = 1; round < 200; round++) {
+		for (uint32_t i = 1, len = 0; i <= round; i++)
+			len += (uint32_t)snprintf(fields + len, sizeof fields - len, " %u %u", i * 25, round);
+		rig.workers[0]->s.serve->budget.debt = 4 * WORK_SLICE;
+		resp_send(s, "HSET h%s", fields);
+		rig_talk(s, "", ":0\r\n");
+	}
+	rig_streams_stop();
+}
+
 int
 main(void)
 {
@@ -337,6 +359,7 @@ main(void)
 		RESP_FLEET_TEST(beside_an_older_node_no_command_makes_a_set),
 		RESP_FLEET_TEST(a_new_command_waits_for_its_level),
 		RESP_FLEET_TEST(writes_to_a_hash_have_the_same_replies_as_operations),
+		cmocka_unit_test(wherever_its_light_work_ends_a_command_waits_for_its_turn),
 		cmocka_unit_test(a_stored_reply_is_right_or_missing),
 	};
 

@@ -308,8 +308,11 @@ call_store(struct call *call)
 			request.value = storage_write(opened->collection.paged, opened->key, head);
 			request.client_flags = type_head_flags(opened->type);
 		}
-		/* A hash has paid for its rewrite when it was opened, like a string that APPEND rewrites. */
-		if (type_has(opened->type, TRAIT_VALUES))
+		/*
+		 * A hash has paid for its rewrite when it was opened, like a string that APPEND rewrites. Work that has
+		 * run out must stay below zero: that sign makes the step wait for its turn.
+		 */
+		if (type_has(opened->type, TRAIT_VALUES) && !call_has_failed(call))
 			*call->space.work_left += WORK_PER_REQUEST + (int64_t)(request.value.len < opened->len ?
 			    request.value.len : opened->len);
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */

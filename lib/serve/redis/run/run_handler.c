@@ -92,6 +92,7 @@ finish(struct call *call, struct writer *out)
 {
 	const char *error = describe_fault(call);
 
+	CHECK(call->space.fault != FAULT_WORK || call->attempt->work_left < 0);
 	if (call->status != OP_STATUS_OK)
 		return call->status;
 	call->attempt->lacks_page = call->space.fault == FAULT_MISSING;
