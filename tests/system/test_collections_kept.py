@@ -164,7 +164,8 @@ def test_cold_collections_do_not_displace_hot_strings(machine, policy):
         for key in (f"cold{turn}-{i}" for i in range(30)):
             elements = [member(i, 2500) for i in range(40)]
             run_all(client, [("SADD" if turn % 2 else "RPUSH", key, *elements), ("EXPIRE", key, 9999)])
-    assert client.info()["evicted_keys"] > 200 and sum(misses[2:]) < 100, misses
+    assert sum(misses[2:]) < 100, misses
+    assert client.exists(*(f"cold{turn}-{i}" for turn in range(16) for i in range(30))) < 280
 
 
 def test_memory_usage_counts_the_pages_as_they_are_allocated(machine):
