@@ -345,12 +345,12 @@ fmt: ## format the lines changed since the last commit (hand-aligned tables stay
 	$(Q)git clang-format --force --quiet --extensions c,h
 	$(Q)git diff --stat
 
-bench: ## all benchmarks; BENCH_SECONDS=0.5 shortens; appends to bench/history (root)
+bench: ## all benchmarks; BENCH_SECONDS=0.5 shortens; keeps the results in bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run
 
-bench-cluster: ## three nodes with many clients, compared with Redis and a replica (WAIT 1), about 4 min; appends to bench/history (root)
+bench-cluster: ## three nodes with many clients, compared with Redis and a replica (WAIT 1), about 4 min; keeps the results in bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run clients

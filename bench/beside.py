@@ -6,11 +6,9 @@ from __future__ import annotations
 
 import os
 from argparse import Namespace
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from harness import BUILD, BenchError, median, table
-
-NOISE = 1.1  # the factor by which two medians of nine turns may differ on a shared machine
+from harness import BUILD, BenchError, headline, median, table
 
 
 def builds(args: Namespace) -> list[str]:
@@ -29,9 +27,8 @@ def in_turn(names: Sequence[str], turn: int) -> list[str]:
     return [*names[first:], *names[:first]]
 
 
-def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[float]]],
-            judge: Callable[..., None]) -> dict[str, float]:
-    """Prints the medians of both builds, and judges the median of the per-turn ratios.
+def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[float]]]) -> dict[str, float]:
+    """Prints the medians of both builds, and the median of the per-turn ratios.
 
     `cycles` maps each load to two lists, this build's and the other's, with one value per turn. On a busy machine the
     minima are more reliable, because all other values include time slices of other programs.
@@ -43,5 +40,5 @@ def compare(what: str, other: str, cycles: dict[str, tuple[list[float], list[flo
             f"{min(by_turn[load]):.2f}..{max(by_turn[load]):.2f}", f"{min(ours) / min(theirs):.2f}"]
            for load, (ours, theirs) in cycles.items()])
     for load, ratio in ratios.items():
-        judge(f"{load}: cycles with this build, relative to {other}", ratio, NOISE)
+        headline(f"{load}: cycles with this build, relative to {other}", ratio)
     return ratios

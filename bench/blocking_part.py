@@ -10,12 +10,12 @@ import socket
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from beside import builds, in_turn
 from cpu_guard import run_seconds, stopped
-from harness import BenchError, median, output, program, table, wait_for
+from harness import BenchError, headline, median, output, program, table, wait_for
 from peers_client import RespClient, command
 from places import SERVER_CPU
 from sockets_part import HOST, NODE, Server, node, redis, serving
@@ -97,7 +97,7 @@ def cluster(build: str, *flags: object) -> Iterator[tuple[Address, list[int]]]:
         yield (host, 6379), [each.pid for each in nodes]
 
 
-def part_blocking(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_blocking(args: Namespace) -> dict[str, Any]:
     peer = next(filter(shutil.which, ("valkey-server", "redis-server")), None)
     if not peer:
         raise BenchError("redis-server is not on PATH: run `scripts/deps`")
@@ -127,7 +127,7 @@ def part_blocking(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]
     table([["", NODE, peer, CLUSTER],
            *([f"% of a core, {label}", *(f"{percent[name]:.2f}" for name in wake)] for label, percent in idle.items()),
            ["us from a push to its waiter", *(f"{median(times):.0f}" for times in wake.values())]])
-    judge(f"% of a core with {WAITERS} blocked clients",
-          max(percent[name] for percent in idle.values() for name in (NODE, CLUSTER)), 5)
-    print(f"  time to wake relative to {peer}: {median(wake[NODE]) / median(wake[peer]):.2f} (aim 1)")
+    headline(f"% of a core with {WAITERS} blocked clients",
+             max(percent[name] for percent in idle.values() for name in (NODE, CLUSTER)))
+    print(f"  time to wake relative to {peer}: {median(wake[NODE]) / median(wake[peer]):.2f}")
     return {"idle_percent": idle, "wake_us": wake, "versions": {peer: output(peer, "--version")}}

@@ -17,7 +17,7 @@ from typing import Any
 
 from beside import in_turn
 from cpu_guard import undisturbed
-from harness import ROOT, end, median, program, run_json, start, table, wait_for
+from harness import ROOT, end, headline, median, program, run_json, start, table, wait_for
 from replication_part import await_replication
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
@@ -33,8 +33,6 @@ LEVELS = ("one", "quorum", "all")
 OUTAGES_S = [int(seconds) for seconds in os.environ.get("BENCH_AWAY_SECONDS", "1 10 60").split()]
 RATE = 2000                  # requests per second during an outage, half of them writes
 RESYNC_TIMEOUT_S = 60
-
-Judge = Callable[..., None]
 
 
 class Servers:
@@ -214,15 +212,15 @@ def show_resyncs(runs: list[dict[str, Any]]) -> None:
           [[f"{run['away_s']} s", str(run["slots_missed"]), f"{run['in_sync_ms']:.0f}"] for run in runs])
 
 
-def part_clients(args: Namespace, judge: Judge) -> dict[str, Any]:
+def part_clients(args: Namespace) -> dict[str, Any]:
     runs = loads(args)
     show_loads(runs)
     for reads in MIXES:
         rates = [median([run["ops_per_s"] for run in runs
                          if (run["reads"], run["connections"], run["server"]) == (reads, 100, server)])
                  for server in ("slipring, 2 copies", "redis 7.0, a replica, WAIT 1")]
-        judge(f"operations/s of 100 clients, {reads} % reads, relative to Redis with one replica",
-              rates[0] / rates[1], 1, at_least=True)
+        headline(f"operations/s of 100 clients, {reads} % reads, relative to Redis with one replica",
+                 rates[0] / rates[1])
     by_level = levels(args)
     show_levels(by_level)
     away = measure_resyncs()

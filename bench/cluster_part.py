@@ -63,7 +63,7 @@ def part_cluster(args):
            ["gossip, bytes/s sent per node", f"{resting['gossip_bytes_per_s']:.0f}"],
            ["gossip, packets/s sent per node", f"{resting['gossip_packets_per_s']:.0f}"],
            ["CPU per node, share of a core", f"{resting['cpu_of_a_core_per_node']:.2%}"],
-           ["CPU of all five, share of the machine", f"{resting['cpu_of_machine']:.2%} (aim 5 %)"]])
+           ["CPU of all five, share of the machine", f"{resting['cpu_of_machine']:.2%}"]])
     rows = [["a node killed and started, ms", "median", "worst"]]
     for name, text in (("suspected_ms", "until all others suspect it"), ("dead_ms", "until all others declare it dead"),
                        ("epoch_after_return_ms", "from its return until all have the new table"),

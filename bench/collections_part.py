@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from beside import builds, in_turn
 from blocking_part import cluster, cpu_seconds
 from cpu_guard import stopped, undisturbed
-from harness import BenchError, median, output, read, table, wait_for
+from harness import BenchError, headline, median, output, read, table, wait_for
 from peers_client import RespClient, command
 from places import SERVER_CPU
 from sockets_part import HOST, NODE, free_ports, node, redis, serving
@@ -24,7 +24,6 @@ from sockets_part import HOST, NODE, free_ports, node, redis, serving
 SIZES = (10, 1000, 100_000, 1_000_000)
 MANY_KEYS = {10: 2000, 100: 200}  # of each type, by their number of elements
 CONNECTIONS, DEPTH, BATCHES, FILL_BATCH = 16, 16, 8192, 1000
-GROWTH_MAX = 4  # CPU time of an update at the largest size, relative to the smallest
 Address = tuple[str, int]
 Words = list[object]
 
@@ -187,7 +186,7 @@ def many_keys(args: Namespace, peers: list[str]) -> dict[str, Any]:
     return {"many_keys": runs}
 
 
-def one_copy(args: Namespace, peers: list[str], sizes: list[int], judge: Callable[..., None]) -> dict[str, Any]:
+def one_copy(args: Namespace, peers: list[str], sizes: list[int]) -> dict[str, Any]:
     rows = [[f"requests/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "node's CPU us"]]
     runs: dict[str, dict[str, Result]] = {}
     with single_servers(args, peers) as targets:
@@ -203,7 +202,7 @@ def one_copy(args: Namespace, peers: list[str], sizes: list[int], judge: Callabl
                                                       for kind in FILLS)])
     for label in (label for label, load in LOADS.items() if load.writes):
         least, most = (runs[f"{label}, {size} elements"][NODE].cpu_us for size in (sizes[0], sizes[-1]))
-        judge(f"{label}: CPU time among {sizes[-1]} elements, relative to {sizes[0]}", most / least, GROWTH_MAX)
+        headline(f"{label}: CPU time among {sizes[-1]} elements, relative to {sizes[0]}", most / least)
     return {"one_copy": runs, "memory": memory}
 
 
@@ -250,11 +249,11 @@ def three_copies(args: Namespace, peer: str, size: int) -> dict[str, Any]:
     return {"three_copies": runs}
 
 
-def part_collections(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_collections(args: Namespace) -> dict[str, Any]:
     """A run of less than a tenth of a second only tries the benchmark out, with smaller collections."""
     peers = [name for name in ("valkey-server", "redis-server") if shutil.which(name)]
     if not peers:
         raise BenchError("redis-server is not on PATH: run `scripts/deps`")
     sizes = list(SIZES if args.seconds >= 0.1 else SIZES[:2])
-    return {**many_keys(args, peers), **one_copy(args, peers, sizes, judge), **three_copies(args, peers[0], sizes[-1]),
+    return {**many_keys(args, peers), **one_copy(args, peers, sizes), **three_copies(args, peers[0], sizes[-1]),
             "versions": {name: output(name, "--version") for name in peers}}

@@ -3,14 +3,11 @@ import shutil
 import subprocess
 import time
 from argparse import Namespace
-from collections.abc import Callable
 from typing import Any
 
 from footprint_nodes import Node, running
-from harness import BenchError, median, program, table
+from harness import BenchError, headline, median, program, table
 
-IDLE_MB_MAX = 40
-START_MS_MAX = 200
 IDLE_S = 10            # times --seconds
 WRITTEN_BYTES = 130e6  # for each size of value, times --seconds: twice the budget
 LOADS = ((200, 16), (2000, 16), (100_000, 1))  # bytes of a value, and commands in a pipeline
@@ -49,13 +46,13 @@ def measure(count: int, workers: int, args: Namespace) -> dict[str, Any]:
     return run
 
 
-def part_footprint(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_footprint(args: Namespace) -> dict[str, Any]:
     if not shutil.which("redis-benchmark"):
         raise BenchError("redis-benchmark is not installed: scripts/deps test")
     runs = {name: measure(*setup, args) for name, setup in SETUPS.items()}
     table([["memory: 64M", "ms to the first PONG", "MB resident, idle", "peak, full and loaded"]] +
           [[name, *(f"{value:.0f}" for value in (median(run["start_ms"]), run["idle_mb"], run["peak_mb"]))]
            for name, run in runs.items()])
-    judge("ms from exec to the first PONG", max(median(run["start_ms"]) for run in runs.values()), START_MS_MAX)
-    judge("MB resident when idle", max(run["idle_mb"] for run in runs.values()), IDLE_MB_MAX)
+    headline("ms from exec to the first PONG", max(median(run["start_ms"]) for run in runs.values()))
+    headline("MB resident when idle", max(run["idle_mb"] for run in runs.values()))
     return {"runs": runs}

@@ -5,7 +5,7 @@ import json
 import os
 import sys
 
-from harness import ROOT, median, program, redis_figures, run_json, table
+from harness import ROOT, headline, median, program, redis_figures, run_json, table
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
@@ -115,15 +115,15 @@ def show(runs):
     table(threads)
 
 
-def part_forward(args, judge):
+def part_forward(args):
     inside = hops(args)
     for batch in dict.fromkeys(r["batch"] for r in inside):
-        judge(f"cycles of a forwarded GET over both nodes, without NICs, {batch} at once",
-              median([r["cycles_per_get"]["p50"] for r in inside if r["core"] == "worker" and r["batch"] == batch]), 2500)
+        headline(f"cycles of a forwarded GET over both nodes, without NICs, {batch} at once",
+                 median([r["cycles_per_get"]["p50"] for r in inside if r["core"] == "worker" and r["batch"] == batch]))
     runs = native_clients(args, OWN, ("sleeps",)) + native_clients(args, SHARED, ("sleeps", "spins")) + redis_clients(args)
     runs += native_clients(args, CORES_APART, ("sleeps",))
     show(runs)
     for of in dict.fromkeys(who(r) for r in runs if r["cpus"] != CORES_APART):
-        judge(f"p99 of a forwarded GET relative to a direct one, {of[0]}, client {of[1]}, {of[2]} in flight, median of {args.repeat} runs",
-              p99_ratio(runs, of), 2)
+        headline(f"p99 of a forwarded GET relative to a direct one, {of[0]}, client {of[1]}, {of[2]} in flight, median of {args.repeat} runs",
+                 p99_ratio(runs, of))
     return {"hops": inside, "runs": runs}

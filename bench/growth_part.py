@@ -4,16 +4,14 @@ from __future__ import annotations
 import socket
 import time
 from argparse import Namespace
-from collections.abc import Callable
 from typing import Any
 
 from collections_part import part_collections
-from harness import BUILD, ROOT, end, program, read, run_json, start, table
+from harness import BUILD, ROOT, end, headline, program, read, run_json, start, table
 from places import Lab
 
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/growth_client.py"]
 SETTINGS = ("idle=adaptive", "idle_polls=100", "memory=512M", "items_max=1200000", "expected_item_size=64")
-GROWTH_MAX = 2  # cost per key at 100 times the typical size, relative to that at 10 times
 LIMIT = 400     # seconds for each part
 NODES = 16      # size of the cluster that CLUSTER SLOTS describes
 
@@ -48,7 +46,7 @@ def cluster_slots() -> list[dict[str, Any]]:
         end(node)
 
 
-def part_growth(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_growth(args: Namespace) -> dict[str, Any]:
     runs = in_lab() + cluster_slots()
     rows = [["CPU time of node and client, ms", "typical size", "1x", "10x", "100x", "wall time", "growth per key"]]
     growth: dict[str, float] = {}
@@ -65,5 +63,5 @@ def part_growth(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
             print(f"  {run['operation']}, {run['size']}: {run['problem']}")
     if growth:
         worst = max(growth, key=lambda operation: growth[operation])
-        judge(f"{worst} grows most: cost per key at 100x, relative to 10x", growth[worst], GROWTH_MAX)
-    return {"runs": runs, "growth": growth, "collections": part_collections(args, judge)}
+        headline(f"{worst} grows most: cost per key at 100x, relative to 10x", growth[worst])
+    return {"runs": runs, "growth": growth, "collections": part_collections(args)}

@@ -210,15 +210,31 @@ def software():
 def manifest(part, seconds):
     return {
         "part": part, "date": datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds"),
-        "command": " ".join([os.path.relpath(sys.argv[0], ROOT)] + sys.argv[1:]), "interval_s": seconds,
-        "load_before": os.getloadavg()[0], "machine": machine(), "software": software(),
+        "command": " ".join([os.path.relpath(sys.argv[0], ROOT)] + [*map(without_folder, sys.argv[1:])]),
+        "interval_s": seconds, "load_before": os.getloadavg()[0], "machine": machine(), "software": software(),
     }
 
 
-def append_history(part, record):
+def without_folder(argument):
+    return re.sub(r"(^|=)(\.\.)?/(.*/)?", r"\1", argument)
+
+
+def not_replaced(earlier, record):
+    """What `record` leaves of an earlier result. Only `peers` has rows, which may be measured one at a time."""
+    if "rows" not in record:
+        return None
+    if any(earlier.get(key) != record.get(key) for key in ("vhost", "sockets", "cable", "settings")):
+        return earlier
+    rows = {row: lines for row, lines in earlier["rows"].items() if row not in record["rows"]}
+    return {**earlier, "rows": rows} if rows else None
+
+
+def keep_result(part, record):
+    path = f"{HISTORY}/{part}.jsonl"
+    kept = [not_replaced(json.loads(line), record) for line in read(path).splitlines()]
     os.makedirs(HISTORY, exist_ok=True)
-    with open(f"{HISTORY}/{part}.jsonl", "a") as f:
-        f.write(json.dumps(record, separators=(",", ":")) + "\n")
+    with open(path, "w") as f:
+        f.writelines(json.dumps(each, separators=(",", ":")) + "\n" for each in [*kept, record] if each)
 
 
 # --- figures ---------------------------------------------------------------------
@@ -230,6 +246,10 @@ def median(values):
 def spread(values):
     """median (lowest..highest) as a text."""
     return f"{median(values):.4g} ({min(values):.4g}..{max(values):.4g})" if values else "-"
+
+
+def headline(what, value):
+    print(f"  {what}: {value:.2f}")
 
 
 def table(rows):

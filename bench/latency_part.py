@@ -4,11 +4,11 @@ from __future__ import annotations
 import contextlib
 import shutil
 from argparse import Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from beside import in_turn
-from harness import median, program, spread, table
+from harness import headline, median, program, spread, table
 from places import LAB_SETTINGS, Lab
 
 Run = dict[str, Any]
@@ -62,7 +62,7 @@ def tcp_gets(lab: Lab, label: str, *options: object) -> Run:
     return measure(lab, server, "bench_clients", "--reads", 100, "--keys", KEYS, *options, *address)
 
 
-def part_pingpong(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_pingpong(args: Namespace) -> dict[str, Any]:
     runs = []
     with all_servers() as lab:
         for turn in range(args.repeat):
@@ -78,7 +78,7 @@ def part_pingpong(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]
         [name, spread([turn[name]["p50"] for turn in trips]),
          *(f"{median([turn[name][tail] for turn in trips]):.1f}" for tail in ("p99", "p99.9")), f"{ratio:.2f}"]
         for name, ratio in ratios.items()])
-    judge("median of a synchronous GET, relative to a bare round trip", ratios["GET, spinning"], 1.3)
+    headline("median of a synchronous GET, relative to a bare round trip", ratios["GET, spinning"])
     return {"runs": runs}
 
 

@@ -11,7 +11,7 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any
 
-from harness import ROOT, median, read, table
+from harness import ROOT, headline, median, read, table
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
 import cluster  # noqa: E402
@@ -22,8 +22,6 @@ KEYS = int(os.environ.get("BENCH_MOVES_KEYS", 100000))  # with 1600000 and three
 UPGRADES = 20
 SETTINGS = {"memory": f"{max(512, KEYS * 3 // 2000)}M", "expected_item_size": "1024"}
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/moves_client.py"]
-
-Judge = Callable[..., None]
 
 
 def in_lab(lab: cluster.Cluster, *command: Any) -> subprocess.Popen[str]:
@@ -102,7 +100,7 @@ def upgrades(count: int) -> list[dict[str, Any]]:
         return [upgrade(lab, f"n{i % NODES + 1}") for i in range(count)]
 
 
-def part_moves(args: Namespace, judge: Judge) -> dict[str, Any]:
+def part_moves(args: Namespace) -> dict[str, Any]:
     joins = [join(copies) for _ in range(max(1, args.repeat // 2)) for copies in (1, 3)]
     columns: dict[str, Callable[[dict[str, float]], float]] = {
         "MB received": lambda run: run["mb"], "MB/s": lambda run: run["mb"] / run["fill_s"],
@@ -116,5 +114,5 @@ def part_moves(args: Namespace, judge: Judge) -> dict[str, Any]:
                      *(f"{median([column(run) for run in runs]):.1f}" for column in columns.values())])
     table(rows)
     restarts = upgrades(UPGRADES)
-    judge(f"errors of redis-benchmark in {UPGRADES} upgrades of a node", sum(len(run["errors"]) for run in restarts), 0)
+    headline(f"errors of redis-benchmark in {UPGRADES} upgrades of a node", sum(len(run["errors"]) for run in restarts))
     return {"joins": joins, "upgrades": restarts}

@@ -11,7 +11,7 @@ from typing import Any
 import clients_part
 from beside import in_turn
 from cpu_guard import undisturbed
-from harness import ROOT, median, run_json, table
+from harness import ROOT, headline, median, run_json, table
 from places import Lab
 
 CLIENT = ["/usr/bin/python3", "-B", f"{ROOT}/bench/neighbour_client.py"]
@@ -19,7 +19,6 @@ LOADS = ("none", "HSCAN", "HSET", "HINCRBY", "HGET", "MGET")
 HOSTS = {"slipring": "10.19.0.1", "redis-server": "10.19.0.2"}
 INTERVALS = 4  # each load runs this many times --seconds, so that 20 requests are above p99 by default
 TURNS = 3
-AIM = 0.1      # p99 relative to that of Redis
 
 Run = dict[str, Any]
 
@@ -55,7 +54,7 @@ def measure_replicated(args: Namespace) -> list[Run]:
     return runs
 
 
-def show(title: str, runs: list[Run], judge: Callable[..., None]) -> None:
+def show(title: str, runs: list[Run]) -> None:
     rows = [[f"{title}, load", "server", "light p50 ms", "p99", "max", "failures", "heavy commands/s", "failures"]]
     p99_ms = {}
     for load in LOADS:
@@ -69,13 +68,13 @@ def show(title: str, runs: list[Run], judge: Callable[..., None]) -> None:
                          str(sum(run["heavy_failures"] for run in same))])
     table(rows)
     for load in LOADS[1:]:
-        judge(f"{title}: p99 under {load}, relative to Redis",
-              p99_ms[load, "slipring"] / p99_ms[load, "redis-server"], AIM)
+        headline(f"{title}: p99 under {load}, relative to Redis",
+                 p99_ms[load, "slipring"] / p99_ms[load, "redis-server"])
 
 
-def part_neighbour(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_neighbour(args: Namespace) -> dict[str, Any]:
     single = measure_single(args)
-    show("one node", single, judge)
+    show("one node", single)
     replicated = measure_replicated(args)
-    show("replicated", replicated, judge)
+    show("replicated", replicated)
     return {"single": single, "replicated": replicated}

@@ -1,9 +1,9 @@
-"""bench/run peers: a node beside Valkey, Redis and memcached, in the rows where it has a goal relative to them."""
+"""bench/run peers: a node beside Valkey, Redis and memcached."""
 from __future__ import annotations
 
 import argparse
-from collections.abc import Callable, Iterator
-from typing import Any, NamedTuple
+from collections.abc import Iterator
+from typing import Any
 
 import peers_cables
 import peers_pubsub
@@ -14,7 +14,7 @@ from beside import builds
 from harness import BenchError, median, output, table
 from peers_profile import Profiles
 from peers_pubsub import Audience
-from peers_servers import (BESIDE, MEMCACHED, NODE, PROGRAMS, REDIS, VALKEY, Figures, Lines, Servers,
+from peers_servers import (BESIDE, MEMCACHED, NODE, PROGRAMS, VALKEY, Figures, Lines, Servers,
                            installed_peers, lab_of)
 from peers_single import Load
 from peers_vhost import VhostServers
@@ -22,19 +22,6 @@ from peers_vhost import VhostServers
 TURNS = 3
 SMOKE_SCALE = 0.01
 SMOKE_SETTINGS = {"cluster.lease_time": "500ms"}  # a busy machine must not cost a leader its lease
-
-
-class Goal(NamedTuple):
-    """Relative to Valkey: a ratio, or for hits a difference in points. The aim for hits also holds for memcached."""
-    must: float
-    aim: float
-    at_least: bool = True
-
-
-GOALS = {"get-1k": Goal(1, 1.5), "get-100k": Goal(0.9, 1.2), "get-1m": Goal(0.9, 1.2), "set-1m": Goal(0.9, 1.2),
-         "lock": Goal(1, 1.5), "lock-16": Goal(1, 1.5), "fanout": Goal(1, 1.5), "channels": Goal(1, 1.5),
-         "copies-64": Goal(1, 2), "copies-1k": Goal(0.8, 1.2), "copies-16k": Goal(0.8, 1.2), "resync": Goal(1, 3),
-         "memory": Goal(1.15, 0.9, at_least=False), "hits": Goal(0, 2)}
 SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000),
                 "get-100k": Load("GET/s of 100 kB", "GET", 100000, 1, 1500),
                 "get-1m": Load("GET/s of 1 MB", "GET", 1000000, 1, 160),
@@ -48,12 +35,13 @@ AUDIENCES = {"fanout": [Audience("PUBLISH/s to 100 subscribers, 16 deep", 100, 0
 REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
                     "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
                     "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
+ROWS = [*SINGLE_LOADS, *AUDIENCES, *REPLICATED_LOADS, "resync", "memory", "hits"]
 
 
 def row_names(text: str) -> list[str]:
     for name in text.split(","):
-        if name not in GOALS:
-            raise argparse.ArgumentTypeError(f"no row '{name}'; there are {', '.join(GOALS)}")
+        if name not in ROWS:
+            raise argparse.ArgumentTypeError(f"no row '{name}'; there are {', '.join(ROWS)}")
     return text.split(",")
 
 
@@ -72,8 +60,8 @@ def share(text: str) -> float:
 
 def add_peers_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("options of peers")
-    group.add_argument("--rows", type=row_names, default=list(GOALS), metavar="ROW,...",
-                       help=f"measure only these of the rows {', '.join(GOALS)}")
+    group.add_argument("--rows", type=row_names, default=ROWS, metavar="ROW,...",
+                       help=f"measure only these of the rows {', '.join(ROWS)}")
     group.add_argument("--trace", action="append", default=[], metavar="PATH[:BYTES]",
                        help="for hits, replay this file (ARC's text or Scarab's binary format) instead of generated "
                        f"traces, with values of BYTES ({peers_traces.VALUE_LEN}); may be repeated")
@@ -126,40 +114,30 @@ def relative(row: str, figures: Figures, peer: str) -> float:
     return float(ours - theirs if row == "hits" else ours / theirs)
 
 
-def show(results: dict[str, Lines], peers: list[str], judge: Callable[..., None]) -> None:
-    reference = VALKEY if VALKEY in peers else REDIS
-    rows = [["medians", NODE, *peers, *(f"to {peer}" for peer in peers), "must", "aim"]]
-    verdicts = []
+def show(results: dict[str, Lines], peers: list[str]) -> None:
+    rows = [["medians", NODE, *peers, *(f"to {peer}" for peer in peers)]]
     for row, lines in results.items():
-        goal, form = GOALS[row], "+.1f" if row == "hits" else ".2f"
-        digits = 1 if row in ("hits", "memory") else 0
-        for index, (label, figures) in enumerate(lines.items()):
-            judged = index == 0 or row == "hits"
+        form, digits = "+.1f" if row == "hits" else ".2f", 1 if row in ("hits", "memory") else 0
+        for label, figures in lines.items():
             rows.append([label,
                          *(f"{median(figures[name]):.{digits}f}" if name in figures else "-"
                            for name in (NODE, *peers)),
-                         *(f"{relative(row, figures, peer):{form}}" if peer in figures else "-" for peer in peers),
-                         *(f"{bound:{form}}" if judged else "-" for bound in (goal.must, goal.aim))])
-            if judged:
-                how = "points more than" if row == "hits" else "relative to"
-                verdicts.append((f"{label}: {how} {reference}", relative(row, figures, reference), *goal))
+                         *(f"{relative(row, figures, peer):{form}}" if peer in figures else "-" for peer in peers)])
     table(rows)
-    for verdict in verdicts:
-        judge(*verdict)
 
 
-def part_peers(args: argparse.Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_peers(args: argparse.Namespace) -> dict[str, Any]:
     profiles = Profiles() if args.profile else None
     peers = installed_peers()
     if VALKEY not in peers:
-        print(f"  {PROGRAMS[VALKEY]} is not on PATH, so it is left out and the goals are applied to Redis")
+        print(f"  {PROGRAMS[VALKEY]} is not on PATH, so it is left out")
     results: dict[str, Lines] = {}
     try:
         for row, lines in measure(args, peers, profiles):
             results[row] = lines
     finally:  # a row that fails does not hide those before it
         if results:
-            show(results, [*[BESIDE] * bool(args.beside), *peers], judge)
+            show(results, [*[BESIDE] * bool(args.beside), *peers])
         if profiles:
             profiles.show()
     return {"rows": results, "settings": dict(args.set), "vhost": args.vhost, "sockets": args.sockets,

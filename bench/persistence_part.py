@@ -13,12 +13,12 @@ import socket
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from beside import builds, in_turn
-from harness import BenchError, end, median, output, program, read, redis_figures, run_json, start, table, wait_for
+from harness import BenchError, end, headline, median, output, program, read, redis_figures, run_json, start, table, wait_for
 from peers_client import RespClient
 from sockets_part import HOST, free_ports, listens
 
@@ -150,7 +150,7 @@ def load_seconds(product: str, keys: int, turns: int) -> float:
     return float(median(times))
 
 
-def part_persistence(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_persistence(args: Namespace) -> dict[str, Any]:
     if not shutil.which("redis-server") or not shutil.which("redis-benchmark"):
         raise BenchError("redis-server or redis-benchmark is not on PATH: run `scripts/deps`")
     rates = measure_rates(args)
@@ -166,16 +166,13 @@ def part_persistence(args: Namespace, judge: Callable[..., None]) -> dict[str, A
           [[f"{product} batch", *(f"{value:.0f}" if name == "checkpoints" else f"{value:.2f}"
                                   for name, value in figures.items())] for product, figures in tails.items()])
     pipelined, gets = rates["SET, 16 deep"], rates["GET, 16 deep"]
-    judge("GET, 16 deep: the slowest mode relative to off",
-          min(gets[f"slipring {mode}"] for mode in ("snapshot", "batch", "always")) / gets["slipring off"], 0.98,
-          at_least=True)
+    headline("GET, 16 deep: the slowest mode relative to off",
+             min(gets[f"slipring {mode}"] for mode in ("snapshot", "batch", "always")) / gets["slipring off"])
     for op in ("GET", "SET"):
-        judge(f"{op}: p99.9 during a checkpoint, relative to Redis during a rewrite",
-              tails["slipring"][f"{op} during"] / max(tails["redis"][f"{op} during"], 0.001), 0.5)
-    judge("start with ten times the data, relative time", loads["slipring"][1] / loads["slipring"][0], 12)
-    judge("SET, 16 deep: batch relative to off", pipelined["slipring batch"] / pipelined["slipring off"], 0.8,
-          at_least=True)
-    judge("SET: always relative to Redis' always", rates["SET"]["slipring always"] / rates["SET"]["redis always"], 1,
-          at_least=True)
+        headline(f"{op}: p99.9 during a checkpoint, relative to Redis during a rewrite",
+                 tails["slipring"][f"{op} during"] / max(tails["redis"][f"{op} during"], 0.001))
+    headline("start with ten times the data, relative time", loads["slipring"][1] / loads["slipring"][0])
+    headline("SET, 16 deep: batch relative to off", pipelined["slipring batch"] / pipelined["slipring off"])
+    headline("SET: always relative to Redis' always", rates["SET"]["slipring always"] / rates["SET"]["redis always"])
     return {"rates": rates, "load_keys": sizes, "load_seconds": loads, "p999_ms": tails,
             "redis": output("redis-server", "--version")}

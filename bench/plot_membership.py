@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Draws doc/membership.svg with gnuplot from the last of the longest runs in bench/history/membership.jsonl."""
+"""Draws doc/membership.svg with gnuplot from bench/history/membership.jsonl."""
 import json
 import os
 import subprocess
@@ -49,9 +49,7 @@ plot """ + ", ".join(f"$loss{n} using 1:2 with linespoints title '{n} nodes, "
 
 def main():
     with open(f"{ROOT}/bench/history/membership.jsonl") as f:
-        kept = [json.loads(line)["runs"] for line in f]
-    most = max(run["nodes"] for runs in kept for run in runs)
-    draw([runs for runs in kept if any(run["nodes"] == most for run in runs)][-1], f"{ROOT}/doc/membership.svg")
+        draw(json.load(f)["runs"], f"{ROOT}/doc/membership.svg")
 
 
 if __name__ == "__main__":

@@ -6,11 +6,10 @@ import signal
 import sys
 import time
 from argparse import Namespace
-from collections.abc import Callable
 from typing import Any
 
 from beside import builds, in_turn
-from harness import BUILD, ROOT, median, program, run_json, table
+from harness import BUILD, ROOT, headline, median, program, run_json, table
 from writers import Writers
 
 sys.path.insert(0, os.path.join(ROOT, "tests/system"))
@@ -20,12 +19,7 @@ import rack  # noqa: E402
 NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients use only these nodes, which are never killed
 COPIES = 3
 SETTINGS = {"cluster.lease_time": "100ms"}  # the default; the lab sets a longer one
-GAP_MAX_MS, GAP_MEDIAN_MS, GAP_AIM_MS = 1500, 800, 250
 FAILOVER_TIMEOUT_S = 5.0  # for writes to resume
-COST_MAX = 4  # cost of a batched SET with three copies, relative to one copy
-NOISE = 1.1
-
-Judge = Callable[..., None]
 
 
 # --- a node dies ------------------------------------------------------------------
@@ -95,7 +89,7 @@ def kills(count: int, build: str = BUILD) -> list[dict[str, Any]]:
             writers.end()
 
 
-def show_kills(runs: list[dict[str, Any]], judge: Judge) -> None:
+def show_kills(runs: list[dict[str, Any]]) -> None:
     def stage(begin: str | None, end: str) -> list[float]:
         both = [(run[begin] if begin else 0, run[end]) for run in runs]
         return [after - before for before, after in both if None not in (before, after)]
@@ -108,11 +102,11 @@ def show_kills(runs: list[dict[str, Any]], judge: Judge) -> None:
         rows.append([text, f"{median(values):.0f}", f"{max(values, default=float('nan')):.0f}"])
     table(rows)
     gaps = [run["gap_ms"] for run in runs]
-    judge("ms without acknowledged writes after a kill, longest", max(gaps), GAP_MAX_MS)
-    judge("ms without acknowledged writes after a kill, median", median(gaps), GAP_MEDIAN_MS, aim=GAP_AIM_MS)
+    headline("ms without acknowledged writes after a kill, longest", max(gaps))
+    headline("ms without acknowledged writes after a kill, median", median(gaps))
 
 
-def compare_kills(args: Namespace, judge: Judge) -> dict[str, Any]:
+def compare_kills(args: Namespace) -> dict[str, Any]:
     """Failover with this build and with that of `--beside`. The builds take turns, each time with a new cluster."""
     folders = dict(zip(("this build", args.beside), builds(args)))
     runs: dict[str, list[dict[str, Any]]] = {name: [] for name in folders}
@@ -122,9 +116,9 @@ def compare_kills(args: Namespace, judge: Judge) -> dict[str, Any]:
             runs[name] += kills(len(range(turn, args.kills, turns)), folders[name])
     for name, same in runs.items():
         print(f"  {name}:")
-        show_kills(same, judge)
+        show_kills(same)
     ours, theirs = (median([run["gap_ms"] for run in same]) for same in runs.values())
-    judge(f"median pause in writes with this build, relative to {args.beside}", ours / theirs, NOISE)
+    headline(f"median pause in writes with this build, relative to {args.beside}", ours / theirs)
     return {"settings": SETTINGS, "kills": runs["this build"],
             "beside": {"build": args.beside, "kills": runs[args.beside], "ratio": ours / theirs}}
 
@@ -150,7 +144,7 @@ FIGURES = {"busy_cycles": "busy cycles of all nodes", "cpu_ns": "CPU time of all
            "ops_per_s": "operations/s"}
 
 
-def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
+def show_costs(runs: list[dict[str, Any]]) -> dict[str, float]:
     def figures(op: str, window: int, copies: int, figure: str) -> list[float]:
         return [run[figure] for run in runs if (run["op"], run["window"], run["copies"]) == (op, window, copies)]
 
@@ -167,13 +161,11 @@ def show_costs(runs: list[dict[str, Any]], judge: Judge) -> dict[str, float]:
             rows.append([f"{op.upper()}, {window} in flight"] + [f"{value:.0f}" for value in medians] +
                         [f"{value:.2f}" for value in of])
         table(rows)
-    judge("batched SET: busy cycles with three copies, relative to one", ratios["busy_cycles of set, 128 in flight"],
-          COST_MAX)
+    headline("batched SET: busy cycles with three copies, relative to one", ratios["busy_cycles of set, 128 in flight"])
     for window in (1, 128):
         load = f"get, {window} in flight"
-        judge(f"{load}: busy cycles with three copies, relative to one", ratios[f"busy_cycles of {load}"], NOISE)
-        judge(f"{load}: operations/s with three copies, relative to one", ratios[f"ops_per_s of {load}"], 1 / NOISE,
-              at_least=True)
+        headline(f"{load}: busy cycles with three copies, relative to one", ratios[f"busy_cycles of {load}"])
+        headline(f"{load}: operations/s with three copies, relative to one", ratios[f"ops_per_s of {load}"])
     return ratios
 
 
@@ -191,11 +183,11 @@ def commit_cycles(args: Namespace, *options: str) -> list[dict[str, Any]]:
     return runs
 
 
-def part_replication(args: Namespace, judge: Judge) -> dict[str, Any]:
+def part_replication(args: Namespace) -> dict[str, Any]:
     if args.beside:
-        return compare_kills(args, judge)
+        return compare_kills(args)
     dead = kills(args.kills)
-    show_kills(dead, judge)
+    show_kills(dead)
     spent = costs(args)
-    return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent, judge),
+    return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent),
             "commit": commit_cycles(args), "commit_with_threads": commit_cycles(args, "--threads")}

@@ -1,6 +1,6 @@
 """One node alone, with cluster.enabled off and on, and beside the programs of another commit: what the cluster's code costs who has no cluster."""
-from beside import NOISE, builds
-from harness import BUILD, median, spread, table
+from beside import builds
+from harness import BUILD, headline, median, spread, table
 from places import udp_loads
 from slices import in_slices
 
@@ -11,7 +11,7 @@ CLUSTER_OF_ONE = """cluster:
 """
 
 
-def part_single(args, judge):
+def part_single(args):
     nodes = {"cluster.enabled off": (BUILD, ""), "on, no other member": (BUILD, CLUSTER_OF_ONE)}
     nodes.update({"off, " + args.beside: (other, "") for other in builds(args)[1:]})
     turns = in_slices(nodes, udp_loads(args, LOADS), "GET", args)
@@ -21,6 +21,6 @@ def part_single(args, judge):
     off, *others = nodes
     for other in others:
         for load in LOADS:
-            judge(f"{load}: cycles with {off}, relative to {other}",
-                  median([a / b for a, b in zip(cycles[off][load], cycles[other][load])]), NOISE)
+            headline(f"{load}: cycles with {off}, relative to {other}",
+                     median([a / b for a, b in zip(cycles[off][load], cycles[other][load])]))
     return {"turns": turns}

@@ -10,7 +10,7 @@ import signal
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from subprocess import DEVNULL, Popen
@@ -102,8 +102,7 @@ def in_slices(nodes: Mapping[str, tuple[str, str]], loads: Mapping[str, Options]
     return turns
 
 
-def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: str, args: Namespace,
-                  judge: Callable[..., None]) -> Figures:
+def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: str, args: Namespace) -> Figures:
     """Compares one server figure between this build and that of `--beside`. Returns the record for the history."""
     ours, theirs = builds(args)
     turns = in_slices({"this build": (ours, ""), args.beside: (theirs, "")}, loads, stores, args)
@@ -113,4 +112,4 @@ def compare_nodes(what: str, figure: str, loads: Mapping[str, Options], stores: 
 
     cycles = {load: (of("this build", load), of(args.beside, load)) for load in loads}
     return {"beside": {"build": args.beside, "slice_s": SLICE_S, figure: cycles,
-                       "ratios": compare(what, args.beside, cycles, judge)}}
+                       "ratios": compare(what, args.beside, cycles)}}

@@ -8,7 +8,7 @@ import shutil
 import socket
 import tempfile
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from beside import builds, in_turn
@@ -19,7 +19,6 @@ from places import CLIENT_CPU, SERVER_CPU
 NODE, BESIDE = "slipring", "other build"
 HOST = f"127.{1 + os.getpid() // 256 % 250}.{os.getpid() % 256}.1"  # a developer's own node is on 127.0.0.1
 CONNECTIONS, KEYS, MEMORY_MB = 64, 100000, 256
-AIMS = {("memcached", 1): 1.0, ("valkey-server", 1): 1.2, ("valkey-server", 16): 1.5}  # by server and pipeline
 
 Run = dict[str, Any]
 
@@ -119,11 +118,10 @@ def measure(servers: dict[str, Server], args: Namespace) -> list[Run]:
     return runs
 
 
-def show(runs: list[Run], judge: Callable[..., None]) -> None:
+def show(runs: list[Run]) -> None:
     """Ratios are medians of the turns' ratios, and above 1 where the node is better."""
     rows = [[f"loopback, {CONNECTIONS} connections", "requests/s", "p99 us", "server's CPU us", "client's",
              "node's relative rate", "per CPU time", "range of turns"]]
-    verdicts = []
     for load in LOADS:
         same = [run for run in runs if run["load"] == str(load)]
         ours = [run for run in same if run["server"] == NODE]
@@ -135,14 +133,10 @@ def show(runs: list[Run], judge: Callable[..., None]) -> None:
             rows.append([f"{load}: {name}"] + [f"{median([run[key] for run in theirs]):.{digits}f}" for key, digits in (
                 ("ops_per_s", 0), ("p99_us", 0), ("server_us", 2), ("client_us", 2))] +
                 (ratios if name != NODE else [""] * len(ratios)))
-            if aim := AIMS.get((name, load.pipeline)):
-                verdicts.append((f"{load}: requests per CPU time, relative to {name}", median(costs), aim))
     table(rows)
-    for verdict in verdicts:
-        judge(*verdict, at_least=True)
 
 
-def part_sockets(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_sockets(args: Namespace) -> dict[str, Any]:
     for name in ("redis-server", "memcached"):
         if not shutil.which(name):
             raise BenchError(f"{name} is not on PATH: run `scripts/deps`")
@@ -154,6 +148,6 @@ def part_sockets(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
         servers.update({name: stack.enter_context(redis(name)) for name in like_redis})
         servers["memcached"] = stack.enter_context(memcached())
         runs = measure(servers, args)
-    show(runs, judge)
+    show(runs)
     return {"connections": CONNECTIONS, "keys": KEYS, "runs": runs,
             "versions": {name: output(name, "--version") for name in like_redis}}

@@ -5,7 +5,7 @@ import os
 import subprocess
 import tempfile
 
-from harness import ROOT, BenchError, median, program, read, redis_figures, run_json, table, take_huge_pages
+from harness import ROOT, BenchError, headline, median, program, read, redis_figures, run_json, table, take_huge_pages
 from places import CLIENT_CPU, HUGE_PAGES, KEYS, SERVER_CPU, Lab, Vhost, slipring_loads
 from slices import compare_nodes
 
@@ -109,7 +109,7 @@ def tcp_loads(args):
     return {name: ["--mode", "tcp", "--connections", args.window, "--keys", KEYS, "--checksums", *options] for name, options in LOADS.items()}
 
 
-def over_vhost(args, judge):
+def over_vhost(args):
     """Our generator's TCP at the other end of a vhost port: what a worker does in a second, and its busy cycles."""
     with tempfile.TemporaryDirectory() as folder:
         turns = [slipring_loads(Vhost(folder), tcp_loads(args), "GET, RESP", args) for _ in range(args.repeat)]
@@ -122,9 +122,9 @@ def over_vhost(args, judge):
                     + [f"{median([r['latency_us'][p] for r in same]):.1f}" for p in ("p50", "p99")]
                     + [sum(r["lost"] for r in same), sum(r["wrong"] for r in same)])
     table(rows)
-    judge("busy cycles of a GET over TCP", median([r["server"]["busy_cycles_per_op"] for r in of["GET, RESP"]]), 1700)
-    for name, aim in (("GET, RESP", 1.5), ("GET, RESP, pipeline of 16", 4)):
-        judge(f"million {name} per second", median([r["ops_per_s"] for r in of[name]]) / 1e6, aim, at_least=True)
+    headline("busy cycles of a GET over TCP", median([r["server"]["busy_cycles_per_op"] for r in of["GET, RESP"]]))
+    for name in ("GET, RESP", "GET, RESP, pipeline of 16"):
+        headline(f"million {name} per second", median([r["ops_per_s"] for r in of[name]]) / 1e6)
     return {"vhost": runs}
 
 
@@ -169,9 +169,9 @@ def one_client(args, cycles_hz):
     return runs
 
 
-def part_tcp(args, judge):
+def part_tcp(args):
     if args.beside:
-        return compare_nodes("busy cycles per op", "busy_cycles_per_op", tcp_loads(args), "GET, RESP", args, judge)
+        return compare_nodes("busy cycles per op", "busy_cycles_per_op", tcp_loads(args), "GET, RESP", args)
     inside = stages(args)
     hz = inside["GET, RESP"][0]["tsc_hz"]
-    return {"stages": inside, **over_vhost(args, judge), "one_client": one_client(args, hz), "runs": beside_redis(args, hz)}
+    return {"stages": inside, **over_vhost(args), "one_client": one_client(args, hz), "runs": beside_redis(args, hz)}

@@ -18,11 +18,11 @@ from typing import Any
 
 from beside import builds, in_turn
 from cpu_guard import stopped, undisturbed
-from harness import BenchError, median, output, program, run_json, table
+from harness import BenchError, headline, median, output, program, run_json, table
 from places import CLIENT_CPU, SERVER_CPU
 from sockets_part import CONNECTIONS, HOST, KEYS, NODE, Load, Server, free_ports, generate, node, serving
 
-HANDSHAKES_PER_S, PROBES_PER_S, AIM = 500, 2000, 1.5
+HANDSHAKES_PER_S, PROBES_PER_S = 500, 2000
 SHAKERS = 4  # processes, so that a slow answer does not lower the rate
 HANDSHAKE_RECORD = b"\x16"
 LOADS = {str(load): load for load in (Load("TLS", op, pipeline) for pipeline in (1, 16) for op in ("GET", "SET"))}
@@ -94,7 +94,7 @@ def latencies(server: Server, seconds: float) -> dict[str, float]:
         return {QUIET: quiet, BUSY: p99_us(), "handshakes/s": sum(shaker.result() for shaker in shakers)}
 
 
-def show(runs: dict[str, dict[str, list[dict[str, float]]]], judge: Callable[..., None]) -> None:
+def show(runs: dict[str, dict[str, list[dict[str, float]]]]) -> None:
     def figure(what: str, name: str, key: str) -> float:
         return float(median([run[key] for run in runs[what][name]]))
 
@@ -107,11 +107,11 @@ def show(runs: dict[str, dict[str, list[dict[str, float]]]], judge: Callable[...
     for load in LOADS:
         rate = min(figure(load, NODE, "ops_per_s") / figure(load, name, "ops_per_s") for name in names[1:])
         cost = min(figure(load, name, "server_us") for name in names[1:]) / figure(load, NODE, "server_us")
-        judge(f"{load}: rate relative to the fastest peer (per CPU time {cost:.2f})", rate, AIM, at_least=True)
-    judge("p99 with handshakes relative to none", figure("latency", NODE, BUSY) / figure("latency", NODE, QUIET), 1.1)
+        headline(f"{load}: rate relative to the fastest peer (per CPU time {cost:.2f})", rate)
+    headline("p99 with handshakes relative to none", figure("latency", NODE, BUSY) / figure("latency", NODE, QUIET))
 
 
-def part_tls(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_tls(args: Namespace) -> dict[str, Any]:
     peers = list(filter(shutil.which, ("redis-server", "valkey-server")))
     if not peers:
         raise BenchError("redis-server is not on PATH: run `scripts/deps`")
@@ -126,5 +126,5 @@ def part_tls(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
                 with stopped([other.pid for other in servers.values() if other is not servers[name]]):
                     measure = functools.partial(measures[what], servers[name], seconds=args.seconds)
                     runs[what][name].append(undisturbed(name, [servers[name].pid], {SERVER_CPU}, measure))
-    show(runs, judge)
+    show(runs)
     return {"runs": runs, "versions": {name: output(name, "--version") for name in peers}}

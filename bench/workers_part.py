@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import subprocess
 from argparse import Namespace
-from collections.abc import Callable
 from typing import Any
 
 from beside import in_turn
@@ -30,22 +29,18 @@ def measure(processes: list[list[str]], options: list[str], args: Namespace) -> 
     return {load: sum(each[load] for each in rates) for load in rates[0]}
 
 
-def part_workers(args: Namespace, judge: Callable[..., None]) -> dict[str, Any]:
+def part_workers(args: Namespace) -> dict[str, Any]:
     runs: dict[str, dict[str, list[dict[str, float]]]] = {name: {setup: [] for setup in SETUPS} for name in TABLES}
     for turn in range(args.repeat):
         for name, options in TABLES.items():
             for setup in in_turn(list(SETUPS), turn):
                 runs[name][setup].append(measure(SETUPS[setup], options, args))
     rows = [["million operations/s, and ratios to that", *SETUPS]]
-    verdicts = []
     for name, by_setup in runs.items():
         for load in by_setup[ONE][0]:
             ratios = {setup: median([two[load] / one[load] for one, two in zip(by_setup[ONE], turns)])
                       for setup, turns in by_setup.items() if setup != ONE}
             rows.append([f"{load}, {name}", f"{median([one[load] for one in by_setup[ONE]]) / 1e6:.2f}",
                          *(f"{ratio:.2f}" for ratio in ratios.values())])
-            verdicts.append((f"{load}, {name}: two workers relative to one", ratios[ALL]))
     table(rows)
-    for what, ratio in verdicts:
-        judge(what, ratio, 1.9, at_least=True)
     return {"runs": runs}

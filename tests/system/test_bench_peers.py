@@ -48,7 +48,6 @@ def test_every_row_is_measured_beside_every_peer(tmp_path):
         for name in compared:
             if min(line["slipring"], line[name]) >= 50:  # smaller figures are rounded too much
                 assert line[f"to {name}"] == pytest.approx(line["slipring"] / line[name], rel=0.03, abs=0.01), label
-    assert len(re.findall(r"\((?:meets|MISSES) at ", out)) == 4 + 2 + 2 + 3 + 1 + 1 + 2
 
 
 @pytest.mark.parametrize("content, suffix, message", [
