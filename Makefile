@@ -153,7 +153,7 @@ else
 	@echo "       curl -H \"Authorization: Bearer \$$TOKEN\" http://localhost:9081/cluster/status"
 	@echo "       scripts/lab exec slipring status"
 	@echo "       scripts/lab kill n3 -9; scripts/lab start n3; scripts/lab add n$$(($(NODES) + 1))"
-	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop; doc/TOUR.md shows more"
+	@echo "Then:  scripts/lab logs -f n1, scripts/lab status, make stop; doc/start/TOUR.md shows more"
 	@echo "       make stop keeps the data, and scripts/lab down --wipe deletes it"
 endif
 

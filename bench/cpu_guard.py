@@ -20,7 +20,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from harness import BenchError, read
 
-TOLERANCE = 0.03     # share of an interval that kernel threads and interrupts may take; see doc/BENCHMARKS.md
+TOLERANCE = 0.03     # share of an interval that kernel threads and interrupts may take; see doc/reference/BENCHMARKS.md
 RESOLUTION_S = 0.02  # /proc/stat rounds its columns down to 10 ms
 ATTEMPTS = 5
 SMOKE_HELP = "only check that the benchmark works: allow other work on the server's CPU, and keep no history"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Draws doc/latency.svg with gnuplot from bench/history/openloop.jsonl."""
+"""Draws doc/reference/latency.svg with gnuplot from bench/history/openloop.jsonl."""
 import json
 import subprocess
 import sys
@@ -37,4 +37,4 @@ set xlabel 'thousand GETs per second'
 
 if __name__ == "__main__":
     with open(f"{ROOT}/bench/history/openloop.jsonl") as history:
-        draw(json.load(history)["runs"], f"{ROOT}/doc/latency.svg")
+        draw(json.load(history)["runs"], f"{ROOT}/doc/reference/latency.svg")

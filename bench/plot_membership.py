@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Draws doc/membership.svg with gnuplot from bench/history/membership.jsonl."""
+"""Draws doc/reference/membership.svg with gnuplot from bench/history/membership.jsonl."""
 import json
 import os
 import subprocess
@@ -49,7 +49,7 @@ plot """ + ", ".join(f"$loss{n} using 1:2 with linespoints title '{n} nodes, "
 
 def main():
     with open(f"{ROOT}/bench/history/membership.jsonl") as f:
-        draw(json.load(f)["runs"], f"{ROOT}/doc/membership.svg")
+        draw(json.load(f)["runs"], f"{ROOT}/doc/reference/membership.svg")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# The container image, the Compose file and the Helm chart of scripts/container (doc/CONTAINERS.md).
+# The container image, the Compose file and the Helm chart of scripts/container (doc/start/CONTAINERS.md).
 
 IMAGE ?= slipring
 ENGINE ?= $(firstword $(foreach engine,docker podman buildah,$(if $(shell command -v $(engine)),$(engine))))

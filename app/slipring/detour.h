@@ -38,7 +38,7 @@ int detour_set(struct cli *cli, const struct record *record, bool *has_no_room, 
 enum { DETOUR_CURSOR_SIZE = 48 };
 int detour_get_part(struct cli *cli, struct record *record, char cursor[DETOUR_CURSOR_SIZE], char why[EXPLAIN_SIZE]);
 
-/* One step of storing such a collection; doc/HTTP.md has the steps. */
+/* One step of storing such a collection; doc/reference/HTTP.md has the steps. */
 struct detour_upload {
 	uint64_t id;
 	const char *step;

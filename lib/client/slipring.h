@@ -252,7 +252,7 @@ void slipring_cluster(const struct slipring *handle, struct slipring_cluster *cl
 /* A node that a handle knows. */
 struct slipring_node {
 	char host[64];         /* as given to slipring_open, or its address */
-	uint64_t id;           /* doc/RING.md computes it of the node's name; 0: no topology named it */
+	uint64_t id;           /* doc/reference/RING.md computes it of the node's name; 0: no topology named it */
 	uint32_t slots;        /* of which it is the first owner */
 	uint32_t rtt_us;       /* smoothed round trip time, 0 when unknown */
 	uint32_t failures;     /* times in a row that it was found silent; 0: up, as far as known */

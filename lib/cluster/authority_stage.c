@@ -3,13 +3,13 @@
  *
  * The versions have unrelated owners. In one epoch many slots would get only new owners, and depend on a single keeper
  * until their resync ends. So a move goes through the stages of ring/table.h, each of which replaces at most one owner
- * of a slot, and waits for the resync in between. doc/CLUSTER.md, "Table versions", has the rules.
+ * of a slot, and waits for the resync in between. doc/operate/CLUSTER.md, "Table versions", has the rules.
  */
 #include "base/mutation.h"
 #include "cluster/authority_state.h"
 #include "cluster/sync.h"
 
-/* Runs are too coarse for large clusters (doc/RING.md). The gap keeps a cluster from moving back and forth. */
+/* Runs are too coarse for large clusters (doc/reference/RING.md). The gap keeps a cluster from moving back and forth. */
 enum { RUNS_BEGIN_OWNERS_MAX = 24, RUNS_KEEP_OWNERS_MAX = 32 };
 
 /* A summary of the members of a topology that have not left. */

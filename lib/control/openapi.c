@@ -197,7 +197,7 @@ openapi_yaml(const char *version, size_t *len)
 	return text;
 }
 
-/* --- doc/HTTP.md -------------------------------------------------------------------------- */
+/* --- doc/reference/HTTP.md -------------------------------------------------------------------------- */
 
 /* "Errors: 400 bad_key; 503 busy, changed." They are in the order of their statuses. */
 static void
@@ -274,7 +274,7 @@ openapi_reference(FILE *out)
 	    "The node serves HTTP/1.1 on the UNIX socket `run_dir/node_id.sock`, and on TCP if `control.listen`\n"
 	    "is set. Paths are matched without decoding. Every `GET` path also answers `HEAD`.\n"
 	    "`GET /openapi.json` returns this reference as OpenAPI.\n"
-	    "A browser finds [the live page](LIVE-PAGE.md) at `/`. [Certificates](CERTIFICATES.md) sets up TLS.\n\n"
+	    "A browser finds [the live page](../operate/LIVE-PAGE.md) at `/`. [Certificates](../operate/CERTIFICATES.md) sets up TLS.\n\n"
 	    "**Authorization.** Each path requires a scope: none, metrics, read, write or admin. Each includes the one\n"
 	    "before. Scope metrics shows figures and the cluster's state, but no key or value.\n"
 	    "On the UNIX socket (mode 0600; the kernel identifies the caller), its owner and root have scope admin.\n"

@@ -1,5 +1,5 @@
 /*
- * openapi.h - the route table as documents: OpenAPI 3.0 and doc/HTTP.md.
+ * openapi.h - the route table as documents: OpenAPI 3.0 and doc/reference/HTTP.md.
  *
  * Threads: any. Memory: the caller's.
  */
@@ -13,7 +13,7 @@
 json_t *openapi_document(const char *version);
 /* The same as YAML: a text to be freed and its length; NULL when memory is out. */
 char *openapi_yaml(const char *version, size_t *len);
-/* doc/HTTP.md. */
+/* doc/reference/HTTP.md. */
 void openapi_reference(FILE *out);
 
 #endif

@@ -193,7 +193,7 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 	/* Another process is not a likely cause: the daemon has locked the interface and looked for XDP programs. */
 	return error_set(error, STATUS_UNAVAILABLE,
 	    "interface %s queue %u: %s could not set up its queues (%s); DPDK's message above names the step that "
-	    "failed. Without the card, the node can serve on the kernel's sockets (doc/SOCKETS.md)",
+	    "failed. Without the card, the node can serve on the kernel's sockets (doc/start/SOCKETS.md)",
 	    port->interface, port->queue, port->driver, rte_strerror(-rc));
 }
 

@@ -3,7 +3,7 @@
  *
  * Purpose: version 2 draws owners once for each run of RING_RUN_SLOTS slots, so that a slot map has few ranges. With
  *   so few draws the first owners would be uneven, and runs_balance() corrects that. runs_blend() makes the tables
- *   through which a cluster moves between the versions. doc/RING.md specifies both.
+ *   through which a cluster moves between the versions. doc/reference/RING.md specifies both.
  * Threads: none. Memory: the caller's. Pure.
  */
 #ifndef RING_RUNS_H

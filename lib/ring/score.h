@@ -8,7 +8,7 @@
  * Intuition: for one weight the cost falls strictly as the draw grows, so members of
  *   one weight are compared by their draws alone, in 32 bits together with their
  *   position; logarithms are taken only to compare members of different weights.
- * Threads: any. Memory: none. Integers only; doc/RING.md specifies every bit.
+ * Threads: any. Memory: none. Integers only; doc/reference/RING.md specifies every bit.
  */
 #ifndef RING_SCORE_H
 #define RING_SCORE_H

@@ -4,7 +4,7 @@
  * Purpose: a topology (numbered epoch, members, replication) gives a table of 16384
  *   slots, each with min(replication, owning members) distinct owners, best first. The
  *   table is a pure function of the topology: the same bytes in every node and client.
- *   doc/RING.md specifies it to the bit; tests/vectors/ring.json holds examples.
+ *   doc/reference/RING.md specifies it to the bit; tests/vectors/ring.json holds examples.
  * Versions: version 1 draws owners for each slot, version 2 for each run of slots. A topology's stage says which one
  *   applies. The stages in between mix the two: from one to the next a slot changes at most one owner.
  * Threads: none of its own. A snapshot is written before it is published and never

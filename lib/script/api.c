@@ -179,7 +179,7 @@ api_sha1hex(lua_State *lua)
 	return 1;
 }
 
-/* --- accepted without effect (doc/SCRIPTS.md) ------------------------------------------------- */
+/* --- accepted without effect (doc/use/SCRIPTS.md) ------------------------------------------------- */
 
 static int
 api_log(lua_State *lua)

@@ -5,7 +5,7 @@
 #include "tcp/state.h"
 
 enum {
-	WAIT_MS = 60000,           /* 2 MSL as Linux has it; RFC 9293 MUST-13 would have 4 min (doc/TCP.md) */
+	WAIT_MS = 60000,           /* 2 MSL as Linux has it; RFC 9293 MUST-13 would have 4 min (doc/internals/TCP.md) */
 	WAIT_ACK_MS = 100,         /* between two ACKs of one record */
 	RESETS_BURST = 100,
 	ISN_STEP = 1 << 17,        /* a new connection begins so far beyond the old one's last byte */

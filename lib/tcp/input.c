@@ -445,7 +445,7 @@ process(struct tcp *tcp, struct tcp_conn *conn, struct tcp_parsed *p)
 	follow(conn, p);
 	if (conn_is(conn, CONN_FIN_SENT) && conn->snd_una == conn->snd_nxt && !fin_acked(tcp, conn))
 		return DROP_NONE;
-	/* Sixth, the URG bit, is not looked at: urgent data is data (doc/TCP.md). */
+	/* Sixth, the URG bit, is not looked at: urgent data is data (doc/internals/TCP.md). */
 	return text_and_fin(tcp, conn, p);
 }
 

@@ -1,4 +1,4 @@
-# The image of a node (doc/CONTAINERS.md). `make image` builds it; the context is the top of the checkout.
+# The image of a node (doc/start/CONTAINERS.md). `make image` builds it; the context is the top of the checkout.
 
 # Any Debian 12 image.
 ARG BASE=debian:bookworm-slim

@@ -1,4 +1,4 @@
-# A development cluster of five nodes that keeps three copies of each key (doc/CONTAINERS.md).
+# A development cluster of five nodes that keeps three copies of each key (doc/start/CONTAINERS.md).
 # `docker compose down` keeps the data in the nodes' volumes, and `down -v` deletes it.
 # Its token is public and its cache ports have no password, so all ports are published on 127.0.0.1 only.
 name: slipring

@@ -1,6 +1,6 @@
 """Where a Slipring node answers otherwise than memcached 1.6.18, on purpose.
 
-doc/COMPATIBILITY.md explains each; a test compares the names. Replies are regular
+doc/use/REDIS.md explains each; a test compares the names. Replies are regular
 expressions, matched in full. What follows an error is optional: over UDP nothing does.
 """
 from dataclasses import dataclass

@@ -1,7 +1,7 @@
 """The same commands to memcached 1.6.18 and to a Slipring node, and the same replies.
 
 Random conversations print their seed; one that fails is cut down to the shortest that
-still does. What differs on purpose is in DEVIATIONS and in doc/COMPATIBILITY.md, and
+still does. What differs on purpose is in DEVIATIONS and in doc/use/REDIS.md, and
 is tested for being there.
 
     make differential
@@ -171,7 +171,7 @@ def test_deviations_are_what_the_table_says(memcached, node, deviation):
 
 
 def test_the_document_lists_the_same_deviations():
-    with open(f"{ends.ROOT}/doc/COMPATIBILITY.md") as file:
+    with open(f"{ends.ROOT}/doc/use/REDIS.md") as file:
         listed = re.findall(r"^\| `([a-z-]+)` \|", file.read(), re.M)
     assert sorted(listed) == sorted([deviation.name for deviation in DEVIATIONS + STREAM_DEVIATIONS] + BINARY_DEVIATIONS)
 

@@ -1,6 +1,6 @@
 """The same commands to Redis 7.0 and to a Slipring node, and the same bytes back.
 
-Random streams print their seed. What differs on purpose is in resp_deviations.py and in doc/COMPATIBILITY.md, and is
+Random streams print their seed. What differs on purpose is in resp_deviations.py and in doc/use/REDIS.md, and is
 tested for being there.
 
     make differential
@@ -509,7 +509,7 @@ def test_deviations_are_what_the_table_says(pair, deviation):
 
 
 def test_the_document_lists_the_same_deviations():
-    with open(f"{resp_ends.ROOT}/doc/COMPATIBILITY.md") as file:
+    with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
         listed = re.findall(r"^\| resp: `([a-z0-9-]+)` \|", file.read(), re.M)
     assert sorted(listed) == sorted(deviation.name for deviation in DEVIATIONS)
 
@@ -537,7 +537,7 @@ def test_the_document_names_every_command_that_is_not_spoken(pair):
             yield command[0], set(command[6])
             yield from ((sub[0], set(sub[6])) for sub in command[9])
 
-    with open(f"{resp_ends.ROOT}/doc/COMPATIBILITY.md") as file:
+    with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
         words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Clients")[0]))
     spoken = dict(told(pair.node))
     for name, categories in told(pair.redis):

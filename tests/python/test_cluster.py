@@ -32,7 +32,7 @@ def test_a_handle_tells_who_is_there(nodes):
 
 
 def test_the_library_and_python_choose_the_same_owner(nodes):
-    """Two programs of doc/RING.md, and the topology that a node told, for every slot."""
+    """Two programs of doc/reference/RING.md, and the topology that a node told, for every slot."""
     with slipring.Cache(hosts(nodes)) as cache:
         keys = {}
         for number in range(200_000):

@@ -1,4 +1,4 @@
-"""lib/client/python/slipring/ring.py against tests/vectors/ring.json and the rules of doc/RING.md."""
+"""lib/client/python/slipring/ring.py against tests/vectors/ring.json and the rules of doc/reference/RING.md."""
 import json
 import os
 import sys

@@ -1,4 +1,4 @@
-"""The native protocol once more, from doc/PROTOCOL.md, so that tests do not trust our own C."""
+"""The native protocol once more, from doc/reference/PROTOCOL.md, so that tests do not trust our own C."""
 import os
 import socket
 import struct

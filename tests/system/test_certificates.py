@@ -1,4 +1,4 @@
-"""Runs the commands of doc/CERTIFICATES.md as written, on a test machine with its own network and /etc.
+"""Runs the commands of doc/operate/CERTIFICATES.md as written, on a test machine with its own network and /etc.
 
 That machine has no systemd. A fake systemctl prints its arguments, and the test does what the unit would do.
 """
@@ -33,7 +33,7 @@ echo up; read -r
 
 def recipe():
     """{heading: its code blocks}"""
-    sections = pathlib.Path(ROOT, "doc/CERTIFICATES.md").read_text().split("\n## ")[1:]
+    sections = pathlib.Path(ROOT, "doc/operate/CERTIFICATES.md").read_text().split("\n## ")[1:]
     return {section.split("\n")[0]: re.findall(r"^```\w*\n(.*?)^```", section, re.M | re.S) for section in sections}
 
 

@@ -87,7 +87,7 @@ def warnings(machine):
 
 def guide_settings(folder):
     """Runs the commands of the guide's sixth step in `folder`, and returns the settings that follow them."""
-    with open(f"{rack.ROOT}/doc/PRODUCTION.md") as guide:
+    with open(f"{rack.ROOT}/doc/operate/CARD.md") as guide:
         step = guide.read().split("\n## 6.")[1].replace("/etc/slipring", str(folder))
     commands, settings = (re.search(f"```{kind}\n(.*?)```", step, re.S)[1] for kind in ("sh", "yaml"))
     subprocess.run(["sh", "-ec", commands], check=True)

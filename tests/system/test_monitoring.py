@@ -84,7 +84,7 @@ def query(lab, tmp_path_factory):
     if not shutil.which("prometheus"):
         pytest.skip("prometheus is not installed")
     folder = tmp_path_factory.mktemp("prometheus")
-    config = yaml.safe_load(re.search(r"```yaml\n(.*?)```", (DOC / "MONITORING.md").read_text(), re.S)[1])
+    config = yaml.safe_load(re.search(r"```yaml\n(.*?)```", (DOC / "operate/MONITORING.md").read_text(), re.S)[1])
     config["global"] = {"scrape_interval": "1s", "evaluation_interval": "1s"}
     (folder / "prometheus.yml").write_text(yaml.safe_dump(config))
     (folder / "slipring.token").write_text("a-token-for-the-test\n")

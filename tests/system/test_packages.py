@@ -136,7 +136,7 @@ def test_files_are_in_their_usual_places(root):
                  "/usr/share/man/man3/libslipring.3.gz",
                  "/usr/share/man/man5/slipring.yaml.5.gz", "/usr/share/man/man8/slipringd.8.gz",
                  "/usr/share/bash-completion/completions/slipring",
-                 "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/RUNBOOK.md"):
+                 "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/operate/RUNBOOK.md"):
         assert (root / path).is_file(), path
     assert run("pkg-config", "--variable=libdir", root / f"{LIBDIR}/pkgconfig/slipring.pc").strip() == LIBDIR
     root.run("python3 -c 'import importlib.metadata as m, slipring; "

@@ -1,4 +1,4 @@
-"""doc/TOUR.md, walked: each command of its console blocks is run in one shell, in order, and must print what the page shows.
+"""doc/start/TOUR.md, walked: each command of its console blocks is run in one shell, in order, and must print what the page shows.
 
 `…` stands for anything within a line, a line of only `…` for any number of lines. The tour needs the default lab
 and its ports; where they are in use it is skipped.
@@ -15,7 +15,7 @@ import pytest
 
 from rack import ROOT, need_root
 
-TOUR = os.path.join(ROOT, "doc/TOUR.md")
+TOUR = os.path.join(ROOT, "doc/start/TOUR.md")
 LONGEST = 90  # seconds for one command
 
 
@@ -106,7 +106,7 @@ def test_the_tour_holds(shell):
         said, _ = shell.run(command)
         said += "" if said.endswith("\n") or not said else "\n"
         assert re.fullmatch(pattern(expected), said), \
-            f"doc/TOUR.md:{number}: $ {command}\nshown:\n" + "\n".join(expected) + f"\nfound:\n{said}"
+            f"doc/start/TOUR.md:{number}: $ {command}\nshown:\n" + "\n".join(expected) + f"\nfound:\n{said}"
     # Nodes that were started by hand keep their things where an installed one does.
     assert not [path for path in glob.glob("/run/slipring/**", recursive=True) if re.search(r"/node-[ab]\b", path)]
 

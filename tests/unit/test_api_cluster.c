@@ -424,9 +424,9 @@ static void
 the_metrics_that_the_manual_names_are_there(void **state)
 {
 	(void)state;
-	assert_true(look_for_metrics_of("doc/OPERATIONS.md") > 0);
-	assert_true(look_for_metrics_of("doc/MONITORING.md") > 5);
-	assert_true(look_for_metrics_of("doc/RUNBOOK.md") > 5);
+	assert_true(look_for_metrics_of("doc/operate/NODE.md") > 0);
+	assert_true(look_for_metrics_of("doc/operate/MONITORING.md") > 5);
+	assert_true(look_for_metrics_of("doc/operate/RUNBOOK.md") > 5);
 }
 
 /* --- readiness --------------------------------------------------------------------------- */

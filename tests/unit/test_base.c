@@ -71,7 +71,7 @@ static void
 every_drop_is_in_the_manual(void **state)
 {
 	static char manual[1 << 17];
-	FILE *file = fopen("doc/RUNBOOK.md", "r");
+	FILE *file = fopen("doc/operate/RUNBOOK.md", "r");
 	char row[256];
 	size_t len;
 
@@ -83,7 +83,7 @@ every_drop_is_in_the_manual(void **state)
 	for (int i = DROP_NONE + 1; i < DROP_COUNT; i++) {
 		snprintf(row, sizeof row, "\n| `%s` | %s |\n", drop_name(i), drop_text(i));
 		if (!strstr(manual, row))
-			fail_msg("doc/RUNBOOK.md, Drops, lacks the row%s", row);
+			fail_msg("doc/operate/RUNBOOK.md, Drops, lacks the row%s", row);
 	}
 }
 

@@ -410,7 +410,7 @@ the_reference_is_the_table(void **state)
 {
 	char *text = NULL, *page;
 	size_t len = 0, got;
-	FILE *out = open_memstream(&text, &len), *file = fopen("doc/HTTP.md", "r");
+	FILE *out = open_memstream(&text, &len), *file = fopen("doc/reference/HTTP.md", "r");
 
 	(void)state;
 	assert_non_null(file);
@@ -420,7 +420,7 @@ the_reference_is_the_table(void **state)
 	got = fread(page, 1, len + 1, file);
 	fclose(file);
 	if (got != len || memcmp(page, text, len) != 0)
-		fail_msg("doc/HTTP.md is not what the table says; write it anew: slipringd --dump-http-md >doc/HTTP.md");
+		fail_msg("doc/reference/HTTP.md is not what the table says; write it anew: slipringd --dump-http-md >doc/reference/HTTP.md");
 	free(page);
 	free(text);
 }

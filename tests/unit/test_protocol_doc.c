@@ -1,5 +1,5 @@
 /*
- * doc/PROTOCOL.md against the code, so that neither can change alone: every example's
+ * doc/reference/PROTOCOL.md against the code, so that neither can change alone: every example's
  * bytes are parsed and must read as the words above them, then composed again and must
  * be the same bytes; tables of operations, statuses and limits must be the code's.
  * Run from the top of the tree.
@@ -41,7 +41,7 @@ read_hex(struct example *example, const char *line, int number)
 		if (isspace((unsigned char)*at))
 			continue;
 		if (sscanf(at, "%2x", &byte) != 1 || !isxdigit((unsigned char)at[1]))
-			fail_msg("doc/PROTOCOL.md:%d: not hex: %s", number, line);
+			fail_msg("doc/reference/PROTOCOL.md:%d: not hex: %s", number, line);
 		assert_true(example->len < UDP_PAYLOAD_MAX);
 		example->bytes[example->len++] = (uint8_t)byte;
 		at++;
@@ -62,14 +62,14 @@ read_example_line(struct example *example, const char *line, int number)
 static int
 read_document(void **state)
 {
-	FILE *file = fopen("doc/PROTOCOL.md", "r");
+	FILE *file = fopen("doc/reference/PROTOCOL.md", "r");
 	struct example *open = NULL;
 	char line[4096];
 	int number = 0;
 
 	(void)state;
 	if (!file) {
-		fprintf(stderr, "doc/PROTOCOL.md is not there: run from the top of the tree\n");
+		fprintf(stderr, "doc/reference/PROTOCOL.md is not there: run from the top of the tree\n");
 		return -1;
 	}
 	while (fgets(line, sizeof line, file)) {
@@ -117,7 +117,7 @@ every_example_reads_as_its_words(void **state)
 			text_response_frame(out, bytes_of(&examples[i]));
 		fclose(out);
 		if (strcmp(text, examples[i].text) != 0)
-			fail_msg("doc/PROTOCOL.md:%d says\n%s\nits bytes say\n%s", examples[i].line,
+			fail_msg("doc/reference/PROTOCOL.md:%d says\n%s\nits bytes say\n%s", examples[i].line,
 			    examples[i].text, text);
 		free(text);
 	}
@@ -127,10 +127,10 @@ static void
 expect_bytes(const struct example *example, const uint8_t *bytes, size_t len)
 {
 	if (len != example->len)
-		fail_msg("doc/PROTOCOL.md:%d: composed %zu bytes, document %u", example->line, len, example->len);
+		fail_msg("doc/reference/PROTOCOL.md:%d: composed %zu bytes, document %u", example->line, len, example->len);
 	for (size_t i = 0; i < len; i++)
 		if (bytes[i] != example->bytes[i])
-			fail_msg("doc/PROTOCOL.md:%d: byte %zu composed %02x, document %02x", example->line, i,
+			fail_msg("doc/reference/PROTOCOL.md:%d: byte %zu composed %02x, document %02x", example->line, i,
 			    bytes[i], example->bytes[i]);
 }
 
@@ -250,7 +250,7 @@ static void
 expect_line(const char *line)
 {
 	if (!strstr(document, line))
-		fail_msg("doc/PROTOCOL.md lacks this row, or it differs:\n%s", line);
+		fail_msg("doc/reference/PROTOCOL.md lacks this row, or it differs:\n%s", line);
 }
 
 /* As a client does it: members from the wire, the table from them. */
@@ -338,7 +338,7 @@ rows_under(const char *head)
 	int rows = -1;
 
 	if (!at)
-		fail_msg("doc/PROTOCOL.md lacks the table with the head %s", head);
+		fail_msg("doc/reference/PROTOCOL.md lacks the table with the head %s", head);
 	for (at = strchr(at + 1, '\n'); at && at[1] == '|'; at = strchr(at + 1, '\n'))
 		rows++;
 	return rows;
@@ -380,7 +380,7 @@ expect_operation(int op)
 	snprintf(start, sizeof start, "\n| %d | %s |", op, op_name(op));
 	at = strstr(document, start);
 	if (!at)
-		fail_msg("doc/PROTOCOL.md lacks the operation's row:%s", start);
+		fail_msg("doc/reference/PROTOCOL.md lacks the operation's row:%s", start);
 	at += strlen(start);
 	end = strchr(at, '\n');
 	snprintf(row, sizeof row, "%.*s", (int)(end - at), at);
@@ -390,16 +390,16 @@ expect_operation(int op)
 		strcpy(flags, rule->flags == NATIVE_OP_CAS ? "CAS" :
 		    rule->flags == NATIVE_OP_CREATE ? "CREATE" : "RANGE");
 	if (strncmp(row + (flags[0] != 0), flags, strlen(flags)) != 0)
-		fail_msg("doc/PROTOCOL.md: flags of %s are not \"%s\": %s", op_name(op), flags, row);
+		fail_msg("doc/reference/PROTOCOL.md: flags of %s are not \"%s\": %s", op_name(op), flags, row);
 	at = strchr(row, '|');
 	if (!at || listed_len(at + 1) != rule->extras_len)
-		fail_msg("doc/PROTOCOL.md: extras of %s have %u bytes: %s", op_name(op), rule->extras_len, row);
+		fail_msg("doc/reference/PROTOCOL.md: extras of %s have %u bytes: %s", op_name(op), rule->extras_len, row);
 	/* The last cell says whether there is a value, the one before it the key. */
 	if (!!(rule->fields & NATIVE_VALUE) != (strstr(row, "| yes |") && strcmp(row + strlen(row) - 6, " yes |") == 0))
-		fail_msg("doc/PROTOCOL.md: value of %s: %s", op_name(op), row);
+		fail_msg("doc/reference/PROTOCOL.md: value of %s: %s", op_name(op), row);
 	if ((rule->key == OP_KEY_SLOT) != (strstr(row, "| slot only |") != NULL) ||
 	    (rule->key == OP_KEY_PREFIX) != (strstr(row, "| prefix |") != NULL))
-		fail_msg("doc/PROTOCOL.md: key of %s: %s", op_name(op), row);
+		fail_msg("doc/reference/PROTOCOL.md: key of %s: %s", op_name(op), row);
 }
 
 /* The row of results that names the operation, if a result has more than its header. */
@@ -419,11 +419,11 @@ expect_result(int op)
 		if (!name || name[-1] != ' ' || name[strlen(op_name((unsigned)op))] != ',')
 			continue;
 		if (listed_len(strchr(at + 3, '|') + 1) != len)
-			fail_msg("doc/PROTOCOL.md: a result of %s has extras of %u bytes: %.80s", op_name((unsigned)op), len, at + 1);
+			fail_msg("doc/reference/PROTOCOL.md: a result of %s has extras of %u bytes: %.80s", op_name((unsigned)op), len, at + 1);
 		return;
 	}
 	if (len > 0)
-		fail_msg("doc/PROTOCOL.md: the table of results lacks %s", op_name((unsigned)op));
+		fail_msg("doc/reference/PROTOCOL.md: the table of results lacks %s", op_name((unsigned)op));
 }
 
 static void

@@ -397,7 +397,7 @@ an_error_about_an_unknown_connection_is_for_another_worker(void **state)
 	tcp_destroy(rig);
 }
 
-/* What waits costs little: the figure is in doc/TCP.md. */
+/* What waits costs little: the figure is in doc/internals/TCP.md. */
 static void
 an_idle_connection_has_no_blocks(void **state)
 {

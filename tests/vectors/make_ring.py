@@ -87,7 +87,7 @@ def with_runs():
 
 def everything():
     return {
-        "about": "Vectors of doc/RING.md. members: id (hex), index, weight, rack, state; owners are positions in members.",
+        "about": "Vectors of doc/reference/RING.md. members: id (hex), index, weight, rack, state; owners are positions in members.",
         "member_ids": {text: f"{ring.member_id(text):016x}" for text in TEXTS},
         "slots": {key: ring.slot_of_key(key) for key in KEYS},
         "tables": [vector(*case) for case in list(by_hand()) + list(at_random(40)) + with_runs()],

@@ -1,7 +1,7 @@
 /*
  * api.h - the control plane of a node: what lib/control/routes.def promises, answered.
  *
- * Purpose: HTTP on a UNIX socket, and on TCP when configured; doc/HTTP.md lists the paths.
+ * Purpose: HTTP on a UNIX socket, and on TCP when configured; doc/reference/HTTP.md lists the paths.
  *   Kernel networking and a thread of its own, so that it answers even when the
  *   data plane is saturated, and never on a worker's time.
  * Threads: api_security, api_start and api_stop on the main thread; requests on the

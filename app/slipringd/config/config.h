@@ -69,7 +69,7 @@ enum config_action {
 	CONFIG_HELP,
 	CONFIG_VERSION,
 	CONFIG_MANUAL,   /* --dump-config-scd: source of slipring.yaml(5) */
-	CONFIG_HTTP,     /* --dump-http-md: doc/HTTP.md */
+	CONFIG_HTTP,     /* --dump-http-md: doc/reference/HTTP.md */
 };
 
 /* Whether Redis and memcached clients can use TLS. A witness may share the nodes' configuration. */

@@ -2,7 +2,7 @@
  * native.h - native UDP protocol v1: bytes <-> requests and responses, both sides.
  *
  * Purpose: the server parses requests and composes responses; the client
- *   library composes requests and parses responses. doc/PROTOCOL.md is the
+ *   library composes requests and parses responses. doc/reference/PROTOCOL.md is the
  *   specification, byte by byte; all integers are little-endian.
  * Threads: any; no state. Memory: borrowed.
  *

@@ -14,7 +14,7 @@
  *  The table version is no new rule, because earlier clients would then send everything to one node. This way they
  *  compute version 1, still know all nodes, and their requests are forwarded.
  *  rule 1: every slot belongs to the only node; node_len 24, replication 0.
- *  rule 2: owners by the table that doc/RING.md computes from id, rack, weight, state
+ *  rule 2: owners by the table that doc/reference/RING.md computes from id, rack, weight, state
  *  and replication; node_len 40. The fields are those of struct ring_member.
  *  A client that does not know a rule sends to the node it knows: any node takes any
  *  operation.
@@ -44,7 +44,7 @@ enum {
 
 enum topology_rule {
 	TOPOLOGY_ONE_NODE = 1,
-	TOPOLOGY_RENDEZVOUS = 2, /* capped weighted rendezvous: doc/RING.md */
+	TOPOLOGY_RENDEZVOUS = 2, /* capped weighted rendezvous: doc/reference/RING.md */
 };
 
 /* As enum ring_state: alive, suspected and dead ones own slots, the others do not. */
@@ -72,7 +72,7 @@ struct topology {
 	uint32_t epoch;
 	uint16_t rule, slot_count, node_count;
 	uint8_t replication;     /* rule 2: 1..TOPOLOGY_REPLICATION_MAX; else 0 */
-	uint8_t table_version;   /* rule 2: of doc/RING.md; 0 means 1 */
+	uint8_t table_version;   /* rule 2: of doc/reference/RING.md; 0 means 1 */
 	uint16_t node_len;       /* set by parse */
 	const uint8_t *entries;  /* set by parse; dies with the value parsed */
 };

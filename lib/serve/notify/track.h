@@ -2,7 +2,7 @@
  * track.h - sends invalidations to clients that cache values.
  *
  * Purpose: a client that has read a key over RESP may cache the value, and gets an invalidation when it must stop using
- *   it (CLIENT TRACKING, doc/COMPATIBILITY.md). A cached value is never older than the client's last invalidation.
+ *   it (CLIENT TRACKING, doc/use/REDIS.md). A cached value is never older than the client's last invalidation.
  * How, once a round, before anything is read for clients:
  *   1. The worker reads which keys have changed in any shard (store_events). It invalidates these keys for their
  *      clients and removes them from its table.

@@ -1,4 +1,4 @@
-# doc/CONTAINERS.md explains the chart.
+# doc/start/CONTAINERS.md explains the chart.
 
 # Build the image with `make image IMAGE=...` and push it to a registry that the cluster can reach.
 image:
@@ -11,7 +11,7 @@ replicas: 3
 # Copies of each key. More than one needs at least three replicas.
 replicationFactor: 3
 workers: 1
-# Memory for items on each node. Buffers come on top: doc/OPERATIONS.md, "Workers and memory", has the limit to set.
+# Memory for items on each node. Buffers come on top: doc/operate/NODE.md, "Workers and memory", has the limit to set.
 memory: 256M
 
 # Set no CPU limit. A quota pauses a process for up to 100 ms, which is as long as a node's lease.
@@ -32,7 +32,7 @@ auth:
   # need this, because they would generate new secrets each time.
   existingSecret: ""
 
-# TLS for Redis and memcached clients: doc/SECURITY.md. A renewed Secret takes effect without a restart.
+# TLS for Redis and memcached clients: doc/operate/SECURITY.md. A renewed Secret takes effect without a restart.
 tls:
   # A Secret of type kubernetes.io/tls. Its certificate needs the Service's name, and for cluster-aware clients also
   # *.NAME-nodes.NAMESPACE.svc. Empty: no TLS.
@@ -49,7 +49,7 @@ http:
 
 # The volume holds a node's election state, and its keys unless the mode is "off".
 persistence:
-  mode: "off"  # or snapshot, batch, always: doc/PERSISTENCE.md
+  mode: "off"  # or snapshot, batch, always: doc/operate/PERSISTENCE.md
   size: 1Gi  # with keys, 3.5 times `memory` plus 150 MiB: 2Gi for the default. It cannot be changed by an upgrade
   storageClass: ""  # empty: the cluster's default
 

@@ -1,6 +1,6 @@
 """The ring in Python: the slot of a key, and which nodes own a slot.
 
-It computes what the nodes compute (doc/RING.md), so a client knows a key's owners
+It computes what the nodes compute (doc/reference/RING.md), so a client knows a key's owners
 without asking. No dependencies; a table of 5 nodes takes about 0.3 s, so keep it as
 long as the topology's epoch stays.
 
@@ -176,7 +176,7 @@ def _cost(draw, inverse):
 # --- fair shares -----------------------------------------------------------------
 
 class _Shares:
-    """Who competes, for how much: section 3 of doc/RING.md."""
+    """Who competes, for how much: section 3 of doc/reference/RING.md."""
 
     def __init__(self, members, replication, version):
         self.members = members
@@ -229,7 +229,7 @@ class _Shares:
 # --- the table -------------------------------------------------------------------
 
 class _Builder:
-    """One slot after the other: section 4 of doc/RING.md."""
+    """One slot after the other: section 4 of doc/reference/RING.md."""
 
     def __init__(self, members, replication, version):
         self.runs = version == 2
@@ -297,7 +297,7 @@ class _Builder:
 
 
 def _balance(rows: list[list[int]], shares: _Shares) -> None:
-    """Evens out the first owners of version 2: section 5 of doc/RING.md."""
+    """Evens out the first owners of version 2: section 5 of doc/reference/RING.md."""
     excess = {p: -shares.capacity(p, shares.owner_count) for p in shares.owning}
     for row in rows:
         excess[row[0]] += 1

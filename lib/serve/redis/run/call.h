@@ -3,7 +3,7 @@
  *
  * Purpose: a handler reads its arguments, opens its keys, and writes its reply (reply.h). It runs within a delegated
  *   step (serve/redis/run/command.h), so it is atomic, and behaves alike alone, in a transaction and in a script.
- *   doc/ARCHITECTURE.md, "How to add a Redis command", has an example.
+ *   doc/internals/ARCHITECTURE.md, "How to add a Redis command", has an example.
  * Errors are sticky: the first one becomes the reply. After it, these functions and those of collection.h do nothing
  *   and return empty results, and no collection is stored. So a handler takes its steps in the order in which Redis
  *   reports errors, and tests for failure only where it would otherwise read beyond its arguments.
