@@ -178,6 +178,9 @@ PYTEST_PARALLEL := $(PYTEST) -n $(PYTEST_JOBS) --dist loadfile
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
 
+reference: all ## write the generated pages of doc/reference again
+	@SLIPRING_BUILD=$(BUILD) scripts/reference
+
 check-static:
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=release check-roles check-rules
 

@@ -123,7 +123,7 @@ const struct command commands[] = {
 	  "  slipring rehearse upgrade           all nodes are restarted, one after the other\n\n"
 	  "Exit status 1: in some runs keys were lost, or the cluster did not recover by itself." },
 	{ "reload", command_reload, 0, 0, WAY_CONTROL, "", "", "Reload a node's configuration",
-	  "Cluster keys, tokens, the certificate, consistency levels, memory and tcp.stop_timeout\n"
+	  "The settings that `slipringd --help` marks as reloadable, such as secrets and certificates,\n"
 	  "change at once. Other changed settings are listed and need a restart. If a file has an\n"
 	  "error, nothing changes and the exit status is 4." },
 	{ "bench", command_bench, 0, 0, WAY_NODE, "qdnvbgozPNeDIlS", "", "Measure latency and throughput from here",

@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus gets no metrics from {{ $labels.instance }}."
-          runbook: "RUNBOOK.md, row SlipringNodeDown"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringNodeDown"
 
       - alert: SlipringMemberDead
         expr: count by (job, cluster, peer) (slipring_peer_state{state="dead"} == 1)
@@ -21,7 +21,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Other nodes of the cluster have declared {{ $labels.peer }} dead."
-          runbook: "RUNBOOK.md, row SlipringMemberDead"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringMemberDead"
 
       - alert: SlipringNodeNotReady
         expr: slipring_ready == 0
@@ -29,7 +29,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready for clients."
-          runbook: "RUNBOOK.md, row SlipringNodeNotReady"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringNodeNotReady"
 
       - alert: SlipringNoMajority
         expr: slipring_copies_lease_held == 0 and slipring_copies_led_slots > 0 and ignoring (state) slipring_copies_state{state="kept"} == 1
@@ -37,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a majority of the cluster and refuses requests."
-          runbook: "RUNBOOK.md, row SlipringNoMajority"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringNoMajority"
 
       # systemd restarts such a node within seconds, so one sample is enough for these two.
       - alert: SlipringWorkerStalled
@@ -45,14 +45,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} stopped polling its card."
-          runbook: "RUNBOOK.md, row SlipringWorkerStalled"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringWorkerStalled"
 
       - alert: SlipringWorkerDeaf
         expr: max_over_time(slipring_worker_deaf[5m]) == 1
         labels: {severity: critical}
         annotations:
           summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} has a stalled receive queue."
-          runbook: "RUNBOOK.md, row SlipringWorkerDeaf"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringWorkerDeaf"
 
       - alert: SlipringHitRatioFalling
         expr: >-
@@ -62,7 +62,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} evicts items, and its hit ratio has fallen by more than 10 points."
-          runbook: "RUNBOOK.md, row SlipringHitRatioFalling"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringHitRatioFalling"
 
       - alert: SlipringUnknownClusterKey
         expr: rate(slipring_cluster_refused_packets_total{reason="key_unknown"}[2m]) > 0
@@ -70,7 +70,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} receives packets encrypted with an unknown cluster key."
-          runbook: "RUNBOOK.md, row SlipringUnknownClusterKey"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringUnknownClusterKey"
 
       - alert: SlipringReplicasMissing
         expr: max by (job, cluster) (slipring_copies_short_slots) > 0
@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Some keys have fewer copies than cluster.replication_factor."
-          runbook: "RUNBOOK.md, row SlipringReplicasMissing"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringReplicasMissing"
 
       - alert: SlipringCopiesWaiting
         expr: max by (job, cluster) (slipring_copies_state{state="waiting"}) == 1
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replication is configured but not active: each key has one copy."
-          runbook: "RUNBOOK.md, row SlipringCopiesWaiting"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringCopiesWaiting"
 
       # increase() misses what a node counts before its first scrape, as after a restart of the whole cluster.
       - alert: SlipringKeysLost
@@ -98,7 +98,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Keys were lost because all their replicas died or restarted."
-          runbook: "RUNBOOK.md, row SlipringKeysLost"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringKeysLost"
 
       # Many caches are meant to be full, so this one wakes nobody.
       - alert: SlipringMemoryFull
@@ -107,7 +107,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} has filled its memory. New items cause evictions."
-          runbook: "RUNBOOK.md, row SlipringMemoryFull"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringMemoryFull"
 
       - alert: SlipringWritesRefused
         expr: >-
@@ -118,7 +118,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses writes for lack of memory."
-          runbook: "RUNBOOK.md, row SlipringWritesRefused"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringWritesRefused"
 
       - alert: SlipringPersistenceFailed
         expr: slipring_persistence_failed == 1
@@ -126,7 +126,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write its data to disk."
-          runbook: "RUNBOOK.md, row SlipringPersistenceFailed"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringPersistenceFailed"
 
       - alert: SlipringSlotsDormant
         expr: max by (job, cluster) (slipring_cluster_dormant_slots) > 0
@@ -134,7 +134,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Some keys are not served, because their slots wait for a node's disk."
-          runbook: "RUNBOOK.md, row SlipringSlotsDormant"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringSlotsDormant"
 
       - alert: SlipringTwoHistories
         expr: max by (job, cluster) (slipring_cluster_rival_nodes) > 0
@@ -142,7 +142,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Nodes have different histories of the cluster, and wait until one is chosen."
-          runbook: "RUNBOOK.md, row SlipringTwoHistories"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringTwoHistories"
 
       # The count survives restarts. It is compared across the outage, which increase() would not span.
       - alert: SlipringSlotsRolledBack
@@ -152,4 +152,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Slots returned to an earlier state. Their last writes may be lost, including deletes."
-          runbook: "RUNBOOK.md, row SlipringSlotsRolledBack"
+          runbook: "doc/operate/RUNBOOK.md, row SlipringSlotsRolledBack"

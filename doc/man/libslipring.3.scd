@@ -13,7 +13,7 @@ cc program.c $(pkg-config --cflags --libs slipring)
 ```
 
 ```
-struct slipring *cache = slipring_open("n1", NULL);
+struct slipring *cache = slipring_open("localhost", NULL);
 struct slipring_result r;
 
 slipring_set(cache, "greeting", 8, "hello", 5, 0, 60000, NULL);
@@ -105,15 +105,20 @@ SLIPRING_STALE_EPOCH. Only one such request is in flight at a time.
 
 If a node does not answer, its operations are sent through another node with the same sequence
 numbers. The library probes the node with PING, first after 100 ms and then at intervals of up to
-3.2 s. Each write carries the boot id of the owner that may execute it. A restarted or new owner
-therefore never executes a write that the first owner may have executed; the write ends as
-SLIPRING_OUTCOME_UNKNOWN instead.
+3.2 s.
 
-SLIPRING_OWNER_DEAD means that the key's owner is dead and its keys have not been reassigned yet.
-With replication, another node takes over within about half a second. Until the failure is detected,
-the contacted node waits, and the library retries until the deadline. Then a read, or a write that
-certainly was not executed, ends as SLIPRING_OWNER_TIMEOUT. *slipring_error* names the node and the
-route. *slipring_nodes* lists the nodes with their round-trip times and health, *slipring_cluster*
+With replication, a replica takes over from a dead leader after about a fifth of a second, and
+operations wait for that. The new leader knows the results of its predecessor's writes, so a retried
+write gets its original result, or is executed once. It ends as SLIPRING_OUTCOME_UNKNOWN only if the
+deadline passes, or if no running node has that knowledge.
+
+With one copy of each key, SLIPRING_OWNER_DEAD means that the key's owner is dead and its keys have
+not been reassigned yet. A restarted or new owner never executes a write that the first owner may
+have executed; the write ends as SLIPRING_OUTCOME_UNKNOWN instead.
+
+If no owner answers until the deadline, a read, or a write that certainly was not executed, ends as
+SLIPRING_OWNER_TIMEOUT. *slipring_error* names the node and the route.
+*slipring_nodes* lists the nodes with their round-trip times and health, *slipring_cluster*
 returns the epoch and the failover counters, and *slipring_owner* returns the node that a key is
 sent to.
 
@@ -164,4 +169,4 @@ tree are complete programs; the tests run them.
 
 # SEE ALSO
 
-*slipring*(1)
+*slipring*(1), and _doc/use/LIBRARY.md_ in the manual

@@ -90,41 +90,26 @@ refuses clients until then. Without it a node starts empty.
 
 # WITNESS
 
-Two nodes alone keep only one copy of each key, because neither can distinguish the other's failure
-from a network partition. With a witness as the third voter they keep two copies, and either node
-may fail. A witness needs no network card, huge pages or dedicated CPU. It uses one of the machine's
-addresses (_sockets.bind_ or _ipv4_) and the kernel's UDP port _cluster.port_. It must run on a
-third machine, or it fails together with a node. Besides its address and _node_id_, it needs the
-same cluster settings as the nodes: name, key, _seed_nodes_, _gossip_interval_,
-_dead_delay_.
+A witness votes and holds no keys, so that two nodes can replicate (_doc/operate/CLUSTER.md_). It
+listens on the kernel's UDP port _cluster.port_, at _sockets.bind_ or _ipv4_, and needs the cluster
+settings of the nodes.
 
-SIGTERM stops a witness, and the cluster waits indefinitely for its return. Meanwhile the nodes keep
-serving, but the cluster cannot survive a node's failure. SIGUSR1 makes a witness leave the cluster
+SIGTERM stops a witness, and the cluster waits indefinitely for its return.
+SIGUSR1 makes a witness leave the cluster
 permanently and exit; only a witness handles this signal. SIGHUP reloads its keys, as on a node. It
 has no control socket; *slipring status* on any node shows it.
 
 # SIGNALS
 
 SIGTERM, SIGINT
-	Stop. A cluster node first hands its keys over to other nodes. That takes a few seconds, or
-	longer while keys that would otherwise be under-replicated are still being copied. Then the
-	node refuses new TCP connections, and serves the open ones until their clients close them or
-	_tcp.stop_timeout_ expires. It sends the last answers, closes the remaining connections,
-	saves its items if it has persistence,
-	releases the interface and exits with 0. After a second signal, at least a second later, it
-	does not wait for other nodes, and waits at most a second for clients. A third signal, at
-	least a second after that, makes it exit at once.
+	Hand the slots over, close the connections, save the items and exit (_doc/operate/NODE.md_).
+	A second signal, at least a second later, skips the handover, and a third exits at once.
 
 SIGHUP
 	Reopen _log_file_, for programs such as *logrotate*(8) that have renamed it. If that fails,
 	the previous file stays in use, and the error goes to it and to standard error. Reload the
-	configuration and the files that it names for passwords, keys, tokens and certificates. These change
-	at once: _resp.password_file_, _memcached.password_file_, _native.shared_key_file_,
-	_cluster.key_file_, _cluster.previous_key_file_, _cluster.write_consistency_,
-	_cluster.read_consistency_, _control.tokens_file_, _control.tls_cert_, _control.tls_key_,
-	_tls.cert_, _tls.key_, _tls.client_ca_, _tls.watch_,
-	_resp.non_atomic_, _resp.notify_keyspace_events_, _tcp.stop_timeout_, _log_level_, and
-	_memory_ up to what the node started with. The log
+	configuration and the files that it names for passwords, keys, tokens and certificates.
+	The settings that *slipring.yaml*(5) marks as reloadable change at once. The log
 	names other settings that differ: they need a restart. If a file has an error, nothing
 	changes, and the log says what is wrong and where.
 
@@ -163,33 +148,7 @@ The node answers HTTP on a UNIX socket, _run_dir_/_node_id_.sock, that its owner
 curl --unix-socket /run/slipring/n1.sock http://n1/healthz
 ```
 
-GET /healthz
-	200 while every worker polls and no receive queue is stalled, otherwise 503.
-
-GET /readyz
-	200 while the node is ready for traffic. 503 if a worker is stalled, a link is down, or the
-	node has not joined its cluster yet or is leaving it. After a start it is 503 until the node
-	has loaded its data and is in sync.
-
-GET /metrics
-	All metrics, in the Prometheus text format.
-
-GET /stats
-	Counters, drops and store figures: summed, and for each worker.
-
-GET /workers
-	Each worker's lcore, CPUs, NUMA node, interface, port, queue and load.
-
-GET /sockets
-	The listening ports, including those on the network card, which *ss*(8) does not show.
-
-GET, PUT /log-level
-	The log level. The body of a PUT is the level's name: *curl -X PUT -d debug*.
-
-GET /config, /debug/vars, /v1/me, /v1/me/can, /openapi.json
-	The configuration, process statistics, the caller's identity and permissions, and the
-	OpenAPI description of all paths, including /v1/cache and /cluster.
-
+*GET /openapi.json* and _doc/reference/HTTP.md_ describe all paths.
 The same paths are served on TCP at _control.listen_, to callers with a token from
 _control.tokens_file_, which has 64 lines at most; see *slipring.yaml*(5).
 
@@ -230,3 +189,5 @@ _/usr/libexec/slipring/_
 # SEE ALSO
 
 *slipring*(1), *slipring.yaml*(5)
+
+The manual begins with _doc/README.md_, in the source or in _/usr/share/doc/slipring_.

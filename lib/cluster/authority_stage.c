@@ -3,7 +3,7 @@
  *
  * The versions have unrelated owners. In one epoch many slots would get only new owners, and depend on a single keeper
  * until their resync ends. So a move goes through the stages of ring/table.h, each of which replaces at most one owner
- * of a slot, and waits for the resync in between. doc/operate/CLUSTER.md, "Table versions", has the rules.
+ * of a slot, and waits for the resync in between. doc/reference/RING.md has the rules.
  */
 #include "base/mutation.h"
 #include "cluster/authority_state.h"

@@ -1,5 +1,5 @@
 /*
- * format.h - the files of a data directory: the manifest, and segments of blocks. doc/operate/PERSISTENCE.md has the layouts.
+ * format.h - the files of a data directory: the manifest, and segments of blocks. See doc/reference/FORMATS.md.
  *
  * Purpose: the daemon and `slipring data` share these parsers.
  * How: a block holds whole records (proto/peer/change.h). Blocks are numbered without gaps, and a segment is named by

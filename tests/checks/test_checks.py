@@ -119,6 +119,21 @@ def test_docs(tree, text, expected):
     assert status == 1 and expected in said
 
 
+@pytest.mark.parametrize("path,text,expected", [
+    ("README.md", "Set `tcp.memory`, see `slipring_items_total`, lib/base/size.c and `tcp.h`.\n", None),
+    ("README.md", "Set `tcp.memmory: 1G`.\n", "the setting tcp.memmory"),
+    ("README.md", "See `slipring_gone_total`.\n", "the metric slipring_gone_total"),
+    ("doc/use/A.md", "See [it](../internals/B.md).\n", "which packages do not have"),
+    ("lib/base/size.c", "/* doc/B.md explains this. */\n", "names doc/B.md"),
+    ("scripts/alerts.yml", "runbook: GONE.md\n", "names GONE.md"),
+])
+def test_docs_name_what_exists(tree, path, text, expected):
+    status, said = check("docs", tree(files={
+        "app/slipringd/config/config.def": 'KEY(tcp_memory, "tcp.memory")\n', "doc/internals/B.md": "",
+        "doc/reference/METRICS.md": "| `slipring_items_total` |\n", path: text}))
+    assert (status, said) == (0, "") if expected is None else status == 1 and expected in said
+
+
 def test_requirements(tree):
     """The tree's own page and conversations pass; each change of one is found."""
     page, window = "tests/conversations/tcp/README.md", "tests/conversations/tcp/window.txt"

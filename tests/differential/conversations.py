@@ -1,6 +1,6 @@
 """Random conversations: valid commands, odd ones, and malformed ones.
 
-What COMPATIBILITY.md lists as different is kept out: those have cases of their own.
+What deviations.py lists as different is kept out: those have cases of their own.
 A conversation is a list of datagrams, a datagram a list of commands.
 """
 import re

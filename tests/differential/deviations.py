@@ -1,6 +1,6 @@
 """Where a Slipring node answers otherwise than memcached 1.6.18, on purpose.
 
-doc/use/REDIS.md explains each; a test compares the names. Replies are regular
+documented.py says where the manual has each. Replies are regular
 expressions, matched in full. What follows an error is optional: over UDP nothing does.
 """
 from dataclasses import dataclass

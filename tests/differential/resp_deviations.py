@@ -1,6 +1,6 @@
 """Where a Slipring node answers otherwise than Redis 7.0, on purpose.
 
-doc/use/REDIS.md explains each; a test compares the names. Replies are regular expressions, matched in full.
+documented.py says where the manual has each. Replies are regular expressions, matched in full.
 """
 import hashlib
 from dataclasses import dataclass

@@ -1,7 +1,7 @@
 """The same commands to memcached 1.6.18 and to a Slipring node, and the same replies.
 
 Random conversations print their seed; one that fails is cut down to the shortest that
-still does. What differs on purpose is in DEVIATIONS and in doc/use/REDIS.md, and
+still does. What differs on purpose is in DEVIATIONS and in doc/use/MEMCACHED.md, and
 is tested for being there.
 
     make differential
@@ -13,6 +13,7 @@ import time
 
 import pytest
 
+import documented
 import ends
 from comparison import both, difference, report, shortest
 from conversations import Command, Talker
@@ -171,9 +172,7 @@ def test_deviations_are_what_the_table_says(memcached, node, deviation):
 
 
 def test_the_document_lists_the_same_deviations():
-    with open(f"{ends.ROOT}/doc/use/REDIS.md") as file:
-        listed = re.findall(r"^\| `([a-z-]+)` \|", file.read(), re.M)
-    assert sorted(listed) == sorted([deviation.name for deviation in DEVIATIONS + STREAM_DEVIATIONS] + BINARY_DEVIATIONS)
+    assert documented.documented(documented.MEMCACHED) == sorted([deviation.name for deviation in DEVIATIONS + STREAM_DEVIATIONS] + BINARY_DEVIATIONS)
 
 
 def test_a_frame_that_claims_several_datagrams_goes_unanswered(node):

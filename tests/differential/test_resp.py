@@ -11,6 +11,7 @@ import re
 
 import pytest
 
+import documented
 import resp_ends
 from resp_deviations import DEVIATIONS
 from resp_replies import check
@@ -509,9 +510,7 @@ def test_deviations_are_what_the_table_says(pair, deviation):
 
 
 def test_the_document_lists_the_same_deviations():
-    with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
-        listed = re.findall(r"^\| resp: `([a-z0-9-]+)` \|", file.read(), re.M)
-    assert sorted(listed) == sorted(deviation.name for deviation in DEVIATIONS)
+    assert documented.documented(documented.REDIS) == sorted(deviation.name for deviation in DEVIATIONS)
 
 
 @of_a_node
@@ -538,7 +537,7 @@ def test_the_document_names_every_command_that_is_not_spoken(pair):
             yield from ((sub[0], set(sub[6])) for sub in command[9])
 
     with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
-        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Clients")[0]))
+        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Differences")[0]))
     spoken = dict(told(pair.node))
     for name, categories in told(pair.redis):
         container, _, subcommand = name.upper().partition("|")

@@ -344,5 +344,5 @@ def test_a_script_is_answered_after_it_was_forgotten(pair):
 
 def test_the_document_names_these_libraries():
     with open(f"{resp_ends.ROOT}/doc/use/SCRIPTS.md") as file:
-        listed = re.findall(r"^\| scripts: `([\w.-]+)` \|", file.read(), re.M)
+        listed = re.findall(r"`([\w.-]+)`", file.read().partition("That covers:")[2])
     assert sorted(listed) == sorted([*LIBRARIES, "django-redis", "aspnetcore", *(name for name in LIMITERS if re.fullmatch("rate-[a-z-]+|limits", name))])

@@ -29,4 +29,4 @@ def test_each_alert_leads_to_its_row_of_the_runbook():
     rows = re.findall(r"^\| `(Slipring\w+)` \| .+ \| .+ \|$", (DOC / "operate/RUNBOOK.md").read_text(), re.M)
     assert rows == list(ALERTS)
     for name, rule in ALERTS.items():
-        assert rule["annotations"]["runbook"] == f"RUNBOOK.md, row {name}"
+        assert rule["annotations"]["runbook"] == f"doc/operate/RUNBOOK.md, row {name}"

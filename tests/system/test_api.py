@@ -211,12 +211,6 @@ def test_the_openapi_document_is_the_same_as_yaml(http_node):
     assert status == 200 and yaml.safe_load(text) == http_node.json("GET", "/openapi.json")[1]
 
 
-def test_the_reference_is_what_the_daemon_prints():
-    printed = subprocess.run([DAEMON, "--dump-http-md"], text=True, capture_output=True, check=True).stdout
-    with open(f"{ROOT}/doc/reference/HTTP.md") as f:
-        assert f.read() == printed
-
-
 # --- the cache over HTTP ---------------------------------------------------------------------
 
 class Http:

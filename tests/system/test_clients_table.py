@@ -1,4 +1,4 @@
-"""doc/use/REDIS.md names the clients that the tests run, and no others."""
+"""tests/clients/README.md names the clients that the tests run, and no others."""
 import os
 import re
 
@@ -9,7 +9,7 @@ import test_clients_redis
 
 
 def test_the_table_is_what_runs():
-    with open(os.path.join(rack.ROOT, "doc/use/REDIS.md")) as f:
+    with open(os.path.join(rack.ROOT, "tests/clients/README.md")) as f:
         table = f.read().split("# Clients that are tested", 1)[1]
     rows = [line.split("|") for line in table.splitlines() if line.startswith("| ")][1:]
     named = {name for row in rows for name in re.findall(r"`([^`]+)`", row[5])}

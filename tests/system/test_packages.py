@@ -78,8 +78,9 @@ def client(root, wire, script, **environment):
 
 
 def first_minutes():
-    """Returns {language: its code blocks} for the README's tutorial."""
-    text = pathlib.Path(rack.ROOT, "README.md").read_text().split("## The first fifteen minutes")[1].split("\n## ")[0]
+    """Returns {language: its code blocks} for the README's tutorial, and for the library's page with the lab's node."""
+    text = pathlib.Path(rack.ROOT, "README.md").read_text().split("## On a virtual card")[1].split("\n## ")[0]
+    text += pathlib.Path(rack.ROOT, "doc/use/LIBRARY.md").read_text().replace('"localhost"', '"n1"')
     blocks = {}
     for language, code in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S):
         blocks[language] = blocks.get(language, "") + code
@@ -136,8 +137,10 @@ def test_files_are_in_their_usual_places(root):
                  "/usr/share/man/man3/libslipring.3.gz",
                  "/usr/share/man/man5/slipring.yaml.5.gz", "/usr/share/man/man8/slipringd.8.gz",
                  "/usr/share/bash-completion/completions/slipring",
-                 "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/operate/RUNBOOK.md"):
+                 "/usr/share/zsh/vendor-completions/_slipring", "/usr/share/doc/slipring/doc/README.md",
+                 "/usr/share/doc/slipring/doc/operate/RUNBOOK.md"):
         assert (root / path).is_file(), path
+    assert not (root / "usr/share/doc/slipring/doc/internals").exists()
     assert run("pkg-config", "--variable=libdir", root / f"{LIBDIR}/pkgconfig/slipring.pc").strip() == LIBDIR
     root.run("python3 -c 'import importlib.metadata as m, slipring; "
              "assert m.version(\"slipring\") == slipring.__version__'")

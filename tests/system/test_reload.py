@@ -53,7 +53,7 @@ def three(fresh):
 
 
 def test_a_new_key_without_a_restart(fresh):
-    """The three steps of doc/operate/NODE.md, for two nodes and a witness.
+    """The three steps of doc/operate/SECURITY.md, for two nodes and a witness.
 
     No packet may be refused, no node suspected, and no data lost.
     """

@@ -1,7 +1,7 @@
 /*
  * script.h - conversations with TCP-lite as text, on virtual time.
  *
- * Purpose: a rule of an RFC is a dozen lines that a person can check against it. doc/internals/TESTING.md has the words.
+ * Purpose: a rule of an RFC is a dozen lines that a person can check against it. tests/conversations/tcp/README.md has the words.
  * How: tests/conversations/tcp holds them; each `== NAME` begins one, on an instance of its own.
  */
 #ifndef TESTS_TCP_SCRIPT_H

@@ -396,39 +396,6 @@ metrics_tell_of_every_peer(void **state)
 	assert_null(strstr(answer, "peer=\"n1\""));
 }
 
-/* Returns how many metrics a page names. */
-static int
-look_for_metrics_of(const char *page)
-{
-	char manual[1 << 17] = "";
-	FILE *file = fopen(page, "r");
-	char type[128];
-	int count = 0;
-
-	assert_non_null(file); /* else: run from the top of the tree */
-	assert_true(fread(manual, 1, sizeof manual - 1, file) < sizeof manual - 1);
-	fclose(file);
-	assert_int_equal(ask("GET", "/metrics", "", NULL), 200);
-	for (const char *at = manual; (at = strstr(at, "`slipring_")); count++) {
-		int len = (int)strspn(++at, "abcdefghijklmnopqrstuvwxyz_");
-
-		snprintf(type, sizeof type, "\n# TYPE %.*s ", len, at);
-		if (!strstr(answer, type))
-			fail_msg("%s: there is no metric %.*s", page, len, at);
-	}
-	return count;
-}
-
-/* The runbook named metrics by names that they had lost. */
-static void
-the_metrics_that_the_manual_names_are_there(void **state)
-{
-	(void)state;
-	assert_true(look_for_metrics_of("doc/operate/NODE.md") > 0);
-	assert_true(look_for_metrics_of("doc/operate/MONITORING.md") > 5);
-	assert_true(look_for_metrics_of("doc/operate/RUNBOOK.md") > 5);
-}
-
 /* --- readiness --------------------------------------------------------------------------- */
 
 static void
@@ -852,7 +819,6 @@ main(void)
 		cmocka_unit_test(a_copy_is_asked_of_this_very_node),
 		cmocka_unit_test(figures_are_told_as_json),
 		cmocka_unit_test(metrics_tell_of_every_peer),
-		cmocka_unit_test(the_metrics_that_the_manual_names_are_there),
 		cmocka_unit_test(a_node_is_ready_only_as_a_member_with_a_table),
 		cmocka_unit_test(without_a_table_nobody_owns_anything),
 		cmocka_unit_test(members_have_their_own_resp_address),

@@ -66,27 +66,6 @@ every_drop_and_counter_has_a_name_and_a_text(void **state)
 		assert_true(counter_name(i)[0] && counter_text(i)[0]);
 }
 
-/* Nobody meets a drop's text but there. */
-static void
-every_drop_is_in_the_manual(void **state)
-{
-	static char manual[1 << 17];
-	FILE *file = fopen("doc/operate/RUNBOOK.md", "r");
-	char row[256];
-	size_t len;
-
-	(void)state;
-	assert_non_null(file); /* else: run from the top of the tree */
-	len = fread(manual, 1, sizeof manual - 1, file);
-	fclose(file);
-	assert_true(len < sizeof manual - 1);
-	for (int i = DROP_NONE + 1; i < DROP_COUNT; i++) {
-		snprintf(row, sizeof row, "\n| `%s` | %s |\n", drop_name(i), drop_text(i));
-		if (!strstr(manual, row))
-			fail_msg("doc/operate/RUNBOOK.md, Drops, lacks the row%s", row);
-	}
-}
-
 static void
 a_reader_of_nothing_has_nothing_left(void **state)
 {
@@ -106,7 +85,6 @@ main(void)
 		cmocka_unit_test(a_writer_writes_whole_fields_or_nothing),
 		cmocka_unit_test(versions_only_grow_though_the_clock_steps_back),
 		cmocka_unit_test(every_drop_and_counter_has_a_name_and_a_text),
-		cmocka_unit_test(every_drop_is_in_the_manual),
 	};
 
 	return cmocka_run_group_tests_name("base", tests, NULL, NULL);

@@ -406,26 +406,6 @@ metrics_are_the_counters(void **state)
 /* --- one table: document, openapi and replies --------------------------------------------- */
 
 static void
-the_reference_is_the_table(void **state)
-{
-	char *text = NULL, *page;
-	size_t len = 0, got;
-	FILE *out = open_memstream(&text, &len), *file = fopen("doc/reference/HTTP.md", "r");
-
-	(void)state;
-	assert_non_null(file);
-	openapi_reference(out);
-	fclose(out);
-	page = calloc(1, len + 2);
-	got = fread(page, 1, len + 1, file);
-	fclose(file);
-	if (got != len || memcmp(page, text, len) != 0)
-		fail_msg("doc/reference/HTTP.md is not what the table says; write it anew: slipringd --dump-http-md >doc/reference/HTTP.md");
-	free(page);
-	free(text);
-}
-
-static void
 replies_are_what_openapi_says(void **state)
 {
 	json_t *document, *body;
@@ -732,7 +712,6 @@ main(void)
 		cmocka_unit_test(a_tokens_file_is_read_again_when_asked),
 		cmocka_unit_test(metrics_keep_to_prometheus_conventions),
 		cmocka_unit_test(metrics_are_the_counters),
-		cmocka_unit_test(the_reference_is_the_table),
 		cmocka_unit_test(replies_are_what_openapi_says),
 		cmocka_unit_test(every_route_asks_for_its_scope),
 		cmocka_unit_test(the_configuration_is_told_without_secrets),

@@ -1,5 +1,5 @@
 /*
- * doc/reference/PROTOCOL.md against the code, so that neither can change alone: every example's
+ * doc/reference/PROTOCOL.md and its examples against the code, so that neither can change alone: every example's
  * bytes are parsed and must read as the words above them, then composed again and must
  * be the same bytes; tables of operations, statuses and limits must be the code's.
  * Run from the top of the tree.
@@ -18,6 +18,8 @@
 #include "ring/slot.h"
 #include "ring/table.h"
 #include "tests/support/native_text.h"
+
+#define EXAMPLES "tests/vectors/native_frames.md"
 
 enum { DOCUMENT_MAX = 1 << 20, EXAMPLES_MAX = 100 };
 
@@ -41,7 +43,7 @@ read_hex(struct example *example, const char *line, int number)
 		if (isspace((unsigned char)*at))
 			continue;
 		if (sscanf(at, "%2x", &byte) != 1 || !isxdigit((unsigned char)at[1]))
-			fail_msg("doc/reference/PROTOCOL.md:%d: not hex: %s", number, line);
+			fail_msg(EXAMPLES ":%d: not hex: %s", number, line);
 		assert_true(example->len < UDP_PAYLOAD_MAX);
 		example->bytes[example->len++] = (uint8_t)byte;
 		at++;
@@ -60,16 +62,15 @@ read_example_line(struct example *example, const char *line, int number)
 }
 
 static int
-read_document(void **state)
+read_page(const char *path)
 {
-	FILE *file = fopen("doc/reference/PROTOCOL.md", "r");
+	FILE *file = fopen(path, "r");
 	struct example *open = NULL;
 	char line[4096];
 	int number = 0;
 
-	(void)state;
 	if (!file) {
-		fprintf(stderr, "doc/reference/PROTOCOL.md is not there: run from the top of the tree\n");
+		fprintf(stderr, "%s is not there: run from the top of the tree\n", path);
 		return -1;
 	}
 	while (fgets(line, sizeof line, file)) {
@@ -87,6 +88,13 @@ read_document(void **state)
 	}
 	fclose(file);
 	return 0;
+}
+
+static int
+read_document(void **state)
+{
+	(void)state;
+	return read_page("doc/reference/PROTOCOL.md") == 0 ? read_page(EXAMPLES) : -1;
 }
 
 static bool
@@ -117,7 +125,7 @@ every_example_reads_as_its_words(void **state)
 			text_response_frame(out, bytes_of(&examples[i]));
 		fclose(out);
 		if (strcmp(text, examples[i].text) != 0)
-			fail_msg("doc/reference/PROTOCOL.md:%d says\n%s\nits bytes say\n%s", examples[i].line,
+			fail_msg(EXAMPLES ":%d says\n%s\nits bytes say\n%s", examples[i].line,
 			    examples[i].text, text);
 		free(text);
 	}
@@ -127,10 +135,10 @@ static void
 expect_bytes(const struct example *example, const uint8_t *bytes, size_t len)
 {
 	if (len != example->len)
-		fail_msg("doc/reference/PROTOCOL.md:%d: composed %zu bytes, document %u", example->line, len, example->len);
+		fail_msg(EXAMPLES ":%d: composed %zu bytes, document %u", example->line, len, example->len);
 	for (size_t i = 0; i < len; i++)
 		if (bytes[i] != example->bytes[i])
-			fail_msg("doc/reference/PROTOCOL.md:%d: byte %zu composed %02x, document %02x", example->line, i,
+			fail_msg(EXAMPLES ":%d: byte %zu composed %02x, document %02x", example->line, i,
 			    bytes[i], example->bytes[i]);
 }
 

@@ -1,5 +1,5 @@
 /*
- * archive.h - writes and reads the archive of a backup. doc/operate/BACKUP.md has the layout.
+ * archive.h - writes and reads the archive of a backup. doc/reference/FORMATS.md has the layout.
  *
  * How: a header is followed by blocks, each a zstd frame of whole records. Every checksum is seeded with the one
  *   before it, so blocks cannot be left out, reordered or taken from another archive. The last record is the end

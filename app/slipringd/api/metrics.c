@@ -83,7 +83,7 @@ static void
 put_drops(struct metrics *m)
 {
 	exposition_family(&m->e, "slipring_dropped_frames_total", "counter",
-	    "Frames dropped, by reason (doc/operate/RUNBOOK.md explains each)");
+	    "Frames dropped, by reason (doc/reference/DROPS.md explains each)");
 	for (uint32_t i = 0; i < m->workers; i++)
 		for (int d = DROP_NONE + 1; d < DROP_COUNT; d++)
 			exposition_integer(&m->e, drop_read(counters_of(m, i), d),

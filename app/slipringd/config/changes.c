@@ -10,6 +10,12 @@ static const enum applied applied_at[CONFIG_KEY_COUNT] = {
 #undef KEY
 };
 
+bool
+config_is_reloadable(enum config_key key)
+{
+	return applied_at[key] == APPLIED_AT_RELOAD;
+}
+
 /* Compares the printed values, so that unused bytes of a text or a list do not matter. */
 static bool
 is_same(const struct key *key, const struct config *a, const struct config *b)
@@ -28,7 +34,7 @@ config_compare(const struct config *before, const struct config *after, struct c
 
 	changes->live.count = changes->restart.count = 0;
 	for (uint32_t i = 0; i < schema.count; i++) {
-		struct config_list *list = applied_at[i] == APPLIED_AT_RELOAD ? &changes->live : &changes->restart;
+		struct config_list *list = config_is_reloadable(i) ? &changes->live : &changes->restart;
 
 		if (!is_same(&schema.keys[i], before, after))
 			list->keys[list->count++] = (uint16_t)i;

@@ -21,6 +21,7 @@ struct config_changes {
 	struct config_list restart; /* need a restart */
 };
 
+bool config_is_reloadable(enum config_key key);
 void config_compare(const struct config *before, const struct config *after, struct config_changes *changes);
 /* Copies one key's value and origin from `from` to `config`. */
 void config_take(struct config *config, const struct config *from, enum config_key key);

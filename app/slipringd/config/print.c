@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "machine/user_dirs.h"
-#include "slipringd/config/config.h"
+#include "slipringd/config/changes.h"
 #include "slipringd/config/defaults.h"
 
 /* Group of a path ("native" of "native.port"), "" at the top. */
@@ -91,7 +91,8 @@ config_print_help(FILE *out)
 
 		config_flag_name(key->path, flag, sizeof flag);
 		schema_allowed(key, allowed, sizeof allowed);
-		fprintf(out, "  %s  (%s; default %s)\n", flag, allowed, *key->preset ? key->preset : "none");
+		fprintf(out, "  %s  (%s; default %s%s)\n", flag, allowed, *key->preset ? key->preset : "none",
+		    config_is_reloadable(i) ? "; reloadable" : "");
 		print_wrapped(key->help, 6, 96, out);
 	}
 	fprintf(out,
@@ -112,7 +113,7 @@ print_escaped(const char *text, FILE *out)
 }
 
 static void
-print_manual_key(const struct key *key, FILE *out)
+print_manual_key(const struct key *key, bool is_reloadable, FILE *out)
 {
 	char name[2 * SCHEMA_PATH_SIZE], allowed[160];
 
@@ -126,7 +127,7 @@ print_manual_key(const struct key *key, FILE *out)
 	fprintf(out, ". Default: ");
 	print_escaped(*key->preset ? key->preset : "none", out);
 	config_flag_name(key->path, name, sizeof name);
-	fprintf(out, ".\n\n\tFlag ");
+	fprintf(out, ".%s\n\n\tFlag ", is_reloadable ? " Reloadable." : "");
 	print_escaped(name, out);
 	config_environment_name(key->path, name, sizeof name);
 	fprintf(out, ", environment ");
@@ -153,10 +154,11 @@ config_print_manual(FILE *out)
 	    "```\n\n"
 	    "Environment variables override the file, and flags override both. In the environment and in\n"
 	    "flags, lists are comma-separated. Sizes are bytes or have a unit (64M, 2G; powers of 1024),\n"
-	    "and durations other than 0 need a unit (10ms, 5s).\n\n"
+	    "and durations other than 0 need a unit (10ms, 5s). Keys that are marked as reloadable change\n"
+	    "with *slipring reload* or SIGHUP, and all others with a restart.\n\n"
 	    "# KEYS\n\n");
 	for (uint32_t i = 0; i < schema.count; i++)
-		print_manual_key(&schema.keys[i], out);
+		print_manual_key(&schema.keys[i], config_is_reloadable(i), out);
 	fprintf(out,
 	    "# EXAMPLE\n\n```\nnode_id: n1\nipv4: 10.9.0.1/24\ninterfaces: [eth1]\nworkers: 1\nmemory: 2G\n```\n\n"
 	    "# SEE ALSO\n\n*slipringd*(8), *slipring*(1)\n");

@@ -10,7 +10,7 @@ const REASONS = {
   unauthenticated: "",
   bad_token: WRONG_TOKEN,
   no_certificate: "This node needs a client certificate, and the browser showed no valid one. " +
-    "Import one (see CERTIFICATES.md) and restart the browser.",
+    "Import one (see doc/operate/CERTIFICATES.md) and restart the browser.",
 };
 
 function submitted() {

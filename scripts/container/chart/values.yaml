@@ -11,7 +11,7 @@ replicas: 3
 # Copies of each key. More than one needs at least three replicas.
 replicationFactor: 3
 workers: 1
-# Memory for items on each node. Buffers come on top: doc/operate/NODE.md, "Workers and memory", has the limit to set.
+# Memory for items on each node. Buffers come on top: doc/operate/NODE.md, "Memory", has the limit to set.
 memory: 256M
 
 # Set no CPU limit. A quota pauses a process for up to 100 ms, which is as long as a node's lease.

@@ -2,7 +2,7 @@
 
     import slipring
 
-    with slipring.Cache("n1") as cache:
+    with slipring.Cache("localhost") as cache:
         cache.set("greeting", b"hello", ttl=60)
         print(cache.get("greeting"))           # b'hello'
         print(cache.incr("visits", initial=1))

@@ -1,0 +1,75 @@
+"""Where the manual tells users of each deviation: {page: {words of that page: names of the deviations}}."""
+import pathlib
+
+USE = pathlib.Path(__file__).resolve().parents[2] / "doc/use"
+
+REDIS = {
+    "REDIS.md": {
+        "reports version 7.4": "version",
+        "created and deleted again counts as unchanged": "watch-missing",
+        "`ENCODING` depends only on the value": "encoding-by-value",
+        "`FREQ` is 0 to 3": "freq-0-to-3",
+        "counts the node's own headers": "memory-usage",
+        "The score -0": "minus-zero",
+        "`SET … IFEQ`, `DELIFEQ`, `ZRANK … WITHSCORE`, `HSCAN … NOVALUES`": "ifeq withscore novalues",
+        "`CLIENT SETINFO` and `CLIENT CAPA`": "setinfo capa",
+        "no descriptor or last command, and `KILL` ends only the caller": "client-list kill-others",
+        "no tips and key specifications": "command-tips",
+        "`SET` changes no setting, and `RESETSTAT` is refused": "config-set resetstat",
+        "answers as a cluster of one": "cluster-of-one readonly",
+        "`DEBUG` cannot be enabled": "debug",
+        "Streams (XADD, XINFO, XGROUP etc.), geo commands, HyperLogLog": "streams geo hyperloglog",
+        "the expiry of hash fields": "field-expiry",
+        "DUMP, RESTORE": "dump",
+        "SORT_RO, LCS, SWAPDB, LOLWUT, FUNCTION": "sort lcs swapdb lolwut functions",
+        "and MODULE": "modules",
+        "ACL: there is one user": "acl",
+        "MONITOR; MEMORY STATS": "monitor memory-of-redis",
+        "CLIENT PAUSE, UNPAUSE": "client-control",
+        "SCRIPT DEBUG": "diagnostics",
+        "SHUTDOWN, REPLICAOF": "shutdown replication",
+        "CLUSTER LINKS": "cluster-control"},
+    "LIMITS.md": {
+        "No key is empty": "empty-key",
+        "8192 bytes for Redis clients": "key-of-8192",
+        "| string | 1 MiB": "value-of-1-mib",
+        "elements of 1023 KiB": "element-of-1-mib",
+        "the year 10889": "expiry-of-48-bits",
+        "| watched keys; name | 64; 128 bytes": "watch-64 name-of-128",
+        "16 MiB for a command, and for a script": "script-limits",
+        "Inline, 65 words": "inline-of-65"},
+    "SCRIPTS.md": {
+        "There are no `coroutine`, `loadstring`": "script-names",
+        "not `FLUSHALL`, `INFO`": "script-commands",
+        "Blocking pops run without waiting": "blocking-in-script",
+        "keeps even a script that does not compile": "script-exists"}}
+
+MEMCACHED = {
+    "MEMCACHED.md": {
+        "`1.6.18-slipring-": "version-text",
+        "timestamps that are unique only per key": "cas-is-a-version",
+        "A touch that changes the expiry": "touch-renews-cas",
+        "`t` shows the time after": "ttl-shown-after-touch",
+        "refuse `5 x` and `+5`, and always pad": "text-after-a-number padding-is-certain",
+        "with a date in the past": "flush-in-the-past",
+        "changes nothing, and keeps earlier replies":
+            "meta-error-changes-nothing bad-key-spares-the-others bad-key-keeps-replies bad-packet-keeps-replies",
+        "The value of a refused set is discarded": "refused-set-takes-its-value",
+        "the body of an unknown packet": "unknown-packet-in-step",
+        "cannot be reset, have no details by prefix": "stats-reset stats-detail statistics-stay",
+        "There are no slab classes": "stats-of-slabs cachedump-is-empty debug-figures",
+        "work as in later releases, and `ma` with `N` and `q` is quiet": "newer-flags quiet-count",
+        "`extstore`, `watch`": "administration watch",
+        "shows base64 if this command has `b`": "binary-key-shown",
+        "a value that is cut off or too large": "truncated-data oversized-data",
+        "ignored after an error or `quit`": "error-ends-the-datagram quit-ends-the-datagram",
+        "the flag `b` is refused": "meta-binary-key"},
+    "LIMITS.md": {
+        "with 64 operations": "operations-limit operations-limit-of-commands operations-limit-of-packets",
+        "2048 bytes, but 1 MiB for the keys of `get`": "line-length get-line-length"}}
+
+
+def documented(pages):
+    """The sorted names of the deviations whose words are on their page."""
+    return sorted(name for page, places in pages.items() for words, names in places.items()
+                  if words in " ".join((USE / page).read_text().split()) for name in names.split())
