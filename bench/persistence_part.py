@@ -18,7 +18,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from beside import builds, in_turn
-from harness import BenchError, end, headline, median, output, program, read, redis_figures, run_json, start, table, wait_for
+from harness import (BenchError, end, headline, median, output, program, read, redis_figures, run_json, start, table,
+                     wait_for)
 from peers_client import RespClient
 from sockets_part import HOST, free_ports, listens
 

@@ -9,7 +9,7 @@
 #include "cluster/authority_state.h"
 #include "cluster/sync.h"
 
-/* Runs are too coarse for large clusters (doc/reference/RING.md). The gap keeps a cluster from moving back and forth. */
+/* Runs are too coarse for large clusters (doc/reference/RING.md). The gap prevents moving back and forth. */
 enum { RUNS_BEGIN_OWNERS_MAX = 24, RUNS_KEEP_OWNERS_MAX = 32 };
 
 /* A summary of the members of a topology that have not left. */

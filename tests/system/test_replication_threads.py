@@ -140,5 +140,5 @@ def test_unsuitable_cpus_are_refused(tmp_path: Path, cpus: str, floating: str, p
         [DAEMON, "--config", "/dev/null", "--check-machine", "--run-dir", tmp_path, "--state-dir", tmp_path,
          "--workers", "1", "--float-lcores=" + floating, "--cluster.enabled=true", "--cluster.insecure=true",
          "--cluster.replication-cpus", cpus], capture_output=True, text=True, timeout=30)
-    assert done.returncode == (2 if "twice" in problem else 3)  # the configuration or the machine is at fault
+    assert done.returncode == (2 if "twice" in problem or "at most" in problem else 3)  # configuration, or machine
     assert f"cluster.replication_cpus: {problem}" in done.stdout + done.stderr
