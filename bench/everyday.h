@@ -13,6 +13,7 @@
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "base/prng.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/writing.h"
@@ -86,6 +87,7 @@ everyday_expand(uint8_t *room, const char *at, uint32_t key, uint32_t member, ui
 		const char *end = strchr(at, ';');
 		int64_t count = 1;
 
+		CHECK(end);
 		for (const char *blank = at; blank < end; blank++)
 			count += *blank == ' ';
 		for (resp_write_head(&out, '*', count); at <= end; at++) {
