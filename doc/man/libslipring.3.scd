@@ -107,7 +107,7 @@ If a node does not answer, its operations are sent through another node with the
 numbers. The library probes the node with PING, first after 100 ms and then at intervals of up to
 3.2 s.
 
-With replication, a replica takes over from a dead leader after about a fifth of a second, and
+With replication, a replica takes over from a dead leader after about a quarter of a second, and
 operations wait for that. The new leader knows the results of its predecessor's writes, so a retried
 write gets its original result, or is executed once. It ends as SLIPRING_OUTCOME_UNKNOWN only if the
 deadline passes, or if no running node has that knowledge.
