@@ -1,5 +1,6 @@
 /* memcached's text protocol over a connection: the same bytes in any portions give the same replies. */
 #include "tests/support/pass_driver.h"
+#include "tests/support/long.h"
 
 struct exchange {
 	const char *name, *sent, *answered;
@@ -236,7 +237,7 @@ exchanges_in_portions(void **state)
 	for (size_t i = 0; i < sizeof exchanges / sizeof *exchanges; i++) {
 		const struct exchange *e = &exchanges[i];
 
-		for (uint32_t most = 0; most < 12; most++) {
+		for (uint32_t most = 0; most < short_or_long(4, 12); most++) {
 			bool closed;
 			char *text = answer(e->sent, (uint32_t)strlen(e->sent), most, &prng, &closed);
 

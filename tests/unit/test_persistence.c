@@ -3,6 +3,7 @@
 
 #include "log/repair.h"
 #include "store/evicted.h"
+#include "tests/support/long.h"
 
 enum { WRITES = 60, KEYS = 10 };
 
@@ -204,7 +205,7 @@ a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions(void **state)
 	bool was_killed = true;
 
 	(void)state;
-	for (uint32_t operations = 1; was_killed; operations++) {
+	for (uint32_t operations = 1; was_killed; operations += short_or_long(3, 1)) {
 		char name[] = "{t}0";
 
 		node_reset(1);
@@ -358,7 +359,7 @@ a_power_loss_while_files_change_leaves_a_prefix(void **state)
 	uint32_t outcomes = 0;
 
 	(void)state;
-	for (uint64_t seed = 0; seed < 40; seed++) {
+	for (uint64_t seed = 0; seed < short_or_long(16, 40); seed++) {
 		bool has_a, has_b;
 
 		write_across_segments(seed);
