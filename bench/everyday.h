@@ -84,10 +84,10 @@ everyday_expand(uint8_t *room, const char *at, uint32_t key, uint32_t member, ui
 	struct writer out = writer_of(room, 2 * EVERYDAY_STEP_LEN);
 
 	while (*at) {
-		const char *end = strchr(at, ';');
+		const char *end = at + strcspn(at, ";");
 		int64_t count = 1;
 
-		CHECK(end);
+		CHECK(*end == ';');
 		for (const char *blank = at; blank < end; blank++)
 			count += *blank == ' ';
 		for (resp_write_head(&out, '*', count); at <= end; at++) {

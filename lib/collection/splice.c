@@ -1,5 +1,7 @@
 #include "collection/splice.h"
 
+#include "base/check.h"
+
 /* An index of a hash costs as much as several scans. */
 enum { SCANNED_LEN_MAX = 16 << 10 };
 
@@ -25,6 +27,7 @@ splice_put(struct collection *hash, const struct hash_spot *spot, struct view na
 	uint8_t *bytes;
 	uint32_t len;
 
+	CHECK(value || !is_new);
 	/* A forged value may repeat the name, or end with bytes that are no field. */
 	if (!value && hash_find(rest, name, &other))
 		return false;

@@ -208,6 +208,7 @@ combine(struct call *call, struct algebra *algebra)
 	    algebra->outcome == STORES ? call_replace(call, 1, algebra->type) : call_temporary(call, algebra->type);
 	int64_t count;
 
+	CHECK(algebra->sources);
 	/* An intersection goes through its smallest source. Redis also adds scores in this order. */
 	if (algebra->operation != DIFFERENCE)
 		qsort(algebra->sources, algebra->count, sizeof *algebra->sources, compare_sizes);
