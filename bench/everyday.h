@@ -84,10 +84,9 @@ everyday_expand(uint8_t *room, const char *at, uint32_t key, uint32_t member, ui
 	struct writer out = writer_of(room, 2 * EVERYDAY_STEP_LEN);
 
 	while (*at) {
-		const char *end = at + strcspn(at, ";");
+		const char *end = strchr(at, ';');
 		int64_t count = 1;
 
-		CHECK(*end == ';');
 		for (const char *blank = at; blank < end; blank++)
 			count += *blank == ' ';
 		for (resp_write_head(&out, '*', count); at <= end; at++) {
@@ -130,10 +129,13 @@ everyday_put(uint8_t *out, const struct everyday_load *load, uint32_t number)
 	struct prng prng = { number };
 	uint32_t key = (uint32_t)prng_below(&prng, EVERYDAY_KEYS) | load->has_only_small_keys, count = 0;
 	const uint32_t member = (uint32_t)prng_below(&prng, everyday_members_of(key));
+	const char *step;
 
 	while (load->steps[count])
 		count++;
-	return everyday_expand(out, load->steps[prng_below(&prng, count)], key, member, 1000000 + number);
+	step = load->steps[prng_below(&prng, count)];
+	CHECK(step);
+	return everyday_expand(out, step, key, member, 1000000 + number);
 }
 
 /* No value of these loads begins with a minus. */
