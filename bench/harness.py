@@ -221,8 +221,6 @@ def without_folder(argument):
 
 def not_replaced(earlier, record):
     """What `record` leaves of an earlier result. Only `peers` has rows, which may be measured one at a time."""
-    if "rows" not in record:
-        return None
     if any(earlier.get(key) != record.get(key) for key in ("vhost", "sockets", "cable", "settings")):
         return earlier
     rows = {row: lines for row, lines in earlier["rows"].items() if row not in record["rows"]}
@@ -231,7 +229,10 @@ def not_replaced(earlier, record):
 
 def keep_result(part, record):
     path = f"{HISTORY}/{part}.jsonl"
-    kept = [not_replaced(json.loads(line), record) for line in read(path).splitlines()]
+    kept = []
+    if "rows" in record and os.path.exists(path):
+        with open(path) as f:
+            kept = [not_replaced(json.loads(line), record) for line in f]
     os.makedirs(HISTORY, exist_ok=True)
     with open(path, "w") as f:
         f.writelines(json.dumps(each, separators=(",", ":")) + "\n" for each in [*kept, record] if each)
