@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "proto/native/native.h"
 #include "proto/resp/script_cache.h"
+#include "serve/redis/run/step_board.h"
 #include "proto/stream.h"
 #include "ring/slot.h"
 #include "seal/seal.h"
@@ -42,6 +43,7 @@ struct node {
 	struct core *core;
 	struct net_shared net_shared;        /* of all workers */
 	struct script_cache *scripts;        /* likewise */
+	struct step_board steps;             /* likewise */
 	struct relays *relays;               /* likewise */
 	struct stream_usage usage;           /* likewise */
 	_Atomic uint32_t unlinked;           /* bit i: worker i's port has no link */
@@ -182,6 +184,7 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.store = node->store;
 	config.serve.usage = &node->usage;
 	config.serve.scripts = node->scripts;
+	config.serve.steps = &node->steps;
 	config.serve.times_scripts = true;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;

@@ -120,6 +120,14 @@ groups:
           summary: "{{ $labels.instance }} refuses writes for lack of memory."
           runbook: "doc/operate/RUNBOOK.md, row SlipringWritesRefused"
 
+      # Clients may swallow such an error, and a job that is refused once is refused for ever.
+      - alert: SlipringLimitReached
+        expr: sum without (worker) (increase(slipring_resp_refused_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused Redis commands for a limit."
+          runbook: "doc/operate/RUNBOOK.md, row SlipringLimitReached"
+
       - alert: SlipringPersistenceFailed
         expr: slipring_persistence_failed == 1
         for: 1m

@@ -76,6 +76,15 @@ enum mail_budget {
 	MAIL_REFUSED, /* it has waited too long */
 };
 
+/* What is known of a mail's next request, if it meets a long step (serve/redis/run/long_step.h). */
+struct mail_step {
+	uint64_t work;     /* that it has spent as one */
+	bool waits;        /* the mail has just paused for a step, its own or another */
+	bool is_long;
+	bool is_large;     /* it needs resp.step_memory */
+	bool is_reluctant; /* it was too large with new pages */
+};
+
 struct answers; /* proto/answers.h */
 struct ask;     /* proto/ask.h */
 struct repl_job; /* proto/repl_job.h */
@@ -125,6 +134,7 @@ struct mail {
 	uint64_t room_since_period; /* the grace period in which that began */
 	uint64_t room_wanted;       /* bytes that its aborted transaction waits for */
 	uint64_t paused_ns;         /* when it was queued for its next slice */
+	struct mail_step step;
 	struct mail *next_free;     /* link in the home's free list, or in a list of the current holder */
 	_Atomic bool progressed;    /* its queue has moved; the control core clears this at any time */
 	uint8_t budget;             /* enum mail_budget */
@@ -147,6 +157,7 @@ mail_reset(struct mail *mail)
 	mail->answers = NULL;
 	mail->lent = NULL;
 	mail->room_since_ns = mail->room_wanted = mail->stamp = 0;
+	mail->step = (struct mail_step){ 0 };
 	mail->reply_len = 0;
 	mail->payload_len = 0;
 	mail->first_op = mail->reply_state = 0;
@@ -209,7 +220,7 @@ struct outbox {
 	struct {
 		struct mail *mail;
 		uint8_t to;
-	} mails[MAILS_MAX + BURST_MAX + 1];
+	} mails[MAILS_MAX + BURST_MAX + 3]; /* and one from each queue: the budget's, a long step's, its datagrams' */
 	uint32_t count;
 };
 

@@ -7,7 +7,7 @@
 #include "collection/merge.h"
 #include "collection/splice.h"
 
-enum { WORK_PER_STEP = 16, ENTRY_OVERHEAD = 8 };
+enum { WORK_PER_STEP = 16, WORK_PER_MOVED_EDIT = 48, WORK_PER_SORTED_EDIT = 128, ENTRY_OVERHEAD = 8 };
 enum { EDITS_WITHOUT_TABLE = 4, EDIT_PLACES_MIN = 16 };
 
 /* A member's newest state, or one insertion or removal in a list. */
@@ -139,13 +139,14 @@ grow_table(struct collection *collection)
 	const uint32_t places = collection->edit_places > 0 ? 4 * collection->edit_places : EDIT_PLACES_MIN;
 	struct edit **edits = workspace_take(collection->space, places, sizeof(struct edit *));
 
-	if (!edits)
+	if (!edits || !workspace_begin_apart(collection->space, (uint64_t)collection->edit_count * WORK_PER_MOVED_EDIT))
 		return false;
 	memset(edits, 0, places * sizeof(struct edit *));
 	collection->edits = edits;
 	collection->edit_places = places;
 	for (struct edit *edit = collection->newest; edit; edit = edit->older)
 		*place_of(collection, edit->element.member) = edit;
+	workspace_end_apart(collection->space);
 	return true;
 }
 
@@ -305,19 +306,33 @@ compare_list_edits(const void *a, const void *b)
 	return one->number < other->number ? -1 : 1;
 }
 
+/* In the order in which they are applied. Returns NULL after a fault. */
+static const struct edit **
+list_edits(const struct collection *collection)
+{
+	const bool sorts = !type_has(collection->type, TRAIT_MEMBERS) && collection->edit_count > 1;
+	const struct edit **edits = workspace_take(collection->space, collection->edit_count, sizeof(struct edit *));
+	uint32_t count = collection->edit_count;
+
+	if (!edits || !workspace_begin_apart(collection->space, sorts ? (uint64_t)count * WORK_PER_SORTED_EDIT : 0))
+		return NULL;
+	for (const struct edit *edit = collection->newest; edit; edit = edit->older)
+		edits[--count] = edit;
+	if (sorts)
+		qsort(edits, collection->edit_count, sizeof(struct edit *), compare_list_edits);
+	workspace_end_apart(collection->space);
+	return edits;
+}
+
 static void
 edit_pages(const struct collection *collection, struct paged *paged)
 {
-	struct workspace *space = collection->space;
-	const struct edit **edits = workspace_take(space, collection->edit_count, sizeof(struct edit *));
-	uint32_t count = collection->edit_count, growth = 0;
+	const struct workspace *space = collection->space;
+	const struct edit **edits = list_edits(collection);
 	const struct view none = { 0 };
+	uint32_t growth = 0;
 
-	for (const struct edit *edit = collection->newest; edits && edit; edit = edit->older)
-		edits[--count] = edit;
-	if (edits && !type_has(collection->type, TRAIT_MEMBERS) && collection->edit_count > 1)
-		qsort(edits, collection->edit_count, sizeof(struct edit *), compare_list_edits);
-	for (uint32_t i = 0; i < collection->edit_count && space->fault == FAULT_NONE; i++) {
+	for (uint32_t i = 0; edits && i < collection->edit_count && space->fault == FAULT_NONE; i++) {
 		const struct edit *edit = edits[i];
 
 		if (type_has(collection->type, TRAIT_MEMBERS) && edit->is_present)

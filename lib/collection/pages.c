@@ -1,6 +1,6 @@
 #include "collection/pages.h"
 
-enum { WORK_PER_READ = 100, WORK_PER_COPY = 100, PLACES_MIN = 16, SPARE_LEN = 192 };
+enum { WORK_PER_READ = 100, WORK_PER_COPY = 100, WORK_PER_MOVED = 32, PLACES_MIN = 16, SPARE_LEN = 192 };
 
 void
 pages_open(struct pages *pages, struct workspace *space, const struct tree_head *head, bool is_stored)
@@ -36,13 +36,14 @@ grow_table(struct pages *pages)
 	const uint32_t places = pages->places > 0 ? 4 * pages->places : PLACES_MIN;
 	struct page_copy **table = workspace_take(pages->space, places, sizeof(struct page_copy *));
 
-	if (!table)
+	if (!table || !workspace_begin_apart(pages->space, (uint64_t)pages->changed_count * WORK_PER_MOVED))
 		return false;
 	memset(table, 0, places * sizeof(struct page_copy *));
 	pages->table = table;
 	pages->places = places;
 	for (struct page_copy *page = pages->changed; page; page = page->next)
 		*place_of(pages, page->number) = page;
+	workspace_end_apart(pages->space);
 	return true;
 }
 

@@ -8,11 +8,12 @@
 #ifndef COLLECTION_WORKSPACE_H
 #define COLLECTION_WORKSPACE_H
 
+#include "base/allowance.h"
 #include "base/bytes.h"
 
 enum workspace_fault {
 	FAULT_NONE,
-	FAULT_WORK,      /* *work_left is negative */
+	FAULT_WORK,      /* the allowance has ended */
 	FAULT_MEMORY,    /* the region is used up */
 	FAULT_TOO_LONG,  /* a collection that may not get pages would exceed COLLECTION_SIZE_MAX */
 	FAULT_TOO_LARGE, /* a limit of paged.h or tree.h */
@@ -25,7 +26,7 @@ struct page_source;
 
 struct workspace {
 	struct writer region; /* aligned for any type */
-	int64_t *work_left;   /* about nanoseconds */
+	struct allowance *allowance;
 	uint64_t seed;        /* keeps clients from choosing members that all collide */
 	uint64_t seed_of_ids; /* of large collections; differs for each command */
 	struct page_source *source;
@@ -39,13 +40,33 @@ workspace_fail(struct workspace *space, enum workspace_fault fault)
 		space->fault = fault;
 }
 
-/* Pays for work before it is done. Returns false after any fault. */
+/* Pays for work before it is done, and may pause. Returns false after any fault. */
 static inline bool
 workspace_charge(struct workspace *space, uint64_t work)
 {
-	if (space->fault == FAULT_NONE && (*space->work_left -= (int64_t)work) < 0)
-		space->fault = FAULT_WORK;
-	return space->fault == FAULT_NONE;
+	if (space->fault != FAULT_NONE)
+		return false;
+	space->allowance->left -= (int64_t)work;
+	if (allowance_holds(space->allowance))
+		return true;
+	space->fault = FAULT_WORK;
+	return false;
+}
+
+/* Pays for a large piece of work that needs no pages. If this returns true, workspace_end_apart() must follow it. */
+static inline bool
+workspace_begin_apart(struct workspace *space, uint64_t work)
+{
+	if (!workspace_charge(space, work))
+		return false;
+	allowance_set_apart(space->allowance, true);
+	return true;
+}
+
+static inline void
+workspace_end_apart(struct workspace *space)
+{
+	allowance_set_apart(space->allowance, false);
 }
 
 /* An array with undefined contents. Returns NULL after any fault. */

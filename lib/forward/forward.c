@@ -235,7 +235,7 @@ owner_of(const struct forward *forward, const struct mail *asked, const struct r
 	bool known = asked->slots_true && (request->flags & REQUEST_TRUST_SLOT);
 	uint16_t slot = op_has_key(request->op) && !known ? slot_of_key(request->key) : request->slot;
 
-	if (request->op == OP_KEYS || request->op == OP_SUBSCRIBERS)
+	if (request->op == OP_KEYS || op_is_for_member(request->op))
 		return ring_find_id(&forward->ring->topology, request->delta);
 	return slot < SLOT_COUNT ? ring_executor(&forward->ring->table, slot) : RING_NOBODY;
 }

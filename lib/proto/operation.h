@@ -110,6 +110,13 @@ op_may_be_durable(enum op op)
 	return op_has_trait(op, OP_TRAIT_WRITE | OP_TRAIT_UPLOAD | OP_TRAIT_ALL);
 }
 
+/* Whether it is for a whole node, which its `delta` may name. */
+static inline bool
+op_is_for_member(enum op op)
+{
+	return op == OP_SUBSCRIBERS || op == OP_KILL;
+}
+
 /* Whether it belongs to an upload, and so to its client. */
 static inline bool
 op_is_upload(enum op op)

@@ -172,7 +172,7 @@ request_is_durable(const struct request *request)
 static inline bool
 request_names_member(const struct request *request)
 {
-	return (request->op == OP_KEYS || request->op == OP_SUBSCRIBERS) && request->delta != 0;
+	return (request->op == OP_KEYS || op_is_for_member(request->op)) && request->delta != 0;
 }
 
 /* Whether `slot` only selects one of a node's workers, which need not own that slot. */

@@ -17,6 +17,7 @@
 #include "proto/condition.h"
 #include "proto/login.h"
 #include "proto/persistence.h"
+#include "proto/refusal.h"
 #include "ring/table.h"
 
 struct pubsub;
@@ -92,6 +93,7 @@ struct stream_facts {
 	const char *version;    /* of the release */
 	const char *node_name;  /* node id */
 	login_report *report_login; /* NULL: failed logins are only counted */
+	refusal_report *report_refusal; /* NULL: refusals for a limit are only counted */
 	uint64_t start_wall_ms;
 	uint64_t process_id;
 	uint16_t boot;          /* boot id */

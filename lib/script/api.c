@@ -66,8 +66,7 @@ static bool
 execute_command(lua_State *lua)
 {
 	struct script_vm *vm = vm_of(lua);
-	struct script_call call = { .resp3 = vm->resp3, .read_only = vm->read_only,
-		.reply = writer_of(vm->call_reply, SCRIPT_CALL_REPLY_MAX) };
+	struct script_call call = { .resp3 = vm->resp3, .read_only = vm->read_only };
 	const char *error = compose_command(lua, &call.text);
 
 	lua_settop(lua, 0);
@@ -79,8 +78,8 @@ execute_command(lua_State *lua)
 	}
 	if (!vm->run->execute(vm->run->context, &call))
 		meter_stop(lua, STEP_LIMIT_WRITES);
-	convert_from_reply(lua, view_of(vm->call_reply, (uint32_t)(call.reply.at - vm->call_reply)));
-	return vm->call_reply[0] == '-';
+	convert_from_reply(lua, call.reply);
+	return call.reply.data[0] == '-';
 }
 
 static int

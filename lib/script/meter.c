@@ -3,7 +3,7 @@
  *
  * Work is estimated from instructions, allocations and the steps of library functions. But one instruction can scan a
  * whole string or table without allocating, as `a < b` does. So the thread's CPU time counts if it is higher, and the
- * hook runs more often while large objects exist.
+ * hook runs more often while large objects exist, unless the script runs beside the worker.
  * A run ends by an ordinary Lua error, which pcall() and xpcall() raise again. So the interpreter survives, which
  * matters because a heavy script is often stopped only to wait for its turn (serve/redis/run/command.h).
  */
@@ -82,21 +82,28 @@ end_run(struct script_vm *vm, enum step_limit limit)
 static void
 check_work(struct script_vm *vm)
 {
-	int64_t *work_left = vm->run->work_left;
+	int64_t *work_left = &vm->run->allowance->left;
 
 	if (vm->run->timed)
 		charge_time(&vm->meter, work_left);
-	vm->meter.clock_at = *work_left > CLOCK_WORK ? *work_left - CLOCK_WORK : 0;
-	if (*work_left < 0)
+	if (!allowance_holds(vm->run->allowance))
 		end_run(vm, STEP_LIMIT_WORK);
+	vm->meter.clock_at = *work_left > CLOCK_WORK ? *work_left - CLOCK_WORK : 0;
 }
 
 static void
 spend(struct script_vm *vm, int64_t work)
 {
-	*vm->run->work_left -= work;
-	if (*vm->run->work_left < vm->meter.clock_at)
+	vm->run->allowance->left -= work;
+	if (vm->run->allowance->left < vm->meter.clock_at)
 		check_work(vm);
+}
+
+bool
+meter_spend(struct script_vm *vm, int64_t work)
+{
+	spend(vm, work);
+	return vm->limit == STEP_WITHIN_LIMITS;
 }
 
 int
@@ -112,17 +119,18 @@ meter_charge(lua_State *lua, int64_t work)
 {
 	struct script_vm *vm = vm_of(lua);
 
-	spend(vm, work);
-	if (vm->limit != STEP_WITHIN_LIMITS)
+	if (!meter_spend(vm, work))
 		meter_stop(lua, vm->limit);
 }
 
 /* --- memory ----------------------------------------------------------------------------------- */
 
 static int
-interval_for(const struct meter *meter)
+interval_for(const struct script_vm *vm)
 {
-	if (meter->large <= SCANNED_MAX / INTERVAL_MAX)
+	const struct meter *meter = &vm->meter;
+
+	if (meter->large <= SCANNED_MAX / INTERVAL_MAX || vm->run->allowance->set_apart)
 		return INTERVAL_MAX;
 	return meter->large < SCANNED_MAX ? (int)(SCANNED_MAX / meter->large) : 1;
 }
@@ -142,29 +150,41 @@ account(struct script_vm *vm, size_t old_size, size_t size)
 	if (old_size < LARGE_SIZE && size < LARGE_SIZE)
 		return;
 	meter->large += large_part(size) - large_part(old_size);
-	if (vm->run && vm->limit == STEP_WITHIN_LIMITS && interval_for(meter) != meter->interval) {
-		set_interval(vm, interval_for(meter));
+	if (vm->run && vm->limit == STEP_WITHIN_LIMITS && interval_for(vm) != meter->interval) {
+		set_interval(vm, interval_for(vm));
 		check_work(vm);
 	}
 }
 
-static bool
-fits(const struct meter *meter, uint64_t bytes)
+static uint64_t
+room_of(const struct script_vm *vm)
 {
-	return bytes <= meter->used_max && meter->used <= meter->used_max - bytes;
+	const uint64_t most = vm->meter.used_before + vm->run->memory->heap + vm->run->memory->left;
+
+	return most > vm->meter.used ? most - vm->meter.used : 0;
+}
+
+static bool
+take_room(struct script_vm *vm, size_t bytes)
+{
+	struct step_memory *memory = vm->run->memory;
+	const int64_t growth = (int64_t)(vm->meter.used + bytes - vm->meter.used_before);
+
+	return bytes < INT32_MAX &&
+	    (growth <= (int64_t)memory->heap || step_memory_raise(memory, &memory->heap, (uint64_t)growth));
 }
 
 static bool
 may_grow(struct script_vm *vm, size_t bytes)
 {
 	struct meter *meter = &vm->meter;
-	bool has_room = fits(meter, bytes);
+	bool has_room = take_room(vm, bytes);
 
 	if (has_room)
 		spend(vm, WORK_PER_ALLOCATION + (int64_t)bytes / BYTES_PER_WORK);
 	else
 		end_run(vm, STEP_LIMIT_MEMORY);
-	if (has_room && *vm->run->work_left >= -OVERDRAFT_WORK)
+	if (has_room && vm->run->allowance->left >= -OVERDRAFT_WORK)
 		return true;
 	meter->has_refused = true;
 	/* The decoder then fails at its next token, and frees its buffer. Nothing will use this string again. */
@@ -199,7 +219,7 @@ meter_allocate(void *context, void *old, size_t old_size, size_t size)
 void
 meter_require(lua_State *lua, uint64_t bytes)
 {
-	if (!fits(&vm_of(lua)->meter, bytes))
+	if (bytes > room_of(vm_of(lua)))
 		meter_stop(lua, STEP_LIMIT_MEMORY);
 }
 
@@ -211,7 +231,7 @@ collect(struct script_vm *vm)
 	size_t room;
 
 	lua_gc(vm->lua, LUA_GCCOLLECT, 0);
-	room = fits(meter, 0) ? (meter->used_max - meter->used) / 4 : 0;
+	room = room_of(vm) / 4;
 	meter->collect_at = meter->used + (room > COLLECT_BYTES_MIN ? room : COLLECT_BYTES_MIN);
 	spend(vm, (int64_t)meter->used / BYTES_PER_WORK);
 }
@@ -272,14 +292,14 @@ void
 meter_start(struct script_vm *vm)
 {
 	struct meter *meter = &vm->meter;
-	int64_t work_left = *vm->run->work_left;
+	int64_t work_left = vm->run->allowance->left;
 
 	vm->limit = STEP_WITHIN_LIMITS;
 	*meter = (struct meter){ .used = meter->used, .large = meter->large,
-		.used_max = meter->used + SCRIPT_MEMORY_MAX, .collect_at = meter->used + SCRIPT_MEMORY_MAX / 4,
+		.used_before = meter->used, .collect_at = meter->used + SCRIPT_KEPT_MAX,
 		.clock_at = work_left > CLOCK_WORK ? work_left - CLOCK_WORK : 0,
 		.stack_start = __builtin_frame_address(0) };
-	set_interval(vm, interval_for(meter));
+	set_interval(vm, interval_for(vm));
 	if (meter->interval < INTERVAL_MAX)
 		check_work(vm);
 }

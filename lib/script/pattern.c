@@ -36,6 +36,14 @@ fail_with(struct matcher *m, const char *error)
 	return false;
 }
 
+static bool
+has_steps(struct pattern_search *search)
+{
+	if (search->steps_left < 0 && search->add_steps && !search->add_steps(search))
+		search->add_steps = NULL;
+	return search->steps_left >= 0;
+}
+
 /* --- single characters ------------------------------------------------------------------------ */
 
 /* `name` follows a percent sign. */
@@ -111,7 +119,7 @@ matches_at(struct matcher *m, struct single single, uint32_t at)
 	uint8_t c;
 
 	search->steps_left -= single.end - single.start;
-	if (at == search->subject.len || search->steps_left < 0)
+	if (at == search->subject.len || !has_steps(search))
 		return false;
 	c = search->subject.data[at];
 	if (*single.start == '[')
@@ -288,7 +296,7 @@ match_from(struct matcher *m, uint32_t at)
 
 	m->place = (struct place){ .item = search->pattern, .at = at };
 	m->choice_count = 0;
-	while (--search->steps_left >= 0 && *m->place.item != 0)
+	for (search->steps_left--; has_steps(search) && *m->place.item != 0; search->steps_left--)
 		if (!match_item(m) && (search->error || !backtrack(m)))
 			return false;
 	search->match = (struct pattern_span){ at, m->place.at - at };
@@ -307,7 +315,7 @@ pattern_find(struct pattern_search *search, uint32_t from)
 	for (uint32_t at = from; at <= search->subject.len; at++) {
 		if (match_from(&m, at))
 			return true;
-		if (search->anchored || search->error || search->steps_left < 0)
+		if (search->anchored || search->error || !has_steps(search))
 			break;
 	}
 	return false;

@@ -28,6 +28,8 @@ struct pattern_search {
 	const char *pattern; /* without the anchor ^ */
 	bool anchored;
 	int64_t steps_left;  /* negative afterwards: the search was abandoned */
+	bool (*add_steps)(struct pattern_search *search); /* when they are used up; false, or NULL: there are no more */
+	void *context;
 	/* out */
 	const char *error;   /* NULL: none */
 	struct pattern_span match;

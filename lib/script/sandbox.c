@@ -31,7 +31,9 @@ static const struct library libraries[] = {
 	    "pow rad random randomseed sin sinh sqrt tan tanh " },
 	{ "bit", luaopen_bit, arithmetic_guard_bit,
 	    "arshift band bnot bor bswap bxor lshift rol ror rshift tobit tohex " },
-	{ "cjson", luaopen_cjson, json_guard, "_NAME _VERSION decode encode null " },
+	{ "cjson", luaopen_cjson, json_guard,
+	    "_NAME _VERSION decode decode_invalid_numbers decode_max_depth encode encode_invalid_numbers "
+	    "encode_keep_buffer encode_max_depth encode_number_precision encode_sparse_array new null " },
 	{ "struct", struct_open, NULL, "pack size unpack " },
 	{ "cmsgpack", msgpack_open, NULL, "pack unpack unpack_limit unpack_one " },
 };

@@ -9,7 +9,6 @@
 #define CHUNK_NAME "@user_script"
 
 enum {
-	KEPT_BYTES_MAX = SCRIPT_MEMORY_MAX / 4,
 	PIECE_LEN = 256,
 	WORK_PER_RUN = 512,
 	WORK_PER_ARGUMENT = 32,
@@ -172,6 +171,7 @@ run_protected(lua_State *lua)
 	const char *refusal = find_refusal(run, &shebang);
 
 	meter_charge(lua, WORK_PER_RUN + (int64_t)shebang.len * WORK_PER_COMPILED_BYTE);
+	json_reset(lua);
 	vm->read_only = run->eval.read_only || shebang.no_writes;
 	if (shebang.error)
 		reply_error(lua, shebang.error, shebang.word);
@@ -225,8 +225,7 @@ script_create(void)
 	if (!vm)
 		return NULL;
 	vm->call_text = malloc(RESP_COMMAND_MAX);
-	vm->call_reply = malloc(SCRIPT_CALL_REPLY_MAX);
-	if (vm->call_text && vm->call_reply)
+	if (vm->call_text)
 		return vm;
 	script_destroy(vm);
 	return NULL;
@@ -239,7 +238,6 @@ script_destroy(struct script_vm *vm)
 		return;
 	close_interpreter(vm);
 	free(vm->call_text);
-	free(vm->call_reply);
 	free(vm);
 }
 
@@ -262,7 +260,7 @@ script_run(struct script_vm *vm, const struct script_run *run)
 	/* Outside the script's own call, only a limit or malloc() raises an error. */
 	if (vm->limit == STEP_WITHIN_LIMITS && (status != 0 || run->reply->failed))
 		vm->limit = status != 0 ? STEP_LIMIT_MEMORY : STEP_LIMIT_REPLY;
-	if (vm->meter.has_refused || vm->meter.used > KEPT_BYTES_MAX)
+	if (vm->meter.has_refused || vm->meter.used > SCRIPT_KEPT_MAX)
 		close_interpreter(vm);
 	return vm->limit;
 }

@@ -4,27 +4,25 @@
  * Purpose: the interpreter is Debian's, unchanged. This folder adds what makes it safe on a worker: an environment that
  *   reaches no file and that no script can change (sandbox.c), and a meter (meter.c). The caller executes the commands
  *   of redis.call(), and undoes them if the script exceeds a limit (serve/redis/run/run_script.h).
- * Threads: one worker. Memory: malloc. The interpreter keeps compiled scripts, and is replaced when it has grown.
+ * Threads: one at a time. Memory: malloc. The interpreter keeps compiled scripts, and is replaced when it has grown.
  * Invariants: 1. No Lua error passes through the caller's code. 2. A script cannot catch the end of its limits.
  *   3. A script's result depends on no earlier script.
- * Bounds: SCRIPT_MEMORY_MAX for a run, and a quarter of that between runs.
+ * Bounds: script_run.memory for a run, and SCRIPT_KEPT_MAX between runs.
  */
 #ifndef SCRIPT_SCRIPT_H
 #define SCRIPT_SCRIPT_H
 
+#include "base/allowance.h"
 #include "base/bytes.h"
 #include "proto/resp/delegate/eval.h"
 
-enum {
-	SCRIPT_MEMORY_MAX = 16 << 20,
-	SCRIPT_CALL_REPLY_MAX = 4 << 20, /* the reply to one redis.call() */
-};
+enum { SCRIPT_KEPT_MAX = 4 << 20 };
 
 /* A command of a script. */
 struct script_call {
 	struct view text; /* a RESP array */
 	bool resp3, read_only;
-	struct writer reply;
+	struct view reply; /* set by `execute`; it lasts until the next command */
 };
 
 struct script_run {
@@ -33,9 +31,10 @@ struct script_run {
 	bool clustered;
 	bool timed;     /* CPU time counts as work too; without it a run is deterministic */
 	uint64_t seed;  /* of math.random() */
-	int64_t *work_left; /* in nanoseconds, as serve/redis/run/attempt.h counts them */
+	struct allowance *allowance;
+	struct step_memory *memory; /* the interpreter may grow by `heap`, and raises that */
 	struct writer *reply;
-	/* Executes a command and writes its reply. Returns false to end the script. */
+	/* Executes a command. Returns false to end the script. */
 	bool (*execute)(void *context, struct script_call *call);
 	/* With eval.lacks_text, for a script that must be compiled. `data` is NULL if it is not known any more. */
 	struct view (*fetch_text)(void *context, struct view digest);

@@ -3,7 +3,7 @@
 
 #include "script/pattern.h"
 
-enum { WORK_PER_STEP = 5, WORK_PER_MATCH = 32, WORK_PER_REPETITION = 4 };
+enum { STEPS_AT_ONCE = 4096, WORK_PER_STEP = 5, WORK_PER_MATCH = 32, WORK_PER_REPETITION = 4 };
 
 static int
 string_rep(lua_State *lua)
@@ -17,7 +17,7 @@ string_rep(lua_State *lua)
 		lua_pushliteral(lua, "");
 		return 1;
 	}
-	meter_require(lua, count > SCRIPT_MEMORY_MAX ? UINT64_MAX : (uint64_t)count * len);
+	meter_require(lua, count > INT32_MAX ? UINT64_MAX : (uint64_t)count * len);
 	meter_charge(lua, count * (WORK_PER_REPETITION + (int64_t)len));
 	return sandbox_original(lua);
 }
@@ -34,14 +34,24 @@ begin_search(lua_State *lua, struct pattern_search *search, int subject, int pat
 }
 
 static bool
+add_steps(struct pattern_search *search)
+{
+	if (!meter_spend(search->context, (STEPS_AT_ONCE - search->steps_left) * WORK_PER_STEP))
+		return false;
+	search->steps_left = STEPS_AT_ONCE;
+	return true;
+}
+
+static bool
 find_metered(lua_State *lua, struct pattern_search *search, uint32_t from)
 {
-	int64_t steps = *vm_of(lua)->run->work_left / WORK_PER_STEP;
 	bool found;
 
-	search->steps_left = steps;
+	search->steps_left = STEPS_AT_ONCE;
+	search->add_steps = add_steps;
+	search->context = vm_of(lua);
 	found = pattern_find(search, from);
-	meter_charge(lua, WORK_PER_MATCH + (steps - search->steps_left) * WORK_PER_STEP);
+	meter_charge(lua, WORK_PER_MATCH + (STEPS_AT_ONCE - search->steps_left) * WORK_PER_STEP);
 	if (search->error)
 		luaL_error(lua, "%s", search->error);
 	return found;

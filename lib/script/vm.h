@@ -1,7 +1,7 @@
 /*
  * vm.h - a worker's interpreter, and what the files of this folder share; private to it.
  *
- * Threads: one worker. Memory: see script.h.
+ * Threads: one at a time. Memory: see script.h.
  * Any function that takes a lua_State may raise a Lua error, so none holds memory that Lua does not know.
  */
 #ifndef SCRIPT_VM_H
@@ -15,14 +15,14 @@
 
 enum {
 	READ_ONLY_TABLES_MAX = 10,
-	NESTING_MAX = 1000, /* of tables in a reply, in JSON or in MessagePack */
+	NESTING_MAX = 1000, /* of tables in a reply or in MessagePack, and by default in JSON */
 };
 
 /* Numbers in the registry. Its strings are the digests of compiled scripts. */
-enum { REGISTRY_GLOBALS = 1, REGISTRY_RUN, REGISTRY_ON_ERROR, REGISTRY_IDENTITIES };
+enum { REGISTRY_GLOBALS = 1, REGISTRY_RUN, REGISTRY_ON_ERROR, REGISTRY_IDENTITIES, REGISTRY_JSON };
 
 struct meter {
-	size_t used, used_max;
+	size_t used, used_before; /* now, and when the run began */
 	size_t large;           /* the part of `used` in large allocations */
 	size_t collect_at;
 	int interval;           /* instructions between two calls of the hook */
@@ -45,7 +45,8 @@ struct script_vm {
 	bool resp3, read_only;        /* of the script's commands */
 	uint32_t identities;          /* that tostring() has given out */
 	uint64_t random;
-	uint8_t *call_text, *call_reply;
+	bool has_set_json;            /* a run has changed a setting of cjson */
+	uint8_t *call_text;
 	uint32_t read_only_count;
 	const void *read_only_tables[READ_ONLY_TABLES_MAX];
 };
@@ -72,6 +73,8 @@ vm_string(lua_State *lua, int index)
 /* meter.c */
 void *meter_allocate(void *context, void *old, size_t old_size, size_t size);
 void meter_start(struct script_vm *vm);
+/* Counts work. Returns false if the run has ended. */
+bool meter_spend(struct script_vm *vm, int64_t work);
 /* Counts work, and raises an error if the run has ended. */
 void meter_charge(lua_State *lua, int64_t work);
 /* Ends the run, unless another limit has done so, and raises an error. */
@@ -104,6 +107,9 @@ void tables_guard(lua_State *lua);
 void arithmetic_guard_math(lua_State *lua);
 void arithmetic_guard_bit(lua_State *lua);
 void json_guard(lua_State *lua);
+
+/* json.c: gives cjson its default settings back. */
+void json_reset(lua_State *lua);
 
 /* struct.c, msgpack.c: each pushes its library, which meters itself. */
 int struct_open(lua_State *lua);

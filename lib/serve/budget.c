@@ -1,5 +1,6 @@
 #include "serve/budget.h"
 
+#include "serve/redis/run/long_step.h"
 #include "serve/route.h"
 #include "serve/state.h"
 
@@ -237,7 +238,8 @@ budget_queue_mail(struct serve *serve, struct burst *burst, const struct frame *
 		return;
 	}
 	mail->paused_ns = burst->now.mono_ns;
-	mail_line_add(&serve->budget.writes, mail);
+	if (!mail->step.waits || !step_queue_take(serve, &burst->now, mail))
+		mail_line_add(&serve->budget.writes, mail);
 	serve->budget.active = true;
 }
 
@@ -259,7 +261,13 @@ has_waited_too_long(const struct budget *budget, const struct now *now)
 	return now->mono_ns >= since_ns + COMMIT_WAIT_MS * NS_PER_MS;
 }
 
-/* Keeps the deadlines of other nodes from expiring while they wait for queued mails (forward/working.c). */
+void
+budget_report_progress(struct mail *mail)
+{
+	if (mail->forwarded && mail->service == SERVICE_ASK)
+		atomic_store_explicit(&mail->progressed, true, memory_order_relaxed);
+}
+
 static void
 report_progress(struct budget *budget, const struct now *now)
 {
@@ -267,8 +275,7 @@ report_progress(struct budget *budget, const struct now *now)
 		return;
 	budget->reported_ns = now->mono_ns;
 	for (struct mail *mail = budget->writes.first; mail; mail = mail->next_free)
-		if (mail->forwarded && mail->service == SERVICE_ASK)
-			atomic_store_explicit(&mail->progressed, true, memory_order_relaxed);
+		budget_report_progress(mail);
 }
 
 static ON_WORKER void
@@ -318,7 +325,9 @@ budget_begin_burst(struct serve *serve, struct burst *burst)
 		continue_writes(serve, burst);
 		continue_reply(serve, burst);
 	}
-	budget->active = budget->debt > 0 || budget->writes.first || budget->replies.first;
+	if (serve->steps.owner)
+		long_step_begin_burst(serve, burst);
+	budget->active = budget->debt > 0 || budget->writes.first || budget->replies.first || serve->steps.owner;
 }
 
 void

@@ -19,8 +19,8 @@
  *   command, or a pass of a transaction, is never divided. Neither is a batch from a node of an earlier release.
  * Rejected: measuring time. Pure code has no clock, and a write cannot be interrupted once it has begun.
  * Threads: the worker's lcore. Memory: none of its own; the queues link mails and asks.
- * Bounds: a slice has at least one command or transaction, whatever that costs. Writes that have waited COMMIT_WAIT_MS
- *   while nothing of the earlier slices was committed are refused.
+ * Bounds: a slice has at least one command or transaction, unless that is a long step (redis/run/long_step.h). Writes
+ *   that have waited COMMIT_WAIT_MS while nothing of the earlier slices was committed are refused.
  */
 #ifndef SERVE_BUDGET_H
 #define SERVE_BUDGET_H
@@ -38,7 +38,7 @@ enum {
 #define BUDGET_DEFERRED UINT64_MAX
 
 struct budget {
-	bool active;             /* there is debt or a queued frame, or a slice was staged in the last burst */
+	bool active;             /* there is debt, a queued frame or a long step, or a slice was just staged */
 	uint64_t debt;
 	struct mail_line writes;
 	struct ask_line replies;
@@ -99,6 +99,9 @@ void budget_charge_staged(struct serve *serve, const struct now *now, uint64_t w
 uint32_t budget_write_limit(const struct serve *serve);
 /* Queues a mail in state MAIL_PAUSED whose slice has been composed. */
 void budget_queue_mail(struct serve *serve, struct burst *burst, const struct frame *frame) ON_WORKER;
+
+/* Keeps the deadline of another node from expiring while its mail waits (forward/working.c). */
+void budget_report_progress(struct mail *mail);
 
 /* Replies. */
 

@@ -9,6 +9,7 @@
 #include "serve/redis/pages/long_reply.h"
 #include "serve/redis/pages/sweep.h"
 #include "serve/redis/run/command.h"
+#include "serve/redis/run/long_step.h"
 #include "store/evicted.h"
 #include "store/reap.h"
 
@@ -119,6 +120,7 @@ void
 serve_destroy(struct serve *serve)
 {
 	role_worker_begin(); /* the worker has stopped: main is the owner now */
+	long_step_deinit(serve);
 	commit_wait_destroy(serve);
 	budget_deinit(serve);
 	streams_deinit(serve);
@@ -199,7 +201,7 @@ serve_news(struct serve *serve)
 bool
 serve_waits(const struct serve *serve)
 {
-	if (serve->budget.writes.first || serve->budget.replies.first)
+	if (serve->budget.writes.first || serve->budget.replies.first || serve->steps.owner)
 		return true;
 	return serve->commit_wait && (serve->commit_wait->waiting.first || serve->commit_wait->ended.first ||
 	    shard_written(serve->shard) > store_committed(serve->config.store, serve->config.worker));
@@ -228,5 +230,7 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		is_due |= sweep_tick(serve, now);
 	if (__builtin_expect(serve->notifies, 0))
 		is_due |= notify_tick(serve, now);
-	return is_due || (serve->budget.active && budget_is_due(serve)) || commit_wait_is_due(serve);
+	if (__builtin_expect(serve->budget.active, 0))
+		is_due |= (serve->steps.owner && long_step_tick(serve, now)) || budget_is_due(serve);
+	return is_due || commit_wait_is_due(serve);
 }

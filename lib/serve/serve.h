@@ -31,6 +31,7 @@
 struct serve;
 struct relays;
 struct replica_reads;
+struct step_board;
 
 /* Sources that share their first `bits` of 128; IPv4 a.b.c.d/n is mapped: bits = 96 + n. */
 struct serve_prefix {
@@ -105,11 +106,16 @@ struct serve_config {
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint16_t resp_tls_port, resp_tls_cluster_port; /* the same two for TLS; 0: none */
 	uint32_t resp_database;                       /* a second number for database 0 */
-	uint64_t resp_work_limit_ns;                  /* of one transaction; 0: the default (redis/run/command.h) */
+	uint64_t resp_work_limit_ns;                  /* of one step; 0: the default (redis/run/attempt.h) */
+	uint64_t resp_step_memory;                    /* of the node's large step (redis/run/long_step.h) */
+	uint32_t attempt_work;                        /* for tests: a step with more is a long one; 0: ATTEMPT_WORK */
+	struct step_board *steps;                     /* of the node; NULL: every step runs within one round */
+	uint32_t resp_subscriber_bytes;               /* unread by one subscriber; 0: the default (notify/notices.h) */
+	refusal_report *report_refusal;               /* is told of refusals for a limit; NULL: nobody is */
 	uint32_t page_size;                           /* of large collections; 0: the default (collection/pages.h) */
 	bool resp_scripts_off;                        /* no Lua runs here */
 	uint32_t keyspace_events;                     /* enum keyspace_flag */
-	bool times_scripts;                           /* their CPU time counts as work; not in simulators */
+	bool times_scripts;                           /* CPU time counts as work, and ends slices; not in simulators */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
 	struct relays *relays;                        /* of the node (relay.h); NULL: there is neither tracking nor pub/sub */

@@ -15,6 +15,7 @@
 #include "serve/read.h"
 #include "serve/redis/pages/request.h"
 #include "serve/redis/run/command.h"
+#include "serve/redis/run/step_board.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -38,7 +39,7 @@ struct run {
 	uint64_t written;     /* digests written in this batch, one bit each of 64 */
 	bool tight;           /* the burst's datagrams may want more than is free */
 	bool watched;         /* somebody is told which keys change, and by whom */
-	bool rare;            /* tight, watched or copied: every frame needs begin_rare_frame() */
+	bool rare;            /* tight, watched, copied or beside a long step: see begin_rare_frame() */
 	bool in_step;         /* between shard_begin_step() and shard_end_step() */
 	uint32_t overlapped;  /* shards whose lookups have overlapped a step; their reads go to the owner */
 	uint64_t careful;     /* not 0: all reads take read_again(), for `overlapped`, staged writes or noted reads */
@@ -644,6 +645,10 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	case OP_SUBSCRIBERS:
 		notify_count_subscribers(run->serve, request, response);
 		break;
+	case OP_KILL:
+		respond(response, OP_STATUS_OK);
+		response->number = run->serve->config.steps ? step_board_kill_scripts(run->serve->config.steps) : 0;
+		break;
 	case OP_STATS:
 		stats_execute(run->serve, run->now, request, response);
 		break;
@@ -668,6 +673,13 @@ plan_frame(struct run *run)
 	return budget_plan_frame(run->serve, run->burst, run->frame, run->from);
 }
 
+static bool
+meets_long_step(const struct run *run)
+{
+	return __builtin_expect(run->serve->steps.owner != NULL, 0) &&
+	    step_queue_delays(run->serve, run->burst->requests + run->from, run->frame_end - run->from);
+}
+
 /* Runs as much of a mail as the budget allows. If that finds no room, the mail goes back to the mailbox. */
 static ON_WORKER void
 begin_mail(struct run *run, struct mail *mail)
@@ -681,6 +693,11 @@ begin_mail(struct run *run, struct mail *mail)
 		leave_out(run, run->frame->first, run->from);
 	if (mail->budget == MAIL_REFUSED) {
 		run->wait_from = run->from;
+		return;
+	}
+	if (meets_long_step(run) && !step_queue_is_owner(run->serve, mail)) {
+		mail->step.waits = true;
+		pause_mail(run, mail, run->from);
 		return;
 	}
 	slice = plan_frame(run);
@@ -718,6 +735,8 @@ begin_rare_frame(struct run *run, struct mail *mail)
 		track_author(run->serve, run->frame);
 	if (mail)
 		begin_mail(run, mail);
+	else if (meets_long_step(run))
+		run->wait_from = run->from; /* a pass gets here only if there was no memory to wait in */
 	else if (run->tight)
 		wait_for_room(run);
 }
@@ -788,7 +807,7 @@ run_all(struct serve *serve, struct burst *burst)
 	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .next = burst->frames, .tight = room_is_tight(serve), .over.burst = burst };
 
 	run.watched = shard_is_watched(serve->shard);
-	run.rare = run.tight || run.watched || serve_shares_writes(serve);
+	run.rare = run.tight || run.watched || serve_shares_writes(serve) || serve->steps.owner;
 	for (uint32_t first = 0; first < burst->request_count; first += LOOKUP_BATCH_MAX) {
 		uint32_t left = burst->request_count - first;
 

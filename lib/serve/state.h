@@ -27,6 +27,7 @@
 #include "serve/previous.h"
 #include "serve/redis/pages/flat_cache.h"
 #include "serve/redis/run/replies.h"
+#include "serve/redis/run/step_queue.h"
 #include "serve/serve.h"
 #include "serve/stream.h"
 #include "serve/timing.h"
@@ -92,6 +93,7 @@ struct serve {
 	uint32_t lent_replies; /* items in attempt->lent */
 	struct attempt *attempt; /* redis/run/attempt.h */
 	struct replies *replies;
+	struct step_queue steps;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */

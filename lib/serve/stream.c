@@ -131,7 +131,9 @@ go(struct visit *v, struct view input, uint32_t count)
 		    burst->responses + burst->request_count, count);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
-	if (budget_applies(requests, count))
+	if (__builtin_expect(v->serve->steps.owner != NULL, 0) && step_queue_delays(v->serve, requests, count))
+		work = BUDGET_DEFERRED;
+	else if (budget_applies(requests, count))
 		work = budget_plan_pass(v->serve, &burst->now, v->protocol, requests, count);
 	stream->ask = ask_pass(v->serve, burst, v->turn, input, count,
 	    stream->body && stream->body->parsed && stream->body->item, work == BUDGET_DEFERRED);

@@ -722,3 +722,16 @@ arena_trim(struct arena *arena)
 		if (figure(pools[i], "pdirty") * PAGE_LEN > DIRTY_MIN + arena_active(arena) / 16)
 			pool_call(pools[i], "purge");
 }
+
+void
+arena_purge_own(void)
+{
+	size_t len = sizeof(unsigned);
+	char name[32];
+	unsigned index;
+
+	CHECK(mallctl("thread.arena", &index, &len, NULL, 0) == 0);
+	mallctl("thread.tcache.flush", NULL, NULL, NULL, 0); /* it fails if the thread has no cache */
+	snprintf(name, sizeof name, "arena.%u.purge", index);
+	CHECK(mallctl(name, NULL, NULL, NULL, 0) == 0);
+}

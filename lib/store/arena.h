@@ -58,6 +58,9 @@ void arena_use_huge_pages(enum arena_huge what);
  */
 void arena_purge_early(void);
 
+/* Gives back the free pages of what the calling thread has had from malloc(). A thread that may wait. */
+void arena_purge_own(void);
+
 /* Main thread. pages NULL: no device reads items. NULL with *error when the system refuses. */
 struct arena *arena_create(const struct arena_pages *pages, struct error *error) MUST_USE;
 /* Main thread. Everything taken from it is gone. */

@@ -1,5 +1,6 @@
 #include "store/defrag.h"
 
+#include "store/hold.h"
 #include "store/staged.h"
 
 enum { FREE_PART = 16, LOSS_PART = 16 }; /* divisors of the arena's limit */
@@ -55,7 +56,7 @@ move_if_drained(struct shard *shard, uint32_t position)
 	uint8_t *memory;
 
 	if (!old || !arena_is_drained(shard->arena, item_memory(old)) || !shard_has_place(shard) ||
-	    (shard->staging && staged_has(shard->staging, position)))
+	    (shard->staging && staged_has(shard->staging, position)) || (shard->hold && hold_covers(shard->hold, old)))
 		return;
 	memory = arena_take_free(shard->arena, item_taken(old));
 	if (!memory)
@@ -101,8 +102,8 @@ defrag_tick(struct shard *shard, uint32_t steps)
 		defrag->first_bytes -= defrag->floor_bytes - shard->item_bytes;
 		defrag->floor_bytes = shard->item_bytes;
 	}
-	if (defrag->stage == DEFRAG_MOVE)
-		return move_items(shard, steps);
+	if (defrag->stage == DEFRAG_MOVE) /* under a hold of all slots, the walk would be in vain */
+		return !(shard->hold && shard->hold->slot == SLOT_COUNT) && move_items(shard, steps);
 	if (shard->retired.freed < defrag->retired)
 		return false;
 	if (arena_drain_end(shard->arena))

@@ -3,6 +3,7 @@
 #include "store/departures.h"
 #include "store/evicted.h"
 #include "store/heat.h"
+#include "store/hold.h"
 #include "store/reap.h"
 #include "store/staged.h"
 
@@ -28,11 +29,20 @@ enum {
 void
 evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position)
 {
+	if (__builtin_expect(shard->hold != NULL, 0))
+		hold_is_broken(shard->hold, now); /* a paused step may refer to a flushed item */
 	departures_note(shard, now, item, DEPARTURE_EXPIRED);
 	if (item_is_head(item))
 		trees_doom(shard, item);
 	figure_add(&shard->expired_reclaimed, !item_is_page(item));
 	shard_unlink(shard, position, item, keymap_digest_of(shard->map, item));
+}
+
+bool
+evict_is_due(const struct shard *shard, const struct now *now, const struct item *item)
+{
+	return shard_gone(shard, item, now->wall_ms) && !departures_keep(shard, now, item) &&
+	    !(shard->hold && hold_sees(shard->hold, item));
 }
 
 uint32_t
@@ -45,7 +55,7 @@ evict_expired(struct shard *shard, const struct now *now, uint32_t limit)
 
 		if (!item || item_expiry_ms(item) == 0)
 			continue;
-		if (shard_gone(shard, item, now->wall_ms) && !departures_keep(shard, now, item)) {
+		if (evict_is_due(shard, now, item)) {
 			evict_gone(shard, now, item, position);
 			taken++;
 		} else {
@@ -74,12 +84,18 @@ is_staged(const struct shard *shard, uint32_t position)
 }
 
 static bool
+is_held(const struct shard *shard, const struct item *item)
+{
+	return __builtin_expect(shard->hold != NULL, 0) && hold_needs(shard->hold, item);
+}
+
+static bool
 spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item, uint64_t digest)
 {
 	uint8_t freq = __atomic_load_n(&item->freq, __ATOMIC_RELAXED), count = freq & ITEM_FREQ_MASK;
 	uint8_t queue = item_queue(item);
 
-	if (is_staged(shard, entry->position))
+	if (is_staged(shard, entry->position) || is_held(shard, item))
 		count = S3FIFO_FREQ_MAX; /* it may not go: its turn comes again */
 	if (s3fifo_judge(&shard->queue, entry, digest, item_weight(item), &queue, &count))
 		return false;
@@ -157,12 +173,12 @@ evict(struct shard *shard, const struct now *now)
 			continue;
 		}
 		looks++;
-		if (shard_gone(shard, item, now->wall_ms)) {
+		if (shard_gone(shard, item, now->wall_ms) && !is_held(shard, item)) {
 			evict_gone(shard, now, item, entry.position);
 			return 1 + looks / LOOKS_MAX;
 		}
 		digest = keymap_digest_of(shard->map, item);
-		if (!is_staged(shard, entry.position)) {
+		if (!is_staged(shard, entry.position) && !is_held(shard, item)) {
 			last = item;
 			last_digest = digest;
 			last_position = entry.position;
@@ -238,7 +254,7 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 		item = position < shard->entries ? staged_at(shard, position) : NULL;
 		if (!item)
 			continue;
-		if (shard_gone(shard, item, now->wall_ms) && !departures_keep(shard, now, item))
+		if (evict_is_due(shard, now, item))
 			evict_gone(shard, now, item, position);
 		else if (item_expiry_ms(item) != 0)
 			expiry_put(&shard->expiry, position, item_expiry_ms(item), now->wall_ms);

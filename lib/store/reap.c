@@ -1,6 +1,7 @@
 #include "store/reap.h"
 
 #include "store/evicted.h"
+#include "store/hold.h"
 #include "store/snapshot.h"
 #include "store/staged.h"
 #include "store/wanted.h"
@@ -163,7 +164,8 @@ reap_head(struct shard *shard, const struct now *now, struct tree_record *record
 	const struct tree_name name = record->name;
 	struct item *head = locate_head(shard, &name, key_of(record)).item;
 
-	if (!head) { /* it has two, which only a forged one can cause */
+	/* Without a head it has two, which only a forged one can cause. */
+	if (!head || (shard->hold && hold_needs(shard->hold, head))) {
 		reap_park(shard);
 	} else if (tree_is_whole(record) && (__atomic_fetch_and(&head->freq, (uint8_t)~ITEM_FREQ_MASK,
 	    __ATOMIC_RELAXED) & ITEM_FREQ_MASK)) {

@@ -73,7 +73,7 @@ stamped(struct retire_list *list)
 void
 retire_stamp(struct retire_list *list)
 {
-	if (stamped(list) == list->put)
+	if (stamped(list) == list->put || list->is_held)
 		return;
 	/* A full ring: the newest stamp grows. A later stamp holds for earlier items too. */
 	if (list->stamp_count < RETIRE_STAMPS)

@@ -6,6 +6,7 @@
 #include "store/evicted.h"
 #include "store/flush.h"
 #include "store/heat.h"
+#include "store/hold.h"
 #include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
@@ -563,6 +564,8 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 {
 	uint64_t bytes = item_bytes(item);
 
+	if (__builtin_expect(shard->hold != NULL, 0))
+		hold_note_removal(shard->hold, item);
 	if (shard_protects(shard, item_expiry_ms(item)))
 		protection_add(shard, item, -1);
 	else if (!item_is_page(item))
@@ -701,6 +704,8 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 	struct item *item;
 	uint32_t position;
 
+	if (__builtin_expect(shard->hold != NULL, 0))
+		hold_note_change(shard->hold, copy->key);
 	if (take_for_copy(shard, now, copy, &item) != STORE_OK)
 		return refuse_copy(shard, copy);
 	if (copy->value.len > 0)
@@ -749,6 +754,8 @@ shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64
 	uint32_t position;
 	struct item *item;
 
+	if (__builtin_expect(shard->hold != NULL, 0))
+		hold_note_change(shard->hold, key);
 	shard_follow(shard, version);
 	forget_staged(shard, key, digest);
 	item = keymap_find(shard->map, digest, key, &position);
@@ -827,7 +834,8 @@ bool
 shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 {
 	bool due, moves, shrinks = follow_budget(shard);
-	bool grows = shard->growth.stage != GROWTH_IDLE && growth_tick(shard, now, steps);
+	bool grows = shard->growth.stage != GROWTH_IDLE && !(shard->hold && shard->hold->has_listed) &&
+	    growth_tick(shard, now, steps);
 
 	set_floor(shard, shard_flushed_below(shard, now->wall_ms));
 	shard_count_tables(shard);

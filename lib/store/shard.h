@@ -50,10 +50,12 @@ struct retire_list {
 	uint64_t bytes;         /* sizes as allocated, of those that were not found pinned: they will be free soon */
 	uint64_t put, freed;    /* items ever */
 	uint32_t first_stamp, stamp_count;
+	bool is_held;           /* no further item gets a stamp (hold.h) */
 	struct retire_stamp stamps[RETIRE_STAMPS]; /* a ring, oldest first */
 };
 
 struct departures;
+struct hold;
 struct staged;
 struct write_set;
 
@@ -78,6 +80,7 @@ struct shard {
 	struct version_clock clock __attribute__((aligned(64)));
 	struct staged *staging; /* `staged` while writes are staged; NULL: they are published at once */
 	struct write_set *write_set; /* the open one, or NULL */
+	struct hold *hold;      /* of a paused one, or NULL */
 	uint32_t entries;       /* the end of the map's positions */
 	uint32_t items_limit;   /* fewer than it has room for */
 	struct growth growth;
@@ -180,6 +183,8 @@ void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
 bool shard_is_overfull(const struct shard *shard);
 /* Takes back an item that has expired or is hidden. */
 void evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position);
+/* Whether an item is gone, and nobody needs it any more. */
+bool evict_is_due(const struct shard *shard, const struct now *now, const struct item *item);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
 uint32_t evict_expired(struct shard *shard, const struct now *now, uint32_t limit);
 /* Takes flushed and forgotten expired items back, `limit` positions a call, when there may be any. */

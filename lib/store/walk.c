@@ -151,7 +151,7 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 		item = next_item(shard, &shard->taken, position, steps);
 		if (!item)
 			return taken;
-		if (!shard_gone(shard, item, now->wall_ms) || departures_keep(shard, now, item))
+		if (!evict_is_due(shard, now, item))
 			continue;
 		evict_gone(shard, now, item, *position - 1);
 		taken++;

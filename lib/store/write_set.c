@@ -31,7 +31,7 @@ struct write_set {
 	struct write_set_usage usage;
 	uint64_t private_bytes; /* without those of replaced items */
 	uint64_t flush_stamp;   /* when it was opened */
-	struct demand demand;   /* likewise */
+	struct demand demand;   /* when it was attached */
 	uint64_t version;       /* of all its items, once it is prepared */
 	uint32_t count, replaced_count;
 	uint32_t mask;          /* of the part of the index that is used */
@@ -76,8 +76,34 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->usage = (struct write_set_usage){ 0 };
 	set->private_bytes = 0;
 	set->flush_stamp = flush_stamp(set, now);
-	set->demand = shard->demand;
-	shard->write_set = set;
+	write_set_attach(set);
+}
+
+void
+write_set_attach(struct write_set *set)
+{
+	set->demand = set->shard->demand;
+	set->shard->write_set = set;
+}
+
+/* Items that are never published must not raise the reserve that eviction keeps. */
+void
+write_set_detach(struct write_set *set)
+{
+	set->shard->write_set = NULL;
+	set->shard->demand = set->demand;
+}
+
+bool
+write_set_is_flushed(const struct write_set *set, const struct now *now)
+{
+	return flush_stamp(set, now) != set->flush_stamp;
+}
+
+void
+write_set_forget_flush(struct write_set *set, const struct now *now)
+{
+	set->flush_stamp = flush_stamp(set, now);
 }
 
 const struct write_set_usage *
@@ -393,7 +419,7 @@ write_set_prepare(struct write_set *set, const struct now *now)
 		set->version = shard_fresh_version(set->shard, now);
 	}
 	/* After the version is taken, so that a later flush hides what was computed from flushed items. */
-	if (flush_stamp(set, now) != set->flush_stamp)
+	if (write_set_is_flushed(set, now))
 		fail(set, WRITE_SET_BUSY);
 	return set->usage.state;
 }
@@ -459,14 +485,6 @@ publish_entries(struct write_set *set, const struct now *now)
 	shard_end_step(shard);
 }
 
-/* Items that are never published must not raise the reserve that eviction keeps. */
-static void
-detach(struct write_set *set)
-{
-	set->shard->write_set = NULL;
-	set->shard->demand = set->demand;
-}
-
 static ON_WORKER void
 clear(struct write_set *set)
 {
@@ -479,7 +497,7 @@ void
 write_set_commit(struct write_set *set, const struct now *now)
 {
 	CHECK(set->usage.state == WRITE_SET_OK);
-	detach(set);
+	write_set_detach(set);
 	if (set->count > 0)
 		publish_entries(set, now);
 	clear(set);
@@ -488,7 +506,7 @@ write_set_commit(struct write_set *set, const struct now *now)
 void
 write_set_abort(struct write_set *set)
 {
-	detach(set);
+	write_set_detach(set);
 	for (uint32_t i = 0; i < set->count; i++)
 		if (set->entries[i].is_private)
 			shard_give(set->shard, set->entries[i].item);

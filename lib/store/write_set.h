@@ -8,7 +8,7 @@
  *   write_set_prepare() checks all that a write needs, so write_set_commit() cannot fail. All items get one version:
  *   a flush by another worker hides all of them or none.
  *   Rejected: publishing at once, with an undo log. Other workers would read what may be undone.
- * Threads: the shard's owner. A set is closed before the owner's next quiescent state.
+ * Threads: the shard's owner. A set is closed before the owner's next quiescent state, or paused (hold.h).
  * Memory: private items count against the shard's budget. The set itself has 448 KiB.
  * Bounds: WRITE_SET_KEYS_MAX and WRITE_SET_BYTES_MAX, and less in a shard that is too small for them.
  */
@@ -56,6 +56,14 @@ enum write_set_state write_set_prepare(struct write_set *set, const struct now *
 /* Publishes or stages the prepared writes as one step, and closes the set. */
 void write_set_commit(struct write_set *set, const struct now *now) ON_WORKER;
 void write_set_abort(struct write_set *set) ON_WORKER;
+
+/* For hold.c. */
+
+void write_set_detach(struct write_set *set);
+void write_set_attach(struct write_set *set);
+/* Whether a flush has come since it was opened. Only a deliberate bug forgets that. */
+bool write_set_is_flushed(const struct write_set *set, const struct now *now);
+void write_set_forget_flush(struct write_set *set, const struct now *now);
 
 /* For lib/store: what the shard's functions of the same names do while the set is open. */
 

@@ -29,7 +29,8 @@ static void
 set_and_remove(struct view value, struct view name)
 {
 	static uint64_t region[(16 << 20) / 8];
-	struct workspace space = { .region = writer_of(region, sizeof region), .work_left = &(int64_t){ 1 << 26 },
+	struct workspace space = { .region = writer_of(region, sizeof region),
+		.allowance = &(struct allowance){ 1 << 26 },
 		.source = &(struct page_source){ .page_size = PAGE_SIZE_DEFAULT } };
 	struct collection hash;
 	struct hash_spot spot;

@@ -103,7 +103,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	find_gaps();
 	for (uint32_t step = 0; step < 4; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);
-		store.work_left = WORK;
+		store.allowance.left = WORK;
 		if (!paged)
 			break;
 		if (step == 0)

@@ -152,3 +152,8 @@ void
 arena_purge_early(void)
 {
 }
+
+void
+arena_purge_own(void)
+{
+}

@@ -18,7 +18,7 @@ struct page_store {
 	struct tree_head head; /* its count is 0 while nothing is stored */
 	uint32_t count, highest;
 	uint64_t written; /* bytes of the last save */
-	int64_t work_left;
+	struct allowance allowance;
 	struct workspace space;
 	struct view pages[PAGE_STORE_PAGES];
 	uint64_t region[PAGE_STORE_REGION_LEN / 8];
@@ -58,9 +58,9 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 static inline struct paged *
 page_store_open(struct page_store *store, enum value_type type)
 {
-	store->work_left = 1 << 30;
+	store->allowance = (struct allowance){ 1 << 30 };
 	store->space = (struct workspace){ .region = writer_of(store->region, sizeof store->region),
-		.work_left = &store->work_left, .source = &store->source, .seed_of_ids = 1 };
+		.allowance = &store->allowance, .source = &store->source, .seed_of_ids = 1 };
 	if (store->head.count > 0)
 		return paged_open(&store->space, type, &store->head);
 	return paged_create(&store->space, type, view_of(NULL, 0));

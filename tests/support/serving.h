@@ -48,6 +48,15 @@ serving_page_size(void)
 	return text ? (uint32_t)strtoul(text, NULL, 10) : 0;
 }
 
+/* A step with more work is a long one; 0: the default. */
+static inline uint32_t
+serving_attempt_work(void)
+{
+	const char *text = getenv("SLIPRING_TEST_ATTEMPT_WORK");
+
+	return text ? (uint32_t)strtoul(text, NULL, 10) : 0;
+}
+
 /* Writes of a shard that may be staged meanwhile. */
 static inline uint32_t
 serving_staged_max(void)

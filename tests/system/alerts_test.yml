@@ -177,6 +177,18 @@ tests:
           - {labels: '{alertname="SlipringWritesRefused", instance="bad"}', value: 1}
           - {labels: '{alertname="SlipringWritesRefused", instance="full"}', value: 1}
 
+  - name: one command is refused for a limit
+    interval: 30s
+    input_series:
+      - {series: 'slipring_resp_refused_total{instance="bad", worker="0"}', values: 0 0 1x30}
+      - {series: 'slipring_resp_refused_total{instance="earlier", worker="0"}', values: 7x32}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30s, exp_samples: []}
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: [{labels: '{alertname="SlipringLimitReached", instance="bad"}', value: 1}]
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+
   - name: a disk stays full, and another one recovers
     interval: 30s
     input_series:

@@ -19,6 +19,7 @@
 #include "proto/resp/script_cache.h"
 #include "proto/relay.h"
 #include "seal/seal.h"
+#include "serve/redis/run/step_board.h"
 #include "sock/sock.h"
 #include "store/reclaim.h"
 #include "tests/tools/loopback_shim.h"
@@ -64,6 +65,7 @@ struct node {
 	struct sock_listeners listeners;
 	struct sock_group *group;
 	struct store *store;
+	struct step_board steps;
 	struct script_cache *scripts;
 	struct relays *relays;
 	struct worker workers[WORKER_MAX];

@@ -306,12 +306,14 @@ start_node(struct node *node, struct error *error)
 		.protocols = { [SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol,
 			[SERVICE_RESP] = &resp_stream_protocol },
 		.keyspace_events = settings.keyspace_events, .resp_scripts_off = settings.no_lua,
-		.commit_delay = serving_commit_delay(), .page_size = serving_page_size() };
+		.commit_delay = serving_commit_delay(), .page_size = serving_page_size(),
+		.resp_step_memory = 64 << 20, .attempt_work = serving_attempt_work() };
 
 	node->secrets.key_count = 1;
 	seal_tag_key(&node->secrets.tag_keys[0], settings.key);
 	snprintf(node->secrets.memcached, sizeof node->secrets.memcached, "%s", settings.memcached_password);
 	config.secrets = &node->secrets;
+	config.steps = &node->steps;
 	config.scripts = node->scripts = script_cache_create();
 	config.relays = node->relays = relays_create(settings.workers, CONNECTIONS_MAX);
 	if (!node->relays)

@@ -19,7 +19,7 @@ static struct {
 } model[MEMBERS];
 
 static uint64_t region[REGION_LEN / 8];
-static int64_t work_left;
+static struct allowance allowance;
 static struct workspace space;
 static uint8_t *stored; /* exactly as long as the value, for the sanitizer */
 static uint32_t stored_len;
@@ -29,8 +29,8 @@ open_stored(enum value_type type)
 {
 	static struct page_source no_pages = { .page_size = PAGE_SIZE_DEFAULT };
 
-	work_left = WORK;
-	space = (struct workspace){ .region = writer_of(region, sizeof region), .work_left = &work_left,
+	allowance.left = WORK;
+	space = (struct workspace){ .region = writer_of(region, sizeof region), .allowance = &allowance,
 		.source = &no_pages };
 	return collection_open(&space, type, view_of(stored, stored_len));
 }
@@ -198,7 +198,7 @@ a_lack_of_work_or_memory_at_any_point_is_a_fault(void **state)
 		struct collection collection = open_stored(TYPE_SORTED_SET);
 
 		if (limit % 2)
-			work_left = limit / 2;
+			allowance.left = limit / 2;
 		else
 			space.region = writer_of(region, limit / 2);
 		for (uint32_t i = 15; i < 25; i++)

@@ -19,6 +19,7 @@
 #include "slipringd/config/ports.h"
 #include "slipringd/log.h"
 #include "slipringd/logins.h"
+#include "slipringd/refusals.h"
 #include "machine/cpus.h"
 #include "slipringd/memory.h"
 #include "slipringd/persistence/volume.h"
@@ -262,6 +263,8 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.report_login = logins_report;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;
+	node->serve.resp_subscriber_bytes = (uint32_t)config->resp_subscriber_memory;
+	node->serve.report_refusal = refusals_report;
 	node->serve.page_size = config->resp_page_size;
 	node->serve.resp_scripts_off = !config->resp_scripts;
 	node->serve.resp_database = config->resp_database;
@@ -429,6 +432,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 		return error->status;
 	node->core.on_worker = core_on_worker(config, &node->io);
 	node->transparent_huge = limits_huge_pages(&limits, config);
+	node->serve.resp_step_memory = limits_step_memory(&limits, config);
 	limits_warn(&limits, config, &problems);
 	memory_start_lock();
 	choose_memory(config, (struct memory_held){ 0 }, &node->store, &node->io, &problems);

@@ -9,6 +9,8 @@ enum {
 	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
+	STEP_PART = 4, STEP_MIB = 64, STEP_MIB_MAX = 2048, /* the default of resp.step_memory */
+	STEP_MIB_MIN = 32,     /* the least that it is lowered to */
 	HUGE_HEAP_MIB = 384,   /* a worker's sparse tables on huge pages */
 	HUGE_ALL_MIB = 1024,   /* with a smaller budget per worker, those tables are too large a share of it */
 	HUGE_ITEMS_MIB = 128,  /* with a smaller budget, partly used huge pages are too large a share of it */
@@ -133,6 +135,20 @@ limits_warn(const struct cgroup_limits *limits, const struct config *config, str
 		problems_add(problems, true, "workers: %u, but the container or cgroup has a CPU quota of %g, so the "
 		    "kernel will stall requests under load; raise the CPU limit to %u%s", config->workers, cpus,
 		    config->workers, cpus >= 1 ? ", or use fewer workers" : "");
+}
+
+/* The allocator may round a script's objects up by a quarter. */
+uint64_t
+limits_step_memory(const struct cgroup_limits *limits, const struct config *config)
+{
+	const uint64_t wanted_mib = clamp(mib(config->memory) / STEP_PART, STEP_MIB, STEP_MIB_MAX);
+	const uint64_t tcp_mib = mib(config->tcp_memory) > TCP_MIB ? mib(config->tcp_memory) - TCP_MIB : 0;
+	const uint64_t left_mib =
+	    spare_mib(limits, mib(config->memory) + loaded_mib(config) + config->workers * tcp_mib);
+
+	if (config->resp_step_memory != 0)
+		return config->resp_step_memory;
+	return (limits->memory_bytes ? clamp(left_mib * 4 / 5, STEP_MIB_MIN, wanted_mib) : wanted_mib) << 20;
 }
 
 /*

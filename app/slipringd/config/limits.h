@@ -22,6 +22,9 @@ void limits_fit(const struct cgroup_limits *limits, struct config *config, struc
 /* Adds warnings about a memory limit that load may exceed and about a CPU quota. */
 void limits_warn(const struct cgroup_limits *limits, const struct config *config, struct problems *problems);
 
+/* The value of resp.step_memory, or its default. */
+uint64_t limits_step_memory(const struct cgroup_limits *limits, const struct config *config);
+
 /* Chooses what the node puts on transparent huge pages, which are faster but take more memory. */
 enum arena_huge limits_huge_pages(const struct cgroup_limits *limits, const struct config *config);
 

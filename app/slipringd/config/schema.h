@@ -23,7 +23,7 @@
 #include "slipringd/config/value.h"
 
 enum {
-	SCHEMA_KEYS_MAX = 128,
+	SCHEMA_KEYS_MAX = 160,
 	SCHEMA_PATH_SIZE = 64,
 	PROBLEMS_MAX = 16,
 	PLACE_SIZE = VALUE_TEXT_SIZE + 24, /* a file's path, a line and a column */

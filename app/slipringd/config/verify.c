@@ -182,7 +182,7 @@ verify_memory(const struct verify *verify)
 static void
 verify_tcp(const struct verify *verify)
 {
-	enum { CONNECTION_BYTES = 65536 };
+	enum { CONNECTION_BYTES = 65536, SUBSCRIBER_DEFAULT_BYTES = 32 << 20 };
 	const struct config *config = verify->config;
 	char given[32], memory[32];
 
@@ -194,6 +194,10 @@ verify_tcp(const struct verify *verify)
 	else if (config->tcp_out_of_order && config->tcp_out_of_order < CONNECTION_BYTES)
 		complain(verify, CONFIG_tcp_out_of_order,
 		    "%s is less than one connection may need (64K); 0 gives a quarter of tcp.memory", given);
+	if (config->resp_subscriber_memory > SUBSCRIBER_DEFAULT_BYTES &&
+	    config->resp_subscriber_memory > config->tcp_memory / 2)
+		complain(verify, CONFIG_resp_subscriber_memory,
+		    "subscribers get at most half of tcp.memory (%s); raise that too", memory);
 }
 
 /* Frames from there are executed unproven: with these the node answers no forged address of the Internet. */

@@ -173,7 +173,7 @@ next_record(struct batch_reader *batch, uint32_t fixed, uint32_t key_at, uint32_
 static bool
 makes_sense(const struct request *request)
 {
-	if (request->op == OP_FLUSH || request->op == OP_SUBSCRIBERS)
+	if (request->op == OP_FLUSH || op_is_for_member(request->op))
 		return request->key.len == 0 && (request->op != OP_FLUSH || request->client_flags < SCOPE_COUNT);
 	if (key_name(request->key).len > RESP_KEY_LEN_MAX || key_is_page(request->key) ||
 	    (key_is_reserved(request->key) && key_database(request->key) == 0))

@@ -140,6 +140,7 @@ resp_compose_pass(struct stream_reply *reply)
 	uint32_t i;
 
 	c.reply = reply;
+	c.run = NULL;
 	c.state = resp_state(reply->state);
 	c.resp3 = c.state->shown & RESP_SHOWN_3;
 	resp_out_begin(&c.out, reply->blocks, reply->out);

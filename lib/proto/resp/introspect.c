@@ -5,6 +5,7 @@
  * its clients take the cluster for one server, and socket.io learns from NUMSUB how many servers will answer it.
  * A cluster-aware client adds up all addresses of the slot map, so a node counts at only one of its two (cluster.c).
  */
+#include "proto/resp/members.h"
 #include "proto/resp/pubsub.h"
 
 enum { WORK_PER_NAME = 128 };
@@ -90,40 +91,6 @@ resp_compose_pubsub_channels(struct resp_compose *c, const struct resp_run *run)
  */
 enum count_step { COUNT_HERE, COUNT_NOWHERE, COUNT_GOES_ON, COUNT_ENDS_CHANNEL };
 
-/* A witness is a member that owns nothing and has no port. */
-static bool
-may_have_subscribers(const struct stream_facts *facts, uint16_t position)
-{
-	const uint8_t state = facts->ring->topology.members[position].state;
-
-	if (position == facts->self || state == RING_DEAD || state == RING_LEFT)
-		return false;
-	return ring_state_owns(state) || facts->nodes[position].port != 0 || facts->nodes[position].tls_port != 0;
-}
-
-/* Members are sorted by their ids, and `cursor` is the last one that was asked. Returns whether none is left. */
-static bool
-ask_members(struct resp_parse *p, struct view channel)
-{
-	const struct stream_facts *facts = p->pass->facts;
-	struct resp_memory *memory = p->state->memory;
-
-	for (uint16_t position = 0; facts->ring && position < facts->ring->topology.count; position++) {
-		const uint64_t id = facts->ring->topology.members[position].id;
-		struct request *request;
-
-		if (id <= memory->cursor || !may_have_subscribers(facts, position))
-			continue;
-		if (p->pass->count == FRAME_OPS_MAX)
-			return false;
-		request = resp_request(p, OP_SUBSCRIBERS);
-		request->delta = memory->cursor = id;
-		request->value = channel;
-		request->client_flags = kind_of(p->command->verb) == CHANNEL_SHARDED;
-	}
-	return true;
-}
-
 static void
 ask_cluster(struct resp_parse *p)
 {
@@ -137,7 +104,11 @@ ask_cluster(struct resp_parse *p)
 	}
 	CHECK(resp_walk_next(&walk, &first->value));
 	memory->total = p->args.count - 2;
-	first->length = ask_members(p, first->value) ? COUNT_ENDS_CHANNEL : COUNT_GOES_ON;
+	first->length = resp_ask_members(p, OP_SUBSCRIBERS) ? COUNT_ENDS_CHANNEL : COUNT_GOES_ON;
+	for (struct request *request = first + 1; request < p->pass->requests + p->pass->count; request++) {
+		request->value = first->value;
+		request->client_flags = kind_of(p->command->verb) == CHANNEL_SHARDED;
+	}
 	if (first->length == COUNT_ENDS_CHANNEL) {
 		memory->next = walk.index;
 		memory->next_at = walk.at;
@@ -183,24 +154,13 @@ count_here(const struct resp_compose *c, struct view channel)
 	return broker_subscribers(pubsub->broker, &name);
 }
 
-/* A dead node has no subscribers, and neither has an older one, which does not know the operation. */
-static bool
-is_answer(uint8_t status)
-{
-	return status == OP_STATUS_OK || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_BAD_REQUEST ||
-	    status == OP_STATUS_UNKNOWN_OP;
-}
-
 static void
 add_answers(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
 	struct resp_out counts;
 
-	for (uint32_t i = 1; i < run->count; i++) {
-		memory->failed |= !is_answer(run->responses[i].status);
-		memory->sum += run->responses[i].status == OP_STATUS_OK ? run->responses[i].number : 0;
-	}
+	resp_add_members(memory, run);
 	resp_out_begin(&counts, c->reply->blocks, &memory->gathered);
 	if (run->requests->length == COUNT_ENDS_CHANNEL) {
 		resp_bulk(&counts, run->requests->value);

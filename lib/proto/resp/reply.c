@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/resp/keys.h"
+#include "proto/resp/refusal.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
 
@@ -315,6 +316,7 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 	} else if (code == RESP_REPLY_NULL_ARRAY) {
 		resp_null_array(c);
 	} else if (texts[code][0] == '-') {
+		resp_note_error(c, code);
 		resp_error(c, texts[code]);
 	} else {
 		resp_text(&c->out, texts[code]);

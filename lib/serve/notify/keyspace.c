@@ -12,12 +12,20 @@
 
 enum { EXPIRY_PAUSE_WORDS = EVENT_RING_WORDS / 16 }; /* about a thousand held events */
 
-/* In both rings `by` is the event. */
+/* The events of an open write set. In this ring and in `held`, `by` is the event. */
+struct step_events {
+	struct event_ring ring;
+	uint64_t begun_at;
+	bool is_collecting;
+	struct view renamed_to; /* the key that RENAME has just stored */
+};
+
 struct keyspace_queues {
 	struct departures departures;
 	struct event_ring held;
-	struct event_ring collected; /* of the open write set */
-	uint64_t departed_at, collected_at;
+	struct step_events steps[2];
+	bool is_in_long_step;        /* selects one of them */
+	uint64_t departed_at;
 	/* Positions in `held`. A fixed set of events is awaited at a time, so that later ones cannot delay it. */
 	uint64_t held_at;            /* the first event that is not published */
 	uint64_t awaited_end;        /* those before this one may be published when `awaited_write` is committed */
@@ -25,10 +33,14 @@ struct keyspace_queues {
 	uint64_t awaited_write;
 	uint64_t epoch;              /* the held events were checked against this table */
 	uint64_t led_epoch;          /* of the table that `departures` follows */
-	bool is_collecting;
 	bool is_half_published;      /* the first held event has gone to its key's channel already */
-	struct view renamed_to;      /* in a step: the key that RENAME has just stored */
 };
+
+static struct step_events *
+step_of(struct keyspace_queues *queues)
+{
+	return &queues->steps[queues->is_in_long_step];
+}
 
 static void
 drop_held(struct keyspace_queues *queues)
@@ -113,7 +125,7 @@ keyspace_add(struct serve *serve, enum keyspace_event event, struct view key)
 	struct keyspace_queues *queues = serve->keyspace.queues;
 
 	if (keyspace_event_is_selected(event, serve->keyspace.flags))
-		event_ring_put(queues->is_collecting ? &queues->collected : &queues->held, 0, event, key);
+		event_ring_put(step_of(queues)->is_collecting ? &step_of(queues)->ring : &queues->held, 0, event, key);
 }
 
 /* Not while a write set is open: these keys are gone even if it is aborted. */
@@ -124,7 +136,7 @@ take_departures(struct serve *serve)
 	struct event_entry entry;
 	enum event_found found;
 
-	while (!queues->is_collecting &&
+	while (!step_of(queues)->is_collecting &&
 	    (found = event_ring_next(&queues->departures.keys, &queues->departed_at, &entry)) != EVENT_NONE) {
 		if (found == EVENT_LOST)
 			pubsub_lose(&serve->pubsub, LOSS_KEYSPACE);
@@ -152,7 +164,8 @@ keyspace_after(struct serve *serve, const struct now *now, const struct request 
 	struct key_write write = { .request = request, .before = before, .status = status,
 		.after = shard_find(serve->shard, now, request->key, request->digest), .named = serve->keyspace.named };
 	/* Only in a step is the verb known to be RESP's. */
-	const bool renames = queues->is_collecting && (request->verb == RESP_RENAME || request->verb == RESP_RENAMENX);
+	const bool renames =
+	    step_of(queues)->is_collecting && (request->verb == RESP_RENAME || request->verb == RESP_RENAMENX);
 	enum keyspace_event events[KEY_EVENTS_MAX];
 	uint32_t count;
 
@@ -162,36 +175,44 @@ keyspace_after(struct serve *serve, const struct now *now, const struct request 
 	take_departures(serve);
 	for (uint32_t i = 0; i < count; i++) {
 		if (key_event_leaves(events[i] - 1)) /* it is stored first, but Redis reports it last */
-			queues->renamed_to = request->key;
+			step_of(queues)->renamed_to = request->key;
 		else
 			keyspace_add(serve, events[i], request->key);
 		if (key_event_leaves(events[i]))
-			keyspace_add(serve, events[i] + 1, queues->renamed_to);
+			keyspace_add(serve, events[i] + 1, step_of(queues)->renamed_to);
 	}
+}
+
+void
+keyspace_select_step(struct serve *serve, bool is_long)
+{
+	if (serve->keyspace.queues)
+		serve->keyspace.queues->is_in_long_step = is_long;
 }
 
 void
 keyspace_begin_step(struct serve *serve)
 {
-	serve->keyspace.queues->is_collecting = true;
+	struct step_events *step = step_of(serve->keyspace.queues);
+
+	step->is_collecting = true;
+	step->begun_at = event_ring_end(&step->ring);
 }
 
 void
 keyspace_end_step(struct serve *serve, bool is_committed)
 {
-	struct keyspace_queues *queues = serve->keyspace.queues;
+	struct step_events *step = step_of(serve->keyspace.queues);
 	struct event_entry entry;
 	enum event_found found;
 
-	queues->is_collecting = false;
+	step->is_collecting = false;
 	take_departures(serve);
-	while (is_committed &&
-	    (found = event_ring_next(&queues->collected, &queues->collected_at, &entry)) != EVENT_NONE)
+	while (is_committed && (found = event_ring_next(&step->ring, &step->begun_at, &entry)) != EVENT_NONE)
 		if (found == EVENT_LOST)
 			pubsub_lose(&serve->pubsub, LOSS_KEYSPACE);
 		else
 			keyspace_add(serve, (enum keyspace_event)entry.by, event_name(&entry));
-	queues->collected_at = event_ring_end(&queues->collected);
 }
 
 /* --- publishing ------------------------------------------------------------------------------- */

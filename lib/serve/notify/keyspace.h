@@ -9,7 +9,7 @@
  *   waits for that write. So a new leader still has exactly the keys whose expiry nobody has reported.
  * Loss: if a slot moves while its event is held, nobody knows whether the write will stay. That, and more events than
  *   can be held, closes the subscribers of keyspace channels. Expiry slows down before it could cause this.
- * Threads: the owner. Memory: three event rings, allocated when notifications are first turned on.
+ * Threads: the owner. Memory: four event rings, allocated when notifications are first turned on.
  */
 #ifndef SERVE_NOTIFY_KEYSPACE_H
 #define SERVE_NOTIFY_KEYSPACE_H
@@ -42,6 +42,8 @@ void keyspace_after(struct serve *serve, const struct now *now, const struct req
 /* One more event of the last write. */
 void keyspace_add(struct serve *serve, enum keyspace_event event, struct view key);
 
+/* A long step's events are collected apart from those of the steps between its slices. */
+void keyspace_select_step(struct serve *serve, bool is_long);
 /* These two enclose the life of a write set. */
 void keyspace_begin_step(struct serve *serve);
 void keyspace_end_step(struct serve *serve, bool is_committed) ON_WORKER;

@@ -69,14 +69,18 @@ messages_sweep(struct serve *serve, bool all)
 	}
 }
 
+static bool
+has_shared_room(const struct serve *serve, uint32_t len)
+{
+	return serve->messages.shared_bytes + len <= notices_memory_max(serve, serve->notices.held);
+}
+
 static ON_WORKER bool
 make_shared_room(struct serve *serve, uint32_t len)
 {
-	const uint64_t most = notices_memory_max(serve->streams.blocks);
-
-	while (serve->messages.shared_bytes + len > most) {
+	while (!has_shared_room(serve, len)) {
 		messages_sweep(serve, true);
-		if (serve->messages.shared_bytes + len > most && !notices_lose_slowest(serve))
+		if (!has_shared_room(serve, len) && !notices_lose_slowest(serve))
 			return false;
 	}
 	return true;
@@ -138,7 +142,7 @@ enqueue(struct serve *serve, struct delivery *delivery, uint32_t connection)
 	notices_begin(&serve->notices, queue);
 	is_queued = delivery->shares ? put_parts(blocks, &queue->pending, copy) :
 	    outq_put(blocks, &queue->pending, delivery->text.data, delivery->text.len);
-	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, MESSAGES_QUEUE_MAX);
+	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, notices_subscriber_max(serve));
 }
 
 static bool
@@ -261,9 +265,10 @@ see_losses(struct serve *serve, enum message_origin origin)
 static bool
 is_batch_full(const struct serve *serve)
 {
-	const uint64_t most = notices_memory_max(serve->streams.blocks) / 4;
+	const uint64_t bytes = serve->messages.batch_bytes;
 
-	return serve->messages.batch_bytes >= (most < MESSAGES_BATCH_MAX ? most : MESSAGES_BATCH_MAX);
+	return bytes >= MESSAGES_BATCH_MAX || bytes >= notices_subscriber_max(serve) / 2 ||
+	    bytes >= notices_memory_max(serve, UINT32_MAX) / 4;
 }
 
 /* Returns false if messages are left. */

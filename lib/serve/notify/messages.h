@@ -8,8 +8,8 @@
  * Order: a subscriber's command waits until the worker has read what this node had published when the command arrived.
  * Gaps: when a ring reports a loss, all subscribers that it may concern are closed before they get a later message.
  * Threads: the worker's lcore. Memory: one formatted message; the rest is in the connections' blocks.
- * Bounds: MESSAGES_ROUND_WORK in a round, but a message is not divided. MESSAGES_QUEUE_MAX for a subscriber. Shared
- *   copies take at most notices_memory_max().
+ * Bounds: MESSAGES_ROUND_WORK in a round, but a message is not divided. resp.subscriber_memory for a subscriber.
+ *   Shared copies take at most notices_memory_max().
  */
 #ifndef SERVE_NOTIFY_MESSAGES_H
 #define SERVE_NOTIFY_MESSAGES_H
@@ -17,8 +17,7 @@
 #include "serve/serve.h"
 
 enum {
-	MESSAGES_QUEUE_MAX = 8 << 20,
-	MESSAGES_BATCH_MAX = MESSAGES_QUEUE_MAX / 2,
+	MESSAGES_BATCH_MAX = 4 << 20,
 	MESSAGES_ROUND_WORK = 256 << 10,
 };
 

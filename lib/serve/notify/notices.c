@@ -20,6 +20,25 @@ is_waiting(const struct notice_queue *queue)
 	return queued_len(queue) > 0 || queue->is_lost;
 }
 
+uint32_t
+notices_subscriber_max(const struct serve *serve)
+{
+	const uint32_t bytes = serve->config.resp_subscriber_bytes;
+
+	return bytes != 0 ? bytes : NOTICES_SUBSCRIBER_DEFAULT;
+}
+
+/* Blocks have heads, and are not all full. */
+uint64_t
+notices_memory_max(const struct serve *serve, uint64_t other_bytes)
+{
+	const uint64_t all = serve->streams.blocks->region_size, wanted = notices_subscriber_max(serve);
+	const uint64_t own = all / 4 > BLOCK_MAX ? all / 4 : BLOCK_MAX;
+	const uint64_t both = (wanted < all / 2 ? wanted : all / 2) / 8 * 9;
+
+	return both > other_bytes + own ? both - other_bytes : own;
+}
+
 /* --- turns ------------------------------------------------------------------------------------ */
 
 void
@@ -98,6 +117,17 @@ clear(struct serve *serve, struct notice_queue *queue, bool is_lost)
 	end_change(&serve->notices, queue);
 }
 
+static void
+report_slow(struct serve *serve, const struct notice_queue *queue)
+{
+	serve_count(serve, COUNTER_RESP_REFUSED);
+	if (serve->config.report_refusal)
+		serve->config.report_refusal(&(struct limit_refusal){ .command = "the subscriptions",
+		    .client = &serve->facts.table[index_of(&serve->notices, queue)].client.peer,
+		    .error = "too many unread messages; the connection is closed",
+		    .remedy = REMEDY_SUBSCRIBER_MEMORY });
+}
+
 void
 notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason)
 {
@@ -106,6 +136,8 @@ notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reaso
 	clear(serve, queue, true);
 	notices_schedule(&serve->notices, queue);
 	serve_count(serve, reason);
+	if (reason == COUNTER_PUBSUB_CLOSED_SLOW)
+		report_slow(serve, queue);
 }
 
 bool
@@ -131,7 +163,7 @@ notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason
 		notices_lose(serve, queue, reason);
 	else if (queue->pending.len > 0)
 		notices_schedule(notices, queue);
-	while (notices->held > notices_memory_max(serve->streams.blocks) && notices_lose_slowest(serve))
+	while (notices->held > notices_memory_max(serve, serve->messages.shared_bytes) && notices_lose_slowest(serve))
 		;
 }
 

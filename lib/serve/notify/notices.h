@@ -16,7 +16,7 @@
 
 #include "serve/serve.h"
 
-enum { NOTICES_FEW = 16 << 10, NOTICES_WAKES = BURST_MAX / 2 };
+enum { NOTICES_SUBSCRIBER_DEFAULT = 32 << 20, NOTICES_FEW = 16 << 10, NOTICES_WAKES = BURST_MAX / 2 };
 
 struct stream;
 
@@ -41,11 +41,13 @@ struct notices {
 	uint64_t held;
 };
 
-static inline uint64_t
-notices_memory_max(const struct blocks *blocks)
-{
-	return blocks->region_size / 4 > BLOCK_MAX ? blocks->region_size / 4 : BLOCK_MAX;
-}
+/* What one subscriber may leave unread. */
+uint32_t notices_subscriber_max(const struct serve *serve);
+/*
+ * What the queues may take, or the shared copies of messages, while the other of the two takes `other_bytes`. Each has
+ * a quarter of the blocks, and together they have room for one subscriber's limit.
+ */
+uint64_t notices_memory_max(const struct serve *serve, uint64_t other_bytes);
 
 /*
  * These two enclose each addition to a queue that is not lost. The connection is closed, and counted under `reason`, if

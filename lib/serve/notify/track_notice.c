@@ -40,7 +40,7 @@ enqueue(struct serve *serve, struct tracker *tracker, const struct stream_notice
 	is_queued = protocol->notify(&stream->state, notice, serve->streams.blocks,
 	    follows_own_write(stream->ask, notice) ? &queue->deferred : &queue->pending);
 	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued,
-	    gets_messages ? MESSAGES_QUEUE_MAX : TRACK_QUEUE_MAX);
+	    gets_messages ? notices_subscriber_max(serve) : TRACK_QUEUE_MAX);
 }
 
 /* --- REDIRECT -------------------------------------------------------------------------- */

@@ -154,12 +154,20 @@ resp_delegate_command(struct resp_parse *p)
 	return true;
 }
 
+static bool
+is_killed(const struct response *response)
+{
+	return response->status == OP_STATUS_OVER_LIMIT && response->number == STEP_LIMIT_KILLED;
+}
+
 /* BAD_REQUEST comes from a node of an earlier release that has just joined. */
 bool
 resp_falls_back(struct resp_memory *memory, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
+	if (is_killed(response))
+		return false;
 	if (response->status == OP_STATUS_OVER_LIMIT && run->requests->op == OP_COMMAND)
 		memory->text_limit = (uint8_t)response->number;
 	return response->status == OP_STATUS_OVER_LIMIT || response->status == OP_STATUS_BAD_REQUEST;
@@ -184,6 +192,8 @@ resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
 	memory->text_at = memory->text.len;
 	if (response->status == OP_STATUS_CHANGED) {
 		resp_null_array(c);
+	} else if (is_killed(response)) {
+		resp_reply(c, RESP_REPLY_EXEC_KILLED);
 	} else if (!resp_failed(c, response)) {
 		if (run->command->verb == RESP_EXEC) {
 			resp_array(&c->out, memory->text_count);

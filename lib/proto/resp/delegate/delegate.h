@@ -26,11 +26,12 @@ enum step_limit {
 	STEP_WITHIN_LIMITS = 0,
 	STEP_LIMIT_WRITES = 1,
 	STEP_LIMIT_WORK = 2,
-	STEP_LIMIT_MEMORY = 3, /* of a script */
-	STEP_LIMIT_DEPTH = 4,  /* likewise */
+	STEP_LIMIT_MEMORY = 3,
+	STEP_LIMIT_DEPTH = 4,   /* of a script */
 	STEP_LIMIT_REPLY = 5,
 	STEP_LIMIT_DATA = 6,    /* of several commands: stored data has taken them over the work, writes or reply */
 	STEP_LIMIT_COMMAND = 7, /* one of several commands, or of a script's, would fail at a size limit of its own */
+	STEP_LIMIT_KILLED = 8,  /* by SCRIPT KILL */
 };
 
 /* Whether a command needs nothing of its connection but the database, and nothing of the node but its own keys. */

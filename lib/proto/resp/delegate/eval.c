@@ -336,7 +336,8 @@ describe_limit(uint64_t limit)
 	static const uint8_t replies[] = { [STEP_LIMIT_WRITES] = RESP_REPLY_SCRIPT_WRITES,
 		[STEP_LIMIT_WORK] = RESP_REPLY_SCRIPT_WORK, [STEP_LIMIT_MEMORY] = RESP_REPLY_SCRIPT_MEMORY,
 		[STEP_LIMIT_DEPTH] = RESP_REPLY_SCRIPT_DEPTH, [STEP_LIMIT_REPLY] = RESP_REPLY_SCRIPT_REPLY,
-		[STEP_LIMIT_DATA] = RESP_REPLY_SCRIPT_WORK, [STEP_LIMIT_COMMAND] = RESP_REPLY_SCRIPT_COMMAND };
+		[STEP_LIMIT_DATA] = RESP_REPLY_SCRIPT_WORK, [STEP_LIMIT_COMMAND] = RESP_REPLY_SCRIPT_COMMAND,
+		[STEP_LIMIT_KILLED] = RESP_REPLY_SCRIPT_KILLED };
 
 	return limit > 0 && limit < sizeof replies ? replies[limit] : RESP_REPLY_FAILED;
 }
@@ -421,11 +422,4 @@ resp_parse_script_flush(struct resp_parse *p)
 	if (good)
 		script_cache_clear(p->pass->facts->scripts);
 	resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);
-}
-
-/* A script ends by itself at its limits, before its worker reads another command. */
-void
-resp_parse_script_kill(struct resp_parse *p)
-{
-	resp_refuse(p, RESP_REPLY_NOT_BUSY);
 }

@@ -6,6 +6,7 @@
 #include "proto/resp/delegate/blocking.h"
 #include "proto/resp/hash_operation.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/refusal.h"
 
 /* The owner takes only RESP arrays. */
 static struct view
@@ -67,6 +68,29 @@ resp_parse_handled(struct resp_parse *p)
 		resp_delegate_handled(p);
 }
 
+static enum resp_reply_code
+describe_limit(const struct resp_run *run)
+{
+	switch (run->responses->number) {
+	case STEP_LIMIT_WORK:
+		return RESP_REPLY_HANDLED_WORK;
+	case STEP_LIMIT_REPLY:
+		return RESP_REPLY_HANDLED_REPLY;
+	case STEP_LIMIT_MEMORY:
+		return RESP_REPLY_HANDLED_STEP_MEMORY;
+	default:
+		return run->requests->op == OP_COMMAND ? RESP_REPLY_HANDLED_WRITES : RESP_REPLY_HANDLED_MEMORY;
+	}
+}
+
+static void
+put_reply(struct resp_compose *c, const struct response *response)
+{
+	if (__builtin_expect(response->value.len > 0 && response->value.data[0] == '-', 0))
+		resp_note_owners_error(c, response->value);
+	resp_put_value(&c->out, response);
+}
+
 void
 resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 {
@@ -77,11 +101,9 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 	if (run->requests->local != RESP_REPLY_SINGLE)
 		resp_compose_hash_operation(c, run);
 	else if (response->status == OP_STATUS_OVER_LIMIT)
-		resp_reply(c, response->number == STEP_LIMIT_WORK ? RESP_REPLY_HANDLED_WORK :
-		    response->number == STEP_LIMIT_REPLY ? RESP_REPLY_HANDLED_REPLY :
-		    run->requests->op == OP_COMMAND ? RESP_REPLY_HANDLED_WRITES : RESP_REPLY_HANDLED_MEMORY);
+		resp_reply(c, describe_limit(run));
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
 		resp_reply(c, level_error(run->command));
 	else if (!resp_failed(c, response))
-		resp_put_value(&c->out, response);
+		put_reply(c, response);
 }

@@ -19,7 +19,8 @@ struct long_reply {
 	struct page_source source; /* first, for find_page() */
 	struct long_reply *next;
 	struct shard *shard;
-	uint64_t handle, used_ns;
+	uint64_t handle;
+	uint64_t used_ns; /* 0: its attempt is still running */
 	struct part_start last, coming; /* the last part may be asked for again */
 	/* a range */
 	struct snapshot *snapshot;
@@ -81,7 +82,7 @@ long_replies_tick(struct long_replies *replies, const struct now *now)
 	replies->next_ns = now ? now->mono_ns + TICK_MS * NS_PER_MS : 0;
 	for (struct long_reply *reply = replies->first, *next; reply; reply = next) {
 		next = reply->next;
-		if (!now || now->mono_ns > reply->used_ns + LONG_REPLY_IDLE_MS * NS_PER_MS)
+		if (!now || (reply->used_ns != 0 && now->mono_ns > reply->used_ns + LONG_REPLY_IDLE_MS * NS_PER_MS))
 			drop_reply(replies, reply);
 	}
 }
@@ -99,6 +100,13 @@ long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
 	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
 	reply->snapshot = snapshot_open(reply->shard, attempt->storage.now, &range->head.name);
 	return reply->snapshot != NULL;
+}
+
+bool
+long_reply_has_room(const struct serve *serve)
+{
+	return serve->long_replies.count < LONG_REPLIES_MAX &&
+	    shard_budget(serve->shard) / SHARD_PART > serve->long_replies.bytes + VALUE_LEN_MAX;
 }
 
 /* Only the pages that the reply touches are mapped. */

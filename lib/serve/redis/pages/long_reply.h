@@ -29,6 +29,9 @@ struct long_range {
 	uint8_t form;  /* and this is its enum reply_form */
 };
 
+/* Whether long_reply_begin_whole() would find room. */
+bool long_reply_has_room(const struct serve *serve);
+
 /* These begin the only long reply of an attempt. They return false if there is no room for it. */
 
 bool long_reply_begin_range(struct attempt *attempt, const struct long_range *range) ON_WORKER;

@@ -107,7 +107,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 			long_reply_write_part(attempt, request, response);
 		else
 			respond(response, OP_STATUS_BUSY);
-		attempt->lacks_page = response->status == OP_STATUS_NOT_FOUND && attempt->work_left >= 0;
+		attempt->lacks_page = response->status == OP_STATUS_NOT_FOUND && attempt->allowance.left >= 0;
 		return;
 	}
 	if (paged)

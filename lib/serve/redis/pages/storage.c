@@ -59,11 +59,11 @@ storage_begin(struct storage *storage, struct serve *serve, const struct now *no
 
 /* Ids must differ between all nodes and their restarts, and no client may guess one. */
 struct workspace
-storage_workspace(struct storage *storage, struct writer region, int64_t *work_left)
+storage_workspace(struct storage *storage, struct writer region, struct allowance *allowance)
 {
 	const uint64_t seed = prng_next(&storage->serve->tree_ids);
 
-	return (struct workspace){ .region = region, .work_left = work_left, .source = &storage->source, .seed = seed,
+	return (struct workspace){ .region = region, .allowance = allowance, .source = &storage->source, .seed = seed,
 		.seed_of_ids = seed ^ storage->now->wall_ms };
 }
 

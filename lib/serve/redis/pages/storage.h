@@ -25,7 +25,7 @@ struct page_source storage_source(const struct serve *serve);
 /* Call it at the start of each attempt. */
 void storage_begin(struct storage *storage, struct serve *serve, const struct now *now);
 /* An empty workspace in `region` for one command. */
-struct workspace storage_workspace(struct storage *storage, struct writer region, int64_t *work_left);
+struct workspace storage_workspace(struct storage *storage, struct writer region, struct allowance *allowance);
 
 /* The head in the value of `key`. Fails the workspace if the shard lacks some of its pages. */
 struct tree_head storage_head(struct workspace *space, struct view key, struct view value) ON_WORKER;

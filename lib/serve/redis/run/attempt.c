@@ -36,8 +36,10 @@ attempt_status_of(enum write_set_state state)
 struct workspace
 attempt_workspace(struct attempt *attempt)
 {
-	return storage_workspace(&attempt->storage,
-	    writer_of(attempt->workspace + attempt->kept, WORKSPACE_SIZE - attempt->kept), &attempt->work_left);
+	const uint64_t size = attempt->memory.workspace + attempt->memory.left;
+
+	return storage_workspace(&attempt->storage, writer_of(attempt->workspace + attempt->kept, size - attempt->kept),
+	    &attempt->allowance);
 }
 
 struct view
@@ -45,7 +47,7 @@ attempt_keep(struct attempt *attempt, struct view value)
 {
 	uint8_t *kept = attempt->workspace + attempt->kept;
 
-	CHECK(value.len <= KEPT_LEN_MAX && attempt->kept + value.len <= WORKSPACE_SIZE);
+	CHECK(value.len <= KEPT_LEN_MAX && attempt->kept + value.len <= attempt->reserved);
 	if (value.len > 0)
 		memmove(kept, value.data, value.len);
 	attempt->kept += (value.len + 7) & ~7u;
@@ -56,8 +58,10 @@ attempt_keep(struct attempt *attempt, struct view value)
 bool
 attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response)
 {
+	attempt_count_workspace(attempt, space);
 	if (space->fault == FAULT_NONE)
 		return true;
+	attempt->lacks_memory |= space->fault == FAULT_MEMORY;
 	attempt->lacks_page |= space->fault == FAULT_MISSING || space->fault == FAULT_DAMAGED;
 	respond(response, space->fault == FAULT_TOO_LARGE ? OP_STATUS_TOO_LARGE : OP_STATUS_OVER_LIMIT);
 	return false;
@@ -91,6 +95,13 @@ admit_request(const struct attempt *attempt, struct request *request)
 		return false;
 	request->slot = delegated->slot; /* with one writer nothing depends on it */
 	return admit_key(attempt, request->key, &request->digest);
+}
+
+static void
+hold_for_step(const struct attempt *attempt, uint64_t digest)
+{
+	if (__builtin_expect(attempt->hold != NULL, 0))
+		hold_key(attempt->hold, digest);
 }
 
 static bool
@@ -152,8 +163,8 @@ execute_write(struct attempt *attempt, const struct request *request, struct res
 	struct serve *serve = attempt->serve;
 	struct counters *counters = serve->config.counters;
 
-	attempt->work_left -= estimate_write(attempt, request);
-	if (attempt->work_left < 0)
+	attempt->allowance.left -= estimate_write(attempt, request);
+	if (attempt->allowance.left < 0)
 		return;
 	if (!attempt->has_counted)
 		memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
@@ -165,7 +176,7 @@ execute_write(struct attempt *attempt, const struct request *request, struct res
 		write_execute(serve, attempt->now, request, response);
 	serve->config.counters = counters;
 	if (request->options & REQUEST_FLOAT)
-		attempt->work_left -= float_work(response->value);
+		attempt->allowance.left -= float_work(response->value);
 }
 
 /* Only scripts list keys, and only on a node with one writer. */
@@ -175,9 +186,11 @@ execute_listing(struct attempt *attempt, const struct request *request, struct r
 	struct serve *serve = attempt->serve;
 	uint32_t items = list_page(serve, attempt->now, request, attempt->page, response);
 
+	if (attempt->hold)
+		attempt->hold->has_listed = true;
 	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
 		items += write_set_count(attempt->writes);
-	attempt->work_left -= (int64_t)items * WORK_PER_LISTED;
+	attempt->allowance.left -= (int64_t)items * WORK_PER_LISTED;
 	attempt->read_staged |= serve->commit_wait != NULL;
 }
 
@@ -189,7 +202,7 @@ judge_request(struct attempt *attempt, enum op_status status)
 
 	if (attempt->lacks_page)
 		return OP_STATUS_BUSY;
-	if (attempt->work_left < 0)
+	if (!allowance_holds(&attempt->allowance) || attempt->lacks_memory)
 		return OP_STATUS_OVER_LIMIT;
 	if (usage->state != WRITE_SET_OK)
 		return attempt_status_of(usage->state);
@@ -203,12 +216,13 @@ judge_request(struct attempt *attempt, enum op_status status)
 static ON_WORKER enum op_status
 execute_request(struct attempt *attempt, const struct request *request, struct response *response)
 {
-	attempt->work_left -= WORK_PER_REQUEST;
+	attempt->allowance.left -= WORK_PER_REQUEST;
 	if (request->op == OP_NONE) {
 		respond(response, request->local);
-		return attempt->work_left < 0 || limits_end_at_refusal(attempt, request->local) ? OP_STATUS_OVER_LIMIT :
-		    OP_STATUS_OK;
+		return !allowance_holds(&attempt->allowance) || limits_end_at_refusal(attempt, request->local) ?
+		    OP_STATUS_OVER_LIMIT : OP_STATUS_OK;
 	}
+	hold_for_step(attempt, request->digest);
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
 		execute_read(attempt, request, response);
@@ -231,7 +245,8 @@ attempt_find(struct attempt *attempt, struct view key, const struct item **item)
 
 	if (!admit_key(attempt, key, &digest))
 		return OP_STATUS_BAD_REQUEST;
-	attempt->work_left -= WORK_PER_REQUEST;
+	attempt->allowance.left -= WORK_PER_REQUEST;
+	hold_for_step(attempt, digest);
 	attempt->read_staged |= shard_is_staged(serve->shard, digest) || reads_all_copies(attempt);
 	*item = shard_find(serve->shard, attempt->now, key, digest);
 	response.status = OP_STATUS_OK;
@@ -318,15 +333,15 @@ static ON_WORKER bool
 compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t end, struct writer *out)
 {
 	struct outq *replies = &nested->out;
-	bool is_composed = resp_nested_compose(nested, from, end, &attempt->work_left);
+	bool is_composed = resp_nested_compose(nested, from, end, &attempt->allowance.left);
 	uint8_t *to = is_composed ? writer_take(out, replies->len) : NULL;
 
 	if (!to) {
 		attempt->limit = STEP_LIMIT_REPLY;
 		return false;
 	}
-	attempt->work_left -= replies->len;
-	if (attempt->work_left < 0)
+	attempt->allowance.left -= replies->len;
+	if (attempt->allowance.left < 0)
 		return false;
 	if (replies->len > 0)
 		outq_read(replies, 0, to, replies->len);
@@ -414,7 +429,7 @@ begin(struct attempt *attempt)
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
 	attempt->scripts = attempt->kept = 0;
-	attempt->lacks_page = attempt->has_counted = false;
+	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, attempt->serve, attempt->now);

@@ -2,7 +2,7 @@
  * attempt.h - executes a delegated request's commands under an open write set; for this folder and handlers.
  *
  * Work is counted as in serve/budget.h, with WORK_PER_REQUEST for each request. A unit is about a nanosecond.
- * Threads: the owner. Memory: mapped on first use.
+ * Threads: the owner, or its step thread. Memory: mapped on first use.
  */
 #ifndef SERVE_REDIS_RUN_ATTEMPT_H
 #define SERVE_REDIS_RUN_ATTEMPT_H
@@ -13,32 +13,38 @@
 #include "serve/read.h"
 #include "serve/redis/pages/long_reply.h"
 #include "serve/redis/pages/storage.h"
+#include "store/hold.h"
 #include "store/write_set.h"
 
-enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32 };
-/* Any command on a flat collection needs less. */
-enum { WORKSPACE_SIZE = 16 << 20, KEPT_LEN_MAX = 4 << 20 };
+enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32, KEPT_LEN_MAX = 4 << 20, WORK_LIMIT_DEFAULT_S = 30 };
+/* A step that needs more is a long one (long_step.h). Any command on a flat collection needs less memory. */
+enum { ATTEMPT_WORK = 2 * WORK_SLICE, ATTEMPT_MEMORY = 16 << 20 };
 
-/* Each worker has one. */
+/* Each worker has one, and another for long steps. */
 struct attempt {
 	struct serve *serve;
 	struct write_set *writes;
 	const struct now *now;
 	const struct request *request;
 	struct delegation delegation; /* of that request */
-	int64_t work_left;      /* the caller sets it; negative: the attempt has ended for that reason */
+	struct allowance allowance;   /* the caller sets it; negative: the attempt has ended for that reason */
+	struct step_memory memory;
+	struct hold *hold;      /* NULL unless it runs long steps */
 	/* command.c */
 	struct item *lent[LENT_REPLIES_MAX]; /* replies of earlier attempts; further ones are retired */
-	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES } wait;
+	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES, WAIT_STEP } wait;
+	struct mail *long_mail; /* the request's, if the request is known to be a long step */
 	uint64_t work;          /* that it has done */
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
+	bool has_more_work, has_more_memory; /* a long step would have */
 	bool is_single;         /* it is one command with a handler, which nested.parse has */
 	bool is_long;           /* an earlier one has exceeded `reply` */
 	bool is_reluctant;      /* an earlier one was too large with new pages */
 	/* results */
 	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
+	bool lacks_memory;      /* likewise, for `memory` */
 	bool read_staged;       /* it may have seen an uncommitted write */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
@@ -60,7 +66,8 @@ struct attempt {
 	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
 	bool reads_to_write; /* it writes its only key, so the level of reads does not apply, as with INCR */
-	uint8_t *workspace;  /* of handlers and large collections */
+	uint8_t *workspace;  /* of handlers and large collections; behind it, the reply to a script's command */
+	uint64_t reserved;   /* bytes for each of the two */
 	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
 	struct storage storage;
 	struct collection nothing; /* what a handler opens after a failure */
@@ -75,6 +82,25 @@ attempt_reply(const struct attempt *attempt)
 	return view_of(attempt->out_start, (uint32_t)(attempt->out.at - attempt->out_start));
 }
 
+static inline uint64_t
+attempt_spent(const struct attempt *attempt, int64_t allowed)
+{
+	return (uint64_t)(allowed - (attempt->allowance.left < 0 ? 0 : attempt->allowance.left));
+}
+
+static inline int64_t
+attempt_work_max(const struct serve_config *config)
+{
+	return config->attempt_work != 0 ? config->attempt_work : ATTEMPT_WORK;
+}
+
+/* Returns NULL if memory is short. */
+struct attempt *attempt_create(struct serve *serve);
+void attempt_destroy(struct attempt *attempt);
+/* Between steps: reserves addresses for a step_memory of so many bytes; frees them, and the interpreter. */
+bool attempt_reserve(struct attempt *attempt, uint64_t bytes);
+void attempt_release(struct attempt *attempt);
+
 /* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
 enum op_status attempt_run(struct attempt *attempt) ON_WORKER;
 /* The same for any other request, which gets its own response. */
@@ -87,6 +113,14 @@ enum op_status attempt_find(struct attempt *attempt, struct view key, const stru
 enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
 /* The workspace behind what is kept. */
 struct workspace attempt_workspace(struct attempt *attempt);
+/* Counts what a workspace has taken as the step's memory. */
+static inline void
+attempt_count_workspace(struct attempt *attempt, const struct workspace *space)
+{
+	if (__builtin_expect(attempt->hold != NULL, 0))
+		CHECK(step_memory_raise(&attempt->memory, &attempt->memory.workspace,
+		    (uint64_t)(space->region.at - attempt->workspace)));
+}
 /* Moves a value from there to what is kept. */
 struct view attempt_keep(struct attempt *attempt, struct view value);
 /* Whether a request's workspace has no fault. Otherwise the response has an error, and the attempt ends if it must. */

@@ -284,7 +284,7 @@ call_store(struct call *call)
 		const int64_t work = collection->has_changed ? 2 * (int64_t)collection->value.len : 0;
 
 		/* The merge and the store each pay for the value. If only the first could, it would be wasted. */
-		if (work > *call->space.work_left)
+		if (work > call->space.allowance->left)
 			workspace_charge(&call->space, (uint64_t)work);
 		collection_apply(collection);
 	}
@@ -313,7 +313,7 @@ call_store(struct call *call)
 		 * run out must stay below zero: that sign makes the step wait for its turn.
 		 */
 		if (type_has(opened->type, TRAIT_VALUES) && !call_has_failed(call))
-			*call->space.work_left += WORK_PER_REQUEST + (int64_t)(request.value.len < opened->len ?
+			call->space.allowance->left += WORK_PER_REQUEST + (int64_t)(request.value.len < opened->len ?
 			    request.value.len : opened->len);
 		/* A write may fail only by aborting the step, because an earlier one cannot be undone otherwise. */
 		if (execute(call, &request, event, &response) && response.status == OP_STATUS_TOO_LARGE) {

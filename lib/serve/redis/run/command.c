@@ -1,18 +1,16 @@
 #include "serve/redis/run/command.h"
 
-#include <stdlib.h>
-
 #include "base/mutation.h"
 #include "proto/resp/delegate/single.h"
-#include "script/script.h"
 #include "serve/owner.h"
 #include "serve/redis/run/direct.h"
 #include "serve/redis/run/limits.h"
+#include "serve/redis/run/long_step.h"
+#include "serve/redis/run/tries.h"
 #include "serve/room.h"
 
 enum {
-	BLOCKS_BYTES = 4 * BLOCK_MAX, /* a pass's replies and keys, and the value that RENAME moves */
-	SHORT_REPLY_LEN = 1024,       /* needs no item, and so no room in the shard */
+	SHORT_REPLY_LEN = 1024,          /* needs no item, and so no room in the shard */
 	FRAME_WORK_MAX = 4 * WORK_LIGHT, /* after this much, a pass's further commands wait for their turn */
 	DEBT_MAX = 8 * WORK_SLICE,       /* with more, a heavy read that cannot wait is refused */
 };
@@ -20,39 +18,16 @@ enum {
 bool
 command_init(struct serve *serve)
 {
-	struct attempt *attempt = serve->attempt = calloc(1, sizeof *attempt);
-
-	if (!attempt)
-		return false;
-	attempt->serve = serve;
-	attempt->writes = write_set_create();
-	attempt->out.at = attempt->out_start = attempt->reply = malloc(VALUE_LEN_MAX);
-	attempt->messages = malloc(VALUE_LEN_MAX);
-	attempt->workspace = malloc(WORKSPACE_SIZE);
-	attempt->counters = aligned_alloc(_Alignof(struct counters), sizeof(struct counters));
+	serve->attempt = attempt_create(serve);
 	serve->replies = replies_create();
-	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
-	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
-	return attempt->writes && attempt->reply && attempt->messages && attempt->workspace && attempt->counters &&
-	    serve->replies && blocks_init(&attempt->blocks, BLOCKS_BYTES);
+	return serve->attempt && serve->replies;
 }
 
 void
 command_deinit(struct serve *serve)
 {
-	struct attempt *attempt = serve->attempt;
-
-	if (!attempt)
-		return;
-	script_destroy(attempt->vm);
 	replies_destroy(serve->replies);
-	blocks_deinit(&attempt->blocks);
-	write_set_destroy(attempt->writes);
-	free(attempt->counters);
-	free(attempt->workspace);
-	free(attempt->messages);
-	free(attempt->reply);
-	free(attempt);
+	attempt_destroy(serve->attempt);
 }
 
 /* --- replies ---------------------------------------------------------------------------------- */
@@ -167,133 +142,96 @@ margin_for(uint64_t bytes)
 	return bytes < ROOM_PLENTY ? bytes : ROOM_PLENTY;
 }
 
-/* What must outlast the attempt: the replies of commands, or the value of a read that is in no item. */
-static struct view
-reply_of(const struct attempt *attempt)
-{
-	return op_is_delegated(attempt->request->op) ? long_reply_first_part(attempt) : attempt->flat;
-}
-
+/* A long step had taken its memory before the burst's other writes were admitted. */
 static ON_WORKER enum op_status
 prepare(struct attempt *attempt, const struct now *now)
 {
 	const struct serve *serve = attempt->serve;
 	enum op_status status = attempt_status_of(write_set_prepare(attempt->writes, now));
-	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + reply_of(attempt).len;
+	uint64_t bytes = write_set_usage(attempt->writes)->peak_bytes + tries_reply(attempt).len;
 
-	if (status == OP_STATUS_OK && attempt->may_wait && bytes > WORK_LIGHT &&
+	if (status == OP_STATUS_OK && attempt->may_wait && bytes > WORK_LIGHT && !attempt->hold &&
 	    shard_room(serve->shard) < serve->room_kept + margin_for(bytes))
 		return OP_STATUS_OUT_OF_MEMORY;
 	return status;
 }
 
-/* Commits the attempt and puts its reply into the response. Otherwise returns the reason, and the set stays open. */
+/* Commits the attempt and puts its reply into the response. Otherwise aborts it, and returns the reason. */
 static ON_WORKER enum op_status
-commit(struct serve *serve, const struct now *now, struct response *response)
+commit(struct attempt *attempt, const struct now *now, struct response *response)
 {
-	struct attempt *attempt = serve->attempt;
-	struct view reply = reply_of(attempt);
+	struct serve *serve = attempt->serve;
+	struct view reply = tries_reply(attempt);
 	enum op_status status = prepare(attempt, now);
 	struct item *for_replicas = NULL;
 
 	if (status == OP_STATUS_OK)
 		status = take_reply(serve, now, reply, response, &for_replicas);
-	if (status != OP_STATUS_OK)
+	if (status != OP_STATUS_OK) {
+		tries_abort(attempt);
 		return status;
+	}
 	if (MUTATED(&serve->config, WRITE_SET_UNGROUPED))
 		shard_group(serve->shard, false);
 	write_set_commit(attempt->writes, now);
 	keep_reply(serve, reply, response, for_replicas);
 	attempt_count(attempt);
+	budget_charge_staged(serve, now, write_set_usage(attempt->writes)->record_bytes);
+	tries_end(attempt, response);
 	return OP_STATUS_OK;
 }
 
 /* The status of an aborted attempt. BUSY is not remembered for retries, so it also stands for a wait. */
-static enum op_status
-judge_abort(struct serve *serve, const struct request *request, enum op_status status)
+static ON_WORKER enum op_status
+judge_abort(struct attempt *attempt, enum op_status status)
 {
-	struct attempt *attempt = serve->attempt;
+	const enum op op = attempt->request->op;
 	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || status == OP_STATUS_BUSY;
 
 	if (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL)
 		attempt->wait = WAIT_NONE; /* no wait would help */
-	else if ((attempt->work_left < 0 || attempt->limit == STEP_LIMIT_REPLY) && !attempt->has_turn)
+	else if ((attempt->allowance.left < 0 || attempt->limit == STEP_LIMIT_REPLY) && !attempt->has_turn)
 		attempt->wait = WAIT_TURN;
+	else if (tries_want_more(attempt) && long_step_prepare(attempt->serve))
+		attempt->wait = WAIT_STEP;
+	else if (tries_want_more(attempt))
+		status = OP_STATUS_OUT_OF_MEMORY;
 	else if (lacks_room && attempt->may_wait)
 		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;
 	if (attempt->wait != WAIT_NONE)
 		return OP_STATUS_BUSY;
-	if (lacks_room && (request->op == OP_GET || request->op == OP_PART))
+	if (lacks_room && (op == OP_GET || op == OP_PART))
 		return OP_STATUS_BUSY;
-	if (lacks_room && request->op == OP_QUERY) /* plain reads need none */
+	if (lacks_room && op == OP_QUERY) /* plain reads need none */
 		status = OP_STATUS_OVER_LIMIT;
-	if (status == OP_STATUS_OVER_LIMIT || status == OP_STATUS_OUT_OF_MEMORY)
-		serve_count(serve, status == OP_STATUS_OVER_LIMIT ? COUNTER_DELEGATED_OVER_LIMIT : COUNTER_NO_MEMORY);
+	if (status == OP_STATUS_OVER_LIMIT)
+		serve_count(attempt->serve, COUNTER_DELEGATED_OVER_LIMIT);
+	else if (status == OP_STATUS_OUT_OF_MEMORY)
+		serve_count(attempt->serve, COUNTER_NO_MEMORY);
 	return status;
 }
 
-static void
-respond_abort(struct serve *serve, const struct request *request, enum op_status status, struct response *response)
+static ON_WORKER void
+respond_abort(struct attempt *attempt, enum op_status status, struct response *response)
 {
-	respond(response, judge_abort(serve, request, status));
-	if (response->status == OP_STATUS_OVER_LIMIT)
-		response->number = limits_exceeded(serve->attempt);
-}
-
-/* The size of an ordinary request bounds its work. */
-static int64_t
-work_limit(const struct attempt *attempt)
-{
-	const struct serve *serve = attempt->serve;
-
-	if (!op_is_delegated(attempt->request->op) || attempt->delegation.has_no_work_limit)
-		return INT64_MAX / 4;
-	if (serve->config.resp_work_limit_ns != 0)
-		return (int64_t)serve->config.resp_work_limit_ns;
-	return (int64_t)((serve->config.ring ? COMMAND_WORK_CLUSTER_MS : COMMAND_WORK_ALONE_MS) * NS_PER_MS);
-}
-
-/* Returns OK if the attempt is committed, or else the reason why it was aborted. */
-static ON_WORKER enum op_status
-try_once(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
-{
-	struct attempt *attempt = serve->attempt;
-	enum op_status status;
-
-	write_set_open(attempt->writes, serve->shard, now, request->slot);
-	if (serve->keyspace.flags != 0)
-		keyspace_begin_step(serve);
-	if (op_is_delegated(request->op))
-		respond(response, status = attempt_run(attempt));
-	else
-		status = attempt_run_one(attempt, response);
-	/* A watched key that is missing here is removed on replicas too (write_replicate_miss). */
-	if (status == OP_STATUS_OK || status == OP_STATUS_CHANGED)
-		status = commit(serve, now, response);
-	if (status == OP_STATUS_OK) {
-		budget_charge_staged(serve, now, write_set_usage(attempt->writes)->record_bytes);
-	} else {
-		if (MUTATED(&serve->config, ABORT_KEEPS_WRITES) && prepare(attempt, now) == OP_STATUS_OK)
-			write_set_commit(attempt->writes, now);
-		attempt->wanted = write_set_usage(attempt->writes)->peak_bytes + reply_of(attempt).len;
-		write_set_abort(attempt->writes);
+	if (attempt->lacks_page) {
+		respond(response, attempt->request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
+		return;
 	}
-	if (attempt->long_reply)
-		long_reply_end_attempt(attempt, status == OP_STATUS_OK ? response : NULL);
-	if (serve->keyspace.flags != 0)
-		keyspace_end_step(serve, status == OP_STATUS_OK);
-	return status;
+	respond(response, judge_abort(attempt, status));
+	if (response->status == OP_STATUS_OVER_LIMIT)
+		response->number = limits_exceeded(attempt);
 }
 
 /* Returns false if nothing has changed, and an attempt must run the command. */
 static ON_WORKER bool
-try_direct(struct serve *serve, const struct now *now, int64_t allowed, struct response *response)
+try_direct(struct serve *serve, const struct now *now, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
 	struct item *for_replicas;
 	struct direct direct;
 
-	attempt->work_left = allowed = allowed < WORK_LIGHT ? allowed : WORK_LIGHT;
+	attempt->allowance.left = WORK_LIGHT;
 	respond(response, OP_STATUS_OK);
 	if (!direct_prepare(attempt, &direct) ||
 	    take_reply(serve, now, attempt_reply(attempt), response, &for_replicas) != OP_STATUS_OK)
@@ -304,28 +242,54 @@ try_direct(struct serve *serve, const struct now *now, int64_t allowed, struct r
 		return false;
 	}
 	keep_reply(serve, attempt_reply(attempt), response, for_replicas);
-	attempt->work = (uint64_t)(allowed - attempt->work_left);
+	attempt->work = (uint64_t)(WORK_LIGHT - attempt->allowance.left);
 	return true;
 }
 
-/* After an abort. Returns whether another attempt may succeed, and prepares it. */
-static ON_WORKER bool
-should_repeat(struct attempt *attempt, enum op_status status, int64_t allowed)
+/* The request is known to be long. Commits its step if that has run, and otherwise asks for one. */
+static ON_WORKER void __attribute__((noinline))
+execute_long(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (attempt->lacks_page)
-		return storage_evict_missing(&attempt->storage);
-	if (status != OP_STATUS_OVER_LIMIT || !attempt->has_turn)
-		return false;
-	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && !attempt->is_long)
-		attempt->is_long = true;
-	else if (attempt->limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->is_reluctant)
-		attempt->is_reluctant = true; /* a flat value takes less work, and one key */
-	else
-		return false;
-	attempt->work += (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
-	attempt->work_left = allowed;
-	attempt->limit = STEP_WITHIN_LIMITS;
-	return true;
+	struct attempt *own = serve->attempt, *step;
+	struct mail_step *history = &own->long_mail->step;
+	enum op_status status;
+
+	step = long_step_claim(serve, now, own->long_mail, request, &status, response);
+	if (!step) {
+		own->wait = own->has_turn ? WAIT_STEP : WAIT_TURN;
+		respond(response, OP_STATUS_BUSY);
+		return;
+	}
+	step->may_wait = own->may_wait;
+	step->wait = WAIT_NONE;
+	/* Only the commit shows that the table or the staging ring is too small for new pages. */
+	if (status == OP_STATUS_OK && (status = commit(step, now, response)) == OP_STATUS_OVER_LIMIT &&
+	    tries_go_on(step, status, 0)) {
+		step->wait = WAIT_STEP;
+		respond(response, OP_STATUS_BUSY);
+	} else if (status != OP_STATUS_OK) {
+		respond_abort(step, status, response);
+	}
+	history->is_large |= step->lacks_memory;
+	history->is_reluctant = step->is_reluctant;
+	own->wait = step->wait;
+	own->wanted = step->wanted;
+	own->read_staged = step->read_staged;
+	long_step_end(serve, now);
+}
+
+/* What an attempt may spend in this round. */
+static int64_t
+allow_work(struct attempt *attempt)
+{
+	const struct serve_config *config = &attempt->serve->config;
+	const int64_t limit = tries_work_limit(attempt);
+
+	attempt->has_more_memory = config->steps && op_is_delegated(attempt->request->op);
+	attempt->has_more_work = attempt->has_more_memory && limit > attempt_work_max(config);
+	if (!attempt->has_turn)
+		return WORK_LIGHT;
+	return attempt->has_more_work ? attempt_work_max(config) : limit;
 }
 
 void
@@ -334,35 +298,30 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	struct attempt *attempt = serve->attempt;
 	enum op_status status;
 	int64_t allowed;
-	uint32_t keys;
 
 	attempt->now = now;
 	attempt->request = request;
-	attempt->delegation = delegation_of(request);
-	keys = attempt->delegation.key_count;
-	allowed = attempt->has_turn ? work_limit(attempt) : WORK_LIGHT;
-	attempt->is_single = resp_read_single(&attempt->nested.parse, key_database(request->key), &attempt->delegation);
-	if (attempt->is_single && try_direct(serve, now, allowed, response))
-		return;
-	attempt->limit = STEP_WITHIN_LIMITS;
-	attempt->data_lead = 0;
-	/* The number of keys alone may show that an attempt would be wasted. */
-	attempt->work_left = allowed - (int64_t)keys * WORK_PER_REQUEST;
-	if (attempt->work_left < 0 || (MUTATED(&serve->config, LONG_EXEC_IN_PASSES) && keys > FRAME_OPS_MAX)) {
-		respond_abort(serve, request, OP_STATUS_OVER_LIMIT, response);
+	if (__builtin_expect(attempt->long_mail != NULL, 0)) {
+		execute_long(serve, now, request, response);
 		return;
 	}
-	attempt->work_left = allowed;
-	attempt->work = 0;
-	attempt->is_long = attempt->is_reluctant = false;
-	do
-		status = try_once(serve, now, request, response);
-	while (should_repeat(attempt, status, allowed));
-	if (attempt->lacks_page)
-		respond(response, request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
-	else if (status != OP_STATUS_OK)
-		respond_abort(serve, request, status, response);
-	attempt->work += (uint64_t)(allowed - (attempt->work_left < 0 ? 0 : attempt->work_left));
+	attempt->delegation = delegation_of(request);
+	attempt->is_single = resp_read_single(&attempt->nested.parse, key_database(request->key), &attempt->delegation);
+	if (attempt->is_single && try_direct(serve, now, response))
+		return;
+	allowed = allow_work(attempt);
+	if (!tries_begin(attempt, allowed)) {
+		respond_abort(attempt, OP_STATUS_OVER_LIMIT, response);
+		return;
+	}
+	do {
+		status = tries_run(attempt, response);
+		if (status == OP_STATUS_OK)
+			status = commit(attempt, now, response);
+	} while (status != OP_STATUS_OK && tries_go_on(attempt, status, allowed));
+	if (status != OP_STATUS_OK)
+		respond_abort(attempt, status, response);
+	attempt->work += attempt_spent(attempt, allowed);
 	budget_charge_reply(serve, attempt->work);
 }
 
@@ -393,6 +352,45 @@ admit(struct serve *serve, const struct now *now, struct mail *mail, const struc
 	    !(mail && mail->room_wanted > 0 && attempt->may_wait && !room_has(serve, now, mail->room_wanted));
 }
 
+static uint64_t
+hint_of(const struct request *request)
+{
+	return request->digest + request->value.len;
+}
+
+/* The mail of a request that is known to be long, or NULL. A pass becomes a mail first, and is then not tried again. */
+static struct mail *
+find_long_mail(const struct serve *serve, struct mail *mail, const struct request *request)
+{
+	if (!mail || !(mail->step.is_long || (serve->steps.hint == hint_of(request) && serve->steps.step)))
+		return NULL;
+	return op_is_delegated(request->op) ? mail : NULL;
+}
+
+static ON_WORKER void
+note_wait(struct serve *serve, const struct now *now, struct mail *mail, const struct request *request)
+{
+	const struct attempt *attempt = serve->attempt;
+
+	if (attempt->wait == WAIT_STEP) {
+		serve->steps.hint = mail ? 0 : hint_of(request);
+		if (mail)
+			mail->step.waits = mail->step.is_long = true;
+	} else if (mail && attempt->wait != WAIT_TURN) {
+		room_waits(serve, now, mail); /* this starts the time */
+		mail->room_wanted = attempt->wait == WAIT_MEMORY ? room_for_next(attempt) : 1;
+	}
+}
+
+/* A retry's result, or a refusal, may have been found in place of the step's. */
+static ON_WORKER void __attribute__((noinline))
+leave_long_step(struct serve *serve, const struct now *now, struct mail *mail)
+{
+	if (step_queue_is_owner(serve, mail))
+		long_step_end(serve, now);
+	mail->step = (struct mail_step){ 0 };
+}
+
 bool
 command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response)
@@ -407,6 +405,7 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 	respond(response, OP_STATUS_BUSY);
 	if (!admit(serve, now, mail, turn, is_query))
 		return false;
+	attempt->long_mail = find_long_mail(serve, mail, request);
 	if (is_query)
 		command_execute(serve, now, request, response);
 	else
@@ -414,11 +413,10 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 	turn->work += attempt->work;
 	if (attempt->wait == WAIT_NONE || turn->must_run) {
 		frame->uncommitted |= is_query ? attempt->read_staged : owner_tells_of_key(response);
+		if (__builtin_expect(attempt->long_mail != NULL, 0))
+			leave_long_step(serve, now, mail);
 		return true;
 	}
-	if (mail && attempt->wait != WAIT_TURN) {
-		room_waits(serve, now, mail); /* this starts the time */
-		mail->room_wanted = attempt->wait == WAIT_MEMORY ? room_for_next(attempt) : 1;
-	}
+	note_wait(serve, now, mail, request);
 	return false;
 }

@@ -5,20 +5,18 @@
  *   and composers (attempt.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
  *   resulting items as one group, never the commands.
  *   An everyday command on a small collection takes a shorter way first (direct.h).
- * Waiting: an attempt is never suspended. If it lacks memory (serve/room.h), or is heavy while others have the turn
- *   (serve/budget.h), it aborts, and the request runs again from its beginning in a later round.
+ * Waiting: if an attempt lacks memory (serve/room.h), or is heavy while others have the turn (serve/budget.h), it
+ *   aborts, and the request runs again from its beginning in a later round. One that is too much for any round runs
+ *   again as a long step (long_step.h).
  * Other attempts, without a work limit: reads that need pages (serve/redis/pages/request.h), and hash_operation.h.
  * Retries: OP_COMMAND is numbered like any write (serve/once.h), and replies.h keeps its reply.
  * Threads: the owner. Memory: a long reply is an item that is in no table, so that it can be pinned like a value.
- * Bounds: those of the write set and of the reply, and serve_config.resp_work_limit_ns. Beyond them: OVER_LIMIT.
+ * Bounds: those of the write set and of the reply, resp.work_limit and resp.step_memory. Beyond them: OVER_LIMIT.
  */
 #ifndef SERVE_REDIS_RUN_COMMAND_H
 #define SERVE_REDIS_RUN_COMMAND_H
 
 #include "serve/state.h"
-
-/* The default work limits. In a cluster, worker 0 may have to renew a lease of 100 ms. */
-enum { COMMAND_WORK_ALONE_MS = 500, COMMAND_WORK_CLUSTER_MS = 20 };
 
 /* Returns false if memory is short. */
 bool command_init(struct serve *serve);

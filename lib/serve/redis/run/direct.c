@@ -63,7 +63,7 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 		return false;
 	if (direct->found)
 		prefetch_rest(item_value(direct->found));
-	attempt->work_left -= WORK_PER_REQUEST;
+	attempt->allowance.left -= WORK_PER_REQUEST;
 	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
 	attempt->kept = 0;
 	storage_begin(&attempt->storage, attempt->serve, attempt->now);

@@ -1,5 +1,7 @@
 #include "serve/redis/run/limits.h"
 
+#include "proto/peer/feature.h"
+
 enum {
 	ORDINARY_WORK = 64 << 10,     /* of a command: it may rewrite a flat collection, or some pages */
 	ORDINARY_WORK_PER_BYTE = 256, /* of its text: each element may change pages of its own */
@@ -56,7 +58,7 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 	const int64_t text_len = resp_state(&attempt->nested.state)->memory->text_at - mark->text_at;
 	/* A reply that did not fit was neither written nor charged. */
 	const int64_t refused = attempt->limit == STEP_LIMIT_REPLY ? (int64_t)writer_left(&mark->out) : 0;
-	const int64_t work = mark->work_left - attempt->work_left + refused;
+	const int64_t work = mark->work_left - attempt->allowance.left + refused;
 	int64_t ordinary = count * ORDINARY_WORK + text_len * ORDINARY_WORK_PER_BYTE;
 
 	if (attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len)
@@ -69,12 +71,18 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 enum step_limit
 limits_exceeded(const struct attempt *attempt)
 {
-	const enum step_limit limit = attempt->limit;
+	const enum step_limit limit = attempt->lacks_memory && attempt->limit == STEP_WITHIN_LIMITS ? STEP_LIMIT_MEMORY :
+	    attempt->limit;
 	const bool is_of_one = limit == STEP_LIMIT_MEMORY || limit == STEP_LIMIT_DEPTH || limit == STEP_LIMIT_COMMAND;
+	const struct serve_ring *ring = attempt->serve->ring;
 
+	/* An older node would run the transaction's commands one by one after a limit that it does not know. */
+	if (limit == STEP_LIMIT_KILLED)
+		return ring && ring->snapshot.feature_level < FEATURE_RELEASE_0_3 && has_several_commands(attempt) ?
+		    STEP_LIMIT_COMMAND : limit;
 	if ((is_of_one || attempt->data_lead > 0) && has_several_commands(attempt))
 		return is_of_one ? STEP_LIMIT_COMMAND : STEP_LIMIT_DATA;
-	if (attempt->work_left < 0 && !is_of_one)
+	if (attempt->allowance.left < 0 && !is_of_one)
 		return STEP_LIMIT_WORK;
 	return limit != STEP_WITHIN_LIMITS ? limit : STEP_LIMIT_WRITES;
 }

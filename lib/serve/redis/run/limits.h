@@ -29,7 +29,7 @@ struct limits_mark {
 static inline struct limits_mark
 limits_mark(struct attempt *attempt)
 {
-	return (struct limits_mark){ attempt->work_left, attempt->out,
+	return (struct limits_mark){ attempt->allowance.left, attempt->out,
 		resp_state(&attempt->nested.state)->memory->text_at };
 }
 

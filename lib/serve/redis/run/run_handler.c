@@ -63,14 +63,10 @@ describe_fault(const struct call *call)
 	if (call->type == TYPE_HASH && (call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE))
 		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
 	switch (call->space.fault) {
-	case FAULT_MEMORY:
-		return "-ERR command needs more than 16 MiB of working memory; take fewer keys or elements at a time";
 	case FAULT_TOO_LONG:
-		return "-ERR a list, set or sorted set has at most 1 MiB (1048576 bytes), counting 12 more bytes for "
-		    "each element, and 44 in a sorted set, until all nodes are upgraded and cluster.min_feature_level "
-		    "is 8; nothing was changed";
+		return resp_reply_text(RESP_REPLY_FLAT_TOO_LONG);
 	case FAULT_TOO_LARGE:
-		return "-ERR a collection has at most 2147483647 elements, each below 1023 KiB; nothing was changed";
+		return resp_reply_text(RESP_REPLY_COLLECTION_TOO_LARGE);
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a collection, but not its format; "
 		    "delete the key";
@@ -82,9 +78,7 @@ describe_fault(const struct call *call)
 static bool
 is_at_limit(const struct call *call)
 {
-	const enum workspace_fault fault = call->space.fault;
-
-	return fault == FAULT_MEMORY || fault == FAULT_TOO_LONG || fault == FAULT_TOO_LARGE;
+	return call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE;
 }
 
 static enum op_status
@@ -92,7 +86,7 @@ finish(struct call *call, struct writer *out)
 {
 	const char *error = describe_fault(call);
 
-	CHECK(call->space.fault != FAULT_WORK || call->attempt->work_left < 0);
+	CHECK(call->space.fault != FAULT_WORK || call->attempt->allowance.left < 0);
 	if (call->status != OP_STATUS_OK)
 		return call->status;
 	call->attempt->lacks_page = call->space.fault == FAULT_MISSING;
@@ -100,10 +94,9 @@ finish(struct call *call, struct writer *out)
 		return OP_STATUS_BUSY;
 	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
 		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
-	/* New pages may have used the memory up. The next attempt keeps the collection flat if it can. */
-	if (call->space.fault == FAULT_MEMORY && call->space.source->has_created && !call->attempt->is_reluctant)
-		return OP_STATUS_OVER_LIMIT;
-	if (call->space.fault == FAULT_WORK || (is_at_limit(call) && limits_end_at_command(call->attempt)))
+	call->attempt->lacks_memory = call->space.fault == FAULT_MEMORY;
+	if (call->space.fault == FAULT_WORK || call->attempt->lacks_memory ||
+	    (is_at_limit(call) && limits_end_at_command(call->attempt)))
 		return OP_STATUS_OVER_LIMIT;
 	if (error) {
 		writer_text(out, error);
@@ -133,6 +126,7 @@ handler_call(struct call *call, struct writer *out)
 	call->out = *out;
 	execute(call);
 	write_set_free_replaced(call->attempt->writes);
+	attempt_count_workspace(call->attempt, &call->space);
 	return finish(call, out);
 }
 

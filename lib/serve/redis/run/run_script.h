@@ -3,7 +3,7 @@
  *
  * A script's commands have a nested connection of their own, and write to the attempt's write set. So a script that
  * exceeds a limit changes nothing. One that fails by an error of its own keeps its earlier writes, as in Redis.
- * Threads: the owner. Memory: the interpreter is created for a worker's first script.
+ * Threads: the owner, or its step thread. Memory: the interpreter is created for a worker's first script.
  */
 #ifndef SERVE_REDIS_RUN_RUN_SCRIPT_H
 #define SERVE_REDIS_RUN_RUN_SCRIPT_H

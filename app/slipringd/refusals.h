@@ -1,0 +1,14 @@
+/*
+ * refusals.h - logs the limits that Redis clients meet, at most once a second for each setting.
+ *
+ * Keys and arguments are never logged.
+ * Threads: any.
+ */
+#ifndef SLIPRINGD_REFUSALS_H
+#define SLIPRINGD_REFUSALS_H
+
+#include "proto/refusal.h"
+
+refusal_report refusals_report;
+
+#endif

@@ -1,0 +1,438 @@
+#include "serve/redis/run/long_step.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "base/mutation.h"
+#include "proto/resp/delegate/single.h"
+#include "serve/redis/run/step_board.h"
+#include "serve/redis/run/step_thread.h"
+#include "serve/redis/run/tries.h"
+#include "serve/room.h"
+#include "serve/route.h"
+#include "store/arena.h"
+
+enum {
+	CHECK_WORK = 16 << 10,      /* between two looks at the clock */
+	IDLE_ROUNDS = 4,            /* before a slice; a forwarded request takes several, and the core's between them */
+	KEPT_MEMORY_MAX = 4 << 20,  /* a step that has used more gives all its memory back */
+	CLAIM_WAIT_MS = ROOM_WAIT_MAX_MS + 2 * COMMIT_WAIT_MS, /* its mail was lost, or refused, if it takes longer */
+};
+
+enum stage {
+	STAGE_WAITING,  /* for its memory */
+	STAGE_RUNNING,
+	STAGE_FINISHED, /* the thread's job has returned */
+	STAGE_SENT,     /* its mail is on its way to claim it */
+	STAGE_CLAIMED,
+};
+
+struct long_step {
+	struct serve *serve;
+	struct attempt *attempt;
+	struct step_thread *thread;
+	/* the worker's */
+	enum stage stage;
+	uint64_t conditions;          /* when it began to run */
+	uint64_t since_ns;            /* of the first round after the last slice, or after its mail was sent */
+	uint32_t rounds, idle_rounds; /* since then */
+	uint64_t room_wanted;         /* before the next slice */
+	bool waits_for_room;          /* false once that was in vain */
+	enum keyspace_event named;    /* the step's serve->keyspace.named, between slices */
+	_Atomic bool is_cancelled;
+	/* whoever has the turn */
+	struct now now;
+	struct request request;
+	struct response response;
+	enum op_status status;        /* OK: the write set is open */
+	struct mail_step history;
+	bool has_memory;              /* resp.step_memory */
+	int64_t allowed, spent;
+	struct hold hold;
+	uint8_t text[STORED_KEY_LEN_MAX + VALUE_LEN_MAX]; /* the request's key and value */
+};
+
+/* --- on the step thread ------------------------------------------------------------------------- */
+
+static struct long_step *
+step_of(const struct allowance *allowance)
+{
+	return ((const struct attempt *)(const void *)((const char *)allowance - offsetof(struct attempt, allowance)))
+	    ->serve->steps.step;
+}
+
+/* It may be apart, so it reads only atomics of the worker. */
+static void
+end_if_cancelled(struct long_step *step)
+{
+	const struct serve_config *config = &step->serve->config;
+
+	if (step->is_cancelled || step_board_is_killed(config->steps, config->worker))
+		step->attempt->allowance.left = -1;
+}
+
+static void
+schedule_check(const struct long_step *step)
+{
+	struct allowance *allowance = &step->attempt->allowance;
+	const struct serve_config *config = &step->serve->config;
+	const int64_t work = config->times_scripts ? CHECK_WORK : attempt_work_max(config);
+
+	allowance->check_at = allowance->left > work ? allowance->left - work : 0;
+}
+
+/* The estimate misses cache misses and page faults, so the thread's CPU time counts if it is higher. */
+static void
+check(struct allowance *allowance)
+{
+	struct long_step *step = step_of(allowance);
+
+	if (step_thread_is_due(step->thread)) {
+		const int64_t left = step->allowed - (int64_t)step_thread_spent_ns(step->thread);
+
+		if (allowance->left > left)
+			allowance->left = left;
+		step->spent = step->allowed - allowance->left;
+		step_thread_pause(step->thread);
+	}
+	end_if_cancelled(step);
+	schedule_check(step);
+}
+
+static void
+set_apart(struct allowance *allowance, bool is_apart)
+{
+	struct long_step *step = step_of(allowance);
+
+	step_thread_set_apart(step->thread, is_apart);
+	if (!is_apart)
+		end_if_cancelled(step);
+}
+
+static ON_WORKER enum op_status
+run_tries(struct long_step *step)
+{
+	struct attempt *attempt = step->attempt;
+	enum op_status status;
+
+	if (!tries_begin(attempt, step->allowed))
+		return OP_STATUS_OVER_LIMIT;
+	attempt->is_long = attempt->delegation.takes_parts && long_reply_has_room(step->serve);
+	attempt->is_reluctant = step->history.is_reluctant;
+	do {
+		schedule_check(step);
+		status = tries_run(attempt, &step->response);
+	} while (status != OP_STATUS_OK && !step->is_cancelled && tries_go_on(attempt, status, step->allowed));
+	return status;
+}
+
+/* Freeing so much takes longer than a slice. */
+static void
+give_memory_back(struct long_step *step)
+{
+	step_thread_set_apart(step->thread, true);
+	attempt_release(step->attempt);
+	arena_purge_own();
+	step_thread_set_apart(step->thread, false);
+}
+
+static void
+run_job(void *context)
+{
+	struct long_step *step = context;
+	struct attempt *attempt = step->attempt;
+	const struct serve_config *config = &step->serve->config;
+	uint64_t bytes = ATTEMPT_MEMORY;
+
+	role_worker_begin(); /* it has the worker's turn */
+	if (step->has_memory && config->resp_step_memory > bytes && attempt_reserve(attempt, config->resp_step_memory))
+		bytes = config->resp_step_memory;
+	attempt->memory = (struct step_memory){ .left = bytes };
+	step->status = attempt_reserve(attempt, bytes) ? run_tries(step) : OP_STATUS_OUT_OF_MEMORY;
+	if (bytes - attempt->memory.left > KEPT_MEMORY_MAX || attempt->lacks_memory)
+		give_memory_back(step);
+}
+
+/* --- slices ----------------------------------------------------------------------------------- */
+
+/* What a write set relies on, beside its keys. */
+static uint64_t
+read_conditions(const struct serve *serve)
+{
+	const uint64_t level = serve->ring ? serve->ring->snapshot.feature_level : 0;
+
+	return serve->keyspace.flags | level << 32 | (uint64_t)serve->copied << 48 |
+	    (uint64_t)(serve->commit_wait != NULL) << 49;
+}
+
+static ON_WORKER void
+cancel_if_outdated(struct long_step *step, const struct now *now)
+{
+	const struct serve *serve = step->serve;
+	const bool is_lost =
+	    !route_is_ours(serve, step->request.slot) && !MUTATED(&serve->config, STEP_OUTLIVES_TAKEOVER);
+
+	if (is_lost || (step->stage != STAGE_WAITING &&
+	    (hold_is_broken(&step->hold, now) || step->conditions != read_conditions(serve))))
+		step->is_cancelled = true;
+}
+
+static ON_WORKER void
+resume(struct long_step *step)
+{
+	hold_resume(&step->hold);
+	keyspace_select_step(step->serve, true);
+	step->serve->keyspace.named = step->named;
+}
+
+static ON_WORKER void
+suspend(struct long_step *step)
+{
+	step->named = step->serve->keyspace.named;
+	step->serve->keyspace.named = KEY_EVENT_NONE;
+	keyspace_select_step(step->serve, false);
+	hold_pause(&step->hold);
+}
+
+/* Nothing is evicted during a slice, so the room for its writes is made before it, by what the last one has taken. */
+static ON_WORKER void
+run_slice(struct long_step *step)
+{
+	const struct write_set_usage *usage = write_set_usage(step->attempt->writes);
+	const uint64_t before = step->hold.set ? usage->peak_bytes : 0;
+
+	resume(step);
+	if (step_thread_run(step->thread))
+		step->stage = STAGE_FINISHED;
+	suspend(step);
+	step->room_wanted = step->hold.set && usage->peak_bytes > before ? 2 * (usage->peak_bytes - before) : 0;
+	if (step->stage == STAGE_FINISHED)
+		step->room_wanted = step->status == OP_STATUS_OK ? 2ull * tries_reply(step->attempt).len : 0;
+	step->rounds = step->idle_rounds = 0;
+}
+
+static ON_WORKER bool
+awaits_room(struct long_step *step, const struct now *now)
+{
+	if (step->room_wanted == 0 || !step->waits_for_room || room_has(step->serve, now, step->room_wanted))
+		return false;
+	return step->waits_for_room =
+	    shard_may_gain_room(step->serve->shard) && now->mono_ns < step->since_ns + ROOM_WAIT_MS * NS_PER_MS;
+}
+
+static ON_WORKER bool
+is_slice_due(struct long_step *step, const struct now *now)
+{
+	if (step->is_cancelled)
+		return true;
+	return step->rounds > 0 && !awaits_room(step, now) &&
+	    (step->idle_rounds >= IDLE_ROUNDS || now->mono_ns >= step->since_ns + STEP_SLICE_NS);
+}
+
+/* Returns false if it needs the node's memory, and another step has that. */
+static ON_WORKER bool
+start_running(struct long_step *step, const struct now *now)
+{
+	struct serve *serve = step->serve;
+	struct attempt *attempt = step->attempt;
+
+	step->has_memory = step_board_take_memory(serve->config.steps, serve->config.worker, step->history.is_large);
+	if (!step->has_memory && step->history.is_large)
+		return false;
+	step->stage = STAGE_RUNNING;
+	step->now = *now;
+	step->conditions = read_conditions(serve);
+	hold_begin(&step->hold, serve->shard, now, serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot);
+	step->hold.mutation = serve->config.mutation;
+	attempt->now = &step->now;
+	attempt->request = &step->request;
+	attempt->delegation = delegation_of(&step->request);
+	attempt->is_single =
+	    resp_read_single(&attempt->nested.parse, key_database(step->request.key), &attempt->delegation);
+	attempt->has_more_memory = !step->has_memory;
+	attempt->read_staged = false;
+	step->allowed = tries_work_limit(attempt) - (int64_t)step->history.work;
+	return true;
+}
+
+/* --- the life of a step ------------------------------------------------------------------------- */
+
+static void
+destroy(struct long_step *step)
+{
+	step_thread_destroy(step->thread);
+	attempt_destroy(step->attempt);
+	free(step);
+}
+
+bool
+long_step_prepare(struct serve *serve)
+{
+	struct long_step *step;
+
+	if (serve->steps.step)
+		return true;
+	step = calloc(1, sizeof *step);
+	if (!step)
+		return false;
+	step->serve = serve;
+	step->attempt = attempt_create(serve);
+	step->thread = step_thread_create(run_job, step, serve->config.worker, serve->config.times_scripts);
+	if (!step->attempt || !step->thread) {
+		destroy(step);
+		return false;
+	}
+	step->attempt->hold = &step->hold;
+	step->attempt->allowance = (struct allowance){ .check = check, .set_apart = set_apart };
+	step->attempt->has_turn = true;
+	serve->steps.step = step;
+	return true;
+}
+
+/* The mail's memory belongs to another thread, which may free it when the process stops. */
+static void
+copy_request(struct long_step *step, const struct mail *mail)
+{
+	struct request *request = &step->request;
+	uint64_t ops = mail->ops;
+
+	for (uint32_t i = 0; i < mail->first_op; i++)
+		ops &= ops - 1;
+	*request = mail->ask->requests[__builtin_ctzll(ops)];
+	CHECK(op_is_delegated(request->op) && request->key.len + (uint64_t)request->value.len <= sizeof step->text);
+	memcpy(step->text, request->key.data, request->key.len);
+	if (request->value.len > 0)
+		memcpy(step->text + request->key.len, request->value.data, request->value.len);
+	request->key.data = step->text;
+	request->value.data = step->text + request->key.len;
+	request->digest = store_digest(step->serve->config.store, request->key);
+	request->slot = serve_has_one_writer(step->serve) ? 0 : slot_of_key(request->key);
+}
+
+void
+long_step_begin(struct serve *serve, struct mail *mail)
+{
+	struct long_step *step = serve->steps.step;
+
+	CHECK(step && !serve->steps.owner && mail->service == SERVICE_ASK);
+	copy_request(step, mail);
+	step->history = mail->step;
+	step->stage = STAGE_WAITING;
+	step->is_cancelled = false;
+	step->waits_for_room = true;
+	step->room_wanted = 0;
+	step->spent = 0;
+	step->rounds = step->idle_rounds = IDLE_ROUNDS; /* its first slice is due at once */
+	serve->steps.owner = mail;
+	serve->steps.slot = serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot;
+	serve_count(serve, COUNTER_LONG_STEPS);
+}
+
+void
+long_step_end(struct serve *serve, const struct now *now)
+{
+	struct long_step *step = serve->steps.step;
+
+	CHECK(serve->steps.owner && step->stage != STAGE_RUNNING);
+	if (step->stage != STAGE_WAITING) {
+		resume(step);
+		if (step->stage != STAGE_CLAIMED && step->status == OP_STATUS_OK)
+			tries_abort(step->attempt);
+		suspend(step);
+		hold_end(&step->hold);
+	}
+	step_board_give_memory(serve->config.steps, serve->config.worker);
+	step_queue_release(serve, now, step->stage < STAGE_SENT);
+}
+
+/* A script that was killed stays so, although its step was cancelled too. */
+static bool
+must_restart(const struct long_step *step)
+{
+	return step->is_cancelled && (step->stage == STAGE_WAITING || step->attempt->limit != STEP_LIMIT_KILLED);
+}
+
+static ON_WORKER void
+restart(struct long_step *step, const struct now *now)
+{
+	struct serve *serve = step->serve;
+
+	if (step->stage < STAGE_SENT)
+		serve->steps.owner->step.work += (uint64_t)step->spent;
+	serve_count(serve, COUNTER_LONG_STEPS_CANCELLED);
+	long_step_end(serve, now);
+}
+
+void
+long_step_begin_burst(struct serve *serve, struct burst *burst)
+{
+	struct long_step *step = serve->steps.step;
+	struct mail *mail = serve->steps.owner;
+
+	if (step->rounds++ == 0)
+		step->since_ns = burst->now.mono_ns;
+	step->idle_rounds = burst->datagram_count + burst->turn_count == 0 ? step->idle_rounds + 1 : 0;
+	step_queue_tend(serve, burst, step->stage < STAGE_SENT);
+	if (step->stage != STAGE_FINISHED || awaits_room(step, &burst->now))
+		return;
+	step->stage = STAGE_SENT;
+	step->since_ns = burst->now.mono_ns;
+	mail->step.work += (uint64_t)step->spent;
+	step_queue_send(serve, burst, mail, MAIL_GRANTED);
+}
+
+bool
+long_step_tick(struct serve *serve, const struct now *now)
+{
+	struct long_step *step = serve->steps.step;
+
+	cancel_if_outdated(step, now);
+	if (step->stage == STAGE_WAITING && !step->is_cancelled && !start_running(step, now))
+		return false;
+	if (step->stage == STAGE_RUNNING && is_slice_due(step, now))
+		run_slice(step);
+	if (step->stage != STAGE_RUNNING && must_restart(step))
+		restart(step, now);
+	else if (step->stage == STAGE_SENT && now->mono_ns > step->since_ns + CLAIM_WAIT_MS * NS_PER_MS)
+		long_step_end(serve, now);
+	return true;
+}
+
+struct attempt *
+long_step_claim(struct serve *serve, const struct now *now, const struct mail *mail, const struct request *request,
+    enum op_status *status, struct response *response)
+{
+	struct long_step *step = serve->steps.step;
+
+	if (!step_queue_is_owner(serve, mail))
+		return NULL;
+	CHECK(step->stage == STAGE_SENT);
+	cancel_if_outdated(step, now);
+	if (must_restart(step) || request->index != step->request.index) {
+		restart(step, now);
+		return NULL;
+	}
+	resume(step);
+	step->stage = STAGE_CLAIMED;
+	step->now = *now;
+	step->attempt->request = request;
+	*status = step->status;
+	*response = step->response;
+	return step->attempt;
+}
+
+void
+long_step_deinit(struct serve *serve)
+{
+	struct long_step *step = serve->steps.step;
+
+	if (!step)
+		return;
+	step->is_cancelled = true;
+	while (serve->steps.owner && step->stage == STAGE_RUNNING)
+		run_slice(step);
+	if (serve->steps.owner)
+		long_step_end(serve, NULL);
+	destroy(step);
+	serve->steps.step = NULL;
+}

@@ -1,0 +1,113 @@
+#include "serve/redis/run/step_queue.h"
+
+#include "base/mutation.h"
+#include "serve/redis/run/long_step.h"
+#include "serve/route.h"
+
+static bool
+is_in_scope(const struct serve *serve, struct request *request)
+{
+	if (request->op == OP_FLUSH) /* with several writers, any of them may execute it, so it cancels the step */
+		return serve->steps.slot == SLOT_COUNT;
+	if (request->op == OP_UPLOAD_COMMIT) /* it does not name its key */
+		return serve_owner(serve, request->slot) == serve->config.worker;
+	if (!op_is_write(request->op) || !op_has_key(request->op))
+		return false;
+	if (serve->steps.slot == SLOT_COUNT)
+		return true;
+	route_find_slot(request);
+	return request->slot == serve->steps.slot;
+}
+
+bool
+step_queue_delays(const struct serve *serve, struct request *requests, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		if (is_in_scope(serve, &requests[i]))
+			return !MUTATED(&serve->config, STEP_OVERTAKEN);
+	return false;
+}
+
+/* The owner may have gone home and come again as another mail, but then without this mark. */
+bool
+step_queue_is_owner(const struct serve *serve, const struct mail *mail)
+{
+	return mail == serve->steps.owner && mail->step.is_long;
+}
+
+bool
+step_queue_take(struct serve *serve, const struct now *now, struct mail *mail)
+{
+	struct step_queue *queue = &serve->steps;
+
+	mail->step.waits = false;
+	if (mail == queue->owner)
+		long_step_end(serve, now);
+	if (queue->owner)
+		mail_line_add(mail->service == SERVICE_ASK ? &queue->asks : &queue->datagrams, mail);
+	else if (mail->step.is_long)
+		long_step_begin(serve, mail);
+	return queue->owner != NULL;
+}
+
+/* The time in these queues does not count as a wait for memory or for a commit. */
+static void
+restart_timeouts(struct mail *mail, const struct now *now)
+{
+	if (mail->room_since_ns != 0)
+		mail->room_since_ns += now->mono_ns - mail->paused_ns;
+	mail->paused_ns = now->mono_ns;
+}
+
+void
+step_queue_send(struct serve *serve, struct burst *burst, struct mail *mail, enum mail_budget verdict)
+{
+	restart_timeouts(mail, &burst->now);
+	mail->budget = (uint8_t)verdict;
+	outbox_add(&burst->outbox, mail, serve->config.worker);
+}
+
+void
+step_queue_tend(struct serve *serve, struct burst *burst, bool has_owner)
+{
+	struct step_queue *queue = &serve->steps;
+	const uint64_t now_ns = burst->now.mono_ns;
+
+	if (queue->datagrams.first && now_ns >= queue->datagrams.first->paused_ns + COMMIT_WAIT_MS * NS_PER_MS)
+		step_queue_send(serve, burst, mail_line_take(&queue->datagrams), MAIL_REFUSED);
+	if (now_ns < queue->reported_ns + BUDGET_REPORT_MS * NS_PER_MS)
+		return;
+	queue->reported_ns = now_ns;
+	if (has_owner)
+		budget_report_progress(queue->owner);
+	for (struct mail *mail = queue->asks.first; mail; mail = mail->next_free)
+		budget_report_progress(mail);
+}
+
+static void
+move_all(struct mail_line *to, struct mail_line *from, const struct now *now)
+{
+	for (struct mail *mail; (mail = mail_line_take(from)) != NULL;) {
+		if (now)
+			restart_timeouts(mail, now);
+		mail_line_add(to, mail);
+	}
+}
+
+/* A step that begins again goes behind the writes that have waited, so that restarts do not starve them. */
+void
+step_queue_release(struct serve *serve, const struct now *now, bool has_owner)
+{
+	struct step_queue *queue = &serve->steps;
+	struct mail_line later = serve->budget.writes;
+
+	if (now) {
+		if (has_owner)
+			mail_line_add(&queue->asks, queue->owner);
+		serve->budget.writes = (struct mail_line){ NULL, NULL };
+		move_all(&serve->budget.writes, &queue->datagrams, now);
+		move_all(&serve->budget.writes, &queue->asks, now);
+		move_all(&serve->budget.writes, &later, NULL);
+	}
+	queue->owner = NULL;
+}
