@@ -2,7 +2,7 @@
 
 SIM := $(BUILD)/sim
 SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
-  lib/serve/*/*.c lib/serve/*/*/*.c \
+  lib/serve/*/*.c lib/serve/*/*/*.c lib/store/hold.c \
   $(filter-out $(patsubst %,lib/log/%.c,aside directory files reserve),$(wildcard lib/log/*.c)) tests/sim/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c
@@ -51,6 +51,9 @@ sim-databases: $(SIM) ## FLUSHDB under the faults of sim-stalls (even seeds) or 
 
 sim-collections: $(SIM) ## collections in tiny pages under the faults of sim-databases, also in full caches: SEED=
 	@$(SIM) collections $(SEED) -v
+
+sim-steps: $(SIM) ## long steps under the faults of sim-stalls, also with eviction or flushes: SEED=
+	@$(SIM) steps $(SEED) -v
 
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v

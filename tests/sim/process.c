@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "proto/work.h"
 #include "tests/sim/calls.h"
 #include "tests/sim/storage.h"
 
@@ -18,7 +19,7 @@ enum {
 #define IDLE_ROUND_NS (5 * NS_PER_MS)
 
 static struct process *running;
-static uint32_t keyspace_events, page_size;
+static uint32_t keyspace_events, page_size, attempt_work;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
@@ -85,6 +86,11 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 		.protocols = { [SERVICE_RESP] = &resp_stream_protocol,
 			[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol } };
 
+	process->steps = (struct step_board){ 0 };
+	serve.steps = &process->steps;
+	serve.attempt_work = attempt_work;
+	if (attempt_work == 0 && prng_first(sim->seed) % 4 == 0) /* whatever needs its turn becomes a long step */
+		serve.attempt_work = WORK_LIGHT / 2;
 	process->config = *config;
 	process->sim = sim;
 	process->node = node;
@@ -120,6 +126,12 @@ void
 process_set_page_size(uint32_t bytes)
 {
 	page_size = bytes;
+}
+
+void
+process_set_attempt_work(uint32_t work)
+{
+	attempt_work = work;
 }
 
 void

@@ -13,6 +13,7 @@
 
 #include "node/host.h"
 #include "tests/sim/sim.h"
+#include "serve/redis/run/step_board.h"
 #include "tests/sim/workers.h"
 
 enum { PROCESS_COMMANDS_MAX = 16 };
@@ -44,6 +45,7 @@ struct process {
 	struct counters counters;
 	struct process_config config;
 	struct sim *sim;
+	struct step_board steps;
 	struct workers workers;
 	struct thread core;        /* unless it is hosted */
 	struct host host;
@@ -62,6 +64,8 @@ void process_start(struct process *process, struct sim *sim, uint16_t node, cons
 void process_set_keyspace_events(uint32_t flags);
 /* The same for the pages of large collections; 0: the default. */
 void process_set_page_size(uint32_t bytes);
+/* The same for serve_config.attempt_work; with 0, the seed decides. */
+void process_set_attempt_work(uint32_t work);
 /* The node's next processes evict nothing, and are full at about so many keys for each worker. 0: as usual. */
 void process_protect_keys(uint16_t node, uint32_t keys_max);
 void process_stop(struct process *process);

@@ -16,6 +16,7 @@
 #include "tests/sim/slow_resync.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
+#include "tests/sim/steps.h"
 
 enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000 };
 
@@ -394,6 +395,33 @@ promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool 
 	process_set_page_size(COLLECTIONS_PAGE_SIZE);
 	(seed % 2 ? power_run_collections : seed % 8 == 6 ? run_hot_collections : run_collections)(sim, seed, mutation,
 	    verbose);
+	process_set_page_size(0);
+	return !sim->failure[0];
+}
+
+bool
+promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const enum steps_company company = seed % STEPS_COMPANIES;
+
+	process_set_page_size(STEPS_PAGE_SIZE);
+	process_set_attempt_work(STEPS_ATTEMPT_WORK);
+	open_cluster(sim, seed, mutation, verbose);
+	(company == STEPS_EVICTION ? stack_open : stack_open_clients)(sim);
+	stack_quiet(sim);
+	if (company == STEPS_EVICTION)
+		stack_accept_connections(sim, STEPS_SMALL_SHARD);
+	steps_open(sim, company);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	run_faults(sim, steps_step);
+	await_complete(sim);
+	if (!sim->failure[0])
+		steps_close(sim);
+	if (!sim->failure[0] && company != STEPS_EVICTION)
+		stack_verify(sim);
+	process_set_attempt_work(0);
 	process_set_page_size(0);
 	return !sim->failure[0];
 }

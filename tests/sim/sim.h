@@ -85,6 +85,7 @@ bool promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool 
 bool promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* The same with those of collections.h. Half of the seeds have full caches, and an eighth slow_resync.h. */
 bool promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+bool promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

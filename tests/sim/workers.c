@@ -243,16 +243,18 @@ workers_has_work(struct worker_model *w)
 void
 workers_print(const struct workers *workers)
 {
-	uint64_t mailed = 0, forwarded = 0, run = 0;
+	uint64_t mailed = 0, forwarded = 0, run = 0, steps = 0, cancelled = 0;
 
 	for (uint32_t i = 0; i < workers->count; i++) {
 		mailed += counter_read(&workers->at[i]->s.counters, COUNTER_MAIL_SENT);
 		forwarded += counter_read(&workers->at[i]->s.counters, COUNTER_FORWARD_SENT);
 		run += counter_read(&workers->at[i]->s.counters, COUNTER_MAIL_RUN);
+		steps += counter_read(&workers->at[i]->s.counters, COUNTER_LONG_STEPS);
+		cancelled += counter_read(&workers->at[i]->s.counters, COUNTER_LONG_STEPS_CANCELLED);
 	}
 	printf("n%u has %u workers; operations mailed to other workers: %" PRIu64 ", to other nodes: %" PRIu64
-	       ", executed from mails: %" PRIu64 "\n",
-	    workers->node + 1u, workers->count, mailed, forwarded, run);
+	       ", executed from mails: %" PRIu64 "; long steps: %" PRIu64 ", cancelled: %" PRIu64 "\n",
+	    workers->node + 1u, workers->count, mailed, forwarded, run, steps, cancelled);
 }
 
 const char *
