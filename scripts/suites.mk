@@ -16,7 +16,7 @@ SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis 
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
   collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup \
-  transactions writers nothing_left logins tls_files reference readme)
+  transactions writers nothing_left logins tls_files reference readme long_steps)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test

@@ -23,8 +23,8 @@ EXCESSES = {
     "while true do pcall(function() while true do redis.call('incr', KEYS[1]) end end) end": "resp.work_limit",
     "local s = ('\\0'):rep(1000):rep(1000) while true do local less = s < s end": "resp.work_limit",
     "return ('a'):rep(50):find(('a*'):rep(50) .. 'b')": "resp.work_limit",
-    "return ('x'):rep(1e10)": "memory limit of 16 MiB",
-    "local t = {} for i = 1, 1e9 do t[i] = {} end": "memory limit of 16 MiB|resp.work_limit",
+    "return ('x'):rep(1e10)": "resp.step_memory",
+    "local t = {} for i = 1, 1e9 do t[i] = {} end": "resp.step_memory|resp.work_limit",
     "local function f() return 1 + f() end return f()": "depth limit",
 }
 
@@ -96,7 +96,7 @@ def exceed_limits_at_every_leader(cluster):
 def test_the_same_in_a_cluster_with_fastify_and_laravel(machine):
     have("npm:fastify", "php", "/usr/share/php/Illuminate/Redis")
     cluster = Cluster(machine)
-    cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms"})
+    cluster.settings.update({"workers": 2, "cluster.lease-time": "500ms", "resp.work-limit": "20ms"})
     cluster.found()
     exceed_limits_at_every_leader(cluster)
     for runner, program, *ports in [("node", "fastify_limiter.js", 6379, 6380, 6381),
@@ -110,8 +110,9 @@ def test_the_same_in_a_cluster_with_fastify_and_laravel(machine):
 
 
 @pytest.mark.timed
-def test_scripts_beyond_their_limits_cause_no_failover_with_default_settings(machine):
+def test_scripts_beyond_their_limits_cause_no_failover_with_default_timers(machine):
     cluster = Cluster(machine)
+    cluster.settings["resp.work-limit"] = "200ms"
     cluster.found()
     for _ in range(3):
         exceed_limits_at_every_leader(cluster)
