@@ -210,6 +210,9 @@ differential: $(call needs,tests/differential/) ## replies compared with memcach
 tiny-pages: $(call needs,tests/differential/) ## the comparisons with Redis again, with every collection in 64-byte pages
 	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential -k 'not memcached'
 
+long-steps: $(call needs,tests/differential/) ## the comparisons with Redis again, with nearly every step as a long one
+	@SLIPRING_TEST_ATTEMPT_WORK=600 $(PYTEST_PARALLEL) tests/differential -k 'not memcached and not whole'
+
 LATE := $(patsubst %,$(BUILD)/tests/unit/test_%,conversation memcached_conversation serve stream stream_cluster)
 late-commits: export SLIPRING_TEST_COMMIT_DELAY := 3
 late-commits: $(LATE) $(DIFFERENTIAL) $(LOOPBACK_NODE) $(SIM) ## protocol and differential tests again, with commits delayed as by replication

@@ -21,6 +21,7 @@
 #include "net/tcp_frame.h"
 #include "proto/resp/script_cache.h"
 #include "proto/stream.h"
+#include "serve/redis/run/step_board.h"
 
 enum {
 	PIPELINE_MAX = 16,
@@ -343,6 +344,7 @@ parse_options(int argc, char **argv)
 int
 main(int argc, char **argv)
 {
+	static struct step_board steps;
 	static struct bench bench;
 	struct bench *b = &bench;
 	uint32_t *trace;
@@ -352,6 +354,7 @@ main(int argc, char **argv)
 	b->rig.config.protocols[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol;
 	b->rig.config.protocols[SERVICE_RESP] = &resp_stream_protocol;
 	b->rig.config.scripts = b->options.load ? script_cache_create() : NULL;
+	b->rig.config.steps = &steps;
 	b->rig.config.times_scripts = true;
 	rig_start(&b->rig, "bench_tcp", b->options.huge, b->options.keys, b->options.value_len);
 	b->client = (struct tcp_client){ .link = { .mac = { 2, 0, 0, 0, 0, 2 }, .peer_mac = { 2, 0, 0, 0, 0, 1 }, .peer_ip = { 10, 9, 0, 1 } },

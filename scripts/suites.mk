@@ -36,7 +36,7 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 
 SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
 SUITES_1 := system-1+sim-long+tcp-sim-test+analyze-1 system-short
-SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages
+SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages long-steps
 SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 system-timed new-seeds \
   late-commits asan-unit asan-dpdk-cli
 

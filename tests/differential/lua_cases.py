@@ -226,6 +226,17 @@ return cjson.encode(1, 2)
 local t = {} t[1] = t return cjson.encode(t)
 local t = {} for i = 1, 999 do t = {t} end return #cjson.encode(t)
 return {pcall(cjson.decode, "[1,")}
+local j = cjson.new() return {j.encode_sparse_array(true, 3), j.encode({[1001] = "a"}), j.encode({[9] = 1}), j._NAME}
+local j = cjson.new() j.encode_number_precision(3) return {j.encode(1/3), cjson.encode(1/3), j.new().encode(1/3)}
+local j = cjson.new() j.encode_invalid_numbers("null") return {j.encode({0/0}), j.encode_invalid_numbers()}
+local j = cjson.new() j.encode_max_depth(2) return j.encode({{{}}})
+local j = cjson.new() j.decode_max_depth(2) return j.decode("[[[1]]]")
+local j = cjson.new() j.decode_invalid_numbers(false) return j.decode("0x10")
+local j = cjson.new() return {j.encode_keep_buffer(), j.encode_keep_buffer("off"), j.encode_keep_buffer(), j.encode(1)}
+return {cjson.encode_max_depth(), cjson.decode_max_depth(), cjson.encode_sparse_array()}
+return cjson.encode_max_depth(0)
+return cjson.encode_sparse_array(true, 1, -1)
+return cjson.encode_keep_buffer("maybe")
 """
 
 BINARY = r"""

@@ -69,8 +69,6 @@ def test_written_cases(pair, group, command, proto):
 
 @pytest.mark.parametrize("key", ("i", "-i"))
 def test_cmsgpack_counts_beyond_16_bits(pair, key):
-    if not pair.alone:
-        pytest.skip("is beyond the work limit of a cluster")
     same(pair, "EVAL", f"local t = {{}} for i = 1, 70000 do t[{key}] = i end local packed = cmsgpack.pack(t) "
          f"local i = 69999 return {{packed:sub(1, 5), #packed, cmsgpack.unpack(packed)[{key}]}}", 0)
 

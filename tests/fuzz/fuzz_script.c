@@ -16,7 +16,8 @@ static const char *const functions[] = {
 	"table.maxn", "table.remove", "table.sort", "math.random", "math.randomseed", "bit.tohex", "cjson.encode",
 	"cjson.decode", "redis.call", "redis.pcall", "redis.error_reply", "redis.status_reply", "redis.sha1hex",
 	"redis.setresp", "redis.log", "redis.set_repl", "redis.acl_check_cmd", "a", "b", "struct.pack",
-	"struct.unpack", "cmsgpack.pack", "cmsgpack.unpack",
+	"struct.unpack", "cmsgpack.pack", "cmsgpack.unpack", "cjson.encode_sparse_array", "cjson.encode_max_depth",
+	"cjson.encode_keep_buffer", "cjson.new().encode",
 };
 
 static const char *const values[] = {

@@ -58,7 +58,7 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 static inline struct paged *
 page_store_open(struct page_store *store, enum value_type type)
 {
-	store->allowance = (struct allowance){ 1 << 30 };
+	store->allowance = (struct allowance){ .left = 1 << 30 };
 	store->space = (struct workspace){ .region = writer_of(store->region, sizeof store->region),
 		.allowance = &store->allowance, .source = &store->source, .seed_of_ids = 1 };
 	if (store->head.count > 0)

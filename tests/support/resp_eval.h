@@ -17,6 +17,8 @@
 	"    local shown = (type(v) == 'number' or type(v) == 'string') and v or type(v) " \
 	"    lines[#lines + 1] = name .. '.' .. k .. '=' .. shown .. tostring(t[k] == v) end end " \
 	"for name, t in pairs(_G) do if type(t) == 'table' then describe(name, t) end end " \
+	"for name, f in pairs(cjson) do if name:find('code_') then " \
+	"  for i, v in ipairs({ f() }) do lines[#lines + 1] = name .. i .. tostring(v) end end end " \
 	"describe('strings', getmetatable('')) table.sort(lines) return table.concat(lines, ' ')"
 
 /* Runs it with the key "k" and the argument "v". The caller frees the reply. */

@@ -116,6 +116,24 @@ huge_pages_are_used_where_there_is_room(void **state)
 	}
 }
 
+static void
+a_step_gets_a_quarter_of_the_memory_or_what_the_limit_leaves(void **state)
+{
+	static const struct {
+		const char *yaml;
+		uint64_t limit_mib, step_mib;
+	} cases[] = {
+		{ "memory: 64M\n", 0, 64 }, { "memory: 1G\n", 0, 256 }, { "memory: 1G\n", 4096, 256 },
+		{ "memory: 64M\n", 128, 32 }, { "memory: 64M\nresp: { step_memory: 100M }\n", 128, 100 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		fit(cases[i].yaml, cases[i].limit_mib, 0);
+		assert_int_equal(limits_step_memory(&limits, &config), cases[i].step_mib << 20);
+	}
+}
+
 int
 main(void)
 {
@@ -126,6 +144,7 @@ main(void)
 		cmocka_unit_test(a_tight_limit_gets_a_warning),
 		cmocka_unit_test(a_cpu_quota_gets_a_warning_where_it_stalls_the_node),
 		cmocka_unit_test(huge_pages_are_used_where_there_is_room),
+		cmocka_unit_test(a_step_gets_a_quarter_of_the_memory_or_what_the_limit_leaves),
 	};
 
 	return cmocka_run_group_tests_name("config: limits of a cgroup", tests, NULL, NULL);

@@ -10,7 +10,6 @@
 #define WORK "resp.work_limit"
 #define MEMORY "memory limit"
 #define DEPTH "depth limit"
-#define REPLY "reply limit"
 #define LONG_NUMBERS "local t, s = {}, ('0'):rep(1e6) for i = 1, 7000 do t[i] = s end "
 
 static struct resp_node *node;
@@ -78,6 +77,11 @@ static const struct {
 	{ "local t = {} for i = 1, 1e9 do t[i] = {} end", NULL },
 	{ "local t, s = {}, ('x'):rep(1e5) for i = 1, 1e4 do t[i] = s end table.concat(t)", MEMORY },
 	{ "local t, s = {}, ('x'):rep(1e5) for i = 1, 1e4 do t[i] = s end cjson.encode(t)", MEMORY },
+	{ "cjson.encode_sparse_array(false, 0) cjson.encode({ [1e9] = 1 })", MEMORY },
+	{ "local json = cjson.new() json.encode_sparse_array(true, 2, 1e9) json.encode({ [1e9] = 1 })", MEMORY },
+	{ "cjson.encode_sparse_array(true, 5e8) cjson.encode({ [1e18] = 1, [9e8] = 1 })", MEMORY },
+	{ "pcall(cjson.encode_sparse_array, true, 0, -1) pcall(cjson.encode, { [1e9] = 1 }) while true do end", WORK },
+	{ "while true do cjson.new() end", WORK },
 	{ "pcall(cjson.decode, '[' .. ('{},'):rep(4e5) .. '1]')", NULL },
 	{ "local function f() return 1 + f() end f()", DEPTH },
 	{ "local function f() return 1 + f() end pcall(f)", DEPTH },
@@ -88,7 +92,7 @@ static const struct {
 	{ "local t = {} t[1] = t return t", DEPTH },
 	{ "local s, t = ('x'):rep(2^20), {} for i = 1, 64 do t[i] = s end return t", NULL },
 	{ "local t = { ('x'):rep(1e3) } for i = 1, 60 do t = { t, t } end return t", NULL },
-	{ "redis.call('setrange', 'v', 1e6, 'x') redis.pcall('mget', 'v', 'v', 'v', 'v', 'v')", REPLY },
+	{ "redis.call('setrange', 'v', 1e6, 'x') redis.pcall('mget', 'v', 'v', 'v', 'v', 'v')", MEMORY },
 	{ "for i = 1, 9 do redis.pcall('setrange', i, 1e6, 'x') end", "write limit" },
 };
 
@@ -160,6 +164,8 @@ unusual_arguments_cost_nothing(void **state)
 	expect("return ('a'):rep(1e5):find(('a'):rep(5e4) .. 'b', 1, true)", "$-1");
 	expect("return redis.pcall('set', 'k', ('x'):rep(2^20 + 1))", "exceeds a size limit");
 	expect("return redis.pcall('set', 'k', ('x'):rep(2^21))", "exceeds a size limit");
+	expect("cjson.encode_max_depth(1e9) local t = {} t[1] = t return cjson.encode(t)", "excessive nesting");
+	expect("cjson.decode_max_depth(1e9) return cjson.decode(('['):rep(1e5))", "too many nested");
 	expect("error({})", "-ERR unknown error script: ");
 }
 
@@ -172,8 +178,7 @@ a_script_reaches_only_the_listed_names(void **state)
 	    "<ARGV KEYS _G _VERSION assert bit cjson cmsgpack error getmetatable ipairs math next pairs pcall "
 	    "rawequal rawget rawset redis select setmetatable string struct table tonumber tostring type unpack "
 	    "xpcall>");
-	expect("return type(string.dump) .. type(('').dump) .. type(cjson.new) .. type(cjson.encode_max_depth)",
-	    "nilnilnilnil");
+	expect("return type(string.dump) .. type(('').dump)", "nilnil");
 	expect("return tostring({}) .. ' ' .. tostring(redis.call)", "table: 0x00000001 function: 0x00000002");
 	expect("\033Lua", "unexpected symbol");
 	expect("#!lua\n\033Lua", "unexpected symbol");
@@ -190,6 +195,9 @@ a_script_leaves_nothing_for_the_next(void **state)
 	    "  pcall(function() t.mark = 1 end) pcall(function() t[k] = nil end) pcall(rawset, t, 'mark', 1) "
 	    "  pcall(table.insert, t, 1) pcall(table.insert, t, 1, 1) pcall(table.remove, t) pcall(table.sort, t) "
 	    "  pcall(setmetatable, t, { __index = { mark = 1 } }) end "
+	    "cjson.encode_sparse_array(true, 3, 4) cjson.encode_number_precision(3) cjson.encode_max_depth(1) "
+	    "cjson.decode_max_depth(1) cjson.encode_invalid_numbers('null') cjson.decode_invalid_numbers(false) "
+	    "cjson.encode_keep_buffer(false) "
 	    "redis.setresp(3) math.randomseed(1) return 'done' .. tostring({})";
 	char *before = resp_eval(node, view_text(RESP_EVAL_CENSUS)), *first, *second;
 

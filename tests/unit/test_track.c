@@ -229,16 +229,16 @@ a_client_that_does_not_read_gets_all_names_or_is_closed(void **state)
 }
 
 static void
-clients_that_do_not_read_share_a_quarter_of_the_memory(void **state)
+clients_that_do_not_read_share_about_half_of_the_memory(void **state)
 {
-	enum { READERS = 10, BYTES = 900 * 1000 };
+	enum { READERS = 14, BYTES = 900 * 1000 };
 	struct rig_stream *b = connect_resp(0, READERS, "");
 
 	(void)state;
 	for (uint32_t i = 0; i < READERS; i++)
 		connect_resp(0, i, "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\n")->full = true;
 	change_keys(b, BYTES);
-	assert_int_equal(rig_counter(COUNTER_TRACKING_CLOSED), READERS - rig_blocks[0].region_size / 4 / BYTES);
+	assert_int_equal(rig_counter(COUNTER_TRACKING_CLOSED), READERS - rig_blocks[0].region_size / 16 * 9 / BYTES);
 }
 
 /* Worker 0 stalls while the ring buffer of another worker's changes overflows. */
@@ -416,7 +416,7 @@ main(void)
 		WITH(bcast_sends_one_message_for_each_prefix_of_a_command, start_four),
 		WITH(a_key_that_was_read_right_behind_a_flush_is_not_forgotten, start_one),
 		WITH(a_client_that_does_not_read_gets_all_names_or_is_closed, start_one),
-		WITH(clients_that_do_not_read_share_a_quarter_of_the_memory, start_one),
+		WITH(clients_that_do_not_read_share_about_half_of_the_memory, start_one),
 		WITH(after_lost_changes_keys_are_named_and_bcast_clients_are_closed, start_four),
 		WITH(lost_redirected_invalidations_close_only_their_receiver, start_four),
 		cmocka_unit_test_setup_teardown(invalidations_are_sent_only_between_replies, start_one, stop),
