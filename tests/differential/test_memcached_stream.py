@@ -143,10 +143,15 @@ def test_many_commands_at_once(memcached, node):
 
 @pytest.mark.parametrize("text", (b"mn\r\nquit\r\nmn\r\n", b"GET / HTTP/1.1\r\n", b"x" * 3000, b" " * 101 + b"get " + b"x" * 3000, b"get " + b"x" * 200000 + b"\r\n", b"mn\r\nset k 0 0 10\r\nabc",
                                   b"set k 0 0 70000\r\nabc", b"mn\r\nget k", b"\r\n", b"mn", b"set k 0 0 2000000\r\nabc", b"ms k 2000000\r\nabc", b"ms k 5 MX\r\nabc",
-                                  b"mn\r\nset k 0 0 2000000\r\n" + b"x" * 2000001, b""))
+                                  b""))
 def test_how_connections_end(memcached, node, text):
     """A value that is not wanted is answered behind its last byte, and so not at all here."""
     assert memcached.until_closed(text) == node.until_closed(text)
+
+
+def test_a_connection_that_ends_just_before_the_end_of_an_unwanted_value(hasty):
+    text = b"mn\r\nset k 0 0 2000000\r\n" + b"x" * 2000001
+    assert hasty.memcached.until_closed(text) == hasty.node.until_closed(text)
 
 
 def test_keys_in_base64(memcached, node):

@@ -103,7 +103,7 @@ class Node:
 
 @pytest.fixture(scope="module", params=clients.TRANSPORTS)
 def node(request):
-    with clients.node(request.param, "ps") as end, clients.surviving(end):
+    with clients.node(request.param, "ps", **{"resp.subscriber_memory": "8M"}) as end, clients.surviving(end):
         yield Node(end)
 
 

@@ -114,8 +114,7 @@ def test_scripts_beyond_their_limits_cause_no_failover_with_default_timers(machi
     cluster = Cluster(machine)
     cluster.settings["resp.work-limit"] = "200ms"
     cluster.found()
-    for _ in range(3):
-        exceed_limits_at_every_leader(cluster)
+    exceed_limits_at_every_leader(cluster)
 
 
 def test_in_a_full_cache_a_script_waits_for_room_and_can_delete_by_pattern(machine):

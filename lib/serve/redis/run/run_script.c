@@ -23,7 +23,7 @@ execute_with_reply(struct attempt *attempt, struct view *reply)
 	memory->left += aside;
 	*reply = view_of(room, (uint32_t)(out.at - room));
 	CHECK(step_memory_raise(memory, &memory->reply, reply->len));
-	if (attempt->limit == STEP_LIMIT_REPLY) {
+	if (attempt->limit == STEP_LIMIT_REPLY && out.failed) {
 		attempt->limit = STEP_LIMIT_MEMORY;
 		attempt->lacks_memory = true;
 	}
