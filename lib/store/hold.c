@@ -98,8 +98,10 @@ hold_needs(const struct hold *hold, const struct item *item)
 void
 hold_note_removal(struct hold *hold, const struct item *item)
 {
+	const bool is_ignored = MUTATED(hold, STEP_KEYS_EVICTED);
+
 	if (has_used(hold, item))
-		break_hold(hold, !MUTATED(hold, STEP_KEYS_EVICTED) && !MUTATED(hold, STEP_OUTLIVES_TAKEOVER));
+		break_hold(hold, !is_ignored && !MUTATED(hold, STEP_OUTLIVES_TAKEOVER));
 }
 
 void

@@ -36,7 +36,7 @@ REDIS = {
         "elements of 1023 KiB": "element-of-1-mib",
         "the year 10889": "expiry-of-48-bits",
         "| watched keys; name | 64; 128 bytes": "watch-64 name-of-128",
-        "16 MiB for a command, and for a script": "script-limits",
+        "for the working memory of commands and scripts": "script-limits",
         "Inline, 65 words": "inline-of-65"},
     "SCRIPTS.md": {
         "There are no `coroutine`, `loadstring`": "script-names",

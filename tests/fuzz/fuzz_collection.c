@@ -68,7 +68,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static uint64_t region[REGION_LEN / 8];
 	struct workspace space = { .region = writer_of(region, sizeof region),
-		.allowance = &(struct allowance){ 1 << 26 },
+		.allowance = &(struct allowance){ .left = 1 << 26 },
 		.seed = size, .source = &(struct page_source){ .page_size = PAGE_SIZE_DEFAULT } };
 	struct collection collection;
 	enum value_type type;

@@ -30,7 +30,7 @@ set_and_remove(struct view value, struct view name)
 {
 	static uint64_t region[(16 << 20) / 8];
 	struct workspace space = { .region = writer_of(region, sizeof region),
-		.allowance = &(struct allowance){ 1 << 26 },
+		.allowance = &(struct allowance){ .left = 1 << 26 },
 		.source = &(struct page_source){ .page_size = PAGE_SIZE_DEFAULT } };
 	struct collection hash;
 	struct hash_spot spot;

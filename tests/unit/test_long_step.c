@@ -241,8 +241,8 @@ main(void)
 		TEST(only_writes_in_the_scope_wait), TEST(a_datagram_waits_only_as_long_as_its_client),
 		TEST(keys_stay_alive_for_the_step_alone), TEST(a_flush_makes_it_begin_again_with_the_work_that_is_left),
 		TEST(a_step_ends_without_its_client), TEST(large_steps_take_turns_in_the_memory),
-		cmocka_unit_test_prestate_setup_teardown(the_worker_runs_beside_a_script_until_it_is_killed, start, stop,
-		    &has_clock),
+		cmocka_unit_test_prestate_setup_teardown(the_worker_runs_beside_a_script_until_it_is_killed, start,
+		    stop, &has_clock),
 	};
 
 	return cmocka_run_group_tests(tests, start_grace, stop_grace);

@@ -20,7 +20,7 @@ struct direct {
 	const struct opened *changed; /* NULL: the key stays as it is */
 };
 
-/* Runs the attempt's single command within attempt->allowance.left, and writes its reply. Returns false if it gives up. */
+/* Runs the attempt's single command within its allowance, and writes its reply. Returns false if it gives up. */
 bool direct_prepare(struct attempt *attempt, struct direct *direct) ON_WORKER;
 /* Publishes or stages the result, and counts it. Returns false if it gives up. */
 bool direct_commit(struct attempt *attempt, const struct direct *direct) ON_WORKER;

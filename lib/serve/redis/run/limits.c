@@ -71,8 +71,8 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 enum step_limit
 limits_exceeded(const struct attempt *attempt)
 {
-	const enum step_limit limit = attempt->lacks_memory && attempt->limit == STEP_WITHIN_LIMITS ? STEP_LIMIT_MEMORY :
-	    attempt->limit;
+	const enum step_limit limit =
+	    attempt->lacks_memory && attempt->limit == STEP_WITHIN_LIMITS ? STEP_LIMIT_MEMORY : attempt->limit;
 	const bool is_of_one = limit == STEP_LIMIT_MEMORY || limit == STEP_LIMIT_DEPTH || limit == STEP_LIMIT_COMMAND;
 	const struct serve_ring *ring = attempt->serve->ring;
 
