@@ -1,5 +1,5 @@
 /*
- * refusals.h - logs the limits that Redis clients meet, at most once a second for each setting.
+ * refusals.h - logs the limits that clients meet, at most once a second for each setting.
  *
  * Keys and arguments are never logged.
  * Threads: any.

@@ -1,6 +1,6 @@
 /*
- * refusal.h - tells the operator that a Redis client has met a limit. Its application may swallow the error, and try
- *   the same again for ever.
+ * refusal.h - tells the operator that a client has met a limit. Its application may swallow the error, and try the
+ *   same again for ever.
  *
  * Threads: any. Memory: none.
  */

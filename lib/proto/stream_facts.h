@@ -174,6 +174,17 @@ stream_login_failed(const struct stream_facts *facts, enum login_protocol protoc
 		facts->report_login(protocol, &facts->client->peer);
 }
 
+/* Counts and reports that the client has met a limit. A datagram and a nested connection have no client. */
+static inline void
+stream_refuse(const struct stream_facts *facts, const char *command, const char *error, enum refusal_remedy remedy)
+{
+	if (!facts || !facts->client)
+		return;
+	stream_count(facts, COUNTER_LIMIT_REFUSALS);
+	if (facts->report_refusal)
+		facts->report_refusal(&(struct limit_refusal){ command, &facts->client->peer, error, remedy });
+}
+
 /* Whether a SET that is refused for its size, or for memory, deletes the value that it would have replaced. */
 static inline bool
 stream_refusal_deletes(const struct stream_facts *facts)

@@ -289,8 +289,8 @@ def test_events_name_their_database(listening):
 
 def test_an_aborted_script_has_no_events(listening):
     """Redis cannot abort one."""
-    endless = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', '__key__:', 'x') while true do end"
-    assert listening.ends[0][1].ask("EVAL", endless, 1, "{t}k").startswith(b"-ERR script ran longer")
+    greedy = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', '__key__:', 'x') return ('x'):rep(1e9)"
+    assert listening.ends[0][1].ask("EVAL", greedy, 1, "{t}k").startswith(b"-ERR script exceeded its memory limit")
     assert compare_events(listening, ["SET", "{t}l", 1]) == [b"new", b"set"]
 
 

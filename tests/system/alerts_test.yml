@@ -180,8 +180,8 @@ tests:
   - name: one command is refused for a limit
     interval: 30s
     input_series:
-      - {series: 'slipring_resp_refused_total{instance="bad", worker="0"}', values: 0 0 1x30}
-      - {series: 'slipring_resp_refused_total{instance="earlier", worker="0"}', values: 7x32}
+      - {series: 'slipring_limit_refusals_total{instance="bad", worker="0"}', values: 0 0 1x30}
+      - {series: 'slipring_limit_refusals_total{instance="earlier", worker="0"}', values: 7x32}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
       - expr: *firing

@@ -165,7 +165,7 @@ def test_memory_stays_within_its_bound_under_a_cap_and_refusals_are_logged(machi
     assert list(pool.map(refuse_all, tags)) == [b"1", b"1"]
     # One worker has the setting's memory and the other 16 MiB, and the allocator takes up to half as much again.
     assert status_mib(node, "VmHWM") - before < (32 + 16) * 1.5 and status_mib(node, "VmRSS") - before < 24
-    assert machine.counters(7411)["resp_refused"] == 2 * len(bombs)
+    assert machine.counters(7411)["limit_refusals"] == 2 * len(bombs)
     lines = re.findall(r"WARN n1 refused eval of client 127\.[\d.]+:\d+: .*the setting resp.step_memory", node.log())
     assert 1 <= len(lines) <= 1 + time.monotonic() - began
 
@@ -178,14 +178,21 @@ def test_each_kind_of_refusal_is_logged_once_a_second(machine):
         subscriber.sendall(b"SUBSCRIBE news\r\n")
         wait_for(lambda: client.publish("news", ""), PATIENCE, "the subscription")
         wait_for(lambda: not client.publish("news", bytes(500000)), PATIENCE, "the subscriber's end")
-    for command in [("EVAL", ENDLESS, 1, "secret")] * 5 + [("WATCH", *range(65))] * 100:
+    for command in [("EVAL", ENDLESS, 1, "secret")] * 5 + [("WATCH", *range(65)), ("SETBIT", "b", 8 << 20, 1)] * 50:
         with pytest.raises(redis.ResponseError):
             client.execute_command(*command)
+    lookalike = b"\r\n-ERR key is empty or longer than 8192 bytes\r\n"
+    replies = client.pipeline().echo(lookalike).get("none").get("k" * 9000).execute(raise_on_error=False)
+    assert replies[:2] == [lookalike, None] and str(replies[2]).encode() in lookalike
+    time.sleep(1)  # the next line has the same remedy
+    with machine.connect(11211) as other:
+        other.sendall(b"set secret 0 0 2000000\r\n" + bytes(2000000) + b"\r\n")
+        assert b"too large" in other.recv(100)
     log, seconds = node.log(), time.monotonic() - began
     for line in ("refused eval of client .*the setting resp.work_limit", "refused watch of client .*no setting",
-                 "refused the subscriptions of client .*resp.subscriber_memory"):
+                 "refused the subscriptions of client .*resp.subscriber_memory", "refused a memcached write of client"):
         assert 1 <= len(re.findall(line, log)) <= 1 + seconds, log
-    assert "secret" not in log and machine.counters(7411)["resp_refused"] == 106
+    assert "secret" not in log and machine.counters(7411)["limit_refusals"] == 108
 
 
 def test_a_subscriber_may_pause_during_a_burst_of_30_megabytes(machine):

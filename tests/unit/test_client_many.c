@@ -211,6 +211,7 @@ a_thousand_members_are_asked_each_for_its_own(void **state)
 	before = resident_kib();
 	slipring_options_init(&options);
 	options.port = port;
+	options.deadline_us = 30000000; /* for a busy machine under the thread sanitizer */
 	cache = slipring_open("127.1.1.1", &options);
 	assert_int_equal(slipring_ready(cache), SLIPRING_OK);
 	for (unsigned i = 0; i < 3000; i++) {

@@ -151,7 +151,7 @@ parse_store(struct parser *p)
 
 	if (p->value_len > VALUE_LEN_MAX) {
 		skip_value(p);
-		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
+		memcached_note_too_large(p->pass->facts);
 		/* A set leaves no stale value behind. */
 		add(p, h->opcode == BINARY_SET && stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE)->local =
 		    BINARY_TOO_LARGE;

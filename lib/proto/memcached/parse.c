@@ -207,9 +207,16 @@ has_noreply(const struct memcached_tokens *tokens)
 }
 
 void
+memcached_note_too_large(const struct stream_facts *facts)
+{
+	stream_count(facts, COUNTER_TOO_LARGE);
+	stream_refuse(facts, "a memcached write", "a value has at most 1 MiB", REMEDY_NONE);
+}
+
+void
 memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet)
 {
-	stream_count(p->facts, COUNTER_TOO_LARGE);
+	memcached_note_too_large(p->facts);
 	if (set && stream_refusal_deletes(p->facts))
 		add_keyed(p, OP_DELETE, VERB_TOO_LARGE | quiet, key);
 	else

@@ -80,6 +80,8 @@ void memcached_parser_skip(struct memcached_parser *p, uint32_t len);
 
 /* Refuses a value over the limit. A set also deletes what was there, so that no stale value stays. */
 void memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet);
+/* Counts and reports a value that is too large, in either protocol. */
+void memcached_note_too_large(const struct stream_facts *facts);
 
 /* lru_crawler; and the request for the next page while the session is at STEP_DUMP. */
 void memcached_dump_begin(struct memcached_parser *p, const struct memcached_tokens *tokens);

@@ -111,7 +111,7 @@ read_item(struct view bytes, uint32_t step, struct resp_args *args, struct resp_
 			return found;
 		if (i == 0 && !resp_is_key(args->at[0])) {
 			*hole = (struct resp_hole){ .error = resp_key_error(args->at[0]), .consumed = *len };
-			return RESP_REFUSED;
+			return LIMIT_REFUSALS;
 		}
 	}
 	return RESP_WHOLE;
@@ -181,7 +181,7 @@ resp_long_parse(struct resp_parse *p)
 			resp_stop_broken(p, &hole);
 			return;
 		}
-		if (found == RESP_REFUSED) {
+		if (found == LIMIT_REFUSALS) {
 			refuse_item(p, &hole);
 			break;
 		}

@@ -653,7 +653,7 @@ parse_options_behind(struct resp_parse *p, struct resp_set_options *options)
 
 		if (found == RESP_CUT)
 			pass->wanted = hole.wanted;
-		else if (found == RESP_REFUSED)
+		else if (found == LIMIT_REFUSALS)
 			stop_refused(p, &hole);
 		else if (found != RESP_WHOLE)
 			resp_stop_broken(p, &hole);
@@ -750,7 +750,7 @@ parse_one(struct resp_parse *p)
 			return false;
 		pass->consumed = p->at + p->args.text.len;
 		return true;
-	case RESP_REFUSED:
+	case LIMIT_REFUSALS:
 		if (resp_long_begin(p, &hole))
 			return !p->retry;
 		p->command = NULL;

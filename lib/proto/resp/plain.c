@@ -143,7 +143,8 @@ compose_other(struct resp_compose *c, const struct request *request, const struc
 	}
 	if (request->local != RESP_REPLY_SINGLE || response->status != OP_STATUS_OK || response_has_parts(response) ||
 	    response->value.len - 1 >= OUTQ_PIN_MIN - 1 || (c->reply->facts->ring && request->op != OP_QUERY) ||
-	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED)
+	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED ||
+	    response->value.data[0] == '-') /* it may name a limit (refusal.h) */
 		return false;
 	put_bytes(&c->out, response->value.data, response->value.len);
 	return true;

@@ -1,5 +1,6 @@
 /* publish.c - PUBLISH and SPUBLISH, alone and in transactions and scripts (pubsub.h). */
 #include "proto/resp/pubsub.h"
+#include "proto/resp/refusal.h"
 
 static enum resp_reply_code
 find_refusal(const struct resp_parse *p)
@@ -101,10 +102,12 @@ resp_put_delegated(struct resp_compose *c, const struct response *response)
 	if (records.len > 0)
 		reply.value = view_of(records.data + records.len,
 		    response->value.len - RESP_MESSAGES_HEAD_LEN - records.len);
-	if (reply.value.len > 0 && reply.value.data[0] == 0)
+	if (reply.value.len > 0 && reply.value.data[0] == 0) {
 		resp_reply(c, RESP_REPLY_FAILED);
-	else
-		resp_put_value(&c->out, &reply);
+		return;
+	}
+	resp_note_owners_errors(c, reply.value);
+	resp_put_value(&c->out, &reply);
 }
 
 /* The writes are committed, so messages that cannot wait for room are lost. Returns false if they must wait. */

@@ -133,7 +133,7 @@ read_words(struct view line, struct resp_piece *words, struct resp_args *args, s
 		}
 		if (args->held == RESP_ARGS_HELD) {
 			*hole = (struct resp_hole){ .error = RESP_REPLY_MANY_WORDS, .consumed = args->text.len };
-			return RESP_REFUSED;
+			return LIMIT_REFUSALS;
 		}
 		args->at[args->held++] = word;
 	}
@@ -237,7 +237,7 @@ resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct r
 		hole->consumed = *at;
 		hole->skip_bytes = (uint32_t)len + 2;
 		hole->skip_args = left - 1;
-		return RESP_REFUSED;
+		return LIMIT_REFUSALS;
 	}
 	if (bytes.len - *at < (uint64_t)len + 2) {
 		hole->wanted = *at + (uint32_t)len + 2;

@@ -30,6 +30,7 @@ static const uint8_t remedies[RESP_REPLY_COUNT] = {
 	[RESP_REPLY_TOO_LARGE] = REMEDY_NONE,
 	[RESP_REPLY_TOO_LARGE_KEPT] = REMEDY_NONE,
 	[RESP_REPLY_TOO_LONG] = REMEDY_NONE,
+	[RESP_REPLY_BIT_TOO_FAR] = REMEDY_NONE,
 	[RESP_REPLY_BAD_KEY] = REMEDY_NONE,
 	[RESP_REPLY_NAME_TOO_LONG] = REMEDY_NONE,
 	[RESP_REPLY_RENAME_TOO_LARGE] = REMEDY_BY_ERROR,
@@ -41,28 +42,41 @@ static const uint8_t remedies[RESP_REPLY_COUNT] = {
 	[RESP_REPLY_MESSAGE_TOO_LARGE] = REMEDY_NONE,
 };
 
-/* A nested connection has no client. Its limits end the step, which its own connection reports. */
+/* The limits of a nested connection end the step, which its own connection reports. */
 void
 resp_note_error(struct resp_compose *c, enum resp_reply_code code)
 {
-	const struct stream_facts *facts = c->reply->facts;
-
-	if (remedies[code] == 0 || !facts || !facts->client)
-		return;
-	stream_count(facts, COUNTER_RESP_REFUSED);
-	if (facts->report_refusal)
-		facts->report_refusal(&(struct limit_refusal){ .client = &facts->client->peer, .remedy = remedies[code],
-		    .command = c->run && c->run->command ? c->run->command->name : "a command",
-		    .error = resp_reply_text(code) + 1 });
+	if (remedies[code] != 0)
+		stream_refuse(c->reply->facts, c->run && c->run->command ? c->run->command->name : "a command",
+		    resp_reply_text(code) + 1, remedies[code]);
 }
 
-void
-resp_note_owners_error(struct resp_compose *c, struct view line)
+static void
+note_line(struct resp_compose *c, struct view line)
 {
-	static const uint8_t codes[] = { RESP_REPLY_FLAT_TOO_LONG, RESP_REPLY_COLLECTION_TOO_LARGE,
-		RESP_REPLY_HASH_TOO_LARGE, RESP_REPLY_TOO_LARGE, RESP_REPLY_PATTERN_TOO_SLOW };
+	for (uint32_t code = 0; code < RESP_REPLY_COUNT; code++)
+		if (remedies[code] != 0 && view_begins_with(line, view_text(resp_reply_text(code)))) {
+			resp_note_error(c, code);
+			return;
+		}
+}
 
-	for (uint32_t i = 0; i < sizeof codes; i++)
-		if (view_begins_with(line, view_text(resp_reply_text(codes[i]))))
-			resp_note_error(c, codes[i]);
+/* Aggregates need no care, because their elements are lines too. The text may end anywhere. */
+void
+resp_note_owners_errors(struct resp_compose *c, struct view replies)
+{
+	for (uint64_t at = 0; at < replies.len;) {
+		const uint8_t type = replies.data[at];
+		const bool has_body =
+		    (type == '$' || type == '=') && at + 1 < replies.len && replies.data[at + 1] != '-';
+		uint32_t len = 0;
+
+		if (type == '-')
+			note_line(c, view_after(replies, (uint32_t)at));
+		while (++at < replies.len && replies.data[at] != '\r')
+			len = len * 10 + replies.data[at] - '0';
+		at += 2;
+		if (has_body)
+			at += (uint64_t)len + 2;
+	}
 }

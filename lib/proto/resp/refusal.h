@@ -8,8 +8,8 @@
 
 #include "proto/resp/resp.h"
 
-/* For every error that a client gets: by its code, or as the line that the owner of its keys has written. */
+/* For every error that a client gets: by its code, or among the replies that the owner of its keys has written. */
 void resp_note_error(struct resp_compose *c, enum resp_reply_code code);
-void resp_note_owners_error(struct resp_compose *c, struct view line);
+void resp_note_owners_errors(struct resp_compose *c, struct view replies);
 
 #endif

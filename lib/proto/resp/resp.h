@@ -244,7 +244,7 @@ enum resp_found {
 	RESP_CUT,           /* `wanted` */
 	RESP_BROKEN,        /* `error`; the connection ends */
 	RESP_NEEDS_WORDS,   /* an inline command with quotes, and no piece to unquote it to: one of `wanted` bytes */
-	RESP_REFUSED,       /* too large: `error`; skip_bytes and skip_args behind `consumed` */
+	LIMIT_REFUSALS,       /* too large: `error`; skip_bytes and skip_args behind `consumed` */
 };
 
 struct resp_hole {

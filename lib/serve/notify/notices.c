@@ -120,7 +120,7 @@ clear(struct serve *serve, struct notice_queue *queue, bool is_lost)
 static void
 report_slow(struct serve *serve, const struct notice_queue *queue)
 {
-	serve_count(serve, COUNTER_RESP_REFUSED);
+	serve_count(serve, COUNTER_LIMIT_REFUSALS);
 	if (serve->config.report_refusal)
 		serve->config.report_refusal(&(struct limit_refusal){ .command = "the subscriptions",
 		    .client = &serve->facts.table[index_of(&serve->notices, queue)].client.peer,

@@ -87,7 +87,7 @@ static void
 put_reply(struct resp_compose *c, const struct response *response)
 {
 	if (__builtin_expect(response->value.len > 0 && response->value.data[0] == '-', 0))
-		resp_note_owners_error(c, response->value);
+		resp_note_owners_errors(c, response->value);
 	resp_put_value(&c->out, response);
 }
 

@@ -87,7 +87,7 @@ resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct
 	const struct resp_nested *nested = (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
 	enum resp_reply_code refusal = found == RESP_WHOLE ? find_refusal(p, &nested->rules) : hole->error;
 
-	CHECK(found == RESP_WHOLE || found == RESP_REFUSED);
+	CHECK(found == RESP_WHOLE || found == LIMIT_REFUSALS);
 	if (refusal == RESP_REPLY_COMPOSED) {
 		p->command->parse(p);
 		return;

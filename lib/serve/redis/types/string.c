@@ -47,7 +47,7 @@ static void
 check_writable(struct call *call, uint64_t last_offset)
 {
 	if (last_offset / 8 >= VALUE_LEN_MAX)
-		call_fail(call, "-ERR bit offset is out of range: a string has at most 1 MiB (8388608 bits)");
+		call_refuse(call, RESP_REPLY_BIT_TOO_FAR);
 }
 
 static bool
