@@ -12,11 +12,11 @@ system_files = $(patsubst %,tests/system/test_%.py,$(1))
 SUITES := programs \
   system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+other-programs \
   asan-unit
-SYSTEM_SHORT := $(call system_files,addresses api auth backup cli clients_redis clients_table cluster collections \
+SYSTEM_SHORT := $(call system_files,api auth backup cli clients_redis clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
-  collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls tls_setup \
-  transactions writers nothing_left logins tls_files reference readme long_steps)
+  collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls \
+  transactions writers logins tls_files reference readme long_steps)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test

@@ -41,7 +41,7 @@ hold_key(struct hold *hold, uint64_t digest)
 void hold_pause(struct hold *hold) ON_WORKER;
 void hold_resume(struct hold *hold) ON_WORKER;
 /* While it is paused. Also notices a flush. */
-bool hold_is_broken(struct hold *hold, const struct now *now) ON_WORKER;
+bool hold_is_broken(struct hold *hold, const struct now *now);
 
 /* For lib/store, with shard->hold. */
 

@@ -45,11 +45,23 @@ def pass_marker(path: str, checks: str) -> str:
     return os.path.join(PASSED, hashlib.sha256((read(".clang-tidy") + checks + path + read(path)).encode()).hexdigest())
 
 
-def tidy_batch(paths: list[str], checks: str, flags: list[str]) -> None:
-    markers = [pass_marker(path, checks) for path in paths]  # before the run, during which a file may be edited
+def own_headers(sources: list[str], headers: list[str]) -> dict[str, str]:
+    """Maps each source to the header of the same name, if that is among `headers` and the source includes it."""
+    def includes(source: str, header: str) -> bool:
+        return any(header in (name, f"lib/{name}", f"app/{name}")
+                   for name in re.findall(r'^#include "([^"]+)"', read(source), re.M))
+
+    pairs = ((source, source[:-1] + "h") for source in sources)
+    return {source: header for source, header in pairs if header in headers and includes(source, header)}
+
+
+def tidy_batch(paths: list[str], headers: list[str], checks: str, flags: list[str]) -> None:
+    # Before the run, during which a file may be edited.
+    markers = [pass_marker(path, checks) for path in paths + headers]
+    shown = [f"--header-filter=(^|/)({'|'.join(headers)})$"] if headers else []
     # A header's inline functions are called only by the files that include it.
     alone = ["-Wno-unused-function"] if paths[0].endswith(".h") else []
-    done = run("clang-tidy", "--quiet", f"--checks={checks}", *paths, "--", "-x", "c", *flags, *alone)
+    done = run("clang-tidy", "--quiet", f"--checks={checks}", *shown, *paths, "--", "-x", "c", *flags, *alone)
     if done.returncode:
         found = re.findall(r"^.*: (?:error|warning): .*$", done.stdout, re.M)
         report_findings("\n".join(found) or f"clang-tidy {' '.join(paths)}: {done.stderr[-200:]}",
@@ -61,14 +73,20 @@ def tidy_batch(paths: list[str], checks: str, flags: list[str]) -> None:
             pass
 
 
-def tidy(paths: list[str], checks: str, batch_size: int) -> None:
-    """Applies `checks` to the rules of .clang-tidy. A file that passed is skipped until it or the rules change."""
+def tidy(paths: list[str], checks: str, batch_size: int, pairs_headers: bool = False) -> None:
+    """Applies `checks` to the rules of .clang-tidy. A file that passed is skipped until it or the rules change.
+
+    With `pairs_headers` a header is checked as a part of its source, which saves reading the system's headers again.
+    """
     flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]
     flags += ["-D__SCE__"]  # clang's immintrin.h then leaves out what -march lacks, which is most of a file with DPDK
     flags += [f"-Ibuild/{flavour}/gen" for flavour in ("dev", "release", "tuned")]
-    batches = []
-    for suffix in ".c", ".h":
-        due = [path for path in paths if path.endswith(suffix) and not os.path.exists(pass_marker(path, checks))]
-        batches += [due[start:start + batch_size] for start in range(0, len(due), batch_size)]
+    due = [path for path in paths if not os.path.exists(pass_marker(path, checks))]
+    sources, headers = ([path for path in due if path.endswith(suffix)] for suffix in (".c", ".h"))
+    paired = own_headers(sources, headers) if pairs_headers else {}
+    batches = [some[start:start + batch_size]
+               for some in (sources, [path for path in headers if path not in paired.values()])
+               for start in range(0, len(some), batch_size)]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        list(pool.map(lambda batch: tidy_batch(batch, checks, flags), batches))
+        list(pool.map(lambda batch: tidy_batch(batch, [paired[p] for p in batch if p in paired], checks, flags),
+                      batches))

@@ -203,6 +203,14 @@ def test_lint_looks_at_new_files(released, path, text, expected):
     assert (status, said) == (0, "") if expected is None else status == 1 and expected in said and path in said, said
 
 
+def test_lint_looks_at_a_header_that_is_new_together_with_its_source(released):
+    root, lint = released
+    (root / "lib/base/new.h").write_text("#define TWICE(n) 2 * n\nint f(void);\n")
+    (root / "lib/base/new.c").write_text('#include "base/new.h"\n\nint\nf(void)\n{\n\treturn 1;\n}\n')
+    status, said = lint()
+    assert status == 1 and "lib/base/new.h:1" in said and "bugprone-macro-parentheses" in said, said
+
+
 def test_the_analyzer_finds_what_lint_passes_in_exactly_one_part(released):
     root, lint = released
     (root / "lib/base/new.c").write_text("int f(void);\nint\nf(void)\n{\n\tint *p = 0;\n\n\treturn *p;\n}\n")

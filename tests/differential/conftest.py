@@ -19,6 +19,12 @@ def pytest_addoption(parser):
                     "by the seed")
 
 
+def pytest_itemcollected(item):
+    """Input in small portions is slow. The unit tests of the protocols divide their input too."""
+    if {"portions_of_7", "small_portions"} & set(item.name.partition("[")[2].rstrip("]").split("-")):
+        item.add_marker(pytest.mark.long)
+
+
 def pytest_runtest_setup(item):
     if resp_ends.TINY_PAGES and item.get_closest_marker("flat"):
         pytest.skip("is about collections without pages")

@@ -71,7 +71,8 @@ def test_a_death_with_three_copies(clusters):
     assert 2 < results["none"]["seconds"]["worst"] < 6
 
 
-@pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"), ("upgrade",)))
+@pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"),
+                                   pytest.param(("upgrade",), marks=pytest.mark.long)))
 def test_operations_come_to_an_end(clusters, order):
     code, _, results = rehearse(clusters[5, 3], *order, seeds=6)
     assert code == OK and results["any"]["runs_without_end"] == results["any"]["runs_broken"] == 0
@@ -133,6 +134,7 @@ def test_a_measured_resync_rate(tmp_path):
     assert 10 < results["none"]["seconds"]["worst"] < 16  # about half of the slots, 820 MB
 
 
+@pytest.mark.long
 def test_a_witness_adds_nothing_to_the_resync_rate(tmp_path):
     cluster = live(2, 2)
     cluster["ring"]["members"].append({"node_id": "w3", "status": "Leaving", "weight": 64, "rack": 0, "first_slots": 0,

@@ -22,7 +22,9 @@ def named(count, **how):
     return [ring.Member(ring.member_id(f"n{i + 1}"), i, **how) for i in range(count)]
 
 
-@pytest.mark.parametrize("vector", VECTORS["tables"], ids=lambda v: v["name"])
+@pytest.mark.parametrize("vector", [
+    pytest.param(vector, id=vector["name"], marks=pytest.mark.long if i % 8 else ())
+    for i, vector in enumerate(VECTORS["tables"])])
 def test_tables_are_those_of_the_vectors(vector):
     members = members_of(vector)
     version = vector.get("version", 1)

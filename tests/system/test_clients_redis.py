@@ -144,7 +144,9 @@ def test_node_with_database_1(transport):
 
 # --- redis-benchmark --------------------------------------------------------------------
 
-@pytest.mark.parametrize("arguments", (["-c", "50", "-n", "20000", "-P", "16"], ["-c", "200", "-n", "10000"]), ids=" ".join)
+@pytest.mark.parametrize("arguments", (["-c", "50", "-n", "20000", "-P", "16"],
+                                       pytest.param(["-c", "200", "-n", "10000"], marks=pytest.mark.long)),
+                         ids=" ".join)
 def test_benchmark(end, arguments):
     benchmark(end, arguments)
 

@@ -182,7 +182,7 @@ def test_a_client_that_reads_none_of_500_mib_is_reset_and_no_other(node):
 
 
 def test_a_subscriber_that_does_not_read_is_closed_and_another_misses_nothing(node):
-    before, payloads = node.metrics()["pubsub_closed_slow_total"], numbered(200, 100_000)
+    before, payloads = node.metrics()["pubsub_closed_slow_total"], numbered(400, 100_000)
     stuck, reader = node.client(receive_buffer=4096).shake(), node.client().shake()
     for client in (stuck, reader):
         client.expect(command("SUBSCRIBE", "news"), b"*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
