@@ -12,11 +12,11 @@ system_files = $(patsubst %,tests/system/test_%.py,$(1))
 SUITES := programs \
   system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+other-programs \
   asan-unit
-SYSTEM_SHORT := $(call system_files,api auth backup cli clients_redis clients_table cluster collections \
+SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
-  cluster_persistence last_copy passwords persistence secrets sockets sockets_start tcp thin tracking warm_restart \
+  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
   collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls \
-  transactions writers logins tls_files reference readme long_steps)
+  transactions writers logins reference readme long_steps)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test
@@ -42,7 +42,7 @@ SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 sys
 
 SYSTEM_0 := $(call system_files,install packages)
 SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \
-  offload)
+  clients_redis offload)
 SYSTEM_3 := $(call system_files,debian_13 oracles tour upkeep witness)
 # All others, so that no new file is left out.
 SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))

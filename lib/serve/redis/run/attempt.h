@@ -48,6 +48,7 @@ struct attempt {
 	bool read_staged;       /* it may have seen an uncommitted write */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
+	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */

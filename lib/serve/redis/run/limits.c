@@ -58,7 +58,7 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 	const int64_t text_len = resp_state(&attempt->nested.state)->memory->text_at - mark->text_at;
 	/* A reply that did not fit was neither written nor charged. */
 	const int64_t refused = attempt->limit == STEP_LIMIT_REPLY ? (int64_t)writer_left(&mark->out) : 0;
-	const int64_t work = mark->work_left - attempt->allowance.left + refused;
+	const int64_t work = mark->work_left - limits_estimate_left(attempt) + refused;
 	int64_t ordinary = count * ORDINARY_WORK + text_len * ORDINARY_WORK_PER_BYTE;
 
 	if (attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len)

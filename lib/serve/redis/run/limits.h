@@ -26,10 +26,17 @@ struct limits_mark {
 	uint32_t text_at;
 };
 
+/* What the clock adds falls on whichever command ends a slice, so it must not count as that command's stored data. */
+static inline int64_t
+limits_estimate_left(const struct attempt *attempt)
+{
+	return attempt->allowance.left + attempt->clock_work;
+}
+
 static inline struct limits_mark
 limits_mark(struct attempt *attempt)
 {
-	return (struct limits_mark){ attempt->allowance.left, attempt->out,
+	return (struct limits_mark){ limits_estimate_left(attempt), attempt->out,
 		resp_state(&attempt->nested.state)->memory->text_at };
 }
 

@@ -90,8 +90,10 @@ check(struct allowance *allowance)
 	if (step_thread_is_due(step->thread)) {
 		const int64_t left = step->allowed - (int64_t)step_thread_spent_ns(step->thread);
 
-		if (allowance->left > left)
+		if (allowance->left > left) {
+			step->attempt->clock_work += allowance->left - left;
 			allowance->left = left;
+		}
 		step->spent = step->allowed - allowance->left;
 		step_thread_pause(step->thread);
 	}
