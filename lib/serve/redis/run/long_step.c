@@ -14,6 +14,7 @@
 
 enum {
 	CHECK_WORK = 16 << 10,      /* between two looks at the clock */
+	CLOCK_MARGIN_NS = 250 * NS_PER_MS,
 	IDLE_ROUNDS = 4,            /* before a slice; a forwarded request takes several, and the core's between them */
 	KEPT_MEMORY_MAX = 4 << 20,  /* a step that has used more gives all its memory back */
 	CLAIM_WAIT_MS = ROOM_WAIT_MAX_MS + 2 * COMMIT_WAIT_MS, /* its mail was lost, or refused, if it takes longer */
@@ -81,14 +82,17 @@ schedule_check(const struct long_step *step)
 	allowance->check_at = allowance->left > work ? allowance->left - work : 0;
 }
 
-/* The estimate misses cache misses and page faults, so the thread's CPU time counts if it is higher. */
+/*
+ * The estimate misses cache misses and page faults, so the thread's CPU time counts if it is much higher. The margin
+ * leaves the estimate enough work to tell what has caused a limit (limits.h).
+ */
 static void
 check(struct allowance *allowance)
 {
 	struct long_step *step = step_of(allowance);
 
 	if (step_thread_is_due(step->thread)) {
-		const int64_t left = step->allowed - (int64_t)step_thread_spent_ns(step->thread);
+		const int64_t left = step->allowed + CLOCK_MARGIN_NS - (int64_t)step_thread_spent_ns(step->thread);
 
 		if (allowance->left > left) {
 			step->attempt->clock_work += allowance->left - left;
