@@ -51,11 +51,19 @@ def check_that_limits_end_whole_steps(client):
         for transaction in ([*commands, ("DEL", key)], [("DEL", "{a}other"), *light, *commands, ("DEL", key)]):
             with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed. Take a part at a time"):
                 run_all(client, transaction)
+    check_that_large_keys_are_unchanged(client)
+
+
+def check_that_size_limits_end_whole_scripts(client):
     for call in ("'HGETALL', KEYS[2]", "'APPEND', KEYS[3], 'more'", "'SET', KEYS[3], text .. 'more'",
                  "'RPUSH', KEYS[1], text, text", "'SADD', KEYS[1], text"):
         with pytest.raises(redis.ResponseError, match="size limit.*nothing was changed"):
             client.eval(f"redis.call('DEL', KEYS[1]) local text = redis.call('GET', KEYS[3]) redis.pcall({call})",
                         3, "{a}list", "{a}hash", "{a}text")
+    check_that_large_keys_are_unchanged(client)
+
+
+def check_that_large_keys_are_unchanged(client):
     assert run_all(client, [("HLEN", "{a}hash"), ("LLEN", "{a}list"), ("ZCARD", "{a}zset"), ("STRLEN", "{a}text"),
                             ("EXISTS", "{a}all", "{a}steps")]) == [5000, 12000, 20000, MIB - 1, 0]
 
@@ -75,6 +83,13 @@ def test_a_step_that_stored_data_takes_over_a_limit_fails_whole(machine):
     assert machine.counters(7411)["exec_non_atomic"] == 0
     check_that_batches_and_reads_fall_back(client)
     assert machine.counters(7411)["exec_non_atomic"] == 2
+
+
+def test_a_script_that_meets_a_size_limit_fails_whole(machine):
+    """With the default work limit: a script's CPU time counts, and a busy machine would reach a low one first."""
+    _, client = start(machine, "batch", *TWO, "--writers=all")
+    store_large_keys(client)
+    check_that_size_limits_end_whole_scripts(client)
 
 
 def test_with_non_atomic_all_it_runs_in_parts(machine):
@@ -98,6 +113,14 @@ def test_a_step_fails_whole_through_every_node(machine):
         store_large_keys(cluster.client(node))
         check_that_limits_end_whole_steps(cluster.client(node))
         check_that_batches_and_reads_fall_back(cluster.client(node))
+
+
+@pytest.mark.long
+def test_a_script_fails_whole_through_every_node(machine):
+    cluster = found_cluster(machine, memory="128M")
+    store_large_keys(cluster.client(1))
+    for node in ALL:
+        check_that_size_limits_end_whole_scripts(cluster.client(node))
 
 
 # --- full nodes that do not evict -----------------------------------------------------------------------------------
