@@ -218,6 +218,15 @@ mono_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+bool
+log_holds_back(struct log_limit *limit)
+{
+	if (mono_ms() >= atomic_load_explicit(&limit->next_ms, memory_order_relaxed))
+		return false;
+	atomic_fetch_add_explicit(&limit->held, 1, memory_order_relaxed);
+	return true;
+}
+
 void
 log_limited(struct log_limit *limit, enum log_level level, const char *format, ...)
 {

@@ -60,6 +60,8 @@ struct log_limit {
 
 #define LOG_LIMIT(interval) { .interval_ms = (interval) }
 
+/* Whether log_limited() would not write now. If so, the message is counted, and its text need not be prepared. */
+bool log_holds_back(struct log_limit *limit);
 void log_limited(struct log_limit *limit, enum log_level level, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 

@@ -1,5 +1,5 @@
 /*
- * refusals.h - logs the limits that clients meet, at most once a second for each setting.
+ * refusals.h - logs the limits that clients meet, at most once a second for each limit.
  *
  * Keys and arguments are never logged.
  * Threads: any.
@@ -7,7 +7,7 @@
 #ifndef SLIPRINGD_REFUSALS_H
 #define SLIPRINGD_REFUSALS_H
 
-#include "proto/refusal.h"
+#include "base/refusal.h"
 
 refusal_report refusals_report;
 

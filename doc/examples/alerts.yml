@@ -122,10 +122,12 @@ groups:
 
       # Clients may swallow such an error, and a job that is refused once is refused for ever.
       - alert: SlipringLimitReached
-        expr: sum without (worker) (increase(slipring_limit_refusals_total[10m])) > 0
+        expr: >-
+          sum without (worker) (increase(slipring_limit_refusals_total[10m]))
+          + increase(slipring_http_limit_refusals_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has refused commands for a limit."
+          summary: "{{ $labels.instance }} has refused clients for a limit."
           runbook: "doc/operate/RUNBOOK.md, row SlipringLimitReached"
 
       - alert: SlipringPersistenceFailed

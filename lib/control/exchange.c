@@ -66,10 +66,24 @@ free_content(struct http_reply *reply)
 	reply->text = NULL;
 }
 
+static void
+report_limit(struct http *http, const struct http_request *request, enum refusal_id limit)
+{
+	struct endpoint peer;
+	char command[128];
+
+	http->figures.limit_refusals++;
+	snprintf(command, sizeof command, "%s %s", routes[request->route].method, routes[request->route].path);
+	refusal_note(&(struct refusal_log){ .report = http->config.report_refusal }, command,
+	    guard_peer(request->connection, &peer) ? &peer : NULL, refusals[limit].text,
+	    limit == REFUSAL_OUT_OF_MEMORY ? REMEDY_MEMORY : REMEDY_NONE);
+}
+
 /* Out of memory: the connection is closed. */
 static enum MHD_Result
-answer(struct http *http, struct MHD_Connection *connection, struct http_reply *reply, const char *allow)
+answer(struct http *http, const struct http_request *request, struct http_reply *reply, const char *allow)
 {
+	struct MHD_Connection *connection = request->connection;
 	struct MHD_Response *response = make_response(http, connection, reply);
 	enum MHD_Result result = MHD_NO;
 
@@ -88,12 +102,22 @@ answer(struct http *http, struct MHD_Connection *connection, struct http_reply *
 	}
 	free_content(reply);
 	http->figures.by_status[reply->status]++;
+	if (reply->limit)
+		report_limit(http, request, reply->limit);
 	return result;
+}
+
+void
+http_note_refusal(struct http_reply *reply, enum refusal_id refusal)
+{
+	if (refusal == REFUSAL_TOO_LARGE || refusal == REFUSAL_BAD_KEY || refusal == REFUSAL_OUT_OF_MEMORY)
+		reply->limit = refusal;
 }
 
 void
 http_refuse(struct http_reply *reply, enum refusal_id refusal, const char *text)
 {
+	http_note_refusal(reply, refusal);
 	reply->status = refusals[refusal].status;
 	reply->json = json_pack("{s:s, s:s}", "code", refusals[refusal].code, "error", text);
 }
@@ -136,12 +160,12 @@ http_ready(const struct http_request *request)
 }
 
 static enum MHD_Result
-refuse(struct http *http, struct MHD_Connection *connection, const struct verdict *verdict, const char *allow)
+refuse(struct http *http, const struct http_request *request, const struct verdict *verdict, const char *allow)
 {
 	struct http_reply reply = { 0 };
 
 	http_refuse(&reply, verdict->refusal, verdict->text);
-	return answer(http, connection, &reply, allow);
+	return answer(http, request, &reply, allow);
 }
 
 const char *
@@ -227,7 +251,7 @@ begin(struct http *http, struct MHD_Connection *connection, const char *url, con
 	if (!verdict.refusal)
 		verdict = guard_length(connection, routes[request->route].body_max);
 	if (verdict.refusal)
-		return refuse(http, connection, &verdict, allow);
+		return refuse(http, request, &verdict, allow);
 	exchange->body = calloc(1, (size_t)routes[request->route].body_max + 1);
 	return exchange->body ? MHD_YES : MHD_NO;
 }
@@ -244,18 +268,18 @@ gather(struct exchange *exchange, const char *data, size_t len)
 }
 
 static enum MHD_Result
-finish(struct http *http, struct MHD_Connection *connection, struct exchange *exchange)
+finish(struct http *http, struct exchange *exchange)
 {
 	static const struct verdict too_large = { REFUSAL_TOO_LARGE,
 		"the body is too long for this path" };
 	if (exchange->too_large)
-		return refuse(http, connection, &too_large, "");
+		return refuse(http, &exchange->request, &too_large, "");
 	if (exchange->later)
-		return answer(http, connection, &exchange->reply, "");
+		return answer(http, &exchange->request, &exchange->reply, "");
 	exchange->request.body = exchange->body;
 	exchange->reply.status = MHD_HTTP_OK;
 	http->config.handlers[exchange->request.route](http->config.context, &exchange->request, &exchange->reply);
-	return exchange->later ? MHD_YES : answer(http, connection, &exchange->reply, "");
+	return exchange->later ? MHD_YES : answer(http, &exchange->request, &exchange->reply, "");
 }
 
 enum MHD_Result
@@ -278,7 +302,7 @@ exchange_on_request(void *context, struct MHD_Connection *connection, const char
 		*data_len = 0;
 		return MHD_YES;
 	}
-	return finish(context, connection, exchange);
+	return finish(context, exchange);
 }
 
 /* libmicrohttpd answers by itself what it cannot read as HTTP; of that it tells its log alone, the status first. */

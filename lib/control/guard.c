@@ -174,20 +174,31 @@ by_tcp(const struct http *http, struct MHD_Connection *connection, struct identi
 	return (struct verdict){ REFUSAL_UNAUTHENTICATED, "a bearer token is needed" };
 }
 
-static void
-report_login(const struct http *http, struct MHD_Connection *connection)
+bool
+guard_peer(struct MHD_Connection *connection, struct endpoint *peer)
 {
 	const struct sockaddr *from =
 	    MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
 	const struct sockaddr_in *four = (const void *)from;
 	const struct sockaddr_in6 *six = (const void *)from;
-	struct endpoint peer = { .port = ntohs(from->sa_family == AF_INET ? four->sin_port : six->sin6_port) };
 
+	if (from->sa_family != AF_INET && from->sa_family != AF_INET6)
+		return false;
+	*peer = (struct endpoint){ .port = ntohs(from->sa_family == AF_INET ? four->sin_port : six->sin6_port) };
 	if (from->sa_family == AF_INET)
-		endpoint_map_ipv4(peer.ip, (const uint8_t *)&four->sin_addr);
+		endpoint_map_ipv4(peer->ip, (const uint8_t *)&four->sin_addr);
 	else
-		memcpy(peer.ip, &six->sin6_addr, sizeof peer.ip);
-	http->config.report_login(LOGIN_HTTP, &peer);
+		memcpy(peer->ip, &six->sin6_addr, sizeof peer->ip);
+	return true;
+}
+
+static void
+report_login(const struct http *http, struct MHD_Connection *connection)
+{
+	struct endpoint peer;
+
+	if (guard_peer(connection, &peer))
+		http->config.report_login(LOGIN_HTTP, &peer);
 }
 
 struct verdict

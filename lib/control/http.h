@@ -25,6 +25,7 @@
 #include <stdint.h>
 
 #include "base/durations.h"
+#include "base/refusal.h"
 #include "base/status.h"
 #include "control/route.h"
 #include "control/security.h"
@@ -83,6 +84,7 @@ struct http_reply {
 	struct http_stream stream; /* with pull */
 	const char *type; /* of text and stream */
 	bool length_only; /* to a HEAD: text_len is told, and there is no text */
+	enum refusal_id limit; /* one that the request, or an item of it, has met; 0: none */
 	uint32_t header_count;
 	struct {
 		const char *name;
@@ -97,6 +99,8 @@ bool http_has_query(const struct http_request *request, const char *name);
 bool http_query_flag(const struct http_request *request, const char *name, bool *flag);
 /* {"code": ..., "error": text}, with the refusal's status. */
 void http_refuse(struct http_reply *reply, enum refusal_id refusal, const char *text);
+/* For a reply that holds the refusals of single items: one that names a limit is reported (base/refusal.h). */
+void http_note_refusal(struct http_reply *reply, enum refusal_id refusal);
 
 /* A header field as it came, or NULL. */
 const char *http_header(const struct http_request *request, const char *name);
@@ -118,6 +122,7 @@ struct http_config {
 	const char *hosts[HTTP_HOSTS_MAX]; /* names by which TCP clients may call us, beside addresses and localhost */
 	uint32_t host_count;
 	login_report *report_login;    /* is told of wrong tokens and certificates; NULL: nobody is */
+	refusal_report *report_refusal; /* likewise, of requests that meet a limit */
 	void *context;                 /* of the handlers */
 	http_handler handlers[ROUTE_COUNT];
 };
@@ -132,6 +137,7 @@ struct http_figures {
 	uint64_t by_status[HTTP_STATUS_MAX];
 	uint64_t overdue;     /* connections ended at the deadline */
 	uint64_t crowded_out; /* silent connections ended to make room */
+	uint64_t limit_refusals;
 	uint32_t connections; /* now */
 	struct durations durations; /* of requests, from the header to the reply's last byte; streams have no end */
 };

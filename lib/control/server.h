@@ -75,6 +75,8 @@ void exchange_on_log(void *context, const char *format, va_list arguments);
 struct verdict guard_host(const struct http *http, struct MHD_Connection *connection, bool tcp);
 struct verdict guard_caller(const struct http *http, struct MHD_Connection *connection, bool tcp,
     enum control_scope wanted, struct identity *who);
+/* The client's address. False: it uses the UNIX socket. */
+bool guard_peer(struct MHD_Connection *connection, struct endpoint *peer);
 struct verdict guard_length(struct MHD_Connection *connection, uint32_t body_max);
 
 /* tls.c */

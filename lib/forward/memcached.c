@@ -54,7 +54,7 @@ forward_memcached_parse(struct forward *forward, struct now now, const struct fo
 	struct datagram datagram = { .payload = mail->payload, .payload_len = mail->payload_len,
 		.service = SERVICE_MEMCACHED, .mail = mail };
 	struct frame frame;
-	bool whole = memcached_parse(&datagram, &now, &frame, forward->requests, FRAME_OPS_MAX);
+	bool whole = memcached_parse(&datagram, &now, &frame, forward->requests, FRAME_OPS_MAX, NULL);
 
 	CHECK(whole); /* the worker has parsed it before */
 	if (job->sequence != 0)

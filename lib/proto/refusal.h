@@ -1,35 +1,42 @@
 /*
- * refusal.h - tells the operator that a client has met a limit. Its application may swallow the error, and try the
- *   same again for ever.
+ * refusal.h - the statuses of operations that name a limit, for base/refusal.h. Redis clients have resp/refusal.h.
  *
  * Threads: any. Memory: none.
  */
 #ifndef PROTO_REFUSAL_H
 #define PROTO_REFUSAL_H
 
-#include "base/endpoint.h"
+#include "base/refusal.h"
+#include "proto/request.h"
 
-/* What raises the limit. */
-enum refusal_remedy {
-	REMEDY_NONE = 1,
-	REMEDY_WORK_LIMIT,
-	REMEDY_STEP_MEMORY,
-	REMEDY_MEMORY,
-	REMEDY_TCP_MEMORY,
-	REMEDY_SUBSCRIBER_MEMORY,
-	REMEDY_FEATURE_LEVEL,
-	REMEDY_BY_ERROR, /* one of the settings that the error names */
-	REMEDY_COUNT,
-};
+static inline bool
+op_status_is_limit(uint8_t status)
+{
+	return status == OP_STATUS_TOO_LARGE || status == OP_STATUS_BAD_KEY || status == OP_STATUS_OUT_OF_MEMORY;
+}
 
-struct limit_refusal {
-	const char *command; /* its name, or what else is refused */
-	const struct endpoint *client;
-	const char *error;
-	enum refusal_remedy remedy;
-};
+/* This answer is how a backup learns that it must read a collection by its pages. */
+static inline bool
+op_asks_for_pages(uint8_t op, uint8_t status)
+{
+	return op == OP_GET && status == OP_STATUS_TOO_LARGE;
+}
 
-/* Any worker calls it, for every refusal. */
-typedef void refusal_report(const struct limit_refusal *refusal);
+/* Does nothing for any other status. */
+static inline void
+refusal_note_status(const struct refusal_log *log, uint8_t op, const struct endpoint *client, uint8_t status)
+{
+	if (__builtin_expect(op_status_is_limit(status), 0))
+		refusal_note(log, op == OP_ANSWERED ? "a command" : op_name(op), client, op_status_text(status),
+		    status == OP_STATUS_OUT_OF_MEMORY ? REMEDY_MEMORY : REMEDY_NONE);
+}
+
+/* The same for a result of the native protocol. */
+static inline void
+refusal_note_result(const struct refusal_log *log, uint8_t op, const struct endpoint *client, uint8_t status)
+{
+	if (__builtin_expect(status != OP_STATUS_OK, 0) && !op_asks_for_pages(op, status))
+		refusal_note_status(log, op, client, status);
+}
 
 #endif

@@ -219,7 +219,7 @@ struct response {
 	uint32_t client_flags; /* KEYS, EVICT, EXPIRE: shards of the node that hold keys */
 	uint8_t status;       /* enum op_status */
 	bool has_item;        /* version, expiry, flags, total_len and key are set */
-	uint8_t state;        /* enum response_state, of what asked for it */
+	uint8_t state;        /* enum response_state, of what asked for it; COMMAND, QUERY: see resp/refusal.h */
 	uint16_t *pins;       /* of the item that value stands in; NULL: it stands elsewhere, until the burst ends */
 };
 

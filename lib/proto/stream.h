@@ -77,6 +77,7 @@ struct stream_reply {
 	uint32_t unfinished;         /* requests left at the limit: call again with the same pass. Only with `settle` */
 	uint64_t work;               /* that this call has done */
 	bool goes_on;                /* a reply needs further passes, even without input. Only with `settle` */
+	bool is_broken;              /* compose() has failed because a later part of a reply has, not for lack of room */
 	/* out: for a client that caches (proto/tracking.h) */
 	uint64_t cached;             /* bit i: it may keep what request i has read */
 	bool tracks;                 /* it has changed what it wants to be told, or its subscriptions */

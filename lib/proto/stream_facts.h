@@ -14,10 +14,10 @@
 #include "base/endpoint.h"
 #include "base/eviction_policy.h"
 #include "base/limits.h"
+#include "base/refusal.h"
 #include "proto/condition.h"
 #include "proto/login.h"
 #include "proto/persistence.h"
-#include "proto/refusal.h"
 #include "ring/table.h"
 
 struct pubsub;
@@ -93,7 +93,7 @@ struct stream_facts {
 	const char *version;    /* of the release */
 	const char *node_name;  /* node id */
 	login_report *report_login; /* NULL: failed logins are only counted */
-	refusal_report *report_refusal; /* NULL: refusals for a limit are only counted */
+	struct refusal_log refusals;
 	uint64_t start_wall_ms;
 	uint64_t process_id;
 	uint16_t boot;          /* boot id */
@@ -118,6 +118,7 @@ struct stream_facts {
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */
 	struct waiters *waiters; /* likewise */
 	struct writer *collected; /* on a nested connection: takes its messages (resp/pubsub.h); NULL: nobody would */
+	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
 	/* settings that any thread may change */
 	_Atomic uint8_t non_atomic;  /* enum non_atomic */
 	_Atomic bool reads_replicas; /* reads that name no level have level one */
@@ -174,15 +175,12 @@ stream_login_failed(const struct stream_facts *facts, enum login_protocol protoc
 		facts->report_login(protocol, &facts->client->peer);
 }
 
-/* Counts and reports that the client has met a limit. A datagram and a nested connection have no client. */
+/* Counts and reports that the client has met a limit. A nested connection has no client. */
 static inline void
 stream_refuse(const struct stream_facts *facts, const char *command, const char *error, enum refusal_remedy remedy)
 {
-	if (!facts || !facts->client)
-		return;
-	stream_count(facts, COUNTER_LIMIT_REFUSALS);
-	if (facts->report_refusal)
-		facts->report_refusal(&(struct limit_refusal){ command, &facts->client->peer, error, remedy });
+	if (facts && facts->client)
+		refusal_note(&facts->refusals, command, &facts->client->peer, error, remedy);
 }
 
 /* Whether a SET that is refused for its size, or for memory, deletes the value that it would have replaced. */

@@ -33,7 +33,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->persistence = config->persistence;
 	f->own_counters = config->counters;
 	f->report_login = config->report_login;
-	f->report_refusal = config->report_refusal;
+	f->refusals = (struct refusal_log){ config->report_refusal, config->counters };
 	f->scripts = config->scripts;
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;

@@ -36,9 +36,11 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	}
 	if (frame->service == SERVICE_MEMCACHED)
 		return memcached_compose(frame, requests, responses, &burst->now, &burst->spares,
-		    serve->config.counters, replies);
-	if (!mail || !mail_keeps_reply(mail))
+		    &serve->facts.facts.refusals, replies);
+	if (!mail || !mail_keeps_reply(mail)) {
 		context.refer_min = serve->config.refer_min;
+		context.refusals = &serve->facts.facts.refusals;
+	}
 	n = native_compose(frame, &context,
 	    requests, responses, &burst->now, &burst->spares, serve->config.counters, replies);
 	if (frame->authenticated)
@@ -121,6 +123,16 @@ keep_replies(struct mail *mail, const struct reply *replies, uint32_t n)
 	}
 }
 
+static void
+note_refusals(const struct serve *serve, const struct mail *mail, struct view frame)
+{
+	struct reader in = reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
+	struct native_result result;
+
+	for (uint32_t count = frame.data[4]; count > 0 && native_result_parse(&in, &result); count--)
+		refusal_note_result(&serve->facts.facts.refusals, result.op, &mail->peer, result.status);
+}
+
 /* A response frame of another node becomes this node's: its cookie and epoch, and its tag. */
 static void
 adopt(struct serve *serve, const struct mail *mail, struct view frame, struct reply *reply)
@@ -150,6 +162,7 @@ send_answered(struct serve *serve, struct burst *burst, struct mail *mail)
 		struct pkt *pkt = spares_take(&burst->spares);
 
 		CHECK(!in.failed && frame.len >= NATIVE_HEADER_LEN && frame.len <= UDP_PAYLOAD_MAX);
+		note_refusals(serve, mail, frame);
 		if (!pkt) {
 			counters_bump(&serve->config.counters->drops[DROP_NO_SPARE], 1);
 			break;

@@ -141,8 +141,9 @@ parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
 		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_SOURCE);
 		return false;
 	}
-	if (!memcached_parse(datagram, &burst->now, frame, burst->requests + burst->request_count,
-	    FRAME_OPS_MAX)) {
+	/* The datagram of a mail has been parsed before, and its refusals were reported then. */
+	if (!memcached_parse(datagram, &burst->now, frame, burst->requests + burst->request_count, FRAME_OPS_MAX,
+	    datagram->mail ? NULL : &serve->facts.facts.refusals)) {
 		CHECK(!datagram->mail);
 		pkt_drop(datagram->pkt, serve->config.counters,
 		    memcached_is_binary(datagram) ? DROP_MEMCACHED_BINARY : DROP_MEMCACHED_HEADER);

@@ -164,12 +164,20 @@ give_room(struct visit *v)
 	turn->close |= turn->finished && turn->input.len - turn->consumed < body->given;
 }
 
+static void
+refuse_connection(const struct serve *serve, struct turn *turn, const char *what)
+{
+	refusal_note(&serve->facts.facts.refusals, what, &turn->peer,
+	    "no memory left for connections; the connection is closed", REMEDY_TCP_MEMORY);
+	turn->abort = true;
+}
+
 static ON_WORKER void
 begin_body(struct visit *v, const struct stream_pass *pass)
 {
 	v->stream->body = body_begin(v->serve, &v->burst->now, v->turn->blocks, pass);
 	if (!v->stream->body)
-		v->turn->abort = true;
+		refuse_connection(v->serve, v->turn, "a write");
 	else if (!v->stream->ask)
 		give_room(v);
 }
@@ -446,6 +454,17 @@ defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, struc
 	return true;
 }
 
+static inline void
+compose(const struct serve *serve, struct stream_reply *reply)
+{
+	if (__builtin_expect(protocol_of(serve, reply->frame->service)->compose(reply), 1))
+		return;
+	if (reply->is_broken)
+		reply->frame->turn->abort = true;
+	else
+		refuse_connection(serve, reply->frame->turn, "a reply");
+}
+
 /* After a reply that took work or is unfinished. */
 static ON_WORKER void __attribute__((noinline))
 account_reply(struct serve *serve, struct burst *burst, struct frame *frame, struct stream_reply *reply)
@@ -457,7 +476,7 @@ account_reply(struct serve *serve, struct burst *burst, struct frame *frame, str
 		reply->unfinished = 0;
 	if (reply->unfinished && !defer_reply(serve, burst, frame, &serve->streams.table[turn->id.index])) {
 		reply->work_max = 0;
-		turn->abort = !protocol_of(serve, frame->service)->compose(reply);
+		compose(serve, reply);
 		reply->first = first;
 	}
 	budget_charge_reply(serve, reply->work);
@@ -497,8 +516,8 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	}
 	if (__builtin_expect(stream_wants_key_count(&reply), 0))
 		facts_count_keys(serve, &burst->now);
-	if (!turn->abort && !protocol_of(serve, frame->service)->compose(&reply))
-		turn->abort = true;
+	if (!turn->abort)
+		compose(serve, &reply);
 	if (__builtin_expect(reply.work != 0 || reply.unfinished, 0))
 		account_reply(serve, burst, frame, &reply);
 	if (__builtin_expect(reply.goes_on || stream->closes_later, 0))

@@ -13,10 +13,13 @@ enum {
 #define ACCEPT_RETRY_NS (100 * NS_PER_MS)
 
 static void
-refuse_connection(struct sock *sock, int fd, enum drop why)
+refuse_connection(struct sock *sock, const struct sock_handover *handover, enum tcp_limit limit)
 {
+	const enum drop why = limit == TCP_LIMIT_SOURCE ? DROP_TCP_SOURCE_LIMIT : DROP_TCP_CONNECTIONS;
+
 	counters_bump(&sock->counters->drops[why], 1);
-	sock_close_with_reset(fd);
+	tcp_refuse(&sock->limits, sock->counters, &handover->peer, limit);
+	sock_close_with_reset(handover->fd);
 }
 
 static void
@@ -60,7 +63,7 @@ adopt_connection(struct sock *sock, const struct sock_handover *handover)
 		if (allowed)
 			tcp_sources_give(&sock->sources, handover->peer.ip);
 		atomic_fetch_sub_explicit(&sock->group->load[sock->worker], 1, memory_order_relaxed);
-		refuse_connection(sock, handover->fd, allowed ? DROP_TCP_CONNECTIONS : DROP_TCP_SOURCE_LIMIT);
+		refuse_connection(sock, handover, allowed ? TCP_LIMIT_CONNECTIONS : TCP_LIMIT_SOURCE);
 		return;
 	}
 	/* The first turn comes at once, so that CLIENT LIST shows the connection. Its first request may be there. */
@@ -102,7 +105,7 @@ assign_to_worker(struct sock *sock, const struct sock_handover *handover)
 		}
 	}
 	if (total >= group->descriptors) {
-		refuse_connection(sock, handover->fd, DROP_TCP_CONNECTIONS);
+		refuse_connection(sock, handover, TCP_LIMIT_FILES);
 		return;
 	}
 	atomic_fetch_add_explicit(&group->load[worker], 1, memory_order_relaxed);

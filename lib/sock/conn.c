@@ -91,6 +91,8 @@ sock_end(struct sock *sock, struct sock_conn *conn, enum tcp_reason reason)
 	conn->state = SOCK_GONE;
 	conn->reason = (uint8_t)(conn->reset && reason == TCP_CLOSED ? TCP_RESET : reason);
 	counter_add(sock->counters, tcp_end_counter(conn->reason), 1);
+	if (reason == TCP_NO_MEMORY)
+		tcp_refuse(&sock->limits, sock->counters, &conn->peer, TCP_LIMIT_MEMORY);
 	sock_list(sock, conn);
 }
 

@@ -110,6 +110,7 @@ tick(struct sock *sock, struct sock_conn *conn)
 		}
 	} else if (is_stuck(sock, conn)) {
 		counter_add(sock->counters, COUNTER_TCP_STUCK, 1);
+		tcp_refuse(limits, sock->counters, &conn->peer, TCP_LIMIT_STUCK);
 		sock_end(sock, conn, TCP_LIMIT);
 	} else if (exceeds(conn->blocked_s, limits->zero_window_s) ||
 	    (conn->partial && exceeds(conn->partial_s, limits->partial_s))) {

@@ -19,6 +19,7 @@
 #include "base/now.h"
 #include "base/wheel.h"
 #include "sock/sock.h"
+#include "tcp/refusal.h"
 #include "tcp/sources.h"
 
 enum sock_state {

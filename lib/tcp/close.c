@@ -40,6 +40,8 @@ over(struct tcp *tcp, struct tcp_conn *conn, enum tcp_reason reason)
 	conn->reason = (uint8_t)reason;
 	conn->flags &= ~(CONN_TIMER | CONN_PERSIST | CONN_ACK | CONN_ZERO | CONN_PARTIAL);
 	counter_add(tcp->counters, tcp_end_counter(reason), 1);
+	if (reason == TCP_NO_MEMORY)
+		tcp_refuse(&tcp->config, tcp->counters, &conn->peer, TCP_LIMIT_MEMORY);
 	tcp_list_turn(tcp, conn);
 }
 

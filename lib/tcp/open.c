@@ -236,12 +236,14 @@ tcp_open_conn(struct tcp *tcp, const struct tcp_half *half, struct tcp_parsed *p
 
 	if (!tcp_sources_take(&tcp->sources, half->peer.ip)) {
 		tcp_drop(tcp, p->segment, DROP_TCP_SOURCE_LIMIT);
+		tcp_refuse(&tcp->config, tcp->counters, &p->peer, TCP_LIMIT_SOURCE);
 		return NULL;
 	}
 	conn = tcp_conn_take(tcp, &p->peer, p->hash);
 	if (!conn) {
 		tcp_sources_give(&tcp->sources, half->peer.ip);
 		tcp_drop(tcp, p->segment, DROP_TCP_CONNECTIONS);
+		tcp_refuse(&tcp->config, tcp->counters, &p->peer, TCP_LIMIT_CONNECTIONS);
 		return NULL;
 	}
 	conn->flags = (half->flags & ~HALF_RESENT) | (endpoint_is_mapped(half->peer.ip) ? 0 : CONN_IPV6);

@@ -29,6 +29,7 @@
 #include "base/now.h"
 #include "base/prng.h"
 #include "base/wheel.h"
+#include "tcp/refusal.h"
 #include "tcp/sources.h"
 #include "tcp/tcp.h"
 

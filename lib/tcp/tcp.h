@@ -20,6 +20,7 @@
 #include "base/counters.h"
 #include "base/outq.h"
 #include "base/pkt.h"
+#include "base/refusal.h"
 #include "base/status.h"
 #include "base/turn_store.h"
 #include "tcp/orphans.h"
@@ -69,6 +70,7 @@ struct tcp_config {
 	struct tcp_peer *orphans;     /* connections of a former process, sorted by tcp_peer_compare() */
 	uint32_t orphan_count;
 	struct turn_store *stores;    /* of a filter above the transport, by connection index; NULL: there is none */
+	refusal_report *report_refusal; /* is told of connections that meet a limit; NULL: nobody is */
 };
 
 /* A segment as net_input delivers it: L2 and L3 are checked, TCP's header is not read yet. */

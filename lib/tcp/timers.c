@@ -167,6 +167,7 @@ expire(struct tcp *tcp, struct tcp_conn *conn)
 		tcp_close_reset(tcp, conn, TCP_LIMIT);
 	} else if (is_stuck(conn) && config->zero_window_s && tcp->now_ms - conn_last_data_ms(conn) >= STUCK_MS) {
 		counter_add(tcp->counters, COUNTER_TCP_STUCK, 1);
+		tcp_refuse(config, tcp->counters, &conn->peer, TCP_LIMIT_STUCK);
 		tcp_close_reset(tcp, conn, TCP_LIMIT);
 	} else if (conn->out.len && config->zero_window_s && is_over(tcp, conn->queued_ms, backlog_s(config))) {
 		tcp_close_reset(tcp, conn, TCP_LIMIT);

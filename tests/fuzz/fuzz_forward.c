@@ -209,7 +209,7 @@ new_slot(struct reader *in, bool memcached)
 	mail->ops = UINT64_MAX;
 	datagram = (struct datagram){ .payload = mail->payload, .payload_len = mail->payload_len, .mail = mail,
 		.service = mail->service };
-	if (memcached ? !memcached_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX) :
+	if (memcached ? !memcached_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX, NULL) :
 	    native_parse(&datagram, &now, &frame, requests, FRAME_OPS_MAX) != NATIVE_OK)
 		return; /* no worker would have mailed it */
 	wanted = byte(in) | (uint64_t)byte(in) << 8 | ~0ull << 16;

@@ -81,8 +81,8 @@ compose(const struct frame *frame, uint32_t spares)
 
 	for (uint32_t i = 0; i < spares; i++)
 		run.pkts[i] = (struct pkt){ .data = run.rooms[i], .room = PKT_ROOM };
-	n = memcached_compose(frame, run.requests, run.responses, &now, &taken, &run.counters,
-	    run.replies);
+	n = memcached_compose(frame, run.requests, run.responses, &now, &taken,
+	    &(struct refusal_log){ .counters = &run.counters }, run.replies);
 	CHECK(n == taken.used && n <= spares);
 	return n;
 }
@@ -162,7 +162,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(payload);
 	memcpy(payload, data, size);
 	datagram = (struct datagram){ .payload = payload, .payload_len = (uint16_t)size };
-	if (memcached_parse(&datagram, &now, &frame, run.requests, FRAME_OPS_MAX)) {
+	if (memcached_parse(&datagram, &now, &frame, run.requests, FRAME_OPS_MAX, NULL)) {
 		CHECK(frame.count <= FRAME_OPS_MAX);
 		for (uint32_t i = 0; i < frame.count; i++)
 			check_request(&run.requests[i], i, payload, size);

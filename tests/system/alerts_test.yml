@@ -182,11 +182,17 @@ tests:
     input_series:
       - {series: 'slipring_limit_refusals_total{instance="bad", worker="0"}', values: 0 0 1x30}
       - {series: 'slipring_limit_refusals_total{instance="earlier", worker="0"}', values: 7x32}
+      - {series: 'slipring_limit_refusals_total{instance="web", worker="0"}', values: 0x32}
+      - {series: 'slipring_http_limit_refusals_total{instance="bad"}', values: 0x32}
+      - {series: 'slipring_http_limit_refusals_total{instance="earlier"}', values: 3x32}
+      - {series: 'slipring_http_limit_refusals_total{instance="web"}', values: 0 0 1x30}
     promql_expr_test:
       - {expr: *firing, eval_time: 30s, exp_samples: []}
       - expr: *firing
         eval_time: 1m
-        exp_samples: [{labels: '{alertname="SlipringLimitReached", instance="bad"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="SlipringLimitReached", instance="bad"}', value: 1}
+          - {labels: '{alertname="SlipringLimitReached", instance="web"}', value: 1}
       - {expr: *firing, eval_time: 12m, exp_samples: []}
 
   - name: a disk stays full, and another one recovers

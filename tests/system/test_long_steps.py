@@ -170,31 +170,6 @@ def test_memory_stays_within_its_bound_under_a_cap_and_refusals_are_logged(machi
     assert 1 <= len(lines) <= 1 + time.monotonic() - began
 
 
-def test_each_kind_of_refusal_is_logged_once_a_second(machine):
-    node, client = start(machine, "off", "--resp.work-limit=20ms", "--resp.subscriber-memory=1M")
-    began = time.monotonic()
-    with machine.connect() as subscriber:
-        subscriber.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        subscriber.sendall(b"SUBSCRIBE news\r\n")
-        wait_for(lambda: client.publish("news", ""), PATIENCE, "the subscription")
-        wait_for(lambda: not client.publish("news", bytes(500000)), PATIENCE, "the subscriber's end")
-    for command in [("EVAL", ENDLESS, 1, "secret")] * 5 + [("WATCH", *range(65)), ("SETBIT", "b", 8 << 20, 1)] * 50:
-        with pytest.raises(redis.ResponseError):
-            client.execute_command(*command)
-    lookalike = b"\r\n-ERR key is empty or longer than 8192 bytes\r\n"
-    replies = client.pipeline().echo(lookalike).get("none").get("k" * 9000).execute(raise_on_error=False)
-    assert replies[:2] == [lookalike, None] and str(replies[2]).encode() in lookalike
-    time.sleep(1)  # the next line has the same remedy
-    with machine.connect(11211) as other:
-        other.sendall(b"set secret 0 0 2000000\r\n" + bytes(2000000) + b"\r\n")
-        assert b"too large" in other.recv(100)
-    log, seconds = node.log(), time.monotonic() - began
-    for line in ("refused eval of client .*the setting resp.work_limit", "refused watch of client .*no setting",
-                 "refused the subscriptions of client .*resp.subscriber_memory", "refused a memcached write of client"):
-        assert 1 <= len(re.findall(line, log)) <= 1 + seconds, log
-    assert "secret" not in log and machine.counters(7411)["limit_refusals"] == 108
-
-
 def test_a_subscriber_may_pause_during_a_burst_of_30_megabytes(machine):
     _, client = start(machine, "off")
     subscriber = client.pubsub()

@@ -186,7 +186,7 @@ def test_an_idle_connection_is_closed(machine):
 
 
 def test_clients_that_hoard_buffers_are_closed_when_memory_is_low(machine):
-    machine.start("--tcp.memory", "4M").ready()
+    node = machine.start("--tcp.memory", "4M").ready()
     hoarders = [machine.connect() for _ in range(100)]
     for sock in hoarders:
         try:
@@ -195,6 +195,7 @@ def test_clients_that_hoard_buffers_are_closed_when_memory_is_low(machine):
             pass
     wait_for(lambda: machine.counters()["tcp_no_memory"] > 0, 20, "a connection closed for lack of memory")
     wait_for(lambda: pings(machine.connect()), 20, "room for a new client")
+    assert "the setting tcp.memory raises this limit" in node.log()
 
 
 @pytest.mark.parametrize("setting, drop", (("--tcp.connections", "drop_tcp_connections"),

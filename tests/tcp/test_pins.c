@@ -234,6 +234,7 @@ a_silent_peer_whose_items_find_no_room_to_be_copied_is_given_up(void **state)
 	assert_int_equal(pinned(), 0);
 	assert_int_equal(rig_figures(&rig).connections, 0);
 	assert_int_equal(counter_read(&rig.counters, COUNTER_TCP_NO_MEMORY), 1);
+	assert_int_equal(counter_read(&rig.counters, COUNTER_LIMIT_REFUSALS), 1);
 	while (pieces) {
 		struct piece *piece = pieces;
 

@@ -300,6 +300,7 @@ a_client_that_never_reads_is_reset_and_counted(void **state)
 	assert_true(client.reset);
 	assert_int_equal(app.reason, TCP_LIMIT);
 	assert_int_equal(counter_read(&rig.counters, COUNTER_TCP_STUCK), 1);
+	assert_int_equal(counter_read(&rig.counters, COUNTER_LIMIT_REFUSALS), 1);
 	assert_int_equal(rig_figures(&rig).blocks_used, 0);
 	finish();
 }

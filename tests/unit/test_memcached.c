@@ -49,7 +49,7 @@ parse_bytes(const void *text, size_t len)
 		.payload = rig.payload, .payload_len = (uint16_t)(len + 8), .service = SERVICE_MEMCACHED,
 	};
 	memset(rig.responses, 0, sizeof rig.responses);
-	return memcached_parse(&rig.datagram, &now, &rig.frame, rig.requests, FRAME_OPS_MAX);
+	return memcached_parse(&rig.datagram, &now, &rig.frame, rig.requests, FRAME_OPS_MAX, NULL);
 }
 
 static void
@@ -75,7 +75,7 @@ compose(uint32_t spares)
 
 	give_spares(spares);
 	n = memcached_compose(&rig.frame, rig.requests, rig.responses, &now, &rig.spares,
-	    &rig.counters, rig.replies);
+	    &(struct refusal_log){ .counters = &rig.counters }, rig.replies);
 	assert_int_equal(n, rig.spares.used);
 	rig.text_len = 0;
 	for (uint32_t i = 0; i < n; i++) {
@@ -139,14 +139,14 @@ the_udp_header_says_one_datagram_or_nothing_is_parsed(void **state)
 	parse("get a\r\n");
 	assert_int_equal(rig.frame.request_id, 0x1234);
 	rig.payload[5] = 2;
-	assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX));
+	assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX, NULL));
 	rig.payload[5] = 0;
-	assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX));
+	assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX, NULL));
 	rig.payload[5] = 1;
-	assert_true(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX));
+	assert_true(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX, NULL));
 	for (uint16_t len = 0; len <= 8; len++) {
 		d->payload_len = len;
-		assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX));
+		assert_false(memcached_parse(d, &now, &rig.frame, rig.requests, FRAME_OPS_MAX, NULL));
 	}
 	assert_false(parse_bytes("get a", 5)); /* no line is complete */
 	assert_true(parse_bytes("get a\r\nget", 10)); /* one is */

@@ -270,6 +270,7 @@ an_address_has_no_more_connections_than_it_may(void **state)
 		peers[i] = rig_connect((uint16_t)(50000 + i), 1000, false);
 	rig_syn(&peer, 5, rig_windows, sizeof rig_windows);
 	assert_int_equal(rig_in(&peer, TCP_ACK, peer.seq, peer.ack, 502, NULL, 0), DROP_TCP_SOURCE_LIMIT);
+	assert_int_equal(counter_read(&rig_counters, COUNTER_LIMIT_REFUSALS), 1);
 	assert_int_equal(rig_out[0].flags, TCP_RST);
 	rig_in(&peers[1], TCP_RST, 1001, 0, 0, NULL, 0);
 	rig_connect(50010, 9, false);

@@ -24,6 +24,7 @@
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/logins.h"
+#include "slipringd/refusals.h"
 #include "slipringd/usocket.h"
 
 enum { OK = 200, UNAVAILABLE = 503 };
@@ -445,7 +446,7 @@ fill_http(struct api *api, struct http_config *http)
 	const struct config *config = api->config.config;
 
 	*http = (struct http_config){ .unix_fd = -1, .tcp_fd = -1, .security = api->config.security, .context = api,
-		.report_login = logins_report };
+		.report_login = logins_report, .report_refusal = refusals_report };
 	http->hosts[http->host_count++] = config->node_id;
 	for (uint32_t i = 0; i < config->control_host_names.count; i++)
 		http->hosts[http->host_count++] = config->control_host_names.values[i];

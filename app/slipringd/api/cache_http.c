@@ -8,6 +8,7 @@
 #include "base/now.h"
 #include "control/base64.h"
 #include "proto/level.h"
+#include "proto/refusal.h"
 #include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/replicas.h"
@@ -116,12 +117,21 @@ explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 }
 
 static void
+note_limit(struct http_reply *reply, const struct cache_op *op)
+{
+	if (!op_asks_for_pages(op->op, (uint8_t)op->status))
+		http_note_refusal(reply, refusal_find(api_status_name(op->status)));
+}
+
+static void
 refuse_op(struct http_reply *reply, const struct cache_op *op)
 {
 	char text[EXPLANATION_SIZE];
 
 	explain(op, text);
 	http_refuse(reply, refusal_find(api_status_name(op->status)), text);
+	reply->limit = REFUSAL_NONE;
+	note_limit(reply, op);
 }
 
 /* --- JSON of keys and values ---------------------------------------------------------------- */
@@ -644,6 +654,7 @@ batch_done(struct cache_job *job)
 		} else {
 			json_array_append_new(list,
 			    item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
+			note_limit(errand->reply, &errand->ops[at]);
 			at++;
 		}
 	}
@@ -682,6 +693,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	if (count < 1 || count > API_BATCH_MAX) {
 		json_decref(body);
 		http_refuse(reply, REFUSAL_BAD_REQUEST, "the body must be JSON, {\"items\": [...]} with 1..256 items");
+		http_note_refusal(reply, count > API_BATCH_MAX ? REFUSAL_TOO_LARGE : REFUSAL_NONE);
 		return;
 	}
 	errand = make_errand(request, reply, (uint32_t)count, request->body_len);

@@ -278,6 +278,8 @@ put_http(struct metrics *m, const struct http_figures *http)
 	    "HTTP connections closed because the client was too slow");
 	put_total(m, "slipring_http_crowded_out_connections_total", http->crowded_out,
 	    "Idle HTTP connections closed to make room for new ones");
+	put_total(m, "slipring_http_limit_refusals_total", http->limit_refusals,
+	    "HTTP requests that were refused for a limit, wholly or in part; the log names them");
 	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram",
 	    "Seconds that an HTTP request took, from its header to the last byte of the reply");
 	exposition_durations(&m->e, &http->durations, NULL);

@@ -231,6 +231,7 @@ fill_tcp(const struct config *config, struct tcp_config *tcp)
 	tcp->connections_max = config->tcp_connections;
 	tcp->memory_bytes = config->tcp_memory;
 	tcp->per_source_max = config->tcp_per_source;
+	tcp->report_refusal = refusals_report;
 	tcp->half_open_max = config->tcp_half_open;
 	tcp->idle_timeout_s = whole_seconds(config->tcp_idle_timeout);
 	tcp->keepalive_s = whole_seconds(config->tcp_keepalive);

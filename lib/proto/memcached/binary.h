@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "proto/memcached/memcached.h"
+#include "proto/memcached/refusal.h"
 #include "proto/memcached/session.h"
 #include "proto/memcached/stream.h"
 
@@ -50,8 +51,8 @@ void memcached_binary_parse(struct stream_pass *pass);
 bool memcached_binary_compose(struct stream_reply *reply);
 
 /* Parses the packets behind a datagram's frame header, and sets the frame's count and verdict. False: there is none. */
-bool memcached_binary_parse_datagram(struct view payload, const struct now *now, struct frame *frame,
-    struct request *requests);
+bool memcached_binary_parse_datagram(struct view payload, struct memcached_client client, const struct now *now,
+    struct frame *frame, struct request *requests);
 /* Writes the reply to one request, or nothing if the request is quiet. */
 void memcached_binary_put_response(struct memcached_stream *out, const struct request *request,
     const struct response *response);

@@ -183,7 +183,9 @@ memcached_binary_compose(struct stream_reply *reply)
 	uint8_t gather[MEMCACHED_STREAM_GATHER];
 	struct memcached_stream out = memcached_stream_of_outq(reply->blocks, reply->out, gather);
 
-	for (uint32_t i = 0; i < reply->count; i++)
+	for (uint32_t i = 0; i < reply->count; i++) {
+		memcached_note_response(memcached_client_of(reply->facts), &reply->requests[i], &reply->responses[i]);
 		memcached_binary_put_response(&out, &reply->requests[i], &reply->responses[i]);
+	}
 	return memcached_stream_flush(&out);
 }

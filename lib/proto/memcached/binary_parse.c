@@ -17,6 +17,7 @@ struct header {
 struct parser {
 	struct stream_pass *pass;
 	struct memcached_session *session;
+	struct memcached_client client;
 	struct view input;
 	uint32_t at;         /* of the next packet */
 	uint32_t count;
@@ -79,6 +80,13 @@ refuse(struct parser *p, enum binary_reply reply)
 {
 	add_reply(p, reply);
 	p->pass->close = true;
+}
+
+static void
+refuse_long_key(struct parser *p)
+{
+	memcached_refuse(p->client, "a binary command", MEMCACHED_LIMIT_KEY);
+	refuse(p, BINARY_INVALID);
 }
 
 /* Throws the value away, also what is still to come of it. */
@@ -151,7 +159,7 @@ parse_store(struct parser *p)
 
 	if (p->value_len > VALUE_LEN_MAX) {
 		skip_value(p);
-		memcached_note_too_large(p->pass->facts);
+		memcached_refuse(p->client, op_name(store_op(h->opcode)), MEMCACHED_LIMIT_VALUE);
 		/* A set leaves no stale value behind. */
 		add(p, h->opcode == BINARY_SET && stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE)->local =
 		    BINARY_TOO_LARGE;
@@ -380,7 +388,7 @@ take_packet(struct parser *p)
 	else if (password && !p->session->authenticated && !is_open(h->opcode))
 		refuse(p, BINARY_AUTH_FAILURE);
 	else if (h->key_len > KEY_LEN_MAX)
-		refuse(p, BINARY_INVALID);
+		refuse_long_key(p);
 	else if (!is_well_formed(h, p->value_len))
 		refuse(p, BINARY_INVALID);
 	if (p->pass->close)
@@ -410,7 +418,8 @@ void
 memcached_binary_parse(struct stream_pass *pass)
 {
 	struct memcached_session *session = memcached_session_of(pass->state);
-	struct parser p = { .pass = pass, .session = session, .input = pass->input };
+	struct parser p = { .pass = pass, .session = session, .input = pass->input,
+		.client = memcached_client_of(pass->facts) };
 	bool on = true;
 
 	skip_rest(&p);
@@ -440,18 +449,19 @@ has_whole_packet(struct view payload, uint32_t at)
 
 /* The parser sees one whole packet at a time, so it never waits for input and needs no state between datagrams. */
 bool
-memcached_binary_parse_datagram(struct view payload, const struct now *now, struct frame *frame,
-    struct request *requests)
+memcached_binary_parse_datagram(struct view payload, struct memcached_client client, const struct now *now,
+    struct frame *frame, struct request *requests)
 {
 	struct memcached_session session = { .language = LANGUAGE_BINARY };
 	struct stream_pass pass = { .now = now, .requests = requests };
-	struct parser p = { .pass = &pass, .session = &session, .at = MEMCACHED_UDP_HEADER_LEN };
+	struct parser p = { .pass = &pass, .session = &session, .client = client, .at = MEMCACHED_UDP_HEADER_LEN };
 
 	while (has_whole_packet(payload, p.at)) {
 		uint32_t start = p.at;
 		bool goes_on;
 
 		if (p.count == FRAME_OPS_MAX) {
+			memcached_refuse(client, "a datagram", MEMCACHED_LIMIT_OPERATIONS);
 			frame->verdict = MEMCACHED_CUT;
 			break;
 		}

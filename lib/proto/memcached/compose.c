@@ -141,6 +141,7 @@ put_response(struct memcached_composer *c, const struct request *request, const 
 {
 	uint8_t verb = request->verb & VERB_MASK, status = response->status;
 
+	memcached_note_response(c->client, request, response);
 	if (c->binary)
 		memcached_binary_put_response(&c->stream, request, response);
 	else if (verb == VERB_META_GET)
@@ -207,6 +208,8 @@ put_limit_error(struct memcached_composer *c, uint32_t i)
 static void
 put_no_room(struct memcached_composer *c, const struct memcached_stream_mark *mark, uint32_t i)
 {
+	if (i < c->count) /* the parser has reported too many requests */
+		memcached_refuse(c->client, "a datagram", MEMCACHED_LIMIT_REPLY);
 	memcached_stream_rewind(&c->stream, mark);
 	c->stream.reserve = false;
 	put_limit_error(c, i);
@@ -270,13 +273,14 @@ compose_into_slot(struct memcached_composer *c)
 uint32_t
 memcached_compose(const struct frame *frame, const struct request *requests,
     const struct response *responses, const struct now *now, struct spares *spares,
-    struct counters *counters, struct reply *replies)
+    const struct refusal_log *refusals, struct reply *replies)
 {
 	const struct mail *mail = frame->datagram->mail;
 	struct memcached_composer c = {
 		.frame = frame, .text = view_of(frame->datagram->payload, frame->datagram->payload_len),
 		.requests = requests, .responses = responses, .count = frame->count, .now = now,
 		.state = mail ? mail->reply_state : REPLY_WHOLE, .binary = memcached_is_binary(frame->datagram),
+		.client = { refusals, &frame->datagram->peer },
 	};
 	uint8_t before = c.state;
 
@@ -293,7 +297,7 @@ memcached_compose(const struct frame *frame, const struct request *requests,
 		compose_commands(&c, mail ? mail->first_op : 0, frame->count);
 	}
 	if (c.state == REPLY_FULL && before != REPLY_FULL)
-		counters_bump(&counters->drops[DROP_NO_SPARE], 1);
+		counters_bump(&refusals->counters->drops[DROP_NO_SPARE], 1);
 	return frame->travels ? 0 : memcached_stream_finish(&c.stream, frame->request_id);
 }
 
@@ -306,6 +310,7 @@ memcached_compose_pass(struct stream_reply *reply)
 		.session = session, .text = reply->input, .requests = reply->requests, .responses = reply->responses,
 		.count = reply->count, .now = reply->now, .state = session->failed ? REPLY_COMMAND_FAILED : REPLY_WHOLE,
 		.stream = memcached_stream_of_outq(reply->blocks, reply->out, gather),
+		.client = memcached_client_of(reply->facts),
 	};
 
 	compose_commands(&c, 0, reply->count);

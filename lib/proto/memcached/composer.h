@@ -15,6 +15,7 @@
 struct memcached_composer {
 	const struct frame *frame;   /* of a datagram; NULL for a connection */
 	const struct memcached_session *session; /* of a connection; NULL for a datagram */
+	struct memcached_client client;
 	struct view text;            /* text_at counts from here */
 	const struct request *requests;
 	const struct response *responses;

@@ -18,6 +18,7 @@
 #include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
+#include "base/refusal.h"
 #include "proto/request.h"
 
 enum {
@@ -47,7 +48,7 @@ memcached_is_binary(const struct datagram *datagram)
  * an incomplete packet behind it is ignored. An error that would close a connection ends the datagram.
  *
  * With datagram->mail set, all requests are returned all the same; those
- * before mail->first_op are not to be executed again.
+ * before mail->first_op are not to be executed again. `refusals` may be NULL.
  *
  * Execution: OP_STATS names its group in key: "memcached", or "memcached " and settings, items, slabs, sizes, conns;
  * the response's value is text, one "name value" a line, and composing makes the
@@ -56,7 +57,7 @@ memcached_is_binary(const struct datagram *datagram)
  * with blanks on the right to its old length when the new number is shorter.
  */
 bool memcached_parse(struct datagram *datagram, const struct now *now,
-    struct frame *frame, struct request *requests, uint32_t size);
+    struct frame *frame, struct request *requests, uint32_t size, const struct refusal_log *refusals);
 
 /*
  * Composes the reply stream of one frame. `requests` and `responses` are the
@@ -67,7 +68,7 @@ bool memcached_parse(struct datagram *datagram, const struct now *now,
  * datagrams of at most MEMCACHED_UDP_REPLY_MAX bytes. Returns replies appended:
  * 0 when every command was quiet. A reply that does not fit the spares left is
  * "SERVER_ERROR out of memory writing response"; when not even that has a spare,
- * the rest goes unanswered and DROP_NO_SPARE counts it.
+ * the rest goes unanswered and DROP_NO_SPARE counts it, among the counters of `refusals`.
  *
  * Travelling (frame->travels): appends the text of requests [mail->first_op,
  * travel_from) to datagram->mail->reply, then sets mail->first_op =
@@ -76,6 +77,6 @@ bool memcached_parse(struct datagram *datagram, const struct now *now,
  */
 uint32_t memcached_compose(const struct frame *frame, const struct request *requests,
     const struct response *responses, const struct now *now, struct spares *spares,
-    struct counters *counters, struct reply *replies);
+    const struct refusal_log *refusals, struct reply *replies);
 
 #endif

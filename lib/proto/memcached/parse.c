@@ -36,11 +36,26 @@ is_error(enum memcached_line line)
 	return memcmp(text.data, "ERR", 3) == 0 || memcmp(text.data, "CLI", 3) == 0;
 }
 
+/* A key that is too long gets the same error as any malformed line. */
+static bool
+has_long_word(const struct memcached_parser *p)
+{
+	uint32_t len = 0;
+
+	for (uint32_t at = p->text_at; at < p->payload.len && p->payload.data[at] != '\n' && len <= KEY_LEN_MAX; at++)
+		len = p->payload.data[at] == ' ' || p->payload.data[at] == '\r' ? 0 : len + 1;
+	return len > KEY_LEN_MAX;
+}
+
 void
 memcached_parser_line(struct memcached_parser *p, enum memcached_line line, bool quiet)
 {
 	struct request *request;
 
+	if (line == LINE_BAD_FORMAT && has_long_word(p))
+		memcached_refuse(p->client, p->command, MEMCACHED_LIMIT_KEY);
+	else if (line == LINE_NO_MEMORY && !p->full)
+		memcached_refuse(p->client, p->command, MEMCACHED_LIMIT_HELD);
 	if (!p->session && is_error(line))
 		p->stop = true;
 	if (quiet)
@@ -207,16 +222,9 @@ has_noreply(const struct memcached_tokens *tokens)
 }
 
 void
-memcached_note_too_large(const struct stream_facts *facts)
-{
-	stream_count(facts, COUNTER_TOO_LARGE);
-	stream_refuse(facts, "a memcached write", "a value has at most 1 MiB", REMEDY_NONE);
-}
-
-void
 memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet)
 {
-	memcached_note_too_large(p->facts);
+	memcached_refuse(p->client, p->command, MEMCACHED_LIMIT_VALUE);
 	if (set && stream_refusal_deletes(p->facts))
 		add_keyed(p, OP_DELETE, VERB_TOO_LARGE | quiet, key);
 	else
@@ -484,6 +492,7 @@ static void
 parse_command(struct memcached_parser *p, const struct command *command,
     struct memcached_tokens *tokens)
 {
+	p->command = command->name;
 	switch ((enum kind)command->kind) {
 	case KIND_GET: parse_get(p, tokens, command->op, command->verb); break;
 	case KIND_STORE: parse_store(p, tokens, command->op, command->flags); break;
@@ -532,6 +541,7 @@ memcached_parser_command(struct memcached_parser *p, struct view line)
 static void
 mark_cut(struct memcached_parser *p, struct frame *frame)
 {
+	memcached_refuse(p->client, "a datagram", MEMCACHED_LIMIT_OPERATIONS);
 	if (p->command_first < FRAME_OPS_MAX) {
 		p->count = p->command_first;
 		memcached_parser_line(p, LINE_TOO_MANY, false);
@@ -542,24 +552,30 @@ mark_cut(struct memcached_parser *p, struct frame *frame)
 
 bool
 memcached_parse(struct datagram *datagram, const struct now *now,
-    struct frame *frame, struct request *requests, uint32_t size)
+    struct frame *frame, struct request *requests, uint32_t size, const struct refusal_log *refusals)
 {
 	struct memcached_parser p = {
 		.payload = view_of(datagram->payload, datagram->payload_len),
 		.at = MEMCACHED_UDP_HEADER_LEN, .now = now, .requests = requests,
+		.client = { refusals, &datagram->peer },
 	};
 	struct view line;
 	uint32_t next;
 
 	CHECK(size >= FRAME_OPS_MAX);
 	/* memcached looks at nothing else: neither the sequence nor the reserved field. */
-	if (p.payload.len <= MEMCACHED_UDP_HEADER_LEN || load_be16(p.payload.data + 4) != 1)
+	if (p.payload.len <= MEMCACHED_UDP_HEADER_LEN)
 		return false;
+	if (load_be16(p.payload.data + 4) != 1) {
+		if (load_be16(p.payload.data + 2) == 0 && load_be16(p.payload.data + 4) > 1) /* the first of several */
+			memcached_refuse(p.client, "a request", MEMCACHED_LIMIT_DATAGRAM);
+		return false;
+	}
 	frame->datagram = datagram;
 	frame->request_id = load_be16(p.payload.data);
 	frame->verdict = 0;
 	if (memcached_is_binary(datagram))
-		return memcached_binary_parse_datagram(p.payload, now, frame, requests);
+		return memcached_binary_parse_datagram(p.payload, p.client, now, frame, requests);
 	if (!memcached_text_line(p.payload, p.at, &line, &next))
 		return false;
 	while (!p.stop && !p.full && memcached_text_line(p.payload, p.at, &line, &next)) {

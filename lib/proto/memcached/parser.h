@@ -10,6 +10,7 @@
 #define PROTO_MEMCACHED_PARSER_H
 
 #include "base/limits.h"
+#include "proto/memcached/refusal.h"
 #include "proto/memcached/text.h"
 #include "proto/request.h"
 #include "proto/stream_facts.h"
@@ -47,6 +48,8 @@ struct memcached_parser {
 	uint32_t text_at;      /* of the command line being parsed */
 	const struct now *now;
 	struct request *requests;
+	struct memcached_client client;
+	const char *command;   /* the name of the present one, if it is known */
 	uint32_t count;
 	uint32_t command_first; /* index of the present command's first request */
 	bool full;             /* the present command did not fit FRAME_OPS_MAX */
@@ -80,8 +83,6 @@ void memcached_parser_skip(struct memcached_parser *p, uint32_t len);
 
 /* Refuses a value over the limit. A set also deletes what was there, so that no stale value stays. */
 void memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set, uint32_t quiet);
-/* Counts and reports a value that is too large, in either protocol. */
-void memcached_note_too_large(const struct stream_facts *facts);
 
 /* lru_crawler; and the request for the next page while the session is at STEP_DUMP. */
 void memcached_dump_begin(struct memcached_parser *p, const struct memcached_tokens *tokens);

@@ -85,8 +85,10 @@ next_line(struct memcached_parser *p, struct stream_pass *pass, struct view *lin
 	if (lf)
 		left = (uint32_t)(lf - start);
 	session->scanned = lf ? 0 : left;
-	if (left > MEMCACHED_LINE_MAX && (left > MEMCACHED_GET_LINE_MAX || !begins_a_get(start, left)))
+	if (left > MEMCACHED_LINE_MAX && (left > MEMCACHED_GET_LINE_MAX || !begins_a_get(start, left))) {
+		memcached_refuse(p->client, "a command", MEMCACHED_LIMIT_LINE);
 		pass->close = true;
+	}
 	if (!lf && left > MEMCACHED_LINE_MAX)
 		pass->wanted = left + 1; /* or a connection that holds as much as it may unasked would wait for us */
 	return lf && !pass->close && memcached_text_line(p->payload, p->at, line, next);
@@ -102,6 +104,7 @@ ask_for_value(struct memcached_parser *p, struct stream_pass *pass, struct view 
 	request->value = view_of(NULL, 0);
 	if ((request->verb & VERB_MASK) == VERB_META_SET) {
 		if (!hold(p, line)) {
+			memcached_refuse(p->client, p->command, MEMCACHED_LIMIT_HELD);
 			memcached_parser_skip(p, len);
 			request->op = OP_NONE;
 			request->verb = VERB_LINE;
@@ -218,7 +221,7 @@ parse_text(struct stream_pass *pass)
 	struct memcached_session *session = memcached_session_of(pass->state);
 	struct memcached_parser p = {
 		.payload = pass->input, .now = pass->now, .requests = pass->requests, .session = session,
-		.blocks = pass->blocks, .facts = pass->facts,
+		.blocks = pass->blocks, .facts = pass->facts, .client = memcached_client_of(pass->facts),
 	};
 	bool on = true;
 

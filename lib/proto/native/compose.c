@@ -296,6 +296,8 @@ compose_all(struct composer *composer, const struct request *requests,
 		if (!composer->pkt)
 			open_frame(composer, composer->frame->datagram->pkt);
 		result = result_of(&requests[i], &responses[i]);
+		refusal_note_result(composer->context->refusals, result.op, &composer->frame->datagram->peer,
+		    result.status);
 		if (!compose_result(composer, &result, &responses[i], now))
 			counters_bump(&counters->drops[DROP_NO_SPARE], 1);
 	}
@@ -331,12 +333,12 @@ compose_plain_hit(const struct frame *frame, const struct native_context *contex
 	reply->peer = &frame->datagram->peer;
 }
 
-/* Whether the frame answers one SET. Its result has 16 bytes, unless too few replicas are in sync: then it names those that are missing. */
+/* Whether the frame answers one SET that has succeeded. Its result has 16 bytes. */
 static inline bool
 is_plain_set(const struct frame *frame, const struct request *request, const struct response *response)
 {
 	return frame->count == 1 && !frame->authenticated && request->op == OP_SET && !(request->flags & REQUEST_FOREIGN) &&
-	    !level_has_refused(response->status);
+	    response->status == OP_STATUS_OK;
 }
 
 static void

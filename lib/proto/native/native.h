@@ -46,6 +46,7 @@
 
 #include "base/now.h"
 #include "base/pkt.h"
+#include "proto/refusal.h"
 #include "proto/request.h"
 
 enum {
@@ -158,6 +159,7 @@ struct native_context {
 	uint64_t cookie;  /* fresh, for this peer; sent in every response */
 	uint32_t epoch;   /* of the ring */
 	uint32_t refer_min; /* the last values of frames, from so many bytes (at least sizeof(struct pkt_tail)) on, are referred to (reply.tail_len); 0: all are copied */
+	const struct refusal_log *refusals; /* is told of results that name a limit; NULL: nobody is */
 };
 
 /*

@@ -106,7 +106,7 @@ resp_put_delegated(struct resp_compose *c, const struct response *response)
 		resp_reply(c, RESP_REPLY_FAILED);
 		return;
 	}
-	resp_note_owners_errors(c, reply.value);
+	resp_note_owners_limit(c, response);
 	resp_put_value(&c->out, &reply);
 }
 

@@ -1,6 +1,7 @@
 /* string.c - commands on values: GET, SET and their kin, counters, ranges, several keys at once. */
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate/delegate.h"
+#include "proto/resp/refusal.h"
 
 /* --- expiries ----------------------------------------------------------------------- */
 
@@ -552,8 +553,8 @@ mget_failed(struct resp_compose *c, const struct resp_run *run)
 			continue;
 		if (run->first)
 			resp_reply(c, code);
-		else
-			c->out.failed |= !c->out.muted;
+		else if (!c->out.muted)
+			resp_break_reply(c, code);
 		if (run->part)
 			memory->failed = true;
 		return true;

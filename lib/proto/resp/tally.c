@@ -5,7 +5,7 @@
  * that nothing was executed, and clients repeat the command after them. Such an error is only passed on if no key has
  * changed. Otherwise the reply begins with "-ERR partly executed", and gives the counts and the first cause.
  */
-#include "proto/resp/resp.h"
+#include "proto/resp/refusal.h"
 
 /* A guard changes nothing by itself. */
 static bool
@@ -64,6 +64,8 @@ resp_reply_tally(struct resp_compose *c, const struct resp_tally *tally)
 {
 	const char *cause = strchr(resp_reply_text(tally->error), ' ') + 1;
 
+	if (tally->changed > 0 || tally->in_doubt > 0)
+		resp_note_error(c, tally->error);
 	if (tally->changed > 0) /* the part after a semicolon describes a single request */
 		resp_format(&c->out, "-ERR partly executed (keys changed: %u, in doubt: %u): %.*s\r\n", tally->changed,
 		    tally->in_doubt, (int)strcspn(cause, ";"), cause);

@@ -142,7 +142,7 @@ enqueue(struct serve *serve, struct delivery *delivery, uint32_t connection)
 	notices_begin(&serve->notices, queue);
 	is_queued = delivery->shares ? put_parts(blocks, &queue->pending, copy) :
 	    outq_put(blocks, &queue->pending, delivery->text.data, delivery->text.len);
-	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, notices_subscriber_max(serve));
+	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, true);
 }
 
 static bool

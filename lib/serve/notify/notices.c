@@ -117,17 +117,6 @@ clear(struct serve *serve, struct notice_queue *queue, bool is_lost)
 	end_change(&serve->notices, queue);
 }
 
-static void
-report_slow(struct serve *serve, const struct notice_queue *queue)
-{
-	serve_count(serve, COUNTER_LIMIT_REFUSALS);
-	if (serve->config.report_refusal)
-		serve->config.report_refusal(&(struct limit_refusal){ .command = "the subscriptions",
-		    .client = &serve->facts.table[index_of(&serve->notices, queue)].client.peer,
-		    .error = "too many unread messages; the connection is closed",
-		    .remedy = REMEDY_SUBSCRIBER_MEMORY });
-}
-
 void
 notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason)
 {
@@ -136,8 +125,20 @@ notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reaso
 	clear(serve, queue, true);
 	notices_schedule(&serve->notices, queue);
 	serve_count(serve, reason);
-	if (reason == COUNTER_PUBSUB_CLOSED_SLOW)
-		report_slow(serve, queue);
+}
+
+/* The same for a client that reads too slowly. */
+static void
+lose_slow(struct serve *serve, struct notice_queue *queue, enum counter reason, enum refusal_remedy remedy)
+{
+	const bool tracks = reason == COUNTER_TRACKING_CLOSED;
+
+	if (!queue->is_lost)
+		refusal_note(&serve->facts.facts.refusals, tracks ? "the tracking" : "the subscriptions",
+		    &serve->facts.table[index_of(&serve->notices, queue)].client.peer,
+		    tracks ? "too many unread invalidations; the connection is closed" :
+		    "too many unread messages; the connection is closed", remedy);
+	notices_lose(serve, queue, reason);
 }
 
 bool
@@ -149,18 +150,21 @@ notices_lose_slowest(struct serve *serve)
 	if (!queue)
 		return false;
 	listens = subscriber_listens(&serve->pubsub.subscribers[index_of(&serve->notices, queue)]);
-	notices_lose(serve, queue, listens ? COUNTER_PUBSUB_CLOSED_SLOW : COUNTER_TRACKING_CLOSED);
+	lose_slow(serve, queue, listens ? COUNTER_PUBSUB_CLOSED_SLOW : COUNTER_TRACKING_CLOSED,
+	    listens ? REMEDY_SUBSCRIBER_MEMORY : REMEDY_TCP_MEMORY);
 	return true;
 }
 
 void
-notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed, uint32_t len_max)
+notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed, bool gets_messages)
 {
 	struct notices *notices = &serve->notices;
 
 	end_change(notices, queue);
-	if (has_failed || queued_len(queue) > len_max)
-		notices_lose(serve, queue, reason);
+	if (queued_len(queue) > (gets_messages ? notices_subscriber_max(serve) : NOTICES_TRACKING_MAX))
+		lose_slow(serve, queue, reason, gets_messages ? REMEDY_SUBSCRIBER_MEMORY : REMEDY_NONE);
+	else if (has_failed)
+		lose_slow(serve, queue, reason, REMEDY_TCP_MEMORY);
 	else if (queue->pending.len > 0)
 		notices_schedule(notices, queue);
 	while (notices->held > notices_memory_max(serve, serve->messages.shared_bytes) && notices_lose_slowest(serve))

@@ -16,7 +16,8 @@
 
 #include "serve/serve.h"
 
-enum { NOTICES_SUBSCRIBER_DEFAULT = 32 << 20, NOTICES_FEW = 16 << 10, NOTICES_WAKES = BURST_MAX / 2 };
+enum { NOTICES_SUBSCRIBER_DEFAULT = 32 << 20, NOTICES_TRACKING_MAX = 1 << 20 };
+enum { NOTICES_FEW = 16 << 10, NOTICES_WAKES = BURST_MAX / 2 };
 
 struct stream;
 
@@ -51,11 +52,11 @@ uint64_t notices_memory_max(const struct serve *serve, uint64_t other_bytes);
 
 /*
  * These two enclose each addition to a queue that is not lost. The connection is closed, and counted under `reason`, if
- * the addition has failed or the queue is longer than `len_max` now.
+ * the addition has failed or the queue is too long now. Only a queue that gets messages has a subscriber's limit.
  */
 void notices_begin(struct notices *notices, const struct notice_queue *queue);
 void notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed,
-    uint32_t len_max) ON_WORKER;
+    bool gets_messages) ON_WORKER;
 /* Closes a connection that is not lost yet, and counts that. */
 void notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason) ON_WORKER;
 /* The same for the first of `slowest`. Returns false if there is none. */

@@ -39,8 +39,9 @@ enqueue(struct serve *serve, struct tracker *tracker, const struct stream_notice
 	notices_begin(&serve->notices, queue);
 	is_queued = protocol->notify(&stream->state, notice, serve->streams.blocks,
 	    follows_own_write(stream->ask, notice) ? &queue->deferred : &queue->pending);
-	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued,
-	    gets_messages ? notices_subscriber_max(serve) : TRACK_QUEUE_MAX);
+	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued && notice->kind != NOTICE_LOST, gets_messages);
+	if (!is_queued) /* NOTICE_LOST fails without any limit */
+		notices_lose(serve, queue, COUNTER_TRACKING_CLOSED);
 }
 
 /* --- REDIRECT -------------------------------------------------------------------------- */

@@ -6,14 +6,12 @@
  * Order: if the connection waits for its own write to a key, notices about that key wait in `deferred` until the
  *   write is answered. Redis also sends the reply first. Notices about other keys do not wait for the write.
  * Threads: the worker's lcore. Memory: the connections' blocks.
- * Bounds: a connection may queue TRACK_QUEUE_MAX bytes.
+ * Bounds: a connection may queue NOTICES_TRACKING_MAX bytes.
  */
 #ifndef SERVE_NOTIFY_TRACK_NOTICE_H
 #define SERVE_NOTIFY_TRACK_NOTICE_H
 
 #include "serve/notify/track.h"
-
-enum { TRACK_QUEUE_MAX = 1 << 20 };
 
 /* Sends a notice about the tracker's cache to its own connection, or to the one that it redirects to. */
 void track_notice_send(struct serve *serve, struct tracker *tracker, struct stream_notice notice) ON_WORKER;

@@ -86,8 +86,7 @@ describe_limit(const struct resp_run *run)
 static void
 put_reply(struct resp_compose *c, const struct response *response)
 {
-	if (__builtin_expect(response->value.len > 0 && response->value.data[0] == '-', 0))
-		resp_note_owners_errors(c, response->value);
+	resp_note_owners_limit(c, response);
 	resp_put_value(&c->out, response);
 }
 

@@ -2,6 +2,7 @@
 
 #include "proto/part.h"
 #include "proto/resp/delegate/delegation.h"
+#include "proto/resp/refusal.h"
 
 enum { REFUSALS_MAX = 16 };
 
@@ -106,7 +107,8 @@ resp_compose_part(struct resp_compose *c)
 	struct resp_parts *parts = memory->parts;
 
 	if (response->status != OP_STATUS_OK) {
-		c->out.failed |= response->status != OP_STATUS_BUSY || ++parts->refusals == REFUSALS_MAX;
+		if (response->status != OP_STATUS_BUSY || ++parts->refusals == REFUSALS_MAX)
+			resp_break_reply(c, resp_error_of(response->status));
 		return;
 	}
 	if (parts->verb == RESP_NONE)

@@ -428,7 +428,7 @@ begin(struct attempt *attempt)
 {
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
-	attempt->scripts = attempt->kept = 0;
+	attempt->scripts = attempt->kept = attempt->met_limit = 0;
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };

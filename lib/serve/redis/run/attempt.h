@@ -49,6 +49,7 @@ struct attempt {
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
 	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */
+	uint8_t met_limit;      /* that has failed one of its commands (proto/resp/refusal.h) */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */

@@ -23,6 +23,7 @@ attempt_create(struct serve *serve)
 		.reply = KEPT_LEN_MAX };
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
 	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
+	attempt->nested.facts.met_limit = attempt->calls.facts.met_limit = &attempt->met_limit;
 	if (attempt->writes && attempt->reply && attempt->messages && attempt->counters &&
 	    attempt_reserve(attempt, ATTEMPT_MEMORY) && blocks_init(&attempt->blocks, BLOCKS_BYTES))
 		return attempt;

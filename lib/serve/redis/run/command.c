@@ -175,6 +175,8 @@ commit(struct attempt *attempt, const struct now *now, struct response *response
 		shard_group(serve->shard, false);
 	write_set_commit(attempt->writes, now);
 	keep_reply(serve, reply, response, for_replicas);
+	if (__builtin_expect(attempt->met_limit != 0, 0) && op_is_delegated(attempt->request->op))
+		response->state = attempt->met_limit;
 	attempt_count(attempt);
 	budget_charge_staged(serve, now, write_set_usage(attempt->writes)->record_bytes);
 	tries_end(attempt, response);

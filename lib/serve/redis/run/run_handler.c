@@ -1,6 +1,7 @@
 #include "serve/redis/run/run_handler.h"
 
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/refusal.h"
 #include "serve/redis/run/limits.h"
 
 enum { WORK_PER_ARGUMENT = 8 };
@@ -99,6 +100,8 @@ finish(struct call *call, struct writer *out)
 	    (is_at_limit(call) && limits_end_at_command(call->attempt)))
 		return OP_STATUS_OVER_LIMIT;
 	if (error) {
+		if (resp_limit_of(error) != 0)
+			call->attempt->met_limit = resp_limit_of(error);
 		writer_text(out, error);
 		writer_text(out, "\r\n");
 	} else {
