@@ -46,8 +46,8 @@ def ms_until_event(events: list[dict[str, Any]], at_ms: float, **wanted: Any) ->
                  if event["time_ms"] >= at_ms and all(event[key] == value for key, value in wanted.items())), None)
 
 
-def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
-    """Kills and restarts a node, while writing one of its slots for each node that will take slots over."""
+def kill(lab: cluster.Cluster, writers: Writers, victim: str, freezes: bool) -> dict[str, Any]:
+    """Kills or freezes a node and restarts it, while writing one of its slots for each node that will take over."""
     while True:
         owners = leaders(lab)
         successors = {after[1]: slot for slot, after in enumerate(owners) if after[0] == victim}
@@ -59,7 +59,7 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
     pid = lab.pid(victim)  # the lookup is slow, so do it before timing starts
     writers.begin()
     at_ms = time.time() * 1000
-    os.kill(pid, signal.SIGKILL)
+    os.kill(pid, signal.SIGSTOP if freezes else signal.SIGKILL)
     rack.wait_for(writers.all_resumed, FAILOVER_TIMEOUT_S, f"writes to keys of {victim}")
     time.sleep(0.5)
     gap, entry_node, successor = writers.longest()
@@ -68,9 +68,12 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
                  for events in events_of.values()]
     refused = dict(writers.refused)
     writers.begin()
+    if freezes:
+        lab.kill(victim)
     lab("start", victim)
     await_replication(lab)
-    return {"node": victim, "gap_ms": gap, "asked": entry_node, "new_leader": successor, "refused": refused,
+    return {"node": victim, "frozen": freezes, "gap_ms": gap, "asked": entry_node, "new_leader": successor,
+            "refused": refused,
             "suspected_ms": min((ms for ms in suspected if ms is not None), default=None),
             "epoch_ms": ms_until_event(events_of[successor], at_ms, event="epoch"),
             "epochs": sum(event["event"] == "epoch" and event["time_ms"] < at_ms + gap
@@ -78,13 +81,13 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str) -> dict[str, Any]:
             "gap_at_return_ms": writers.longest()[0]}
 
 
-def kills(count: int, build: str = BUILD) -> list[dict[str, Any]]:
+def kills(count: int, freezes: bool, build: str = BUILD) -> list[dict[str, Any]]:
     victims = [f"n{i + 1}" for i in range(NODES) if f"n{i + 1}" not in ENTRY_NODES]
     with cluster.cluster("copies", nodes=NODES, settings=SETTINGS, arguments=("--rf", COPIES), build=build) as lab:
         await_replication(lab)
         writers = Writers(lab, ENTRY_NODES)
         try:
-            return [kill(lab, writers, victims[i % len(victims)]) for i in range(count)]
+            return [kill(lab, writers, victims[i % len(victims)], freezes) for i in range(count)]
         finally:
             writers.end()
 
@@ -93,7 +96,8 @@ def show_kills(runs: list[dict[str, Any]]) -> None:
     def stage(begin: str | None, end: str) -> list[float]:
         both = [(run[begin] if begin else 0, run[end]) for run in runs]
         return [after - before for before, after in both if None not in (before, after)]
-    rows = [[f"{len(runs)} times kill -9 of one of {NODES} nodes, ms", "median", "longest"]]
+    how = "kill -STOP" if runs[0]["frozen"] else "kill -9"
+    rows = [[f"{len(runs)} times {how} of one of {NODES} nodes, ms", "median", "longest"]]
     for text, values in (("writes to its keys were not acknowledged for", stage(None, "gap_ms")),
                          ("until another node suspects it", stage(None, "suspected_ms")),
                          ("from then until the new leader has the epoch", stage("suspected_ms", "epoch_ms")),
@@ -113,7 +117,7 @@ def compare_kills(args: Namespace) -> dict[str, Any]:
     turns = min(args.repeat, args.kills)
     for turn in range(turns):
         for name in in_turn(list(folders), turn):
-            runs[name] += kills(len(range(turn, args.kills, turns)), folders[name])
+            runs[name] += kills(len(range(turn, args.kills, turns)), args.freeze, folders[name])
     for name, same in runs.items():
         print(f"  {name}:")
         show_kills(same)
@@ -186,7 +190,7 @@ def commit_cycles(args: Namespace, *options: str) -> list[dict[str, Any]]:
 def part_replication(args: Namespace) -> dict[str, Any]:
     if args.beside:
         return compare_kills(args)
-    dead = kills(args.kills)
+    dead = kills(args.kills, args.freeze)
     show_kills(dead)
     spent = costs(args)
     return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent),
