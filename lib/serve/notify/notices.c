@@ -128,7 +128,7 @@ notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reaso
 }
 
 /* The same for a client that reads too slowly. */
-static void
+static ON_WORKER void
 lose_slow(struct serve *serve, struct notice_queue *queue, enum counter reason, enum refusal_remedy remedy)
 {
 	const bool tracks = reason == COUNTER_TRACKING_CLOSED;
