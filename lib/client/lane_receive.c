@@ -39,8 +39,11 @@ static void
 on_stale_boot(struct lane *lane, struct pending *pending, const struct native_result *result, const struct completion *from,
     uint64_t now_ns)
 {
-	/* That boot would have executed what goes to it: this answers an earlier sending. */
-	if (pending->told && pending->boot == result->version)
+	/*
+	 * That boot would have executed what goes to it: this answers an earlier sending. The write need not have been
+	 * told the boot, because its lane may have learnt it from another one.
+	 */
+	if (pending->boot == result->version)
 		return;
 	pending->refused = true;
 	if (!pending->clean || pending->told) {

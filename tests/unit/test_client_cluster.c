@@ -513,6 +513,33 @@ increments_execute_once_whatever_way_they_go(void **state)
 	assert_true(cluster.failovers > 1); /* else nothing was tried */
 }
 
+/* Two writes ask for the owner's boot. The second is sent to that boot twice before its own question is answered. */
+static void
+late_answers_about_the_boot_leave_no_outcome_unknown(void **state)
+{
+	static const unsigned pauses_ms[] = { 250, 70, 60, 220 }; /* the library acts only while it is polled */
+	struct fixture *f = *state;
+	struct tally tallies[COUNTED_KEYS] = { 0 };
+	const uint32_t owner = owner_of(f, KEY("n0"));
+
+	loopback_order(&f->nodes, "cut %u", owner + 1);
+	assert_int_equal(counted(f, 0), 0); /* a read finds a detour, but learns no boot */
+	for (uint32_t node = 0; node < NODES; node++)
+		loopback_order(&f->nodes, "slow %u 300", node + 1);
+	for (unsigned i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++) {
+		if (i < 2)
+			increment(f, tallies, 0);
+		slipring_poll(f->cache, 0);
+		slipring_poll(f->cache, 0);
+		usleep(pauses_ms[i] * 1000);
+	}
+	for (uint32_t node = 0; node < NODES; node++)
+		loopback_order(&f->nodes, "slow %u 0", node + 1);
+	slipring_flush(f->cache);
+	assert_int_equal(tallies[0].ok, 2);
+	assert_int_equal(counted(f, 0), 2);
+}
+
 static void
 increments_execute_once_while_slots_change_hands(void **state)
 {
@@ -863,6 +890,7 @@ main(void)
 		CLUSTER(increments_execute_once_whatever_way_they_go, setup),
 		{ "increments_execute_once_whatever_way_they_go, on a bad link", increments_execute_once_whatever_way_they_go,
 			setup_lossy, teardown, NULL },
+		CLUSTER(late_answers_about_the_boot_leave_no_outcome_unknown, setup),
 		CLUSTER(increments_execute_once_while_slots_change_hands, setup),
 		{ "increments_execute_once_while_slots_change_hands, on a bad link",
 			increments_execute_once_while_slots_change_hands, setup_lossy, teardown, NULL },
