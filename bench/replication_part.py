@@ -63,13 +63,13 @@ def kill(lab: cluster.Cluster, writers: Writers, victim: str, freezes: bool) -> 
     rack.wait_for(writers.all_resumed, FAILOVER_TIMEOUT_S, f"writes to keys of {victim}")
     time.sleep(0.5)
     gap, entry_node, successor = writers.longest()
+    if freezes:
+        lab.kill(victim)
     events_of = {node: lab.events(node, at_ms) for node in lab.nodes()}
     suspected = [ms_until_event(events, at_ms, event="state", node_id=victim, status="Suspected")
                  for events in events_of.values()]
     refused = dict(writers.refused)
     writers.begin()
-    if freezes:
-        lab.kill(victim)
     lab("start", victim)
     await_replication(lab)
     return {"node": victim, "frozen": freezes, "gap_ms": gap, "asked": entry_node, "new_leader": successor,
