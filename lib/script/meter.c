@@ -10,8 +10,7 @@
 #include "script/vm.h"
 
 #include <stdlib.h>
-
-#include "base/thread_clock.h"
+#include <time.h>
 
 enum {
 	WORK_PER_INSTRUCTION = 4,
@@ -32,11 +31,20 @@ static void on_instructions(lua_State *lua, lua_Debug *event);
 
 /* --- work ------------------------------------------------------------------------------------- */
 
+static uint64_t
+read_ns(clockid_t clock)
+{
+	struct timespec time;
+
+	clock_gettime(clock, &time);
+	return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
+}
+
 /* Elapsed time alone would blame a script for a preempted worker, and some kernels count CPU time in coarse ticks. */
 static void
 charge_time(struct meter *meter, int64_t *work_left)
 {
-	uint64_t now_ns = thread_clock_ns(CLOCK_MONOTONIC), cpu_ns;
+	uint64_t now_ns = read_ns(CLOCK_MONOTONIC), cpu_ns;
 	int64_t spent;
 
 	if (meter->next_ns == 0 && meter->interval == INTERVAL_MAX)
@@ -44,7 +52,7 @@ charge_time(struct meter *meter, int64_t *work_left)
 	if (now_ns < meter->next_ns)
 		return;
 	meter->next_ns = now_ns + CPU_CLOCK_NS;
-	cpu_ns = thread_clock_ns(CLOCK_THREAD_CPUTIME_ID);
+	cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
 	if (meter->start_ns == 0) {
 		meter->start_ns = now_ns;
 		meter->start_cpu_ns = cpu_ns;

@@ -4,9 +4,10 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/check.h"
-#include "base/thread_clock.h"
+#include "base/now.h"
 
 struct step_thread {
 	void (*job)(void *context);
@@ -25,6 +26,15 @@ struct step_thread {
 	uint64_t slice_end_ns, start_cpu_ns;
 };
 
+static uint64_t
+read_ns(clockid_t clock)
+{
+	struct timespec time;
+
+	clock_gettime(clock, &time);
+	return (uint64_t)time.tv_sec * NS_PER_SEC + (uint64_t)time.tv_nsec;
+}
+
 /* --- the thread; its static functions need the mutex -------------------------------------------- */
 
 static void
@@ -35,7 +45,7 @@ await_turn(struct step_thread *thread)
 		pthread_cond_wait(&thread->changed, &thread->mutex);
 	thread->is_waiting = false;
 	if (thread->has_clock)
-		thread->slice_end_ns = thread_clock_ns(CLOCK_MONOTONIC) + STEP_SLICE_NS;
+		thread->slice_end_ns = read_ns(CLOCK_MONOTONIC) + STEP_SLICE_NS;
 }
 
 /* Waking the worker under the mutex would only make it wait again, because they share a CPU. */
@@ -57,7 +67,7 @@ run_jobs(void *argument)
 	pthread_mutex_lock(&thread->mutex);
 	for (await_turn(thread); !thread->must_end; await_turn(thread)) {
 		pthread_mutex_unlock(&thread->mutex);
-		thread->start_cpu_ns = thread->has_clock ? thread_clock_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
+		thread->start_cpu_ns = thread->has_clock ? read_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
 		thread->job(thread->context);
 		pthread_mutex_lock(&thread->mutex);
 		CHECK(thread->has_turn && !thread->is_apart);
@@ -71,7 +81,7 @@ run_jobs(void *argument)
 bool
 step_thread_is_due(const struct step_thread *thread)
 {
-	return !thread->has_clock || thread_clock_ns(CLOCK_MONOTONIC) >= thread->slice_end_ns;
+	return !thread->has_clock || read_ns(CLOCK_MONOTONIC) >= thread->slice_end_ns;
 }
 
 void
@@ -97,7 +107,7 @@ step_thread_set_apart(struct step_thread *thread, bool is_apart)
 uint64_t
 step_thread_spent_ns(const struct step_thread *thread)
 {
-	return thread->has_clock ? thread_clock_ns(CLOCK_THREAD_CPUTIME_ID) - thread->start_cpu_ns : 0;
+	return thread->has_clock ? read_ns(CLOCK_THREAD_CPUTIME_ID) - thread->start_cpu_ns : 0;
 }
 
 /* --- the worker ------------------------------------------------------------------------------- */
@@ -162,7 +172,7 @@ await_change(struct step_thread *thread)
 
 	if (!thread->has_clock)
 		return pthread_cond_wait(&thread->changed, &thread->mutex) == 0;
-	end_ns = thread_clock_ns(CLOCK_MONOTONIC) + 2ull * STEP_SLICE_NS;
+	end_ns = read_ns(CLOCK_MONOTONIC) + 2ull * STEP_SLICE_NS;
 	return pthread_cond_timedwait(&thread->changed, &thread->mutex,
 	    &(struct timespec){ (time_t)(end_ns / NS_PER_SEC), (long)(end_ns % NS_PER_SEC) }) != ETIMEDOUT;
 }
