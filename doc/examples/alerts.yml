@@ -123,8 +123,8 @@ groups:
       # Clients may swallow such an error, and a job that is refused once is refused for ever.
       - alert: SlipringLimitReached
         expr: >-
-          sum without (worker) (increase(slipring_limit_refusals_total[10m]))
-          + increase(slipring_http_limit_refusals_total[10m]) > 0
+          sum without (worker) (increase(slipring_limit_refusals_total[10m])) > 0
+          or increase(slipring_http_limit_refusals_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has refused clients for a limit."

@@ -183,7 +183,6 @@ tests:
       - {series: 'slipring_limit_refusals_total{instance="bad", worker="0"}', values: 0 0 1x30}
       - {series: 'slipring_limit_refusals_total{instance="earlier", worker="0"}', values: 7x32}
       - {series: 'slipring_limit_refusals_total{instance="web", worker="0"}', values: 0x32}
-      - {series: 'slipring_http_limit_refusals_total{instance="bad"}', values: 0x32}
       - {series: 'slipring_http_limit_refusals_total{instance="earlier"}', values: 3x32}
       - {series: 'slipring_http_limit_refusals_total{instance="web"}', values: 0 0 1x30}
     promql_expr_test:

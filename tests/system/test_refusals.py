@@ -100,6 +100,9 @@ def test_errors_within_a_step_are_reported_also_if_the_client_never_sees_them(ma
             assert machine.client(timeout=PATIENCE).call(native.APPEND, tag.encode(), b"x").status == native.TOO_LARGE
             send(machine, b"append %s 0 0 1\r\nx\r\n" % tag.encode())
             fails(client, "APPEND", tag, "x")
+    with refused(node, "blpop of client", "256 keys"):
+        assert client.blpop(list(range(256)), 0.01) is None
+        fails(client, "BLPOP", *range(257), 0.01)
     assert [machine.counters(7409 + 2 * n)["limit_refusals"] for n in ALL[1:]] == [0, 0]
 
 

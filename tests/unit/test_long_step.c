@@ -3,6 +3,7 @@
 #include "tests/unit/stream_rig.h"
 
 #include "proto/resp/script_cache.h"
+#include "serve/redis/pages/long_reply.h"
 #include "serve/redis/run/step_board.h"
 
 /* {b} belongs to worker 0, and so does {f}; {a} belongs to worker 1. */
@@ -148,6 +149,26 @@ keys_stay_alive_for_the_step_alone(void **state)
 }
 
 static void
+a_long_reply_that_its_owner_has_dropped_ends_the_connection(void **state)
+{
+	(void)state;
+	rig_talk(first, "SETRANGE {b}key 999999 x\r\n", ":1000000\r\n");
+	rig_write(first, "EVAL \"local v = redis.call('get', KEYS[1]) return {v, v}\" 1 {b}key\r\n");
+	while (first->out.len == 0)
+		run_rounds(1);
+	first->full = true;
+	rig_settle();
+	pass_ms(2 * LONG_REPLY_IDLE_MS);
+	rig_settle();
+	pass_ms(2 * LONG_REPLY_IDLE_MS);
+	rig_settle();
+	first->full = false;
+	rig_settle();
+	assert_false(first->open);
+	assert_int_equal(rig_counter(COUNTER_LIMIT_REFUSALS), 0);
+}
+
+static void
 a_flush_makes_it_begin_again_with_the_work_that_is_left(void **state)
 {
 	(void)state;
@@ -241,6 +262,7 @@ main(void)
 		TEST(only_writes_in_the_scope_wait), TEST(a_datagram_waits_only_as_long_as_its_client),
 		TEST(keys_stay_alive_for_the_step_alone), TEST(a_flush_makes_it_begin_again_with_the_work_that_is_left),
 		TEST(a_step_ends_without_its_client), TEST(large_steps_take_turns_in_the_memory),
+		TEST(a_long_reply_that_its_owner_has_dropped_ends_the_connection),
 		cmocka_unit_test_prestate_setup_teardown(the_worker_runs_beside_a_script_until_it_is_killed, start,
 		    stop, &has_clock),
 	};

@@ -1,5 +1,7 @@
 #include "proto/resp/refusal.h"
 
+#include "base/check.h"
+
 /* Nodes tell each other a limit by its position here, from 1. So new rows go to the end. */
 static const struct {
 	uint8_t code, remedy;
@@ -43,6 +45,7 @@ static const struct {
 	{ RESP_REPLY_CHANNEL_TOO_LONG, REMEDY_NONE },
 	{ RESP_REPLY_MESSAGE_TOO_LARGE, REMEDY_NONE },
 	{ RESP_REPLY_BROKEN_INLINE, REMEDY_NONE },
+	{ RESP_REPLY_POP_KEYS_MANY, REMEDY_BY_ERROR },
 };
 
 enum { LIMIT_COUNT = sizeof limits / sizeof *limits };
@@ -73,8 +76,10 @@ resp_note_limit(struct resp_compose *c, uint8_t limit)
 void
 resp_note_error(struct resp_compose *c, enum resp_reply_code code)
 {
-	const uint8_t limit = resp_limit_of(resp_reply_text(code));
+	uint8_t limit;
 
+	CHECK(code < RESP_REPLY_COUNT);
+	limit = resp_limit_of(resp_reply_text(code));
 	if (limit != 0)
 		resp_note_limit(c, limit);
 }
@@ -82,6 +87,7 @@ resp_note_error(struct resp_compose *c, enum resp_reply_code code)
 void
 resp_break_reply(struct resp_compose *c, enum resp_reply_code code)
 {
-	resp_note_error(c, code);
+	if (code != RESP_REPLY_COUNT) /* NOT_FOUND has no error: the owner has dropped the rest */
+		resp_note_error(c, code);
 	c->reply->is_broken = c->out.failed = true;
 }

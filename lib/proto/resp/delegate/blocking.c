@@ -9,22 +9,22 @@ enum { SEPARATE_KEYS_MAX = 256 }; /* the command is parsed again for each */
 
 /* --- keys of several slots -------------------------------------------------------------------- */
 
-/* Job queues wait for all their queues in one command, and do not need it to be atomic. */
-static bool
-may_go_by_key(const struct resp_parse *p)
+/* Job queues wait for all their queues in one command, and do not need it to be atomic. 0: it cannot go by key. */
+static uint32_t
+count_separate_keys(const struct resp_parse *p)
 {
 	const enum resp_verb verb = p->command->verb;
 	struct resp_survey survey = { 0 };
 	struct view key;
 
 	if (verb != RESP_BLPOP && verb != RESP_BRPOP && verb != RESP_BZPOPMIN && verb != RESP_BZPOPMAX)
-		return false;
+		return 0;
 	for (struct resp_keys keys = resp_keys_of(p->command, &p->args); resp_keys_next(&keys, &key);)
 		resp_survey_key(&survey, p->pass->facts, key);
 	if (survey.keys != p->args.count - 2) /* a bad key was skipped */
-		return false;
-	return survey.crosses_slots && survey.keys <= SEPARATE_KEYS_MAX && p->args.text.len <= VALUE_LEN_MAX &&
-	    p->pass->facts->non_atomic != NON_ATOMIC_NONE;
+		return 0;
+	return survey.crosses_slots && p->args.text.len <= VALUE_LEN_MAX &&
+	    p->pass->facts->non_atomic != NON_ATOMIC_NONE ? survey.keys : 0;
 }
 
 static struct view
@@ -117,10 +117,15 @@ begin_try(struct resp_parse *p, struct request *request)
 static void
 parse_first(struct resp_parse *p)
 {
-	const bool goes_by_key = may_go_by_key(p);
+	const uint32_t separate_keys = count_separate_keys(p);
+	const bool goes_by_key = separate_keys > 0;
 	struct request *request = NULL;
 
-	if (resp_room(p, 2) && resp_delegation_has_room(p)) /* resp_go_on() may add a refusal */
+	if (!resp_room(p, 2) || !resp_delegation_has_room(p)) /* resp_go_on() may add a refusal */
+		return;
+	if (separate_keys > SEPARATE_KEYS_MAX)
+		resp_refuse(p, RESP_REPLY_POP_KEYS_MANY);
+	else
 		request = goes_by_key ? delegate_for_key(p, 0) : resp_delegate_handled(p);
 	if (!request)
 		return;
