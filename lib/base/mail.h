@@ -216,11 +216,13 @@ mail_keeps_reply(const struct mail *mail)
 }
 
 /* The mails to send after the burst, each to a worker or to MAIL_CORE. */
+enum { OUTBOX_JOBS = 16 }; /* that have waited at the worker, and return in one round */
+
 struct outbox {
 	struct {
 		struct mail *mail;
 		uint8_t to;
-	} mails[MAILS_MAX + BURST_MAX + 3]; /* and one from each queue: the budget's, a long step's, its datagrams' */
+	} mails[MAILS_MAX + BURST_MAX + OUTBOX_JOBS + 3]; /* one each of the budget, a long step and its datagrams */
 	uint32_t count;
 };
 

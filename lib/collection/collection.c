@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "collection/merge.h"
+#include "collection/paged_bulk.h"
 #include "collection/splice.h"
 
 enum { WORK_PER_STEP = 16, WORK_PER_MOVED_EDIT = 48, WORK_PER_SORTED_EDIT = 128, ENTRY_OVERHEAD = 8 };
@@ -347,6 +348,67 @@ edit_pages(const struct collection *collection, struct paged *paged)
 	}
 }
 
+/* A collection that was empty. The edits of a list are insertions at rank 0 then, in their order. */
+static void
+fill_pages(const struct collection *collection, struct paged *paged)
+{
+	struct workspace *space = collection->space;
+	struct ordered *elements;
+	uint32_t left = collection->count;
+
+	if (!collection->is_temporary && collection->flat_len > COLLECTION_SIZE_MAX)
+		paged_expect(space, collection->type, collection->count, collection->flat_len);
+	elements = workspace_take(space, collection->count, sizeof *elements);
+	for (const struct edit *edit = collection->newest; edit && workspace_charge(space, 4); edit = edit->older)
+		if (edit->is_present)
+			elements[--left].element = &edit->element;
+	if (space->fault == FAULT_NONE)
+		paged_fill(paged, elements, collection->count);
+}
+
+struct removals {
+	const uint64_t *bits; /* by rank */
+	uint32_t rank, count;
+};
+
+static bool
+is_not_removed(void *context, const struct paged_element *element)
+{
+	struct removals *removals = context;
+	const uint32_t rank = removals->rank++;
+
+	(void)element;
+	return rank >= removals->count || !(removals->bits[rank / 64] >> rank % 64 & 1);
+}
+
+/* All edits of the list are removals. */
+static void
+filter_list(const struct collection *list)
+{
+	const uint32_t words = list->applied_count / 64 + 1;
+	uint64_t *bits = workspace_take(list->space, words, sizeof *bits);
+
+	if (!bits)
+		return;
+	memset(bits, 0, words * sizeof *bits);
+	for (const struct edit *edit = list->newest; edit && workspace_charge(list->space, 4); edit = edit->older)
+		bits[edit->old_rank / 64] |= 1ull << edit->old_rank % 64;
+	paged_filter(list->paged, is_not_removed, &(struct removals){ bits, .count = list->applied_count });
+}
+
+static void
+change_pages(const struct collection *collection, struct paged *paged)
+{
+	if (collection->applied_count == 0 && paged_count(paged) == 0 && !type_has(collection->type, TRAIT_VALUES))
+		fill_pages(collection, paged);
+	else if (collection->paged && !type_has(collection->type, TRAIT_MEMBERS) &&
+	    collection->count + collection->edit_count == collection->applied_count &&
+	    paged_prefers_filter(paged, collection->edit_count))
+		filter_list(collection);
+	else
+		edit_pages(collection, paged);
+}
+
 static bool
 needs_pages(const struct collection *collection)
 {
@@ -375,7 +437,7 @@ collection_apply(struct collection *collection)
 		open_flat(collection, space, collection->type, value, value.len > 0 ? collection->count : 0);
 	} else {
 		if (paged || (paged = paged_create(space, collection->type, collection->value)) != NULL)
-			edit_pages(collection, paged);
+			change_pages(collection, paged);
 		/* A forged flat value may repeat members. A hash merely loses the repetitions. */
 		if (paged && paged_count(paged) != collection->count && type_has(collection->type, TRAIT_PACKED))
 			workspace_fail(space, FAULT_DAMAGED);
@@ -595,7 +657,6 @@ append_edit(struct collection *list, struct edit state)
 {
 	struct edit *edit = workspace_take(list->space, 1, sizeof *edit);
 
-	CHECK(!type_has(list->type, TRAIT_MEMBERS));
 	if (!edit || !workspace_charge(list->space, WORK_PER_STEP))
 		return false;
 	*edit = state;
@@ -615,7 +676,7 @@ collection_insert(struct collection *list, uint32_t rank, struct view member)
 
 	if (!has_room(list, member) || !append_edit(list, state))
 		return;
-	CHECK(rank <= list->applied_count);
+	CHECK(rank <= list->applied_count && !type_has(list->type, TRAIT_MEMBERS));
 	list->count++;
 	list->flat_len += len_of(list, member);
 }
@@ -628,6 +689,33 @@ collection_remove_at(struct collection *list, uint32_t rank)
 	list->count--;
 	if (!list->paged) /* pages count their bytes when they change */
 		list->flat_len -= len_of(list, packed_at(&list->packed, rank).member);
+}
+
+/* --- new collections -------------------------------------------------------------------------- */
+
+void
+collection_add(struct collection *collection, struct element element)
+{
+	const struct edit state = { .element = { element.member, collection->packed.has_scores ? element.score : 1 },
+		.old_rank = PACKED_NO_RANK, .is_present = true };
+
+	CHECK(collection->applied_count == 0 && !collection->edits && !type_has(collection->type, TRAIT_VALUES));
+	if (!has_room(collection, element.member) || !append_edit(collection, state))
+		return;
+	collection->count++;
+	collection->flat_len += len_of(collection, element.member);
+}
+
+bool
+collection_next_added(struct collection *collection, struct element *element)
+{
+	const struct edit *edit = collection->newest;
+
+	if (!edit || !workspace_charge(collection->space, WORK_PER_STEP))
+		return false;
+	*element = edit->element;
+	collection->newest = edit->older;
+	return true;
 }
 
 /* --- ranges ----------------------------------------------------------------------------------- */
@@ -652,10 +740,7 @@ copy_range(struct collection *to, struct collection *from, struct ranks ranks)
 	struct element element;
 
 	while (collection_next(&range, &element))
-		if (!type_has(to->type, TRAIT_MEMBERS))
-			collection_insert(to, 0, element.member);
-		else
-			collection_put(to, element.member, element.score);
+		collection_add(to, element);
 }
 
 /*
@@ -673,8 +758,29 @@ may_copy_rest(const struct collection *collection, uint32_t rest)
 
 	if (rest >= head->count - rest || bytes > source->room)
 		return false;
+	if (trees == 2 && bytes > 3 * paged_len_min(source) && rest > 0 && head->pages <= source->removable_pages)
+		return false; /* a copy with pages would have another order, so a ZSCAN in progress would miss members */
 	source->room -= bytes;
 	return true;
+}
+
+/* After a change that has passed the notes by. */
+static void
+reopen_pages(struct collection *collection)
+{
+	struct paged *paged = collection->paged;
+
+	*collection = open_pages(collection->space, collection->type, paged_count(paged) > 0 ? paged : NULL);
+	collection->has_changed = true;
+}
+
+void
+collection_filter(struct collection *set, bool (*stays)(void *context, const struct paged_element *element),
+    void *context)
+{
+	CHECK(set->paged && set->edit_count == 0);
+	paged_filter(set->paged, stays, context);
+	reopen_pages(set);
 }
 
 void
@@ -692,8 +798,7 @@ collection_remove_ranges(struct collection *collection, struct ranks first, stru
 	if (!may_copy_rest(collection, count - removed)) {
 		paged_remove_range(collection->paged, second.from, second.to - second.from);
 		paged_remove_range(collection->paged, first.from, first.to - first.from);
-		*collection = open_pages(collection->space, collection->type, collection->paged);
-		collection->has_changed = true;
+		reopen_pages(collection);
 		return;
 	}
 	rest = collection_open(collection->space, collection->type, view_of(NULL, 0));

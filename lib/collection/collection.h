@@ -82,6 +82,14 @@ void collection_insert(struct collection *list, uint32_t rank, struct view membe
 /* Removes a list's element, which must not have been removed yet. */
 void collection_remove_at(struct collection *list, uint32_t rank);
 
+/*
+ * Adds an element to a collection that was empty, without a search: the caller knows that its member is new, or it
+ * goes to the end of a list. Not for hashes. No find, put or removal may come before collection_apply().
+ */
+void collection_add(struct collection *collection, struct element element);
+/* Takes the members of a temporary collection that was empty, newest first, without applying them. */
+bool collection_next_added(struct collection *collection, struct element *element);
+
 /* The ranks from `from` up to, but without, `to`. */
 struct ranks {
 	uint32_t from, to;
@@ -115,6 +123,9 @@ collection_iterate_all(struct collection *collection)
 
 /* Removes two ranges, of which the second may be empty, from a list or a sorted set without noted changes. */
 void collection_remove_ranges(struct collection *collection, struct ranks first, struct ranks second);
+/* Asks about each member of a set with pages and without noted changes, and removes the others. */
+void collection_filter(struct collection *set, bool (*stays)(void *context, const struct paged_element *element),
+    void *context);
 
 void collection_apply(struct collection *collection);
 

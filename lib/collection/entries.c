@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "collection/packed.h"
 
+enum { SEPARATOR_LEN_MIN = 4 }; /* entries_search() is faster with these */
+
 bool
 entries_are_sound(struct view page)
 {
@@ -53,6 +55,17 @@ entries_search(struct view page, uint32_t from, const struct entry_key *key, boo
 	return from;
 }
 
+struct view
+entries_separator(struct view left, struct view right)
+{
+	uint32_t len = 0;
+
+	while (len < left.len && len < right.len && left.data[len] == right.data[len])
+		len++;
+	len = len + 1 > SEPARATOR_LEN_MIN ? len + 1 : SEPARATOR_LEN_MIN;
+	return view_of(right.data, len < right.len ? len : right.len);
+}
+
 /* --- entries ---------------------------------------------------------------------------------- */
 
 void
@@ -71,6 +84,17 @@ put_bytes(uint8_t *at, struct view bytes)
 	return at + bytes.len;
 }
 
+static inline void
+put_entry(uint8_t *at, const struct entry_key *key, struct view value)
+{
+	*at++ = value.len < LONG_VALUE ? (uint8_t)value.len : LONG_VALUE;
+	if (value.len >= LONG_VALUE) {
+		store_le32(at, value.len);
+		at += 4;
+	}
+	put_bytes(put_bytes(put_bytes(at, key->front), key->rest), value);
+}
+
 void
 entries_insert(struct page_copy *page, uint32_t index, const struct entry_key *key, struct view value)
 {
@@ -84,15 +108,33 @@ entries_insert(struct page_copy *page, uint32_t index, const struct entry_key *k
 	store_le32(ends + 4 * index, start);
 	for (size_t i = index; i <= count; i++)
 		store_le32(ends + 4 * i, load_le32(ends + 4 * i) + len);
-	at += 4;
-	*at++ = value.len < LONG_VALUE ? (uint8_t)value.len : LONG_VALUE;
-	if (value.len >= LONG_VALUE) {
-		store_le32(at, value.len);
-		at += 4;
-	}
-	put_bytes(put_bytes(put_bytes(at, key->front), key->rest), value);
+	put_entry(at + 4, key, value);
 	store_le32(page->bytes + 4, count + 1);
 	page->len += 4 + len;
+}
+
+void
+entries_gather(struct page_copy *page, uint32_t *ends, const struct entry_key *key, struct view value)
+{
+	const uint32_t count = entries_count(page_bytes(page)), start = count > 0 ? ends[count - 1] : 0;
+	const uint32_t len = entry_len(key, value);
+
+	CHECK(page->len + len <= page->size);
+	put_entry(page->bytes + PAGE_HEADER_LEN + start, key, value);
+	ends[count] = start + len - 4;
+	store_le32(page->bytes + 4, count + 1);
+	page->len += len;
+}
+
+void
+entries_end_gathering(struct page_copy *page, const uint32_t *ends)
+{
+	const size_t count = entries_count(page_bytes(page));
+	uint8_t *table = page->bytes + PAGE_HEADER_LEN;
+
+	memmove(table + 4 * count, table, ends[count - 1]);
+	for (size_t i = 0; i < count; i++)
+		store_le32(table + 4 * i, ends[i]);
 }
 
 void

@@ -119,11 +119,16 @@ entry_len(const struct entry_key *key, struct view value)
 bool entries_are_sound(struct view page);
 /* The first entry from `from` on whose key is not below `key`, whose front has 4 bytes at least. */
 uint32_t entries_search(struct view page, uint32_t from, const struct entry_key *key, bool *is_equal);
+/* The shortest key that is above `left`, and not above `right`, whose beginning it is. */
+struct view entries_separator(struct view left, struct view right);
 
 /* Writers. The page has the room that they need. */
 
 void entries_begin(struct page_copy *page, uint32_t level);
 void entries_insert(struct page_copy *page, uint32_t index, const struct entry_key *key, struct view value);
+/* Appends an entry to a page that has only such, and whose table stays in `ends` until the second function. */
+void entries_gather(struct page_copy *page, uint32_t *ends, const struct entry_key *key, struct view value);
+void entries_end_gathering(struct page_copy *page, const uint32_t *ends);
 void entries_remove(struct page_copy *page, uint32_t index);
 /* Moves the entries from `index` on to a page that has just begun. */
 void entries_cut(struct page_copy *page, uint32_t index, struct page_copy *right);

@@ -1,12 +1,12 @@
 #include "collection/paged.h"
 
-#include <xxhash.h>
-
 #include "base/check.h"
 #include "base/prng.h"
+#include "collection/paged_bulk.h"
+#include "collection/paged_keys.h"
 
 enum {
-	DIGEST_LEN = 4, SCORE_LEN = 8,
+	FLAT_FIELD_OVERHEAD_MAX = 24,
 	WORK_PER_STEP = 16,
 	SAMPLE_WINDOW = 64,
 	/* in pages */
@@ -38,6 +38,17 @@ paged_is_due(const struct page_source *source, enum value_type type, uint32_t co
 	    len > written + ORDERED_PAGES * source->page_size;
 }
 
+void
+paged_expect(struct workspace *space, enum value_type type, uint32_t count, uint64_t flat_len)
+{
+	const uint64_t saved = type_has(type, TRAIT_VALUES) ? (uint64_t)count * FLAT_FIELD_OVERHEAD_MAX : 0;
+	const uint64_t bytes = flat_len > saved ? flat_len - saved : 0;
+
+	if (space->fault == FAULT_NONE && space->source->expect &&
+	    !space->source->expect(space->source, type_has(type, TRAIT_SCORES) ? 2 * bytes : bytes))
+		workspace_fail(space, FAULT_CALLER);
+}
+
 /* --- opening ---------------------------------------------------------------------------------- */
 
 static struct paged *
@@ -62,10 +73,16 @@ paged_open(struct workspace *space, enum value_type type, const struct tree_head
 	return open_head(space, type, head, true);
 }
 
+uint64_t
+paged_next_id(const struct workspace *space)
+{
+	return prng_first(space->seed_of_ids + 1);
+}
+
 struct paged *
 paged_create(struct workspace *space, enum value_type type, struct view flat)
 {
-	const struct tree_head head = { .name.id = space->seed_of_ids = prng_first(space->seed_of_ids + 1),
+	const struct tree_head head = { .name.id = space->seed_of_ids = paged_next_id(space),
 		.flat_len = type_has(type, TRAIT_PACKED) ? PACKED_HEADER_LEN : 0 };
 	const struct packed packed = type_open_packed(space, type, flat);
 	struct paged *paged = open_head(space, type, &head, false);
@@ -83,66 +100,6 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 	return space->fault == FAULT_NONE ? paged : NULL;
 }
 
-/* --- keys ------------------------------------------------------------------------------------- */
-
-static struct entry_key
-digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
-{
-	store_be32(room, digest);
-	return (struct entry_key){ view_of(room, DIGEST_LEN), member };
-}
-
-static struct entry_key
-member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
-{
-	workspace_charge(paged->pages.space, member.len / 4);
-	return digest_key(room, (uint32_t)XXH3_64bits_withSeed(member.data, member.len, paged->pages.head.name.id),
-	    member);
-}
-
-/* The sum turns -0 into 0, because they are equal. */
-static uint64_t
-ordered_of(double score)
-{
-	uint64_t bits;
-
-	score += 0.0;
-	memcpy(&bits, &score, sizeof bits);
-	return bits >> 63 ? ~bits : bits | 1ull << 63;
-}
-
-static struct entry_key
-score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
-{
-	store_be64(room, ordered);
-	return (struct entry_key){ view_of(room, SCORE_LEN), member };
-}
-
-/* Returns false, with a fault, if the entry does not suit its tree. */
-static bool
-read_entry(const struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
-{
-	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
-	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
-	uint64_t bits;
-
-	if (entry.key.len < front_len || (is_scored && tree == &paged->by_member && entry.value.len != SCORE_LEN)) {
-		workspace_fail(paged->pages.space, FAULT_DAMAGED);
-		return false;
-	}
-	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, 1 },
-		entry.value };
-	if (!is_scored)
-		return true;
-	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
-	if (tree == &paged->by_rank)
-		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
-	memcpy(&read->element.score, &bits, sizeof bits);
-	if (read->element.score != read->element.score)
-		workspace_fail(paged->pages.space, FAULT_DAMAGED);
-	return paged->pages.space->fault == FAULT_NONE;
-}
-
 /* --- by member -------------------------------------------------------------------------------- */
 
 uint32_t
@@ -152,19 +109,6 @@ paged_element_len(enum value_type type, const struct paged_element *element)
 		return hash_string_size(element->element.member) + hash_string_size(element->value);
 	return (uint32_t)packed_tables_end(1, type_has(type, TRAIT_SCORES)) - PACKED_HEADER_LEN +
 	    element->element.member.len;
-}
-
-/* An element is added, with `sign` 1, or removed, with -1. */
-static void
-count_element(struct paged *paged, const struct paged_element *element, int sign)
-{
-	struct tree_head *head = &paged->pages.head;
-	const uint32_t len = paged_element_len(paged->type, element);
-
-	head->count += (uint32_t)sign;
-	head->flat_len += (uint64_t)((int64_t)sign * len);
-	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > PAGED_ELEMENT_MAX))
-		workspace_fail(paged->pages.space, sign > 0 ? FAULT_TOO_LARGE : FAULT_DAMAGED);
 }
 
 bool
@@ -354,8 +298,11 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 	struct tree_place place;
 
 	CHECK(space->fault != FAULT_NONE || rank + count <= paged_count(paged));
-	for (uint32_t i = 0; type_has(paged->type, TRAIT_MEMBERS) && i < count && !space->fault; i++)
-		remove_member_at(paged, rank + i);
+	if (type_has(paged->type, TRAIT_MEMBERS) && paged_prefers_filter(paged, count) && !space->fault)
+		paged_filter_members(paged, rank, count);
+	else
+		for (uint32_t i = 0; type_has(paged->type, TRAIT_MEMBERS) && i < count && !space->fault; i++)
+			remove_member_at(paged, rank + i);
 	for (uint32_t run; count > 0 && space->fault == FAULT_NONE; count -= run) {
 		tree_seek_rank(&place, &paged->by_rank, rank);
 		if (place.levels == 0)

@@ -51,9 +51,14 @@ bool paged_is_due(const struct page_source *source, enum value_type type, uint32
 /* Below this length, paged_is_due() is false. */
 uint32_t paged_len_min(const struct page_source *source);
 
+/* Such a collection is about to be made and stored. Fails at once if its pages cannot be. */
+void paged_expect(struct workspace *space, enum value_type type, uint32_t count, uint64_t flat_len);
+
 /* These return NULL after a fault. A new collection gets the elements of `flat`, and its name when it is stored. */
 struct paged *paged_open(struct workspace *space, enum value_type type, const struct tree_head *head);
 struct paged *paged_create(struct workspace *space, enum value_type type, struct view flat);
+/* The id that the next one will have. */
+uint64_t paged_next_id(const struct workspace *space);
 
 static inline uint32_t
 paged_count(const struct paged *paged)

@@ -1,6 +1,6 @@
 #include "collection/pages.h"
 
-enum { WORK_PER_READ = 100, WORK_PER_COPY = 100, WORK_PER_MOVED = 32, PLACES_MIN = 16, SPARE_LEN = 192 };
+enum { WORK_PER_READ = 100, WORK_PER_COPY = 100, WORK_PER_MOVED = 32, PLACES_MIN = 16 };
 
 void
 pages_open(struct pages *pages, struct workspace *space, const struct tree_head *head, bool is_stored)
@@ -24,8 +24,8 @@ place_of(const struct pages *pages, uint32_t number)
 	return &pages->table[i];
 }
 
-static struct page_copy *
-find_changed(const struct pages *pages, uint32_t number)
+struct page_copy *
+pages_find_changed(const struct pages *pages, uint32_t number)
 {
 	return pages->changed ? *place_of(pages, number) : NULL;
 }
@@ -64,7 +64,7 @@ note_change(struct pages *pages, uint32_t number)
 static struct page_copy *
 move_to_room(struct pages *pages, struct page_copy *page, struct view bytes, uint32_t more)
 {
-	const uint32_t size = bytes.len + more + (page->size > 0 ? pages->space->source->page_size / 2 : SPARE_LEN);
+	const uint32_t size = bytes.len + more + (page->size > 0 ? pages->space->source->page_size / 2 : PAGE_SPARE_LEN);
 	uint8_t *room = workspace_take(pages->space, size, 1);
 
 	if (!room || !workspace_charge(pages->space, (bytes.len + more) / 8))
@@ -98,7 +98,7 @@ find_stored(struct pages *pages, uint32_t number)
 struct view
 pages_read(struct pages *pages, uint32_t number)
 {
-	const struct page_copy *page = find_changed(pages, number);
+	const struct page_copy *page = pages_find_changed(pages, number);
 	const struct view bytes = page ? view_of(page->bytes, page->len) : find_stored(pages, number);
 
 	if (page ? page->is_freed : !bytes.data)
@@ -110,7 +110,7 @@ struct page_copy *
 pages_change(struct pages *pages, uint32_t number, uint32_t more)
 {
 	const struct view bytes = pages_read(pages, number);
-	struct page_copy *page = find_changed(pages, number);
+	struct page_copy *page = pages_find_changed(pages, number);
 
 	if (pages->space->fault != FAULT_NONE || (!page && !(page = note_change(pages, number))))
 		return NULL;
@@ -126,7 +126,7 @@ pages_add(struct pages *pages, uint32_t more)
 	struct page_copy *page;
 
 	/* The numbers of a busy queue wrap around within days. */
-	while (++head->last_page == 0 || find_changed(pages, head->last_page) ||
+	while (++head->last_page == 0 || pages_find_changed(pages, head->last_page) ||
 	    find_stored(pages, head->last_page).data)
 		;
 	page = note_change(pages, head->last_page);
@@ -140,10 +140,35 @@ pages_add(struct pages *pages, uint32_t more)
 void
 pages_free(struct pages *pages, uint32_t number)
 {
-	struct page_copy *page = find_changed(pages, number);
+	struct page_copy *page = pages_find_changed(pages, number);
 
 	if (!page && !(page = note_change(pages, number)))
 		return;
 	page->is_freed = true;
 	pages->head.pages--;
+}
+
+void
+pages_recycle(struct pages *pages, uint32_t number, struct page_copy **freed)
+{
+	struct page_copy *page;
+
+	pages_free(pages, number);
+	page = pages->space->fault == FAULT_NONE ? pages_find_changed(pages, number) : NULL;
+	if (!page)
+		return;
+	page->next_freed = *freed;
+	*freed = page;
+}
+
+struct page_copy *
+pages_reuse(struct pages *pages, struct page_copy **freed, uint32_t more)
+{
+	struct page_copy *page = *freed;
+
+	*freed = page->next_freed;
+	page->is_freed = false;
+	page->size = 0;
+	pages->head.pages++;
+	return move_to_room(pages, page, view_of(NULL, 0), more);
 }

@@ -16,7 +16,7 @@
 
 #include "collection/entries.h"
 
-enum { TREE_LEVELS_MAX = 20 };
+enum { TREE_LEVELS_MAX = 20, TREE_CHILDREN_MIN = 3 /* of an inner page that is split off, or filled */ };
 
 struct tree {
 	struct pages *pages;

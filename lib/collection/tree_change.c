@@ -8,8 +8,6 @@
 #include "base/check.h"
 
 enum {
-	CHILDREN_MIN = 3,      /* of each half of an inner page that is split */
-	SEPARATOR_LEN_MIN = 4, /* entries_search() is faster with these */
 	LONE_MERGE_LEN = 2048, /* an inner page with one child joins a small one, however small pages should be */
 	WORK_PER_CHANGE = 48,
 };
@@ -108,18 +106,6 @@ count_change(struct tree_place *place, int change)
 
 /* --- splitting -------------------------------------------------------------------------------- */
 
-/* The shortest key that is above `left`, and not above `right`. */
-static struct view
-separator_of(struct view left, struct view right)
-{
-	uint32_t len = 0;
-
-	while (len < left.len && len < right.len && left.data[len] == right.data[len])
-		len++;
-	len = len + 1 > SEPARATOR_LEN_MIN ? len + 1 : SEPARATOR_LEN_MIN;
-	return view_of(right.data, len < right.len ? len : right.len);
-}
-
 static void
 insert_child(struct page_copy *page, uint32_t index, struct view separator, uint32_t child, uint32_t below)
 {
@@ -163,7 +149,7 @@ link_pair(struct tree_place *place, uint32_t level, struct tree_step left, struc
 
 	CHECK(left.number != right.number && entries_level(left.page) == level && entries_level(right.page) == level);
 	if (level == 0)
-		separator = separator_of(entries_at(left.page, entries_count(left.page) - 1).key, separator);
+		separator = entries_separator(entries_at(left.page, entries_count(left.page) - 1).key, separator);
 	if ((level + 1 == place->levels && !add_root(place)) ||
 	    !(parent = settle_step(place, step, child_len(separator))))
 		return;
@@ -177,7 +163,7 @@ link_pair(struct tree_place *place, uint32_t level, struct tree_step left, struc
 static uint32_t
 entries_min(struct view page)
 {
-	return entries_level(page) > 0 ? CHILDREN_MIN : 1;
+	return entries_level(page) > 0 ? TREE_CHILDREN_MIN : 1;
 }
 
 /* The bytes of the entries from `index` on. */
@@ -365,7 +351,7 @@ merge_page(struct tree_place *place, uint32_t level)
 		return false;
 	}
 	if (own.page.len + other.page.len + entries_at(parent->page, parent->index + (index > parent->index)).key.len >
-	    (is_lone && entries_count(other.page) <= CHILDREN_MIN ? LONE_MERGE_LEN : page_size(place) / 4 * 3))
+	    (is_lone && entries_count(other.page) <= TREE_CHILDREN_MIN ? LONE_MERGE_LEN : page_size(place) / 4 * 3))
 		return false;
 	if (index < parent->index)
 		join_pages(place, parent, index, other, own);

@@ -9,6 +9,7 @@
 #include "replication/staged_change.h"
 
 #define IDLE_NS (250 * NS_PER_MS)
+#define PROGRESS_NS (40 * NS_PER_MS)
 #define CHECKED_BYTES_PER_SEC (8ull << 30)
 #define SEAL_NS (100 * NS_PER_MS) /* of quiet, after which an empty block records the last sync */
 
@@ -71,6 +72,26 @@ recorder_is_any_away(const struct recorder *recorder)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+/* A step that logs a large group takes long, but the disk does not hang. */
+static void
+note_progress(struct recorder *recorder)
+{
+	recorder->config.state->beats++;
+	progress_note_own(store_progress(recorder->config.store));
+}
+
+static void
+follow_group(struct recorder *recorder, uint32_t body_len, bool more)
+{
+	recorder->group_bytes += body_len;
+	if (recorder->group_bytes > RECORDER_SLACK)
+		recorder->large_upto = recorder->writer.bytes + body_len;
+	if (recorder->large_upto != 0)
+		note_progress(recorder);
+	if (!more)
+		recorder->group_bytes = 0;
+}
+
 bool
 recorder_append(struct recorder *recorder, uint8_t *bytes, uint32_t body_len, bool more)
 {
@@ -79,6 +100,7 @@ recorder_append(struct recorder *recorder, uint8_t *bytes, uint32_t body_len, bo
 	if (recorder->dirty.since_ns == 0)
 		recorder->dirty.since_ns = recorder->now.mono_ns;
 	recorder->seal_ns = recorder->now.mono_ns + SEAL_NS;
+	follow_group(recorder, body_len, more);
 	for (uint32_t w = 0; w < recorder->worker_count; w++)
 		recorder->shards[w].sealable_job = recorder->shards[w].synced.job;
 	return log_writer_append(&recorder->writer, bytes, body_len, more, &stamp, &recorder->error) == STATUS_OK;
@@ -262,6 +284,7 @@ begin_batch(struct recorder *recorder)
 	recorder->syncing = recorder->dirty;
 	recorder->syncing.block = recorder->writer.at.number - 1;
 	recorder->syncing_bytes = recorder->writer.bytes;
+	recorder->sync_grace_ns = 0;
 	recorder->dirty = (struct recorder_batch){ .ticket = recorder->dirty.ticket };
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
 		recorder->shards[w].syncing = recorder->shards[w].logged;
@@ -437,6 +460,22 @@ recorder_release_workers(struct recorder *recorder)
 		set_commit(recorder, w, UINT64_MAX);
 }
 
+/* A sync tells nothing of its progress. So it gets the time that a slow disk would need for all that is unsynced. */
+static void
+follow_large_group(struct recorder *recorder)
+{
+	const uint64_t unsynced = recorder->writer.bytes - recorder->synced_bytes;
+
+	if (recorder->synced_bytes >= recorder->large_upto && !checkpoint_is_behind(recorder)) {
+		recorder->large_upto = 0;
+		return;
+	}
+	if (recorder->sync_grace_ns == 0)
+		recorder->sync_grace_ns = recorder->now.mono_ns + unsynced * NS_PER_SEC / RECORDER_BYTES_PER_SEC;
+	if (recorder->writer.is_syncing && recorder->now.mono_ns < recorder->sync_grace_ns)
+		note_progress(recorder);
+}
+
 /* --- a step ----------------------------------------------------------------------------------- */
 
 /*
@@ -452,6 +491,7 @@ on_disk_error(struct recorder *recorder)
 	recorder->has_error = true;
 	state->errors++;
 	recorder->body_len = 0;
+	recorder->group_bytes = recorder->large_upto = 0;
 	recorder->dirty = recorder->syncing = (struct recorder_batch){ 0 };
 	reload_end(recorder);
 	checkpoint_abandon(recorder);
@@ -533,13 +573,14 @@ record(struct recorder *recorder)
 	if (recorder_is_recording(recorder))
 		sync_if_due(recorder);
 	advance_commits(recorder);
+	follow_large_group(recorder);
 	return true;
 }
 
 static uint64_t
 find_deadline(const struct recorder *recorder)
 {
-	uint64_t now_ns = recorder->now.mono_ns, deadline_ns = now_ns + IDLE_NS;
+	uint64_t now_ns = recorder->now.mono_ns, deadline_ns = now_ns + (recorder->large_upto != 0 ? PROGRESS_NS : IDLE_NS);
 	bool is_waiting = recorder->writer.is_syncing;
 
 	for (uint32_t w = 0; w < recorder->worker_count; w++)

@@ -34,7 +34,8 @@
  *   from evicted keys.
  *   2. A flush is in the stamp of every block that is written after it.
  * Bounds: clients write at most half as much as a running checkpoint, apart from RECORDER_SLACK bytes. In mode batch,
- *   writes wait while a block has been unsynced for RECORDER_LAG_NS.
+ *   writes wait while a block has been unsynced for RECORDER_LAG_NS. Both waits count as progress (base/progress.h)
+ *   if a large group has caused them, as long as the disk takes RECORDER_BYTES_PER_SEC.
  */
 #ifndef LOG_RECORDER_H
 #define LOG_RECORDER_H
@@ -49,7 +50,7 @@
 #include "proto/repl_job.h"
 #include "store/store.h"
 
-enum { RECORDER_SLACK = 8 << 20 };
+enum { RECORDER_SLACK = 8 << 20, RECORDER_BYTES_PER_SEC = 10 << 20 };
 
 #define RECORDER_LAG_NS NS_PER_SEC
 
@@ -143,6 +144,9 @@ struct recorder {
 	uint8_t *block;        /* of changes */
 	uint64_t fences[SCOPE_COUNT]; /* of a single node, as the log has them since the last checkpoint began */
 	uint32_t body_len;
+	uint64_t group_bytes;  /* of the blocks that the next one continues */
+	uint64_t large_upto;   /* writer.bytes behind the last large group, while commits may still wait for it; or 0 */
+	uint64_t sync_grace_ns; /* the running sync of such a group counts as progress until then */
 	bool flushed;          /* the next block must be written even if it is empty */
 	bool stopping, has_ended; /* recorder_stop() was called; nothing more will be written */
 	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */

@@ -1,6 +1,6 @@
 #include "node/host.h"
 
-#include "serve/repl_job.h"
+#include "serve/job_queue.h"
 
 bool
 host_accept(struct serve *serve, struct burst *burst, struct counters *counters, struct mail *mail)
@@ -11,10 +11,8 @@ host_accept(struct serve *serve, struct burst *burst, struct counters *counters,
 		serve_home(serve, burst, mail);
 		return true;
 	}
-	if (mail->service == SERVICE_COPY) {
-		serve_repl_job(serve, &burst->now, mail);
-		return false;
-	}
+	if (mail->service == SERVICE_COPY)
+		return !job_queue_offer(serve, &burst->now, mail);
 	spare = spares_take(&burst->spares);
 	if (!spare) {
 		counters_bump(&counters->drops[DROP_NO_SPARE], 1);

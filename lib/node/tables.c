@@ -193,7 +193,8 @@ tables_prepare(struct node_logic *logic)
 	struct slot_set complete;
 
 	texts_sweep(logic);
-	if (before && is_settled(logic))
+	/* A large step that was committed under an earlier table is not wholly staged before its installation ends. */
+	if (before && is_settled(logic) && !store_is_installing(logic->config.store))
 		replication_on_settled(&logic->replication);
 	logic->table_dirty |= before && logic->own_published != logic->replication.own_changes;
 	logic->table_dirty |= logic->clients_learned != logic->config.cluster->clients_learned;

@@ -16,7 +16,7 @@
 
 #include "proto/repl_job.h"
 
-enum { JOURNAL_JOBS = 512 };
+enum { JOURNAL_JOBS = 2048 };
 
 /* Jobs are numbered from 1. */
 struct journal_shard {

@@ -28,7 +28,7 @@ baseline_number_writes(const struct replication *repl, const struct repl_peer *p
 
 		store_change(repl->config.store, worker, number, &write);
 		if ((write.kind == CHANGE_SET || write.kind == CHANGE_DELETE) &&
-		    slot_set_has(&peer->wanted, write.slot))
+		    slot_set_has(&peer->wanted, write.slot) && !groups_is_void(repl, worker, number, &write))
 			write_numbers_add(out, write.slot, (uint32_t)(next - 1 - number));
 	}
 	write_numbers_end(out, record);

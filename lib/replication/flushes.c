@@ -68,7 +68,7 @@ collect_flushes(const struct replication *repl, uint8_t scope)
 	uint32_t scopes = 0;
 
 	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
-		struct reader in = reader_of(batch->bytes, batch->len);
+		struct reader in = reader_of(batch->bytes, batch->lacks_flushes ? 0 : batch->len);
 		struct change change;
 
 		while (change_next(&in, &change)) {
@@ -90,7 +90,7 @@ compose_deadlines(const struct replication *repl, struct writer *out)
 	struct change record = { .kind = CHANGE_FLUSH_LATER, .key = view_of((const uint8_t *)&all, sizeof all) };
 
 	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
-		struct reader in = reader_of(batch->bytes, batch->len);
+		struct reader in = reader_of(batch->bytes, batch->lacks_flushes ? 0 : batch->len);
 		struct change change;
 
 		while (change_next(&in, &change)) {

@@ -27,11 +27,30 @@ protects(const struct replication *repl)
 static bool
 has_room(const struct replication *repl, const struct repl_peer *peer, const struct repl_batch *batch)
 {
-	for (uint32_t left = batch->has_items ? batch->workers : 0; left != 0; left &= left - 1) {
+	for (uint32_t left = batch->items > 0 ? batch->workers : 0; left != 0; left &= left - 1) {
 		const uint32_t worker = (uint32_t)__builtin_ctz(left);
 
 		if ((int64_t)repl->fullness.applying[worker] >
 		    store_copy_room(repl->config.store, worker, batch->page && peer->resyncs_us))
+			return false;
+	}
+	return true;
+}
+
+/* A group that has begun cannot be held back any more, so its size counts too. Workers may have earlier changes. */
+static bool
+has_room_for_all(const struct replication *repl, const struct repl_batch *first, const struct repl_batch *last)
+{
+	for (uint32_t worker = 0; first != last && worker < repl->config.worker_count; worker++) {
+		uint64_t items = 0, bytes = 0;
+
+		for (const struct repl_batch *batch = first; batch != last->next; batch = batch->next) {
+			items += batch->workers >> worker & 1 ? batch->items : 0;
+			bytes += batch->workers >> worker & 1 ? batch->item_bytes : 0;
+		}
+		if (items > PROTECTION_SPARE_KEYS)
+			items += repl->fullness.applying[worker] / CHANGE_HEADER_LEN;
+		if (!store_takes_group(repl->config.store, worker, items, bytes))
 			return false;
 	}
 	return true;
@@ -46,8 +65,10 @@ fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t strea
 	if (!protects(repl) || MUTATED(&repl->config, FULL_REPLICA_APPLIES))
 		return true;
 	while (has_room(repl, peer, batch)) {
-		if (!batch->more)
+		if (!batch->more && has_room_for_all(repl, first, batch))
 			return true;
+		if (!batch->more)
+			break;
 		batch = batch->next;
 	}
 	repl->fullness.holds_changes = true;

@@ -6,7 +6,10 @@
  *   new leader may die as well.
  *
  * A message ends between two groups. A group that is too long for one message continues in the next (REPL_MORE), and
- *   the replica waits for its end.
+ *   the replica waits for its end. It acknowledges the arrival of these messages, and the stream's window follows that.
+ *
+ * A tail that a new table interrupts is *void*: none of it is sent. It has changed nothing here, and the next takeover
+ *   restages the same keys.
  */
 #include "replication/state.h"
 
@@ -16,6 +19,15 @@ groups_is_joined(const struct replication *repl, uint32_t worker, uint64_t numbe
 	if (MUTATED(&repl->config, GROUPS_CUT))
 		return false;
 	return change->joined || (number > repl->tail.from[worker] + 1 && number <= repl->tail.upto[worker]);
+}
+
+bool
+groups_is_void(const struct replication *repl, uint32_t worker, uint64_t number, const struct store_change *change)
+{
+	const struct repl_tail *tail = &repl->tail;
+
+	return (tail->is_void >> worker & 1) && number > tail->from[worker] && !change_is_flush(change->kind) &&
+	    slot_set_has(&tail->slots, change->slot) && !MUTATED(&repl->config, HALF_TAIL_SENT);
 }
 
 /* Workers submit their writes at the end of a round, when all frames are complete. A tail may take several rounds. */
@@ -38,12 +50,25 @@ workers_staging(const struct replication *repl)
 	return workers;
 }
 
+/* Without replication, slots come to be executed without a takeover. */
+void
+groups_tail_interrupt(struct replication *repl)
+{
+	struct repl_tail *tail = &repl->tail;
+
+	tail->is_void = repl->replicated ? tail->is_void | tail->open : 0;
+	tail->open = 0;
+	tail->begun = false;
+}
+
 void
 groups_tail_begin(struct replication *repl)
 {
 	struct repl_tail *tail = &repl->tail;
 
 	tail->begun = true;
+	tail->is_void = 0; /* its writes were drained */
+	tail->slots = repl->pending;
 	durable_note_leading(repl, &repl->pending);
 	tail->open = workers_staging(repl);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
@@ -65,12 +90,14 @@ groups_tail_staged(struct replication *repl, uint32_t worker, uint64_t written, 
 struct repl_batch *
 groups_last_batch(const struct replication *repl, struct repl_batch *first)
 {
-	uint32_t mails = repl->mails.out;
+	uint32_t mails = 0;
 
 	for (struct repl_batch *batch = first; batch; batch = batch->next) {
 		mails += (uint32_t)__builtin_popcount(batch->workers);
+		/* No step is so long. A tail that is would never get its mails, so it is applied in parts. */
+		batch->more &= mails < REPL_MAILS_MAX / 4 * 3;
 		if (!batch->more)
-			return mails <= repl->mails.count ? batch : NULL;
+			return repl->mails.out + mails <= repl->mails.count ? batch : NULL;
 	}
 	return NULL;
 }

@@ -29,7 +29,8 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		const struct repl_inflow *inflow = &peer->in[stream];
 
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
-			.flags = (inflow->behind ? REPL_BEHIND : 0) | fullness_ack_flags(repl, inflow),
+			.flags = (inflow->behind ? REPL_BEHIND : 0) | (peer->is_working_due ? REPL_WORKING : 0) |
+			    REPL_LARGE | fullness_ack_flags(repl, inflow),
 			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied,
 			.upto = inflow->next - 1 }, at);
 	}
@@ -101,7 +102,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
-		if (posting->kind == REPL_IN_DOUBT)
+		if (posting->kind == REPL_IN_DOUBT && posting->last) /* only that part may have read many batches */
 			peer->report_ns = now.mono_ns + orphans_pause_ns(repl);
 		if (posting->numbered)
 			send_start_timeout(&peer->out[posting->stream], now);
@@ -113,10 +114,11 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 		break;
 	case REPL_APPLIED:
 		peer->acks_due &= ~posting->acks;
+		peer->is_working_due = false;
 		break;
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
-		peer->skip = posting->last ? 0 : posting->keys;
+		peer->offset = posting->last ? 0 : posting->offset;
 		peer->report_ns = posting->last ? now.mono_ns + REPORT_REPEAT_NS + orphans_pause_ns(repl) : 0;
 		break;
 	case REPL_HELD:

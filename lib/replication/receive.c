@@ -1,16 +1,28 @@
 /* The replica's end of a stream: orders a leader's changes, has workers apply them, and acknowledges them. */
 #include "replication/state.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* --- batches ---------------------------------------------------------------------------------- */
+
+/* A group or a report counts only as a whole, so it must not wait for blocks, or leave none to other streams. */
+static bool
+needs_own_memory(const struct replication *repl, const struct repl_record *record)
+{
+	return (record->kind == REPL_IN_DOUBT || (record->kind == REPL_CHANGES && (record->flags & REPL_MORE))) &&
+	    repl->blocks.used + BLOCK_MAX > repl->blocks.region_size / 4;
+}
 
 struct repl_batch *
 repl_batch_take(struct replication *repl, const struct repl_record *record)
 {
 	uint32_t size = (uint32_t)sizeof(struct repl_batch) + record->body.len;
-	struct repl_batch *batch = size <= BLOCK_MAX ? blocks_take(&repl->blocks, size) : NULL;
+	const bool is_apart = needs_own_memory(repl, record);
+	struct repl_batch *batch = NULL;
 
+	if (size <= BLOCK_MAX)
+		batch = is_apart ? malloc(size) : blocks_take(&repl->blocks, size);
 	if (!batch) {
 		repl->counters.dropped++;
 		return NULL;
@@ -18,7 +30,7 @@ repl_batch_take(struct replication *repl, const struct repl_record *record)
 	*batch = (struct repl_batch){ .message = record->message, .upto = record->upto, .leader_ms = record->wall_ms,
 		.epoch = repl->epoch, .len = record->body.len, .size = size, .more = record->flags & REPL_MORE,
 		.page = record->flags & REPL_PAGE, .durable = record->flags & REPL_DURABLE,
-		.is_takeover = !(record->flags & REPL_READY) };
+		.is_takeover = !(record->flags & REPL_READY), .is_apart = is_apart };
 	if (record->body.len > 0)
 		memcpy(batch->bytes, record->body.data, record->body.len);
 	return batch;
@@ -30,7 +42,10 @@ repl_batch_give(struct replication *repl, struct repl_batch *batch)
 	CHECK(batch->out == 0);
 	if (batch->flushed)
 		blocks_give(&repl->blocks, batch->flushed, sizeof *batch->flushed);
-	blocks_give(&repl->blocks, batch, batch->size);
+	if (batch->is_apart)
+		free(batch);
+	else
+		blocks_give(&repl->blocks, batch, batch->size);
 }
 
 /*
@@ -81,12 +96,15 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 	struct notes notes = { .count = 0 };
 	struct change change;
 
+	batch->lacks_flushes = true;
 	while (change_next(&in, &change)) {
+		batch->lacks_flushes &= !change_is_flush(change.kind);
 		if (peer && change_is_flush(change.kind))
 			flushes_restrict(&change, &peer->led);
 		if (repl->recording)
 			partial_record_change(repl, &change);
-		batch->has_items |= change.kind == CHANGE_SET;
+		batch->items += change.kind == CHANGE_SET;
+		batch->item_bytes += change.kind == CHANGE_SET ? change.value.len : 0;
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(change.kind) && !batch->compares && batch->position != 0)
 			notes_add(repl, &notes, change.slot, batch->position);
@@ -169,7 +187,8 @@ dispatch_batches(struct replication *repl, struct repl_peer *peer, uint32_t stre
 
 	while ((last = groups_last_batch(repl, batch)) != NULL && fullness_admits(repl, peer, stream, batch)) {
 		for (; batch != last->next; batch = batch->next)
-			CHECK(receive_start_batch(repl, batch, REPL_JOB_APPLY, workers_after(batch, last)));
+			CHECK(batch->workers == 0 ||
+			    receive_start_batch(repl, batch, REPL_JOB_APPLY, workers_after(batch, last)));
 		if (last->upto > inflow->reached)
 			inflow->reached = last->upto;
 	}
@@ -267,12 +286,12 @@ enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_infl
 	 */
 	if (batch->upto < inflow->reached && !batch->page && !MUTATED(&repl->config, STEPS_BACK)) {
 		batch->len = 0;
-		batch->workers = (1u << repl->config.worker_count) - 1;
+		batch->workers = batch->more ? 0 : (1u << repl->config.worker_count) - 1;
 	}
 	if (repl->config.persistence) {
 		batch->log_position = (struct slot_position){ repl->epoch, batch->upto, slot_leader_of(peer->boot) };
 		/* The sync covers what other workers have got of the stream before. */
-		batch->workers |= batch->durable ? (1u << repl->config.worker_count) - 1 : 0;
+		batch->workers |= batch->durable && !batch->more ? (1u << repl->config.worker_count) - 1 : 0;
 	}
 	if (batch->page && peer->resyncs_us) {
 		repl->counters.resync_pages_in++;

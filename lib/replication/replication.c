@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/seen.h"
 #include "replication/state.h"
 
 /* --- setup ----------------------------------------------------------------------------------- */
@@ -22,9 +21,8 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->encoded.bytes = calloc(1, LINK_MESSAGE_MAX);
 	repl->flushed_below = calloc(SLOT_COUNT, sizeof *repl->flushed_below);
 	repl->lapsed = calloc(SLOT_COUNT, sizeof *repl->lapsed);
-	repl->orphans_seen = calloc(1, sizeof *repl->orphans_seen);
 	repl->durable.states = config->persistence ? calloc(SLOT_COUNT, sizeof *repl->durable.states) : NULL;
-	if ((repl->durable.states || !config->persistence) && repl->orphans_seen &&
+	if ((repl->durable.states || !config->persistence) &&
 	    blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
@@ -35,9 +33,27 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	return false;
 }
 
+static void
+free_apart(struct repl_batch *batch)
+{
+	for (struct repl_batch *next; batch; batch = next) {
+		next = batch->next;
+		if (batch->is_apart)
+			free(batch);
+	}
+}
+
 void
 replication_deinit(struct replication *repl)
 {
+	for (uint16_t i = 0; i < repl->peer_count; i++)
+		for (struct repl_inflow *in = repl->peers[i].in; in < repl->peers[i].in + WORKER_MAX; in++) {
+			free_apart(in->line.first);
+			free_apart(in->early);
+			free_apart(in->in_doubt.first);
+		}
+	free_apart(repl->orphans.first);
+	free_apart(repl->restage.first);
 	mail_pool_deinit(&repl->mails);
 	if (repl->blocks.region)
 		blocks_deinit(&repl->blocks);
@@ -50,7 +66,6 @@ replication_deinit(struct replication *repl)
 	free(repl->encoded.bytes);
 	free(repl->flushed_below);
 	free(repl->lapsed);
-	free(repl->orphans_seen);
 	free(repl->durable.states);
 }
 
@@ -191,6 +206,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
 	peer->sealing = peer->sealed = 0;
 	peer->acks_due = 0;
+	peer->takes_large = false;
 }
 
 /* Returns the peer with this id, which is added if necessary. NULL: there is no room. */
@@ -438,8 +454,9 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 		}
 		peer->report_expected = peer->was_leader = peer->lease_expired = false;
 		peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;
-		peer->parts = peer->report_ns = peer->clear_run = peer->complete_run = 0;
-		peer->part_count = peer->part = peer->skip = peer->acks_due = 0;
+		memset(peer->parts, 0, sizeof peer->parts);
+		peer->offset = peer->report_ns = peer->clear_run = peer->complete_run = 0;
+		peer->part_count = peer->part = peer->parts_in = peer->acks_due = 0;
 	}
 }
 
@@ -544,6 +561,7 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 	}
 	if (record->kind == REPL_APPLIED) { /* its run identifies the epoch */
 		fullness_on_ack(repl, now, peer, record);
+		working_on_ack(repl, now, peer, record);
 		send_on_ack(repl, now, peer, record);
 		return;
 	}
@@ -665,6 +683,7 @@ replication_tick(struct replication *repl, struct now now)
 			receive_resume(repl, peer);
 			compare_tick(repl, now, peer);
 		}
+		working_tick(repl, now);
 		hot_tick(repl, now);
 		repair_tick(repl, now);
 		claim_finished_resyncs(repl, now);
@@ -719,7 +738,8 @@ replication_deadline(const struct replication *repl, struct now now)
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;
 	return hot_deadline(repl, now, has_replica_out_of_sync(repl) || repl->fullness.is_full ||
-	    repl->fullness.has_full_peer ? now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl));
+	    repl->fullness.has_full_peer || repl->mails.out > 0 ? now.mono_ns + RESYNC_TICK_NS :
+	    compare_deadline(repl));
 }
 
 bool

@@ -41,14 +41,15 @@
  *   replication_tick(). The caller (node/replication.c) fetches messages, mails and claims, and publishes `own` and
  *   `commit` to the workers. The interface has the prefix replication_; internal and wire names have repl_.
  * Threads: the control core's. Workers read `readable`.
- * Memory: replication_init() takes it all. Pure.
+ * Memory: replication_init() takes it all, except for large groups and their keys in doubt. Pure.
  * Invariants:
  *   1. A write is committed only when all owners in sync have it, and all that were claimed as resynced in this epoch.
  *   2. `own` and `pending` have no slot in common, and this node leads the slots of both.
  *   3. A replica applies the messages of a stream in order, and never goes back to an earlier state.
  * Bounds: a stream has at most REPL_WINDOW messages in flight, and as many bytes as pace.h allows. A replica buffers
  *   REPL_RECEIVE_BYTES and drops what does not fit, which the leader then sends again. So a slow replica slows writes
- *   down, and memory does not grow. An owner that misses more than REPL_BACKLOG_BYTES of keys gets a full resync.
+ *   down, and memory grows only by the large groups that its leaders have not committed. An owner that misses more than
+ *   REPL_BACKLOG_BYTES of keys gets a full resync.
  */
 #ifndef REPLICATION_REPLICATION_H
 #define REPLICATION_REPLICATION_H
@@ -257,6 +258,7 @@ struct replication {
 	uint64_t needed[WORKER_MAX];         /* the takeover waits until writes up to this number are committed */
 	struct repl_tail tail;
 	struct repl_fullness fullness;
+	uint64_t progress, working_ns;       /* the node's own count at the last REPL_WORKING; none is due before */
 
 	uint64_t run;                  /* the last run number that was used */
 	struct repl_peer *peers;
@@ -265,7 +267,7 @@ struct replication {
 	bool readable_due;             /* readable.ready must be computed again */
 	struct blocks blocks;          /* memory for batches */
 	struct repl_list orphans;      /* changes in doubt whose leader was replaced (takeover.h) */
-	struct seen *orphans_seen;     /* scratch of orphans_compact() */
+	uint64_t orphan_names;         /* as of the last orphans_compact() */
 	struct repl_list restage;      /* keys that this node must stage again */
 	struct mail_pool mails;
 	struct mail_line line;         /* mails for replication_next_mail() */

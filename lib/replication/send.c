@@ -40,7 +40,8 @@ acknowledge_message(struct repl_stream *stream, struct now now, const struct rep
 {
 	uint64_t took_ns = now.mono_ns - sent->at_ns;
 
-	pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
+	if (!sent->more) /* a group has a window of its own */
+		pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
 	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS :
 	    2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
@@ -67,10 +68,22 @@ advance_safe(struct repl_stream *stream)
 	stream->safe_cursor = stream->cursor;
 }
 
+/* Nothing depends on when a message within a group is applied, so its arrival takes it out of the window. */
+static uint64_t
+last_done(struct repl_stream *stream, uint64_t applied)
+{
+	uint64_t last = applied > stream->acked ? applied : stream->acked;
+
+	while (last < stream->received && sent_at(stream, last + 1)->more)
+		last++;
+	return last;
+}
+
 void
 send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_stream *stream = &peer->out[record->stream];
+	uint64_t done;
 
 	if (record->run != stream->run || record->message > stream->message)
 		return;
@@ -86,19 +99,22 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		stream->received = record->upto;
 		stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
 	}
-	if (record->message <= stream->acked)
+	done = last_done(stream, record->message);
+	if (done == stream->acked)
 		return;
-	for (uint64_t m = stream->acked + 1; m <= record->message; m++) {
+	for (uint64_t m = stream->acked + 1; m <= done; m++) {
 		const struct repl_sent *sent = sent_at(stream, m);
 
+		if (sent->more)
+			progress_note_replica(store_progress(repl->config.store));
 		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING && !peer->has_no_room;
 		acknowledge_message(stream, now, sent);
 	}
-	stream->acked = record->message;
+	stream->acked = done;
 	stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
 	stream->behind = false;
 	stream->waiting = has_in_flight(stream);
-	if (peer->silent) {
+	if (peer->silent && record->message == done) { /* a replica that only receives is still of no use */
 		peer->silent = false;
 		repl->reports_due = true;
 	}
@@ -204,11 +220,11 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 		bool joined;
 
 		store_change(repl->config.store, worker, number, &write);
-		if (!concerns_peer(peer, &write))
+		if (!concerns_peer(peer, &write) || groups_is_void(repl, worker, number, &write))
 			continue;
 		joined = groups_is_joined(repl, worker, number, &write);
 		if ((out->at > enough && !joined) || !compose_write(&write, out)) {
-			*more = joined && (stream->group_bytes < REPL_GROUP_BYTES || cut == 0);
+			*more = joined && (peer->takes_large || stream->group_bytes < REPL_GROUP_BYTES || cut == 0);
 			if (!joined || *more)
 				break;
 			/* A long group is cut here. Outcomes of merged writes (staged.h) must stay with their item. */
@@ -236,7 +252,7 @@ static bool
 is_open(const struct repl_peer *peer, const struct repl_stream *stream)
 {
 	return (peer->synced || peer->resync >= RESYNC_READING) && stream->message - stream->acked < REPL_WINDOW &&
-	    (stream->bytes_out < pace_window(&stream->pace) || stream->group_bytes > 0) &&
+	    stream->bytes_out < (stream->group_bytes > 0 ? REPL_GROUP_WINDOW : pace_window(&stream->pace)) &&
 	    (!stream->read || stream->read_done);
 }
 

@@ -6,6 +6,7 @@
  *   post.c                        chooses the next message for the link
  *   send.c, receive.c             the two ends of a stream of changes; commit points
  *   groups.c                      changes that a replica applies atomically
+ *   working.c                     keeps a replica that works on a large group from being silent
  *   takeover.c                    a new leader, and keys in doubt (takeover.h)
  *   orphans.c, flushes.c          keep the lists of keys and flushes in doubt short
  *   resync.c, partial_resync.c    owners that are not in sync (resync.h)
@@ -134,12 +135,24 @@ bool groups_is_joined(const struct replication *repl, uint32_t worker, uint64_t 
     const struct store_change *change);
 /* The last change of a worker that may be sent. It is the end of a group. */
 uint64_t groups_last_sendable(const struct replication *repl, uint32_t worker);
+/* Whether a change belongs to a tail that a table has interrupted. */
+bool groups_is_void(const struct replication *repl, uint32_t worker, uint64_t number,
+    const struct store_change *change);
+/* A new table has come. */
+void groups_tail_interrupt(struct replication *repl);
 /* Workers are about to stage the keys of repl->restage. */
 void groups_tail_begin(struct replication *repl);
 /* One of these jobs has returned. `stuck`: it cannot continue until some writes are committed. */
 void groups_tail_staged(struct replication *repl, uint32_t worker, uint64_t written, bool stuck);
 /* The last batch of the group that begins with `first`. NULL: it has not arrived, or there are too few free mails. */
 struct repl_batch *groups_last_batch(const struct replication *repl, struct repl_batch *first);
+
+/* working.c */
+
+/* As a replica: tells the leaders that wait here of this node's progress. */
+void working_tick(struct replication *repl, struct now now);
+/* As the leader: handles the flags of a REPL_APPLIED. */
+void working_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record);
 
 /* receive.c */
 

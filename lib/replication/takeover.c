@@ -145,6 +145,7 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = repl->scratch } };
 	struct writer out = writer_of(repl->scratch, LOST_BLOCK_LEN);
 	struct repl_batch *batch;
+	bool lacks_flushes = true;
 
 	for (; number <= upto; number++) {
 		struct store_change write;
@@ -152,11 +153,13 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 		store_change(repl->config.store, worker, number, &write);
 		if (is_lost(repl, &write) && !compose_lost(&write, &out))
 			break;
+		lacks_flushes &= !change_is_flush(write.kind);
 	}
 	record.body.len = (uint32_t)(out.at - repl->scratch);
 	batch = record.body.len > 0 ? repl_batch_take(repl, &record) : NULL;
 	if (batch) {
 		batch->epoch = repl->epoch - 1;
+		batch->lacks_flushes = lacks_flushes;
 		repl_list_add(&repl->orphans, batch);
 	}
 	return number;
@@ -184,21 +187,22 @@ is_in_sync(const struct replication *repl, uint16_t frozen_slot)
 }
 
 /*
- * Writes one part of the report for the leader at position `leader`: all flushes, and the keys of its slots after the
- * first *skip. Adds the number of keys to *skip. Returns whether this is the last part.
+ * Writes one part of the report for the leader at position `leader`: all flushes, and the keys of its slots from
+ * byte *offset of the orphans on. Moves *offset to the next part. Returns whether this is the last part.
  */
 static bool
-compose_report(const struct replication *repl, uint16_t leader, uint32_t *skip, struct writer *out)
+compose_report(const struct replication *repl, uint16_t leader, uint64_t *offset, struct writer *out)
 {
 	bool own = leader != RING_NOBODY && repl->ring->topology.members[leader].id == repl->config.self;
-	uint32_t seen = 0;
+	uint64_t start = 0; /* of the batch */
 
 	flushes_compose(repl, out);
-	for (const struct repl_batch *batch = repl->orphans.first; batch; batch = batch->next) {
-		struct reader in = reader_of(batch->bytes, batch->len);
+	for (const struct repl_batch *batch = repl->orphans.first; batch; start += batch->len, batch = batch->next) {
+		const uint32_t done = *offset - start < batch->len ? (uint32_t)(*offset - start) : batch->len;
+		struct reader in = reader_of(batch->bytes + done, batch->len - done);
 		struct change change;
 
-		while (change_next(&in, &change)) {
+		for (; change_next(&in, &change); *offset = start + (uint64_t)(in.at - batch->bytes)) {
 			struct change key = { .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key };
 
 			if (change_is_flush(change.kind) || repl_leader(repl, change.slot) != leader)
@@ -210,13 +214,12 @@ compose_report(const struct replication *repl, uint16_t leader, uint32_t *skip, 
 			key.value.len = 0; /* an outcome is reported without its reply */
 			if (change.kind == CHANGE_OUTCOME && own && batch->doubted)
 				key.client_flags = OUTCOME_DOUBT;
-			if (seen++ < *skip)
-				continue;
 			if (change_len(&key) > writer_left(out))
 				return false;
 			change_compose(out, &key);
-			++*skip;
 		}
+		if (*offset < start + batch->len) /* it ends with records that are no changes */
+			*offset = start + batch->len;
 	}
 	return true;
 }
@@ -226,19 +229,19 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 {
 	struct writer out = writer_of(repl->scratch + REPL_HEAD_LEN, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .epoch = repl->epoch, .message = peer->part };
-	uint32_t keys = peer->skip;
+	uint64_t offset = peer->offset;
 	bool last;
 
 	if (!repl->reported || !peer->leads || peer->ready || now.mono_ns < peer->report_ns)
 		return false;
-	last = compose_report(repl, ring_find_id(&repl->ring->topology, peer->id), &keys, &out);
+	last = compose_report(repl, ring_find_id(&repl->ring->topology, peer->id), &offset, &out);
 	record.upto = last ? peer->part + 1 : 0;
 	record.committed = repl->inherited_leases_end_ns > now.mono_ns ?
 	    (repl->inherited_leases_end_ns - now.mono_ns) / NS_PER_MS + 1 : 0;
 	record.body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 	post_record(repl, peer, &record, post);
 	repl->posting.last = last;
-	repl->posting.keys = keys;
+	repl->posting.offset = offset;
 	return true;
 }
 
@@ -285,8 +288,7 @@ void
 takeover_begin(struct replication *repl, uint64_t leases_end_ns, bool unfinished, bool follows)
 {
 	drop_restage_queue(repl);
-	repl->tail.open = 0;
-	repl->tail.begun = false;
+	groups_tail_interrupt(repl);
 	if (unfinished && repl->leases_end_ns > repl->old_leases_end_ns)
 		repl->old_leases_end_ns = repl->leases_end_ns;
 	repl->leases_end_ns = leases_end_ns;
@@ -330,13 +332,14 @@ takeover_on_report(struct replication *repl, struct now now, struct repl_peer *p
 	if (record->message >= REPL_PARTS_MAX || record->upto > REPL_PARTS_MAX)
 		return;
 	peer->baseline_sent = false; /* it may have lacked the table so far */
-	if (peer->parts >> record->message & 1) {
+	if (peer->parts[record->message / 64] >> record->message % 64 & 1) {
 		peer->ready_sent = false; /* it repeats its report, so it has missed REPL_READY */
 		return;
 	}
 	if (!takeover_queue_restage(repl, record))
 		return;
-	peer->parts |= 1ull << record->message;
+	peer->parts[record->message / 64] |= 1ull << record->message % 64;
+	peer->parts_in++;
 	if (record->upto > 0)
 		peer->part_count = (uint32_t)record->upto;
 	if (record->committed > 0 && leases_end_ns > repl->old_leases_end_ns)
@@ -365,7 +368,7 @@ takeover_on_restaged(struct replication *repl, struct repl_mail *mail)
 static bool
 has_reported(const struct repl_peer *peer)
 {
-	return peer->part_count > 0 && peer->parts == UINT64_MAX >> (64 - peer->part_count);
+	return peer->part_count > 0 && peer->parts_in == peer->part_count;
 }
 
 uint64_t
@@ -441,14 +444,14 @@ report_to_self(struct replication *repl)
 {
 	uint16_t self = ring_find_id(&repl->ring->topology, repl->config.self);
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = repl->scratch } };
-	uint32_t skip = 0;
+	uint64_t offset = 0;
 	bool last = self == RING_NOBODY || !repl->orphans.first;
 
 	repl->reported = true;
 	while (!last) {
 		struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
 
-		last = compose_report(repl, self, &skip, &out);
+		last = compose_report(repl, self, &offset, &out);
 		record.body.len = (uint32_t)(out.at - repl->scratch);
 		if (!takeover_queue_restage(repl, &record)) {
 			repl->reported = false; /* try again when there is memory */

@@ -20,16 +20,21 @@
 enum {
 	REPL_WINDOW = 64,              /* unacknowledged messages of a stream */
 	REPL_MESSAGE_LEN = 128 << 10,  /* of a message with several changes; a single change may be longer */
-	REPL_GROUP_BYTES = 8 << 20,    /* a longer group (groups.c) is applied in parts */
+	REPL_GROUP_BYTES = 8 << 20,    /* a replica without REPL_LARGE gets a longer group (groups.c) in parts */
+	REPL_GROUP_WINDOW = 4 << 20,   /* bytes of a group that are on their way to a replica */
 	REPL_EARLY_MAX = 64,           /* messages of a stream that are buffered because they arrived out of order */
-	REPL_MAILS_MAX = 512,
+#ifdef MUTATIONS
+	REPL_MAILS_MAX = 512,          /* the simulator starts millions of nodes */
+#else
+	REPL_MAILS_MAX = 2048,         /* a group takes one for each message and worker */
+#endif
 	REPL_RECEIVE_BYTES = 64 << 20, /* default memory for received changes */
 	REPL_READS_MAX = 4,            /* jobs that read a shard at the same time */
 	REPL_READ_LEN = 64 << 10,      /* of a page */
 	REPL_NAMES_LEN = 16 << 10,     /* of the list of keys that one job reads */
 	REPL_NAMES_STEPS = 4096,       /* backlog entries that are examined for one such list */
 	REPL_BACKLOG_BYTES = 32 << 20, /* default size of the backlog */
-	REPL_PARTS_MAX = 64,           /* messages of a report of keys in doubt */
+	REPL_PARTS_MAX = 1024,         /* messages of a report of keys in doubt */
 	REPL_CLAIMS_MAX = 512,
 	REPL_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
 	REPL_DISK_FACTOR = 2,          /* the same for a replica that has to write its log first */
@@ -55,7 +60,7 @@ struct repl_sent {
 struct repl_stream {
 	uint64_t run;              /* each run numbers its messages from 1; 0: none has begun */
 	uint64_t next;             /* the first change that has not been examined */
-	uint64_t message, acked;   /* the last message sent; the last one acknowledged as applied */
+	uint64_t message, acked;   /* the last message sent; the last one applied, or received within a group */
 	uint64_t received;         /* the last message that the replica has, applied or not */
 	uint64_t safe;             /* the replica has all changes up to this one that concern it */
 	uint64_t commit_sent;      /* the last commit point sent to the replica */
@@ -100,7 +105,8 @@ struct repl_posting {
 	bool more, durable;     /* CHANGES: REPL_MORE, REPL_DURABLE */
 	uint64_t next;          /* CHANGES: the stream continues with this change */
 	uint64_t committed;     /* CHANGES: the commit point in it */
-	uint32_t bytes, keys;
+	uint32_t bytes;
+	uint64_t offset;        /* IN_DOUBT: in the orphans, of the next part */
 	uint32_t acks;          /* APPLIED: bit s, it acknowledges stream s */
 	bool last;              /* IN_DOUBT: it is the report's last part */
 };
@@ -122,7 +128,9 @@ struct repl_batch {
 	struct slot_position log_position;
 	bool doubted;             /* takeover_doubt_outcomes() */
 	bool compares;            /* it has only COMPARE records, which change nothing */
-	bool has_items;           /* it has a SET */
+	bool lacks_flushes;       /* it is known to have none */
+	bool is_apart;            /* its memory is malloc's, and not a block */
+	uint32_t items, item_bytes; /* its SETs, and their values */
 	uint32_t differ;          /* compared keys that differ */
 	uint32_t len, size;       /* of `bytes`; of the whole block */
 	struct slot_set *flushed; /* the slots in which its flushes are staged again */
@@ -262,6 +270,7 @@ struct repl_peer {
 	uint64_t full_until_ns; /* it has said that it is full (fullness.c); 0: it has not */
 	bool synced;            /* it is in sync in some slots that this node leads */
 	bool leads;             /* it leads slots in which this node is complete or was the leader */
+	bool takes_large;       /* REPL_LARGE */
 	bool needs_resync;      /* it is out of sync, or returning, in some slots that this node leads */
 	struct slot_set led;    /* the slots that it leads */
 	struct slot_set wanted; /* it gets this node's changes in these slots */
@@ -287,14 +296,15 @@ struct repl_peer {
 	bool report_expected; /* it is in sync in pending slots, so it must report its keys in doubt */
 	bool was_leader;      /* it led pending slots under the former table */
 	bool lease_expired;   /* and its lease of that time has expired */
-	uint64_t parts;       /* bit i: part i of its report has arrived in this epoch */
-	uint32_t part_count;  /* 0: not known yet */
+	uint64_t parts[REPL_PARTS_MAX / 64]; /* bit i: part i of its report has arrived in this epoch */
+	uint32_t parts_in, part_count;       /* so many have; of all, or 0: not known yet */
 	bool ready_sent;      /* REPL_READY was sent to it */
 
 	/* the peer takes slots over */
 	bool ready;             /* it has sent REPL_READY: its takeover has finished */
 	bool sent_before_ready; /* it has sent changes, and its takeover has not finished */
-	uint32_t part, skip;    /* the next part of this node's report; the number of keys in earlier parts */
+	uint32_t part;          /* the next part of this node's report, */
+	uint64_t offset;        /* and the bytes of the orphans before it */
 	uint64_t report_ns;     /* when to send the report again */
 
 	/* the peer resyncs this node */
@@ -306,6 +316,7 @@ struct repl_peer {
 
 	uint16_t baseline_taken; /* 1 plus the generation of its baseline under this table, or 0 */
 	bool baseline_sent;      /* this node's */
+	bool is_working_due;    /* the next acknowledgement has REPL_WORKING */
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
 	struct repl_compare compare;
 	struct hot_peer hot;
@@ -335,7 +346,9 @@ struct repl_mail {
 struct repl_tail {
 	uint64_t from[WORKER_MAX], upto[WORKER_MAX]; /* the writes after `from`, up to `upto` */
 	uint32_t open;                               /* bit w: worker w is still staging */
+	uint32_t is_void;                            /* bit w: a table has interrupted it, so its part is not sent */
 	bool begun;                                  /* under the current table */
+	struct slot_set slots;                       /* that were pending then */
 };
 
 #endif

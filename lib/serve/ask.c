@@ -625,7 +625,7 @@ ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 	struct response *responses = burst->responses + burst->request_count;
 	struct plan plan;
 
-	if (__builtin_expect(serve->steps.owner != NULL, 0)) /* it may have begun while others were asked */
+	if (__builtin_expect(serve->steps.is_running, 0)) /* it may have begun while others were asked */
 		ask->waits |= step_queue_delays(serve, ask->requests, ask->count);
 	if (plan_next(serve, &burst->now, ask, &plan)) {
 		wait_again(line_of(serve, &plan), ask);

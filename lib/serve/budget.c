@@ -252,12 +252,15 @@ budget_queue_reply(struct serve *serve, struct ask *ask)
 }
 
 static bool
-has_waited_too_long(const struct budget *budget, const struct now *now)
+has_waited_too_long(const struct serve *serve, const struct now *now)
 {
+	const struct budget *budget = &serve->budget;
 	uint64_t since_ns = budget->writes.first->paused_ns;
 
 	if (since_ns < budget->staged_ns)
 		since_ns = budget->staged_ns;
+	if (since_ns < serve->commit_wait->progress_ns)
+		since_ns = serve->commit_wait->progress_ns;
 	return now->mono_ns >= since_ns + COMMIT_WAIT_MS * NS_PER_MS;
 }
 
@@ -268,14 +271,15 @@ budget_report_progress(struct mail *mail)
 		atomic_store_explicit(&mail->progressed, true, memory_order_relaxed);
 }
 
-static void
-report_progress(struct budget *budget, const struct now *now)
+bool
+budget_report_queue(struct budget *budget, const struct now *now)
 {
 	if (now->mono_ns < budget->reported_ns + BUDGET_REPORT_MS * NS_PER_MS)
-		return;
+		return false;
 	budget->reported_ns = now->mono_ns;
 	for (struct mail *mail = budget->writes.first; mail; mail = mail->next_free)
 		budget_report_progress(mail);
+	return true;
 }
 
 static ON_WORKER void
@@ -285,10 +289,10 @@ continue_writes(struct serve *serve, struct burst *burst)
 	bool granted = may_stage(serve);
 	struct mail *mail;
 
-	if (!budget->writes.first || !(granted || has_waited_too_long(budget, &burst->now)))
+	if (!budget->writes.first || !(granted || has_waited_too_long(serve, &burst->now)))
 		return;
 	if (granted)
-		report_progress(budget, &burst->now);
+		budget_report_queue(budget, &burst->now);
 	mail = mail_line_take(&budget->writes);
 	mail->budget = granted ? MAIL_GRANTED : MAIL_REFUSED;
 	if (!granted && mail->service == SERVICE_ASK)
@@ -325,9 +329,10 @@ budget_begin_burst(struct serve *serve, struct burst *burst)
 		continue_writes(serve, burst);
 		continue_reply(serve, burst);
 	}
-	if (serve->steps.owner)
+	if (serve->steps.is_running)
 		long_step_begin_burst(serve, burst);
-	budget->active = budget->debt > 0 || budget->writes.first || budget->replies.first || serve->steps.owner;
+	budget->active = budget->debt > 0 || budget->writes.first || budget->replies.first ||
+	    serve->steps.is_running;
 }
 
 void

@@ -20,7 +20,8 @@
  * Rejected: measuring time. Pure code has no clock, and a write cannot be interrupted once it has begun.
  * Threads: the worker's lcore. Memory: none of its own; the queues link mails and asks.
  * Bounds: a slice has at least one command or transaction, unless that is a long step (redis/run/long_step.h). Writes
- *   that have waited COMMIT_WAIT_MS while nothing of the earlier slices was committed are refused.
+ *   that have waited COMMIT_WAIT_MS while nothing of the earlier slices was committed are refused, unless a large
+ *   group makes progress (base/progress.h).
  */
 #ifndef SERVE_BUDGET_H
 #define SERVE_BUDGET_H
@@ -102,6 +103,8 @@ void budget_queue_mail(struct serve *serve, struct burst *burst, const struct fr
 
 /* Keeps the deadline of another node from expiring while its mail waits (forward/working.c). */
 void budget_report_progress(struct mail *mail);
+/* The same for all queued mails. Returns false if it has done so within BUDGET_REPORT_MS. */
+bool budget_report_queue(struct budget *budget, const struct now *now);
 
 /* Replies. */
 

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "serve/durable.h"
 #include "serve/log_wait.h"
+#include "serve/redis/run/long_step.h"
 #include "serve/state.h"
 
 /* Frames wait for this worker's shard. */
@@ -116,6 +117,7 @@ epoch_of(const struct serve_ring *ring)
 void
 commit_wait_switch(struct serve *serve, const struct now *now)
 {
+	long_step_finish_installing(serve, now);
 	serve->copied = !serve->copied;
 	if (!serve->copied) { /* there are no replicas to wait for */
 		static const struct slot_set none;
@@ -124,7 +126,8 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		if (serve->config.persistence)
 			return; /* but there is the log */
 		shard_submit(serve->shard);
-		shard_commit(serve->shard, shard_written(serve->shard));
+		while (shard_committed(serve) < shard_written(serve->shard))
+			shard_commit(serve->shard, shard_written(serve->shard));
 		shard_stage(serve->shard, false);
 		return;
 	}
@@ -309,18 +312,23 @@ hold_datagram(struct serve *serve, struct burst *burst, const struct frame *fram
 	return ask;
 }
 
+static uint64_t
+patience_ns(const struct serve *serve)
+{
+	return (serve->config.persistence && !serve->config.ring ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS) * NS_PER_MS;
+}
+
 static ON_WORKER bool
 hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, struct waiter_queue *queue)
 {
 	struct commit_wait *wait = serve->commit_wait;
-	uint64_t wait_ms = serve->config.persistence && !serve->config.ring ? COMMIT_WAIT_LOG_MS : COMMIT_WAIT_MS;
 	struct commit_waiter *waiter = blocks_take(&wait->blocks, sizeof *waiter);
 
 	if (!waiter)
 		return false;
 	*waiter = (struct commit_waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
-		.until_ns = burst->now.mono_ns + wait_ms * NS_PER_MS };
+		.until_ns = burst->now.mono_ns + patience_ns(serve) };
 	waiter->ask =
 	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
 	if (!waiter->ask) {
@@ -440,12 +448,39 @@ resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queu
 	return true;
 }
 
+/* Other nodes wait for some of these frames, and must wait longer too. */
+static void
+follow_progress(struct serve *serve, const struct now *now)
+{
+	struct commit_wait *wait = serve->commit_wait;
+	const uint64_t count = atomic_load_explicit(&store_progress(serve->config.store)->any, memory_order_relaxed);
+
+	if (__builtin_expect(count == wait->progress, 1))
+		return;
+	wait->progress = count;
+	wait->progress_ns = now->mono_ns;
+	if (!budget_report_queue(&serve->budget, now))
+		return;
+	for (const struct commit_waiter *waiter = wait->waiting.first; waiter; waiter = waiter->next)
+		if (!waiter->frame.turn && waiter->datagram.mail)
+			budget_report_progress(waiter->datagram.mail);
+}
+
+static bool
+is_overdue(const struct serve *serve, const struct commit_waiter *waiter, uint64_t now_ns)
+{
+	const uint64_t progress_ns = serve->commit_wait->progress_ns;
+
+	return now_ns >= waiter->until_ns && (progress_ns == 0 || now_ns >= progress_ns + patience_ns(serve));
+}
+
 static ON_WORKER void
 resume_waiters(struct serve *serve, struct burst *burst)
 {
 	struct commit_wait *wait = serve->commit_wait;
 	uint64_t committed = shard_committed(serve), now_ns = burst->now.mono_ns;
 
+	follow_progress(serve, &burst->now);
 	wait->more = true;
 	for (uint32_t n = 0; n < BURST_MAX; n++) {
 		struct waiter_queue *queue = wait->ended.first ? &wait->ended : &wait->waiting;
@@ -453,7 +488,7 @@ resume_waiters(struct serve *serve, struct burst *burst)
 		bool late = queue == &wait->waiting && waiter && (waiter->number > committed ||
 		    waiter->flush > wait->flushes.committed || !is_lease_valid(wait, burst));
 
-		if (!waiter || (late && now_ns < waiter->until_ns)) {
+		if (!waiter || (late && !is_overdue(serve, waiter, now_ns))) {
 			wait->more = false;
 			return;
 		}
@@ -528,6 +563,8 @@ commit_writes(struct serve *serve)
 	written = shard_written(serve->shard);
 	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
+	if (__builtin_expect(shard_is_committing(serve->shard), 0))
+		progress_note_own(store_progress(config->store));
 	serve->commit_wait->lease_ns =
 	    config->lease_ns ? atomic_load_explicit(config->lease_ns, memory_order_acquire) : UINT64_MAX;
 }

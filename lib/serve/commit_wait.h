@@ -30,7 +30,8 @@
  * Threads: the worker's lcore.
  * Memory: COMMIT_WAIT_BYTES for datagrams and mails. A connection's ask is in the connection's own memory.
  * Bounds: a frame times out after COMMIT_WAIT_MS, or at once if there is no memory to queue it. A write is then
- *   answered OWNER_TIMEOUT, because it may still be committed, and a read BUSY.
+ *   answered OWNER_TIMEOUT, because it may still be committed, and a read BUSY. The progress of a large group
+ *   (base/progress.h) restarts that time.
  */
 #ifndef SERVE_COMMIT_WAIT_H
 #define SERVE_COMMIT_WAIT_H
@@ -70,6 +71,7 @@ struct commit_wait {
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when another node last led the slot */
 	uint64_t lease_ns;         /* end of the lease, as read in this burst; UINT64_MAX: no lease is needed */
 	struct flush_commits flushes;
+	uint64_t progress, progress_ns; /* the node's count, and when it last rose */
 	bool more;                 /* this burst had no room for all frames that may leave */
 	/* for tests: serve_config.commit_delay */
 	uint32_t delay, round;

@@ -12,6 +12,7 @@
 #include "serve/apply.h"
 #include "serve/hot_keys.h"
 #include "serve/load.h"
+#include "serve/redis/run/long_step.h"
 #include "serve/route.h"
 #include "serve/state.h"
 #include "store/deadline.h"
@@ -451,7 +452,7 @@ restage_name(struct serve *serve, const struct now *now, const struct repl_job *
 	if (taking_over && seen_has(&serve->restaged, job->epoch, digest))
 		return true;
 	done = change->kind == CHANGE_OUTCOME ? restage_outcome(serve, now, change) :
-	    shard_restage(serve->shard, now, change->key, digest);
+	    (taking_over ? shard_restage_tail : shard_restage)(serve->shard, now, change->key, digest);
 	if (done && taking_over)
 		seen_add(&serve->restaged, job->epoch, digest);
 	return done;
@@ -481,6 +482,8 @@ restage_all(struct serve *serve, const struct now *now, struct repl_job *job)
 			break; /* too many writes wait for a commit */
 		cursor = (uint64_t)(in.at - job->changes.data);
 	}
+	if (cursor > job->cursor && cursor < job->changes.len) /* other writes are committed behind a long tail */
+		progress_note_own(store_progress(serve->config.store));
 	job->cursor = cursor < job->changes.len && !in.failed ? cursor : REPL_JOB_END;
 }
 
@@ -565,6 +568,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 	struct repl_job *job = mail->job;
 	const bool is_first_part = job->cursor == 0;
 
+	long_step_finish_installing(serve, now);
 	if (serve->config.ring)
 		serve_see_table(serve, now);
 	switch ((enum repl_job_kind)job->kind) {

@@ -1,7 +1,7 @@
 /*
  * repl_job.h - runs the replication jobs that the control core mails to a worker (proto/repl_job.h).
  *
- * Purpose: a mail with a job is not a request. The worker runs the job as soon as it arrives, and sends the mail home.
+ * Purpose: a mail with a job is not a request. The worker runs the job (job_queue.h), and sends the mail home.
  * How: each job first loads the current table. So a returned mail proves that its worker knows that table.
  * Threads: the worker's lcore, between its bursts. Memory: the core's, and the shard's.
  * Bounds: REPL_JOB_STEPS items per job, except for APPLY, which the size of a link message limits.
@@ -18,7 +18,7 @@ enum { REPL_JOB_STEPS = 16 }; /* so that the simulator's small shards also need 
 enum { REPL_JOB_STEPS = 1024 };
 #endif
 
-/* Runs the job and marks the mail done. */
+/* Runs the job and marks the mail done. An installation, which only a worker that has stopped leaves, ends first. */
 void serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail) ON_WORKER;
 
 #endif

@@ -129,6 +129,7 @@ serve_destroy(struct serve *serve)
 	notify_deinit(serve);
 	facts_deinit(&serve->facts);
 	uploads_deinit(&serve->uploads);
+	seen_clear(&serve->restaged);
 	once_destroy(serve->once);
 	mail_pool_deinit(&serve->mails);
 	free(serve);
@@ -195,13 +196,15 @@ serve_news(struct serve *serve)
 
 	if (!serve->config.persistence || written > store_committed(serve->config.store, serve->config.worker))
 		serve->announced = written;
-	return serve->announced + serve->log_tickets + evicted_mark(serve->shard) / EVICTED_BATCH_LEN;
+	return serve->announced + serve->steps.installed + serve->log_tickets +
+	    evicted_mark(serve->shard) / EVICTED_BATCH_LEN;
 }
 
 bool
 serve_waits(const struct serve *serve)
 {
-	if (serve->budget.writes.first || serve->budget.replies.first || serve->steps.owner)
+	if (serve->budget.writes.first || serve->budget.replies.first || serve->steps.is_running ||
+	    serve->jobs.mails.first)
 		return true;
 	return serve->commit_wait && (serve->commit_wait->waiting.first || serve->commit_wait->ended.first ||
 	    shard_written(serve->shard) > store_committed(serve->config.store, serve->config.worker));
@@ -225,12 +228,14 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		flat_cache_tick(&serve->flat_cache, serve->shard, now);
 	if (__builtin_expect(serve->long_replies.count > 0, 0))
 		long_replies_tick(&serve->long_replies, now);
-	is_due = shard_tick(serve->shard, now, steps);
+	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
+		return long_step_tick(serve, now); /* nothing else may change the shard */
+	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;
 	if (__builtin_expect(shard_has_trees(serve->shard), 0))
 		is_due |= sweep_tick(serve, now);
 	if (__builtin_expect(serve->notifies, 0))
 		is_due |= notify_tick(serve, now);
 	if (__builtin_expect(serve->budget.active, 0))
-		is_due |= (serve->steps.owner && long_step_tick(serve, now)) || budget_is_due(serve);
+		is_due |= (serve->steps.is_running && long_step_tick(serve, now)) || budget_is_due(serve);
 	return is_due || commit_wait_is_due(serve);
 }

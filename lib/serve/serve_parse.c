@@ -189,6 +189,8 @@ serve_see_table(struct serve *serve, const struct now *now)
 	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->now = *now;
 	serve->repairs = repair_is_due(serve);
+	if (__builtin_expect(serve->restaged.count > 0, 0) && serve->ring && !serve->ring->unfinished)
+		seen_clear(&serve->restaged);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
 		commit_wait_switch(serve, now);
 }
@@ -221,6 +223,9 @@ parse_datagrams(struct serve *serve, struct burst *burst)
 void
 serve_parse(struct serve *serve, struct burst *burst)
 {
+	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
+	if (__builtin_expect(serve->jobs.mails.first != NULL, 0))
+		job_queue_continue(serve, burst);
 	if (__builtin_expect(serve->config.ring != NULL, 0))
 		serve_see_table(serve, &burst->now);
 	else if (__builtin_expect(serve->config.persistence != NULL, 0))
@@ -229,7 +234,6 @@ serve_parse(struct serve *serve, struct burst *burst)
 		flush_if_due(serve, &burst->now);
 	if (__builtin_expect(notify_is_due(serve), 0))
 		notify_begin_burst(serve, burst);
-	burst->request_count = burst->reply_count = burst->outbox.count = burst->pass_count = burst->timed_count = 0;
 	serve->room_kept = 0;
 	if (__builtin_expect(serve->budget.active, 0))
 		budget_begin_burst(serve, burst);

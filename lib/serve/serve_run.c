@@ -393,6 +393,22 @@ end_attempt(struct run *run, bool has_run, struct request *request, uint32_t pla
 	}
 }
 
+/*
+ * The mail has just committed a large step. Its requests from `end` on wait until that is installed. So does its reply,
+ * here or in commit_wait.h, because the invalidations of tracked keys must not follow it.
+ */
+static void
+await_installation(struct run *run, uint32_t end)
+{
+	struct mail *mail = run->frame->datagram->mail;
+
+	if (!mail || (end == run->frame_end && run->serve->commit_wait))
+		return;
+	mail->step.waits = true;
+	if (mail->budget != MAIL_PAUSED || end < run->frame->first + run->frame->travel_from)
+		pause_mail(run, mail, end);
+}
+
 /* A transaction, a script or a large command. */
 static ON_WORKER void __attribute__((noinline))
 run_delegated(struct run *run, struct request *request, uint32_t place, struct response *response)
@@ -405,6 +421,8 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 	}
 	end_attempt(run, begin_attempt(run, false, true) &&
 	    command_run(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
+		await_installation(run, place + 1);
 	if (serve_shares_writes(serve))
 		shard_group(serve->shard, true); /* for the pass's next writes */
 }
@@ -561,7 +579,7 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 		*item = request->item; /* found when this replica was chosen to answer */
 		return true;
 	}
-	if (level == LEVEL_ALL)
+	if (level == LEVEL_ALL && !(shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1)))
 		return read_all(run, request, item, response);
 	if ((run->mailed & bit_of(request->digest)) && run->frame->service == SERVICE_NATIVE) {
 		uint32_t to = serve_owner(run->serve, request->slot);
@@ -578,7 +596,8 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 			return false;
 		}
 	}
-	if (run->overlapped >> serve_owner(run->serve, request->slot) & 1) { /* isolation.h */
+	if ((run->overlapped >> serve_owner(run->serve, request->slot) & 1) || /* isolation.h */
+	    (shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1))) {
 		read_at_owner(run, request, response);
 		return false;
 	}
@@ -676,7 +695,7 @@ plan_frame(struct run *run)
 static bool
 meets_long_step(const struct run *run)
 {
-	return __builtin_expect(run->serve->steps.owner != NULL, 0) &&
+	return __builtin_expect(run->serve->steps.is_running, 0) &&
 	    step_queue_delays(run->serve, run->burst->requests + run->from, run->frame_end - run->from);
 }
 
@@ -767,7 +786,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 	struct batch batch;
 
 	run->written = 0;
-	run->careful = run->overlapped | run->serve->config.notes_reads |
+	run->careful = run->overlapped | run->serve->config.notes_reads | run->serve->steps.is_closed |
 	    (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {
@@ -807,7 +826,7 @@ run_all(struct serve *serve, struct burst *burst)
 	struct run run = { .serve = serve, .burst = burst, .now = &burst->now, .next = burst->frames, .tight = room_is_tight(serve), .over.burst = burst };
 
 	run.watched = shard_is_watched(serve->shard);
-	run.rare = run.tight || run.watched || serve_shares_writes(serve) || serve->steps.owner;
+	run.rare = run.tight || run.watched || serve_shares_writes(serve) || serve->steps.is_running;
 	for (uint32_t first = 0; first < burst->request_count; first += LOOKUP_BATCH_MAX) {
 		uint32_t left = burst->request_count - first;
 

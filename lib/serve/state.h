@@ -17,6 +17,7 @@
 #include "serve/budget.h"
 #include "serve/commit_wait.h"
 #include "serve/facts.h"
+#include "serve/job_queue.h"
 #include "serve/mails.h"
 #include "serve/notify/keyspace.h"
 #include "serve/notify/messages.h"
@@ -94,6 +95,7 @@ struct serve {
 	struct attempt *attempt; /* redis/run/attempt.h */
 	struct replies *replies;
 	struct step_queue steps;
+	struct job_queue jobs;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */

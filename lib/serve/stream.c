@@ -108,7 +108,7 @@ static inline bool
 is_lone_get(const struct visit *v, const struct request *requests, uint32_t count)
 {
 	return count == 1 && requests->op == OP_GET && v->serve->config.worker_count == 1 &&
-	    !v->serve->config.ring && !v->stream->body;
+	    !v->serve->config.ring && !v->stream->body && !v->serve->steps.is_closed;
 }
 
 /* The pass waits for others, or becomes a frame. */
@@ -131,7 +131,7 @@ go(struct visit *v, struct view input, uint32_t count)
 		    burst->responses + burst->request_count, count);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
-	if (__builtin_expect(v->serve->steps.owner != NULL, 0) && step_queue_delays(v->serve, requests, count))
+	if (__builtin_expect(v->serve->steps.is_running, 0) && step_queue_delays(v->serve, requests, count))
 		work = BUDGET_DEFERRED;
 	else if (budget_applies(requests, count))
 		work = budget_plan_pass(v->serve, &burst->now, v->protocol, requests, count);

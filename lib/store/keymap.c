@@ -540,6 +540,15 @@ keymap_tick(struct keymap *map, uint32_t limit)
 		map->ops->tick(map->other, limit);
 }
 
+void
+keymap_prefetch_home(const struct keymap *map, uint64_t digest)
+{
+	const uint64_t only_level = __atomic_load_n(&map->only_level, __ATOMIC_RELAXED);
+
+	if (only_level != 0)
+		__builtin_prefetch(&map->buckets[home_of(level_of(only_level), digest)], 1);
+}
+
 uint32_t
 keymap_room(const struct keymap *map)
 {

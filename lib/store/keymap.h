@@ -101,6 +101,8 @@ void keymap_remove(struct keymap *map, uint32_t position, uint64_t digest);
 struct item *keymap_at(const struct keymap *map, uint32_t position);
 /* Owner. Lets the cache misses of keymap_at() and its items overlap, for 1 <= n <= LOOKUP_BATCH_MAX taken positions. */
 void keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n);
+/* Owner. Starts to load the bucket that a search reads first, in a compact table that is not growing. */
+void keymap_prefetch_home(const struct keymap *map, uint64_t digest);
 /* Any thread. The digest of an item's key. */
 uint64_t keymap_digest_of(const struct keymap *map, const struct item *item);
 

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "store/staged.h"
+#include "store/write_set.h"
 
 enum {
 	RESERVE_PART = 12,            /* of the arena's limit, */
@@ -123,6 +124,13 @@ protection_admits(const struct shard *shard, const struct gain *gain, uint16_t s
 	    !has_full_replica(&shard->protection, slot);
 }
 
+bool
+protection_admits_group(const struct shard *shard, uint32_t stores)
+{
+	return shard->growth.due_at != 0 || stores <= WRITE_SET_KEYS_MAX ||
+	    stores <= keys_in_table_below(shard, MARK_EXCHANGE);
+}
+
 uint64_t
 protection_exchange_room(const struct shard *shard)
 {
@@ -217,6 +225,17 @@ copy_room(const struct shard *shard, enum mark mark)
 	return least(least(bytes_below(shard, mark), unretired) >> 1, places * CHANGE_LEN_MIN);
 }
 
+/* A table that can grow does so for a group even beyond the budget. */
+static int64_t
+keys_room(const struct shard *shard)
+{
+	const struct retire_list *retired = &shard->retired;
+	const int64_t places = (int64_t)(retired->capacity - retired->loan - shard->items - retired->chain.count);
+
+	return shard->growth.due_at != 0 ? places : least(least(places, keymap_room(shard->map)),
+	    keys_in_table_below(shard, MARK_CHANGES) + PROTECTION_SPARE_KEYS);
+}
+
 void
 protection_publish(struct shard *shard, const struct now *now)
 {
@@ -231,6 +250,7 @@ protection_publish(struct shard *shard, const struct now *now)
 	atomic_store_explicit(&protection->fullness, (uint8_t)fullness, memory_order_relaxed);
 	atomic_store_explicit(&protection->room[0], copy_room(shard, MARK_CHANGES), memory_order_relaxed);
 	atomic_store_explicit(&protection->room[1], copy_room(shard, MARK_RESYNC), memory_order_relaxed);
+	atomic_store_explicit(&protection->keys_room, keys_room(shard), memory_order_relaxed);
 }
 
 enum eviction_policy
@@ -256,6 +276,17 @@ int64_t
 store_copy_room(struct store *store, uint32_t shard, bool is_resync)
 {
 	return store_shard(store, shard)->protection.room[is_resync];
+}
+
+/* A full replica must still take a trim, which replaces much. Only a far larger leader exceeds half of the budget. */
+bool
+store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t bytes)
+{
+	const struct shard *own = store_shard(store, shard);
+
+	return (items <= PROTECTION_SPARE_KEYS || (int64_t)items <= own->protection.keys_room) &&
+	    (bytes <= 2 * WRITE_SET_BYTES_MAX || bytes <= shard_budget(own) / 2 ||
+	    (int64_t)bytes <= own->protection.room[0]);
 }
 
 void

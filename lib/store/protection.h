@@ -12,7 +12,8 @@
  *   while store_copy_room() has no room for them (replication/fullness.c), so they are not acknowledged.
  * Threads: the shard's owner, except where noted. Memory: part of the shard.
  * Invariants: 1. A table has room for PROTECTION_SPARE_KEYS more than its limit, or can grow. That is one group of
- *   changes. 2. If a protected copy still cannot be stored, the process ends; a load fails instead.
+ *   changes; a larger one needs store_takes_group(). 2. If a protected copy still cannot be stored, the process ends; a
+ *   load fails instead.
  */
 #ifndef STORE_PROTECTION_H
 #define STORE_PROTECTION_H
@@ -31,6 +32,7 @@ struct protection {
 	bool overdraws;                /* the item that is being taken may exceed the budget */
 	/* for the control core, as of protection_publish() */
 	_Atomic int64_t room[2];       /* for changes, and for pages of a resync */
+	_Atomic int64_t keys_room;     /* for the items of one group */
 	_Atomic uint8_t fullness;
 	/* from it */
 	_Atomic bool has_full_slots;
@@ -47,6 +49,8 @@ struct gain {
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
 void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
+/* Whether a replica like this shard would take a group that stores so many items. */
+bool protection_admits_group(const struct shard *shard, uint32_t stores);
 /* The same for one item. */
 bool protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest);
 /* Likewise, but it may first reclaim what was flushed, and counts a refusal. */
@@ -72,6 +76,8 @@ enum eviction_policy store_eviction(struct store *store);
 enum fullness store_fullness(struct store *store);
 /* How many bytes of changes may be on their way to a shard when it gets one more group. Negative: it takes none. */
 int64_t store_copy_room(struct store *store, uint32_t shard, bool is_resync);
+/* Whether that group may store so many items and bytes. Any of its items may be new. */
+bool store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t bytes);
 /* One thread. The slots that have a full replica; writes that add data to them are refused. */
 void store_set_full_slots(struct store *store, const struct slot_set *slots);
 

@@ -12,7 +12,7 @@ enum { PREFETCH_AHEAD = 8 };
 enum { FOUND_PINNED = 1 };
 
 enum status
-retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint32_t staged_max,
+retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint64_t staged_max,
     struct error *error)
 {
 	uint64_t limit = positions / 4;
@@ -147,7 +147,7 @@ retire_free(struct shard *shard, uint32_t limit)
 bool
 shard_retire(struct shard *shard, struct item *item)
 {
-	if (!retire_has_room(&shard->retired) || !shard_has_place(shard))
+	if (!retire_has_room(&shard->retired) || !shard_has_place(shard) || shard->is_installing)
 		return false;
 	retire_put(&shard->retired, item);
 	return true;

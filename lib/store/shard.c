@@ -7,6 +7,7 @@
 #include "store/flush.h"
 #include "store/heat.h"
 #include "store/hold.h"
+#include "store/loan.h"
 #include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
@@ -143,6 +144,8 @@ shard_forget_demand(struct shard *shard)
 static void
 make_room(struct shard *shard, const struct now *now, uint64_t more, uint32_t limit)
 {
+	if (__builtin_expect(shard->is_installing, 0))
+		return; /* its collections are not whole yet, and it refers to items of the table */
 	for (uint32_t work = 1, done = 0; work > 0 && done < limit && short_of(shard, more); done += work)
 		work = evict(shard, now);
 }
@@ -208,6 +211,17 @@ shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 }
 
 bool
+shard_make_places(struct shard *shard, const struct now *now, uint32_t keys)
+{
+	if (keymap_room(shard->map) >= keys)
+		return true;
+	for (uint32_t done = 0; done < SHARD_EVICT_MAX && shard->items + keys > shard->items_limit; done++)
+		figure_add(&shard->evictions_table_full, evict(shard, now) > 0);
+	keymap_tick(shard->map, SHARD_EVICT_MAX);
+	return false;
+}
+
+bool
 shard_may_gain_room(const struct shard *shard)
 {
 	return shard->retired.chain.count > 0 || (shard->staging && shard->staging->put != shard->staging->gone) ||
@@ -236,7 +250,8 @@ shard_take_name(struct shard *shard, struct view key)
 	size_t size = item_size(key.len, 0);
 	uint8_t *memory;
 
-	if (!shard_has_place(shard) || arena_active(shard->arena) + arena_cost(size) > shard_arena_limit(shard))
+	if (!shard_has_place(shard) ||
+	    (arena_active(shard->arena) + arena_cost(size) > shard_arena_limit(shard) && !shard->protection.overdraws))
 		return NULL;
 	memory = arena_take(shard->arena, size);
 	return memory ? begin_item(memory, true, key, 0) : NULL;
@@ -316,11 +331,17 @@ shard_give(struct shard *shard, struct item *item)
 static void
 hide_flushed(struct shard *shard, uint64_t flushed_below)
 {
-	if (flushed_below <= shard->stale_floor)
+	if (flushed_below <= shard->stale_floor || shard->is_installing) /* the rest of the set is flushed too */
 		return;
 	shard->stale_floor = flushed_below;
 	slots_flush(&shard->slots, flushed_below);
 	taken_clear(&shard->shown);
+}
+
+bool
+shard_is_installing(const struct shard *shard)
+{
+	return __atomic_load_n(&shard->is_installing, __ATOMIC_ACQUIRE);
 }
 
 bool
@@ -837,11 +858,14 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	bool grows = shard->growth.stage != GROWTH_IDLE && !(shard->hold && shard->hold->has_listed) &&
 	    growth_tick(shard, now, steps);
 
+	CHECK(!shard->is_installing);
 	set_floor(shard, shard_flushed_below(shard, now->wall_ms));
 	shard_count_tables(shard);
 	shard->trees.now_ms = now->wall_ms;
 	shard->retired.limit -= shard->retired.overdraft;
 	shard->retired.overdraft = 0;
+	if (__builtin_expect(shard->retired.loan > 0, 0))
+		loan_repay(shard);
 	retire_stamp(&shard->retired);
 	retire_free(shard, frees_of_tick(shard, steps));
 	keymap_tick(shard->map, FREES_PER_STEP * steps);
@@ -859,5 +883,6 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	flush_cache(shard);
 	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0))
 		protection_publish(shard, now);
-	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired);
+	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired) ||
+	    shard_is_committing(shard);
 }

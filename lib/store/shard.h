@@ -46,6 +46,7 @@ struct retire_list {
 	struct chain_pool pool;
 	uint64_t limit;         /* replaced items; removals always find room */
 	uint64_t overdraft;     /* the part of `limit` that lasts only until the next tick */
+	uint64_t loan;          /* the part of `limit` and of `capacity` that a large group has borrowed (loan.h) */
 	uint64_t capacity;      /* no new key is stored when there might be more items to retire than this */
 	uint64_t bytes;         /* sizes as allocated, of those that were not found pinned: they will be free soon */
 	uint64_t put, freed;    /* items ever */
@@ -120,6 +121,8 @@ struct shard {
 	uint64_t last_step;    /* the last staged write that belongs to a step */
 	uint32_t queue_rounds; /* how many sweeps of a whole queue have ended */
 	uint8_t open_steps;    /* a write set may be committed within a step */
+	uint32_t step_keys_max, step_slice; /* as in store_config */
+	bool is_installing;    /* atomic: a large write set is being published or staged (write_set.h) */
 	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
@@ -195,7 +198,7 @@ bool evict_has_swept(const struct shard *shard, const struct now *now);
 void evict_sweep_queue(struct shard *shard);
 
 /* The table is expected to have `positions`, and has at most `positions_max`. */
-enum status retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint32_t staged_max,
+enum status retire_init(struct retire_list *list, uint32_t positions, uint32_t positions_max, uint64_t staged_max,
     struct error *error) MUST_USE;
 /* There is room for an item that another one replaces. */
 bool retire_has_room(const struct retire_list *list);

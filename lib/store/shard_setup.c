@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "store/loan.h"
 #include "store/staged.h"
 
 /*
@@ -28,16 +29,16 @@ init_bookkeeping(struct shard *shard, const struct store_config *config, const s
 {
 	bool grows = size->buckets_max > 0;
 	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
-	uint32_t items_max = grows ? most : size->items_limit;
+	uint32_t items_max = grows ? most : size->items_limit, loan_max = LOAN_GROUPS * config->step_keys_max;
 
-	if (retire_init(&shard->retired, expected, most, config->staged_max, error) != STATUS_OK ||
+	if (retire_init(&shard->retired, expected, most, config->staged_max + loan_max, error) != STATUS_OK ||
 	    s3fifo_init(&shard->queue, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
 	    expiry_init(&shard->expiry, all, grows ? 2 * most : most, error) != STATUS_OK ||
 	    taken_init(&shard->taken, all, error) != STATUS_OK || taken_init(&shard->shown, all, error) != STATUS_OK ||
 	    slots_init(&shard->slots, error) != STATUS_OK)
 		return error->status;
 	if (config->staged_max > 0) {
-		shard->staged = staged_create(config->staged_max, error);
+		shard->staged = staged_create(config->staged_max, loan_max, error);
 		if (!shard->staged || taken_init(&shard->spared, all, error) != STATUS_OK)
 			return error->status;
 		shard->map_bytes += staged_bytes(shard->staged);
@@ -71,6 +72,8 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->fence = fence;
 	shard->extra_all = config->extra_all;
 	shard->eviction = (uint8_t)config->eviction;
+	shard->step_keys_max = config->step_keys_max;
+	shard->step_slice = config->step_slice > 0 ? config->step_slice : STORE_STEP_SLICE;
 	shard->entries = size.positions;
 	shard->items_limit = size.items_limit;
 	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / sizing_writers(config);

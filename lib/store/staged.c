@@ -1,64 +1,15 @@
 #include "store/staged.h"
 
-#include <stdlib.h>
-
 #include "base/check.h"
 #include "store/departures.h"
+#include "store/loan.h"
+#include "store/staged_ring.h"
 #include "store/write_set.h"
 
 enum {
 	PREFETCH_AHEAD = 4, /* writes; the ring is too large to stay in the CPU's cache */
 	COMMIT_BATCH = 16,  /* writes whose cache misses overlap in a commit */
-	/* A position is known too late to prefetch its chain's head, so the heads must stay in the CPU's cache. */
-	POSITION_HEADS_MAX = 2048,
 };
-
-static uint32_t
-position_heads(uint32_t limit)
-{
-	return limit < POSITION_HEADS_MAX ? limit : POSITION_HEADS_MAX;
-}
-
-struct staged *
-staged_create(uint32_t writes_max, struct error *error)
-{
-	struct staged *staged = aligned_alloc(64, (sizeof *staged + 63) & ~(size_t)63);
-	uint32_t limit = 1;
-
-	while (limit < writes_max && limit < 1u << 31)
-		limit *= 2;
-	if (staged)
-		*staged = (struct staged){ .limit = limit, .group_from = UINT64_MAX,
-			.writes = calloc(limit, sizeof *staged->writes),
-			.outcomes = calloc(limit, sizeof *staged->outcomes), .by_key = calloc(limit, sizeof(uint64_t)),
-			.by_position = calloc(position_heads(limit), sizeof(uint64_t)) };
-	if (staged && staged->writes && staged->outcomes && staged->by_key && staged->by_position)
-		return staged;
-	staged_destroy(staged);
-	error_set(error, STATUS_NO_MEMORY, "store: no memory to stage %u writes", limit);
-	return NULL;
-}
-
-void
-staged_destroy(struct staged *staged)
-{
-	if (!staged)
-		return;
-	free(staged->writes);
-	free(staged->outcomes);
-	free(staged->by_key);
-	free(staged->by_position);
-	free(staged);
-}
-
-uint64_t
-staged_bytes(const struct staged *staged)
-{
-	if (!staged)
-		return 0;
-	return sizeof *staged + position_heads(staged->limit) * sizeof *staged->by_position +
-	    (uint64_t)staged->limit * (sizeof *staged->writes + sizeof *staged->outcomes + sizeof *staged->by_key);
-}
 
 static uint64_t
 count_of(const struct staged *staged)
@@ -66,28 +17,12 @@ count_of(const struct staged *staged)
 	return staged->put - staged->gone;
 }
 
-static struct staged_write *
-write_at(const struct staged *staged, uint64_t at)
-{
-	return &staged->writes[at & (staged->limit - 1)];
-}
-
-static uint64_t *
-key_head(const struct staged *staged, uint64_t digest)
-{
-	return &staged->by_key[digest & (staged->limit - 1)];
-}
-
-static uint64_t *
-position_head(const struct staged *staged, uint32_t position)
-{
-	return &staged->by_position[position & (staged->limit - 1) & (POSITION_HEADS_MAX - 1)];
-}
-
 uint64_t
 staged_last(const struct staged *staged, uint64_t digest)
 {
-	return *key_head(staged, digest);
+	const uint64_t head = *staged_key_head(staged, digest);
+
+	return head > staged->heads_from ? head : staged->heads_from;
 }
 
 /* Returns a key's newest staged write, or NULL. The search ends at a committed write, as all older ones are too. */
@@ -96,8 +31,8 @@ newest_of_key(const struct staged *staged, uint64_t digest, struct view key)
 {
 	struct staged_write *write;
 
-	for (uint64_t at = *key_head(staged, digest); at > staged->gone; at = write->older_by_key) {
-		write = write_at(staged, at);
+	for (uint64_t at = *staged_key_head(staged, digest); at > staged->gone; at = write->older_by_key) {
+		write = staged_write_at(staged, at);
 		if (!write->ended && write->digest == digest && item_has_key(write->item, key))
 			return write;
 	}
@@ -110,8 +45,8 @@ newest_at(const struct staged *staged, uint32_t position)
 {
 	struct staged_write *write;
 
-	for (uint64_t at = *position_head(staged, position); at > staged->gone; at = write->older_by_position) {
-		write = write_at(staged, at);
+	for (uint64_t at = *staged_position_head(staged, position); at > staged->gone; at = write->older_by_position) {
+		write = staged_write_at(staged, at);
 		if (!write->ended && write->position == position)
 			return write;
 	}
@@ -136,12 +71,12 @@ staged_digest_at(const struct staged *staged, uint32_t position)
 void
 staged_move(struct staged *staged, uint32_t from, uint32_t to)
 {
-	uint64_t *link = position_head(staged, from), *target = position_head(staged, to);
+	uint64_t *link = staged_position_head(staged, from), *target = staged_position_head(staged, to);
 	bool same_chain = link == target;
 
 	while (*link > staged->gone) {
 		uint64_t at = *link;
-		struct staged_write *write = write_at(staged, at);
+		struct staged_write *write = staged_write_at(staged, at);
 		bool moves = !write->ended && write->position == from;
 
 		if (moves)
@@ -153,7 +88,7 @@ staged_move(struct staged *staged, uint32_t from, uint32_t to)
 		/* Chains are sorted, newest first. */
 		*link = write->older_by_position;
 		while (*target > at)
-			target = &write_at(staged, *target)->older_by_position;
+			target = &staged_write_at(staged, *target)->older_by_position;
 		write->older_by_position = *target;
 		*target = at;
 	}
@@ -184,17 +119,13 @@ staged_newest(const struct staged *staged, uint32_t position, struct item *item)
 static void
 append_write(struct staged *staged, struct staged_write write)
 {
-	uint64_t *by_key = key_head(staged, write.digest), *by_position = position_head(staged, write.position);
-
-	CHECK(count_of(staged) < staged->limit);
+	CHECK(count_of(staged) < staged->limit + staged->loan);
 	if (write.item)
 		write.slot = slot_of_key(item_key(write.item));
-	write.joined = staged->put > staged->group_from && write_at(staged, staged->put)->slot == write.slot;
-	write.older_by_key = *by_key;
-	write.older_by_position = *by_position;
-	*by_key = *by_position = ++staged->put;
-	*write_at(staged, staged->put) = write;
-	__builtin_prefetch(write_at(staged, staged->put + PREFETCH_AHEAD), 1);
+	write.joined = staged->put > staged->group_from && staged_write_at(staged, staged->put)->slot == write.slot;
+	staged_link(staged, &write, ++staged->put);
+	*staged_write_at(staged, staged->put) = write;
+	__builtin_prefetch(staged_write_at(staged, staged->put + PREFETCH_AHEAD), 1);
 }
 
 /* Each staged write may keep one extra item alive. The retire list must have room for all of them. */
@@ -203,7 +134,8 @@ has_room(const struct shard *shard, uint64_t more)
 {
 	uint64_t count = count_of(shard->staging) + more;
 
-	return count <= shard->staging->limit && shard->retired.chain.count + count <= shard->retired.limit;
+	return count <= shard->staging->limit + shard->staging->loan &&
+	    shard->retired.chain.count + count <= shard->retired.limit;
 }
 
 bool
@@ -232,7 +164,7 @@ staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 static bool
 can_merge(const struct staged *staged, const struct staged_write *write)
 {
-	return write == write_at(staged, staged->put) && staged->put > staged->group_from &&
+	return write == staged_write_at(staged, staged->put) && staged->put > staged->group_from &&
 	    staged->put > staged->submitted;
 }
 
@@ -313,8 +245,9 @@ staged_forget(struct shard *shard, uint64_t digest, struct view key)
 		return false;
 	position = newest->position;
 	shown = keymap_at(shard->map, position);
-	for (uint64_t at = *key_head(staged, digest); at > staged->gone; at = write_at(staged, at)->older_by_key) {
-		struct staged_write *write = write_at(staged, at);
+	for (uint64_t at = *staged_key_head(staged, digest); at > staged->gone;
+	    at = staged_write_at(staged, at)->older_by_key) {
+		struct staged_write *write = staged_write_at(staged, at);
 
 		if (write->ended || write->digest != digest || !item_has_key(write->item, key))
 			continue;
@@ -372,9 +305,9 @@ prefetch_commits(const struct shard *shard, uint64_t last)
 	uint32_t positions[COMMIT_BATCH], n = 0;
 
 	for (uint64_t at = shard->staging->gone + 1; at <= last; at++) {
-		const struct staged_write *write = write_at(shard->staging, at);
+		const struct staged_write *write = staged_write_at(shard->staging, at);
 
-		__builtin_prefetch(write_at(shard->staging, at + COMMIT_BATCH));
+		__builtin_prefetch(staged_write_at(shard->staging, at + COMMIT_BATCH));
 		if (write->ended)
 			continue;
 		__builtin_prefetch(write->item, 1);
@@ -384,23 +317,17 @@ prefetch_commits(const struct shard *shard, uint64_t last)
 		keymap_prefetch(shard->map, positions, n);
 }
 
-void
-shard_commit(struct shard *shard, uint64_t number)
+static void
+publish_writes(struct shard *shard, uint64_t number)
 {
 	struct staged *staged = shard->staging;
-	bool watched, has_step;
+	const uint64_t from = staged->gone;
+	const bool watched = shard_is_watched(shard);
 
-	if (!staged || number <= staged->gone)
-		return;
-	CHECK(number <= staged->put);
-	watched = shard_is_watched(shard);
 	if (watched)
 		event_ring_group(shard->events, true);
-	has_step = staged->gone < shard->last_step;
-	if (has_step)
-		sequence_write_begin(&shard->steps);
 	for (uint64_t prefetched = staged->gone; staged->gone < number; staged->gone++) {
-		const struct staged_write *write = write_at(staged, staged->gone + 1);
+		const struct staged_write *write = staged_write_at(staged, staged->gone + 1);
 
 		if (staged->gone == prefetched) {
 			prefetched = number - prefetched < COMMIT_BATCH ? number : prefetched + COMMIT_BATCH;
@@ -415,12 +342,45 @@ shard_commit(struct shard *shard, uint64_t number)
 			retire_put(&shard->retired, write->item);
 		}
 	}
-	if (has_step)
-		sequence_write_end(&shard->steps);
 	if (watched)
 		event_ring_group(shard->events, false);
-	__atomic_store_n(&staged->committed, number, __ATOMIC_RELEASE);
+	if ((from ^ number) >= STAGED_CHUNK_WRITES)
+		staged_pass_chunks(staged, from);
 	shard->cache_flushed = false; /* old items are on their way back to the arena */
+}
+
+/* Between the slices the owner finds each key's newest write as always, and the step counter keeps other readers off. */
+void
+shard_commit(struct shard *shard, uint64_t number)
+{
+	struct staged *staged = shard->staging;
+
+	if (!staged)
+		return;
+	if (__builtin_expect(shard->is_installing, 0) && number > staged->submitted)
+		number = staged->submitted;
+	if (staged->due == staged->gone) {
+		if (number <= staged->gone)
+			return;
+		CHECK(number <= staged->put);
+		staged->due = number;
+		staged->has_step = staged->gone < shard->last_step;
+		if (staged->has_step)
+			sequence_write_begin(&shard->steps);
+	}
+	publish_writes(shard, __builtin_expect(staged->loan > 0, 0) && staged->due - staged->gone > shard->step_slice ?
+	    staged->gone + shard->step_slice : staged->due);
+	if (staged->gone < staged->due)
+		return;
+	if (staged->has_step)
+		sequence_write_end(&shard->steps);
+	__atomic_store_n(&staged->committed, staged->due, __ATOMIC_RELEASE);
+}
+
+bool
+shard_is_committing(const struct shard *shard)
+{
+	return shard->staging && shard->staging->gone < shard->staging->due;
 }
 
 void
@@ -458,20 +418,21 @@ shard_end_step(struct shard *shard)
 uint64_t
 shard_written(const struct shard *shard)
 {
-	return shard->staged ? shard->staged->put : 0;
+	return shard->staged ? shard->staged->put + shard->staged->promised : 0;
 }
 
 bool
 shard_can_write(const struct shard *shard)
 {
-	return !shard->staging || count_of(shard->staging) < shard->staging->limit;
+	return !shard->is_installing &&
+	    (!shard->staging || count_of(shard->staging) < shard->staging->limit + shard->staging->loan);
 }
 
 void
 shard_prefetch_staged(const struct shard *shard, uint64_t digest)
 {
 	if (shard->staging)
-		__builtin_prefetch(key_head(shard->staging, digest), 1);
+		__builtin_prefetch(staged_key_head(shard->staging, digest), 1);
 }
 
 bool
@@ -479,7 +440,7 @@ shard_is_staged(const struct shard *shard, uint64_t digest)
 {
 	const struct staged *staged = shard->staging;
 
-	return staged && count_of(staged) > 0 && *key_head(staged, digest) > staged->gone;
+	return staged && count_of(staged) > 0 && *staged_key_head(staged, digest) > staged->gone;
 }
 
 /* --- writes that change nothing here ------------------------------------------------------------ */
@@ -547,6 +508,20 @@ shard_restage(struct shard *shard, const struct now *now, struct view key, uint6
 	return true;
 }
 
+/* The names of missing keys may exceed the budget: a tail that is cut could leave half a transaction behind. */
+bool
+shard_restage_tail(struct shard *shard, const struct now *now, struct view key, uint64_t digest)
+{
+	const struct staged *staged = shard->staging;
+	bool is_staged;
+
+	shard->protection.overdraws = staged &&
+	    (count_of(staged) < staged->limit / 2 + staged->loan || loan_take(shard, STAGED_CHUNK_WRITES));
+	is_staged = shard_restage(shard, now, key, digest);
+	shard->protection.overdraws = false;
+	return is_staged;
+}
+
 bool
 staged_flush(struct shard *shard, enum change_kind kind, uint8_t scope, const struct slot_set *slots, uint64_t version,
     uint64_t due_ms)
@@ -575,9 +550,9 @@ shard_outcome(struct shard *shard, const struct outcome *outcome)
 {
 	struct staged *staged = shard->staging;
 
-	staged->outcomes[staged->put & (staged->limit - 1)] = *outcome;
-	write_at(staged, staged->put)->numbered = true;
-	__builtin_prefetch(&staged->outcomes[(staged->put + PREFETCH_AHEAD) & (staged->limit - 1)], 1);
+	*staged_outcome_at(staged, staged->put) = *outcome;
+	staged_write_at(staged, staged->put)->numbered = true;
+	__builtin_prefetch(staged_outcome_at(staged, staged->put + PREFETCH_AHEAD), 1);
 }
 
 bool
@@ -612,7 +587,7 @@ shard_stage_barrier(struct shard *shard)
 void
 shard_submit(struct shard *shard)
 {
-	if (shard->staging)
+	if (shard->staging && !shard->is_installing)
 		__atomic_store_n(&shard->staging->submitted, shard->staging->put, __ATOMIC_RELEASE);
 }
 
@@ -625,14 +600,15 @@ staged_submitted(const struct staged *staged)
 void
 staged_read_change(const struct staged *staged, uint64_t number, struct store_change *change)
 {
-	const struct staged_write *write = write_at(staged, number);
+	const struct staged_write *write;
 
 	CHECK(number <= staged_submitted(staged));
 	*change = (struct store_change){ .kind = CHANGE_NOTHING };
 	if (number <= __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE))
 		return;
+	write = staged_write_at(staged, number);
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
 		.kind = write->kind, .joined = write->joined,
 		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,
-		.outcome = write->numbered ? &staged->outcomes[number & (staged->limit - 1)] : NULL };
+		.outcome = write->numbered ? staged_outcome_at(staged, number) : NULL };
 }

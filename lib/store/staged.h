@@ -17,14 +17,14 @@
  *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
  * Keys that another node leads now: the new leader's changes replace the writes still staged here (staged_forget).
  * Threads: the owner. Any thread reads `committed`, and the core also reads the writes.
- * Memory: allocated by staged_create; 128 bytes for each write that may be staged. Only numbered writes touch the 48
- *   bytes for the outcome.
+ * Memory: 128 bytes for each write that may be staged (staged_ring.h). Only numbered writes touch the 48 bytes for the
+ *   outcome.
  * Invariants:
  *   1. A write's number determines its index in the ring.
  *   2. The table has a position for every key with a staged write that is not `ended`.
  *   3. No item that the core may read is freed before its commit.
  *   4. Eviction takes only keys without such a write.
- * Bounds: when the ring is full, every write is refused.
+ * Bounds: when the ring is full, every write is refused. A large group borrows its own room (loan.h).
  */
 #ifndef STORE_STAGED_H
 #define STORE_STAGED_H
@@ -60,23 +60,33 @@ struct staged_write {
 	bool superseded;            /* its item is counted in shard.superseded_bytes */
 };
 
+/* The last write for the low bits of a digest, and of a position. */
+struct staged_heads {
+	uint64_t *by_key, *by_position;
+	uint32_t key_mask, position_mask;
+};
+
 struct staged {
-	uint32_t limit;
-	struct staged_write *writes;    /* a ring of `limit`, a power of two */
-	struct outcome *outcomes;       /* same index as `writes` */
-	uint64_t *by_key, *by_position; /* the last write for the low bits of a digest, and of a position */
+	uint32_t limit, loan;           /* the ring holds so many writes together; `limit` is a power of two */
+	struct staged_heads heads;
 	uint64_t put, gone;             /* how many writes were ever staged, and how many of them are committed */
 	uint64_t group_from;            /* writes after this one may form a group; UINT64_MAX: no group is open */
-	/* fields that other threads read, on their own cache line */
-	uint64_t committed;             /* atomic: a copy of `gone` */
+	uint64_t due;                   /* above `gone` while a commit takes several calls */
+	uint32_t promised;              /* writes that a large write set has yet to stage */
+	uint32_t chunk_count;
+	bool has_step;                  /* among the writes up to `due` */
+	uint64_t heads_from;            /* the heads know nothing of the writes up to this one */
+	struct staged_heads own_heads;  /* `heads` without a loan */
+	/* fields that other threads read, on their own cache lines */
+	_Alignas(64) struct staged_chunk **chunks;
+	uint32_t chunk_mask;
+	_Alignas(64) uint64_t committed; /* atomic: `gone` at the end of the last commit */
 	uint64_t submitted;                  /* atomic: the core may read the writes up to this one */
 	uint64_t last_flush;            /* atomic: store_last_flush() */
 };
 
-_Static_assert(offsetof(struct staged, committed) == 64, "a cache line");
-
 /* NULL with *error when memory is short. */
-struct staged *staged_create(uint32_t writes_max, struct error *error) MUST_USE;
+struct staged *staged_create(uint32_t writes_max, uint32_t loan_max, struct error *error) MUST_USE;
 void staged_destroy(struct staged *staged);
 uint64_t staged_bytes(const struct staged *staged);
 
@@ -138,7 +148,7 @@ staged_at(const struct shard *shard, uint32_t position)
 	return __builtin_expect(!shard->staging || !item, 1) ? item : staged_newest(shard->staging, position, item);
 }
 
-/* Returns the number of the last write of this key, or of another key in the same hash bucket. */
+/* Returns the number of the last write of this key, or a higher one. */
 uint64_t staged_last(const struct staged *staged, uint64_t digest);
 
 /* Adds a key that the owner does not see; false: no room. */

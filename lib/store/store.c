@@ -16,6 +16,7 @@ struct store {
 	struct flush flush;
 	struct fence *fence;
 	struct deadlines *deadlines;
+	struct group_progress progress;
 	struct shard shards[];
 };
 
@@ -125,6 +126,21 @@ uint64_t
 store_evictions(const struct store *store, uint32_t shard)
 {
 	return figure_read(&store->shards[shard].evictions);
+}
+
+struct group_progress *
+store_progress(struct store *store)
+{
+	return &store->progress;
+}
+
+bool
+store_is_installing(const struct store *store)
+{
+	for (uint32_t i = 0; i < store->writer_count; i++)
+		if (shard_is_installing(&store->shards[i]))
+			return true;
+	return false;
 }
 
 uint64_t

@@ -19,6 +19,7 @@
 #include "base/eviction_policy.h"
 #include "base/now.h"
 #include "base/outcome.h"
+#include "base/progress.h"
 #include "base/roles.h"
 #include "base/status.h"
 #include "ring/slot.h"
@@ -26,6 +27,8 @@
 #include "store/item.h"
 
 struct keymap_ops;
+
+enum { STORE_STEP_KEYS = 1 << 20, STORE_STEP_SLICE = 4096 };
 
 struct store_config {
 	const struct keymap_ops *table; /* &keymap_rte_hash, or NULL for the compact table */
@@ -41,6 +44,8 @@ struct store_config {
 	uint8_t secret[16];          /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
 	uint32_t staged_max;         /* writes of a shard that may be staged at once; 0: there are no replicas to wait for */
+	uint32_t step_keys_max;      /* of a large write set (write_set.h); at most STORE_STEP_KEYS. 0: there are none */
+	uint32_t step_slice;         /* for tests: its keys that one round handles; 0: STORE_STEP_SLICE */
 	bool (*share)(void *memory, uint64_t len); /* makes items' pages known to devices (arena.h); NULL: none reads items */
 };
 
@@ -67,6 +72,9 @@ uint32_t store_shard_count(const struct store *store);
 uint32_t store_writer_count(const struct store *store);
 /* The lowest slot of a shard, or SLOT_COUNT if it has none. Its slots are store_writer_count() apart. */
 uint32_t store_first_slot(const struct store *store, uint32_t shard);
+
+/* Of the node's large groups. Any thread. */
+struct group_progress *store_progress(struct store *store);
 
 /* Bytes of DPDK memory that store_create needs for its tables, to size EAL's with. */
 uint64_t store_table_bytes(const struct store_config *config);
@@ -139,6 +147,8 @@ uint64_t shard_room(const struct shard *shard);
  * that can wait asks again in the next round.
  */
 bool shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes) MUST_USE ON_WORKER;
+/* The same for so many new keys, in a table whose positions are free only after a grace period. */
+bool shard_make_places(struct shard *shard, const struct now *now, uint32_t keys) MUST_USE ON_WORKER;
 /* Whether eviction, a sweep, a commit or a grace period may still free memory. */
 bool shard_may_gain_room(const struct shard *shard) ON_WORKER;
 /* Owner, after a part of a bulk load. Its rate is not to raise the reserve that eviction keeps for SETs. */
@@ -191,9 +201,9 @@ void shard_end_step(struct shard *shard) ON_WORKER;
 void shard_stage(struct shard *shard, bool on) ON_WORKER;
 /* Owner. Ends a group of writes, and perhaps begins the next. Writes in one slot that follow each other in a group reach a replica together or not at all. */
 void shard_group(struct shard *shard, bool begins) ON_WORKER;
-/* Owner. The number of the last write: SETs that were stored, removals, and flushes. */
+/* Owner. The number of the last write: SETs that were stored, removals, and flushes; also those being installed. */
 uint64_t shard_written(const struct shard *shard);
-/* Owner. Whether there is room to stage one more write. While staging is off, there always is. */
+/* Owner. Whether there is room to stage one more write. While staging is off, only an installation takes it. */
 bool shard_can_write(const struct shard *shard);
 /*
  * Owner. The removal of a key that is not here, which is a write all the same: replicas may still have the key. False: there is no room. While
@@ -205,6 +215,8 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
  * changes here. False: there is no room. While staging is off, nothing happens.
  */
 bool shard_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
+/* Owner. The same for a new leader, whose writes form one group: it borrows room. */
+bool shard_restage_tail(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
 /* Versions below this are flushed in a database and a slot. Any thread. */
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
@@ -219,8 +231,15 @@ const struct item *shard_now(const struct shard *shard, const struct now *now, s
 bool shard_is_staged(const struct shard *shard, uint64_t digest);
 /* Owner. Prefetches what that question and a write of the key read. */
 void shard_prefetch_staged(const struct shard *shard, uint64_t digest);
-/* Owner. Publishes all writes up to this number, which is at most shard_written(). */
+/*
+ * Owner. Publishes all writes up to this number, which is at most shard_written(). A large group takes several calls,
+ * during which shard_is_committing(), and the number is ignored.
+ */
 void shard_commit(struct shard *shard, uint64_t number) ON_WORKER;
+bool shard_is_committing(const struct shard *shard);
+/* Whether a shard is in the middle of installing a large write set (write_set.h). Any thread. */
+bool shard_is_installing(const struct shard *shard);
+bool store_is_installing(const struct store *store);
 /* Any thread. The number of the last committed write: whoever reads it finds that write with store_find. */
 uint64_t store_committed(const struct store *store, uint32_t shard);
 

@@ -8,9 +8,12 @@
  *   write_set_prepare() checks all that a write needs, so write_set_commit() cannot fail. All items get one version:
  *   a flush by another worker hides all of them or none.
  *   Rejected: publishing at once, with an undo log. Other workers would read what may be undone.
+ * Installing: a long step's set with many keys is published or staged in slices. It takes effect as a whole when it is
+ *   committed: shard_written() counts all of it, other readers go to the owner, and the core sees none of it before its
+ *   end. Until then the owner must not write, tick, or read a key of the set.
  * Threads: the shard's owner. A set is closed before the owner's next quiescent state, or paused (hold.h).
- * Memory: private items count against the shard's budget. The set itself has 448 KiB.
- * Bounds: WRITE_SET_KEYS_MAX and WRITE_SET_BYTES_MAX, and less in a shard that is too small for them.
+ * Memory: private items count against the shard's budget. The set has 512 KiB, and a large one 32 bytes for each key.
+ * Bounds: enum write_set_bound.
  */
 #ifndef STORE_WRITE_SET_H
 #define STORE_WRITE_SET_H
@@ -19,7 +22,16 @@
 
 enum {
 	WRITE_SET_KEYS_MAX = 16384,
-	WRITE_SET_BYTES_MAX = 8 << 20, /* replicas apply no more as one group */
+	WRITE_SET_BYTES_MAX = 8 << 20, /* replicas below feature level 9 apply no more as one group */
+	WRITE_SET_LARGE_BYTES_MAX = 256 << 20,
+};
+
+enum write_set_bound {
+	WRITE_BOUND_SMALL,  /* WRITE_SET_KEYS_MAX or WRITE_SET_BYTES_MAX, of a set that may not be large */
+	WRITE_BOUND_KEYS,   /* store_config.step_keys_max */
+	WRITE_BOUND_BYTES,  /* WRITE_SET_LARGE_BYTES_MAX */
+	WRITE_BOUND_MEMORY, /* a quarter of the shard's */
+	WRITE_BOUND_TABLE,  /* the room in a table that cannot grow */
 };
 
 enum write_set_state {
@@ -35,6 +47,7 @@ struct write_set_usage {
 	uint64_t replaced_bytes; /* that write_set_free_replaced() would free */
 	uint64_t record_bytes;   /* of its changes, as replicas and logs get them */
 	enum write_set_state state;
+	enum write_set_bound bound; /* that makes it TOO_LARGE */
 };
 
 struct write_set;
@@ -43,19 +56,32 @@ struct write_set;
 struct write_set *write_set_create(void) MUST_USE;
 void write_set_destroy(struct write_set *set);
 
+/* For the next times that it is opened: whether it may close in slices, and whether it has the large bounds. */
+void write_set_bound(struct write_set *set, bool is_long, bool is_large);
 /* In a cluster, all keys of the set belong to `slot`. */
 void write_set_open(struct write_set *set, struct shard *shard, const struct now *now, uint16_t slot) ON_WORKER;
 /* Once the state is not OK, the set can only be aborted. */
 const struct write_set_usage *write_set_usage(const struct write_set *set);
 /* How many keys it has written. */
 uint32_t write_set_count(const struct write_set *set);
+/* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */
+bool write_set_expect(struct write_set *set, uint64_t bytes);
 /* Responses may refer to private items that were replaced since. Call this after FRAME_OPS_MAX writes at most. */
 void write_set_free_replaced(struct write_set *set) ON_WORKER;
+/* Whether it would be installed in slices. */
+bool write_set_needs_slices(const struct write_set *set);
+/* Does a slice of write_set_prepare()'s work on such a set. Returns whether more is left. No write may follow. */
+bool write_set_weigh(struct write_set *set, const struct now *now) ON_WORKER;
+/* About how many of the weighed keys the table lacks. */
+uint32_t write_set_new_keys(const struct write_set *set);
 /* Checks that the set can be committed, with room for one more staged write. No write may follow. */
 enum write_set_state write_set_prepare(struct write_set *set, const struct now *now) ON_WORKER;
 /* Publishes or stages the prepared writes as one step, and closes the set. */
 void write_set_commit(struct write_set *set, const struct now *now) ON_WORKER;
 void write_set_abort(struct write_set *set) ON_WORKER;
+/* After either, a long step's set may need more slices before it can be opened again. */
+bool write_set_is_closing(const struct write_set *set);
+void write_set_close_slice(struct write_set *set, const struct now *now) ON_WORKER;
 
 /* For hold.c. */
 

@@ -594,6 +594,7 @@ a_takeover_stages_each_name_once(void **state)
 		uint64_t before = shard_written(serve_of(0)->shard);
 
 		publish(epoch, true, key.slot);
+		rings[turn % 2].unfinished = true;
 		for (uint32_t owner = 0; owner < 3; owner++) {
 			struct repl_job job = { .kind = REPL_JOB_RESTAGE, .epoch = epoch,
 				.changes = view_of(bytes, (uint32_t)(out.at - bytes)) };

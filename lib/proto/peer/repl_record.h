@@ -68,6 +68,8 @@ enum repl_flag {
 	REPL_NO_ROOM = 8, /* APPLIED: so full that it takes no more pages of this run's resync */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
+	REPL_WORKING = 16, /* APPLIED: a large group delays the replica's acknowledgements, and makes progress */
+	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
 };
 
 enum repl_report_flag {

@@ -229,14 +229,19 @@ must_fail_whole(const struct resp_parse *p, enum resp_span span)
 	if (p->pass->facts->non_atomic == NON_ATOMIC_ALL)
 		return false;
 	return limit == STEP_LIMIT_COMMAND ||
-	    (limit == STEP_LIMIT_DATA && (span != SPAN_ATOMIC || may_fail_alone(p->pass)));
+	    ((limit == STEP_LIMIT_DATA || step_limit_is_bound(limit)) &&
+	    (span != SPAN_ATOMIC || may_fail_alone(p->pass)));
 }
 
 static enum resp_reply_code
 find_refusal(const struct resp_parse *p, enum resp_span span, uint32_t guards)
 {
+	const enum step_limit limit = p->state->memory->text_limit;
+
+	if (must_fail_whole(p, span) && step_limit_is_bound(limit))
+		return resp_bound_reply(limit, true);
 	if (must_fail_whole(p, span))
-		return p->state->memory->text_limit == STEP_LIMIT_DATA ? RESP_REPLY_EXEC_DATA : RESP_REPLY_EXEC_COMMAND;
+		return limit == STEP_LIMIT_DATA ? RESP_REPLY_EXEC_DATA : RESP_REPLY_EXEC_COMMAND;
 	if (span == SPAN_PASSES && p->state->memory->survey.crosses_slots)
 		span = SPAN_WORKERS;
 	if (guards > 0) /* forwarding never splits what is guarded */

@@ -32,7 +32,26 @@ enum step_limit {
 	STEP_LIMIT_DATA = 6,    /* of several commands: stored data has taken them over the work, writes or reply */
 	STEP_LIMIT_COMMAND = 7, /* one of several commands, or of a script's, would fail at a size limit of its own */
 	STEP_LIMIT_KILLED = 8,  /* by SCRIPT KILL */
+	/* The bounds of large writes (store/write_set.h). Of several commands, they imply STEP_LIMIT_DATA. */
+	STEP_LIMIT_KEYS = 9,
+	STEP_LIMIT_BYTES = 10,
+	STEP_LIMIT_SHARE = 11,  /* of the worker's memory */
+	STEP_LIMIT_TABLE = 12,
 };
+
+static inline bool
+step_limit_is_bound(uint64_t limit)
+{
+	return limit >= STEP_LIMIT_KEYS && limit <= STEP_LIMIT_TABLE;
+}
+
+/* The error for such a bound, of a command or script, or else of a transaction. */
+static inline enum resp_reply_code
+resp_bound_reply(uint64_t limit, bool of_transaction)
+{
+	return (enum resp_reply_code)((of_transaction ? RESP_REPLY_EXEC_KEYS : RESP_REPLY_STEP_KEYS) + limit -
+	    STEP_LIMIT_KEYS);
+}
 
 /* Whether a command needs nothing of its connection but the database, and nothing of the node but its own keys. */
 bool resp_may_delegate(const struct resp_command *command);

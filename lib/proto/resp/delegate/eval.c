@@ -339,6 +339,8 @@ describe_limit(uint64_t limit)
 		[STEP_LIMIT_DATA] = RESP_REPLY_SCRIPT_WORK, [STEP_LIMIT_COMMAND] = RESP_REPLY_SCRIPT_COMMAND,
 		[STEP_LIMIT_KILLED] = RESP_REPLY_SCRIPT_KILLED };
 
+	if (step_limit_is_bound(limit))
+		return resp_bound_reply(limit, false);
 	return limit > 0 && limit < sizeof replies ? replies[limit] : RESP_REPLY_FAILED;
 }
 

@@ -71,6 +71,8 @@ resp_parse_handled(struct resp_parse *p)
 static enum resp_reply_code
 describe_limit(const struct resp_run *run)
 {
+	if (step_limit_is_bound(run->responses->number))
+		return resp_bound_reply(run->responses->number, false);
 	switch (run->responses->number) {
 	case STEP_LIMIT_WORK:
 		return RESP_REPLY_HANDLED_WORK;

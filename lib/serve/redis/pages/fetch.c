@@ -71,7 +71,7 @@ fetch_list(struct serve *serve, const struct now *now, struct writer *out, uint3
 	uint32_t turns = MUTATED(&serve->config, HOT_PAGES_UNWANTED) ? 0 : wanted_count(serve->shard, FETCH_STEPS);
 	bool has_walked = false;
 
-	storage_begin(&listing.storage, serve, now);
+	storage_begin(&listing.storage, serve, now, NULL);
 	if (turns > 0 && !gaps_have_ended(&serve->gaps) && wanted_find(serve->shard, &serve->gaps.name, &wanted)) {
 		list_gaps(&listing, &wanted);
 		has_walked = true;

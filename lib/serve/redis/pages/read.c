@@ -48,9 +48,9 @@ add_wanted(struct writer *out, struct paged *hash, const struct request *request
 	return (uint32_t)scan.cursor;
 }
 
-/* Sets the response's value and offset. Returns false if it would be too large; fields have room for `size`. */
+/* Sets the response's value and offset. Returns false if it would be too large. */
 static bool
-make_flat(struct paged *paged, const struct request *request, uint32_t size, struct response *response)
+make_flat(struct paged *paged, const struct request *request, struct response *response)
 {
 	const enum flat_wish wish = request->client_flags;
 	struct writer out;
@@ -62,16 +62,16 @@ make_flat(struct paged *paged, const struct request *request, uint32_t size, str
 		response->value = flatten_all(paged);
 		return true;
 	}
-	if (wish == FLAT_HASH && paged->pages.head.flat_len > size)
+	if (wish == FLAT_HASH && paged->pages.head.flat_len > VALUE_LEN_MAX)
 		return false;
-	room = workspace_take(paged->pages.space, size, 1);
-	out = writer_of(room, room ? size : 0);
+	room = workspace_take(paged->pages.space, VALUE_LEN_MAX, 1);
+	out = writer_of(room, room ? VALUE_LEN_MAX : 0);
 	response->offset = add_wanted(&out, paged, request);
 	response->value = view_of(room, (uint32_t)(out.at - room));
 	return !out.failed;
 }
 
-/* Within a transaction or a script the collection may still change, so there the hash is one value. */
+/* Within a transaction or a script the collection may still change, so there a handler lists a large hash. */
 static bool
 comes_in_parts(const struct attempt *attempt, const struct request *request, const struct tree_head *head)
 {
@@ -111,8 +111,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 		return;
 	}
 	if (paged)
-		fits = make_flat(paged, request,
-		    wish == FLAT_HASH && attempt->request != request ? KEPT_LEN_MAX : VALUE_LEN_MAX, response);
+		fits = make_flat(paged, request, response);
 	/* The head is of no use to an HMGET, and within a script that limit must end the step. */
 	if (!attempt_is_sound(attempt, &space, response) ||
 	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "base/prng.h"
+#include "serve/redis/run/limits.h"
 #include "serve/route.h"
 #include "store/protection.h"
 #include "store/reap.h"
@@ -39,6 +40,12 @@ find_page(struct page_source *source, const struct tree_name *name, uint32_t num
 	return item_value(page);
 }
 
+static bool
+expect_pages(struct page_source *source, uint64_t bytes)
+{
+	return write_set_expect(((struct storage *)(void *)source)->writes, bytes);
+}
+
 struct page_source
 storage_source(const struct serve *serve)
 {
@@ -48,9 +55,13 @@ storage_source(const struct serve *serve)
 }
 
 void
-storage_begin(struct storage *storage, struct serve *serve, const struct now *now)
+storage_begin(struct storage *storage, struct serve *serve, const struct now *now, struct write_set *writes)
 {
 	storage->source = storage_source(serve);
+	storage->source.expect = writes ? expect_pages : NULL;
+	storage->source.removable_pages =
+	    (limits_allow_large_writes(serve) ? STORE_STEP_KEYS : WRITE_SET_KEYS_MAX) / 4;
+	storage->writes = writes;
 	storage->source.room = protection_exchange_room(serve->shard);
 	storage->serve = serve;
 	storage->now = now;
@@ -133,24 +144,4 @@ storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 		    !write_page(storage_of(pages->space), &pages->head.name, page))
 			workspace_fail(pages->space, FAULT_CALLER);
 	return tree_head_write(room, &pages->head);
-}
-
-/* Page by page would be faster, but the id of a collection is also the seed of its order. */
-struct paged *
-storage_copy(struct workspace *space, enum value_type type, const struct tree_head *head)
-{
-	struct paged *from = paged_open(space, type, head), *to = paged_create(space, type, view_of(NULL, 0));
-	struct paged_element element;
-	struct paged_walk walk;
-
-	if (!from || !to)
-		return NULL;
-	for (paged_walk(&walk, from, 0); paged_next(&walk, false, &element);)
-		if (!type_has(type, TRAIT_MEMBERS))
-			paged_insert_at(to, paged_count(to), element.element.member);
-		else
-			paged_put(to, &element);
-	if (paged_count(to) != head->count)
-		workspace_fail(space, FAULT_DAMAGED);
-	return space->fault == FAULT_NONE ? to : NULL;
 }

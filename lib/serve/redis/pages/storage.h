@@ -11,19 +11,21 @@
 
 #include "collection/paged.h"
 #include "serve/state.h"
+#include "store/write_set.h"
 
 struct storage {
 	struct page_source source;
 	struct serve *serve;
 	const struct now *now;
+	struct write_set *writes;
 	struct tree_name name;           /* of the last collection that was opened, or lacked a page */
 	uint32_t key_len;
 	uint8_t key[STORED_KEY_LEN_MAX]; /* of the last one that was opened */
 };
 
 struct page_source storage_source(const struct serve *serve);
-/* Call it at the start of each attempt. */
-void storage_begin(struct storage *storage, struct serve *serve, const struct now *now);
+/* Call it at the start of each attempt. `writes` is NULL if no set is open. */
+void storage_begin(struct storage *storage, struct serve *serve, const struct now *now, struct write_set *writes);
 /* An empty workspace in `region` for one command. */
 struct workspace storage_workspace(struct storage *storage, struct writer region, struct allowance *allowance);
 
@@ -34,8 +36,6 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
 struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
-/* A collection with the elements of a stored one, which has other pages once it is saved. NULL after a fault. */
-struct paged *storage_copy(struct workspace *space, enum value_type type, const struct tree_head *head) ON_WORKER;
 
 /* While no write set is open. Returns whether the request should run again. */
 bool storage_evict_missing(struct storage *storage) ON_WORKER;

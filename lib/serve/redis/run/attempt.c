@@ -1,6 +1,7 @@
 #include "serve/redis/run/attempt.h"
 
 #include "base/prng.h"
+#include "proto/flat.h"
 #include "proto/resp/pubsub.h"
 #include "serve/floats.h"
 #include "serve/level.h"
@@ -351,6 +352,27 @@ compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t fr
 	return true;
 }
 
+/* A response has one value. */
+static ON_WORKER bool
+lists_large_hash(const struct attempt *attempt, const struct request *request)
+{
+	const struct item *item;
+
+	if (request->op != OP_GET || !(request->flags & REQUEST_FLAT) || request->client_flags != FLAT_HASH)
+		return false;
+	item = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
+	return item && item_is_head(item) && serve_type_of(item) == TYPE_HASH && item_head(item).flat_len > VALUE_LEN_MAX;
+}
+
+/* Composes the replies from `from` on, and then that of request `at`, which lists a large hash. */
+static ON_WORKER enum op_status
+list_large_hash(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t at, struct writer *out)
+{
+	if (from < at && !compose_replies(attempt, nested, from, at, out))
+		return OP_STATUS_OVER_LIMIT;
+	return handler_list_hash(attempt, &nested->requests[at], resp_state(&nested->state)->shown & RESP_SHOWN_3, out);
+}
+
 static ON_WORKER enum op_status
 execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer *out)
 {
@@ -359,10 +381,16 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 	for (uint32_t composed = 0, end = 0; end < nested->count;) {
 		const struct request *request = &nested->requests[end];
 		struct response *response = &nested->responses[end++];
-		enum op_status status = execute_request(attempt, request, response);
+		const bool is_listing = lists_large_hash(attempt, request);
+		const enum op_status status = is_listing ? list_large_hash(attempt, nested, composed, end - 1, out) :
+		    execute_request(attempt, request, response);
 
 		if (status != OP_STATUS_OK)
 			return status;
+		if (is_listing) {
+			composed = end;
+			continue;
+		}
 		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
 			for (uint32_t skipped = 0; skipped < request->length; skipped++)
 				respond(&nested->responses[end++], response->status);
@@ -432,7 +460,7 @@ begin(struct attempt *attempt)
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
-	storage_begin(&attempt->storage, attempt->serve, attempt->now);
+	storage_begin(&attempt->storage, attempt->serve, attempt->now, attempt->writes);
 	attempt->storage.source.is_reluctant = attempt->is_reluctant;
 }
 

@@ -38,7 +38,7 @@ struct attempt {
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
-	bool has_more_work, has_more_memory; /* a long step would have */
+	bool has_more_work, has_more_memory, has_more_writes; /* a long step would have */
 	bool is_single;         /* it is one command with a handler, which nested.parse has */
 	bool is_long;           /* an earlier one has exceeded `reply` */
 	bool is_reluctant;      /* an earlier one was too large with new pages */

@@ -60,6 +60,7 @@ struct call {
 	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
+void handle_hash_listing(struct call *call) ON_WORKER;
 
 static inline bool
 call_has_failed(const struct call *call)

@@ -289,6 +289,7 @@ allow_work(struct attempt *attempt)
 
 	attempt->has_more_memory = config->steps && op_is_delegated(attempt->request->op);
 	attempt->has_more_work = attempt->has_more_memory && limit > attempt_work_max(config);
+	attempt->has_more_writes = attempt->has_more_memory && limits_allow_large_writes(attempt->serve);
 	if (!attempt->has_turn)
 		return WORK_LIGHT;
 	return attempt->has_more_work ? attempt_work_max(config) : limit;

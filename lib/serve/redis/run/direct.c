@@ -66,7 +66,7 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	attempt->allowance.left -= WORK_PER_REQUEST;
 	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
 	attempt->kept = 0;
-	storage_begin(&attempt->storage, attempt->serve, attempt->now);
+	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
 	handler_begin(&call, attempt, attempt->nested.parse.command->verb, key_database(request->key));
 	call.direct = direct;
 	handler_invoke(&call, &attempt->nested.parse.args, attempt->delegation.resp3, &attempt->out);

@@ -1,7 +1,5 @@
 #include "serve/redis/run/limits.h"
 
-#include "proto/peer/feature.h"
-
 enum {
 	ORDINARY_WORK = 64 << 10,     /* of a command: it may rewrite a flat collection, or some pages */
 	ORDINARY_WORK_PER_BYTE = 256, /* of its text: each element may change pages of its own */
@@ -68,6 +66,19 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 	attempt->data_lead += work > ordinary ? work - 2 * ordinary : -work;
 }
 
+/* Only nodes that allow large writes know the limits of those. */
+static enum step_limit
+name_write_limit(const struct attempt *attempt)
+{
+	static const uint8_t limits[] = { [WRITE_BOUND_SMALL] = STEP_LIMIT_WRITES, [WRITE_BOUND_KEYS] = STEP_LIMIT_KEYS,
+		[WRITE_BOUND_BYTES] = STEP_LIMIT_BYTES, [WRITE_BOUND_MEMORY] = STEP_LIMIT_SHARE,
+		[WRITE_BOUND_TABLE] = STEP_LIMIT_TABLE };
+	const struct write_set_usage *usage = write_set_usage(attempt->writes);
+
+	return usage->state == WRITE_SET_TOO_LARGE && limits_allow_large_writes(attempt->serve) ? limits[usage->bound] :
+	    STEP_LIMIT_WRITES;
+}
+
 enum step_limit
 limits_exceeded(const struct attempt *attempt)
 {
@@ -80,9 +91,13 @@ limits_exceeded(const struct attempt *attempt)
 	if (limit == STEP_LIMIT_KILLED)
 		return ring && ring->snapshot.feature_level < FEATURE_RELEASE_0_3 && has_several_commands(attempt) ?
 		    STEP_LIMIT_COMMAND : limit;
-	if ((is_of_one || attempt->data_lead > 0) && has_several_commands(attempt))
-		return is_of_one ? STEP_LIMIT_COMMAND : STEP_LIMIT_DATA;
+	if (is_of_one && has_several_commands(attempt))
+		return STEP_LIMIT_COMMAND;
+	if (attempt->data_lead > 0 && has_several_commands(attempt))
+		return name_write_limit(attempt) != STEP_LIMIT_WRITES ? name_write_limit(attempt) : STEP_LIMIT_DATA;
 	if (attempt->allowance.left < 0 && !is_of_one)
 		return STEP_LIMIT_WORK;
-	return limit != STEP_WITHIN_LIMITS ? limit : STEP_LIMIT_WRITES;
+	if (limit != STEP_WITHIN_LIMITS)
+		return limit;
+	return has_several_commands(attempt) ? STEP_LIMIT_WRITES : name_write_limit(attempt);
 }

@@ -5,6 +5,7 @@
 
 #include "base/mutation.h"
 #include "proto/resp/delegate/single.h"
+#include "serve/redis/run/limits.h"
 #include "serve/redis/run/step_board.h"
 #include "serve/redis/run/step_thread.h"
 #include "serve/redis/run/tries.h"
@@ -26,6 +27,7 @@ enum stage {
 	STAGE_FINISHED, /* the thread's job has returned */
 	STAGE_SENT,     /* its mail is on its way to claim it */
 	STAGE_CLAIMED,
+	STAGE_CLOSING,  /* its write set, in slices */
 };
 
 struct long_step {
@@ -115,6 +117,20 @@ set_apart(struct allowance *allowance, bool is_apart)
 		end_if_cancelled(step);
 }
 
+static void
+pause_if_due(struct long_step *step)
+{
+	if (step_thread_is_due(step->thread))
+		step_thread_pause(step->thread);
+}
+
+static ON_WORKER void
+discard_writes(struct long_step *step)
+{
+	for (; write_set_is_closing(step->attempt->writes); pause_if_due(step))
+		write_set_close_slice(step->attempt->writes, &step->now);
+}
+
 static ON_WORKER enum op_status
 run_tries(struct long_step *step)
 {
@@ -128,7 +144,10 @@ run_tries(struct long_step *step)
 	do {
 		schedule_check(step);
 		status = tries_run(attempt, &step->response);
+		discard_writes(step);
 	} while (status != OP_STATUS_OK && !step->is_cancelled && tries_go_on(attempt, status, step->allowed));
+	while (status == OP_STATUS_OK && !step->is_cancelled && write_set_weigh(attempt->writes, &step->now))
+		pause_if_due(step);
 	return status;
 }
 
@@ -212,8 +231,11 @@ run_slice(struct long_step *step)
 		step->stage = STAGE_FINISHED;
 	suspend(step);
 	step->room_wanted = step->hold.set && usage->peak_bytes > before ? 2 * (usage->peak_bytes - before) : 0;
-	if (step->stage == STAGE_FINISHED)
+	if (step->stage == STAGE_FINISHED) {
 		step->room_wanted = step->status == OP_STATUS_OK ? 2ull * tries_reply(step->attempt).len : 0;
+		/* At once, so that the burst in which the step is claimed has no frame that was admitted earlier. */
+		step->serve->steps.is_closed = step->status == OP_STATUS_OK && write_set_needs_slices(step->attempt->writes);
+	}
 	step->rounds = step->idle_rounds = 0;
 }
 
@@ -224,6 +246,20 @@ awaits_room(struct long_step *step, const struct now *now)
 		return false;
 	return step->waits_for_room =
 	    shard_may_gain_room(step->serve->shard) && now->mono_ns < step->since_ns + ROOM_WAIT_MS * NS_PER_MS;
+}
+
+/* A full rte_hash needs a grace period between evicting keys and reusing their positions. */
+static ON_WORKER bool
+awaits_places(struct long_step *step, const struct now *now)
+{
+	struct shard *shard = step->serve->shard;
+	const uint64_t evictions = store_evictions(step->serve->config.store, step->serve->config.worker);
+
+	if (!step->serve->steps.is_closed || shard_make_places(shard, now, write_set_new_keys(step->attempt->writes)))
+		return false;
+	if (store_evictions(step->serve->config.store, step->serve->config.worker) != evictions)
+		step->since_ns = now->mono_ns;
+	return now->mono_ns < step->since_ns + ROOM_WAIT_MS * NS_PER_MS;
 }
 
 static ON_WORKER bool
@@ -256,6 +292,7 @@ start_running(struct long_step *step, const struct now *now)
 	attempt->is_single =
 	    resp_read_single(&attempt->nested.parse, key_database(step->request.key), &attempt->delegation);
 	attempt->has_more_memory = !step->has_memory;
+	write_set_bound(attempt->writes, true, limits_allow_large_writes(serve));
 	attempt->read_staged = false;
 	step->allowed = tries_work_limit(attempt) - (int64_t)step->history.work;
 	return true;
@@ -320,7 +357,7 @@ long_step_begin(struct serve *serve, struct mail *mail)
 {
 	struct long_step *step = serve->steps.step;
 
-	CHECK(step && !serve->steps.owner && mail->service == SERVICE_ASK);
+	CHECK(step && !serve->steps.is_running && mail->service == SERVICE_ASK);
 	copy_request(step, mail);
 	step->history = mail->step;
 	step->stage = STAGE_WAITING;
@@ -330,6 +367,7 @@ long_step_begin(struct serve *serve, struct mail *mail)
 	step->spent = 0;
 	step->rounds = step->idle_rounds = IDLE_ROUNDS; /* its first slice is due at once */
 	serve->steps.owner = mail;
+	serve->steps.is_running = true;
 	serve->steps.slot = serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot;
 	serve_count(serve, COUNTER_LONG_STEPS);
 }
@@ -348,7 +386,32 @@ long_step_end(struct serve *serve, const struct now *now)
 		hold_end(&step->hold);
 	}
 	step_board_give_memory(serve->config.steps, serve->config.worker);
-	step_queue_release(serve, now, step->stage < STAGE_SENT);
+	step_queue_disown(serve, now && step->stage < STAGE_SENT);
+	step->stage = STAGE_CLOSING;
+	if (!write_set_is_closing(step->attempt->writes))
+		step_queue_release(serve, now);
+}
+
+static ON_WORKER void
+close_slice(struct serve *serve, const struct now *now)
+{
+	struct write_set *writes = serve->steps.step->attempt->writes;
+	const bool installs = shard_is_installing(serve->shard);
+
+	write_set_close_slice(writes, now);
+	if (installs)
+		progress_note_own(store_progress(serve->config.store));
+	if (write_set_is_closing(writes))
+		return;
+	serve->steps.installed += installs;
+	step_queue_release(serve, now);
+}
+
+void
+long_step_finish_installing(struct serve *serve, const struct now *now)
+{
+	while (shard_is_installing(serve->shard))
+		close_slice(serve, now);
 }
 
 /* A script that was killed stays so, although its step was cancelled too. */
@@ -379,7 +442,7 @@ long_step_begin_burst(struct serve *serve, struct burst *burst)
 		step->since_ns = burst->now.mono_ns;
 	step->idle_rounds = burst->datagram_count + burst->turn_count == 0 ? step->idle_rounds + 1 : 0;
 	step_queue_tend(serve, burst, step->stage < STAGE_SENT);
-	if (step->stage != STAGE_FINISHED || awaits_room(step, &burst->now))
+	if (step->stage != STAGE_FINISHED || awaits_room(step, &burst->now) || awaits_places(step, &burst->now))
 		return;
 	step->stage = STAGE_SENT;
 	step->since_ns = burst->now.mono_ns;
@@ -392,6 +455,10 @@ long_step_tick(struct serve *serve, const struct now *now)
 {
 	struct long_step *step = serve->steps.step;
 
+	if (step->stage == STAGE_CLOSING) {
+		close_slice(serve, now);
+		return true;
+	}
 	cancel_if_outdated(step, now);
 	if (step->stage == STAGE_WAITING && !step->is_cancelled && !start_running(step, now))
 		return false;
@@ -439,6 +506,8 @@ long_step_deinit(struct serve *serve)
 		run_slice(step);
 	if (serve->steps.owner)
 		long_step_end(serve, NULL);
+	while (write_set_is_closing(step->attempt->writes))
+		write_set_close_slice(step->attempt->writes, &step->now);
 	destroy(step);
 	serve->steps.step = NULL;
 }

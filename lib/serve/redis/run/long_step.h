@@ -8,6 +8,8 @@
  *   open write set in place of executing. So the step takes effect at that moment.
  * Scope: the request's slot, or all slots if one worker has them. Writes in the scope wait as mails (step_queue.h), and
  *   so do other long steps. Reads see the state before the step. The store keeps what the step has used (store/hold.h).
+ * Many keys: such a write set is installed or discarded in slices too, after the claim (store/write_set.h). From the end
+ *   of the step's work until then, all writes of the shard wait, and so do reads in the scope, and jobs (job_queue.h).
  * Restarts: a flush, the loss of the slot, or a change of replication or of keyspace events *cancels* the step. It then
  *   begins again, wherever its mail is routed, with the work that it has left.
  * Sharing the CPU: a slice follows a few idle rounds, or busy rounds that took as long as a slice.
@@ -37,7 +39,9 @@ bool long_step_tick(struct serve *serve, const struct now *now) ON_WORKER;
  */
 struct attempt *long_step_claim(struct serve *serve, const struct now *now, const struct mail *mail,
     const struct request *request, enum op_status *status, struct response *response) ON_WORKER;
-/* Ends the step whose mail was sent back, claimed or not. The mails that have waited go on. */
+/* Ends the step whose mail was sent back, claimed or not. The mails that have waited go on once its set is closed. */
 void long_step_end(struct serve *serve, const struct now *now) ON_WORKER;
+/* Does the rest of an installation at once, if there is one. */
+void long_step_finish_installing(struct serve *serve, const struct now *now) ON_WORKER;
 
 #endif

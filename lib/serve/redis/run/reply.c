@@ -52,6 +52,12 @@ reply_set(struct call *call, int64_t count)
 }
 
 void
+reply_map(struct call *call, int64_t count)
+{
+	put_head(call, call->resp3 ? '%' : '*', call->resp3 ? count : 2 * count);
+}
+
+void
 reply_bulk(struct call *call, struct view bytes)
 {
 	if (admit(call, bytes.len))

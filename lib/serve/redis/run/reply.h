@@ -20,6 +20,7 @@ void reply_null_array(struct call *call);
 /* Heads, which so many elements must follow. */
 void reply_array(struct call *call, int64_t count);
 void reply_set(struct call *call, int64_t count);
+void reply_map(struct call *call, int64_t count);
 
 /* How the elements of a collection are written. */
 enum reply_form {

@@ -12,6 +12,7 @@ static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 	[RESP_##verb] = handle_##handler,
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
+	[RESP_HGETALL] = handle_hash_listing, [RESP_HKEYS] = handle_hash_listing, [RESP_HVALS] = handle_hash_listing,
 };
 
 static void
@@ -140,6 +141,19 @@ handler_invoke(struct call *call, const struct resp_args *args, bool resp3, cons
 	call->out = *out;
 	list_arguments(call, args);
 	handlers[call->verb](call);
+}
+
+enum op_status
+handler_list_hash(struct attempt *attempt, const struct request *request, bool resp3, struct writer *out)
+{
+	const struct view args[] = { view_text(""), key_name(request->key) };
+	struct call call;
+
+	handler_begin(&call, attempt, request->verb, key_database(request->key));
+	call.resp3 = resp3;
+	call.args = args;
+	call.count = 2;
+	return handler_call(&call, out);
 }
 
 enum op_status

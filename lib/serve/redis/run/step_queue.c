@@ -1,8 +1,25 @@
 #include "serve/redis/run/step_queue.h"
 
 #include "base/mutation.h"
+#include "proto/level.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/route.h"
+
+/* Attempts and reads of level all may write, and a listing sees all slots. */
+static bool
+meets_installation(const struct serve *serve, struct request *request)
+{
+	if (request->op == OP_FLUSH)
+		return true;
+	if (!op_has_key(request->op) && !route_is_for_owner(request->op))
+		return false;
+	if (op_has_key(request->op))
+		route_find_slot(request);
+	if (serve_owner(serve, request->slot) != serve->config.worker)
+		return false;
+	return !op_is_read(request->op) || request_level(request) == LEVEL_ALL || serve_read_level(serve) == LEVEL_ALL ||
+	    serve->steps.slot == SLOT_COUNT || slot_of_key(request->key) == serve->steps.slot;
+}
 
 static bool
 is_in_scope(const struct serve *serve, struct request *request)
@@ -23,7 +40,7 @@ bool
 step_queue_delays(const struct serve *serve, struct request *requests, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
-		if (is_in_scope(serve, &requests[i]))
+		if ((serve->steps.is_closed ? meets_installation : is_in_scope)(serve, &requests[i]))
 			return !MUTATED(&serve->config, STEP_OVERTAKEN);
 	return false;
 }
@@ -43,11 +60,11 @@ step_queue_take(struct serve *serve, const struct now *now, struct mail *mail)
 	mail->step.waits = false;
 	if (mail == queue->owner)
 		long_step_end(serve, now);
-	if (queue->owner)
+	if (queue->is_running)
 		mail_line_add(mail->service == SERVICE_ASK ? &queue->asks : &queue->datagrams, mail);
 	else if (mail->step.is_long)
 		long_step_begin(serve, mail);
-	return queue->owner != NULL;
+	return queue->is_running;
 }
 
 /* The time in these queues does not count as a wait for memory or for a commit. */
@@ -96,18 +113,24 @@ move_all(struct mail_line *to, struct mail_line *from, const struct now *now)
 
 /* A step that begins again goes behind the writes that have waited, so that restarts do not starve them. */
 void
-step_queue_release(struct serve *serve, const struct now *now, bool has_owner)
+step_queue_disown(struct serve *serve, bool has_owner)
+{
+	if (has_owner)
+		mail_line_add(&serve->steps.asks, serve->steps.owner);
+	serve->steps.owner = NULL;
+}
+
+void
+step_queue_release(struct serve *serve, const struct now *now)
 {
 	struct step_queue *queue = &serve->steps;
 	struct mail_line later = serve->budget.writes;
 
 	if (now) {
-		if (has_owner)
-			mail_line_add(&queue->asks, queue->owner);
 		serve->budget.writes = (struct mail_line){ NULL, NULL };
 		move_all(&serve->budget.writes, &queue->datagrams, now);
 		move_all(&serve->budget.writes, &queue->asks, now);
 		move_all(&serve->budget.writes, &later, NULL);
 	}
-	queue->owner = NULL;
+	queue->is_running = queue->is_closed = false;
 }

@@ -15,8 +15,11 @@
 struct long_step;
 
 struct step_queue {
-	struct mail *owner;     /* of the running step; NULL: there is none */
+	bool is_running;
+	bool is_closed;         /* it has many keys to install, so all writes of the shard wait, and reads in its scope */
+	struct mail *owner;     /* of the running step; NULL while its write set closes */
 	uint16_t slot;          /* its scope; SLOT_COUNT: all */
+	uint64_t installed;     /* how many steps were installed in slices */
 	struct mail_line asks, datagrams;
 	uint64_t reported_ns;
 	uint64_t hint;          /* a connection's request that is known to be long, and is about to come in a mail */
@@ -36,7 +39,9 @@ bool step_queue_take(struct serve *serve, const struct now *now, struct mail *ma
 /* Once a burst: reports progress, and refuses a datagram that has waited too long. */
 void step_queue_tend(struct serve *serve, struct burst *burst, bool has_owner);
 void step_queue_send(struct serve *serve, struct burst *burst, struct mail *mail, enum mail_budget verdict);
+/* The step needs its mail no more. */
+void step_queue_disown(struct serve *serve, bool has_owner);
 /* The step has ended. With `now` NULL the worker has stopped, and the mails are left alone. */
-void step_queue_release(struct serve *serve, const struct now *now, bool has_owner);
+void step_queue_release(struct serve *serve, const struct now *now);
 
 #endif

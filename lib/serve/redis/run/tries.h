@@ -26,8 +26,11 @@ bool tries_go_on(struct attempt *attempt, enum op_status status, int64_t allowed
 static inline bool
 tries_want_more(const struct attempt *attempt)
 {
+	const struct write_set_usage *usage = write_set_usage(attempt->writes);
+
 	return (attempt->lacks_memory && attempt->has_more_memory) ||
-	    (attempt->allowance.left < 0 && attempt->has_more_work);
+	    (attempt->allowance.left < 0 && attempt->has_more_work) ||
+	    (attempt->has_more_writes && usage->state == WRITE_SET_TOO_LARGE && usage->bound != WRITE_BOUND_MEMORY);
 }
 
 /* What must outlast the attempt: the replies of commands, or the value of a read that is in no item. */

@@ -3,12 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "collection/join.h"
 #include "serve/redis/run/reply.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum outcome { REPLIES, STORES, COUNTS };
 enum aggregate { SUM, MINIMUM, MAXIMUM };
 enum { ERROR_LEN_MAX = 96 };
+/* A join takes so many elements at least, of which the first source has this part. The result needs memory too. */
+enum { JOINED_MIN = 256, JOINED_FIRST_PART = 16, JOINED_MEMORY_PART = 4 };
 
 struct source {
 	struct collection *collection;
@@ -132,10 +135,17 @@ aggregate(const struct algebra *algebra, double so_far, double score)
 }
 
 /* Like ZADD, this stores -0 as 0. */
-static void
-put_result(const struct algebra *algebra, struct collection *result, struct view member, double score)
+static double
+final_score(const struct algebra *algebra, double score)
 {
-	collection_put(result, member, algebra->outcome == STORES ? score + 0.0 : score);
+	return algebra->outcome == STORES ? score + 0.0 : score;
+}
+
+static void
+add_result(const struct algebra *algebra, struct collection *result, struct element element)
+{
+	if (algebra->outcome != COUNTS)
+		collection_add(result, (struct element){ element.member, final_score(algebra, element.score) });
 }
 
 /* --- the operations --------------------------------------------------------------------------- */
@@ -152,7 +162,7 @@ unite(const struct algebra *algebra, struct collection *result)
 
 			if (algebra->type == TYPE_SORTED_SET && collection_find(result, element.member, &so_far))
 				score = aggregate(algebra, so_far, score);
-			put_result(algebra, result, element.member, score);
+			collection_put(result, element.member, final_score(algebra, score));
 		}
 	}
 }
@@ -186,10 +196,67 @@ filter_first(const struct algebra *algebra, struct collection *result)
 		if (!passes_others(algebra, &element))
 			continue;
 		count++;
-		if (algebra->outcome != COUNTS)
-			put_result(algebra, result, element.member, element.score);
+		add_result(algebra, result, element);
 	}
 	return count;
+}
+
+/* The elements of all sources, or 0 if searches do better than a join. */
+static uint32_t
+count_joined(const struct call *call, const struct algebra *algebra)
+{
+	uint64_t count = 0;
+
+	for (uint32_t i = 0; i < algebra->count; i++)
+		count += algebra->sources[i].collection->count;
+	if (count < JOINED_MIN || algebra->limit != 0 ||
+	    (algebra->operation != UNION && count / JOINED_FIRST_PART > algebra->sources->collection->count))
+		return 0;
+	return count * JOIN_ELEMENT_BYTES * JOINED_MEMORY_PART <= writer_left(&call->space.region) ? (uint32_t)count : 0;
+}
+
+/* Does what unite() or filter_first() would, and returns the number of elements. */
+static int64_t
+join_sources(const struct algebra *algebra, struct collection *result, uint32_t elements)
+{
+	struct join join = join_begin(result->space, elements);
+	int64_t count = 0;
+
+	for (uint32_t i = 0; i < algebra->count; i++)
+		join_add(&join, algebra->sources[i].collection);
+	join_sort(&join);
+	for (const struct joined *first, *other; (first = join_next_member(&join)) != NULL;) {
+		double score = zero_if_nan(weigh(&algebra->sources[first->source], first->element.score));
+		uint32_t sources = 1;
+
+		for (; (other = join_next_source(&join)) != NULL; sources++) {
+			const double weighed = weigh(&algebra->sources[other->source], other->element.score);
+
+			score = aggregate(algebra, score, algebra->operation == UNION ? zero_if_nan(weighed) : weighed);
+		}
+		if (algebra->operation != UNION &&
+		    (first->source > 0 || sources != (algebra->operation == INTERSECTION ? algebra->count : 1)))
+			continue;
+		add_result(algebra, result, (struct element){ first->element.member, score });
+		count++;
+	}
+	return count;
+}
+
+/* A large set has no order, so its reply needs no pages. */
+static ON_WORKER void
+reply_new_set(struct call *call, struct collection *set)
+{
+	struct element element;
+
+	if (collection_size(TYPE_SET, set->count, set->flat_len) <= COLLECTION_SIZE_MAX) {
+		collection_apply(set);
+		reply_members(call, set);
+		return;
+	}
+	reply_set(call, set->count);
+	while (collection_next_added(set, &element))
+		reply_bulk(call, element.member);
 }
 
 static int
@@ -206,20 +273,29 @@ combine(struct call *call, struct algebra *algebra)
 {
 	struct collection *result =
 	    algebra->outcome == STORES ? call_replace(call, 1, algebra->type) : call_temporary(call, algebra->type);
+	uint32_t joined;
 	int64_t count;
 
 	CHECK(algebra->sources);
 	/* An intersection goes through its smallest source. Redis also adds scores in this order. */
 	if (algebra->operation != DIFFERENCE)
 		qsort(algebra->sources, algebra->count, sizeof *algebra->sources, compare_sizes);
-	if (algebra->operation == UNION)
+	joined = count_joined(call, algebra);
+	if (joined > 0) {
+		count = join_sources(algebra, result, joined);
+	} else if (algebra->operation == UNION) {
 		unite(algebra, result);
-	count = algebra->operation == UNION ? result->count : filter_first(algebra, result);
+		count = result->count;
+	} else {
+		count = filter_first(algebra, result);
+	}
+	if (algebra->outcome == REPLIES && algebra->type == TYPE_SET) {
+		reply_new_set(call, result);
+		return;
+	}
 	collection_apply(result);
 	if (algebra->outcome != REPLIES)
 		reply_integer(call, count);
-	else if (algebra->type == TYPE_SET)
-		reply_members(call, result);
 	else
 		reply_elements(call, collection_iterate_all(result),
 		    algebra->with_scores ? reply_paired_form(call) : FORM_MEMBERS);

@@ -3,7 +3,8 @@
  *
  * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
  *   tree by name (collection/paged.h).
- * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/hash.c).
+ * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/hash.c). Only
+ *   within a transaction or a script does a handler list a hash, if that exceeds one value.
  */
 #include <math.h>
 
@@ -30,6 +31,28 @@ handle_hset(struct call *call)
 		reply_ok(call);
 	else
 		reply_integer(call, added);
+}
+
+/* HGETALL, HKEYS, HVALS key */
+void
+handle_hash_listing(struct call *call)
+{
+	const struct collection *hash = call_open(call, 1, TYPE_HASH);
+	struct paged_element field;
+	struct paged_walk walk;
+	uint32_t count = 0;
+
+	(call->verb == RESP_HGETALL ? reply_map : reply_array)(call, hash->count);
+	if (!hash->paged)
+		return;
+	for (paged_walk(&walk, hash->paged, 0); paged_next(&walk, false, &field); count++) {
+		if (call->verb != RESP_HVALS)
+			reply_bulk(call, field.element.member);
+		if (call->verb != RESP_HKEYS)
+			reply_bulk(call, field.value);
+	}
+	if (count != hash->count)
+		workspace_fail(&call->space, FAULT_DAMAGED);
 }
 
 /* HINCRBY key field increment */

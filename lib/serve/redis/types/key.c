@@ -1,7 +1,8 @@
 /* key.c - COPY, MOVE and RENAMENX, which take values of any type. */
 #include "collection/flatten.h"
+#include "collection/paged_bulk.h"
 #include "proto/resp/database.h"
-#include "serve/redis/pages/storage.h"
+#include "ring/slot.h"
 #include "serve/redis/run/reply.h"
 
 static const char same_keys[] = "-ERR source and destination objects are the same";
@@ -16,11 +17,14 @@ store_copy(struct call *call, const struct found *source, uint8_t database, bool
 	const uint32_t key = (uint32_t)resp_command(call->verb)->last;
 	const struct request request = { .op = OP_SET, .flags = replaces ? 0 : REQUEST_ADD, .value = source->value,
 		.client_flags = source->client_flags, .expiry_ms = source->expiry_ms };
+	struct paged *from;
 
 	if (!source->is_paged || moves)
 		return call_write_in(call, database, key, request) == OP_STATUS_OK;
-	return (replaces || !call_find_in(call, database, key).exists) && call_write_paged(call, database, key,
-	    storage_copy(&call->space, source->type, &source->head), request) == OP_STATUS_OK;
+	if (!replaces && call_find_in(call, database, key).exists)
+		return false;
+	from = paged_open(&call->space, source->type, &source->head);
+	return from && call_write_paged(call, database, key, paged_copy(from), request) == OP_STATUS_OK;
 }
 
 static void

@@ -1,4 +1,5 @@
 /* random.c - commands that choose members or fields at random. */
+#include "collection/paged_bulk.h"
 #include "serve/redis/run/reply.h"
 
 /* What a command asks for. */
@@ -95,28 +96,57 @@ take_drawn(struct call *call, const struct wish *wish, struct collection *collec
 		collection_remove(collection, drawn->element.member);
 }
 
-/* A few members are drawn until they are distinct. For many, a walk takes each with the chance that is left. */
+/* A walk takes each member with the chance that is left. */
+struct selection {
+	struct call *call;
+	int64_t wanted;
+	uint32_t left;
+};
+
+static bool
+is_selected(struct selection *selection)
+{
+	if (selection->wanted == 0 || selection->left == 0 ||
+	    (int64_t)prng_below(&selection->call->random, selection->left--) >= selection->wanted)
+		return false;
+	selection->wanted--;
+	return true;
+}
+
+static bool
+is_not_popped(void *context, const struct paged_element *member)
+{
+	struct selection *selection = context;
+
+	if (!is_selected(selection))
+		return true;
+	reply_bulk(selection->call, member->element.member);
+	return false;
+}
+
+/* A few members are drawn until they are distinct, and many in a walk. */
 static void
 draw_from_pages(struct call *call, const struct wish *wish, struct collection *collection)
 {
 	struct paged *paged = collection->paged;
 	const struct sample sample = begin_sample(call, wish, paged_count(paged), false);
 	struct collection *seen = wish->count > 1 ? call_temporary(call, TYPE_SET) : NULL;
-	int64_t wanted = sample.count;
+	struct selection selection = { call, sample.count, sample.total };
 	struct paged_element drawn;
 	struct paged_walk walk;
 
-	if (seen && wanted > sample.total / 4) {
-		paged_walk(&walk, paged, 0);
-		for (uint32_t left = sample.total; wanted > 0 && paged_next(&walk, false, &drawn); left--)
-			if ((int64_t)prng_below(&call->random, left) < wanted && wanted-- > 0)
+	if (call->verb == RESP_SPOP && paged_prefers_filter(paged, (uint32_t)sample.count)) {
+		collection_filter(collection, is_not_popped, &selection);
+	} else if (seen && sample.count > sample.total / 4) {
+		for (paged_walk(&walk, paged, 0); selection.wanted > 0 && paged_next(&walk, false, &drawn);)
+			if (is_selected(&selection))
 				take_drawn(call, wish, collection, &drawn);
 	} else {
-		while (wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn))
-			if ((!seen || collection_put(seen, drawn.element.member, 0)) && wanted-- > 0)
+		while (selection.wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn))
+			if ((!seen || collection_put(seen, drawn.element.member, 0)) && selection.wanted-- > 0)
 				take_drawn(call, wish, collection, &drawn);
 	}
-	if (wanted > 0)
+	if (selection.wanted > 0)
 		workspace_fail(&call->space, FAULT_DAMAGED); /* unless there is another fault */
 }
 

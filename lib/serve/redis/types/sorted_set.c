@@ -281,7 +281,7 @@ handle_zrangestore(struct call *call)
 	struct element element;
 
 	while (collection_next(&elements, &element))
-		collection_put(destination, element.member, element.score);
+		collection_add(destination, element);
 	reply_integer(call, destination->count);
 }
 

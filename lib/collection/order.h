@@ -1,0 +1,42 @@
+/*
+ * order.h - sorts many elements by a number, and then by the bytes of their members; private to this folder.
+ *
+ * How: a radix sort. Elements with the same number are sorted by the next eight bytes of their members, and so on.
+ * Threads: any. Memory: the caller's. Pure.
+ */
+#ifndef COLLECTION_ORDER_H
+#define COLLECTION_ORDER_H
+
+#include "collection/packed.h"
+
+struct ordered {
+	uint64_t number;
+	const struct element *element;
+};
+
+/* `spare` has room for as many. Returns false if two have the same number and member. */
+bool order_sort(struct ordered *all, struct ordered *spare, uint32_t count);
+/* Only by number. Elements with the same one keep their order. */
+void order_by_number(struct ordered *all, struct ordered *spare, uint32_t count);
+
+/*
+ * For a pass through sorted elements, which lie anywhere. First an element is loaded, and later its member. GCC drops
+ * the calls of a function that only prefetches, unless it must inline them.
+ */
+static inline __attribute__((always_inline)) void
+order_prefetch(const struct ordered *all, uint32_t at, uint32_t count)
+{
+	const uint32_t ahead = 12;
+	struct view member;
+
+	if (at + 2 * ahead >= count)
+		return;
+	__builtin_prefetch(all[at + 2 * ahead].element);
+	__builtin_prefetch(&all[at + 2 * ahead].element->score);
+	member = all[at + ahead].element->member;
+	__builtin_prefetch(member.data);
+	if (member.len > 0)
+		__builtin_prefetch(member.data + member.len - 1);
+}
+
+#endif

@@ -1,0 +1,91 @@
+/*
+ * paged_keys.h - how elements become the entries of a collection's trees (paged.h); private to this folder.
+ *
+ * Threads: one worker. Memory: borrowed.
+ */
+#ifndef COLLECTION_PAGED_KEYS_H
+#define COLLECTION_PAGED_KEYS_H
+
+#include <xxhash.h>
+
+#include "collection/paged.h"
+
+enum { DIGEST_LEN = 4, SCORE_LEN = 8 };
+
+static inline struct entry_key
+digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
+{
+	store_be32(room, digest);
+	return (struct entry_key){ view_of(room, DIGEST_LEN), member };
+}
+
+static inline uint32_t
+digest_of(const struct paged *paged, struct view member)
+{
+	workspace_charge(paged->pages.space, member.len / 4);
+	return (uint32_t)XXH3_64bits_withSeed(member.data, member.len, paged->pages.head.name.id);
+}
+
+static inline struct entry_key
+member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
+{
+	return digest_key(room, digest_of(paged, member), member);
+}
+
+/* The sum turns -0 into 0, because they are equal. */
+static inline uint64_t
+ordered_of(double score)
+{
+	uint64_t bits;
+
+	score += 0.0;
+	memcpy(&bits, &score, sizeof bits);
+	return bits >> 63 ? ~bits : bits | 1ull << 63;
+}
+
+static inline struct entry_key
+score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
+{
+	store_be64(room, ordered);
+	return (struct entry_key){ view_of(room, SCORE_LEN), member };
+}
+
+/* Returns false, with a fault, if the entry does not suit its tree. */
+static inline bool
+read_entry(const struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
+{
+	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
+	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
+	uint64_t bits;
+
+	if (entry.key.len < front_len || (is_scored && tree == &paged->by_member && entry.value.len != SCORE_LEN)) {
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+		return false;
+	}
+	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, 1 },
+		entry.value };
+	if (!is_scored)
+		return true;
+	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
+	if (tree == &paged->by_rank)
+		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
+	memcpy(&read->element.score, &bits, sizeof bits);
+	if (read->element.score != read->element.score)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	return paged->pages.space->fault == FAULT_NONE;
+}
+
+/* An element is added, with `sign` 1, or removed, with -1. */
+static inline void
+count_element(struct paged *paged, const struct paged_element *element, int sign)
+{
+	struct tree_head *head = &paged->pages.head;
+	const uint32_t len = paged_element_len(paged->type, element);
+
+	head->count += (uint32_t)sign;
+	head->flat_len += (uint64_t)((int64_t)sign * len);
+	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > PAGED_ELEMENT_MAX))
+		workspace_fail(paged->pages.space, sign > 0 ? FAULT_TOO_LARGE : FAULT_DAMAGED);
+}
+
+#endif

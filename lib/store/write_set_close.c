@@ -1,0 +1,337 @@
+/* write_set_close.c - checks that a write set fits its shard, and publishes or discards its writes. */
+#include "store/write_set_state.h"
+
+#include <stdlib.h>
+
+#include "base/table_size.h"
+#include "store/loan.h"
+#include "store/reap.h"
+#include "store/snapshot.h"
+#include "store/staged.h"
+
+enum {
+	RETIRED_PER_WRITE = 5, /* an insertion into a full table also reclaims up to four expired items */
+	WEIGHED_PER_WRITE = 2, /* entries that cost as much as one write of a slice */
+	PREFETCH_AHEAD = 8,
+};
+
+bool
+write_set_needs_slices(const struct write_set *set)
+{
+	return set->is_long && set->count > 0 && set->count > set->shard->step_slice && set->shard->step_keys_max > 0;
+}
+
+static inline __attribute__((always_inline)) void
+prefetch_entry(const struct write_set *set, uint32_t index)
+{
+	if (index >= set->count)
+		return;
+	__builtin_prefetch(set->entries[index].item, 1);
+	keymap_prefetch_home(set->shard->map, set->entries[index].digest);
+	shard_prefetch_staged(set->shard, set->entries[index].digest);
+}
+
+/* --- preparing -------------------------------------------------------------------------------- */
+
+/* An item that is gone may be reclaimed before a set in slices is committed, and its room be taken by others. */
+static void
+weigh_entries(struct write_set *set, const struct now *now, uint32_t end)
+{
+	struct weight *weight = &set->weight;
+	const struct shard *shard = set->shard;
+	uint32_t position;
+
+	if (weight->count == 0)
+		*weight = (struct weight){ 0 };
+	for (; weight->count < end; weight->count++) {
+		const struct entry *entry = &set->entries[weight->count];
+		const struct item *old = staged_find(shard, entry->digest, item_key(entry->item), &position);
+
+		prefetch_entry(set, weight->count + PREFETCH_AHEAD);
+		if (old && write_set_needs_slices(set) && shard_gone(shard, old, now->wall_ms))
+			old = NULL;
+		weight->stores += entry->action != ACTION_REMOVE;
+		weight->new_keys += entry->action == ACTION_STORE && !old;
+		gain_add(&weight->gain, shard, entry->action == ACTION_REMOVE ? NULL : entry->item, 1);
+		gain_add(&weight->gain, shard, old, -1);
+	}
+}
+
+/* Only protection and a table of rte_hash depend on what the set replaces. */
+bool
+write_set_weigh(struct write_set *set, const struct now *now)
+{
+	const uint32_t left = set->count - set->weight.count, most = WEIGHED_PER_WRITE * set->shard->step_slice;
+
+	if (!write_set_needs_slices(set) ||
+	    (set->shard->eviction == EVICTION_ALL && keymap_room(set->shard->map) == UINT32_MAX))
+		return false;
+	weigh_entries(set, now, set->weight.count + (left < most ? left : most));
+	return left > most;
+}
+
+uint32_t
+write_set_new_keys(const struct write_set *set)
+{
+	return set->weight.count > 0 ? set->weight.new_keys : 0;
+}
+
+/* `soon` is the room after all pending commits and grace periods. */
+static void
+require(struct write_set *set, int64_t needed, int64_t at_once, int64_t soon, enum write_set_bound bound)
+{
+	if (needed <= at_once || set->usage.state == WRITE_SET_TOO_LARGE)
+		return;
+	set->usage.state = needed > soon ? WRITE_SET_TOO_LARGE : WRITE_SET_BUSY;
+	set->usage.bound = bound;
+}
+
+/* The other writes of this burst were admitted already, so their entries are left free. */
+static void
+require_entries(struct write_set *set, const struct now *now)
+{
+	const struct shard *shard = set->shard;
+	const struct staged *staged = shard->staging;
+	int64_t retiring = (int64_t)(shard->retired.chain.count + (staged ? staged->put - staged->gone : 0));
+	int64_t places = (int64_t)(shard->retired.capacity - shard->items) - BURST_REQUESTS_MAX;
+	int64_t positions = keymap_room(shard->map), ring = staged ? staged->limit * 3 / 4 + staged->loan : 0;
+
+	require(set, 1, (int64_t)shard->retired.limit - retiring, 1, WRITE_BOUND_SMALL);
+	require(set, set->count + 1, places - retiring, places, WRITE_BOUND_SMALL);
+	if (staged)
+		require(set, set->count + 1, ring - (int64_t)(staged->put - staged->gone), ring, WRITE_BOUND_SMALL);
+	if (set->count <= positions)
+		return;
+	weigh_entries(set, now, set->count);
+	require(set, set->weight.new_keys, positions,
+	    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64, WRITE_BOUND_TABLE);
+}
+
+/* While flushed items or pages without a key still take room, the set waits for the sweep. */
+static void
+require_admission(struct write_set *set, const struct now *now)
+{
+	struct shard *shard = set->shard;
+	const int64_t staged = shard->staging ? (int64_t)(shard->staging->put - shard->staging->gone) : 0;
+	const int64_t evictable = (int64_t)shard->queue.items > staged ? (int64_t)shard->queue.items - staged : 0;
+	const struct gain *gain = &set->weight.gain;
+
+	weigh_entries(set, now, set->count);
+	if (!protection_admits(shard, gain, set->slot))
+		write_set_fail(set,
+		    evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);
+	else if (shard->staging && !protection_admits_group(shard, set->weight.stores))
+		write_set_exceed(set, WRITE_BOUND_TABLE);
+	else if (shard->growth.due_at == 0 && gain->keys > 0 &&
+	    (int64_t)shard->items + gain->keys - evictable > shard->items_limit)
+		write_set_fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */
+	figure_add(&shard->protection.refused, set->usage.state == WRITE_SET_FULL);
+}
+
+enum write_set_state
+write_set_prepare(struct write_set *set, const struct now *now)
+{
+	if (set->count > 0 && set->usage.state == WRITE_SET_OK) {
+		write_set_note_demand(set, 0);
+		if (!write_set_needs_slices(set))
+			set->weight.count = 0;
+		if (write_set_needs_slices(set) && !loan_take(set->shard, set->count + 1))
+			write_set_fail(set, WRITE_SET_BUSY);
+		else
+			require_entries(set, now);
+		if (set->shard->eviction != EVICTION_ALL)
+			require_admission(set, now);
+		set->version = shard_fresh_version(set->shard, now);
+	}
+	/* After the version is taken, so that a later flush hides what was computed from flushed items. */
+	if (write_set_is_flushed(set, now))
+		write_set_fail(set, WRITE_SET_BUSY);
+	return set->usage.state;
+}
+
+/* --- publishing ------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+commit_removal(struct shard *shard, const struct entry *entry)
+{
+	uint32_t position;
+	struct item *present = staged_find(shard, entry->digest, item_key(entry->item), &position);
+
+	CHECK(present || entry->is_private);
+	if (present)
+		shard_remove(shard, present, entry->digest);
+	if (!present && shard->staging)
+		staged_pass_on(shard, entry->item, entry->digest, CHANGE_DELETE);
+	else if (entry->is_private)
+		shard_give(shard, entry->item);
+}
+
+static ON_WORKER void
+commit_store(struct write_set *set, const struct now *now, const struct entry *entry)
+{
+	struct shard *shard = set->shard;
+	const struct item *old;
+	uint32_t position;
+
+	if (shard->trees.snapshots && (old = staged_find(shard, entry->digest, item_key(entry->item), &position)))
+		snapshots_keep(shard, old);
+	entry->item->version = set->version;
+	shard_count_demand(shard, item_bytes(entry->item));
+	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps))
+		return;
+	CHECK(!shard_protects(shard, item_expiry_ms(entry->item)));
+	/* The table is full and no other key can leave it, so the new one is evicted at once. */
+	figure_add(&shard->evictions, 1);
+	figure_add(&shard->evictions_table_full, 1);
+	if (shard->staging)
+		staged_pass_on(shard, entry->item, entry->digest, CHANGE_SET);
+	else
+		shard_give(shard, entry->item);
+}
+
+/*
+ * Publishes up to `most` entries from the cursor on, each as one write. Stores have the second pass, because an
+ * insertion into a full table may evict an item that the other entries refer to.
+ */
+static ON_WORKER uint32_t
+publish_entries(struct write_set *set, const struct now *now, uint32_t most)
+{
+	struct shard *shard = set->shard;
+	uint32_t done = 0;
+
+	retire_overdraw(&shard->retired, RETIRED_PER_WRITE * most);
+	for (; done < most && set->cursor < 2 * set->count; set->cursor++) {
+		const bool stores = set->cursor >= set->count;
+		const uint32_t index = stores ? set->cursor - set->count : set->cursor;
+		const struct entry *entry = &set->entries[index];
+
+		if (stores != (entry->action == ACTION_STORE))
+			continue;
+		prefetch_entry(set, index + PREFETCH_AHEAD);
+		if (stores)
+			commit_store(set, now, entry);
+		else if (entry->action == ACTION_REMOVE)
+			commit_removal(shard, entry);
+		else
+			staged_repeat(shard, entry->item, entry->digest);
+		done++;
+	}
+	return done;
+}
+
+static ON_WORKER void
+clear(struct write_set *set)
+{
+	write_set_free_replaced(set);
+	if (set->entries != set->own_entries) {
+		free(set->entries);
+		set->entries = set->own_entries;
+		set->index = set->own_index;
+		set->count = 0;
+	}
+	while (set->count > 0)
+		set->index[set->entries[--set->count].place] = 0;
+	set->closing = CLOSING_NONE;
+}
+
+/* Other frames have begun groups of their own since the last slice. Its items raise no reserve, as in a load. */
+static ON_WORKER void
+install_slice(struct write_set *set, const struct now *now)
+{
+	struct shard *shard = set->shard;
+	struct staged *staged = shard->staging;
+	const uint64_t author = shard->author, group_from = staged ? staged->group_from : 0;
+	uint32_t done;
+
+	shard->author = set->author;
+	if (staged)
+		staged->group_from = set->group_from;
+	done = publish_entries(set, now, shard->step_slice);
+	shard_forget_demand(shard);
+	shard->author = author;
+	if (staged) {
+		staged->group_from = group_from;
+		staged->promised -= done;
+	}
+	if (set->cursor < 2 * set->count)
+		return;
+	CHECK(!staged || staged->promised == 0);
+	shard_end_step(shard);
+	if (staged) /* before the core learns that the installation has ended */
+		__atomic_store_n(&staged->submitted, staged->put, __ATOMIC_RELEASE);
+	__atomic_store_n(&shard->is_installing, false, __ATOMIC_RELEASE);
+	clear(set);
+}
+
+/* The first slice is staged at once, so that the step's outcome and reply join its group. */
+static ON_WORKER void
+begin_installing(struct write_set *set, const struct now *now)
+{
+	struct shard *shard = set->shard;
+
+	set->closing = CLOSING_INSTALLS;
+	set->author = shard->author;
+	if (shard->staging) {
+		set->group_from = shard->staging->group_from;
+		shard->staging->promised = set->count;
+	}
+	__atomic_store_n(&shard->is_installing, true, __ATOMIC_RELEASE);
+	install_slice(set, now);
+	CHECK(shard->is_installing);
+}
+
+void
+write_set_commit(struct write_set *set, const struct now *now)
+{
+	CHECK(set->usage.state == WRITE_SET_OK && (set->count == 0 || !set->shard->is_installing));
+	write_set_detach(set);
+	set->cursor = 0;
+	if (set->count > 0) {
+		shard_begin_step(set->shard);
+		if (write_set_needs_slices(set)) {
+			begin_installing(set, now);
+			return;
+		}
+		publish_entries(set, now, set->count);
+		shard_end_step(set->shard);
+	}
+	clear(set);
+}
+
+/* --- discarding ------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+discard_entries(struct write_set *set, uint32_t most)
+{
+	for (; most > 0 && set->cursor < set->count; most--, set->cursor++)
+		if (set->entries[set->cursor].is_private)
+			shard_give(set->shard, set->entries[set->cursor].item);
+	if (set->cursor == set->count)
+		clear(set);
+}
+
+void
+write_set_abort(struct write_set *set)
+{
+	if (set->closing != CLOSING_NONE) /* a deliberate bug has committed it */
+		return;
+	write_set_detach(set);
+	set->cursor = 0;
+	set->closing = CLOSING_DISCARDS;
+	discard_entries(set, write_set_needs_slices(set) ? set->shard->step_slice : set->count);
+}
+
+bool
+write_set_is_closing(const struct write_set *set)
+{
+	return set->closing != CLOSING_NONE;
+}
+
+void
+write_set_close_slice(struct write_set *set, const struct now *now)
+{
+	if (set->closing == CLOSING_INSTALLS)
+		install_slice(set, now);
+	else
+		discard_entries(set, set->shard->step_slice);
+}
