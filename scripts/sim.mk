@@ -55,6 +55,9 @@ sim-collections: $(SIM) ## collections in tiny pages under the faults of sim-dat
 sim-steps: $(SIM) ## long steps under the faults of sim-stalls, also with eviction or flushes: SEED=
 	@$(SIM) steps $(SEED) -v
 
+sim-groups: $(SIM) ## steps of thousands of keys under stalls, two deaths in a row, or power loss: SEED=
+	@$(SIM) groups $(SEED) -v
+
 sim-stalls: $(SIM) ## whole nodes that stall, restart and lose links, without data loss; odd seeds fill the caches: SEED=
 	@$(SIM) stalls $(SEED) -v
 

@@ -39,6 +39,7 @@ static const struct kind {
 	{ "pubsub", "sim-pubsub", promise_run_pubsub }, { "queues", "sim-queues", promise_run_queues },
 	{ "databases", "sim-databases", promise_run_databases },
 	{ "collections", "sim-collections", promise_run_collections }, { "steps", "sim-steps", promise_run_steps },
+	{ "groups", "sim-groups", promise_run_groups },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -198,6 +199,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			    seed_shows(promise_run_transactions, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_steps, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_groups, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_collections, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_databases, first + round * STALLS_TRIES + k, mutation))
@@ -346,7 +348,7 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues, databases, collections, steps or counts\n"
+	    "      pubsub, queues, databases, collections, steps, groups or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

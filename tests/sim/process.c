@@ -8,7 +8,7 @@
 #include "tests/sim/storage.h"
 
 enum {
-	STAGED_MAX = 4096,
+	STAGED_MAX = 4096, STEP_KEYS_MAX = 8192,
 	SMALL_ITEMS_MAX = 1024, SMALL_TABLES_BYTES = 1 << 20, BALLAST_LEN = 8000, /* for shards that must fill up */
 	PACKETS_MAX = 128, /* in one round of the core */
 	STORAGE_THREAD = WORKERS_MAX + 1, /* stands for the threads that write the disk; they never stall */
@@ -20,6 +20,7 @@ enum {
 
 static struct process *running;
 static uint32_t keyspace_events, page_size, attempt_work;
+static uint64_t store_bytes;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
@@ -52,10 +53,15 @@ create_store(const struct process *process, bool copies)
 	const struct process_config *config = &process->config;
 	struct store_config items = { .shard_count = config->worker_count, .memory_bytes = 16ull << 20,
 		.items_max = 16384, .expected_item_size = 64, .node = process->node, .secret = "secret of stores",
-		.staged_max = copies ? STAGED_MAX : serving_staged_max() };
+		.staged_max = copies ? STAGED_MAX : serving_staged_max(), .step_keys_max = STEP_KEYS_MAX,
+		.step_slice = 4u << prng_first(~process->sim->seed) % 6 };
 	struct error error;
 	struct store *store;
 
+	if (store_bytes > 0) {
+		items.memory_bytes = store_bytes;
+		items.items_max *= 4;
+	}
 	if (config->shard_bytes > 0) {
 		items.memory_bytes = config->worker_count * (config->shard_bytes + SMALL_TABLES_BYTES);
 		items.items_max = config->worker_count * (uint64_t)SMALL_ITEMS_MAX;
@@ -132,6 +138,12 @@ void
 process_set_attempt_work(uint32_t work)
 {
 	attempt_work = work;
+}
+
+void
+process_set_store_bytes(uint64_t bytes)
+{
+	store_bytes = bytes;
 }
 
 void

@@ -66,6 +66,8 @@ void process_set_keyspace_events(uint32_t flags);
 void process_set_page_size(uint32_t bytes);
 /* The same for serve_config.attempt_work; with 0, the seed decides. */
 void process_set_attempt_work(uint32_t work);
+/* The same for a larger store, whose table is larger as well; 0: the default. */
+void process_set_store_bytes(uint64_t bytes);
 /* The node's next processes evict nothing, and are full at about so many keys for each worker. 0: as usual. */
 void process_protect_keys(uint16_t node, uint32_t keys_max);
 void process_stop(struct process *process);

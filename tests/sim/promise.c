@@ -9,6 +9,7 @@
 #include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
 #include "tests/sim/equal.h"
+#include "tests/sim/groups.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
@@ -17,8 +18,9 @@
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
 #include "tests/sim/steps.h"
+#include "tests/sim/succession.h"
 
-enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000 };
+enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000, SUCCESSIONS = 2 };
 
 #define STEP_NS (20 * NS_PER_MS)
 
@@ -188,7 +190,7 @@ run_faults(struct sim *sim, void (*on_step)(struct sim *))
 }
 
 static void
-open_cluster(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+open_nodes(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, uint16_t nodes)
 {
 	struct cluster_config config;
 
@@ -199,7 +201,13 @@ open_cluster(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	config.link_bytes = 8 << 20;
 	config.dead_delay_ns = 10 * NS_PER_SEC; /* no node is away for that long */
 	sim->verbose = verbose;
-	sim_open(sim, seed, (uint16_t)(3 + prng_first(seed) % (NODES_MAX - 2)), &config);
+	sim_open(sim, seed, nodes, &config);
+}
+
+static void
+open_cluster(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_nodes(sim, seed, mutation, verbose, (uint16_t)(3 + prng_first(seed) % (NODES_MAX - 2)));
 }
 
 bool
@@ -421,6 +429,53 @@ promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 		steps_close(sim);
 	if (!sim->failure[0] && company != STEPS_EVICTION)
 		stack_verify(sim);
+	process_set_attempt_work(0);
+	process_set_page_size(0);
+	return !sim->failure[0];
+}
+
+static void
+run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, bool has_successions)
+{
+	if (has_successions)
+		open_nodes(sim, seed, mutation, verbose, SUCCESSION_NODES);
+	else
+		open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_accept_connections(sim, 0);
+	if (has_successions)
+		stack_quiet(sim);
+	groups_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	stack_hold(sim);
+	for (uint32_t i = 0; has_successions && i < SUCCESSIONS && !sim->failure[0]; i++) {
+		succession_run(sim);
+		await_complete(sim);
+	}
+	if (!has_successions)
+		run_faults(sim, groups_step);
+	stack_quiet(sim);
+	await_complete(sim);
+	check_no_slot_emptied(sim);
+	if (!sim->failure[0])
+		groups_close(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
+}
+
+bool
+promise_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	process_set_page_size(GROUPS_PAGE_SIZE);
+	process_set_attempt_work(STEPS_ATTEMPT_WORK << prng_first(seed) % 8);
+	process_set_store_bytes(GROUPS_STORE_BYTES);
+	if (seed % 3 == 2)
+		power_run_groups(sim, seed, mutation, verbose);
+	else
+		run_groups(sim, seed, mutation, verbose, seed % 3 == 1);
+	process_set_store_bytes(0);
 	process_set_attempt_work(0);
 	process_set_page_size(0);
 	return !sim->failure[0];

@@ -15,13 +15,13 @@
 #include "log/disk.h"
 #include "log/format.h"
 
-enum { DISK_FILES = 512, DISK_PAGES = 2048, DISK_NONE = -1 };
+enum { DISK_FILES = 512, DISK_NONE = -1 };
 enum disk_page { PAGE_CLEAN, PAGE_DIRTY, PAGE_SYNCING };
 
 struct disk_file {
 	uint8_t *cached, *stored; /* what a process reads, and what survives for certain; NULL: the entry is free */
 	uint64_t size, stored_size, syncing_size, room;
-	uint8_t pages[DISK_PAGES]; /* enum disk_page */
+	uint8_t *pages;           /* enum disk_page, for all of the room */
 };
 
 struct disk_name {
@@ -96,11 +96,13 @@ disk_resize(struct disk_file *file, uint64_t size)
 {
 	uint64_t room = log_page_up(size + 1);
 
-	CHECK(size < (uint64_t)DISK_PAGES * LOG_PAGE_LEN);
 	if (room > file->room) {
 		uint8_t *cached = realloc(file->cached, 2 * room), *stored = realloc(file->stored, 2 * room);
+		uint8_t *pages = realloc(file->pages, 2 * room / LOG_PAGE_LEN);
 
-		CHECK(cached && stored);
+		CHECK(cached && stored && pages);
+		memset(pages + file->room / LOG_PAGE_LEN, PAGE_CLEAN, (2 * room - file->room) / LOG_PAGE_LEN);
+		file->pages = pages;
 		memset(cached + file->room, 0, 2 * room - file->room);
 		memset(stored + file->room, 0, 2 * room - file->room);
 		file->cached = cached;
@@ -124,6 +126,7 @@ disk_free_unnamed(struct sim_disk *disk)
 		if (!named[i + 1] && disk->files[i].cached) {
 			free(disk->files[i].cached);
 			free(disk->files[i].stored);
+			free(disk->files[i].pages);
 			memset(&disk->files[i], 0, sizeof disk->files[i]);
 		}
 }
@@ -394,7 +397,7 @@ disk_lose_pages(struct sim_disk *disk, struct disk_file *file)
 	file->size = file->stored_size = prng_below(&disk->prng, 4) ? file->size : file->stored_size;
 	memset(file->stored + file->size, 0, file->room - file->size);
 	memcpy(file->cached, file->stored, file->room);
-	memset(file->pages, PAGE_CLEAN, sizeof file->pages);
+	memset(file->pages, PAGE_CLEAN, file->room / LOG_PAGE_LEN);
 }
 
 static inline void
