@@ -82,6 +82,13 @@ def test_collections_measures_every_size(programs):
     assert all(float(table[label][0]) > 0 for label in labels)
 
 
+def test_bulk_measures_every_command(programs):
+    if not shutil.which("redis-server"):
+        pytest.skip("needs redis-server")
+    table = rows(bench("bulk", "--seconds", "0.01", "--repeat", "1"))
+    assert all(float(table[label][2]) > 0 for label in ("SUNIONSTORE", "COPY of a hash", "a script of as many DELs"))
+
+
 def test_blocking_measures_a_node_and_a_cluster(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")
