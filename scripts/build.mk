@@ -137,9 +137,10 @@ DPDK_LIBS = $(FAST_LINKER) -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_fr
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group $(if $(call installed,net_mana),-lmana) \
   -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic -lIPSec_MB -lpcap
 LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
-# The last ones seal packets between nodes and run scripts; a program that does neither is not made to load them.
-CORE_LIBS := -lsodium -lxxhash -lpthread -lm \
-  -Wl,--push-state,--as-needed -lIPSec_MB -llua5.1-cjson -llua5.1-bitop -llua5.1 -Wl,--pop-state
+# lib/script/intern.c replaces a function of Lua, which is therefore static.
+LUA_LIBS := -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1.a -Wl,--wrap=luaS_newlstr
+# The last one seals packets between nodes; a program that does not is not made to load it.
+CORE_LIBS := $(LUA_LIBS) -lsodium -lxxhash -lpthread -lm -Wl,--push-state,--as-needed -lIPSec_MB -Wl,--pop-state
 CONTROL_LIBS := -lmicrohttpd -lgnutls -ljansson
 
 # Programs. tests/unit and tests/fuzz link the pure core with the model leaves and no DPDK;

@@ -191,6 +191,7 @@ run_protected(lua_State *lua)
 static int
 open_protected(lua_State *lua)
 {
+	intern_check(lua);
 	sandbox_open(lua);
 	lua_pushcfunction(lua, run_protected);
 	lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_RUN);

@@ -88,6 +88,9 @@ bool meter_judge_error(lua_State *lua);
 /* For the callers of lua_pcall(). Raises an error if the run has ended. */
 void meter_judge_status(lua_State *lua, int status);
 
+/* intern.c: asserts that the linked Lua has the expected layout, and takes its strings from that file. */
+void intern_check(lua_State *lua);
+
 /* sandbox.c */
 void sandbox_open(lua_State *lua);
 /*

@@ -24,12 +24,15 @@ RUN make all FLAVOUR=tuned MARCH=${MARCH} COMMIT=${COMMIT} \
 FROM scratch AS programs
 COPY --from=build /src/build/tuned/slipringd /src/build/tuned/slipring /
 COPY --from=build /usr/share/doc/libdpdk-dev/copyright /copyright.dpdk
+COPY --from=build /usr/share/doc/liblua5.1-0-dev/copyright /copyright.liblua5.1-0-dev
+COPY --from=build /usr/share/doc/lua-cjson/copyright /copyright.lua-cjson
+COPY --from=build /usr/share/doc/lua-bitop/copyright /copyright.lua-bitop
 
 FROM ${BASE}
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       curl ibverbs-providers libatomic1 libbpf1 libbsd0 libipsec-mb1 libjansson4 libjemalloc2 libmicrohttpd12 \
-      liblua5.1-0 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 lua-bitop lua-cjson \
+      libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 slipring \
  && useradd --uid 10001 --gid slipring --no-log-init --home-dir /var/lib/slipring --shell /usr/sbin/nologin slipring \
@@ -37,7 +40,7 @@ RUN apt-get update \
 COPY LICENSE /usr/local/share/doc/slipring/
 COPY drivers-config /usr/local/share/slipring/drivers-config
 COPY scripts/container/slipring-entrypoint scripts/container/slipring-health /usr/local/bin/
-COPY --from=programs /copyright.dpdk /usr/local/share/doc/slipring/
+COPY --from=programs /copyright.* /usr/local/share/doc/slipring/
 COPY --from=programs /slipringd /usr/local/sbin/
 COPY --from=programs /slipring /usr/local/bin/
 # This fails the build if a library is missing.

@@ -113,6 +113,20 @@ def test_bulk_commands_give_the_results_of_valkey(machine, size):
     assert client.eval(COUNT_CURRENT, 1, "{a}key", size) == [1, 0]
 
 
+def test_similar_jobs_that_are_due_together_reach_their_queue(machine):
+    """Lua's own hash skips the bytes in which these jobs differ, so the script would exceed its work limit."""
+    client, count = start(machine, "batch", "--memory=512M")[1], 100_000
+    jobs = [b"%s%06dx" % (b"j" * 200, i) for i in range(count)]
+    for first in range(0, count, 2000):
+        client.zadd("later", dict.fromkeys(jobs[first:first + 2000], 5))
+    script = """
+        local due = redis.call('zrangebyscore', KEYS[1], '-inf', 10)
+        redis.call('zremrangebyrank', KEYS[1], 0, #due - 1)
+        for at = 1, #due, 100 do redis.call('rpush', KEYS[2], unpack(due, at, at + 99)) end"""
+    client.eval(script, 2, "later", "queue")
+    assert client.lrange("queue", 0, -1) == jobs and not client.exists("later")
+
+
 def test_a_scan_returns_all_members_that_outlast_a_removal_of_most(machine):
     client = start(machine, "off")[1]
     for first in range(0, 20000, 2000):

@@ -123,6 +123,18 @@ without_a_limit_of_work_memory_still_ends_a_script(void **state)
 	expect("for i = 1, 16385 do redis.call('set', i, 1) end", "write limit");
 }
 
+/* Half of the strings are garbage, which may be found again while the collector is freeing it. */
+static void
+equal_long_strings_are_one_key(void **state)
+{
+	(void)state;
+	node->serve->config.resp_work_limit_ns = 20 * NS_PER_SEC;
+	expect("local pad, t, n = ('j'):rep(200), {}, 0 "
+	    "for round = 1, 40 do for i = 1, 4000 do local s = pad .. ('%05d'):format(i) .. 'x' "
+	    "if i % 2 == 0 then t[s] = (t[s] or 0) + 1 end end end "
+	    "for s, count in pairs(t) do n = n + (#s == 206 and count == 40 and 1 or 0) end return n", ":2000");
+}
+
 /* No estimate sees what these instructions cost. A slow machine only ends them sooner. */
 static void
 the_clock_ends_slow_instructions(void **state)
@@ -224,7 +236,7 @@ main(void)
 		TEST(a_script_beyond_a_limit_changes_nothing), TEST(without_a_limit_of_work_memory_still_ends_a_script),
 		TEST(the_clock_ends_slow_instructions), TEST(garbage_does_not_count_as_memory),
 		TEST(unusual_arguments_cost_nothing), TEST(a_script_reaches_only_the_listed_names),
-		TEST(a_script_leaves_nothing_for_the_next),
+		TEST(a_script_leaves_nothing_for_the_next), TEST(equal_long_strings_are_one_key),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
