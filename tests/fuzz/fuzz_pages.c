@@ -6,6 +6,7 @@
  */
 #include "collection/flatten.h"
 #include "collection/gaps.h"
+#include "collection/paged_bulk.h"
 #include "tests/support/page_store.h"
 
 enum { ELEMENTS = 60, PAGE_SIZE = 64, WORK = 1 << 20 };
@@ -58,6 +59,15 @@ read_all(struct paged *paged, uint8_t choice)
 		;
 }
 
+static bool
+alternates(void *context, const struct paged_element *element)
+{
+	uint32_t *count = context;
+
+	(void)element;
+	return ++*count / 5 % 2;
+}
+
 static void
 find_gaps(void)
 {
@@ -101,7 +111,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
 	find_gaps();
-	for (uint32_t step = 0; step < 4; step++) { /* each begins anew, since a fault ends all work */
+	for (uint32_t step = 0; step < 6; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);
 		store.allowance.left = WORK;
 		if (!paged)
@@ -110,6 +120,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			read_all(paged, data[0]);
 		if (step == 3 && type >= TYPE_SORTED_SET)
 			paged_remove_range(paged, data[0] / 16 % paged_count(paged) / 2, paged_count(paged) / 2);
+		if (step == 4)
+			paged_copy(paged);
+		if (step == 5 && type != TYPE_SORTED_SET)
+			paged_filter(paged, alternates, &(uint32_t){ data[0] });
 		for (uint32_t i = 0; (step == 1 || step == 2) && i < ELEMENTS && store.space.fault == FAULT_NONE;
 		    i++)
 			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));

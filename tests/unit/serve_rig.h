@@ -77,6 +77,10 @@ struct serve_rig {
 #define RIG_STAGED_MAX serving_staged_max()
 #endif
 
+#ifndef RIG_STEP_KEYS
+#define RIG_STEP_KEYS 0 /* no large write sets */
+#endif
+
 /* Several nodes, of which one is spoken to at a time. */
 #ifndef RIG_NODES
 #define RIG_NODES 1
@@ -91,7 +95,7 @@ rig_start(uint32_t worker_count, void (*configure)(struct serve_config *))
 {
 	struct store_config store_config = { .shard_count = worker_count, .memory_bytes = RIG_MEMORY,
 		.items_max = 8192, .expected_item_size = 256, .node = (uint16_t)(3 + rig_node), .secret = "store's secret..",
-		.staged_max = RIG_STAGED_MAX, .one_writer = rig_one_writer };
+		.staged_max = RIG_STAGED_MAX, .step_keys_max = RIG_STEP_KEYS, .one_writer = rig_one_writer };
 	struct serving *servings[RIG_WORKERS];
 	struct error error;
 

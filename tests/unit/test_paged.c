@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "collection/flatten.h"
 #include "collection/gaps.h"
+#include "collection/paged_bulk.h"
 #include "ring/slot.h"
 #include "tests/support/page_store.h"
 #include "tests/support/seed.h"
@@ -209,6 +210,79 @@ removed_ranges_agree_with_a_model_and_leave_no_page(void **state)
 	}
 }
 
+struct sieve {
+	struct prng *prng;
+	enum value_type type;
+	uint32_t run, removals_in_8; /* runs of elements share their fate, so that whole leaves stay and go */
+	uint32_t asked, kept;
+	bool removes;
+};
+
+static bool
+passes(void *context, const struct paged_element *element)
+{
+	struct sieve *sieve = context;
+	const uint32_t index = index_of(element->element.member);
+
+	if (sieve->asked % sieve->run == 0)
+		sieve->removes = prng_below(sieve->prng, 8) < sieve->removals_in_8;
+	if (sieve->type == TYPE_LIST)
+		assert_int_equal(index, list[sieve->asked]);
+	else
+		model[index].is_present = !sieve->removes;
+	sieve->asked++;
+	if (!sieve->removes)
+		list[sieve->kept++] = index;
+	return !sieve->removes;
+}
+
+static void
+filter_at_random(enum value_type type, struct prng *prng)
+{
+	struct sieve sieve = { .prng = prng, .type = type, .run = 1u << prng_below(prng, 9),
+		.removals_in_8 = (uint32_t)prng_below(prng, 9) };
+	struct paged *paged = page_store_open(&store, type);
+	const uint32_t count = paged_count(paged);
+
+	paged_filter(paged, passes, &sieve);
+	assert_int_equal(sieve.asked, count);
+	list_len = type == TYPE_LIST ? sieve.kept : 0;
+	page_store_save(&store, paged);
+}
+
+static void
+replace_by_copy(enum value_type type)
+{
+	const struct paged *copy = paged_copy(page_store_open(&store, type));
+
+	assert_non_null(copy);
+	for (uint32_t number = 1; number <= store.highest; number++)
+		page_store_put(&store, number, view_of(NULL, 0));
+	page_store_save(&store, copy);
+}
+
+/* Single changes follow each, because they rely on the shape of the pages. */
+static void
+copies_and_filters_agree_with_a_model_and_leave_no_page(void **state)
+{
+	struct prng prng = { test_seed(7) };
+
+	for (uint32_t run = 0; run < 4 * 3; run++) {
+		const enum value_type type = TYPE_HASH + run % 4;
+
+		clear(state);
+		store.source.page_size = page_sizes[run / 4];
+		for (uint32_t round = 0; round < 30; round++) {
+			change_at_random(type, &prng, 1);
+			if (store.head.count > 0 && (type == TYPE_SORTED_SET || prng_below(&prng, 2)))
+				replace_by_copy(type);
+			else if (store.head.count > 0)
+				filter_at_random(type, &prng);
+			compare_with_model(type, &prng);
+		}
+	}
+}
+
 /* A full node has little room for copies. */
 static void
 a_range_of_a_list_goes_without_copies_of_its_leaves(void **state)
@@ -391,6 +465,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(random_changes_agree_with_a_model_and_leave_no_page),
 		TEST(removed_ranges_agree_with_a_model_and_leave_no_page),
+		TEST(copies_and_filters_agree_with_a_model_and_leave_no_page),
 		TEST(a_range_of_a_list_goes_without_copies_of_its_leaves),
 		TEST(a_scan_beside_changes_returns_each_lasting_member_once),
 		TEST(an_update_of_a_large_collection_writes_few_pages),

@@ -1,11 +1,13 @@
 /* Write sets against a model, with and without staging (store/write_set.h). */
 #define RIG_STAGED_MAX 4096
+#define RIG_STEP_KEYS 5000
 #include "tests/unit/serve_rig.h"
 
 #include "base/prng.h"
+#include "store/shard.h"
 #include "store/write_set.h"
 
-enum { KEYS = 40 };
+enum { KEYS = 40, SLICE = 100 };
 
 static struct write_set *set;
 static struct shard *shard;
@@ -192,6 +194,78 @@ a_full_table_evicts_older_keys_for_a_set(void **state)
 	assert_true(store_evictions(rig.store, 0) > 0);
 }
 
+static void
+open_large(uint32_t count, uint32_t len)
+{
+	shard->step_slice = SLICE;
+	write_set_bound(set, true, true);
+	write_set_open(set, shard, &rig.now, 0);
+	for (uint32_t key = 0; key < count; key++)
+		put(key, len);
+}
+
+static uint32_t
+close_in_slices(void)
+{
+	uint32_t slices = 1;
+
+	for (; write_set_is_closing(set); slices++)
+		write_set_close_slice(set, &rig.now);
+	return slices;
+}
+
+static void
+a_large_set_borrows_entries_and_is_submitted_whole(void **state)
+{
+	struct shard_stats stats;
+
+	(void)state;
+	shard_stage(shard, true);
+	for (uint32_t len = 1; len <= 4; len++) {
+		const uint64_t before = shard_written(shard);
+
+		open_large(RIG_STEP_KEYS, len % 4);
+		commit();
+		shard_submit(shard);
+		assert_int_equal(shard_written(shard), before + RIG_STEP_KEYS);
+		assert_int_equal(store_submitted(rig.store, 0), before);
+		assert_in_range(close_in_slices(), RIG_STEP_KEYS / SLICE, RIG_STEP_KEYS / SLICE + 1);
+		assert_int_equal(store_submitted(rig.store, 0), before + RIG_STEP_KEYS);
+		expect(RIG_STEP_KEYS - 1, len % 4, len - 1);
+		do
+			tick(10);
+		while (shard_is_committing(shard));
+		for (uint32_t key = 0; key < RIG_STEP_KEYS; key++)
+			expect(key, len % 4, len % 4);
+	}
+	open_large(RIG_STEP_KEYS, 1);
+	write_set_abort(set);
+	assert_true(close_in_slices() > 1);
+	tick(10);
+	shard_stats(shard, &stats);
+	assert_int_equal(stats.active_bytes, 0);
+	assert_int_equal(shard->retired.loan, 0);
+}
+
+static void
+a_large_set_fails_at_the_first_key_beyond_its_bound(void **state)
+{
+	const uint32_t key = RIG_STEP_KEYS;
+	const struct lookup lookup = lookup_of(&key);
+
+	(void)state;
+	shard_stage(shard, true);
+	open_large(RIG_STEP_KEYS, 1);
+	put(0, 2);
+	assert_int_equal(write_set_usage(set)->state, WRITE_SET_OK);
+	assert_false(shard_remove_absent(shard, lookup.key, lookup.digest));
+	assert_int_equal(write_set_usage(set)->state, WRITE_SET_TOO_LARGE);
+	assert_int_equal(write_set_usage(set)->bound, WRITE_BOUND_KEYS);
+	write_set_abort(set);
+	close_in_slices();
+	expect(0, 0, 0);
+}
+
 int
 main(void)
 {
@@ -200,6 +274,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_flush_hides_all_of_a_set_or_makes_it_start_again, start, stop),
 		cmocka_unit_test_setup_teardown(a_set_waits_for_entries_and_leaves_others_theirs, start, stop),
 		cmocka_unit_test_setup_teardown(a_full_table_evicts_older_keys_for_a_set, start, stop),
+		cmocka_unit_test_setup_teardown(a_large_set_borrows_entries_and_is_submitted_whole, start, stop),
+		cmocka_unit_test_setup_teardown(a_large_set_fails_at_the_first_key_beyond_its_bound, start, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
