@@ -13,7 +13,7 @@
 
 struct group_progress {
 	_Alignas(64) _Atomic uint64_t own; /* of workers and the log. It delays acknowledgements, so leaders are told */
-	_Atomic uint64_t any;              /* also that of replicas. Passing it on could keep two nodes waiting for ever */
+	_Atomic uint64_t any;              /* also of replicas. Telling leaders of that could keep two nodes waiting */
 };
 
 static inline void

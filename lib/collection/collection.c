@@ -759,7 +759,7 @@ may_copy_rest(const struct collection *collection, uint32_t rest)
 	if (rest >= head->count - rest || bytes > source->room)
 		return false;
 	if (trees == 2 && bytes > 3 * paged_len_min(source) && rest > 0 && head->pages <= source->removable_pages)
-		return false; /* a copy with pages would have another order, so a ZSCAN in progress would miss members */
+		return false; /* a copy with pages has another order, so a ZSCAN in progress would miss members */
 	source->room -= bytes;
 	return true;
 }

@@ -26,12 +26,12 @@ join_add(struct join *join, struct collection *source)
 	struct element element;
 
 	while (collection_next(&elements, &element) && workspace_charge(join->space, element.member.len / 4)) {
+		const uint32_t hash = (uint32_t)XXH3_64bits_withSeed(element.member.data, element.member.len, seed);
 		struct joined *joined = &join->all[join->count];
 
 		CHECK(join->count < join->capacity);
 		*joined = (struct joined){ element, .source = join->sources };
-		join->order[join->count++] = (struct ordered){
-			(uint32_t)XXH3_64bits_withSeed(element.member.data, element.member.len, seed), &joined->element };
+		join->order[join->count++] = (struct ordered){ hash, &joined->element };
 	}
 	join->sources++;
 }

@@ -148,8 +148,8 @@ element_stays(void *context, struct entry entry)
 void
 paged_filter(struct paged *paged, bool (*stays)(void *context, const struct paged_element *element), void *context)
 {
-	struct element_filter filter = { paged, type_has(paged->type, TRAIT_RANKS) ? &paged->by_rank : &paged->by_member,
-		stays, context };
+	struct element_filter filter = { paged,
+		type_has(paged->type, TRAIT_RANKS) ? &paged->by_rank : &paged->by_member, stays, context };
 
 	CHECK(!type_has(paged->type, TRAIT_SCORES));
 	tree_filter(filter.tree, element_stays, &filter);

@@ -64,7 +64,8 @@ note_change(struct pages *pages, uint32_t number)
 static struct page_copy *
 move_to_room(struct pages *pages, struct page_copy *page, struct view bytes, uint32_t more)
 {
-	const uint32_t size = bytes.len + more + (page->size > 0 ? pages->space->source->page_size / 2 : PAGE_SPARE_LEN);
+	const uint32_t spare = page->size > 0 ? pages->space->source->page_size / 2 : PAGE_SPARE_LEN;
+	const uint32_t size = bytes.len + more + spare;
 	uint8_t *room = workspace_take(pages->space, size, 1);
 
 	if (!room || !workspace_charge(pages->space, (bytes.len + more) / 8))

@@ -1,7 +1,7 @@
 /*
  * tree_fill.h - makes a tree (tree.h) of entries that come in their order; private to this folder.
  *
- * Purpose: each page is written once, and is full. That is several times faster than inserting, or removing, one by one.
+ * Purpose: each page is written once, and is full. That is several times faster than inserting or removing one by one.
  * Threads: one worker. Memory: the workspace.
  */
 #ifndef COLLECTION_TREE_FILL_H

@@ -580,7 +580,8 @@ record(struct recorder *recorder)
 static uint64_t
 find_deadline(const struct recorder *recorder)
 {
-	uint64_t now_ns = recorder->now.mono_ns, deadline_ns = now_ns + (recorder->large_upto != 0 ? PROGRESS_NS : IDLE_NS);
+	const uint64_t now_ns = recorder->now.mono_ns;
+	uint64_t deadline_ns = now_ns + (recorder->large_upto != 0 ? PROGRESS_NS : IDLE_NS);
 	bool is_waiting = recorder->writer.is_syncing;
 
 	for (uint32_t w = 0; w < recorder->worker_count; w++)

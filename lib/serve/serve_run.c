@@ -579,7 +579,8 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 		*item = request->item; /* found when this replica was chosen to answer */
 		return true;
 	}
-	if (level == LEVEL_ALL && !(shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1)))
+	if (level == LEVEL_ALL &&
+	    !(shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1)))
 		return read_all(run, request, item, response);
 	if ((run->mailed & bit_of(request->digest)) && run->frame->service == SERVICE_NATIVE) {
 		uint32_t to = serve_owner(run->serve, request->slot);

@@ -349,7 +349,7 @@ publish_writes(struct shard *shard, uint64_t number)
 	shard->cache_flushed = false; /* old items are on their way back to the arena */
 }
 
-/* Between the slices the owner finds each key's newest write as always, and the step counter keeps other readers off. */
+/* Between the slices the owner finds each key's newest write as always. The step counter keeps other readers off. */
 void
 shard_commit(struct shard *shard, uint64_t number)
 {

@@ -44,7 +44,7 @@ struct store_config {
 	uint8_t secret[16];          /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
 	uint32_t staged_max;         /* writes of a shard that may be staged at once; 0: there are no replicas to wait for */
-	uint32_t step_keys_max;      /* of a large write set (write_set.h); at most STORE_STEP_KEYS. 0: there are none */
+	uint32_t step_keys_max;      /* of a large write set (write_set.h), at most STORE_STEP_KEYS; 0: none */
 	uint32_t step_slice;         /* for tests: its keys that one round handles; 0: STORE_STEP_SLICE */
 	bool (*share)(void *memory, uint64_t len); /* makes items' pages known to devices (arena.h); NULL: none reads items */
 };
@@ -216,7 +216,8 @@ bool shard_remove_absent(struct shard *shard, struct view key, uint64_t digest) 
  */
 bool shard_restage(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
 /* Owner. The same for a new leader, whose writes form one group: it borrows room. */
-bool shard_restage_tail(struct shard *shard, const struct now *now, struct view key, uint64_t digest) MUST_USE ON_WORKER;
+bool shard_restage_tail(struct shard *shard, const struct now *now, struct view key,
+    uint64_t digest) MUST_USE ON_WORKER;
 /* Versions below this are flushed in a database and a slot. Any thread. */
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */

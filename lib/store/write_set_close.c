@@ -104,7 +104,8 @@ require_entries(struct write_set *set, const struct now *now)
 		return;
 	weigh_entries(set, now, set->count);
 	require(set, set->weight.new_keys, positions,
-	    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64, WRITE_BOUND_TABLE);
+	    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64,
+	    WRITE_BOUND_TABLE);
 }
 
 /* While flushed items or pages without a key still take room, the set waits for the sweep. */

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cluster/authority_state.h"
 #include "tests/sim/replicas.h"
+#include "tests/sim/groups.h"
 #include "tests/sim/stack.h"
 
 enum { TAKEN_SIZE = 1 << 16 };
@@ -559,7 +560,7 @@ packets_per_s_max(const struct sim *sim)
 	uint64_t gossip = sim->node_count * (sim->node_count - 1u) * 100 + 1000;
 
 	return gossip * (stack_has_clients(sim) ? 8 : sim->nodes[0].config.copies ? 5 : 1) +
-	    stack_load_packets_per_s(sim);
+	    stack_load_packets_per_s(sim) + groups_packets_per_s();
 }
 
 void

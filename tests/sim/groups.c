@@ -26,10 +26,9 @@ enum { WRITE_GAP_STEPS = 15, COPIES_PER_SEC_MAX = 30, STEP_MS = 10, PATIENCE_STE
 struct group {
 	struct caller writer, reader;
 	uint32_t keys, padding;
-	long seen;      /* the latest generation in any reply */
-	long at_write;  /* that one when the writer's request was sent, */
-	long at_read;   /* and the reader's */
-	long possible;  /* scripts that were not refused */
+	long acknowledged; /* the latest generation. One that was only read may be undone (doc/operate/CLUSTER.md) */
+	long at_read;      /* the same when the reader's request was sent */
+	long possible;     /* scripts that were not refused */
 	uint32_t done;
 };
 
@@ -45,7 +44,7 @@ draw(uint32_t below)
 }
 
 void
-groups_open(struct sim *sim)
+groups_open(const struct sim *sim)
 {
 	static const struct { uint32_t keys, padding; } shapes[GROUPS] = {
 		{ 3300, 20 },  /* more writes than a shard usually stages */
@@ -61,7 +60,12 @@ groups_open(struct sim *sim)
 	}
 	if (draw(10) == 0) /* more messages than a stream's window */
 		state.groups[1].padding = 40000;
-	stack_expect_bulk(sim, COPIES_PER_SEC_MAX * (uint64_t)state.groups[1].keys * state.groups[1].padding);
+}
+
+uint64_t
+groups_packets_per_s(void)
+{
+	return COPIES_PER_SEC_MAX * (uint64_t)state.groups[1].keys * state.groups[1].padding / UDP_PAYLOAD_MAX;
 }
 
 uint16_t
@@ -81,7 +85,6 @@ groups_write(struct sim *sim, uint32_t number)
 
 	if (!caller_is_ready(sim, &state.prng, &group->writer))
 		return false;
-	group->at_write = group->seen;
 	group->possible++;
 	caller_say(&group->writer, "EVAL \"%s\" 1 {%u} %u %u\n", SCRIPT, number, group->keys, group->padding);
 	caller_send(sim, &group->writer);
@@ -93,7 +96,7 @@ send_reads(struct sim *sim, uint32_t number)
 {
 	struct group *group = &state.groups[number];
 
-	group->at_read = group->seen;
+	group->at_read = group->acknowledged;
 	for (uint32_t i = 0; i < 3; i++)
 		caller_say(&group->reader, "GETRANGE {%u}%u 0 7\n", number, i == 1 ? group->keys : 1);
 	caller_send(sim, &group->reader);
@@ -102,13 +105,11 @@ send_reads(struct sim *sim, uint32_t number)
 /* --- replies ---------------------------------------------------------------------------------- */
 
 static void
-note_generation(struct sim *sim, struct group *group, long generation, long least)
+check_generation(struct sim *sim, const struct group *group, long generation, long least)
 {
 	if (generation < least || generation > group->possible)
 		sim_fail(sim, "group %td has generation %ld, and not one from %ld to %ld", group - state.groups,
 		    generation, least, group->possible);
-	if (generation > group->seen)
-		group->seen = generation;
 }
 
 /* A disk fails just before its power does. */
@@ -124,10 +125,14 @@ static void
 note_write(struct sim *sim, struct group *group, const char *line)
 {
 	if (line[0] == ':' && strchr(line, '\n')) {
-		note_generation(sim, group, strtol(line + 1, NULL, 10), group->at_write + 1);
+		const long generation = strtol(line + 1, NULL, 10);
+
+		check_generation(sim, group, generation, group->acknowledged + 1);
+		group->acknowledged = generation;
 		group->done++;
 	} else if (fate_of(line) == SENT) {
-		sim_fail(sim, "group %td: %.100s", group - state.groups, line[0] == '$' ? caller_next_line(line) : line);
+		sim_fail(sim, "group %td: %.100s", group - state.groups,
+		    line[0] == '$' ? caller_next_line(line) : line);
 	} else if (fate_of(line) == REFUSED) {
 		group->possible--;
 	}
@@ -139,7 +144,7 @@ note_reads(struct sim *sim, struct group *group, const char *line)
 	for (long least = group->at_read; strstr(line, "+PONG") && line[0] != '+'; line = caller_next_line(line)) {
 		if (line[0] == '$') {
 			line = caller_next_line(line);
-			note_generation(sim, group, strtol(line, NULL, 10), least);
+			check_generation(sim, group, strtol(line, NULL, 10), least);
 			least = strtol(line, NULL, 10);
 		} else if (fate_of(line) == SENT) {
 			sim_fail(sim, "unexpected reply to a read: %.80s", line);
@@ -196,7 +201,7 @@ close_group(struct sim *sim, uint32_t number)
 	}
 	if (sim->verbose)
 		printf("group %u: %u keys, %u scripts acknowledged, generation %ld of at most %ld\n", number,
-		    group->keys, group->done, group->seen, group->possible);
+		    group->keys, group->done, group->acknowledged, group->possible);
 	if (caller_pipe(sim, &group->writer))
 		caller_pipe(sim, &group->writer)->dead = true;
 	if (caller_pipe(sim, &group->reader))

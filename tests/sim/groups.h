@@ -5,7 +5,7 @@
  * next one: it stores most keys, deletes the others, and copies a set in pages. Readers get the group's first and last
  * key in turn.
  * Checks: 1. A script finds each group whole. 2. No acknowledged generation is lost, and no refused one is written.
- *   3. A reader never sees an earlier generation after a later one.
+ *   3. Within a pipeline, a reader never sees an earlier generation after a later one.
  * Threads: none. Memory: static.
  */
 #ifndef TESTS_SIM_GROUPS_H
@@ -15,7 +15,9 @@
 
 enum { GROUPS = 3, GROUPS_PAGE_SIZE = 64, GROUPS_STORE_BYTES = 256 << 20 };
 
-void groups_open(struct sim *sim);
+void groups_open(const struct sim *sim);
+/* How many packets between nodes the groups may take in a second; 0 in a process that has had none. */
+uint64_t groups_packets_per_s(void);
 /* Reads replies, and now and then sends a script. */
 void groups_step(struct sim *sim);
 /* Only reads replies, and the groups. */

@@ -52,7 +52,6 @@ struct stack {
 	struct storage *storages[64];
 	uint64_t shard_bytes;
 	bool accepts_connections;
-	uint64_t bulk_bytes_per_s;
 	void (*on_table)(struct sim *sim, const struct authority *authority);
 };
 
@@ -107,17 +106,11 @@ stack_open_load(struct sim *sim)
 	sim->stack->load = load_create(sim);
 }
 
-void
-stack_expect_bulk(struct sim *sim, uint64_t bytes_per_s)
-{
-	sim->stack->bulk_bytes_per_s = bytes_per_s;
-}
-
 uint64_t
 stack_load_packets_per_s(const struct sim *sim)
 {
 	if (sim->stack && sim->stack->accepts_connections)
-		return FILLER_PACKETS_PER_S + sim->stack->bulk_bytes_per_s / UDP_PAYLOAD_MAX;
+		return FILLER_PACKETS_PER_S;
 	return sim->stack && sim->stack->load ? load_bytes_per_s_max(sim->stack->load) / UDP_PAYLOAD_MAX : 0;
 }
 

@@ -26,8 +26,6 @@ void stack_open_clients(struct sim *sim);
 void stack_open_load(struct sim *sim);
 /* How many packets between nodes the values of such clients may take in a second; 0 without them. */
 uint64_t stack_load_packets_per_s(const struct sim *sim);
-/* Clients with connections make the nodes send this much more. */
-void stack_expect_bulk(struct sim *sim, uint64_t bytes_per_s);
 bool stack_has_clients(const struct sim *sim);
 void stack_close(struct sim *sim);
 /* Whatever was acknowledged so far, and is from now on, must be there in the end, also where each slot has one owner. */

@@ -37,17 +37,18 @@ def store_large_keys(client):
     client.delete("{a}hash", "{a}list", "{a}zset", "{a}text", "{a}all")
     grow(client, "hash", "{a}hash", 5000, 1000)
     grow(client, "list", "{a}list", 12000, 1000)
-    grow(client, "zset", "{a}zset", 20000)
+    grow(client, "zset", "{a}zset", 60000)
     client.set("{a}text", bytes(MIB - 1))
 
 
 def check_that_limits_end_whole_steps(client):
     light = [("INCR", "{a}steps")] * 100
-    for key, *commands in (("{a}hash", ("HGETALL", "{a}hash")), ("{a}list", ("LRANGE", "{a}list", 0, -1)),
+    for key, *commands in (("{a}hash", *[("HGETALL", "{a}hash")] * 6),
+                           ("{a}list", *[("LRANGE", "{a}list", 0, -1)] * 2),
                            ("{a}list", *[("LRANGE", "{a}list", first, first + 99) for first in range(0, 12000, 100)]),
                            ("{a}zset", ("ZUNIONSTORE", "{a}all", 2, "{a}all", "{a}zset")),
                            ("{a}hash", ("APPEND", "{a}text", "more")),
-                           ("{a}hash", ("EVAL", "return redis.pcall('HVALS', KEYS[1])", 1, "{a}hash"))):
+                           ("{a}hash", ("EVAL", "for i = 1, 6 do redis.pcall('HKEYS', KEYS[1]) end", 1, "{a}hash"))):
         for transaction in ([*commands, ("DEL", key)], [("DEL", "{a}other"), *light, *commands, ("DEL", key)]):
             with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed. Take a part at a time"):
                 run_all(client, transaction)
@@ -55,7 +56,7 @@ def check_that_limits_end_whole_steps(client):
 
 
 def check_that_size_limits_end_whole_scripts(client):
-    for call in ("'HGETALL', KEYS[2]", "'APPEND', KEYS[3], 'more'", "'SET', KEYS[3], text .. 'more'",
+    for call in ("'APPEND', KEYS[3], 'more'", "'SET', KEYS[3], text .. 'more'",
                  "'RPUSH', KEYS[1], text, text", "'SADD', KEYS[1], text"):
         with pytest.raises(redis.ResponseError, match="size limit.*nothing was changed"):
             client.eval(f"redis.call('DEL', KEYS[1]) local text = redis.call('GET', KEYS[3]) redis.pcall({call})",
@@ -65,7 +66,7 @@ def check_that_size_limits_end_whole_scripts(client):
 
 def check_that_large_keys_are_unchanged(client):
     assert run_all(client, [("HLEN", "{a}hash"), ("LLEN", "{a}list"), ("ZCARD", "{a}zset"), ("STRLEN", "{a}text"),
-                            ("EXISTS", "{a}all", "{a}steps")]) == [5000, 12000, 20000, MIB - 1, 0]
+                            ("EXISTS", "{a}all", "{a}steps")]) == [5000, 12000, 60000, MIB - 1, 0]
 
 
 def check_that_batches_and_reads_fall_back(client):
@@ -77,7 +78,7 @@ def check_that_batches_and_reads_fall_back(client):
 
 
 def test_a_step_that_stored_data_takes_over_a_limit_fails_whole(machine):
-    _, client = start(machine, "batch", *TWO, "--writers=all", "--resp.work-limit=10ms")
+    _, client = start(machine, "batch", *TWO, "--memory=128M", "--writers=all", "--resp.work-limit=10ms")
     store_large_keys(client)
     check_that_limits_end_whole_steps(client)
     assert machine.counters(7411)["exec_non_atomic"] == 0
@@ -87,15 +88,15 @@ def test_a_step_that_stored_data_takes_over_a_limit_fails_whole(machine):
 
 def test_a_script_that_meets_a_size_limit_fails_whole(machine):
     """With the default work limit: a script's CPU time counts, and a busy machine would reach a low one first."""
-    _, client = start(machine, "batch", *TWO, "--writers=all")
+    _, client = start(machine, "batch", *TWO, "--memory=128M", "--writers=all")
     store_large_keys(client)
     check_that_size_limits_end_whole_scripts(client)
 
 
 def test_with_non_atomic_all_it_runs_in_parts(machine):
-    _, client = start(machine, "off", "--resp.non-atomic=all")
+    _, client = start(machine, "off", "--resp.non-atomic=all", "--resp.work-limit=10ms")
     grow(client, "hash", "hash", 5000, 1000)
-    assert run_all(client, [("HGETALL", "hash"), ("DEL", "hash")]) == [expected("hash", 5000, 1000), 1]
+    assert run_all(client, [("HGETALL", "hash")] * 6 + [("DEL", "hash")]) == [expected("hash", 5000, 1000)] * 6 + [1]
 
 
 def found_cluster(machine, **settings):

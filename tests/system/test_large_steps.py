@@ -86,7 +86,8 @@ def test_bulk_commands_give_the_results_of_valkey(machine, size):
     node, client = start(machine, "batch", "--memory=3G", *TWO)
     sets, zsets = ("{a}set0", "{a}set1"), (2, "{a}zset0", "{a}zset1")
     works = [[(f"S{name}STORE", "{a}to", *sets)] for name in ("UNION", "INTER", "DIFF")]
-    works += [[("ZUNIONSTORE", "{a}to", *zsets, "WEIGHTS", 1, -2)], [("ZINTERSTORE", "{a}to", *zsets, "AGGREGATE", "MAX")],
+    works += [[("ZUNIONSTORE", "{a}to", *zsets, "WEIGHTS", 1, -2)],
+              [("ZINTERSTORE", "{a}to", *zsets, "AGGREGATE", "MAX")],
               [("ZDIFFSTORE", "{a}to", *zsets)], [("ZRANGESTORE", "{a}to", "{a}zset0", 7, -9, "REV")],
               [("COPY", "{a}hash", "{a}to", "REPLACE")],
               [("COPY", "{a}list", "{a}to", "REPLACE"), ("LREM", "{a}to", 0, "element:0")],
@@ -192,7 +193,8 @@ def test_a_full_cache_makes_room_for_a_step_or_refuses_all_of_it(machine, evicti
     client = start(machine, "batch", "--memory=64M", f"--eviction={eviction}", f"--table={table}")[1]
     with contextlib.suppress(redis.ResponseError):
         for first in range(0, 70000, 500):
-            client.eval("for i = 1, 500 do redis.call('set', ARGV[1] + i, ARGV[2], 'ex', 999) end", 0, first, bytes(1000))
+            client.eval("for i = 1, 500 do redis.call('set', ARGV[1] + i, ARGV[2], 'ex', 999) end", 0, first,
+                        bytes(1000))
     if eviction == "none":
         count = client.dbsize()
         with pytest.raises(redis.ResponseError, match="OOM|maxmemory"):

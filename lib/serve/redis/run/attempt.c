@@ -361,7 +361,8 @@ lists_large_hash(const struct attempt *attempt, const struct request *request)
 	if (request->op != OP_GET || !(request->flags & REQUEST_FLAT) || request->client_flags != FLAT_HASH)
 		return false;
 	item = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
-	return item && item_is_head(item) && serve_type_of(item) == TYPE_HASH && item_head(item).flat_len > VALUE_LEN_MAX;
+	return item && item_is_head(item) && serve_type_of(item) == TYPE_HASH &&
+	    item_head(item).flat_len > VALUE_LEN_MAX;
 }
 
 /* Composes the replies from `from` on, and then that of request `at`, which lists a large hash. */

@@ -234,7 +234,8 @@ run_slice(struct long_step *step)
 	if (step->stage == STAGE_FINISHED) {
 		step->room_wanted = step->status == OP_STATUS_OK ? 2ull * tries_reply(step->attempt).len : 0;
 		/* At once, so that the burst in which the step is claimed has no frame that was admitted earlier. */
-		step->serve->steps.is_closed = step->status == OP_STATUS_OK && write_set_needs_slices(step->attempt->writes);
+		step->serve->steps.is_closed =
+		    step->status == OP_STATUS_OK && write_set_needs_slices(step->attempt->writes);
 	}
 	step->rounds = step->idle_rounds = 0;
 }

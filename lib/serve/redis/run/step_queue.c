@@ -17,8 +17,9 @@ meets_installation(const struct serve *serve, struct request *request)
 		route_find_slot(request);
 	if (serve_owner(serve, request->slot) != serve->config.worker)
 		return false;
-	return !op_is_read(request->op) || request_level(request) == LEVEL_ALL || serve_read_level(serve) == LEVEL_ALL ||
-	    serve->steps.slot == SLOT_COUNT || slot_of_key(request->key) == serve->steps.slot;
+	return !op_is_read(request->op) || request_level(request) == LEVEL_ALL ||
+	    serve_read_level(serve) == LEVEL_ALL || serve->steps.slot == SLOT_COUNT ||
+	    slot_of_key(request->key) == serve->steps.slot;
 }
 
 static bool

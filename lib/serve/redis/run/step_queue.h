@@ -16,7 +16,7 @@ struct long_step;
 
 struct step_queue {
 	bool is_running;
-	bool is_closed;         /* it has many keys to install, so all writes of the shard wait, and reads in its scope */
+	bool is_closed;         /* it has many keys to install, so the shard's writes and the scope's reads wait */
 	struct mail *owner;     /* of the running step; NULL while its write set closes */
 	uint16_t slot;          /* its scope; SLOT_COUNT: all */
 	uint64_t installed;     /* how many steps were installed in slices */

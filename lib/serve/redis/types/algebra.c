@@ -212,7 +212,8 @@ count_joined(const struct call *call, const struct algebra *algebra)
 	if (count < JOINED_MIN || algebra->limit != 0 ||
 	    (algebra->operation != UNION && count / JOINED_FIRST_PART > algebra->sources->collection->count))
 		return 0;
-	return count * JOIN_ELEMENT_BYTES * JOINED_MEMORY_PART <= writer_left(&call->space.region) ? (uint32_t)count : 0;
+	return count * JOIN_ELEMENT_BYTES * JOINED_MEMORY_PART <= writer_left(&call->space.region) ?
+	    (uint32_t)count : 0;
 }
 
 /* Does what unite() or filter_first() would, and returns the number of elements. */
