@@ -17,7 +17,7 @@ from proto_memcached import Binary, Text
 from proto_native import Frames, Library
 from proto_queue import Queueing
 from proto_resp import Resp
-from proto_script import Scripting
+from proto_script import Rewriting, Scripting
 from proto_sets import Members, OtherDatabase, Scores
 from proto_tracking import Tracking
 from testbed import COPIES, MEMORY
@@ -357,10 +357,11 @@ class ScriptCounters(Counters):
 class Transfers(Counters):
     """Transactions of up to 600 commands that move amounts between accounts, and count themselves."""
 
-    clients = ((Teller,),) * 3
+    clients: tuple[Protocols, ...] = ((Teller,),) * 3
     key_count = 4
     pause_s = 0.1
-    plain = Teller
+    plain: type[Connection] = Teller
+    TORN = "the accounts add up to {}, not 0"
 
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return self.mix(rng, {Kind.INCR: 3, Kind.COUNT: 1}, rng.choice((1, 3)), ())
@@ -370,7 +371,20 @@ class Transfers(Counters):
         yield from super().check(evicting)
         for ops in () if evicting else self.histories():
             if torn := [op for op in ops if op.balance]:
-                yield Violation(f"the accounts add up to {torn[0].balance}, not 0", torn[:1])
+                yield Violation(self.TORN.format(torn[0].balance), torn[:1])
+
+
+class LargeSteps(Transfers):
+    """Scripts that compare and rewrite 17 000 keys and a set, and count themselves."""
+
+    clients = ((Rewriting,),)
+    key_count = 1
+    pause_s = 0.8
+    plain = Rewriting
+    TORN = "{} keys or members belong to another step than their counter"
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return [Op(Kind.INCR, self.keys[0])]
 
 
 class ManyKeys(Load):
@@ -476,4 +490,4 @@ class Flushed(Load):
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Expiring, Counters, Tracked,
                                  LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
-                                 Transfers, ManyKeys, Listed, Renames, Queues)
+                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues)

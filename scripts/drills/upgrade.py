@@ -16,6 +16,7 @@ from replication import COPIES, Clients, await_replication, compare
 LEASE, LEASE_TIME = "cluster.lease_time", "200ms"  # as the lab sets it; releases without replication do not know it
 MODE = "persistence.mode"
 MIN_LEVEL, DATABASES_LEVEL = "cluster.min_feature_level", 7
+LARGE_STEPS_LEVEL = 9
 PREFIX = r"\xff{ \xc1\x9d\xf7\x00\x01"  # of the keys of database 1, for a command in double quotes
 BEFORE = os.environ.get("SLIPRING_BEFORE", "")
 
@@ -86,6 +87,30 @@ def check_transactions(d: Drill) -> None:
         wait_for(lambda: count_in_transaction(d, node, f"{{{tag}}}", 100 if tag % 2 else 3), 5, f"EXEC at {node}")
 
 
+def check_large_steps(d: Drill) -> None:
+    """The limits of earlier releases hold for every leader, until the last of their nodes has gone."""
+    levels = [d.lab.status(node).get("node_feature_level", 0) for node in d.nodes]
+    if min(levels) == 0:  # no Lua
+        return
+    is_allowed, replies = min(levels) >= LARGE_STEPS_LEVEL, list[str]()
+
+    def behaves(node: str, tag: str) -> bool:
+        """An earlier release may reach its work limit first."""
+        script = """EVAL "for i = 1, 17000 do redis.call(%s) end return 1" 1 """ + tag
+        words = talk(d, node, [script % "'set', KEYS[1] .. i, 1", f"EXISTS {tag}1 {tag}17000",
+                               script % "'del', KEYS[1] .. i"])
+        replies.append(" ".join(words))
+        return words[:3] == [":1", ":2", ":1"] if is_allowed else words[0] == "-ERR" and ":0" in words
+
+    def names_old_limit() -> bool:
+        return any("16384 keys and 8 MiB below feature level 9" in reply for reply in replies)
+
+    for tag, node in zip(range(60), itertools.cycle(d.nodes)):  # until a slot has an upgraded leader
+        if tag < len(d.nodes) or not (is_allowed or names_old_limit()):
+            wait_for(lambda: behaves(node, f"{{{tag}}}large"), 10, f"a large step at {node}")
+    d.check(f"upgraded leaders {'run' if is_allowed else 'refuse'} a step of 17000 keys", is_allowed != names_old_limit())
+
+
 def check_pubsub(d: Drill) -> None:
     """Nodes with pub/sub exchange more messages than their rings hold, whatever the others' releases."""
     nodes = [node for node in d.nodes if talk(d, node, ["PUBSUB NUMPAT"])[0] != "-ERR"]
@@ -153,6 +178,7 @@ def restart_all(d: Drill, clients: Clients, *settings: str, had_databases: bool 
         d.settles(f"{node} is back", 30)
         check_feature_level(d, node)
         check_transactions(d)
+        check_large_steps(d)
         check_pubsub(d)
         if not had_databases:
             check_only_database_0(d)
