@@ -1,8 +1,9 @@
 /*
  * seen.h - a set of 64-bit digests that have been seen in one epoch, to skip duplicates.
  *
- * How: a hash table with open addressing, which grows, and is emptied when another epoch uses it.
- * Threads: one. Memory: malloc, up to 43 bytes for each digest; the struct is all zero at first. Pure.
+ * How: hash tables with open addressing, which grow one at a time, so that no addition takes long. They are emptied
+ *   when another epoch uses the set.
+ * Threads: one. Memory: malloc, up to 22 bytes for each digest; the struct is all zero at first. Pure.
  * Bounds: if memory is short, further digests are not remembered.
  */
 #ifndef BASE_SEEN_H
@@ -11,10 +12,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum { SEEN_PARTS = 64 };
+
 struct seen {
 	uint64_t epoch;
-	uint32_t count, places;
-	uint64_t *digests; /* 0: the entry is free */
+	uint32_t count;
+	struct seen_part {
+		uint32_t count, places;
+		uint64_t *digests; /* 0: the entry is free */
+	} parts[SEEN_PARTS];
 };
 
 bool seen_has(const struct seen *seen, uint64_t epoch, uint64_t digest);

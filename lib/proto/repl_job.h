@@ -79,6 +79,7 @@ struct repl_job {
 	const struct slot_set *slots; /* READ, COMPARE, CLEAR, FORGET; RESTAGE: the slots of a flush */
 	const struct slot_set *outcome_slots; /* READ: `slots`, and slots of which only refusals are read; or NULL */
 	uint64_t cursor;              /* where to continue, 0 at first. READ_KEYS: the cursor after the last key */
+	uint32_t applied;             /* APPLY: bytes of `changes` that the worker has done in earlier rounds */
 	uint8_t *out;                 /* READ, READ_KEYS, COMPARE: room for at least CHANGE_LEN_MAX */
 	uint32_t out_size, out_len;
 	uint32_t out_want;            /* the job stops when out_len has reached this */

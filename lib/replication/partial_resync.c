@@ -13,6 +13,8 @@
 
 #include <string.h>
 
+enum { IN_DOUBT_MAX = 8 * REPL_SLICE_NAMES };
+
 /* --- absences ------------------------------------------------------------------------------------ */
 
 static void
@@ -85,15 +87,22 @@ partial_record_writes(struct replication *repl, uint32_t worker, uint64_t upto)
 	repl->recorded_upto[worker] = upto;
 }
 
+/* More than IN_DOUBT_MAX keys would take too long, and most of the backlog, so they cause a full resync. */
 static void
 record_batches(struct replication *repl, const struct repl_list *list)
 {
+	uint32_t count = 0;
+
 	for (const struct repl_batch *batch = list->first; batch; batch = batch->next) {
 		struct reader in = reader_of(batch->bytes, batch->len);
 		struct change change;
 
-		while (repl->recording && change_next(&in, &change))
-			partial_record_change(repl, &change);
+		while (repl->recording && change_next(&in, &change)) {
+			if (++count > IN_DOUBT_MAX)
+				partial_forget(repl, &repl->recorded);
+			else
+				partial_record_change(repl, &change);
+		}
 	}
 }
 

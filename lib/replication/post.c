@@ -102,7 +102,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
-		if (posting->kind == REPL_IN_DOUBT && posting->last) /* only that part may have read many batches */
+		if (posting->kind == REPL_IN_DOUBT && posting->last)
 			peer->report_ns = now.mono_ns + orphans_pause_ns(repl);
 		if (posting->numbered)
 			send_start_timeout(&peer->out[posting->stream], now);
@@ -119,7 +119,8 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;
 		peer->offset = posting->last ? 0 : posting->offset;
-		peer->report_ns = posting->last ? now.mono_ns + REPORT_REPEAT_NS + orphans_pause_ns(repl) : 0;
+		/* The next part follows in the next round. */
+		peer->report_ns = now.mono_ns + (posting->last ? REPORT_REPEAT_NS + orphans_pause_ns(repl) : 1);
 		break;
 	case REPL_HELD:
 	case REPL_DIFFERS:

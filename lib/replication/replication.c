@@ -54,6 +54,7 @@ replication_deinit(struct replication *repl)
 		}
 	free_apart(repl->orphans.first);
 	free_apart(repl->restage.first);
+	seen_clear(&repl->orphans_seen);
 	mail_pool_deinit(&repl->mails);
 	if (repl->blocks.region)
 		blocks_deinit(&repl->blocks);

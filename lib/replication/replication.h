@@ -60,6 +60,7 @@
 #include "base/mail.h"
 #include "base/now.h"
 #include "base/pkt.h"
+#include "base/seen.h"
 #include "proto/journal.h"
 #include "proto/peer/change.h"
 #include "proto/peer/link.h"
@@ -267,7 +268,9 @@ struct replication {
 	bool readable_due;             /* readable.ready must be computed again */
 	struct blocks blocks;          /* memory for batches */
 	struct repl_list orphans;      /* changes in doubt whose leader was replaced (takeover.h) */
-	uint64_t orphan_names;         /* as of the last orphans_compact() */
+	struct seen orphans_seen;      /* while orphans_compact() is not done */
+	uint64_t orphan_names;         /* that it has kept */
+	uint64_t own_offset;           /* in the orphans, of the next part of the report to this node itself */
 	struct repl_list restage;      /* keys that this node must stage again */
 	struct mail_pool mails;
 	struct mail_line line;         /* mails for replication_next_mail() */

@@ -190,8 +190,10 @@ void reads_update_ready(struct replication *repl);
 
 /* orphans.c */
 
-/* Removes duplicates from `orphans`. Once in an epoch, before any leader gets a report of them. */
-void orphans_compact(struct replication *repl);
+/* Once in an epoch, before any leader gets a report of `orphans`, their duplicates are removed. */
+void orphans_begin_compacting(struct replication *repl);
+/* Does another slice of that. Returns whether it is done. */
+bool orphans_compact(struct replication *repl);
 /* The time to let pass before a report is composed again, because that reads the whole list. 0 for a short list. */
 uint64_t orphans_pause_ns(const struct replication *repl);
 

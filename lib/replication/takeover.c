@@ -57,12 +57,12 @@ is_change_resolved(const struct replication *repl, const struct change *change)
 }
 
 static bool
-is_batch_resolved(const struct replication *repl, const struct repl_batch *batch)
+is_batch_resolved(const struct replication *repl, const struct repl_batch *batch, uint32_t *count)
 {
 	struct reader in = reader_of(batch->bytes, batch->len);
 	struct change change;
 
-	while (change_next(&in, &change))
+	for (; change_next(&in, &change); ++*count)
 		if (!is_change_resolved(repl, &change))
 			return false;
 	return batch->out == 0;
@@ -82,6 +82,7 @@ takeover_sweep_orphans(struct replication *repl)
 {
 	struct repl_list all = repl->orphans;
 	struct repl_batch *batch;
+	uint32_t swept = 0;
 
 	/*
 	 * The parts of a report are found by their offset in the list, so the list must not shrink while one is
@@ -91,10 +92,14 @@ takeover_sweep_orphans(struct replication *repl)
 		return;
 	repl->orphans = (struct repl_list){ NULL, NULL };
 	while ((batch = repl_list_take(&all)) != NULL) {
-		if (is_batch_resolved(repl, batch))
+		uint32_t count = 0;
+
+		if (swept < REPL_SLICE_NAMES && is_batch_resolved(repl, batch, &count)) {
+			swept += count;
 			repl_batch_give(repl, batch);
-		else
+		} else {
 			repl_list_add(&repl->orphans, batch);
+		}
 	}
 }
 
@@ -175,7 +180,8 @@ takeover_on_settled(struct replication *repl)
 		for (uint64_t number = repl->commit[w] + 1; number <= last;)
 			number = orphan_lost_writes(repl, w, number, last);
 	}
-	orphans_compact(repl);
+	orphans_begin_compacting(repl);
+	repl->own_offset = 0;
 }
 
 /* --- reports ------------------------------------------------------------------------------------ */
@@ -195,6 +201,7 @@ compose_report(const struct replication *repl, uint16_t leader, uint64_t *offset
 {
 	bool own = leader != RING_NOBODY && repl->ring->topology.members[leader].id == repl->config.self;
 	uint64_t start = 0; /* of the batch */
+	uint32_t count = 0;
 
 	flushes_compose(repl, out);
 	for (const struct repl_batch *batch = repl->orphans.first; batch; start += batch->len, batch = batch->next) {
@@ -205,6 +212,8 @@ compose_report(const struct replication *repl, uint16_t leader, uint64_t *offset
 		for (; change_next(&in, &change); *offset = start + (uint64_t)(in.at - batch->bytes)) {
 			struct change key = { .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key };
 
+			if (count++ == REPL_SLICE_NAMES)
+				return false;
 			if (change_is_flush(change.kind) || repl_leader(repl, change.slot) != leader)
 				continue;
 			if (ring_is_frozen(&repl->ring->table, change.slot) && !is_in_sync(repl, change.slot))
@@ -438,26 +447,21 @@ finish_takeover(struct replication *repl)
 	repl->counters.takeovers++;
 }
 
-/* Queues this node's own keys in doubt for restaging, in the same format as a report to another leader. */
+/* Queues a part of this node's own keys in doubt for restaging, in the same format as a report to another leader. */
 static void
 report_to_self(struct replication *repl)
 {
 	uint16_t self = ring_find_id(&repl->ring->topology, repl->config.self);
 	struct repl_record record = { .kind = REPL_IN_DOUBT, .body = { .data = repl->scratch } };
-	uint64_t offset = 0;
-	bool last = self == RING_NOBODY || !repl->orphans.first;
+	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
+	uint64_t offset = repl->own_offset;
+	const bool last = self == RING_NOBODY || !repl->orphans.first || compose_report(repl, self, &offset, &out);
 
-	repl->reported = true;
-	while (!last) {
-		struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
-
-		last = compose_report(repl, self, &offset, &out);
-		record.body.len = (uint32_t)(out.at - repl->scratch);
-		if (!takeover_queue_restage(repl, &record)) {
-			repl->reported = false; /* try again when there is memory */
-			return;
-		}
-	}
+	record.body.len = (uint32_t)(out.at - repl->scratch);
+	if (!takeover_queue_restage(repl, &record))
+		return; /* try again when there is memory */
+	repl->own_offset = offset;
+	repl->reported = last;
 }
 
 static void
@@ -495,7 +499,9 @@ takeover_tick(struct replication *repl, struct now now)
 	if (!repl->settled)
 		return;
 	resync_start_clearing(repl);
-	if (!repl->reported && repl->cleared && repl_is_drained(repl))
+	/* Offsets in the list must stay valid once its first part is reported. */
+	if (!repl->reported && (repl->own_offset > 0 || orphans_compact(repl)) && repl->cleared &&
+	    repl_is_drained(repl))
 		report_to_self(repl);
 	if (repl->any_pending && !repl->tail.begun && have_all_reported(repl) && !leads_without_data(repl))
 		groups_tail_begin(repl);

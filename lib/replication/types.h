@@ -25,8 +25,10 @@ enum {
 	REPL_EARLY_MAX = 64,           /* messages of a stream that are buffered because they arrived out of order */
 #ifdef MUTATIONS
 	REPL_MAILS_MAX = 512,          /* the simulator starts millions of nodes */
+	REPL_SLICE_NAMES = 512,
 #else
 	REPL_MAILS_MAX = 2048,         /* a group takes one for each message and worker */
+	REPL_SLICE_NAMES = 32768,      /* changes in doubt that a round of the core reads, about */
 #endif
 	REPL_RECEIVE_BYTES = 64 << 20, /* default memory for received changes */
 	REPL_READS_MAX = 4,            /* jobs that read a shard at the same time */
@@ -129,6 +131,7 @@ struct repl_batch {
 	bool doubted;             /* takeover_doubt_outcomes() */
 	bool compares;            /* it has only COMPARE records, which change nothing */
 	bool lacks_flushes;       /* it is known to have none */
+	bool is_compacted;        /* orphans_compact() has passed it under this table */
 	bool is_apart;            /* its memory is malloc's, and not a block */
 	uint32_t items, item_bytes; /* its SETs, and their values */
 	uint32_t differ;          /* compared keys that differ */

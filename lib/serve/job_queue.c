@@ -5,10 +5,19 @@
 
 #define ROOM_WAIT_NS (40 * NS_PER_MS) /* well below the time after which a leader finds this node silent */
 
+enum { HEAVY_LEN = 256 << 10 }; /* beyond a message of ordinary writes */
+
+static bool
+is_heavy(const struct repl_job *job)
+{
+	return job->more ||
+	    ((job->kind == REPL_JOB_APPLY || job->kind == REPL_JOB_RESTAGE) && job->changes.len > HEAVY_LEN);
+}
+
 bool
 job_queue_offer(struct serve *serve, const struct now *now, struct mail *mail)
 {
-	if (serve->jobs.mails.first || mail->job->more || shard_is_installing(serve->shard)) {
+	if (serve->jobs.mails.first || is_heavy(mail->job) || shard_is_installing(serve->shard)) {
 		mail_line_add(&serve->jobs.mails, mail);
 		return false;
 	}
@@ -31,22 +40,34 @@ awaits_room(struct serve *serve, const struct now *now, const struct repl_job *j
 	return false;
 }
 
+/* Returns whether the job must continue in another round. */
+static ON_WORKER bool
+apply_slice(struct serve *serve, const struct now *now, struct repl_job *job)
+{
+	bool continues;
+
+	if (job->more && job->applied == 0 && awaits_room(serve, now, job))
+		return true;
+	continues = serve_apply_slice(serve, now, job);
+	if (continues || job->more)
+		progress_note_own(store_progress(serve->config.store));
+	return continues;
+}
+
 void
 job_queue_continue(struct serve *serve, struct burst *burst)
 {
 	struct mail_line *mails = &serve->jobs.mails;
-	bool is_heavy = false;
+	bool was_heavy = false;
 
-	for (uint32_t n = 0; n < OUTBOX_JOBS && mails->first && !is_heavy && !shard_is_installing(serve->shard); n++) {
+	for (uint32_t n = 0; n < OUTBOX_JOBS && mails->first && !was_heavy && !shard_is_installing(serve->shard); n++) {
 		struct mail *mail = mails->first;
 
-		is_heavy = mail->job->more;
-		if (is_heavy && awaits_room(serve, &burst->now, mail->job))
+		was_heavy = is_heavy(mail->job);
+		if (was_heavy && mail->job->kind == REPL_JOB_APPLY && apply_slice(serve, &burst->now, mail->job))
 			return;
 		mail_line_take(mails);
 		serve_repl_job(serve, &burst->now, mail);
 		outbox_add(&burst->outbox, mail, mail->home);
-		if (is_heavy)
-			progress_note_own(store_progress(serve->config.store));
 	}
 }

@@ -3,7 +3,7 @@
  *
  * Purpose: no job may see or change a shard while a large write set is being installed (store/write_set.h). And the
  *   jobs of a large group arrive together, but must leave time for the worker's rounds, and for eviction.
- * How: they wait in their order. A round runs at most one that continues a group.
+ * How: they wait in their order. Of those that are long or continue a group, a round runs one slice.
  * Threads: the worker's lcore. Memory: none; the queue links mails.
  */
 #ifndef SERVE_JOB_QUEUE_H

@@ -186,13 +186,15 @@ apply_for_log(struct serve *serve, const struct now *now, const struct repl_job 
 		change_set_version(change, item->version);
 }
 
+/* Applies about `most` more changes, but an outcome together with its change. */
 static ON_WORKER void
-apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
+apply_changes(struct serve *serve, const struct now *now, struct repl_job *job, uint32_t most)
 {
-	struct reader in = reader_of(job->changes.data, job->changes.len);
+	struct reader in = reader_of(job->changes.data + job->applied, job->changes.len - job->applied);
 	const bool journals = serve_has_journal(serve);
 	struct outcome outcome = { 0 };
 	struct apply_batch batch;
+	uint32_t count = 0;
 
 	do {
 		apply_prefetch(serve, now, &in, &batch);
@@ -208,8 +210,18 @@ apply_all(struct serve *serve, const struct now *now, struct repl_job *job)
 			else if (apply_is_own(serve, change))
 				compare_key(serve, now, job, change);
 		}
-	} while (batch.count == APPLY_BATCH);
-	job->cursor = REPL_JOB_END;
+		count += batch.count;
+	} while (batch.count == APPLY_BATCH && (count < most || outcome.version != 0));
+	job->applied = batch.count == APPLY_BATCH ? (uint32_t)(in.at - job->changes.data) : job->changes.len;
+}
+
+bool
+serve_apply_slice(struct serve *serve, const struct now *now, struct repl_job *job)
+{
+	if (serve->config.ring)
+		serve_see_table(serve, now);
+	apply_changes(serve, now, job, REPL_JOB_STEPS);
+	return job->applied < job->changes.len;
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
@@ -573,7 +585,9 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		serve_see_table(serve, now);
 	switch ((enum repl_job_kind)job->kind) {
 	case REPL_JOB_APPLY:
-		apply_all(serve, now, job);
+		apply_changes(serve, now, job, UINT32_MAX);
+		job->applied = 0;
+		job->cursor = REPL_JOB_END;
 		break;
 	case REPL_JOB_READ:
 		read_for_resync(serve, now, job);

@@ -20,5 +20,7 @@ enum { REPL_JOB_STEPS = 1024 };
 
 /* Runs the job and marks the mail done. An installation, which only a worker that has stopped leaves, ends first. */
 void serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail) ON_WORKER;
+/* Does a part of an APPLY job beforehand. Returns whether changes are left. */
+bool serve_apply_slice(struct serve *serve, const struct now *now, struct repl_job *job) ON_WORKER;
 
 #endif

@@ -28,7 +28,7 @@
 
 struct keymap_ops;
 
-enum { STORE_STEP_KEYS = 1 << 20, STORE_STEP_SLICE = 4096 };
+enum { STORE_STEP_KEYS = 1 << 20, STORE_STEP_SLICE = 1024 };
 
 struct store_config {
 	const struct keymap_ops *table; /* &keymap_rte_hash, or NULL for the compact table */

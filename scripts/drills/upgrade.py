@@ -108,7 +108,8 @@ def check_large_steps(d: Drill) -> None:
     for tag, node in zip(range(60), itertools.cycle(d.nodes)):  # until a slot has an upgraded leader
         if tag < len(d.nodes) or not (is_allowed or names_old_limit()):
             wait_for(lambda: behaves(node, f"{{{tag}}}large"), 10, f"a large step at {node}")
-    d.check(f"upgraded leaders {'run' if is_allowed else 'refuse'} a step of 17000 keys", is_allowed != names_old_limit())
+    d.check(f"upgraded leaders {'run' if is_allowed else 'refuse'} a step of 17000 keys",
+            is_allowed != names_old_limit())
 
 
 def check_pubsub(d: Drill) -> None:
