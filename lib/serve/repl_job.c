@@ -190,12 +190,14 @@ apply_for_log(struct serve *serve, const struct now *now, const struct repl_job 
 static ON_WORKER void
 apply_changes(struct serve *serve, const struct now *now, struct repl_job *job, uint32_t most)
 {
-	struct reader in = reader_of(job->changes.data + job->applied, job->changes.len - job->applied);
+	struct reader in = reader_of(job->changes.data, job->changes.len);
 	const bool journals = serve_has_journal(serve);
 	struct outcome outcome = { 0 };
 	struct apply_batch batch;
 	uint32_t count = 0;
 
+	if (job->applied > 0) /* a job without changes has no address */
+		in.at += job->applied;
 	do {
 		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {
