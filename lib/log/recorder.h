@@ -143,10 +143,10 @@ struct recorder {
 	uint64_t cancel_retry_ns;
 	uint8_t *block;        /* of changes */
 	uint64_t fences[SCOPE_COUNT]; /* of a single node, as the log has them since the last checkpoint began */
-	uint32_t body_len;
 	uint64_t group_bytes;  /* of the blocks that the next one continues */
 	uint64_t large_upto;   /* writer.bytes behind the last large group, while commits may still wait for it; or 0 */
 	uint64_t sync_grace_ns; /* the running sync of such a group counts as progress until then */
+	uint32_t body_len;     /* of `block` */
 	bool flushed;          /* the next block must be written even if it is empty */
 	bool stopping, has_ended; /* recorder_stop() was called; nothing more will be written */
 	uint64_t log_bytes_from;  /* what writer.bytes would have been at the log's beginning */

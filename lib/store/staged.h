@@ -66,7 +66,7 @@ struct staged_heads {
 	uint32_t key_mask, position_mask;
 };
 
-struct staged {
+struct staged { // NOLINT(clang-analyzer-optin.performance.Padding): cache lines
 	uint32_t limit, loan;           /* the ring holds so many writes together; `limit` is a power of two */
 	struct staged_heads heads;
 	uint64_t put, gone;             /* how many writes were ever staged, and how many of them are committed */
