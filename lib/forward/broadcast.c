@@ -82,7 +82,7 @@ broadcast_members(struct broadcast *broadcast, const uint64_t *ids, uint32_t cou
 	}
 	memcpy(broadcast->peers, peers, count * sizeof *peers);
 	broadcast->next = broadcast->peer_count = count;
-	if (broadcast->end > 0) /* a member that has gone may have held the ring */
+	if (broadcast->end > 0 || broadcast->events != 0) /* a member that has gone may have held the ring */
 		broadcast->due_ns = 0;
 }
 
@@ -96,6 +96,8 @@ broadcast_restarted(struct broadcast *broadcast, uint64_t id)
 	drop_backlog(broadcast, peer);
 	peer->out.due_ns = 0;
 	peer->out.is_silent = false;
+	peer->events.known = peer->events.due_ns = 0;
+	broadcast->due_ns = 0;
 }
 
 /* --- receiving -------------------------------------------------------------------------------- */
@@ -162,17 +164,29 @@ receive_ack(struct broadcast *broadcast, struct now now, struct broadcast_peer *
 	peer->out.due_ns = ack->is_full ? now.mono_ns + BROADCAST_SILENT_NS : 0;
 }
 
+static void
+receive_events(struct broadcast_peer *peer, const struct broadcast_record *record)
+{
+	peer->events.known = record->position;
+	peer->events.owes_ack |= record->what == BROADCAST_EVENTS;
+}
+
 void
 broadcast_message(struct broadcast *broadcast, struct now now, uint64_t from, const struct broadcast_record *record)
 {
+	const bool is_events = record->what == BROADCAST_EVENTS || record->what == BROADCAST_EVENTS_ACK;
 	struct broadcast_peer *peer = peer_of(broadcast, from);
 
+	if (broadcast->broker && is_events && broker_merge_events(broadcast->broker, record->position))
+		broadcast->wake = (1u << broadcast->broker->worker_count) - 1;
 	if (!peer)
 		return; /* it tries again, and this node may have the table with it by then */
 	if (record->what == BROADCAST_BATCH)
 		receive_batch(broadcast, peer, record);
 	else if (record->what == BROADCAST_ACK)
 		receive_ack(broadcast, now, peer, record);
+	else if (is_events)
+		receive_events(peer, record);
 	broadcast->due_ns = 0;
 }
 
@@ -209,14 +223,16 @@ check_silence(struct broadcast *broadcast, struct now now, struct broadcast_peer
 void
 broadcast_tick(struct broadcast *broadcast, struct now now)
 {
-	const uint64_t before = broadcast->end;
+	const uint64_t before = broadcast->end, events_before = broadcast->events;
 	uint64_t oldest;
 	bool has_losses;
 
 	if (!broadcast->broker)
 		return;
 	has_losses = see_ring(broadcast);
-	if (!has_losses && broadcast->end == before && now.mono_ns < broadcast->due_ns)
+	broadcast->events = broadcast->broker->client_events;
+	if (!has_losses && broadcast->end == before && broadcast->events == events_before &&
+	    now.mono_ns < broadcast->due_ns)
 		return;
 	oldest = broadcast->end;
 	for (struct broadcast_peer *peer = broadcast->peers; peer < broadcast->peers + broadcast->peer_count; peer++) {
@@ -260,6 +276,19 @@ make_batch(struct broadcast *broadcast, struct now now, struct broadcast_peer *p
 	return true;
 }
 
+static bool
+make_events(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer, struct broadcast_record *record)
+{
+	if (!peer->events.owes_ack && (peer->events.known >= broadcast->events || now.mono_ns < peer->events.due_ns))
+		return false;
+	*record = (struct broadcast_record){ .what = peer->events.owes_ack ? BROADCAST_EVENTS_ACK : BROADCAST_EVENTS,
+		.position = broadcast->events };
+	if (!peer->events.owes_ack)
+		peer->events.due_ns = now.mono_ns + BROADCAST_SILENT_NS;
+	peer->events.owes_ack = false;
+	return true;
+}
+
 bool
 broadcast_post(struct broadcast *broadcast, struct now now, struct broadcast_post *post)
 {
@@ -267,7 +296,8 @@ broadcast_post(struct broadcast *broadcast, struct now now, struct broadcast_pos
 		struct broadcast_peer *peer = &broadcast->peers[broadcast->next];
 		struct broadcast_record record;
 
-		if (make_ack(broadcast, now, peer, &record) || make_batch(broadcast, now, peer, &record)) {
+		if (make_ack(broadcast, now, peer, &record) || make_batch(broadcast, now, peer, &record) ||
+		    make_events(broadcast, now, peer, &record)) {
 			broadcast_compose(&record, broadcast->head);
 			*post = (struct broadcast_post){ peer->id, view_of(broadcast->head, BROADCAST_HEAD_LEN),
 				record.records };
@@ -275,6 +305,8 @@ broadcast_post(struct broadcast *broadcast, struct now now, struct broadcast_pos
 		}
 		if (peer->out.due_ns != 0)
 			broadcast->due_ns = now_earlier(broadcast->due_ns, peer->out.due_ns);
+		if (peer->events.known < broadcast->events)
+			broadcast->due_ns = now_earlier(broadcast->due_ns, peer->events.due_ns);
 		if (peer->in.owes_ack)
 			broadcast->due_ns = now_earlier(broadcast->due_ns, now.mono_ns + BROADCAST_LOOK_NS);
 	}

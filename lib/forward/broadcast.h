@@ -10,6 +10,8 @@
  *   the expected position reveals a gap, and the workers close their subscribers. So a member that has lost its
  *   backlog, or has joined or restarted, gets a batch at once, even an empty one.
  *   While the remote ring is half full, acknowledgements say so, and are repeated to show that this node is alive.
+ * Keyspace events: those that a client has asked for (broker.client_events) are sent to each member until it has
+ *   acknowledged them, so also to one that joins or restarts later.
  * Not covered: the messages that a node had not sent when it died.
  * Threads: none of its own; the control core's. Memory: allocated by broadcast_init. Pure.
  * Bounds: BROADCAST_BATCH_LEN bytes or one message a batch. A cluster in which nobody publishes sends nothing.
@@ -44,6 +46,11 @@ struct broadcast_peer {
 		uint32_t losses[LOSS_KINDS];
 		bool owes_ack;
 	} in;
+	struct {
+		uint64_t known;       /* the member has this value, or a newer one */
+		uint64_t due_ns;      /* when it may be sent again */
+		bool owes_ack;
+	} events;
 };
 
 struct broadcast {
@@ -55,6 +62,7 @@ struct broadcast {
 	uint32_t next;                /* peers before this one have nothing more to be sent in this round */
 	uint64_t end;                 /* of the local ring, in this round */
 	uint32_t losses[LOSS_KINDS];  /* likewise */
+	uint64_t events;              /* the broker's client_events, likewise */
 	uint64_t due_ns;              /* when there is work without a new message; UINT64_MAX: never */
 	bool has_room;                /* in the remote ring, in this round */
 	uint32_t wake;                /* a bit for each worker that has something new; the caller clears it */

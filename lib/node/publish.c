@@ -86,13 +86,15 @@ find_condition(const struct node_logic *logic)
 }
 
 static ON_CORE void
-publish_condition(struct node_logic *logic)
+publish_condition(struct node_logic *logic, struct node_action *action)
 {
 	uint8_t condition = (uint8_t)find_condition(logic);
 
 	/* Workers read this cache line in every burst, so it is written only for a change. */
-	if (condition != atomic_load_explicit(&logic->published.condition, memory_order_relaxed))
-		atomic_store_explicit(&logic->published.condition, condition, memory_order_relaxed);
+	if (condition == atomic_load_explicit(&logic->published.condition, memory_order_relaxed))
+		return;
+	atomic_store_explicit(&logic->published.condition, condition, memory_order_relaxed);
+	action->wake = (1u << logic->config.cluster->config.workers) - 1; /* serve/notify/detached.h */
 }
 
 void
@@ -101,7 +103,7 @@ publish_step(struct node_logic *logic, struct node_action *action)
 	publish_table(logic, action);
 	publish_commits(logic, action);
 	publish_lease(logic, action);
-	publish_condition(logic);
+	publish_condition(logic, action);
 	action->wake |= logic->broadcast.wake;
 	logic->broadcast.wake = 0;
 	if (!action->new_table && action->wake == 0)

@@ -51,7 +51,7 @@ texts_give(struct node_logic *logic, const struct serve_ring *before, struct ser
 {
 	const struct peer_clients *own = &logic->config.cluster->config.clients;
 	const struct stream_facts facts = { .ring = &ring->snapshot, .nodes = ring->nodes, .self = ring->self,
-		.resp_tls_port = own->resp_tls_port };
+		.resp_tls_port = own->resp_tls_port, .first_port_redirects = own->resp_redirects };
 	uint32_t free = 0;
 
 	ring->ring_text = NULL;

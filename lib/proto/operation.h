@@ -114,7 +114,7 @@ op_may_be_durable(enum op op)
 static inline bool
 op_is_for_member(enum op op)
 {
-	return op == OP_SUBSCRIBERS || op == OP_KILL;
+	return op == OP_SUBSCRIBERS || op == OP_KILL || op == OP_SHARE;
 }
 
 /* Whether it belongs to an upload, and so to its client. */

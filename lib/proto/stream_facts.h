@@ -111,6 +111,7 @@ struct stream_facts {
 	const struct stream_usage *usage; /* NULL: not known */
 	const struct persistence_state *persistence; /* NULL: it is off */
 	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */
+	bool first_port_redirects; /* resp.cluster is `redirect` */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct script_cache *scripts; /* of the node */
@@ -138,7 +139,7 @@ struct stream_facts {
 	/* this pass's connection */
 	const char *password; /* the lines (proto/login.h) that AUTH and SASL accept; NULL: no login is needed */
 	bool redirect;    /* another node's key is answered with MOVED, and listings cover only this node's slots */
-	bool replicas_redirect; /* with `redirect`: so is a key of which this node is a replica */
+	bool is_second_port; /* if it redirects, it does so for a key of which this node is a replica too */
 	bool tls;         /* a Redis client that uses TLS, and so is directed to TLS ports */
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
@@ -158,6 +159,18 @@ static inline uint16_t
 stream_replica_port(const struct stream_facts *facts, const struct stream_node *node)
 {
 	return facts->tls ? node->tls_replica_port : node->replica_port;
+}
+
+/*
+ * Whether this node may not get the cluster's messages, so that no connection may wait for any. Two nodes without
+ * copies are an exception: either one has no majority whenever the other is down, and serves on.
+ */
+static inline bool
+stream_is_detached(enum node_condition condition, const struct ring_snapshot *ring)
+{
+	if (condition == NODE_NO_MAJORITY)
+		return ring->table.copied || ring->topology.count > 2;
+	return condition != NODE_SERVING;
 }
 
 static inline void

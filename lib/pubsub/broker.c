@@ -115,6 +115,26 @@ broker_subscribers(struct broker *broker, const struct channel_name *name)
 	return count;
 }
 
+/* --- keyspace events -------------------------------------------------------------------------- */
+
+void
+broker_set_events(struct broker *broker, uint32_t flags, uint64_t date_ms)
+{
+	const uint64_t next = (broker->client_events >> BROKER_EVENTS_BITS) + 1;
+
+	broker_merge_events(broker, (next > date_ms ? next : date_ms) << BROKER_EVENTS_BITS | flags);
+}
+
+bool
+broker_merge_events(struct broker *broker, uint64_t events)
+{
+	uint64_t known = broker->client_events;
+
+	while (known < events && !atomic_compare_exchange_weak(&broker->client_events, &known, events))
+		;
+	return known < events;
+}
+
 /* --- walks ------------------------------------------------------------------------------------ */
 
 struct broker_walk

@@ -15,19 +15,34 @@
 #include "pubsub/channels.h"
 #include "pubsub/message_ring.h"
 
-enum { WANTED_BUCKETS = 1 << 14 };
+enum { AWAITED_BUCKETS = 1 << 14, BROKER_EVENTS_BITS = 20 };
 
 enum message_origin { ORIGIN_LOCAL, ORIGIN_REMOTE, ORIGINS };
+
+/* What is known of the keys with one hash (awaited.h). */
+struct awaited {
+	_Atomic uint32_t until_ms;       /* a waiter on some node wants such a key until then */
+	_Atomic uint32_t held_until_ms;  /* replies to their writes are held no longer */
+	_Atomic uint32_t queues;         /* of this node's waiters */
+	_Atomic uint32_t called_queues;  /* those in which a sleeper is still to have its try */
+	_Atomic uint64_t announced_end;  /* position in the local ring behind the last announcement */
+};
 
 struct broker {
 	uint32_t worker_count;
 	struct spin lock;
 	_Atomic uint32_t names[CHANNEL_KINDS]; /* different ones, of all workers together */
 	_Atomic uint32_t subscribers;          /* connections */
-	_Atomic uint32_t blocked;              /* connections in a blocking pop */
+	_Atomic uint32_t blocked;              /* connections that have slept in a blocking pop */
 	struct message_ring *rings[ORIGINS];
 	struct channels *tables[WORKER_MAX];
-	_Atomic uint32_t wanted[WANTED_BUCKETS]; /* by hash of a key: until when a waiter wants it (waiters.h) */
+	/*
+	 * The keyspace events that a client has last asked for: a stamp above BROKER_EVENTS_BITS of enum keyspace_flag.
+	 * The highest value holds in the whole cluster. 0: no client has.
+	 */
+	_Atomic uint64_t client_events;
+	uint8_t apart[64]; /* workers read that in every round */
+	struct awaited awaited[AWAITED_BUCKETS];
 };
 
 /* Returns NULL if memory is short. */
@@ -38,6 +53,17 @@ void broker_destroy(struct broker *broker);
 void broker_add(struct broker *broker, uint32_t worker, struct channel *channel, const struct channel_name *name);
 /* Counts one less. Returns true if that was the last, and the entry has left the table. */
 bool broker_remove(struct broker *broker, uint32_t worker, struct channel *channel);
+
+static inline uint32_t
+broker_client_events(const struct broker *broker)
+{
+	return atomic_load_explicit(&broker->client_events, memory_order_relaxed) & ((1u << BROKER_EVENTS_BITS) - 1);
+}
+
+/* For a client of this node. The date decides against a change that this node has not heard of. */
+void broker_set_events(struct broker *broker, uint32_t flags, uint64_t date_ms);
+/* For another node's `client_events`. Returns whether that is newer. */
+bool broker_merge_events(struct broker *broker, uint64_t events);
 
 struct audience {
 	uint32_t receivers; /* subscriptions that match */

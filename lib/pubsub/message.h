@@ -22,7 +22,7 @@ enum message_kind {
 	MESSAGE_PLAIN = 0,
 	MESSAGE_SHARDED = 1,
 	MESSAGE_KEYSPACE = 2, /* a plain one that a node has published about one of its keys */
-	MESSAGE_READY = 3,    /* for waiters.h: the channel is a key, and the payload its new type in one byte */
+	MESSAGE_READY = 3,    /* for awaited.h: the channel is a key, and the payload its new type in one byte */
 };
 
 struct message {

@@ -118,3 +118,12 @@ message_ring_records(const struct message_ring *ring, uint64_t at, uint64_t end,
 	}
 	return view_of(ring->bytes + first, len);
 }
+
+bool
+message_ring_is_read(const struct message_ring *ring, uint64_t at)
+{
+	for (uint32_t left = ring->readers; left != 0; left &= left - 1)
+		if (atomic_load_explicit(&ring->reader[__builtin_ctz(left)].at, memory_order_acquire) < at)
+			return false;
+	return true;
+}

@@ -53,6 +53,9 @@ bool message_ring_append_all(struct message_ring *ring, struct view records, uin
 /* Whether they would succeed. */
 bool message_ring_has_room(struct message_ring *ring, uint32_t backlog_max);
 
+/* Whether all readers have passed a position. */
+bool message_ring_is_read(const struct message_ring *ring, uint64_t at);
+
 /* The reader begins at the end. */
 void message_ring_join(struct message_ring *ring, uint32_t reader);
 void message_ring_leave(struct message_ring *ring, uint32_t reader);

@@ -5,13 +5,27 @@
 #include "base/check.h"
 
 #define POLL_NS (WAITER_POLL_MS * NS_PER_MS)
+#define STUCK_NS (POLL_NS / 2)  /* after this time, others no longer rely on a waiter's check */
+#define TRUST_NS (2 * POLL_NS)  /* less than AWAITED_MS, so the leader still announces such a key */
+#define REPEAT_NS (20 * NS_PER_MS)
+
+struct wait_queue {
+	struct wait_queue *next_in_bucket;
+	struct wait *first;
+	struct waiter *checker; /* whose check others may follow, or NULL */
+	uint64_t empty_ns;      /* when the last check began that has found the key empty; 0: it may have elements */
+	uint64_t last_call;     /* as in waiters.calls */
+	uint32_t hash, followers;
+	bool was_not_empty;     /* at its last check, so each waiter makes its own */
+	bool is_called;         /* for a waiter that has slept; counted in the key's struct awaited */
+};
 
 bool
 waiters_init(struct waiters *waiters, struct pubsub *pubsub, uint32_t connections_max, bool *is_in_use)
 {
 	*waiters = (struct waiters){ .pubsub = pubsub, .is_in_use = is_in_use,
 		.table = calloc(connections_max + 1, sizeof(struct waiter)),
-		.buckets = calloc(WAITER_BUCKETS, sizeof(struct wait *)) };
+		.buckets = calloc(WAITER_BUCKETS, sizeof(struct wait_queue *)) };
 	return waiters->table && waiters->buckets;
 }
 
@@ -29,74 +43,128 @@ index_of(const struct waiters *waiters, const struct waiter *waiter)
 }
 
 static uint32_t
-hash_of(const struct waiters *waiters, struct view key)
-{
-	return pubsub_name(waiters->pubsub, CHANNEL_PLAIN, key).hash;
-}
-
-static uint32_t
 tick_of(uint64_t mono_ns)
 {
 	return (uint32_t)(mono_ns / NS_PER_MS);
 }
 
+/* Never 0, which no check has as its time. */
+static uint64_t
+ago(const struct waiters *waiters, uint64_t span_ns)
+{
+	return waiters->now_ns > span_ns ? waiters->now_ns - span_ns : 1;
+}
+
 /* --- queues ----------------------------------------------------------------------------------- */
 
-/* The pointer to the first of a queue. It is the NULL at the bucket's end if nobody waits. */
-static struct wait **
+/* The pointer to a queue. It is the NULL at the bucket's end if nobody waits. */
+static struct wait_queue **
 find_queue(const struct waiters *waiters, struct view key, uint32_t hash, uint8_t type)
 {
-	struct wait **at = &waiters->buckets[hash % WAITER_BUCKETS];
+	struct wait_queue **at = &waiters->buckets[hash % WAITER_BUCKETS];
 
-	while (*at && ((*at)->hash != hash || (*at)->waiter->type != type || !view_equal((*at)->key, key)))
+	while (*at && ((*at)->hash != hash || (*at)->first->waiter->type != type ||
+	    !view_equal((*at)->first->key, key)))
 		at = &(*at)->next_in_bucket;
 	return at;
 }
 
-static struct wait **
-queue_of(const struct waiters *waiters, const struct wait *wait)
+bool
+waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, struct view key)
 {
-	return find_queue(waiters, wait->key, wait->hash, wait->waiter->type);
-}
+	const uint32_t hash = awaited_hash(waiters->pubsub, key);
+	struct wait_queue **at = find_queue(waiters, key, hash, waiter->type);
+	struct wait *wait = &waiter->waits[waiter->count], *first;
 
-void
-waiter_add_key(struct waiters *waiters, struct waiter *waiter, struct view key)
-{
-	struct wait *wait = &waiter->waits[waiter->count++], **first;
-
-	CHECK(waiter->count <= waiter->size);
-	*wait = (struct wait){ .waiter = waiter, .key = key, .hash = hash_of(waiters, key), .older = wait };
-	first = queue_of(waiters, wait);
-	wait->is_first = *first == NULL;
-	if (wait->is_first)
-		*first = wait;
-	wait->older = (*first)->older;
-	wait->newer = *first;
-	wait->older->newer = (*first)->older = wait;
+	CHECK(waiter->count < waiter->size);
+	if (!*at) {
+		*at = pubsub_take(waiters->pubsub, blocks, sizeof **at);
+		if (!*at)
+			return false;
+		**at = (struct wait_queue){ .first = wait, .hash = hash };
+		awaited_bucket(waiters->pubsub, hash)->queues++;
+	}
+	waiter->count++;
+	first = (*at)->first;
+	*wait = (struct wait){ .queue = *at, .waiter = waiter, .key = key, .older = wait, .newer = first };
+	wait->older = first->older;
+	wait->older->newer = first->older = wait;
+	return true;
 }
 
 static void
-leave_queue(struct waiters *waiters, struct wait *wait)
+set_called(const struct waiters *waiters, struct wait_queue *queue, bool is_called)
 {
-	wait->older->newer = wait->newer;
-	wait->newer->older = wait->older;
-	if (!wait->is_first)
-		return;
-	wait->newer->is_first = true;
-	wait->newer->next_in_bucket = wait->next_in_bucket;
-	*queue_of(waiters, wait) = wait->newer == wait ? wait->next_in_bucket : wait->newer;
+	if (queue->is_called != is_called)
+		awaited_bucket(waiters->pubsub, queue->hash)->called_queues += is_called ? 1 : UINT32_MAX;
+	queue->is_called = is_called;
 }
 
-/* --- waking ----------------------------------------------------------------------------------- */
+/* Returns false if the queue has ended with that. */
+static bool
+leave_queue(struct waiters *waiters, struct blocks *blocks, struct wait *wait)
+{
+	struct wait_queue *queue = wait->queue;
 
-void
-waiter_wake(struct waiters *waiters, struct waiter *waiter, enum waiter_try next_try)
+	if (wait->newer != wait) {
+		wait->older->newer = wait->newer;
+		wait->newer->older = wait->older;
+		if (queue->first == wait)
+			queue->first = wait->newer;
+		return true;
+	}
+	CHECK(queue->followers == 0);
+	*find_queue(waiters, wait->key, queue->hash, wait->waiter->type) = queue->next_in_bucket;
+	set_called(waiters, queue, false);
+	awaited_bucket(waiters->pubsub, queue->hash)->queues--;
+	pubsub_give(waiters->pubsub, blocks, queue, sizeof *queue);
+	return false;
+}
+
+static struct wait_queue *
+next_queue(const struct waiter *waiter)
+{
+	return waiter->waits[waiter->next_key].queue;
+}
+
+/* --- states ----------------------------------------------------------------------------------- */
+
+static void
+rest(struct waiters *waiters, struct waiter *waiter, enum waiter_state state, uint64_t due_ns)
+{
+	if (waiters->timers.count == 0) /* nobody has moved an empty wheel */
+		waiters->timers.now = tick_of(waiters->now_ns);
+	waiter->state = (uint8_t)state;
+	wheel_put(&waiters->timers, index_of(waiters, waiter), tick_of(due_ns + NS_PER_MS - 1));
+}
+
+static void
+end_rest(struct waiters *waiters, struct waiter *waiter)
 {
 	wheel_remove(&waiters->timers, index_of(waiters, waiter));
+	if (waiter->follows)
+		next_queue(waiter)->followers--;
+	waiter->follows = false;
+}
+
+/* All waiters poll at the same moments, so that an idle worker sleeps in between. */
+void
+waiter_sleep(struct waiters *waiters, struct waiter *waiter)
+{
+	if (!waiter->has_slept)
+		waiters->pubsub->broker->blocked++;
+	waiter->has_slept = true;
+	waiter->must_pass_on = false;
+	rest(waiters, waiter, WAITER_ASLEEP,
+	    now_earlier((waiters->now_ns / POLL_NS + 1) * POLL_NS, waiter->deadline_ns));
+}
+
+static void
+wake(struct waiters *waiters, struct waiter *waiter)
+{
 	waiter->state = WAITER_WOKEN;
-	waiter->next_try = (uint8_t)next_try;
-	waiter->must_pass_on = next_try == TRY_AGAIN;
 	waiter->awake_ns = waiters->now_ns;
+	waiter->calls_before = waiters->calls;
 	if (waiter->is_listed)
 		return;
 	waiter->is_listed = true;
@@ -117,49 +185,216 @@ waiters_next_woken(struct waiters *waiters)
 	return waiter;
 }
 
-static void
-call_first(struct waiters *waiters, const struct wait *first)
-{
-	struct waiter *waiter = first ? first->waiter : NULL;
+/* --- tries ------------------------------------------------------------------------------------ */
 
-	if (waiter && waiter->state == WAITER_ASLEEP)
-		waiter_wake(waiters, waiter, TRY_AGAIN);
-	else if (waiter)
-		waiter->is_called = waiter->must_pass_on = true;
+static void
+reset_try(struct waiter *waiter, enum waiter_try next_try, uint64_t trusts_ns)
+{
+	waiter->next_try = (uint8_t)next_try;
+	waiter->next_key = 0;
+	waiter->trusts_ns = trusts_ns;
+	waiter->oldest_ns = UINT64_MAX;
+	waiter->is_called = false;
+	waiter->must_pass_on = next_try == TRY_AGAIN;
+}
+
+static void
+reset_for_last_look(const struct waiters *waiters, struct waiter *waiter)
+{
+	const uint64_t trusts_ns = ago(waiters, TRUST_NS);
+
+	reset_try(waiter, TRY_LOOK, waiter->began_ns > trusts_ns ? waiter->began_ns : trusts_ns);
+}
+
+/* Passes the keys that are known to be empty. Returns false if one is left to check. */
+static bool
+skip_empty_keys(struct waiter *waiter)
+{
+	/* A pop of several keys in one check takes from the first that has an element, so it relies on nothing. */
+	if (waiter->next_key < waiter->count &&
+	    (waiter->lacks_deadline || (!waiter->goes_by_key && waiter->next_try != TRY_LOOK)))
+		return false;
+	for (; waiter->next_key < waiter->count; waiter->next_key++) {
+		const uint64_t empty_ns = next_queue(waiter)->empty_ns;
+
+		if (empty_ns < waiter->trusts_ns) {
+			waiter->next_key = waiter->goes_by_key ? waiter->next_key : 0;
+			return false;
+		}
+		waiter->oldest_ns = now_earlier(waiter->oldest_ns, empty_ns);
+	}
+	return true;
+}
+
+static bool
+may_follow(const struct waiters *waiters, const struct waiter *waiter, const struct wait_queue *queue)
+{
+	const struct waiter *checker = queue->checker;
+
+	return checker && !waiter->lacks_deadline && !queue->was_not_empty &&
+	    checker->calls_before >= queue->last_call && checker->awake_ns >= waiter->trusts_ns &&
+	    checker->awake_ns + STUCK_NS > waiters->now_ns;
+}
+
+static void
+check_next_key(struct waiters *waiters, struct waiter *waiter)
+{
+	struct wait_queue *queue = waiter->goes_by_key ? next_queue(waiter) : NULL;
+
+	if (queue && may_follow(waiters, waiter, queue)) {
+		waiter->follows = true;
+		queue->followers++;
+		rest(waiters, waiter, WAITER_PAUSED, queue->checker->awake_ns + STUCK_NS);
+		return;
+	}
+	if (queue)
+		queue->checker = waiter;
+	wake(waiters, waiter);
+}
+
+/* Goes on with the waiter's try, and decides what comes after one that has found all keys empty. */
+static void
+advance(struct waiters *waiters, struct waiter *waiter)
+{
+	while (skip_empty_keys(waiter)) {
+		const bool is_late = waiter->deadline_ns <= waiters->now_ns;
+
+		if (is_late && waiter->oldest_ns >= waiter->began_ns) {
+			waiter->next_try = TRY_NONE;
+			waiter->must_pass_on = waiter->is_called;
+			wake(waiters, waiter);
+			return;
+		}
+		if (waiter->is_called) {
+			reset_try(waiter, TRY_AGAIN, ago(waiters, TRUST_NS));
+		} else if (is_late) {
+			reset_for_last_look(waiters, waiter);
+		} else {
+			waiter_sleep(waiters, waiter);
+			return;
+		}
+	}
+	check_next_key(waiters, waiter);
 }
 
 void
-waiters_hear(struct waiters *waiters, const struct message *message)
+waiter_poll(struct waiters *waiters, struct waiter *waiter, enum waiter_try next_try)
+{
+	reset_try(waiter, next_try, next_try == TRY_LOOK ? ago(waiters, STUCK_NS) : waiters->now_ns);
+	advance(waiters, waiter);
+}
+
+/* The queue's check has ended, or its checker has left. */
+static void
+release_followers(struct waiters *waiters, struct wait_queue *queue)
+{
+	struct wait *wait = queue->first;
+
+	queue->checker = NULL;
+	/* A follower may follow the queue's next check, so each is released only once. */
+	for (uint32_t left = queue->followers; left > 0; wait = wait->newer) {
+		struct waiter *waiter = wait->waiter;
+
+		if (!waiter->follows || &waiter->waits[waiter->next_key] != wait)
+			continue;
+		left--;
+		end_rest(waiters, waiter);
+		advance(waiters, waiter);
+	}
+}
+
+enum waiter_try
+waiter_begin_check(struct waiter *waiter)
+{
+	CHECK(waiter->state == WAITER_WOKEN && waiter->next_try != TRY_NONE);
+	waiter->state = WAITER_TRYING;
+	return (enum waiter_try)waiter->next_try;
+}
+
+static void
+note_result(struct waiters *waiters, const struct waiter *waiter, struct wait_queue *queue, enum check_result result)
+{
+	if (result == CHECK_BUSY)
+		return;
+	queue->was_not_empty = result != CHECK_EMPTY;
+	if (result != CHECK_EMPTY) {
+		queue->empty_ns = 0;
+	} else if (waiter->calls_before >= queue->last_call) {
+		queue->empty_ns = waiter->awake_ns > queue->empty_ns ? waiter->awake_ns : queue->empty_ns;
+		set_called(waiters, queue, false);
+	}
+}
+
+void
+waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct now *now, enum check_result result)
+{
+	const uint32_t end = waiter->goes_by_key ? waiter->next_key + 1 : waiter->count;
+	struct wait_queue *checked = waiter->goes_by_key ? next_queue(waiter) : NULL;
+	const bool is_followed = checked && checked->checker == waiter;
+
+	CHECK(waiter->state == WAITER_TRYING);
+	waiters->now_ns = now->mono_ns;
+	for (uint32_t key = waiter->next_key; key < end; key++)
+		note_result(waiters, waiter, waiter->waits[key].queue, result);
+	if (is_followed)
+		checked->checker = NULL;
+	if (result == CHECK_EMPTY) {
+		waiter->oldest_ns = now_earlier(waiter->oldest_ns, waiter->awake_ns);
+		waiter->next_key = end;
+		advance(waiters, waiter);
+	} else if (result == CHECK_HAS_SEEN || (result == CHECK_FAILED && waiter->is_called)) {
+		reset_try(waiter, TRY_AGAIN, ago(waiters, TRUST_NS));
+		advance(waiters, waiter);
+	} else if (result == CHECK_FAILED) {
+		waiter_sleep(waiters, waiter);
+	} else if (result == CHECK_BUSY) {
+		rest(waiters, waiter, WAITER_PAUSED, now->mono_ns + REPEAT_NS);
+	}
+	if (is_followed && !checked->checker) /* otherwise they follow the waiter's next check of this key */
+		release_followers(waiters, checked);
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+static void
+call_first(struct waiters *waiters, struct wait_queue *queue)
+{
+	struct waiter *waiter = queue->first->waiter;
+
+	queue->empty_ns = 0;
+	queue->last_call = ++waiters->calls;
+	set_called(waiters, queue, waiter->has_slept);
+	if (waiter->state != WAITER_ASLEEP) {
+		waiter->is_called = waiter->must_pass_on = true;
+		return;
+	}
+	end_rest(waiters, waiter);
+	reset_try(waiter, TRY_AGAIN, ago(waiters, TRUST_NS));
+	advance(waiters, waiter);
+}
+
+void
+waiters_hear(struct waiters *waiters, const struct now *now, const struct message *message)
 {
 	const struct view key = message->channel;
+	struct wait_queue *queue = message->payload.len != 1 ? NULL :
+	    *find_queue(waiters, key, awaited_hash(waiters->pubsub, key), message->payload.data[0]);
 
-	if (message->payload.len == 1)
-		call_first(waiters, *find_queue(waiters, key, hash_of(waiters, key), message->payload.data[0]));
+	waiters->now_ns = now->mono_ns;
+	if (queue)
+		call_first(waiters, queue);
 }
 
 /* --- timers ----------------------------------------------------------------------------------- */
-
-/* All waiters poll at the same moments, so that an idle worker sleeps in between. */
-void
-waiter_sleep(struct waiters *waiters, struct waiter *waiter)
-{
-	const uint64_t due_ns = now_earlier((waiters->now_ns / POLL_NS + 1) * POLL_NS, waiter->deadline_ns);
-
-	if (waiters->timers.count == 0) /* nobody has moved an empty wheel */
-		waiters->timers.now = tick_of(waiters->now_ns);
-	waiter->state = WAITER_ASLEEP;
-	wheel_put(&waiters->timers, index_of(waiters, waiter), tick_of(due_ns + NS_PER_MS - 1));
-}
 
 /* A client that does not read its replies gets no turn, and must not hold up the others. */
 static bool
 must_poll(const struct waiters *waiters, const struct waiter *waiter)
 {
 	for (const struct wait *wait = waiter->waits; wait < waiter->waits + waiter->count; wait++) {
-		const struct waiter *first = (*queue_of(waiters, wait))->waiter;
+		const struct waiter *first = wait->queue->first->waiter;
 
-		if (first == waiter ||
-		    (first->state != WAITER_ASLEEP && first->awake_ns + POLL_NS / 2 < waiters->now_ns))
+		if (first == waiter || (!waiter_rests(first) && first->awake_ns + STUCK_NS < waiters->now_ns))
 			return true;
 	}
 	return false;
@@ -175,12 +410,17 @@ waiters_next_due(struct waiters *waiters, const struct now *now)
 	    (index = wheel_expire(&waiters->timers, tick_of(now->mono_ns))) != WHEEL_NONE) {
 		struct waiter *waiter = &waiters->table[index];
 
-		if (waiter->deadline_ns <= now->mono_ns)
-			waiter_wake(waiters, waiter, TRY_LOOK);
-		else if (must_poll(waiters, waiter))
+		if (waiter->state == WAITER_PAUSED) {
+			end_rest(waiters, waiter);
+			advance(waiters, waiter);
+		} else if (waiter->deadline_ns <= now->mono_ns) {
+			reset_for_last_look(waiters, waiter);
+			advance(waiters, waiter);
+		} else if (must_poll(waiters, waiter)) {
 			return waiter;
-		else
+		} else {
 			waiter_sleep(waiters, waiter);
+		}
 	}
 	return NULL;
 }
@@ -200,98 +440,50 @@ waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *wait
 	if (!waiters->timers.nodes)
 		wheel_init(&waiters->timers, &waiters->table->timer, sizeof *waiter, tick_of(now->mono_ns));
 	*waiter = (struct waiter){ .waits = waiter->waits, .size = keys, .type = type, .state = WAITER_WOKEN,
-		.next_try = TRY_FIRST, .began_ns = now->mono_ns, .awake_ns = now->mono_ns, .deadline_ns = UINT64_MAX,
+		.began_ns = now->mono_ns, .deadline_ns = UINT64_MAX, .lacks_deadline = true,
 		.next_woken = waiter->next_woken, .is_listed = waiter->is_listed };
-	waiters->pubsub->broker->blocked++;
+	waiters->now_ns = now->mono_ns;
 	*waiters->is_in_use = true;
 	return true;
 }
 
-enum waiter_try
-waiter_begin_try(struct waiter *waiter)
+void
+waiter_set_timeout(struct waiter *waiter, uint64_t timeout_ms)
 {
-	CHECK(waiter->state == WAITER_WOKEN);
-	waiter->state = WAITER_TRYING;
-	if (waiter->next_key == 0) /* a later call may be for a key that this try has passed */
-		waiter->is_called = false;
-	return (enum waiter_try)waiter->next_try;
-}
-
-bool
-waiter_skip_key(struct waiters *waiters, struct waiter *waiter)
-{
-	const bool must_pass_on = waiter->must_pass_on;
-
-	CHECK(waiter->state == WAITER_TRYING);
-	if (!waiter->goes_by_key || waiter->next_key + 1 == waiter->count)
-		return false;
-	waiter->next_key++;
-	waiter_wake(waiters, waiter, (enum waiter_try)waiter->next_try);
-	waiter->must_pass_on = must_pass_on;
-	return true;
+	waiter->lacks_deadline = false;
+	if (timeout_ms > 0 && timeout_ms < (UINT64_MAX / 2 - waiter->began_ns) / NS_PER_MS)
+		waiter->deadline_ns = waiter->began_ns + timeout_ms * NS_PER_MS;
 }
 
 void
-waiter_end_try(struct waiters *waiters, struct waiter *waiter, const struct now *now, bool has_seen)
+waiter_start(struct waiters *waiters, struct waiter *waiter)
 {
-	CHECK(waiter->state == WAITER_TRYING);
-	waiters->now_ns = now->mono_ns;
-	waiter->must_pass_on = false;
-	waiter->next_key = 0;
-	if (has_seen || waiter->is_called)
-		waiter_wake(waiters, waiter, TRY_AGAIN);
-	else
-		waiter_sleep(waiters, waiter);
+	reset_try(waiter, TRY_FIRST, ago(waiters, TRUST_NS));
+	waiter->awake_ns = waiters->now_ns;
+	waiter->calls_before = waiters->calls;
+	if (waiter->goes_by_key)
+		advance(waiters, waiter);
 }
 
 void
 waiter_leave(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter)
 {
-	struct wait *end;
+	struct wait_queue *checked;
 
 	if (waiter->state == WAITER_NONE)
 		return;
-	end = waiter->waits + waiter->count;
-	for (struct wait *wait = waiter->waits; wait < end; wait++)
-		leave_queue(waiters, wait);
-	for (struct wait *wait = waiter->waits; waiter->must_pass_on && wait < end; wait++)
-		call_first(waiters, *queue_of(waiters, wait));
-	wheel_remove(&waiters->timers, index_of(waiters, waiter));
+	end_rest(waiters, waiter);
+	checked = waiter->next_key < waiter->count ? next_queue(waiter) : NULL;
+	if (checked && checked->checker == waiter)
+		release_followers(waiters, checked);
+	for (struct wait *wait = waiter->waits; wait < waiter->waits + waiter->count; wait++) {
+		/* With a key that it names twice, the waiter may be the next one itself. */
+		if (leave_queue(waiters, blocks, wait) && waiter->must_pass_on && wait->queue->empty_ns == 0 &&
+		    wait->queue->first->waiter != waiter)
+			call_first(waiters, wait->queue);
+	}
 	pubsub_give(waiters->pubsub, blocks, waiter->waits, waiter->size * (uint32_t)sizeof(struct wait));
-	waiters->pubsub->broker->blocked--;
+	if (waiter->has_slept)
+		waiters->pubsub->broker->blocked--;
 	waiter->state = WAITER_NONE;
-}
-
-/* --- for a key's leader ----------------------------------------------------------------------- */
-
-static _Atomic uint32_t *
-wanted_until(const struct waiters *waiters, struct view key)
-{
-	return &waiters->pubsub->broker->wanted[hash_of(waiters, key) % WANTED_BUCKETS];
-}
-
-void
-waiters_want(const struct waiters *waiters, const struct now *now, struct view key)
-{
-	atomic_store_explicit(wanted_until(waiters, key), tick_of(now->mono_ns) + WANTED_MS, memory_order_relaxed);
-}
-
-/* The clock of the worker that has wanted the key may be ahead. */
-bool
-waiters_is_wanted(const struct waiters *waiters, const struct now *now, struct view key)
-{
-	const uint32_t until = atomic_load_explicit(wanted_until(waiters, key), memory_order_relaxed);
-
-	return until - tick_of(now->mono_ns) <= 2 * WANTED_MS;
-}
-
-void
-waiters_announce(struct waiters *waiters, struct view key, uint8_t type)
-{
-	struct message_ring *ring = waiters->pubsub->broker->rings[ORIGIN_LOCAL];
-
-	if (ring->readers != 0)
-		message_ring_append(ring, &(struct message){ MESSAGE_READY, key, view_of(&type, 1) },
-		    MESSAGE_BACKLOG_PAUSE);
-	waiters->pubsub->wake |= ring->readers;
 }

@@ -5,24 +5,33 @@
  *   (proto/resp/delegate/blocking.h), so a message that is lost or needless only costs time.
  * How: each key has a queue of waiters for each type. A waiter enters the queues before its first try, so it misses no
  *   message. Three things wake it:
- *   - A MESSAGE_READY wakes the first of a queue. A key's leader publishes it when the key is created, if a waiter on
- *     any node has looked for the key within WANTED_MS.
- *   - A waiter that was woken and leaves wakes the next one, because there may be more elements.
+ *   - A MESSAGE_READY (awaited.h) *calls* the first of a queue.
+ *   - A waiter that was called and leaves calls the next one, because there may be more elements.
  *   - Its timer: at its deadline, and every WAITER_POLL_MS if it is the first of a queue, or the first one is stuck.
- * Threads: the worker's lcore; `wanted` is shared through the broker.
- * Memory: tables that are mapped on first use, and pubsub_take() for each waiter. The keys are borrowed.
- * Invariants: 1. Exactly the waiters that are ASLEEP have a timer. 2. Only the first of a queue is in a bucket.
+ * Sharing: a try consists of *checks*, which are requests to the leader of one key or of all. A queue remembers that a
+ *   check has found its key empty, until the next call. A waiter that goes by key skips such a key, and *follows* a
+ *   check that is under way for a key that had no element before. So idle waiters cost no more checks than one does.
+ * Timeout: a waiter gives up only when each key was found empty by a check that began after the waiter did.
+ * Threads: the worker's lcore.
+ * Memory: tables that are mapped on first use, and pubsub_take() for each waiter and queue. The keys are borrowed.
+ * Invariants: 1. Exactly the waiters that are ASLEEP or PAUSED have a timer. 2. A queue is never empty.
+ *   3. A queue with followers has a checker, which is WOKEN or TRYING.
  */
 #ifndef PUBSUB_WAITERS_H
 #define PUBSUB_WAITERS_H
 
-#include "base/now.h"
 #include "base/wheel.h"
-#include "pubsub/pubsub.h"
+#include "pubsub/awaited.h"
 
-enum { WAITER_POLL_MS = 500, WANTED_MS = 4 * WAITER_POLL_MS, WAITER_BUCKETS = 1 << 14 };
+enum { WAITER_BUCKETS = 1 << 14 };
 
-enum waiter_state { WAITER_NONE, WAITER_TRYING, WAITER_ASLEEP, WAITER_WOKEN };
+enum waiter_state {
+	WAITER_NONE,
+	WAITER_TRYING, /* its check is under way */
+	WAITER_ASLEEP, /* between tries */
+	WAITER_WOKEN,  /* it needs a turn, for a check or for its timeout */
+	WAITER_PAUSED, /* within a try: it follows another waiter's check, or is about to repeat its own */
+};
 
 /* These numbers travel between nodes. */
 enum waiter_try {
@@ -32,14 +41,22 @@ enum waiter_try {
 	TRY_LOOK = 3,  /* likewise, and it only reads */
 };
 
+enum check_result {
+	CHECK_EMPTY,
+	CHECK_HAS_SEEN, /* there is an element to try for */
+	CHECK_BUSY,     /* too much is in flight; the check is repeated soon */
+	CHECK_FAILED,   /* for a reason that may pass; the waiter sleeps */
+	CHECK_FINAL,    /* the pop has its reply, and the waiter is about to leave */
+};
+
+struct wait_queue;
+
 /* A waiter's place in the queue of one key. */
 struct wait {
-	struct wait *next_in_bucket;
+	struct wait_queue *queue;
 	struct wait *older, *newer; /* in a circle */
 	struct waiter *waiter;
 	struct view key;
-	uint32_t hash;
-	bool is_first;
 };
 
 /* All zero for a connection that has never waited. */
@@ -47,30 +64,44 @@ struct waiter {
 	struct wait *waits;
 	struct waiter *next_woken;
 	uint64_t began_ns, deadline_ns;
-	uint64_t awake_ns;        /* when its present try was due */
+	uint64_t awake_ns;        /* when its present check was due */
+	uint64_t trusts_ns;       /* its present try relies on checks that began at this time or later */
+	uint64_t oldest_ns;       /* when the oldest of these began */
+	uint64_t calls_before;    /* waiters.calls when its present check was due */
 	struct wheel_node timer;
 	uint32_t count, size;     /* of `waits` */
 	uint32_t next_key;        /* of `waits`, if it goes by key; else 0 */
 	uint8_t state;            /* enum waiter_state */
-	uint8_t next_try;         /* enum waiter_try */
+	uint8_t next_try;         /* enum waiter_try; TRY_NONE: its time is over */
 	uint8_t type;             /* enum value_type */
-	bool goes_by_key;         /* a try has a request for each key */
+	bool goes_by_key;         /* a try has a check for each key */
+	bool lacks_deadline;      /* the reply to its first check will tell the timeout */
 	bool is_called;           /* a key may have got elements since its present try began */
 	bool must_pass_on;        /* it was called, and has not found all keys empty since */
 	bool is_listed;           /* among the woken */
+	bool follows;             /* the check of its next key */
+	bool has_slept;           /* so it counts as blocked */
 };
 
 struct waiters {
 	/* set once */
 	struct pubsub *pubsub;
 	struct waiter *table;     /* by index of connection */
-	struct wait **buckets;
+	struct wait_queue **buckets;
 	bool *is_in_use;          /* the worker's; set when a waiter enters */
 	/* owner lcore */
 	struct waiter *first_woken, *last_woken;
 	uint64_t now_ns;          /* as last told */
+	uint64_t calls;           /* of all queues so far */
 	struct wheel timers;      /* in milliseconds */
 };
+
+/* Whether the waiter's connection has nothing to do. */
+static inline bool
+waiter_rests(const struct waiter *waiter)
+{
+	return waiter->state == WAITER_ASLEEP || waiter->state == WAITER_PAUSED;
+}
 
 /* Returns false if memory is short. */
 bool waiters_init(struct waiters *waiters, struct pubsub *pubsub, uint32_t connections_max, bool *is_in_use);
@@ -78,34 +109,28 @@ void waiters_deinit(struct waiters *waiters);
 
 /* --- for the protocol ------------------------------------------------------------------------- */
 
-/* Makes room for up to `keys` calls of waiter_add_key(). Returns false if memory is short. */
+/* Makes room for up to `keys` calls of waiter_add_key(). Both return false if memory is short. */
 bool waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, const struct now *now,
     uint8_t type, uint32_t keys);
-void waiter_add_key(struct waiters *waiters, struct waiter *waiter, struct view key);
-enum waiter_try waiter_begin_try(struct waiter *waiter);
-/* Goes on with the try after an empty key. Returns false if that was the last one. */
-bool waiter_skip_key(struct waiters *waiters, struct waiter *waiter);
-/* The try has taken nothing. With `has_seen` there is an element to try for. */
-void waiter_end_try(struct waiters *waiters, struct waiter *waiter, const struct now *now, bool has_seen);
+bool waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, struct view key);
+/* 0 means no timeout. */
+void waiter_set_timeout(struct waiter *waiter, uint64_t timeout_ms);
+/* Begins the first try. Unless the waiter goes by key, it is WOKEN then. */
+void waiter_start(struct waiters *waiters, struct waiter *waiter);
+enum waiter_try waiter_begin_check(struct waiter *waiter);
+void waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct now *now, enum check_result result);
 /* Does nothing for a connection that does not wait. */
 void waiter_leave(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter);
 
 /* --- for the worker --------------------------------------------------------------------------- */
 
-void waiters_hear(struct waiters *waiters, const struct message *message);
-/* The next waiter that should look at its keys, or NULL. The caller wakes it, or calls waiter_sleep(). */
+void waiters_hear(struct waiters *waiters, const struct now *now, const struct message *message);
+/* The next waiter that should look at its keys, or NULL. The caller calls waiter_poll() or waiter_sleep(). */
 struct waiter *waiters_next_due(struct waiters *waiters, const struct now *now);
-void waiter_wake(struct waiters *waiters, struct waiter *waiter, enum waiter_try next_try);
+/* Begins a try that relies on no check from before this poll. */
+void waiter_poll(struct waiters *waiters, struct waiter *waiter, enum waiter_try next_try);
 void waiter_sleep(struct waiters *waiters, struct waiter *waiter);
 /* The next waiter whose connection needs a turn, or NULL. */
 struct waiter *waiters_next_woken(struct waiters *waiters);
-
-/* --- for a key's leader ----------------------------------------------------------------------- */
-
-void waiters_want(const struct waiters *waiters, const struct now *now, struct view key);
-/* May be true of other keys too. */
-bool waiters_is_wanted(const struct waiters *waiters, const struct now *now, struct view key);
-/* Tells the waiters of all nodes that a key has become a collection, unless the ring is crowded. */
-void waiters_announce(struct waiters *waiters, struct view key, uint8_t type);
 
 #endif

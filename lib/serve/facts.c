@@ -25,6 +25,7 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->resp_tls_port = config->resp_tls_port;
 	f->memcached_port = config->memcached_port;
 	f->standalone = config->resp_standalone;
+	f->first_port_redirects = config->resp_redirect;
 	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
 	f->eviction = store_eviction(config->store);
@@ -156,7 +157,7 @@ note_port(const struct serve_config *config, const struct turn *turn, struct fac
 	entry->redirect = config->resp_redirect != second; /* one port redirects, and the other one forwards */
 	if (config->sockets_forward && turn->peer.socket != ENDPOINT_CARD)
 		entry->redirect = false;
-	entry->replicas_redirect = entry->redirect && second;
+	entry->is_second_port = second;
 }
 
 void
@@ -200,6 +201,12 @@ facts_close(struct serve *serve, uint32_t index)
 	note_id(serve, index, 0);
 }
 
+void
+facts_hang_up(struct serve *serve, uint32_t index)
+{
+	note_id(serve, index, 0);
+}
+
 const struct stream_facts *
 facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 {
@@ -212,7 +219,7 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	f->password = *password ? password : NULL;
 	f->client = client;
 	f->redirect = entry->redirect;
-	f->replicas_redirect = entry->replicas_redirect;
+	f->is_second_port = entry->is_second_port;
 	f->tls = entry->tls;
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)

@@ -20,7 +20,7 @@ struct facts_client {
 	struct stream_client client; /* first: stream_client.next leads to the next one's */
 	struct facts_client *before;
 	/* as in stream_facts; these depend on the port that it came to */
-	bool redirect, replicas_redirect, tls;
+	bool redirect, is_second_port, tls;
 };
 
 struct facts {
@@ -43,6 +43,8 @@ void facts_refresh(struct serve *serve, const struct now *now) ON_WORKER;
 void facts_count_keys(struct serve *serve, const struct now *now) ON_WORKER;
 void facts_open(struct serve *serve, const struct turn *turn, const struct stream_state *state) ON_WORKER;
 void facts_close(struct serve *serve, uint32_t index) ON_WORKER;
+/* The connection is being closed, which its client may delay. Nothing can be redirected to it any more. */
+void facts_hang_up(struct serve *serve, uint32_t index) ON_WORKER;
 /* The facts as this connection's pass is to see them. */
 const struct stream_facts *facts_visit(struct serve *serve, const struct turn *turn, const struct now *now) ON_WORKER;
 /* OP_CLIENTS: a page of lines in serve's scratch. The response's number is where the next one begins; 0: that was the last. */

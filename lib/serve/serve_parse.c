@@ -4,6 +4,7 @@
 #include "serve/condition.h"
 #include "serve/flush.h"
 #include "serve/notify/notify.h"
+#include "serve/notify/track_keys.h"
 #include "serve/repair.h"
 #include "serve/state.h"
 

@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
+#include "proto/resp/share.h"
 #include "proto/step.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
@@ -668,6 +669,10 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	case OP_KILL:
 		respond(response, OP_STATUS_OK);
 		response->number = run->serve->config.steps ? step_board_kill_scripts(run->serve->config.steps) : 0;
+		break;
+	case OP_SHARE:
+		respond(response,
+		    resp_take_shared(&run->serve->facts.facts, request) ? OP_STATUS_OK : OP_STATUS_BAD_REQUEST);
 		break;
 	case OP_STATS:
 		stats_execute(run->serve, run->now, request, response);

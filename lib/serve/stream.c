@@ -234,6 +234,8 @@ take_pass(struct visit *v)
 		begin_body(v, &pass);
 	/* No whole command will come any more. */
 	stream->closing = pass.close || (turn->finished && !pass.more && !pass.body);
+	if (__builtin_expect(pass.close, 0))
+		facts_hang_up(v->serve, turn->id.index);
 	if (stream->ask)
 		return false;
 	turn->close |= stream->closing;

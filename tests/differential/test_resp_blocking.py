@@ -239,3 +239,35 @@ def test_consumers_share_all_elements(pair, request):
     assert sorted(taken) == list(range(600))
     server.pusher.close()
     server.observer.close()
+
+
+@pytest.mark.parametrize("creation", ("RPUSH a x y z", "MULTI; RPUSH a x y; RPUSH a z; EXEC",
+                                      "RPUSH c x y z; RENAME c a", "RPUSH c x; BLMOVE c a LEFT LEFT 0; RPUSH a y z",
+                                      "EVAL redis.call('RPUSH',KEYS[1],'x','y','z') 1 a"))
+def test_on_a_single_node_waiters_are_served_before_the_writer_goes_on(compare, pair, creation):
+    if pair.nodes > 1:
+        pytest.skip("a cluster has no order between its nodes")
+
+    def scenario(server):
+        replies = []
+        for _ in range(15):
+            waiters = [server.block(tagged("BLPOP a 0"), others=i) for i in range(2)]
+            replies += server.pusher.ask_all([tagged(line) for line in f"{creation}; LPOP a 9".split(";")])
+            replies += sorted(waiter.reply() for waiter in waiters)
+        return replies
+    assert compare(scenario)[-3] == b"*1\r\n$1\r\nz\r\n"
+
+
+def test_waiters_that_share_their_checks_miss_no_element(compare):
+    keys = [f"k{i}" for i in range(20)]
+
+    def scenario(server):
+        waiters = [server.connect() for _ in range(30)]
+        for waiter in waiters:
+            waiter.socket.sendall(command("BRPOP", *keys, keys[3], 0))
+        server.await_blocked(len(waiters))
+        late = server.connect()
+        assert late.ask("BRPOP", *keys, 0.05) == b"*-1\r\n"
+        server.pusher.ask_all([["RPUSH", keys[-1], *range(20)], ["RPUSH", keys[3], *range(10)]])
+        return sorted(waiter.reply() for waiter in waiters), late.ask("BRPOP", *keys, 1)
+    assert len(set(compare(scenario)[0])) == 30

@@ -314,9 +314,23 @@ def test_each_expiry_is_reported_once(listening):
     assert compare_events(listening, ["SET", "last", 1]) == [b"new", b"set"]
 
 
-def test_the_setting_is_shown_and_cannot_be_changed(notifying):
+def test_the_setting_is_shown_and_clients_cannot_turn_its_events_off(notifying):
     theirs, ours = notifying.both("CONFIG", "GET", "notify-keyspace-events")
     assert resp_ends.tree(ours)[0] == ["notify-keyspace-events", "AnKE"] and b"AKE" in theirs.replace(b"n", b"")
     assert notifying.node.ask("CONFIG", "SET", "notify-keyspace-events", "Egx") == b"+OK\r\n"
-    for letters in ("", "Em", "?"):
-        assert b"resp.notify_keyspace_events" in notifying.node.ask("CONFIG", "SET", "notify-keyspace-events", letters)
+    for letters, error in (("", b"resp.notify_keyspace_events"), ("Em", b"Invalid event"), ("?", b"Invalid event")):
+        assert error in notifying.node.ask("CONFIG", "SET", "notify-keyspace-events", letters)
+    assert notifying.node.ask("CONFIG", "GET", "notify-keyspace-events") == ours
+
+
+def test_a_client_turns_events_on_and_off(pair):
+    listeners = [resp_ends.End(address) for address in (pair.redis_address, pair.node_address)]
+    for end in listeners:
+        end.ask("SUBSCRIBE", "__keyevent@0__:set")
+    setting, get = ["CONFIG", "SET", "notify-keyspace-events"], ["CONFIG", "GET", "notify-keyspace-events"]
+    commands = [["SET", "early", 1], [*setting, "E$"], get, ["SET", "heard", 1], ["GET", "heard"], [*setting, ""], get,
+                ["SET", "late", 1], ["PUBLISH", "__keyevent@0__:set", "end"]]
+    assert pair.redis.ask_all(commands)[:-1] == pair.node.ask_all(commands)[:-1]
+    for end in listeners:
+        assert sorted(resp_ends.tree(end.reply())[0][2] for _ in range(2)) == ["end", "heard"]
+        end.close()

@@ -285,6 +285,96 @@ def test_noloop(both):
         a GET k
         a DEL k
         a <""")
+    for client in both.of("a"):
+        client.end.ask_all([["SET", "k", "1"], ["GET", "k"]])
+    both.settle()
+    both.run("""
+        b SET k 2
+        a < k""")
+
+
+def lua(*commands):
+    """A script of commands such as "GET {t}a", which names only {t}a as its key."""
+    calls = (", ".join(f"'{word}'" for word in command.split()) for command in commands)
+    return f"""EVAL "{' '.join(f'redis.call({call})' for call in calls)}" 1 {{t}}a"""
+
+
+@pytest.mark.parametrize("option, own", (("", "{t}a"), ("NOLOOP", "")))
+def test_keys_that_a_script_has_read(both, option, own):
+    """The holder of one of rueidis' locks reads after its own write, and its waiter after one that has failed."""
+    both.run(f"""
+        a HELLO 3
+        a CLIENT TRACKING ON {option}
+        a {lua("INCR {t}a")}
+        b MSET {{t}}a 1 {{t}}b 1
+        a <
+        a {lua("GET {t}a", "SET {t}a 2")}
+        a < {own}
+        a {lua("SET {t}a 3", "GET {t}a")}
+        a <
+        a {lua("GET {t}a", "PEXPIRE {t}a 100000", "GET {t}a")}
+        a < {own}
+        a <
+        b SET {{t}}a 4
+        a < {{t}}a
+        a MULTI
+        a {lua("SET {t}a 5 NX", "GET {t}a", "PUBLISH news x")}
+        a GET {{t}}b
+        a EXEC
+        a <
+        b DEL {{t}}a {{t}}b
+        a < {{t}}a {{t}}b""")
+
+
+def test_a_script_tracks_the_keys_that_it_reads_and_not_those_that_it_names(both):
+    """So does Redis from 7.2 on."""
+    reader, writer = both.of("a")[1], both.of("b")[1]
+    reader.ask("HELLO", "3")
+    reader.ask("CLIENT", "TRACKING", "ON")
+    reader.ask(*shlex.split(lua("LLEN {t}list", "HGET {t}hash f", "EXISTS {t}b", "INCR {t}c", "SADD {t}set x")))
+    writer.ask("MSET", *(word for key in ("a", "c", "set", "list", "hash", "b") for word in (f"{{t}}{key}", "1")))
+    while len(reader.notices) < 3:
+        reader.notices.append(reader.end.reply())
+    reader.listen(WAIT_S)
+    assert reader.invalidated() == {"{t}list", "{t}hash", "{t}b"}
+
+
+def test_a_script_that_reads_too_many_keys_to_name_them_empties_the_cache(both):
+    client = both.of("a")[1]
+    client.ask("HELLO", "3")
+    client.ask("CLIENT", "TRACKING", "ON")
+    script = "for i = 1, 300 do redis.call('GET', KEYS[1] .. i) end return 7"
+    assert client.ask("EVAL", script, "1", "{t}" + "k" * 1000) == b":7\r\n"
+    client.ask("PING")
+    assert None in client.invalidated()
+
+
+def test_a_pop_that_waits_invalidates_nothing_before_its_reply(both):
+    for reader, pusher in zip(both.of("a"), both.of("b")):
+        reader.ask("HELLO", "3")
+        reader.ask("CLIENT", "TRACKING", "ON")
+        reader.ask("LRANGE", "{t}to", "0", "-1")
+        reader.end.socket.sendall(resp_ends.command("BLMOVE", "{t}from", "{t}to", "LEFT", "LEFT", "0"))
+        while b"blocked_clients:1\r" not in pusher.ask("INFO", "clients"):
+            time.sleep(0.001)
+        pusher.ask("RPUSH", "{t}from", "x")
+        assert reader.end.reply() == b"$1\r\nx\r\n"
+    assert both.settle()["a"] == {"{t}to"}
+
+
+def test_a_receiver_that_has_quit_is_gone_although_its_socket_is_open(both):
+    both.run(f"""
+        s SUBSCRIBE {CHANNEL}
+        a HELLO 3
+        a CLIENT TRACKING ON REDIRECT @s
+        a GET k
+        s QUIT
+        b PUBSUB NUMSUB {CHANNEL}
+        b SET k 1""")
+    time.sleep(WAIT_S)
+    for client in both.of("a"):
+        client.ask("PING")
+        assert [b"tracking-redir-broken" in notice for notice in client.notices] == [True]
 
 
 def test_bcast(both):

@@ -18,7 +18,7 @@ check_request(const struct request *request)
 	CHECK(bytes && request->index < FRAME_OPS_MAX && request->value.len <= VALUE_LEN_MAX);
 	CHECK(request->key.len <= STORED_KEY_LEN_MAX);
 	CHECK(op_has_key(request->op) ? request->key.len >= 1 :
-	    request->op == OP_FLUSH || request->op == OP_KEYS || request->op == OP_SUBSCRIBERS);
+	    request->op == OP_FLUSH || request->op == OP_KEYS || op_is_for_member(request->op));
 	CHECK(!(request->options & REQUEST_ITEM) && !(request->flags & (REQUEST_FOREIGN | REQUEST_SLOT_KNOWN | REQUEST_TRUST_SLOT)));
 	batch_head_compose(&out, 1, now);
 	batch_request_compose(&out, request->index, request, now);

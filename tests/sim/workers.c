@@ -287,7 +287,7 @@ workers_is_waiting(const struct workers *workers, const struct pipes *pipes, str
 		const uint8_t state = workers->at[i]->s.serve->waiters.table[id.index].state;
 
 		if (&workers->at[i]->pipes == pipes)
-			return state == WAITER_ASLEEP || state == WAITER_WOKEN;
+			return state != WAITER_NONE && state != WAITER_TRYING;
 	}
 	return false;
 }

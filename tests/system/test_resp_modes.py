@@ -113,6 +113,14 @@ def test_plain_clients_see_all_keys_and_info_counts_each_once(lab):
     assert counted(*(ask(lab, node, "INFO") for node in NODES)) == (0, 0)
 
 
+def test_a_client_that_starts_at_the_second_port_and_asks_each_master_sees_each_key_once(lab):
+    """StackExchange.Redis takes the addresses from CLUSTER NODES, and their roles from INFO."""
+    listed = [re.split("[:@]", line.split()[1])[:2] for line in ask(lab, "n1", "CLUSTER NODES", SECOND).splitlines()]
+    assert [lab.address(), str(SECOND)] in listed and field(lab, "n1", "INFO", "role") == "master"
+    assert all("role:master" in ask(lab, host, "INFO", int(port)) for host, port in listed)
+    assert sorted(key for host, port in listed for key in ask(lab, host, "KEYS *", int(port))) == sorted(KEYS)
+
+
 def test_only_the_leader_answers_on_the_second_port(lab):
     replies = [ask(lab, node, "GET key-1", SECOND) for node in NODES]
     leader = lab.address(NODES[replies.index("key-1")])
@@ -165,6 +173,37 @@ def test_a_node_that_has_left_lists_no_slots(three):
     assert ask(three, "n3", "CLUSTER SLOTS").startswith("-CLUSTERDOWN this node has left")
 
 
+def check_roles(lab):
+    """Each address has one id and one role, whichever command a client asks, and each master has a replica."""
+    def listed(node, port):
+        return [line.split() for line in ask(lab, node, "CLUSTER NODES", port).splitlines()]
+
+    lines = listed("n1", PLAIN)
+    addresses = {line[0]: (line[1].split(":")[0], int(line[1].split(":")[1].split("@")[0])) for line in lines}
+    roles = {line[0]: line[2].removeprefix("myself,") for line in lines}
+    assert len(set(addresses.values())) == 6 == int(field(lab, "n1", "CLUSTER INFO", "cluster_known_nodes"))
+    assert sorted(line[3] for line in lines if line[3] != "-") == sorted(i for i in roles if roles[i] == "master")
+    for name, _, _, master, *_ in lines:
+        host, port = addresses[name]
+        own, info, role, hello, replicas = pipeline(
+            lab, host, ["CLUSTER MYID", "INFO replication", "ROLE", "HELLO 2", f"CLUSTER REPLICAS {name}"], port)
+        assert [own] == [name] == [line[0] for line in listed(host, port) if "myself" in line[2]]
+        assert role[0] == roles[name] and f"role:{role[0]}\r" in info and "master_repl_offset:0\r" not in info
+        assert hello[hello.index("role") + 1] == role[0].replace("slave", "replica")
+        if master == "-":
+            assert [(line.split()[0], line.split()[3]) for line in replicas] == [
+                (line[0], name) for line in lines if line[3] == name]
+            assert (role[2][0][0], int(role[2][0][1])) == addresses[replicas[0].split()[0]]
+        else:
+            assert tuple(role[1:3]) == addresses[master] and "not a master" in replicas
+            assert pipeline(lab, host, ["READONLY", *(f"GET {key}" for key in KEYS[:30])], port)[1:] == KEYS[:30]
+    in_slots = {(node[2], tuple(node[:2]), rank == 0) for span in ask(lab, "n2", "CLUSTER SLOTS")
+                for rank, node in enumerate(span[2:])}
+    shards = [dict(zip(node[::2], node[1::2])) for shard in ask(lab, "n3", "CLUSTER SHARDS") for node in shard[3]]
+    assert in_slots == {(node["id"], (node["ip"], node["port"]), node["role"] == "master") for node in shards} == {
+        (name, addresses[name], roles[name] == "master") for name in roles}
+
+
 def test_redirect_names_replicas_by_the_second_port():
     settings = clients.settings(**{"resp.cluster": "redirect"})
     with lab_cluster.cluster("r", nodes=3, settings=settings, arguments=("--rf", 2)) as lab:
@@ -174,6 +213,7 @@ def test_redirect_names_replicas_by_the_second_port():
         store = "r = redis.RedisCluster(host, 6379)\nassert all(r.set(key, key) for key in keys)\n"
         assert redis_py(lab, store + EACH_KEY_ONCE) == ["3", "3", "300"]
         assert ask(lab, "n1", "DBSIZE", SECOND) == 300
+        check_roles(lab)
 
 
 def test_a_single_node_with_redirect_is_a_cluster():

@@ -141,3 +141,37 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
     assert execute(client, replies[1:])[0] == bytes(100000)
     with pytest.raises(redis.ResponseError, match="not allowed inside a transaction"):
         execute(client, [("SAVE",)])
+
+
+@pytest.mark.parametrize("options, refusal", [(("--writers=one",), "cannot be atomic"),
+                                              (("--writers=all",), "CROSSSLOT|same slot"),
+                                              (("--writers=all", "--resp.non-atomic=all"), None)])
+def test_more_watched_keys_than_a_pass_holds(machine, options, refusal):
+    """INFO keeps a transaction from being delegated, so its guards take passes of their own."""
+    start(machine, "off", "--workers=2", "--float-lcores", *options)
+    client, other = (redis.Redis(machine.address, db=2, single_connection_client=True) for _ in range(2))
+    keys = [f"key{i}" for i in range(300)]
+
+    def execute(changed, *queue):
+        with client.pipeline() as pipe:
+            pipe.watch(*keys[:100])
+            pipe.watch(*keys[99:])
+            if changed:
+                other.incr(changed)
+            pipe.multi()
+            for command in queue:
+                pipe.execute_command(*command)
+            return pipe.execute()
+
+    assert execute(None) == []
+    for changed in (keys[0], keys[64], keys[-1]):
+        with pytest.raises(redis.WatchError):
+            execute(changed, *([] if refusal else [("INCR", "count"), ("INFO",)]))
+    if refusal:
+        with pytest.raises(redis.ResponseError, match=refusal):
+            execute(None, ("INCR", "count"), ("INFO",))
+    else:
+        assert execute(None, ("INCR", "count"), ("INFO",))[0] == 1
+    assert other.get("count") == (None if refusal else b"1")
+    with pytest.raises(redis.ResponseError, match="at most 768 KiB"):
+        client.pipeline().watch(*(f"{i:1000}" for i in range(800)))

@@ -143,7 +143,7 @@ members_are_named_by_their_hosts(void **state)
 	expect_part("CLUSTER NODES\r\n", " fd00::4:6379@16379 master ");
 	ask("HELLO 3\r\n");
 	expect_part("CLUSTER SLOTS\r\n", "\r\n%1\r\n$2\r\nip\r\n$8\r\n10.0.0.2\r\n");
-	node->facts.redirect = node->facts.replicas_redirect = true;
+	node->facts.redirect = node->facts.is_second_port = true;
 	assert_string_equal(ask("GET foo\r\n"), "-MOVED 12182 cache2:6380\r\n");
 }
 
@@ -187,7 +187,7 @@ a_replica_redirects_on_the_cluster_port(void **state)
 	give_ring();
 	node->facts.redirect = true;
 	assert_string_equal(ask("GET a\r\n"), "$-1\r\n");
-	node->facts.replicas_redirect = true;
+	node->facts.is_second_port = true;
 	assert_string_equal(ask("GET a\r\n"), "-MOVED 15495 10.0.0.2:6380\r\n");
 	assert_string_equal(ask("MGET a {a}b\r\n"), "-MOVED 15495 10.0.0.2:6380\r\n");
 	assert_string_equal(ask("MSET a 1 b 1\r\nDEL a b\r\n"), "+OK\r\n:2\r\n");
@@ -219,7 +219,7 @@ a_node_that_does_not_serve_lists_no_slots(void **state)
 	expect_no_slots();
 	node->facts.condition = NODE_NO_MAJORITY;
 	expect_no_slots();
-	node->facts.redirect = node->facts.replicas_redirect = true;
+	node->facts.redirect = node->facts.is_second_port = true;
 	assert_null(strstr(ask("GET a\r\n"), "MOVED"));
 }
 

@@ -105,6 +105,7 @@ static const struct {
 	{ OP_SUBSCRIBERS, { "any", "any", "any", "any" } },
 	{ OP_PART, { "worker 2", "worker 2", "node", "not_joined" } },
 	{ OP_KILL, { "any", "any", "any", "any" } },
+	{ OP_SHARE, { "any", "any", "any", "any" } },
 	{ OP_GUARD, { "worker 2", "worker 2", "node", "not_joined" } },
 };
 

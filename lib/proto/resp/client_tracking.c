@@ -181,7 +181,9 @@ resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
 	if (code != RESP_REPLY_COMPOSED) {
 		resp_reply(c, code);
 	} else if (resp_is(args.at[2], "on")) {
-		if (tracking)
+		if (stream_is_detached(c->reply->facts->condition, c->reply->facts->ring))
+			resp_reply(c, resp_condition_error(c->reply->facts));
+		else if (tracking)
 			switch_on(c, tracking, &options);
 		else
 			resp_reply(c, RESP_REPLY_NO_TRACKING);

@@ -3,13 +3,15 @@
  *
  * A Redis node is either a master or a replica, and clients keep one role for each address and port. Here a node leads
  * some slots and is a replica of others. So the slot map names it by one port as a leader, and by another as a replica
- * (struct stream_node). With one port for both, redis-py takes most nodes for replicas and leaves them out of a SCAN.
+ * (role.h). With one port for both, redis-py takes most nodes for replicas and leaves them out of a SCAN.
  */
 #include <stdio.h>
 
+#include "base/check.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/ring_text.h"
+#include "proto/resp/role.h"
 #include "ring/in_sync.h"
 #include "ring/slot.h"
 
@@ -121,6 +123,17 @@ resp_is_cluster(const struct stream_facts *facts)
 	return !facts->standalone && (facts->ring || facts->redirect || facts->condition != NODE_SERVING);
 }
 
+enum resp_reply_code
+resp_condition_error(const struct stream_facts *facts)
+{
+	static const enum resp_reply_code errors[] = { [NODE_NOT_JOINED] = RESP_REPLY_NOT_JOINED,
+		[NODE_LEFT] = RESP_REPLY_HAS_LEFT, [NODE_NO_MAJORITY] = RESP_REPLY_NO_MAJORITY,
+		[NODE_DISPUTED] = RESP_REPLY_DISPUTED };
+
+	CHECK(facts->condition != NODE_SERVING);
+	return errors[facts->condition];
+}
+
 bool
 resp_refuse_without_cluster(struct resp_parse *p)
 {
@@ -192,7 +205,6 @@ is_shown(const struct stream_facts *facts, uint32_t position)
 /* --- ranges of slots ---------------------------------------------------------------- */
 
 enum { NODE_TEXT_SIZE = 144, NO_RANGE = UINT16_MAX };
-enum role { ROLE_MASTER, ROLE_REPLICA, ROLE_COUNT };
 
 /* The replicas that clients may read a slot from: positions in ascending order. Unused entries are 0. */
 struct replicas {
@@ -234,7 +246,7 @@ struct ranges {
 	uint16_t count_of[RING_MEMBERS_MAX];
 	uint16_t node_len[RING_MEMBERS_MAX][ROLE_COUNT]; /* 0: not composed yet */
 	char nodes[RING_MEMBERS_MAX][ROLE_COUNT][NODE_TEXT_SIZE];
-	char ids[RING_MEMBERS_MAX][RESP_ID_SIZE];
+	char ids[RING_MEMBERS_MAX][ROLE_COUNT][RESP_ID_SIZE];
 };
 
 /* by_replicas: the slots of a range also have the same replicas. */
@@ -260,7 +272,8 @@ find_ranges(const struct stream_facts *facts, bool by_replicas, struct ranges *r
 	for (uint32_t i = 0; i < members; i++) {
 		ranges->first_of[i] = NO_RANGE;
 		ranges->count_of[i] = ranges->node_len[i][ROLE_MASTER] = ranges->node_len[i][ROLE_REPLICA] = 0;
-		resp_id_of(member(facts, i).name, ranges->ids[i]);
+		for (enum role role = 0; role < ROLE_COUNT; role++)
+			resp_id_in_role(facts, member(facts, i).name, role, ranges->ids[i][role]);
 	}
 	for (uint32_t i = ranges->count; i-- > 0;) {
 		uint16_t position = ranges->owner[i];
@@ -324,7 +337,7 @@ put_node_of_slots(struct resp_compose *c, struct ranges *ranges, uint32_t positi
 		size_t at = 0;
 
 		resp_host(node.ip, ip);
-		memcpy(id, ranges->ids[position], sizeof id);
+		memcpy(id, ranges->ids[position][role], sizeof id);
 		if (!node.host)
 			at = (size_t)snprintf(text, NODE_TEXT_SIZE, "*4\r\n$%zu\r\n%s\r\n", strlen(ip), ip);
 		at += (size_t)snprintf(text + at, NODE_TEXT_SIZE - at, ":%u\r\n$40\r\n%s\r\n%c%d\r\n", port, id,
@@ -358,16 +371,13 @@ put_range(struct resp_compose *c, struct ranges *ranges, uint32_t index)
 static bool
 refuse_map(struct resp_compose *c)
 {
-	static const enum resp_reply_code errors[] = { [NODE_NOT_JOINED] = RESP_REPLY_NOT_JOINED,
-		[NODE_LEFT] = RESP_REPLY_HAS_LEFT, [NODE_NO_MAJORITY] = RESP_REPLY_NO_MAJORITY,
-		[NODE_DISPUTED] = RESP_REPLY_DISPUTED };
 	char error[160];
 
 	if (c->reply->facts->condition == NODE_SERVING)
 		return false;
 	/* redis-py 4.3 strips the prefix, and then gives up unless it finds the same word in the rest. */
 	snprintf(error, sizeof error, "%s (no slot map during CLUSTERDOWN)",
-	    resp_reply_text(errors[c->reply->facts->condition]));
+	    resp_reply_text(resp_condition_error(c->reply->facts)));
 	resp_error(c, error);
 	return true;
 }
@@ -403,7 +413,7 @@ put_node_of_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t 
 
 	resp_map(c, 6u + (hostname != NULL) + (port != 0) + (tls_port != 0));
 	resp_bulk_text(&c->out, "id");
-	resp_bulk_text(&c->out, ranges->ids[position]);
+	resp_bulk_text(&c->out, ranges->ids[position][role]);
 	if (port != 0) {
 		resp_bulk_text(&c->out, "port");
 		resp_integer(&c->out, port);
@@ -423,7 +433,7 @@ put_node_of_shard(struct resp_compose *c, const struct ranges *ranges, uint32_t 
 	resp_bulk_text(&c->out, "role");
 	resp_bulk_text(&c->out, role == ROLE_MASTER ? "master" : "replica");
 	resp_bulk_text(&c->out, "replication-offset");
-	resp_integer(&c->out, 0);
+	resp_integer(&c->out, (int64_t)resp_replication_offset(facts));
 	resp_bulk_text(&c->out, "health");
 	resp_bulk_text(&c->out, state_of(facts, position) == RING_DEAD ? "failed" : "online");
 }
@@ -495,19 +505,29 @@ resp_compose_cluster_shards(struct resp_compose *c, const struct resp_run *run)
 
 /* Redis' cluster bus port is the client port plus 10000. Nothing listens there. */
 static void
-put_node_line(struct resp_out *out, const struct stream_facts *facts, const struct ranges *ranges, uint32_t position)
+put_node_fields(struct resp_out *out, const struct stream_facts *facts, uint16_t position, enum role role)
 {
 	struct stream_node node = member(facts, position);
 	uint8_t state = state_of(facts, position);
-	uint16_t port = stream_port(facts, &node);
-	const char *id = ranges->ids[position], *hostname = hostname_of(&node);
-	char buffer[RESP_HOST_SIZE];
+	uint16_t port = (role == ROLE_MASTER ? stream_port : stream_replica_port)(facts, &node);
+	const char *hostname = hostname_of(&node);
+	char buffer[RESP_HOST_SIZE], id[RESP_ID_SIZE], master[RESP_ID_SIZE] = "-";
 
-	resp_format(out, "%s %s:%u@%u%s%s %smaster%s - 0 0 %llu %s", id, ip_of(&node, buffer), port,
-	    port + 10000u, hostname ? "," : "", hostname ? hostname : "",
-	    is_self(facts, position) ? "myself," : "",
-	    state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "",
-	    epoch_of(facts), state == RING_DEAD ? "disconnected" : "connected");
+	resp_id_in_role(facts, node.name, role, id);
+	if (role == ROLE_REPLICA)
+		resp_id_of(member(facts, resp_master_of(facts, position)).name, master);
+	resp_format(out, "%s %s:%u@%u%s%s ", id, ip_of(&node, buffer), port, port + 10000u, hostname ? "," : "",
+	    hostname ? hostname : "");
+	resp_format(out, "%s%s%s %s 0 0 %llu %s", is_self(facts, position) && resp_role(facts) == role ? "myself," : "",
+	    role == ROLE_MASTER ? "master" : "slave",
+	    state == RING_DEAD ? ",fail" : state == RING_SUSPECTED ? ",fail?" : "", master, epoch_of(facts),
+	    state == RING_DEAD ? "disconnected" : "connected");
+}
+
+static void
+put_master_line(struct resp_out *out, const struct stream_facts *facts, const struct ranges *ranges, uint16_t position)
+{
+	put_node_fields(out, facts, position, ROLE_MASTER);
 	for (uint32_t i = ranges->first_of[position]; i != NO_RANGE; i = ranges->next[i])
 		resp_format(out, ranges->first[i] == ranges->last[i] ? " %u" : " %u-%u", ranges->first[i],
 		    ranges->last[i]);
@@ -523,12 +543,18 @@ resp_compose_cluster_nodes(struct resp_compose *c, const struct resp_run *run)
 	struct resp_out text;
 
 	(void)run;
-	if (put_ready(c, RING_TEXT_NODES) || !(ranges = take_ranges(c, false)))
+	if (put_ready(c, resp_role(facts) == ROLE_REPLICA ? RING_TEXT_REPLICA_NODES : RING_TEXT_NODES) ||
+	    !(ranges = take_ranges(c, false)))
 		return;
 	resp_out_begin(&text, c->reply->blocks, &queue);
-	for (uint32_t i = 0; i < member_count(facts); i++)
+	for (uint16_t i = 0; i < member_count(facts); i++) {
 		if (is_shown(facts, i))
-			put_node_line(&text, facts, ranges, i);
+			put_master_line(&text, facts, ranges, i);
+		if (resp_master_of(facts, i) == RING_NOBODY)
+			continue;
+		put_node_fields(&text, facts, i, ROLE_REPLICA);
+		resp_text(&text, "\n");
+	}
 	give_ranges(c, ranges);
 	resp_verbatim(c, &text);
 }
@@ -537,7 +563,7 @@ void
 resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct stream_facts *facts = c->reply->facts;
-	uint32_t assigned = 0, served = 0, suspected = 0, dead = 0, size = 0;
+	uint32_t assigned = 0, served = 0, suspected = 0, dead = 0, size = 0, replicas = 0;
 	struct outq queue = { 0 };
 	struct resp_out text;
 
@@ -551,6 +577,7 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 		suspected += state_of(facts, i) == RING_SUSPECTED;
 		dead += state_of(facts, i) == RING_DEAD;
 		size += ring_state_owns(state_of(facts, i));
+		replicas += resp_master_of(facts, (uint16_t)i) != RING_NOBODY;
 	}
 	resp_out_begin(&text, c->reply->blocks, &queue);
 	resp_format(&text,
@@ -560,7 +587,7 @@ resp_compose_cluster_info(struct resp_compose *c, const struct resp_run *run)
 	    "cluster_nodes_dead:%u\r\n", assigned - served, suspected, dead);
 	resp_format(&text,
 	    "cluster_known_nodes:%u\r\ncluster_size:%u\r\ncluster_current_epoch:%llu\r\ncluster_my_epoch:%llu\r\n",
-	    member_count(facts), size, epoch_of(facts), epoch_of(facts));
+	    member_count(facts) + replicas, size, epoch_of(facts), epoch_of(facts));
 	resp_verbatim(c, &text);
 }
 
@@ -570,7 +597,7 @@ resp_compose_cluster_myid(struct resp_compose *c, const struct resp_run *run)
 	char id[RESP_ID_SIZE];
 
 	(void)run;
-	resp_id_of(c->reply->facts->node_name, id);
+	resp_id_in_role(c->reply->facts, c->reply->facts->node_name, resp_role(c->reply->facts), id);
 	resp_bulk_text(&c->out, id);
 }
 
@@ -583,22 +610,51 @@ resp_compose_cluster_keyslot(struct resp_compose *c, const struct resp_run *run)
 	resp_integer(&c->out, slot_of_key(args.at[2]));
 }
 
-/* This answers in the format of CLUSTER NODES, where a node has one role. There, every node is a master. */
+/* The position of the member that has this id in a role, or RING_NOBODY. */
+static uint16_t
+find_by_id(const struct stream_facts *facts, struct view wanted, enum role role)
+{
+	char id[RESP_ID_SIZE];
+
+	for (uint16_t i = 0; i < member_count(facts); i++) {
+		resp_id_in_role(facts, member(facts, i).name, role, id);
+		if (is_shown(facts, i) && view_equal(wanted, view_text(id)))
+			return i;
+	}
+	return RING_NOBODY;
+}
+
 void
 resp_parse_cluster_replicas(struct resp_parse *p)
 {
-	const struct stream_facts *facts = p->pass->facts;
-	char id[RESP_ID_SIZE];
-
 	if (resp_refuse_without_cluster(p))
 		return;
-	for (uint32_t i = 0; i < member_count(facts); i++) {
-		resp_id_of(member(facts, i).name, id);
-		if (is_shown(facts, i) && view_equal(p->args.at[2], view_text(id))) {
-			resp_refuse(p, RESP_REPLY_EMPTY);
-			return;
-		}
+	if (find_by_id(p->pass->facts, p->args.at[2], ROLE_MASTER) != RING_NOBODY) {
+		resp_refuse(p, RESP_REPLY_COMPOSED);
+	} else if (find_by_id(p->pass->facts, p->args.at[2], ROLE_REPLICA) != RING_NOBODY) {
+		resp_refuse(p, RESP_REPLY_NOT_MASTER);
+	} else {
+		resp_refuse(p, RESP_REPLY_UNKNOWN_NODE);
+		p->pass->requests[p->pass->count - 1].length = 2;
 	}
-	resp_refuse(p, RESP_REPLY_UNKNOWN_NODE);
-	p->pass->requests[p->pass->count - 1].length = 2;
+}
+
+void
+resp_compose_cluster_replicas(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	struct outq queue = { 0 };
+	struct resp_args args;
+	struct resp_out line;
+	uint16_t replica;
+
+	resp_args_of(c, run, &args);
+	replica = resp_replica_of(facts, find_by_id(facts, args.at[2], ROLE_MASTER));
+	resp_array(&c->out, replica != RING_NOBODY);
+	if (replica == RING_NOBODY)
+		return;
+	resp_out_begin(&line, c->reply->blocks, &queue);
+	put_node_fields(&line, facts, replica, ROLE_REPLICA);
+	CHECK(queue.len == 0); /* a line is far shorter than the buffer */
+	resp_bulk(&c->out, view_of(line.bytes, line.used));
 }

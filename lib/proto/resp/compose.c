@@ -7,6 +7,7 @@
 #include "proto/part.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/parts.h"
+#include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
@@ -161,7 +162,8 @@ resp_compose_pass(struct stream_reply *reply)
 		run = run_from(reply, i);
 		if (__builtin_expect(resp_work_factors[run.requests->verb] != 0, 0) && !resp_work_admits(&c, &run))
 			break;
-		if (__builtin_expect(resp_may_publish(&run), 0) && !resp_publish(&c, &run))
+		if (__builtin_expect(resp_may_publish(&run), 0) &&
+		    (resp_awaits_waiters(reply, run.requests) || !resp_publish(&c, &run)))
 			break;
 		c.run = &run;
 		compose_run(&c, &run);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "proto/resp/pubsub.h"
+#include "proto/resp/role.h"
 
 /* Answered by its composer alone. */
 void
@@ -253,7 +254,7 @@ resp_compose_hello(struct resp_compose *c, const struct resp_run *run)
 	resp_bulk_text(&c->out, "mode");
 	resp_bulk_text(&c->out, resp_is_cluster(facts) ? "cluster" : "standalone");
 	resp_bulk_text(&c->out, "role");
-	resp_bulk_text(&c->out, "master");
+	resp_bulk_text(&c->out, resp_role(facts) == ROLE_MASTER ? "master" : "replica");
 	resp_bulk_text(&c->out, "modules");
 	resp_array(&c->out, 0);
 }

@@ -70,10 +70,8 @@ resp_piece_give(struct resp_piece *piece, struct blocks *blocks)
 void
 resp_forget_watched(struct resp_state *state, struct blocks *blocks)
 {
-	if (!state->memory)
-		return;
-	resp_piece_give(&state->memory->watched, blocks);
-	state->memory->watched_count = 0;
+	if (state->memory)
+		resp_piece_give(&state->memory->watched, blocks);
 }
 
 void
@@ -341,7 +339,7 @@ spans_slots(const struct resp_parse *p)
 static bool
 replica_answers(const struct resp_parse *p)
 {
-	return !p->pass->facts->replicas_redirect || p->replayed || spans_slots(p) ||
+	return !p->pass->facts->is_second_port || p->replayed || spans_slots(p) ||
 	    ((p->state->mode & RESP_MODE_READONLY) && (p->command->flags & RESP_FLAG_READ));
 }
 

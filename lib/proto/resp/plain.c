@@ -1,6 +1,7 @@
 #include "proto/resp/plain.h"
 
 #include "proto/part.h"
+#include "proto/resp/delegate/delegation.h"
 
 /* "*2 $3 GET $" with its line ends. The shortest command has a key of one byte behind that. */
 enum { HEAD_LEN = 14, COMMAND_LEN_MIN = HEAD_LEN + 6, DIGITS_MAX = 4 };
@@ -144,7 +145,8 @@ compose_other(struct resp_compose *c, const struct request *request, const struc
 	if (request->local != RESP_REPLY_SINGLE || response->status != OP_STATUS_OK || response_has_parts(response) ||
 	    response->value.len - 1 >= OUTQ_PIN_MIN - 1 || (c->reply->facts->ring && request->op != OP_QUERY) ||
 	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED ||
-	    response->value.data[0] == '-') /* it may name a limit (refusal.h) */
+	    response->value.data[0] == '-' || /* it may name a limit (refusal.h) */
+	    delegation_of(request).feeds_waiters)
 		return false;
 	put_bytes(&c->out, response->value.data, response->value.len);
 	return true;

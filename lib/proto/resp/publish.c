@@ -1,4 +1,5 @@
 /* publish.c - PUBLISH and SPUBLISH, alone and in transactions and scripts (pubsub.h). */
+#include "proto/resp/delegate/accessed.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/refusal.h"
 
@@ -11,10 +12,7 @@ find_refusal(const struct resp_parse *p)
 		return RESP_REPLY_NO_PUBSUB;
 	if (p->args.at[1].len > CHANNEL_LEN_MAX)
 		return RESP_REPLY_CHANNEL_TOO_LONG;
-	/* No other node would get the message, or learn that it has missed one. */
-	if (facts->condition == NODE_NOT_JOINED)
-		return RESP_REPLY_NOT_JOINED;
-	return facts->condition == NODE_LEFT ? RESP_REPLY_HAS_LEFT : RESP_REPLY_COMPOSED;
+	return stream_is_detached(facts->condition, facts->ring) ? resp_condition_error(facts) : RESP_REPLY_COMPOSED;
 }
 
 void
@@ -83,12 +81,15 @@ resp_prepend_messages(struct writer *out, uint8_t *reply, struct view records)
 static struct view
 messages_of(const struct response *response)
 {
+	struct view reply = response->value, records;
 	struct reader in;
-	struct view records;
 
-	if (response->status != OP_STATUS_OK || response->value.len == 0 || response->value.data[0] != 0)
+	if (response->status != OP_STATUS_OK || reply.len == 0 || reply.data[0] > ACCESSED_MARK)
 		return view_of(NULL, 0);
-	in = reader_of(response->value.data + 1, response->value.len - 1);
+	accessed_take(&reply);
+	if (reply.len == 0 || reply.data[0] != 0)
+		return view_of(NULL, 0);
+	in = reader_of(reply.data + 1, reply.len - 1);
 	records = reader_view(&in, reader_le32(&in));
 	return !in.failed && message_records_are_valid(records) ? records : view_of(NULL, 0);
 }
@@ -99,10 +100,11 @@ resp_put_delegated(struct resp_compose *c, const struct response *response)
 	const struct view records = messages_of(response);
 	struct response reply = *response;
 
+	if (reply.value.len > 0 && reply.value.data[0] == ACCESSED_MARK)
+		accessed_take(&reply.value);
 	if (records.len > 0)
-		reply.value = view_of(records.data + records.len,
-		    response->value.len - RESP_MESSAGES_HEAD_LEN - records.len);
-	if (reply.value.len > 0 && reply.value.data[0] == 0) {
+		reply.value = view_after(reply.value, RESP_MESSAGES_HEAD_LEN + records.len);
+	if (reply.value.len > 0 && reply.value.data[0] <= ACCESSED_MARK) {
 		resp_reply(c, RESP_REPLY_FAILED);
 		return;
 	}

@@ -38,6 +38,9 @@ void resp_prepend_messages(struct writer *out, uint8_t *reply, struct view recor
 /* Appends the reply of a delegated request that has succeeded, without its messages. */
 void resp_put_delegated(struct resp_compose *c, const struct response *response);
 
+/* The enum keyspace_flag that the node's setting or a client has turned on. */
+uint32_t resp_keyspace_events(const struct stream_facts *facts);
+
 /* Ends the connection's subscriptions without a reply. */
 void resp_stop_listening(struct resp_compose *c);
 

@@ -19,6 +19,7 @@
 #define PROTO_RESP_RESP_H
 
 #include "base/blocks.h"
+#include "base/bytes.h"
 #include "base/database.h"
 #include "base/glob.h"
 #include "base/outq.h"
@@ -40,7 +41,6 @@ enum {
 	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = 20,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
-	RESP_WATCHED_MAX = FRAME_OPS_MAX,    /* their guards are one pass */
 	RESP_QUEUE_PIECES = 16,              /* of a transaction, BLOCK_MAX each: what still fits into the block of resp_memory */
 	RESP_QUEUE_SHARE = 4,                /* ... and behind the first one no more of a worker's blocks than one in so many bytes */
 };
@@ -209,7 +209,6 @@ struct resp_memory {
 	uint32_t queue_count;
 	uint16_t queue_pieces, queue_at;  /* queue_at: of the piece to be text next; 0: nothing is run */
 	struct resp_piece watched;    /* of each key: version, length in four bytes, key */
-	uint32_t watched_count;
 	struct resp_survey survey;    /* of the queue */
 	/* a command that is taken as it comes (long.c): items still to come */
 	uint32_t long_left;
@@ -400,6 +399,12 @@ bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_
 bool resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len);
 void resp_piece_give(struct resp_piece *piece, struct blocks *blocks);
 
+static inline struct reader
+resp_piece_reader(const struct resp_piece *piece)
+{
+	return piece->bytes ? reader_of(piece->bytes, piece->len) : reader_of("", 0);
+}
+
 /* A request of the command at hand, all zero but for op, verb, text_at and database; there is room. */
 struct request *resp_request(struct resp_parse *p, enum op op);
 /* ... with a key; NULL: the key is not one, and that is the reply. */
@@ -509,6 +514,13 @@ struct resp_compose {
 	struct resp_out out;
 };
 
+/* A later pass has the command's reply, and CLIENT REPLY SKIP means that one. */
+static inline void
+resp_postpone_reply(struct resp_compose *c)
+{
+	c->state->shown |= c->out.muted && !(c->state->shown & RESP_SHOWN_MUTE) ? RESP_SHOWN_SKIP : 0;
+}
+
 /* The requests of one command, or a part of them. */
 struct resp_run {
 	const struct resp_command *command;
@@ -574,6 +586,8 @@ resp_is_collection(const struct response *response)
 }
 /* As resp_failed, for who has read a string: a collection is an error, too. */
 bool resp_string_failed(struct resp_compose *c, const struct response *response);
+/* The error of a node that is not NODE_SERVING. */
+enum resp_reply_code resp_condition_error(const struct stream_facts *facts);
 /* The error that a status is; RESP_REPLY_COUNT: it is none. */
 enum resp_reply_code resp_error_of(uint8_t status);
 /* By verb. Not 0 for commands whose replies can take much more work than their requests; such a pass must settle. */

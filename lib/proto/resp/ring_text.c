@@ -11,6 +11,7 @@ static void (*const composers[])(struct resp_compose *c, const struct resp_run *
 	[RING_TEXT_SLOTS / 2] = resp_compose_cluster_slots,
 	[RING_TEXT_SHARDS / 2] = resp_compose_cluster_shards,
 	[RING_TEXT_NODES / 2] = resp_compose_cluster_nodes,
+	[RING_TEXT_REPLICA_NODES / 2] = resp_compose_cluster_nodes,
 };
 
 /* Appends an answer to the text's bytes. */
@@ -25,7 +26,8 @@ compose_part(struct ring_text *text, const struct stream_facts *facts, struct bl
 	uint8_t *bytes;
 
 	client.tls = part >= RING_TEXT_TLS;
-	if (client.tls && facts->resp_tls_port == 0)
+	client.is_second_port = part % RING_TEXT_TLS >= RING_TEXT_REPLICA_NODES;
+	if ((client.tls && facts->resp_tls_port == 0) || (client.is_second_port && !facts->first_port_redirects))
 		return true;
 	c.reply = &reply;
 	c.state = NULL;

@@ -19,6 +19,7 @@ enum ring_text_part {
 	RING_TEXT_SLOTS, RING_TEXT_SLOTS_3, /* _3: over RESP3 */
 	RING_TEXT_SHARDS, RING_TEXT_SHARDS_3,
 	RING_TEXT_NODES, RING_TEXT_NODES_3,
+	RING_TEXT_REPLICA_NODES, RING_TEXT_REPLICA_NODES_3, /* for the port that is a replica (role.h), or empty */
 	RING_TEXT_TLS, /* from here on the same for clients that use TLS; empty on a node without it */
 	RING_TEXT_PARTS = 2 * RING_TEXT_TLS
 };
@@ -31,7 +32,7 @@ struct ring_text {
 };
 
 /*
- * Composes the replies from the table, the nodes, and this node's position and TLS port in `facts`. Returns NULL if
+ * Composes the replies from the table, the nodes, and this node's position and ports in `facts`. Returns NULL if
  * memory is short; the replies are then composed for each client.
  */
 struct ring_text *ring_text_create(const struct stream_facts *facts, bool must_copy);

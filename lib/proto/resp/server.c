@@ -1,7 +1,8 @@
-/* server.c - commands about the node: INFO, CONFIG, TIME, and the diagnostics that tools ask for. */
+/* server.c - commands about the node: INFO, CONFIG GET, TIME, and the diagnostics that tools ask for. */
 #include <stdio.h>
 
 #include "proto/resp/pubsub.h"
+#include "proto/resp/role.h"
 #include "pubsub/keyspace.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
@@ -219,13 +220,10 @@ stats(struct info *info)
 	failed_logins(info);
 }
 
-/* Every node leads some slots, so it is a master. Replicas belong to slots, and CLUSTER SLOTS lists them. */
 static void
 replication(struct info *info)
 {
-	line_text(info, "role", "master");
-	line(info, "connected_slaves", 0);
-	line(info, "master_repl_offset", 0);
+	resp_put_replication(&info->out, info->facts);
 }
 
 static void
@@ -347,7 +345,7 @@ appendonly(const struct stream_facts *facts)
 static void
 print_keyspace_events(const struct stream_facts *facts, char *text)
 {
-	keyspace_flags_print(facts->keyspace_events, text);
+	keyspace_flags_print(resp_keyspace_events(facts), text);
 }
 
 /* What clients and tools ask for, by name; nothing that has no counterpart here. */
@@ -422,29 +420,6 @@ resp_compose_config_get(struct resp_compose *c, const struct resp_run *run)
 	}
 }
 
-/* Programs ask for their keyspace events when they start. That succeeds if the node publishes these already. */
-static enum resp_reply_code
-judge_keyspace_events(const struct stream_facts *facts, struct view letters)
-{
-	const uint32_t published = facts->keyspace_events;
-	uint32_t wanted;
-
-	if (!keyspace_flags_parse(letters, &wanted) || (wanted & ~published) || (wanted == 0 && published != 0))
-		return RESP_REPLY_KEYSPACE_REFUSED;
-	return RESP_REPLY_OK;
-}
-
-void
-resp_parse_config_refused(struct resp_parse *p)
-{
-	if (p->command->verb == RESP_CONFIG_SET && p->args.count == 4 &&
-	    resp_is(p->args.at[2], "notify-keyspace-events")) {
-		resp_refuse(p, judge_keyspace_events(p->pass->facts, p->args.at[3]));
-		return;
-	}
-	resp_refuse(p, p->command->verb == RESP_CONFIG_RESETSTAT ? RESP_REPLY_RESET_REFUSED : RESP_REPLY_CONFIG_REFUSED);
-}
-
 void
 resp_parse_debug(struct resp_parse *p)
 {
@@ -491,16 +466,6 @@ resp_compose_wait(struct resp_compose *c, const struct resp_run *run)
 	if (ring && ring->table.copied)
 		copies = c->state->written ? __builtin_popcount(ring->table.synced[c->state->written - 1]) : ring->table.owner_count;
 	resp_integer(&c->out, copies > 0 ? copies - 1 : 0);
-}
-
-void
-resp_compose_role(struct resp_compose *c, const struct resp_run *run)
-{
-	(void)run;
-	resp_array(&c->out, 3);
-	resp_bulk_text(&c->out, "master");
-	resp_integer(&c->out, 0);
-	resp_array(&c->out, 0);
 }
 
 /* Nothing is logged: CONFIG GET says that logging is off (slowlog-log-slower-than -1). */

@@ -17,6 +17,7 @@ kind_of(enum resp_verb verb)
 void
 resp_parse_subscribe(struct resp_parse *p)
 {
+	const struct stream_facts *facts = p->pass->facts;
 	struct resp_walk walk = resp_walk_from(&p->args, 1);
 	enum resp_reply_code code = RESP_REPLY_COMPOSED;
 	struct view name;
@@ -25,7 +26,12 @@ resp_parse_subscribe(struct resp_parse *p)
 		code = name.len > CHANNEL_LEN_MAX ? RESP_REPLY_CHANNEL_TOO_LONG : code;
 	if (p->command->verb == RESP_SSUBSCRIBE && p->replayed)
 		code = RESP_REPLY_SSUBSCRIBE_IN_MULTI;
-	resp_refuse(p, p->pass->facts->pubsub ? code : RESP_REPLY_NO_PUBSUB);
+	/* Clients ignore errors when they subscribe again after a reconnection, so the connection ends too. */
+	if (stream_is_detached(facts->condition, facts->ring) && p->command->compose == resp_compose_subscribe) {
+		code = resp_condition_error(facts);
+		p->pass->close = !p->replayed;
+	}
+	resp_refuse(p, facts->pubsub ? code : RESP_REPLY_NO_PUBSUB);
 	p->stop = p->pass->settle = true;
 }
 

@@ -1,17 +1,15 @@
 /*
- * transaction.c - MULTI, EXEC, DISCARD, WATCH, UNWATCH.
+ * transaction.c - MULTI, EXEC and DISCARD.
  *
- * MULTI queues commands as they came, in blocks; EXEC makes them the connection's text and runs it. WATCH asks for the
- * versions of its keys; EXEC asks by guards whether they are the same still.
+ * MULTI queues commands as they came, in blocks; EXEC makes them the connection's text and runs it. It asks by guards
+ * whether the watched keys (watch.c) still have their versions.
  * EXEC delegates the transaction to the owner of its keys if it can (delegate/). Otherwise it is one step only if it
  * fits into one pass (atomic.h). Any other is refused, or if resp.non_atomic allows it, runs in several passes, the
- * guards in one of their own, and others' commands may come between. Commands are always run in order, and all of them
- * or, when a guard fails, none.
+ * guards in passes of their own, and others' commands may come between. Commands are always run in order, and all of
+ * them or, when a guard fails, none.
  */
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate/eval.h"
-
-#include "base/bytes.h"
 
 void
 resp_parse_multi(struct resp_parse *p)
@@ -36,119 +34,48 @@ resp_parse_discard(struct resp_parse *p)
 		resp_forget_transaction(p->state, p->pass->blocks);
 }
 
-void
-resp_parse_unwatch(struct resp_parse *p)
-{
-	/* Within EXEC the keys have been let go already. */
-	if (!p->replayed)
-		resp_forget_watched(p->state, p->pass->blocks);
-	resp_refuse(p, RESP_REPLY_OK);
-}
-
-/* --- WATCH -------------------------------------------------------------------------- */
-
-void
-resp_parse_watch(struct resp_parse *p)
-{
-	uint32_t n = p->args.count - 1, had = p->state->memory ? p->state->memory->watched_count : 0;
-
-	if (p->state->mode & RESP_MODE_MULTI) {
-		resp_refuse(p, RESP_REPLY_WATCH_INSIDE);
-		return;
-	}
-	if (had + n > RESP_WATCHED_MAX || p->args.count > p->args.held) {
-		resp_refuse(p, RESP_REPLY_WATCHED_MANY);
-		return;
-	}
-	for (uint32_t i = 1; i <= n; i++) {
-		if (!resp_is_key(p->args.at[i])) {
-			resp_refuse(p, resp_key_error(p->args.at[i]));
-			return;
-		}
-	}
-	if (!resp_room(p, n))
-		return;
-	for (uint32_t i = 1; i <= n; i++)
-		resp_key_request(p, OP_META, p->args.at[i]);
-	/* EXEC, which may stand behind it, wants to know the versions. */
-	p->stop = true;
-	p->pass->settle = true;
-}
-
-static struct reader
-reader_of_piece(const struct resp_piece *piece)
-{
-	return piece->bytes ? reader_of(piece->bytes, piece->len) : reader_of("", 0);
-}
-
-static bool
-is_watched(const struct resp_memory *memory, struct view key)
-{
-	struct reader in = reader_of_piece(&memory->watched);
-	struct view watched;
-	uint64_t version;
-
-	while (resp_watched_next(&in, &watched, &version))
-		if (view_equal(watched, key))
-			return true;
-	return false;
-}
-
-static bool
-watch_key(struct resp_memory *memory, struct blocks *blocks, struct view key, uint64_t version)
-{
-	uint32_t len = memory->watched.len;
-	uint8_t entry[12];
-
-	store_le64(entry, version);
-	store_le32(entry + 8, key.len);
-	if (!resp_piece_add(&memory->watched, blocks, entry, sizeof entry) ||
-	    !resp_piece_add(&memory->watched, blocks, key.data, key.len)) {
-		memory->watched.len = len;
-		return false;
-	}
-	memory->watched_count++;
-	return true;
-}
-
-void
-resp_compose_watch(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_memory *memory = resp_memory(c->state, c->reply->blocks);
-
-	for (uint32_t i = 0; i < run->count; i++)
-		if (resp_failed(c, &run->responses[i]))
-			return;
-	for (uint32_t i = 0; i < run->count; i++) {
-		const struct response *response = &run->responses[i];
-		uint64_t version = response->status == OP_STATUS_OK ? response->version : 0;
-
-		if (memory && is_watched(memory, run->requests[i].key))
-			continue;
-		if (!memory || !watch_key(memory, c->reply->blocks, run->requests[i].key, version)) {
-			resp_reply(c, RESP_REPLY_NO_BLOCK);
-			return;
-		}
-	}
-	resp_simple(&c->out, "OK");
-}
-
 /* --- EXEC --------------------------------------------------------------------------- */
 
+/* Asks for as many guards as have room, from `next_at` on, and moves that behind them. */
 static void
 ask_guards(struct resp_parse *p)
 {
-	struct reader in = reader_of_piece(&p->state->memory->spent);
+	struct resp_memory *memory = p->state->memory;
+	struct reader in = resp_piece_reader(&memory->spent);
 	struct view key;
 	uint64_t version;
 
-	while (resp_watched_next(&in, &key, &version)) {
+	reader_take(&in, memory->next_at);
+	while (p->pass->count < FRAME_OPS_MAX && resp_watched_next(&in, &key, &version)) {
 		struct request *guard = resp_request(p, OP_GUARD);
 
 		guard->key = key;
 		guard->version = version;
 		guard->database = 0; /* the key has the prefix of the database in which it was watched */
 	}
+	memory->next_at = memory->spent.len - (uint32_t)reader_left(&in);
+}
+
+static bool
+has_guards_left(const struct resp_memory *memory)
+{
+	return memory->next_at < memory->spent.len;
+}
+
+/* Makes the pass's requests a part of EXEC, which goes on with exec_guarded(). */
+static void
+go_on_after_guards(struct resp_parse *p)
+{
+	struct resp_memory *memory = p->state->memory;
+
+	for (uint32_t i = 0; i < p->pass->count; i++)
+		p->pass->requests[i].initial = RESP_PART;
+	memory->text_at = 0;
+	memory->whole = (struct resp_mark){ 0, 0 };
+	memory->going = RESP_EXEC;
+	memory->failed = false;
+	memory->total = memory->done = 0;
+	p->stop = p->pass->more = p->pass->settle = true;
 }
 
 /* EXEC gets this reply, and none of its commands runs. */
@@ -164,18 +91,24 @@ discard_queue(struct resp_parse *p, enum resp_reply_code code)
 	p->stop = true;
 }
 
-/* Behind guards in a pass of their own. */
+/* Behind a pass of guards. */
 static void
 exec_guarded(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 
-	memory->going = RESP_NONE;
 	p->stay = true;
-	if (memory->failed)
+	if (memory->failed) {
 		discard_queue(p, memory->refused);
-	else
+	} else if (has_guards_left(memory)) {
+		ask_guards(p);
+		go_on_after_guards(p);
+	} else if (memory->text_count == 0) {
+		discard_queue(p, RESP_REPLY_EMPTY);
+	} else {
+		memory->going = RESP_NONE;
 		resp_refuse(p, RESP_REPLY_COMPOSED);
+	}
 }
 
 /* Parses as many queued commands as have room behind EXEC's own requests. */
@@ -192,22 +125,6 @@ parse_queue(struct resp_parse *p)
 	p->command = exec;
 	p->retry = p->stay = false;
 	return resp_span_max(resp_span_of_pass(p), resp_text_left(p->state->memory) ? SPAN_PASSES : SPAN_ATOMIC);
-}
-
-/* Keeps only the guards in this pass. The queue is parsed again if they hold. */
-static void
-ask_guards_first(struct resp_parse *p, uint32_t guards)
-{
-	struct resp_memory *memory = p->state->memory;
-
-	p->pass->count = guards;
-	for (uint32_t i = 0; i < guards; i++)
-		p->pass->requests[i].initial = RESP_PART;
-	memory->text_at = 0;
-	memory->whole = (struct resp_mark){ 0, 0 };
-	memory->going = RESP_EXEC;
-	memory->failed = false;
-	memory->total = memory->done = 0;
 }
 
 /* Whether a request of the pass could meet a limit by itself, while the others run. */
@@ -274,8 +191,32 @@ run_queue(struct resp_parse *p, uint32_t guards)
 	} else if (guards > 0) {
 		p->state->mode = mode;
 		p->state->database = p->state->memory->text_database;
-		ask_guards_first(p, guards);
+		p->pass->count = guards; /* the queue is parsed again if they hold */
+		p->state->memory->next_at = p->state->memory->spent.len; /* parsing the queue may have used it */
+		go_on_after_guards(p);
 	}
+}
+
+/* There are more guards than fit into a pass. Without a queue there is nothing that they could fail to protect. */
+static void
+ask_many_guards(struct resp_parse *p)
+{
+	struct resp_memory *memory = p->state->memory;
+	const bool is_empty = memory->text_count == 0;
+	enum resp_reply_code refusal = is_empty ? RESP_REPLY_COMPOSED :
+	    find_refusal(p, resp_span_max(resp_span_of_pass(p), SPAN_PASSES), p->pass->count);
+
+	/* A command goes on only while the text has one. */
+	if (is_empty && !resp_piece_add(&memory->text, p->pass->blocks, "*1\r\n$4\r\nEXEC\r\n", 14))
+		refusal = RESP_REPLY_NO_BLOCK;
+	if (refusal != RESP_REPLY_COMPOSED) {
+		p->pass->count = 0;
+		discard_queue(p, refusal);
+		return;
+	}
+	if (!is_empty)
+		stream_count(p->pass->facts, COUNTER_EXEC_NON_ATOMIC);
+	go_on_after_guards(p);
 }
 
 void
@@ -284,9 +225,14 @@ resp_exec_in_passes(struct resp_parse *p)
 	uint32_t guards;
 
 	p->state->memory->text_exec = false;
+	p->state->memory->next_at = 0;
 	p->command = resp_command(RESP_EXEC);
 	ask_guards(p);
 	guards = p->pass->count;
+	if (has_guards_left(p->state->memory)) {
+		ask_many_guards(p);
+		return;
+	}
 	if (guards == 0)
 		resp_refuse(p, RESP_REPLY_COMPOSED);
 	run_queue(p, guards);
@@ -297,7 +243,7 @@ static bool
 prepare_delegation(struct resp_parse *p, struct resp_survey *survey)
 {
 	struct resp_memory *memory = p->state->memory;
-	struct reader in = reader_of_piece(&memory->watched);
+	struct reader in = resp_piece_reader(&memory->watched);
 	uint32_t len = memory->queue[0].len + memory->watched.len;
 	struct view key;
 	uint64_t version;
@@ -351,7 +297,7 @@ resp_parse_exec(struct resp_parse *p)
 	memory->text_at = 0;
 	memory->spent = memory->watched;
 	memory->watched = (struct resp_piece){ 0 };
-	memory->queue_count = memory->watched_count = 0;
+	memory->queue_count = 0;
 	memory->text_exec = delegates;
 	memory->text_limit = STEP_WITHIN_LIMITS;
 	memory->text_database = p->state->database;

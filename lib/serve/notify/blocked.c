@@ -16,7 +16,7 @@ poll_key(struct serve *serve, const struct now *now, const struct wait *wait)
 
 	if (serve->refusal != OP_STATUS_OK || !route_is_ours(serve, slot))
 		return TRY_LOOK;
-	waiters_want(&serve->waiters, now, wait->key);
+	awaited_renew(&serve->pubsub, now, wait->key);
 	store_find(serve->config.store, now, &lookup, 1, &item, &expired);
 	return item && serve_type_of(item) == wait->waiter->type ? TRY_AGAIN : TRY_NONE;
 }
@@ -33,7 +33,7 @@ blocked_round(struct serve *serve, const struct now *now)
 		if (next_try == TRY_NONE)
 			waiter_sleep(&serve->waiters, waiter);
 		else
-			waiter_wake(&serve->waiters, waiter, next_try);
+			waiter_poll(&serve->waiters, waiter, next_try);
 	}
 	blocked_schedule(serve);
 }
@@ -62,7 +62,7 @@ blocked_may_go_on(struct serve *serve, struct turn *turn)
 		waiter_leave(&serve->waiters, turn->blocks, waiter);
 		blocked_schedule(serve);
 		turn->close = true;
-	} else if (waiter->state == WAITER_ASLEEP) {
+	} else if (waiter_rests(waiter)) {
 		turn->pause = turn->listens = true;
 	} else {
 		return true;
@@ -79,9 +79,9 @@ blocked_before_store(struct serve *serve, const struct now *now, const struct re
 	const struct item *old;
 
 	if (!type_has(type, TRAIT_AWAITED) || !serve->waiters.table ||
-	    !waiters_is_wanted(&serve->waiters, now, request->key))
+	    !awaited_lately(&serve->pubsub, now, request->key))
 		return;
 	old = shard_find(serve->shard, now, request->key, request->digest);
 	if ((!old || serve_type_of(old) != type) && !MUTATED(&serve->config, NEW_KEY_NOT_ANNOUNCED))
-		waiters_announce(&serve->waiters, request->key, (uint8_t)type);
+		awaited_announce(&serve->pubsub, now, request->key, (uint8_t)type);
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
-#include "proto/resp/resp.h"
+#include "proto/resp/pubsub.h"
 #include "serve/level.h"
 #include "serve/notify/key_events.h"
 #include "serve/route.h"
@@ -107,7 +107,7 @@ follow_table(struct serve *serve)
 void
 keyspace_begin_burst(struct serve *serve)
 {
-	uint32_t flags = serve->facts.facts.keyspace_events;
+	uint32_t flags = resp_keyspace_events(&serve->facts.facts);
 
 	if (!(flags & (KEYSPACE_BY_KEY | KEYSPACE_BY_EVENT)))
 		flags = 0;

@@ -154,6 +154,7 @@ is_worth_sharing(uint32_t len, uint32_t subscribers)
 
 /* A message, and where it was read. */
 struct reading {
+	const struct now *now;
 	struct message message;
 	enum message_origin origin;
 	uint64_t position;
@@ -213,7 +214,7 @@ deliver(struct serve *serve, struct reading *reading)
 
 	reading->work += WORK_PER_COPY + name.text.len;
 	if (reading->message.kind == MESSAGE_READY) {
-		waiters_hear(&serve->waiters, &reading->message);
+		waiters_hear(&serve->waiters, reading->now, &reading->message);
 		return;
 	}
 
@@ -293,10 +294,10 @@ read_ring(struct serve *serve, struct reading *reading)
 }
 
 void
-messages_read(struct serve *serve)
+messages_read(struct serve *serve, const struct now *now)
 {
 	struct messages *messages = &serve->messages;
-	struct reading reading = { .work = 0 };
+	struct reading reading = { .now = now };
 
 	messages->is_behind = false;
 	if (!serve->notices.first_scheduled)

@@ -32,7 +32,7 @@ struct messages {
 	bool is_behind;
 };
 
-void messages_read(struct serve *serve) ON_WORKER;
+void messages_read(struct serve *serve, const struct now *now) ON_WORKER;
 /* Frees some of the shared copies that have been sent; with `all`, all of these. */
 void messages_sweep(struct serve *serve, bool all) ON_WORKER;
 /* Whether a subscriber's next command may run. If not, it must ask again in a later round. */

@@ -39,6 +39,7 @@ struct notices {
 	struct notice_queue *first_scheduled, *last_scheduled;
 	struct notice_queue *slowest, *newest_slow;
 	uint32_t waiting;
+	bool is_detached;            /* in the last round (detached.h) */
 	uint64_t held;
 };
 

@@ -4,6 +4,7 @@
 
 #include "proto/resp/pubsub.h"
 #include "serve/notify/blocked.h"
+#include "serve/notify/detached.h"
 
 bool
 notify_init(struct serve *serve, const struct serve_config *config, uint64_t seed)
@@ -42,7 +43,7 @@ is_in_use(const struct serve *serve)
 
 	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
 	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
-	    serve->keyspace.flags != 0;
+	    serve->keyspace.flags != 0 || serve->notices.is_detached;
 }
 
 void
@@ -50,10 +51,11 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 {
 	if (!serve->pubsub.broker)
 		return;
+	detached_round(serve);
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);
 	messages_sweep(serve, false);
-	messages_read(serve);
+	messages_read(serve, &burst->now);
 	blocked_round(serve, &burst->now);
 	notices_wake(serve, burst);
 	serve->notifies = is_in_use(serve);
@@ -90,11 +92,15 @@ void
 notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *stream)
 {
 	serve->notifies = true; /* the next round computes the exact value */
-	turn->listens = listens(serve, turn);
 	notices_deliver(serve, turn, stream);
+	if (turn->close) /* the client may keep its socket open, and must not count as a receiver meanwhile */
+		pubsub_unsubscribe_all(&serve->pubsub, turn->blocks, turn->id.index);
+	turn->listens = listens(serve, turn);
 	if (!stream->ask)
 		blocked_may_go_on(serve, turn);
 	blocked_schedule(serve);
+	if (serve->config.ring)
+		detached_check(serve, turn->id.index);
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */
@@ -110,7 +116,7 @@ notify_end_burst(struct serve *serve, struct burst *burst)
 	serve->messages.is_behind |= serve->notices.first_scheduled != NULL;
 	if (serve->messages.is_behind) /* this round has done its share */
 		return;
-	messages_read(serve);
+	messages_read(serve, &burst->now);
 	blocked_schedule(serve);
 	notices_wake(serve, burst);
 }

@@ -3,6 +3,7 @@
  *
  * Parts: track.h finds invalidations, messages.h published messages, and notices.h queues both. keyspace.h publishes
  *   the events of this worker's keys, and blocked.h wakes the connections that wait for an element.
+ *   detached.h closes them all if the node gets no news from its cluster.
  * Cost: while serve->notifies is false, which notify_is_due() checks in each round, no other function needs a call.
  * Threads: the worker's lcore. Memory: allocated at creation, and mapped on first use.
  */
@@ -22,6 +23,7 @@ notify_is_due(const struct serve *serve)
 {
 	return serve->notifies || shard_is_watched(serve->shard) ||
 	    atomic_load_explicit(&serve->facts.facts.keyspace_events, memory_order_relaxed) != 0 ||
+	    (serve->pubsub.broker && broker_client_events(serve->pubsub.broker) != 0) ||
 	    (serve->config.ring && track_remote_watch_changed(&serve->tracks));
 }
 

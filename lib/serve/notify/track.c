@@ -3,8 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "proto/resp/delegate/delegate.h"
-#include "proto/resp/keys.h"
+#include "serve/notify/track_keys.h"
 #include "serve/notify/track_notice.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -29,10 +28,11 @@ track_deinit(struct tracks *tracks)
 
 /* --- authors of writes ----------------------------------------------------------------- */
 
+/* Never 0, which stands for nobody. */
 static uint64_t
 author_of(uint32_t worker, struct connection id)
 {
-	return (uint64_t)worker << 56 | (uint64_t)(id.index & 0xffffff) << 32 | id.generation;
+	return (uint64_t)(worker + 1) << 56 | (uint64_t)(id.index & 0xffffff) << 32 | id.generation;
 }
 
 void
@@ -77,6 +77,15 @@ invalidate_entry(struct serve *serve, const struct track_entry *entry)
 	} else if (entry->cache_id == tracks->trackers[entry->connection].cache_id) {
 		invalidate_key(serve, &tracks->trackers[entry->connection], key);
 	}
+}
+
+void
+track_put_key(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id)
+{
+	struct track_entry evicted;
+
+	while (track_table_put(&serve->tracks.table, digest, key, connection, cache_id, &evicted))
+		invalidate_entry(serve, &evicted);
 }
 
 /*
@@ -133,14 +142,17 @@ sweep_table(struct serve *serve)
 
 /* --- changed keys ---------------------------------------------------------------------- */
 
+uint64_t
+track_author_of(const struct serve *serve, uint32_t index)
+{
+	return author_of(serve->config.worker, (struct connection){ index, serve->streams.table[index].generation });
+}
+
 static bool
 has_changed_itself(const struct serve *serve, const struct tracker *tracker, uint64_t author)
 {
-	uint32_t index = track_index(&serve->tracks, tracker);
-
 	return (tracker->tracking.mode & TRACKING_NOLOOP) &&
-	    author == author_of(serve->config.worker,
-	    (struct connection){ index, serve->streams.table[index].generation });
+	    author == track_author_of(serve, track_index(&serve->tracks, tracker));
 }
 
 enum { BATCH_HEAD_LEN = 10 };
@@ -202,19 +214,40 @@ add_to_batch(struct serve *serve, struct view key, uint64_t author)
 	tracks->batch_len += BATCH_HEAD_LEN + key.len;
 }
 
+/* The client gets no invalidation for such a change, and may have read the key since. */
+static bool
+outlives_change(const struct serve *serve, const struct track_entry *entry, uint64_t author)
+{
+	const struct tracker *tracker;
+
+	if (entry->connection == TRACK_REMOTE || author != track_author_of(serve, entry->connection))
+		return false;
+	tracker = &serve->tracks.trackers[entry->connection];
+	return entry->cache_id == tracker->cache_id && (entry->ignores_own || (tracker->tracking.mode & TRACKING_NOLOOP));
+}
+
 static ON_WORKER void
 key_has_changed(struct serve *serve, const struct event_entry *event)
 {
 	struct tracks *tracks = &serve->tracks;
 	const struct view key = key_name(event_name(event));
 	const uint64_t digest = key.len == event->len ? event->about : store_digest(serve->config.store, key);
-	struct track_entry entry;
+	struct track_recent *recent = &tracks->recent[digest % TRACK_RECENT];
+	struct track_entry entry, own = { .cache_id = 0 };
 
-	tracks->recent[digest % TRACK_RECENT] = tracks->round;
-	while (track_table_take(&tracks->table, digest, key, &entry))
-		if (entry.connection == TRACK_REMOTE ||
-		    !has_changed_itself(serve, &tracks->trackers[entry.connection], event->by))
+	*recent = (struct track_recent){ tracks->round, event->by,
+		recent->author == event->by ? recent->other_round : recent->round };
+	while (track_table_take(&tracks->table, digest, key, &entry)) {
+		if (!outlives_change(serve, &entry, event->by))
 			invalidate_entry(serve, &entry);
+		else
+			own = entry;
+	}
+	if (own.cache_id != 0) {
+		track_put_key(serve, digest, key, own.connection, own.cache_id);
+		if (own.ignores_own)
+			track_table_ignore_own(&tracks->table, digest, key, own.cache_id);
+	}
 	if (tracks->by_prefix)
 		add_to_batch(serve, key, event->by);
 }
@@ -486,131 +519,6 @@ update_tracker(struct serve *serve, struct tracker *tracker)
 	__atomic_store_n(&tracks->relays->tracking[serve->config.worker], tracks->count, __ATOMIC_RELAXED);
 }
 
-/*
- * Whether the key's leader reports changes to this node, and already did when the key was read. A read of level one
- * never qualifies, because a replica may have answered it.
- */
-static bool
-is_subscribed(struct serve *serve, const struct request *request, uint64_t since)
-{
-	struct tracks *tracks = &serve->tracks;
-	uint16_t executor =
-	    serve->ring ? ring_executor(&serve->ring->snapshot.table, slot_of_key(request->key)) : RING_NOBODY;
-
-	__atomic_store_n(&tracks->relays->foreign, 1, __ATOMIC_RELAXED);
-	if (request_level(request) == LEVEL_ONE)
-		return false;
-	for (uint32_t i = 0; executor != RING_NOBODY && since >= tracks->sources_round && i < tracks->source_count; i++)
-		if (tracks->sources[i] == serve->ring->snapshot.topology.members[executor].id)
-			return true;
-	return false;
-}
-
-static bool
-may_have_changed(struct serve *serve, const struct request *request, uint64_t digest, uint64_t since)
-{
-	const struct tracks *tracks = &serve->tracks;
-
-	return !tracks->settled || tracks->reset_round > since || tracks->recent[digest % TRACK_RECENT] > since ||
-	    (!route_is_ours(serve, slot_of_key(request->key)) && !is_subscribed(serve, request, since));
-}
-
-/* Puts a key into the table, and invalidates the entries that have to make room for it. */
-static ON_WORKER void
-put_key(struct serve *serve, uint64_t digest, struct view key, uint32_t connection, uint32_t cache_id)
-{
-	struct track_entry evicted;
-
-	while (track_table_put(&serve->tracks.table, digest, key, connection, cache_id, &evicted))
-		invalidate_entry(serve, &evicted);
-}
-
-/* The names of the keys that a request reads, or else those that it may write. */
-struct accesses {
-	const struct request *request;
-	bool reads, done;
-	struct resp_text_keys delegated;
-};
-
-static void
-accesses_begin(struct accesses *accesses, const struct request *request, bool reads)
-{
-	accesses->request = request;
-	accesses->reads = reads;
-	accesses->done = false;
-	if (op_is_delegated(request->op))
-		resp_text_keys_begin(&accesses->delegated, delegation_of(request).commands);
-}
-
-static bool
-accesses_next(struct accesses *accesses, struct view *key)
-{
-	if (!op_is_delegated(accesses->request->op)) {
-		*key = key_name(accesses->request->key);
-		accesses->done = !accesses->done;
-		return accesses->done;
-	}
-	while (resp_text_keys_next(&accesses->delegated, key)) {
-		const struct resp_command *command = accesses->delegated.command;
-
-		if (accesses->reads == ((command->flags & RESP_FLAG_READ) || resp_is_read_only_script(command)))
-			return true;
-	}
-	return false;
-}
-
-static ON_WORKER void
-remember_read(struct serve *serve, struct tracker *tracker, const struct request *request, struct view key,
-    uint64_t since)
-{
-	uint64_t digest = store_digest(serve->config.store, key);
-
-	if (may_have_changed(serve, request, digest, since)) {
-		if (!(tracker->tracking.mode & TRACKING_BCAST) || tracking_has_prefix_of(&tracker->tracking, key))
-			invalidate_key(serve, tracker, key);
-		return;
-	}
-	if (!(tracker->tracking.mode & TRACKING_BCAST))
-		put_key(serve, digest, key, track_index(&serve->tracks, tracker), tracker->cache_id);
-}
-
-void
-track_foreign(struct serve *serve, const struct request *requests, uint32_t count)
-{
-	struct accesses reads;
-	struct view key;
-
-	for (uint32_t i = 0; i < count; i++) {
-		if (!op_is_read(requests[i].op) && !op_is_delegated(requests[i].op))
-			continue;
-		for (accesses_begin(&reads, &requests[i], true); accesses_next(&reads, &key);)
-			put_key(serve, store_digest(serve->config.store, key), key, TRACK_REMOTE,
-			    serve->tracks.remote_cache_id);
-	}
-}
-
-/*
- * The client must be able to read its own write, so the invalidation leaves together with the reply. The report of the
- * change would come only in a later round, or from another node.
- */
-static ON_WORKER void
-invalidate_written(struct serve *serve, struct tracker *tracker, const struct stream_reply *reply)
-{
-	for (uint32_t i = reply->first; i < reply->count - reply->unfinished; i++) {
-		const struct request *request = &reply->requests[i];
-		struct accesses writes;
-		struct view key;
-
-		if (!op_is_write(request->op) || !op_has_key(request->op) || request->op == OP_GUARD ||
-		    reply->responses[i].status != OP_STATUS_OK)
-			continue;
-		for (accesses_begin(&writes, request, false); accesses_next(&writes, &key);)
-			if (track_table_remove(&serve->tracks.table, store_digest(serve->config.store, key), key,
-			    tracker->cache_id))
-				invalidate_key(serve, tracker, key);
-	}
-}
-
 /* Handles a flush since the beginning of this round. Any read of the round may be older or newer than it. */
 static ON_WORKER void
 check_late_flush(struct serve *serve, const struct now *now)
@@ -634,16 +542,7 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 
 	if (tracker->at)
 		check_late_flush(serve, reply->now);
-	for (uint64_t left = reply->cached; left != 0; left &= left - 1) {
-		const struct request *request = &reply->requests[__builtin_ctzll(left)];
-		struct accesses reads;
-		struct view key;
-
-		for (accesses_begin(&reads, request, true); accesses_next(&reads, &key);)
-			remember_read(serve, tracker, request, key, since);
-	}
-	if (tracker->at && !(tracker->tracking.mode & (TRACKING_BCAST | TRACKING_NOLOOP)))
-		invalidate_written(serve, tracker, reply);
+	track_keys_of_reply(serve, tracker, reply, since);
 	if (!reply->tracks)
 		return;
 	update_tracker(serve, tracker);

@@ -10,6 +10,8 @@
  *      the next round's events.
  *   A reply that has waited for others (proto/ask.h) may be older than an invalidation that was sent meanwhile.
  *   `recent` says whether its keys may have changed since. If so, another invalidation follows the reply.
+ * Own writes are invalidated with their reply. A script reports what it has read and written (accessed.h). A key that it
+ *   has read after writing it stays tracked when the event of that write arrives, or lock holders would renew for ever.
  * Start: other workers report changes only a grace period after this one has begun to watch. Until then, the commands
  *   that follow CLIENT TRACKING ON wait, so that nothing is read whose change could be missed.
  * A flush is sent as the null invalidation. Nothing else is, because clients such as Lettuce ignore that message.
@@ -55,6 +57,12 @@ struct tracker {
 	uint32_t cache_id;             /* identifies the client's current cache (track_table.h) */
 };
 
+/* The last changes of the keys in a bucket. */
+struct track_recent {
+	uint64_t round, author;
+	uint64_t other_round; /* of the last change by somebody else than `author` */
+};
+
 struct tracks {
 	/* set once */
 	struct tracker *trackers;      /* by connection index; NULL: tracking is not available */
@@ -78,7 +86,7 @@ struct tracks {
 	uint64_t sources_round;        /* the round in which `sources` last changed */
 	uint32_t remote_cache_id, source_count;
 	uint64_t sources[RING_MEMBERS_MAX]; /* copy of relays->sources from the beginning of the round */
-	uint64_t recent[TRACK_RECENT]; /* by digest: the last round in which such a key changed */
+	struct track_recent recent[TRACK_RECENT];
 	struct track_table table;
 	/* Changes of this round for BCAST clients: the author in 8 bytes, the key's length in 2, the key. */
 	uint32_t batch_len;
@@ -109,11 +117,14 @@ void track_round(struct serve *serve, const struct now *now) ON_WORKER;
 bool track_must_wait(const struct serve *serve, uint32_t connection);
 /* Tracks the keys of a reply that was just composed. Its values were read in round `since` or later. */
 void track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t connection, uint64_t since) ON_WORKER;
-/* Tracks the keys that another node's requests read. Call it before they run. */
-void track_foreign(struct serve *serve, const struct request *requests, uint32_t count) ON_WORKER;
+/* Puts a key into the table, and invalidates the entries that have to make room for it. */
+void track_put_key(struct serve *serve, uint64_t digest, struct view key, uint32_t connection,
+    uint32_t cache_id) ON_WORKER;
 /* Call when a connection has closed. */
 void track_close(struct serve *serve, uint32_t connection) ON_WORKER;
 /* Attributes the following writes to the frame's connection, if it has one (for NOLOOP). */
 void track_author(struct serve *serve, const struct frame *frame) ON_WORKER;
+/* What the writes of a connection of this worker are attributed to. */
+uint64_t track_author_of(const struct serve *serve, uint32_t index);
 
 #endif

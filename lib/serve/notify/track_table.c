@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 
 struct name_header {
@@ -148,6 +149,15 @@ find_of_client(const struct track_table *table, uint64_t digest, struct view key
 	while (at && (table->entries[at].cache_id != cache_id || !is_of_key(table, &table->entries[at], digest, key)))
 		at = table->entries[at].next_of_client;
 	return at;
+}
+
+void
+track_table_ignore_own(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id)
+{
+	const uint32_t number = find_of_client(table, digest, key, cache_id);
+
+	CHECK(number != 0);
+	table->entries[number].ignores_own = true;
 }
 
 bool

@@ -33,6 +33,7 @@ struct track_entry {
 	uint32_t next, before;        /* links in the chain of by_key; entries count from 1, and 0 is none */
 	uint32_t next_of_client;
 	uint16_t len;                 /* of the key */
+	bool ignores_own;             /* the client has read the key after its own write of it */
 	union {
 		uint8_t name[TRACK_NAME_MAX];
 		uint64_t name_at;     /* of a longer key: position of its header in `names` */
@@ -60,6 +61,9 @@ bool track_table_put(struct track_table *table, uint64_t digest, struct view key
 
 /* Takes out one of the entries of a key. False: there is none. */
 bool track_table_take(struct track_table *table, uint64_t digest, struct view key, struct track_entry *out);
+
+/* Sets `ignores_own` of a client's entry, which must exist. */
+void track_table_ignore_own(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id);
 
 /* Removes one client's entry of a key. False: there is none. */
 bool track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id);

@@ -7,6 +7,9 @@
 
 enum { SEPARATE_KEYS_MAX = 256 }; /* the command is parsed again for each */
 
+/* A first try, or the last one, is repeated for so long while too much is in flight. */
+#define BUSY_PATIENCE_NS (10 * NS_PER_SEC)
+
 /* --- keys of several slots -------------------------------------------------------------------- */
 
 /* Job queues wait for all their queues in one command, and do not need it to be atomic. 0: it cannot go by key. */
@@ -97,20 +100,50 @@ enter(struct resp_parse *p)
 	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, p->command->type, left))
 		return false;
 	for (resp_text_keys_begin(&keys, view_of(text->bytes, text->len)); left > 0 && resp_text_keys_next(&keys, &key);
-	    left--)
-		waiter_add_key(facts->waiters, facts->client->waiter, lasting_key(p, key));
+	    left--) {
+		if (!waiter_add_key(facts->waiters, p->pass->blocks, facts->client->waiter, lasting_key(p, key))) {
+			waiter_leave(facts->waiters, p->pass->blocks, facts->client->waiter);
+			return false;
+		}
+	}
 	return true;
 }
 
 static void
-begin_try(struct resp_parse *p, struct request *request)
+begin_check(struct resp_parse *p, struct request *request)
 {
 	struct delegation delegation = delegation_of(request);
 
-	delegation.try = waiter_begin_try(p->pass->facts->client->waiter);
+	delegation.try = waiter_begin_check(p->pass->facts->client->waiter);
 	delegation_store(request, &delegation);
 	if (delegation.try == TRY_LOOK)
 		request->op = OP_QUERY;
+	p->stop = true;
+}
+
+/* Any other timeout is left to the owner, which also words the errors. */
+static void
+read_whole_seconds(struct waiter *waiter, struct view timeout)
+{
+	int64_t seconds;
+
+	if (timeout.len > 2 && view_equal(view_after(timeout, timeout.len - 2), view_text(".0")))
+		timeout.len -= 2;
+	if (resp_number(timeout, &seconds) && seconds >= 0 && seconds <= INT32_MAX)
+		waiter_set_timeout(waiter, (uint64_t)seconds * MS_PER_SEC);
+}
+
+static void
+start(struct resp_parse *p, struct request *request, bool goes_by_key)
+{
+	struct waiter *waiter = p->pass->facts->client->waiter;
+
+	waiter->goes_by_key = goes_by_key;
+	if (goes_by_key)
+		read_whole_seconds(waiter, argument_at(&p->args, p->args.count - 1));
+	waiter_start(p->pass->facts->waiters, waiter);
+	if (!goes_by_key)
+		begin_check(p, request);
 	p->stop = true;
 }
 
@@ -126,12 +159,11 @@ parse_first(struct resp_parse *p)
 	if (separate_keys > SEPARATE_KEYS_MAX)
 		resp_refuse(p, RESP_REPLY_POP_KEYS_MANY);
 	else
-		request = goes_by_key ? delegate_for_key(p, 0) : resp_delegate_handled(p);
+		request = goes_by_key ? resp_request(p, OP_NONE) : resp_delegate_handled(p);
 	if (!request)
 		return;
 	if (resp_go_on(p) && enter(p)) {
-		p->pass->facts->client->waiter->goes_by_key = goes_by_key;
-		begin_try(p, request);
+		start(p, request, goes_by_key);
 		return;
 	}
 	p->pass->count = (uint32_t)(request - p->pass->requests);
@@ -146,7 +178,7 @@ resp_parse_blocking(struct resp_parse *p)
 	const struct stream_facts *facts = p->pass->facts;
 	struct waiter *waiter = facts->client->waiter;
 	struct request *request = NULL;
-	enum resp_reply_code refusal;
+	enum resp_reply_code reply;
 
 	if (!resp_goes_on(p)) {
 		parse_first(p);
@@ -154,14 +186,14 @@ resp_parse_blocking(struct resp_parse *p)
 	}
 	if (resp_is_over(p))
 		return;
-	refusal = resp_objection(p); /* the slot may have moved */
-	if (refusal == RESP_REPLY_COMPOSED)
+	reply = waiter->next_try == TRY_NONE ? RESP_REPLY_NULL_ARRAY : resp_objection(p); /* the slot may have moved */
+	if (reply == RESP_REPLY_COMPOSED)
 		request = waiter->goes_by_key ? delegate_for_key(p, waiter->next_key) : resp_delegate_handled(p);
 	else
-		resp_refuse(p, refusal);
+		resp_refuse(p, reply);
 	CHECK(!p->retry); /* it is alone in its pass */
 	if (request) {
-		begin_try(p, request);
+		begin_check(p, request);
 		return;
 	}
 	waiter_leave(facts->waiters, p->pass->blocks, waiter);
@@ -170,31 +202,41 @@ resp_parse_blocking(struct resp_parse *p)
 
 /* --- composing -------------------------------------------------------------------------------- */
 
-/* Returns false if the try has taken an element, or has failed. */
-static bool
-read_outcome(const struct response *response, int64_t *outcome)
+bool
+resp_took_nothing(const struct request *request, const struct response *response)
 {
-	const struct view reply = response->value;
-
-	return response->status == OP_STATUS_OK && reply.len > 3 && reply.data[0] == ':' &&
-	    resp_number(view_of(reply.data + 1, reply.len - 3), outcome);
+	return delegation_of(request).try != TRY_NONE && response->status == OP_STATUS_OK && response->value.len > 3 &&
+	    response->value.data[0] == ':';
 }
 
-/* Whether a try has changed nothing, and may succeed later. */
-static bool
-is_passing_failure(const struct request *request, uint8_t status)
+static enum check_result
+judge_failure(const struct waiter *waiter, const struct now *now, enum waiter_try try, uint8_t status)
 {
-	if (delegation_of(request).try == TRY_FIRST)
-		return false;
-	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
-	    (status == OP_STATUS_OWNER_TIMEOUT && delegation_of(request).try == TRY_LOOK);
+	const bool has_time = try != TRY_FIRST && now->mono_ns < waiter->deadline_ns;
+	const uint64_t due_ns = try == TRY_FIRST ? waiter->began_ns : waiter->deadline_ns;
+
+	/* A waiter that was called must not sleep beside its element until the next poll. */
+	if (status == OP_STATUS_BUSY && (has_time ? try == TRY_AGAIN : now->mono_ns < due_ns + BUSY_PATIENCE_NS))
+		return CHECK_BUSY;
+	if (has_time && (status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD ||
+	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && try == TRY_LOOK)))
+		return CHECK_FAILED;
+	return CHECK_FINAL;
 }
 
-static bool
-postpone_reply(struct resp_compose *c)
+static enum check_result
+judge_check(struct waiter *waiter, const struct now *now, const struct resp_run *run)
 {
-	c->state->shown |= c->out.muted ? RESP_SHOWN_SKIP : 0; /* CLIENT REPLY SKIP means the last try */
-	return true;
+	const struct view reply = run->responses->value;
+	int64_t outcome;
+
+	if (!resp_took_nothing(run->requests, run->responses) ||
+	    !resp_number(view_of(reply.data + 1, reply.len - 3), &outcome))
+		return judge_failure(waiter, now, delegation_of(run->requests).try, run->responses->status);
+	if (outcome < 0)
+		return CHECK_HAS_SEEN;
+	waiter_set_timeout(waiter, (uint64_t)outcome);
+	return CHECK_EMPTY;
 }
 
 bool
@@ -202,21 +244,17 @@ resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct stream_reply *reply = c->reply;
 	struct waiter *waiter = reply->facts->client->waiter;
-	int64_t outcome = 0;
-	const bool is_empty = read_outcome(run->responses, &outcome);
 
-	if (is_empty && outcome > 0 && (uint64_t)outcome < (UINT64_MAX - waiter->began_ns) / NS_PER_MS)
-		waiter->deadline_ns = waiter->began_ns + (uint64_t)outcome * NS_PER_MS;
-	if (is_empty && outcome != TRY_HAS_SEEN && waiter_skip_key(reply->facts->waiters, waiter))
-		return postpone_reply(c);
-	if ((is_empty && outcome == TRY_HAS_SEEN) || (reply->now->mono_ns < waiter->deadline_ns &&
-	    (is_empty || is_passing_failure(run->requests, run->responses->status)))) {
-		waiter_end_try(reply->facts->waiters, waiter, reply->now, outcome == TRY_HAS_SEEN);
-		return postpone_reply(c);
+	if (run->requests->local == RESP_REPLY_SINGLE) {
+		const enum check_result result = judge_check(waiter, reply->now, run);
+
+		waiter_end_check(reply->facts->waiters, waiter, reply->now, result);
+		if (result == CHECK_FINAL) {
+			waiter_leave(reply->facts->waiters, reply->blocks, waiter);
+			c->state->memory->finished = true;
+			return false;
+		}
 	}
-	waiter_leave(reply->facts->waiters, reply->blocks, waiter);
-	c->state->memory->finished = true;
-	if (is_empty)
-		resp_null_array(c);
-	return is_empty;
+	resp_postpone_reply(c);
+	return true;
 }

@@ -3,10 +3,11 @@
  *
  * How: the command stays in the connection's text, and goes to the owner of its keys (single.h) for each try that
  *   pubsub/waiters.h asks for. Nothing behind it is parsed meanwhile.
- * Keys of several slots: a try sends the command once for each key, in their order, until one has an element.
- * Reply of a try that has taken nothing: an integer, which no pop replies. It is the command's timeout in milliseconds,
- *   0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element. So only the owner parses the arguments.
- * Timeout: the null reply follows a try that has found all keys empty. A look that fails is repeated until then.
+ * Keys of several slots: the first pass has only an empty request. Then the command is sent once for each key that the
+ *   waiter has to check, in their order, until one has an element.
+ * Reply of a check that has taken nothing: an integer, which no pop replies. It is the command's timeout in
+ *   milliseconds, 0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element.
+ * Failures: a later try that fails without an effect is repeated until the timeout.
  * Threads: the connection's worker. Memory: the connection's text, which has the keys of its waiter.
  */
 #ifndef PROTO_RESP_DELEGATE_BLOCKING_H
@@ -18,7 +19,9 @@
 enum { TRY_HAS_SEEN = -1 };
 
 void resp_parse_blocking(struct resp_parse *p);
-/* For the response to a try. Returns false if that is the command's reply, which the caller composes. */
+/* Whether a request is a check, and has changed nothing because its keys were empty. */
+bool resp_took_nothing(const struct request *request, const struct response *response);
+/* For any pass of a blocking pop. Returns false if the response is the command's reply, which the caller composes. */
 bool resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run);
 
 #endif

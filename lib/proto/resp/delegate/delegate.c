@@ -4,6 +4,7 @@
 #include "proto/peer/feature.h"
 #include "proto/resp/database.h"
 #include "proto/resp/delegate/eval.h"
+#include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
@@ -116,6 +117,9 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	delegation.rules = p->pass->facts->databases;
 	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
 	delegation.takes_messages = p->pass->facts->pubsub != NULL;
+	delegation.takes_accesses = survey->has_scripts && (p->state->shown & RESP_SHOWN_TRACKS);
+	delegation.feeds_waiters = writes && resp_feeds_waiters(p, delegation.commands);
+	p->stop |= delegation.feeds_waiters;
 	delegation_store(request, &delegation);
 	return request;
 }

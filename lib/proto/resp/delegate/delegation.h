@@ -31,9 +31,14 @@ struct delegation {
 	bool takes_parts;       /* the reply may come in parts (proto/part.h) */
 	bool is_one_command;    /* so a range of a collection can be the end of the reply */
 	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */
+	bool takes_accesses;    /* the response is to name the keys that were read and written (accessed.h) */
+	bool feeds_waiters;     /* only for the sender (serve_first.h) */
 };
 
-enum delegation_bit { DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT };
+enum delegation_bit {
+	DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
+	DELEGATION_ACCESSES,
+};
 
 /* All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. */
 static inline struct delegation
@@ -49,7 +54,8 @@ delegation_of(const struct request *request)
 		.try = request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE,
 		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
-		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1 };
+		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
+		.takes_accesses = bits >> DELEGATION_ACCESSES & 1 };
 }
 
 static inline void
@@ -66,7 +72,9 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	request->handle = delegation->rules.alias | (uint32_t)delegation->rules.are_withheld << DELEGATION_WITHHELD |
 	    (uint32_t)delegation->takes_parts << DELEGATION_PARTS |
 	    (uint32_t)delegation->is_one_command << DELEGATION_ONE |
-	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT;
+	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT |
+	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
+	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES;
 	request->version = delegation->try;
 }
 

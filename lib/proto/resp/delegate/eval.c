@@ -6,6 +6,7 @@
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/script_cache.h"
+#include "proto/resp/share.h"
 #include "proto/resp/writing.h"
 
 enum { KEYS_ARG = 3 };
@@ -344,36 +345,29 @@ describe_limit(uint64_t limit)
 	return limit > 0 && limit < sizeof replies ? replies[limit] : RESP_REPLY_FAILED;
 }
 
-void
-resp_compose_script(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct response *response = run->responses;
-	bool has_compiled = response->status == OP_STATUS_OK && view_begins_with(response->value, view_text("$"));
-
-	if (response->status == OP_STATUS_OVER_LIMIT)
-		resp_reply(c, describe_limit(response->number));
-	/* Clients load scripts when they connect, so a node that cannot serve keeps them unchecked. */
-	else if (run->command->verb == RESP_SCRIPT_LOAD && (has_compiled || response->status != OP_STATUS_OK))
-		resp_compose_script_load(c, run);
-	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
-		resp_reply(c, RESP_REPLY_STALE);
-	else if (!resp_failed(c, response))
-		resp_put_delegated(c, response);
-}
-
 /* --- SCRIPT ----------------------------------------------------------------------------------- */
 
 void
-resp_parse_script_load(struct resp_parse *p)
+resp_remember_script(const struct stream_facts *facts, struct view text)
+{
+	struct source source;
+
+	describe_text(facts, text, &source);
+	remember(facts, &source);
+}
+
+/* In a cluster the command goes on, and its `phase` says how far it is. */
+enum { LOAD_COMPILES, LOAD_SHARES };
+
+static void
+compile(struct resp_parse *p)
 {
 	const struct resp_survey survey = { 0 };
+	const bool goes_on = resp_goes_on(p);
+	const struct request *last;
 	enum resp_reply_code obstacle;
 	struct source source;
 
-	if (p->state->mode & RESP_MODE_NESTED) {
-		parse_nested(p);
-		return;
-	}
 	describe_text(p->pass->facts, p->args.at[2], &source);
 	obstacle = find_obstacle(p, &survey, &source);
 	if (source.script.known != 0 && obstacle != RESP_REPLY_COMPOSED)
@@ -382,6 +376,31 @@ resp_parse_script_load(struct resp_parse *p)
 		resp_refuse(p, obstacle);
 	else
 		delegate_script(p, &survey, &source);
+	if (!goes_on || p->retry)
+		return;
+	last = &p->pass->requests[p->pass->count - 1];
+	if (last->op == OP_NONE && last->local != RESP_REPLY_COMPOSED)
+		resp_went_on(p);
+}
+
+void
+resp_parse_script_load(struct resp_parse *p)
+{
+	if (p->state->mode & RESP_MODE_NESTED)
+		parse_nested(p);
+	else if (!resp_goes_on(p) && resp_can_share(p->pass->facts))
+		resp_go_on(p);
+	else if (resp_goes_on(p) && p->state->memory->phase == LOAD_SHARES)
+		resp_share(p, SHARED_SCRIPT, p->args.at[2], 0);
+	else if (!resp_goes_on(p) || !resp_is_over(p))
+		compile(p);
+}
+
+static bool
+load_goes_on(const struct resp_compose *c, const struct resp_run *run)
+{
+	return (run->requests->text_at & RESP_IN_TEXT) && c->state->memory->going == RESP_SCRIPT_LOAD &&
+	    run->requests->text_at - RESP_IN_TEXT == c->state->memory->text_at;
 }
 
 void
@@ -391,11 +410,46 @@ resp_compose_script_load(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	struct source source;
 
+	if (load_goes_on(c, run) && c->state->memory->phase == LOAD_COMPILES) {
+		c->state->memory->phase = LOAD_SHARES;
+		resp_postpone_reply(c);
+		return;
+	}
+	if (load_goes_on(c, run) && !resp_is_shared(c, run))
+		return;
 	resp_args_of(c, run, &args);
 	describe_text(c->reply->facts, args.at[2], &source);
 	remember(c->reply->facts, &source);
 	resp_digest_text(source.script.sha1, digest);
 	resp_bulk(&c->out, view_of(digest, sizeof digest));
+}
+
+static void
+compose_outcome(struct resp_compose *c, const struct response *response)
+{
+	if (response->status == OP_STATUS_OVER_LIMIT)
+		resp_reply(c, describe_limit(response->number));
+	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
+		resp_reply(c, RESP_REPLY_STALE);
+	else if (!resp_failed(c, response))
+		resp_put_delegated(c, response);
+}
+
+void
+resp_compose_script(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct response *response = run->responses;
+	/* Clients load scripts when they connect, so a node that cannot serve keeps them unchecked. */
+	const bool is_loaded = response->status == OP_STATUS_OK ? view_begins_with(response->value, view_text("$")) :
+	    response->status != OP_STATUS_OVER_LIMIT;
+
+	if (run->command->verb == RESP_SCRIPT_LOAD && is_loaded) {
+		resp_compose_script_load(c, run);
+		return;
+	}
+	if (load_goes_on(c, run))
+		c->state->memory->finished = true;
+	compose_outcome(c, response);
 }
 
 void
@@ -419,9 +473,16 @@ resp_parse_script_flush(struct resp_parse *p)
 	bool good = args->count == 2 ||
 	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
 
+	if (resp_goes_on(p)) {
+		resp_share(p, SHARED_SCRIPT_FLUSH, view_of(NULL, 0), 0);
+		return;
+	}
 	if (!p->replayed && !resp_delegation_has_room(p)) /* an earlier EVALSHA may still need its text */
 		return;
 	if (good)
 		script_cache_clear(p->pass->facts->scripts);
-	resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);
+	if (good && resp_can_share(p->pass->facts))
+		resp_go_on(p);
+	else
+		resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);
 }

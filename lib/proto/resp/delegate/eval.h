@@ -4,6 +4,7 @@
  * How: a script is a delegated command (single.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
  *   script becomes "?", or empty if it is no digest.
+ *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/share.h).
  *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
  *   resp.scripts off, for keys beyond the scope, beyond the size of a message, and in a transaction that must stay.
@@ -34,6 +35,7 @@ void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST
 bool resp_runs_lua(const struct stream_facts *facts);
 /* Expands the scripts among consecutive commands into the connection's piece. False: no memory, or too long. */
 bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
+void resp_remember_script(const struct stream_facts *facts, struct view text);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 
 /* Describes a script that a nested connection has parsed. *eval refers to *args. */

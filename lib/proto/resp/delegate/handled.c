@@ -97,7 +97,9 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
 
-	if (delegation_of(run->requests).try != TRY_NONE && resp_goes_on_blocking(c, run))
+	if ((run->command->flags & RESP_FLAG_BLOCKING) &&
+	    (run->requests->local == RESP_REPLY_COMPOSED || delegation_of(run->requests).try != TRY_NONE) &&
+	    resp_goes_on_blocking(c, run))
 		return;
 	if (run->requests->local != RESP_REPLY_SINGLE)
 		resp_compose_hash_operation(c, run);

@@ -6,6 +6,7 @@
 #include "serve/floats.h"
 #include "serve/level.h"
 #include "serve/list.h"
+#include "serve/notify/track_keys.h"
 #include "serve/redis/pages/read.h"
 #include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/limits.h"
@@ -103,6 +104,26 @@ hold_for_step(const struct attempt *attempt, uint64_t digest)
 {
 	if (__builtin_expect(attempt->hold != NULL, 0))
 		hold_key(attempt->hold, digest);
+}
+
+static ON_WORKER void
+note_access(struct attempt *attempt, enum access access, struct view key)
+{
+	accessed_add(&attempt->accessed, access, key_name(key));
+	if (access == ACCESS_READ && !attempt->accessed.is_full)
+		track_remote_read(attempt->serve, key_name(key));
+}
+
+/* As in Redis, only a command that reads makes its keys tracked, and only a write that succeeds invalidates them. */
+static ON_WORKER void __attribute__((noinline))
+note_request(struct attempt *attempt, const struct request *request, const struct response *response)
+{
+	const struct resp_command *command = resp_command(request->verb);
+
+	if (op_is_read(request->op) && command && (command->flags & RESP_FLAG_READ))
+		note_access(attempt, ACCESS_READ, request->key);
+	else if (op_is_write(request->op) && request->op != OP_GUARD && response->status == OP_STATUS_OK)
+		note_access(attempt, ACCESS_WRITE, request->key);
 }
 
 static bool
@@ -233,6 +254,8 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		execute_listing(attempt, request, response);
 	else
 		execute_write(attempt, request, response);
+	if (__builtin_expect(attempt->delegation.takes_accesses, 0))
+		note_request(attempt, request, response);
 	return judge_request(attempt, response->status);
 }
 
@@ -248,6 +271,8 @@ attempt_find(struct attempt *attempt, struct view key, const struct item **item)
 		return OP_STATUS_BAD_REQUEST;
 	attempt->allowance.left -= WORK_PER_REQUEST;
 	hold_for_step(attempt, digest);
+	if (__builtin_expect(attempt->delegation.takes_accesses, 0) && attempt->only_reads)
+		note_access(attempt, ACCESS_READ, key);
 	attempt->read_staged |= shard_is_staged(serve->shard, digest) || reads_all_copies(attempt);
 	*item = shard_find(serve->shard, attempt->now, key, digest);
 	response.status = OP_STATUS_OK;
@@ -441,12 +466,15 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 }
 
 static enum op_status
-add_messages(struct attempt *attempt)
+add_notes(struct attempt *attempt)
 {
 	const struct view messages = view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages));
+	uint32_t len = RESP_MESSAGES_HEAD_LEN + messages.len;
 
 	resp_prepend_messages(&attempt->out, attempt->out_start, messages);
-	if (!attempt->out.failed && RESP_MESSAGES_HEAD_LEN + messages.len <= VALUE_LEN_MAX) /* in the first part */
+	if (attempt->delegation.takes_accesses)
+		len += accessed_prepend(&attempt->accessed, &attempt->out, attempt->out_start);
+	if (!attempt->out.failed && len <= VALUE_LEN_MAX) /* in the first part */
 		return OP_STATUS_OK;
 	attempt->limit = STEP_LIMIT_REPLY;
 	return OP_STATUS_OVER_LIMIT;
@@ -491,6 +519,7 @@ attempt_run(struct attempt *attempt)
 	attempt->data_lead = 0;
 	if (attempt->is_single)
 		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
+	accessed_clear(&attempt->accessed);
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
 	    delegation->takes_messages ? &attempt->collected : NULL;
@@ -500,7 +529,7 @@ attempt_run(struct attempt *attempt)
 		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
 	CHECK(attempt->blocks.used == 0);
-	return status == OP_STATUS_OK ? add_messages(attempt) : status;
+	return status == OP_STATUS_OK ? add_notes(attempt) : status;
 }
 
 void

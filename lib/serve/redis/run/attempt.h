@@ -8,6 +8,7 @@
 #define SERVE_REDIS_RUN_ATTEMPT_H
 
 #include "collection/collection.h"
+#include "proto/resp/delegate/accessed.h"
 #include "proto/resp/delegate/delegate.h"
 #include "proto/resp/delegate/nested.h"
 #include "serve/read.h"
@@ -67,6 +68,7 @@ struct attempt {
 	uint64_t seed;
 	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
+	bool only_reads;     /* the handler's command is a read */
 	bool reads_to_write; /* it writes its only key, so the level of reads does not apply, as with INCR */
 	uint8_t *workspace;  /* of handlers and large collections; behind it, the reply to a script's command */
 	uint64_t reserved;   /* bytes for each of the two */
@@ -76,6 +78,7 @@ struct attempt {
 	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
+	struct accessed accessed;    /* if the delegation takes them */
 };
 
 static inline struct view

@@ -50,6 +50,7 @@ execute(struct call *call)
 		return;
 	attempt->acts_on_misses |= is_write && op_is_write(attempt->request->op);
 	attempt->reads_to_write = is_write && resp_has_one_key(command);
+	attempt->only_reads = command->flags & RESP_FLAG_READ;
 	handlers[call->verb](call);
 	if (!call->out.failed)
 		call_store(call);

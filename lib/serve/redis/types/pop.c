@@ -141,7 +141,7 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 		return false;
 	}
 	for (uint32_t key = first; attempt->serve->waiters.table && key < source->end; key++)
-		waiters_want(&attempt->serve->waiters, attempt->now, call->args[key]);
+		awaited_renew(&attempt->serve->pubsub, attempt->now, call->args[key]);
 	reply_integer(call, source->timeout_ms);
 	return false;
 }
