@@ -21,6 +21,7 @@ from places import SERVER_CPU
 from sockets_part import HOST, NODE, Server, node, redis, serving
 
 WAITERS, WAKES, IDLE_S, SETTLE_S = 1000, 1000, 3, 0.0002
+WORKERS, QUEUES, ROUNDS = 1500, 50, 4
 IDLE = {"no client": (0, 1), f"{WAITERS} clients on one key": (WAITERS, 1),
         f"{WAITERS} clients on a key each": (WAITERS, WAITERS)}
 CLUSTER = "busiest of three nodes"
@@ -55,6 +56,20 @@ def idle_percent(address: Address, pids: list[int], waiters: int, keys: int, sec
         time.sleep(seconds)
         most, passed = max(cpu_seconds(pid) - used for pid, used in zip(pids, before)), time.monotonic() - begun
     return 100 * most / passed
+
+
+def timeout_us(addresses: list[Address], pids: list[int], rounds: int) -> float:
+    """The CPU time of all servers for one pop of an idle worker, which waits for many queues as Sidekiq does."""
+    pop = command("BRPOP", *(f"idle:{queue}" for queue in range(QUEUES)), 2)
+    with contextlib.ExitStack() as stack:
+        workers = [stack.enter_context(connect(addresses[i % len(addresses)])) for i in range(WORKERS)]
+        before = sum(map(cpu_seconds, pids))
+        for _ in range(rounds):
+            for worker in workers:
+                worker.connection.sendall(pop)
+            if replies := {worker.receive(b"\r\n") for worker in workers} - {b"*-1\r\n"}:
+                raise BenchError(f"an idle worker got {replies.pop()!r}")
+        return 1e6 * (sum(map(cpu_seconds, pids)) - before) / (rounds * WORKERS)
 
 
 def wake_us(address: Address, count: int) -> float:
@@ -105,6 +120,7 @@ def part_blocking(args: Namespace) -> dict[str, Any]:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     seconds, wakes = IDLE_S * args.seconds, max(20, int(WAKES * args.seconds))
     idle: dict[str, dict[str, float]] = {label: {} for label in IDLE}
+    rounds, timeouts = max(1, int(ROUNDS * args.seconds)), dict[str, float]()
     wake: dict[str, list[float]] = {NODE: [], peer: []}
     with contextlib.ExitStack() as stack:
         stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
@@ -117,17 +133,22 @@ def part_blocking(args: Namespace) -> dict[str, Any]:
                 wake[name].append(wake_us(address, wakes))
                 for label, load in IDLE.items() if turn == 0 else ():
                     idle[label][name] = idle_percent(address, [servers[name].pid], *load, seconds)
+                if turn == 0:
+                    timeouts[name] = timeout_us([address], [servers[name].pid], rounds)
     with cluster(builds(args)[0]) as (address, pids), contextlib.ExitStack() as stack:
         for label, load in IDLE.items():
             idle[label][CLUSTER] = idle_percent(address, pids, *load, seconds)
+        timeouts[CLUSTER] = timeout_us([(address[0], address[1] + n) for n in range(len(pids))], pids, rounds)
         stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
         for task in ["0", *(task for pid in pids for task in os.listdir(f"/proc/{pid}/task"))]:
             os.sched_setaffinity(int(task), {SERVER_CPU})
         wake[CLUSTER] = [wake_us(address, wakes // 4)]
     table([["", NODE, peer, CLUSTER],
            *([f"% of a core, {label}", *(f"{percent[name]:.2f}" for name in wake)] for label, percent in idle.items()),
+           [f"us of CPU (of all nodes) for an idle pop on {QUEUES} queues", *(f"{timeouts[name]:.0f}" for name in wake)],
            ["us from a push to its waiter", *(f"{median(times):.0f}" for times in wake.values())]])
     headline(f"% of a core with {WAITERS} blocked clients",
              max(percent[name] for percent in idle.values() for name in (NODE, CLUSTER)))
     print(f"  time to wake relative to {peer}: {median(wake[NODE]) / median(wake[peer]):.2f}")
-    return {"idle_percent": idle, "wake_us": wake, "versions": {peer: output(peer, "--version")}}
+    return {"idle_percent": idle, "wake_us": wake, "timeout_us": timeouts,
+            "versions": {peer: output(peer, "--version")}}

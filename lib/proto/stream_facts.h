@@ -14,6 +14,7 @@
 #include "base/endpoint.h"
 #include "base/eviction_policy.h"
 #include "base/limits.h"
+#include "base/prng.h"
 #include "base/refusal.h"
 #include "proto/condition.h"
 #include "proto/login.h"
@@ -96,6 +97,7 @@ struct stream_facts {
 	struct refusal_log refusals;
 	uint64_t start_wall_ms;
 	uint64_t process_id;
+	uint64_t token_seed;    /* differs between processes */
 	uint16_t boot;          /* boot id */
 	uint64_t memory_bytes;  /* the store's budget */
 	enum eviction_policy eviction;
@@ -214,6 +216,15 @@ static inline uint32_t
 stream_client_index(const struct stream_facts *facts, uint64_t id)
 {
 	return (uint32_t)((id - 1) / facts->worker_count % (facts->connections_max / facts->worker_count));
+}
+
+enum { STREAM_TOKEN_BITS = 40 };
+
+/* Tells a connection from those of all nodes, but for chance. Never 0. */
+static inline uint64_t
+stream_client_token(const struct stream_facts *facts, uint64_t id)
+{
+	return prng_first(prng_first(facts->token_seed) ^ id) >> (64 - STREAM_TOKEN_BITS) | 1;
 }
 
 /* Whether a connection of this node is open. Any worker. */

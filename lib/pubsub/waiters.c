@@ -17,6 +17,7 @@ struct wait_queue {
 	uint64_t last_call;     /* as in waiters.calls */
 	uint32_t hash, followers;
 	bool was_not_empty;     /* at its last check, so each waiter makes its own */
+	bool has_other_type;    /* likewise */
 	bool is_called;         /* for a waiter that has slept; counted in the key's struct awaited */
 };
 
@@ -217,7 +218,8 @@ skip_empty_keys(struct waiter *waiter)
 	for (; waiter->next_key < waiter->count; waiter->next_key++) {
 		const uint64_t empty_ns = next_queue(waiter)->empty_ns;
 
-		if (empty_ns < waiter->trusts_ns) {
+		if (empty_ns < waiter->trusts_ns ||
+		    (next_queue(waiter)->has_other_type && waiter->next_try == TRY_FIRST)) {
 			waiter->next_key = waiter->goes_by_key ? waiter->next_key : 0;
 			return false;
 		}
@@ -317,7 +319,8 @@ note_result(struct waiters *waiters, const struct waiter *waiter, struct wait_qu
 	if (result == CHECK_BUSY)
 		return;
 	queue->was_not_empty = result != CHECK_EMPTY;
-	if (result != CHECK_EMPTY) {
+	queue->has_other_type = result == CHECK_OTHER_TYPE;
+	if (result != CHECK_EMPTY && result != CHECK_OTHER_TYPE) {
 		queue->empty_ns = 0;
 	} else if (waiter->calls_before >= queue->last_call) {
 		queue->empty_ns = waiter->awake_ns > queue->empty_ns ? waiter->awake_ns : queue->empty_ns;
@@ -338,7 +341,7 @@ waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct no
 		note_result(waiters, waiter, waiter->waits[key].queue, result);
 	if (is_followed)
 		checked->checker = NULL;
-	if (result == CHECK_EMPTY) {
+	if (result == CHECK_EMPTY || result == CHECK_OTHER_TYPE) {
 		waiter->oldest_ns = now_earlier(waiter->oldest_ns, waiter->awake_ns);
 		waiter->next_key = end;
 		advance(waiters, waiter);

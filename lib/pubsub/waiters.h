@@ -43,10 +43,11 @@ enum waiter_try {
 
 enum check_result {
 	CHECK_EMPTY,
-	CHECK_HAS_SEEN, /* there is an element to try for */
-	CHECK_BUSY,     /* too much is in flight; the check is repeated soon */
-	CHECK_FAILED,   /* for a reason that may pass; the waiter sleeps */
-	CHECK_FINAL,    /* the pop has its reply, and the waiter is about to leave */
+	CHECK_OTHER_TYPE, /* that is as good as empty, except for a first try */
+	CHECK_HAS_SEEN,   /* there is an element to try for */
+	CHECK_BUSY,       /* too much is in flight; the check is repeated soon */
+	CHECK_FAILED,     /* for a reason that may pass; the waiter sleeps */
+	CHECK_FINAL,      /* the pop has its reply, and the waiter is about to leave */
 };
 
 struct wait_queue;

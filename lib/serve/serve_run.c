@@ -420,8 +420,12 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 		respond(response, OP_STATUS_BUSY);
 		return;
 	}
+	if (__builtin_expect(run->watched, 0))
+		track_foreign_author(serve, run->frame, request);
 	end_attempt(run, begin_attempt(run, false, true) &&
 	    command_run(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+	if (__builtin_expect(run->watched, 0))
+		track_foreign_author(serve, run->frame, NULL);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		await_installation(run, place + 1);
 	if (serve_shares_writes(serve))

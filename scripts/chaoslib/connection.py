@@ -20,7 +20,8 @@ class Connection(abc.ABC):
     """A client's connection to one node. The calling thread must be in the lab's client namespace."""
 
     name: str
-    kinds = frozenset(Kind) - {Kind.FLUSH, Kind.RENAME, Kind.PUSH, Kind.POP, Kind.LIST}  # that the protocol has
+    # The operations that the protocol has.
+    kinds = frozenset(Kind) - {Kind.FLUSH, Kind.RENAME, Kind.PUSH, Kind.POP, Kind.LIST, Kind.PUBLISH, Kind.LISTEN}
     depth_max = 1 << 30  # operations in one call of execute()
     # True if it succeeds only while all nodes are healthy, which may never be the case during the faults.
     needs_healthy_cluster = False

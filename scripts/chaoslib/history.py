@@ -29,6 +29,8 @@ class Kind(enum.Enum):
     PUSH = enum.auto()  # appends to a list
     POP = enum.auto()  # waits a while for a list's first element
     LIST = enum.auto()  # reads a list
+    PUBLISH = enum.auto()
+    LISTEN = enum.auto()  # collects the messages that have arrived
 
 
 STORES = frozenset({Kind.SET, Kind.ADD, Kind.REPLACE})
@@ -63,7 +65,9 @@ class Op:
     error: str = ""  # the reply, if it was an error
     result: int | None = None  # the serial of the value that was read, or a counter's value
     balance: int = 0  # the sum of the accounts that a transaction has read
-    elements: tuple[int, ...] = ()  # that a POP or a LIST has returned
+    elements: tuple[int, ...] = ()  # that a POP, a LIST or a LISTEN has returned
+    connection: int = 0  # of a PUBLISH or a LISTEN; unique
+    process: object = None  # that has taken a PUBLISH, or an earlier one of its node
 
     def value(self) -> bytes:
         return b"0" if self.kind is Kind.RESET else compose_value(self.key, self.serial, self.size)
@@ -96,6 +100,7 @@ class Op:
 
     def __str__(self) -> str:
         what = f" #{self.serial} ({self.size} bytes, TTL {self.ttl_s})" if self.kind in STORES else ""
+        what += f" #{self.serial}" if self.kind is Kind.PUBLISH else ""
         what += f" as {self.target.decode()}" if self.target else ""
         reply = {None: "", True: " hit", False: " miss"}[self.hit] + ("" if self.result is None else f" {self.result}")
         return (f"{self.start:.4f}..{self.end:.4f} {self.client}: {self.kind.name} {self.key.decode()}{what}"

@@ -12,7 +12,10 @@ class Queueing(Resp):
     def compose(self, op: Op) -> bytes:
         if op.kind is Kind.PUSH:
             return encode(b"RPUSH", op.key, b"%d" % op.serial)
-        return encode(b"BLPOP", op.key, b"0.4") if op.kind is Kind.POP else encode(b"LRANGE", op.key, b"0", b"-1")
+        if op.kind is Kind.LIST:
+            return encode(b"LRANGE", op.key, b"0", b"-1")
+        empty_keys = (b"idle:a", b"idle:b") if op.serial % 2 else ()  # of other slots
+        return encode(b"BLPOP", *empty_keys, op.key, b"0.4" if op.serial % 3 else b"1")
 
     def read_reply(self, op: Op) -> None:
         line = self.take_line()

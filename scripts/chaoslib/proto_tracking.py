@@ -1,6 +1,7 @@
 """A Redis client that keeps what it has read until the node invalidates it (CLIENT TRACKING)."""
+from connection import Refusal
 from history import BadReply, Op
-from proto_resp import Resp, encode
+from proto_resp import ERRORS, Resp, encode
 from testbed import Testbed
 
 
@@ -14,7 +15,8 @@ class Tracking(Resp):
         try:
             self.send(encode(b"HELLO", b"3") + encode(b"CLIENT", b"TRACKING", b"ON"))
             self.take_strings(self.take_line())
-            line = self.take_reply_line()
+            if (line := self.take_reply_line()).startswith(tuple(ERRORS)):
+                raise Refusal(line.decode())
         except OSError:
             self.close()
             raise

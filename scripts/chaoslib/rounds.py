@@ -12,12 +12,14 @@ import threading
 from collections import Counter
 from dataclasses import dataclass
 
+from check_messages import owed
 from check_replicas import why_replicas_differ
 from client import Client
 from history import READS, REMOVALS, Kind, Op, Outcome, Violation, by_key
 from nemesis import Nemesis
 from outages import OUTAGES, Outage
 from proto_cluster import why_listings_differ
+from proto_pubsub import Subscribing
 from proto_resp import Resp
 from proto_tracking import Tracking
 from testbed import Failed, Testbed
@@ -119,6 +121,7 @@ class Run:
         evictions = self.count_evictions(counted)
         # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/operate/CLUSTER.md).
         emptied = (Flushed in loads and counted[EMPTIED] > 0) or any(outage.empties for outage in self.outages)
+        self.await_messages(clients)
         self.check(counted, evictions, emptied)
         self.check_caches(clients, final, evictions > 0)
         if Cold in loads:
@@ -228,10 +231,24 @@ class Run:
         for cache in (client.connection for client in clients if isinstance(client.connection, Tracking)):
             self.bed.wait_until(lambda: why_stale(cache))
 
+    def await_messages(self, clients: list[Client]) -> None:
+        """A subscriber that is still connected must get all messages, except those of a process that has ended."""
+        def why_waiting(client: Client) -> str | None:
+            if not isinstance(subscriber := client.connection, Subscribing):
+                return None
+            client.execute([Op(Kind.LISTEN, client.load.prefix)])
+            listens = [op for op in client.load.history if op.connection == subscriber.number]
+            missing = [post for post in owed(listens, client.load.history) if post.process in self.bed.current.values()]
+            return f"{listens[0].client} has not got {missing[0]}" if missing else None
+
+        for client in clients:
+            self.bed.wait_until(lambda: why_waiting(client))
+
     def report(self, title: str, answered: int, counted: Counter[str]) -> None:
         ops = [op for load in self.loads for op in load.history]
         refused = sum(op.outcome is Outcome.REFUSED for op in ops)
-        unknown = sum(op.outcome not in (Outcome.DONE, Outcome.REFUSED) and op.kind not in READS for op in ops)
+        unknown = sum(op.outcome not in (Outcome.DONE, Outcome.REFUSED) and op.kind not in (*READS, Kind.LISTEN)
+                      for op in ops)
         hot = "".join(f", {load.hot_keys_lost()} of {load.key_count} hot keys lost"
                       for load in self.loads if isinstance(load, Filler))
         full = f", {counted['refused_full']} writes refused by full nodes" if counted["refused_full"] else ""

@@ -4,6 +4,7 @@ import random
 from collections.abc import Iterable, Iterator
 
 from check_counter import check_counter
+from check_messages import check_messages
 from check_queue import check_queue
 from check_register import check_register
 from check_rename import check_rename
@@ -15,6 +16,7 @@ from proto_compound import AllFields, Fields, FieldScan, Flushing, MultiKey, Rac
 from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
+from proto_pubsub import Publishing, Subscribing
 from proto_queue import Queueing
 from proto_resp import Resp
 from proto_script import Rewriting, Scripting
@@ -468,6 +470,28 @@ class Queues(Load):
         return filter(None, (check_queue(ops, evicting) for ops in self.histories()))
 
 
+class Messages(Load):
+    """Publishers and subscribers of one channel. Scripts that publish run at the leaders of the keys."""
+
+    clients = ((Publishing,),) * 2 + ((Subscribing,),) * 3
+    key_count = 3
+    pause_s = 0.1
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        if protocol is Subscribing:
+            return [Op(Kind.LISTEN, self.prefix)]
+        return self.mix(rng, {Kind.PUBLISH: 1}, rng.choice((1, 1, 8)), ())
+
+    def final_reads(self) -> list[Op]:
+        return []
+
+    def forget_reads_in_doubt(self) -> None:
+        """A message is not stored."""
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return check_messages(self.history)
+
+
 class Flushed(Load):
     """One client sends FLUSHALL about once a second, while the others write keys and look for older values."""
 
@@ -490,4 +514,4 @@ class Flushed(Load):
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Expiring, Counters, Tracked,
                                  LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
-                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues)
+                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Messages)

@@ -8,6 +8,7 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../scripts/chaoslib"))
 from check_counter import check_counter  # noqa: E402
+from check_messages import check_messages  # noqa: E402
 from check_queue import check_queue  # noqa: E402
 from check_register import check_register  # noqa: E402
 from check_rename import check_rename  # noqa: E402
@@ -207,3 +208,15 @@ def test_a_queue_accounts_for_each_element(text, complaint):
             op.elements = (op.result,)
     violation = check_queue(ops, evicting=False)
     assert complaint in repr(violation) if complaint else violation is None
+
+
+@pytest.mark.parametrize("heard, complaint", [
+    ((2, 4, 5), None), ((1, 2, 5), None), ((2,), None), ((), None), ((2, 2), "twice"), ((2, 5, 4), "out of order"),
+    ((2, 3), "refused"), ((5,), "missed"), ((1, 4), "missed")])
+def test_a_subscriber_gets_each_message_once_and_in_order(heard, complaint):
+    """Message 1 is older than the subscription, 3 was refused, and 4 is in doubt."""
+    outcomes = {3: Outcome.REFUSED, 4: Outcome.UNKNOWN}
+    ops = [Op(Kind.PUBLISH, b"k", serial=serial, start=serial, connection=1, outcome=outcomes.get(serial, Outcome.DONE))
+           for serial in range(1, 6)]
+    violations = list(check_messages([*ops, Op(Kind.LISTEN, b"k", start=1.5, connection=2, elements=heard)]))
+    assert [complaint in violation.text for violation in violations] == [True] * (complaint is not None)

@@ -271,3 +271,16 @@ def test_waiters_that_share_their_checks_miss_no_element(compare):
         server.pusher.ask_all([["RPUSH", keys[-1], *range(20)], ["RPUSH", keys[3], *range(10)]])
         return sorted(waiter.reply() for waiter in waiters), late.ask("BRPOP", *keys, 1)
     assert len(set(compare(scenario)[0])) == 30
+
+
+def test_a_new_waiter_learns_of_another_type_that_an_older_one_ignores(compare):
+    keys = [f"k{i}" for i in range(8)]
+
+    def scenario(server):
+        older = server.block(["BLPOP", *keys, 0])
+        server.pusher.ask("SET", keys[5], "text")
+        time.sleep(1.1)  # a node shares a check for so long
+        error = server.connect().ask("BLPOP", *keys, 1)
+        server.pusher.ask("RPUSH", keys[7], "x")
+        return error, older.reply()
+    assert compare(scenario)[0].startswith(b"-WRONGTYPE")

@@ -325,11 +325,13 @@ def test_the_setting_is_shown_and_clients_cannot_turn_its_events_off(notifying):
 
 def test_a_client_turns_events_on_and_off(pair):
     listeners = [resp_ends.End(address) for address in (pair.redis_address, pair.node_address)]
+    channel = f"__keyevent@{resp_ends.database or 0}__:set"
     for end in listeners:
-        end.ask("SUBSCRIBE", "__keyevent@0__:set")
+        end.socket.settimeout(10)
+        end.ask("SUBSCRIBE", channel)
     setting, get = ["CONFIG", "SET", "notify-keyspace-events"], ["CONFIG", "GET", "notify-keyspace-events"]
     commands = [["SET", "early", 1], [*setting, "E$"], get, ["SET", "heard", 1], ["GET", "heard"], [*setting, ""], get,
-                ["SET", "late", 1], ["PUBLISH", "__keyevent@0__:set", "end"]]
+                ["SET", "late", 1], ["PUBLISH", channel, "end"]]
     assert pair.redis.ask_all(commands)[:-1] == pair.node.ask_all(commands)[:-1]
     for end in listeners:
         assert sorted(resp_ends.tree(end.reply())[0][2] for _ in range(2)) == ["end", "heard"]

@@ -266,6 +266,8 @@ step_core(struct process *process, const struct thread *thread, struct now now)
 		return;
 	}
 	process->core_in_round = false;
+	if (atomic_load(&logic->published.condition) != NODE_SERVING)
+		process->detached_ns = process->sim->now_ns;
 	process->sim->nodes[process->node].cluster.left |= logic->over; /* the daemon ends */
 	due_ns = logic->busy ? 0 : node_logic_deadline(logic, logic->now);
 	process->core_due_ns = due_ns > thread->skew_ns ? due_ns - thread->skew_ns : 0;

@@ -51,6 +51,7 @@ struct process {
 	struct host host;
 	uint16_t node;
 	bool core_in_round;
+	uint64_t detached_ns;      /* by the simulator's clock: when the core has last found it detached */
 	uint64_t core_due_ns;      /* by the node's clock */
 	struct cluster_event commands[PROCESS_COMMANDS_MAX];
 	uint32_t command_count;

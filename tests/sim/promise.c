@@ -20,7 +20,7 @@
 #include "tests/sim/steps.h"
 #include "tests/sim/succession.h"
 
-enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000, SUCCESSIONS = 2 };
+enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000, DETACHED_MS_MAX = 8000, SUCCESSIONS = 2 };
 
 #define STEP_NS (20 * NS_PER_MS)
 
@@ -255,6 +255,56 @@ promise_run_transactions(struct sim *sim, uint64_t seed, uint32_t mutation, bool
 	return !sim->failure[0];
 }
 
+static void
+run_calmly(struct sim *sim, void (*on_step)(struct sim *), uint64_t span_ns)
+{
+	for (const uint64_t end_ns = sim->now_ns + span_ns; sim->now_ns < end_ns && !sim->failure[0];) {
+		on_step(sim);
+		sim_run(sim, sim->now_ns + STEP_NS);
+	}
+}
+
+/* A node that only cannot send hears the others until they have declared it dead. */
+static void
+await_detachment(struct sim *sim, uint16_t node, void (*on_step)(struct sim *))
+{
+	const struct process *process = stack_process(sim, node);
+
+	for (uint32_t ms = 0; process->logic.published.condition == NODE_SERVING && !sim->failure[0]; ms += 100) {
+		if (ms >= DETACHED_MS_MAX)
+			sim_fail(sim, "n%u still serves after %u ms", node + 1u, ms);
+		run_calmly(sim, on_step, 100 * NS_PER_MS);
+	}
+}
+
+/* In two of three runs a node of a complete cluster leaves, or is cut off in one or both directions, and returns. */
+static void
+detach_node(struct sim *sim, void (*on_step)(struct sim *), void (*wait_at)(struct sim *, uint16_t node),
+    void (*check)(struct sim *, uint16_t node))
+{
+	const uint16_t node = (uint16_t)prng_below(&sim->prng, sim->node_count);
+	const bool leaves = sim->seed % 3 == 2;
+
+	if (sim->seed % 3 == 0 || sim->failure[0])
+		return;
+	wait_at(sim, node);
+	run_calmly(sim, on_step, 300 * NS_PER_MS);
+	narrate(sim, node, leaves ? "leaves" : "is cut off");
+	if (leaves)
+		sim_command(sim, node, CLUSTER_LEAVE);
+	else
+		set_links(sim, node, UINT64_MAX, 1 + prng_below(&sim->prng, 3));
+	await_detachment(sim, node, on_step);
+	run_calmly(sim, on_step, NS_PER_SEC + prng_below(&sim->prng, NS_PER_SEC));
+	check(sim, node);
+	set_links(sim, node, 0, 0);
+	if (leaves) {
+		sim_crash(sim, node);
+		sim_start(sim, node);
+	}
+	await_complete(sim);
+}
+
 bool
 promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
@@ -276,6 +326,7 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	run_faults(sim, pubsub_clients_step);
 	sim->network.delay_max_ns = NS_PER_MS;
 	await_complete(sim);
+	detach_node(sim, pubsub_clients_step, pubsub_clients_wait_at, pubsub_clients_check_detached);
 	if (!sim->failure[0])
 		pubsub_clients_close(sim);
 	if (!sim->failure[0])
@@ -284,23 +335,14 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	return !sim->failure[0];
 }
 
-static void
-run_queues_calmly(struct sim *sim, uint64_t span_ns)
-{
-	for (const uint64_t end_ns = sim->now_ns + span_ns; sim->now_ns < end_ns && !sim->failure[0];) {
-		queues_step(sim);
-		sim_run(sim, sim->now_ns + STEP_NS);
-	}
-}
-
 /* n1, which has the least memory, is away while the others take more protected keys than it can hold. */
 static void
 outgrow_first_node(struct sim *sim)
 {
 	sim_crash(sim, 0);
-	run_queues_calmly(sim, 4 * NS_PER_SEC);
+	run_calmly(sim, queues_step, 4 * NS_PER_SEC);
 	sim_start(sim, 0);
-	run_queues_calmly(sim, NS_PER_SEC); /* it must vote again before another node may end */
+	run_calmly(sim, queues_step, NS_PER_SEC); /* it must vote again before another node may end */
 }
 
 bool
@@ -321,6 +363,7 @@ promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	sim->network.delay_max_ns = NS_PER_MS;
 	queues_make_room(sim);
 	await_complete(sim);
+	detach_node(sim, queues_step, queues_wait_at, queues_check_detached);
 	if (!sim->failure[0])
 		queues_close(sim);
 	if (!sim->failure[0])

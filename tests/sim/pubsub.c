@@ -17,6 +17,8 @@ enum {
 	LIFETIME_MS_MAX = 1500, STEP_MS = 20, FLOOD_STEPS = 75, DRAIN_STEPS = 500,
 };
 
+#define STALL_NS NS_PER_SEC /* a worker may act so late on the condition that it has seen */
+
 enum form { FORM_PLAIN, FORM_TRANSACTION, FORM_SCRIPT, FORM_EXPIRING_KEY, FORMS };
 enum heard { HEARD_MESSAGE = 1, HEARD_SET = 2, HEARD_EXPIRED = 4 };
 
@@ -31,7 +33,8 @@ struct post {
 /* The life of one connection. */
 struct session {
 	struct client_socket socket;
-	uint64_t boot;
+	uint64_t boot, opened_ns;
+	bool was_detached;  /* its node, while the connection was open */
 	bool is_open, was_closed, is_subscribed, wants_events;
 	uint32_t since;     /* a subscriber must get the posts from this one on */
 	uint8_t heard[POSTS_MAX];
@@ -53,6 +56,7 @@ static struct {
 	uint64_t boots[SIM_NODES_MAX];
 	uint64_t ended_ns; /* when a process was last found to have ended */
 	bool has_restarted[SIM_NODES_MAX], has_flooded;
+	bool is_calm;      /* no more large messages: for longer they would exceed the checker's bound on packets */
 } state;
 
 void
@@ -89,6 +93,7 @@ connect_to(struct sim *sim, struct end *end, uint16_t node)
 		return false;
 	state.session_count++;
 	session->boot = sim->nodes[node].cluster.config.boot;
+	session->opened_ns = sim->now_ns;
 	session->is_open = true;
 	end->session = session;
 	end->len = end->count = 0;
@@ -113,6 +118,8 @@ receive(struct sim *sim, struct end *end)
 	if (!pipe || pipe->dead) {
 		if (session) {
 			session->was_closed = has_node(sim, session);
+			session->was_detached = session->was_closed &&
+			    stack_process(sim, session->socket.node)->detached_ns + STALL_NS >= session->opened_ns;
 			session->is_open = false;
 		}
 		end->session = NULL;
@@ -258,6 +265,11 @@ read_push(struct sim *sim, struct session *session, const char *at, const char *
 
 	if (!memchr(at, '\n', (size_t)(end - at)))
 		return NULL;
+	if (at[0] == '-') { /* the node closes the connection */
+		CHECK(judge_fate(view_of(at, (uint32_t)(end - at))) == REFUSED);
+		stack_pipe(sim, &session->socket)->dead = true;
+		return end;
+	}
 	CHECK(at[0] == '*' && count >= 3 && count <= 4);
 	at = next_line(at);
 	for (long i = 0; i < count; i++) {
@@ -334,7 +346,7 @@ pubsub_clients_step(struct sim *sim)
 	for (struct end *end = state.publishers; end < state.publishers + PUBLISHERS; end++) {
 		if ((!end->session && !connect_to(sim, end, (uint16_t)draw(sim->node_count))) || end->count > 0)
 			continue;
-		if (sim->seed % 8 == 7 && end == state.publishers && draw(2))
+		if (sim->seed % 8 == 7 && !state.is_calm && end == state.publishers && draw(2))
 			send_large(sim, end);
 		else if (draw(2))
 			send_posts(sim, end);
@@ -360,6 +372,45 @@ pubsub_clients_flood(struct sim *sim, uint16_t cut_off)
 	}
 }
 
+static void
+hang_up(struct sim *sim, struct end *end)
+{
+	if (end->session) {
+		end->session->is_open = false;
+		stack_pipe(sim, &end->session->socket)->dead = true;
+	}
+	end->session = NULL;
+}
+
+void
+pubsub_clients_wait_at(struct sim *sim, uint16_t node)
+{
+	state.is_calm = true;
+	read_all(sim);
+	hang_up(sim, state.listeners);
+	subscribe(sim, state.listeners, node);
+}
+
+void
+pubsub_clients_check_detached(struct sim *sim, uint16_t node)
+{
+	struct end *publisher = state.publishers;
+
+	for (const struct end *end = state.listeners; end < state.listeners + LISTENERS; end++)
+		if (end->session && end->session->is_subscribed && end->session->socket.node == node)
+			sim_fail(sim, "n%u is detached, and still has a subscriber", node + 1u);
+	for (uint32_t step = 0; publisher->session && publisher->count > 0 && step < DRAIN_STEPS; step++)
+		wait_a_step(sim);
+	hang_up(sim, publisher);
+	CHECK(connect_to(sim, publisher, node));
+	send_posts(sim, publisher);
+	for (uint32_t step = 0; publisher->count > 0 && step < DRAIN_STEPS; step++)
+		wait_a_step(sim);
+	for (uint32_t n = publisher->first; n < state.post_count; n++)
+		if (state.posts[n].fate != REFUSED)
+			sim_fail(sim, "n%u is detached, and has not refused post %u", node + 1u, n);
+}
+
 /* --- the end ---------------------------------------------------------------------------------- */
 
 static void
@@ -376,7 +427,8 @@ check_messages(struct sim *sim, const struct session *session)
 			    state.sessions[post->publisher].socket.node + 1u);
 		has_later[post->publisher] |= session->heard[n] != 0;
 	}
-	if (session->was_closed && !state.has_flooded && !state.has_restarted[session->socket.node])
+	if (session->was_closed && !session->was_detached && !state.has_flooded &&
+	    !state.has_restarted[session->socket.node])
 		sim_fail(sim, "a subscriber of n%u was closed without a reason", session->socket.node + 1u);
 }
 

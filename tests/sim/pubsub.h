@@ -20,6 +20,10 @@ void pubsub_clients_open(const struct sim *sim);
 void pubsub_clients_step(struct sim *sim);
 /* While a node is cut off, the others publish more than their rings hold. They must not wait for it. */
 void pubsub_clients_flood(struct sim *sim, uint16_t cut_off);
+/* Moves a subscriber to a node. */
+void pubsub_clients_wait_at(struct sim *sim, uint16_t node);
+/* That node has left, or has been cut off for long. It must have no subscriber, and refuse publishers. */
+void pubsub_clients_check_detached(struct sim *sim, uint16_t node);
 /* In a healthy cluster: waits for all replies and expiries, and checks what was received. */
 void pubsub_clients_close(struct sim *sim);
 

@@ -12,7 +12,7 @@
 #include "tests/sim/stack.h"
 
 enum {
-	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, ELEMENTS_MAX = 2048,
+	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, IDLERS = 6, ELEMENTS_MAX = 2048,
 	HOARD_MAX = 1500, HOARD_BATCH = 16, HOARD_LEN = 500, SMALL_NODE_KEYS = 100, LARGE_NODE_KEYS = 6000,
 	STEP_MS = 20, WAIT_MS_MAX = 800, WAKE_MS_MAX = 60, PATIENCE_STEPS = 1500,
 };
@@ -25,12 +25,13 @@ struct job {
 
 static struct {
 	struct prng prng;
-	struct caller producers[PRODUCERS], consumers[CONSUMERS], hoarder;
+	struct caller producers[PRODUCERS], consumers[CONSUMERS], idlers[IDLERS], hoarder;
 	struct job elements[ELEMENTS_MAX];
 	enum fate hoard[HOARD_MAX];
 	uint32_t element_count, hoard_max;
 	uint32_t doubts[QUEUES]; /* pops */
 	uint32_t closed_asleep, out_of_memory;
+	bool has_made_room;
 } state;
 
 void
@@ -95,7 +96,7 @@ pop(struct sim *sim, struct caller *caller, uint32_t queue, const char *timeout)
 	if (is_sorted(queue))
 		caller_say(caller, "BZPOPMIN {%u} %s\n", queue, timeout);
 	else if (draw(3)) /* with keys of one slot, or of two */
-		caller_say(caller, "BLPOP {%u}none {%u} %s\n", queue + draw(2), queue, timeout);
+		caller_say(caller, "BLPOP {%u}none {%u}none {%u} %s\n", queue, queue + draw(2), queue, timeout);
 	else
 		caller_say(caller, "BLMOVE {%u} {%u}taken RIGHT LEFT %s\n", queue, queue, timeout);
 	caller_send(sim, caller);
@@ -198,20 +199,20 @@ read_hoarder(struct sim *sim)
 void
 queues_step(struct sim *sim)
 {
-	static const char *const timeouts[] = { "0", "0", "0.03", "0.7" };
+	static const char *const timeouts[] = { "0", "0", "0.03", "0.7", "1" };
 
 	read_queues(sim);
 	read_hoarder(sim);
 	check_overshoot(sim);
 	for (struct caller *caller = state.consumers; caller < state.consumers + CONSUMERS; caller++)
 		if (caller_is_ready(sim, &state.prng, caller))
-			pop(sim, caller, draw(QUEUES), timeouts[draw(4)]);
+			pop(sim, caller, draw(QUEUES), timeouts[draw(5)]);
 		else if (caller_pipe(sim, caller) && !caller_pipe(sim, caller)->finished && draw(25) == 0)
 			hang_up(sim, caller);
 	for (struct caller *caller = state.producers; caller < state.producers + PRODUCERS; caller++)
 		if (caller_is_ready(sim, &state.prng, caller) && draw(3) == 0)
 			push(sim, caller, draw(QUEUES), 1 + draw(3));
-	if (state.hoard_max > 0 && caller_is_ready(sim, &state.prng, &state.hoarder))
+	if (state.hoard_max > 0 && !state.has_made_room && caller_is_ready(sim, &state.prng, &state.hoarder))
 		hoard(sim, &state.hoarder);
 }
 
@@ -224,6 +225,29 @@ wait_a_step(struct sim *sim, uint32_t *steps, const char *for_what)
 	sim_run(sim, sim->now_ns + STEP_MS * NS_PER_MS);
 	read_queues(sim);
 	return !sim->failure[0];
+}
+
+void
+queues_wait_at(struct sim *sim, uint16_t node)
+{
+	for (struct caller *caller = state.idlers; caller < state.idlers + IDLERS; caller++) {
+		if (!stack_connect(sim, node, SERVICE_RESP, 1, &caller->socket)) /* one worker has them all */
+			return;
+		caller->boot = sim->nodes[node].cluster.config.boot;
+		caller_say(caller, "BLPOP idle %s 0\n", sim->seed % 2 ? "" : "idle-too");
+		caller_send(sim, caller);
+	}
+}
+
+void
+queues_check_detached(struct sim *sim, uint16_t node)
+{
+	for (struct caller *caller = state.idlers; caller < state.idlers + IDLERS; caller++) {
+		if (caller->is_busy && !caller_receive(sim, caller))
+			sim_fail(sim, "n%u is detached, and a client still waits there", node + 1u);
+		if (caller_pipe(sim, caller))
+			caller_pipe(sim, caller)->dead = true;
+	}
 }
 
 /* --- the end ---------------------------------------------------------------------------------- */
@@ -254,6 +278,7 @@ queues_make_room(struct sim *sim)
 	struct caller *caller = &state.hoarder;
 	uint32_t steps = 0;
 
+	state.has_made_room = true;
 	while (caller->is_busy && wait_a_step(sim, &steps, "a SET"))
 		read_hoarder(sim);
 	for (caller->first = 0; caller->first < state.hoard_max && wait_a_step(sim, &steps, "deleting keys");) {

@@ -22,5 +22,9 @@ void queues_step(struct sim *sim);
 void queues_make_room(struct sim *sim);
 /* In a healthy cluster: lets the waiters finish, takes what is left, and checks. */
 void queues_close(struct sim *sim);
+/* Blocks clients at a node, on keys that stay empty. */
+void queues_wait_at(struct sim *sim, uint16_t node);
+/* That node has left, or has been cut off for long. None of them may still wait. */
+void queues_check_detached(struct sim *sim, uint16_t node);
 
 #endif

@@ -2,6 +2,7 @@
 import collections
 import hashlib
 import signal
+import time
 
 import pytest
 import redis
@@ -101,6 +102,13 @@ def test_a_script_tracks_what_it_reads_through_any_node(cluster):
         wait_for(is_cached, PATIENCE, "a reply that may be cached")
         cluster.ask("DEL", key, f"{{{key}}}unnamed", node=3)
         assert sorted(receiver.payloads(2)) == [[key.encode()], [f"{{{key}}}unnamed".encode()]]
+        # The holder renews its lock at each invalidation, so its own renewal must cause none.
+        cluster.ask("SET", key, "holder")
+        time.sleep(0.1)  # for the report of that write
+        renew = "redis.call('PEXPIRE', KEYS[1], 90000) return redis.call('GET', KEYS[1])"
+        assert waiter.ask("EVAL", renew, 1, key) == b"holder" and not receiver.can_read(0.3)
+        cluster.ask("DEL", key, node=3)
+        assert receiver.payloads(1) == [[key.encode()]]
 
 
 @pytest.mark.parametrize("count", (64, 65, 5000))

@@ -160,6 +160,9 @@ worker_poll(struct worker *w)
 	frames = transport_receive(w);
 	heard = peers_in(w);
 	streams = transport_turns(w);
+	/* A request must not run at a time before it was sent: PTTL would exceed what another worker has just set. */
+	if (frames + mails + streams > 0 && w->config.serve.worker_count > 1)
+		io_now(&b->now);
 	serve_parse(w->serve, b);
 	serve_run(w->serve, b);
 	note_ran(w);

@@ -6,7 +6,8 @@
  *    7 u8 flags   CHANGED: bit 0, each empty key below means a flush. Older releases send 0 and ignore it
  *    8 u64 run    BEGUN, CHANGED: a new number whenever invalidations may have been lost
  *   16 24 bytes 0
- *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys
+ *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys. From feature
+ *      level 9 on, a key may follow the prefix of database 0 and the u64 token of its writer (serve/notify/track.h)
  *   It begins like a call (call.h), so that nodes which do not know it skip it.
  * Threads: any. Memory: borrowed; views die with the message.
  */

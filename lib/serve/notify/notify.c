@@ -16,6 +16,7 @@ notify_init(struct serve *serve, const struct serve_config *config, uint64_t see
 	serve->pubsub = (struct pubsub){ .broker = config->relays->broker, .counters = config->counters, .seed = seed,
 		.worker = config->worker };
 	serve->facts.facts.pubsub = &serve->pubsub;
+	serve->facts.facts.token_seed = seed ^ config->start_wall_ms;
 	serve->pubsub.subscribers = calloc(config->connections_max + 1, sizeof(struct subscriber));
 	serve->notices.queues = calloc(config->connections_max + 1, sizeof(struct notice_queue));
 	serve->messages.text = malloc(RESP_MESSAGE_SIZE);

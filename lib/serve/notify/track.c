@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "proto/resp/delegate/delegation.h"
 #include "serve/notify/track_keys.h"
 #include "serve/notify/track_notice.h"
 #include "serve/route.h"
@@ -28,7 +29,7 @@ track_deinit(struct tracks *tracks)
 
 /* --- authors of writes ----------------------------------------------------------------- */
 
-/* Never 0, which stands for nobody. */
+/* Neither 0, which stands for nobody, nor a token. */
 static uint64_t
 author_of(uint32_t worker, struct connection id)
 {
@@ -48,6 +49,30 @@ track_author(struct serve *serve, const struct frame *frame)
 	shard_set_author(serve->shard, author);
 }
 
+void
+track_foreign_author(struct serve *serve, const struct frame *frame, const struct request *request)
+{
+	const struct mail *mail = frame->datagram->mail;
+
+	if (mail && mail->home == MAIL_HOME_CORE)
+		shard_set_author(serve->shard, request ? delegation_of(request).author : 0);
+}
+
+static bool
+is_token(uint64_t author)
+{
+	return author != 0 && author >> STREAM_TOKEN_BITS == 0;
+}
+
+bool
+track_is_author(const struct serve *serve, uint32_t index, uint64_t author)
+{
+	if (is_token(author))
+		return author == stream_client_token(&serve->facts.facts, serve->facts.table[index].client.id);
+	return author ==
+	    author_of(serve->config.worker, (struct connection){ index, serve->streams.table[index].generation });
+}
+
 /* --- invalidations --------------------------------------------------------------------- */
 
 static ON_WORKER void
@@ -62,6 +87,39 @@ report_to_nodes(struct serve *serve, struct view key, enum relay_cause cause)
 {
 	if (serve->tracks.remote_watch != 0)
 		event_ring_put(serve->tracks.relays->events[serve->config.worker], RELAY_NODES, cause, key);
+}
+
+/* No key's name is reserved, so such a prefix marks a name that follows its author's token. */
+enum { REPORT_HEAD_LEN = DATABASE_PREFIX_LEN + 8 };
+
+static void
+report_with_author(struct serve *serve, struct view key, uint64_t token)
+{
+	uint8_t name[RESP_KEY_LEN_MAX];
+
+	if (key.len > sizeof name - REPORT_HEAD_LEN) {
+		report_to_nodes(serve, key, RELAY_UNKNOWN);
+		return;
+	}
+	store_le64(name, DATABASE_MARK);
+	store_le64(name + DATABASE_PREFIX_LEN, token);
+	memcpy(name + REPORT_HEAD_LEN, key.data, key.len);
+	report_to_nodes(serve, view_of(name, REPORT_HEAD_LEN + key.len), RELAY_UNKNOWN);
+}
+
+/* Leaves the key's name in a reported entry, and its author or 0 in `by`. */
+static void
+take_author(struct event_entry *entry)
+{
+	uint8_t *name = (uint8_t *)entry->words;
+
+	entry->by = 0;
+	if (entry->len <= REPORT_HEAD_LEN || !key_is_reserved(event_name(entry)))
+		return;
+	if (is_token(load_le64(name + DATABASE_PREFIX_LEN)))
+		entry->by = load_le64(name + DATABASE_PREFIX_LEN);
+	entry->len -= REPORT_HEAD_LEN;
+	memmove(name, name + REPORT_HEAD_LEN, entry->len);
 }
 
 /* For an entry that was taken out of the table although its key is not known to have changed. */
@@ -142,17 +200,11 @@ sweep_table(struct serve *serve)
 
 /* --- changed keys ---------------------------------------------------------------------- */
 
-uint64_t
-track_author_of(const struct serve *serve, uint32_t index)
-{
-	return author_of(serve->config.worker, (struct connection){ index, serve->streams.table[index].generation });
-}
-
 static bool
 has_changed_itself(const struct serve *serve, const struct tracker *tracker, uint64_t author)
 {
 	return (tracker->tracking.mode & TRACKING_NOLOOP) &&
-	    author == track_author_of(serve, track_index(&serve->tracks, tracker));
+	    track_is_author(serve, track_index(&serve->tracks, tracker), author);
 }
 
 enum { BATCH_HEAD_LEN = 10 };
@@ -220,7 +272,7 @@ outlives_change(const struct serve *serve, const struct track_entry *entry, uint
 {
 	const struct tracker *tracker;
 
-	if (entry->connection == TRACK_REMOTE || author != track_author_of(serve, entry->connection))
+	if (entry->connection == TRACK_REMOTE || !track_is_author(serve, entry->connection, author))
 		return false;
 	tracker = &serve->tracks.trackers[entry->connection];
 	return entry->cache_id == tracker->cache_id && (entry->ignores_own || (tracker->tracking.mode & TRACKING_NOLOOP));
@@ -234,14 +286,21 @@ key_has_changed(struct serve *serve, const struct event_entry *event)
 	const uint64_t digest = key.len == event->len ? event->about : store_digest(serve->config.store, key);
 	struct track_recent *recent = &tracks->recent[digest % TRACK_RECENT];
 	struct track_entry entry, own = { .cache_id = 0 };
+	bool is_remote = false;
 
 	*recent = (struct track_recent){ tracks->round, event->by,
 		recent->author == event->by ? recent->other_round : recent->round };
 	while (track_table_take(&tracks->table, digest, key, &entry)) {
-		if (!outlives_change(serve, &entry, event->by))
-			invalidate_entry(serve, &entry);
-		else
+		if (entry.connection == TRACK_REMOTE && is_token(event->by))
+			is_remote |= entry.cache_id == tracks->remote_cache_id;
+		else if (outlives_change(serve, &entry, event->by))
 			own = entry;
+		else
+			invalidate_entry(serve, &entry);
+	}
+	if (is_remote) { /* the author may have read the key again */
+		report_with_author(serve, key, event->by);
+		track_remote_read(serve, key);
 	}
 	if (own.cache_id != 0) {
 		track_put_key(serve, digest, key, own.connection, own.cache_id);
@@ -270,7 +329,7 @@ read_reports(struct serve *serve)
 	tracks->lost_changes = lost;
 	while ((found = event_ring_next(tracks->relays->remote_events, &tracks->remote_at, &entry)) != EVENT_NONE) {
 		if (found == EVENT_ENTRY && entry.len > 0) {
-			entry.by = 0;
+			take_author(&entry);
 			entry.about = store_digest(serve->config.store, event_name(&entry));
 			key_has_changed(serve, &entry);
 		} else if (found == EVENT_ENTRY && entry.by == RELAY_FLUSH) {

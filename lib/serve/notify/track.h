@@ -12,6 +12,7 @@
  *   `recent` says whether its keys may have changed since. If so, another invalidation follows the reply.
  * Own writes are invalidated with their reply. A script reports what it has read and written (accessed.h). A key that it
  *   has read after writing it stays tracked when the event of that write arrives, or lock holders would renew for ever.
+ *   So another node's report of a script's write names the connection, by a token.
  * Start: other workers report changes only a grace period after this one has begun to watch. Until then, the commands
  *   that follow CLIENT TRACKING ON wait, so that nothing is read whose change could be missed.
  * A flush is sent as the null invalidation. Nothing else is, because clients such as Lettuce ignore that message.
@@ -124,7 +125,9 @@ void track_put_key(struct serve *serve, uint64_t digest, struct view key, uint32
 void track_close(struct serve *serve, uint32_t connection) ON_WORKER;
 /* Attributes the following writes to the frame's connection, if it has one (for NOLOOP). */
 void track_author(struct serve *serve, const struct frame *frame) ON_WORKER;
-/* What the writes of a connection of this worker are attributed to. */
-uint64_t track_author_of(const struct serve *serve, uint32_t index);
+/* In another node's frame: attributes the following writes to a delegated request's author, or with NULL to nobody. */
+void track_foreign_author(struct serve *serve, const struct frame *frame, const struct request *request) ON_WORKER;
+/* Whether a change is by a connection of this worker. */
+bool track_is_author(const struct serve *serve, uint32_t index, uint64_t author);
 
 #endif

@@ -113,7 +113,7 @@ may_have_changed(const struct answered *answered, uint64_t digest, bool ignores_
 	const struct tracks *tracks = &serve->tracks;
 	const struct track_recent *recent = &tracks->recent[digest % TRACK_RECENT];
 	const bool is_own = (ignores_own || (answered->tracker->tracking.mode & TRACKING_NOLOOP)) &&
-	    recent->author == track_author_of(serve, track_index(tracks, answered->tracker));
+	    track_is_author(serve, track_index(tracks, answered->tracker), recent->author);
 
 	return !tracks->settled || tracks->reset_round > answered->since ||
 	    (is_own ? recent->other_round : recent->round) > answered->since ||

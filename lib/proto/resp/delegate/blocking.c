@@ -234,7 +234,7 @@ judge_check(struct waiter *waiter, const struct now *now, const struct resp_run 
 	    !resp_number(view_of(reply.data + 1, reply.len - 3), &outcome))
 		return judge_failure(waiter, now, delegation_of(run->requests).try, run->responses->status);
 	if (outcome < 0)
-		return CHECK_HAS_SEEN;
+		return outcome == TRY_HAS_SEEN ? CHECK_HAS_SEEN : CHECK_OTHER_TYPE;
 	waiter_set_timeout(waiter, (uint64_t)outcome);
 	return CHECK_EMPTY;
 }

@@ -6,7 +6,8 @@
  * Keys of several slots: the first pass has only an empty request. Then the command is sent once for each key that the
  *   waiter has to check, in their order, until one has an element.
  * Reply of a check that has taken nothing: an integer, which no pop replies. It is the command's timeout in
- *   milliseconds, 0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element.
+ *   milliseconds, 0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element. A later try replies
+ *   TRY_HAS_OTHER_TYPE in place of the timeout if a key has such a value, which release 0.2 takes for empty.
  * Failures: a later try that fails without an effect is repeated until the timeout.
  * Threads: the connection's worker. Memory: the connection's text, which has the keys of its waiter.
  */
@@ -16,7 +17,7 @@
 #include "proto/resp/resp.h"
 #include "pubsub/waiters.h"
 
-enum { TRY_HAS_SEEN = -1 };
+enum { TRY_HAS_SEEN = -1, TRY_HAS_OTHER_TYPE = -2 };
 
 void resp_parse_blocking(struct resp_parse *p);
 /* Whether a request is a check, and has changed nothing because its keys were empty. */

@@ -118,6 +118,10 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
 	delegation.takes_messages = p->pass->facts->pubsub != NULL;
 	delegation.takes_accesses = survey->has_scripts && (p->state->shown & RESP_SHOWN_TRACKS);
+	/* Older nodes would take a report with an author for a key (serve/notify/track.c). */
+	if (delegation.takes_accesses && p->pass->facts->ring &&
+	    p->pass->facts->ring->feature_level >= FEATURE_RELEASE_0_3)
+		delegation.author = stream_client_token(p->pass->facts, p->pass->facts->client->id);
 	delegation.feeds_waiters = writes && resp_feeds_waiters(p, delegation.commands);
 	p->stop |= delegation.feeds_waiters;
 	delegation_store(request, &delegation);

@@ -7,7 +7,7 @@
  *   length        key_count
  *   client_flags  the RESP version of the replies
  *   delta         1 for takes_messages
- *   handle        rules.alias in 16 bits, and then the bits of enum delegation_bit
+ *   handle        rules.alias in 16 bits, 8 bits of enum delegation_bit, and the author
  *   version       try
  * Threads: any. Memory: borrowed.
  */
@@ -25,6 +25,7 @@ struct delegation {
 	struct view watched;
 	uint32_t key_count;          /* that the commands name */
 	struct database_rules rules; /* of the sender */
+	uint64_t author;             /* with takes_accesses: stream_client_token() of the connection; else 0 */
 	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
 	bool resp3;
 	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/pubsub.h) */
@@ -37,7 +38,7 @@ struct delegation {
 
 enum delegation_bit {
 	DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
-	DELEGATION_ACCESSES,
+	DELEGATION_ACCESSES, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
 };
 
 /* All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. */
@@ -55,7 +56,7 @@ delegation_of(const struct request *request)
 		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
-		.takes_accesses = bits >> DELEGATION_ACCESSES & 1 };
+		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR };
 }
 
 static inline void
@@ -74,7 +75,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	    (uint32_t)delegation->is_one_command << DELEGATION_ONE |
 	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT |
 	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
-	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES;
+	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES | delegation->author << DELEGATION_AUTHOR;
 	request->version = delegation->try;
 }
 

@@ -125,11 +125,13 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 	struct attempt *attempt = call->attempt;
 	const enum waiter_try try = is_blocking(call) ? attempt->delegation.try : TRY_NONE;
 	const uint32_t first = source->key;
+	bool has_other_type = false;
 
 	for (; source->key < source->end && !call_has_failed(call); source->key++) {
 		const struct found found =
 		    try > TRY_FIRST ? call_find(call, source->key) : call_find_typed(call, source->key, call->type);
 
+		has_other_type |= found.exists;
 		if (found.type != call->type)
 			continue;
 		if (try == TRY_LOOK)
@@ -142,7 +144,7 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 	}
 	for (uint32_t key = first; attempt->serve->waiters.table && key < source->end; key++)
 		awaited_renew(&attempt->serve->pubsub, attempt->now, call->args[key]);
-	reply_integer(call, source->timeout_ms);
+	reply_integer(call, has_other_type ? TRY_HAS_OTHER_TYPE : source->timeout_ms);
 	return false;
 }
 
