@@ -311,6 +311,16 @@ key_has_changed(struct serve *serve, const struct event_entry *event)
 		add_to_batch(serve, key, event->by);
 }
 
+/* A replica does not know a write's author. The leader reports the same write with it, for keys that were read. */
+static ON_WORKER void
+item_has_changed(struct serve *serve, const struct event_entry *event)
+{
+	if (!serve->config.ring || route_is_ours(serve, slot_of_key(event_name(event))))
+		key_has_changed(serve, event);
+	else if (serve->tracks.by_prefix)
+		add_to_batch(serve, key_name(event_name(event)), 0);
+}
+
 /* Changes that come without the names of their keys. */
 struct unnamed {
 	bool flush, unknown;
@@ -357,7 +367,7 @@ read_events(struct serve *serve)
 		while (left > 0 && (found = event_ring_next(events, &tracks->at[i], &entry)) != EVENT_NONE) {
 			left--;
 			if (found == EVENT_ENTRY)
-				key_has_changed(serve, &entry);
+				item_has_changed(serve, &entry);
 			lost |= found == EVENT_LOST;
 		}
 		tracks->behind |= found != EVENT_NONE || left == 0;
