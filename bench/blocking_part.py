@@ -69,7 +69,8 @@ def timeout_us(addresses: list[Address], pids: list[int], rounds: int) -> float:
                 worker.connection.sendall(pop)
             if replies := {worker.receive(b"\r\n") for worker in workers} - {b"*-1\r\n"}:
                 raise BenchError(f"an idle worker got {replies.pop()!r}")
-        return 1e6 * (sum(map(cpu_seconds, pids)) - before) / (rounds * WORKERS)
+        used = sum(map(cpu_seconds, pids)) - before
+    return 1e6 * used / (rounds * WORKERS)
 
 
 def wake_us(address: Address, count: int) -> float:
@@ -145,7 +146,7 @@ def part_blocking(args: Namespace) -> dict[str, Any]:
         wake[CLUSTER] = [wake_us(address, wakes // 4)]
     table([["", NODE, peer, CLUSTER],
            *([f"% of a core, {label}", *(f"{percent[name]:.2f}" for name in wake)] for label, percent in idle.items()),
-           [f"us of CPU (of all nodes) for an idle pop on {QUEUES} queues", *(f"{timeouts[name]:.0f}" for name in wake)],
+           [f"us of all CPUs for an idle pop of {QUEUES} queues", *(f"{timeouts[name]:.0f}" for name in wake)],
            ["us from a push to its waiter", *(f"{median(times):.0f}" for times in wake.values())]])
     headline(f"% of a core with {WAITERS} blocked clients",
              max(percent[name] for percent in idle.values() for name in (NODE, CLUSTER)))

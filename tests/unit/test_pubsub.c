@@ -4,7 +4,7 @@
  */
 #include "tests/unit/stream_rig.h"
 
-#include "pubsub/message_ring.h"
+#include "pubsub/awaited.h"
 #include "store/departures.h"
 
 #define MESSAGE(payload) "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n" payload "\r\n"
@@ -129,6 +129,26 @@ an_operator_frees_no_expired_key_that_a_replica_keeps(void **state)
 	assert_int_equal(expire_after(shard, 5000 + DEPARTURE_WAIT_MS), 1);
 }
 
+static void
+a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long(void **state)
+{
+	const uint32_t owner = slot_worker(slot_of_key(view_text("q")), 4);
+	struct rig_stream *pusher = connect_resp(owner, 0, ""), *waiter = connect_resp(owner ^ 1, 1, "BLPOP q 0\r\n");
+
+	(void)state;
+	rig_write(pusher, "RPUSH q x\r\nLPOP q\r\n");
+	poll_often(owner);
+	assert_string_equal(rig_read(pusher), "");
+	rig_talk(pusher, "", ":1\r\n$-1\r\n");
+	rig_talk(waiter, "BLPOP q 0\r\n", "*2\r\n$1\r\nq\r\n$1\r\nx\r\n");
+	rig_write(pusher, "RPUSH q y\r\nLPOP q\r\n");
+	poll_often(owner);
+	rig.now.mono_ns += (AWAITED_HOLD_MS + 1) * NS_PER_MS;
+	poll_often(owner);
+	assert_string_equal(rig_read(pusher), ":1\r\n$1\r\ny\r\n");
+	rig_settle();
+}
+
 int
 main(void)
 {
@@ -138,6 +158,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start, stop),
 		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start, stop),
 		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start, stop),
+		cmocka_unit_test_setup_teardown(a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long, start,
+		    stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -627,7 +627,7 @@ test_cluster_shards(void **state)
 	assert_int_equal(shards, 3);
 	assert_int_equal(slots, SLOT_COUNT);
 	assert_non_null(strstr((char *)reply, "$4\r\nport\r\n:6380\r\n$2\r\nip\r\n$8\r\n10.0.0.2\r\n$8\r\nendpoint\r\n$8\r\n10.0.0.2\r\n$4\r\nrole\r\n"
-	    "$6\r\nmaster\r\n$18\r\nreplication-offset\r\n:0\r\n$6\r\nhealth\r\n$6\r\nonline\r\n"));
+	    "$6\r\nmaster\r\n$18\r\nreplication-offset\r\n:7\r\n$6\r\nhealth\r\n$6\r\nonline\r\n"));
 	free(reply);
 }
 

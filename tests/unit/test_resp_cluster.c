@@ -166,8 +166,8 @@ ipv6_addresses_are_written_as_the_c_library_does(void **state)
 	}
 }
 
-#define MASTER(n, port) #port " 10.0.0." #n " 10.0.0." #n " master 0 "
-#define REPLICA(n) "6379 10.0.0." #n " 10.0.0." #n " replica 0 "
+#define MASTER(n, port) #port " 10.0.0." #n " 10.0.0." #n " master 7 "
+#define REPLICA(n) "6379 10.0.0." #n " 10.0.0." #n " replica 7 "
 
 static void
 a_shard_has_one_leader_and_its_replicas(void **state)

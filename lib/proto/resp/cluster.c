@@ -547,7 +547,7 @@ resp_compose_cluster_nodes(struct resp_compose *c, const struct resp_run *run)
 	    !(ranges = take_ranges(c, false)))
 		return;
 	resp_out_begin(&text, c->reply->blocks, &queue);
-	for (uint16_t i = 0; i < member_count(facts); i++) {
+	for (uint16_t i = 0; i < (uint16_t)member_count(facts); i++) {
 		if (is_shown(facts, i))
 			put_master_line(&text, facts, ranges, i);
 		if (resp_master_of(facts, i) == RING_NOBODY)
@@ -616,7 +616,7 @@ find_by_id(const struct stream_facts *facts, struct view wanted, enum role role)
 {
 	char id[RESP_ID_SIZE];
 
-	for (uint16_t i = 0; i < member_count(facts); i++) {
+	for (uint16_t i = 0; i < (uint16_t)member_count(facts); i++) {
 		resp_id_in_role(facts, member(facts, i).name, role, id);
 		if (is_shown(facts, i) && view_equal(wanted, view_text(id)))
 			return i;

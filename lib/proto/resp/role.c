@@ -50,9 +50,10 @@ resp_role(const struct stream_facts *facts)
 void
 resp_id_in_role(const struct stream_facts *facts, const char *name, enum role role, char id[RESP_ID_SIZE])
 {
+	const bool has_own = role == ROLE_REPLICA && facts->first_port_redirects;
 	char text[256];
 
-	snprintf(text, sizeof text, "%s%s", name, role == ROLE_REPLICA && facts->first_port_redirects ? " replica" : "");
+	snprintf(text, sizeof text, "%s%s", name, has_own ? " replica" : "");
 	resp_id_of(text, id);
 }
 

@@ -275,7 +275,8 @@ outlives_change(const struct serve *serve, const struct track_entry *entry, uint
 	if (entry->connection == TRACK_REMOTE || !track_is_author(serve, entry->connection, author))
 		return false;
 	tracker = &serve->tracks.trackers[entry->connection];
-	return entry->cache_id == tracker->cache_id && (entry->ignores_own || (tracker->tracking.mode & TRACKING_NOLOOP));
+	return entry->cache_id == tracker->cache_id &&
+	    (entry->ignores_own || (tracker->tracking.mode & TRACKING_NOLOOP));
 }
 
 static ON_WORKER void

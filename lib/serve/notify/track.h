@@ -10,9 +10,9 @@
  *      the next round's events.
  *   A reply that has waited for others (proto/ask.h) may be older than an invalidation that was sent meanwhile.
  *   `recent` says whether its keys may have changed since. If so, another invalidation follows the reply.
- * Own writes are invalidated with their reply. A script reports what it has read and written (accessed.h). A key that it
- *   has read after writing it stays tracked when the event of that write arrives, or lock holders would renew for ever.
- *   So another node's report of a script's write names the connection, by a token.
+ * Own writes are invalidated with their reply. A script reports what it has read and written (accessed.h). A key that
+ *   it has read after writing it stays tracked when the event of that write arrives, or lock holders would renew for
+ *   ever. So another node's report of a script's write names the connection, by a token.
  * Start: other workers report changes only a grace period after this one has begun to watch. Until then, the commands
  *   that follow CLIENT TRACKING ON wait, so that nothing is read whose change could be missed.
  * A flush is sent as the null invalidation. Nothing else is, because clients such as Lettuce ignore that message.
