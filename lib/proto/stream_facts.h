@@ -170,9 +170,13 @@ stream_replica_port(const struct stream_facts *facts, const struct stream_node *
 static inline bool
 stream_is_detached(enum node_condition condition, const struct ring_snapshot *ring)
 {
-	if (condition == NODE_NO_MAJORITY)
-		return ring->table.copied || ring->topology.count > 2;
-	return condition != NODE_SERVING;
+	uint32_t members = 0;
+
+	if (condition != NODE_NO_MAJORITY || ring->table.copied)
+		return condition != NODE_SERVING;
+	for (uint32_t i = 0; i < ring->topology.count; i++)
+		members += ring->topology.members[i].state != RING_LEFT;
+	return members > 2;
 }
 
 static inline void

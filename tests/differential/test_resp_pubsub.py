@@ -336,3 +336,7 @@ def test_a_client_turns_events_on_and_off(pair):
     for end in listeners:
         assert sorted(resp_ends.tree(end.reply())[0][2] for _ in range(2)) == ["end", "heard"]
         end.close()
+    commands = [["MULTI"], [*setting, "E$"], get, [*setting, ""], ["EXEC"],
+                ["WATCH", "late"], ["SET", "late", 2], ["MULTI"], [*setting, "KEA"], ["EXEC"], get]
+    theirs, ours = pair.redis.ask_all(commands), pair.node.ask_all(commands)
+    assert (theirs[:5], theirs[-1]) == (ours[:5], ours[-1])

@@ -171,3 +171,15 @@ def test_a_node_that_is_cut_off_or_has_left_closes_those_who_wait(cluster):
     check_detached(cluster, 3, waiting, "has left")
     cluster.ask("PUBLISH", "news", "still here", node=2)
     assert staying.payloads(1) == [b"still here"]
+
+
+def test_one_of_two_nodes_without_copies_serves_its_subscribers_alone():
+    with local.machine() as machine:
+        pair = Cluster(machine)
+        pair.settings.update({"persistence.mode": "off", "cluster.replication-factor": 1})
+        pair.start(1, 2)
+        pair.settle()
+        listener = at(pair, 1).subscribed("news")
+        pair.nodes[2].kill()
+        wait_for(lambda: "majority" in str(pipeline(at(pair, 1), ("CLUSTER", "SLOTS"))[0]), PATIENCE, "no majority")
+        assert at(pair, 1).ask("PUBLISH", "news", "alone") == 1 and listener.payloads(1) == [b"alone"]

@@ -42,8 +42,8 @@ set_keyspace_events(struct resp_parse *p)
 		resp_refuse(p, code);
 		return;
 	}
-	/* Workers adopt the flags when a round begins, so earlier and later commands run in other rounds. */
-	p->retry = !p->replayed && p->pass->count > 0;
+	/* Workers adopt the flags when a round begins. And EXEC parses its first pass before its guards have held. */
+	p->retry = p->pass->count > 0;
 	if (p->retry)
 		return;
 	broker_set_events(facts->pubsub->broker, flags, now_date_of(p->pass->now, p->pass->now->wall_ms));

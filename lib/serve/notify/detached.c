@@ -13,12 +13,13 @@ static ON_WORKER void
 close_if_waiting(struct serve *serve, uint32_t connection)
 {
 	struct notice_queue *queue = &serve->notices.queues[connection];
+	const struct waiter *waiter = &serve->waiters.table[connection];
 
-	if (serve->waiters.table[connection].state == WAITER_TRYING)
+	if (waiter->state == WAITER_TRYING && waiter->next_try != TRY_LOOK)
 		return;
 	if (subscriber_listens(&serve->pubsub.subscribers[connection]))
 		notices_lose(serve, queue, COUNTER_PUBSUB_CLOSED_GAP);
-	else if (waiter_rests(&serve->waiters.table[connection]))
+	else if (waiter_rests(waiter) || waiter->state == WAITER_TRYING)
 		notices_lose(serve, queue, COUNTER_BLOCKED_CLOSED);
 	else if (serve->tracks.trackers[connection].at && !serve->streams.table[connection].ask)
 		notices_lose(serve, queue, COUNTER_TRACKING_CLOSED);

@@ -3,7 +3,7 @@
  *
  * Purpose: subscribers, clients that cache and blocked clients send nothing, so no error can reach them. After a reset
  *   they connect again, and behind one address they get to a node that serves.
- * A pop that is under way is left to end, because it may have taken an element.
+ * A check that may have taken an element is left to end, as is a write of a client that caches.
  * Threads: the worker's lcore. Memory: none.
  */
 #ifndef SERVE_NOTIFY_DETACHED_H
