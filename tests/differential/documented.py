@@ -15,7 +15,8 @@ REDIS = {
         "`CLIENT SETINFO` and `CLIENT CAPA`": "setinfo capa",
         "no descriptor or last command, and `KILL` ends only the caller": "client-list kill-others",
         "no tips and key specifications": "command-tips",
-        "`SET` changes no setting, and `RESETSTAT` is refused": "config-set resetstat",
+        "`SET` changes only [`notify-keyspace-events`]": "config-set",
+        "`RESETSTAT` is refused": "resetstat",
         "answers as a cluster of one": "cluster-of-one readonly",
         "`DEBUG` cannot be enabled": "debug",
         "Streams (XADD, XINFO, XGROUP etc.), geo commands, HyperLogLog": "streams geo hyperloglog",
@@ -35,14 +36,14 @@ REDIS = {
         "| string | 1 MiB": "value-of-1-mib",
         "elements of 1023 KiB": "element-of-1-mib",
         "the year 10889": "expiry-of-48-bits",
-        "| watched keys; name | 64; 128 bytes": "watch-64 name-of-128",
+        "| name | 128 bytes": "name-of-128",
         "for the working memory of commands and scripts": "script-limits",
         "Inline, 65 words": "inline-of-65"},
     "SCRIPTS.md": {
         "There are no `coroutine`, `loadstring`": "script-names",
         "not `FLUSHALL`, `INFO`": "script-commands",
         "Blocking pops run without waiting": "blocking-in-script",
-        "keeps even a script that does not compile": "script-exists"}}
+        "keeps even one that does not compile": "script-exists"}}
 
 MEMCACHED = {
     "MEMCACHED.md": {

@@ -32,7 +32,6 @@ DEVIATIONS = [
               (("SET", "a", "x"), ("APPEND", "a", "y"))),
     Deviation("memory-usage", ("MEMORY", "USAGE", "a"), rb":\d+\r\n", rb":(58|66)\r\n", (("SET", "a", "x"),)),
     Deviation("freq-0-to-3", ("OBJECT", "FREQ", "a"), rb":[1-9]\d*\r\n", rb":[0-3]\r\n", (("SET", "a", "x"),)),
-    Deviation("watch-64", ("WATCH", *[f"m{i}" for i in range(65)]), rb"\+OK\r\n", rb"-ERR too many keys watched: 64 at most\r\n"),
     Deviation("script-limits", ("EVAL", "local s = 'x' for i = 1, 26 do s = s .. s end return #s", "0"),
               rb":67108864\r\n", rb"-ERR script exceeded its memory limit.*"),
     Deviation("script-names", ("EVAL", "return loadstring('return 1')()", "0"), rb":1\r\n", rb"-ERR .* nonexistent global variable 'loadstring'.*"),
