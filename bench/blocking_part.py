@@ -82,6 +82,7 @@ def wake_us(address: Address, count: int) -> float:
     with connect(address) as pusher, connect(address) as waiter:
         for number in range(count):
             waiter.connection.sendall(command("BLPOP", f"queue:{number % 12}", 0))
+            time.sleep(SETTLE_S)  # a second look would come after a long sleep, which leaves the caches cold
             await_blocked(pusher, 1)
             time.sleep(SETTLE_S)
             push, begun = command("RPUSH", f"queue:{number % 12}", "job"), time.perf_counter()

@@ -47,6 +47,7 @@ struct turn {
 	bool close;               /* FIN behind what is in `out`; what still comes in is discarded */
 	bool listens;             /* it waits for messages: the idle timeout does not apply, and a FIN ends a pause */
 	bool abort;               /* RST */
+	bool may_cork;            /* another turn follows soon, whatever the peer does, so `out` may wait for it */
 	/* By a filter (tls/filter.h). It consumes the parts of a request as they come, which completes nothing. */
 	bool filtered, progress;
 };

@@ -39,6 +39,7 @@ struct ask {
 	bool ready;                /* nothing is left to be asked for */
 	bool waits;                /* all its requests go to their owners by mail, this worker included */
 	bool granted;              /* its unfinished reply has its turn (serve/budget.h) */
+	bool was_held;             /* its reply has waited for blocked clients (serve/notify/blocked.h) */
 	bool flushed;              /* a flush was run here, which is to be committed before the pass is answered */
 	uint64_t flushed_epoch;    /* of the table under which it was run */
 	uint64_t flush_epoch;      /* as in base/mail.h */

@@ -76,6 +76,7 @@ struct stream_reply {
 	uint32_t first;              /* earlier calls have composed the replies to the requests before this one */
 	uint32_t unfinished;         /* requests left at the limit: call again with the same pass. Only with `settle` */
 	uint64_t work;               /* that this call has done */
+	bool awaits_waiters;         /* it is unfinished for that reason (resp/delegate/serve_first.h) */
 	bool goes_on;                /* a reply needs further passes, even without input. Only with `settle` */
 	bool is_broken;              /* compose() has failed because a later part of a reply has, not for lack of room */
 	/* out: for a client that caches (proto/tracking.h) */

@@ -34,6 +34,7 @@ struct broker {
 	_Atomic uint32_t names[CHANNEL_KINDS]; /* different ones, of all workers together */
 	_Atomic uint32_t subscribers;          /* connections */
 	_Atomic uint32_t blocked;              /* connections that have slept in a blocking pop */
+	_Atomic uint32_t holders;              /* a bit for each worker with replies that wait for them */
 	struct message_ring *rings[ORIGINS];
 	struct channels *tables[WORKER_MAX];
 	/*

@@ -94,10 +94,11 @@ waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *wa
 }
 
 static void
-set_called(const struct waiters *waiters, struct wait_queue *queue, bool is_called)
+set_called(struct waiters *waiters, struct wait_queue *queue, bool is_called)
 {
 	if (queue->is_called != is_called)
 		awaited_bucket(waiters->pubsub, queue->hash)->called_queues += is_called ? 1 : UINT32_MAX;
+	waiters->has_served |= queue->is_called && !is_called;
 	queue->is_called = is_called;
 }
 
@@ -384,6 +385,7 @@ waiters_hear(struct waiters *waiters, const struct now *now, const struct messag
 	    *find_queue(waiters, key, awaited_hash(waiters->pubsub, key), message->payload.data[0]);
 
 	waiters->now_ns = now->mono_ns;
+	waiters->has_served = true;
 	if (queue)
 		call_first(waiters, queue);
 }

@@ -94,6 +94,7 @@ struct waiters {
 	struct waiter *first_woken, *last_woken;
 	uint64_t now_ns;          /* as last told */
 	uint64_t calls;           /* of all queues so far */
+	bool has_served;          /* a held reply may be free now; the caller clears it */
 	struct wheel timers;      /* in milliseconds */
 };
 

@@ -21,6 +21,7 @@ struct asks {
 	struct ask_line {
 		struct ask *first, *last;
 	} local, foreign; /* wait for mails */
+	struct ask_line held; /* wait for blocked clients (notify/blocked.h) */
 	uint32_t near;    /* mails at workers of this node */
 };
 

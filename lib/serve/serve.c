@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "proto/native/native.h"
 #include "seal/digest.h"
+#include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 #include "serve/redis/pages/long_reply.h"
 #include "serve/redis/pages/sweep.h"
@@ -123,6 +124,7 @@ serve_destroy(struct serve *serve)
 	long_step_deinit(serve);
 	commit_wait_destroy(serve);
 	budget_deinit(serve);
+	blocked_deinit(serve);
 	streams_deinit(serve);
 	long_replies_tick(&serve->long_replies, NULL);
 	command_deinit(serve);

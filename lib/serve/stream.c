@@ -6,6 +6,7 @@
 #include "serve/ask.h"
 #include "serve/condition.h"
 #include "serve/isolation.h"
+#include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 
 /* A turn at work. */
@@ -282,6 +283,7 @@ resume(struct visit *v)
 	if (stream->body && stream->body->parsed)
 		body_claim(v->serve, &v->burst->now, stream->body, &v->burst->requests[v->burst->request_count],
 		    &v->burst->responses[v->burst->request_count]);
+	turn->may_cork = ask->was_held && turn->again && turn->input.len > 0;
 	add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count, ask->stamp);
 	v->burst->frames[v->burst->frame_count - 1].uncommitted |= ask->flushed;
 	if (stream->body && !stream->body->parsed) {
@@ -437,10 +439,11 @@ defer_reads(struct serve *serve, struct burst *burst, struct frame *frame)
 	return true;
 }
 
-/* The rest of the reply waits for its turn (budget.h). False: there is no memory to wait in. */
+/* The rest of the reply waits for its turn (budget.h), or for waiters. False: there is no memory to wait in. */
 static ON_WORKER bool
-defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, struct stream *stream)
+defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, bool awaits_waiters)
 {
+	struct stream *stream = &serve->streams.table[frame->turn->id.index];
 	struct ask *ask = stream->ask ? stream->ask : stream_keep(serve, burst, frame);
 
 	if (!ask)
@@ -451,7 +454,10 @@ defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, struc
 	if (turn_output_len(frame->turn) > STREAM_LOAN_OUTPUT_MAX)
 		ask_return_loan(ask);
 	pause_turn(frame->turn, stream);
-	budget_queue_reply(serve, ask);
+	if (awaits_waiters)
+		blocked_hold(serve, frame->turn, ask);
+	else
+		budget_queue_reply(serve, ask);
 	frame->stamp = 0; /* the ask has it */
 	return true;
 }
@@ -476,7 +482,7 @@ account_reply(struct serve *serve, struct burst *burst, struct frame *frame, str
 
 	if (turn->abort)
 		reply->unfinished = 0;
-	if (reply->unfinished && !defer_reply(serve, burst, frame, &serve->streams.table[turn->id.index])) {
+	if (reply->unfinished && !defer_reply(serve, burst, frame, reply->awaits_waiters)) {
 		reply->work_max = 0;
 		compose(serve, reply);
 		reply->first = first;

@@ -98,8 +98,8 @@ note_partial(struct sock *sock, struct sock_conn *conn, bool progress)
 static bool
 may_cork(const struct sock_conn *conn, const struct turn *turn)
 {
-	return conn->state == SOCK_OPEN && conn->forced && !sock_must_wait(conn) && !(conn->watched & EPOLLOUT) &&
-	    turn->consumed > 0 && conn->in.input.len > 0 && conn->out.len < CORKED_LEN_MAX;
+	return conn->state == SOCK_OPEN && !(conn->watched & EPOLLOUT) && conn->out.len < CORKED_LEN_MAX &&
+	    (turn->may_cork || (conn->forced && !sock_must_wait(conn) && turn->consumed > 0 && conn->in.input.len > 0));
 }
 
 static void

@@ -70,6 +70,19 @@ def test_waiters_outlast_the_timeouts_and_end_with_the_node(machine):
     assert waiters[1].plain.recv(9) == b""
 
 
+def test_replies_before_a_held_one_are_sent_although_its_client_then_waits(machine):
+    """The output of a pipeline is corked while a push waits for the key's waiter."""
+    _, client = start(machine, "off", *TWO)
+    waiters = [block((machine.address, 6379), "BLPOP", "jobs", 0) for _ in range(3)]
+    await_blocked(client, 3)
+    pusher = Connection((machine.address, 6379))
+    pusher.send_packed_command(pusher.pack_commands([("RPUSH", "jobs", 1), ("RPUSH", "jobs", 2),
+                                                     ("BLMOVE", "none", "jobs", "LEFT", "LEFT", 0), ("PING",)]))
+    assert [pusher.read_response() for _ in range(2)] == [1, 1]
+    client.rpush("none", 3)
+    assert sorted(waiter.read_response()[1] for waiter in waiters) == [b"1", b"2", b"3"]
+
+
 def test_waiters_that_close_take_nothing(node_end):
     def connect():
         return Connection((node_end.host, node_end.port["resp"]), node_end.lab.socket(kind=socket.SOCK_STREAM))

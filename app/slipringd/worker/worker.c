@@ -87,6 +87,7 @@ wake_readers(struct worker *w)
 		uint32_t reader = (uint32_t)__builtin_ctz(left);
 
 		mailbox_kick(w->mailboxes[reader == MESSAGE_READER_CORE ? MAIL_HOME_CORE : reader]);
+		w->after_peers |= reader != MESSAGE_READER_CORE; /* that worker may share this CPU */
 	}
 }
 

@@ -134,6 +134,14 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		resp_note_parts(c, run);
 }
 
+static bool
+must_hold(struct stream_reply *reply, const struct resp_run *run)
+{
+	reply->awaits_waiters =
+	    reply->work_max != 0 && resp_awaits_waiters(reply->facts->pubsub, reply->now, run->requests);
+	return reply->awaits_waiters;
+}
+
 bool
 resp_compose_pass(struct stream_reply *reply)
 {
@@ -162,8 +170,7 @@ resp_compose_pass(struct stream_reply *reply)
 		run = run_from(reply, i);
 		if (__builtin_expect(resp_work_factors[run.requests->verb] != 0, 0) && !resp_work_admits(&c, &run))
 			break;
-		if (__builtin_expect(resp_may_publish(&run), 0) &&
-		    (resp_awaits_waiters(reply, run.requests) || !resp_publish(&c, &run)))
+		if (__builtin_expect(resp_may_publish(&run), 0) && (must_hold(reply, &run) || !resp_publish(&c, &run)))
 			break;
 		c.run = &run;
 		compose_run(&c, &run);

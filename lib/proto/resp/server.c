@@ -288,7 +288,9 @@ void
 resp_parse_info(struct resp_parse *p)
 {
 	resp_parse_alone(p);
-	p->pass->requests[p->pass->count - 1].options = REQUEST_TALLY; /* see stream_wants_key_count() */
+	for (uint32_t i = 0; i < sizeof sections / sizeof sections[0]; i++)
+		if (sections[i].put == keyspace && is_wanted(i, &p->args)) /* see stream_wants_key_count() */
+			p->pass->requests[p->pass->count - 1].options = REQUEST_TALLY;
 }
 
 void

@@ -1,6 +1,7 @@
 #include "serve/notify/blocked.h"
 
 #include "base/mutation.h"
+#include "proto/resp/delegate/serve_first.h"
 #include "serve/read.h"
 #include "serve/route.h"
 
@@ -67,9 +68,63 @@ blocked_may_go_on(struct serve *serve, struct turn *turn)
 	} else {
 		return true;
 	}
-	turn->again = false;
+	turn->again = turn->may_cork = false;
 	return false;
 }
+
+/* --- held replies ----------------------------------------------------------------------------- */
+
+void
+blocked_hold(struct serve *serve, struct turn *turn, struct ask *ask)
+{
+	if (!serve->asks.held.first)
+		serve->pubsub.broker->holders |= 1u << serve->config.worker;
+	ask->ready = false;
+	ask->was_held = turn->may_cork = serve->notifies = true;
+	ask_line_add(&serve->asks.held, ask);
+}
+
+void
+blocked_release(struct serve *serve, struct burst *burst)
+{
+	const uint32_t own = 1u << serve->config.worker;
+	struct broker *broker = serve->pubsub.broker;
+	struct ask_line held = serve->asks.held;
+
+	if (serve->waiters.has_served && serve->config.worker_count > 1) {
+		atomic_thread_fence(memory_order_seq_cst); /* a holder that this misses sees what was served */
+		serve->pubsub.wake |= broker->holders & ~own;
+	}
+	serve->waiters.has_served = false;
+	if (!held.first)
+		return;
+	serve->asks.held = (struct ask_line){ NULL, NULL };
+	while (held.first) {
+		struct ask *ask = ask_line_take(&held);
+
+		if (burst->resumed_count >= BURST_MAX ||
+		    resp_awaits_waiters(&serve->pubsub, &burst->now, &ask->requests[ask->count - 1]))
+			ask_line_add(&serve->asks.held, ask);
+		else
+			ask_finish(serve, burst, ask);
+	}
+	if (!serve->asks.held.first)
+		broker->holders &= ~own;
+}
+
+void
+blocked_deinit(struct serve *serve)
+{
+	while (serve->asks.held.first) {
+		struct ask *ask = ask_line_take(&serve->asks.held);
+
+		ask->ready = true; /* it is released with its connection */
+		if (ask->abandoned)
+			ask_release(serve, ask);
+	}
+}
+
+/* --- announcements ---------------------------------------------------------------------------- */
 
 /* The message may leave before the commit, because a pop sees staged writes, and its reply waits for them. */
 void

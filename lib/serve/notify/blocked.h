@@ -16,6 +16,12 @@ void blocked_round(struct serve *serve, const struct now *now) ON_WORKER;
 void blocked_schedule(struct serve *serve);
 /* For a turn without a pass in flight. Returns false if it has paused or closed the connection. */
 bool blocked_may_go_on(struct serve *serve, struct turn *turn);
+/* The reply to a write waits until the waiters of its keys have been served (pubsub/awaited.h). */
+void blocked_hold(struct serve *serve, struct turn *turn, struct ask *ask);
+/* At the end of a burst: resumes the connections of replies that need wait no longer, also at other workers. */
+void blocked_release(struct serve *serve, struct burst *burst) ON_WORKER;
+/* Before the connections end with their worker. */
+void blocked_deinit(struct serve *serve) ON_WORKER;
 /* At the owner, before a value with client flags is stored. */
 void blocked_before_store(struct serve *serve, const struct now *now, const struct request *request) ON_WORKER;
 

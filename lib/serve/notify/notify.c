@@ -44,7 +44,7 @@ is_in_use(const struct serve *serve)
 
 	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
 	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
-	    serve->keyspace.flags != 0 || serve->notices.is_detached;
+	    serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first;
 }
 
 void
@@ -105,12 +105,11 @@ notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *str
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */
-void
-notify_end_burst(struct serve *serve, struct burst *burst)
+static ON_WORKER void
+read_own_messages(struct serve *serve, struct burst *burst)
 {
 	const uint32_t own = 1u << serve->config.worker;
 
-	keyspace_end_burst(serve, &burst->now);
 	if (!(serve->pubsub.wake & own))
 		return;
 	serve->pubsub.wake &= ~own;
@@ -120,6 +119,14 @@ notify_end_burst(struct serve *serve, struct burst *burst)
 	messages_read(serve, &burst->now);
 	blocked_schedule(serve);
 	notices_wake(serve, burst);
+}
+
+void
+notify_end_burst(struct serve *serve, struct burst *burst)
+{
+	keyspace_end_burst(serve, &burst->now);
+	read_own_messages(serve, burst);
+	blocked_release(serve, burst);
 }
 
 bool

@@ -24,16 +24,16 @@ resp_feeds_waiters(const struct resp_parse *p, struct view commands)
 }
 
 bool
-resp_awaits_waiters(const struct stream_reply *reply, const struct request *request)
+resp_awaits_waiters(const struct pubsub *pubsub, const struct now *now, const struct request *request)
 {
 	const struct delegation delegation = delegation_of(request);
 	struct resp_text_keys keys;
 	struct view key;
 
-	if (!delegation.feeds_waiters || reply->work_max == 0)
+	if (!delegation.feeds_waiters)
 		return false;
 	for (resp_text_keys_begin(&keys, delegation.commands); resp_text_keys_next(&keys, &key);)
-		if (awaited_is_unserved(reply->facts->pubsub, reply->now, key))
+		if (awaited_is_unserved(pubsub, now, key))
 			return true;
 	return false;
 }

@@ -11,7 +11,7 @@
 
 /* Whether the command at hand, which writes and is delegated as `commands`, names a key that has waiters. */
 bool resp_feeds_waiters(const struct resp_parse *p, struct view commands);
-/* Whether the reply to a delegated request must wait for a later round. */
-bool resp_awaits_waiters(const struct stream_reply *reply, const struct request *request);
+/* Whether the reply to a request must still be held. Such a request is the last one of its pass. */
+bool resp_awaits_waiters(const struct pubsub *pubsub, const struct now *now, const struct request *request);
 
 #endif
