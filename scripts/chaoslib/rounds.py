@@ -23,7 +23,7 @@ from proto_pubsub import Subscribing
 from proto_resp import Resp
 from proto_tracking import Tracking
 from testbed import Failed, Testbed
-from workloads import LOADS, Cold, Filler, Flushed, Hoard, HotHash, Load
+from workloads import LOADS, Cold, Filler, Flushed, Hoard, HotHash, Load, ProtectedHash
 
 ROOMY = tuple(load for load in LOADS if not load.needs_full_cache)
 Loads = tuple[type[Load], ...]
@@ -97,6 +97,8 @@ class Run:
         before = bed.totals()
         if Filler in loads and not self.evicts:
             loads = (*ROOMY, Hoard)
+        if HotHash in loads and not self.evicts:
+            loads = (ProtectedHash,)
         self.loads = [load(number, len(bed.nodes), bed.shape.workers) for load in loads]
         self.outages = outages
         for load in self.loads:

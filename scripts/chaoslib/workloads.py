@@ -292,6 +292,12 @@ class HotHash(Load):
         return self.mix(rng, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, 30, (self.SIZE // self.workers,))
 
 
+class ProtectedHash(HotHash):
+    """Without eviction a shard keeps a reserve, beside which a node on a card has no room for a HotHash."""
+
+    key_count = 3000
+
+
 class HashCounters(Counters):
     """Counters in one hash."""
 
