@@ -1,4 +1,4 @@
-/* Any reply of another node to a script of a client that caches: the keys that are read from it can be written again. */
+/* Any reply of another node to a script of a client that caches: the keys in it can be written again. */
 #include "base/check.h"
 #include "base/limits.h"
 #include "proto/resp/delegate/accessed.h"

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "tests/sim/ledger.h"
+#include "tests/sim/process.h"
 #include "tests/sim/stack.h"
 
 enum {
@@ -29,6 +30,7 @@ struct load_command {
 struct loader {
 	bool open, resp, tracks, bcast;
 	struct client_socket socket;
+	uint64_t opened_ns;
 	uint8_t *out, *in;
 	uint32_t out_at, out_len, in_len;
 	struct load_command commands[DEPTH_MAX];
@@ -173,6 +175,7 @@ connect_loader(struct load *load, struct loader *loader, uint16_t node)
 	loader->open = stack_ready(load->sim, node) &&
 	    stack_connect(load->sim, node, service, (uint16_t)(1024 + below(load, 60000)), &loader->socket);
 	loader->out_at = loader->out_len = loader->in_len = 0;
+	loader->opened_ns = load->sim->now_ns;
 	if (!loader->open || !loader->tracks)
 		return;
 	loader->out_len = (uint32_t)snprintf((char *)loader->out, 128, "HELLO 3\r\nCLIENT TRACKING ON%s\r\n",
@@ -393,6 +396,13 @@ load_read(struct load *load, uint16_t node)
 		pipe = stack_pipe(load->sim, &loader->socket);
 		if (loader->bcast && (!pipe || pipe->aborted)) { /* the node could not name the keys that changed */
 			load->resets++;
+			disconnect_loader(load, loader);
+			continue;
+		}
+		if (loader->tracks && (!pipe || pipe->aborted || pipe->closing) &&
+		    process_was_detached(stack_process(load->sim, node), loader->opened_ns)) {
+			if (pipe)
+				pipe->dead = true;
 			disconnect_loader(load, loader);
 			continue;
 		}

@@ -478,3 +478,10 @@ process_deadline(struct process *process)
 	}
 	return deadline;
 }
+
+/* A worker that stalls acts late on the condition that it has seen. */
+bool
+process_was_detached(const struct process *process, uint64_t since_ns)
+{
+	return process->detached_ns + NS_PER_SEC >= since_ns;
+}

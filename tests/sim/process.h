@@ -85,5 +85,7 @@ uint64_t process_deadline(struct process *process);
 /* The workers are threads 0 to worker_count - 1. The core is the next one, unless it is hosted. */
 uint32_t process_thread_count(const struct process *process);
 struct thread *process_thread(struct process *process, uint32_t index);
+/* Whether the node has been detached (serve/notify/detached.h) since about that time of the simulator. */
+bool process_was_detached(const struct process *process, uint64_t since_ns);
 
 #endif

@@ -17,8 +17,6 @@ enum {
 	LIFETIME_MS_MAX = 1500, STEP_MS = 20, FLOOD_STEPS = 75, DRAIN_STEPS = 500,
 };
 
-#define STALL_NS NS_PER_SEC /* a worker may act so late on the condition that it has seen */
-
 enum form { FORM_PLAIN, FORM_TRANSACTION, FORM_SCRIPT, FORM_EXPIRING_KEY, FORMS };
 enum heard { HEARD_MESSAGE = 1, HEARD_SET = 2, HEARD_EXPIRED = 4 };
 
@@ -119,7 +117,7 @@ receive(struct sim *sim, struct end *end)
 		if (session) {
 			session->was_closed = has_node(sim, session);
 			session->was_detached = session->was_closed &&
-			    stack_process(sim, session->socket.node)->detached_ns + STALL_NS >= session->opened_ns;
+			    process_was_detached(stack_process(sim, session->socket.node), session->opened_ns);
 			session->is_open = false;
 		}
 		end->session = NULL;

@@ -149,11 +149,12 @@ def check_detached(cluster, node, waiting, cause):
     for connection in waiting:
         with pytest.raises(redis.RedisError, match=f"reset|{cause}"):  # a pop that is under way gets the error
             connection.read_response()
-    for command in (("PUBLISH", "news", 1), ("SPUBLISH", "news", 1), ("CLIENT", "TRACKING", "ON"),
-                    ("BLPOP", "a", "b", 0), ("CONFIG", "SET", EVENTS, "KEA"), ("PSUBSCRIBE", "*"), ("SUBSCRIBE", "a")):
-        with pytest.raises(redis.ResponseError, match=cause):
-            (connection := at(cluster, node)).ask(*command)
-    assert connection.plain.recv(1) == b""
+    for command in (("PUBLISH", "news", 1), ("SPUBLISH", "news", 1), ("BLPOP", "a", "b", 0),
+                    ("CONFIG", "SET", EVENTS, "KEA")):
+        assert cause in str(pipeline(at(cluster, node), command)[0])
+    for command in (("CLIENT", "TRACKING", "ON"), ("PSUBSCRIBE", "*"), ("SUBSCRIBE", "a")):
+        connection = at(cluster, node)
+        assert cause in str(pipeline(connection, command)[0]) and connection.plain.recv(1) == b""
 
 
 def test_a_node_that_is_cut_off_or_has_left_closes_those_who_wait(cluster):

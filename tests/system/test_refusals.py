@@ -70,10 +70,10 @@ def send(machine, text):
 def test_a_frequent_refusal_is_logged_once_a_second_and_hides_no_other(machine):
     node, client = start(machine, "off", "--resp.work-limit=20ms")
     began = time.monotonic()
-    with refused(node, r"watch of client 127\.[\d.]+:\d+: .ERR too many keys", NO_SETTING, times=200):
+    with refused(node, r"subscribe of client 127\.[\d.]+:\d+: .ERR ", NO_SETTING, times=200):
         for _ in range(200):
-            fails(client, "WATCH", *range(65))
-    assert len(lines(node, "watch")) <= 1 + time.monotonic() - began
+            fails(client, "SUBSCRIBE", "c" * 9000)
+    assert len(lines(node, "subscribe")) <= 1 + time.monotonic() - began
     with refused(node, "setbit of client", NO_SETTING):
         fails(client, "SETBIT", "secret", 8 * MIB, 1)
     with refused(node, "eval of client", "the setting resp.work_limit"):

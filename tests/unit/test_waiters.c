@@ -117,7 +117,8 @@ time_out(const struct client *client)
 
 	assert_true(client->timeout_ms > 0 && model.now.mono_ns >= waiter->began_ns + client->timeout_ms * NS_PER_MS);
 	for (uint32_t i = 0; i < client->count; i++)
-		assert_true(model.elements[client->keys[i]] == 0 || model.empty_ns[client->keys[i]] >= waiter->began_ns);
+		assert_true(model.elements[client->keys[i]] == 0 ||
+		    model.empty_ns[client->keys[i]] >= waiter->began_ns);
 	waiter_leave(&model.waiters, &model.blocks, waiter);
 }
 
@@ -204,6 +205,13 @@ step_at_random(void)
 }
 
 static void
+check_sleeper(const struct client *client)
+{
+	for (uint32_t i = 0; waiter_of(client)->state == WAITER_ASLEEP && i < client->count; i++)
+		assert_int_equal(model.elements[client->keys[i]], 0);
+}
+
+static void
 without_polls_nobody_sleeps_beside_an_element(void **state)
 {
 	const uint64_t seed = test_seed(1);
@@ -219,8 +227,7 @@ without_polls_nobody_sleeps_beside_an_element(void **state)
 				hear(key);
 			settle();
 			for (const struct client *client = model.clients; client < model.clients + CLIENTS; client++)
-				for (uint32_t i = 0; waiter_of(client)->state == WAITER_ASLEEP && i < client->count; i++)
-					assert_int_equal(model.elements[client->keys[i]], 0);
+				check_sleeper(client);
 		}
 		end();
 	}

@@ -164,6 +164,21 @@ switch_off(struct resp_compose *c, struct tracking *tracking)
 	tracking_clear(tracking, c->reply->blocks);
 }
 
+/* A client that ignored the error would cache without invalidations, so the connection ends too. */
+void
+resp_parse_client_tracking(struct resp_parse *p)
+{
+	const struct stream_facts *facts = p->pass->facts;
+
+	if (!stream_is_detached(facts->condition, facts->ring) || !resp_is(p->args.at[2], "on")) {
+		resp_parse_alone(p);
+		return;
+	}
+	resp_refuse(p, resp_condition_error(facts));
+	p->pass->close = !p->replayed;
+	p->stop = true;
+}
+
 void
 resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
 {
@@ -181,9 +196,7 @@ resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
 	if (code != RESP_REPLY_COMPOSED) {
 		resp_reply(c, code);
 	} else if (resp_is(args.at[2], "on")) {
-		if (stream_is_detached(c->reply->facts->condition, c->reply->facts->ring))
-			resp_reply(c, resp_condition_error(c->reply->facts));
-		else if (tracking)
+		if (tracking)
 			switch_on(c, tracking, &options);
 		else
 			resp_reply(c, RESP_REPLY_NO_TRACKING);
