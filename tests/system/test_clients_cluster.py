@@ -249,8 +249,9 @@ def test_moved_when_that_is_asked_for(transport):
             assert re.fullmatch(r"MOVED \d+ (%s|%s):6379\n*" % (lab.address("n2"), lab.address("n3")), line), line
         for i in range(12):
             assert end.run("redis-cli", "-c", "-h", "H", "-p", "R", "set", f"moved{i}", i).stdout == "OK\n"
-        end.program("redis_py_cluster.py", "resp")
         assert forwarded(end) == 0
+        end.program("redis_py_cluster.py", "resp")
+        assert forwarded(end) == 3 * 2  # it loads a script at each node, which tells the two others
 
 
 def test_a_client_survives_a_node(node_end):
