@@ -5,54 +5,107 @@
 
 enum { SEPARATOR_LEN_MIN = 4 }; /* entries_search() is faster with these */
 
-bool
-entries_are_sound(struct view page)
+static bool
+is_sound_entry(struct view entry, bool is_child)
 {
-	const uint32_t count = entries_count(page), least = entries_level(page) > 0 ? 1 + CHILD_LEN : 1;
-	const uint8_t *ends = page.data + PAGE_HEADER_LEN;
-	uint32_t faults = load_le32(ends) < least;
-
-	for (size_t i = 1; i < count; i++)
-		faults |= (uint32_t)(load_le32(ends + 4 * i) < load_le32(ends + 4 * (i - 1))) |
-		    (uint32_t)(load_le32(ends + 4 * i) - load_le32(ends + 4 * (i - 1)) < least);
-	return faults == 0 && entries_start(page, count) == page.len - PAGE_HEADER_LEN - 4 * count &&
-	    load_le16(page.data + 2) <= (entries_level(page) > 0 ? count : 0) &&
-	    (entries_level(page) == 0 || count < UINT16_MAX / 2);
+	if (is_child)
+		return entry.len > CHILD_LEN && entry.data[0] == CHILD_LEN;
+	if (entry.data[0] != LONG_VALUE)
+		return entry.data[0] < entry.len;
+	return entry.len >= 5 && load_le32(entry.data + 1) <= entry.len - 5;
 }
 
-static inline int
-compare_key(struct view stored, const struct entry_key *key, uint32_t first_word)
+bool
+page_is_sound(struct view page)
 {
-	const uint32_t len = stored.len < key->front.len ? stored.len : key->front.len;
-	int order;
+	uint32_t count, start = 0;
+	struct view all;
 
-	if (len >= 4 && load_be32(stored.data) != first_word)
-		return load_be32(stored.data) < first_word ? -1 : 1;
-	order = packed_byte_order(view_of(stored.data, len), key->front);
-	return order != 0 ? order : packed_byte_order(view_after(stored, len), key->rest);
+	if (page.len <= PAGE_HEADER_LEN || (count = entries_count(page)) - 1 >= (page.len - PAGE_HEADER_LEN) / 4)
+		return false;
+	all = view_after(page, PAGE_HEADER_LEN + 4 * count);
+	for (uint32_t i = 0, end; i < count; i++, start = end) {
+		end = entries_start(page, i + 1);
+		if (end <= start || end > all.len ||
+		    !is_sound_entry(view_of(all.data + start, end - start), entries_level(page) > 0))
+			return false;
+	}
+	if (entries_level(page) == 0)
+		return start == all.len && load_le16(page.data + 2) == 0 && load_le32(page.data + 8) == 0;
+	return start == all.len && load_le16(page.data + 2) <= count && count < UINT16_MAX / 2;
+}
+
+/* --- searching -------------------------------------------------------------------------------- */
+
+/* The keys agree in their fronts, as far as the stored one has one. */
+static int
+compare_rest(struct view stored, const struct entry_key *key)
+{
+	return stored.len < key->front.len ? -1 : packed_byte_order(view_after(stored, key->front.len), key->rest);
+}
+
+/*
+ * The first `width` bytes of a key as a number. A shorter separator gets zeros, which keeps the order. Only a damaged
+ * tree has a shorter key in a leaf, or one of fewer than 4 bytes; its number is arbitrary.
+ */
+static inline __attribute__((always_inline)) uint64_t
+front_at(struct view page, const uint8_t *all, size_t index, uint32_t width, bool is_leaf)
+{
+	const uint8_t *ends = page.data + PAGE_HEADER_LEN, *last = page.data + page.len - width;
+	const uint32_t start = load_le32(ends + 4 * index - 4); /* a leaf has 0 in front of its table */
+	const uint32_t separator_len = load_le32(ends + 4 * index) - start - 1 - CHILD_LEN;
+	const uint8_t *key = all + start + 1;
+
+	if (is_leaf && __builtin_expect(all[start] == LONG_VALUE, 0))
+		key = entries_at(page, (uint32_t)index).key.data;
+	if (is_leaf && key > last)
+		key = last;
+	if (width == 4)
+		return load_be32(key);
+	return load_be64(key) & ~(is_leaf || separator_len >= 8 ? 0 : UINT64_MAX >> 8 * separator_len);
+}
+
+/* The CPU cannot predict a step, so there is no branch on its direction. */
+static inline __attribute__((always_inline)) uint32_t
+search(struct view page, const struct entry_key *key, bool *is_equal, uint32_t width, bool is_leaf)
+{
+	const uint64_t wanted = width == 4 ? load_be32(key->front.data) : load_be64(key->front.data);
+	const uint8_t *all = page.data + PAGE_HEADER_LEN + 4 * entries_count(page);
+	size_t from = !is_leaf;
+
+	*is_equal = false;
+	for (size_t left = entries_count(page) - from; left > 0;) {
+		const size_t middle = from + left / 2;
+		const uint64_t front = front_at(page, all, middle, width, is_leaf);
+		size_t is_below = front < wanted;
+
+		if (__builtin_expect(front == wanted, 0)) {
+			const int order = compare_rest(entries_at(page, (uint32_t)middle).key, key);
+
+			if ((*is_equal = order == 0))
+				return (uint32_t)middle;
+			is_below = order < 0;
+		}
+		from += (left / 2 + 1) & -is_below;
+		left = (left - is_below) / 2;
+	}
+	return (uint32_t)from;
 }
 
 uint32_t
-entries_search(struct view page, uint32_t from, const struct entry_key *key, bool *is_equal)
+entries_search(struct view leaf, const struct entry_key *key, bool *is_equal)
 {
-	const uint32_t first_word = load_be32(key->front.data);
-	uint32_t end = entries_count(page);
+	return key->front.len == 4 ? search(leaf, key, is_equal, 4, true) : search(leaf, key, is_equal, 8, true);
+}
 
-	*is_equal = false;
-	while (from < end) {
-		const uint32_t middle = (from + end) / 2;
-		const int order = compare_key(entries_at(page, middle).key, key, first_word);
+uint32_t
+entries_search_child(struct view page, const struct entry_key *key)
+{
+	bool is_equal;
+	const uint32_t behind =
+	    key->front.len == 4 ? search(page, key, &is_equal, 4, false) : search(page, key, &is_equal, 8, false);
 
-		if (order == 0) {
-			*is_equal = true;
-			return middle;
-		}
-		if (order < 0)
-			from = middle + 1;
-		else
-			end = middle;
-	}
-	return from;
+	return behind - !is_equal;
 }
 
 struct view
@@ -174,44 +227,64 @@ entries_cut(struct page_copy *page, uint32_t index, struct page_copy *right)
 
 /* --- children --------------------------------------------------------------------------------- */
 
-static uint8_t *
-child_value(const struct page_copy *page, uint32_t index)
-{
-	const struct view all = page_bytes(page);
-
-	return page->bytes + PAGE_HEADER_LEN + 4 * entries_count(all) + entries_start(all, index + 1) - CHILD_LEN;
-}
-
 void
 entries_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below)
 {
-	store_le32(child_value(page, index), child);
-	store_le32(child_value(page, index) + 4, below);
+	uint8_t *value = page->bytes + entries_end(page->bytes, index) - CHILD_LEN;
+
+	store_le32(value, child);
+	store_le32(value + 4, below);
+}
+
+/* --- overwriting ------------------------------------------------------------------------------ */
+
+static inline void
+put_word(struct page_writer page, uint32_t at, uint32_t word)
+{
+	page_note_overwrite(page, at);
+	store_le32(page.bytes + at, word);
+}
+
+/* `implicit` is as in the header. */
+static void
+set_implicit(struct page_writer page, uint32_t implicit, uint32_t total)
+{
+	const uint32_t former = load_le16(page.bytes + 2);
+
+	if (former != 0)
+		put_word(page, entries_end(page.bytes, former - 1) - 4, total - load_le32(page.bytes + 8));
+	put_word(page, 0, load_le16(page.bytes) | implicit << 16);
 }
 
 void
-entries_settle(struct page_copy *page, uint32_t total)
+entries_settle(struct page_writer page, uint32_t total)
 {
-	const uint32_t implicit = load_le16(page->bytes + 2);
-
-	if (implicit != 0)
-		store_le32(child_value(page, implicit - 1) + 4, total - load_le32(page->bytes + 8));
-	store_le16(page->bytes + 2, 0);
+	set_implicit(page, 0, total);
 }
 
 void
-entries_add_below(struct page_copy *page, uint32_t index, int change)
+entries_add_below(struct page_writer page, uint32_t index, int change)
 {
-	uint8_t *below = child_value(page, index) + 4;
+	const uint32_t at = entries_end(page.bytes, index) - 4;
 
-	store_le32(below, load_le32(below) + (uint32_t)change);
-	store_le32(page->bytes + 8, load_le32(page->bytes + 8) + (uint32_t)change);
+	put_word(page, at, load_le32(page.bytes + at) + (uint32_t)change);
+	put_word(page, 8, load_le32(page.bytes + 8) + (uint32_t)change);
 }
 
 void
-entries_make_implicit(struct page_copy *page, uint32_t index, uint32_t total)
+entries_make_implicit(struct page_writer page, uint32_t index, uint32_t total)
 {
-	entries_settle(page, total);
-	store_le32(page->bytes + 8, total - entries_below(page_bytes(page), index, total));
-	store_le16(page->bytes + 2, (uint16_t)(index + 1));
+	set_implicit(page, index + 1, total);
+	put_word(page, 8, total - load_le32(page.bytes + entries_end(page.bytes, index) - 4));
+}
+
+/* The words are counted from the value's end, because bytes follow it only if it is not the last. */
+void
+entries_set_value(struct page_writer page, uint32_t index, struct view value)
+{
+	const uint32_t end = entries_end(page.bytes, index);
+
+	for (uint32_t noted = 0; page.undo && noted < value.len; noted += 4)
+		page_note_overwrite(page, end - noted - 4);
+	put_bytes(page.bytes + end - value.len, value);
 }

@@ -6,19 +6,19 @@
  *   u8  0
  *   u16 implicit     1 plus the index of the child whose count is not stored, or 0
  *   u32 count        of entries; at least 1
- *   u32 others       with `implicit`: the elements below all other children
+ *   u32 others       with `implicit`: the elements below all other children; 0 in a leaf
  *   u32 ends[count]  where each entry ends
  *   entries          u8 length of the value, or 255 and a u32; the key; the value
  * In an inner page a value is u32 page and u32 elements below it, and the first key has no meaning.
  * Threads: any. Memory: borrowed. Pure.
- * Invariants: readers never leave a page, whatever its bytes are. Writers need one that entries_are_sound().
+ * Invariants: all functions need a page that page_is_sound(), and an index below its count. Keys may be in any order.
  */
 #ifndef COLLECTION_ENTRIES_H
 #define COLLECTION_ENTRIES_H
 
 #include "collection/pages.h"
 
-enum { PAGE_HEADER_LEN = 12, CHILD_LEN = 8, LONG_VALUE = 255 };
+enum { PAGE_HEADER_LEN = 12, CHILD_LEN = 8, LONG_VALUE = 255, COUNT_WORDS = 3 };
 
 struct entry {
 	struct view key, value;
@@ -41,13 +41,6 @@ entries_count(struct view page)
 	return load_le32(page.data + 4);
 }
 
-/* The other readers need this. */
-static inline bool
-entries_have_header(struct view page)
-{
-	return page.len > PAGE_HEADER_LEN && entries_count(page) - 1 < (page.len - PAGE_HEADER_LEN) / 4;
-}
-
 /* Relative to the first entry. `index` may be the count. */
 static inline uint32_t
 entries_start(struct view page, uint32_t index)
@@ -55,46 +48,41 @@ entries_start(struct view page, uint32_t index)
 	return index > 0 ? load_le32(page.data + PAGE_HEADER_LEN + 4 * (index - 1)) : 0;
 }
 
-/* A damaged entry is empty. */
+/* Where an entry ends in its page. */
+static inline uint32_t
+entries_end(const uint8_t *page, uint32_t index)
+{
+	return PAGE_HEADER_LEN + 4 * load_le32(page + 4) + load_le32(page + PAGE_HEADER_LEN + 4 * (size_t)index);
+}
+
 static inline struct entry
 entries_at(struct view page, uint32_t index)
 {
-	const struct view all = view_after(page, PAGE_HEADER_LEN + 4 * entries_count(page));
-	const struct entry empty = { view_of(page.data, 0), view_of(page.data, 0) };
-	const uint32_t end = entries_start(page, index + 1);
-	uint32_t start = entries_start(page, index), value_len;
+	const uint8_t *start = page.data + PAGE_HEADER_LEN + 4 * entries_count(page) + entries_start(page, index);
+	const uint8_t *end = page.data + entries_end(page.data, index);
+	uint32_t value_len = *start++;
 
-	if (start >= end || end > all.len)
-		return empty;
-	value_len = all.data[start++];
-	if (value_len == LONG_VALUE && end - start >= 4) {
-		value_len = load_le32(all.data + start);
+	if (__builtin_expect(value_len == LONG_VALUE, 0)) {
+		value_len = load_le32(start);
 		start += 4;
 	}
-	if (value_len > end - start)
-		return empty;
-	return (struct entry){ view_of(all.data + start, end - start - value_len),
-		view_of(all.data + end - value_len, value_len) };
+	return (struct entry){ view_of(start, (uint32_t)(end - start) - value_len), view_of(end - value_len, value_len) };
 }
 
-/* The page of an inner entry; 0 if it is damaged. */
+/* The page of an inner entry. */
 static inline uint32_t
 entries_child(struct view page, uint32_t index)
 {
-	const struct view value = entries_at(page, index).value;
-
-	return value.len == CHILD_LEN ? load_le32(value.data) : 0;
+	return load_le32(page.data + entries_end(page.data, index) - CHILD_LEN);
 }
 
 /* The elements below an entry of an inner page, below which there are `total`. */
 static inline uint32_t
 entries_below(struct view page, uint32_t index, uint32_t total)
 {
-	const uint64_t end = PAGE_HEADER_LEN + 4ull * entries_count(page) + entries_start(page, index + 1);
-
 	if (index + 1 == load_le16(page.data + 2))
 		return total - load_le32(page.data + 8);
-	return end <= page.len ? load_le32(page.data + end - 4) : 0;
+	return load_le32(page.data + entries_end(page.data, index) - 4);
 }
 
 static inline bool
@@ -116,9 +104,9 @@ entry_len(const struct entry_key *key, struct view value)
 	return 4 + (value.len < LONG_VALUE ? 1 : 5) + key->front.len + key->rest.len + value.len;
 }
 
-bool entries_are_sound(struct view page);
-/* The first entry from `from` on whose key is not below `key`, whose front has 4 bytes at least. */
-uint32_t entries_search(struct view page, uint32_t from, const struct entry_key *key, bool *is_equal);
+/* The first entry that is not below a key; the child that would have the key. Its front has 4 or 8 bytes. */
+uint32_t entries_search(struct view leaf, const struct entry_key *key, bool *is_equal);
+uint32_t entries_search_child(struct view page, const struct entry_key *key);
 /* The shortest key that is above `left`, and not above `right`, whose beginning it is. */
 struct view entries_separator(struct view left, struct view right);
 
@@ -133,11 +121,16 @@ void entries_remove(struct page_copy *page, uint32_t index);
 /* Moves the entries from `index` on to a page that has just begun. */
 void entries_cut(struct page_copy *page, uint32_t index, struct page_copy *right);
 void entries_set_child(struct page_copy *page, uint32_t index, uint32_t child, uint32_t below);
+
+/* Writers that move no byte. Each of the first three overwrites at most COUNT_WORDS words. */
+
 /* Stores the counts of all children. Entries of an inner page may be added or removed only after this. */
-void entries_settle(struct page_copy *page, uint32_t total);
+void entries_settle(struct page_writer page, uint32_t total);
 /* Changes the count of a child that is not implicit. */
-void entries_add_below(struct page_copy *page, uint32_t index, int change);
+void entries_add_below(struct page_writer page, uint32_t index, int change);
 /* From now on, changes of the total are those of this child. */
-void entries_make_implicit(struct page_copy *page, uint32_t index, uint32_t total);
+void entries_make_implicit(struct page_writer page, uint32_t index, uint32_t total);
+/* The new value has the length of the old one. Overwrites at most one word more than it has whole ones. */
+void entries_set_value(struct page_writer page, uint32_t index, struct view value);
 
 #endif

@@ -17,7 +17,7 @@ next_child(struct gap_walk *walk, struct page_source *source)
 	struct gap_step *step = &walk->path[walk->depth - 1];
 	const struct view page = source->find(source, &walk->name, step->number);
 
-	if (entries_have_header(page) && step->index < entries_count(page))
+	if (page.len > 0 && step->index < entries_count(page))
 		return entries_child(page, step->index++);
 	walk->depth--;
 	return 0;
@@ -45,7 +45,7 @@ gaps_step(struct gap_walk *walk, struct page_source *source)
 	if (!page.data)
 		return number;
 	/* Levels must fall, so that damaged pages cannot lead in a circle. */
-	if (entries_have_header(page) && entries_level(page) > 0 && entries_level(page) < above) {
+	if (page.len > 0 && entries_level(page) > 0 && entries_level(page) < above) {
 		CHECK(walk->depth < TREE_LEVELS_MAX);
 		walk->path[walk->depth++] = (struct gap_step){ number, entries_level(page), 0 };
 	}

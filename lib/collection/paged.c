@@ -59,6 +59,7 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 	if (!paged)
 		return NULL;
 	paged->type = type;
+	paged->sought.len = UINT32_MAX;
 	pages_open(&paged->pages, space, head, is_stored);
 	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count };
 	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, .is_counted = true };
@@ -111,15 +112,29 @@ paged_element_len(enum value_type type, const struct paged_element *element)
 	    element->element.member.len;
 }
 
+/* Sets paged->sought, and returns whether the member is there. */
+static bool
+seek_member(struct paged *paged, struct view member)
+{
+	struct sought *sought = &paged->sought;
+	struct entry_key key;
+
+	if (sought->len == member.len && sought->edits == paged->pages.edits &&
+	    paged->pages.space->fault == FAULT_NONE && view_equal(member, view_of(sought->member, sought->len)))
+		return sought->is_found;
+	sought->edits = paged->pages.edits;
+	sought->len = member.len > 0 && member.len <= sizeof sought->member ? member.len : UINT32_MAX;
+	if (sought->len == member.len)
+		memcpy(sought->member, member.data, member.len);
+	key = member_key(sought->digest, paged, member);
+	return sought->is_found = tree_seek(&sought->place, &paged->by_member, &key);
+}
+
 bool
 paged_find(struct paged *paged, struct view member, struct paged_element *found)
 {
-	uint8_t room[DIGEST_LEN];
-	const struct entry_key key = member_key(room, paged, member);
-	struct tree_place place;
-
-	return tree_seek(&place, &paged->by_member, &key) &&
-	    read_entry(paged, &paged->by_member, tree_entry(&place), found);
+	return seek_member(paged, member) &&
+	    read_entry(paged, &paged->by_member, tree_entry(&paged->sought.place), found);
 }
 
 /* Adds a sorted set's member to the tree of ranks, or removes it there. */
@@ -155,22 +170,22 @@ forget_member(struct paged *paged, const struct tree_place *place, double *score
 bool
 paged_put(struct paged *paged, const struct paged_element *element)
 {
-	uint8_t room[DIGEST_LEN], score[SCORE_LEN];
+	uint8_t score[SCORE_LEN];
 	const struct view member = element->element.member;
-	const struct entry_key key = member_key(room, paged, member);
+	const struct entry_key key = { view_of(paged->sought.digest, DIGEST_LEN), member };
 	struct view value = type_has(paged->type, TRAIT_VALUES) ? element->value : view_of(NULL, 0);
-	struct tree_place place;
-	const bool is_new = !tree_seek(&place, &paged->by_member, &key);
+	struct tree_place *place = &paged->sought.place;
+	const bool is_new = !seek_member(paged, member);
 	double old_score = 0;
 
-	if (!is_new && !forget_member(paged, &place, &old_score))
+	if (!is_new && !forget_member(paged, place, &old_score))
 		return false;
 	count_element(paged, element, 1);
 	if (type_has(paged->type, TRAIT_SCORES)) {
 		memcpy(score, &element->element.score, sizeof score);
 		value = view_of(score, sizeof score);
 	}
-	(is_new ? tree_insert : tree_replace)(&place, &key, value);
+	(is_new ? tree_insert : tree_replace)(place, &key, value);
 	if (!type_has(paged->type, TRAIT_SCORES))
 		return is_new;
 	paged->by_rank.is_moving = !is_new;
@@ -184,14 +199,11 @@ paged_put(struct paged *paged, const struct paged_element *element)
 bool
 paged_remove(struct paged *paged, struct view member)
 {
-	uint8_t room[DIGEST_LEN];
-	const struct entry_key key = member_key(room, paged, member);
-	struct tree_place place;
 	double score;
 
-	if (!tree_seek(&place, &paged->by_member, &key) || !forget_member(paged, &place, &score))
+	if (!seek_member(paged, member) || !forget_member(paged, &paged->sought.place, &score))
 		return false;
-	tree_remove(&place);
+	tree_remove(&paged->sought.place);
 	if (type_has(paged->type, TRAIT_SCORES))
 		change_rank(paged, member, score, false);
 	return true;
@@ -275,17 +287,14 @@ paged_remove_at(struct paged *paged, uint32_t rank)
 static void
 remove_member_at(struct paged *paged, uint32_t rank)
 {
-	uint8_t room[DIGEST_LEN];
 	struct paged_element old;
 	struct tree_place place;
-	struct entry_key key;
 
 	tree_seek_rank(&place, &paged->by_rank, rank);
 	if (place.levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(&place), &old))
 		return;
-	key = member_key(room, paged, old.element.member);
-	if (tree_seek(&place, &paged->by_member, &key))
-		tree_remove(&place);
+	if (seek_member(paged, old.element.member))
+		tree_remove(&paged->sought.place);
 	else
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 }

@@ -22,12 +22,21 @@ enum {
 	PAGED_COUNT_MAX = INT32_MAX,
 	PAGED_ELEMENT_MAX = VALUE_LEN_MAX - 1024, /* so that it fits into a part of a reply, and a step of a restore */
 	PAGED_SCAN_LEN = 128 << 10, /* of the elements of one call, whatever its count is */
+	PAGED_SOUGHT_MAX = 128,
 };
 
 struct paged {
 	enum value_type type;
 	struct tree by_member, by_rank;
 	struct pages pages; /* with the head */
+	/* The last search by member. A command mostly finds a member first, and then changes it. */
+	struct sought {
+		uint32_t len; /* UINT32_MAX: none is known */
+		bool is_found;
+		uint8_t digest[4], member[PAGED_SOUGHT_MAX];
+		uint64_t edits; /* of the pages, at that time */
+		struct tree_place place;
+	} sought;
 };
 
 /* An element of any type. Only a hash has values. */

@@ -1,14 +1,12 @@
 #include "collection/pages.h"
 
-enum { WORK_PER_READ = 100, WORK_PER_COPY = 100, WORK_PER_MOVED = 32, PLACES_MIN = 16 };
+enum { WORK_PER_COPY = 100, WORK_PER_COPY_READ = 16, WORK_PER_MOVED = 32 };
+enum { CHANGES_WITHOUT_TABLE = 8, PLACES_MIN = 32 };
 
 void
 pages_open(struct pages *pages, struct workspace *space, const struct tree_head *head, bool is_stored)
 {
-	memset(pages, 0, offsetof(struct pages, recent));
-	pages->space = space;
-	pages->head = *head;
-	pages->is_stored = is_stored;
+	*pages = (struct pages){ .space = space, .head = *head, .is_stored = is_stored };
 }
 
 /* --- the table of changed pages --------------------------------------------------------------- */
@@ -27,7 +25,15 @@ place_of(const struct pages *pages, uint32_t number)
 struct page_copy *
 pages_find_changed(const struct pages *pages, uint32_t number)
 {
-	return pages->changed ? *place_of(pages, number) : NULL;
+	struct page_copy *page = pages->changed;
+
+	if (!(pages->changed_bits >> number % 64 & 1))
+		return NULL;
+	if (pages->table)
+		return *place_of(pages, number);
+	while (page && page->number != number)
+		page = page->next;
+	return page;
 }
 
 static bool
@@ -52,12 +58,15 @@ note_change(struct pages *pages, uint32_t number)
 {
 	struct page_copy *page = workspace_take(pages->space, 1, sizeof *page);
 
-	if (!page || !workspace_charge(pages->space, WORK_PER_COPY) ||
-	    (pages->changed_count >= pages->places / 4 * 3 && !grow_table(pages)))
+	if (!page || !workspace_charge(pages->space, WORK_PER_COPY) || (pages->changed_count >= CHANGES_WITHOUT_TABLE &&
+	    pages->changed_count >= pages->places / 4 * 3 && !grow_table(pages)))
 		return NULL;
 	*page = (struct page_copy){ .number = number, .next = pages->changed };
 	pages->changed_count++;
-	return pages->changed = *place_of(pages, number) = page;
+	pages->changed_bits |= 1ull << number % 64;
+	if (pages->table)
+		*place_of(pages, number) = page;
+	return pages->changed = page;
 }
 
 /* Moves the contents, which are `bytes`, to room of their own that has `more` to spare. */
@@ -80,55 +89,74 @@ move_to_room(struct pages *pages, struct page_copy *page, struct view bytes, uin
 
 /* --- operations ------------------------------------------------------------------------------- */
 
-static struct view
-find_stored(struct pages *pages, uint32_t number)
-{
-	struct page_source *source = pages->space->source;
-	const uint32_t i = number % PAGES_RECENT;
-
-	if (!pages->is_stored || number == 0 || pages->space->fault != FAULT_NONE)
-		return view_of(NULL, 0);
-	if (pages->recent_numbers[i] != number) {
-		workspace_charge(pages->space, WORK_PER_READ);
-		pages->recent_numbers[i] = number;
-		pages->recent[i] = source->find(source, &pages->head.name, number);
-	}
-	return pages->recent[i];
-}
-
 struct view
-pages_read(struct pages *pages, uint32_t number)
+pages_read_changed(struct pages *pages, uint32_t number)
 {
 	const struct page_copy *page = pages_find_changed(pages, number);
-	const struct view bytes = page ? view_of(page->bytes, page->len) : find_stored(pages, number);
 
-	if (page ? page->is_freed : !bytes.data)
-		workspace_fail(pages->space, page ? FAULT_DAMAGED : FAULT_MISSING);
-	return pages->space->fault == FAULT_NONE ? bytes : view_of(NULL, 0);
+	if (!page)
+		return pages_read_stored(pages, number);
+	if (page->is_freed)
+		workspace_fail(pages->space, FAULT_DAMAGED);
+	return workspace_charge(pages->space, WORK_PER_COPY_READ) ? view_of(page->bytes, page->len) : view_of(NULL, 0);
 }
 
 struct page_copy *
-pages_change(struct pages *pages, uint32_t number, uint32_t more)
+pages_change(struct pages *pages, uint32_t number, struct view page, uint32_t more)
 {
-	const struct view bytes = pages_read(pages, number);
-	struct page_copy *page = pages_find_changed(pages, number);
+	struct page_copy *copy = pages_find_changed(pages, number);
 
-	if (pages->space->fault != FAULT_NONE || (!page && !(page = note_change(pages, number))))
+	pages->edits++;
+	if (copy && copy->is_freed)
+		workspace_fail(pages->space, FAULT_DAMAGED);
+	if (pages->space->fault != FAULT_NONE)
 		return NULL;
-	if (page->size == 0)
-		page->stored = bytes;
-	return page->size >= bytes.len + more ? page : move_to_room(pages, page, bytes, more);
+	if (copy)
+		return copy->size >= copy->len + more ? copy :
+		    move_to_room(pages, copy, view_of(copy->bytes, copy->len), more);
+	if (!(copy = note_change(pages, number)))
+		return NULL;
+	copy->stored = page;
+	return move_to_room(pages, copy, page, more);
+}
+
+struct page_writer
+pages_overwrite(struct pages *pages, uint32_t number, struct view page, uint32_t words)
+{
+	struct page_undo *undo = pages->space->source->undo;
+	const struct page_copy *copy;
+
+	if (undo && words <= UNDO_WORDS - undo->count && pages->space->fault == FAULT_NONE &&
+	    !pages_find_changed(pages, number)) {
+		pages->edits++;
+		return (struct page_writer){ (uint8_t *)(uintptr_t)page.data, undo };
+	}
+	copy = pages_change(pages, number, page, 0);
+	return (struct page_writer){ copy ? copy->bytes : NULL, NULL };
+}
+
+void
+pages_undo(struct page_undo *undo)
+{
+	while (undo->count > 0) {
+		const struct undo_word *old = &undo->words[--undo->count];
+
+		store_le32(old->page + old->at, old->word);
+	}
 }
 
 struct page_copy *
 pages_add(struct pages *pages, uint32_t more)
 {
+	struct page_source *source = pages->space->source;
 	struct tree_head *head = &pages->head;
 	struct page_copy *page;
 
+	pages->edits++;
 	/* The numbers of a busy queue wrap around within days. */
 	while (++head->last_page == 0 || pages_find_changed(pages, head->last_page) ||
-	    find_stored(pages, head->last_page).data)
+	    (pages->is_stored && workspace_charge(pages->space, WORK_PER_PAGE) &&
+	    source->find(source, &head->name, head->last_page).data))
 		;
 	page = note_change(pages, head->last_page);
 	if (!page)
@@ -143,6 +171,7 @@ pages_free(struct pages *pages, uint32_t number)
 {
 	struct page_copy *page = pages_find_changed(pages, number);
 
+	pages->edits++;
 	if (!page && !(page = note_change(pages, number)))
 		return;
 	page->is_freed = true;
@@ -167,6 +196,7 @@ pages_reuse(struct pages *pages, struct page_copy **freed, uint32_t more)
 {
 	struct page_copy *page = *freed;
 
+	pages->edits++;
 	*freed = page->next_freed;
 	page->is_freed = false;
 	page->size = 0;

@@ -3,8 +3,6 @@
 
 #include "base/check.h"
 
-enum { WORK_PER_LEVEL = 16 };
-
 static bool
 fail_place(struct tree_place *place)
 {
@@ -25,22 +23,22 @@ enter_root(struct tree_place *place, struct tree *tree)
 	if (*tree->root == 0)
 		return tree->count > 0 && fail_place(place);
 	page = pages_read(tree->pages, *tree->root);
-	if (!entries_have_header(page) || entries_level(page) >= TREE_LEVELS_MAX)
+	if (page.len == 0 || entries_level(page) >= TREE_LEVELS_MAX)
 		return fail_place(place);
 	place->levels = entries_level(page) + 1;
 	place->path[entries_level(page)] = (struct tree_step){ page, *tree->root, 0, tree->count };
-	return workspace_charge(tree->pages->space, WORK_PER_LEVEL * place->levels) || fail_place(place);
+	return true;
 }
 
 /* Goes from a level to the start of the child at its index. */
-static bool
+static inline bool
 enter_child(struct tree_place *place, uint32_t level)
 {
 	const struct tree_step *step = &place->path[level];
 	const uint32_t number = entries_child(step->page, step->index);
 	const struct view page = pages_read(place->tree->pages, number);
 
-	if (!entries_have_header(page) || entries_level(page) != level - 1)
+	if (page.len == 0 || entries_level(page) != level - 1)
 		return fail_place(place);
 	place->path[level - 1] = (struct tree_step){ page, number, 0,
 		place->tree->is_counted ? entries_below(step->page, step->index, step->total) : 0 };
@@ -55,13 +53,11 @@ tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *k
 	if (!enter_root(place, tree))
 		return false;
 	for (uint32_t level = place->levels - 1; level > 0; level--) {
-		const uint32_t behind = entries_search(place->path[level].page, 1, key, &is_equal);
-
-		place->path[level].index = behind - !is_equal;
+		place->path[level].index = entries_search_child(place->path[level].page, key);
 		if (!enter_child(place, level))
 			return false;
 	}
-	place->path[0].index = entries_search(place->path[0].page, 0, key, &is_equal);
+	place->path[0].index = entries_search(place->path[0].page, key, &is_equal);
 	return is_equal;
 }
 

@@ -1,7 +1,7 @@
 /*
  * tree_change.c - inserts into a tree and removes from it, and splits and merges its pages.
  *
- * Stored pages may be damaged, which is a fault. So the assertions cover only what this code guarantees by itself.
+ * A stored tree may be damaged, which is a fault. So the assertions cover only what this code guarantees by itself.
  */
 #include "collection/tree.h"
 
@@ -48,12 +48,8 @@ check_path(const struct tree_place *place)
 static struct page_copy *
 change_step(struct tree_place *place, struct tree_step *step, uint32_t more)
 {
-	struct page_copy *page = pages_change(place->tree->pages, step->number, more);
+	struct page_copy *page = pages_change(place->tree->pages, step->number, step->page, more);
 
-	if (page && page->bytes != step->page.data && !entries_are_sound(page_bytes(page))) {
-		workspace_fail(space_of(place), FAULT_DAMAGED);
-		return NULL;
-	}
 	if (!page)
 		return NULL;
 	CHECK(page->number == step->number && !page->is_freed && page->len + more <= page->size);
@@ -68,7 +64,18 @@ settle_step(struct tree_place *place, struct tree_step *step, uint32_t more)
 	struct page_copy *page = change_step(place, step, more);
 
 	if (page)
-		entries_settle(page, step->total);
+		entries_settle((struct page_writer){ page->bytes, NULL }, step->total);
+	return page;
+}
+
+/* A step's page, for a change that moves no byte. */
+static struct page_writer
+overwrite_step(struct tree_place *place, struct tree_step *step, uint32_t words)
+{
+	const struct page_writer page = pages_overwrite(place->tree->pages, step->number, step->page, words);
+
+	if (page.bytes)
+		step->page.data = page.bytes;
 	return page;
 }
 
@@ -92,12 +99,12 @@ count_change(struct tree_place *place, int change)
 	place->tree->count += (uint32_t)change;
 	for (uint32_t level = 0; place->tree->is_counted && level < place->levels; level++) {
 		struct tree_step *step = &place->path[level];
-		struct page_copy *page = level > 0 && !entries_is_implicit(step->page, step->index) ?
-		    change_step(place, step, 0) : NULL;
+		const struct page_writer page = level > 0 && !entries_is_implicit(step->page, step->index) ?
+		    overwrite_step(place, step, COUNT_WORDS) : (struct page_writer){ 0 };
 
-		if (page && place->tree->is_moving)
+		if (page.bytes && place->tree->is_moving)
 			entries_add_below(page, step->index, change);
-		else if (page)
+		else if (page.bytes)
 			entries_make_implicit(page, step->index, step->total);
 		step->total += (uint32_t)change;
 	}
@@ -278,18 +285,20 @@ void
 tree_replace(struct tree_place *place, const struct entry_key *key, struct view value)
 {
 	struct tree_step *leaf = place->path;
-	const bool has_same_len = tree_entry(place).value.len == value.len;
-	struct page_copy *page = change_step(place, leaf, has_same_len ? 0 : value.len + 4);
+	struct page_copy *page;
 
+	CHECK(tree_run_len(place) > 0);
+	if (tree_entry(place).value.len == value.len) {
+		const struct page_writer same = overwrite_step(place, leaf, value.len / 4 + 1);
+
+		if (same.bytes)
+			entries_set_value(same, leaf->index, value);
+		return;
+	}
+	page = change_step(place, leaf, value.len + 4);
 	if (!page)
 		return;
 	check_path(place);
-	CHECK(tree_run_len(place) > 0);
-	if (has_same_len) {
-		if (value.len > 0)
-			memcpy(page->bytes + (tree_entry(place).value.data - page->bytes), value.data, value.len);
-		return;
-	}
 	entries_remove(page, leaf->index);
 	entries_insert(page, leaf->index, key, value);
 	leaf->page = page_bytes(page);
@@ -308,8 +317,6 @@ join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, s
 	const struct view separator = entries_at(parent->page, index + 1).key;
 	struct page_copy *page = settle_step(place, &left, right.page.len + separator.len);
 
-	if (!entries_are_sound(right.page))
-		workspace_fail(space_of(place), FAULT_DAMAGED);
 	if (has_failed(place))
 		return;
 	CHECK(left.number != right.number && entries_level(left.page) == entries_level(right.page));
@@ -322,8 +329,7 @@ join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, s
 		if (entries_level(right.page) == 0)
 			entries_insert(page, end, &(struct entry_key){ .front = entry.key }, entry.value);
 		else
-			insert_child(page, end, i == 0 || entry.value.len != CHILD_LEN ? view_of(separator.data,
-			    i == 0 ? separator.len : 0) : entry.key, entries_child(right.page, i),
+			insert_child(page, end, i == 0 ? separator : entry.key, entries_child(right.page, i),
 			    entries_below(right.page, i, right.total));
 	}
 	CHECK(entries_count(page_bytes(page)) == count);
@@ -346,7 +352,7 @@ merge_page(struct tree_place *place, uint32_t level)
 	other.number = entries_child(parent->page, index);
 	other.page = pages_read(place->tree->pages, other.number);
 	other.total = place->tree->is_counted ? entries_below(parent->page, index, parent->total) : 0;
-	if (!entries_have_header(other.page) || entries_level(other.page) != level || other.number == own.number) {
+	if (other.page.len == 0 || entries_level(other.page) != level || other.number == own.number) {
 		workspace_fail(space_of(place), FAULT_DAMAGED);
 		return false;
 	}
@@ -365,7 +371,7 @@ drop_lone_roots(struct tree_place *place)
 {
 	struct view page = place->path[place->levels - 1].page;
 
-	while (entries_have_header(page) && entries_level(page) > 0 && entries_count(page) == 1) {
+	while (page.len > 0 && entries_level(page) > 0 && entries_count(page) == 1) {
 		pages_free(place->tree->pages, *place->tree->root);
 		*place->tree->root = entries_child(page, 0);
 		page = pages_read(place->tree->pages, *place->tree->root);

@@ -39,7 +39,7 @@ make_room(struct tree_filler *filler, uint32_t level, uint32_t len)
 	if (pages->space->fault != FAULT_NONE)
 		return NULL;
 	if (page)
-		return needed <= page->size ? page : pages_change(pages, page->number, len);
+		return needed <= page->size ? page : pages_change(pages, page->number, page_bytes(page), len);
 	page = filler->freed ? pages_reuse(pages, &filler->freed, size) : pages_add(pages, size);
 	if (!page)
 		return NULL;
@@ -197,7 +197,7 @@ enter_page(struct filter *filter, struct tree_step *step, uint32_t number, uint3
 	const struct page_copy *changed = pages_find_changed(pages, number);
 
 	*step = (struct tree_step){ .page = pages_read(pages, number), .number = number };
-	if (!entries_have_header(step->page) || entries_level(step->page) != level || (changed && changed->is_filled))
+	if (step->page.len == 0 || entries_level(step->page) != level || (changed && changed->is_filled))
 		workspace_fail(pages->space, FAULT_DAMAGED);
 	return pages->space->fault == FAULT_NONE;
 }

@@ -37,6 +37,7 @@ copy_item(uint8_t *memory, const struct item *old)
 
 	memcpy(memory, item_memory(old), options_len);
 	*item = (struct item){ .version = old->version, .value_len = old->value_len, .key_code = old->key_code,
+		.page_notes = item_is_page(old) ? old->page_notes : 0,
 		.freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED),
 		.mark = __atomic_load_n(&old->mark, __ATOMIC_RELAXED) };
 	memcpy(item->bytes, old->bytes, item_len(old) - ITEM_HEADER_LEN);
@@ -52,7 +53,7 @@ copy_item(uint8_t *memory, const struct item *old)
 static void
 move_if_drained(struct shard *shard, uint32_t position)
 {
-	struct item *old = keymap_at(shard->map, position);
+	struct item *old = keymap_at(shard->map, position), *item;
 	uint8_t *memory;
 
 	if (!old || !arena_is_drained(shard->arena, item_memory(old)) || !shard_has_place(shard) ||
@@ -61,7 +62,10 @@ move_if_drained(struct shard *shard, uint32_t position)
 	memory = arena_take_free(shard->arena, item_taken(old));
 	if (!memory)
 		return;
-	keymap_replace(shard->map, position, keymap_digest_of(shard->map, old), copy_item(memory, old));
+	item = copy_item(memory, old);
+	keymap_replace(shard->map, position, keymap_digest_of(shard->map, old), item);
+	if (item_is_page(old))
+		trees_replace(shard, old, item);
 	retire_put(&shard->retired, old);
 }
 

@@ -3,7 +3,7 @@
  *
  * Invariants: 1. Immutable once published, but for freq (readers, relaxed,
  *   below saturation only), mark and pins. 2. An update publishes a new item; the old
- *   one is freed after a grace period and with pins == 0.
+ *   one is freed after a grace period and with pins == 0. 3. Pages are exempt from both (page_items.h).
  * Layout: 16 bytes of header, then the key, then the value, without padding. Most items need nothing else. An item with
  *   an expiry, client flags or a key of 1 KiB or more has a struct item_options of 12 bytes in front of its header.
  *   Allocations are aligned to 16 bytes, so the header's address shows whether it is there. A few items also have a
@@ -27,9 +27,17 @@ typedef uint64_t item_version __attribute__((aligned(4)));
 
 struct item {
 	item_version version;  /* before publishing: the states that it keeps (item_keep_state) */
-	uint32_t value_len : ITEM_VALUE_LEN_BITS; /* 0..VALUE_LEN_MAX */
-	uint32_t key_code : ITEM_KEY_CODE_BITS;   /* see item_key_len() */
-	uint16_t pins;         /* atomic; holders beyond RCU */
+	union {
+		struct {
+			uint32_t value_len : ITEM_VALUE_LEN_BITS; /* 0..VALUE_LEN_MAX */
+			uint32_t key_code : ITEM_KEY_CODE_BITS;   /* see item_key_len() */
+		};
+		uint32_t lengths;  /* atomic; both */
+	};
+	union {
+		uint16_t pins;       /* atomic; holders beyond RCU */
+		uint16_t page_notes; /* a page has no holders; enum page_note */
+	};
 	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; ITEM_FETCHED, ITEM_UNREPORTED, ITEM_CLAIMED */
 	uint8_t mark;          /* atomic; the owner's: queue; ITEM_STALE; anybody's: ITEM_TOKEN_SENT */
 	uint8_t bytes[];       /* key, then value: item_key, item_value */
@@ -44,6 +52,7 @@ struct item_options {
 
 enum { ITEM_HEADER_LEN = sizeof(struct item), ITEM_OPTIONS_LEN = sizeof(struct item_options) };
 _Static_assert(ITEM_HEADER_LEN == 16 && ITEM_OPTIONS_LEN == 12, "header budget");
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "value_len is the low part of `lengths`");
 _Static_assert(VALUE_LEN_MAX < 1 << ITEM_VALUE_LEN_BITS && STORED_KEY_LEN_MAX < 16 * ITEM_LONG_KEY, "lengths fit");
 
 static inline bool
@@ -76,6 +85,32 @@ item_key_len(const struct item *item)
 	uint32_t code = item->key_code;
 
 	return __builtin_expect(code < ITEM_LONG_KEY, 1) ? code : item_long_key_len(item);
+}
+
+static inline struct view
+item_key(const struct item *item)
+{
+	return view_of(item->bytes, item_key_len(item));
+}
+
+static inline bool
+item_is_page(const struct item *item)
+{
+	return __builtin_expect(item->bytes[0] == DATABASE_MARK_FIRST, 0) && key_is_page(item_key(item));
+}
+
+/* The owner's notes on a page. */
+enum page_note {
+	PAGE_NOTE_SPARE = 0x7fff, /* mask of the bytes that were taken behind the value */
+	PAGE_NOTE_SOUND = 0x8000, /* its format has been checked */
+};
+
+static inline void
+page_set_len(struct item *page, uint32_t len, uint32_t spare)
+{
+	CHECK(len <= VALUE_LEN_MAX && spare <= PAGE_NOTE_SPARE);
+	__atomic_store_n(&page->lengths, (uint32_t)PAGE_KEY_LEN << ITEM_VALUE_LEN_BITS | len, __ATOMIC_RELAXED);
+	page->page_notes = (uint16_t)((page->page_notes & PAGE_NOTE_SOUND) | spare);
 }
 
 /* Where the value of an unpublished item is to be written. */
@@ -201,10 +236,12 @@ item_taken(const struct item *item)
 {
 	size_t extra = __atomic_load_n(&item->mark, __ATOMIC_RELAXED) & ITEM_EXTRA ? ITEM_EXTRA_SIZE : 0;
 
+	if (item_is_page(item))
+		extra += item->page_notes & PAGE_NOTE_SPARE;
 	return (uintptr_t)item % 16 + item_len(item) + extra;
 }
 
-/* Whether two items of one key have the same layout and length. */
+/* Whether two items of one key, which are no pages, have the same layout and length. */
 static inline bool
 item_has_size_of(const struct item *item, const struct item *other)
 {
@@ -237,17 +274,14 @@ item_is_known_as(const struct item *item, uint64_t cas)
 	return cas == item->version || cas == item_cas(item);
 }
 
-static inline struct view
-item_key(const struct item *item)
-{
-	return view_of(item->bytes, item_key_len(item));
-}
-
+/* A search may meet a page whose digest has the same tag, while the owner changes that page's length. */
 static inline bool
 item_has_key(const struct item *item, struct view key)
 {
-	uint32_t len = __builtin_expect(key.len < ITEM_LONG_KEY, 1) ? item->key_code : item_key_len(item);
+	uint32_t len = __atomic_load_n(&item->lengths, __ATOMIC_RELAXED) >> ITEM_VALUE_LEN_BITS;
 
+	if (__builtin_expect(key.len >= ITEM_LONG_KEY, 0) && len >= ITEM_LONG_KEY)
+		len = item_long_key_len(item);
 	return len == key.len && bytes_equal(item->bytes, key.data, key.len);
 }
 
@@ -269,12 +303,6 @@ static inline uint32_t
 item_client_flags(const struct item *item)
 {
 	return item_has_options(item) ? ((const struct item_options *)item_memory(item))->client_flags : 0;
-}
-
-static inline bool
-item_is_page(const struct item *item)
-{
-	return __builtin_expect(item->bytes[0] == DATABASE_MARK_FIRST, 0) && key_is_page(item_key(item));
 }
 
 /* Whether it is the head of a large collection. */

@@ -44,13 +44,11 @@ static struct located
 locate_any_page(const struct shard *shard, const struct tree_record *record)
 {
 	const struct tree_group *group = TREE_OF(record->groups.next, struct tree_group, link);
-	uint8_t room[PAGE_KEY_LEN];
 	struct located found;
 
 	CHECK(record->pages > 0);
-	found = locate(shard, page_key(room, &record->name,
-	    group->index * TREE_GROUP_PAGES + (uint32_t)__builtin_ctzll(group->present)));
-	CHECK(found.item);
+	found = locate(shard, item_key(group->pages[0]));
+	CHECK(found.item == group->pages[0]);
 	return found;
 }
 

@@ -90,7 +90,7 @@ retire_has_free(struct retire_list *list)
 static bool
 still_pinned(const struct item *item)
 {
-	return __atomic_load_n(&item->pins, __ATOMIC_ACQUIRE) != 0;
+	return __atomic_load_n(&item->pins, __ATOMIC_ACQUIRE) != 0 && !item_is_page(item);
 }
 
 static struct item *

@@ -8,6 +8,7 @@
 #include "store/heat.h"
 #include "store/hold.h"
 #include "store/loan.h"
+#include "store/page_items.h"
 #include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
@@ -321,6 +322,18 @@ shard_take_plain(struct shard *shard, const struct now *now, struct view key, ui
 	return take_item(shard, now, key, value_len, false, 0, item);
 }
 
+/* No client reads a page, so a page needs no extra. */
+enum store_result
+shard_take_page(struct shard *shard, const struct now *now, struct view key, uint32_t len, uint32_t spare,
+    struct item **page)
+{
+	const enum store_result result = take_item(shard, now, key, len, false, spare, page);
+
+	if (result == STORE_OK)
+		page_set_len(*page, len, spare);
+	return result;
+}
+
 void
 shard_give(struct shard *shard, struct item *item)
 {
@@ -453,7 +466,7 @@ static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
-	bool same_size = item_has_size_of(item, old), has_head = item_is_head(item) || item_is_head(old);
+	const bool is_of_tree = item_is_head(item) || item_is_head(old) || item_is_page(item);
 
 	/* A write is a use of the key like a read. */
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
@@ -466,12 +479,12 @@ replace(struct shard *shard, uint32_t position, struct item *old, struct item *i
 	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0)) {
 		protection_replace(shard, position, old, item, digest);
 		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
-	} else if (!same_size || has_head) {
+	} else if (is_of_tree || !item_has_size_of(item, old)) {
 		if (!item_is_page(item))
 			s3fifo_resize(&shard->queue, item_queue(item), item_weight(old), item_weight(item));
 		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
 	}
-	if (has_head || (!same_size && item_is_page(item)))
+	if (is_of_tree)
 		trees_replace(shard, old, item);
 	if (old->version < shard->stale_floor)
 		taken_add(&shard->shown, position);

@@ -236,6 +236,13 @@ figure_read(const uint64_t *figure)
 	return __atomic_load_n(figure, __ATOMIC_RELAXED);
 }
 
+/* The highest version that the shard has given or followed. */
+static inline uint64_t
+shard_last_version(const struct shard *shard)
+{
+	return shard->clock.last << VERSION_NODE_BITS | shard->clock.node;
+}
+
 /* Updates table_bytes. */
 void shard_count_tables(struct shard *shard);
 

@@ -219,17 +219,11 @@ staged_take_back(struct shard *shard, uint32_t position, struct item *item, uint
 	retire_put(&shard->retired, item);
 }
 
-static uint64_t
-last_version(const struct shard *shard)
-{
-	return shard->clock.last << VERSION_NODE_BITS | shard->clock.node;
-}
-
 void
 staged_remove(struct shard *shard, uint32_t position, struct item *item, uint64_t digest)
 {
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest,
-	    .version = last_version(shard), .position = position, .author = shard->author, .kind = CHANGE_DELETE,
+	    .version = shard_last_version(shard), .position = position, .author = shard->author, .kind = CHANGE_DELETE,
 	    .removes = true });
 }
 
@@ -449,7 +443,7 @@ void
 staged_pass_on(struct shard *shard, struct item *item, uint64_t digest, enum change_kind kind)
 {
 	if (kind == CHANGE_DELETE)
-		item->version = last_version(shard);
+		item->version = shard_last_version(shard);
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
 	    .kind = (uint8_t)kind, .drops = true, .ended = true });
 }

@@ -2,13 +2,12 @@
 
 #include <stdlib.h>
 
-#include "base/prng.h"
 #include "store/heat.h"
 #include "store/shard.h"
 #include "store/snapshot.h"
 #include "store/wanted.h"
 
-enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256 };
+enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256, PLACES_STEP = 4 };
 
 static void
 begin_link(struct tree_link *link)
@@ -54,6 +53,7 @@ trees_deinit(struct trees *trees)
 			next = group->next;
 			if (group->index == 0)
 				free(group->record->key);
+			free(group->pages);
 			free(group);
 		}
 	free(trees->buckets);
@@ -92,23 +92,10 @@ make_buckets(struct shard *shard)
 	trees->mask = count - 1;
 }
 
-/* The link that leads to a group, or the end of its bucket. */
-static struct tree_group **
-link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
-{
-	struct tree_group **link =
-	    &trees->buckets[prng_first(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
-
-	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
-	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
-		link = &(*link)->next;
-	return link;
-}
-
 struct tree_record *
 trees_find(const struct trees *trees, const struct tree_name *name)
 {
-	const struct tree_group *first = trees->buckets ? *link_of(trees, name, 0) : NULL;
+	const struct tree_group *first = trees->buckets ? *trees_link_of(trees, name, 0) : NULL;
 
 	return first ? first->record : NULL;
 }
@@ -130,7 +117,7 @@ record_for(struct shard *shard, const struct tree_name *name)
 	begin_link(&record->groups);
 	begin_link(&record->duty);
 	begin_link(&record->victim);
-	*link_of(trees, name, 0) = &record->first;
+	*trees_link_of(trees, name, 0) = &record->first;
 	return record;
 }
 
@@ -164,7 +151,7 @@ trees_file(struct shard *shard, struct tree_record *record)
 		tree_link_move(&record->victim, record->is_doomed ? trees->victims.next : &trees->victims);
 	remove_link(&record->duty);
 	if (record->heads == 0 && record->pages == 0 && !record->is_wanted) {
-		*link_of(trees, &record->name, 0) = record->first.next;
+		*trees_link_of(trees, &record->name, 0) = record->first.next;
 		give_memory(trees, record->key, record->key_len);
 		give_memory(trees, record, sizeof *record);
 	} else if (!tree_is_whole(record)) {
@@ -186,13 +173,44 @@ note_addition(struct shard *shard, struct tree_record *record)
 
 /* --- pages ------------------------------------------------------------------------------------ */
 
+static size_t
+places_size(uint64_t present)
+{
+	return ((size_t)__builtin_popcountll(present) + PLACES_STEP - 1) / PLACES_STEP * PLACES_STEP * sizeof(void *);
+}
+
+/* Puts a page into its group. With NULL, takes the page of that number out. */
 static void
-add_page(struct shard *shard, const struct item *page)
+set_page(struct trees *trees, struct tree_group *group, uint32_t number, struct item *page)
+{
+	const uint64_t present = group->present ^ 1ull << number % TREE_GROUP_PAGES;
+	const size_t size = places_size(present), old_size = places_size(group->present);
+	const size_t front = (size_t)__builtin_popcountll(present & ((1ull << number % TREE_GROUP_PAGES) - 1));
+	const size_t behind = (size_t)__builtin_popcountll(present >> number % TREE_GROUP_PAGES >> 1);
+	struct item **old = group->pages;
+
+	CHECK((present > group->present) == (page != NULL));
+	if (size != old_size) {
+		group->pages = size > 0 ? take_memory(trees, size) : NULL;
+		if (front > 0)
+			memcpy(group->pages, old, front * sizeof(void *));
+	}
+	if (behind > 0)
+		memmove(group->pages + front + (page != NULL), old + front + (page == NULL), behind * sizeof(void *));
+	if (page)
+		group->pages[front] = page;
+	if (size != old_size)
+		give_memory(trees, old, old_size);
+	group->present = present;
+}
+
+static void
+add_page(struct shard *shard, struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
 	const uint32_t number = page_key_number(item_key(page));
 	struct tree_record *record = record_for(shard, &name);
-	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
+	struct tree_group **link = trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
 
 	if (!*link) {
 		*link = take_memory(&shard->trees, sizeof **link);
@@ -202,7 +220,7 @@ add_page(struct shard *shard, const struct item *page)
 	}
 	if ((*link)->present == 0)
 		tree_link_move(&(*link)->link, &record->groups);
-	(*link)->present |= 1ull << number % TREE_GROUP_PAGES;
+	set_page(&shard->trees, *link, number, page);
 	record->pages++;
 	record->asked_ms = 0;
 	count_bytes(&shard->trees, record, (int64_t)item_bytes(page));
@@ -217,12 +235,12 @@ remove_page(struct shard *shard, const struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
 	const uint32_t number = page_key_number(item_key(page));
-	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
+	struct tree_group **link = trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
 	struct tree_record *record;
 
-	CHECK(group && (group->present >> number % TREE_GROUP_PAGES & 1));
+	CHECK(group && trees_page(&shard->trees, &name, number) == page);
 	record = group->record;
-	group->present ^= 1ull << number % TREE_GROUP_PAGES;
+	set_page(&shard->trees, group, number, NULL);
 	if (group->present == 0)
 		remove_link(&group->link);
 	if (group->present == 0 && group->index != 0) {
@@ -237,13 +255,15 @@ remove_page(struct shard *shard, const struct item *page)
 }
 
 static void
-resize_page(struct shard *shard, const struct item *old, const struct item *page)
+replace_page(struct shard *shard, const struct item *old, struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
-	const int64_t growth = (int64_t)item_bytes(page) - (int64_t)item_bytes(old);
+	const uint32_t number = page_key_number(item_key(page));
+	const struct tree_group *group = *trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
 
-	if (growth != 0)
-		count_bytes(&shard->trees, trees_find(&shard->trees, &name), growth);
+	CHECK(group && *tree_group_place(group, number) == old);
+	*tree_group_place(group, number) = page;
+	count_bytes(&shard->trees, group->record, (int64_t)item_bytes(page) - (int64_t)item_bytes(old));
 }
 
 /* --- heads ------------------------------------------------------------------------------------ */
@@ -279,7 +299,10 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	record->owes_removal = record->awaits_head = false;
 	trees_set_leaving(&shard->trees, record, false);
 	is_whole = tree_is_whole(record);
-	note_addition(shard, record);
+	/* After most commands, a whole collection is on no list and stays so. */
+	if (!is_whole || record->is_doomed || record->expiry_ms != 0 || !tree_link_is_alone(&record->duty) ||
+	    !tree_link_is_alone(&record->victim))
+		note_addition(shard, record);
 	return is_whole;
 }
 
@@ -299,7 +322,7 @@ remove_head(struct shard *shard, const struct item *item)
 }
 
 void
-trees_add(struct shard *shard, const struct item *item, bool is_popular)
+trees_add(struct shard *shard, struct item *item, bool is_popular)
 {
 	if (item_is_page(item))
 		add_page(shard, item);
@@ -320,14 +343,14 @@ trees_remove(struct shard *shard, const struct item *item)
 }
 
 void
-trees_replace(struct shard *shard, const struct item *old, const struct item *item)
+trees_replace(struct shard *shard, const struct item *old, struct item *item)
 {
 	const bool was_head = item_is_head(old), is_head = item_is_head(item);
 	const bool stays = was_head && is_head && item_head(old).name.id == item_head(item).name.id &&
 	    item_head(old).name.tag == item_head(item).name.tag;
 
 	if (item_is_page(item))
-		resize_page(shard, old, item);
+		replace_page(shard, old, item);
 	if (was_head && !stays)
 		remove_head(shard, old);
 	/* A replica may have had no room for a page, and a part can seem whole while a step is being applied. */

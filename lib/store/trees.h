@@ -4,16 +4,19 @@
  * Purpose: a collection is *whole* if the shard has its head, and as many pages as that names. Any other is a
  *   *suspect*: its key was deleted, replaced, evicted or has expired, or a resync has brought only a part so far. The
  *   records follow the table, so nothing of them is logged or replicated.
+ * Directory: a record's groups have the addresses of its pages as the owner sees them, staged or not (page_items.h).
  * Who frees pages: the slot's leader sweeps suspects away with ordinary deletes (reap.h). A replica must not, because a
  *   resync may bring pages first, and a takeover may undo a DEL.
  * Eviction: pages are in no queue. The head has their weight (item_weight), and a collection leaves when its head does.
  *   With EVICTION_ALL a shard that is short of memory first takes the pages of suspects, also as a replica, but spares
  *   the popular ones (wanted.h). Under the other policies pages are protected.
- * Threads: the shard's owner. Memory: malloc, counted in the shard's tables; about 190 bytes for each collection.
+ * Threads: the shard's owner.
+ * Memory: malloc, counted in the shard's tables; about 200 bytes for each collection, and 9 for each page.
  */
 #ifndef STORE_TREES_H
 #define STORE_TREES_H
 
+#include "base/prng.h"
 #include "store/store.h"
 
 enum { TREE_GROUP_PAGES = 64 };
@@ -29,6 +32,7 @@ struct tree_group {
 	struct tree_record *record;
 	struct tree_link link;   /* in the record's `groups`, while it has pages */
 	uint64_t present;
+	struct item **pages;     /* one for each bit of `present`, so that a group with few pages stays small */
 	uint32_t index;
 };
 
@@ -85,12 +89,41 @@ void trees_init(struct trees *trees, const uint8_t secret[16]);
 void trees_deinit(struct trees *trees);
 
 /* A page or a head has entered the table, or left it. `is_popular`: another owner says so of its collection. */
-void trees_add(struct shard *shard, const struct item *item, bool is_popular);
+void trees_add(struct shard *shard, struct item *item, bool is_popular);
 void trees_remove(struct shard *shard, const struct item *item);
 /* Both items are pages, or either may be a head. */
-void trees_replace(struct shard *shard, const struct item *old, const struct item *item);
+void trees_replace(struct shard *shard, const struct item *old, struct item *item);
 /* A head is about to leave without a write. */
 void trees_doom(struct shard *shard, const struct item *head);
+
+/* The link that leads to a group, or the end of its bucket. A collection's buckets follow each other. */
+static inline struct tree_group **
+trees_link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
+{
+	struct tree_group **link =
+	    &trees->buckets[(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+
+	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
+	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
+		link = &(*link)->next;
+	return link;
+}
+
+/* Where a group has a page, or would put it. */
+static inline struct item **
+tree_group_place(const struct tree_group *group, uint32_t number)
+{
+	return group->pages + __builtin_popcountll(group->present & ((1ull << number % TREE_GROUP_PAGES) - 1));
+}
+
+/* NULL: the shard lacks the page. */
+static inline struct item *
+trees_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
+{
+	const struct tree_group *group = trees->buckets ? *trees_link_of(trees, name, number / TREE_GROUP_PAGES) : NULL;
+
+	return group && (group->present >> number % TREE_GROUP_PAGES & 1) ? *tree_group_place(group, number) : NULL;
+}
 
 struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);
 /* Adds a record's pages to `leaving_bytes`, or takes them out. */

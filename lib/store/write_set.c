@@ -58,7 +58,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->slot = slot;
 	set->mask = SMALL_INDEX_SIZE - 1;
 	set->usage = (struct write_set_usage){ 0 };
-	set->private_bytes = 0;
+	set->private_bytes = set->page_bits = 0;
 	set->weight.count = 0;
 	set->flush_stamp = flush_stamp(set, now);
 	write_set_attach(set);
@@ -161,6 +161,18 @@ write_set_find(const struct write_set *set, struct view key, uint64_t digest, st
 }
 
 static uint64_t
+page_bit(uint64_t id, uint32_t number)
+{
+	return 1ull << (id + number) % 64;
+}
+
+bool
+write_set_may_have_page(const struct write_set *set, uint64_t id, uint32_t number)
+{
+	return set->page_bits & page_bit(id, number);
+}
+
+static uint64_t
 record_len(const struct entry *entry)
 {
 	return RECORD_OVERHEAD + item_key_len(entry->item) +
@@ -226,6 +238,8 @@ entry_for(struct write_set *set, struct item *item, uint64_t digest)
 			.action = ACTION_RESTAGE, .keeps = ITEM_STATES };
 		set->usage.record_bytes += record_len(&set->entries[set->count]);
 		set->index[place] = ++set->count;
+		if (item_is_page(item))
+			set->page_bits |= page_bit(page_key_tree(item_key(item)).id, page_key_number(item_key(item)));
 	}
 	return &set->entries[set->index[place] - 1];
 }

@@ -95,6 +95,8 @@ void write_set_forget_flush(struct write_set *set, const struct now *now);
 
 /* Returns false if the set has not written the key. Otherwise *item is NULL if the key was removed. */
 bool write_set_find(const struct write_set *set, struct view key, uint64_t digest, struct item **item);
+/* False: it has not written this page. That answer needs no digest. */
+bool write_set_may_have_page(const struct write_set *set, uint64_t id, uint32_t number);
 enum store_result write_set_publish(struct write_set *set, const struct now *now, struct item *item,
     uint64_t digest) ON_WORKER;
 void write_set_remove(struct write_set *set, struct item *item, uint64_t digest);

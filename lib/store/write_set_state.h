@@ -36,6 +36,7 @@ struct write_set {
 	uint64_t flush_stamp;   /* when it was opened */
 	struct demand demand;   /* when it was attached */
 	uint64_t version;       /* of all its items, once it is prepared */
+	uint64_t page_bits;     /* page_bit() of each page that it has */
 	uint32_t count, replaced_count;
 	uint32_t mask;          /* of the part of the index that is used */
 	uint16_t slot;

@@ -91,6 +91,7 @@ damage(enum value_type type, struct view changes)
 			((uint8_t *)(uintptr_t)page.data)[at[1] % page.len] = at[2];
 	}
 	store.head = tree_head_read(head, 0);
+	store.is_damaged = true;
 	return type_of(type_head_flags(type), head) == type;
 }
 
@@ -111,6 +112,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
 	find_gaps();
+	store.source.undo = data[0] & 4 ? &store.undo : NULL;
 	for (uint32_t step = 0; step < 6; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);
 		store.allowance.left = WORK;
@@ -127,6 +129,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		for (uint32_t i = 0; (step == 1 || step == 2) && i < ELEMENTS && store.space.fault == FAULT_NONE;
 		    i++)
 			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));
+		for (const struct page_copy *page = paged->pages.changed; page && !store.space.fault; page = page->next)
+			CHECK(page->is_freed || page_is_sound(page_bytes(page))); /* a node would not check it again */
+		pages_undo(&store.undo);
 	}
 	return 0;
 }

@@ -18,6 +18,8 @@ struct page_store {
 	struct tree_head head; /* its count is 0 while nothing is stored */
 	uint32_t count, highest;
 	uint64_t written; /* bytes of the last save */
+	bool is_damaged;  /* the test has written into pages */
+	struct page_undo undo;
 	struct allowance allowance;
 	struct workspace space;
 	struct view pages[PAGE_STORE_PAGES];
@@ -27,8 +29,11 @@ struct page_store {
 static inline struct view
 page_store_find(struct page_source *source, const struct tree_name *name, uint32_t number)
 {
+	const struct page_store *store = (struct page_store *)(void *)source;
+	const struct view page = number < PAGE_STORE_PAGES ? store->pages[number] : view_of(NULL, 0);
+
 	(void)name;
-	return number < PAGE_STORE_PAGES ? ((struct page_store *)(void *)source)->pages[number] : view_of(NULL, 0);
+	return view_of(page.data, !store->is_damaged || page_is_sound(page) ? page.len : 0);
 }
 
 /* An empty view removes the page. */
@@ -37,7 +42,7 @@ page_store_put(struct page_store *store, uint32_t number, struct view page)
 {
 	const void *copy = page.len > 0 ? memcpy(malloc(page.len), page.data, page.len) : NULL;
 
-	CHECK(number < PAGE_STORE_PAGES);
+	CHECK(number < PAGE_STORE_PAGES && (page.len == 0 || page_is_sound(page)));
 	store->count += (uint32_t)(page.len > 0) - (uint32_t)(store->pages[number].len > 0);
 	store->highest = number > store->highest ? number : store->highest;
 	free((void *)(uintptr_t)store->pages[number].data);
@@ -50,6 +55,7 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 	for (uint32_t number = 0; number <= store->highest; number++)
 		page_store_put(store, number, view_of(NULL, 0));
 	store->highest = 0;
+	store->is_damaged = false;
 	store->head = (struct tree_head){ 0 };
 	store->source = (struct page_source){ .find = page_store_find, .page_size = page_size, .may_store = true };
 }
@@ -58,6 +64,7 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 static inline struct paged *
 page_store_open(struct page_store *store, enum value_type type)
 {
+	store->undo.count = 0;
 	store->allowance = (struct allowance){ .left = 1 << 30 };
 	store->space = (struct workspace){ .region = writer_of(store->region, sizeof store->region),
 		.allowance = &store->allowance, .source = &store->source, .seed_of_ids = 1 };

@@ -36,9 +36,10 @@ static ON_WORKER struct view
 find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
 {
 	const struct long_reply *reply = (struct long_reply *)(void *)source;
+	const struct view page = snapshot_page(reply->shard, reply->snapshot, number);
 
 	(void)name;
-	return snapshot_page(reply->shard, reply->snapshot, number);
+	return view_of(page.data, page_is_sound(page) ? page.len : 0);
 }
 
 static struct long_reply *

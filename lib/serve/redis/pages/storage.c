@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "serve/redis/run/limits.h"
 #include "serve/route.h"
+#include "store/page_items.h"
 #include "store/protection.h"
 #include "store/reap.h"
 
@@ -15,29 +16,23 @@ storage_of(const struct workspace *space)
 	return (struct storage *)(void *)space->source;
 }
 
-/* The page's bytes are searched at once, so its cache misses should overlap. */
-static void
-prefetch_page(struct view page)
-{
-	for (uint32_t at = 0; at < page.len && at < 2 * PAGE_SIZE_DEFAULT; at += 64)
-		__builtin_prefetch(page.data + at);
-}
-
+/* A page from a peer or a log is checked when it is first read. */
 static ON_WORKER struct view
 find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
 {
 	struct storage *storage = (struct storage *)(void *)source;
-	const struct serve *serve = storage->serve;
-	uint8_t room[PAGE_KEY_LEN];
-	const struct view key = page_key(room, name, number);
-	const struct item *page = shard_find(serve->shard, storage->now, key, store_digest(serve->config.store, key));
+	struct item *page = shard_find_page(storage->serve->shard, name, number);
 
 	if (!page) {
 		storage->name = *name;
 		return view_of(NULL, 0);
 	}
-	prefetch_page(item_value(page));
-	return item_value(page);
+	if (__builtin_expect(!(page->page_notes & PAGE_NOTE_SOUND), 0)) {
+		if (!page_is_sound(item_value(page)))
+			return view_of(page->bytes, 0);
+		page->page_notes |= PAGE_NOTE_SOUND;
+	}
+	return view_of(page->bytes + PAGE_KEY_LEN, page->value_len);
 }
 
 static bool
@@ -57,6 +52,7 @@ storage_source(const struct serve *serve)
 void
 storage_begin(struct storage *storage, struct serve *serve, const struct now *now, struct write_set *writes)
 {
+	CHECK(storage->undo.count == 0);
 	storage->source = storage_source(serve);
 	storage->source.expect = writes ? expect_pages : NULL;
 	storage->source.removable_pages =
@@ -107,6 +103,17 @@ storage_evict_missing(struct storage *storage)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
+/* A small page that grows is mostly at the end of a queue, and would outgrow a size class with each element. */
+static uint32_t
+spare_for(const struct storage *storage, const struct page_copy *page)
+{
+	const uint32_t page_size = storage->source.page_size;
+
+	if (!storage->source.undo || page->len <= page->stored.len || page->len >= page_size / 2)
+		return 0;
+	return page_size / 4 < PAGE_SPARE_MAX ? page_size / 4 : PAGE_SPARE_MAX;
+}
+
 /* Returns false if the write set has failed. */
 static ON_WORKER bool
 write_page(const struct storage *storage, const struct tree_name *name, const struct page_copy *page)
@@ -124,9 +131,10 @@ write_page(const struct storage *storage, const struct tree_name *name, const st
 		return true;
 	}
 	CHECK(page->len <= VALUE_LEN_MAX);
-	if (shard_take_plain(shard, storage->now, key, page->len, &item) != STORE_OK)
+	if (shard_take_page(shard, storage->now, key, page->len, spare_for(storage, page), &item) != STORE_OK)
 		return false;
 	memcpy(item_value_room(item), page->bytes, page->len);
+	item->page_notes |= PAGE_NOTE_SOUND;
 	return shard_publish(shard, storage->now, item, digest) == STORE_OK;
 }
 
@@ -140,8 +148,49 @@ storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 		pages->head.name.database = key_database(key);
 	}
 	for (const struct page_copy *page = pages->changed; page; page = page->next)
-		if (page_has_changed(page) && workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) &&
+		if (!page->stays_in_place && page_has_changed(page) &&
+		    workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) &&
 		    !write_page(storage_of(pages->space), &pages->head.name, page))
 			workspace_fail(pages->space, FAULT_CALLER);
 	return tree_head_write(room, &pages->head);
+}
+
+/* --- changes in place ------------------------------------------------------------------------- */
+
+void
+storage_allow_rewrites(struct storage *storage, const struct tree_name *name)
+{
+	storage->source.undo = shard_may_rewrite(storage->serve->shard, name) ? &storage->undo : NULL;
+}
+
+bool
+storage_plan_rewrites(struct paged *paged)
+{
+	const bool may_rewrite = paged->pages.space->source->undo;
+	bool do_all_stay = true;
+
+	CHECK(paged->pages.is_stored);
+	for (struct page_copy *page = paged->pages.changed; page; page = page->next) {
+		page->stays_in_place = may_rewrite && !page->is_freed && page->stored.data &&
+		    page_fits(page_of_value(page->stored.data), page->len);
+		do_all_stay &= page->stays_in_place;
+	}
+	return do_all_stay;
+}
+
+/* An overwritten page may have left the table by now, but its memory lasts until the end of the burst. */
+void
+storage_rewrite(const struct paged *paged)
+{
+	struct storage *storage = storage_of(paged->pages.space);
+	uint64_t version;
+
+	if (!storage->source.undo)
+		return;
+	version = shard_begin_rewrites(storage->serve->shard, &paged->pages.head.name);
+	while (storage->undo.count > 0)
+		page_of_value(storage->undo.words[--storage->undo.count].page)->version = version;
+	for (const struct page_copy *page = paged->pages.changed; page; page = page->next)
+		if (page->stays_in_place)
+			page_rewrite(page_of_value(page->stored.data), view_of(page->bytes, page->len), version);
 }

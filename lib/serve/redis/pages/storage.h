@@ -1,7 +1,7 @@
 /*
  * storage.h - connects large collections (collection/paged.h) with the shard of their owner.
  *
- * Purpose: reads their pages, and writes the changed ones into the open write set.
+ * Purpose: reads their pages, and writes the changed ones into the open write set, or back to their own items.
  * A collection that lacks a page counts as evicted. The command that finds this gets FAULT_MISSING, and is aborted.
  *   storage_evict_missing() then removes the head, and the command runs again.
  * Threads: the owner. Memory: part of the attempt.
@@ -20,6 +20,7 @@ struct storage {
 	struct write_set *writes;
 	struct tree_name name;           /* of the last collection that was opened, or lacked a page */
 	uint32_t key_len;
+	struct page_undo undo;
 	uint8_t key[STORED_KEY_LEN_MAX]; /* of the last one that was opened */
 };
 
@@ -36,6 +37,16 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
 struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
+
+/*
+ * For a command that changes one collection and nothing else. If the shard allows changes in place
+ * (store/page_items.h), the command must end with storage_rewrite() or with pages_undo() of `undo`.
+ */
+void storage_allow_rewrites(struct storage *storage, const struct tree_name *name) ON_WORKER;
+/* Chooses the changed pages that keep their items. storage_write() leaves those out. Returns whether all do. */
+bool storage_plan_rewrites(struct paged *paged);
+/* Copies them back, right after the new head was published. */
+void storage_rewrite(const struct paged *paged) ON_WORKER;
 
 /* While no write set is open. Returns whether the request should run again. */
 bool storage_evict_missing(struct storage *storage) ON_WORKER;

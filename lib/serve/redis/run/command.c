@@ -230,15 +230,15 @@ static ON_WORKER bool
 try_direct(struct serve *serve, const struct now *now, struct response *response)
 {
 	struct attempt *attempt = serve->attempt;
-	struct item *for_replicas;
+	struct item *for_replicas = NULL;
 	struct direct direct;
 
 	attempt->allowance.left = WORK_LIGHT;
 	respond(response, OP_STATUS_OK);
 	if (!direct_prepare(attempt, &direct) ||
-	    take_reply(serve, now, attempt_reply(attempt), response, &for_replicas) != OP_STATUS_OK)
-		return false;
-	if (!direct_commit(attempt, &direct)) {
+	    take_reply(serve, now, attempt_reply(attempt), response, &for_replicas) != OP_STATUS_OK ||
+	    !direct_commit(attempt, &direct)) {
+		direct_undo(attempt);
 		if (for_replicas)
 			shard_give(serve->shard, for_replicas);
 		return false;

@@ -4,7 +4,7 @@
  * How: an *attempt* opens a write set (store/write_set.h), and runs the commands through their ordinary parsers, writes
  *   and composers (attempt.h). Then it commits the set, or aborts and leaves nothing. Replicas and the log get the
  *   resulting items as one group, never the commands.
- *   An everyday command on a small collection takes a shorter way first (direct.h).
+ *   An everyday command on one collection takes a shorter way first (direct.h).
  * Waiting: if an attempt lacks memory (serve/room.h), or is heavy while others have the turn (serve/budget.h), it
  *   aborts, and the request runs again from its beginning in a later round. One that is too much for any round runs
  *   again as a long step (long_step.h).

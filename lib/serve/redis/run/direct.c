@@ -5,6 +5,7 @@
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
 #include "serve/redis/run/run_handler.h"
+#include "store/protection.h"
 
 enum {
 	/* With more, reading and writing the value would probably exceed WORK_LIGHT. */
@@ -48,70 +49,148 @@ prefetch_rest(struct view value)
 		__builtin_prefetch(value.data + at);
 }
 
+/* Near the limit, an attempt weighs what a command adds. A page that grows in place would pass unnoticed. */
+static ON_WORKER bool
+begin_pages(struct attempt *attempt, const struct item *head)
+{
+	const struct tree_name name = item_head(head).name;
+
+	if (attempt->request->op == OP_QUERY)
+		return true;
+	storage_allow_rewrites(&attempt->storage, &name);
+	return !protection_is_nearly_full(attempt->serve->shard);
+}
+
+/* A collection that gets pages, or loses all of them, is left to an attempt. */
+static bool
+keeps_encoding(const struct collection *collection, bool had_pages)
+{
+	if (had_pages)
+		return collection->paged && collection->paged->pages.is_stored;
+	return !collection->paged && collection->value.len <= WORK_LIGHT;
+}
+
 bool
 direct_prepare(struct attempt *attempt, struct direct *direct)
 {
 	const struct request *request = attempt->request;
+	struct call *call = &direct->call;
 	struct collection *collection;
-	struct call call;
+	bool has_pages;
 
 	if (!is_everyday(attempt) || !node_allows(attempt))
 		return false;
 	direct->found = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
 	direct->changed = NULL;
-	if (direct->found && (direct->found->value_len > FOUND_LEN_MAX || item_is_head(direct->found)))
+	has_pages = direct->found && item_is_head(direct->found);
+	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
+	if (has_pages ? !begin_pages(attempt, direct->found) : direct->found && direct->found->value_len > FOUND_LEN_MAX)
 		return false;
 	if (direct->found)
 		prefetch_rest(item_value(direct->found));
 	attempt->allowance.left -= WORK_PER_REQUEST;
 	attempt->out = writer_of(attempt->out_start = attempt->reply, WORK_LIGHT);
 	attempt->kept = 0;
-	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
-	handler_begin(&call, attempt, attempt->nested.parse.command->verb, key_database(request->key));
-	call.direct = direct;
-	handler_invoke(&call, &attempt->nested.parse.args, attempt->delegation.resp3, &attempt->out);
-	CHECK(call.opened == call.last_opened);
-	if (call.opened && (collection = &call.opened->collection)->has_changed) {
+	handler_begin(call, attempt, attempt->nested.parse.command->verb, key_database(request->key));
+	call->direct = direct;
+	handler_invoke(call, &attempt->nested.parse.args, attempt->delegation.resp3, &attempt->out);
+	CHECK(call->opened == call->last_opened);
+	if (call->opened && (collection = &call->opened->collection)->has_changed) {
 		collection_apply(collection);
-		direct->changed = call.opened;
-		if (collection->paged || collection->value.len > WORK_LIGHT)
+		direct->changed = call->opened;
+		if (!keeps_encoding(collection, has_pages))
 			return false;
 	}
-	attempt->out = call.out;
-	return !call_has_failed(&call) && !call.out.failed;
+	attempt->out = call->out;
+	return !call_has_failed(call) && !call->out.failed;
+}
+
+/* --- storing ---------------------------------------------------------------------------------- */
+
+/* The key's next item. Returns NULL if there is no memory. */
+static ON_WORKER struct item *
+take_successor(struct attempt *attempt, const struct opened *changed, struct view value)
+{
+	struct item *item;
+
+	if (shard_take(attempt->serve->shard, attempt->now, attempt->request->key, value.len, &item) != STORE_OK)
+		return NULL;
+	memcpy(item_value_room(item), value.data, value.len);
+	item_set_client_flags(item, (changed->collection.paged ? type_head_flags : type_flags)(changed->type));
+	item_set_expiry_ms(item, changed->expiry_ms);
+	return item;
 }
 
 static ON_WORKER bool
-store(struct attempt *attempt, const struct direct *direct)
+store_item(struct attempt *attempt, const struct direct *direct, struct view value)
 {
 	const struct request *request = attempt->request;
-	const struct view value = direct->changed->collection.value;
-	const enum value_type type = direct->changed->type;
-	struct serve *serve = attempt->serve;
+	struct item *item = take_successor(attempt, direct->changed, value);
+
+	if (item && !direct->found) /* nobody waits for a collection that has elements */
+		blocked_before_store(attempt->serve, attempt->now, &(struct request){ .key = request->key,
+		    .digest = request->digest, .client_flags = item_client_flags(item) });
+	return item && shard_publish_successor(attempt->serve->shard, attempt->now, item, request->digest, direct->found);
+}
+
+/* Records the head, and the pages that need new items, in the open write set. */
+static ON_WORKER bool
+record_pages(struct attempt *attempt, const struct direct *direct)
+{
+	const struct request *request = attempt->request;
+	struct shard *shard = attempt->serve->shard;
+	uint8_t room[TREE_HEAD_LEN];
+	struct view head;
 	struct item *item;
 
-	if (shard_take(serve->shard, attempt->now, request->key, value.len, &item) != STORE_OK)
+	/* The set knows nothing of a flush before it was opened, and the opening may have evicted the key. */
+	if (shard_find(shard, attempt->now, request->key, request->digest) != direct->found)
 		return false;
-	memcpy(item_value_room(item), value.data, value.len);
-	item_set_client_flags(item, type_flags(type));
-	item_set_expiry_ms(item, direct->changed->expiry_ms);
-	if (!direct->found) /* nobody waits for a collection that has elements */
-		blocked_before_store(serve, attempt->now, &(struct request){ .key = request->key,
-		    .digest = request->digest, .client_flags = type_flags(type) });
-	if (!shard_publish_successor(serve->shard, attempt->now, item, request->digest, direct->found))
+	head = storage_write(direct->changed->collection.paged, request->key, room);
+	item = call_has_failed(&direct->call) ? NULL : take_successor(attempt, direct->changed, head);
+	return item && shard_publish(shard, attempt->now, item, request->digest) == STORE_OK &&
+	    write_set_usage(attempt->writes)->record_bytes <= WORK_LIGHT;
+}
+
+static ON_WORKER bool __attribute__((noinline))
+store_several(struct attempt *attempt, const struct direct *direct)
+{
+	write_set_open(attempt->writes, attempt->serve->shard, attempt->now, attempt->request->slot);
+	if (!record_pages(attempt, direct) || write_set_prepare(attempt->writes, attempt->now) != WRITE_SET_OK) {
+		write_set_abort(attempt->writes);
 		return false;
-	serve_count(serve, COUNTER_CMD_SET);
+	}
+	write_set_commit(attempt->writes, attempt->now);
+	return true;
+}
+
+/* Pages are rewritten last, because that cannot fail. */
+static ON_WORKER bool
+store_paged(struct attempt *attempt, const struct direct *direct, struct paged *paged)
+{
+	uint8_t room[TREE_HEAD_LEN];
+
+	if (storage_plan_rewrites(paged) ? !store_item(attempt, direct, tree_head_write(room, &paged->pages.head)) :
+	    !store_several(attempt, direct))
+		return false;
+	storage_rewrite(paged);
 	return true;
 }
 
 static ON_WORKER bool
 write_result(struct attempt *attempt, const struct direct *direct)
 {
+	const struct collection *collection = direct->changed ? &direct->changed->collection : NULL;
 	const struct request *request = attempt->request;
 	struct serve *serve = attempt->serve;
 
-	if (direct->changed && direct->changed->collection.count > 0)
-		return store(attempt, direct);
+	if (collection && collection->count > 0) {
+		if (collection->paged ? !store_paged(attempt, direct, collection->paged) :
+		    !store_item(attempt, direct, collection->value))
+			return false;
+		serve_count(serve, COUNTER_CMD_SET);
+		return true;
+	}
 	/* The client may act on the miss, so the key must not return from a replica. */
 	if (!direct->found)
 		return MUTATED(&serve->config, MISS_NOT_REPLICATED) ||

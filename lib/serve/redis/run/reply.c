@@ -6,6 +6,7 @@
 
 enum {
 	WORK_PER_PIECE = 8,
+	WORK_PER_LISTED = 32,       /* about the least for an element of a range */
 	RANGE_LEN_MAX = 1024 << 10, /* by an estimate; a longer range comes in parts */
 	RANGE_OVERHEAD = 16,        /* of an element */
 };
@@ -150,8 +151,10 @@ leave_to_parts(struct call *call, const struct collection_iterator *range, enum 
 	    !attempt->delegation.is_one_command || attempt->long_reply ||
 	    (range->left.to - range->left.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
 		return false;
-	if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, range->left, range->backwards,
-	    .resp3 = call->resp3, .form = (uint8_t)form })) {
+	if (call->direct) { /* only an attempt has parts */
+		workspace_fail(&call->space, FAULT_CALLER);
+	} else if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, range->left,
+	    range->backwards, .resp3 = call->resp3, .form = (uint8_t)form })) {
 		call->status = OP_STATUS_BUSY;
 		workspace_fail(&call->space, FAULT_CALLER);
 	}
@@ -163,6 +166,9 @@ put_range(struct call *call, struct collection_iterator range, enum reply_form f
 {
 	struct element element;
 
+	/* An attempt must write a long range, and should not have to repeat its beginning. */
+	if (call->direct && (int64_t)(range.left.to - range.left.from) * WORK_PER_LISTED > call->space.allowance->left)
+		workspace_fail(&call->space, FAULT_CALLER);
 	if (!leave_to_parts(call, &range, form))
 		while (collection_next(&range, &element))
 			reply_element(call, &element, form);

@@ -1,0 +1,38 @@
+/*
+ * page_items.h - the owner finds the pages of large collections (base/tree_format.h), and changes them in place.
+ *
+ * Purpose: no client can name a page, and no response refers to one. So the owner needs no digest to find a page, and
+ *   mostly no new item to change it.
+ * How: a page is found in its collection's directory (trees.h). Its item may have spare bytes behind the value, so that
+ *   the next changes fit. shard_may_rewrite() alone decides whether anybody could notice a change in place.
+ * Threads: the shard's owner. Memory: at most PAGE_SPARE_MAX bytes for each page, beyond its size class.
+ */
+#ifndef STORE_PAGE_ITEMS_H
+#define STORE_PAGE_ITEMS_H
+
+#include "store/store.h"
+
+enum { PAGE_SPARE_MAX = 128 };
+
+/* As shard_find(). Also starts to load the page's bytes. */
+struct item *shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
+/* As shard_take_plain(), with room for `spare` more bytes. */
+enum store_result shard_take_page(struct shard *shard, const struct now *now, struct view key, uint32_t len,
+    uint32_t spare, struct item **page) MUST_USE ON_WORKER;
+
+static inline struct item *
+page_of_value(const uint8_t *value)
+{
+	return (struct item *)(uintptr_t)(value - PAGE_KEY_LEN - ITEM_HEADER_LEN);
+}
+
+/* Whether a collection's pages may change in place, until the owner begins another command. */
+bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/* Whether the page's item has room for a value of this length, and would not waste too much. */
+bool page_fits(const struct item *page, uint32_t len);
+/* Right after a head was published: returns its version, which each page that changes in place must get. */
+uint64_t shard_begin_rewrites(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/* Gives a page a value that fits. */
+void page_rewrite(struct item *page, struct view value, uint64_t version) ON_WORKER;
+
+#endif
