@@ -206,7 +206,7 @@ commands(struct bench *b, const uint32_t *numbers, uint32_t per, bool fills)
 		b->pkts[i] = rig_pkt(&b->rig);
 		start = end = tcp_client_stamped(&b->client, conn, &link, b->pkts[i].data, FLAG_ACK | FLAG_PSH);
 		for (uint32_t k = 0; k < per; k++)
-			end = fills ? everyday_put_fill(end, numbers[i * per + k]) :
+			end = fills ? everyday_put_fill(end, b->options.load, numbers[i * per + k]) :
 			    everyday_put(end, b->options.load, numbers[i * per + k]);
 		b->pkts[i].len = tcp_client_sent(&b->client, conn, b->pkts[i].data, start, end);
 		b->next = b->next + 1 < b->options.connections ? b->next + 1 : 0;
@@ -301,10 +301,10 @@ print_report(const struct bench *b)
 
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
-    "                 [--rounds N] [--checksums] [--huge] [--set] [--load hset|sadd|everyday]\n"
+    "                 [--rounds N] [--checksums] [--huge] [--set] [--load hset|sadd|everyday|large]\n"
     "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
     "--set: SETs instead, at most 8 in a pipeline.\n"
-    "--load: Redis commands on small collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
+    "--load: Redis commands on collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options

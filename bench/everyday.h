@@ -1,10 +1,10 @@
 /*
- * everyday.h - Redis commands on small collections, transactions and scripts, as loads for bench_tcp.
+ * everyday.h - Redis commands on collections, transactions and scripts, as loads for bench_tcp.
  *
  * Purpose: they are counted by `bench/run callgrind`, and train the tuned build (scripts/train).
  * How: a load repeats its steps in random order. A step is a template of commands that end with ';'. In it, '#' stands
  *   for the number of a key, '@' for that of a member, and '?' for any number. Every eighth key has 100 members, and
- *   the others 10. Each key exists as a hash, set, sorted set, list and string.
+ *   the others 10; or there is one key with all members. Each key exists as a hash, set, sorted set, list and string.
  * Threads: one. Memory: the caller's.
  * Bounds: EVERYDAY_PIPELINE_MAX steps, or one fill, fit into a segment.
  */
@@ -27,7 +27,7 @@ enum { EVERYDAY_KEYS = 256, EVERYDAY_FILLS = 100 * EVERYDAY_KEYS, EVERYDAY_PIPEL
 
 struct everyday_load {
 	const char *name;
-	bool has_only_small_keys;
+	enum { EVERYDAY_SMALL_KEYS, EVERYDAY_ALL_KEYS, EVERYDAY_ONE_KEY } keys;
 	const char *steps[32];
 };
 
@@ -35,9 +35,10 @@ static inline const struct everyday_load *
 everyday_find(const char *name)
 {
 	static const struct everyday_load loads[] = {
-		{ "hset", true, { "HSET hash:# member:@ ?;" } },
-		{ "sadd", true, { "SREM set:# member:@;SADD set:# member:@;" } },
-		{ "everyday", false, { "HSET hash:# member:@ ?;", "HSET hash:# member:@ ? member:000001 value;",
+		{ "hset", EVERYDAY_SMALL_KEYS, { "HSET hash:# member:@ ?;" } },
+		{ "sadd", EVERYDAY_SMALL_KEYS, { "SREM set:# member:@;SADD set:# member:@;" } },
+		{ "everyday", EVERYDAY_ALL_KEYS, { "HSET hash:# member:@ ?;",
+		    "HSET hash:# member:@ ? member:000001 value;",
 		    "HGET hash:# member:@;", "HGET hash:# member:@;", "HGETALL hash:#;",
 		    "HDEL hash:# member:@;HINCRBY hash:# member:@ 1;", "SISMEMBER set:# member:@;",
 		    "SISMEMBER set:# absent;", "SREM set:# member:@;SADD set:# member:@;",
@@ -46,6 +47,13 @@ everyday_find(const char *name)
 		    "ZINCRBY zset:# 7 member:@;", "ZRANGE zset:# 0 4 WITHSCORES;", "INCR count:#;", "INCR count:#;",
 		    "GET count:#;SET text:# value:? EX 1000;", "EVALSHA $ 1 lock:# owner 30000;",
 		    "MULTI;INCR count:#;HSET hash:# member:@ ?;EXPIRE count:# 1000;EXEC;" } },
+		{ "large", EVERYDAY_ONE_KEY, { "HSET hash:# member:@ ?;", "HGET hash:# member:@;",
+		    "HDEL hash:# member:@;HINCRBY hash:# member:@ 1;", "SISMEMBER set:# member:@;",
+		    "SREM set:# member:@;SADD set:# member:@;", "LPUSH list:# member:@;RPOP list:#;",
+		    "RPUSH list:# member:@;LPOP list:#;", "LRANGE list:# 0 4;", "ZSCORE zset:# member:@;",
+		    "ZADD zset:# @ member:@;", "ZINCRBY zset:# ? member:@;", "ZREVRANK zset:# member:@;",
+		    "ZRANGE zset:# 0 4 WITHSCORES;", "ZPOPMIN zset:#;ZADD zset:# ? member:@;",
+		    "MULTI;ZADD zset:# ? member:@;HSET hash:# member:@ ?;EXEC;" } },
 	};
 
 	for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
@@ -55,8 +63,16 @@ everyday_find(const char *name)
 }
 
 static inline uint32_t
-everyday_members_of(uint32_t key)
+everyday_key_count(const struct everyday_load *load)
 {
+	return load->keys == EVERYDAY_ONE_KEY ? 1 : EVERYDAY_KEYS;
+}
+
+static inline uint32_t
+everyday_members_of(const struct everyday_load *load, uint32_t key)
+{
+	if (load->keys == EVERYDAY_ONE_KEY)
+		return EVERYDAY_FILLS;
 	return key % 8 == 0 ? 100 : 10;
 }
 
@@ -111,13 +127,13 @@ everyday_expand(uint8_t *room, const char *at, uint32_t key, uint32_t member, ui
 
 /* Fill `number` of EVERYDAY_FILLS adds a member to the collections of a key, if they are to have so many. */
 static inline uint8_t *
-everyday_put_fill(uint8_t *out, uint32_t number)
+everyday_put_fill(uint8_t *out, const struct everyday_load *load, uint32_t number)
 {
-	const uint32_t key = number % EVERYDAY_KEYS, member = number / EVERYDAY_KEYS;
+	const uint32_t key = number % everyday_key_count(load), member = number / everyday_key_count(load);
 
 	if (number == 0)
 		out = everyday_expand(out, "SCRIPT LOAD " EVERYDAY_LOCK ";", 0, 0, 0);
-	return everyday_expand(out, member >= everyday_members_of(key) ? "PING;" :
+	return everyday_expand(out, member >= everyday_members_of(load, key) ? "PING;" :
 	    "HSET hash:# member:@ ?;SADD set:# member:@;ZADD zset:# ? member:@;RPUSH list:# member:@;", key, member,
 	    1000000 + number);
 }
@@ -127,8 +143,9 @@ static inline uint8_t *
 everyday_put(uint8_t *out, const struct everyday_load *load, uint32_t number)
 {
 	struct prng prng = { number };
-	uint32_t key = (uint32_t)prng_below(&prng, EVERYDAY_KEYS) | load->has_only_small_keys, count = 0;
-	const uint32_t member = (uint32_t)prng_below(&prng, everyday_members_of(key));
+	const uint32_t key = (uint32_t)prng_below(&prng, everyday_key_count(load)) | (load->keys == EVERYDAY_SMALL_KEYS);
+	const uint32_t member = (uint32_t)prng_below(&prng, everyday_members_of(load, key));
+	uint32_t count = 0;
 	const char *step;
 
 	while (load->steps[count])

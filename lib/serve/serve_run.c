@@ -366,6 +366,7 @@ begin_attempt(struct run *run, bool must_run, bool writes)
 	if (writes && !must_run && serve_shares_writes(run->serve))
 		shard_group(run->serve->shard, true); /* each attempt may fill a group */
 	run->commands.must_run = must_run;
+	run->commands.has_only_read = false;
 	if (must_run)
 		return true;
 	if (run->in_step)
@@ -380,6 +381,8 @@ end_attempt(struct run *run, bool has_run, struct request *request, uint32_t pla
 {
 	struct mail *mail = run->frame->datagram->mail;
 
+	if (has_run && run->commands.has_only_read)
+		return;
 	run->written = UINT64_MAX; /* even an aborted attempt may have evicted a key */
 	if (has_run) {
 		run->tight = room_is_tight(run->serve);

@@ -47,6 +47,7 @@ struct attempt {
 	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
 	bool lacks_memory;      /* likewise, for `memory` */
 	bool read_staged;       /* it may have seen an uncommitted write */
+	bool has_only_read;     /* it has found its key, and has not even evicted anything */
 	enum step_limit limit;  /* other than work and writes, that has ended it */
 	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
 	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */

@@ -248,6 +248,21 @@ try_direct(struct serve *serve, const struct now *now, struct response *response
 	return true;
 }
 
+static ON_WORKER bool
+try_direct_read(struct serve *serve, const struct now *now, struct response *response)
+{
+	struct attempt *attempt = serve->attempt;
+
+	attempt->allowance.left = WORK_LIGHT;
+	if (!direct_read_fields(attempt, response) ||
+	    place_reply(serve, now, attempt->request->key, attempt->flat, response) != OP_STATUS_OK)
+		return false;
+	read_count(serve->config.counters, &attempt->tally);
+	attempt->work = (uint64_t)(WORK_LIGHT - attempt->allowance.left);
+	attempt->has_only_read = !response->pins; /* an item for the reply may have evicted a key */
+	return true;
+}
+
 /* The request is known to be long. Commits its step if that has run, and otherwise asks for one. */
 static ON_WORKER void __attribute__((noinline))
 execute_long(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
@@ -309,6 +324,8 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		return;
 	}
 	attempt->delegation = delegation_of(request);
+	if (request->op == OP_GET && try_direct_read(serve, now, response))
+		return;
 	attempt->is_single = resp_read_single(&attempt->nested.parse, key_database(request->key), &attempt->delegation);
 	if (attempt->is_single && try_direct(serve, now, response))
 		return;
@@ -404,7 +421,7 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 
 	attempt->work = 0;
 	attempt->wait = WAIT_NONE;
-	attempt->read_staged = false;
+	attempt->read_staged = attempt->has_only_read = false;
 	respond(response, OP_STATUS_BUSY);
 	if (!admit(serve, now, mail, turn, is_query))
 		return false;
@@ -414,6 +431,7 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 	else
 		owner_execute(serve, now, frame, request, response);
 	turn->work += attempt->work;
+	turn->has_only_read = attempt->has_only_read;
 	if (attempt->wait == WAIT_NONE || turn->must_run) {
 		frame->uncommitted |= is_query ? attempt->read_staged : owner_tells_of_key(response);
 		if (__builtin_expect(attempt->long_mail != NULL, 0))

@@ -29,6 +29,7 @@ struct command_turn {
 	const struct frame *frame;
 	bool granted;  /* it has just left the budget's queue */
 	bool must_run; /* the request at hand cannot wait for a later round */
+	bool has_only_read; /* that request has left the shard as the burst found it */
 	uint64_t work; /* of its requests so far */
 };
 

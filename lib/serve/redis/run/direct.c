@@ -1,9 +1,11 @@
 #include "serve/redis/run/direct.h"
 
 #include "base/mutation.h"
+#include "proto/flat.h"
 #include "proto/resp/delegate/single.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
+#include "serve/redis/pages/read.h"
 #include "serve/redis/run/run_handler.h"
 #include "store/protection.h"
 
@@ -220,4 +222,32 @@ direct_commit(struct attempt *attempt, const struct direct *direct)
 	}
 	serve_count(serve, COUNTER_DELEGATED_RUN);
 	return true;
+}
+
+/* --- fields of a large hash ------------------------------------------------------------------- */
+
+bool
+direct_read_fields(struct attempt *attempt, struct response *response)
+{
+	const struct request *request = attempt->request;
+	struct serve *serve = attempt->serve;
+	const struct item *head;
+
+	if (!(request->flags & REQUEST_FLAT) ||
+	    (request->client_flags != FLAT_FIELD && request->client_flags != FLAT_FIELDS) ||
+	    (serve->ring && serve_read_level(serve) == LEVEL_ALL))
+		return false;
+	head = shard_find(serve->shard, attempt->now, request->key, request->digest);
+	if (!head || !item_is_head(head))
+		return false;
+	attempt->allowance.left -= WORK_PER_REQUEST;
+	attempt->kept = 0;
+	attempt->flat = view_of(NULL, 0);
+	attempt->lacks_page = attempt->lacks_memory = false;
+	attempt->tally = (struct read_tally){ 0 };
+	storage_begin(&attempt->storage, serve, attempt->now, NULL);
+	read_other(&attempt->tally, attempt->now, request, head, response);
+	paged_read(attempt, request, response);
+	attempt->read_staged |= shard_is_staged(serve->shard, request->digest);
+	return response->status == OP_STATUS_OK && attempt->flat.data;
 }

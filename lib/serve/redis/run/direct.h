@@ -26,6 +26,9 @@ bool direct_prepare(struct attempt *attempt, struct direct *direct) ON_WORKER;
 /* Publishes or stages the result, and counts it. Returns false if it gives up. */
 bool direct_commit(struct attempt *attempt, const struct direct *direct) ON_WORKER;
 
+/* Instead of both: answers HGET or HMGET of a large hash, with a value in `flat`. Returns false if it gives up. */
+bool direct_read_fields(struct attempt *attempt, struct response *response) ON_WORKER;
+
 static inline void
 direct_undo(struct attempt *attempt)
 {
