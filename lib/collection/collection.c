@@ -83,23 +83,23 @@ collection_open(struct workspace *space, enum value_type type, struct view value
 }
 
 /* After a fault, `paged` may be NULL. */
-static struct collection
-open_pages(struct workspace *space, enum value_type type, struct paged *paged)
+static void
+open_pages(struct collection *collection, struct workspace *space, enum value_type type, struct paged *paged)
 {
-	struct collection collection = collection_open(space, type, view_of(NULL, 0));
-
-	if (!paged || space->fault != FAULT_NONE)
-		return collection;
-	collection.paged = paged;
-	collection.count = collection.applied_count = paged_count(paged);
-	collection.flat_len = paged->pages.head.flat_len;
-	return collection;
+	if (!paged || space->fault != FAULT_NONE) {
+		collection_init(collection, space, type, view_of(NULL, 0), true);
+		return;
+	}
+	*collection = (struct collection){ .space = space, .type = type, .paged = paged,
+		.packed = { .space = space, .has_scores = type_has(type, TRAIT_SCORES) }, .count = paged_count(paged),
+		.applied_count = paged_count(paged), .flat_len = paged->pages.head.flat_len };
 }
 
-struct collection
-collection_open_paged(struct workspace *space, enum value_type type, const struct tree_head *head)
+void
+collection_init_paged(struct collection *collection, struct workspace *space, enum value_type type,
+    const struct tree_head *head)
 {
-	return open_pages(space, type, paged_open(space, type, head));
+	open_pages(collection, space, type, paged_open(space, type, head));
 }
 
 /* --- edits ------------------------------------------------------------------------------------ */
@@ -441,7 +441,7 @@ collection_apply(struct collection *collection)
 		/* A forged flat value may repeat members. A hash merely loses the repetitions. */
 		if (paged && paged_count(paged) != collection->count && type_has(collection->type, TRAIT_PACKED))
 			workspace_fail(space, FAULT_DAMAGED);
-		*collection = open_pages(space, collection->type, paged);
+		open_pages(collection, space, collection->type, paged);
 	}
 	collection->has_changed = true;
 	collection->is_temporary = is_temporary;
@@ -770,7 +770,7 @@ reopen_pages(struct collection *collection)
 {
 	struct paged *paged = collection->paged;
 
-	*collection = open_pages(collection->space, collection->type, paged_count(paged) > 0 ? paged : NULL);
+	open_pages(collection, collection->space, collection->type, paged_count(paged) > 0 ? paged : NULL);
 	collection->has_changed = true;
 }
 

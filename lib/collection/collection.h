@@ -63,7 +63,8 @@ struct collection collection_open(struct workspace *space, enum value_type type,
 /* The same in place. Without `counts`, the caller only finds, puts, removes and applies. */
 void collection_init(struct collection *collection, struct workspace *space, enum value_type type, struct view value,
     bool counts);
-struct collection collection_open_paged(struct workspace *space, enum value_type type, const struct tree_head *head);
+void collection_init_paged(struct collection *collection, struct workspace *space, enum value_type type,
+    const struct tree_head *head);
 
 /* `score` may be NULL. */
 bool collection_find(struct collection *collection, struct view member, double *score);

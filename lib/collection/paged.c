@@ -60,6 +60,7 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 		return NULL;
 	paged->type = type;
 	paged->sought.len = UINT32_MAX;
+	paged->ranked.place.levels = 0;
 	pages_open(&paged->pages, space, head, is_stored);
 	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count };
 	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, .is_counted = true };
@@ -257,30 +258,45 @@ paged_rank(struct paged *paged, const struct bound *bound)
 	return tree_rank(&walk.place);
 }
 
+/* As tree_seek_rank(). The place lasts until the next call. */
+static struct tree_place *
+seek_rank(struct paged *paged, uint32_t rank)
+{
+	struct ranked *last = &paged->ranked;
+	struct tree_step *leaf = last->place.path;
+
+	if (last->place.levels > 0 && last->edits == paged->pages.edits && paged->pages.space->fault == FAULT_NONE &&
+	    rank - last->first < (uint64_t)entries_count(leaf->page) + (rank == paged->by_rank.count)) {
+		leaf->index = rank - last->first;
+		return &last->place;
+	}
+	last->edits = paged->pages.edits;
+	tree_seek_rank(&last->place, &paged->by_rank, rank);
+	last->first = last->place.levels > 0 ? rank - leaf->index : 0;
+	return &last->place;
+}
+
 void
 paged_insert_at(struct paged *paged, uint32_t rank, struct view member)
 {
-	struct tree_place place;
+	struct tree_place *place;
 
 	if (paged->pages.space->fault != FAULT_NONE)
 		return;
-	tree_seek_rank(&place, &paged->by_rank, rank);
+	place = seek_rank(paged, rank);
 	count_element(paged, &(struct paged_element){ .element.member = member }, 1);
-	tree_insert(&place, &(struct entry_key){ 0 }, member);
+	tree_insert(place, &(struct entry_key){ 0 }, member);
 }
 
 void
 paged_remove_at(struct paged *paged, uint32_t rank)
 {
-	struct tree_place place;
+	struct tree_place *place = paged->pages.space->fault == FAULT_NONE ? seek_rank(paged, rank) : NULL;
 
-	if (paged->pages.space->fault != FAULT_NONE)
+	if (!place || place->levels == 0)
 		return;
-	tree_seek_rank(&place, &paged->by_rank, rank);
-	if (place.levels == 0)
-		return;
-	count_element(paged, &(struct paged_element){ .element.member = tree_entry(&place).value }, -1);
-	tree_remove(&place);
+	count_element(paged, &(struct paged_element){ .element.member = tree_entry(place).value }, -1);
+	tree_remove(place);
 }
 
 /* Takes the member of a rank out of a sorted set's other tree. */
@@ -336,8 +352,15 @@ walked_tree(struct paged *paged)
 void
 paged_walk(struct paged_walk *walk, struct paged *paged, uint32_t rank)
 {
+	const struct tree_place *place;
+
 	walk->paged = paged;
-	tree_seek_rank(&walk->place, walked_tree(paged), rank);
+	if (!type_has(paged->type, TRAIT_RANKS)) {
+		tree_seek_rank(&walk->place, &paged->by_member, rank);
+		return;
+	}
+	place = seek_rank(paged, rank);
+	memcpy(&walk->place, place, offsetof(struct tree_place, path) + place->levels * sizeof *place->path);
 }
 
 void

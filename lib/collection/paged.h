@@ -37,6 +37,12 @@ struct paged {
 		uint64_t edits; /* of the pages, at that time */
 		struct tree_place place;
 	} sought;
+	/* Likewise by rank, for any rank in the same leaf. */
+	struct ranked {
+		uint32_t first; /* rank of the leaf */
+		uint64_t edits;
+		struct tree_place place;
+	} ranked;
 };
 
 /* An element of any type. Only a hash has values. */

@@ -20,10 +20,16 @@ digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
 }
 
 static inline uint32_t
+digest_in(uint64_t id, struct view member)
+{
+	return (uint32_t)XXH3_64bits_withSeed(member.data, member.len, id);
+}
+
+static inline uint32_t
 digest_of(const struct paged *paged, struct view member)
 {
 	workspace_charge(paged->pages.space, member.len / 4);
-	return (uint32_t)XXH3_64bits_withSeed(member.data, member.len, paged->pages.head.name.id);
+	return digest_in(paged->pages.head.name.id, member);
 }
 
 static inline struct entry_key

@@ -14,6 +14,7 @@
 #include "serve/notify/notify.h"
 #include "serve/owner.h"
 #include "serve/read.h"
+#include "serve/redis/pages/ahead.h"
 #include "serve/redis/pages/request.h"
 #include "serve/redis/run/command.h"
 #include "serve/redis/run/step_board.h"
@@ -21,6 +22,7 @@
 #include "serve/route.h"
 #include "serve/state.h"
 #include "serve/stats.h"
+#include "store/reap.h"
 
 /*
  * The burst is taken in batches of LOOKUP_BATCH_MAX requests: one bulk lookup for
@@ -179,6 +181,8 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		if (item)
 			prefetch_value(item);
 	}
+	if (shard_has_trees(run->serve->shard))
+		ahead_load(run->serve, requests, batch->lookups, batch->places, batch->found, wanted);
 	for (; expired != 0; expired &= expired - 1)
 		run->tally.expired += requests[batch->places[__builtin_ctzll(expired)]].op == OP_GET;
 }

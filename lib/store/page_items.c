@@ -1,10 +1,29 @@
 #include "store/page_items.h"
 
-#include "store/shard.h"
 #include "store/snapshot.h"
+#include "store/staged.h"
 #include "store/write_set.h"
 
 enum { PREFETCHED_LINES = 9 }; /* an item with a page of the default size */
+
+/* Waiting for the page's length would cost one more cache miss in a row. */
+static inline __attribute__((always_inline)) void
+prefetch_page(const struct item *page)
+{
+#pragma GCC unroll 16
+	for (uintptr_t line = 0; line < PREFETCHED_LINES; line++)
+		__builtin_prefetch((const void *)((uintptr_t)page + 64 * line));
+}
+
+const struct item *
+shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number)
+{
+	const struct item *page = trees_page(&shard->trees, name, number);
+
+	if (page)
+		prefetch_page(page);
+	return page;
+}
 
 /* Returns false if the open write set has not written the page. */
 static bool __attribute__((noinline))
@@ -32,10 +51,7 @@ shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_
 		page = written;
 	if (!page)
 		return NULL;
-	/* Waiting for the page's length would cost one more cache miss in a row. */
-#pragma GCC unroll 16
-	for (uintptr_t line = 1; line < PREFETCHED_LINES; line++)
-		__builtin_prefetch((const void *)((uintptr_t)page + 64 * line));
+	prefetch_page(page);
 	return shard_hides(shard, page, figure_read(&shard->floor)) ? NULL : page;
 }
 
@@ -75,6 +91,39 @@ page_fits(const struct item *page, uint32_t len)
 
 	return !item_has_options(page) && size <= room && room <= PAGE_NOTE_SPARE &&
 	    (room - size <= PAGE_SPARE_MAX || len >= page->value_len || arena_rounded(size) == room);
+}
+
+/* Of all that shard_put() keeps in step with the table, only the weight and the order of writes change. */
+bool
+shard_update_head(struct shard *shard, const struct now *now, struct item *old, uint64_t digest,
+    const struct tree_head *head)
+{
+	const struct tree_head former = item_head(old);
+	const uint64_t expiry_ms = item_expiry_ms(old);
+	struct item *item;
+	uint32_t position;
+
+	CHECK(former.name.id == head->name.id && former.pages == head->pages && former.roots[0] == head->roots[0] &&
+	    former.roots[1] == head->roots[1] && head->count > 0 && !shard->staged);
+	if (shard_take(shard, now, item_key(old), TREE_HEAD_LEN, &item) != STORE_OK)
+		return false;
+	tree_head_write(item_value_room(item), head);
+	item_set_client_flags(item, item_client_flags(old));
+	item_set_expiry_ms(item, expiry_ms);
+	item->version = shard_fresh_version(shard, now); /* first, as in shard_publish_successor() */
+	if (shard_hides(shard, old, shard_flushed_below(shard, now->wall_ms)) || !item_has_size_of(item, old) ||
+	    keymap_find(shard->map, digest, item_key(old), &position) != old || !retire_has_room(&shard->retired)) {
+		shard_give(shard, item);
+		return false;
+	}
+	item_inherit_use(item, old);
+	CHECK(staged_replace(shard, position, old, item, digest, 0));
+	if (!shard_protects(shard, expiry_ms))
+		s3fifo_resize(&shard->queue, item_queue(item), head_weight(&former), head_weight(head));
+	if (expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE)
+		trees_file(shard, trees_find(&shard->trees, &head->name));
+	figure_add(&shard->total_items, 1);
+	return true;
 }
 
 uint64_t

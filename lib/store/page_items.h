@@ -16,9 +16,17 @@ enum { PAGE_SPARE_MAX = 128 };
 
 /* As shard_find(). Also starts to load the page's bytes. */
 struct item *shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
+/* Only starts to load a page, without regard to flushes and write sets. NULL: there is none. */
+const struct item *shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
 /* As shard_take_plain(), with room for `spare` more bytes. */
 enum store_result shard_take_page(struct shard *shard, const struct now *now, struct view key, uint32_t len,
     uint32_t spare, struct item **page) MUST_USE ON_WORKER;
+
+static inline struct view
+page_value(const struct item *page)
+{
+	return view_of(page->bytes + PAGE_KEY_LEN, page->value_len);
+}
 
 static inline struct item *
 page_of_value(const uint8_t *value)
@@ -30,6 +38,12 @@ page_of_value(const uint8_t *value)
 bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /* Whether the page's item has room for a value of this length, and would not waste too much. */
 bool page_fits(const struct item *page, uint32_t len);
+/*
+ * As shard_publish_successor(), for a head whose pages all stay in place. So only its count and length differ from
+ * those of `old`. Also fails if `old` has left the table.
+ */
+bool shard_update_head(struct shard *shard, const struct now *now, struct item *old, uint64_t digest,
+    const struct tree_head *head) MUST_USE ON_WORKER;
 /* Right after a head was published: returns its version, which each page that changes in place must get. */
 uint64_t shard_begin_rewrites(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /* Gives a page a value that fits. */

@@ -465,12 +465,9 @@ count_items(struct shard *shard, int64_t items, int64_t bytes)
 static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
-	uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
 	const bool is_of_tree = item_is_head(item) || item_is_head(old) || item_is_page(item);
 
-	/* A write is a use of the key like a read. */
-	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
-	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
+	item_inherit_use(item, old);
 	/* An item that loses its protection needs a place in the queue. */
 	if (__builtin_expect(shard->eviction == EVICTION_VOLATILE, 0) && s3fifo_sweep_due(&shard->queue))
 		evict_sweep_queue(shard);

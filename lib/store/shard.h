@@ -285,6 +285,16 @@ item_weight(const struct item *item)
 	return item_bytes(item) + head_weight(&head);
 }
 
+/* An item that replaces another one takes its place in the queue. A write is a use of the key like a read. */
+static inline void
+item_inherit_use(struct item *item, const struct item *old)
+{
+	const uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
+
+	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
+	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));
+}
+
 static inline void
 shard_count_demand(struct shard *shard, uint64_t bytes)
 {

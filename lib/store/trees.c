@@ -299,10 +299,7 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	record->owes_removal = record->awaits_head = false;
 	trees_set_leaving(&shard->trees, record, false);
 	is_whole = tree_is_whole(record);
-	/* After most commands, a whole collection is on no list and stays so. */
-	if (!is_whole || record->is_doomed || record->expiry_ms != 0 || !tree_link_is_alone(&record->duty) ||
-	    !tree_link_is_alone(&record->victim))
-		note_addition(shard, record);
+	note_addition(shard, record);
 	return is_whole;
 }
 

@@ -32,7 +32,7 @@ find_page(struct page_source *source, const struct tree_name *name, uint32_t num
 			return view_of(page->bytes, 0);
 		page->page_notes |= PAGE_NOTE_SOUND;
 	}
-	return view_of(page->bytes + PAGE_KEY_LEN, page->value_len);
+	return page_value(page);
 }
 
 static bool
@@ -167,7 +167,7 @@ bool
 storage_plan_rewrites(struct paged *paged)
 {
 	const bool may_rewrite = paged->pages.space->source->undo;
-	bool do_all_stay = true;
+	bool do_all_stay = may_rewrite;
 
 	CHECK(paged->pages.is_stored);
 	for (struct page_copy *page = paged->pages.changed; page; page = page->next) {

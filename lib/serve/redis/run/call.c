@@ -199,7 +199,7 @@ open_found(struct call *call, const struct view *key, enum value_type type, cons
 		return &call->attempt->nothing;
 	}
 	if (found->is_paged)
-		opened->collection = collection_open_paged(&call->space, type, &found->head);
+		collection_init_paged(&opened->collection, &call->space, type, &found->head);
 	else
 		collection_init(&opened->collection, &call->space, type, found->value, counts);
 	opened->collection.is_temporary = !key;

@@ -7,6 +7,7 @@
 #include "serve/notify/blocked.h"
 #include "serve/redis/pages/read.h"
 #include "serve/redis/run/run_handler.h"
+#include "store/page_items.h"
 #include "store/protection.h"
 
 enum {
@@ -124,10 +125,10 @@ take_successor(struct attempt *attempt, const struct opened *changed, struct vie
 }
 
 static ON_WORKER bool
-store_item(struct attempt *attempt, const struct direct *direct, struct view value)
+store_flat(struct attempt *attempt, const struct direct *direct)
 {
 	const struct request *request = attempt->request;
-	struct item *item = take_successor(attempt, direct->changed, value);
+	struct item *item = take_successor(attempt, direct->changed, direct->changed->collection.value);
 
 	if (item && !direct->found) /* nobody waits for a collection that has elements */
 		blocked_before_store(attempt->serve, attempt->now, &(struct request){ .key = request->key,
@@ -170,13 +171,13 @@ store_several(struct attempt *attempt, const struct direct *direct)
 static ON_WORKER bool
 store_paged(struct attempt *attempt, const struct direct *direct, struct paged *paged)
 {
-	uint8_t room[TREE_HEAD_LEN];
+	const bool is_stored = !storage_plan_rewrites(paged) ? store_several(attempt, direct) :
+	    shard_update_head(attempt->serve->shard, attempt->now, direct->found, attempt->request->digest,
+	    &paged->pages.head);
 
-	if (storage_plan_rewrites(paged) ? !store_item(attempt, direct, tree_head_write(room, &paged->pages.head)) :
-	    !store_several(attempt, direct))
-		return false;
-	storage_rewrite(paged);
-	return true;
+	if (is_stored)
+		storage_rewrite(paged);
+	return is_stored;
 }
 
 static ON_WORKER bool
@@ -187,8 +188,7 @@ write_result(struct attempt *attempt, const struct direct *direct)
 	struct serve *serve = attempt->serve;
 
 	if (collection && collection->count > 0) {
-		if (collection->paged ? !store_paged(attempt, direct, collection->paged) :
-		    !store_item(attempt, direct, collection->value))
+		if (collection->paged ? !store_paged(attempt, direct, collection->paged) : !store_flat(attempt, direct))
 			return false;
 		serve_count(serve, COUNTER_CMD_SET);
 		return true;

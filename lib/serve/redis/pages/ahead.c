@@ -1,0 +1,192 @@
+#include "serve/redis/pages/ahead.h"
+
+#include "collection/hash.h"
+#include "collection/probe.h"
+#include "collection/tree.h"
+#include "proto/flat.h"
+#include "proto/resp/delegate/single.h"
+#include "serve/floats.h"
+#include "store/page_items.h"
+
+enum {
+	CACHED_PAGES = 256,      /* a collection with fewer stays in the CPU's cache if a batch uses it repeatedly */
+	COMMAND_LEN_MAX = 4096,  /* the work on longer ones has no budget here */
+	SCORE_TEXT_MAX = 24,
+	SEARCHES_MAX = 2 * AHEAD_MEMBERS_MAX,
+};
+
+/* What a command on a sorted set looks for in the tree of ranks. */
+enum ranks_wanted { RANKS_NONE, RANKS_OLD, RANKS_OLD_AND_NEW, RANKS_OLD_AND_SUM };
+
+struct search {
+	struct probe probe;
+	struct tree_name name;
+	const struct item *page;
+	uint32_t number;    /* of that page; 0: the search has ended */
+	uint32_t rank_root;
+	enum ranks_wanted ranks;
+	double score;
+};
+
+struct searches {
+	uint32_t count;
+	uint64_t seen; /* a bit for each collection */
+	struct search all[SEARCHES_MAX];
+};
+
+/* --- which members ---------------------------------------------------------------------------- */
+
+static void
+add_member(struct searches *searches, const struct tree_head *head, struct view member, enum ranks_wanted ranks,
+    double score)
+{
+	struct search *search = &searches->all[searches->count];
+
+	if (searches->count == AHEAD_MEMBERS_MAX)
+		return;
+	searches->count++;
+	probe_member(&search->probe, head->name.id, member);
+	search->name = head->name;
+	search->number = head->roots[0];
+	search->rank_root = head->roots[1];
+	search->ranks = ranks;
+	search->score = score;
+}
+
+/* The pairs are taken from the end, because options may stand in front of them. */
+static void
+add_scored(struct searches *searches, const struct tree_head *head, const struct resp_args *args,
+    enum ranks_wanted ranks)
+{
+	double score;
+
+	for (uint32_t end = args->held; end >= 4 && args->at[end - 2].len <= SCORE_TEXT_MAX &&
+	    searches->count < AHEAD_MEMBERS_MAX && score_parse(args->at[end - 2], &score); end -= 2)
+		add_member(searches, head, args->at[end - 1], ranks, score);
+}
+
+/* How far apart a command's members are, from argument 2 on. 0: it has none there. */
+static uint32_t
+member_step(enum resp_verb verb)
+{
+	switch (verb) {
+	case RESP_HDEL: case RESP_SADD: case RESP_SREM: case RESP_SISMEMBER: case RESP_SMISMEMBER:
+	case RESP_ZREM: case RESP_ZSCORE: case RESP_ZMSCORE:
+		return 1;
+	case RESP_HSET: case RESP_HMSET: case RESP_HSETNX: case RESP_HINCRBY: case RESP_HINCRBYFLOAT:
+	case RESP_ZRANK: case RESP_ZREVRANK:
+		return 2;
+	default:
+		return 0;
+	}
+}
+
+static void
+add_command(struct searches *searches, const struct tree_head *head, const struct request *request)
+{
+	const struct delegation delegation = delegation_of(request);
+	struct resp_parse parse;
+	enum resp_verb verb;
+	uint32_t step;
+
+	if (!resp_read_single(&parse, head->name.database, &delegation))
+		return;
+	verb = parse.command->verb;
+	if (verb == RESP_ZADD || verb == RESP_ZINCRBY)
+		add_scored(searches, head, &parse.args, verb == RESP_ZADD ? RANKS_OLD_AND_NEW : RANKS_OLD_AND_SUM);
+	step = member_step(verb);
+	for (uint32_t i = 2; step > 0 && i < parse.args.held; i += step)
+		add_member(searches, head, parse.args.at[i],
+		    verb == RESP_ZREM || verb == RESP_ZRANK || verb == RESP_ZREVRANK ? RANKS_OLD : RANKS_NONE, 0);
+}
+
+static void
+add_request(struct searches *searches, const struct tree_head *head, const struct request *request)
+{
+	const uint64_t bit = 1ull << head->name.id % 64;
+	const bool is_flat_read = request->op == OP_GET && (request->flags & REQUEST_FLAT);
+	struct view names, name;
+
+	if (head->roots[0] == 0 || (head->pages < CACHED_PAGES && (searches->seen & bit)) ||
+	    (!is_flat_read && !op_is_delegated(request->op)) || request->value.len > COMMAND_LEN_MAX)
+		return;
+	searches->seen |= bit;
+	if (!is_flat_read)
+		add_command(searches, head, request);
+	else if (request->client_flags == FLAT_FIELD)
+		add_member(searches, head, request->value, RANKS_NONE, 0);
+	else if (request->client_flags == FLAT_FIELDS)
+		for (names = request->value; hash_next_string(&names, &name);)
+			add_member(searches, head, name, RANKS_NONE, 0);
+}
+
+/* --- going down ------------------------------------------------------------------------------- */
+
+static void
+begin_rank(struct search *search, double score)
+{
+	probe_score(&search->probe, score, search->probe.member);
+	search->number = search->rank_root;
+	search->ranks = RANKS_NONE;
+}
+
+/* A search by member has come to its leaf, and goes on as one or two in the tree of ranks. */
+static void
+turn_to_ranks(struct searches *searches, struct search *search, struct view leaf)
+{
+	double old = 0;
+	const bool is_member = probe_find_score(&search->probe, leaf, &old);
+
+	if (search->ranks != RANKS_OLD) {
+		struct search *second = &searches->all[searches->count++];
+
+		CHECK(searches->count <= SEARCHES_MAX);
+		*second = *search;
+		begin_rank(second, search->score + (search->ranks == RANKS_OLD_AND_SUM ? old : 0));
+	}
+	if (is_member)
+		begin_rank(search, old);
+}
+
+/* Returns false if all searches have ended. No page is read before all have been asked for. */
+static ON_WORKER bool
+go_down(const struct shard *shard, struct searches *searches)
+{
+	struct search *const end = searches->all + searches->count;
+	bool has_page = false;
+
+	for (struct search *search = searches->all; search < end; search++)
+		search->page = search->number != 0 ? shard_load_page(shard, &search->name, search->number) : NULL;
+	for (struct search *search = searches->all; search < end; search++) {
+		search->number = 0;
+		if (!search->page || !(search->page->page_notes & PAGE_NOTE_SOUND))
+			continue;
+		search->number = probe_child(&search->probe, page_value(search->page));
+		if (search->number == 0 && search->ranks != RANKS_NONE)
+			turn_to_ranks(searches, search, page_value(search->page));
+		has_page = true;
+	}
+	return has_page;
+}
+
+void
+ahead_load(const struct serve *serve, const struct request *requests, const struct lookup *lookups,
+    const uint8_t *places, const struct item *const *items, uint32_t count)
+{
+	struct searches searches;
+
+	searches.count = 0;
+	searches.seen = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		struct tree_head head;
+
+		if (!items[i] || !item_is_head(items[i]) || lookups[i].shard != serve->config.worker)
+			continue;
+		head = item_head(items[i]);
+		add_request(&searches, &head, &requests[places[i]]);
+	}
+	/* A single search has nothing to overlap with. Damaged pages may lead in a circle. */
+	for (uint32_t level = 0; searches.count > 1 && level < 2 * TREE_LEVELS_MAX; level++)
+		if (!go_down(serve->shard, &searches))
+			break;
+}
