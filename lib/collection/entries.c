@@ -108,6 +108,23 @@ entries_search_child(struct view page, const struct entry_key *key)
 	return behind - !is_equal;
 }
 
+static inline __attribute__((always_inline)) bool
+is_between(struct view page, uint32_t index, uint64_t front, uint32_t width)
+{
+	const uint32_t count = entries_count(page);
+	const uint8_t *all = page.data + PAGE_HEADER_LEN + 4 * count;
+
+	return index < count && (index == 0 || front_at(page, all, index, width, false) < front) &&
+	    (index + 1 == count || front < front_at(page, all, index + 1, width, false));
+}
+
+bool
+entries_is_child(struct view page, uint32_t index, const struct entry_key *key)
+{
+	return key->front.len == 4 ? is_between(page, index, entry_key_front(key), 4) :
+	    is_between(page, index, entry_key_front(key), 8);
+}
+
 struct view
 entries_separator(struct view left, struct view right)
 {

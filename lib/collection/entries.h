@@ -97,6 +97,13 @@ page_bytes(const struct page_copy *page)
 	return view_of(page->bytes, page->len);
 }
 
+/* The front of a key as a number. It has 4 or 8 bytes in the keys that are searched for. */
+static inline uint64_t
+entry_key_front(const struct entry_key *key)
+{
+	return key->front.len == 4 ? load_be32(key->front.data) : load_be64(key->front.data);
+}
+
 /* What an entry adds to a page. */
 static inline uint32_t
 entry_len(const struct entry_key *key, struct view value)
@@ -104,9 +111,11 @@ entry_len(const struct entry_key *key, struct view value)
 	return 4 + (value.len < LONG_VALUE ? 1 : 5) + key->front.len + key->rest.len + value.len;
 }
 
-/* The first entry that is not below a key; the child that would have the key. Its front has 4 or 8 bytes. */
+/* The first entry that is not below a key; the child that would have the key. */
 uint32_t entries_search(struct view leaf, const struct entry_key *key, bool *is_equal);
 uint32_t entries_search_child(struct view page, const struct entry_key *key);
+/* Whether the fronts alone show that this is that child. `index` may be any number. */
+bool entries_is_child(struct view page, uint32_t index, const struct entry_key *key);
 /* The shortest key that is above `left`, and not above `right`, whose beginning it is. */
 struct view entries_separator(struct view left, struct view right);
 

@@ -18,6 +18,7 @@ enum {
 	WORK_PER_PAGE = 64,       /* that is read */
 	PAGE_SPARE_LEN = 192,     /* a page's first copy has so much more room than was asked for */
 	UNDO_WORDS = 64,
+	TREE_HINT_BITS = 9,
 };
 
 /* What a command has overwritten in stored pages. */
@@ -29,10 +30,19 @@ struct page_undo {
 	} words[UNDO_WORDS];
 };
 
+/* The children that probes (probe.h) have chosen lately. A search tries those first. */
+struct tree_hints {
+	struct tree_hint {
+		uint64_t front;      /* of the key */
+		uint8_t indexes[8];  /* by level, from 1 on */
+	} by_front[1 << TREE_HINT_BITS];
+};
+
 /* Where stored pages come from. */
 struct page_source {
 	/* Returns a page that page_is_sound(). The view has no data if the page is missing, and no length if unsound. */
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
+	const struct tree_hints *hints; /* may be NULL */
 	struct page_undo *undo; /* NULL: stored pages are only read */
 	/* Whether pages of so many bytes may be written. NULL: any may. */
 	bool (*expect)(struct page_source *source, uint64_t bytes);

@@ -23,11 +23,21 @@ key_of(const struct probe *probe)
 }
 
 uint32_t
-probe_child(const struct probe *probe, struct view page)
+probe_level(struct view page)
+{
+	return entries_level(page);
+}
+
+uint32_t
+probe_child(const struct probe *probe, struct view page, struct tree_hints *hints)
 {
 	const struct entry_key key = key_of(probe);
+	const uint32_t index = entries_search_child(page, &key);
+	struct tree_hint *hint = &hints->by_front[tree_hint_place(entry_key_front(&key))];
 
-	return entries_level(page) > 0 ? entries_child(page, entries_search_child(page, &key)) : 0;
+	hint->front = entry_key_front(&key);
+	hint->indexes[(entries_level(page) - 1) % sizeof hint->indexes] = (uint8_t)index;
+	return entries_child(page, index);
 }
 
 bool

@@ -48,12 +48,20 @@ enter_child(struct tree_place *place, uint32_t level)
 bool
 tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *key)
 {
+	const struct tree_hints *hints = tree->pages->space->source->hints;
+	const struct tree_hint *hint = hints ? &hints->by_front[tree_hint_place(entry_key_front(key))] : NULL;
+	const bool has_hint = hint && hint->front == entry_key_front(key);
 	bool is_equal;
 
 	if (!enter_root(place, tree))
 		return false;
 	for (uint32_t level = place->levels - 1; level > 0; level--) {
-		place->path[level].index = entries_search_child(place->path[level].page, key);
+		struct tree_step *step = &place->path[level];
+
+		if (has_hint)
+			step->index = hint->indexes[(level - 1) % sizeof hint->indexes];
+		if (!has_hint || !entries_is_child(step->page, step->index, key))
+			step->index = entries_search_child(step->page, key);
 		if (!enter_child(place, level))
 			return false;
 	}

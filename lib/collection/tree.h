@@ -42,6 +42,12 @@ struct tree_mark {
 	uint32_t indexes[TREE_LEVELS_MAX];
 };
 
+static inline size_t
+tree_hint_place(uint64_t front)
+{
+	return front * 0x9e3779b97f4a7c15ull >> (64 - TREE_HINT_BITS);
+}
+
 /* Goes in front of the first key that is not below this one. Returns whether they are equal. */
 bool tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *key);
 /* These two need a counted tree, except for rank 0. The rank may be the count. */

@@ -172,7 +172,7 @@ stream_is_detached(enum node_condition condition, const struct ring_snapshot *ri
 {
 	uint32_t members = 0;
 
-	if (condition != NODE_NO_MAJORITY || ring->table.copied)
+	if (condition != NODE_NO_MAJORITY || !ring || ring->table.copied)
 		return condition != NODE_SERVING;
 	for (uint32_t i = 0; i < ring->topology.count; i++)
 		members += ring->topology.members[i].state != RING_LEFT;

@@ -99,6 +99,7 @@ struct serve {
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */
+	struct tree_hints tree_hints; /* redis/pages/ahead.h */
 	struct long_replies long_replies;
 	struct flat_cache flat_cache;
 	struct keyspace keyspace;

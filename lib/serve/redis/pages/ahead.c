@@ -24,6 +24,7 @@ struct search {
 	const struct item *page;
 	uint32_t number;    /* of that page; 0: the search has ended */
 	uint32_t rank_root;
+	bool is_at_end;     /* the page is a leaf, and only the command needs to read it */
 	enum ranks_wanted ranks;
 	double score;
 };
@@ -50,6 +51,7 @@ add_member(struct searches *searches, const struct tree_head *head, struct view 
 	search->number = head->roots[0];
 	search->rank_root = head->roots[1];
 	search->ranks = ranks;
+	search->is_at_end = false;
 	search->score = score;
 }
 
@@ -150,7 +152,7 @@ turn_to_ranks(struct searches *searches, struct search *search, struct view leaf
 
 /* Returns false if all searches have ended. No page is read before all have been asked for. */
 static ON_WORKER bool
-go_down(const struct shard *shard, struct searches *searches)
+go_down(const struct shard *shard, struct searches *searches, struct tree_hints *hints)
 {
 	struct search *const end = searches->all + searches->count;
 	bool has_page = false;
@@ -158,19 +160,24 @@ go_down(const struct shard *shard, struct searches *searches)
 	for (struct search *search = searches->all; search < end; search++)
 		search->page = search->number != 0 ? shard_load_page(shard, &search->name, search->number) : NULL;
 	for (struct search *search = searches->all; search < end; search++) {
+		struct view page;
+
 		search->number = 0;
-		if (!search->page || !(search->page->page_notes & PAGE_NOTE_SOUND))
+		if (!search->page || search->is_at_end || !(search->page->page_notes & PAGE_NOTE_SOUND))
 			continue;
-		search->number = probe_child(&search->probe, page_value(search->page));
-		if (search->number == 0 && search->ranks != RANKS_NONE)
-			turn_to_ranks(searches, search, page_value(search->page));
+		page = page_value(search->page);
+		if (probe_level(page) > 0)
+			search->number = probe_child(&search->probe, page, hints);
+		else if (search->ranks != RANKS_NONE)
+			turn_to_ranks(searches, search, page);
+		search->is_at_end = probe_level(page) == 1 && search->ranks == RANKS_NONE;
 		has_page = true;
 	}
 	return has_page;
 }
 
 void
-ahead_load(const struct serve *serve, const struct request *requests, const struct lookup *lookups,
+ahead_load(struct serve *serve, const struct request *requests, const struct lookup *lookups,
     const uint8_t *places, const struct item *const *items, uint32_t count)
 {
 	struct searches searches;
@@ -187,6 +194,6 @@ ahead_load(const struct serve *serve, const struct request *requests, const stru
 	}
 	/* A single search has nothing to overlap with. Damaged pages may lead in a circle. */
 	for (uint32_t level = 0; searches.count > 1 && level < 2 * TREE_LEVELS_MAX; level++)
-		if (!go_down(serve->shard, &searches))
+		if (!go_down(serve->shard, &searches, &serve->tree_hints))
 			break;
 }

@@ -44,7 +44,7 @@ expect_pages(struct page_source *source, uint64_t bytes)
 struct page_source
 storage_source(const struct serve *serve)
 {
-	return (struct page_source){ .find = find_page,
+	return (struct page_source){ .find = find_page, .hints = &serve->tree_hints,
 		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
 		.may_store = !serve->config.ring || (serve->ring && serve->ring->snapshot.has_pages) };
 }
