@@ -180,6 +180,8 @@ $(DIFFERENTIAL): $(BUILD)/tests/differential/%: $(BUILD)/obj/tests/differential/
 
 # It acts between a handler and the publication of its result.
 $(BUILD)/tests/unit/test_direct: LDFLAGS += -Wl,--wrap=shard_publish_successor
+$(BUILD)/tests/unit/test_in_place: LDFLAGS += -Wl,--wrap=direct_prepare,--wrap=shard_take_page,--wrap=pages_undo \
+  -Wl,--wrap=shard_update_head,--wrap=write_set_prepare,--wrap=tries_begin
 
 # It looks at the moment at which the control core fences slots.
 $(BUILD)/tests/race/test_ring: LDFLAGS += -Wl,--wrap=store_fence

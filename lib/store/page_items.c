@@ -71,26 +71,23 @@ shard_may_rewrite(const struct shard *shard, const struct tree_name *name)
 	    !(shard->trees.snapshots && snapshots_read(shard, name));
 }
 
-static size_t
-plain_size(uint32_t len)
-{
-	return (size_t)ITEM_HEADER_LEN + PAGE_KEY_LEN + len;
-}
-
-static size_t
+/* The longest value that the item can hold. */
+static uint32_t
 room_of(const struct item *page)
 {
-	return arena_rounded(plain_size(page->value_len + (page->page_notes & PAGE_NOTE_SPARE)));
+	return page->value_len + (page->page_notes & PAGE_NOTE_SPARE);
 }
 
-/* An item with options may have an extra behind its value. The spare bytes of a huge page would not fit its notes. */
+/* An item with options may have an extra behind its value. */
 bool
 page_fits(const struct item *page, uint32_t len)
 {
-	const size_t room = room_of(page), size = plain_size(len);
+	const uint32_t room = room_of(page);
 
-	return !item_has_options(page) && size <= room && room <= PAGE_NOTE_SPARE &&
-	    (room - size <= PAGE_SPARE_MAX || len >= page->value_len || arena_rounded(size) == room);
+	if (item_has_options(page) || len > room)
+		return false;
+	return room - len <= PAGE_SPARE_MAX || len >= page->value_len ||
+	    (room - len <= PAGE_NOTE_SPARE && page_class_room(len) == room);
 }
 
 /* Of all that shard_put() keeps in step with the table, only the weight and the order of writes change. */
@@ -133,14 +130,12 @@ shard_begin_rewrites(const struct shard *shard, const struct tree_name *name)
 	return shard_last_version(shard);
 }
 
-/* The item keeps its size class, so no count of the shard changes. */
+/* The item keeps its size, so no count of the shard changes. */
 void
 page_rewrite(struct item *page, struct view value, uint64_t version)
 {
-	const size_t room = room_of(page), size = plain_size(value.len);
-
-	CHECK(!item_has_options(page) && size <= room);
-	page_set_len(page, value.len, (uint32_t)(room - size));
+	CHECK(!item_has_options(page) && value.len <= room_of(page));
+	page_set_len(page, value.len, room_of(page) - value.len);
 	page->version = version;
 	memcpy(page->bytes + PAGE_KEY_LEN, value.data, value.len);
 }

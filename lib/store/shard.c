@@ -327,10 +327,11 @@ enum store_result
 shard_take_page(struct shard *shard, const struct now *now, struct view key, uint32_t len, uint32_t spare,
     struct item **page)
 {
-	const enum store_result result = take_item(shard, now, key, len, false, spare, page);
+	const uint32_t unused = page_class_room(len + spare) - len, noted = unused <= PAGE_NOTE_SPARE ? unused : 0;
+	const enum store_result result = take_item(shard, now, key, len, false, noted, page);
 
 	if (result == STORE_OK)
-		page_set_len(*page, len, spare);
+		page_set_len(*page, len, noted);
 	return result;
 }
 

@@ -260,6 +260,13 @@ item_bytes(const struct item *item)
 	return arena_cost(item_taken(item));
 }
 
+/* The longest value that fits the size class of a page with this one. */
+static inline uint32_t
+page_class_room(uint32_t len)
+{
+	return (uint32_t)arena_rounded(ITEM_HEADER_LEN + PAGE_KEY_LEN + (size_t)len) - ITEM_HEADER_LEN - PAGE_KEY_LEN;
+}
+
 /* About what the pages of a head take. A sorted set has each member in two trees. */
 static inline uint64_t
 head_weight(const struct tree_head *head)

@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/prng.h"
+#include "store/page_items.h"
 
 enum {
 	RACE_OPERATIONS = 60000, /* of every owner */
@@ -451,10 +452,61 @@ readers_miss_no_key_while_the_table_fills(void **state)
 	store_destroy(filling.store);
 }
 
+struct collision {
+	struct store *store;
+	uint64_t digest; /* of a page */
+	_Atomic uint32_t searches;
+};
+
+static void *
+search_beside_a_page(void *argument)
+{
+	struct collision *collision = argument;
+	const struct lookup lookup = { view_text("as long as a page key."), collision->digest, 0 };
+	const struct now now = at_ms(0);
+	const struct item *item;
+	uint64_t expired;
+
+	reclaim_register();
+	for (; collision->searches < RACE_OPERATIONS; collision->searches++) {
+		store_find(collision->store, &now, &lookup, 1, &item, &expired);
+		CHECK(!item);
+	}
+	reclaim_unregister();
+	return NULL;
+}
+
+/* Only a key with the same tag leads another worker to a page. */
+static void
+readers_pass_a_page_that_changes_in_place(void **state)
+{
+	struct collision collision = { .store = new_store((struct store_config){ .shard_count = 1,
+	    .memory_bytes = 8 << 20, .expected_item_size = 128 }) };
+	struct shard *shard = store_shard(collision.store, 0);
+	uint8_t room[PAGE_KEY_LEN], value[PAGE_SPARE_MAX] = { 0 };
+	const struct view key = page_key(room, &(struct tree_name){ .id = 1 }, 1);
+	const struct now now = at_ms(0);
+	struct item *page;
+	pthread_t reader;
+
+	(void)state;
+	collision.digest = store_digest(collision.store, key);
+	assert_int_equal(shard_take_page(shard, &now, key, 0, sizeof value, &page), STORE_OK);
+	assert_int_equal(shard_publish(shard, &now, page, collision.digest), STORE_OK);
+	assert_int_equal(pthread_create(&reader, NULL, search_beside_a_page, &collision), 0);
+	for (uint32_t i = 0; collision.searches < RACE_OPERATIONS; i++) {
+		page_rewrite(page, view_of(value, i % sizeof value), page->version + 1);
+		assert_true(item_has_key(page, key) && page->value_len == i % sizeof value);
+	}
+	pthread_join(reader, NULL);
+	store_destroy(collision.store);
+}
+
 static const struct CMUnitTest race_tests[] = {
 	cmocka_unit_test(readers_never_see_a_torn_foreign_old_or_expired_value),
 	cmocka_unit_test(nor_do_they_while_writes_are_staged),
 	cmocka_unit_test(readers_miss_no_key_while_the_table_fills),
+	cmocka_unit_test(readers_pass_a_page_that_changes_in_place),
 	cmocka_unit_test(a_stalled_reader_keeps_its_item_and_costs_bounded_memory),
 	cmocka_unit_test(a_pinned_item_outlives_its_grace_period),
 };

@@ -3,6 +3,7 @@
 #include "tests/dpdk/eal.h"
 
 #include "store/keymap_rte.h"
+#include "store/page_items.h"
 
 enum { MIB = 1 << 20, SETS_PER_TICK = 32, SETS_PER_PERIOD = 512 };
 
@@ -153,11 +154,57 @@ a_lower_budget_moves_items_and_changes_none(void **state)
 	store_destroy(store);
 }
 
+/* Every third page stays, and has spare room. */
+static void
+moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
+{
+	enum { PAGES = 30000, SPARE = 100 };
+	static const struct item *before[PAGES];
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB,
+	    .items_max = 2 * PAGES });
+	struct shard *shard = store_shard(store, 0);
+	const struct tree_name name = { .id = 7 };
+	const struct now now = at_ms(0);
+	uint8_t room[PAGE_KEY_LEN];
+	uint32_t moved = 0;
+	struct item *page;
+
+	(void)state;
+	for (uint32_t i = 0; i < PAGES; i++) {
+		const struct view key = page_key(room, &name, i);
+
+		assert_int_equal(shard_take_page(shard, &now, key, VALUE_LEN, SPARE, &page), STORE_OK);
+		memset(item_value_room(page), (uint8_t)i, VALUE_LEN);
+		assert_int_equal(shard_publish(shard, &now, page, store_digest(store, key)), STORE_OK);
+		before[i] = page;
+	}
+	for (uint32_t i = 0; i < PAGES; i++)
+		if (i % KEPT_ONE_IN != 0)
+			shard_remove(shard, shard_find_page(shard, &name, i), store_digest(store, page_key(room, &name, i)));
+	for (bool has_begun = false; !has_begun || shard->defrag.stage != DEFRAG_IDLE;) {
+		has_begun = has_begun || (shard->retired.chain.count == 0 && defrag_begin(shard, 0));
+		pass_grace_period();
+		shard_tick(shard, &now, 1024);
+	}
+	for (uint32_t i = 0; i < PAGES; i += KEPT_ONE_IN) {
+		const struct view key = page_key(room, &name, i);
+
+		page = shard_find_page(shard, &name, i);
+		assert_ptr_equal(page, shard_find(shard, &now, key, store_digest(store, key)));
+		assert_true(page && page_value(page).data[VALUE_LEN - 1] == (uint8_t)i && page_fits(page, VALUE_LEN + SPARE));
+		moved += page != before[i];
+	}
+	assert_true(moved > PAGES / KEPT_ONE_IN / 10);
+	assert_int_equal(trees_find(&shard->trees, &name)->bytes, shard->item_bytes);
+	store_destroy(store);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(tiny_items_with_mixed_expiries_stay_in_a_full_cache),
+		cmocka_unit_test(moved_pages_stay_in_their_directory_and_keep_their_room),
 		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none, NULL),
 		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none,
 		    (void *)(uintptr_t)&keymap_rte_hash),

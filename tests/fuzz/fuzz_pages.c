@@ -7,6 +7,7 @@
 #include "collection/flatten.h"
 #include "collection/gaps.h"
 #include "collection/paged_bulk.h"
+#include "collection/probe.h"
 #include "tests/support/page_store.h"
 
 enum { ELEMENTS = 60, PAGE_SIZE = 64, WORK = 1 << 20 };
@@ -78,6 +79,30 @@ find_gaps(void)
 		gaps_step(&walk, &store.source);
 }
 
+/* Leaves hints for the changes that follow. */
+static void
+send_probes(uint8_t number)
+{
+	static struct tree_hints hints;
+	struct probe probe;
+	double score;
+
+	memset(&hints, 0, sizeof hints);
+	store.source.hints = &hints;
+	for (uint32_t tree = 0; tree < 2; tree++) {
+		struct view page = page_store_find(&store.source, NULL, store.head.roots[tree]);
+
+		if (tree == 0)
+			probe_member(&probe, store.head.name.id, view_of(&number, 1));
+		else
+			probe_score(&probe, number % 7, view_of(&number, 1));
+		for (uint32_t level = 0; level < TREE_LEVELS_MAX && page.len > 0 && probe_level(page) > 0; level++)
+			page = page_store_find(&store.source, NULL, probe_child(&probe, page, &hints));
+		if (page.len > 0 && probe_level(page) == 0)
+			probe_find_score(&probe, page, &score);
+	}
+}
+
 static bool
 damage(enum value_type type, struct view changes)
 {
@@ -112,6 +137,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
 	find_gaps();
+	send_probes(data[0] / 4);
 	store.source.undo = data[0] & 4 ? &store.undo : NULL;
 	for (uint32_t step = 0; step < 6; step++) { /* each begins anew, since a fault ends all work */
 		paged = page_store_open(&store, type);

@@ -5,11 +5,13 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <xxhash.h>
 
 #include "base/prng.h"
 #include "collection/flatten.h"
 #include "collection/gaps.h"
 #include "collection/paged_bulk.h"
+#include "collection/probe.h"
 #include "ring/slot.h"
 #include "tests/support/page_store.h"
 #include "tests/support/seed.h"
@@ -140,6 +142,7 @@ change_at_random(enum value_type type, struct prng *prng, uint32_t removals_in_8
 {
 	struct paged *paged = page_store_open(&store, type);
 
+	store.source.undo = prng_below(prng, 2) ? &store.undo : NULL;
 	for (uint64_t left = 1ull << prng_below(prng, 11); left > 0; left--)
 		(type == TYPE_LIST ? change_list : change_member)(paged, prng, prng_below(prng, 8) < removals_in_8,
 		    (uint32_t)prng_below(prng, MEMBERS));
@@ -207,6 +210,89 @@ removed_ranges_agree_with_a_model_and_leave_no_page(void **state)
 			page_store_save(&store, paged);
 			compare_with_model(type, &prng);
 		}
+	}
+}
+
+static uint64_t
+sum_of_pages(void)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t number = 1; number <= store.highest; number++)
+		sum = XXH3_64bits_withSeed(store.pages[number].data, store.pages[number].len, sum);
+	return sum;
+}
+
+static void
+the_undo_log_restores_the_pages_after_a_fault_at_any_point(void **state)
+{
+	struct prng prng = { test_seed(8) };
+	uint32_t overwritten = 0;
+
+	for (uint32_t run = 0; run < 4 * 3; run++) {
+		const enum value_type type = TYPE_HASH + run % 4;
+		uint64_t before;
+
+		clear(state);
+		store.source.page_size = page_sizes[run / 4];
+		while (store.head.count < MEMBERS / 4)
+			change_at_random(type, &prng, 1);
+		before = sum_of_pages();
+		store.source.undo = &store.undo;
+		for (uint32_t round = 0; round < 100; round++) {
+			struct paged *paged = page_store_open(&store, type);
+
+			store.allowance.left = (int64_t)prng_below(&prng, 1ull << prng_below(&prng, 17));
+			while (store.space.fault == FAULT_NONE) {
+				const struct paged_element element = { { view_text(names[prng_below(&prng, MEMBERS)]),
+					(double)prng_below(&prng, 40) }, view_text(type == TYPE_HASH ? "1234" : "") };
+
+				if (type >= TYPE_SORTED_SET && prng_below(&prng, 4) == 0 && paged_count(paged) > 9)
+					paged_remove_range(paged, (uint32_t)prng_below(&prng, paged_count(paged) - 9), 9);
+				else if (type == TYPE_LIST)
+					paged_insert_at(paged, paged_count(paged) / 3, element.element.member);
+				else
+					paged_put(paged, &element);
+			}
+			assert_int_equal(store.space.fault, FAULT_WORK);
+			overwritten += store.undo.count > 0;
+			pages_undo(&store.undo);
+			assert_int_equal(sum_of_pages(), before);
+		}
+		compare_with_model(type, &prng);
+	}
+	assert_true(overwritten > 100);
+}
+
+/* Hints may be old, or belong to another tree. */
+static void
+hints_change_no_result(void **state)
+{
+	static struct tree_hints hints;
+	struct prng prng = { test_seed(9) };
+	struct probe probe;
+	double score;
+
+	(void)state;
+	store.source.page_size = page_sizes[1];
+	store.source.hints = &hints;
+	for (uint32_t round = 0; round < 30; round++) {
+		change_at_random(TYPE_SORTED_SET, &prng, 2);
+		compare_with_model(TYPE_SORTED_SET, &prng);
+		for (uint32_t i = 0; i < 2 * MEMBERS && store.head.count > 0; i++) {
+			struct view page = store.pages[store.head.roots[i % 2]];
+
+			if (i % 2 == 0)
+				probe_member(&probe, store.head.name.id, view_text(names[i / 2]));
+			else
+				probe_score(&probe, model[i / 2].score, view_text(names[i / 2]));
+			while (probe_level(page) > 0)
+				page = store.pages[probe_child(&probe, page, &hints)];
+			if (i % 2 == 0)
+				assert_int_equal(probe_find_score(&probe, page, &score) && score == model[i / 2].score,
+				    model[i / 2].is_present);
+		}
+		compare_with_model(TYPE_SORTED_SET, &prng);
 	}
 }
 
@@ -465,6 +551,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(random_changes_agree_with_a_model_and_leave_no_page),
 		TEST(removed_ranges_agree_with_a_model_and_leave_no_page),
+		TEST(the_undo_log_restores_the_pages_after_a_fault_at_any_point),
+		TEST(hints_change_no_result),
 		TEST(copies_and_filters_agree_with_a_model_and_leave_no_page),
 		TEST(a_range_of_a_list_goes_without_copies_of_its_leaves),
 		TEST(a_scan_beside_changes_returns_each_lasting_member_once),
