@@ -49,6 +49,7 @@ LOADS = {
     "SREM, SADD": Load(lambda tag, i: [["SREM", tag + "set", member(i)], ["SADD", tag + "set", member(i)]], 2, True),
     "ZSCORE": Load(lambda tag, i: [["ZSCORE", tag + "zset", member(i)]], 2, False),
     "ZRANGE of 10": Load(lambda tag, _: [["ZRANGE", tag + "zset", 0, 9, "WITHSCORES"]], 41, False),
+    "ZADD": Load(lambda tag, i: [["ZADD", tag + "zset", random.randrange(100_000), member(i)]], 1, True),
     "ZINCRBY": Load(lambda tag, i: [["ZINCRBY", tag + "zset", random.randint(-1000, 1000), member(i)]], 2, True),
     "LINDEX": Load(lambda tag, i: [["LINDEX", tag + "list", i]], 2, False),
     "RPUSH, LPOP": Load(lambda tag, i: [["RPUSH", tag + "list", member(i)], ["LPOP", tag + "list"]], 3, True)}
@@ -57,7 +58,6 @@ LOCK = ("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', 
 LOCK_DIGEST = hashlib.sha1(LOCK.encode(), usedforsecurity=False).hexdigest()
 # These run only on many small keys.
 EVERYDAY_LOADS = {
-    "ZADD": Load(lambda tag, i: [["ZADD", tag + "zset", random.randrange(100_000), member(i)]], 1, True),
     "INCR": Load(lambda tag, _: [["INCR", tag + "count"]], 1, True),
     "lock script": Load(lambda tag, _: [["EVALSHA", LOCK_DIGEST, 1, tag + "lock", "owner", 300_000]], 1, True),
     "mixed pipeline": Load(lambda tag, i: [["SET", tag + "text", "v" * 64], ["SISMEMBER", tag + "set", member(i)],

@@ -4,25 +4,10 @@
 #include "store/staged.h"
 #include "store/write_set.h"
 
-enum { PREFETCHED_LINES = 9 }; /* an item with a page of the default size */
-
-/* Waiting for the page's length would cost one more cache miss in a row. */
-static inline __attribute__((always_inline)) void
-prefetch_page(const struct item *page)
-{
-#pragma GCC unroll 16
-	for (uintptr_t line = 0; line < PREFETCHED_LINES; line++)
-		__builtin_prefetch((const void *)((uintptr_t)page + 64 * line));
-}
-
 const struct item *
 shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number)
 {
-	const struct item *page = trees_page(&shard->trees, name, number);
-
-	if (page)
-		prefetch_page(page);
-	return page;
+	return trees_page(&shard->trees, name, number);
 }
 
 /* Returns false if the open write set has not written the page. */
@@ -49,10 +34,14 @@ shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_
 		page = trees_page(&shard->trees, name, number);
 	else
 		page = written;
-	if (!page)
-		return NULL;
-	prefetch_page(page);
-	return shard_hides(shard, page, figure_read(&shard->floor)) ? NULL : page;
+	return page && !shard_hides(shard, page, figure_read(&shard->floor)) ? page : NULL;
+}
+
+void
+shard_prefetch_write(const struct shard *shard, uint64_t digest)
+{
+	keymap_prefetch_home(shard->map, digest);
+	shard_prefetch_staged(shard, digest);
 }
 
 /* --- changes in place ------------------------------------------------------------------------- */

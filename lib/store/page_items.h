@@ -18,6 +18,8 @@ enum { PAGE_SPARE_MAX = 128 };
 struct item *shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
 /* Only starts to load a page, without regard to flushes and write sets. NULL: there is none. */
 const struct item *shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
+/* Starts to load what the commit of a page's item will read. */
+void shard_prefetch_write(const struct shard *shard, uint64_t digest) ON_WORKER;
 /* As shard_take_plain(), with room for at least `spare` more bytes. */
 enum store_result shard_take_page(struct shard *shard, const struct now *now, struct view key, uint32_t len,
     uint32_t spare, struct item **page) MUST_USE ON_WORKER;

@@ -43,12 +43,10 @@ locate_head(const struct shard *shard, const struct tree_name *name, struct view
 static struct located
 locate_any_page(const struct shard *shard, const struct tree_record *record)
 {
-	const struct tree_group *group = TREE_OF(record->groups.next, struct tree_group, link);
-	struct located found;
+	const struct item *page = trees_any_page(record);
+	const struct located found = locate(shard, item_key(page));
 
-	CHECK(record->pages > 0);
-	found = locate(shard, item_key(group->pages[0]));
-	CHECK(found.item == group->pages[0]);
+	CHECK(found.item == page);
 	return found;
 }
 

@@ -2,12 +2,14 @@
 
 #include <stdlib.h>
 
+#include "base/prng.h"
 #include "store/heat.h"
 #include "store/shard.h"
 #include "store/snapshot.h"
 #include "store/wanted.h"
 
 enum { BYTES_PER_BUCKET = 8192, BUCKETS_MIN = 256, PLACES_STEP = 4 };
+enum { ADDRESS_BITS = 48, PREFETCHED_LINES = 9 /* a page of the default size has so many */ };
 
 static void
 begin_link(struct tree_link *link)
@@ -57,6 +59,7 @@ trees_deinit(struct trees *trees)
 			free(group);
 		}
 	free(trees->buckets);
+	free(trees->recent);
 }
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -90,12 +93,26 @@ make_buckets(struct shard *shard)
 		count *= 2;
 	trees->buckets = take_memory(trees, count * sizeof(struct tree_group *));
 	trees->mask = count - 1;
+	trees->recent = take_memory(trees, TREES_RECENT * sizeof *trees->recent);
+}
+
+/* The link that leads to a group, or the end of its bucket. A collection's buckets follow each other. */
+static inline struct tree_group **
+link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
+{
+	struct tree_group **link =
+	    &trees->buckets[(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+
+	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
+	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
+		link = &(*link)->next;
+	return link;
 }
 
 struct tree_record *
 trees_find(const struct trees *trees, const struct tree_name *name)
 {
-	const struct tree_group *first = trees->buckets ? *trees_link_of(trees, name, 0) : NULL;
+	const struct tree_group *first = trees->buckets ? *link_of(trees, name, 0) : NULL;
 
 	return first ? first->record : NULL;
 }
@@ -117,7 +134,7 @@ record_for(struct shard *shard, const struct tree_name *name)
 	begin_link(&record->groups);
 	begin_link(&record->duty);
 	begin_link(&record->victim);
-	*trees_link_of(trees, name, 0) = &record->first;
+	*link_of(trees, name, 0) = &record->first;
 	return record;
 }
 
@@ -151,7 +168,7 @@ trees_file(struct shard *shard, struct tree_record *record)
 		tree_link_move(&record->victim, record->is_doomed ? trees->victims.next : &trees->victims);
 	remove_link(&record->duty);
 	if (record->heads == 0 && record->pages == 0 && !record->is_wanted) {
-		*trees_link_of(trees, &record->name, 0) = record->first.next;
+		*link_of(trees, &record->name, 0) = record->first.next;
 		give_memory(trees, record->key, record->key_len);
 		give_memory(trees, record, sizeof *record);
 	} else if (!tree_is_whole(record)) {
@@ -173,44 +190,94 @@ note_addition(struct shard *shard, struct tree_record *record)
 
 /* --- pages ------------------------------------------------------------------------------------ */
 
+/* A page's address, and above it the size of its item. To read the size there would be one more cache miss in a row. */
+static uint64_t
+page_word(const struct item *page)
+{
+	const uint64_t size = item_taken(page);
+
+	CHECK((uintptr_t)page >> ADDRESS_BITS == 0);
+	return (size < UINT16_MAX ? size : UINT16_MAX) << ADDRESS_BITS | (uintptr_t)page;
+}
+
+static struct item *
+page_at(const uint64_t *word)
+{
+	return (struct item *)(uintptr_t)(*word & ((1ull << ADDRESS_BITS) - 1));
+}
+
+/* NULL: the group lacks the page. */
+static inline uint64_t *
+place_of(const struct tree_group *group, uint32_t number)
+{
+	const uint64_t bit = 1ull << number % TREE_GROUP_PAGES;
+
+	return group && (group->present & bit) ? group->pages + __builtin_popcountll(group->present & (bit - 1)) : NULL;
+}
+
+struct item *
+trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
+{
+	const uint64_t *place = place_of(*link_of(trees, name, number / TREE_GROUP_PAGES), number);
+	struct item *page;
+	size_t last;
+
+	if (!place)
+		return NULL;
+	page = page_at(place);
+	last = (*place >> ADDRESS_BITS) - 1;
+#pragma GCC unroll 16
+	for (size_t at = 0; at < 64 * PREFETCHED_LINES; at += 64) /* a repeated line is cheaper than a branch */
+		__builtin_prefetch((const uint8_t *)item_memory(page) + (at < last ? at : last));
+	*trees_recent(trees, name->id, number) = (struct recent_page){ name->id, recent_page_rest(name, number), page };
+	return page;
+}
+
+struct item *
+trees_any_page(const struct tree_record *record)
+{
+	CHECK(record->pages > 0);
+	return page_at(TREE_OF(record->groups.next, struct tree_group, link)->pages);
+}
+
 static size_t
 places_size(uint64_t present)
 {
-	return ((size_t)__builtin_popcountll(present) + PLACES_STEP - 1) / PLACES_STEP * PLACES_STEP * sizeof(void *);
+	return ((size_t)__builtin_popcountll(present) + PLACES_STEP - 1) / PLACES_STEP * PLACES_STEP * sizeof(uint64_t);
 }
 
 /* Puts a page into its group. With NULL, takes the page of that number out. */
 static void
-set_page(struct trees *trees, struct tree_group *group, uint32_t number, struct item *page)
+set_page(struct trees *trees, struct tree_group *group, uint32_t number, const struct item *page)
 {
 	const uint64_t present = group->present ^ 1ull << number % TREE_GROUP_PAGES;
 	const size_t size = places_size(present), old_size = places_size(group->present);
 	const size_t front = (size_t)__builtin_popcountll(present & ((1ull << number % TREE_GROUP_PAGES) - 1));
 	const size_t behind = (size_t)__builtin_popcountll(present >> number % TREE_GROUP_PAGES >> 1);
-	struct item **old = group->pages;
+	uint64_t *old = group->pages;
 
 	CHECK((present > group->present) == (page != NULL));
 	if (size != old_size) {
 		group->pages = size > 0 ? take_memory(trees, size) : NULL;
 		if (front > 0)
-			memcpy(group->pages, old, front * sizeof(void *));
+			memcpy(group->pages, old, front * sizeof *old);
 	}
 	if (behind > 0)
-		memmove(group->pages + front + (page != NULL), old + front + (page == NULL), behind * sizeof(void *));
+		memmove(group->pages + front + (page != NULL), old + front + (page == NULL), behind * sizeof *old);
 	if (page)
-		group->pages[front] = page;
+		group->pages[front] = page_word(page);
 	if (size != old_size)
 		give_memory(trees, old, old_size);
 	group->present = present;
 }
 
 static void
-add_page(struct shard *shard, struct item *page)
+add_page(struct shard *shard, const struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
 	const uint32_t number = page_key_number(item_key(page));
 	struct tree_record *record = record_for(shard, &name);
-	struct tree_group **link = trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
+	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
 
 	if (!*link) {
 		*link = take_memory(&shard->trees, sizeof **link);
@@ -235,10 +302,11 @@ remove_page(struct shard *shard, const struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
 	const uint32_t number = page_key_number(item_key(page));
-	struct tree_group **link = trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
+	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
 	struct tree_record *record;
 
-	CHECK(group && trees_page(&shard->trees, &name, number) == page);
+	CHECK(place_of(group, number) && page_at(place_of(group, number)) == page);
+	trees_recent(&shard->trees, name.id, number)->rest = 0;
 	record = group->record;
 	set_page(&shard->trees, group, number, NULL);
 	if (group->present == 0)
@@ -255,14 +323,16 @@ remove_page(struct shard *shard, const struct item *page)
 }
 
 static void
-replace_page(struct shard *shard, const struct item *old, struct item *page)
+replace_page(struct shard *shard, const struct item *old, const struct item *page)
 {
 	const struct tree_name name = page_key_tree(item_key(page));
 	const uint32_t number = page_key_number(item_key(page));
-	const struct tree_group *group = *trees_link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
+	const struct tree_group *group = *link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
+	uint64_t *place = place_of(group, number);
 
-	CHECK(group && *tree_group_place(group, number) == old);
-	*tree_group_place(group, number) = page;
+	CHECK(place && page_at(place) == old);
+	*place = page_word(page);
+	trees_recent(&shard->trees, name.id, number)->rest = 0;
 	count_bytes(&shard->trees, group->record, (int64_t)item_bytes(page) - (int64_t)item_bytes(old));
 }
 
@@ -319,7 +389,7 @@ remove_head(struct shard *shard, const struct item *item)
 }
 
 void
-trees_add(struct shard *shard, struct item *item, bool is_popular)
+trees_add(struct shard *shard, const struct item *item, bool is_popular)
 {
 	if (item_is_page(item))
 		add_page(shard, item);
@@ -340,7 +410,7 @@ trees_remove(struct shard *shard, const struct item *item)
 }
 
 void
-trees_replace(struct shard *shard, const struct item *old, struct item *item)
+trees_replace(struct shard *shard, const struct item *old, const struct item *item)
 {
 	const bool was_head = item_is_head(old), is_head = item_is_head(item);
 	const bool stays = was_head && is_head && item_head(old).name.id == item_head(item).name.id &&

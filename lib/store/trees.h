@@ -16,10 +16,9 @@
 #ifndef STORE_TREES_H
 #define STORE_TREES_H
 
-#include "base/prng.h"
 #include "store/store.h"
 
-enum { TREE_GROUP_PAGES = 64 };
+enum { TREE_GROUP_PAGES = 64, TREES_RECENT = 1024 };
 
 /* A circular list; a link that is in none points to itself. */
 struct tree_link {
@@ -32,7 +31,7 @@ struct tree_group {
 	struct tree_record *record;
 	struct tree_link link;   /* in the record's `groups`, while it has pages */
 	uint64_t present;
-	struct item **pages;     /* one for each bit of `present`, so that a group with few pages stays small */
+	uint64_t *pages;         /* page_word() for each bit of `present`, so that a group with few pages is small */
 	uint32_t index;
 };
 
@@ -57,7 +56,15 @@ struct tree_record {
 	bool owes_removal;        /* its head has left without a write, so replicas may still have it */
 };
 
+/* A page that was looked up lately. That takes one load, and the way through its group takes four. */
+struct recent_page {
+	uint64_t id;
+	uint64_t rest;     /* number, tag and database; 0: the entry is empty */
+	struct item *page;
+};
+
 struct trees {
+	struct recent_page *recent;  /* TREES_RECENT, with the buckets */
 	struct tree_group **buckets; /* NULL before the first collection */
 	uint32_t mask;
 	uint8_t secret[16];
@@ -89,42 +96,41 @@ void trees_init(struct trees *trees, const uint8_t secret[16]);
 void trees_deinit(struct trees *trees);
 
 /* A page or a head has entered the table, or left it. `is_popular`: another owner says so of its collection. */
-void trees_add(struct shard *shard, struct item *item, bool is_popular);
+void trees_add(struct shard *shard, const struct item *item, bool is_popular);
 void trees_remove(struct shard *shard, const struct item *item);
 /* Both items are pages, or either may be a head. */
-void trees_replace(struct shard *shard, const struct item *old, struct item *item);
+void trees_replace(struct shard *shard, const struct item *old, const struct item *item);
 /* A head is about to leave without a write. */
 void trees_doom(struct shard *shard, const struct item *head);
 
-/* The link that leads to a group, or the end of its bucket. A collection's buckets follow each other. */
-static inline struct tree_group **
-trees_link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
-{
-	struct tree_group **link =
-	    &trees->buckets[(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+/* The slow path of trees_page(). */
+struct item *trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_t number);
 
-	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
-	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
-		link = &(*link)->next;
-	return link;
+static inline struct recent_page *
+trees_recent(const struct trees *trees, uint64_t id, uint32_t number)
+{
+	return &trees->recent[(id + number) % TREES_RECENT];
 }
 
-/* Where a group has a page, or would put it. */
-static inline struct item **
-tree_group_place(const struct tree_group *group, uint32_t number)
+static inline uint64_t
+recent_page_rest(const struct tree_name *name, uint32_t number)
 {
-	return group->pages + __builtin_popcountll(group->present & ((1ull << number % TREE_GROUP_PAGES) - 1));
+	return 1ull << 63 | (uint64_t)name->database << 48 | (uint64_t)name->tag << 32 | number;
 }
 
-/* NULL: the shard lacks the page. */
+/* NULL: the shard lacks the page. Starts to load one that was not looked up lately. */
 static inline struct item *
 trees_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
 {
-	const struct tree_group *group = trees->buckets ? *trees_link_of(trees, name, number / TREE_GROUP_PAGES) : NULL;
+	const struct recent_page *recent = trees->recent ? trees_recent(trees, name->id, number) : NULL;
 
-	return group && (group->present >> number % TREE_GROUP_PAGES & 1) ? *tree_group_place(group, number) : NULL;
+	if (recent && recent->id == name->id && recent->rest == recent_page_rest(name, number))
+		return recent->page;
+	return recent ? trees_load_page(trees, name, number) : NULL;
 }
 
+/* Of a record that has pages. */
+struct item *trees_any_page(const struct tree_record *record);
 struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);
 /* Adds a record's pages to `leaving_bytes`, or takes them out. */
 void trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving);

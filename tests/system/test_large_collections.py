@@ -1,6 +1,7 @@
 """Collections in pages on real nodes: size, restarts, backups, full caches, clusters, and other protocols."""
 import contextlib
 import json
+import random
 import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -12,8 +13,8 @@ import local
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE
 from test_collections import TWO, found_cluster, run
-from test_eviction import fill_up, is_full, refused
-from test_persistence import data, fill, launch, memcached, start, stop
+from test_eviction import fill_up, is_full, refused, store
+from test_persistence import connect, data, fill, launch, memcached, start, stop
 
 MIB = 1 << 20
 TYPES = ("hash", "set", "zset", "list")
@@ -252,6 +253,46 @@ def test_a_collection_that_outgrows_the_cache(machine, policy):
             pass
     wait_for(lambda: not is_full(client.pipeline().rpush("queue", 1).execute(raise_on_error=False)[0]), PATIENCE,
              "room")
+
+
+@pytest.mark.parametrize("policy, options", [
+    ("all", ("--writers=all", "--table=rte_hash")), ("volatile", ("--writers=one",)), ("none", ("--writers=all",))])
+def test_pipelined_updates_without_a_log_agree_with_a_model_while_the_cache_fills(machine, policy, options):
+    """Pages change in place here. A full node may refuse an update, but then it must have no effect."""
+    def update(number):
+        own, chance, key = connect(machine), random.Random(number), f"board{number}"
+        scores = dict(expected("zset", 6000))
+        grow(own, "zset", key, 6000)
+        while not is_filled.is_set():
+            names, pipeline = [member(chance.randrange(6600), 40) for _ in range(60)], own.pipeline(transaction=False)
+            changes = [(name, chance.choice([None, 0.25, -300, 700])) for name in names]
+            for name, by in changes:
+                pipeline.zrem(key, name) if by is None else pipeline.zincrby(key, by, name)
+            for (name, by), reply in zip(changes, pipeline.execute(raise_on_error=False)):
+                if is_full(reply):
+                    assert policy != "all"
+                elif by is None:
+                    assert reply == (scores.pop(name, None) is not None)
+                else:
+                    scores[name] = scores.get(name, 0) + by
+                    assert reply == scores[name]
+            ranked = sorted(scores.items(), key=lambda pair: pair[::-1])
+            rank = chance.randrange(len(ranked) - 50)
+            assert own.zrange(key, rank, rank + 49, withscores=True) == ranked[rank:rank + 50]
+            have_begun[number].set()
+        return contents(own, "zset", key) == ranked
+
+    _, client = start(machine, "off", *TWO, "--memory=32M", f"--eviction={policy}", *options)
+    is_filled, have_begun = threading.Event(), [threading.Event() for _ in range(3)]
+    with ThreadPoolExecutor(3) as pool:
+        results = pool.map(update, range(3))
+        try:
+            assert all(event.wait(PATIENCE) for event in have_begun)
+            for first in range(0, 45_000, 500):
+                store(client, [f"plain{i}" for i in range(first, first + 500)], bytes(1000))
+        finally:
+            is_filled.set()
+        assert all(results) and client.dbsize() < 30_000
 
 
 def test_with_eviction_volatile_only_expiring_collections_make_room(machine):

@@ -329,7 +329,8 @@ a_step_that_is_aborted_at_any_point_leaves_the_collection_unchanged(void **state
 		while (shard()->items > 0)
 			rig_poll(0);
 		assert_int_equal(shard()->item_bytes + shard()->queue.small_bytes + shard()->queue.main_bytes, 0);
-		assert_int_equal(shard()->trees.bytes, (shard()->trees.mask + 1ull) * sizeof(void *));
+		assert_int_equal(shard()->trees.bytes, (shard()->trees.mask + 1ull) * sizeof(void *) +
+		    TREES_RECENT * sizeof(struct recent_page));
 		stop();
 	}
 }

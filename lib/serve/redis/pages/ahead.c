@@ -45,6 +45,10 @@ add_member(struct searches *searches, const struct tree_head *head, struct view 
 
 	if (searches->count == AHEAD_MEMBERS_MAX)
 		return;
+	/* Programs often read a member, and then write it. */
+	if (searches->count > 0 && ranks == RANKS_NONE && search[-1].name.id == head->name.id &&
+	    view_equal(search[-1].probe.member, member))
+		return;
 	searches->count++;
 	probe_member(&search->probe, head->name.id, member);
 	search->name = head->name;

@@ -124,6 +124,7 @@ write_page(const struct storage *storage, const struct tree_name *name, const st
 	const uint64_t digest = store_digest(storage->serve->config.store, key);
 	struct item *item;
 
+	shard_prefetch_write(shard, digest);
 	if (page->is_freed) {
 		item = shard_find(shard, storage->now, key, digest);
 		if (item)

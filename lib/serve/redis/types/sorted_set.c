@@ -14,13 +14,19 @@ struct zadd {
 	uint32_t first; /* the argument with the first score */
 };
 
+static bool
+begins_with_digit(struct view text)
+{
+	return text.len > 0 && text.data[0] >= '0' && text.data[0] <= '9';
+}
+
 static struct zadd
 parse_zadd(struct call *call)
 {
 	struct zadd zadd = { .incr = call->verb == RESP_ZINCRBY };
 	uint32_t left;
 
-	for (zadd.first = 2;; zadd.first++) {
+	for (zadd.first = 2; zadd.first < call->count && !begins_with_digit(call->args[zadd.first]); zadd.first++) {
 		if (call_is(call, zadd.first, "nx"))
 			zadd.nx = true;
 		else if (call_is(call, zadd.first, "xx"))
