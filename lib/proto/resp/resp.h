@@ -347,6 +347,7 @@ struct resp_command {
 const struct resp_command *resp_command(enum resp_verb verb);
 /* By name, in any case; for a container, args[1] is looked at, too. NULL: unknown; *container tells which one knows no such subcommand. */
 const struct resp_command *resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container);
+bool resp_command_has_name(const struct resp_command *command, struct view name);
 bool resp_command_arity(const struct resp_command *command, uint32_t count);
 
 /* The argument that has the number of keys, or 0. */

@@ -83,17 +83,20 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 
 /* The text may come from another node. The nested connection refuses whatever is malformed. */
 bool
-resp_read_single(struct resp_parse *p, uint8_t database, const struct delegation *delegation)
+resp_read_single(struct resp_parse *p, const struct request *request, const struct delegation *delegation)
 {
 	const struct resp_command *container;
 	struct resp_hole hole;
 
 	if (!delegation->is_one_command || delegation->watched.len > 0 ||
-	    (database != 0 && delegation->rules.are_withheld) ||
+	    (delegation->rules.are_withheld && key_database(request->key) != 0) ||
 	    resp_read(delegation->commands, true, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
 	    p->args.count == 0 || p->args.text.len != delegation->commands.len)
 		return false;
-	p->command = resp_command_find(p->args.at, p->args.held, &container);
+	/* The verb does not travel between nodes. */
+	p->command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
+	if (!p->command || !resp_command_has_name(p->command, p->args.at[0]))
+		p->command = resp_command_find(p->args.at, p->args.held, &container);
 	return p->command && (p->command->flags & RESP_FLAG_HANDLED) && resp_command_arity(p->command, p->args.count);
 }
 

@@ -34,7 +34,7 @@ struct request *resp_delegate_single(struct resp_parse *p, const struct resp_sur
  * At the owner: reads a request that is one command with a handler into p->command and p->args. Such a request needs no
  * nested connection. Returns false for any other.
  */
-bool resp_read_single(struct resp_parse *p, uint8_t database, const struct delegation *delegation);
+bool resp_read_single(struct resp_parse *p, const struct request *request, const struct delegation *delegation);
 /* Makes the request on a nested connection: an OP_COMMAND, which ends the pass, so that p->args stay. */
 void resp_parse_nested_single(struct resp_parse *p);
 

@@ -95,7 +95,7 @@ add_command(struct searches *searches, const struct tree_head *head, const struc
 	enum resp_verb verb;
 	uint32_t step;
 
-	if (!resp_read_single(&parse, head->name.database, &delegation))
+	if (!resp_read_single(&parse, request, &delegation))
 		return;
 	verb = parse.command->verb;
 	if (verb == RESP_ZADD || verb == RESP_ZINCRBY)

@@ -326,7 +326,7 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	attempt->delegation = delegation_of(request);
 	if (request->op == OP_GET && try_direct_read(serve, now, response))
 		return;
-	attempt->is_single = resp_read_single(&attempt->nested.parse, key_database(request->key), &attempt->delegation);
+	attempt->is_single = resp_read_single(&attempt->nested.parse, request, &attempt->delegation);
 	if (attempt->is_single && try_direct(serve, now, response))
 		return;
 	allowed = allow_work(attempt);

@@ -290,8 +290,7 @@ start_running(struct long_step *step, const struct now *now)
 	attempt->now = &step->now;
 	attempt->request = &step->request;
 	attempt->delegation = delegation_of(&step->request);
-	attempt->is_single =
-	    resp_read_single(&attempt->nested.parse, key_database(step->request.key), &attempt->delegation);
+	attempt->is_single = resp_read_single(&attempt->nested.parse, &step->request, &attempt->delegation);
 	attempt->has_more_memory = !step->has_memory;
 	write_set_bound(attempt->writes, true, limits_allow_large_writes(serve));
 	attempt->read_staged = false;
