@@ -186,6 +186,17 @@ def many_keys(args: Namespace, peers: list[str]) -> dict[str, Any]:
     return {"many_keys": runs}
 
 
+def cost_of_size(target: Target, args: Namespace, load: Load, size: int) -> float:
+    """CPU time relative to the smallest size. The two take turns, because the machine's speed changes."""
+    fill_many(target, ["{small}"], SIZES[0])
+    large, small = prepare(load, ["{c}"], size, args.seconds), prepare(load, ["{small}"], SIZES[0], args.seconds)
+    ratio = median([drive(target, large, args.seconds).cpu_us / max(drive(target, small, args.seconds).cpu_us, 0.01)
+                    for _ in range(2 * args.repeat)])
+    with connect(target.address) as client:
+        client.call("DEL", *("{small}" + kind for kind in FILLS))
+    return float(ratio)
+
+
 def one_copy(args: Namespace, peers: list[str], sizes: list[int]) -> dict[str, Any]:
     rows = [[f"requests/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "node's CPU us"]]
     runs: dict[str, dict[str, Result]] = {}
@@ -197,13 +208,14 @@ def one_copy(args: Namespace, peers: list[str], sizes: list[int]) -> dict[str, A
                 rates = [result.rate for result in results.values()]
                 rows.append([f"{label}, {size} elements", *(f"{rate:.0f}" for rate in rates),
                              f"{rates[0] / max(rates[1:]):.2f}", f"{results[NODE].cpu_us:.2f}"])
+        growth = {label: cost_of_size(targets[NODE], args, load, sizes[-1])
+                  for label, load in LOADS.items() if load.writes}
     table(rows)
     table([["resident bytes per element", *memory], *([kind, *(f"{costs[kind]:.0f}" for costs in memory.values())]
                                                       for kind in FILLS)])
-    for label in (label for label, load in LOADS.items() if load.writes):
-        least, most = (runs[f"{label}, {size} elements"][NODE].cpu_us for size in (sizes[0], sizes[-1]))
-        headline(f"{label}: CPU time among {sizes[-1]} elements, relative to {sizes[0]}", most / least)
-    return {"one_copy": runs, "memory": memory}
+    for label, ratio in growth.items():
+        headline(f"{label}: CPU time among {sizes[-1]} elements, relative to {SIZES[0]}", ratio)
+    return {"one_copy": runs, "memory": memory, "growth": growth}
 
 
 @contextlib.contextmanager

@@ -4,10 +4,10 @@
 #include "store/staged.h"
 #include "store/write_set.h"
 
-const struct item *
-shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number)
+void
+shard_load_pages(const struct shard *shard, struct page_wish *wishes, uint32_t count)
 {
-	return trees_page(&shard->trees, name, number);
+	trees_load_pages(&shard->trees, wishes, count);
 }
 
 /* Returns false if the open write set has not written the page. */

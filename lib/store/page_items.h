@@ -12,12 +12,18 @@
 
 #include "store/store.h"
 
-enum { PAGE_SPARE_MAX = 128 };
+enum { PAGE_SPARE_MAX = 128, PAGE_WISHES_MAX = 128 };
+
+struct page_wish {
+	struct tree_name name;
+	uint32_t number;         /* 0: none is wanted */
+	const struct item *page; /* the result; NULL: there is none */
+};
 
 /* As shard_find(). Also starts to load the page's bytes. */
 struct item *shard_find_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
-/* Only starts to load a page, without regard to flushes and write sets. NULL: there is none. */
-const struct item *shard_load_page(const struct shard *shard, const struct tree_name *name, uint32_t number) ON_WORKER;
+/* Only starts to load pages, without regard to flushes and write sets. Needs shard_has_trees(). */
+void shard_load_pages(const struct shard *shard, struct page_wish *wishes, uint32_t count) ON_WORKER;
 /* Starts to load what the commit of a page's item will read. */
 void shard_prefetch_write(const struct shard *shard, uint64_t digest) ON_WORKER;
 /* As shard_take_plain(), with room for at least `spare` more bytes. */

@@ -96,12 +96,18 @@ make_buckets(struct shard *shard)
 	trees->recent = take_memory(trees, TREES_RECENT * sizeof *trees->recent);
 }
 
-/* The link that leads to a group, or the end of its bucket. A collection's buckets follow each other. */
+/* A collection's buckets follow each other. */
+static inline struct tree_group **
+bucket_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
+{
+	return &trees->buckets[(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+}
+
+/* The link that leads to a group, or the end of its bucket. */
 static inline struct tree_group **
 link_of(const struct trees *trees, const struct tree_name *name, uint32_t index)
 {
-	struct tree_group **link =
-	    &trees->buckets[(prng_first(name->id ^ load_le64(trees->secret)) + index) & trees->mask];
+	struct tree_group **link = bucket_of(trees, name, index);
 
 	while (*link && ((*link)->index != index || (*link)->record->name.id != name->id ||
 	    (*link)->record->name.tag != name->tag || (*link)->record->name.database != name->database))
@@ -201,9 +207,9 @@ page_word(const struct item *page)
 }
 
 static struct item *
-page_at(const uint64_t *word)
+page_of(uint64_t word)
 {
-	return (struct item *)(uintptr_t)(*word & ((1ull << ADDRESS_BITS) - 1));
+	return (struct item *)(uintptr_t)(word & ((1ull << ADDRESS_BITS) - 1));
 }
 
 /* NULL: the group lacks the page. */
@@ -215,17 +221,12 @@ place_of(const struct tree_group *group, uint32_t number)
 	return group && (group->present & bit) ? group->pages + __builtin_popcountll(group->present & (bit - 1)) : NULL;
 }
 
-struct item *
-trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
+static inline struct item *
+load_page(const struct trees *trees, const struct tree_name *name, uint32_t number, uint64_t word)
 {
-	const uint64_t *place = place_of(*link_of(trees, name, number / TREE_GROUP_PAGES), number);
-	struct item *page;
-	size_t last;
+	struct item *page = page_of(word);
+	const size_t last = (word >> ADDRESS_BITS) - 1;
 
-	if (!place)
-		return NULL;
-	page = page_at(place);
-	last = (*place >> ADDRESS_BITS) - 1;
 #pragma GCC unroll 16
 	for (size_t at = 0; at < 64 * PREFETCHED_LINES; at += 64) /* a repeated line is cheaper than a branch */
 		__builtin_prefetch((const uint8_t *)item_memory(page) + (at < last ? at : last));
@@ -234,10 +235,43 @@ trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_
 }
 
 struct item *
+trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
+{
+	const uint64_t *place = place_of(*link_of(trees, name, number / TREE_GROUP_PAGES), number);
+
+	return place ? load_page(trees, name, number, *place) : NULL;
+}
+
+/* Misses of the cache and of the TLB overlap only within a few hundred instructions, so each has a short loop. */
+void
+trees_load_pages(const struct trees *trees, struct page_wish *wishes, uint32_t count)
+{
+	struct page_wish *cold[PAGE_WISHES_MAX];
+	const uint64_t *places[PAGE_WISHES_MAX];
+	uint32_t cold_count = 0;
+
+	CHECK(count <= PAGE_WISHES_MAX && trees->recent);
+	for (struct page_wish *wish = wishes; wish < wishes + count; wish++) {
+		wish->page = wish->number != 0 ? trees_recent_page(trees, &wish->name, wish->number) : NULL;
+		cold[cold_count] = wish;
+		cold_count += !wish->page && wish->number != 0;
+	}
+	for (uint32_t i = 0; i < cold_count; i++)
+		__builtin_prefetch(*bucket_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES));
+	for (uint32_t i = 0; i < cold_count; i++)
+		places[i] = place_of(*link_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES), cold[i]->number);
+	for (uint32_t i = 0; i < cold_count; i++)
+		__builtin_prefetch(places[i] ? page_of(*places[i]) : NULL);
+	for (uint32_t i = 0; i < cold_count; i++)
+		if (places[i])
+			cold[i]->page = load_page(trees, &cold[i]->name, cold[i]->number, *places[i]);
+}
+
+struct item *
 trees_any_page(const struct tree_record *record)
 {
 	CHECK(record->pages > 0);
-	return page_at(TREE_OF(record->groups.next, struct tree_group, link)->pages);
+	return page_of(*TREE_OF(record->groups.next, struct tree_group, link)->pages);
 }
 
 static size_t
@@ -305,7 +339,7 @@ remove_page(struct shard *shard, const struct item *page)
 	struct tree_group **link = link_of(&shard->trees, &name, number / TREE_GROUP_PAGES), *group = *link;
 	struct tree_record *record;
 
-	CHECK(place_of(group, number) && page_at(place_of(group, number)) == page);
+	CHECK(place_of(group, number) && page_of(*place_of(group, number)) == page);
 	trees_recent(&shard->trees, name.id, number)->rest = 0;
 	record = group->record;
 	set_page(&shard->trees, group, number, NULL);
@@ -330,7 +364,7 @@ replace_page(struct shard *shard, const struct item *old, const struct item *pag
 	const struct tree_group *group = *link_of(&shard->trees, &name, number / TREE_GROUP_PAGES);
 	uint64_t *place = place_of(group, number);
 
-	CHECK(place && page_at(place) == old);
+	CHECK(place && page_of(*place) == old);
 	*place = page_word(page);
 	trees_recent(&shard->trees, name.id, number)->rest = 0;
 	count_bytes(&shard->trees, group->record, (int64_t)item_bytes(page) - (int64_t)item_bytes(old));

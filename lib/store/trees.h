@@ -16,7 +16,7 @@
 #ifndef STORE_TREES_H
 #define STORE_TREES_H
 
-#include "store/store.h"
+#include "store/page_items.h"
 
 enum { TREE_GROUP_PAGES = 64, TREES_RECENT = 1024 };
 
@@ -118,17 +118,26 @@ recent_page_rest(const struct tree_name *name, uint32_t number)
 	return 1ull << 63 | (uint64_t)name->database << 48 | (uint64_t)name->tag << 32 | number;
 }
 
+/* NULL: the page was not looked up lately. */
+static inline struct item *
+trees_recent_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
+{
+	const struct recent_page *recent = trees_recent(trees, name->id, number);
+
+	return recent->id == name->id && recent->rest == recent_page_rest(name, number) ? recent->page : NULL;
+}
+
 /* NULL: the shard lacks the page. Starts to load one that was not looked up lately. */
 static inline struct item *
 trees_page(const struct trees *trees, const struct tree_name *name, uint32_t number)
 {
-	const struct recent_page *recent = trees->recent ? trees_recent(trees, name->id, number) : NULL;
+	struct item *page = trees->recent ? trees_recent_page(trees, name, number) : NULL;
 
-	if (recent && recent->id == name->id && recent->rest == recent_page_rest(name, number))
-		return recent->page;
-	return recent ? trees_load_page(trees, name, number) : NULL;
+	return page || !trees->recent ? page : trees_load_page(trees, name, number);
 }
 
+/* The same for several, in a shard that has had a head. */
+void trees_load_pages(const struct trees *trees, struct page_wish *wishes, uint32_t count);
 /* Of a record that has pages. */
 struct item *trees_any_page(const struct tree_record *record);
 struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);

@@ -12,19 +12,16 @@ enum {
 	CACHED_PAGES = 256,      /* a collection with fewer stays in the CPU's cache if a batch uses it repeatedly */
 	COMMAND_LEN_MAX = 4096,  /* the work on longer ones has no budget here */
 	SCORE_TEXT_MAX = 24,
-	SEARCHES_MAX = 2 * AHEAD_MEMBERS_MAX,
 };
+_Static_assert(2 * AHEAD_MEMBERS_MAX <= (int)PAGE_WISHES_MAX, "a member may have two searches at once");
 
 /* What a command on a sorted set looks for in the tree of ranks. */
 enum ranks_wanted { RANKS_NONE, RANKS_OLD, RANKS_OLD_AND_NEW, RANKS_OLD_AND_SUM };
 
 struct search {
 	struct probe probe;
-	struct tree_name name;
-	const struct item *page;
-	uint32_t number;    /* of that page; 0: the search has ended */
 	uint32_t rank_root;
-	bool is_at_end;     /* the page is a leaf, and only the command needs to read it */
+	bool is_at_end; /* its next page is a leaf, and only the command needs to read it */
 	enum ranks_wanted ranks;
 	double score;
 };
@@ -32,7 +29,8 @@ struct search {
 struct searches {
 	uint32_t count;
 	uint64_t seen; /* a bit for each collection */
-	struct search all[SEARCHES_MAX];
+	struct search all[PAGE_WISHES_MAX];
+	struct page_wish next[PAGE_WISHES_MAX]; /* the page of each one */
 };
 
 /* --- which members ---------------------------------------------------------------------------- */
@@ -42,17 +40,17 @@ add_member(struct searches *searches, const struct tree_head *head, struct view 
     double score)
 {
 	struct search *search = &searches->all[searches->count];
+	struct page_wish *next = &searches->next[searches->count];
 
 	if (searches->count == AHEAD_MEMBERS_MAX)
 		return;
 	/* Programs often read a member, and then write it. */
-	if (searches->count > 0 && ranks == RANKS_NONE && search[-1].name.id == head->name.id &&
+	if (searches->count > 0 && ranks == RANKS_NONE && next[-1].name.id == head->name.id &&
 	    view_equal(search[-1].probe.member, member))
 		return;
 	searches->count++;
 	probe_member(&search->probe, head->name.id, member);
-	search->name = head->name;
-	search->number = head->roots[0];
+	*next = (struct page_wish){ .name = head->name, .number = head->roots[0] };
 	search->rank_root = head->roots[1];
 	search->ranks = ranks;
 	search->is_at_end = false;
@@ -129,51 +127,56 @@ add_request(struct searches *searches, const struct tree_head *head, const struc
 /* --- going down ------------------------------------------------------------------------------- */
 
 static void
-begin_rank(struct search *search, double score)
+begin_rank(struct searches *searches, uint32_t i, double score)
 {
+	struct search *search = &searches->all[i];
+
 	probe_score(&search->probe, score, search->probe.member);
-	search->number = search->rank_root;
 	search->ranks = RANKS_NONE;
+	searches->next[i].number = search->rank_root;
 }
 
 /* A search by member has come to its leaf, and goes on as one or two in the tree of ranks. */
 static void
-turn_to_ranks(struct searches *searches, struct search *search, struct view leaf)
+turn_to_ranks(struct searches *searches, uint32_t i, struct view leaf)
 {
+	const struct search *search = &searches->all[i];
 	double old = 0;
 	const bool is_member = probe_find_score(&search->probe, leaf, &old);
 
 	if (search->ranks != RANKS_OLD) {
-		struct search *second = &searches->all[searches->count++];
+		const uint32_t second = searches->count++;
 
-		CHECK(searches->count <= SEARCHES_MAX);
-		*second = *search;
-		begin_rank(second, search->score + (search->ranks == RANKS_OLD_AND_SUM ? old : 0));
+		CHECK(second < PAGE_WISHES_MAX);
+		searches->all[second] = *search;
+		searches->next[second] = searches->next[i];
+		begin_rank(searches, second, search->score + (search->ranks == RANKS_OLD_AND_SUM ? old : 0));
 	}
 	if (is_member)
-		begin_rank(search, old);
+		begin_rank(searches, i, old);
 }
 
 /* Returns false if all searches have ended. No page is read before all have been asked for. */
 static ON_WORKER bool
 go_down(const struct shard *shard, struct searches *searches, struct tree_hints *hints)
 {
-	struct search *const end = searches->all + searches->count;
+	const uint32_t count = searches->count;
 	bool has_page = false;
 
-	for (struct search *search = searches->all; search < end; search++)
-		search->page = search->number != 0 ? shard_load_page(shard, &search->name, search->number) : NULL;
-	for (struct search *search = searches->all; search < end; search++) {
+	shard_load_pages(shard, searches->next, count);
+	for (uint32_t i = 0; i < count; i++) {
+		struct search *search = &searches->all[i];
+		struct page_wish *next = &searches->next[i];
 		struct view page;
 
-		search->number = 0;
-		if (!search->page || search->is_at_end || !(search->page->page_notes & PAGE_NOTE_SOUND))
+		next->number = 0;
+		if (!next->page || search->is_at_end || !(next->page->page_notes & PAGE_NOTE_SOUND))
 			continue;
-		page = page_value(search->page);
+		page = page_value(next->page);
 		if (probe_level(page) > 0)
-			search->number = probe_child(&search->probe, page, hints);
+			next->number = probe_child(&search->probe, page, hints);
 		else if (search->ranks != RANKS_NONE)
-			turn_to_ranks(searches, search, page);
+			turn_to_ranks(searches, i, page);
 		search->is_at_end = probe_level(page) == 1 && search->ranks == RANKS_NONE;
 		has_page = true;
 	}
