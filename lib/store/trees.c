@@ -221,15 +221,17 @@ place_of(const struct tree_group *group, uint32_t number)
 	return group && (group->present & bit) ? group->pages + __builtin_popcountll(group->present & (bit - 1)) : NULL;
 }
 
+/* These are reads, because a CPU drops prefetches when many are under way. */
 static inline struct item *
 load_page(const struct trees *trees, const struct tree_name *name, uint32_t number, uint64_t word)
 {
 	struct item *page = page_of(word);
+	const volatile uint8_t *memory = item_memory(page);
 	const size_t last = (word >> ADDRESS_BITS) - 1;
 
 #pragma GCC unroll 16
 	for (size_t at = 0; at < 64 * PREFETCHED_LINES; at += 64) /* a repeated line is cheaper than a branch */
-		__builtin_prefetch((const uint8_t *)item_memory(page) + (at < last ? at : last));
+		(void)memory[at < last ? at : last];
 	*trees_recent(trees, name->id, number) = (struct recent_page){ name->id, recent_page_rest(name, number), page };
 	return page;
 }
