@@ -143,7 +143,8 @@ static inline uint8_t *
 everyday_put(uint8_t *out, const struct everyday_load *load, uint32_t number)
 {
 	struct prng prng = { number };
-	const uint32_t key = (uint32_t)prng_below(&prng, everyday_key_count(load)) | (load->keys == EVERYDAY_SMALL_KEYS);
+	const uint32_t key = (uint32_t)prng_below(&prng, everyday_key_count(load)) |
+	    (load->keys == EVERYDAY_SMALL_KEYS);
 	const uint32_t member = (uint32_t)prng_below(&prng, everyday_members_of(load, key));
 	uint32_t count = 0;
 	const char *step;

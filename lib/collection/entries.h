@@ -66,7 +66,8 @@ entries_at(struct view page, uint32_t index)
 		value_len = load_le32(start);
 		start += 4;
 	}
-	return (struct entry){ view_of(start, (uint32_t)(end - start) - value_len), view_of(end - value_len, value_len) };
+	return (struct entry){ view_of(start, (uint32_t)(end - start) - value_len),
+		view_of(end - value_len, value_len) };
 }
 
 /* The page of an inner entry. */

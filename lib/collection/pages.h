@@ -40,7 +40,7 @@ struct tree_hints {
 
 /* Where stored pages come from. */
 struct page_source {
-	/* Returns a page that page_is_sound(). The view has no data if the page is missing, and no length if unsound. */
+	/* The view has no data if the page is missing, and no length unless page_is_sound(). */
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
 	const struct tree_hints *hints; /* may be NULL */
 	struct page_undo *undo; /* NULL: stored pages are only read */

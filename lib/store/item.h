@@ -3,7 +3,7 @@
  *
  * Invariants: 1. Immutable once published, but for freq (readers, relaxed,
  *   below saturation only), mark and pins. 2. An update publishes a new item; the old
- *   one is freed after a grace period and with pins == 0. 3. Pages are exempt from both (page_items.h).
+ *   one is freed after a grace period and with pins == 0. 3. A page has no pins, and may change (page_items.h).
  * Layout: 16 bytes of header, then the key, then the value, without padding. Most items need nothing else. An item with
  *   an expiry, client flags or a key of 1 KiB or more has a struct item_options of 12 bytes in front of its header.
  *   Allocations are aligned to 16 bytes, so the header's address shows whether it is there. A few items also have a

@@ -89,9 +89,9 @@ shard_update_head(struct shard *shard, const struct now *now, struct item *old, 
 	struct item *item;
 	uint32_t position;
 
-	CHECK(former.name.id == head->name.id && former.pages == head->pages && former.roots[0] == head->roots[0] &&
-	    former.roots[1] == head->roots[1] && head->count > 0 && !shard->staged);
-	if (shard_take(shard, now, item_key(old), TREE_HEAD_LEN, &item) != STORE_OK)
+	CHECK(former.name.id == head->name.id && former.pages == head->pages && head->count > 0 && !shard->staged);
+	if (memcmp(former.roots, head->roots, sizeof former.roots) != 0 || /* the collection's record has them */
+	    shard_take(shard, now, item_key(old), TREE_HEAD_LEN, &item) != STORE_OK)
 		return false;
 	tree_head_write(item_value_room(item), head);
 	item_set_client_flags(item, item_client_flags(old));

@@ -47,8 +47,8 @@ bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) 
 /* Whether the page's item has room for a value of this length, and would not waste too much. */
 bool page_fits(const struct item *page, uint32_t len);
 /*
- * As shard_publish_successor(), for a head whose pages all stay in place. So only its count and length differ from
- * those of `old`. Also fails if `old` has left the table.
+ * As shard_publish_successor(), for a head whose pages all stay in place. Also fails if `old` has left the table, or
+ * has other roots.
  */
 bool shard_update_head(struct shard *shard, const struct now *now, struct item *old, uint64_t digest,
     const struct tree_head *head) MUST_USE ON_WORKER;

@@ -149,6 +149,13 @@ protection_is_nearly_full(const struct shard *shard)
 }
 
 bool
+protection_may_refuse(const struct shard *shard)
+{
+	return protection_is_nearly_full(shard) ||
+	    atomic_load_explicit(&shard->protection.has_full_slots, memory_order_relaxed);
+}
+
+bool
 protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest)
 {
 	struct gain gain = { 0 };

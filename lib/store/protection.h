@@ -58,6 +58,8 @@ bool protection_admits_item(struct shard *shard, const struct now *now, const st
 /* The most bytes that a step may put in the place of a large collection. */
 uint64_t protection_exchange_room(const struct shard *shard);
 bool protection_is_nearly_full(const struct shard *shard);
+/* False: a small write is surely admitted. */
+bool protection_may_refuse(const struct shard *shard);
 /* The most that protected items may take before the shard is full, under this limit of the arena. */
 uint64_t protection_bytes_max(uint64_t limit);
 /* Whether the table may take so much more memory. */

@@ -261,7 +261,8 @@ trees_load_pages(const struct trees *trees, struct page_wish *wishes, uint32_t c
 	for (uint32_t i = 0; i < cold_count; i++)
 		__builtin_prefetch(*bucket_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES));
 	for (uint32_t i = 0; i < cold_count; i++)
-		places[i] = place_of(*link_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES), cold[i]->number);
+		places[i] = place_of(*link_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES),
+		    cold[i]->number);
 	for (uint32_t i = 0; i < cold_count; i++)
 		__builtin_prefetch(places[i] ? page_of(*places[i]) : NULL);
 	for (uint32_t i = 0; i < cold_count; i++)

@@ -180,7 +180,8 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 	}
 	for (uint32_t i = 0; i < PAGES; i++)
 		if (i % KEPT_ONE_IN != 0)
-			shard_remove(shard, shard_find_page(shard, &name, i), store_digest(store, page_key(room, &name, i)));
+			shard_remove(shard, shard_find_page(shard, &name, i),
+			    store_digest(store, page_key(room, &name, i)));
 	for (bool has_begun = false; !has_begun || shard->defrag.stage != DEFRAG_IDLE;) {
 		has_begun = has_begun || (shard->retired.chain.count == 0 && defrag_begin(shard, 0));
 		pass_grace_period();
@@ -191,7 +192,8 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 
 		page = shard_find_page(shard, &name, i);
 		assert_ptr_equal(page, shard_find(shard, &now, key, store_digest(store, key)));
-		assert_true(page && page_value(page).data[VALUE_LEN - 1] == (uint8_t)i && page_fits(page, VALUE_LEN + SPARE));
+		assert_true(page && page_value(page).data[VALUE_LEN - 1] == (uint8_t)i);
+		assert_true(page_fits(page, VALUE_LEN + SPARE));
 		moved += page != before[i];
 	}
 	assert_true(moved > PAGES / KEPT_ONE_IN / 10);

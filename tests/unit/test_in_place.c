@@ -43,7 +43,8 @@ shard(void)
 static struct tree_head
 head_of(const char *key)
 {
-	const struct item *item = shard_find(shard(), &rig.now, view_text(key), store_digest(rig.store, view_text(key)));
+	const struct view name = view_text(key);
+	const struct item *item = shard_find(shard(), &rig.now, name, store_digest(rig.store, name));
 
 	assert_true(item && item_is_head(item));
 	return item_head(item);
@@ -185,7 +186,8 @@ fill(const char *prefix, uint32_t count, int width)
 {
 	for (uint32_t i = 0; i < count; i++)
 		assert_null(strchr(ask(client, "HSET %shash %0*u 0000\nSADD %sset %0*u\nZADD %szset %u %0*u\n"
-		    "RPUSH %slist %0*u\n", prefix, width, i, prefix, width, i, prefix, i, width, i, prefix, width, i), '-'));
+		    "RPUSH %slist %0*u\n", prefix, width, i, prefix, width, i, prefix, i, width, i,
+		    prefix, width, i), '-'));
 }
 
 /* --- aborts ----------------------------------------------------------------------------------- */
@@ -459,7 +461,8 @@ spare_room_costs_less_than_a_tenth(void **state)
 	for (uint32_t i = 0; i < 3 * COUNT; i++) {
 		const uint32_t score = (uint32_t)prng_below(&prng, 1000000);
 
-		ask(client, "ZADD zset %u %014u\nMULTI\nZADD twin %u %014u\nEXEC\n", score, i % COUNT, score, i % COUNT);
+		ask(client, "ZADD zset %u %014u\nMULTI\nZADD twin %u %014u\nEXEC\n", score, i % COUNT, score,
+		    i % COUNT);
 	}
 	direct = head_of("zset");
 	twin = head_of("twin");

@@ -248,7 +248,8 @@ the_undo_log_restores_the_pages_after_a_fault_at_any_point(void **state)
 					(double)prng_below(&prng, 40) }, view_text(type == TYPE_HASH ? "1234" : "") };
 
 				if (type >= TYPE_SORTED_SET && prng_below(&prng, 4) == 0 && paged_count(paged) > 9)
-					paged_remove_range(paged, (uint32_t)prng_below(&prng, paged_count(paged) - 9), 9);
+					paged_remove_range(paged, (uint32_t)prng_below(&prng, paged_count(paged) - 9),
+					    9);
 				else if (type == TYPE_LIST)
 					paged_insert_at(paged, paged_count(paged) / 3, element.element.member);
 				else

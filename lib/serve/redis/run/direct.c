@@ -61,7 +61,7 @@ begin_pages(struct attempt *attempt, const struct item *head)
 	if (attempt->request->op == OP_QUERY)
 		return true;
 	storage_allow_rewrites(&attempt->storage, &name);
-	return !protection_is_nearly_full(attempt->serve->shard);
+	return !protection_may_refuse(attempt->serve->shard);
 }
 
 /* A collection that gets pages, or loses all of them, is left to an attempt. */
@@ -87,7 +87,8 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	direct->changed = NULL;
 	has_pages = direct->found && item_is_head(direct->found);
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, NULL);
-	if (has_pages ? !begin_pages(attempt, direct->found) : direct->found && direct->found->value_len > FOUND_LEN_MAX)
+	if ((has_pages && !begin_pages(attempt, direct->found)) ||
+	    (direct->found && direct->found->value_len > FOUND_LEN_MAX))
 		return false;
 	if (direct->found)
 		prefetch_rest(item_value(direct->found));
@@ -133,7 +134,8 @@ store_flat(struct attempt *attempt, const struct direct *direct)
 	if (item && !direct->found) /* nobody waits for a collection that has elements */
 		blocked_before_store(attempt->serve, attempt->now, &(struct request){ .key = request->key,
 		    .digest = request->digest, .client_flags = item_client_flags(item) });
-	return item && shard_publish_successor(attempt->serve->shard, attempt->now, item, request->digest, direct->found);
+	return item &&
+	    shard_publish_successor(attempt->serve->shard, attempt->now, item, request->digest, direct->found);
 }
 
 /* Records the head, and the pages that need new items, in the open write set. */
