@@ -69,13 +69,13 @@ room_of(const struct item *page)
 
 /* An item with options may have an extra behind its value. */
 bool
-page_fits(const struct item *page, uint32_t len)
+page_fits(const struct item *page, uint32_t len, uint32_t spare)
 {
 	const uint32_t room = room_of(page);
 
 	if (item_has_options(page) || len > room)
 		return false;
-	return room - len <= PAGE_SPARE_MAX || len >= page->value_len ||
+	return room - len <= spare || len >= page->value_len ||
 	    (room - len <= PAGE_NOTE_SPARE && page_class_room(len) == room);
 }
 

@@ -44,8 +44,8 @@ page_of_value(const uint8_t *value)
 
 /* Whether a collection's pages may change in place, until the owner begins another command. */
 bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) ON_WORKER;
-/* Whether the page's item has room for a value of this length, and would not waste too much. */
-bool page_fits(const struct item *page, uint32_t len);
+/* Whether the item has room for a value of this length. One of a lower size class may leave `spare` bytes. */
+bool page_fits(const struct item *page, uint32_t len, uint32_t spare);
 /*
  * As shard_publish_successor(), for a head whose pages all stay in place. Also fails if `old` has left the table, or
  * has other roots.

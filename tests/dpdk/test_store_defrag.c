@@ -193,7 +193,7 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 		page = shard_find_page(shard, &name, i);
 		assert_ptr_equal(page, shard_find(shard, &now, key, store_digest(store, key)));
 		assert_true(page && page_value(page).data[VALUE_LEN - 1] == (uint8_t)i);
-		assert_true(page_fits(page, VALUE_LEN + SPARE));
+		assert_true(page_fits(page, VALUE_LEN + SPARE, 0));
 		moved += page != before[i];
 	}
 	assert_true(moved > PAGES / KEPT_ONE_IN / 10);

@@ -448,25 +448,33 @@ a_command_starts_again_if_its_key_goes_meanwhile(void **state)
 	}
 }
 
-/* Only the transactions give each page the smallest item. */
+static void
+assert_bytes_within(uint64_t percent)
+{
+	const struct tree_head direct = head_of("zset"), twin = head_of("twin");
+
+	assert_in_range(shard_tree_bytes(shard(), &direct.name), 1,
+	    shard_tree_bytes(shard(), &twin.name) * percent / 100);
+}
+
+/* The transactions give each page the smallest item. */
 static void
 spare_room_costs_less_than_a_tenth(void **state)
 {
-	enum { COUNT = 6000 };
+	enum { COUNT = 12000 };
 	struct prng prng = { test_seed(2) };
-	struct tree_head direct, twin;
 
 	(void)state;
 	start(PAGE_SIZE_DEFAULT);
-	for (uint32_t i = 0; i < 3 * COUNT; i++) {
+	for (uint32_t i = 0; i < COUNT; i++) {
 		const uint32_t score = (uint32_t)prng_below(&prng, 1000000);
 
-		ask(client, "ZADD zset %u %014u\nMULTI\nZADD twin %u %014u\nEXEC\n", score, i % COUNT, score,
-		    i % COUNT);
+		ask(client, "ZADD zset %u %014u\nMULTI\nZADD twin %u %014u\nEXEC\n", score, i, score, i);
 	}
-	direct = head_of("zset");
-	twin = head_of("twin");
-	assert_in_range(shard_tree_bytes(shard(), &direct.name), 1, shard_tree_bytes(shard(), &twin.name) * 108 / 100);
+	assert_bytes_within(104);
+	for (uint32_t i = 0; i < COUNT; i += 2)
+		ask(client, "ZREM zset %014u\nMULTI\nZREM twin %014u\nEXEC\n", i, i);
+	assert_bytes_within(110);
 	stop();
 }
 

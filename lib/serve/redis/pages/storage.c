@@ -8,7 +8,7 @@
 #include "store/protection.h"
 #include "store/reap.h"
 
-enum { WORK_PER_WRITE = 200 };
+enum { WORK_PER_WRITE = 200, MEMBERS_SPARE_MAX = 92 };
 
 static struct storage *
 storage_of(const struct workspace *space)
@@ -103,24 +103,36 @@ storage_evict_missing(struct storage *storage)
 
 /* --- writing ---------------------------------------------------------------------------------- */
 
-/* A small page that grows is mostly at the end of a queue, and would outgrow a size class with each element. */
+/*
+ * The bytes that a page's item may leave unused. A list has few pages that change, and those change with each element.
+ * Of other types any page may have them, so they cover just one size class and a short entry.
+ */
 static uint32_t
-spare_for(const struct storage *storage, const struct page_copy *page)
+spare_of(const struct paged *paged, const struct page_copy *page)
 {
-	const uint32_t page_size = storage->source.page_size;
+	if (!type_has(paged->type, TRAIT_MEMBERS))
+		return PAGE_SPARE_MAX;
+	return page->len / 3 < MEMBERS_SPARE_MAX ? page->len / 3 : MEMBERS_SPARE_MAX;
+}
 
-	if (!storage->source.undo || page->len <= page->stored.len || page->len >= page_size / 2)
-		return 0;
-	return page_size / 4 < PAGE_SPARE_MAX ? page_size / 4 : PAGE_SPARE_MAX;
+/* The end of a list would outgrow a small size class with each element. */
+static uint32_t
+room_to_grow(const struct paged *paged, const struct page_copy *page)
+{
+	const struct page_source *source = paged->pages.space->source;
+	const bool grows = page->len > page->stored.len && page->len + PAGE_SPARE_MAX <= source->page_size;
+
+	return source->undo && grows && !type_has(paged->type, TRAIT_MEMBERS) ? PAGE_SPARE_MAX : 0;
 }
 
 /* Returns false if the write set has failed. */
 static ON_WORKER bool
-write_page(const struct storage *storage, const struct tree_name *name, const struct page_copy *page)
+write_page(const struct paged *paged, const struct page_copy *page)
 {
+	const struct storage *storage = storage_of(paged->pages.space);
 	struct shard *shard = storage->serve->shard;
 	uint8_t room[PAGE_KEY_LEN];
-	const struct view key = page_key(room, name, page->number);
+	const struct view key = page_key(room, &paged->pages.head.name, page->number);
 	const uint64_t digest = store_digest(storage->serve->config.store, key);
 	struct item *item;
 
@@ -132,7 +144,7 @@ write_page(const struct storage *storage, const struct tree_name *name, const st
 		return true;
 	}
 	CHECK(page->len <= VALUE_LEN_MAX);
-	if (shard_take_page(shard, storage->now, key, page->len, spare_for(storage, page), &item) != STORE_OK)
+	if (shard_take_page(shard, storage->now, key, page->len, room_to_grow(paged, page), &item) != STORE_OK)
 		return false;
 	memcpy(item_value_room(item), page->bytes, page->len);
 	item->page_notes |= PAGE_NOTE_SOUND;
@@ -150,8 +162,7 @@ storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 	}
 	for (const struct page_copy *page = pages->changed; page; page = page->next)
 		if (!page->stays_in_place && page_has_changed(page) &&
-		    workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) &&
-		    !write_page(storage_of(pages->space), &pages->head.name, page))
+		    workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) && !write_page(paged, page))
 			workspace_fail(pages->space, FAULT_CALLER);
 	return tree_head_write(room, &pages->head);
 }
@@ -173,7 +184,7 @@ storage_plan_rewrites(struct paged *paged)
 	CHECK(paged->pages.is_stored);
 	for (struct page_copy *page = paged->pages.changed; page; page = page->next) {
 		page->stays_in_place = may_rewrite && !page->is_freed && page->stored.data &&
-		    page_fits(page_of_value(page->stored.data), page->len);
+		    page_fits(page_of_value(page->stored.data), page->len, spare_of(paged, page));
 		do_all_stay &= page->stays_in_place;
 	}
 	return do_all_stay;
