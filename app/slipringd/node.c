@@ -367,6 +367,7 @@ start(struct node *node, struct error *error)
 	node->config.store.share = node->config.io.shares ? io_share : NULL;
 	if ((node->config.cluster && node->config.core.cluster.copies) || node->config.persistence)
 		node->config.store.staged_max = STAGED_MAX;
+	node->config.store.saves_cpu = !io_has_card(&node->config.io);
 	node->config.store.step_keys_max = STORE_STEP_KEYS;
 	node->config.store.grows_on_huge_pages = node->config.transparent_huge != ARENA_HUGE_NOTHING;
 	node->store = store_create(&node->config.store, error);

@@ -8,6 +8,8 @@ enum { RECORD_WORDS = 2, LIMIT_MIN = 4096, LIMIT_MAX = 65536 };
 /* Records. An item has left the CPU's cache during its grace period, and freeing it reads its header. */
 enum { PREFETCH_AHEAD = 8 };
 
+enum { GATHERED_ITEMS = 640, GATHERED_BYTES = 64 << 10, GATHERED_MS = 10 };
+
 /* In a record's first word, where an item's address has no bit: it was still pinned when a grace period was over. */
 enum { FOUND_PINNED = 1 };
 
@@ -44,7 +46,7 @@ put(struct retire_list *list, const struct item *item, uint32_t mark)
 	uint64_t address = (uintptr_t)item;
 	uint32_t record[RECORD_WORDS] = { (uint32_t)address | mark, (uint32_t)(address >> 32) };
 
-	if (list->put % RETIRE_BATCH == 0)
+	if (list->put % RETIRE_BATCH == 0 && !list->is_gathering)
 		retire_stamp(list); /* of those before; this one may be unlinked only now */
 	CHECK(chain_push(&list->pool, &list->chain, record));
 	list->put++;
@@ -79,6 +81,27 @@ retire_stamp(struct retire_list *list)
 	if (list->stamp_count < RETIRE_STAMPS)
 		list->stamp_count++;
 	*stamp_at(list, list->stamp_count - 1) = (struct retire_stamp){ list->put, reclaim_stamp() };
+}
+
+/*
+ * A grace period costs two threads several wake-ups, as much as some tens of commands. A shard that is short of memory
+ * does not wait.
+ */
+void
+retire_tick(struct shard *shard, const struct now *now)
+{
+	struct retire_list *list = &shard->retired;
+	const uint64_t waiting = list->put - stamped(list), limit = shard_arena_limit(shard);
+
+	list->is_gathering = list->may_gather && waiting < GATHERED_ITEMS && list->chain.count < list->limit / 2 &&
+	    list->bytes < 4 * GATHERED_BYTES && shard->demand.taken - list->gathered_from < GATHERED_BYTES &&
+	    now->mono_ns - list->gathered_ns < GATHERED_MS * NS_PER_MS &&
+	    arena_active(shard->arena) < limit - limit / 4;
+	if (list->is_gathering && waiting > 0)
+		return;
+	retire_stamp(list);
+	list->gathered_ns = now->mono_ns;
+	list->gathered_from = shard->demand.taken;
 }
 
 bool

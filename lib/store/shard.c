@@ -877,7 +877,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	shard->retired.overdraft = 0;
 	if (__builtin_expect(shard->retired.loan > 0, 0))
 		loan_repay(shard);
-	retire_stamp(&shard->retired);
+	retire_tick(shard, now);
 	retire_free(shard, frees_of_tick(shard, steps));
 	keymap_tick(shard->map, FREES_PER_STEP * steps);
 	follow_demand(shard, now);

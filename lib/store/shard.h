@@ -51,6 +51,10 @@ struct retire_list {
 	uint64_t bytes;         /* sizes as allocated, of those that were not found pinned: they will be free soon */
 	uint64_t put, freed;    /* items ever */
 	uint32_t first_stamp, stamp_count;
+	uint64_t gathered_ns;   /* when all items last had a stamp, */
+	uint64_t gathered_from; /* and what demand.taken was then */
+	bool may_gather;        /* store_config.saves_cpu */
+	bool is_gathering;      /* no item gets a stamp before the next tick */
 	bool is_held;           /* no further item gets a stamp (hold.h) */
 	struct retire_stamp stamps[RETIRE_STAMPS]; /* a ring, oldest first */
 };
@@ -207,8 +211,10 @@ void retire_overdraw(struct retire_list *list, uint32_t items);
 void retire_put(struct retire_list *list, struct item *item);
 /* The next item's grace period is over. */
 bool retire_has_free(struct retire_list *list);
-/* Asks for a grace period for what was put since the last stamp. Once a poll. */
+/* Asks for a grace period for what was put since the last stamp. */
 void retire_stamp(struct retire_list *list);
+/* Once a poll: the same, unless the items can as well wait for more. */
+void retire_tick(struct shard *shard, const struct now *now);
 /* Frees up to `limit` items whose grace period is over. */
 void retire_free(struct shard *shard, uint32_t limit);
 

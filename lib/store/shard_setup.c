@@ -71,6 +71,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->flush = flush;
 	shard->fence = fence;
 	shard->extra_all = config->extra_all;
+	shard->retired.may_gather = config->saves_cpu;
 	shard->eviction = (uint8_t)config->eviction;
 	shard->step_keys_max = config->step_keys_max;
 	shard->step_slice = config->step_slice > 0 ? config->step_slice : STORE_STEP_SLICE;

@@ -39,6 +39,7 @@ struct store_config {
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
 	bool grows;                  /* a compact table without items_max starts small and grows (growth.h) */
 	bool grows_on_huge_pages;    /* transparent ones */
+	bool saves_cpu;              /* a few retired items may wait some milliseconds for others (retire_tick) */
 	enum eviction_policy eviction;
 	uint16_t node;               /* node index in versions, 0..1023 */
 	uint8_t secret[16];          /* of the keyed hash; random per process */

@@ -402,6 +402,32 @@ a_pinned_item_outlives_its_grace_period(void **state)
 	store_destroy(store);
 }
 
+/* In a shard with much room. */
+static void
+a_few_retired_items_wait_for_others_but_not_for_long(void **state)
+{
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 8 << 20,
+	    .expected_item_size = 128, .saves_cpu = true });
+	struct shard *shard = store_shard(store, 0);
+	const struct now now = at_ms(0), later = at_ms(10);
+
+	(void)state;
+	shard_tick(shard, &now, 10);
+	for (uint32_t i = 0; i < 100; i++) {
+		assert_int_equal(set(store, now, "k", view_text("v"), 0), STORE_OK);
+		shard_tick(shard, &now, 10);
+	}
+	assert_true(shard->retired.stamp_count == 0 && shard->retired.chain.count == 99);
+	shard_tick(shard, &later, 10);
+	settle(store, later);
+	for (uint32_t i = 0; i < 1000; i++) {
+		assert_int_equal(set(store, later, "k", view_text("v"), 0), STORE_OK);
+		shard_tick(shard, &later, 10);
+	}
+	assert_true(shard->retired.stamp_count > 0 || shard->retired.freed > 99);
+	store_destroy(store);
+}
+
 enum { FILL_KEYS = 58000 };
 
 struct filling {
@@ -508,6 +534,7 @@ static const struct CMUnitTest race_tests[] = {
 	cmocka_unit_test(readers_miss_no_key_while_the_table_fills),
 	cmocka_unit_test(readers_pass_a_page_that_changes_in_place),
 	cmocka_unit_test(a_stalled_reader_keeps_its_item_and_costs_bounded_memory),
+	cmocka_unit_test(a_few_retired_items_wait_for_others_but_not_for_long),
 	cmocka_unit_test(a_pinned_item_outlives_its_grace_period),
 };
 
