@@ -437,13 +437,14 @@ def test_a_file_system_that_drops_unsynced_writes_keeps_the_promised_ones(machin
             assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
             with open(f"{folder}/unsynced", "wb", buffering=0) as unsynced:
                 unsynced.write(b"lost")
+                # Unlike a power loss, the shutdown may let a sync that is under way succeed without its data.
+                promised = list(acknowledged) if mode == "always" else promised
                 fcntl.ioctl(unsynced, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
             wait_for(lambda: "writes are refused" in node.log(), 60, "the error")
             node.kill()
     with mounted_image(machine, image) as folder:
         assert not os.path.exists(f"{folder}/unsynced") or os.path.getsize(f"{folder}/unsynced") == 0
         _, client = start(machine, mode, "--state-dir", folder)
-        promised = acknowledged if mode == "always" else promised
         assert all(found >= told for found, told in zip(numbers(client), promised))
 
 
