@@ -293,6 +293,7 @@ drill-slice: all $(CLIENT_SO)
 
 drill-upgrade: all $(CLIENT_SO) ## a rolling upgrade under load from the latest release, or from RELEASE=commit
 	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade
+	@SLIPRING_BEFORE=$$(scripts/build-release) $(PYTEST) tests/system/test_earlier_release.py
 
 pure: $(call obj,$(pure_src))
 

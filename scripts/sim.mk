@@ -46,6 +46,9 @@ sim-pubsub: $(SIM) ## publishers, subscribers and expiring keys under the faults
 sim-queues: $(SIM) ## producers, blocking pops and full nodes under the faults of sim-stalls: SEED=
 	@$(SIM) queues $(SEED) -v
 
+sim-feeds: $(SIM) ## Redis streams, readers and groups under the faults of sim-databases, with unequal clocks: SEED=
+	@$(SIM) feeds $(SEED) -v
+
 sim-databases: $(SIM) ## FLUSHDB under the faults of sim-stalls (even seeds) or sim-power (odd ones): SEED=
 	@$(SIM) databases $(SEED) -v
 

@@ -15,7 +15,7 @@ SUITES := programs \
 SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
-  collections_kept databases eviction large_collections lists long_replies pubsub releases scripts tls \
+  collections_kept databases eviction large_collections lists stream_type long_replies pubsub releases scripts tls \
   transactions writers logins reference readme long_steps large_steps refusals any_node)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/tree_format.h"
 #include "proto/request.h"
 #include "transfer.h"
 
@@ -76,7 +77,7 @@ say_unknown(char problem[PROBLEM_SIZE], const char *name)
 		if ((unsigned char)*at < ' ' || *at == 0x7f)
 			*at = '?';
 	return say(problem, "\"%s\" is not one of key, key_base64, value, value_base64, flags, ttl_ms, expires_at_ms, "
-	    "database", shown);
+	    "database, type", shown);
 }
 
 /* A name that is none of ours is likelier a slip than a wish to be ignored. */
@@ -84,7 +85,7 @@ static bool
 know_members(json_t *object, char problem[PROBLEM_SIZE])
 {
 	static const char *const known[] = {
-		"key", "key_base64", "value", "value_base64", "flags", "ttl_ms", "expires_at_ms", "database",
+		"key", "key_base64", "value", "value_base64", "flags", "ttl_ms", "expires_at_ms", "database", "type",
 	};
 	const char *name;
 	json_t *member;
@@ -100,9 +101,16 @@ know_members(json_t *object, char problem[PROBLEM_SIZE])
 	return true;
 }
 
+bool
+record_is_stream(const struct record *record)
+{
+	return value_is_stream(record->flags, view_of(record->value, (uint32_t)record->value_len));
+}
+
 static bool
 take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 {
+	const json_t *type = json_object_get(object, "type");
 	uint64_t flags, database;
 
 	if (!json_is_object(object))
@@ -123,6 +131,9 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	if (record->expires_at_ms == 0 && json_is_number(json_object_get(object, "expires_at_ms")))
 		return say(problem, "expires_at_ms: 0 is not allowed; leave it out, or write null, for no expiry time");
 	record->flags = (uint32_t)flags;
+	if (type && !json_is_null(type) && (!json_is_string(type) || strcmp(json_string_value(type), "stream") != 0 ||
+	    !record_is_stream(record)))
+		return say(problem, "type: only \"stream\" is known, for the value and flags that export has written");
 	record->database = (uint8_t)database;
 	return true;
 }
@@ -193,6 +204,8 @@ record_write(FILE *to, const struct record *record)
 		json_set_number(object, "expires_at_ms", record->expires_at_ms);
 	if (record->database)
 		json_set_number(object, "database", record->database);
+	if (record_is_stream(record)) /* so that releases without streams refuse the line */
+		json_object_set_new(object, "type", json_string("stream"));
 	good = json_dumpf(object, to, JSON_COMPACT) == 0 && putc('\n', to) != EOF;
 	json_decref(object);
 	return good;

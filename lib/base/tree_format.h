@@ -17,6 +17,8 @@
 #include "base/database.h"
 
 #define TREE_MAGIC 0x455254f5u /* 0xf5, which no UTF-8 text has, and "TRE" */
+#define XSTREAM_MAGIC 0x4d5453f5u /* likewise "STM"; a flat stream begins with it (collection/xstream_flat.h) */
+#define XSTREAM_FLAGS 0x53544d31u /* as in value_type.def */
 
 enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44 };
 
@@ -84,6 +86,16 @@ tree_is_head(uint32_t client_flags, struct view value)
 {
 	return tree_has_flags(client_flags) && value.len == TREE_HEAD_LEN && load_le32(value.data) == TREE_MAGIC &&
 	    load_le32(value.data + 24) > 0;
+}
+
+/* Whether a value is a stream, flat or as a head. Earlier releases must not take it for a string. */
+static inline bool
+value_is_stream(uint32_t client_flags, struct view value)
+{
+	if (__builtin_expect(client_flags - XSTREAM_FLAGS > 1, 1))
+		return false;
+	return client_flags == XSTREAM_FLAGS ? value.len >= 4 && load_le32(value.data) == XSTREAM_MAGIC :
+	    tree_is_head(client_flags, value);
 }
 
 /* `value` is a head, under a key of this database. */

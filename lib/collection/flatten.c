@@ -2,6 +2,7 @@
 
 #include "collection/collection.h"
 #include "collection/merge.h"
+#include "collection/xstream_flat.h"
 
 enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX };
 
@@ -85,8 +86,12 @@ flatten_all(struct paged *paged)
 	struct paged_walk walk;
 	struct view value;
 
-	paged_walk(&walk, paged, 0);
-	value = flatten_walk(&walk, &count, VALUE_LEN_MAX);
+	if (type_has(paged->type, TRAIT_IDS)) {
+		value = xstream_flatten(paged, 0, &count, VALUE_LEN_MAX);
+	} else {
+		paged_walk(&walk, paged, 0);
+		value = flatten_walk(&walk, &count, VALUE_LEN_MAX);
+	}
 	if (count != paged_count(paged))
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 	return value;

@@ -1,5 +1,5 @@
 /*
- * flatten.h - writes elements of a large collection as a flat value (hash.h, packed.h).
+ * flatten.h - writes elements of a large collection as a flat value (hash.h, packed.h, xstream_flat.h).
  *
  * Purpose: other protocols, export files and backups know only flat values.
  * Threads: one worker. Memory: the workspace.

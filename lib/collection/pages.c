@@ -166,6 +166,20 @@ pages_add(struct pages *pages, uint32_t more)
 	return move_to_room(pages, page, view_of(NULL, 0), more);
 }
 
+/* The page has no room, so a change would copy it first. */
+uint32_t
+pages_borrow(struct pages *pages, struct view bytes)
+{
+	struct page_copy *page = note_change(pages, ++pages->head.last_page);
+
+	if (!page)
+		return 0;
+	page->bytes = (uint8_t *)(uintptr_t)bytes.data;
+	page->len = bytes.len;
+	pages->head.pages++;
+	return page->number;
+}
+
 void
 pages_free(struct pages *pages, uint32_t number)
 {

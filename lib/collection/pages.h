@@ -117,6 +117,8 @@ pages_read(struct pages *pages, uint32_t number)
  */
 struct page_copy *pages_change(struct pages *pages, uint32_t number, struct view page, uint32_t more);
 struct page_copy *pages_add(struct pages *pages, uint32_t more);
+/* Makes sound bytes from elsewhere a page of a collection that is never stored. Returns its number, or 0. */
+uint32_t pages_borrow(struct pages *pages, struct view bytes);
 /* For a change of at most `words` words that moves no byte. */
 struct page_writer pages_overwrite(struct pages *pages, uint32_t number, struct view page, uint32_t words);
 void pages_free(struct pages *pages, uint32_t number);

@@ -29,6 +29,7 @@ enum type_trait {
 	TRAIT_VALUES = 8,   /* each member has a value, and the flat form is that of hash.h */
 	TRAIT_PACKED = 16,  /* the flat form is that of packed.h */
 	TRAIT_AWAITED = 32, /* blocking commands wait for such a key */
+	TRAIT_IDS = 64,     /* its elements are entries with ids, and it has the operations of xstream.h instead */
 };
 
 struct type_facts {
@@ -89,7 +90,7 @@ type_of(uint32_t client_flags, struct view value)
 		return tree_is_head(client_flags, value) ? type : TYPE_STRING;
 	if (type_has(type, TRAIT_PACKED) && !packed_is_valid(value, type_has(type, TRAIT_SCORES)))
 		return TYPE_STRING;
-	return type;
+	return type_has(type, TRAIT_IDS) && !value_is_stream(client_flags, value) ? TYPE_STRING : type;
 }
 
 /* An empty one for a type whose flat form is not packed. */

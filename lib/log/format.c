@@ -53,6 +53,7 @@ log_block_seal(uint8_t *bytes, const struct log_block *block, uint64_t disk_id)
 	writer_le64(&out, block->number);
 	writer_le64(&out, block->synced);
 	put_stamp(&out, &block->stamp);
+	changes_mark_streams(bytes + LOG_HEADER_LEN, block->body.len);
 	store_le64(bytes, checksum_of(bytes, LOG_HEADER_LEN + block->body.len, disk_id));
 }
 
@@ -71,7 +72,7 @@ static bool
 is_known_database(uint8_t kind, uint8_t database)
 {
 	if (kind == CHANGE_SET || kind == CHANGE_DELETE)
-		return (database & ~CHANGE_MARK_OF_PAGE) < DATABASE_COUNT;
+		return (database & ~(CHANGE_MARK_OF_PAGE | CHANGE_MARK_OF_STREAM)) < DATABASE_COUNT;
 	return database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
 }
 

@@ -36,6 +36,8 @@ node_logic_begin(struct node_logic *logic, struct now now)
 		cluster_require_level(logic->config.cluster, FEATURE_DATABASES);
 	if (store_uses_pages(logic->config.store))
 		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
+	if (store_uses_streams(logic->config.store))
+		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_3);
 }
 
 /* The cluster's time starts with its first step. Packets sent before the network is up would be lost. */

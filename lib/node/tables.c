@@ -88,6 +88,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	ring->snapshot.feature_level = cluster_known_feature_level(cluster);
 	ring->snapshot.has_databases = cluster_may_store(cluster, FEATURE_DATABASES);
 	ring->snapshot.has_pages = cluster_may_store(cluster, FEATURE_PAGES);
+	ring->snapshot.has_streams = cluster_may_store(cluster, FEATURE_RELEASE_0_3);
 	serve_ring_own(ring, cluster->self->id);
 	topology_describe(logic, ring);
 }
@@ -99,6 +100,7 @@ is_same(const struct serve_ring *a, const struct serve_ring *b)
 	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact &&
 	    a->snapshot.feature_level == b->snapshot.feature_level &&
 	    a->snapshot.has_databases == b->snapshot.has_databases && a->snapshot.has_pages == b->snapshot.has_pages &&
+	    a->snapshot.has_streams == b->snapshot.has_streams &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0;
 }

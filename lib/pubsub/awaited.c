@@ -23,7 +23,10 @@ is_before(const _Atomic uint32_t *deadline_ms, const struct now *now)
 void
 awaited_renew(const struct pubsub *pubsub, const struct now *now, struct view key)
 {
-	set_deadline(&bucket_of(pubsub, key)->until_ms, now, AWAITED_MS);
+	struct awaited *bucket = bucket_of(pubsub, key);
+
+	set_deadline(&bucket->until_ms, now, AWAITED_MS);
+	atomic_store_explicit(&bucket->announced, 0, memory_order_relaxed);
 }
 
 bool
@@ -44,6 +47,19 @@ awaited_announce(struct pubsub *pubsub, const struct now *now, struct view key, 
 	atomic_store_explicit(&bucket->announced_end, message_ring_end(ring), memory_order_relaxed);
 	set_deadline(&bucket->held_until_ms, now, AWAITED_HOLD_MS);
 	pubsub->wake |= ring->readers;
+}
+
+/* Whoever hears the first message goes on until a check finds nothing, and that check renews the key. */
+void
+awaited_announce_entry(struct pubsub *pubsub, const struct now *now, struct view key, uint8_t type)
+{
+	const uint32_t hash = awaited_hash(pubsub, key), mark = hash / AWAITED_BUCKETS << 5 | key_database(key) << 1 | 1;
+	struct awaited *bucket = awaited_bucket(pubsub, hash);
+
+	if (!is_before(&bucket->until_ms, now) || atomic_load_explicit(&bucket->announced, memory_order_relaxed) == mark)
+		return;
+	atomic_store_explicit(&bucket->announced, mark, memory_order_relaxed);
+	awaited_announce(pubsub, now, key, type);
 }
 
 bool

@@ -1,8 +1,8 @@
 /*
  * awaited.h - what all workers of a node know of the keys that waiters (waiters.h) want.
  *
- * Announcing: a key's leader publishes a MESSAGE_READY when the key is created, if a waiter on any node has looked for
- *   the key within AWAITED_MS.
+ * Announcing: a key's leader publishes a MESSAGE_READY when the key is created or a stream gets an entry, if a waiter
+ *   on any node has looked for the key within AWAITED_MS.
  * Serving first: on a single node, a write to a key that has waiters ends its pass, and its reply is held until they
  *   have had their tries. So neither the writer nor anybody whom it tells can take the element back. A client that does
  *   not read gets no try, so a reply is held for at most AWAITED_HOLD_MS after the announcement.
@@ -34,8 +34,10 @@ void awaited_renew(const struct pubsub *pubsub, const struct now *now, struct vi
 bool awaited_lately(const struct pubsub *pubsub, const struct now *now, struct view key);
 /* Tells the waiters of all nodes that a key has become a collection, unless the ring is crowded. */
 void awaited_announce(struct pubsub *pubsub, const struct now *now, struct view key, uint8_t type);
+/* The same for a change of a stream, if a waiter has found nothing there lately, and since the last announcement. */
+void awaited_announce_entry(struct pubsub *pubsub, const struct now *now, struct view key, uint8_t type);
 
-/* Whether a connection of this node waits for the key. */
+/* Whether a connection of this node waits to pop from the key. */
 bool awaited_has_waiters(const struct pubsub *pubsub, struct view key);
 /* Whether the reply to a write of the key must still be held. */
 bool awaited_is_unserved(const struct pubsub *pubsub, const struct now *now, struct view key);

@@ -25,6 +25,7 @@ struct awaited {
 	_Atomic uint32_t held_until_ms;  /* replies to their writes are held no longer */
 	_Atomic uint32_t queues;         /* of this node's waiters */
 	_Atomic uint32_t called_queues;  /* those in which a sleeper is still to have its try */
+	_Atomic uint32_t announced;      /* stands for a stream at which no waiter has looked since its announcement */
 	_Atomic uint64_t announced_end;  /* position in the local ring behind the last announcement */
 };
 

@@ -12,6 +12,7 @@
 
 /* In the order of their letters in keyspace.c. */
 enum keyspace_flag {
+	KEYSPACE_NEVER = 0,
 	KEYSPACE_GENERIC = 1 << 0,
 	KEYSPACE_STRING = 1 << 1,
 	KEYSPACE_LIST = 1 << 2,

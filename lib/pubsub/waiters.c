@@ -1,6 +1,7 @@
 #include "pubsub/waiters.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/check.h"
 
@@ -8,6 +9,8 @@
 #define STUCK_NS (POLL_NS / 2)  /* after this time, others no longer rely on a waiter's check */
 #define TRUST_NS (2 * POLL_NS)  /* less than AWAITED_MS, so the leader still announces such a key */
 #define REPEAT_NS (20 * NS_PER_MS)
+
+enum { READER_POLLS = 4 }; /* one who only reads, and is not the first, takes part in one of so many polls */
 
 struct wait_queue {
 	struct wait_queue *next_in_bucket;
@@ -58,14 +61,25 @@ ago(const struct waiters *waiters, uint64_t span_ns)
 
 /* --- queues ----------------------------------------------------------------------------------- */
 
+static bool
+is_for(const struct wait_queue *queue, struct view key, uint32_t hash, uint8_t type)
+{
+	return queue->hash == hash && queue->first->waiter->kind.type == type && view_equal(queue->first->key, key);
+}
+
+uint64_t
+waiters_group(const struct waiters *waiters, struct view name)
+{
+	return XXH3_64bits_withSeed(name.data, name.len, waiters->pubsub->seed) | 1;
+}
+
 /* The pointer to a queue. It is the NULL at the bucket's end if nobody waits. */
 static struct wait_queue **
-find_queue(const struct waiters *waiters, struct view key, uint32_t hash, uint8_t type)
+find_queue(const struct waiters *waiters, struct view key, uint32_t hash, const struct wait_kind *kind)
 {
 	struct wait_queue **at = &waiters->buckets[hash % WAITER_BUCKETS];
 
-	while (*at && ((*at)->hash != hash || (*at)->first->waiter->type != type ||
-	    !view_equal((*at)->first->key, key)))
+	while (*at && (!is_for(*at, key, hash, kind->type) || (*at)->first->waiter->kind.group != kind->group))
 		at = &(*at)->next_in_bucket;
 	return at;
 }
@@ -74,7 +88,7 @@ bool
 waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, struct view key)
 {
 	const uint32_t hash = awaited_hash(waiters->pubsub, key);
-	struct wait_queue **at = find_queue(waiters, key, hash, waiter->type);
+	struct wait_queue **at = find_queue(waiters, key, hash, &waiter->kind);
 	struct wait *wait = &waiter->waits[waiter->count], *first;
 
 	CHECK(waiter->count < waiter->size);
@@ -83,7 +97,8 @@ waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *wa
 		if (!*at)
 			return false;
 		**at = (struct wait_queue){ .first = wait, .hash = hash };
-		awaited_bucket(waiters->pubsub, hash)->queues++;
+		/* No writer waits for readers of a stream, because it takes no entry back from them. */
+		awaited_bucket(waiters->pubsub, hash)->queues += !waiter->kind.is_stream;
 	}
 	waiter->count++;
 	first = (*at)->first;
@@ -116,9 +131,9 @@ leave_queue(struct waiters *waiters, struct blocks *blocks, struct wait *wait)
 		return true;
 	}
 	CHECK(queue->followers == 0);
-	*find_queue(waiters, wait->key, queue->hash, wait->waiter->type) = queue->next_in_bucket;
+	*find_queue(waiters, wait->key, queue->hash, &wait->waiter->kind) = queue->next_in_bucket;
 	set_called(waiters, queue, false);
-	awaited_bucket(waiters->pubsub, queue->hash)->queues--;
+	awaited_bucket(waiters->pubsub, queue->hash)->queues -= !wait->waiter->kind.is_stream;
 	pubsub_give(waiters->pubsub, blocks, queue, sizeof *queue);
 	return false;
 }
@@ -214,7 +229,7 @@ skip_empty_keys(struct waiter *waiter)
 {
 	/* A pop of several keys in one check takes from the first that has an element, so it relies on nothing. */
 	if (waiter->next_key < waiter->count &&
-	    (waiter->lacks_deadline || (!waiter->goes_by_key && waiter->next_try != TRY_LOOK)))
+	    (waiter->lacks_deadline || waiter_only_reads(waiter) || (!waiter->goes_by_key && waiter->next_try != TRY_LOOK)))
 		return false;
 	for (; waiter->next_key < waiter->count; waiter->next_key++) {
 		const uint64_t empty_ns = next_queue(waiter)->empty_ns;
@@ -334,7 +349,7 @@ waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct no
 {
 	const uint32_t end = waiter->goes_by_key ? waiter->next_key + 1 : waiter->count;
 	struct wait_queue *checked = waiter->goes_by_key ? next_queue(waiter) : NULL;
-	const bool is_followed = checked && checked->checker == waiter;
+	const bool is_followed = waiter->goes_by_key && checked->checker == waiter;
 
 	CHECK(waiter->state == WAITER_TRYING);
 	waiters->now_ns = now->mono_ns;
@@ -361,13 +376,8 @@ waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct no
 /* --- calls ------------------------------------------------------------------------------------ */
 
 static void
-call_first(struct waiters *waiters, struct wait_queue *queue)
+call_waiter(struct waiters *waiters, struct waiter *waiter)
 {
-	struct waiter *waiter = queue->first->waiter;
-
-	queue->empty_ns = 0;
-	queue->last_call = ++waiters->calls;
-	set_called(waiters, queue, waiter->has_slept);
 	if (waiter->state != WAITER_ASLEEP) {
 		waiter->is_called = waiter->must_pass_on = true;
 		return;
@@ -377,17 +387,30 @@ call_first(struct waiters *waiters, struct wait_queue *queue)
 	advance(waiters, waiter);
 }
 
+static void
+call_queue(struct waiters *waiters, struct wait_queue *queue)
+{
+	const struct wait *first = queue->first;
+
+	queue->empty_ns = 0;
+	queue->last_call = ++waiters->calls;
+	set_called(waiters, queue, first->waiter->has_slept && !first->waiter->kind.is_stream);
+	call_waiter(waiters, first->waiter);
+	for (const struct wait *wait = first->newer; wait != first && waiter_only_reads(wait->waiter); wait = wait->newer)
+		call_waiter(waiters, wait->waiter);
+}
+
 void
 waiters_hear(struct waiters *waiters, const struct now *now, const struct message *message)
 {
 	const struct view key = message->channel;
-	struct wait_queue *queue = message->payload.len != 1 ? NULL :
-	    *find_queue(waiters, key, awaited_hash(waiters->pubsub, key), message->payload.data[0]);
+	const uint32_t hash = awaited_hash(waiters->pubsub, key);
 
 	waiters->now_ns = now->mono_ns;
 	waiters->has_served = true;
-	if (queue)
-		call_first(waiters, queue);
+	for (struct wait_queue *queue = waiters->buckets[hash % WAITER_BUCKETS]; queue; queue = queue->next_in_bucket)
+		if (message->payload.len == 1 && is_for(queue, key, hash, message->payload.data[0]))
+			call_queue(waiters, queue);
 }
 
 /* --- timers ----------------------------------------------------------------------------------- */
@@ -396,6 +419,8 @@ waiters_hear(struct waiters *waiters, const struct now *now, const struct messag
 static bool
 must_poll(const struct waiters *waiters, const struct waiter *waiter)
 {
+	if (waiter_only_reads(waiter) && (waiters->now_ns / POLL_NS + index_of(waiters, waiter)) % READER_POLLS == 0)
+		return true;
 	for (const struct wait *wait = waiter->waits; wait < waiter->waits + waiter->count; wait++) {
 		const struct waiter *first = wait->queue->first->waiter;
 
@@ -433,8 +458,8 @@ waiters_next_due(struct waiters *waiters, const struct now *now)
 /* --- one command ------------------------------------------------------------------------------ */
 
 bool
-waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, const struct now *now, uint8_t type,
-    uint32_t keys)
+waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, const struct now *now,
+    struct wait_kind kind, uint32_t keys)
 {
 	CHECK(waiter->state == WAITER_NONE && keys > 0);
 	if (keys > BLOCK_MAX / sizeof(struct wait))
@@ -444,7 +469,7 @@ waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *wait
 		return false;
 	if (!waiters->timers.nodes)
 		wheel_init(&waiters->timers, &waiters->table->timer, sizeof *waiter, tick_of(now->mono_ns));
-	*waiter = (struct waiter){ .waits = waiter->waits, .size = keys, .type = type, .state = WAITER_WOKEN,
+	*waiter = (struct waiter){ .waits = waiter->waits, .size = keys, .kind = kind, .state = WAITER_WOKEN,
 		.began_ns = now->mono_ns, .deadline_ns = UINT64_MAX, .lacks_deadline = true,
 		.next_woken = waiter->next_woken, .is_listed = waiter->is_listed };
 	waiters->now_ns = now->mono_ns;
@@ -484,8 +509,8 @@ waiter_leave(struct waiters *waiters, struct blocks *blocks, struct waiter *wait
 	for (struct wait *wait = waiter->waits; wait < waiter->waits + waiter->count; wait++) {
 		/* With a key that it names twice, the waiter may be the next one itself. */
 		if (leave_queue(waiters, blocks, wait) && waiter->must_pass_on && wait->queue->empty_ns == 0 &&
-		    wait->queue->first->waiter != waiter)
-			call_first(waiters, wait->queue);
+		    wait->queue->first->waiter != waiter && !waiter_only_reads(waiter))
+			call_queue(waiters, wait->queue);
 	}
 	pubsub_give(waiters->pubsub, blocks, waiter->waits, waiter->size * (uint32_t)sizeof(struct wait));
 	if (waiter->has_slept)

@@ -11,6 +11,8 @@
  * Sharing: a try consists of *checks*, which are requests to the leader of one key or of all. A queue remembers that a
  *   check has found its key empty, until the next call. A waiter that goes by key skips such a key, and *follows* a
  *   check that is under way for a key that had no element before. So idle waiters cost no more checks than one does.
+ * Streams: the consumers of each group have a queue, and take turns like pops. Those who *only read* share one, but each
+ *   has its own ids. So a message calls them all, each makes its own checks, and each polls now and then.
  * Timeout: a waiter gives up only when each key was found empty by a check that began after the waiter did.
  * Threads: the worker's lcore.
  * Memory: tables that are mapped on first use, and pubsub_take() for each waiter and queue. The keys are borrowed.
@@ -60,6 +62,13 @@ struct wait {
 	struct view key;
 };
 
+/* What a waiter wants of its keys. Each kind has its own queues. */
+struct wait_kind {
+	uint64_t group; /* of a stream's consumer, from waiters_group(); else 0 */
+	uint8_t type;   /* enum value_type */
+	bool is_stream;
+};
+
 /* All zero for a connection that has never waited. */
 struct waiter {
 	struct wait *waits;
@@ -69,12 +78,12 @@ struct waiter {
 	uint64_t trusts_ns;       /* its present try relies on checks that began at this time or later */
 	uint64_t oldest_ns;       /* when the oldest of these began */
 	uint64_t calls_before;    /* waiters.calls when its present check was due */
+	struct wait_kind kind;
 	struct wheel_node timer;
 	uint32_t count, size;     /* of `waits` */
 	uint32_t next_key;        /* of `waits`, if it goes by key; else 0 */
 	uint8_t state;            /* enum waiter_state */
 	uint8_t next_try;         /* enum waiter_try; TRY_NONE: its time is over */
-	uint8_t type;             /* enum value_type */
 	bool goes_by_key;         /* a try has a check for each key */
 	bool lacks_deadline;      /* the reply to its first check will tell the timeout */
 	bool is_called;           /* a key may have got elements since its present try began */
@@ -105,6 +114,12 @@ waiter_rests(const struct waiter *waiter)
 	return waiter->state == WAITER_ASLEEP || waiter->state == WAITER_PAUSED;
 }
 
+static inline bool
+waiter_only_reads(const struct waiter *waiter)
+{
+	return waiter->kind.is_stream && waiter->kind.group == 0;
+}
+
 /* Returns false if memory is short. */
 bool waiters_init(struct waiters *waiters, struct pubsub *pubsub, uint32_t connections_max, bool *is_in_use);
 void waiters_deinit(struct waiters *waiters);
@@ -113,7 +128,9 @@ void waiters_deinit(struct waiters *waiters);
 
 /* Makes room for up to `keys` calls of waiter_add_key(). Both return false if memory is short. */
 bool waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, const struct now *now,
-    uint8_t type, uint32_t keys);
+    struct wait_kind kind, uint32_t keys);
+/* Stands for a group's name, and is not 0. */
+uint64_t waiters_group(const struct waiters *waiters, struct view name);
 bool waiter_add_key(struct waiters *waiters, struct blocks *blocks, struct waiter *waiter, struct view key);
 /* 0 means no timeout. */
 void waiter_set_timeout(struct waiter *waiter, uint64_t timeout_ms);

@@ -1,8 +1,10 @@
-/* api.c - the table `redis`. Its errors are tables with a field `err`, in Redis 7.0's wording. */
+/* api.c - the table `redis`. Its errors are tables with a field `err`, in Redis 7.4's wording. */
 #include "script/vm.h"
 
 #include <math.h>
 #include <stdio.h>
+
+#include "base/shortest.h"
 
 enum { WORK_PER_ARGUMENT = 32, WORK_PER_DOUBLE = 256, WORK_PER_HASHED_BYTE = 4 };
 enum { LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE, LOG_WARNING };
@@ -19,20 +21,15 @@ raise_error(lua_State *lua, const char *text)
 
 /* --- commands --------------------------------------------------------------------------------- */
 
-/* All 17 digits, where tostring() gives 14. */
+/* All digits that the number needs, where tostring() gives 14. The sum turns -0 into 0, which is an integer. */
 static void
 put_number(lua_State *lua, struct writer *out, double number)
 {
-	uint8_t text[32];
-	struct writer digits = writer_of(text, sizeof text);
+	char text[SHORTEST_LEN_MAX];
 
-	if (fabs(number) < 1e17 && number == floor(number) && (number != 0 || !signbit(number))) {
-		resp_write_head(&digits, ':', (int64_t)number);
-		resp_write_bulk(out, view_of(text + 1, (uint32_t)(digits.at - text) - 3));
-		return;
-	}
-	meter_charge(lua, WORK_PER_DOUBLE);
-	resp_write_bulk(out, view_of(text, (uint32_t)snprintf((char *)text, sizeof text, "%.17g", number)));
+	if (fabs(number) >= 1e17 || number != floor(number))
+		meter_charge(lua, WORK_PER_DOUBLE);
+	resp_write_bulk(out, view_of(text, shortest_compose(number + 0.0, text)));
 }
 
 /* Writes the arguments as a command. Returns NULL or an error. */
@@ -189,7 +186,7 @@ api_log(lua_State *lua)
 		return raise_error(lua, "ERR redis.log() requires two arguments or more.");
 	if (!lua_isnumber(lua, 1))
 		return raise_error(lua, "ERR First argument must be a number (log level).");
-	return level >= LOG_DEBUG && level <= LOG_WARNING ? 0 : raise_error(lua, "ERR Invalid debug level.");
+	return level >= LOG_DEBUG && level <= LOG_WARNING ? 0 : raise_error(lua, "ERR Invalid log level.");
 }
 
 static int
@@ -198,7 +195,7 @@ api_set_repl(lua_State *lua)
 	double flags = trunc(lua_tonumber(lua, 1));
 
 	if (lua_gettop(lua) != 1)
-		return raise_error(lua, "ERR redis.set_repl() requires two arguments.");
+		return raise_error(lua, "ERR redis.set_repl() requires one argument.");
 	if (flags >= REPL_NONE && flags <= REPL_ALL)
 		return 0;
 	return raise_error(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");

@@ -1,10 +1,11 @@
-/* convert.c - replies of commands as Lua values, and Lua values as replies, by Redis 7.0's rules. */
+/* convert.c - replies of commands as Lua values, and Lua values as replies, by Redis 7.4's rules. */
 #include "script/vm.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/shortest.h"
 
 enum { WORK_PER_VALUE = 32, WORK_PER_DOUBLE = 256, BYTES_PER_WORK = 8 };
 
@@ -179,10 +180,10 @@ push_field(lua_State *lua, const char *name, int type)
 static void
 put_double(struct conversion *c)
 {
-	char text[32];
+	char text[SHORTEST_LEN_MAX + 1];
 
 	meter_charge(c->lua, WORK_PER_DOUBLE);
-	snprintf(text, sizeof text, "%.17g", lua_tonumber(c->lua, -1));
+	text[shortest_compose(lua_tonumber(c->lua, -1), text)] = 0;
 	if (c->resp3)
 		convert_put_line(c->out, ',', text);
 	else

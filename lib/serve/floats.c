@@ -7,9 +7,6 @@
 
 #include "serve/decimal.h"
 
-/* Below this, "%.17g" writes a whole number without an exponent. */
-#define PLAIN_SCORE_LIMIT 1e17
-
 static bool
 terminate(struct view text, char room[FLOAT_LEN_MAX])
 {
@@ -95,16 +92,6 @@ score_parse_bound(struct view text, double *score)
 	return *end == 0 && !isnan(*score);
 }
 
-uint32_t
-score_compose(double score, char text[SCORE_LEN_MAX])
-{
-	bool is_minus_zero = score == 0 && signbit(score);
-
-	if (fabs(score) < PLAIN_SCORE_LIMIT && score == (double)(int64_t)score && !is_minus_zero)
-		return decimal_compose_signed((int64_t)score, text);
-	return (uint32_t)snprintf(text, SCORE_LEN_MAX, "%.17g", score);
-}
-
 /* The C library converts in quadratic time, and needs `exponent_work` for a short number with an exponent. */
 static int64_t
 estimate_work(struct view text, int64_t exponent_work)
@@ -126,5 +113,5 @@ float_work(struct view text)
 int64_t
 score_work(struct view text)
 {
-	return estimate_work(text, 256);
+	return estimate_work(text, 1024);
 }

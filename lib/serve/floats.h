@@ -1,7 +1,8 @@
 /*
- * floats.h - floating-point numbers as text, in the forms that Redis 7.0 accepts and writes.
+ * floats.h - floating-point numbers as text, in the forms that Redis accepts and writes.
  *
- * Purpose: INCRBYFLOAT and HINCRBYFLOAT compute with long doubles, and the scores of sorted sets are doubles.
+ * Purpose: INCRBYFLOAT and HINCRBYFLOAT compute with long doubles, and the scores of sorted sets are doubles, which
+ *   base/shortest.h writes.
  * Threads: any. Memory: the caller's. Pure.
  */
 #ifndef SERVE_FLOATS_H
@@ -10,7 +11,7 @@
 #include "base/view.h"
 
 /* Redis: MAX_LONG_DOUBLE_CHARS; the longest that %.17Lf writes has 4951 characters. */
-enum { FLOAT_LEN_MAX = 5 * 1024, SCORE_LEN_MAX = 32 };
+enum { FLOAT_LEN_MAX = 5 * 1024 };
 
 /* All of the text, without leading blanks. NaN is refused, and so is a number that overflows or underflows to 0. */
 bool float_parse(struct view text, long double *number);
@@ -21,8 +22,6 @@ uint32_t float_compose(long double number, char text[FLOAT_LEN_MAX]);
 bool score_parse(struct view text, double *score);
 /* The end of a range is whatever strtod() takes up to a NUL, even nothing, but not NaN. */
 bool score_parse_bound(struct view text, double *score);
-/* 17 significant digits. Returns the length. */
-uint32_t score_compose(double score, char text[SCORE_LEN_MAX]);
 
 /* At most about so many nanoseconds are needed to read or write this text as a long double, or as a double. */
 int64_t float_work(struct view text);

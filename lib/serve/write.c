@@ -88,11 +88,25 @@ write_take_value(struct serve *serve, const struct now *now, const struct reques
 	return check_taken(serve, result, item, response);
 }
 
+/* An import can bring a stream as a value. Members of earlier releases would take it for a string. */
+static ON_WORKER bool __attribute__((noinline))
+admits_stream(struct serve *serve, const struct item *item)
+{
+	if (!value_is_stream(item_client_flags(item), item_value(item)))
+		return true;
+	if (serve_may_store_streams(serve))
+		store_note_stream(serve->config.store);
+	return serve_may_store_streams(serve);
+}
+
 void
 write_publish(struct serve *serve, const struct now *now, struct item *item, uint64_t digest,
     struct response *response)
 {
-	if (shard_publish(serve->shard, now, item, digest) == STORE_OK) {
+	if (__builtin_expect(item_client_flags(item) == XSTREAM_FLAGS, 0) && !admits_stream(serve, item)) {
+		shard_give(serve->shard, item);
+		respond(response, OP_STATUS_BAD_REQUEST);
+	} else if (shard_publish(serve->shard, now, item, digest) == STORE_OK) {
 		respond_item(response, item);
 		response->number = 0;
 	} else {

@@ -1,7 +1,7 @@
 /*
  * write_text.h - writes that protocols over streams ask for beside write.h's: Redis' counters and ranges, and guards.
  *
- * Semantics: Redis 7.0's. A missing key counts as 0, or as empty; the expiry stays. A failed write leaves the old value.
+ * Semantics: Redis 7.4's. A missing key counts as 0, or as empty; the expiry stays. A failed write leaves the old value.
  * Threads: the owner's lcore. Memory: shard_take; views into items, until the burst ends.
  */
 #ifndef SERVE_WRITE_TEXT_H

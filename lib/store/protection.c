@@ -109,17 +109,29 @@ has_full_replica(const struct protection *protection, uint16_t slot)
 	    (__atomic_load_n(&protection->full_slots.bits[slot / 64], __ATOMIC_RELAXED) >> slot % 64 & 1);
 }
 
+static int64_t
+bytes_of(const struct gain *gain)
+{
+	return gain->bytes > gain->protected_bytes ? gain->bytes : gain->protected_bytes;
+}
+
+bool
+protection_lends(const struct shard *shard, const struct gain *gain)
+{
+	return bytes_of(gain) <= bytes_below(shard, MARK_EXCHANGE) && gain->keys <= keys_below(shard, MARK_EXCHANGE);
+}
+
 /* A full shard also refuses new items that it may evict, because it would do so at once. */
 bool
 protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot)
 {
-	const int64_t bytes = gain->bytes > gain->protected_bytes ? gain->bytes : gain->protected_bytes;
+	const int64_t bytes = bytes_of(gain);
 
 	if (gain->keys <= 0 && gain->data <= 0 && gain->protected_data <= 0)
 		return gain->protected_bytes <= 0 || gain->protected_bytes <= bytes_below(shard, MARK_RESYNC);
 	/* The sweep will free more than this adds. Until then both take room. */
 	if (gain->abandoned_pages > 0 && bytes <= gain->abandoned_bytes && gain->keys <= gain->abandoned_pages)
-		return bytes <= bytes_below(shard, MARK_EXCHANGE) && gain->keys <= keys_below(shard, MARK_EXCHANGE);
+		return protection_lends(shard, gain);
 	return bytes <= bytes_below(shard, MARK_FULL) && gain->keys <= keys_below(shard, MARK_FULL) &&
 	    !has_full_replica(&shard->protection, slot);
 }

@@ -4,7 +4,8 @@
  * Purpose: under EVICTION_VOLATILE the items without an expiry are *protected*, and under EVICTION_NONE all. They are
  *   in no eviction queue. They may take the shard's memory and table except for a *reserve*, which is used in steps:
  *     none of it       beyond this the shard is *full*. It refuses writes that add data, and says so to leaders
- *     a quarter        the end of writes that put something smaller in the place of a large collection
+ *     a quarter        the end of writes that put something smaller in the place of a large collection, and of
+ *                      deliveries to the consumers of a stream
  *     half             the end of a resync, and of writes that add only an expiry
  *     three quarters   the end of a leader's changes, which were on their way when it learned that
  *   The rest is for pops, which copy their item, and for replies.
@@ -49,6 +50,8 @@ struct gain {
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
 void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
+/* Whether they fit into the first quarter of the reserve. */
+bool protection_lends(const struct shard *shard, const struct gain *gain);
 /* Whether a replica like this shard would take a group that stores so many items. */
 bool protection_admits_group(const struct shard *shard, uint32_t stores);
 /* The same for one item. */

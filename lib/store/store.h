@@ -450,5 +450,8 @@ store_uses_databases(const struct store *store)
 
 /* The same for FEATURE_PAGES. */
 bool store_uses_pages(const struct store *store);
+/* The same for streams. The store knows their heads by itself, but must be told of a flat one. */
+bool store_uses_streams(const struct store *store);
+void store_note_stream(struct store *store);
 
 #endif

@@ -399,6 +399,8 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 		record->key = memcpy(take_memory(&shard->trees, key.len), key.data, key.len);
 		record->key_len = key.len;
 	}
+	if (more > 0 && value_is_stream(item_client_flags(item), item_value(item)))
+		__atomic_store_n(&shard->fence->has_streams, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
 	record->expiry_ms = item_expiry_ms(item);

@@ -60,6 +60,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->usage = (struct write_set_usage){ 0 };
 	set->private_bytes = set->page_bits = 0;
 	set->weight.count = 0;
+	set->may_borrow = false;
 	set->flush_stamp = flush_stamp(set, now);
 	write_set_attach(set);
 }
@@ -133,6 +134,12 @@ write_set_expect(struct write_set *set, uint64_t bytes)
 {
 	check_bounds(set, 0, set->usage.record_bytes + bytes, set->private_bytes + bytes);
 	return set->usage.state == WRITE_SET_OK;
+}
+
+void
+write_set_lend_reserve(struct write_set *set)
+{
+	set->may_borrow = true;
 }
 
 /* The key's place in the index, or the free place that it would get. */

@@ -118,7 +118,7 @@ require_admission(struct write_set *set, const struct now *now)
 	const struct gain *gain = &set->weight.gain;
 
 	weigh_entries(set, now, set->count);
-	if (!protection_admits(shard, gain, set->slot))
+	if (!protection_admits(shard, gain, set->slot) && !(set->may_borrow && protection_lends(shard, gain)))
 		write_set_fail(set,
 		    evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);
 	else if (shard->staging && !protection_admits_group(shard, set->weight.stores))

@@ -41,6 +41,7 @@ struct write_set {
 	uint32_t mask;          /* of the part of the index that is used */
 	uint16_t slot;
 	bool is_long, is_large; /* write_set_bound() */
+	bool may_borrow;        /* write_set_lend_reserve() */
 	uint32_t *index;        /* linear probing; an entry's number plus 1 */
 	struct entry *entries;  /* own_entries, or memory that also has the index */
 	struct weight weight;

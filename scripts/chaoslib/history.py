@@ -6,6 +6,7 @@ import random
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 VALUE_MAX = 1 << 20
 LONG_TTL_S = 3600  # outlasts a round
@@ -29,6 +30,12 @@ class Kind(enum.Enum):
     PUSH = enum.auto()  # appends to a list
     POP = enum.auto()  # waits a while for a list's first element
     LIST = enum.auto()  # reads a list
+    JOIN = enum.auto()  # creates a stream and its group, unless they exist
+    APPEND = enum.auto()  # to a stream
+    CONSUME = enum.auto()  # waits a while for entries that the group has not delivered yet; a miss without the group
+    ACK = enum.auto()
+    CLAIM = enum.auto()  # takes over pending entries
+    AUDIT = enum.auto()  # reads a stream with the state of its group
     PUBLISH = enum.auto()
     LISTEN = enum.auto()  # collects the messages that have arrived
 
@@ -49,6 +56,12 @@ class BadReply(Exception):
     """A reply that is wrong whatever other clients did."""
 
 
+class Entry(NamedTuple):
+    id: tuple[int, int]
+    serial: int  # of its APPEND
+    is_open: bool = False  # by an AUDIT: it is pending, or not delivered yet
+
+
 @dataclass(slots=True, eq=False)
 class Op:
     kind: Kind
@@ -66,6 +79,7 @@ class Op:
     result: int | None = None  # the serial of the value that was read, or a counter's value
     balance: int = 0  # the sum of the accounts that a transaction has read
     elements: tuple[int, ...] = ()  # that a POP, a LIST or a LISTEN has returned
+    entries: tuple[Entry, ...] = ()  # of a stream, that it has added, returned or acknowledged
     connection: int = 0  # of a PUBLISH or a LISTEN; unique
     process: object = None  # that has taken a PUBLISH, or an earlier one of its node
 

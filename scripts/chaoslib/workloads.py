@@ -4,6 +4,7 @@ import random
 from collections.abc import Iterable, Iterator
 
 from check_counter import check_counter
+from check_feed import check_feed
 from check_messages import check_messages
 from check_queue import check_queue
 from check_register import check_register
@@ -13,6 +14,7 @@ from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key, wit
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
 from proto_compound import AllFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
+from proto_feed import Feeding
 from proto_http import Http
 from proto_memcached import Binary, Text
 from proto_native import Frames, Library
@@ -476,6 +478,28 @@ class Queues(Load):
         return filter(None, (check_queue(ops, evicting) for ops in self.histories()))
 
 
+class Feeds(Load):
+    """Clients that add to a few streams, and consume them in a group."""
+
+    clients = ((Feeding,),) * 4
+    key_count = 3
+    read_kind = Kind.AUDIT
+    plain = Feeding
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.JOIN, key) for key in self.keys]
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        weights = {Kind.APPEND: 10, Kind.CONSUME: 4, Kind.ACK: 4, Kind.CLAIM: 1, Kind.JOIN: 1}
+        return self.mix(rng, weights, rng.choice((1, 1, 8)), ())
+
+    def forget_reads_in_doubt(self) -> None:
+        """A delivery is a write, and nothing is read before the cluster has recovered."""
+
+    def check(self, evicting: bool) -> Iterator[Violation]:
+        return (violation for ops in self.histories() for violation in check_feed(ops, evicting))
+
+
 class Messages(Load):
     """Publishers and subscribers of one channel. Scripts that publish run at the leaders of the keys."""
 
@@ -520,4 +544,4 @@ class Flushed(Load):
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Expiring, Counters, Tracked,
                                  LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
-                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Messages)
+                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Feeds, Messages)

@@ -1,6 +1,6 @@
 // socket.io with its Redis adapter: socket_io.js HOST PORT [PORT...]. Each port gets a server, and a single one two.
 // Their Redis clients are ioredis and node-redis by turns. With "cluster" they are cluster-aware instead, and with
-// "sharded" the adapter uses SPUBLISH.
+// "sharded" the adapter uses SPUBLISH. With "streams" it is the adapter for Redis streams.
 'use strict';
 const { once } = require('events');
 const http = require('http');
@@ -9,6 +9,7 @@ const Redis = load('ioredis');
 const { createClient } = load('redis');
 const { createAdapter, createShardedAdapter } = load('@socket.io/redis-adapter');
 
+const adapterName = options.includes('streams') ? '@socket.io/redis-streams-adapter' : '@socket.io/redis-adapter';
 const more = options.map(Number).filter((number) => number > 0);
 const ports = more.length > 0 ? [port, ...more] : [port, port];
 const key = `socket.io-${process.pid}`;
@@ -25,8 +26,9 @@ async function startServer(number, index) {
 		connectRedis(number, index));
 	const [publisher, subscriber] = [await connect(), await connect()];
 	const web = http.createServer();
-	const adapter = options.includes('sharded') ?
-		createShardedAdapter(publisher, subscriber, { channelPrefix: key }) :
+	const adapter = options.includes('streams') ?
+		load(adapterName).createAdapter(publisher, { streamName: key, channelPrefix: key }) :
+		options.includes('sharded') ? createShardedAdapter(publisher, subscriber, { channelPrefix: key }) :
 		createAdapter(publisher, subscriber, { key });
 	const server = new (load('socket.io').Server)(web, { adapter });
 
@@ -55,7 +57,7 @@ async function collect(visitor, expected) {
 
 const indexes = ports.map((_, index) => index);
 
-run('@socket.io/redis-adapter', version('@socket.io/redis-adapter'), [
+run(adapterName, version(adapterName), [
 	['every server counts all servers', async () => {
 		await Promise.all(ports.map(startServer));
 		for (const server of servers)

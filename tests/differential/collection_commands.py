@@ -1,7 +1,10 @@
-"""Random commands on hashes, sets, sorted sets, lists and bits, and the comparison of their replies with Redis'."""
+"""Random commands on hashes, sets, sorted sets, lists, streams and bits, and the comparison of their replies."""
 import random
+import re
 from collections.abc import Callable, Sequence
 from typing import TypeVar
+
+from stream_commands import StreamCommands, without_times
 
 T = TypeVar("T")
 Command = list[str]
@@ -27,12 +30,12 @@ STRAYS = ["extra", "WITHSCORES", "LIMIT", "REV", "BYLEX", "COUNT", "WEIGHTS", "A
 
 # Each kind of command mostly gets keys of its own type. Those in LEX have equal scores, as ranges of strings need.
 KEYS = {"set": ["s1", "s2", "s3"], "zset": ["z1", "z2", "z3"], "string": ["b1", "b2", "b3"], "hash": ["h1"],
-        "list": ["q1", "q2", "q3"]}
+        "list": ["q1", "q2", "q3"], "stream": ["x1", "x1", "x2"]}
 LEX = ["l1", "l2"]
-ALL_KEYS = [key for keys in KEYS.values() for key in keys]
+ALL_KEYS = sorted({key for keys in KEYS.values() for key in keys})
 
 
-class CollectionCommands:
+class CollectionCommands(StreamCommands):
     """Most commands are well formed. All keys have the same slot.
 
     Blocking pops have a timeout of 1 ms, which Redis notices sooner with a high `hz`.
@@ -42,7 +45,8 @@ class CollectionCommands:
         self.random = source
         self.makers: list[Callable[[], Command]] = [
             getattr(self, name) for name in dir(self) if name.startswith("make_")]
-        self.makers += [self.make_sadd, self.make_zadd, self.make_zadd, self.make_zrange, self.make_push]
+        self.makers += [self.make_sadd, self.make_zadd, self.make_zadd, self.make_zrange, self.make_push,
+                        self.make_xadd, self.make_xadd, self.make_xreadgroup]
 
     def pick(self, things: Sequence[T]) -> T:
         return self.random.choice(things)
@@ -177,12 +181,13 @@ class CollectionCommands:
 
     def make_list_index(self) -> Command:
         key, index, other = self.key("list"), self.integer(INDEXES), self.integer(INDEXES)
-        return self.pick([["LLEN", key], ["LINDEX", key, index], ["LSET", key, index, self.element()],
+        one = self.integer(INDEXES[:-2])  # Redis 7.4 cuts the index of an element to 32 bits
+        return self.pick([["LLEN", key], ["LINDEX", key, one], ["LSET", key, one, self.element()],
                           ["LRANGE", key, index, other], ["LTRIM", key, index, other]])
 
     def make_list_value(self) -> Command:
         key, element = self.key("list"), self.element()
-        options = self.several(lambda: self.pick([["RANK", self.integer(INDEXES[:-1])], ["count", self.integer(COUNTS)],
+        options = self.several(lambda: self.pick([["RANK", self.integer(INDEXES)], ["count", self.integer(COUNTS)],
                                                   ["MAXLEN", self.integer(COUNTS)]]), 0, 3)
         return self.pick([["LPOS", key, element, *options], ["LREM", key, self.integer(INDEXES), element],
                           ["LINSERT", key, self.mostly(["BEFORE", "after"], ["x"]), element, self.element()]])
@@ -251,15 +256,14 @@ class CollectionCommands:
                                  ["GETEX", "PERSIST"], ["GETRANGE", "0", "3"], ["SETRANGE", "1", "x"], ["GETSET", "x"],
                                  ["SETRANGE", "1", ""], ["SET", "x", "XX", "GET"], ["MGET"], ["HGET", "a"], ["HLEN"],
                                  ["HSET", "a", "1"], ["HDEL", "a"], ["HINCRBY", "a", "1"], ["HSCAN", "0"]])
-        key = "{t}" + self.pick(KEYS["set"] + KEYS["zset"] + KEYS["list"])
+        key = "{t}" + self.pick(KEYS["set"] + KEYS["zset"] + KEYS["list"] + KEYS["stream"])
         return [name, key, *args] if self.random.random() < 0.7 else ["DEL", key]
 
 
 # A further word would be a key of another slot, or an option of a later Redis.
 NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "BITOP", "DEL", "EXISTS",
-             "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX"}
-# See blocking-in-script in resp_deviations.py.
-NOT_IN_SCRIPTS = {"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"}
+             "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "XREAD", "XREADGROUP"}
+LONG_SCORE = re.compile(rb"(?:\$\d+\r\n|,)(-?(?=[\d.]{17})(?:\d+\.\d+(?:e[+-]\d+)?|\d{19,}))\r\n")
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS", *SAMPLES}
 
@@ -271,7 +275,7 @@ def split_array(reply: bytes) -> tuple[bytes, list[bytes]]:
         kind, number = reply[at:at + 1], reply[at + 1:end - 2]
         if kind == b"$" and number != b"-1":
             return end + int(number) + 2
-        for _ in range(int(number) if kind in b"*~" else 0):
+        for _ in range(int(number) * (1 + (kind == b"%")) if kind in b"*~%" else 0):
             end = skip(end)
         return end
 
@@ -284,9 +288,16 @@ def split_array(reply: bytes) -> tuple[bytes, list[bytes]]:
 
 
 def comparable(args: Command, reply: bytes) -> object:
-    """A reply without what Redis leaves unspecified: the order of a set or map, and how ZSCAN writes a score."""
+    """A reply without what Redis leaves unspecified: the order of a set or map, and how ZSCAN writes a score.
+
+    Of the texts with 16 or 17 digits that are read as the same score, Redis does not always choose the nearest.
+    """
+    if args[0].removeprefix("B").startswith("Z"):
+        reply = LONG_SCORE.sub(lambda found: b",%a\r\n" % float(found[1]), reply)
     if reply[:1] not in b"*~%":
         return reply
+    if args[0] in ("XPENDING", "XINFO"):
+        return without_times(args, reply)
     if args[0] in ("HSCAN", "SSCAN", "ZSCAN"):
         cursor, page = split_array(reply)[1]
         found = split_array(page)[1]
@@ -294,7 +305,7 @@ def comparable(args: Command, reply: bytes) -> object:
             return cursor, sorted(found)
         if args[0] == "HSCAN":
             return cursor, sorted(zip(found[::2], found[1::2]))
-        return cursor, sorted(zip(found[::2], (float(score.split()[1]) for score in found[1::2])))
+        return cursor, sorted(zip(found[::2], (float(score.split()[-1].lstrip(b",")) for score in found[1::2])))
     if args[0] not in UNORDERED:
         return reply
     head, elements = split_array(reply)

@@ -28,6 +28,8 @@ def pytest_itemcollected(item):
 def pytest_runtest_setup(item):
     if resp_ends.TINY_PAGES and item.get_closest_marker("flat"):
         pytest.skip("is about collections without pages")
+    if item.get_closest_marker("redis_7_4") and resp_ends.redis_program()[1] != (7, 4):
+        pytest.skip("needs Redis 7.4, which scripts/deps test installs with micromamba")
     chosen = item.config.getoption("--database")
     by_seed = (zlib.crc32(item.path.name.encode()) + item.config.getoption("--seed")) % 2
     resp_ends.database = by_seed if chosen is None else chosen
@@ -35,4 +37,5 @@ def pytest_runtest_setup(item):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "of_a_node: not for a cluster")
+    config.addinivalue_line("markers", "redis_7_4: Redis 7.0 answers otherwise")
     config.addinivalue_line("markers", "flat: not with SLIPRING_TEST_PAGE_SIZE")

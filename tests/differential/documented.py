@@ -11,15 +11,16 @@ REDIS = {
         "`FREQ` is 0 to 3": "freq-0-to-3",
         "counts the node's own headers": "memory-usage",
         "The score -0": "minus-zero",
-        "`SET … IFEQ`, `DELIFEQ`, `ZRANK … WITHSCORE`, `HSCAN … NOVALUES`": "ifeq withscore novalues",
-        "`CLIENT SETINFO` and `CLIENT CAPA`": "setinfo capa",
+        "`SET … IFEQ`, `DELIFEQ` and `CLIENT CAPA`": "ifeq capa",
+        "A change to its groups also counts for `WATCH`": "watch-groups",
+        "trims whole pages": "trim-by-pages",
         "no descriptor or last command, and `KILL` ends only the caller": "client-list kill-others",
         "no tips and key specifications": "command-tips",
         "`SET` changes only [`notify-keyspace-events`]": "config-set",
         "`RESETSTAT` is refused": "resetstat",
         "answers as a cluster of one": "cluster-of-one readonly",
         "`DEBUG` cannot be enabled": "debug",
-        "Streams (XADD, XINFO, XGROUP etc.), geo commands, HyperLogLog": "streams geo hyperloglog",
+        "Geo commands, HyperLogLog": "geo hyperloglog",
         "the expiry of hash fields": "field-expiry",
         "DUMP, RESTORE": "dump",
         "SORT_RO, LCS, SWAPDB, LOLWUT, FUNCTION": "sort lcs swapdb lolwut functions",
@@ -42,7 +43,6 @@ REDIS = {
     "SCRIPTS.md": {
         "There are no `coroutine`, `loadstring`": "script-names",
         "not `FLUSHALL`, `INFO`": "script-commands",
-        "Blocking pops run without waiting": "blocking-in-script",
         "keeps even one that does not compile": "script-exists"}}
 
 MEMCACHED = {

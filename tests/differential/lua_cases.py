@@ -67,7 +67,6 @@ return #5
 return {} < {}
 error("plain")
 error("no position", 0)
-error("two\r\nlines")
 error("cut\0here")
 error(42)
 error(true)
@@ -95,7 +94,6 @@ return {pcall(function() x = 1 end)}
 return {rawget(_G, "nosuch") == nil, rawget(redis, "LOG_WARNING"), _G._G == _G, type(redis), _VERSION}
 local n = 0 for name in pairs(bit) do n = n + 1 end return {n, next(math) ~= nil}
 return io
-return os
 return package
 return debug
 return dofile

@@ -1,4 +1,4 @@
-"""Where a Slipring node answers otherwise than Redis 7.0, on purpose.
+"""Where a Slipring node answers otherwise than Redis 7.4, on purpose.
 
 documented.py says where the manual has each. Replies are regular expressions, matched in full.
 """
@@ -18,7 +18,7 @@ class Deviation:
 UNKNOWN, UNKNOWN_SUB = rb"-ERR unknown command .*", rb"-ERR unknown subcommand '.*"
 
 DEVIATIONS = [
-    Deviation("version", ("INFO", "server"), rb".*redis_version:7\.0\.15\r\n.*",
+    Deviation("version", ("INFO", "server"), rb".*redis_version:7\.4\.\d+\r\n.*",
               rb".*redis_version:7\.4\.0\r\nslipring_version:.*"),
     Deviation("empty-key", ("SET", "", "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
     Deviation("key-of-8192", ("SET", "k" * 8193, "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
@@ -43,28 +43,24 @@ DEVIATIONS = [
               (("SADD", "s", "v" * 600000),)),
     Deviation("minus-zero", ("ZSCORE", "z", "m" * 65), rb"\$2\r\n-0\r\n", rb"\$1\r\n0\r\n",
               (("ZADD", "z", "-0", "m" * 65),)),
-    Deviation("withscore", ("ZRANK", "z", "m", "WITHSCORE"), rb"-ERR wrong number of arguments.*",
-              rb"\*2\r\n:0\r\n\$3\r\n1.5\r\n", (("ZADD", "z", "1.5", "m"),)),
     Deviation("ifeq", ("SET", "a", "y", "IFEQ", "x"), rb"-ERR syntax error\r\n", rb"\+OK\r\n", (("SET", "a", "x"),)),
-    Deviation("novalues", ("HSCAN", "h", "0", "NOVALUES", "MATCH", "f"), rb"-ERR syntax error\r\n",
-              rb"\*2\r\n\$1\r\n0\r\n\*1\r\n\$1\r\nf\r\n", (("HSET", "h", "f", "v", "g", "w"),)),
     Deviation("capa", ("CLIENT", "CAPA", "redirect"), UNKNOWN_SUB, rb"\+OK\r\n"),
     Deviation("client-list", ("CLIENT", "LIST"), rb"\$.* tot-mem=\d+ .* cmd=client\|list .*", rb"\$(?!.* (fd|cmd)=).* resp=2 .*"),
     Deviation("command-tips", ("COMMAND", "INFO", "get"), rb".*begin_search.*", rb"\*1\r\n\*10\r\n.*(\*0\r\n){3}"),
     Deviation("config-set", ("CONFIG", "SET", "maxmemory", "0"), rb"\+OK\r\n", rb"-ERR settings come from the node's configuration.*"),
     Deviation("resetstat", ("CONFIG", "RESETSTAT"), rb"\+OK\r\n", rb"-ERR counters are never reset\r\n"),
-    Deviation("setinfo", ("CLIENT", "SETINFO", "LIB-NAME", "x"), rb"-ERR unknown subcommand 'SETINFO'.*", rb"\+OK\r\n"),
     Deviation("name-of-128", ("CLIENT", "SETNAME", "n" * 129), rb"\+OK\r\n", rb"-ERR name is longer than 128 bytes\r\n"),
     Deviation("kill-others", ("CLIENT", "KILL", "ID", "999999"), rb":0\r\n", rb"-ERR only a connection's own id can be named\r\n"),
     Deviation("cluster-of-one", ("CLUSTER", "MYID"), rb"-ERR This instance has cluster support disabled\r\n", rb"\$40\r\n[0-9a-f]{40}\r\n"),
     Deviation("readonly", ("READONLY",), rb"-ERR This instance has cluster support disabled\r\n", rb"\+OK\r\n"),
     Deviation("debug", ("DEBUG", "JMAP"), rb"-ERR DEBUG command not allowed\..*", rb"-ERR DEBUG command not allowed\r\n"),
-    Deviation("field-expiry", ("HTTL", "h", "FIELDS", "1", "f"), UNKNOWN, UNKNOWN),
-    Deviation("streams", ("XADD", "x", "1-1", "f", "v"), rb"\$3\r\n1-1\r\n", UNKNOWN),
+    Deviation("field-expiry", ("HTTL", "h", "FIELDS", "1", "f"), rb"\*1\r\n:-2\r\n", UNKNOWN),
+    Deviation("watch-groups", ("EXEC",), rb"\*0\r\n", rb"\*-1\r\n",
+              (("XGROUP", "CREATE", "x", "g", "0", "MKSTREAM"), ("WATCH", "x"), ("XGROUP", "DESTROY", "x", "g"), ("MULTI",))),
+    Deviation("trim-by-pages", ("XTRIM", "x", "MAXLEN", "~", "1"), rb":0\r\n", rb":2\r\n",
+              (("XADD", "x", "*", "f", "v" * 600),) * 3),
     Deviation("geo", ("GEOADD", "g", "1", "1", "v"), rb":1\r\n", UNKNOWN),
     Deviation("hyperloglog", ("PFADD", "p", "v"), rb":1\r\n", UNKNOWN),
-    Deviation("blocking-in-script", ("EVAL", "return redis.pcall('blpop', KEYS[1], 0)", "1", "none"),
-              rb"-ERR This Redis command is not allowed from script\r\n", rb"\$-1\r\n"),
     Deviation("dump", ("DUMP", "a"), rb"\$\d+\r\n.*", UNKNOWN, (("SET", "a", "x"),)),
     Deviation("sort", ("SORT", "none"), rb"\*0\r\n", UNKNOWN),
     Deviation("lcs", ("LCS", "a", "b"), rb"\$0\r\n\r\n", UNKNOWN),

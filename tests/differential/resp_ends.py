@@ -1,5 +1,7 @@
-"""The two ends of a comparison over RESP: Redis 7.0, and a Slipring node; how to ask them, and how to read replies."""
+"""The two ends of a comparison over RESP: Redis 7.4, and a Slipring node; how to ask them, and how to read replies."""
+import functools
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -113,10 +115,19 @@ class End:
             return out
 
 
+@functools.cache
+def redis_program():
+    """The path of redis-server, and its version as two numbers."""
+    folders = (os.path.join(ROOT, "build/clients/redis-7.4/bin"), os.environ["PATH"], "/usr/bin", "/usr/local/bin")
+    program = os.environ.get("SLIPRING_TEST_REDIS") or shutil.which("redis-server", path=":".join(folders))
+    assert program, "redis-server is not installed: scripts/deps test"
+    version = re.search(r"v=(\d+)\.(\d+)", subprocess.check_output([program, "--version"], text=True))
+    return program, (int(version[1]), int(version[2]))
+
+
 def start_redis(*options):
     """redis-server on loopback, without files."""
-    program = shutil.which("redis-server", path=os.environ["PATH"] + ":/usr/bin:/usr/local/bin")
-    assert program, "redis-server is not installed: scripts/deps test"
+    program = redis_program()[0]
     for _ in range(5):
         port = free_port()
         process = subprocess.Popen([program, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",

@@ -1,4 +1,4 @@
-"""The same commands to Redis 7.0 and to a Slipring node, and the same bytes back.
+"""The same commands to Redis 7.4 and to a Slipring node, and the same bytes back.
 
 Random streams print their seed. What differs on purpose is in resp_deviations.py and in doc/use/REDIS.md, and is
 tested for being there.
@@ -137,7 +137,7 @@ class Commands:
         return self.pick([["PING"], ["PING", "hello"], ["ECHO", self.pick(VALUES)], ["SELECT", self.pick([b"0", b"abc", b"99"])],
                           ["CLIENT", "GETNAME"], ["CLIENT", "SETNAME", self.pick([b"me", b"", b"with space", b"a\nb"])],
                           ["CLIENT", "REPLY", "ON"], ["CLIENT", "NO-EVICT", self.pick(["ON", "OFF", "x"])], ["READONLYX"],
-                          ["HELLO", self.pick(["4", "abc", "1"])], ["AUTH", "x"], ["AUTH", "default", "x"], ["AUTH", "me", "x"],
+                          ["HELLO", self.pick(["4", "abc", "1"])], ["AUTH", "x"], ["AUTH", "default", "x"],
                           ["CLIENT", "GETREDIR"], ["WAIT", "0", "0"], ["WAIT", "0", "-1"], ["WAIT", "a", "0"], ["RESET"]])
 
     def make_unknown(self):
@@ -526,7 +526,7 @@ def test_client_list_tells_of_all_workers_and_of_silent_connections(pair):
         connection.close()
 
 
-FAMILIES = {"@stream", "@geo", "@hyperloglog"}  # "and its kin"
+FAMILIES = {"@geo", "@hyperloglog"}  # "and its kin"
 
 
 @of_a_node

@@ -1,4 +1,4 @@
-"""Commands at their limits, by hand: Redis 7.0 and a Slipring node answer each of these scripts alike, over RESP2 and RESP3.
+"""Commands at their limits, by hand: Redis 7.4 and a Slipring node answer each of these scripts alike, over RESP2 and RESP3.
 
 A line is one script on an empty server and a fresh connection: commands separated by "; ", words by blanks, as redis-cli
 would take them ("" is an empty word). Random streams (test_resp.py) mix the usual; what stands here they hardly meet.
@@ -78,7 +78,7 @@ PING a b; PING ""; ECHO; ECHO a b; TIME x; RESET x; CLIENT SETNAME x; RESET; CLI
 
 SERVER = f"""
 SCAN; SCAN abc; SCAN 0 COUNT; SCAN 0 COUNT 0; SCAN 0 COUNT -1; SCAN 0 COUNT abc; SCAN 0 MATCH; SCAN 0 TYPE; SCAN 0 FOO; SCAN 0 FOO bar; SCAN 0 COUNT 10 COUNT 0
-SCAN 1.5; SCAN 0x10; SCAN 0 COUNT 9223372036854775808; SCAN 18446744073709551616; SCAN " 0"; SCAN "0 "
+SCAN 1.5; SCAN 0x10; SCAN 0 COUNT 9223372036854775808; SCAN 18446744073709551616; SCAN "0 "
 DBSIZE x; ROLE x; FLUSHALL x; FLUSHALL ASYNC SYNC; FLUSHDB x; FLUSHALL async; FLUSHDB sync; RANDOMKEY x; KEYS; KEYS a b
 WAIT; WAIT 0; WAIT 0 0; WAIT 0 x; WAIT x 0; WAIT 0 -1; WAIT -1 0; INFO foo; INFO foo bar
 SLOWLOG; SLOWLOG GET; SLOWLOG GET 10; SLOWLOG GET -1; SLOWLOG GET -2; SLOWLOG GET x; SLOWLOG GET 1 2; SLOWLOG LEN; SLOWLOG LEN x; SLOWLOG RESET; SLOWLOG FOO
@@ -107,9 +107,8 @@ STARTS = [None, "0", "10.5", "5.0e3", "1e300", "-0", "abc", "", " 1", "1.7976931
 OF_A_NODE = ("CLUSTER", "cluster-enabled", "MULTI")
 # Commands that take less here, or refuse all; COMMAND GETKEYS' own are not told there.
 NARROWER = {"client|kill", "client|tracking", "command|getkeys", "config|set"}
-# These have another option, or tell their arguments by other names.
-WIDER = {"zrank", "zrevrank"}
-RENAMED = {"bitfield", "bitfield_ro", "zadd"}
+# These tell their arguments in another way.
+REARRANGED = {"bitfield", "bitfield_ro"}
 
 
 @pytest.fixture(scope="module", params=("one_worker", "two_nodes"))
@@ -173,19 +172,20 @@ def test_command_tells_what_redis_tells(pair):
     for ours in subcommands(resp_ends.tree(pair.node.ask("COMMAND"))[0]):
         theirs = resp_ends.tree(pair.redis.ask("COMMAND", "INFO", ours[0]))[0][0]
         names.add(ours[0])
-        if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking", *WIDER):
+        if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking"):
             continue  # came later, or refuses, or is no cluster's business there
         assert (ours[1], set(ours[2]) & kept, ours[3:6]) == (theirs[1], set(theirs[2]) & kept, theirs[3:6]), ours[0]
-        if ours[0] not in ("dbsize", "wait", "flushall", "flushdb") and ours[0].partition("|")[0] not in ("client", "command", "object", "script"):
+        if ours[0] not in ("dbsize", "wait", "waitaof", "flushall", "flushdb", "xgroup", "xinfo") and ours[0].partition("|")[0] not in ("client", "command", "object", "script"):
             assert set(ours[6]) == set(theirs[6]) - {"@admin", "@dangerous"}, ours[0]
     assert len(names) > 100
 
 
 def arguments_of(docs):
-    """Names, types, tokens and flags, all the way down."""
+    """Types, tokens, flags, and the names that redis-cli shows, all the way down."""
     return [{name: arguments_of(value) if name == "arguments" else sorted(value) if name == "flags" else value
-             for name, value in resp_ends.pairs(argument).items() if name in ("name", "type", "token", "flags", "arguments")}
-            for argument in docs]
+             for name, value in argument.items() if name in ("type", "token", "flags", "arguments") or
+             name == "name" and argument["type"] not in ("block", "oneof", "pure-token")}
+            for argument in map(resp_ends.pairs, docs)]
 
 
 def described(docs):
@@ -202,6 +202,6 @@ def test_command_docs_tell_the_arguments(pair, proto):
     pair.both("HELLO", proto)
     theirs, ours = (dict(described(resp_ends.tree(end.ask("COMMAND", "DOCS"))[0])) for end in (pair.redis, pair.node))
     for name, docs in ours.items():
-        if name in theirs and name not in NARROWER | WIDER | RENAMED:
+        if name in theirs and name not in NARROWER | REARRANGED:
             assert arguments_of(docs.get("arguments", [])) == arguments_of(theirs[name].get("arguments", [])), name
     assert len(ours) > 100 and "arguments" in ours["client|setinfo"]

@@ -1,4 +1,4 @@
-"""Compares sets, sorted sets, lists and bits with Redis 7.0: on a node, and at both nodes of a cluster in turn."""
+"""Compares sets, sorted sets, lists, streams and bits with Redis: on a node, and at both nodes of a cluster in turn."""
 import collections
 import random
 import re
@@ -6,7 +6,7 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import ALL_KEYS, LEX, NOT_IN_SCRIPTS, CollectionCommands, comparable
+from collection_commands import ALL_KEYS, LEX, CollectionCommands, comparable
 from test_resp import scan
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 
@@ -44,15 +44,22 @@ def same(pair, *commands):
 def compare_contents(pair):
     reads = (["TYPE"], ["EXPIRETIME"], ["SMEMBERS"], ["ZRANGE", 0, -1, "WITHSCORES"], ["GET"], ["HGETALL"],
              ["LRANGE", 0, -1])
-    same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads])
+    same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads],
+         *[["XINFO", "STREAM", "{t}" + key, "FULL", "COUNT", 0] for key in ALL_KEYS])
 
 
 def source_of(request, *words):
     return CollectionCommands(random.Random(f"{request.config.getoption('--seed')} {request.node.name} {words}"))
 
 
+def name_of(args):
+    """As in command.def."""
+    return "_".join(args[:2]).upper() if args[0] in ("XGROUP", "XINFO") else args[0]
+
+
 def is_queued(pair, args):
-    arity = resp_ends.tree(pair.redis.ask("COMMAND", "INFO", args[0]))[0][0][1]
+    name = name_of(args).replace("_", "|") if args[0] in ("XGROUP", "XINFO") else args[0]
+    arity = resp_ends.tree(pair.redis.ask("COMMAND", "INFO", name))[0][0][1]
     return len(args) == arity or 0 < -arity <= len(args)
 
 
@@ -61,14 +68,14 @@ def test_random_pipelines(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
-        untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
-    assert len(untested) >= 84
+        untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M)) - {"SLIPRING_XLOAD"}
+    assert len(untested) >= 105
     wanted = request.config.getoption("--conversations")
     for done in range(wanted + 300):
         if done >= wanted and not untested:
             break
         commands = [source.make() for _ in range(source.pick((1, 20, 200)))]
-        untested -= {args[0] for args, reply in zip(commands, same(pair, *commands)) if reply[:1] != b"-"}
+        untested -= {name_of(args) for args, reply in zip(commands, same(pair, *commands)) if reply[:1] != b"-"}
         compare_contents(pair)
     assert not untested
 
@@ -91,7 +98,8 @@ def test_random_calls_of_scripts(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
     for _ in range(8):
-        commands = [args for args in (source.make() for _ in range(100)) if args[0] not in NOT_IN_SCRIPTS]
+        # A map has no order in Lua.
+        commands = [args for args in (source.make() for _ in range(100)) if (args[0], proto) != ("XINFO", "3")]
         calls = [["EVAL", CALL, 1, "{t}", proto, *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)
@@ -135,8 +143,8 @@ def test_typed_commands(pair):
 def test_keys_tell_their_types(pair):
     same(pair, ["SET", "string", 1], ["HSET", "hash", "f", 1], ["SADD", "numbers", 1, 2], ["SADD", "words", "a"],
          ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1],
-         ["RPUSH", "list", "a"])
-    for key in ("string", "hash", "numbers", "words", "small", "large", "bits", "list"):
+         ["RPUSH", "list", "a"], ["XADD", "stream", 1, "f", "v"], ["SADD", "long", "w" * 65])
+    for key in ("string", "hash", "numbers", "words", "long", "small", "large", "bits", "list", "stream"):
         same(pair, ["TYPE", key], ["OBJECT", "ENCODING", key])
     for name in ("string", "hash", "set", "ZSET", "list", "stream"):
         assert scan(pair.node, "TYPE", name)[0] == scan(pair.redis, "TYPE", name)[0]
@@ -145,7 +153,8 @@ def test_keys_tell_their_types(pair):
 def test_getkeys(pair):
     lines = ("zunionstore d 2 a b weights 1 2", "zunion 2 a b withscores", "zmpop 1 a min", "sintercard 2 a b",
              "zdiff 3 a b", "zinter x a", "bitop and d a b", "smove a b m", "copy a b replace",
-             "blpop a b 0", "bzpopmin a 1", "blmpop 0 2 a b left", "lmpop 1 a left", "blmove a b left left 0")
+             "blpop a b 0", "bzpopmin a 1", "blmpop 0 2 a b left", "lmpop 1 a left", "blmove a b left left 0",
+             "xread count 1 streams a b 0 0", "xreadgroup group streams c noack streams a >", "xgroup destroy a g")
     same(pair, *[["COMMAND", "GETKEYS", *line.split()] for line in lines])
 
 

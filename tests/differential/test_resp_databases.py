@@ -1,4 +1,4 @@
-"""Compares numbered databases with Redis 7.0, while connections, transactions and scripts switch between them.
+"""Compares numbered databases with Redis 7.4, while connections, transactions and scripts switch between them.
 
 Tracking, blocking pops and notifications have such tests in their own files.
 """
@@ -8,7 +8,7 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import ALL_KEYS, NOT_IN_SCRIPTS, CollectionCommands
+from collection_commands import ALL_KEYS, CollectionCommands
 from resp_replies import check
 from test_resp import KEYS, Commands, both_same, elements, fill, run_stream, scan
 from test_resp_collections import compare, compare_contents, is_queued, same
@@ -104,7 +104,7 @@ def test_random_scripts(pair, request):
     source = SwitchingCollections(source_of(request))
     for database in USED:
         both_same(pair, "SELECT", database)
-        commands = [args for args in (source.make() for _ in range(150)) if args[0] not in NOT_IN_SCRIPTS]
+        commands = [source.make() for _ in range(150)]
         calls = [["EVAL", script, 1, "{t}", source.pick((*USED, "none")), *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)

@@ -1,4 +1,4 @@
-"""Compares hashes with Redis 7.0, in cases that the random streams of test_resp.py do not reach.
+"""Compares hashes with Redis 7.4, in cases that the random streams of test_resp.py do not reach.
 
 Commands of later Redis releases are compared with equivalent Lua scripts.
 """

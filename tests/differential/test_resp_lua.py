@@ -1,4 +1,4 @@
-"""Lua scripts compared with Redis 7.0: conversions, errors, libraries and random programs.
+"""Lua scripts compared with Redis 7.4: conversions, errors, libraries and random programs.
 
 Both nodes of a cluster are asked in turn, so every script is once sent through the node that does not lead its keys.
 """

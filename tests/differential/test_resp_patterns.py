@@ -1,4 +1,4 @@
-"""Patterns of KEYS, SCAN and similar commands match as in Redis 7.0. Very slow patterns are refused quickly."""
+"""Patterns of KEYS, SCAN and similar commands match as in Redis 7.4. Very slow patterns are refused quickly."""
 import random
 import time
 

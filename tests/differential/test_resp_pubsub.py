@@ -1,4 +1,4 @@
-"""Compares pub/sub and keyspace notifications with Redis 7.0, on a node and across the two nodes of a cluster.
+"""Compares pub/sub and keyspace notifications with Redis 7.4, on a node and across the two nodes of a cluster.
 
 After each command, every client must have received the same from both servers. Only the order of patterns, and that in
 which all channels are left, is open.
@@ -11,7 +11,7 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import NOT_IN_SCRIPTS, CollectionCommands
+from collection_commands import CollectionCommands
 
 ENDS = {"one_worker": ("--workers", "1"), "three_workers": ("--workers", "3"),
         "one_writer": ("--workers", "3", "--one-writer"), "two_nodes": ("--workers", "2", "--nodes", "2")}
@@ -248,7 +248,7 @@ def test_events_of_collections(listening, request):
         args = source.make()
         # SPOP would leave different members. Redis has no event for a BITFIELD that fails and still grows its key.
         if args[0] != "SPOP" and "FAIL" not in args:
-            script = args if args[0] in NOT_IN_SCRIPTS else ["EVAL", CALL, 1, "{t}", *args]
+            script = ["EVAL", CALL, 1, "{t}", *args]
             seen.update(compare_events(listening, source.pick((args, args, script))))
     seen.update(compare_events(listening, ["SADD", "{t}p", "a", "b"], ["SPOP", "{t}p"], ["SPOP", "{t}p", 5]))
     assert len(seen) >= 26, seen

@@ -1,4 +1,4 @@
-"""Client-side caching: compares the replies and invalidations of Redis 7.0 and a Slipring node.
+"""Client-side caching: compares the replies and invalidations of Redis 7.4 and a Slipring node.
 
 The node may send invalidations slightly later than Redis, and one per key. The tests therefore read until the expected
 ones have arrived, and compare them as sets. A short wait checks that no others arrive.

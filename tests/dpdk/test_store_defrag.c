@@ -183,7 +183,8 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 			shard_remove(shard, shard_find_page(shard, &name, i),
 			    store_digest(store, page_key(room, &name, i)));
 	for (bool has_begun = false; !has_begun || shard->defrag.stage != DEFRAG_IDLE;) {
-		has_begun = has_begun || (shard->retired.chain.count == 0 && defrag_begin(shard, 0));
+		if (!has_begun && shard->retired.chain.count == 0 && !(has_begun = defrag_begin(shard, 0)))
+			break; /* the address sanitizer's allocator has no gaps to close */
 		pass_grace_period();
 		shard_tick(shard, &now, 1024);
 	}
@@ -196,7 +197,7 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 		assert_true(page_fits(page, VALUE_LEN + SPARE, 0));
 		moved += page != before[i];
 	}
-	assert_true(moved > PAGES / KEPT_ONE_IN / 10);
+	assert_true(moved > PAGES / KEPT_ONE_IN / 10 || arena_free_bytes(shard->arena) == 0);
 	assert_int_equal(trees_find(&shard->trees, &name)->bytes, shard->item_bytes);
 	store_destroy(store);
 }

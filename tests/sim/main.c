@@ -39,7 +39,7 @@ static const struct kind {
 	{ "pubsub", "sim-pubsub", promise_run_pubsub }, { "queues", "sim-queues", promise_run_queues },
 	{ "databases", "sim-databases", promise_run_databases },
 	{ "collections", "sim-collections", promise_run_collections }, { "steps", "sim-steps", promise_run_steps },
-	{ "groups", "sim-groups", promise_run_groups },
+	{ "groups", "sim-groups", promise_run_groups }, { "feeds", "sim-feeds", promise_run_feeds },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -348,7 +348,7 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues, databases, collections, steps, groups or counts\n"
+	    "      pubsub, queues, feeds, databases, collections, steps, groups or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

@@ -9,6 +9,7 @@
 #include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
 #include "tests/sim/equal.h"
+#include "tests/sim/feeds.h"
 #include "tests/sim/groups.h"
 #include "tests/sim/history.h"
 #include "tests/sim/process.h"
@@ -370,6 +371,42 @@ promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 		stack_verify(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		process_protect_keys(i, 0);
+	return !sim->failure[0];
+}
+
+static void
+run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, 0);
+	feeds_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		sim->nodes[i].wall_offset_ms += prng_below(&sim->prng, 3600 * MS_PER_SEC);
+		sim_start(sim, i);
+	}
+	await_complete(sim);
+	if (seed / 4 % 2)
+		sim->network.delay_max_ns = 10 * NS_PER_MS;
+	run_faults(sim, feeds_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	if (!sim->failure[0])
+		feeds_close(sim);
+	sim_run(sim, sim->now_ns + NS_PER_SEC);
+	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++)
+		equal_record(sim, i, &stack_process(sim, i)->workers, false);
+	if (!sim->failure[0])
+		equal_check(sim, &stack_ring(sim)->snapshot);
+}
+
+bool
+promise_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	process_set_page_size(seed / 2 % 2 ? COLLECTIONS_PAGE_SIZE : 0);
+	(seed % 2 ? power_run_feeds : run_feeds)(sim, seed, mutation, verbose);
+	process_set_page_size(0);
 	return !sim->failure[0];
 }
 

@@ -87,6 +87,7 @@ bool promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bo
 bool promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 bool promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* With those of groups.h. Of three seeds, the second has the deaths of succession.h, and the third loses power. */
+bool promise_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 bool promise_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
@@ -94,6 +95,7 @@ bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... in mode always and without losing a disk, with the clients of databases.h. */
 bool power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+void power_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* volumes.c: they come back late, or with other volumes. */
 bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

@@ -19,6 +19,7 @@ RUNNERS = {".py": ["/usr/bin/python3", "-B"], ".js": ["node"], ".rb": ["ruby"], 
 BUILT = os.path.join(rack.ROOT, "build/clients")
 REDIS_PY = os.path.join(BUILT, "redis-py")  # a newer one than Debian has
 DJANGO_REDIS = os.path.join(BUILT, "django-redis")  # likewise, with its Django
+RQ = os.path.join(BUILT, "rq")  # likewise
 GOPATH = "/usr/share/gocode"
 GOMEMCACHE, REDIGO = (f"{GOPATH}/src/github.com/{name}" for name in ("bradfitz/gomemcache", "gomodule/redigo"))
 SPYMEMCACHED = "/usr/share/java/spymemcached.jar"

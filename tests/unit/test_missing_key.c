@@ -5,6 +5,7 @@
 #include "tests/unit/repl_worker_rig.h"
 
 #include "base/change_kind.h"
+#include "proto/resp/resp.h"
 #include "serve/owner.h"
 #include "store/shard.h"
 
@@ -207,6 +208,11 @@ static const char *const redis_writes[] = {
 	"blpop " KEY " 0.001", "brpop " KEY " 0.001", "blmove " KEY " {a}new left left 0.001",
 	"brpoplpush " KEY " {a}new 0.001", "blmpop 0.001 1 " KEY " left", "bzpopmin " KEY " 0.001",
 	"bzpopmax " KEY " 0.001", "bzmpop 0.001 1 " KEY " min",
+	"xadd " KEY " nomkstream * f v", "xadd " KEY " * f v", "xtrim " KEY " maxlen 0", "xdel " KEY " 1",
+	"xsetid " KEY " 1", "xack " KEY " g 1", "xclaim " KEY " g c 0 1", "xautoclaim " KEY " g c 0 0",
+	"xreadgroup group g c streams " KEY " >", "xreadgroup group g c block 1 streams " KEY " >",
+	"xgroup create " KEY " g 0", "xgroup setid " KEY " g 0", "xgroup destroy " KEY " g",
+	"xgroup createconsumer " KEY " g c", "xgroup delconsumer " KEY " g c", "slipring.xload " KEY " part",
 	"eval \"return redis.call('scard', KEYS[1] .. 'key')\" 1 {a}",
 	EVAL_IF_OURS("redis.call('del',KEYS[1])") KEY " 7",
 	EVAL_IF_OURS("redis.call('pexpire',KEYS[1],ARGV[2])") KEY " 7 100",
@@ -248,8 +254,13 @@ check_command(uint8_t service, const char *command)
 static bool
 has_example(const char *name)
 {
+	char words[RESP_VERB_NAME_SIZE + 1];
+
+	snprintf(words, sizeof words, "%s ", name);
+	if (strchr(words, '|'))
+		*strchr(words, '|') = ' ';
 	for (uint32_t i = 0; i < COUNT_OF(redis_writes); i++)
-		if (strncmp(redis_writes[i], name, strlen(name)) == 0 && redis_writes[i][strlen(name)] == ' ')
+		if (strncmp(redis_writes[i], words, strlen(words)) == 0)
 			return true;
 	return false;
 }

@@ -83,7 +83,8 @@ enter(struct client *client, bool goes_by_key)
 {
 	struct waiter *waiter = waiter_of(client);
 
-	assert_true(waiter_enter(&model.waiters, &model.blocks, waiter, &model.now, TYPE, client->count));
+	assert_true(waiter_enter(&model.waiters, &model.blocks, waiter, &model.now, (struct wait_kind){ .type = TYPE },
+	    client->count));
 	for (uint32_t i = 0; i < client->count; i++)
 		assert_true(waiter_add_key(&model.waiters, &model.blocks, waiter, view_of(names + client->keys[i], 1)));
 	waiter->goes_by_key = goes_by_key;

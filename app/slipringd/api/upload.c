@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/shortest.h"
 #include "collection/type.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
 #include "serve/decimal.h"
-#include "serve/floats.h"
 
 enum { IDLE_MS = 60000, TAG_LEN = 4 };
 
@@ -54,8 +54,13 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 	struct view name, field;
 	const struct packed packed = type_open_packed(&space, type, value);
 	const bool has_values = type_has(type, TRAIT_VALUES);
-	char score[SCORE_LEN_MAX];
+	char score[SHORTEST_LEN_MAX];
 
+	if (type_has(type, TRAIT_IDS)) { /* no command of Redis could restore all that a group knows */
+		begin_command(out, type_facts(type)->add, key, 1);
+		resp_write_bulk(out, value);
+		return true;
+	}
 	begin_command(out, type_facts(type)->add, key,
 	    has_values ? 2 * hash_count(value) : packed.count << packed.has_scores);
 	while (has_values && hash_next(&value, &name, &field)) {
@@ -66,7 +71,7 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 		const struct element element = packed_at(&packed, rank);
 
 		if (packed.has_scores)
-			resp_write_bulk(out, view_of(score, score_compose(element.score, score)));
+			resp_write_bulk(out, view_of(score, shortest_compose(element.score, score)));
 		resp_write_bulk(out, element.member);
 	}
 	return has_values ? value.len == 0 : space.fault == FAULT_NONE;

@@ -40,6 +40,14 @@ mark_of_key(struct view key)
 	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
 }
 
+/* Likewise for releases without streams. */
+static uint8_t
+mark_of_value(const struct change *change)
+{
+	return change->kind == CHANGE_SET && value_is_stream(change->client_flags, change->value) ?
+	    CHANGE_MARK_OF_STREAM : 0;
+}
+
 bool
 change_next(struct reader *in, struct change *change)
 {
@@ -77,7 +85,7 @@ change_next(struct reader *in, struct change *change)
 		if (!has_key(change) || (at[31] == 0 && !key_is_reserved(change->key)))
 			return true;
 		if (at[31] != 0) {
-			in->failed = at[31] != mark_of_key(change->key);
+			in->failed = (at[31] & ~mark_of_value(change)) != mark_of_key(change->key);
 			return !in->failed;
 		}
 		cas = 0;
@@ -113,6 +121,22 @@ change_compose(struct writer *out, const struct change *change)
 		memcpy(at + CHANGE_HEADER_LEN, change->key.data, change->key.len);
 	if (change->value.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN + change->key.len, change->value.data, change->value.len);
+}
+
+void
+changes_mark_streams(uint8_t *records, uint32_t len)
+{
+	for (uint32_t at = 0, step; len - at >= CHANGE_HEADER_LEN; at += step) {
+		uint8_t *record = records + at;
+		const uint32_t value_at = CHANGE_HEADER_LEN + load_le16(record + 28);
+
+		step = load_le32(record);
+		if (step < CHANGE_HEADER_LEN || step > len - at)
+			return;
+		if (record[4] == CHANGE_SET && value_at <= step &&
+		    value_is_stream(load_le32(record + 24), view_of(record + value_at, step - value_at)))
+			record[31] |= CHANGE_MARK_OF_STREAM;
+	}
 }
 
 void

@@ -9,7 +9,8 @@
  *    8 u64 version
  *   16 u64 expiry in milliseconds of the sender's clock, whose time is in the enclosing message; 0: never
  *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown
- *   31 u8 database of the key, which has its prefix (base/database.h); plus 128 for a page (base/tree_format.h)
+ *   31 u8 database of the key, which has its prefix (base/database.h); plus 128 for a page (base/tree_format.h),
+ *      or in a log 64 for a stream
  *   32 key, then the value
  * Some kinds use the fields differently:
  *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.
@@ -40,6 +41,7 @@ enum {
 	CHANGE_HEADER_LEN = 32,
 	CHANGE_OUTCOME_KEY = 24,
 	CHANGE_OUTCOME_LEN = CHANGE_HEADER_LEN + CHANGE_OUTCOME_KEY,
+	CHANGE_MARK_OF_STREAM = 64,
 	CHANGE_MARK_OF_PAGE = 128,
 	CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + STORED_KEY_LEN_MAX + VALUE_LEN_MAX,
 };
@@ -74,6 +76,9 @@ change_len(const struct change *change)
 bool change_next(struct reader *in, struct change *change);
 /* Appends a record. If it does not fit, nothing is written and out->failed is set. */
 void change_compose(struct writer *out, const struct change *change);
+
+/* Only for a log. An older replica would refuse such a record too, and so could never be in sync. */
+void changes_mark_streams(uint8_t *records, uint32_t len);
 
 /* Flags a COMPARE record as different, in the bytes that it was parsed from. */
 static inline void

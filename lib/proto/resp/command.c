@@ -10,7 +10,7 @@ enum {
 	SCRIPT = RESP_FLAG_SCRIPT, HANDLED = RESP_FLAG_HANDLED, PUBLISH = RESP_FLAG_PUBLISH,
 	SHARDED = RESP_FLAG_SHARDED, BLOCKING = RESP_FLAG_BLOCKING, BRIEF = RESP_FLAG_BRIEF,
 	HASH_WRITE = RESP_FLAG_HASH_WRITE | RESP_FLAG_BRIEF,
-	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2,
+	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2, STREAMS = RESP_FLAG_STREAMS,
 };
 
 #define COLUMNS(suffix, text, args, marks, from, to, by, family, release, arguments, about) \
@@ -224,7 +224,7 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" },
 		{ RESP_FLAG_BLOCKING, "blocking" }, { RESP_FLAG_FAST, "fast" },
 		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" },
-		{ RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2, "movablekeys" },
+		{ RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_STREAMS, "movablekeys" },
 	};
 	uint32_t count = 0;
 

@@ -70,19 +70,19 @@ resp_parse_object(struct resp_parse *p)
 enum { INTSET_COUNT_MAX = 512, LISTPACK_COUNT_MAX = 128, LISTPACK_MEMBER_MAX = 64, EMBEDDED_LEN_MAX = 44 };
 
 static bool
-is_compact(struct view value, enum value_type type)
+is_compact(struct view value, enum value_type type, bool as_integers)
 {
 	struct workspace space = { 0 };
 	struct packed packed = type_open_packed(&space, type, value);
-	bool fits = packed.count <= (packed.has_scores ? LISTPACK_COUNT_MAX : INTSET_COUNT_MAX);
+	bool fits = packed.count <= (as_integers ? INTSET_COUNT_MAX : LISTPACK_COUNT_MAX);
 	int64_t number;
 
 	for (uint32_t rank = 0; fits && rank < packed.count; rank++) {
 		struct view member = packed_at(&packed, rank).member;
 
-		fits = packed.has_scores ? member.len <= LISTPACK_MEMBER_MAX : resp_number(member, &number);
+		fits = as_integers ? resp_number(member, &number) : member.len <= LISTPACK_MEMBER_MAX;
 	}
-	return fits;
+	return fits || !type_has(type, TRAIT_MEMBERS);
 }
 
 /* What Redis would choose if it were given this value at once. */
@@ -93,7 +93,9 @@ encoding_of(struct view value, enum value_type type, bool is_paged)
 
 	if (type == TYPE_STRING && resp_number(value, &number))
 		return "int";
-	if (type == TYPE_STRING ? value.len <= EMBEDDED_LEN_MAX : !is_paged && is_compact(value, type))
+	if (type == TYPE_SET && !is_paged && is_compact(value, type, true))
+		return "intset";
+	if (type == TYPE_STRING ? value.len <= EMBEDDED_LEN_MAX : !is_paged && is_compact(value, type, false))
 		return type_facts(type)->small_encoding;
 	return type_facts(type)->large_encoding;
 }

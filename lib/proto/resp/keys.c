@@ -1,5 +1,28 @@
 #include "proto/resp/keys.h"
 
+uint32_t
+resp_read_option_len(struct view word)
+{
+	return resp_is(word, "count") || resp_is(word, "block") ? 2 : resp_is(word, "group") ? 3 : resp_is(word, "noack");
+}
+
+struct resp_read_options
+resp_read_options(const struct view *args, uint32_t count)
+{
+	const uint32_t most = count < RESP_READ_OPTIONS_MAX ? count : RESP_READ_OPTIONS_MAX;
+	struct resp_read_options options = { .end = 1 };
+
+	for (uint32_t len; options.end < most && (len = resp_read_option_len(args[options.end])) > 0 &&
+	    options.end + len <= most; options.end += len) {
+		options.blocks |= resp_is(args[options.end], "block");
+		options.group = len == 3 ? options.end + 1 : options.group;
+	}
+	options.has_streams = options.end + 1 < most && resp_is(args[options.end], "streams");
+	if (options.has_streams && (count - options.end) % 2 == 1)
+		options.keys = (count - options.end) / 2;
+	return options;
+}
+
 struct resp_key_places
 resp_key_places(const struct resp_command *command, const struct view *args, uint32_t count)
 {
@@ -8,6 +31,12 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 
 	if (command->flags & RESP_FLAG_SHARDED) /* every node has all messages, so nothing is routed by them */
 		return (struct resp_key_places){ 0 };
+	if (command->flags & RESP_FLAG_STREAMS) {
+		const struct resp_read_options options = resp_read_options(args, count);
+
+		return (struct resp_key_places){ .first = options.end + 1, .end = options.end + 1 + options.keys, .step = 1,
+			.is_malformed = options.keys == 0 };
+	}
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
 			.end = first == 0 ? 0 : (uint32_t)command->last + 1 + (command->last < 0 ? count : 0) };

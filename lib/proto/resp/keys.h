@@ -14,7 +14,22 @@ struct resp_key_places {
 	bool is_malformed; /* the number of keys is wrong, so there are none */
 };
 
-/* Of the `count` arguments, only the first three are read. */
+/* The options of XREAD and XREADGROUP, which begin with argument 1. Each has all its values. */
+struct resp_read_options {
+	uint32_t end;     /* the argument behind them */
+	uint32_t keys;    /* 0 unless each has its id */
+	uint32_t group;   /* the argument that names it, or 0 */
+	bool has_streams; /* argument `end` is the word STREAMS, and more follows */
+	bool blocks;
+};
+
+enum { RESP_READ_OPTIONS_MAX = 48 }; /* arguments; only repeated options need more than 9 */
+
+/* The arguments of the option that begins with this word; 0 if none does. */
+uint32_t resp_read_option_len(struct view word);
+
+/* These two read none of the `count` arguments behind the first RESP_READ_OPTIONS_MAX. */
+struct resp_read_options resp_read_options(const struct view *args, uint32_t count);
 struct resp_key_places resp_key_places(const struct resp_command *command, const struct view *args, uint32_t count);
 /* The number of the first key's argument, or 0. */
 uint32_t resp_first_key(const struct resp_command *command, const struct resp_args *args);

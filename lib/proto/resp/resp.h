@@ -2,7 +2,7 @@
  * resp.h - what the files of RESP share: a connection's state, the commands, a pass being parsed, a reply being composed.
  *
  * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, collections and keys, and what
- *   clients send besides. Wording and grammar are Redis 7.0's; doc/use/REDIS.md lists what differs.
+ *   clients send besides. Wording and grammar are Redis 7.4's; doc/use/REDIS.md lists what differs.
  * How: read.c finds a command's arguments; parse.c looks it up in command.def and has its parser make
  *   requests. Composers run when the requests have: in order, a run of requests (those of one command) at a time, and
  *   read the command's arguments again where they need them.
@@ -13,7 +13,7 @@
  *   borrow from input, text and items.
  * Bounds: RESP_COMMAND_MAX bytes a command, but for a value that a storage command ends with; RESP_ARGS_HELD
  *   arguments, but for commands that take any number of keys or names.
- * Source: Redis serialization protocol specification; Redis 7.0.15 as the oracle.
+ * Source: Redis serialization protocol specification; Redis 7.4 as the oracle.
  */
 #ifndef PROTO_RESP_RESP_H
 #define PROTO_RESP_RESP_H
@@ -87,6 +87,7 @@ enum resp_flag {
 	RESP_FLAG_BLOCKING = 8192, /* may wait for an element (delegate/blocking.h) */
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
 	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
+	RESP_FLAG_STREAMS = 1 << 16,    /* its keys follow the word STREAMS, and an id for each follows them */
 };
 
 /* The parser's part of the state. */

@@ -1,7 +1,7 @@
 /*
  * syntax.c - the arguments of commands, as COMMAND DOCS tells them and redis-cli hints at them. In command.def:
  *   word       an argument; of type string, unless types[] knows the name; word/type tells it
- *   WORD       a token; with an argument behind it, that argument's
+ *   WORD       a token, as are * $ = ~; with an argument behind it, that argument's
  *   [x]        may be left out        x...       once or more often
  *   (n: x|y)   one of them            {n: x y}   both, as one argument of name n
  */
@@ -79,7 +79,7 @@ take_argument(struct view *text)
 		argument.optional = true;
 		return argument;
 	}
-	if (isupper(first)) {
+	if (isupper(first) || strchr("*$=~", first)) {
 		if (text->len > 0 && text->data[0] != '[')
 			argument = take_argument(text);
 		else

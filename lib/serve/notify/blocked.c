@@ -15,11 +15,11 @@ poll_key(struct serve *serve, const struct now *now, const struct wait *wait)
 	const struct item *item;
 	uint64_t expired;
 
-	if (serve->refusal != OP_STATUS_OK || !route_is_ours(serve, slot))
+	if (serve->refusal != OP_STATUS_OK || !route_is_ours(serve, slot) || wait->waiter->kind.is_stream)
 		return TRY_LOOK;
 	awaited_renew(&serve->pubsub, now, wait->key);
 	store_find(serve->config.store, now, &lookup, 1, &item, &expired);
-	return item && serve_type_of(item) == wait->waiter->type ? TRY_AGAIN : TRY_NONE;
+	return item && serve_type_of(item) == wait->waiter->kind.type ? TRY_AGAIN : TRY_NONE;
 }
 
 void
@@ -126,6 +126,14 @@ blocked_deinit(struct serve *serve)
 
 /* --- announcements ---------------------------------------------------------------------------- */
 
+/* False if another stream takes the key, as by RENAME. */
+static bool
+is_same_collection(const struct item *old, const struct request *request)
+{
+	return old && item_is_head(old) && tree_is_head(request->client_flags, request->value) &&
+	    item_head(old).name.id == tree_head_read(request->value, 0).name.id;
+}
+
 /* The message may leave before the commit, because a pop sees staged writes, and its reply waits for them. */
 void
 blocked_before_store(struct serve *serve, const struct now *now, const struct request *request)
@@ -137,6 +145,15 @@ blocked_before_store(struct serve *serve, const struct now *now, const struct re
 	    !awaited_lately(&serve->pubsub, now, request->key))
 		return;
 	old = shard_find(serve->shard, now, request->key, request->digest);
-	if ((!old || serve_type_of(old) != type) && !MUTATED(&serve->config, NEW_KEY_NOT_ANNOUNCED))
+	if (type == TYPE_STREAM && !is_same_collection(old, request))
+		blocked_wake_readers(serve, now, request->key);
+	else if ((!old || serve_type_of(old) != type) && !MUTATED(&serve->config, NEW_KEY_NOT_ANNOUNCED))
 		awaited_announce(&serve->pubsub, now, request->key, (uint8_t)type);
+}
+
+void
+blocked_wake_readers(struct serve *serve, const struct now *now, struct view key)
+{
+	if (serve->waiters.table && !MUTATED(&serve->config, NEW_KEY_NOT_ANNOUNCED))
+		awaited_announce_entry(&serve->pubsub, now, key, TYPE_STREAM);
 }

@@ -1,5 +1,5 @@
 /*
- * blocked.h - gives turns to the connections that are in a blocking pop (pubsub/waiters.h), and announces new keys.
+ * blocked.h - gives turns to the connections that are in a blocking command (pubsub/waiters.h), and announces keys.
  *
  * How: a waiter's connection is paused while it sleeps. It is closed as soon as its client's FIN is there, and before
  *   any further try. A poll of keys that this node leads needs no turn, because every worker may read every shard.
@@ -24,5 +24,7 @@ void blocked_release(struct serve *serve, struct burst *burst) ON_WORKER;
 void blocked_deinit(struct serve *serve) ON_WORKER;
 /* At the owner, before a value with client flags is stored. */
 void blocked_before_store(struct serve *serve, const struct now *now, const struct request *request) ON_WORKER;
+/* Likewise, before a stream gets an entry, or a group may have something else to read. */
+void blocked_wake_readers(struct serve *serve, const struct now *now, struct view key) ON_WORKER;
 
 #endif

@@ -6,6 +6,7 @@
 #include "proto/resp/writing.h"
 
 enum { SEPARATE_KEYS_MAX = 256 }; /* the command is parsed again for each */
+enum { READ_KEYS_MAX = 4096 };    /* so that their ids fit into one reply */
 
 /* A first try, or the last one, is repeated for so long while too much is in flight. */
 #define BUSY_PATIENCE_NS (10 * NS_PER_SEC)
@@ -65,6 +66,70 @@ delegate_for_key(struct resp_parse *p, uint32_t index)
 	return resp_delegate_single(p, &survey, key, view_of(piece->bytes, piece->len));
 }
 
+/* --- streams ---------------------------------------------------------------------------------- */
+
+static bool
+reads_streams(const struct resp_command *command)
+{
+	return command->flags & RESP_FLAG_STREAMS;
+}
+
+bool
+resp_may_wait(const struct resp_parse *p)
+{
+	struct resp_read_options options;
+
+	if (!reads_streams(p->command))
+		return true;
+	options = resp_read_options(p->args.at, p->args.count);
+	return options.blocks && options.keys > 0;
+}
+
+/* The consumers of one group compete like pops. Other readers take nothing away from each other. */
+static struct wait_kind
+kind_of(const struct resp_parse *p)
+{
+	struct wait_kind kind = { .type = p->command->type, .is_stream = reads_streams(p->command) };
+	const uint32_t group = kind.is_stream ? resp_read_options(p->args.at, p->args.count).group : 0;
+
+	if (group > 0)
+		kind.group = waiters_group(p->pass->facts->waiters, p->args.at[group]);
+	return kind;
+}
+
+static uint32_t
+count_awaited_keys(const struct resp_parse *p)
+{
+	if (reads_streams(p->command))
+		return resp_read_options(p->args.at, p->args.count).keys;
+	return p->command->verb == RESP_BLMOVE || p->command->verb == RESP_BRPOPLPUSH ? 1 : p->args.count - 2;
+}
+
+/* Like resp_delegate_handled(), but with the ids of the first check's reply in place of the command's. */
+static struct request *
+delegate_with_ids(struct resp_parse *p)
+{
+	struct resp_memory *memory = p->state->memory;
+	const uint32_t first_id = p->args.count - count_awaited_keys(p);
+	struct resp_walk walk = resp_walk_from(&p->args, 0);
+	struct resp_survey survey = { 0 };
+	struct view argument;
+
+	while (walk.index < first_id)
+		CHECK(resp_walk_next(&walk, &argument));
+	if (walk.at + memory->made.len > VALUE_LEN_MAX) {
+		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
+		return NULL;
+	}
+	if (!resp_single_admit(p, walk.at + memory->made.len))
+		return NULL;
+	CHECK(memory->expanded.len == 0 && resp_piece_add(&memory->expanded, p->pass->blocks, p->args.text.data, walk.at) &&
+	    resp_piece_add(&memory->expanded, p->pass->blocks, memory->made.bytes, memory->made.len));
+	resp_survey_command(&survey, p);
+	return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),
+	    view_of(memory->expanded.bytes, memory->expanded.len));
+}
+
 /* --- parsing ---------------------------------------------------------------------------------- */
 
 /* The waiter borrows its keys, from the connection's text or from `spent`, which is given back with that. */
@@ -88,8 +153,7 @@ enter(struct resp_parse *p)
 {
 	const struct stream_facts *facts = p->pass->facts;
 	const struct resp_piece *text = &p->state->memory->text;
-	const enum resp_verb verb = p->command->verb;
-	uint32_t left = verb == RESP_BLMOVE || verb == RESP_BRPOPLPUSH ? 1 : p->args.count - 2;
+	uint32_t left = count_awaited_keys(p);
 	struct resp_text_keys keys;
 	struct view key;
 
@@ -97,7 +161,7 @@ enter(struct resp_parse *p)
 	if (p->state->database != 0 && !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
 	    text->len + (uint64_t)left * DATABASE_PREFIX_LEN))
 		return false;
-	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, p->command->type, left))
+	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, kind_of(p), left))
 		return false;
 	for (resp_text_keys_begin(&keys, view_of(text->bytes, text->len)); left > 0 && resp_text_keys_next(&keys, &key);
 	    left--) {
@@ -158,6 +222,8 @@ parse_first(struct resp_parse *p)
 		return;
 	if (separate_keys > SEPARATE_KEYS_MAX)
 		resp_refuse(p, RESP_REPLY_POP_KEYS_MANY);
+	else if (reads_streams(p->command) && count_awaited_keys(p) > READ_KEYS_MAX)
+		resp_refuse(p, RESP_REPLY_READ_KEYS_MANY);
 	else
 		request = goes_by_key ? resp_request(p, OP_NONE) : resp_delegate_handled(p);
 	if (!request)
@@ -187,16 +253,19 @@ resp_parse_blocking(struct resp_parse *p)
 	if (resp_is_over(p))
 		return;
 	reply = waiter->next_try == TRY_NONE ? RESP_REPLY_NULL_ARRAY : resp_objection(p); /* the slot may have moved */
-	if (reply == RESP_REPLY_COMPOSED)
-		request = waiter->goes_by_key ? delegate_for_key(p, waiter->next_key) : resp_delegate_handled(p);
-	else
+	if (reply != RESP_REPLY_COMPOSED)
 		resp_refuse(p, reply);
+	else if (waiter->goes_by_key)
+		request = delegate_for_key(p, waiter->next_key);
+	else
+		request = p->state->memory->made.len > 0 ? delegate_with_ids(p) : resp_delegate_handled(p);
 	CHECK(!p->retry); /* it is alone in its pass */
 	if (request) {
 		begin_check(p, request);
 		return;
 	}
 	waiter_leave(facts->waiters, p->pass->blocks, waiter);
+	resp_piece_give(&p->state->memory->made, p->pass->blocks);
 	resp_went_on(p);
 }
 
@@ -210,8 +279,9 @@ resp_took_nothing(const struct request *request, const struct response *response
 }
 
 static enum check_result
-judge_failure(const struct waiter *waiter, const struct now *now, enum waiter_try try, uint8_t status)
+judge_failure(const struct waiter *waiter, const struct now *now, const struct request *request, uint8_t status)
 {
+	const enum waiter_try try = delegation_of(request).try;
 	const bool has_time = try != TRY_FIRST && now->mono_ns < waiter->deadline_ns;
 	const uint64_t due_ns = try == TRY_FIRST ? waiter->began_ns : waiter->deadline_ns;
 
@@ -219,20 +289,23 @@ judge_failure(const struct waiter *waiter, const struct now *now, enum waiter_tr
 	if (status == OP_STATUS_BUSY && (has_time ? try == TRY_AGAIN : now->mono_ns < due_ns + BUSY_PATIENCE_NS))
 		return CHECK_BUSY;
 	if (has_time && (status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD ||
-	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && try == TRY_LOOK)))
+	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && (try == TRY_LOOK || waiter_only_reads(waiter)))))
 		return CHECK_FAILED;
 	return CHECK_FINAL;
 }
 
+/* Sets *ids to what follows the reply's first line. */
 static enum check_result
-judge_check(struct waiter *waiter, const struct now *now, const struct resp_run *run)
+judge_check(struct waiter *waiter, const struct now *now, const struct resp_run *run, struct view *ids)
 {
 	const struct view reply = run->responses->value;
+	const uint8_t *end =
+	    resp_took_nothing(run->requests, run->responses) ? memchr(reply.data, '\r', reply.len - 1) : NULL;
 	int64_t outcome;
 
-	if (!resp_took_nothing(run->requests, run->responses) ||
-	    !resp_number(view_of(reply.data + 1, reply.len - 3), &outcome))
-		return judge_failure(waiter, now, delegation_of(run->requests).try, run->responses->status);
+	if (!end || !resp_number(view_of(reply.data + 1, (uint32_t)(end - reply.data) - 1), &outcome))
+		return judge_failure(waiter, now, run->requests, run->responses->status);
+	*ids = view_after(reply, (uint32_t)(end - reply.data) + 2);
 	if (outcome < 0)
 		return outcome == TRY_HAS_SEEN ? CHECK_HAS_SEEN : CHECK_OTHER_TYPE;
 	waiter_set_timeout(waiter, (uint64_t)outcome);
@@ -246,13 +319,19 @@ resp_goes_on_blocking(struct resp_compose *c, const struct resp_run *run)
 	struct waiter *waiter = reply->facts->client->waiter;
 
 	if (run->requests->local == RESP_REPLY_SINGLE) {
-		const enum check_result result = judge_check(waiter, reply->now, run);
+		struct resp_piece *made = &c->state->memory->made;
+		struct view ids = { 0 };
+		const enum check_result result = judge_check(waiter, reply->now, run, &ids);
+		const bool lacks_room = made->len == 0 && !resp_piece_add(made, reply->blocks, ids.data, ids.len);
 
-		waiter_end_check(reply->facts->waiters, waiter, reply->now, result);
-		if (result == CHECK_FINAL) {
+		waiter_end_check(reply->facts->waiters, waiter, reply->now, lacks_room ? CHECK_FINAL : result);
+		if (result == CHECK_FINAL || lacks_room) {
 			waiter_leave(reply->facts->waiters, reply->blocks, waiter);
+			resp_piece_give(made, reply->blocks);
 			c->state->memory->finished = true;
-			return false;
+			if (lacks_room)
+				resp_reply(c, RESP_REPLY_NO_BLOCK);
+			return lacks_room;
 		}
 	}
 	resp_postpone_reply(c);

@@ -62,7 +62,7 @@ resp_parse_handled(struct resp_parse *p)
 	else if (resp_needs_hash_operation(p))
 		resp_parse_hash_operation(p);
 	else if ((p->command->flags & RESP_FLAG_BLOCKING) && p->pass->facts->waiters &&
-	    (!p->replayed || resp_goes_on(p)))
+	    (!p->replayed || resp_goes_on(p)) && resp_may_wait(p))
 		resp_parse_blocking(p);
 	else
 		resp_delegate_handled(p);

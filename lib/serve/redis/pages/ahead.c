@@ -194,7 +194,8 @@ ahead_load(struct serve *serve, const struct request *requests, const struct loo
 	for (uint32_t i = 0; i < count; i++) {
 		struct tree_head head;
 
-		if (!items[i] || !item_is_head(items[i]) || lookups[i].shard != serve->config.worker)
+		if (!items[i] || !item_is_head(items[i]) || lookups[i].shard != serve->config.worker ||
+		    item_client_flags(items[i]) == type_head_flags(TYPE_STREAM)) /* it has no members */
 			continue;
 		head = item_head(items[i]);
 		add_request(&searches, &head, &requests[places[i]]);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "collection/flatten.h"
+#include "collection/xstream_flat.h"
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
 #include "store/snapshot.h"
@@ -159,6 +160,32 @@ write_elements(const struct long_range *range, struct paged_walk *walk, uint32_t
 	return count;
 }
 
+/* The same for a stream. An entry's reply is hardly longer than the command that has added it. */
+static uint32_t
+write_entries(const struct long_range *range, struct paged *paged, uint32_t left, struct view *value)
+{
+	struct workspace *space = paged->pages.space;
+	uint8_t *room = workspace_take(space, VALUE_LEN_MAX, 1);
+	struct writer out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	struct xstream_entry entry;
+	struct xstream stream;
+	struct tree_place walk;
+	uint32_t count = 0;
+
+	xstream_open_paged(&stream, space, paged);
+	xstream_walk(&walk, &stream, range->backwards ? range->ranks.from + left : range->ranks.to - left);
+	*value = view_of(room, 0);
+	for (; count < left && value->len < PART_LEN && xstream_next(&stream, &walk, range->backwards, &entry); count++) {
+		workspace_charge(space, reply_write_entry(&out, &stream, entry));
+		if (out.failed) /* it needs a whole part */
+			break;
+		value->len = (uint32_t)(out.at - room);
+	}
+	if (count == 0)
+		workspace_fail(space, FAULT_DAMAGED);
+	return count;
+}
+
 /* Returns false after a fault. */
 static ON_WORKER bool
 write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
@@ -173,6 +200,14 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 	space.source = &reply->source;
 	if (!paged)
 		return false;
+	if (type_has(range->type, TRAIT_IDS)) { /* its ranks find a place, so it needs no mark */
+		if (range->is_flat)
+			*value = xstream_flatten(paged, range->ranks.to - start.left, &count, PART_LEN);
+		else
+			count = write_entries(range, paged, start.left, value);
+		reply->coming.left = start.left - (space.fault == FAULT_NONE ? count : 0);
+		return space.fault == FAULT_NONE;
+	}
 	if (start.left == range->ranks.to - range->ranks.from)
 		paged_walk(&walk, paged, range->backwards ? range->ranks.to : range->ranks.from);
 	else

@@ -3,12 +3,35 @@
 #include "serve/floats.h"
 #include "serve/redis/run/direct.h"
 
+enum { NAMED_LEN_MAX = 512 };
+
 void
 call_fail(struct call *call, const char *error)
 {
 	if (!call_has_failed(call))
 		call->error = error;
 	workspace_fail(&call->space, FAULT_CALLER);
+}
+
+void
+call_fail_naming(struct call *call, const char *error, struct view first, struct view second)
+{
+	char *text = workspace_take(&call->space, (uint32_t)strlen(error) + 2 * NAMED_LEN_MAX + 1, 1), *at = text;
+
+	for (; text && *error; error++) {
+		if (*error != '%') {
+			*at++ = *error;
+			continue;
+		}
+		for (uint32_t i = 0; i < first.len && i < NAMED_LEN_MAX && first.data[i] != 0; i++)
+			*at++ = (char)(first.data[i] == '\r' || first.data[i] == '\n' ? ' ' : first.data[i]);
+		first = second;
+		second.len = 0;
+	}
+	if (text) {
+		*at = 0;
+		call_fail(call, text);
+	}
 }
 
 void

@@ -70,6 +70,8 @@ call_has_failed(const struct call *call)
 
 /* `error` is a reply without its line end, such as "-ERR no". */
 void call_fail(struct call *call, const char *error);
+/* Likewise. A client's two texts, without line ends, take the places of the first two % in `error`. */
+void call_fail_naming(struct call *call, const char *error, struct view first, struct view second);
 void call_refuse(struct call *call, enum resp_reply_code code);
 
 /* --- arguments, by their number --------------------------------------------------------------- */

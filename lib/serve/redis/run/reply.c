@@ -1,6 +1,8 @@
 #include "serve/redis/run/reply.h"
 
+#include "base/shortest.h"
 #include "proto/resp/writing.h"
+#include "serve/decimal.h"
 #include "serve/floats.h"
 #include "serve/redis/run/attempt.h"
 
@@ -69,8 +71,8 @@ reply_bulk(struct call *call, struct view bytes)
 static uint32_t
 write_score(struct writer *out, double score, bool as_double)
 {
-	char room[SCORE_LEN_MAX];
-	struct view text = view_of(room, score_compose(score, room));
+	char room[SHORTEST_LEN_MAX];
+	struct view text = view_of(room, shortest_compose(score, room));
 
 	if (as_double) {
 		writer_u8(out, ',');
@@ -141,24 +143,31 @@ reply_element(struct call *call, const struct element *element, enum reply_form 
 
 /* Only a stored collection that the step does not change has a snapshot. Returns whether the range comes in parts. */
 static ON_WORKER bool
-leave_to_parts(struct call *call, const struct collection_iterator *range, enum reply_form form)
+leave_to_parts(struct call *call, const struct paged *paged, struct ranks ranks, bool backwards, enum reply_form form)
 {
 	struct attempt *attempt = call->attempt;
-	const struct paged *paged = range->collection->paged;
 	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
 	if (!head || !paged->pages.is_stored || attempt->request->op != OP_QUERY || call_has_failed(call) ||
 	    !attempt->delegation.is_one_command || attempt->long_reply ||
-	    (range->left.to - range->left.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
+	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
 		return false;
 	if (call->direct) { /* only an attempt has parts */
 		workspace_fail(&call->space, FAULT_CALLER);
-	} else if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, range->left,
-	    range->backwards, .resp3 = call->resp3, .form = (uint8_t)form })) {
+	} else if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, ranks, backwards,
+	    .resp3 = call->resp3, .form = (uint8_t)form })) {
 		call->status = OP_STATUS_BUSY;
 		workspace_fail(&call->space, FAULT_CALLER);
 	}
 	return true;
+}
+
+/* An attempt must write a long range, and should not have to repeat its beginning. */
+static void
+leave_to_attempt(struct call *call, struct ranks ranks)
+{
+	if (call->direct && (int64_t)(ranks.to - ranks.from) * WORK_PER_LISTED > call->space.allowance->left)
+		workspace_fail(&call->space, FAULT_CALLER);
 }
 
 static ON_WORKER void
@@ -166,10 +175,8 @@ put_range(struct call *call, struct collection_iterator range, enum reply_form f
 {
 	struct element element;
 
-	/* An attempt must write a long range, and should not have to repeat its beginning. */
-	if (call->direct && (int64_t)(range.left.to - range.left.from) * WORK_PER_LISTED > call->space.allowance->left)
-		workspace_fail(&call->space, FAULT_CALLER);
-	if (!leave_to_parts(call, &range, form))
+	leave_to_attempt(call, range.left);
+	if (!leave_to_parts(call, range.collection->paged, range.left, range.backwards, form))
 		while (collection_next(&range, &element))
 			reply_element(call, &element, form);
 }
@@ -186,4 +193,73 @@ reply_members(struct call *call, struct collection *set)
 {
 	reply_set(call, set->count);
 	put_range(call, collection_iterate_all(set), FORM_MEMBERS);
+}
+
+/* --- streams ---------------------------------------------------------------------------------- */
+
+static void
+write_id(struct writer *out, struct xid id)
+{
+	char text[2 * DECIMAL_LEN_MAX + 1];
+	const uint32_t len = decimal_compose(id.ms, text);
+
+	text[len] = '-';
+	resp_write_bulk(out, view_of(text, len + 1 + decimal_compose(id.sequence, text + len + 1)));
+}
+
+void
+reply_id(struct call *call, struct xid id)
+{
+	if (admit(call, WORK_PER_LISTED))
+		write_id(&call->out, id);
+}
+
+uint32_t
+reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_entry entry)
+{
+	const uint8_t *start = out->at;
+	struct view name, value;
+
+	resp_write_head(out, '*', 2);
+	write_id(out, entry.id);
+	resp_write_head(out, '*', 2 * (int64_t)entry.count);
+	while (xstream_next_field(stream, &entry, &name, &value)) {
+		resp_write_bulk(out, name);
+		resp_write_bulk(out, value);
+	}
+	return (uint32_t)(out->at - start);
+}
+
+void
+reply_entry(struct call *call, struct xstream *stream, struct xstream_entry entry)
+{
+	if (admit(call, 0))
+		workspace_charge(&call->space, reply_write_entry(&call->out, stream, entry));
+}
+
+static void
+put_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards)
+{
+	struct xstream_entry entry;
+	struct tree_place walk;
+
+	leave_to_attempt(call, ranks);
+	xstream_walk(&walk, stream, backwards ? ranks.to : ranks.from);
+	for (uint32_t left = ranks.to - ranks.from; left > 0 && xstream_next(stream, &walk, backwards, &entry); left--)
+		reply_entry(call, stream, entry);
+}
+
+void
+reply_entries(struct call *call, struct xstream *stream, struct ranks ranks)
+{
+	reply_array(call, ranks.to - ranks.from);
+	put_entries(call, stream, ranks, false);
+}
+
+void
+reply_last_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards)
+{
+	reply_array(call, ranks.to - ranks.from);
+	if (!leave_to_parts(call, stream->paged, ranks, backwards, FORM_MEMBERS))
+		put_entries(call, stream, ranks, backwards);
 }

@@ -6,6 +6,7 @@
 #ifndef SERVE_REDIS_RUN_REPLY_H
 #define SERVE_REDIS_RUN_REPLY_H
 
+#include "collection/xstream.h"
 #include "serve/redis/run/call.h"
 
 void reply_ok(struct call *call);
@@ -42,11 +43,19 @@ void reply_element(struct call *call, const struct element *element, enum reply_
 /* The same without a call, for a part of a long reply. Returns its work. */
 uint32_t reply_write_element(struct writer *out, const struct element *element, enum reply_form form, bool resp3);
 
-/* These two must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
+void reply_id(struct call *call, struct xid id);
+void reply_entry(struct call *call, struct xstream *stream, struct xstream_entry entry);
+/* An array of a stream's entries. */
+void reply_entries(struct call *call, struct xstream *stream, struct ranks ranks);
+/* An entry without a call, as above. */
+uint32_t reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_entry entry);
+
+/* These three must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
 
 /* An array of all that the iterator has left. */
 void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form) ON_WORKER;
 /* All members, as a set. */
 void reply_members(struct call *call, struct collection *set) ON_WORKER;
+void reply_last_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards) ON_WORKER;
 
 #endif

@@ -1,6 +1,7 @@
 /* key.c - COPY, MOVE and RENAMENX, which take values of any type. */
 #include "collection/flatten.h"
 #include "collection/paged_bulk.h"
+#include "collection/xstream.h"
 #include "proto/resp/database.h"
 #include "ring/slot.h"
 #include "serve/redis/run/reply.h"
@@ -24,7 +25,8 @@ store_copy(struct call *call, const struct found *source, uint8_t database, bool
 	if (!replaces && call_find_in(call, database, key).exists)
 		return false;
 	from = paged_open(&call->space, source->type, &source->head);
-	return from && call_write_paged(call, database, key, paged_copy(from), request) == OP_STATUS_OK;
+	return from && call_write_paged(call, database, key,
+	    (type_has(source->type, TRAIT_IDS) ? xstream_copy : paged_copy)(from), request) == OP_STATUS_OK;
 }
 
 static void

@@ -112,6 +112,18 @@ next_match(struct call *call, struct collection_iterator *elements, struct view 
 	return false;
 }
 
+/* A number whose sign is a direction. */
+static int64_t
+parse_signed(struct call *call, uint32_t arg)
+{
+	const int64_t number = call_integer(call, arg);
+
+	if (number == INT64_MIN)
+		call_fail(call, "-ERR value is out of range, value must between -9223372036854775807 and "
+		    "9223372036854775807");
+	return number;
+}
+
 static uint64_t
 magnitude(int64_t number)
 {
@@ -140,7 +152,7 @@ handle_linsert(struct call *call)
 void
 handle_lrem(struct call *call)
 {
-	const int64_t count = call_integer(call, 2);
+	const int64_t count = parse_signed(call, 2);
 	struct collection *list = call_open(call, 1, TYPE_LIST);
 	struct collection_iterator elements = iterate_from_end(list, count < 0, 0);
 	uint64_t removed = 0;
@@ -164,7 +176,7 @@ parse_lpos(struct call *call)
 		const bool has_value = i + 1 < call->count;
 
 		if (has_value && call_is(call, i, "rank"))
-			lpos.rank = call_integer(call, i + 1);
+			lpos.rank = parse_signed(call, i + 1);
 		else if (has_value && call_is(call, i, "count"))
 			lpos.count = call_at_least(call, i + 1, 0, "-ERR COUNT can't be negative");
 		else if (has_value && call_is(call, i, "maxlen"))

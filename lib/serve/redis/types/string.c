@@ -147,24 +147,24 @@ find_bit(struct view string, struct bit_range range, bool bit)
 	return range.from;
 }
 
-/* As in Redis 7.0, the range is not even parsed for a missing key. */
 void
 handle_bitcount(struct call *call)
 {
-	const struct found found = call_find_typed(call, 1, TYPE_STRING);
-	int64_t start = 0, end = -1;
+	int64_t start = 0, end = -1, unit;
+	struct found found;
 
-	if (found.exists && (call->count == 3 || call->count > 5))
+	if (call->count == 3 || call->count > 5)
 		call_refuse(call, RESP_REPLY_SYNTAX);
-	if (found.exists && call->count > 3) {
+	if (call->count > 3) {
 		start = call_integer(call, 2);
 		end = call_integer(call, 3);
 	}
+	unit = parse_unit(call, 4);
+	found = call_find_typed(call, 1, TYPE_STRING);
 	if (!found.exists || (start < 0 && start > end))
 		reply_integer(call, 0);
 	else
-		reply_integer(call,
-		    count_bits(found.value, resolve_range(call, found.value, start, end, parse_unit(call, 4))));
+		reply_integer(call, count_bits(found.value, resolve_range(call, found.value, start, end, unit)));
 }
 
 void
@@ -174,21 +174,22 @@ handle_bitpos(struct call *call)
 	const bool has_end = call->count > 4;
 	struct bit_range range;
 	struct found found;
-	int64_t start, unit;
+	int64_t start, end, unit;
 	uint64_t offset;
 
 	if (bit != 0 && bit != 1)
 		call_fail(call, "-ERR The bit argument must be 1 or 0.");
+	if (call->count > 6)
+		call_refuse(call, RESP_REPLY_SYNTAX);
+	start = call->count > 3 ? call_integer(call, 3) : 0;
+	unit = parse_unit(call, 5);
+	end = has_end ? call_integer(call, 4) : -1;
 	found = call_find_typed(call, 1, TYPE_STRING);
 	if (!found.exists) {
 		reply_integer(call, bit ? -1 : 0);
 		return;
 	}
-	if (call->count > 6)
-		call_refuse(call, RESP_REPLY_SYNTAX);
-	start = call->count > 3 ? call_integer(call, 3) : 0;
-	unit = parse_unit(call, 5);
-	range = resolve_range(call, found.value, start, has_end ? call_integer(call, 4) : -1, unit);
+	range = resolve_range(call, found.value, start, end, unit);
 	offset = find_bit(found.value, range, bit);
 	/* Without an end, the zeros behind the string count. */
 	reply_integer(call, offset < range.to || (range.to > 0 && !bit && !has_end) ? (int64_t)offset : -1);

@@ -1,0 +1,63 @@
+"""The latest release refuses data that it would misread. `make drill-upgrade` builds it, and runs these tests."""
+import json
+import os
+import shutil
+
+import pytest
+
+import local
+from test_cluster_persistence import Cluster
+from test_collections import run
+from test_persistence import launch, start, stop
+from test_stream_type import SAMPLES
+
+BEFORE = os.environ.get("SLIPRING_BEFORE")
+pytestmark = pytest.mark.skipif(not BEFORE, reason="needs the programs of an earlier release: make drill-upgrade")
+
+
+@pytest.fixture
+def machine():
+    with local.machine() as made:
+        yield made
+
+
+def test_a_log_with_streams_is_refused(machine, monkeypatch):
+    node, _ = start(machine, "batch")
+    run(machine, "import", f"{SAMPLES}/export.jsonl")  # these have no pages yet
+    stop(node)
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    assert "a later release" in launch(machine, "batch").refused()
+    shutil.rmtree(f"{machine.dir}/n1.data")
+    shutil.copytree(f"{SAMPLES}/n1.data", f"{machine.dir}/n1.data")
+    assert "a later release" in launch(machine, "batch").refused()
+
+
+def test_an_archive_and_an_export_with_streams_are_refused(machine, monkeypatch):
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    _, client = start(machine, "off")
+    assert "later release" in machine.cli("restore", f"{SAMPLES}/cache.backup").stderr
+    assert '"type" is not one of' in machine.cli("import", f"{SAMPLES}/export.jsonl").stderr
+    assert client.dbsize() == 0
+
+
+def test_a_cluster_with_such_a_member_refuses_streams(machine, monkeypatch):
+    cluster = Cluster(machine)
+    cluster.start(1, 2)
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(3)
+    cluster.settle()
+    cluster.await_error("needs feature level 9", "XADD", "stream", "*", "f", "v")
+    with open(f"{SAMPLES}/export.jsonl") as sample:
+        line = json.loads(sample.readline())
+    results = [cluster.machine.cli("import", "-", input=json.dumps({**line, "key": f"key{i}"})) for i in range(40)]
+    assert all(result.returncode == 0 or "cannot store streams" in result.stderr for result in results)
+    # The earlier release cannot refuse the keys that it leads. They must not keep it from getting its copies again.
+    stored = sum(result.returncode == 0 for result in results)
+    cluster.nodes[3].kill()
+    shutil.rmtree(f"{machine.dir}/n3.data")
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(3)
+    cluster.settle()
+    assert 0 < stored == cluster.ask("DBSIZE") < len(results)
