@@ -206,6 +206,7 @@ differential: $(call needs,tests/differential/) ## replies compared with memcach
 	@$(PYTEST_PARALLEL) tests/differential
 	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_collections.py \
 	  tests/differential/test_resp_hashes.py -k 'alone or whole'
+	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_stream_type.py -k two_nodes
 
 tiny-pages: $(call needs,tests/differential/) ## the comparisons with Redis again, with every collection in 64-byte pages
 	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential -k 'not memcached'

@@ -4,7 +4,8 @@
  * Purpose: they are counted by `bench/run callgrind`, and train the tuned build (scripts/train).
  * How: a load repeats its steps in random order. A step is a template of commands that end with ';'. In it, '#' stands
  *   for the number of a key, '@' for that of a member, and '?' for any number. Every eighth key has 100 members, and
- *   the others 10; or there is one key with all members. Each key exists as a hash, set, sorted set, list and string.
+ *   the others 10; or there is one key with all members. Each key exists as a hash, set, sorted set, list and string,
+ *   or else as a stream with a group.
  * Threads: one. Memory: the caller's.
  * Bounds: EVERYDAY_PIPELINE_MAX steps, or one fill, fit into a segment.
  */
@@ -20,7 +21,8 @@
 
 enum { EVERYDAY_KEYS = 256, EVERYDAY_FILLS = 100 * EVERYDAY_KEYS, EVERYDAY_PIPELINE_MAX = 4, EVERYDAY_STEP_LEN = 350 };
 
-/* '~' is a blank within a word. */
+/* '~' is a blank within a word, and '^' is a tilde. */
+#define EVERYDAY_XADD "XADD stream:# MAXLEN ^ 100 * event done job member:@;"
 #define EVERYDAY_LOCK \
 	"if~redis.call('get',KEYS[1])==ARGV[1]~then~return~redis.call('del',KEYS[1])~end~" \
 	"return~redis.call('set',KEYS[1],ARGV[1],'NX','PX',ARGV[2])"
@@ -54,6 +56,11 @@ everyday_find(const char *name)
 		    "ZADD zset:# @ member:@;", "ZINCRBY zset:# ? member:@;", "ZREVRANK zset:# member:@;",
 		    "ZRANGE zset:# 0 4 WITHSCORES;", "ZPOPMIN zset:#;ZADD zset:# ? member:@;",
 		    "MULTI;ZADD zset:# ? member:@;HSET hash:# member:@ ?;EXEC;" } },
+		{ "streams", EVERYDAY_SMALL_KEYS, { EVERYDAY_XADD, EVERYDAY_XADD, EVERYDAY_XADD,
+		    "XADD stream:# MAXLEN 200 * event done job member:@;", "XRANGE stream:# - + COUNT 5;",
+		    "XREAD COUNT 3 STREAMS stream:# 0;", "XREADGROUP GROUP g c COUNT 3 STREAMS stream:# >;",
+		    "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS stream:# >;",
+		    "XACK stream:# g ?-0;XAUTOCLAIM stream:# g c 0 0 COUNT 4 JUSTID;" } },
 	};
 
 	for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
@@ -117,7 +124,7 @@ everyday_expand(uint8_t *room, const char *at, uint32_t key, uint32_t member, ui
 				else if (*at == '?')
 					len += sprintf(word + len, "%u", any);
 				else
-					word[len++] = *at == '~' ? ' ' : *at;
+					word[len++] = *at == '~' ? ' ' : *at == '^' ? '~' : *at;
 			resp_write_bulk(&out, view_of(word, (uint32_t)len));
 		}
 	}
@@ -133,6 +140,9 @@ everyday_put_fill(uint8_t *out, const struct everyday_load *load, uint32_t numbe
 
 	if (number == 0)
 		out = everyday_expand(out, "SCRIPT LOAD " EVERYDAY_LOCK ";", 0, 0, 0);
+	if (strcmp(load->name, "streams") == 0)
+		return everyday_expand(out, member == 0 ? "XGROUP CREATE stream:# g 0 MKSTREAM;" : EVERYDAY_XADD, key, member,
+		    0);
 	return everyday_expand(out, member >= everyday_members_of(load, key) ? "PING;" :
 	    "HSET hash:# member:@ ?;SADD set:# member:@;ZADD zset:# ? member:@;RPUSH list:# member:@;", key, member,
 	    1000000 + number);

@@ -483,6 +483,7 @@ def test_behind_a_full_pass(pair, text):
         pair.both("FLUSHALL")
 
 
+@pytest.mark.redis_7_4
 def test_strangers(request):
     pair = resp_ends.Pair(("--requirepass", "secret"), ("-a", "secret"))
     try:
@@ -498,6 +499,7 @@ def test_strangers(request):
 
 @of_a_node
 @pytest.mark.parametrize("deviation", DEVIATIONS, ids=lambda deviation: deviation.name)
+@pytest.mark.redis_7_4
 def test_deviations_are_what_the_table_says(pair, deviation):
     for args in deviation.before:
         pair.both(*args)

@@ -134,6 +134,7 @@ def hold(pair, script, proto):
 
 @pytest.mark.parametrize("proto", ("2", "3"))
 @pytest.mark.parametrize("group", ("SET", "EXPIRE", "NUMBERS", "CONNECTION", "SERVER"))
+@pytest.mark.redis_7_4
 def test_scripts(pair, group, proto):
     for line in globals()[group].strip().splitlines():
         if pair.nodes == 1 or not any(word in line for word in OF_A_NODE):
@@ -165,6 +166,7 @@ def subcommands(commands):
         yield from subcommands(command[9])
 
 
+@pytest.mark.redis_7_4
 def test_command_tells_what_redis_tells(pair):
     """Arity, what a command does, and where its keys are; categories but for those of danger."""
     pair.renew()
@@ -196,6 +198,7 @@ def described(docs):
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))
+@pytest.mark.redis_7_4
 def test_command_docs_tell_the_arguments(pair, proto):
     """redis-cli takes its hints from there."""
     pair.renew()

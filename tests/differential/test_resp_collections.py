@@ -64,6 +64,7 @@ def is_queued(pair, args):
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))
+@pytest.mark.redis_7_4
 def test_random_pipelines(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
@@ -81,6 +82,7 @@ def test_random_pipelines(pair, request, proto):
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))
+@pytest.mark.redis_7_4
 def test_random_transactions(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
@@ -94,6 +96,7 @@ def test_random_transactions(pair, request, proto):
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))
+@pytest.mark.redis_7_4
 def test_random_calls_of_scripts(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
@@ -105,6 +108,7 @@ def test_random_calls_of_scripts(pair, request, proto):
         compare_contents(pair)
 
 
+@pytest.mark.redis_7_4
 def test_large_collections_in_random_order(pair, request):
     pick = source_of(request).random
     for _ in range(12):
@@ -140,6 +144,7 @@ def test_typed_commands(pair):
 
 
 @pytest.mark.flat
+@pytest.mark.redis_7_4
 def test_keys_tell_their_types(pair):
     same(pair, ["SET", "string", 1], ["HSET", "hash", "f", 1], ["SADD", "numbers", 1, 2], ["SADD", "words", "a"],
          ["ZADD", "small", 1, "a"], ["ZADD", "large", *[i // 2 for i in range(400)]], ["SETBIT", "bits", 400, 1],

@@ -82,6 +82,7 @@ def test_random_streams(pair, request):
         run_stream(pair, request.config.getoption("--seed") + i, 600, hashes=i % 2 * 3, kind=SwitchingCommands)
 
 
+@pytest.mark.redis_7_4
 def test_random_pipelines(pair, request):
     source = SwitchingCollections(source_of(request))
     for _ in range(12):
@@ -89,6 +90,7 @@ def test_random_pipelines(pair, request):
         compare_all_contents(pair)
 
 
+@pytest.mark.redis_7_4
 def test_random_transactions(pair, request):
     source = SwitchingCollections(source_of(request))
     for _ in range(12):
@@ -98,6 +100,7 @@ def test_random_transactions(pair, request):
         compare_all_contents(pair)
 
 
+@pytest.mark.redis_7_4
 def test_random_scripts(pair, request):
     """What a script selects is forgotten at its end."""
     script = "redis.pcall('select', ARGV[1]) return redis.pcall(unpack(ARGV, 2))"

@@ -55,6 +55,7 @@ def literal(value):
 
 @pytest.mark.parametrize("command, proto", [("EVAL", 2), ("EVAL", 3), ("EVAL_RO", 2)])
 @pytest.mark.parametrize("group", GROUPS)
+@pytest.mark.redis_7_4
 def test_written_cases(pair, group, command, proto):
     pair.both("HELLO", proto)
     differences = []

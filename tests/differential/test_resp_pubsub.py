@@ -242,6 +242,7 @@ def compare_events(clients, *commands):
     return re.findall(rb"__keyevent@\d+__:(\w+)", b"".join(ours))
 
 
+@pytest.mark.redis_7_4
 def test_events_of_collections(listening, request):
     source, seen = CollectionCommands(source_of(request)), collections.Counter()
     for _ in range(25 * request.config.getoption("--conversations")):

@@ -95,6 +95,19 @@ def test_an_entry_wakes_all_readers_and_one_consumer_of_each_group(compare):
     assert len(set(compare(scenario)[1][0])) == 3
 
 
+def test_keys_of_all_workers_and_nodes(compare):
+    def scenario(server):
+        keys = [f"k{i}" for i in range(12)]
+        server.pusher.ask_all([args for key in keys for args in (["XADD", key, 1, "f", "old"],
+                                                                 ["XGROUP", "CREATE", key, "g", "$"])])
+        reads = [read for key in keys for read in (["XREAD", "BLOCK", 0, "STREAMS", key, "$"],
+                                                   ["XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", key, ">"])]
+        waiters = [server.block(read, others=i) for i, read in enumerate(reads)]
+        server.pusher.ask_all([["XADD", key, 2, "f", key] for key in keys])
+        return [waiter.reply() for waiter in waiters]
+    compare(scenario)
+
+
 def test_readers_of_one_name_in_several_databases(compare):
     def scenario(server):
         waiters = [server.block(tagged("XREAD BLOCK 0 STREAMS a $"), before=[["SELECT", i]], others=i) for i in range(3)]
@@ -150,9 +163,11 @@ def test_only_stream_commands(pair, request, proto):
     """Without other commands that delete the keys, groups live long enough for claims, gaps and lags."""
     source = CollectionCommands(random.Random(f"{request.config.getoption('--seed')} {request.node.name}"))
     source.makers = [make for make in source.makers if make.__qualname__.startswith("StreamCommands")]
-    pair.renew()
-    pair.both("HELLO", proto)
-    for _ in range(request.config.getoption("--conversations") // 2):
+    for turn in range(request.config.getoption("--conversations") // 2):
+        pair.renew()
+        pair.node.close()
+        pair.node = resp_ends.End((pair.node_address[0], pair.node_address[1] + turn % pair.nodes))
+        pair.both("HELLO", proto)
         pair.both("FLUSHALL")
         for _ in range(4):
             same(pair, *[source.make() for _ in range(100)], ["XINFO", "STREAM", "{t}x1", "FULL", "COUNT", 0])
@@ -161,12 +176,14 @@ def test_only_stream_commands(pair, request, proto):
 def test_thousands_of_entries_and_pending_ones(pair):
     pair.renew()
     pair.both("FLUSHALL")
-    for first in range(1, 6000, 1000):
+    count, taken = (2000, 20) if resp_ends.TINY_PAGES else (6000, 170)  # a COPY of more would exceed a step
+    for first in range(1, count, 1000):
         same(pair, *[["XADD", "{t}a", f"{i // 300 + 1}-*", "n", i, "text", "t" * (i % 7 if i % 97 else 900)]
                      for i in range(first, first + 1000)])
     ids = [f"{ms}-{sequence}" for ms in range(2, 12) for sequence in range(0, 300, 3)]
     same(pair, *[["XGROUP", "CREATE", "{t}a", group, 0] for group in "gh"],
-         *[["XREADGROUP", "GROUP", "gh"[i % 2], f"c{i % 5}", "COUNT", 170, "STREAMS", "{t}a", ">"] for i in range(50)],
+         *[["XREADGROUP", "GROUP", "gh"[i % 2], f"c{i % 5}", "COUNT", taken, "STREAMS", "{t}a", ">"]
+           for i in range(50)],
          ["XACK", "{t}a", "g", *ids[::2]], ["XDEL", "{t}a", *ids[::5]], ["XPENDING", "{t}a", "g"],
          ["XCLAIM", "{t}a", "h", "new", 0, *ids], ["XAUTOCLAIM", "{t}a", "g", "c1", 0, 3, "COUNT", 700],
          ["XPENDING", "{t}a", "g", "(4", 9, 999, "c1"], ["XREADGROUP", "GROUP", "h", "c3", "STREAMS", "{t}a", 0],

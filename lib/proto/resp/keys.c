@@ -1,9 +1,18 @@
 #include "proto/resp/keys.h"
 
+/* Every option has five letters, and a command's options are looked at several times. */
+static bool
+is_option(struct view word, const char option[5])
+{
+	return word.len == 5 && (load_le32(word.data) | 0x20202020) == load_le32(option) &&
+	    (word.data[4] | 0x20) == option[4];
+}
+
 uint32_t
 resp_read_option_len(struct view word)
 {
-	return resp_is(word, "count") || resp_is(word, "block") ? 2 : resp_is(word, "group") ? 3 : resp_is(word, "noack");
+	return is_option(word, "count") || is_option(word, "block") ? 2 :
+	    is_option(word, "group") ? 3 : is_option(word, "noack");
 }
 
 struct resp_read_options
@@ -14,7 +23,7 @@ resp_read_options(const struct view *args, uint32_t count)
 
 	for (uint32_t len; options.end < most && (len = resp_read_option_len(args[options.end])) > 0 &&
 	    options.end + len <= most; options.end += len) {
-		options.blocks |= resp_is(args[options.end], "block");
+		options.blocks |= is_option(args[options.end], "block");
 		options.group = len == 3 ? options.end + 1 : options.group;
 	}
 	options.has_streams = options.end + 1 < most && resp_is(args[options.end], "streams");

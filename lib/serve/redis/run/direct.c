@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "proto/flat.h"
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/keys.h"
 #include "serve/level.h"
 #include "serve/notify/blocked.h"
 #include "serve/redis/pages/read.h"
@@ -18,17 +19,29 @@ enum {
 	PREFETCHED_LEN_MAX = 2048,
 };
 
+/* The argument that is the command's only key, or 0. A blocking pop is left to an attempt. */
+static uint32_t
+only_key(const struct resp_command *command, const struct resp_args *args)
+{
+	struct resp_read_options options;
+
+	if (!(command->flags & RESP_FLAG_STREAMS))
+		return resp_has_one_key(command) && !(command->flags & RESP_FLAG_BLOCKING);
+	options = resp_read_options(args->at, args->count);
+	return options.keys == 1 ? options.end + 1 : 0;
+}
+
 static bool
 is_everyday(const struct attempt *attempt)
 {
 	const struct resp_command *command = attempt->nested.parse.command;
 	const struct resp_args *args = &attempt->nested.parse.args;
 	const struct view name = key_name(attempt->request->key);
+	const uint32_t key = only_key(command, args);
 
-	return resp_has_one_key(command) && command->type != TYPE_STRING && command->type != TYPE_ANY &&
-	    !(command->flags & RESP_FLAG_BLOCKING) && args->count == args->held &&
+	return key > 0 && command->type != TYPE_STRING && command->type != TYPE_ANY && args->count == args->held &&
 	    (attempt->request->op == OP_COMMAND) == ((command->flags & RESP_FLAG_WRITE) != 0) &&
-	    name.len == args->at[1].len && (name.data == args->at[1].data || view_equal(name, args->at[1]));
+	    name.len == args->at[key].len && (name.data == args->at[key].data || view_equal(name, args->at[key]));
 }
 
 static bool

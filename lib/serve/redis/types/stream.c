@@ -85,7 +85,7 @@ apply_trim(struct xstream *stream, const struct trim *trim)
 void
 handle_xtrim(struct call *call)
 {
-	struct trim trim = { TRIM_NONE };
+	struct trim trim = { .by = TRIM_NONE };
 	struct stream_key key;
 
 	for (uint32_t i = 2, len; i < call->count && !call_has_failed(call); i += len)
