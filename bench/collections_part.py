@@ -39,9 +39,19 @@ def member(number: int) -> str:
     return f"m:{number:012}"
 
 
+SIZE = object()  # in a command, stands for the collection's number of elements
+ADD_ENTRIES = ("for i = ARGV[1], ARGV[2] - 1 do "
+               "redis.call('XADD', KEYS[1], '*', 'event', 'done', 'job', string.format('m:%012d', i)) end")
 FILLS: dict[str, tuple[str, Callable[[int], Words]]] = {
     "hash": ("HSET", lambda i: [member(i), f"{i:010}"]), "set": ("SADD", lambda i: [member(i)]),
     "zset": ("ZADD", lambda i: [i, member(i)]), "list": ("RPUSH", lambda i: [member(i)])}
+KINDS = (*FILLS, "stream")
+
+
+def add_entry(key: str, length: object, number: int) -> Words:
+    return ["XADD", key, "MAXLEN", "~", length, "*", "event", "done", "job", member(number)]
+
+
 LOADS = {
     "HGET": Load(lambda tag, i: [["HGET", tag + "hash", member(i)]], 2, False),
     "HSET": Load(lambda tag, i: [["HSET", tag + "hash", member(i), f"{random.randrange(10 ** 10):010}"]], 1, True),
@@ -52,7 +62,12 @@ LOADS = {
     "ZADD": Load(lambda tag, i: [["ZADD", tag + "zset", random.randrange(100_000), member(i)]], 1, True),
     "ZINCRBY": Load(lambda tag, i: [["ZINCRBY", tag + "zset", random.randint(-1000, 1000), member(i)]], 2, True),
     "LINDEX": Load(lambda tag, i: [["LINDEX", tag + "list", i]], 2, False),
-    "RPUSH, LPOP": Load(lambda tag, i: [["RPUSH", tag + "list", member(i)], ["LPOP", tag + "list"]], 3, True)}
+    "RPUSH, LPOP": Load(lambda tag, i: [["RPUSH", tag + "list", member(i)], ["LPOP", tag + "list"]], 3, True),
+    "XADD MAXLEN ~": Load(lambda tag, i: [add_entry(tag + "stream", SIZE, i)], 2, True),
+    "XRANGE of 10": Load(lambda tag, _: [["XRANGE", tag + "stream", "-", "+", "COUNT", 10]], 121, False),
+    # An XACK would need the id. The stream is long enough for the entries of all pipelines.
+    "XADD, XREADGROUP": Load(lambda tag, i: [add_entry(tag + "jobs", CONNECTIONS * DEPTH, i), [
+        "XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "NOACK", "STREAMS", tag + "jobs", ">"]], 19, True)}
 LOCK = ("if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end "
         "return redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])")
 LOCK_DIGEST = hashlib.sha1(LOCK.encode(), usedforsecurity=False).hexdigest()
@@ -91,15 +106,23 @@ def resident_bytes(pid: int) -> int:
     return int(read(f"/proc/{pid}/statm").split()[1]) * 4096
 
 
+def grow(client: RespClient, tag: str, kind: str, first: int, end: int) -> None:
+    if kind in FILLS:
+        name, element = FILLS[kind]
+        client.call(name, tag + kind, *(word for i in range(first, end) for word in element(i)))
+        return
+    client.call("EVAL", ADD_ENTRIES, 1, tag + kind, first, end)
+    client.ask("XGROUP", "CREATE", tag + "jobs", "g", "$", "MKSTREAM")  # it may exist
+
+
 def fill(target: Target, size: int, grown_from: int) -> dict[str, float]:
     """Grows one collection of each type. Returns the resident bytes that each new element has cost."""
     costs = {}
     with connect(target.address) as client:
-        for kind, (name, element) in FILLS.items():
+        for kind in KINDS:
             before = resident_bytes(target.pids[0])
             for first in range(grown_from, size, FILL_BATCH):
-                client.call(name, "{c}" + kind,
-                            *(word for i in range(first, min(first + FILL_BATCH, size)) for word in element(i)))
+                grow(client, "{c}", kind, first, min(first + FILL_BATCH, size))
             time.sleep(1.5 if size == SIZES[-1] else 0)  # for servers to return what they have freed
             costs[kind] = (resident_bytes(target.pids[0]) - before) / (size - grown_from)
     return costs
@@ -109,14 +132,14 @@ def fill_many(target: Target, tags: list[str], size: int) -> None:
     with connect(target.address) as client:
         client.call("SCRIPT", "LOAD", LOCK)
         for tag in tags:
-            for kind, (name, element) in FILLS.items():
-                client.call(name, tag + kind, *(word for i in range(size) for word in element(i)))
+            for kind in KINDS:
+                grow(client, tag, kind, 0, size)
 
 
 def prepare(load: Load, tags: list[str], size: int, seconds: float) -> Batches:
     each = len(load.make("", 0))
     elements = DEPTH // each
-    texts = [b"".join(command(*words) for _ in range(elements)
+    texts = [b"".join(command(*(size if word is SIZE else word for word in words)) for _ in range(elements)
                       for words in load.make(random.choice(tags), random.randrange(size)))
              for _ in range(max(CONNECTIONS, int(BATCHES * min(seconds, 1))))]
     return Batches(texts, elements * each, elements * load.lines)
@@ -193,7 +216,7 @@ def cost_of_size(target: Target, args: Namespace, load: Load, size: int) -> floa
     ratio = median([drive(target, large, args.seconds).cpu_us / max(drive(target, small, args.seconds).cpu_us, 0.01)
                     for _ in range(2 * args.repeat)])
     with connect(target.address) as client:
-        client.call("DEL", *("{small}" + kind for kind in FILLS))
+        client.call("DEL", *("{small}" + kind for kind in KINDS))
     return float(ratio)
 
 
@@ -212,7 +235,7 @@ def one_copy(args: Namespace, peers: list[str], sizes: list[int]) -> dict[str, A
                   for label, load in LOADS.items() if load.writes}
     table(rows)
     table([["resident bytes per element", *memory], *([kind, *(f"{costs[kind]:.0f}" for costs in memory.values())]
-                                                      for kind in FILLS)])
+                                                      for kind in KINDS)])
     for label, ratio in growth.items():
         headline(f"{label}: CPU time among {sizes[-1]} elements, relative to {SIZES[0]}", ratio)
     return {"one_copy": runs, "memory": memory, "growth": growth}
