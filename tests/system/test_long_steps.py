@@ -98,6 +98,15 @@ def test_reads_go_on_and_writes_in_the_scope_wait_until_a_script_is_killed(machi
     assert start(machine, "batch", "--workers=2", f"--writers={writers}")[1].get("{a}key") == b"older"
 
 
+def test_a_blocked_reader_of_a_stream_does_not_miss_the_entry_of_a_long_script(machine, pool):
+    _, client = start(machine, "off", "--workers=2", "--float-lcores")
+    adding = "redis.call('xadd', KEYS[2], '1-1', 'f', 'v') " + SLOW
+    script = begin(pool, lambda: machine.counters(7411)["long_steps"], connect(machine), "EVAL", adding, 2, "{a}count",
+                   "{a}events", 500)
+    assert client.xread({"{a}events": 0}, block=1) == [[b"{a}events", [(b"1-1", {b"f": b"v"})]]]
+    assert script.result() == 1
+
+
 def test_no_key_expires_within_a_long_script_and_its_events_come_at_its_end(machine):
     _, client = start(machine, "off", "--resp.notify-keyspace-events=E$g")
     events = client.pubsub()

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "proto/level.h"
+#include "proto/resp/delegate/delegation.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/route.h"
 
@@ -22,6 +23,15 @@ meets_installation(const struct serve *serve, struct request *request)
 	    slot_of_key(request->key) == serve->steps.slot;
 }
 
+/* A step announces a stream's entries before they can be read, so a check of the old state would miss the call. */
+static bool
+checks_for_waiter(const struct request *request)
+{
+	const enum waiter_try try = delegation_of(request).try;
+
+	return try == TRY_FIRST || try == TRY_AGAIN;
+}
+
 static bool
 is_in_scope(const struct serve *serve, struct request *request)
 {
@@ -29,7 +39,7 @@ is_in_scope(const struct serve *serve, struct request *request)
 		return serve->steps.slot == SLOT_COUNT;
 	if (request->op == OP_UPLOAD_COMMIT) /* it does not name its key */
 		return serve_owner(serve, request->slot) == serve->config.worker;
-	if (!op_is_write(request->op) || !op_has_key(request->op))
+	if ((!op_is_write(request->op) && !checks_for_waiter(request)) || !op_has_key(request->op))
 		return false;
 	if (serve->steps.slot == SLOT_COUNT)
 		return true;

@@ -1,5 +1,6 @@
 /*
- * step_queue.h - the mails that wait while a long step (long_step.h) runs: writes in its scope, and other long steps.
+ * step_queue.h - the mails that wait while a long step (long_step.h) runs: other long steps, and in its scope the
+ * writes and the checks of blocked readers.
  *
  * How: such a frame becomes a mail to this worker itself, as in serve/budget.h. When the step ends, the mails go to the
  *   front of the budget's queue, in their order. Other nodes are told meanwhile that their requests still wait.
