@@ -141,8 +141,8 @@ everyday_put_fill(uint8_t *out, const struct everyday_load *load, uint32_t numbe
 	if (number == 0)
 		out = everyday_expand(out, "SCRIPT LOAD " EVERYDAY_LOCK ";", 0, 0, 0);
 	if (strcmp(load->name, "streams") == 0)
-		return everyday_expand(out, member == 0 ? "XGROUP CREATE stream:# g 0 MKSTREAM;" : EVERYDAY_XADD, key, member,
-		    0);
+		return everyday_expand(out, member == 0 ? "XGROUP CREATE stream:# g 0 MKSTREAM;" : EVERYDAY_XADD,
+		    key, member, 0);
 	return everyday_expand(out, member >= everyday_members_of(load, key) ? "PING;" :
 	    "HSET hash:# member:@ ?;SADD set:# member:@;ZADD zset:# ? member:@;RPUSH list:# member:@;", key, member,
 	    1000000 + number);

@@ -53,10 +53,12 @@ awaited_announce(struct pubsub *pubsub, const struct now *now, struct view key, 
 void
 awaited_announce_entry(struct pubsub *pubsub, const struct now *now, struct view key, uint8_t type)
 {
-	const uint32_t hash = awaited_hash(pubsub, key), mark = hash / AWAITED_BUCKETS << 5 | key_database(key) << 1 | 1;
+	const uint32_t hash = awaited_hash(pubsub, key);
+	const uint32_t mark = hash / AWAITED_BUCKETS << 5 | key_database(key) << 1 | 1;
 	struct awaited *bucket = awaited_bucket(pubsub, hash);
 
-	if (!is_before(&bucket->until_ms, now) || atomic_load_explicit(&bucket->announced, memory_order_relaxed) == mark)
+	if (!is_before(&bucket->until_ms, now) ||
+	    atomic_load_explicit(&bucket->announced, memory_order_relaxed) == mark)
 		return;
 	atomic_store_explicit(&bucket->announced, mark, memory_order_relaxed);
 	awaited_announce(pubsub, now, key, type);

@@ -229,7 +229,8 @@ skip_empty_keys(struct waiter *waiter)
 {
 	/* A pop of several keys in one check takes from the first that has an element, so it relies on nothing. */
 	if (waiter->next_key < waiter->count &&
-	    (waiter->lacks_deadline || waiter_only_reads(waiter) || (!waiter->goes_by_key && waiter->next_try != TRY_LOOK)))
+	    (waiter->lacks_deadline || waiter_only_reads(waiter) ||
+	    (!waiter->goes_by_key && waiter->next_try != TRY_LOOK)))
 		return false;
 	for (; waiter->next_key < waiter->count; waiter->next_key++) {
 		const uint64_t empty_ns = next_queue(waiter)->empty_ns;
@@ -396,7 +397,8 @@ call_queue(struct waiters *waiters, struct wait_queue *queue)
 	queue->last_call = ++waiters->calls;
 	set_called(waiters, queue, first->waiter->has_slept && !first->waiter->kind.is_stream);
 	call_waiter(waiters, first->waiter);
-	for (const struct wait *wait = first->newer; wait != first && waiter_only_reads(wait->waiter); wait = wait->newer)
+	for (const struct wait *wait = first->newer; wait != first && waiter_only_reads(wait->waiter);
+	    wait = wait->newer)
 		call_waiter(waiters, wait->waiter);
 }
 

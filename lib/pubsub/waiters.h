@@ -11,8 +11,8 @@
  * Sharing: a try consists of *checks*, which are requests to the leader of one key or of all. A queue remembers that a
  *   check has found its key empty, until the next call. A waiter that goes by key skips such a key, and *follows* a
  *   check that is under way for a key that had no element before. So idle waiters cost no more checks than one does.
- * Streams: the consumers of each group have a queue, and take turns like pops. Those who *only read* share one, but each
- *   has its own ids. So a message calls them all, each makes its own checks, and each polls now and then.
+ * Streams: the consumers of each group have a queue, and take turns like pops. Those who *only read* share one, but
+ *   each has its own ids. So a message calls them all, each makes its own checks, and each polls now and then.
  * Timeout: a waiter gives up only when each key was found empty by a check that began after the waiter did.
  * Threads: the worker's lcore.
  * Memory: tables that are mapped on first use, and pubsub_take() for each waiter and queue. The keys are borrowed.

@@ -48,7 +48,7 @@ run('bullmq', version('bullmq'), [
 		assert.deepEqual(order, ['p1', 'p2', 'p3']);
 	}],
 	['a waiting listener gets each event of a job', async () => {
-		const seen = ['added', 'waiting', 'active', 'progress', 'completed'].map((event) => once(events, event));
+		const seen = ['added', 'waiting', 'active', 'progress', 'completed'].map((name) => once(events, name));
 		assert.equal(await result('progress', 1, 2), 3);
 		const [, , , [progress], [completed]] = await Promise.all(seen);
 		assert.deepEqual([progress.data, completed.returnvalue], [50, 3]);
@@ -58,10 +58,12 @@ run('bullmq', version('bullmq'), [
 		order.length = 0;
 		for (let first = 0; first < 200; first += 20) {
 			const numbers = [...Array(20).keys()].map((i) => first + i);
-			assert.deepEqual(await Promise.all(numbers.map((i) => result('add', i, i))), numbers.map((i) => 2 * i));
+			const sums = await Promise.all(numbers.map((i) => result('add', i, i)));
+			assert.deepEqual(sums, numbers.map((i) => 2 * i));
 		}
 		const length = await clients[0].xlen(queue.toKey('events'));
-		assert(order.length === 200 && length >= 200 && length <= 320, `${order.length} jobs, ${length} events`);
+		assert(order.length === 200 && length >= 200 && length <= 320,
+			`${order.length} jobs, ${length} events`);
 	}],
 	['delays, retries and failures', async () => {
 		assert.equal(await result('flaky', 2, 2, { delay: 50, attempts: 3, backoff: 20 }), 4);
@@ -76,6 +78,7 @@ run('bullmq', version('bullmq'), [
 	['the queue is removed with all its keys', async () => {
 		await Promise.all([...workers, events].map((each) => each.close()));
 		await queue.obliterate();
-		assert.equal(await clients[0].exists(...['events', 'meta', 'completed'].map((key) => queue.toKey(key))), 0);
+		const keys = ['events', 'meta', 'completed'].map((key) => queue.toKey(key));
+		assert.equal(await clients[0].exists(...keys), 0);
 	}],
 ]);

@@ -252,7 +252,7 @@ def test_events_of_collections(listening, request):
             script = ["EVAL", CALL, 1, "{t}", *args]
             seen.update(compare_events(listening, source.pick((args, args, script))))
     seen.update(compare_events(listening, ["SADD", "{t}p", "a", "b"], ["SPOP", "{t}p"], ["SPOP", "{t}p", 5]))
-    assert len(seen) >= 26, seen
+    assert len(seen) >= 26 and {b"xadd", b"xtrim", b"xdel", b"xgroup"} <= set(seen), seen
     undone = ["BITFIELD", "{t}p", "INCRBY", "u8", 0, 1, "INCRBY", "u8", 0, -1]
     assert compare_events(listening, undone, undone) == [b"new", b"setbit", b"setbit"]
 

@@ -110,7 +110,8 @@ def test_keys_of_all_workers_and_nodes(compare):
 
 def test_readers_of_one_name_in_several_databases(compare):
     def scenario(server):
-        waiters = [server.block(tagged("XREAD BLOCK 0 STREAMS a $"), before=[["SELECT", i]], others=i) for i in range(3)]
+        waiters = [server.block(tagged("XREAD BLOCK 0 STREAMS a $"), before=[["SELECT", i]], others=i)
+                   for i in range(3)]
         return [(run(server.pusher, f"SELECT {i}; XADD a 1 f {i}"), waiters[i].reply()) for i in (2, 0, 1)]
     compare(scenario)
 
@@ -126,7 +127,8 @@ def test_a_typed_read_waits(compare):
 
 def test_ids_follow_the_clock_and_never_fall(pair):
     began = int(time.time() * 1000)
-    ids = [tuple(map(int, tree(reply)[0].split("-"))) for reply in pair.node.ask_all([["XADD", "k", "*", "f", "v"]] * 999)]
+    replies = pair.node.ask_all([["XADD", "k", "*", "f", "v"]] * 999)
+    ids = [tuple(map(int, tree(reply)[0].split("-"))) for reply in replies]
     assert ids == sorted(set(ids)) and began - 50 <= ids[0][0] <= ids[-1][0] <= time.time() * 1000 + 50
 
 
@@ -142,7 +144,7 @@ def test_an_approximate_trim_keeps_enough_and_not_much_more(pair):
     node = pair.node
     node.ask("DEL", "k")
     lengths = node.ask_all([args for i in range(1, 900) for args in (["XADD", "k", "MAXLEN", "~", 100, i, "f", "v"],
-                                                                    ["XLEN", "k"])])[1::2]
+                                                                     ["XLEN", "k"])])[1::2]
     assert all(min(i, 100) <= tree(length)[0] <= 140 for i, length in enumerate(lengths, 1))
     assert 0 < tree(node.ask("XTRIM", "k", "MINID", "~", 890, "LIMIT", 50))[0] <= 50
     node.ask("XTRIM", "k", "MINID", "~", 890)
@@ -208,11 +210,13 @@ def test_replies_of_several_parts(pair, proto):
 def test_a_stream_moves_to_another_slot_with_its_groups(pair):
     """In a cluster it travels as a flat value, which every command must read and change."""
     pair.renew()
-    for change in (["XADD", "to", 50, "f", "v"], ["XACK", "to", "g", 2], ["XDEL", "to", 3], ["XTRIM", "to", "MAXLEN", 7],
+    for change in (["XADD", "to", 50, "f", "v"], ["XACK", "to", "g", 2], ["XDEL", "to", 3],
+                   ["XTRIM", "to", "MAXLEN", 7],
                    ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "to", ">"], ["XGROUP", "DESTROY", "to", "g"],
                    ["XAUTOCLAIM", "to", "g", "d", 0, 0], ["XSETID", "to", 99], ["XRANGE", "to", 3, 9]):
         same(pair, ["FLUSHALL"], *[["XADD", "from", i, "f", i] for i in range(1, 40)],
-             ["XGROUP", "CREATE", "from", "g", 0], ["XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "from", ">"],
+             ["XGROUP", "CREATE", "from", "g", 0],
+             ["XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "from", ">"],
              ["RENAME", "from", "to"], ["TYPE", "to"], ["XINFO", "STREAM", "to", "FULL", "COUNT", 0], change,
              ["XINFO", "STREAM", "to", "FULL", "COUNT", 0])
 

@@ -43,8 +43,8 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 	if (command->flags & RESP_FLAG_STREAMS) {
 		const struct resp_read_options options = resp_read_options(args, count);
 
-		return (struct resp_key_places){ .first = options.end + 1, .end = options.end + 1 + options.keys, .step = 1,
-			.is_malformed = options.keys == 0 };
+		return (struct resp_key_places){ .first = options.end + 1, .end = options.end + 1 + options.keys,
+			.step = 1, .is_malformed = options.keys == 0 };
 	}
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,

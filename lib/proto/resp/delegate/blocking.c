@@ -123,7 +123,8 @@ delegate_with_ids(struct resp_parse *p)
 	}
 	if (!resp_single_admit(p, walk.at + memory->made.len))
 		return NULL;
-	CHECK(memory->expanded.len == 0 && resp_piece_add(&memory->expanded, p->pass->blocks, p->args.text.data, walk.at) &&
+	CHECK(memory->expanded.len == 0);
+	CHECK(resp_piece_add(&memory->expanded, p->pass->blocks, p->args.text.data, walk.at) &&
 	    resp_piece_add(&memory->expanded, p->pass->blocks, memory->made.bytes, memory->made.len));
 	resp_survey_command(&survey, p);
 	return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),
@@ -284,12 +285,13 @@ judge_failure(const struct waiter *waiter, const struct now *now, const struct r
 	const enum waiter_try try = delegation_of(request).try;
 	const bool has_time = try != TRY_FIRST && now->mono_ns < waiter->deadline_ns;
 	const uint64_t due_ns = try == TRY_FIRST ? waiter->began_ns : waiter->deadline_ns;
+	const bool changes_nothing = try == TRY_LOOK || waiter_only_reads(waiter);
 
 	/* A waiter that was called must not sleep beside its element until the next poll. */
 	if (status == OP_STATUS_BUSY && (has_time ? try == TRY_AGAIN : now->mono_ns < due_ns + BUSY_PATIENCE_NS))
 		return CHECK_BUSY;
 	if (has_time && (status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD ||
-	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && (try == TRY_LOOK || waiter_only_reads(waiter)))))
+	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && changes_nothing)))
 		return CHECK_FAILED;
 	return CHECK_FINAL;
 }

@@ -175,7 +175,8 @@ write_entries(const struct long_range *range, struct paged *paged, uint32_t left
 	xstream_open_paged(&stream, space, paged);
 	xstream_walk(&walk, &stream, range->backwards ? range->ranks.from + left : range->ranks.to - left);
 	*value = view_of(room, 0);
-	for (; count < left && value->len < PART_LEN && xstream_next(&stream, &walk, range->backwards, &entry); count++) {
+	for (; count < left && value->len < PART_LEN && xstream_next(&stream, &walk, range->backwards, &entry);
+	    count++) {
 		workspace_charge(space, reply_write_entry(&out, &stream, entry));
 		if (out.failed) /* it needs a whole part */
 			break;

@@ -2,7 +2,7 @@
  * stream.c - commands that add, remove and list the entries of a stream.
  *
  * Encodings: a counted tree of entries by id, and one of groups and their pending entries (collection/xstream.h).
- * The owner chooses ids and times, and replicas get the resulting pages. So ids ascend whatever a new leader's clock is.
+ * The owner chooses ids and times, and replicas get the pages. So ids ascend whatever a new leader's clock is.
  */
 #include "serve/redis/types/stream.h"
 

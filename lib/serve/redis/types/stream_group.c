@@ -28,8 +28,8 @@ static ON_WORKER void
 open_stream(struct call *call, struct stream_key *key, bool may_be_missing)
 {
 	if (!stream_open(call, 2, key) && !may_be_missing)
-		call_fail(call, "-ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "
-		    "to use the MKSTREAM option to create an empty stream automatically.");
+		call_fail(call, "-ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may "
+		    "want to use the MKSTREAM option to create an empty stream automatically.");
 }
 
 void

@@ -203,11 +203,13 @@ parse_claim_options(struct call *call, uint32_t first, struct claim *claim, stru
 			claim->only_ids = true;
 		else if (has_value && call_is(call, i, "idle"))
 			at_ms = now_ms -
-			    clamp(parse_number(call, ++i, "-ERR Invalid IDLE option argument for XCLAIM"), 0, INT64_MAX);
+			    clamp(parse_number(call, ++i, "-ERR Invalid IDLE option argument for XCLAIM"), 0,
+			    INT64_MAX);
 		else if (has_value && call_is(call, i, "time"))
 			at_ms = parse_number(call, ++i, "-ERR Invalid TIME option argument for XCLAIM");
 		else if (has_value && call_is(call, i, "retrycount"))
-			claim->deliveries = parse_number(call, ++i, "-ERR Invalid RETRYCOUNT option argument for XCLAIM");
+			claim->deliveries =
+			    parse_number(call, ++i, "-ERR Invalid RETRYCOUNT option argument for XCLAIM");
 		else if (has_value && call_is(call, i, "lastid"))
 			*last_id = stream_id_at(call, ++i);
 		else

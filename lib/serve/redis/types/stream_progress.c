@@ -47,7 +47,8 @@ count_up_to(const struct stream_extent *extent, struct xid id)
 void
 stream_advance_group(struct xgroup *group, const struct stream_extent *extent, struct xid id)
 {
-	group->entries_read = is_still_counting(group, extent) ? minus(group->entries_read, -1) : count_up_to(extent, id);
+	group->entries_read =
+	    is_still_counting(group, extent) ? minus(group->entries_read, -1) : count_up_to(extent, id);
 	group->last_id = id;
 }
 

@@ -74,7 +74,8 @@ parse_options(struct call *call, struct reading *reading)
 		call_refuse(call, RESP_REPLY_SYNTAX);
 	if (found.keys == 0)
 		call_fail_naming(call, "-ERR Unbalanced '%' list of streams: for each stream key an ID or '%' must be "
-		    "specified.", view_text(resp_command(call->verb)->name), view_text(call->verb == RESP_XREAD ? "$" : ">"));
+		    "specified.", view_text(resp_command(call->verb)->name),
+		    view_text(call->verb == RESP_XREAD ? "$" : ">"));
 	if (call->verb == RESP_XREADGROUP && !reading->has_group)
 		call_fail(call, "-ERR Missing GROUP option for XREADGROUP");
 }
@@ -127,9 +128,9 @@ parse_group_start(struct call *call, const struct reading *reading, uint32_t arg
 		call_fail_naming(call, "-NOGROUP No such key '%' or consumer group '%' in XREADGROUP with GROUP option",
 		    call->args[arg - reading->keys], reading->group);
 	if (stream_is_sign(call, arg, '$') || stream_is_sign(call, arg, '+'))
-		call_fail_naming(call, "-ERR The % ID is meaningless in the context of XREADGROUP: you want to read the "
-		    "history of this consumer by specifying a proper ID, or use the > ID to get new messages. The % ID "
-		    "would just return an empty result set.", call->args[arg], call->args[arg]);
+		call_fail_naming(call, "-ERR The % ID is meaningless in the context of XREADGROUP: you want to read "
+		    "the history of this consumer by specifying a proper ID, or use the > ID to get new messages. "
+		    "The % ID would just return an empty result set.", call->args[arg], call->args[arg]);
 	source->after = stream_is_sign(call, arg, '>') ? XID_MAX : stream_id_at(call, arg);
 	source->is_history = !xid_equal(source->after, XID_MAX);
 }
@@ -186,7 +187,8 @@ deliver(struct call *call, const struct reading *reading, const struct source *s
 	for (uint32_t i = 0; i < count && !call_has_failed(call); i++) {
 		stream_advance_group(group, &extent, ids[i]);
 		if (!reading->acknowledges)
-			xpending_put(stream, group, &(struct xpending){ ids[i], consumer->number, consumer->seen_ms, 1 });
+			xpending_put(stream, group,
+			    &(struct xpending){ ids[i], consumer->number, consumer->seen_ms, 1 });
 	}
 	consumer->active_ms = reading->acknowledges ? consumer->active_ms : consumer->seen_ms;
 	xgroup_put(stream, group);
