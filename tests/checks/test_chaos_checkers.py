@@ -8,12 +8,13 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../scripts/chaoslib"))
 from check_counter import check_counter  # noqa: E402
+from check_feed import check_feed  # noqa: E402
 from check_messages import check_messages  # noqa: E402
 from check_queue import check_queue  # noqa: E402
 from check_register import check_register  # noqa: E402
 from check_rename import check_rename  # noqa: E402
-from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Kind, Op, Outcome, compose_value, parse_value,  # noqa: E402
-                     without_reads_in_doubt)
+from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Entry, Kind, Op, Outcome, compose_value,  # noqa: E402
+                     parse_value, without_reads_in_doubt)
 
 
 def history(text):
@@ -208,6 +209,22 @@ def test_a_queue_accounts_for_each_element(text, complaint):
             op.elements = (op.result,)
     violation = check_queue(ops, evicting=False)
     assert complaint in repr(violation) if complaint else violation is None
+
+
+@pytest.mark.parametrize("text, stored, still_open, complaint", [
+    ("append 1, append 2, consume 1, ack 1", (1, 2), (2,), None), ("append 1 ?", (), (), None),
+    ("append 2, append 1 &", (1, 2), (1, 2), None), ("append 1, consume 1, ack 1 ?", (1,), (), None),
+    ("append 1, append 2", (2,), (2,), "lost"), ("append 1 ?, consume 1", (), (), "lost"),
+    ("append 1 refused", (1,), (1,), "never added"), ("append 1, consume 1, consume 1", (1,), (1,), "2 times"),
+    ("append 2, append 1", (1, 2), (1, 2), "given out after"), ("append 1, append 2", (2, 1), (1, 2), "do not ascend"),
+    ("append 1, consume 1", (1,), (), "neither"), ("append 1, consume 1, ack 1", (1,), (1,), "after its XACK")])
+def test_a_stream_keeps_its_entries_in_order_and_a_group_accounts_for_each(text, stored, still_open, complaint):
+    ops = history(text + ", audit")
+    for op in ops[:-1]:
+        op.serial, op.entries = op.result, (Entry((op.result, 0), op.result),)
+    ops[-1].entries = tuple(Entry((number, 0), number, number in still_open) for number in stored)
+    violations = list(check_feed(ops, evicting=False))
+    assert [complaint in violation.text for violation in violations] == [True] * (complaint is not None)
 
 
 @pytest.mark.parametrize("heard, complaint", [
