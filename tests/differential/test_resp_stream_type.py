@@ -202,9 +202,10 @@ def test_replies_of_several_parts(pair, proto):
     pair.both("FLUSHALL")
     same(pair, *[["XADD", "{t}a", i, "f", str(i) * (200000 if i % 50 == 0 else 3000)] for i in range(1, 160)],
          ["XADD", "{t}b", 1, "f", "v"], ["XGROUP", "CREATE", "{t}a", "g", 0])
-    same(pair, ["XRANGE", "{t}a", "-", "+"], ["XREVRANGE", "{t}a", 155, 2], ["XREAD", "STREAMS", "{t}b", "{t}a", 0, 3],
-         ["XREAD", "BLOCK", 0, "STREAMS", "{t}a", "{t}b", 0, 0],
-         ["XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "{t}a", ">"], ["XPENDING", "{t}a", "g"])
+    # Long steps keep their replies whole, and the test's nodes have room for two.
+    same(pair, ["XRANGE", "{t}a", "-", "+"], ["XREVRANGE", "{t}a", 155, 2])
+    same(pair, ["XREAD", "STREAMS", "{t}b", "{t}a", 0, 3], ["XREAD", "BLOCK", 0, "STREAMS", "{t}a", "{t}b", 0, 0])
+    same(pair, ["XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "{t}a", ">"], ["XPENDING", "{t}a", "g"])
 
 
 def test_a_stream_moves_to_another_slot_with_its_groups(pair):
