@@ -294,11 +294,13 @@ set_page(struct trees *trees, struct tree_group *group, uint32_t number, const s
 	uint64_t *old = group->pages;
 
 	CHECK((present > group->present) == (page != NULL));
+	CHECK((front == 0 && behind == 0) || (old && size > 0));
 	if (size != old_size) {
 		group->pages = size > 0 ? take_memory(trees, size) : NULL;
 		if (front > 0)
 			memcpy(group->pages, old, front * sizeof *old);
 	}
+	CHECK(group->pages || !page);
 	if (behind > 0)
 		memmove(group->pages + front + (page != NULL), old + front + (page == NULL), behind * sizeof *old);
 	if (page)

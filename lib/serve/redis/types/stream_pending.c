@@ -282,6 +282,8 @@ find_idle(struct call *call, struct claim *claim, struct xid start, int64_t most
 	struct xstream_entry entry;
 	struct xpending pending;
 
+	if (!sweep.taken || !sweep.deleted)
+		return sweep;
 	for (int64_t looks = most * LOOKS_PER_CLAIM; looks > 0 && sweep.taken_count + sweep.deleted_count < count &&
 	    xlist_next_pending(&list, &pending); looks--) {
 		if (!xstream_find(&claim->key.stream, pending.id, &entry))

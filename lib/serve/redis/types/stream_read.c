@@ -141,13 +141,16 @@ open_sources(struct call *call, const struct reading *reading)
 {
 	struct source *sources = workspace_take(&call->space, reading->keys, sizeof *sources);
 
-	for (uint32_t i = 0; i < reading->keys && !call_has_failed(call); i++) {
+	for (uint32_t i = 0; i < reading->keys; i++) {
 		const uint32_t arg = reading->first_key + reading->keys + i;
+		struct stream_key *key = call_has_failed(call) ? NULL : open_source(call, reading, sources, i);
 
-		sources[i] = (struct source){ .key = open_source(call, reading, sources, i) };
-		if (sources[i].key && reading->has_group)
+		if (!key)
+			return NULL;
+		sources[i] = (struct source){ .key = key };
+		if (reading->has_group)
 			parse_group_start(call, reading, arg, &sources[i]);
-		else if (sources[i].key)
+		else
 			parse_start(call, arg, &sources[i]);
 	}
 	return call_has_failed(call) ? NULL : sources;
