@@ -7,7 +7,7 @@ import pytest
 
 import clients
 import rack
-from clients import DJANGO_REDIS, MODULES, PROGRAMS, REDIGO, REDIS_PY, RQ, have, have_current_redis_py
+from clients import DJANGO_REDIS, MODULES, PROGRAMS, REDIGO, REDIS_PY, have, have_current_redis_py
 
 HIREDIS = "/usr/include/hiredis/hiredis.h"
 
@@ -29,7 +29,6 @@ CLIENTS = {
     "celery": ("celery_jobs.py", [], ["py:celery", "py:redis"]),
     "sidekiq": ("sidekiq_jobs.rb", [], ["ruby", "/usr/share/doc/ruby-sidekiq"]),
     "bullmq": ("bullmq.js", [], ["npm:bullmq"]),
-    "rq": ("rq_jobs.py", [RQ], ["py:redis", f"{RQ}/rq"]),
     "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "laravel-databases": ("laravel_databases.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),

@@ -14,5 +14,5 @@ def test_the_table_is_what_runs():
     rows = [line.split("|") for line in table.splitlines() if line.startswith("| ")][1:]
     named = {name for row in rows for name in re.findall(r"`([^`]+)`", row[5])}
     run = {*test_clients_redis.CLIENTS, *test_clients_memcached.CLIENTS, *test_clients_cluster.CLIENTS, "hiredis",
-           "redis-py-cache", "symfony-tags"}
+           "redis-py-cache", "rq", "symfony-tags"}
     assert named == run, (named - run, run - named)

@@ -204,6 +204,7 @@ def run_program(machine, program, *arguments):
 
 
 def test_bullmq_and_rq_on_a_node(machine):
+    """RQ's commands span slots, so it needs a node with one writer."""
     clients.have("npm:bullmq", f"{clients.RQ}/rq")
     start(machine, "batch", *TWO, "--eviction=none")
     run_program(machine, "bullmq.js", 6379)
