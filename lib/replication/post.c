@@ -28,6 +28,7 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		uint32_t stream = (uint32_t)__builtin_ctz(left);
 		const struct repl_inflow *inflow = &peer->in[stream];
 
+		CHECK(inflow->applied < inflow->next);
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
 			.flags = (inflow->behind ? REPL_BEHIND : 0) | (peer->is_working_due ? REPL_WORKING : 0) |
 			    REPL_LARGE | fullness_ack_flags(repl, inflow),

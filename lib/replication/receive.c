@@ -244,7 +244,9 @@ receive_reset(struct replication *repl, struct repl_inflow *inflow, bool all)
 	}
 	if (all)
 		takeover_add_orphans(repl, &inflow->in_doubt, RING_NOBODY);
+	/* `run` may already name a run whose messages were dropped, and a full replica acknowledges at any time. */
 	inflow->next = 1;
+	inflow->applied = 0;
 	inflow->run = all ? 0 : inflow->run;
 	inflow->behind = false;
 }
@@ -377,7 +379,6 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 	if (record->message > 0 && (record->run > inflow->run || inflow->behind)) {
 		receive_reset(repl, inflow, false);
 		inflow->run = record->run;
-		inflow->applied = 0;
 	}
 	forget_committed(repl, inflow, record->committed);
 	reads_on_commit(repl, peer, record->stream, record->committed);

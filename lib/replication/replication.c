@@ -190,7 +190,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 		receive_reset(repl, &peer->in[s], true);
 		repl_stream_drop_read(repl, &peer->out[s]);
 		memset(&peer->out[s], 0, sizeof peer->out[s]);
-		peer->in[s].run = peer->in[s].applied = peer->in[s].reached = peer->in[s].refused_run = 0;
+		peer->in[s].reached = peer->in[s].refused_run = 0;
 	}
 	reads_forget(repl, peer);
 	compare_forget(repl, peer);

@@ -95,6 +95,8 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		stream->behind = true;
 		return;
 	}
+	if (record->message > record->upto)
+		return; /* after a new table, releases up to 55b20bd may report the count of the former run */
 	if (record->upto > stream->received && record->upto <= stream->message) {
 		stream->received = record->upto;
 		stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;

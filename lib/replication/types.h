@@ -154,7 +154,7 @@ struct repl_fullness {
 struct repl_inflow {
 	uint64_t refused_run; /* its resync has found no room here */
 	uint64_t run, next;        /* next: number of the message that is expected next */
-	uint64_t applied;          /* messages up to this one have been applied */
+	uint64_t applied;          /* messages of `run` up to this one have been applied; below `next` */
 	uint64_t reached;          /* workers have got the changes up to this one, in any run */
 	struct repl_list line;     /* received in order, and with workers or waiting for mails */
 	struct repl_batch *early;  /* received out of order; sorted by number */

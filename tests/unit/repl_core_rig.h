@@ -140,4 +140,59 @@ change_at(uint64_t leader)
 	}
 }
 
+/* Publishes a table in which this node leads slots, and completes the takeover. */
+static inline void
+take_over(uint64_t lacking, bool vacant)
+{
+	table(lacking, vacant);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	for (uint64_t id = 2; id <= NODES; id++)
+		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
+	now.mono_ns += NS_PER_SEC / 4;
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_true(slot_set_any(&repl.own));
+}
+
+/* Returns the next outgoing message of this kind, and copies its body. */
+static inline struct repl_record
+next_posted(uint8_t kind, uint8_t body[4096])
+{
+	struct repl_record record = { 0 };
+	struct replication_post post;
+
+	for (uint32_t i = 0; i < 64 && record.kind != kind && replication_post(&repl, now, &post); i++) {
+		struct reader in = reader_of(post.head.data, post.head.len);
+
+		store_le32((uint8_t *)(uintptr_t)post.head.data, REPL_HEAD_LEN);
+		assert_true(repl_record_next(&in, &record) && post.body.len <= 4096);
+		if (post.body.len > 0)
+			memcpy(body, post.body.data, post.body.len);
+		record.body = view_of(body, post.body.len);
+		replication_posted(&repl, now, true);
+	}
+	assert_int_equal(record.kind, kind);
+	return record;
+}
+
+static inline void
+stage_write(struct view key)
+{
+	struct shard *shard = store_shard(store, 0);
+
+	shard_stage(shard, true);
+	assert_true(shard_restage(shard, &now, key, store_digest(store, key)));
+	shard_submit(shard);
+}
+
+/* Delivers a change from the leader, and returns how many jobs the workers get. */
+static inline uint32_t
+applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
+{
+	const struct change change = change_at(LEADER);
+
+	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto,
+	    .flags = flags }, &change);
+	return run_jobs(REPL_JOB_APPLY, 0, NULL);
+}
+
 #endif

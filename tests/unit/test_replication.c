@@ -131,19 +131,6 @@ flushes_reported(uint32_t *slots)
 	return count;
 }
 
-/* Publishes a table in which this node leads slots, and completes the takeover. */
-static void
-take_over(uint64_t lacking, bool vacant)
-{
-	table(lacking, vacant);
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	for (uint64_t id = 2; id <= NODES; id++)
-		receive_record(id, (struct repl_record){ .kind = REPL_IN_DOUBT, .upto = 1 }, NULL);
-	now.mono_ns += NS_PER_SEC / 4;
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(slot_set_any(&repl.own));
-}
-
 /* This node also leads LEADER's slots, and flushes all. The next table is without `lacking`. */
 static struct slot_set
 flush_and_lose_slots(uint64_t lacking)
@@ -286,7 +273,7 @@ deliver(uint64_t gone)
 	for (uint32_t i = 0; i < 64 && replication_post(&repl, now, &post); i++) {
 		const uint8_t *head = post.head.data;
 		struct repl_record record = { .kind = REPL_APPLIED, .stream = head[6], .run = load_le64(head + 16),
-			.message = load_le64(head + 24) };
+			.message = load_le64(head + 24), .upto = load_le64(head + 24) };
 		bool changes = head[5] == REPL_CHANGES;
 
 		replication_posted(&repl, now, post.member != gone);
@@ -342,27 +329,6 @@ a_resync_survives_the_next_table_but_not_a_missed_one(void **state)
 	assert_int_equal(peer->resync, RESYNC_DONE);
 	table_after(1, LEADER, false);
 	assert_int_equal(peer->resync, RESYNC_NONE);
-}
-
-/* Returns the next outgoing message of this kind, and copies its body. */
-static struct repl_record
-next_posted(uint8_t kind, uint8_t body[4096])
-{
-	struct repl_record record = { 0 };
-	struct replication_post post;
-
-	for (uint32_t i = 0; i < 64 && record.kind != kind && replication_post(&repl, now, &post); i++) {
-		struct reader in = reader_of(post.head.data, post.head.len);
-
-		store_le32((uint8_t *)(uintptr_t)post.head.data, REPL_HEAD_LEN);
-		assert_true(repl_record_next(&in, &record) && post.body.len <= 4096);
-		if (post.body.len > 0)
-			memcpy(body, post.body.data, post.body.len);
-		record.body = view_of(body, post.body.len);
-		replication_posted(&repl, now, true);
-	}
-	assert_int_equal(record.kind, kind);
-	return record;
 }
 
 static void
@@ -484,17 +450,6 @@ a_lost_comparison_does_not_make_a_replica_silent(void **state)
 	run_jobs(0, 0, NULL);
 	assert_int_equal(replication_claims(&repl, &claim, 1), 0);
 	shard_commit(store_shard(store, 0), 1);
-}
-
-/* Delivers a change from the leader, and returns how many jobs the workers get. */
-static uint32_t
-applied(uint64_t run, uint64_t message, uint64_t upto, uint8_t flags)
-{
-	const struct change change = change_at(LEADER);
-
-	receive_record(LEADER, (struct repl_record){ .kind = REPL_CHANGES, .run = run, .message = message, .upto = upto,
-	    .flags = flags }, &change);
-	return run_jobs(REPL_JOB_APPLY, 0, NULL);
 }
 
 static void
@@ -690,16 +645,6 @@ an_eligible_replica_keeps_its_items_and_can_lead(void **state)
 	table_with_one(SELF, false);
 	let_takeover_end();
 	assert_true(slot_set_has(&repl.own, slot) && repl.counters.slots_without_data == 0);
-}
-
-static void
-stage_write(struct view key)
-{
-	struct shard *shard = store_shard(store, 0);
-
-	shard_stage(shard, true);
-	assert_true(shard_restage(shard, &now, key, store_digest(store, key)));
-	shard_submit(shard);
 }
 
 static void

@@ -1,0 +1,102 @@
+/*
+ * Unit tests of lib/replication's acknowledgements. A full replica sends them at any time (fullness.c), so each one
+ * must be true by itself, whichever messages of the run have arrived.
+ */
+#include "tests/unit/repl_core_rig.h"
+
+static struct repl_record
+unsolicited_ack(void)
+{
+	uint8_t body[4096];
+
+	repl_peer_of(&repl, LEADER)->acks_due |= 1;
+	return next_posted(REPL_APPLIED, body);
+}
+
+/* Run 5 has two applied messages. Run 6 begins under a table that this node gets too late for the first message. */
+static void
+miss_the_start_of_a_run(void)
+{
+	table(0, true);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	assert_int_equal(applied(5, 1, 10, 0) + applied(5, 2, 20, 0), 2);
+	run_jobs(0, 0, NULL);
+	assert_int_equal(unsolicited_ack().message, 2);
+	epoch++;
+	assert_int_equal(applied(6, 1, 30, 0), 0);
+	assert_true(unsolicited_ack().flags & REPL_BEHIND);
+	epoch--;
+	table(0, false);
+}
+
+static void
+dropped_messages_are_not_acknowledged(void **state)
+{
+	struct repl_record ack;
+
+	(void)state;
+	miss_the_start_of_a_run();
+	assert_int_equal(applied(6, 2, 40, 0), 0);
+	ack = unsolicited_ack();
+	assert_int_equal(ack.run, 6);
+	assert_int_equal(ack.message, 0);
+	assert_int_equal(applied(7, 1, 40, 0), 1);
+	run_jobs(0, 0, NULL);
+	ack = unsolicited_ack();
+	assert_true(ack.run == 7 && ack.message == 1);
+}
+
+/* The link may deliver the first message of a run after the second. */
+static void
+the_start_of_a_group_is_not_acknowledged_as_applied(void **state)
+{
+	struct repl_record ack;
+	uint8_t body[4096];
+
+	(void)state;
+	miss_the_start_of_a_run();
+	assert_int_equal(applied(6, 1, 30, REPL_MORE), 0);
+	ack = next_posted(REPL_APPLIED, body);
+	assert_int_equal(ack.upto, 1);
+	assert_int_equal(ack.message, 0);
+}
+
+/* All peers answer the message in flight to them: `message` is applied, and `upto` has arrived. */
+static void
+acknowledge(uint64_t message, uint64_t upto)
+{
+	for (uint64_t id = 2; id <= NODES; id++)
+		receive_record(id, (struct repl_record){ .kind = REPL_APPLIED, .flags = REPL_FULL,
+		    .run = repl_peer_of(&repl, id)->out[0].run, .message = message, .upto = upto }, NULL);
+	replication_tick(&repl, now);
+}
+
+/* Releases up to 55b20bd keep the count of the former run. */
+static void
+a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived(void **state)
+{
+	(void)state;
+	take_over(0, true);
+	stage_write(change_at(SELF).key);
+	for (struct replication_post post; replication_post(&repl, now, &post);)
+		replication_posted(&repl, now, true);
+	acknowledge(1, 0);
+	assert_int_equal(repl.commit[0], 0);
+	acknowledge(1, 1);
+	assert_int_equal(repl.commit[0], 1);
+	shard_commit(store_shard(store, 0), 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(dropped_messages_are_not_acknowledged),
+		TEST(the_start_of_a_group_is_not_acknowledged_as_applied),
+		TEST(a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived),
+	};
+
+	return cmocka_run_group_tests_name("replication acknowledgements", tests, NULL, NULL);
+}
