@@ -117,8 +117,11 @@ shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t dat
 bool
 shard_has_lost(const struct shard *shard)
 {
-	return figure_read(&shard->evictions) + figure_read(&shard->refused_memory) +
-	    figure_read(&shard->refused_retired) + figure_read(&shard->evictions_inherited) > 0;
+	/* Where all keys are protected, a refused write keeps the old value, and a replica refuses no copy. */
+	const uint64_t refused = shard->eviction == EVICTION_NONE ? 0 :
+	    figure_read(&shard->refused_memory) + figure_read(&shard->refused_retired);
+
+	return figure_read(&shard->evictions) + refused + figure_read(&shard->evictions_inherited) > 0;
 }
 
 void

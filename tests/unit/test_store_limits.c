@@ -248,6 +248,32 @@ large_protected_items_leave_the_reserve_free(void **state)
 	}
 }
 
+/* Anti-entropy excuses the keys that are missing in a shard that has lost some. */
+static void
+a_refusal_is_no_loss_where_all_keys_are_protected(void **state)
+{
+	enum { ITEMS_MAX = 64 };
+	static const enum eviction_policy policies[] = { EVICTION_ALL, EVICTION_VOLATILE, EVICTION_NONE };
+	const struct now now = at_ms(0);
+
+	(void)state;
+	for (const enum eviction_policy *policy = policies; policy < policies + 3; policy++) {
+		struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 << 20,
+		    .items_max = 4000, .eviction = *policy });
+		struct shard *shard = store_shard(store, 0);
+		struct item *taken[ITEMS_MAX];
+		uint32_t count = 0;
+
+		while (shard_take(shard, &now, view_text("key"), VALUE_LEN_MAX, &taken[count]) == STORE_OK)
+			assert_in_range(++count, 1, ITEMS_MAX - 1);
+		assert_int_equal(shard->refused_memory, 1);
+		assert_int_equal(shard_has_lost(shard), *policy != EVICTION_NONE);
+		while (count > 0)
+			shard_give(shard, taken[--count]);
+		store_destroy(store);
+	}
+}
+
 /* Replicas of earlier releases could take more than their budget in such items. */
 static void
 the_padding_of_large_items_does_not_fail_a_load(void **state)
@@ -305,6 +331,7 @@ main(void)
 		cmocka_unit_test(the_budget_changes_while_writes_go_on),
 		cmocka_unit_test(the_budget_stays_above_the_protected_items),
 		cmocka_unit_test(large_protected_items_leave_the_reserve_free),
+		cmocka_unit_test(a_refusal_is_no_loss_where_all_keys_are_protected),
 		cmocka_unit_test(the_padding_of_large_items_does_not_fail_a_load),
 		cmocka_unit_test(tables_too_large_for_the_budget_are_refused_with_a_hint),
 		cmocka_unit_test(tables_follow_from_memory_and_the_expected_size),
