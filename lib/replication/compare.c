@@ -168,6 +168,7 @@ compare_on_record(struct replication *repl, struct repl_peer *peer, const struct
 		return;
 	if (record->kind == REPL_DIFFERS) {
 		repl->counters.differences += count;
+		repl->counters.last_differing = peer->id;
 		takeover_queue_restage(repl, record);
 	} else if (!compare->held) {
 		compare->held = repl_batch_take(repl, record);

@@ -203,6 +203,7 @@ struct replication_counters {
 	uint64_t takeovers, restaged;      /* restaged: lists of keys that this node has staged again */
 	uint64_t resyncs, resyncs_done, resyncs_aborted, malformed;
 	uint64_t compared, differences;    /* keys of replicas */
+	uint64_t last_differing;           /* the id of the replica that has reported a difference last */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t resyncs_partial;          /* those of resyncs_done that were partial */
 	uint64_t resyncs_refused;          /* runs of resyncs of this node that found no room */

@@ -137,6 +137,14 @@ log_without_data(struct core *core, const struct replication_view *copies)
 	    (unsigned long long)count);
 }
 
+static const char *
+name_of(const struct core *core, uint64_t id)
+{
+	const struct member *member = members_find(&core->cluster.members, id);
+
+	return member ? member->record.id : "a node that is gone";
+}
+
 static void
 log_differences(struct core *core, const struct replication_view *copies)
 {
@@ -145,17 +153,9 @@ log_differences(struct core *core, const struct replication_view *copies)
 	if (count == 0)
 		return;
 	core->replication_logged.differences = copies->counters.differences;
-	log_warn("replication: replicas differed from this node in %llu keys, which were sent again. This should not "
-		 "happen: please report it",
-	    (unsigned long long)count);
-}
-
-static const char *
-name_of(const struct core *core, uint64_t id)
-{
-	const struct member *member = members_find(&core->cluster.members, id);
-
-	return member ? member->record.id : "a node that is gone";
+	log_warn("replication: replicas differed from this node in %llu keys, which were sent again; the last "
+		 "one was on %s. This should not happen: please report it",
+	    (unsigned long long)count, name_of(core, copies->counters.last_differing));
 }
 
 /* Logs the resyncs that this node has completed as a leader. */
