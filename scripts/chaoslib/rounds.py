@@ -116,7 +116,8 @@ class Run:
         bed.note("all keys were read")
         if not self.count_evictions(bed.totals() - before):
             # A difference that goes away was a resync in progress, or it is counted in copies_differences.
-            bed.wait_until(lambda: why_replicas_differ(bed, self.loads[0].keys))
+            strings = [key for load in self.loads if load.plain is Resp for key in load.keys]
+            bed.wait_until(lambda: why_replicas_differ(bed, strings))
         if Flushed in loads:  # in other rounds keys expire or are evicted while they are counted
             bed.wait_until(lambda: why_listings_differ(bed))
         counted = bed.totals() - before
