@@ -223,7 +223,10 @@ bool shard_restage_tail(struct shard *shard, const struct now *now, struct view 
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
 uint64_t store_evictions(const struct store *store, uint32_t shard);
-/* Whether a key may be missing here that nobody has removed: something was evicted, or found no room. Any thread. */
+/*
+ * Whether a key may be missing here that nobody has removed: something was evicted, or found no room under a policy
+ * that evicts. Any thread.
+ */
 bool shard_has_lost(const struct shard *shard);
 /* Owner. The shard was resynced from a node that had evicted keys, so shard_has_lost() is true from now on. */
 void shard_inherit_evictions(struct shard *shard) ON_WORKER;
