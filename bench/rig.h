@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include <rte_cycles.h>
 #include <rte_eal.h>
 
 #include "base/check.h"
@@ -54,6 +55,15 @@ rig_now(struct now *now)
 	now->mono_ns = (uint64_t)mono.tv_sec * NS_PER_SEC + (uint64_t)mono.tv_nsec;
 	now->wall_ms = (uint64_t)wall.tv_sec * MS_PER_SEC + (uint64_t)wall.tv_nsec / NS_PER_MS;
 	now->stepped_ms = 0;
+}
+
+static double rig_ns_per_cycle;
+
+/* As costly as the daemon's clock. */
+static inline uint64_t
+rig_clock(void)
+{
+	return (uint64_t)(int64_t)((double)(int64_t)rte_rdtsc() * rig_ns_per_cycle);
 }
 
 static inline struct pkt
@@ -142,6 +152,8 @@ rig_start_serve(struct rig *rig, struct store *store)
 	config->epoch = config->boot = 1;
 	memcpy(config->cookie_secret, "bench pipeline?", 16);
 	config->version = "bench";
+	rig_ns_per_cycle = (double)NS_PER_SEC / (double)rte_get_tsc_hz();
+	config->read_clock = rig_clock;
 	config->store = rig->store = store;
 	config->start_wall_ms = rig->burst.now.wall_ms;
 	rig->serve = serve_create(config, &error);

@@ -249,6 +249,9 @@ int command_recover(struct cli *cli, int argc, char **argv);
 int command_rehearse(struct cli *cli, int argc, char **argv);
 int command_reload(struct cli *cli, int argc, char **argv);
 int command_keys(struct cli *cli, int argc, char **argv);
+int command_hot(struct cli *cli, int argc, char **argv);
+int command_slow(struct cli *cli, int argc, char **argv);
+int command_clients(struct cli *cli, int argc, char **argv);
 int command_nic(struct cli *cli, int argc, char **argv);
 int command_data(struct cli *cli, int argc, char **argv);
 int data_archive(struct cli *cli, const char *action, const char *path); /* the same for a file */

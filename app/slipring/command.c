@@ -86,6 +86,21 @@ const struct command commands[] = {
 	  "Prints one key per line, as `slipring export` reads them. A key that exists during the whole\n"
 	  "listing is printed at least once. Nodes that do not answer are named on standard error, and\n"
 	  "the exit status is then 1." },
+	{ "hot", command_hot, 0, 0, WAY_CONTROL, "m", "", "Show the cluster's busiest keys and hosts",
+	  "Lists the keys with the most requests and with the most bytes, and the hosts that send most,\n"
+	  "for all protocols. Nodes sample all the time, and the rates cover about the last 15 s.\n"
+	  "Exit status 1: a node is missing from the answer." },
+	{ "slow", command_slow, 0, 0, WAY_CONTROL, "m", "", "Show the cluster's newest slow commands",
+	  "Merges the slow logs of all nodes: the Redis commands that took resp.slow_log_time or longer\n"
+	  "to execute. Those that only waited behind them are not listed.\n"
+	  "Exit status 1: a node is missing from the answer." },
+	{ "clients", command_clients, 0, 7, WAY_CONTROL, "m", "[kill] [FILTER...]",
+	  "List or close the connections of all nodes",
+	  "Lists Redis and memcached connections, the busiest first. A connection must match all filters:\n"
+	  "node=, id=, host=, addr=, name= and protocol=. With kill it needs a filter, and closes them.\n"
+	  "Exit status 1: a node is missing from the answer.\n\n"
+	  "  slipring clients host=10.0.3.7\n"
+	  "  slipring clients kill node=n2 id=4711" },
 	{ "join", command_join, 1, 1, WAY_CONTROL, "", "HOST[:PORT]", "Make a node join another node's cluster",
 	  "The node sends a join request to HOST. Nodes with cluster.seed_nodes join automatically." },
 	{ "leave", command_leave, 0, 0, WAY_CONTROL, "", "",

@@ -63,7 +63,7 @@ static const struct option_spec specs[] = {
 	{ '2', 'w', "wait", NULL, "first wait until the node is ready and all copies are complete" },
 	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
 	{ '7', 'n', "database", "N", "the database of Redis clients, 0 to 15; default 0" },
-	{ 'm', 'm', "limit", "N", "list at most N keys" },
+	{ 'm', 'm', "limit", "N", "list at most N entries" },
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
 	{ '5', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },

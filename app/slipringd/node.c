@@ -186,6 +186,7 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.scripts = node->scripts;
 	config.serve.steps = &node->steps;
 	config.serve.times_scripts = true;
+	config.serve.read_clock = io_mono_ns;
 	config.serve.counters = &node->counters[i];
 	config.serve.unlinked = &node->unlinked;
 	if (node->core)

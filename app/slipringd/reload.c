@@ -10,6 +10,7 @@
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/secrets.h"
+#include "slipringd/live.h"
 #include "slipringd/log.h"
 
 enum { LIST_SIZE = 1024, WATCH_PERIOD_MS = 1000 };
@@ -21,12 +22,14 @@ reload_init(struct reload *reload, const struct config *config, struct node *nod
 	reload->security = security;
 	pthread_mutex_init(&reload->mutex, NULL);
 	reload->config = *config;
+	live_publish(node, config);
 }
 
 void
 reload_config(struct reload *reload, struct config *config)
 {
 	pthread_mutex_lock(&reload->mutex);
+	live_adopt(reload->node, &reload->config);
 	*config = reload->config;
 	pthread_mutex_unlock(&reload->mutex);
 }
@@ -152,6 +155,7 @@ apply_settings(struct reload *reload, struct config *next, struct core_settings 
 	else
 		reload->rekey(reload->context, core);
 	reload->config = *next;
+	live_publish(reload->node, next);
 }
 
 /* --- the whole reload ---------------------------------------------------------------------- */
@@ -212,6 +216,7 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	*problems = (struct problems){ .count = 0 };
 	*changes = (struct config_changes){ .live.count = 0 };
 	pthread_mutex_lock(&reload->mutex);
+	live_adopt(reload->node, &reload->config);
 	good = read_and_apply(reload, changes, problems);
 	log_result(reload, good, changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
@@ -241,11 +246,12 @@ reload_client_tls(const struct reload *reload)
 void
 reload_watch(struct reload *reload, uint64_t now_ms)
 {
-	if (!reload->handshakers || now_ms < reload->watch_due_ms)
+	if (now_ms < reload->watch_due_ms)
 		return;
 	reload->watch_due_ms = now_ms + WATCH_PERIOD_MS;
 	pthread_mutex_lock(&reload->mutex);
-	if (reload->config.tls_watch) {
+	live_adopt(reload->node, &reload->config);
+	if (reload->handshakers && reload->config.tls_watch) {
 		const uint64_t stamp = client_tls_stamp(&reload->config);
 
 		/* The files are replaced one after another, so they must have been left alone for a period. */

@@ -39,7 +39,7 @@ struct reload {
 void reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security);
 /* Logs the result. On failure returns false, *problems describes the errors, and nothing has changed. */
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);
-/* Implements tls.watch. Call it at least once a second. */
+/* Implements tls.watch, and follows CONFIG SET (live.h). Call it at least once a second. */
 void reload_watch(struct reload *reload, uint64_t now_ms);
 /* Copies the current configuration. */
 void reload_config(struct reload *reload, struct config *config);

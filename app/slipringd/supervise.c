@@ -14,6 +14,8 @@
 #include "log.h"
 #include "nic.h"
 #include "notify.h"
+#include "insight/record.h"
+#include "store/queues.h"
 #include "watchdog.h"
 
 enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LINK_STEP_MS = 250 };
@@ -156,6 +158,25 @@ tell_duplicates(const struct node *node, uint32_t *told)
 	*told = found;
 }
 
+/* Only the first one is logged. Returns whether there was one. */
+static bool
+report_evicted_queue(const struct node *node)
+{
+	char quoted[4 * QUEUE_NAME_MAX + 2];
+	struct writer out = writer_of(quoted, sizeof quoted);
+	struct view name = { 0 };
+
+	for (uint32_t i = 0; name.len == 0 && i < store_shard_count(node_store(node)); i++)
+		name = shard_first_evicted_queue(store_shard(node_store(node), i));
+	if (name.len == 0)
+		return false;
+	record_quote(&out, name);
+	log_warn("the full cache has evicted a queue that clients wait on, with all its entries. Set eviction to "
+	    "volatile or none, give queues no expiry, or raise memory. The key was %.*s",
+	    (int)(out.at - (uint8_t *)quoted), quoted);
+	return true;
+}
+
 static ON_MAIN void
 tell_links(struct node *node, uint32_t *told)
 {
@@ -230,7 +251,7 @@ supervise_run(const struct supervision *supervision)
 	uint64_t step_ms = clock_ms() + WATCHDOG_STEP_MS; /* when the next one is due, however many signals come */
 	uint32_t duplicates = 0, unlinked = 0;
 	sigset_t set;
-	bool with_cluster;
+	bool with_cluster, has_lost_queue = false;
 	int number;
 
 	stop_signals(&set);
@@ -254,6 +275,7 @@ supervise_run(const struct supervision *supervision)
 			watch(&watchdog, &receive_health, supervision);
 			find_busy(&busy, node, supervision->condition);
 			tell_duplicates(node, &duplicates);
+			has_lost_queue = has_lost_queue || report_evicted_queue(node);
 			store_trim(node_store(node));
 			node_note_usage(node);
 			if (supervision->step)

@@ -378,6 +378,9 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 	case PEER_CLAIMS:
 		lease_claims(arrival, section->body);
 		break;
+	case PEER_FAREWELL:
+		farewell_receive(arrival);
+		break;
 	case PEER_LINK:
 		messages_receive(arrival->c, arrival->member, section->body);
 		break;
@@ -644,6 +647,8 @@ command(struct cluster *c, const struct cluster_event *event)
 		seed_set(c, event);
 	else if (event->kind == CLUSTER_KEEP)
 		dispute_keep(c, (uint32_t)event->id);
+	else if (event->kind == CLUSTER_FAREWELL)
+		farewell_send(c);
 	else if (event->kind == CLUSTER_SAVED)
 		votes_saved(c, event->id);
 	else if ((event->kind == CLUSTER_DRAIN || event->kind == CLUSTER_LEAVE) && c->standing == PEER_ALIVE) {
@@ -783,6 +788,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->clients = member->record.clients;
 		out->witness = member_is_witness(member);
 		out->feature_level = member->record.feature_level;
+		out->was_stopped = member_was_stopped(member);
 		out->has_disk = member->record.disk != 0;
 		out->state = member_stays(member) ? PEER_ALIVE : member->record.state;
 		out->incarnation = member->record.incarnation;

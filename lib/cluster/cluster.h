@@ -117,6 +117,7 @@ enum cluster_event_kind {
 	CLUSTER_PROBE,    /* id: ping this member now, directly and through others */
 	CLUSTER_SAVED,    /* id: what cluster_votes_compose() returned; those bytes are on the disk */
 	CLUSTER_KEEP,     /* id: the history that the operator has chosen (dispute.h) */
+	CLUSTER_FAREWELL, /* this process was asked to stop */
 };
 
 struct cluster_event {
@@ -238,6 +239,7 @@ struct cluster_member_view {
 	bool able;          /* it says that it can keep copies */
 	bool witness;       /* it votes and owns nothing */
 	bool has_disk;      /* it runs with persistence */
+	bool was_stopped;   /* it is Suspected or Dead, and had said that it would stop */
 };
 
 /* A plain snapshot for people and programs. */

@@ -143,4 +143,8 @@ void join_tick(struct cluster *c);
 /* A packet of another process with this node's id, meant for this life: both live. */
 void join_duplicate(struct arrival *arrival);
 
+/* farewell.c */
+void farewell_send(struct cluster *c);
+void farewell_receive(const struct arrival *arrival);
+
 #endif

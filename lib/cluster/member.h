@@ -44,6 +44,7 @@ struct member {
 	uint64_t rival_boot;   /* of the last process that claimed its id and host name from another address */
 	uint64_t rival_ns;     /* when that process did so first */
 	uint64_t related_boot; /* this process of it was last heard with a history that is related to ours */
+	uint64_t farewell_boot; /* this process of it has said that it was asked to stop */
 	uint64_t accusers[MEMBER_ACCUSERS_MAX];
 	uint32_t memory_mib;   /* as in its last heartbeat */
 	struct peer_settings settings; /* likewise */
@@ -66,6 +67,14 @@ struct members {
 	uint16_t count, max, hot_count;
 	uint32_t mutation;
 };
+
+/* Whether it is silent because it was asked to stop. */
+static inline bool
+member_was_stopped(const struct member *member)
+{
+	return (member->record.state == PEER_SUSPECTED || member->record.state == PEER_DEAD) &&
+	    member->farewell_boot == member->record.boot;
+}
 
 /* It votes, and owns nothing. To nodes of older releases it looks like one that was drained. */
 static inline bool

@@ -113,6 +113,12 @@ refresh(uint64_t tsc)
 	base.wall_ms = steady / NS_PER_MS;
 }
 
+uint64_t
+io_mono_ns(void)
+{
+	return tsc_clock_read(&base.clock, rte_rdtsc());
+}
+
 void
 io_now(struct now *now)
 {

@@ -193,5 +193,7 @@ uint64_t io_cycles(void); /* for durations within one thread; never goes back */
 uint64_t io_cycles_hz(void);
 uint64_t io_cycles_ns(uint64_t cycles); /* on a thread that has called io_now */
 void io_now(struct now *now);
+/* Only mono_ns, for a thread that calls io_now() often. */
+uint64_t io_mono_ns(void);
 
 #endif

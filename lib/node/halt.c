@@ -115,6 +115,12 @@ halt_step(struct node_logic *logic, struct node_action *action)
 		atomic_store(&logic->halt, stop_with_cluster(logic));
 		return;
 	}
+	if (!logic->has_said_farewell) { /* in a round of its own, because each event replaces the cluster's actions */
+		logic->has_said_farewell = true;
+		if (node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_FAREWELL }))
+			action->kind = NODE_STEPPED;
+		return;
+	}
 	if (halt == HALT_WANTED)
 		halt = begin_halt(logic, action);
 	if (halt == HALT_DRAINS)

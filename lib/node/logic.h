@@ -162,6 +162,7 @@ struct node_logic {
 	struct broadcast broadcast;
 	struct node_survey survey;       /* as of the last node_logic_survey() */
 	struct departure departure;      /* once the node is asked to stop */
+	bool has_said_farewell;
 	uint64_t stopped_ns;             /* since when the table says that the operator stops this process; or 0 */
 	struct node_reports reports;
 	struct cluster_sync cluster_sync;

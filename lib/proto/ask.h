@@ -44,6 +44,7 @@ struct ask {
 	uint64_t flushed_epoch;    /* of the table under which it was run */
 	uint64_t flush_epoch;      /* as in base/mail.h */
 	uint64_t since;            /* the round in which the pass was parsed (serve/notify/track.h) */
+	uint64_t parsed_ns;        /* and its time */
 	uint64_t stamp;            /* as in its frame */
 	uint64_t unsure;           /* writes that were asked for again: an earlier try may have been executed */
 	uint64_t forwarded_ns;     /* when the control core first had it, by that core's clock; 0: never */

@@ -110,11 +110,11 @@ op_may_be_durable(enum op op)
 	return op_has_trait(op, OP_TRAIT_WRITE | OP_TRAIT_UPLOAD | OP_TRAIT_ALL);
 }
 
-/* Whether it is for a whole node, which its `delta` may name. */
+/* Whether it is for a node and needs no key. Its `delta` may name the node. */
 static inline bool
 op_is_for_member(enum op op)
 {
-	return op == OP_SUBSCRIBERS || op == OP_KILL || op == OP_SHARE;
+	return op == OP_SUBSCRIBERS || op == OP_KILL || op == OP_SHARE || op == OP_CLIENTS || op == OP_INSIGHT;
 }
 
 /* Whether it belongs to an upload, and so to its client. */

@@ -16,6 +16,7 @@
 #include "base/event_ring.h"
 #include "base/limits.h"
 #include "base/roles.h"
+#include "insight/insight.h"
 #include "pubsub/broker.h"
 #include "ring/table.h"
 
@@ -27,6 +28,7 @@ enum relay_cause { RELAY_UNKNOWN, RELAY_FLUSH };
 struct relays {
 	uint32_t worker_count;
 	struct broker *broker;         /* the same for published messages */
+	struct insight *insight;       /* and for what operators look at */
 	uint64_t *ids[WORKER_MAX];     /* atomic, by connection index; 0: no connection is open there */
 	uint64_t *receivers[WORKER_MAX]; /* atomic, likewise: the id, once another worker has sent it a notice */
 	struct event_ring *events[WORKER_MAX];

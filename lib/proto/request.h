@@ -182,6 +182,13 @@ request_names_worker(const struct request *request)
 	return op_is_shard_job(request->op) && !(request->options & REQUEST_IN_SLOT);
 }
 
+/* Whether an OP_META is for OBJECT FREQ. Older nodes answer it like any other. */
+static inline bool
+request_wants_frequency(const struct request *request)
+{
+	return request->op == OP_META && request->delta == 1;
+}
+
 /* 0: none. It stands in two fields that no such write needs otherwise. */
 static inline uint64_t
 request_new_cas(const struct request *request)
@@ -210,7 +217,8 @@ enum response_state {
 struct response {
 	struct view key;      /* in the item, when there is one: the frame may be overwritten */
 	struct view value;    /* in the item (GET, GAT), in serve's scratch (STATS, TOPOLOGY, KEYS) */
-	uint64_t version;     /* KEYS: epoch of the table by which the keys were chosen; 0: none */
+	uint64_t version;     /* KEYS: epoch of the table by which the keys were chosen; 0: none.
+	                       * COMMAND, QUERY, PART: nanoseconds of the execution, or 0 */
 	uint64_t expiry_ms;   /* absolute; 0 never */
 	uint64_t number;      /* INCR, DECR: new value; UPLOAD_BEGIN: handle; KEYS, EXPIRE: next cursor, 0 at the end; META: uses of late */
 	uint32_t offset;      /* where value starts in the whole value; KEYS: bytes of each key's details, or for a

@@ -24,7 +24,7 @@ enum {
 	/* A value of at least so many bytes that is not whole yet goes to its item directly. */
 	STREAM_BODY_MIN = 1024,
 	STREAM_STATE_SIZE = 40,
-	STREAM_LINE_SIZE = 1024, /* what is said about a connection */
+	STREAM_LINE_SIZE = 1280, /* what is said about a connection */
 };
 
 /* One connection's place in its protocol; each protocol lays its own struct over `bytes`. All zero: just opened. */
@@ -54,6 +54,7 @@ struct stream_pass {
 	bool close;                  /* the connection ends after the replies */
 	bool more;                   /* stopped for want of room: there may be another whole command behind */
 	bool settle;                 /* what is behind is not to be parsed before this pass's reply is composed */
+	bool is_held;                /* the next command must wait for the end of a CLIENT PAUSE; with `more` */
 	/* A value that is not whole: `consumed` ends before its first byte. */
 	bool body;
 	struct request body_request; /* op, key, flags, expiry...; the caller copies its key, and hands it in again with body_done */
@@ -72,7 +73,9 @@ struct stream_reply {
 	struct outq *out;
 	const struct stream_facts *facts;
 	uint32_t work_max;           /* the limit for work_fits() (proto/work.h); 0: none */
+	uint64_t waited_ns;          /* since the pass was parsed, if others have run a part of it */
 	/* out */
+	uint32_t commands;           /* that this call has answered, if the protocol `counts_commands` */
 	uint32_t first;              /* earlier calls have composed the replies to the requests before this one */
 	uint32_t unfinished;         /* requests left at the limit: call again with the same pass. Only with `settle` */
 	uint64_t work;               /* that this call has done */
@@ -81,7 +84,7 @@ struct stream_reply {
 	bool is_broken;              /* compose() has failed because a later part of a reply has, not for lack of room */
 	/* out: for a client that caches (proto/tracking.h) */
 	uint64_t cached;             /* bit i: it may keep what request i has read */
-	bool tracks;                 /* it has changed what it wants to be told, or its subscriptions */
+	bool tracks;                 /* it has changed what it wants to be told, its subscriptions, or MONITOR */
 };
 
 /* Whether a reply needs led_keys of the facts. A parser says so in the last request of its pass. */
@@ -141,8 +144,13 @@ struct stream_protocol {
 	bool (*notify)(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
 	/* Whether a notice may stand behind what was composed so far: no reply is under way. */
 	bool (*is_between)(const struct stream_state *state);
-	/* A line of text about one of its connections, for OP_CLIENTS. NULL: they are not listed. */
-	void (*describe)(const struct stream_facts *facts, const struct stream_client *client, const struct now *now, char line[STREAM_LINE_SIZE]);
+	/* Writes a line about a connection (insight/client_line.h), and returns its length. NULL: they are not listed. */
+	uint32_t (*describe)(const struct stream_facts *facts, const struct stream_client *client,
+	    const struct now *now, char line[STREAM_LINE_SIZE]);
+	/* The name that a client has given its connection. NULL: there are none. */
+	struct view (*client_name)(const struct stream_state *state);
+	/* Its composer counts and shows its commands (insight/insight.h). Otherwise each request is one. */
+	bool counts_commands;
 };
 
 /* Looks at the first bytes: text and meta, or binary (0x80). */

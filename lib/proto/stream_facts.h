@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "base/refusal.h"
+#include "insight/insight.h"
 #include "proto/condition.h"
 #include "proto/login.h"
 #include "proto/persistence.h"
@@ -44,6 +45,10 @@ struct stream_client {
 	const struct subscriber *subscriber; /* its subscriptions; NULL without pub/sub */
 	struct waiter *waiter;            /* its blocking pop; NULL without pub/sub */
 	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
+	uint64_t commands, bytes_in, bytes_out; /* since it was opened */
+	uint16_t last_verb;               /* of its last request */
+	uint8_t last_op;
+	bool is_killed;                   /* it ends in the next round */
 };
 
 enum { STREAM_HOST_SIZE = 128 };
@@ -122,6 +127,10 @@ struct stream_facts {
 	struct waiters *waiters; /* likewise */
 	struct writer *collected; /* on a nested connection: takes its messages (resp/pubsub.h); NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
+	/* Sets the store's budget (store_resize). NULL: that is not possible. */
+	bool (*resize)(const struct stream_facts *facts, uint64_t memory_bytes);
+	uint32_t idle_timeout_s;  /* of connections; 0: none */
+	struct insight_meter meter;
 	/* settings that any thread may change */
 	_Atomic uint8_t non_atomic;  /* enum non_atomic */
 	_Atomic bool reads_replicas; /* reads that name no level have level one */

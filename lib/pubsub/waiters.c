@@ -345,6 +345,30 @@ note_result(struct waiters *waiters, const struct waiter *waiter, struct wait_qu
 	}
 }
 
+/* The waiter may have been called, or have seen an element, so it calls the next one when it leaves. */
+static void
+give_up(struct waiters *waiters, struct waiter *waiter)
+{
+	waiter->next_try = TRY_NONE;
+	waiter->must_pass_on = true;
+	wake(waiters, waiter);
+}
+
+bool
+waiter_unblock(struct waiters *waiters, struct waiter *waiter, const struct now *now, bool fails)
+{
+	if (waiter->state == WAITER_NONE || waiter->is_unblocked || waiter->next_try == TRY_NONE)
+		return false;
+	waiters->now_ns = now->mono_ns;
+	waiter->is_unblocked = true;
+	waiter->fails = fails;
+	if (waiter->state != WAITER_TRYING) {
+		end_rest(waiters, waiter);
+		give_up(waiters, waiter);
+	}
+	return true;
+}
+
 void
 waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct now *now, enum check_result result)
 {
@@ -358,7 +382,9 @@ waiter_end_check(struct waiters *waiters, struct waiter *waiter, const struct no
 		note_result(waiters, waiter, waiter->waits[key].queue, result);
 	if (is_followed)
 		checked->checker = NULL;
-	if (result == CHECK_EMPTY || result == CHECK_OTHER_TYPE) {
+	if (waiter->is_unblocked && result != CHECK_FINAL) {
+		give_up(waiters, waiter);
+	} else if (result == CHECK_EMPTY || result == CHECK_OTHER_TYPE) {
 		waiter->oldest_ns = now_earlier(waiter->oldest_ns, waiter->awake_ns);
 		waiter->next_key = end;
 		advance(waiters, waiter);

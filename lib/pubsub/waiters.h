@@ -90,6 +90,7 @@ struct waiter {
 	bool must_pass_on;        /* it was called, and has not found all keys empty since */
 	bool is_listed;           /* among the woken */
 	bool follows;             /* the check of its next key */
+	bool is_unblocked, fails; /* by CLIENT UNBLOCK: it makes no further check; its reply is an error */
 	bool has_slept;           /* so it counts as blocked */
 };
 
@@ -149,6 +150,8 @@ struct waiter *waiters_next_due(struct waiters *waiters, const struct now *now);
 /* Begins a try that relies on no check from before this poll. */
 void waiter_poll(struct waiters *waiters, struct waiter *waiter, enum waiter_try next_try);
 void waiter_sleep(struct waiters *waiters, struct waiter *waiter);
+/* Ends the wait as if its time were over. A check that is under way may still succeed. False: there is no wait. */
+bool waiter_unblock(struct waiters *waiters, struct waiter *waiter, const struct now *now, bool fails);
 /* The next waiter whose connection needs a turn, or NULL. */
 struct waiter *waiters_next_woken(struct waiters *waiters);
 

@@ -373,7 +373,7 @@ needs_lease(const struct burst *burst, const struct frame *frame)
 	for (uint64_t left = mail && mail->local ? 0 : answered_here(burst, frame); left != 0; left &= left - 1) {
 		uint8_t op = burst->requests[frame->first + (uint32_t)__builtin_ctzll(left)].op;
 
-		if (op_has_key(op) || op_is_write(op) || op_is_shard_job(op))
+		if (op_has_key(op) || op_is_write(op) || (op_is_shard_job(op) && op != OP_CLIENTS))
 			return true;
 	}
 	return false;

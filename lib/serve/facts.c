@@ -6,8 +6,16 @@
 #include "serve/state.h"
 #include "store/protection.h"
 
+static bool
+resize_store(const struct stream_facts *facts, uint64_t memory_bytes)
+{
+	const struct serve *serve = (const void *)((const char *)facts - offsetof(struct serve, facts.facts));
+
+	return store_resize(serve->config.store, memory_bytes);
+}
+
 bool
-facts_init(struct facts *facts, const struct serve_config *config)
+facts_init(struct facts *facts, const struct serve_config *config, struct insight *insight)
 {
 	struct stream_facts *f = &facts->facts;
 
@@ -39,6 +47,10 @@ facts_init(struct facts *facts, const struct serve_config *config)
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
 	f->self = RING_NOBODY;
+	f->resize = resize_store;
+	f->idle_timeout_s = config->idle_timeout_s;
+	f->meter = (struct insight_meter){ .node = insight, .stats = &insight->stats[config->worker],
+		.read_clock = config->read_clock };
 	memcpy(f->ip, config->ip, sizeof f->ip);
 	for (uint32_t i = 0; i < config->worker_count; i++)
 		f->counters[i] = config->all_counters[i];
@@ -58,7 +70,7 @@ sum_counters(struct facts *facts, uint64_t now_ns)
 {
 	struct stream_facts *f = &facts->facts;
 	const struct counters *const *all = (const struct counters *const *)f->counters;
-	uint64_t done = counters_operations(all, f->worker_count), passed_ns = now_ns - facts->summed_ns;
+	uint64_t done = counters_sum(all, f->worker_count, COUNTER_COMMANDS), passed_ns = now_ns - facts->summed_ns;
 
 	f->connections = (uint32_t)counters_open(all, f->worker_count);
 	f->connections_total = counters_sum(all, f->worker_count, COUNTER_TCP_ACCEPTED);
@@ -100,6 +112,7 @@ facts_refresh(struct serve *serve, const struct now *now)
 	facts->facts.self = serve->ring ? serve->ring->self : RING_NOBODY;
 	facts->facts.ring_text = serve->ring ? serve->ring->ring_text : NULL;
 	facts->facts.clients = facts->first ? &facts->first->client : NULL;
+	meter_renew(&facts->facts.meter, now->mono_ns);
 	if (now->mono_ns < facts->due_ns)
 		return;
 	facts->due_ns = now->mono_ns + FACTS_PERIOD_NS;
@@ -227,29 +240,4 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	client->input_len = turn->input.len;
 	client->output_len = turn_output_len(turn);
 	return f;
-}
-
-void
-facts_list_clients(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
-{
-	const struct facts *facts = &serve->facts;
-	char *page = (char *)serve->scratch + serve->scratch_used;
-	uint32_t index = (uint32_t)request->handle, len = 0;
-
-	if (SCRATCH_SIZE - serve->scratch_used < KEYS_WIDE_MAX) {
-		respond(response, OP_STATUS_BUSY);
-		return;
-	}
-	for (; index < facts->index_end && len + STREAM_LINE_SIZE <= KEYS_WIDE_MAX; index++) {
-		const struct stream_protocol *protocol = serve->config.protocols[serve->streams.table[index].service];
-
-		if (!protocol || !protocol->describe)
-			continue;
-		protocol->describe(&facts->facts, &facts->table[index].client, now, page + len);
-		len += (uint32_t)strlen(page + len);
-	}
-	respond(response, OP_STATUS_OK);
-	response->value = view_of(page, len);
-	response->number = index < facts->index_end ? index : 0;
-	serve->scratch_used += len;
 }

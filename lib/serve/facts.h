@@ -21,6 +21,11 @@ struct facts_client {
 	struct facts_client *before;
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, tls;
+	bool is_held;    /* by CLIENT PAUSE (insight/clients.h) */
+	bool is_monitor;
+	struct traffic sampled; /* its totals when they were last added to the sketches (insight/sample.h) */
+	uint64_t unsampled;     /* their growth since then, in bytes, with HOT_BYTES_LIKE_A_REQUEST for each command */
+	struct facts_client *next_monitor;
 };
 
 struct facts {
@@ -29,12 +34,13 @@ struct facts {
 	struct facts_client *first;
 	uint64_t opened;            /* connections of this worker, ever */
 	uint32_t index_end;         /* none of them had this index or a higher one */
+	uint8_t held_under;         /* the strictest enum pause_mode that has held a connection which still waits */
 	uint64_t due_ns;
 	uint64_t operations, summed_ns; /* at the last summing */
 };
 
 /* False: no memory. */
-bool facts_init(struct facts *facts, const struct serve_config *config);
+bool facts_init(struct facts *facts, const struct serve_config *config, struct insight *insight);
 void facts_deinit(struct facts *facts);
 
 /* Before the turns of a burst. */
@@ -47,7 +53,5 @@ void facts_close(struct serve *serve, uint32_t index) ON_WORKER;
 void facts_hang_up(struct serve *serve, uint32_t index) ON_WORKER;
 /* The facts as this connection's pass is to see them. */
 const struct stream_facts *facts_visit(struct serve *serve, const struct turn *turn, const struct now *now) ON_WORKER;
-/* OP_CLIENTS: a page of lines in serve's scratch. The response's number is where the next one begins; 0: that was the last. */
-void facts_list_clients(struct serve *serve, const struct now *now, const struct request *request, struct response *response) ON_WORKER;
 
 #endif

@@ -277,9 +277,7 @@ list_page(struct serve *serve, const struct now *now, const struct request *requ
 void
 list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (request->op == OP_CLIENTS)
-		facts_list_clients(serve, now, request, response);
-	else if (answer_at_once(serve, now, request, response))
+	if (answer_at_once(serve, now, request, response))
 		return;
 	else if (serve->list_left < LIST_POSITIONS || SCRATCH_SIZE - serve->scratch_used < page_size(request))
 		respond(response, OP_STATUS_BUSY);

@@ -34,6 +34,7 @@ begin(struct serve *serve, const struct now *now, const struct frame *frame,
 		item_set_client_flags(item, request->client_flags);
 		item_set_expiry_ms(item, request->expiry_ms);
 		upload = upload_begin(&serve->uploads, now, frame->client, sequence, request->digest, item);
+		sample_upload(serve, now, request);
 	}
 	respond(response, OP_STATUS_OK);
 	response->number = upload_handle(&serve->uploads, upload);

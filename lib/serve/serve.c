@@ -72,7 +72,8 @@ serve_create(const struct serve_config *config, struct error *error)
 		goto no_once;
 	if (!streams_init(&serve->streams, config->connections_max))
 		goto no_streams;
-	if (!facts_init(&serve->facts, config))
+	serve->insight = config->relays ? config->relays->insight : insight_create(config->worker_count);
+	if (!serve->insight || !facts_init(&serve->facts, config, serve->insight))
 		goto no_facts;
 	if (!notify_init(serve, config, seed_of_channels(config)) || !command_init(serve))
 		goto no_exit;
@@ -97,6 +98,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	uploads_init(&serve->uploads, serve->shard, (uint8_t)config->worker, (uint32_t)seed_of(config, 2));
 	numbers_init(&serve->numbers, seed_of(config, 3));
 	serve->tree_ids.state = seed_of(config, 4);
+	serve->sampler.prng.state = seed_of(config, 5);
 	return serve;
 
 no_exit:
@@ -105,6 +107,8 @@ no_exit:
 	notify_deinit(serve);
 	facts_deinit(&serve->facts);
 no_facts:
+	if (!config->relays)
+		insight_destroy(serve->insight);
 	free(serve->streams.table);
 no_streams:
 	once_destroy(serve->once);
@@ -130,6 +134,8 @@ serve_destroy(struct serve *serve)
 	command_deinit(serve);
 	notify_deinit(serve);
 	facts_deinit(&serve->facts);
+	if (!serve->config.relays)
+		insight_destroy(serve->insight);
 	uploads_deinit(&serve->uploads);
 	seen_clear(&serve->restaged);
 	once_destroy(serve->once);
@@ -215,7 +221,8 @@ serve_waits(const struct serve *serve)
 bool
 serve_is_watching(const struct serve *serve)
 {
-	return (serve->config.worker_count > 1 || serve->config.ring) && shard_is_watched(serve->shard);
+	return (serve->config.worker_count > 1 || serve->config.ring) &&
+	    (shard_is_watched(serve->shard) || serve->monitors.first);
 }
 
 bool

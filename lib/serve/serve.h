@@ -116,6 +116,8 @@ struct serve_config {
 	bool resp_scripts_off;                        /* no Lua runs here */
 	uint32_t keyspace_events;                     /* enum keyspace_flag */
 	bool times_scripts;                           /* CPU time counts as work, and ends slices; not in simulators */
+	uint64_t (*read_clock)(void);                 /* mono_ns, to time commands; NULL: they take no time */
+	uint32_t idle_timeout_s;                      /* of connections, for CONFIG GET */
 	const struct stream_usage *usage;             /* of the process; NULL: not known */
 	struct script_cache *scripts;                 /* of the node, for RESP; NULL: none are kept */
 	struct relays *relays;                        /* of the node (relay.h); NULL: there is neither tracking nor pub/sub */

@@ -196,11 +196,30 @@ serve_see_table(struct serve *serve, const struct now *now)
 		commit_wait_switch(serve, now);
 }
 
+static bool
+is_of_http_client(const struct burst *burst, const struct frame *frame)
+{
+	return frame->datagram->mail->home == MAIL_HOME_LOCAL && op_has_key(burst->requests[frame->first].op);
+}
+
+static ON_WORKER void
+count_arrivals(struct serve *serve, const struct burst *burst, uint32_t count)
+{
+	counter_add(serve->config.counters, COUNTER_COMMANDS, count);
+	if (!serve_is_monitored(serve))
+		return;
+	for (const struct frame *frame = burst->frames; frame < burst->frames + burst->frame_count; frame++)
+		if (!frame->datagram->mail)
+			monitor_show(serve, &burst->now, &frame->datagram->peer, burst->requests + frame->first,
+			    frame->count);
+}
+
 static ON_WORKER void
 parse_datagrams(struct serve *serve, struct burst *burst)
 {
 	struct datagram *datagram = burst->datagrams, *end = datagram + burst->datagram_count;
 	struct frame *frame = burst->frames;
+	uint32_t mailed = 0; /* requests that were counted where they arrived */
 
 	for (; datagram < end; datagram++) {
 		frame->datagram = datagram;
@@ -213,12 +232,16 @@ parse_datagrams(struct serve *serve, struct burst *burst)
 			continue;
 		frame->proven = true;
 		frame->stamp = 0;
-		if (__builtin_expect(datagram->mail != NULL, 0))
+		if (__builtin_expect(datagram->mail != NULL, 0)) {
 			timing_take_over(frame, datagram->mail);
+			mailed += is_of_http_client(burst, frame) ? 0 : frame->count;
+		}
 		burst->request_count += frame->count;
 		frame++;
 	}
 	burst->frame_count = (uint32_t)(frame - burst->frames);
+	if (burst->request_count > mailed)
+		count_arrivals(serve, burst, burst->request_count - mailed);
 }
 
 void

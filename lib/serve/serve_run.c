@@ -1,27 +1,25 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
-#include "proto/resp/share.h"
 #include "proto/step.h"
 #include "ring/slot.h"
 #include "serve/ask.h"
 #include "serve/durable.h"
 #include "serve/flush.h"
 #include "serve/hand_over.h"
+#include "serve/insight/clients.h"
 #include "serve/isolation.h"
 #include "serve/level.h"
 #include "serve/list.h"
-#include "serve/log_wait.h"
+#include "serve/local.h"
 #include "serve/notify/notify.h"
 #include "serve/owner.h"
 #include "serve/read.h"
 #include "serve/redis/pages/ahead.h"
 #include "serve/redis/pages/request.h"
 #include "serve/redis/run/command.h"
-#include "serve/redis/run/step_board.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
-#include "serve/stats.h"
 #include "store/reap.h"
 
 /*
@@ -52,6 +50,7 @@ struct run {
 	bool has_turn;        /* the frame's mail has just left the budget's queue */
 	uint8_t why;          /* with this status; OK: they wait behind a request that is deferred */
 	uint64_t mailed;      /* digests of this frame's mailed writes, likewise */
+	uint32_t lengths;     /* of all values so far, joined by OR */
 	struct hand_over over; /* their mails */
 	struct command_turn commands;
 	struct read_tally tally;
@@ -485,6 +484,8 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		respond(response, route.status);
 	} else if (route.worker != serve->config.worker) {
 		run_elsewhere(run, request, route.worker, response);
+	} else if (request->op == OP_CLIENTS) {
+		clients_execute(serve, run->now, request, response);
 	} else if (place >= run->wait_from) {
 		postpone_write(run, request, response);
 	} else if (op_is_shard_job(request->op)) {
@@ -628,10 +629,14 @@ run_read(struct run *run, struct request *request, uint32_t place, const struct 
 	if (item_has_options(item) && tree_has_flags(item_client_flags(item)) &&
 	    read_pages(run, request, place, item, response))
 		return;
-	if (is_plain_get(request))
+	if (is_plain_get(request)) {
 		read_get(&run->tally, item, response);
-	else
-		read_other(&run->tally, run->now, request, item, response);
+		return;
+	}
+	read_other(&run->tally, run->now, request, item, response);
+	if (request_wants_frequency(request))
+		response->number += hot_key_frequency(run->serve->insight->hot, run->serve->config.worker_count,
+		    run->now->mono_ns, request->key);
 }
 
 static ON_WORKER void
@@ -658,9 +663,6 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	case OP_NONE:
 		respond(response, request->local);
 		break;
-	case OP_PING:
-		respond(response, OP_STATUS_OK);
-		break;
 	case OP_FLUSH:
 		run_flush(run, request, response);
 		break;
@@ -671,31 +673,11 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 	case OP_PART:
 		run_delegated(run, request, place, response);
 		break;
-	case OP_PERSIST:
-		log_wait_begin(run->serve, request, response);
-		break;
-	case OP_SUBSCRIBERS:
-		notify_count_subscribers(run->serve, request, response);
-		break;
-	case OP_KILL:
-		respond(response, OP_STATUS_OK);
-		response->number = run->serve->config.steps ? step_board_kill_scripts(run->serve->config.steps) : 0;
-		break;
-	case OP_SHARE:
-		respond(response,
-		    resp_take_shared(&run->serve->facts.facts, request) ? OP_STATUS_OK : OP_STATUS_BAD_REQUEST);
-		break;
-	case OP_STATS:
-		stats_execute(run->serve, run->now, request, response);
-		break;
-	case OP_TOPOLOGY:
-		stats_topology(run->serve, request, response);
-		break;
 	default:
 		if (route_is_for_owner(request->op))
 			run_owned(run, request, place, response);
 		else
-			CHECK(!"an operation that nobody wrote the code for");
+			local_execute(run->serve, run->now, request, response);
 	}
 }
 
@@ -818,10 +800,13 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 			skip(run, &requests[i], &responses[i]);
 			continue;
 		}
-		if (op_is_read(requests[i].op))
+		if (op_is_read(requests[i].op)) {
 			run_read(run, &requests[i], place, batch.items[i], &responses[i]);
-		else
+		} else {
 			run_other(run, &requests[i], place, &responses[i]);
+			run->lengths |= requests[i].value.len;
+		}
+		run->lengths |= responses[i].value.len;
 	}
 }
 
@@ -858,6 +843,10 @@ run_all(struct serve *serve, struct burst *burst)
 	if (__builtin_expect(serve_shares_writes(serve), 0))
 		shard_group(serve->shard, false);
 	add_counters(&run);
+	if (sample_is_due(&serve->sampler, burst))
+		sample_burst(serve, burst);
+	if (__builtin_expect(run.lengths >= SAMPLE_LARGE / 4, 0)) /* a key and two values make up a size */
+		sample_large(serve, burst);
 }
 
 /* Connections had theirs when they were asked about (ask.h). A memcached datagram goes on as a whole, and replicas answer parts of it at most. */
@@ -884,8 +873,13 @@ serve_run(struct serve *serve, struct burst *burst)
 		hand_over_burst(serve, burst);
 	}
 	serve->list_left = LIST_POSITIONS_BURST;
-	if (burst->request_count > 0) /* mails that come home answered have none */
+	if (burst->request_count > 0) { /* mails that come home answered have none */
+		const uint64_t began_ns = burst->pass_count > 0 ? timing_begin_run(serve) : 0;
+
 		run_all(serve, burst);
+		if (burst->pass_count > 0)
+			timing_end_run(serve, burst, began_ns);
+	}
 	/* Behind the burst's own requests: a stream's flush may not overtake the passes before it. */
 	if (serve->asks.local.first || serve->asks.foreign.first)
 		asks_start(serve, burst);

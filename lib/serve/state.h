@@ -17,6 +17,8 @@
 #include "serve/budget.h"
 #include "serve/commit_wait.h"
 #include "serve/facts.h"
+#include "serve/insight/monitor.h"
+#include "serve/insight/sample.h"
 #include "serve/job_queue.h"
 #include "serve/mails.h"
 #include "serve/notify/keyspace.h"
@@ -56,6 +58,7 @@ struct serve {
 	/* set once */
 	struct serve_config config;
 	struct shard *shard; /* this worker's */
+	struct insight *insight; /* that of config.relays; without those, this worker's own */
 	uint32_t writer_count, first_slot; /* store_writer_count(), and store_first_slot() of this worker */
 	bool reads_others;   /* other workers own keys too */
 	const struct serve_secrets *_Atomic secrets; /* never NULL */
@@ -71,6 +74,7 @@ struct serve {
 	struct budget budget;
 	struct numbers numbers;
 	struct timing timing;
+	struct sampler sampler;
 	struct commit_wait *commit_wait;             /* NULL: answers do not wait */
 	struct commit_wait *commit_wait_spare;       /* ... under this table: it is here until there are copies */
 	bool notifies;                 /* some connection waits for what others do (notify/notify.h) */
@@ -89,6 +93,7 @@ struct serve {
 	struct now now;                /* in a cluster: of this burst */
 	struct flush_checked flush_checked;
 	uint64_t room_kept;    /* bytes for writes of this burst that were told that there is room (room.h) */
+	uint64_t timed_ns;     /* of this burst's requests that were timed one by one */
 	uint32_t scratch_used; /* in this burst */
 	uint32_t list_left;    /* positions of the shard that KEYS and the like may still look at in this burst */
 	uint32_t lent_replies; /* items in attempt->lent */
@@ -107,6 +112,7 @@ struct serve {
 	struct waiters waiters;
 	struct notices notices;
 	struct messages messages;
+	struct monitors monitors;
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
 	struct previous_cache previous;
@@ -172,6 +178,12 @@ static inline enum level
 serve_read_level(const struct serve *serve)
 {
 	return (enum level)__atomic_load_n(&serve->config.read_level, __ATOMIC_RELAXED);
+}
+
+static inline bool
+serve_is_monitored(const struct serve *serve)
+{
+	return __builtin_expect(atomic_load_explicit(&serve->insight->monitors, memory_order_relaxed) > 0, 0);
 }
 
 /* An answer without an item. */

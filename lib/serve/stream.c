@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "serve/ask.h"
 #include "serve/condition.h"
+#include "serve/insight/clients.h"
 #include "serve/isolation.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
@@ -60,6 +61,7 @@ end(struct serve *serve, struct stream *stream)
 
 	if (stream->service == 0)
 		return;
+	sample_connection(serve, serve->streams.now_ns, (uint32_t)(stream - serve->streams.table));
 	if (serve->notifies)
 		notify_close(serve, (uint32_t)(stream - serve->streams.table));
 	facts_close(serve, (uint32_t)(stream - serve->streams.table));
@@ -112,6 +114,26 @@ is_lone_get(const struct visit *v, const struct request *requests, uint32_t coun
 	    !v->serve->config.ring && !v->stream->body && !v->serve->steps.is_closed;
 }
 
+static inline struct stream_client *
+client_of(const struct serve *serve, const struct turn *turn)
+{
+	return &serve->facts.table[turn->id.index].client;
+}
+
+static inline ON_WORKER void
+note_arrival(struct visit *v, const struct request *requests, uint32_t count)
+{
+	struct stream_client *client = client_of(v->serve, v->turn);
+	const struct request *last = &requests[count - 1];
+
+	if (last->op != OP_PART) { /* the rest of a long reply */
+		client->last_verb = last->verb;
+		client->last_op = last->op;
+	}
+	if (!v->protocol->counts_commands && serve_is_monitored(v->serve))
+		monitor_show(v->serve, &v->burst->now, &v->turn->peer, requests, count);
+}
+
 /* The pass waits for others, or becomes a frame. */
 static ON_WORKER void
 go(struct visit *v, struct view input, uint32_t count)
@@ -121,6 +143,7 @@ go(struct visit *v, struct view input, uint32_t count)
 	struct request *requests = burst->requests + burst->request_count;
 	uint64_t stamp = 0, work = 0;
 
+	note_arrival(v, requests, count);
 	if (timing_is_due(&v->serve->timing, burst->now.mono_ns, count))
 		stamp = timing_stamp_pass(&v->serve->timing, burst->now.mono_ns, burst->requests + burst->request_count, count);
 	if (is_lone_get(v, requests, count)) {
@@ -141,6 +164,7 @@ go(struct visit *v, struct view input, uint32_t count)
 	if (stream->ask) {
 		stream->ask->waits |= work != 0; /* it runs in a later round, under that round's budget */
 		stream->ask->since = v->serve->tracks.round;
+		stream->ask->parsed_ns = burst->now.mono_ns;
 		stream->ask->stamp = stamp;
 		v->turn->pause = true;
 		return;
@@ -222,11 +246,12 @@ take_pass(struct visit *v)
 		pass.body_request = stream->body->request;
 	}
 	pass.count = pass.consumed = pass.wanted = pass.body_len = 0;
-	pass.close = pass.more = pass.settle = pass.body = false;
+	pass.close = pass.more = pass.settle = pass.body = pass.is_held = false;
 	v->protocol->parse(&pass);
 	CHECK(pass.consumed <= input.len && pass.count <= FRAME_OPS_MAX);
 	turn->consumed += pass.consumed;
 	turn->wanted = pass.wanted;
+	client_of(v->serve, turn)->bytes_in += pass.consumed;
 	if (body && pass.consumed + pass.count > 0)
 		end_body(v, pass.count);
 	if (pass.count > 0)
@@ -240,6 +265,10 @@ take_pass(struct visit *v)
 	if (stream->ask)
 		return false;
 	turn->close |= stream->closing;
+	if (__builtin_expect(pass.is_held, 0) && pass.count == 0) {
+		clients_hold(v->serve, turn);
+		return false;
+	}
 	if (turn->close || turn->abort || stream->body || !pass.more || pass.count + pass.consumed == 0) {
 		turn->again = !turn->close && (pass.more || (stream->body && stream->body->parsed)) && pass.count + pass.consumed > 0;
 		return false;
@@ -304,6 +333,8 @@ fill(struct visit *v)
 		turn->close = turn->finished; /* the rest will not come */
 		return false;
 	}
+	client_of(v->serve, turn)->bytes_in += body->given;
+	v->serve->facts.table[turn->id.index].unsampled += body->given;
 	body->filled += body->given;
 	body->given = 0;
 	if (body->filled == body->len)
@@ -349,6 +380,7 @@ void
 streams_parse(struct serve *serve, struct burst *burst)
 {
 	serve->streams.blocks = burst->turns[0].blocks;
+	serve->streams.now_ns = burst->now.mono_ns;
 	facts_refresh(serve, &burst->now);
 	for (uint32_t i = 0; i < burst->turn_count; i++) {
 		if (i + 1 < burst->turn_count)
@@ -406,6 +438,7 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	ask->service = frame->service;
 	ask->stamp = frame->stamp;
 	ask->since = stream->ask ? stream->ask->since : serve->tracks.round;
+	ask->parsed_ns = stream->ask ? stream->ask->parsed_ns : burst->now.mono_ns;
 	for (uint32_t i = 0; i < ask->count; i++)
 		ask->requests[i].index = (uint8_t)i;
 	ask_keep(ask, burst->responses + frame->first, UINT64_MAX >> (64 - frame->count) & ~deferred);
@@ -462,12 +495,30 @@ defer_reply(struct serve *serve, struct burst *burst, struct frame *frame, bool 
 	return true;
 }
 
-static inline void
-compose(const struct serve *serve, struct stream_reply *reply)
+static inline ON_WORKER void
+count_reply(struct serve *serve, const struct stream_reply *reply, uint32_t commands, uint32_t len)
 {
-	if (__builtin_expect(protocol_of(serve, reply->frame->service)->compose(reply), 1))
-		return;
-	if (reply->is_broken)
+	const uint32_t connection = reply->frame->turn->id.index;
+	struct facts_client *entry = &serve->facts.table[connection];
+
+	counter_add(serve->config.counters, COUNTER_COMMANDS, commands);
+	entry->client.commands += commands;
+	entry->client.bytes_out += len;
+	entry->unsampled += commands * HOT_BYTES_LIKE_A_REQUEST + len + reply->input.len;
+	if (__builtin_expect(entry->unsampled >= serve->sampler.gap * HOT_BYTES_LIKE_A_REQUEST, 0))
+		sample_connection(serve, reply->now->mono_ns, connection);
+}
+
+static inline ON_WORKER void
+compose(struct serve *serve, struct stream_reply *reply)
+{
+	const struct stream_protocol *protocol = protocol_of(serve, reply->frame->service);
+	const uint32_t len_before = reply->out->len;
+
+	if (__builtin_expect(protocol->compose(reply), 1))
+		count_reply(serve, reply, protocol->counts_commands ? reply->commands : reply->count - reply->first -
+		    reply->unfinished, reply->out->len - len_before);
+	else if (reply->is_broken)
 		reply->frame->turn->abort = true;
 	else
 		refuse_connection(serve, reply->frame->turn, "a reply");
@@ -521,6 +572,8 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		restore_ops(burst->requests + frame->first, stream->ask);
 		ask_doubt(stream->ask, burst->responses + frame->first);
 		condition_explain(serve, reply.requests, burst->responses + frame->first, frame->count);
+		reply.waited_ns = burst->now.mono_ns - stream->ask->parsed_ns;
+		insight_note_spike(serve->insight, &burst->now, SPIKE_WAIT, reply.waited_ns);
 	}
 	if (__builtin_expect(stream_wants_key_count(&reply), 0))
 		facts_count_keys(serve, &burst->now);

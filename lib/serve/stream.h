@@ -45,6 +45,7 @@ struct streams {
 	uint32_t size;
 	/* owner lcore */
 	struct blocks *blocks; /* of the turns; NULL: there were none */
+	uint64_t now_ns;       /* of the last turns */
 	uint64_t body_bytes;   /* of items whose values are on their way */
 	uint8_t swallow[BODY_SWALLOW]; /* bytes that nobody wants */
 };

@@ -1,5 +1,7 @@
 #include "serve/timing.h"
 
+#include "serve/state.h"
+
 enum { TIME_SHIFT = 2 * TIMING_FIELD_BITS };
 
 _Static_assert((int)OP_NUMBERS == (int)COUNTERS_OPERATIONS, "struct counters has durations for each operation");
@@ -46,6 +48,21 @@ timing_stamp_burst(struct timing *timing, struct burst *burst)
 		frame++;
 	if (!frame->datagram->mail) /* a mail was sampled where its datagram arrived */
 		frame->stamp = stamp_of(burst->now.mono_ns, burst->requests + frame->first, place - frame->first);
+}
+
+uint64_t
+timing_begin_run(struct serve *serve)
+{
+	serve->timed_ns = 0;
+	return meter_clock(&serve->facts.facts.meter);
+}
+
+void
+timing_end_run(struct serve *serve, const struct burst *burst, uint64_t began_ns)
+{
+	struct insight_meter *meter = &serve->facts.facts.meter;
+
+	meter->share_ns = meter_since(meter, began_ns + serve->timed_ns) / burst->request_count;
 }
 
 void

@@ -73,6 +73,10 @@ timing_end(struct burst *burst, uint64_t stamp)
 		burst->timed[burst->timed_count++] = stamp;
 }
 
+/* These enclose the run of a burst with passes, whose commands get an equal share of its time (insight/insight.h). */
+uint64_t timing_begin_run(struct serve *serve);
+void timing_end_run(struct serve *serve, const struct burst *burst, uint64_t began_ns);
+
 /* Records the latencies. Call when the burst's answers have been sent. */
 void timing_count(const struct burst *burst, uint64_t now_ns, struct counters *counters);
 

@@ -146,6 +146,8 @@ void
 evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest)
 {
 	departures_note(shard, now, item, DEPARTURE_EVICTED);
+	if (item_client_flags(item) != 0) /* a string may have taken the key of a queue */
+		queues_note_eviction(&shard->queues, item_key(item), digest);
 	if (item_is_head(item))
 		trees_doom(shard, item);
 	shard_unlink(shard, position, item, digest);

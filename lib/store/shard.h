@@ -22,6 +22,7 @@
 #include "store/growth.h"
 #include "store/keymap.h"
 #include "store/protection.h"
+#include "store/queues.h"
 #include "store/s3fifo.h"
 #include "store/sequence.h"
 #include "store/slots.h"
@@ -138,6 +139,7 @@ struct shard {
 	uint64_t refused_memory, refused_retired;
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
 	struct protection protection;
+	struct queues queues;
 } __attribute__((aligned(64)));
 
 enum status shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,

@@ -140,6 +140,7 @@ shard_stats(const struct shard *shard, struct shard_stats *stats)
 		.retired = figure_read(&shard->retired_count),
 		.evictions = figure_read(&shard->evictions),
 		.evictions_table_full = figure_read(&shard->evictions_table_full),
+		.evicted_queues = figure_read(&shard->queues.evicted),
 		.expired_reclaimed = figure_read(&shard->expired_reclaimed),
 		.total_items = figure_read(&shard->total_items),
 		.refused_memory = figure_read(&shard->refused_memory),

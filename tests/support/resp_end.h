@@ -119,6 +119,7 @@ resp_node_create(const char *password)
 	node->pubsub = (struct pubsub){ broker_create(1), node->subscribers, .counters = &node->counters };
 	CHECK(node->pubsub.broker);
 	node->facts.pubsub = node->serve->facts.facts.pubsub = &node->pubsub;
+	node->facts.meter = node->serve->facts.facts.meter; /* every command is notable, so each gets its record */
 	node->facts.ids = node->all_ids;
 	node->all_ids[0] = node->ids;
 	for (uint32_t i = 0; i < RESP_END_CONNECTIONS; i++) {

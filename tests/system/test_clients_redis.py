@@ -173,7 +173,9 @@ def benchmark(end, arguments):
 # --- what stands between ----------------------------------------------------------------
 
 def test_exporter(end):
-    have("prometheus-redis-exporter", "curl")
+    have("prometheus-redis-exporter", "curl", "redis-cli")
+    for command in (("SET", "exported", "v"), ("LPOP", "exported")):
+        end.run("redis-cli", "-h", end.host, "-p", end.port["resp"], *command)
     with end.background("prometheus-redis-exporter", "-redis.addr", f"redis://{end.host}:{end.port['resp']}",
                         "-web.listen-address", f"{end.lab.local}:9121", ready=lambda: end.listens(9121)):
         said = end.run("curl", "-sS", f"http://{end.lab.local}:9121/metrics").stdout
@@ -183,6 +185,13 @@ def test_exporter(end):
     for name in ("redis_connected_clients", "redis_memory_used_bytes", "redis_keyspace_hits_total", "redis_keyspace_misses_total",
                  "redis_commands_processed_total", "redis_evicted_keys_total", "redis_expired_keys_total", "redis_uptime_in_seconds"):
         assert float(figures[name]) >= 0, name
+    # Each panel of the exporter's own Grafana dashboard draws from these.
+    for name in ("memory_max_bytes", "net_input_bytes_total", "net_output_bytes_total", "blocked_clients",
+                 'db_keys{db="db0"}', 'db_keys_expiring{db="db0"}', 'commands_total{cmd="set"}',
+                 'commands_duration_seconds_total{cmd="set"}', 'commands_failed_calls_total{cmd="lpop"}',
+                 'errors_total{err="WRONGTYPE"}', 'latency_percentiles_usec{cmd="set",quantile="99"}',
+                 "slowlog_length"):
+        assert re.search(rf"^redis_{re.escape(name)} \d", said, re.M), name
     assert re.search(r'^redis_instance_info\{.*redis_version="\d', said, re.M), "no redis_instance_info"
 
 

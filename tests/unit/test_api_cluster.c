@@ -171,7 +171,7 @@ members_are_told_with_their_addresses(void **state)
 	json_incref(json_array_get(members, 0));
 	expect_json(json_array_get(members, 0), "{\"node_id\": \"n1\", \"status\": \"Alive\", \"phi\": 0.0, \"incarnation\": 1,"
 	    " \"address\": \"10.9.0.1:7946\", \"api_addr\": \"10.9.0.1:7411\", \"self\": true, \"weight\": 64, \"rack\": 0,"
-	    " \"boot\": \"000000000000b007\", \"resp_addr\": null}");
+	    " \"boot\": \"000000000000b007\", \"resp_addr\": null, \"stopped\": false}");
 	json_decref(body);
 }
 
@@ -700,7 +700,8 @@ events_come_as_they_happen(void **state)
 	assert_int_equal(json_integer_value(json_object_get(data, "sequence")), life + 2);
 	json_object_del(data, "sequence");
 	expect_json(data, "{\"time_ms\": 1234, \"event\": \"state\", \"node_id\": \"n3\", \"status\": \"Dead\","
-	    " \"status_before\": \"Alive\", \"incarnation\": 0, \"epoch\": 7, \"duration_ms\": 0.0}");
+	    " \"status_before\": \"Alive\", \"incarnation\": 0, \"epoch\": 7, \"duration_ms\": 0.0,"
+	    " \"stopped\": false}");
 }
 
 /* Each process counted from 1: who came back after a restart and as many events missed them, and was not told. */

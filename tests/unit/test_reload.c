@@ -26,6 +26,15 @@ static struct core_settings core_settings; /* as passed to the control core */
 static enum level reads;
 static int core_set_count;
 
+const struct node_config *
+node_config(const struct node *node)
+{
+	static const struct node_config without_relays;
+
+	(void)node;
+	return &without_relays;
+}
+
 struct store *
 node_store(const struct node *node)
 {

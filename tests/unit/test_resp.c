@@ -281,7 +281,7 @@ test_names_and_info(void **state)
 	resp_conn_feed(node, conn, "CLIENT INFO\r\n", 13);
 	reply = resp_conn_take(node, conn, &len);
 	assert_non_null(strstr((char *)reply, "id=1 addr=127.0.0.1:0 laddr=127.0.0.1:0 name=me age=0 "));
-	assert_non_null(strstr((char *)reply, " resp=2 lib-name=py lib-ver=1.2\n"));
+	assert_non_null(strstr((char *)reply, " resp=2 lib-name=py lib-ver=1.2 tot-net-in="));
 	free(reply);
 	expect("CLIENT ID\r\n", ":1\r\n");
 	expect("CLIENT KILL ID 1\r\nPING\r\n", ":0\r\n+PONG\r\n");
@@ -312,6 +312,7 @@ answer_second(const char *sent, enum op_status status, uint32_t passes, uint32_t
 	struct resp_conn *conn = &node->conns[0];
 	uint32_t at = 0, size = (uint32_t)strlen(sent);
 
+	node->facts.client = &conn->client;
 	for (uint32_t n = 0; n < passes;) {
 		struct stream_pass pass = { .now = &node->now, .input = view_of((const uint8_t *)sent + at, size - at), .state = &conn->state,
 			.blocks = &node->blocks, .facts = &node->facts, .requests = node->requests };

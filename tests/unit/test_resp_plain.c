@@ -13,7 +13,8 @@
 enum { CASES = 4000, TEXT_SIZE = 1 << 16, VALUE_SIZE = 10001 };
 
 static const struct now now = { .mono_ns = 1, .wall_ms = 1700000000000 };
-static const struct stream_facts facts = { .worker_count = 1 };
+static struct command_stats stats;
+static const struct stream_facts facts = { .worker_count = 1, .meter = { .stats = &stats, .notable_ns = UINT64_MAX } };
 static struct blocks blocks;
 
 struct parsed {
@@ -100,7 +101,7 @@ assert_same_passes(const struct stream_pass *a, const struct stream_pass *b)
 
 /* That a connection listens changes none of these replies, but the short way declines it. */
 static uint32_t
-compose(struct parsed *parsed, const struct response *responses, bool is_general, uint8_t *text)
+compose(struct parsed *parsed, const struct response *responses, bool is_general, uint8_t *text, uint32_t *commands)
 {
 	struct outq out = { 0 };
 	struct stream_reply reply = { .input = parsed->pass.input, .requests = parsed->requests, .responses = responses,
@@ -110,6 +111,7 @@ compose(struct parsed *parsed, const struct response *responses, bool is_general
 
 	resp_state(&parsed->state)->shown = is_general ? RESP_SHOWN_LISTENS : 0;
 	assert_true(resp_stream_protocol.compose(&reply));
+	*commands = reply.commands;
 	len = out.len;
 	outq_read(&out, 0, text, len);
 	outq_clear(&blocks, &out);
@@ -145,7 +147,7 @@ both_ways_agree(void **state)
 	assert_true(blocks_init(&blocks, 8 << 20));
 	for (uint32_t i = 0; i < CASES; i++) {
 		const struct view input = draw_input(&prng);
-		uint32_t len;
+		uint32_t len, commands[2];
 
 		parse(&plain, view_of(input.data, 0), false);
 		plain.pass.input = input;
@@ -154,8 +156,9 @@ both_ways_agree(void **state)
 		parse(&general, input, true);
 		assert_same_passes(&plain.pass, &general.pass);
 		draw_responses(&prng, responses);
-		len = compose(&plain, responses, false, texts[0]);
-		assert_int_equal(compose(&general, responses, true, texts[1]), len);
+		len = compose(&plain, responses, false, texts[0], &commands[0]);
+		assert_int_equal(compose(&general, responses, true, texts[1], &commands[1]), len);
+		assert_int_equal(commands[0], commands[1]);
 		assert_memory_equal(texts[0], texts[1], len);
 		free((void *)(uintptr_t)input.data);
 	}

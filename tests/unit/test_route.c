@@ -106,6 +106,7 @@ static const struct {
 	{ OP_PART, { "worker 2", "worker 2", "node", "not_joined" } },
 	{ OP_KILL, { "any", "any", "any", "any" } },
 	{ OP_SHARE, { "any", "any", "any", "any" } },
+	{ OP_INSIGHT, { "any", "any", "any", "any" } },
 	{ OP_GUARD, { "worker 2", "worker 2", "node", "not_joined" } },
 };
 

@@ -5,6 +5,7 @@
 
 #include "api_rig.h"
 #include "app/slipringd/supervise.h"
+#include "store/queues.h"
 
 static int steps, reloads;
 
@@ -14,6 +15,13 @@ store_trim(struct store *store)
 {
 	(void)store;
 	steps++;
+}
+
+struct view
+shard_first_evicted_queue(const struct shard *shard)
+{
+	(void)shard;
+	return view_text("");
 }
 
 void

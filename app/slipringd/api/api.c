@@ -14,6 +14,7 @@
 #include "slipringd/api/cache_http.h"
 #include "slipringd/api/cluster.h"
 #include "slipringd/api/events.h"
+#include "slipringd/api/inquiry.h"
 #include "slipringd/api/keys.h"
 #include "slipringd/api/metrics.h"
 #include "slipringd/api/page.h"
@@ -22,6 +23,7 @@
 #include "slipringd/api/replicas.h"
 #include "slipringd/api/sweep.h"
 #include "slipringd/clock.h"
+#include "slipringd/live.h"
 #include "slipringd/log.h"
 #include "slipringd/logins.h"
 #include "slipringd/refusals.h"
@@ -149,6 +151,7 @@ put_log_level(void *context, const struct http_request *request, struct http_rep
 		log_level_set(level);
 	log_info("log level is now %s (%s %s)", log_level_name(level), request->who.by, request->who.name);
 	log_level_set(level);
+	live_publish_log_level(((struct api *)context)->config.node);
 	get_log_level(context, request, reply);
 }
 
@@ -365,6 +368,15 @@ post_sweep(void *context, const struct http_request *request, struct http_reply 
 }
 
 static void
+inquire(void *context, const struct http_request *request, struct http_reply *reply)
+{
+	struct api *api = context;
+
+	inquiry_start(request->route == ROUTE_HOT ? &inquiry_hot : request->route == ROUTE_SLOW ? &inquiry_slow :
+	    request->route == ROUTE_CLIENTS ? &inquiry_clients : &inquiry_kill, api->view, api->cache, request, reply);
+}
+
+static void
 get_openapi_yaml(void *context, const struct http_request *request, struct http_reply *reply)
 {
 	(void)context;
@@ -418,6 +430,10 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_EVICT] = post_sweep,
 	[ROUTE_EXPIRE] = post_sweep,
 	[ROUTE_CLEAR] = post_sweep,
+	[ROUTE_HOT] = inquire,
+	[ROUTE_SLOW] = inquire,
+	[ROUTE_CLIENTS] = inquire,
+	[ROUTE_CLIENTS_KILL] = inquire,
 	[ROUTE_PROGRESS] = post_progress,
 };
 

@@ -62,8 +62,8 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 static bool
 needs_ask(const struct cache_op *op)
 {
-	return op->op == OP_KEYS || op->op == OP_COMMAND || op->in_parts || op->key.len > KEY_LEN_MAX ||
-	    op->database != 0;
+	return op->op == OP_KEYS || op->op == OP_COMMAND || op_is_for_member(op->op) || op->in_parts ||
+	    op->key.len > KEY_LEN_MAX || op->database != 0;
 }
 
 static bool
@@ -184,7 +184,8 @@ keep_value(struct cache_job *job, struct cache_op *op, struct view part)
 static void
 take_first(struct cache_job *job, struct cache_op *op, const struct native_result *result)
 {
-	enum native_answer answer = op_is_native(op->op) ? native_rule((uint8_t)op->op)->answer : NATIVE_ANSWER_ITEM;
+	enum native_answer answer = op_is_native(op->op) ? native_rule((uint8_t)op->op)->answer :
+	    op_is_for_member(op->op) ? NATIVE_ANSWER_KEYS : NATIVE_ANSWER_ITEM;
 
 	op->way.handle = result->number;
 	switch (answer) {

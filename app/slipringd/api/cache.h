@@ -36,6 +36,7 @@ enum { CACHE_TIMEOUT = 256 };
 /* One operation, zero where nothing is said; key and value are the maker's until `done`. */
 struct cache_op {
 	enum op op;            /* OP_GET, OP_META, OP_SET, OP_DELETE, OP_FLUSH, OP_KEYS, OP_EVICT, OP_EXPIRE, OP_PART, OP_COMMAND */
+	                       /* ... and OP_CLIENTS and OP_INSIGHT, whose pages come like those of KEYS */
 	struct view key, value; /* KEYS: the prefix */
 	uint64_t target;       /* FLUSH and those after it: id of the member that is to do it; 0: this node */
 	uint16_t slot;         /* KEYS, EVICT, EXPIRE: names a shard; others: the module's */

@@ -45,10 +45,10 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 		    FLAT_IN_PARTS : FLAT_WHOLE);
 	if (request->op == OP_COMMAND)
 		delegation_store(&single->request, &(struct delegation){ single->request.value, .key_count = 1 });
-	if (request->op == OP_KEYS) {
+	if (request->op == OP_KEYS)
 		single->request.options = REQUEST_WIDE;
+	if (request->op == OP_KEYS || op_is_for_member(request->op))
 		single->request.delta = mail->target;
-	}
 	mail->service = SERVICE_ASK;
 	mail->ask = &single->ask;
 	mail->ops = 1;

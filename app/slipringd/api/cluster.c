@@ -184,12 +184,12 @@ resp_addr_json(const struct cluster_member_view *member)
 static json_t *
 member_object(const struct cluster_member_view *member)
 {
-	return with_witness(json_pack("{s:s, s:s, s:f, s:I, s:o, s:o, s:b, s:i, s:I, s:o, s:o}",
+	return with_witness(json_pack("{s:s, s:s, s:f, s:I, s:o, s:o, s:b, s:i, s:I, s:o, s:o, s:b}",
 	    "node_id", member->id, "status",
 	    member_state_name(member->state), "phi", member->phi, "incarnation", (json_int_t)member->incarnation, "address",
 	    api_address_json(&member->address), "api_addr", api_addr_json(member), "self", member->self, "weight",
 	    (int)member->weight, "rack", (json_int_t)member->rack, "boot", api_hex_json(member->boot),
-	    "resp_addr", resp_addr_json(member)), member);
+	    "resp_addr", resp_addr_json(member), "stopped", member->was_stopped), member);
 }
 
 json_t *

@@ -34,11 +34,11 @@ state_json(uint8_t state)
 static json_t *
 event_object(const struct core_event *event)
 {
-	return json_pack("{s:I, s:I, s:s, s:o, s:o, s:o, s:I, s:I, s:f}", "sequence", (json_int_t)event->sequence, "time_ms",
+	return json_pack("{s:I, s:I, s:s, s:o, s:o, s:o, s:I, s:I, s:f, s:b}", "sequence", (json_int_t)event->sequence, "time_ms",
 	    (json_int_t)event->wall_ms, "event", core_event_name(event), "node_id",
 	    *event->id ? json_string(event->id) : json_null(), "status", state_json(event->state), "status_before",
 	    state_json(event->state_before), "incarnation", (json_int_t)event->incarnation, "epoch",
-	    (json_int_t)event->epoch, "duration_ms", (double)event->ns / 1e6);
+	    (json_int_t)event->epoch, "duration_ms", (double)event->ns / 1e6, "stopped", event->is_planned);
 }
 
 /* Where the text goes. */

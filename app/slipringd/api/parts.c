@@ -18,8 +18,9 @@ api_parts_take(const struct api_view *view, enum api_parts_of which, uint32_t *c
 		struct api_part *part = &parts[*count];
 		bool dead = !member || member->state == PEER_DEAD || member->state == PEER_LEFT;
 		bool holds = which == API_PARTS_HOLDERS && ring_state_owns(topology->members[i].state) && !dead;
+		bool serves = which == API_PARTS_SERVERS && member && !member->witness && member->state != PEER_LEFT;
 
-		if (!leads[i] && !holds)
+		if (!leads[i] && !holds && !serves)
 			continue;
 		part->id = topology->members[i].id;
 		part->target = view->core ? part->id : 0;

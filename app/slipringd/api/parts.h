@@ -21,6 +21,7 @@ struct api_part {
 enum api_parts_of {
 	API_PARTS_LEADERS,
 	API_PARTS_HOLDERS, /* the leaders, and all other owners that are not dead */
+	API_PARTS_SERVERS, /* all members that clients may be connected to */
 };
 
 /* By ascending id; to be freed. NULL: no memory. */

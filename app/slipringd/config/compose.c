@@ -265,6 +265,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;
 	node->serve.resp_subscriber_bytes = (uint32_t)config->resp_subscriber_memory;
+	node->serve.idle_timeout_s = (uint32_t)((config->tcp_idle_timeout + NS_PER_SEC - 1) / NS_PER_SEC);
 	node->serve.report_refusal = refusals_report;
 	node->serve.page_size = config->resp_page_size;
 	node->serve.resp_scripts_off = !config->resp_scripts;

@@ -60,6 +60,9 @@ config_place(const struct config *config, const struct schema *schema, uint32_t 
 	case SOURCE_FLAG:
 		config_flag_name(path, text, size);
 		return;
+	case SOURCE_CLIENT:
+		snprintf(text, size, "CONFIG SET");
+		return;
 	case SOURCE_DEFAULT:
 		snprintf(text, size, "default");
 		return;

@@ -65,7 +65,7 @@ struct schema {
 	uint64_t ram_bytes; /* what percentages are of */
 };
 
-enum source { SOURCE_DEFAULT = 0, SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_FLAG };
+enum source { SOURCE_DEFAULT = 0, SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_FLAG, SOURCE_CLIENT };
 
 /* Where a key's value came from. */
 struct origin {

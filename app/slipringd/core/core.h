@@ -44,6 +44,7 @@ struct core_event {
 	uint64_t wall_ms;
 	enum cluster_news news; /* 0: a new epoch */
 	bool witness;           /* the member is one */
+	bool is_planned;        /* the member is silent because it was asked to stop */
 	char id[PEER_ID_MAX + 1];
 	uint8_t state, state_before; /* enum peer_state; a witness that is up is Alive */
 	uint32_t incarnation;

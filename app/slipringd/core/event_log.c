@@ -23,6 +23,7 @@ event_log_convert(struct core_event *event, const struct cluster *cluster, const
 	event->state = event->witness && action->state == PEER_LEAVING ? (uint8_t)PEER_ALIVE : action->state;
 	event->state_before =
 	    event->witness && action->state_before == PEER_LEAVING ? (uint8_t)PEER_ALIVE : action->state_before;
+	event->is_planned = member && member_was_stopped(member);
 	event->incarnation = action->incarnation;
 	event->ns = action->ns;
 	event->address = action->to;
@@ -39,8 +40,8 @@ log_member_state(const struct core_event *e)
 	if (e->state_before == 0)
 		log_write(level, "cluster: %s%s is known, %s", role, e->id, state_name(e->state));
 	else
-		log_write(level, "cluster: %s%s is %s (was %s, incarnation %u)", role, e->id, state_name(e->state),
-		    state_name(e->state_before), e->incarnation);
+		log_write(level, "cluster: %s%s is %s (was %s, incarnation %u)%s", role, e->id, state_name(e->state),
+		    state_name(e->state_before), e->incarnation, e->is_planned ? "; it was asked to stop" : "");
 }
 
 void

@@ -39,14 +39,16 @@ export const json = async (path, options) => JSON.parse((await request(path, opt
 export async function readState() {
   const { text, date } = await request("metrics");
   const metrics = new Metrics(text, performance.now() / 1000);
-  const { node_id: name, members } = await json("cluster/members");
+  const { node_id: name, members: listed } = await json("cluster/members");
+  const members = listed.map((member) => (member.stopped ? { ...member, status: "Stopped" } : member));
   const { copies, persistence = {}, progress = [], warnings = [] } = await json("cluster/status");
   const heartbeat = await json("cluster/heartbeat");
   const ring = await json("cluster/ring");
   const { reasons: unready } = await json("readyz", { statuses: [200, 503] });
+  const { scope } = await json("v1/me");
   const uptime = date / 1000 - metrics.started; // both by the node's clock
   return {
-    name, metrics, members, copies, persistence, progress, warnings, heartbeat, ring, unready, uptime,
+    name, metrics, members, copies, persistence, progress, warnings, heartbeat, ring, unready, uptime, scope,
     clustered: heartbeat.interval_ms > 0, readAt: Date.now()
   };
 }

@@ -10,13 +10,22 @@ import { clock, counted, duration } from "./format.js";
 const LINES_MAX = 200;
 const LEVELS = { Dead: "bad", Suspected: "warn", Alive: "ok" };
 
+const stopped = new Set(); // the nodes that are down on purpose
+
+// A node that was asked to stop becomes Suspected and then Dead, which is one event here.
+function describeState({ node_id: name, status, status_before: before, stopped: planned }) {
+  const wasStopped = stopped.delete(name);
+  if (planned) {
+    stopped.add(name);
+    return wasStopped ? [] : [`${name} was stopped`, "warn"];
+  }
+  const former = before ? ` (before: ${wasStopped ? "stopped" : before.toLowerCase()})` : "";
+  return [`${name} ${status === "Left" ? "has" : "is"} ${status.toLowerCase()}${former}`, LEVELS[status]];
+}
+
 // The text and the level of each kind of event.
 const WORDING = {
-  state: ({ node_id: name, status, status_before: before }) => [
-    `${name} ${status === "Left" ? "has" : "is"} ${status.toLowerCase()}` +
-      `${before ? ` (before: ${before.toLowerCase()})` : ""}`,
-    LEVELS[status],
-  ],
+  state: describeState,
   epoch: (event) => [`Epoch ${event.epoch} is now current`],
   restarted: (event) => [`${event.node_id} has restarted`, "warn"],
   forgotten: (event) => [`${event.node_id} was removed from the list of members`],
@@ -42,7 +51,7 @@ async function readEvents() {
     if (kind === "reset") continue; // main.js notices a restart by the counters
     const event = JSON.parse(data);
     const [text, level] = WORDING[kind]?.(event) ?? [`${kind} ${event.node_id ?? ""}`];
-    addEvent(text, level, event.time_ms);
+    if (text) addEvent(text, level, event.time_ms);
     since = event.sequence ?? since;
   }
 }

@@ -62,7 +62,7 @@ function* ofThisNode({ name, unready, copies }) {
     yield bad(`${name} cannot answer for its keys`,
       "Too few nodes confirm its lease. They are down, or this node is cut off from them.");
   if (unready.length) {
-    const planned = unready.every((reason) => /^(draining|leaving|resyncing)/.test(reason));
+    const planned = unready.every((reason) => /^(draining|leaving|resyncing|stopping)/.test(reason));
     yield (planned ? warn : bad)(`${name} is not ready`, unready.map(sentence).join(" "));
   }
 }
@@ -74,6 +74,8 @@ function* ofMembers({ members, ring }) {
   if (dead.some(ownsSlots))
     yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
   else if (dead.length) yield warn(`${namesAre(dead)} dead`, "The other nodes own all slots.");
+  if (having("Stopped").length)
+    yield warn(`${namesAre(having("Stopped"))} stopped`, "This was planned. Stop no other node until all are back.");
   if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");
   for (const status of ["Joining", "Leaving"]) {
     const others = having(status).filter((member) => !member.self);

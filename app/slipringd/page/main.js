@@ -7,6 +7,7 @@ import { showDrops } from "./drops.js";
 import { addEvent, showEvents } from "./events.js";
 import { findings } from "./findings.js";
 import { age, clock, counted, sentence } from "./format.js";
+import { showInsight } from "./insight.js";
 import { askForToken, forgetToken, hideLogin } from "./login.js";
 import { showNodes } from "./nodes.js";
 import { showProgress } from "./progress.js";
@@ -40,6 +41,7 @@ async function showState(state) {
   byId("figures").hidden = false;
   shown = state;
   stale = false;
+  await showInsight(state);
 }
 
 function showLoading({ node_id: name, progress }) {
@@ -50,14 +52,17 @@ function showLoading({ node_id: name, progress }) {
 
 function showFailure(error) {
   const name = shown?.name ?? "The node";
-  const [title, cause] = error instanceof NoAnswer
-    ? [`${name} does not answer`, "It is down, or this browser cannot reach it."]
-    : [`${name} cannot be read`, sentence(error.message)];
+  const stopped = error instanceof NoAnswer && shown?.unready.some((reason) => reason.startsWith("stopping"));
+  const level = stopped ? "warn" : "bad";
+  let [title, cause] = [`${name} cannot be read`, sentence(error.message)];
+  if (stopped) [title, cause] = [`${name} was stopped`, "It was asked to stop or restart."];
+  else if (error instanceof NoAnswer)
+    [title, cause] = [`${name} does not answer`, "It is down or restarting, or this browser cannot reach it."];
   const figures = shown ? ` The figures below are ${age((Date.now() - shown.readAt) / 1000)} old.` : "";
   const others = shown?.clustered ? " Another node's page shows how the cluster is doing." : "";
-  showVerdict([{ level: "bad", title, detail: `${cause}${figures} This page keeps trying.${others}` }], shown?.name);
+  showVerdict([{ level, title, detail: `${cause}${figures} This page keeps trying.${others}` }], shown?.name);
   showProgress({ progress: [] });
-  if (!stale) addEvent(title, "bad");
+  if (!stale) addEvent(title, level);
   stale = true;
 }
 

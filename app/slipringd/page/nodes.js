@@ -4,7 +4,8 @@ import { colourOf } from "./colours.js";
 import { byId, html, show, svg, table } from "./dom.js";
 import { UNKNOWN, percent } from "./format.js";
 
-const LEVELS = { Dead: "bad", Suspected: "warn", Joining: "warn", Leaving: "warn", Alive: "ok", Left: "note" };
+const LEVELS =
+  { Dead: "bad", Suspected: "warn", Stopped: "warn", Joining: "warn", Leaving: "warn", Alive: "ok", Left: "note" };
 const ORDER = Object.keys(LEVELS);
 
 function nameCell({ node_id: name, self, witness }) {
@@ -28,7 +29,8 @@ function cells(member, { ring, heartbeat }) {
     html("span", { class: LEVELS[member.status] }, member.status),
     phiCell(heartbeat.peers.find(same)),
     held ? percent(place.share) : UNKNOWN,
-    held && member.status !== "Dead" ? `${Math.min(100, Math.floor((100 * place.slots_in_sync) / held))}%` : UNKNOWN,
+    held && !["Dead", "Stopped"].includes(member.status)
+      ? `${Math.min(100, Math.floor((100 * place.slots_in_sync) / held))}%` : UNKNOWN,
   ];
 }
 

@@ -69,7 +69,7 @@ function legend(ring) {
 
 function update({ ring, members }) {
   show(byId("ring-note"), legend(ring));
-  const dead = members.filter((member) => member.status === "Dead").map((member) => member.node_id);
+  const dead = members.filter((member) => ["Dead", "Stopped"].includes(member.status)).map((member) => member.node_id);
   const picture = `${loaded?.version} ${dead}`;
   if (loaded && picture !== drawn) draw(loaded, dead);
   drawn = picture;

@@ -6,12 +6,15 @@
  */
 #include "proto/memcached/session.h"
 
+#include <stdio.h>
+
 #include "base/blocks.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "proto/memcached/binary.h"
 #include "proto/memcached/parser.h"
 #include "proto/stream_facts.h"
+#include "proto/stream_text.h"
 
 _Static_assert(MEMCACHED_LINE_MAX + 2 * KEY_LEN_MAX < MEMCACHED_HELD_SIZE, "a line and its key");
 
@@ -281,5 +284,19 @@ release(struct stream_state *state, struct blocks *blocks)
 	let_go(memcached_session_of(state), blocks);
 }
 
+static uint32_t
+describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
+    char line[STREAM_LINE_SIZE])
+{
+	const uint32_t len = stream_describe_client(client, now, "", line);
+
+	(void)facts;
+	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
+	    " flags=N qbuf=%u omem=%u cmd=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+	    client->input_len, client->output_len, client->last_op != OP_NONE ? op_name(client->last_op) : "NULL",
+	    (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,
+	    (unsigned long long)client->commands);
+}
+
 const struct stream_protocol memcached_stream_protocol = { .name = "memcached", .parse = parse, .compose = compose,
-	.release = release };
+	.release = release, .describe = describe };

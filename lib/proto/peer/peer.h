@@ -78,6 +78,7 @@ enum peer_section_type {
 	PEER_IN_SYNC = 16,     /* owners in sync of some slots (proto/peer/in_sync.h) */
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
+	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
 };
 
 enum peer_flag {

@@ -5,22 +5,11 @@
  */
 #include <stdio.h>
 
+#include "insight/client_line.h"
 #include "proto/resp/pubsub.h"
 #include "proto/tracking.h"
 
 /* --- one connection ----------------------------------------------------------------- */
-
-enum { ADDRESS_SIZE = RESP_HOST_SIZE + 8 };
-
-static const char *
-address_of(const uint8_t ip[16], uint16_t port, char text[ADDRESS_SIZE])
-{
-	char host[RESP_HOST_SIZE];
-
-	resp_host(ip, host);
-	snprintf(text, ADDRESS_SIZE, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
-	return text;
-}
 
 enum { FLAGS_SIZE = 8 };
 
@@ -30,6 +19,8 @@ client_flags(const struct resp_state *state, const struct tracking *tracking, ch
 {
 	char *at = flags;
 
+	if (state->shown & RESP_SHOWN_MONITORS)
+		*at++ = 'O';
 	if (state->shown & RESP_SHOWN_LISTENS)
 		*at++ = 'P';
 	if (state->mode & RESP_MODE_MULTI)
@@ -59,11 +50,19 @@ queued_bytes(const struct resp_memory *memory)
 	return bytes;
 }
 
+struct view
+resp_client_name(const struct stream_state *state)
+{
+	const struct resp_memory *memory = ((const struct resp_state *)state->bytes)->memory;
+
+	return view_text(memory ? memory->name : "");
+}
+
 /*
  * qbuf-free, argv-mem and oll are always 0: input memory is not reserved in advance, arguments are not copied, and all
  * replies are in one queue.
  */
-void
+uint32_t
 resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
     char line[STREAM_LINE_SIZE])
 {
@@ -73,23 +72,21 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
 	const struct resp_memory *memory = state->memory ? state->memory : &nothing;
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
-	char flags[FLAGS_SIZE], peer[ADDRESS_SIZE], own[ADDRESS_SIZE];
-	uint32_t queued = queued_bytes(memory);
+	char flags[FLAGS_SIZE];
+	const uint32_t queued = queued_bytes(memory), len = stream_describe_client(client, now, memory->name, line);
 
-	snprintf(line, STREAM_LINE_SIZE,
-	    "id=%llu addr=%s laddr=%s name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
+	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
+	    " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
 	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u "
-	    "user=default redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
-	    (unsigned long long)client->id, address_of(client->peer.ip, client->peer.port, peer),
-	    address_of(client->ip, client->peer.local_port, own), memory->name,
-	    (unsigned long long)((now->mono_ns - client->opened_ns) / NS_PER_SEC),
-	    (unsigned long long)(now->mono_ns > client->heard_ns ? (now->mono_ns - client->heard_ns) / NS_PER_SEC : 0),
+	    "cmd=%s user=default redir=%lld resp=%d lib-name=%s lib-ver=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
 	    client_flags(state, tracking, flags), database_number(&facts->databases, state->database),
 	    subscriber->counts[CHANNEL_PLAIN], subscriber->counts[CHANNEL_PATTERN], subscriber->counts[CHANNEL_SHARDED],
 	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
 	    client->output_len, client->output_len, client->input_len + queued + client->output_len,
+	    client->last_verb != RESP_NONE ? resp_command(client->last_verb)->name : "NULL",
 	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name,
-	    memory->lib_version);
+	    memory->lib_version, (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,
+	    (unsigned long long)client->commands);
 }
 
 void
@@ -103,10 +100,24 @@ resp_compose_client_info(struct resp_compose *c, const struct resp_run *run)
 	resp_describe(c->reply->facts, c->reply->facts->client, c->reply->now, line);
 	resp_out_begin(&text, c->reply->blocks, &queue);
 	resp_text(&text, line);
+	resp_text(&text, "\n");
 	resp_verbatim(c, &text);
 }
 
 /* --- all connections ---------------------------------------------------------------- */
+
+bool
+resp_is_client_type(struct view type)
+{
+	return resp_is(type, "normal") || resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave") ||
+	    resp_is(type, "pubsub");
+}
+
+struct view
+resp_client_type(struct view type)
+{
+	return view_text(resp_is(type, "normal") ? "normal" : resp_is(type, "pubsub") ? "pubsub" : "replica");
+}
 
 static enum resp_reply_code
 check_filter(const struct resp_args *args)
@@ -133,8 +144,7 @@ resp_parse_client_list(struct resp_parse *p)
 	struct request *request;
 
 	if (code != RESP_REPLY_COMPOSED) {
-		resp_refuse(p, code);
-		p->pass->requests[p->pass->count - 1].length = 3; /* the argument that the reply may name */
+		resp_refuse_at(p, code, 3);
 	} else if (!resp_goes_on(p)) {
 		resp_go_on(p);
 	} else if (!resp_is_over(p)) {
@@ -145,34 +155,35 @@ resp_parse_client_list(struct resp_parse *p)
 	}
 }
 
-/* Names have no blanks, so " flags=P" can only be that field. */
 static bool
 is_listed(struct view line, const struct resp_args *args)
 {
-	struct view id = view_of(line.data + 3, (uint32_t)strspn((const char *)line.data + 3, "0123456789"));
-
 	if (args->count == 2)
 		return true;
 	if (resp_is(args->at[2], "type"))
-		return resp_is(args->at[3], memmem(line.data, line.len, " flags=P", 8) ? "pubsub" : "normal");
+		return view_equal(resp_client_type(args->at[3]), client_line_type(line));
 	for (uint32_t i = 3; i < args->held; i++)
-		if (view_equal(args->at[i], id))
+		if (view_equal(args->at[i], client_line_field(line, "id")))
 			return true;
 	return false;
 }
 
 static void
+gather_line(struct resp_out *text, struct view line, const struct resp_args *args)
+{
+	if (!is_listed(line, args))
+		return;
+	resp_put(text, line.data, line.len);
+	resp_text(text, "\n");
+}
+
+static void
 gather_lines(struct resp_out *text, struct view lines, const struct resp_args *args)
 {
-	const uint8_t *end;
+	struct view line;
 
-	while (lines.len > 0 && (end = memchr(lines.data, '\n', lines.len)) != NULL) {
-		struct view line = view_of(lines.data, (uint32_t)(end + 1 - lines.data));
-
-		if (is_listed(line, args))
-			resp_put(text, line.data, line.len);
-		lines = view_of(end + 1, lines.len - line.len);
-	}
+	while (client_lines_next(&lines, &line))
+		gather_line(text, line, args);
 }
 
 static void
@@ -180,12 +191,9 @@ gather_own(struct resp_out *text, const struct stream_reply *reply, const struct
 {
 	char line[STREAM_LINE_SIZE];
 
-	for (const struct stream_client *client = reply->facts->clients; client; client = client->next) {
-		if (client->service != reply->facts->client->service)
-			continue;
-		resp_describe(reply->facts, client, reply->now, line);
-		gather_lines(text, view_text(line), args);
-	}
+	for (const struct stream_client *client = reply->facts->clients; client; client = client->next)
+		if (client->service == reply->facts->client->service && !client->is_killed)
+			gather_line(text, view_of(line, resp_describe(reply->facts, client, reply->now, line)), args);
 }
 
 void

@@ -25,37 +25,6 @@ resp_id_of(const char *name, char id[RESP_ID_SIZE])
 	id[RESP_DIGEST_LEN] = 0;
 }
 
-/* The longest run of two or more zero groups, or the first of several, is written as "::" (RFC 5952 4.2). */
-static void
-print_ipv6(const uint8_t ip[16], char host[RESP_HOST_SIZE])
-{
-	size_t gap = 8, gap_len = 1, len = 0;
-
-	for (size_t i = 0, run = 0; i < 8; i++) {
-		run = ip[2 * i] == 0 && ip[2 * i + 1] == 0 ? run + 1 : 0;
-		if (run > gap_len) {
-			gap = i + 1 - run;
-			gap_len = run;
-		}
-	}
-	for (size_t i = 0; i < 8; i++) {
-		if (i == gap)
-			len += (size_t)snprintf(host + len, RESP_HOST_SIZE - len, "::");
-		else if (i < gap || i >= gap + gap_len)
-			len += (size_t)snprintf(host + len, RESP_HOST_SIZE - len, "%s%x",
-			    i == 0 || i == gap + gap_len ? "" : ":", (unsigned)(ip[2 * i] << 8 | ip[2 * i + 1]));
-	}
-}
-
-void
-resp_host(const uint8_t ip[16], char host[RESP_HOST_SIZE])
-{
-	if (endpoint_is_mapped(ip))
-		snprintf(host, RESP_HOST_SIZE, "%u.%u.%u.%u", ip[12], ip[13], ip[14], ip[15]);
-	else
-		print_ipv6(ip, host);
-}
-
 const char *
 resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_SIZE])
 {

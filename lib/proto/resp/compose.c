@@ -8,6 +8,7 @@
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/serve_first.h"
+#include "proto/resp/insight/account.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
@@ -130,8 +131,23 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		resp_compose_reply(c, run);
 	if (memory)
 		note_unfinished(c, run, owed, before);
+}
+
+static void
+compose_and_account(struct resp_compose *c, struct resp_run *run)
+{
+	const bool is_measured = c->reply->facts->meter.stats != NULL; /* a nested connection is not */
+	const struct resp_account account = is_measured ? resp_account_begin(c) : (struct resp_account){ 0 };
+	const bool is_void = (c->state->shown & RESP_SHOWN_VOID) && (run->requests->text_at & RESP_IN_TEXT);
+	struct resp_open_account *open = NULL;
+
+	compose_run(c, run);
+	if (is_void)
+		return;
 	if (run->command && response_has_parts(run->responses))
-		resp_note_parts(c, run);
+		open = resp_note_parts(c, run);
+	if (is_measured)
+		resp_account_end(c, run, &account, open);
 }
 
 static bool
@@ -154,6 +170,7 @@ resp_compose_pass(struct stream_reply *reply)
 	c.resp3 = c.state->shown & RESP_SHOWN_3;
 	resp_out_begin(&c.out, reply->blocks, reply->out);
 	i = reply->first = c.state->composed;
+	reply->commands = 0;
 	if (resp_has_parts(c.state) && resp_is_part(reply)) {
 		resp_compose_part(&c);
 		i++;
@@ -173,7 +190,7 @@ resp_compose_pass(struct stream_reply *reply)
 		if (__builtin_expect(resp_may_publish(&run), 0) && (must_hold(reply, &run) || !resp_publish(&c, &run)))
 			break;
 		c.run = &run;
-		compose_run(&c, &run);
+		compose_and_account(&c, &run);
 		i += run.count;
 	}
 	reply->unfinished = reply->count - i;

@@ -111,6 +111,7 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 	(void)run;
 	resp_stop_tracking(c);
 	resp_stop_listening(c);
+	c->reply->tracks |= (c->state->shown & RESP_SHOWN_MONITORS) != 0;
 	c->state->shown = 0;
 	c->resp3 = false;
 	c->out.muted = false;
@@ -160,13 +161,6 @@ name_objection(struct view name, enum resp_reply_code bad)
 	return name.len > RESP_NAME_MAX ? RESP_REPLY_NAME_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
-static void
-refuse_at(struct resp_parse *p, enum resp_reply_code code, uint32_t arg)
-{
-	resp_refuse(p, code);
-	p->pass->requests[p->pass->count - 1].length = arg;
-}
-
 void
 resp_parse_hello(struct resp_parse *p)
 {
@@ -197,7 +191,7 @@ resp_parse_hello(struct resp_parse *p)
 		code = RESP_REPLY_NO_AUTH_HELLO;
 	if (!p->replayed) /* later parsers need the version: to delegate, and to refuse while subscribed */
 		p->stop = p->pass->settle = true;
-	refuse_at(p, code, bad);
+	resp_refuse_at(p, code, bad);
 }
 
 static void
@@ -287,7 +281,7 @@ resp_parse_client_setinfo(struct resp_parse *p)
 	else if (resp_is(what, "lib-ver"))
 		resp_refuse(p, name_objection(p->args.at[3], RESP_REPLY_BAD_LIB_VER));
 	else
-		refuse_at(p, RESP_REPLY_BAD_SETINFO, 2);
+		resp_refuse_at(p, RESP_REPLY_BAD_SETINFO, 2);
 }
 
 void
@@ -353,70 +347,4 @@ resp_compose_client_reply(struct resp_compose *c, const struct resp_run *run)
 	} else if (!(c->state->shown & RESP_SHOWN_MUTE)) {
 		c->state->shown |= RESP_SHOWN_SKIP;
 	}
-}
-
-bool
-resp_is_client_type(struct view type)
-{
-	return resp_is(type, "normal") || resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave") ||
-	    resp_is(type, "pubsub");
-}
-
-struct kill {
-	bool own;     /* a filter says this connection, and no other */
-	bool spares;  /* ... which is left out all the same: SKIPME yes, unless it is said otherwise */
-};
-
-/* A filter of CLIENT KILL and its value. */
-static enum resp_reply_code
-kill_filter(const struct resp_parse *p, uint32_t at, struct kill *kill)
-{
-	struct view name = p->args.at[at], value = p->args.at[at + 1];
-	int64_t id;
-
-	if (resp_is(name, "id")) {
-		if (!resp_number(value, &id) || id < 1)
-			return RESP_REPLY_KILL_ID;
-		kill->own = (uint64_t)id == p->pass->facts->client->id;
-		return RESP_REPLY_COMPOSED;
-	}
-	if (resp_is(name, "maxage"))
-		return RESP_REPLY_KILL_OTHER;
-	if (resp_is(name, "type"))
-		return resp_is_client_type(value) ? RESP_REPLY_COMPOSED : RESP_REPLY_BAD_CLIENT_TYPE;
-	if (resp_is(name, "skipme") && (resp_is(value, "yes") || resp_is(value, "no"))) {
-		kill->spares = resp_is(value, "yes");
-		return RESP_REPLY_COMPOSED;
-	}
-	return resp_is(name, "addr") || resp_is(name, "laddr") || resp_is(name, "user") ? RESP_REPLY_COMPOSED : RESP_REPLY_SYNTAX;
-}
-
-/* Only what a connection may do to itself. */
-void
-resp_parse_client_kill(struct resp_parse *p)
-{
-	struct kill kill = { .spares = true };
-	enum resp_reply_code code = RESP_REPLY_COMPOSED;
-	uint32_t at;
-
-	for (at = 2; p->args.count > 3 && code == RESP_REPLY_COMPOSED && at < p->args.held; at += 2)
-		code = at + 1 < p->args.held ? kill_filter(p, at, &kill) : RESP_REPLY_SYNTAX;
-	if (code != RESP_REPLY_COMPOSED) {
-		refuse_at(p, code, at - 1);
-	} else if (!kill.own) {
-		resp_refuse(p, RESP_REPLY_KILL_OTHER);
-	} else if (kill.spares) {
-		resp_refuse(p, RESP_REPLY_ZERO);
-	} else {
-		resp_refuse(p, RESP_REPLY_COMPOSED);
-		p->pass->close = true;
-		p->stop = true;
-	}
-}
-
-void
-resp_compose_client_kill(struct resp_compose *c, const struct resp_run *run)
-{
-	(void)run;
-	resp_integer(&c->out, 1);
 }

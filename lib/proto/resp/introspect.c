@@ -32,21 +32,6 @@ resp_compose_pubsub_numpat(struct resp_compose *c, const struct resp_run *run)
 	resp_integer(&c->out, c->reply->facts->pubsub->broker->names[CHANNEL_PATTERN]);
 }
 
-/* Replies with an array whose elements were written to `elements`. */
-static void
-put_gathered(struct resp_compose *c, struct resp_out *elements, uint64_t count)
-{
-	resp_flush(elements);
-	if (elements->failed) {
-		resp_reply(c, RESP_REPLY_NO_BLOCK);
-	} else if (!c->out.muted) {
-		resp_array(&c->out, count);
-		resp_flush(&c->out);
-		outq_splice(c->out.queue, elements->queue);
-	}
-	outq_clear(elements->blocks, elements->queue);
-}
-
 /* In Redis not even a star matches the empty name. */
 static bool
 matches(struct view pattern, struct view name, struct glob_effort *effort)
@@ -76,7 +61,7 @@ resp_compose_pubsub_channels(struct resp_compose *c, const struct resp_run *run)
 		count++;
 	}
 	if (!effort.too_much) {
-		put_gathered(c, &names, count);
+		resp_put_gathered(c, &names, count);
 		return;
 	}
 	outq_clear(c->reply->blocks, &queue);
@@ -174,7 +159,7 @@ add_answers(struct resp_compose *c, const struct resp_run *run)
 		outq_clear(c->reply->blocks, &memory->gathered);
 		resp_reply(c, RESP_REPLY_SUBSCRIBERS_UNKNOWN);
 	} else if (memory->finished) {
-		put_gathered(c, &counts, 2ull * memory->total);
+		resp_put_gathered(c, &counts, 2ull * memory->total);
 	}
 }
 

@@ -12,7 +12,10 @@
 void
 resp_parse_meta(struct resp_parse *p)
 {
-	resp_key_request(p, OP_META, p->args.at[p->command->first]);
+	struct request *request = resp_key_request(p, OP_META, p->args.at[p->command->first]);
+
+	if (request && p->command->verb == RESP_OBJECT_FREQ)
+		request->delta = 1; /* request_wants_frequency() */
 }
 
 void

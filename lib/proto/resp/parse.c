@@ -9,6 +9,7 @@
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/insight/pause.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
@@ -155,6 +156,13 @@ void
 resp_refuse(struct resp_parse *p, enum resp_reply_code code)
 {
 	resp_request(p, OP_NONE)->local = (uint8_t)code;
+}
+
+void
+resp_refuse_at(struct resp_parse *p, enum resp_reply_code code, uint32_t arg)
+{
+	resp_refuse(p, code);
+	p->pass->requests[p->pass->count - 1].length = arg;
 }
 
 struct request *
@@ -605,8 +613,7 @@ void
 resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole)
 {
 	p->command = NULL;
-	resp_refuse(p, hole->error);
-	p->pass->requests[p->pass->count - 1].length = hole->byte;
+	resp_refuse_at(p, hole->error, hole->byte);
 	p->pass->consumed = p->pass->input.len;
 	p->pass->close = true;
 	p->stop = true;
@@ -740,6 +747,10 @@ parse_one(struct resp_parse *p)
 		found = resp_read(rest, known, words, &p->args, &hole);
 		p->stop = true;
 	}
+	if (__builtin_expect(pass->facts->meter.pause != PAUSE_NONE, 0) && found != RESP_BROKEN && resp_must_pause(p)) {
+		pass->is_held = p->retry = true;
+		return false;
+	}
 	switch (found) {
 	case RESP_WHOLE:
 		if (p->args.count > 0)
@@ -867,7 +878,7 @@ static void
 parse(struct stream_pass *pass)
 {
 	pass->count = pass->consumed = pass->wanted = 0;
-	pass->close = pass->more = pass->settle = pass->body = false;
+	pass->close = pass->more = pass->settle = pass->body = pass->is_held = false;
 	if (resp_state(pass->state)->database != 0 || !resp_plain_parse(pass))
 		parse_with_prefixes(pass);
 }
@@ -875,4 +886,5 @@ parse(struct stream_pass *pass)
 const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
 	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined, .abandon = resp_abandon,
+	.client_name = resp_client_name, .counts_commands = true,
 };

@@ -2,6 +2,7 @@
 
 #include "proto/part.h"
 #include "proto/resp/delegate/delegation.h"
+#include "proto/resp/insight/account.h"
 
 /* "*2 $3 GET $" with its line ends. The shortest command has a key of one byte behind that. */
 enum { HEAD_LEN = 14, COMMAND_LEN_MIN = HEAD_LEN + 6, DIGITS_MAX = 4 };
@@ -19,7 +20,7 @@ is_at_rest(const struct stream_pass *pass, const struct resp_state *state)
 	const struct resp_memory *memory = state->memory;
 
 	if (state->mode != RESP_MODE_KNOWN || state->skip_bytes > 0 || state->skip_args > 0 || state->mark.arg > 0 ||
-	    pass->body_done || (pass->facts->ring && pass->facts->redirect))
+	    pass->body_done || (pass->facts->ring && pass->facts->redirect) || pass->facts->meter.pause != PAUSE_NONE)
 		return false;
 	return !memory || (!memory->text.bytes && !memory->spent.bytes && !memory->expanded.bytes &&
 	    memory->queue_at == 0 && memory->long_left == 0 && !memory->oversized && !memory->parts);
@@ -138,6 +139,9 @@ put_bytes(struct resp_out *out, const void *bytes, uint32_t len)
 static bool __attribute__((noinline))
 compose_other(struct resp_compose *c, const struct request *request, const struct response *response)
 {
+	const struct insight_meter *meter = &c->reply->facts->meter;
+	const uint64_t ns = meter->share_ns + response->version;
+
 	if (request->local == RESP_REPLY_QUEUED && request->op == OP_NONE && !c->reply->facts->ring) {
 		put_bytes(&c->out, "+QUEUED\r\n", 9);
 		return true;
@@ -146,9 +150,10 @@ compose_other(struct resp_compose *c, const struct request *request, const struc
 	    response->value.len - 1 >= OUTQ_PIN_MIN - 1 || (c->reply->facts->ring && request->op != OP_QUERY) ||
 	    (resp_command(request->verb)->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED ||
 	    response->value.data[0] == '-' || /* it may name a limit (refusal.h) */
-	    delegation_of(request).feeds_waiters)
+	    delegation_of(request).feeds_waiters || ns >= meter->notable_ns)
 		return false;
 	put_bytes(&c->out, response->value.data, response->value.len);
+	resp_count_call(c, request->verb, ns);
 	return true;
 }
 
@@ -158,15 +163,17 @@ resp_plain_compose(struct resp_compose *c, uint32_t i)
 	const struct request *request = &c->reply->requests[i];
 	const struct response *response = &c->reply->responses[i];
 	const struct resp_memory *memory = c->state->memory;
+	const struct insight_meter *meter = &c->reply->facts->meter;
 
 	if ((request->text_at & RESP_IN_TEXT) || (c->state->shown & ~RESP_SHOWN_3) ||
 	    (memory && (memory->owed > 0 || memory->unfinished)))
 		return false;
 	if (request->local != RESP_REPLY_COMPOSED)
 		return compose_other(c, request, response);
-	if (response->status != OP_STATUS_OK)
+	if (response->status != OP_STATUS_OK || meter->share_ns >= meter->notable_ns)
 		return false;
 	if (request->verb == RESP_GET && response->value.len - 1 < OUTQ_PIN_MIN - 1 && response->client_flags == 0) {
+		resp_count_call(c, RESP_GET, meter->share_ns);
 		put_value(&c->out, response->value);
 		return true;
 	}
@@ -174,6 +181,7 @@ resp_plain_compose(struct resp_compose *c, uint32_t i)
 	if (request->verb != RESP_SET || request->op != OP_SET || (request->options & REQUEST_OLD) ||
 	    c->reply->facts->ring)
 		return false;
+	resp_count_call(c, RESP_SET, meter->share_ns);
 	put_bytes(&c->out, "+OK\r\n", 5);
 	return true;
 }

@@ -184,6 +184,20 @@ resp_verbatim(struct resp_compose *c, struct resp_out *from)
 }
 
 void
+resp_put_gathered(struct resp_compose *c, struct resp_out *elements, uint64_t count)
+{
+	resp_flush(elements);
+	if (elements->failed) {
+		resp_reply(c, RESP_REPLY_NO_BLOCK);
+	} else if (!c->out.muted) {
+		resp_array(&c->out, count);
+		resp_flush(&c->out);
+		outq_splice(c->out.queue, elements->queue);
+	}
+	outq_clear(elements->blocks, elements->queue);
+}
+
+void
 resp_sent(struct resp_out *out, struct view text, uint32_t most)
 {
 	char clean[160];
@@ -286,6 +300,7 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 		break;
 	default:
 		resp_text(out, code == RESP_REPLY_BAD_OPTION ? "-ERR Unsupported option " : code == RESP_REPLY_UNKNOWN_NODE ? "-ERR Unknown node " :
+		    code == RESP_REPLY_UNKNOWN_USER ? "-ERR No such user '" :
 		    code == RESP_REPLY_BAD_HELLO ? "-ERR Syntax error in HELLO option '" :
 		    code == RESP_REPLY_BAD_SETINFO ? "-ERR Unrecognized option '" : "-ERR Unknown client type '");
 		resp_sent(out, args.at[last], 128);

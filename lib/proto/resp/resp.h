@@ -26,6 +26,7 @@
 #include "collection/type.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
+#include "proto/stream_text.h"
 #include "proto/walk.h"
 
 /* What HELLO and INFO say: some clients ask for no more than this version knows. */
@@ -88,6 +89,7 @@ enum resp_flag {
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
 	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
 	RESP_FLAG_STREAMS = 1 << 16,    /* its keys follow the word STREAMS, and an id for each follows them */
+	RESP_FLAG_ADMIN = 1 << 17,      /* MONITOR does not show it */
 };
 
 /* The parser's part of the state. */
@@ -110,6 +112,7 @@ enum resp_shown {
 	RESP_SHOWN_VOID = 8,     /* a guard failed: what EXEC would have run is not answered */
 	RESP_SHOWN_TRACKS = 16,  /* CLIENT TRACKING ON */
 	RESP_SHOWN_LISTENS = 32, /* subscribed to anything */
+	RESP_SHOWN_MONITORS = 64,
 };
 
 struct resp_memory;
@@ -198,8 +201,9 @@ struct resp_memory {
 	uint32_t total, done;         /* items of it, and those answered */
 	uint32_t owed;                /* composer: elements of EXEC's reply that are still to come */
 	uint64_t sum;
+	uint64_t spent_ns;            /* composer: on its passes so far (insight/account.h) */
 	uint64_t cursor;
-	uint32_t shard;               /* CLIENT LIST: the worker that is asked */
+	uint32_t shard;               /* CLIENT LIST and KILL: the worker that is asked */
 	uint32_t moved_below;         /* KEYS: response.offset of the last page */
 	struct walk walk;             /* where a walk through all keys is */
 	struct walk chosen;           /* RANDOMKEY: the shard to take a key from */
@@ -417,6 +421,8 @@ void resp_each_request(struct resp_parse *p, struct view key, struct view value,
 bool resp_refuse_bad_key(struct resp_parse *p);
 /* This is the command's reply. */
 void resp_refuse(struct resp_parse *p, enum resp_reply_code code);
+/* ... which names the argument with this number. */
+void resp_refuse_at(struct resp_parse *p, enum resp_reply_code code, uint32_t arg);
 /* Whether n requests have room; if not now then in the next pass (retry). n <= FRAME_OPS_MAX. */
 bool resp_room(struct resp_parse *p, uint32_t n);
 /* Appends the command at hand as a RESP array, however it came. False: no memory. */
@@ -566,6 +572,8 @@ resp_put_value(struct resp_out *out, const struct response *response)
 }
 /* All of `from` as one bulk string; a verbatim one over RESP3. */
 void resp_verbatim(struct resp_compose *c, struct resp_out *from);
+/* Replies with an array whose elements were written to `elements`. */
+void resp_put_gathered(struct resp_compose *c, struct resp_out *elements, uint64_t count);
 /* Output gathered apart, for resp_verbatim or an array whose length is not known. */
 void resp_out_begin(struct resp_out *out, struct blocks *blocks, struct outq *queue);
 void resp_reply(struct resp_compose *c, enum resp_reply_code code);
@@ -622,15 +630,16 @@ void resp_stop_tracking(struct resp_compose *c);
 /* As stream_protocol says. */
 bool resp_notify(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
 bool resp_is_between(const struct stream_state *state);
-void resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now, char line[STREAM_LINE_SIZE]);
+uint32_t resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
+    char line[STREAM_LINE_SIZE]);
+struct view resp_client_name(const struct stream_state *state);
 /* Whether CLIENT LIST and CLIENT KILL know a type of this name. */
 bool resp_is_client_type(struct view type);
+/* Such a type as a filter has it (insight/client_line.h). */
+struct view resp_client_type(struct view type);
 /* The arguments of a run's command again. */
 void resp_args_of(struct resp_compose *c, const struct resp_run *run, struct resp_args *args);
 
-/* The host text of an address, without a port. */
-enum { RESP_HOST_SIZE = 48 };
-void resp_host(const uint8_t ip[16], char host[RESP_HOST_SIZE]);
 /* The name or address at which clients are to connect to a member. The result may point into `buffer`. */
 const char *resp_endpoint(const struct stream_node *node, char buffer[RESP_HOST_SIZE]);
 

@@ -1,9 +1,10 @@
-/* server.c - commands about the node: INFO, CONFIG GET, TIME, and the diagnostics that tools ask for. */
+/* server.c - commands about the node: INFO, TIME, WAIT and DEBUG. */
 #include <stdio.h>
 
+#include "proto/resp/config.h"
+#include "proto/resp/insight/figures.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/role.h"
-#include "pubsub/keyspace.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
 
@@ -102,14 +103,6 @@ usage_of(const struct info *info)
 	return info->facts->usage ? info->facts->usage : &unknown;
 }
 
-static const char *
-maxmemory_policy(const struct stream_facts *facts)
-{
-	static const char *const names[] = { "allkeys-lfu", "volatile-lfu", "noeviction" };
-
-	return names[facts->eviction];
-}
-
 static void
 memory(struct info *info)
 {
@@ -124,8 +117,8 @@ memory(struct info *info)
 	line(info, "used_memory_overhead", store->table_bytes);
 	line_bytes(info, "total_system_memory", usage_of(info)->machine_bytes);
 	line_bytes(info, "used_memory_lua", 0);
-	line_bytes(info, "maxmemory", info->facts->memory_bytes);
-	line_text(info, "maxmemory_policy", maxmemory_policy(info->facts));
+	line_bytes(info, "maxmemory", resp_maxmemory(info->facts));
+	line_text(info, "maxmemory_policy", resp_maxmemory_policy(info->facts));
 	/* Of the allocator's pages. The process also has packet buffers, which are no waste. */
 	resp_format(&info->out, "mem_fragmentation_ratio:%.2f\r\n", needed > 0 && used > needed ? (double)used / (double)needed : 1.0);
 	line(info, "mem_fragmentation_bytes", used > needed ? used - needed : 0);
@@ -172,12 +165,6 @@ persistence(struct info *info)
 	line(info, "aof_current_size", state->log_bytes);
 }
 
-static uint64_t
-operations(const struct stream_facts *facts)
-{
-	return counters_operations(facts->counters, facts->worker_count);
-}
-
 static uint32_t
 subscribed_names(const struct stream_facts *facts, enum channel_kind kind)
 {
@@ -204,7 +191,7 @@ stats(struct info *info)
 	const struct stream_facts *facts = info->facts;
 
 	line(info, "total_connections_received", facts->connections_total);
-	line(info, "total_commands_processed", operations(facts));
+	line(info, "total_commands_processed", sum(facts, COUNTER_COMMANDS));
 	line(info, "instantaneous_ops_per_sec", facts->operations_per_second);
 	line(info, "total_net_input_bytes", sum(facts, COUNTER_RX_BYTES));
 	line(info, "total_net_output_bytes", sum(facts, COUNTER_TX_BYTES));
@@ -217,6 +204,7 @@ stats(struct info *info)
 	line(info, "pubsub_patterns", subscribed_names(facts, CHANNEL_PATTERN));
 	line(info, "pubsubshard_channels", subscribed_names(facts, CHANNEL_SHARDED));
 	line(info, "latest_fork_usec", 0);
+	line(info, "total_error_replies", command_stats_error_replies(facts->meter.node->stats, facts->worker_count));
 	failed_logins(info);
 }
 
@@ -229,15 +217,19 @@ replication(struct info *info)
 static void
 command_stats(struct info *info)
 {
-	const struct stream_facts *facts = info->facts;
+	resp_put_command_stats(&info->out, info->facts->meter.node);
+}
 
-	resp_format(&info->out, "cmdstat_get:calls=%llu\r\n", (unsigned long long)sum(facts, COUNTER_CMD_GET));
-	resp_format(&info->out, "cmdstat_set:calls=%llu\r\n", (unsigned long long)sum(facts, COUNTER_CMD_SET));
-	resp_format(&info->out, "cmdstat_del:calls=%llu\r\n", (unsigned long long)sum(facts, COUNTER_CMD_DELETE));
-	resp_format(&info->out, "cmdstat_expire:calls=%llu\r\n", (unsigned long long)sum(facts, COUNTER_CMD_TOUCH));
-	resp_format(&info->out, "cmdstat_incr:calls=%llu\r\n",
-	    (unsigned long long)(sum(facts, COUNTER_INCR_HITS) + sum(facts, COUNTER_INCR_MISSES)));
-	resp_format(&info->out, "cmdstat_flushall:calls=%llu\r\n", (unsigned long long)sum(facts, COUNTER_CMD_FLUSH));
+static void
+error_stats(struct info *info)
+{
+	resp_put_error_stats(&info->out, info->facts->meter.node);
+}
+
+static void
+latency_stats(struct info *info)
+{
+	resp_put_latency_stats(&info->out, info->facts->meter.node);
 }
 
 static void
@@ -267,6 +259,7 @@ static const struct {
 	{ "server", "Server", server, true }, { "clients", "Clients", clients, true }, { "memory", "Memory", memory, true },
 	{ "persistence", "Persistence", persistence, true }, { "stats", "Stats", stats, true },
 	{ "replication", "Replication", replication, true }, { "cpu", "CPU", cpu, true }, { "commandstats", "Commandstats", command_stats, false },
+	{ "errorstats", "Errorstats", error_stats, true }, { "latencystats", "Latencystats", latency_stats, false },
 	{ "cluster", "Cluster", cluster, true }, { "keyspace", "Keyspace", keyspace, true },
 };
 
@@ -313,122 +306,13 @@ resp_compose_info(struct resp_compose *c, const struct resp_run *run)
 	resp_verbatim(c, &info.out);
 }
 
-/* --- CONFIG ------------------------------------------------------------------------- */
-
-enum { SETTING_SIZE = 48 };
-
-struct setting {
-	const char *name;
-	const char *text;                                                    /* or */
-	uint64_t (*number)(const struct stream_facts *facts);                /* or */
-	const char *(*word)(const struct stream_facts *facts);               /* or */
-	void (*print)(const struct stream_facts *facts, char *text);
-};
-
-static uint64_t maxmemory(const struct stream_facts *facts) { return facts->memory_bytes; }
-static uint64_t maxclients(const struct stream_facts *facts) { return facts->clients_max; }
-static uint64_t port(const struct stream_facts *facts) { return facts->resp_port; }
-static uint64_t tls_port(const struct stream_facts *facts) { return facts->resp_tls_port; }
-static const char *cluster_enabled(const struct stream_facts *facts) { return resp_is_cluster(facts) ? "yes" : "no"; }
-
-/* Some clients refuse a number that is not below this one. */
-static uint64_t
-databases(const struct stream_facts *facts)
-{
-	return facts->databases.alias < DATABASE_COUNT ? DATABASE_COUNT : facts->databases.alias + 1u;
-}
-
-static const char *
-appendonly(const struct stream_facts *facts)
-{
-	return persistence_logs_changes(facts->persistence) ? "yes" : "no";
-}
-
-static void
-print_keyspace_events(const struct stream_facts *facts, char *text)
-{
-	keyspace_flags_print(resp_keyspace_events(facts), text);
-}
-
-/* What clients and tools ask for, by name; nothing that has no counterpart here. */
-static const struct setting settings[] = {
-	{ "appendonly", .word = appendonly },
-	{ "cluster-enabled", .word = cluster_enabled },
-	{ "databases", .number = databases },
-	{ "io-threads", .text = "1" },
-	{ "latency-monitor-threshold", .text = "0" },
-	{ "lfu-log-factor", .text = "0" },
-	{ "maxclients", .number = maxclients },
-	{ "maxmemory", .number = maxmemory },
-	{ "maxmemory-policy", .word = maxmemory_policy },
-	{ "notify-keyspace-events", .print = print_keyspace_events },
-	{ "port", .number = port },
-	{ "proto-max-bulk-len", .text = "1048576" },
-	{ "save", .text = "" },
-	{ "slowlog-log-slower-than", .text = "-1" },
-	{ "slowlog-max-len", .text = "0" },
-	{ "timeout", .text = "0" },
-	{ "tls-port", .number = tls_port },
-};
-
-enum { SETTINGS = sizeof settings / sizeof settings[0] };
-
-/* *name: as it was asked for, or the setting's own where that was a pattern. */
-static bool
-is_asked(const struct setting *setting, const struct resp_args *args, struct glob_effort *effort, struct view *name)
-{
-	struct resp_walk walk = resp_walk_from(args, 2);
-	struct view pattern;
-
-	while (resp_walk_next(&walk, &pattern)) {
-		if (!glob_matches(pattern, view_text(setting->name), true, effort))
-			continue;
-		*name = resp_is(pattern, setting->name) ? pattern : view_text(setting->name);
-		return true;
-	}
-	return false;
-}
-
-void
-resp_compose_config_get(struct resp_compose *c, const struct resp_run *run)
-{
-	struct resp_args args;
-	struct glob_effort counting = { 0 }, writing = { 0 };
-	struct view name;
-	uint32_t count = 0;
-
-	resp_args_of(c, run, &args);
-	for (uint32_t i = 0; i < SETTINGS; i++)
-		count += is_asked(&settings[i], &args, &counting, &name);
-	if (counting.too_much) {
-		resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
-		return;
-	}
-	resp_map(c, count);
-	for (uint32_t i = 0; i < SETTINGS; i++) {
-		char number[SETTING_SIZE];
-		const char *text = settings[i].text ? settings[i].text : number;
-
-		if (!is_asked(&settings[i], &args, &writing, &name))
-			continue;
-		resp_bulk(&c->out, name);
-		if (settings[i].number)
-			snprintf(number, sizeof number, "%llu", (unsigned long long)settings[i].number(c->reply->facts));
-		else if (settings[i].word)
-			text = settings[i].word(c->reply->facts);
-		else if (settings[i].print)
-			settings[i].print(c->reply->facts, number);
-		resp_bulk_text(&c->out, text);
-	}
-}
+/* --- the rest ----------------------------------------------------------------------- */
 
 void
 resp_parse_debug(struct resp_parse *p)
 {
 	resp_refuse(p, RESP_REPLY_DEBUG_REFUSED);
 }
-
-/* --- the rest ----------------------------------------------------------------------- */
 
 void
 resp_compose_time(struct resp_compose *c, const struct resp_run *run)
@@ -468,52 +352,4 @@ resp_compose_wait(struct resp_compose *c, const struct resp_run *run)
 	if (ring && ring->table.copied)
 		copies = c->state->written ? __builtin_popcount(ring->table.synced[c->state->written - 1]) : ring->table.owner_count;
 	resp_integer(&c->out, copies > 0 ? copies - 1 : 0);
-}
-
-/* Nothing is logged: CONFIG GET says that logging is off (slowlog-log-slower-than -1). */
-void
-resp_parse_slowlog(struct resp_parse *p)
-{
-	int64_t count = 0;
-
-	if (p->args.count > 3)
-		resp_refuse(p, RESP_REPLY_SUB_ARITY);
-	else if (p->args.count == 3 && !resp_number(p->args.at[2], &count))
-		resp_refuse(p, RESP_REPLY_SLOWLOG_COUNT);
-	else
-		resp_refuse(p, count < -1 ? RESP_REPLY_SLOWLOG_COUNT : RESP_REPLY_COMPOSED);
-}
-
-void
-resp_compose_slowlog(struct resp_compose *c, const struct resp_run *run)
-{
-	if (run->command->verb == RESP_SLOWLOG_LEN)
-		resp_integer(&c->out, 0);
-	else
-		resp_array(&c->out, 0);
-}
-
-/* Nothing is recorded either (latency-monitor-threshold 0); the node's own histograms are elsewhere. */
-void
-resp_compose_latency(struct resp_compose *c, const struct resp_run *run)
-{
-	struct outq queue = { 0 };
-	struct resp_out text;
-
-	switch (run->command->verb) {
-	case RESP_LATENCY_RESET:
-		resp_integer(&c->out, 0);
-		break;
-	case RESP_LATENCY_HISTOGRAM:
-		resp_map(c, 0);
-		break;
-	case RESP_LATENCY_DOCTOR:
-		resp_out_begin(&text, c->reply->blocks, &queue);
-		resp_text(&text, "Latency monitoring is not available through RESP; see this server's metrics.\n");
-		resp_verbatim(c, &text);
-		break;
-	default:
-		resp_array(&c->out, 0);
-		break;
-	}
 }

@@ -175,15 +175,21 @@ void
 notices_deliver(struct serve *serve, struct turn *turn, const struct stream *stream)
 {
 	struct notice_queue *queue = &serve->notices.queues[turn->id.index];
+	struct facts_client *entry = &serve->facts.table[turn->id.index];
+	const uint32_t len = queued_len(queue);
 
 	turn->abort |= queue->is_lost;
-	if (queued_len(queue) == 0 || !serve->config.protocols[stream->service]->is_between(&stream->state))
+	if (len == 0 || !serve->config.protocols[stream->service]->is_between(&stream->state))
 		return;
 	notices_begin(&serve->notices, queue);
 	outq_splice(turn->out, &queue->pending);
 	if (!stream->ask)
 		outq_splice(turn->out, &queue->deferred);
 	end_change(&serve->notices, queue);
+	entry->client.bytes_out += len - queued_len(queue);
+	entry->unsampled += len - queued_len(queue);
+	if (entry->unsampled >= SAMPLE_LARGE)
+		sample_connection(serve, serve->streams.now_ns, turn->id.index);
 }
 
 void

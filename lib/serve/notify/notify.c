@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "proto/resp/insight/monitor.h"
 #include "proto/resp/pubsub.h"
+#include "serve/insight/clients.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/detached.h"
 
@@ -44,7 +46,8 @@ is_in_use(const struct serve *serve)
 
 	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
 	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
-	    serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first;
+	    serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first || serve->monitors.first ||
+	    serve->facts.held_under != PAUSE_NONE;
 }
 
 void
@@ -58,6 +61,9 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	messages_sweep(serve, false);
 	messages_read(serve, &burst->now);
 	blocked_round(serve, &burst->now);
+	clients_round(serve, &burst->now);
+	if (serve->monitors.first)
+		monitor_round(serve);
 	notices_wake(serve, burst);
 	serve->notifies = is_in_use(serve);
 }
@@ -65,7 +71,8 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 static bool
 listens(const struct serve *serve, const struct turn *turn)
 {
-	return subscriber_listens(&serve->pubsub.subscribers[turn->id.index]);
+	return subscriber_listens(&serve->pubsub.subscribers[turn->id.index]) ||
+	    serve->facts.table[turn->id.index].is_monitor;
 }
 
 bool
@@ -93,6 +100,8 @@ void
 notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *stream)
 {
 	serve->notifies = true; /* the next round computes the exact value */
+	if (stream->service == SERVICE_RESP)
+		monitor_set(serve, turn->id.index, resp_is_monitor(&stream->state) && !turn->close);
 	notices_deliver(serve, turn, stream);
 	if (turn->close) /* the client may keep its socket open, and must not count as a receiver meanwhile */
 		pubsub_unsubscribe_all(&serve->pubsub, turn->blocks, turn->id.index);
@@ -133,13 +142,14 @@ bool
 notify_tick(struct serve *serve, const struct now *now)
 {
 	return keyspace_tick(serve, now) || serve->notices.first_scheduled || serve->tracks.behind ||
-	    serve->messages.is_behind;
+	    serve->messages.is_behind || serve->monitors.is_behind;
 }
 
 void
 notify_close(struct serve *serve, uint32_t connection)
 {
 	pubsub_unsubscribe_all(&serve->pubsub, serve->streams.blocks, connection);
+	monitor_set(serve, connection, false);
 	notices_discard(serve, connection);
 	waiter_leave(&serve->waiters, serve->streams.blocks, &serve->waiters.table[connection]);
 	blocked_schedule(serve);

@@ -253,7 +253,10 @@ resp_parse_blocking(struct resp_parse *p)
 	}
 	if (resp_is_over(p))
 		return;
-	reply = waiter->next_try == TRY_NONE ? RESP_REPLY_NULL_ARRAY : resp_objection(p); /* the slot may have moved */
+	if (waiter->next_try == TRY_NONE)
+		reply = waiter->fails ? RESP_REPLY_UNBLOCKED : RESP_REPLY_NULL_ARRAY;
+	else
+		reply = resp_objection(p); /* the slot may have moved */
 	if (reply != RESP_REPLY_COMPOSED)
 		resp_refuse(p, reply);
 	else if (waiter->goes_by_key)

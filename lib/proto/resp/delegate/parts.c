@@ -9,6 +9,7 @@ enum { REFUSALS_MAX = 16 };
 struct resp_parts {
 	struct resp_parts *next;
 	struct outq behind;
+	struct resp_open_account account;
 	uint64_t handle;
 	uint32_t left, key_len;
 	uint16_t verb;    /* of a read of a hash, whose parts are flat values; else RESP_NONE */
@@ -23,6 +24,7 @@ drop_first(struct resp_memory *memory, struct blocks *blocks)
 
 	memory->parts = parts->next;
 	outq_clear(blocks, &parts->behind);
+	resp_piece_give(&parts->account.record, blocks);
 	blocks_give(blocks, parts, (uint32_t)sizeof *parts + parts->key_len);
 }
 
@@ -56,19 +58,19 @@ has_parts(const struct resp_run *run)
 	return request->op == OP_GET && run->command->compose == resp_compose_hash_all;
 }
 
-void
+struct resp_open_account *
 resp_note_parts(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct request *request = run->requests;
 	struct resp_parts *parts, **end;
 
 	if (!has_parts(run) || c->out.muted)
-		return;
+		return NULL;
 	parts = resp_memory(c->state, c->reply->blocks) ?
 	    blocks_take(c->reply->blocks, (uint32_t)sizeof *parts + request->key.len) : NULL;
 	c->out.failed |= !parts;
 	if (!parts)
-		return;
+		return NULL;
 	*parts = (struct resp_parts){ .handle = run->responses->number, .left = run->responses->offset,
 		.key_len = request->key.len, .verb = request->op == OP_GET ? request->verb : RESP_NONE };
 	memcpy(parts->key, request->key.data, request->key.len);
@@ -77,6 +79,7 @@ resp_note_parts(struct resp_compose *c, const struct resp_run *run)
 	*end = parts;
 	resp_flush(&c->out);
 	c->out.queue = &parts->behind;
+	return &parts->account;
 }
 
 void
@@ -105,6 +108,8 @@ resp_compose_part(struct resp_compose *c)
 	const struct response *response = c->reply->responses;
 	struct resp_memory *memory = c->state->memory;
 	struct resp_parts *parts = memory->parts;
+	const struct insight_meter *meter = &c->reply->facts->meter;
+	const uint64_t began_ns = meter_clock(meter);
 
 	if (response->status != OP_STATUS_OK) {
 		if (response->status != OP_STATUS_BUSY || ++parts->refusals == REFUSALS_MAX)
@@ -117,8 +122,11 @@ resp_compose_part(struct resp_compose *c)
 		resp_put_fields(c, parts->verb, response);
 	parts->refusals = 0;
 	parts->left = response->offset;
+	parts->account.ns += response->version + meter_since(meter, began_ns);
 	if (parts->left > 0)
 		return;
+	if (meter->stats)
+		resp_account_close(c, &parts->account);
 	resp_flush(&c->out);
 	outq_splice(c->out.queue, &parts->behind);
 	drop_first(memory, c->reply->blocks);

@@ -9,7 +9,7 @@
 #ifndef PROTO_RESP_DELEGATE_PARTS_H
 #define PROTO_RESP_DELEGATE_PARTS_H
 
-#include "proto/resp/resp.h"
+#include "proto/resp/insight/account.h"
 
 static inline bool
 resp_has_parts(const struct resp_state *state)
@@ -23,8 +23,11 @@ void resp_ask_for_part(struct resp_parse *p);
 bool resp_is_part(const struct stream_reply *reply);
 void resp_compose_part(struct resp_compose *c);
 
-/* After a run that may have got only a first part. Later replies are composed behind the rest then. */
-void resp_note_parts(struct resp_compose *c, const struct resp_run *run);
+/*
+ * After a run that may have got only a first part. Later replies are composed behind the rest then, and the result is
+ * where to keep the command's account. Otherwise it is NULL.
+ */
+struct resp_open_account *resp_note_parts(struct resp_compose *c, const struct resp_run *run);
 /* Where the next reply goes. */
 struct outq *resp_parts_queue(const struct resp_state *state);
 void resp_forget_parts(struct resp_memory *memory, struct blocks *blocks);

@@ -36,6 +36,8 @@ struct attempt {
 	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES, WAIT_STEP } wait;
 	struct mail *long_mail; /* the request's, if the request is known to be a long step */
 	uint64_t work;          /* that it has done */
+	uint64_t step_ns;       /* that it has taken as a long step, with the rounds between its slices */
+	uint64_t began_ns;      /* of such a step's first slice, in the attempt that runs it */
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */

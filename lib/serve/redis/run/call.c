@@ -2,6 +2,7 @@
 
 #include "serve/floats.h"
 #include "serve/redis/run/direct.h"
+#include "store/queues.h"
 
 enum { NAMED_LEN_MAX = 512 };
 
@@ -181,6 +182,19 @@ call_find_typed(struct call *call, uint32_t arg, enum value_type type)
 
 	require_type(call, &found, type);
 	return found;
+}
+
+/* Many keys would fill the workspace, so the key is not taken from there. */
+void
+call_mark_queue(struct call *call, uint32_t arg)
+{
+	const struct serve *serve = call->attempt->serve;
+	const struct view name = argument(call, arg);
+	uint8_t room[STORED_KEY_LEN_MAX];
+
+	if (resp_is_key(name))
+		shard_mark_queue(serve->shard, store_digest(serve->config.store,
+		    call->database == 0 ? name : key_in_database(room, call->database, name)));
 }
 
 enum op_status

@@ -102,6 +102,8 @@ struct found call_find(struct call *call, uint32_t arg) ON_WORKER;
 struct found call_find_in(struct call *call, uint8_t database, uint32_t arg) ON_WORKER;
 /* Fails if the key has another type. */
 struct found call_find_typed(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
+/* For each key of a blocking command that may wait (store/queues.h). */
+void call_mark_queue(struct call *call, uint32_t arg) ON_WORKER;
 /*
  * Executes a write at once, and returns its status; BAD_REQUEST after a failure. A later error does not undo it, so
  * writes come last.

@@ -277,6 +277,7 @@ execute_long(struct serve *serve, const struct now *now, const struct request *r
 		respond(response, OP_STATUS_BUSY);
 		return;
 	}
+	own->step_ns = now->mono_ns - step->began_ns;
 	step->may_wait = own->may_wait;
 	step->wait = WAIT_NONE;
 	/* Only the commit shows that the table or the staging ring is too small for new pages. */
@@ -411,6 +412,15 @@ leave_long_step(struct serve *serve, const struct now *now, struct mail *mail)
 	mail->step = (struct mail_step){ 0 };
 }
 
+static void
+note_duration(struct serve *serve, uint64_t began_ns, struct response *response)
+{
+	const uint64_t ns = meter_since(&serve->facts.facts.meter, began_ns);
+
+	serve->timed_ns += ns;
+	response->version = ns + serve->attempt->step_ns;
+}
+
 bool
 command_run(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct command_turn *turn, struct response *response)
@@ -418,18 +428,22 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 	struct attempt *attempt = serve->attempt;
 	struct mail *mail = frame->datagram->mail;
 	bool is_query = !op_is_write(request->op);
+	uint64_t began_ns;
 
-	attempt->work = 0;
+	attempt->work = attempt->step_ns = 0;
 	attempt->wait = WAIT_NONE;
 	attempt->read_staged = attempt->has_only_read = false;
 	respond(response, OP_STATUS_BUSY);
 	if (!admit(serve, now, mail, turn, is_query))
 		return false;
 	attempt->long_mail = find_long_mail(serve, mail, request);
+	began_ns = meter_clock(&serve->facts.facts.meter);
 	if (is_query)
 		command_execute(serve, now, request, response);
 	else
 		owner_execute(serve, now, frame, request, response);
+	if (op_is_delegated(request->op) || request->op == OP_PART)
+		note_duration(serve, began_ns, response);
 	turn->work += attempt->work;
 	turn->has_only_read = attempt->has_only_read;
 	if (attempt->wait == WAIT_NONE || turn->must_run) {

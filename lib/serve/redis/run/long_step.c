@@ -287,6 +287,7 @@ start_running(struct long_step *step, const struct now *now)
 	step->conditions = read_conditions(serve);
 	hold_begin(&step->hold, serve->shard, now, serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot);
 	step->hold.mutation = serve->config.mutation;
+	attempt->began_ns = now->mono_ns;
 	attempt->now = &step->now;
 	attempt->request = &step->request;
 	attempt->delegation = delegation_of(&step->request);

@@ -127,6 +127,8 @@ find_source(struct call *call, struct source *source, void (*reply_nothing)(stru
 	const uint32_t first = source->key;
 	bool has_other_type = false;
 
+	for (uint32_t key = first; try != TRY_NONE && key < source->end; key++)
+		call_mark_queue(call, key);
 	for (; source->key < source->end && !call_has_failed(call); source->key++) {
 		const struct found found =
 		    try > TRY_FIRST ? call_find(call, source->key) : call_find_typed(call, source->key, call->type);

@@ -314,6 +314,8 @@ handle_xread(struct call *call)
 	if (!(sources = open_sources(call, &reading)))
 		return;
 	for (uint32_t i = 0; i < reading.keys; i++) {
+		if (reading.try != TRY_NONE)
+			call_mark_queue(call, reading.first_key + i);
 		if (reading.has_group)
 			read_for_group(call, &reading, &sources[i]);
 		else
