@@ -28,8 +28,8 @@ struct turn {
 	uint8_t reason;           /* closed: enum tcp_reason */
 	struct view input;        /* unread bytes, in order, in one piece */
 	uint32_t filled;          /* bytes in the room given earlier (below) */
-	uint32_t passed_on;       /* output that has left `out` for a filter's transport, and still waits there */
-	struct outq *out;         /* replies are appended here */
+	struct outq *out;         /* replies are appended here. The queue stays in its place between turns */
+	const struct outq *wire;  /* behind a filter: the transport's queue, where replies wait next; else NULL */
 	struct blocks *blocks;    /* memory for them, and for whatever else the connection needs */
 	struct endpoint peer;
 	const uint8_t *local_ip;  /* the address that the peer has connected to; NULL: the node's own */
@@ -59,11 +59,17 @@ turn_has_progress(const struct turn *turn)
 	return turn->filtered ? turn->progress : turn->consumed > 0;
 }
 
+static inline uint32_t
+outq_len_of_both(const struct outq *first, const struct outq *second)
+{
+	return (first ? first->len : 0) + (second ? second->len : 0);
+}
+
 /* The replies that the peer has not taken yet. */
 static inline uint32_t
 turn_output_len(const struct turn *turn)
 {
-	return (turn->out ? turn->out->len : 0) + turn->passed_on;
+	return outq_len_of_both(turn->out, turn->wire);
 }
 
 #endif

@@ -22,6 +22,7 @@
 #include "proto/persistence.h"
 #include "ring/table.h"
 
+struct outq;
 struct pubsub;
 struct ring_text;
 struct script_cache;
@@ -44,7 +45,8 @@ struct stream_client {
 	const struct tracking *tracking;  /* what it wants to be told; NULL: nobody can be told anything */
 	const struct subscriber *subscriber; /* its subscriptions; NULL without pub/sub */
 	struct waiter *waiter;            /* its blocking pop; NULL without pub/sub */
-	uint32_t input_len, output_len;   /* unread bytes; bytes not acknowledged */
+	const struct outq *out, *wire;    /* the replies that it has not taken (base/turn.h) */
+	uint32_t input_len;               /* unread bytes */
 	uint64_t commands, bytes_in, bytes_out; /* since it was opened */
 	uint16_t last_verb;               /* of its last request */
 	uint8_t last_op;

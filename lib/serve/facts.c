@@ -180,7 +180,8 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 	struct facts_client *entry = &facts->table[turn->id.index];
 
 	*entry = (struct facts_client){ .client = { .id = new_id(facts, turn->id.index), .opened_ns = turn->opened_ns, .heard_ns = turn->opened_ns,
-		.peer = turn->peer, .service = turn->service, .state = state, .tracking = tracking_of(serve, turn->id.index) } };
+		.peer = turn->peer, .service = turn->service, .state = state, .out = turn->out, .wire = turn->wire,
+		.tracking = tracking_of(serve, turn->id.index) } };
 	if (serve->pubsub.subscribers) {
 		entry->client.subscriber = &serve->pubsub.subscribers[turn->id.index];
 		entry->client.waiter = &serve->waiters.table[turn->id.index];
@@ -237,7 +238,6 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)
 		client->heard_ns = now->mono_ns;
-	client->input_len = turn->input.len;
-	client->output_len = turn_output_len(turn);
+	client->input_len = turn->input.len - turn->consumed;
 	return f;
 }

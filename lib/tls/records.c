@@ -96,7 +96,7 @@ static void
 fill_turn(struct tls_conn *conn, const struct turn *wire, struct turn *plain)
 {
 	*plain = (struct turn){ .id = wire->id, .service = wire->service, .opened = !conn->announced,
-		.reason = wire->reason, .passed_on = wire->out->len, .out = &conn->store->out,
+		.reason = wire->reason, .wire = wire->out, .out = &conn->store->out,
 		.blocks = wire->blocks, .peer = wire->peer, .local_ip = wire->local_ip,
 		.opened_ns = conn->announced ? 0 : conn->opened_ns };
 }

@@ -455,6 +455,8 @@ BYTES = [
     b"*1\r\n" + b"x" * 70000, b"POST / HTTP/1.1\r\n", b"GET / HTTP/1.1\r\n", b"Host: here\r\n", b"QUIT\r\nPING\r\n", b"QUIT now\r\n", b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n\0\r\n", b"\x16\x03\x01\x02\r\n", b"MULTI\r\nGET a\r\nQUIT\r\n", b"MULTI\r\nSET \"a b\" 'c d'\r\nGET \"a b\"\r\nEXEC\r\n",
     b"SET a\x0bb\r\nSET a \x0bb\r\nGET a\r\n", b"SET a \"b\"\x0bc\r\nGET a\r\n", b"*1\r\n\r\n", b"*1\r\n\nx\r\n", b'SET a "\\xzz\\x4"\r\nGET a\r\n',
     b"MULTI\r\nSET a 1\r\n*abc\r\n", b"*1\r\n$4\r\nPING\n\nPING\r\n",
+    b'SET "a a" "b b"\r\nSET "c c" "d d"\r\nECHO "e e"\r\nECHO "f f"\r\nMGET "a a" "c c"\r\n',
+    b'HSET h "a a" 1\r\nHSET h b 2\r\nRPUSH "l l" "x y"\r\nRPUSH "m m" "z"\r\nLPOP "l l"\r\nHMGET h "a a" b\r\n',
 ]
 
 

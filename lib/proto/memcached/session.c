@@ -293,7 +293,8 @@ describe(const struct stream_facts *facts, const struct stream_client *client, c
 	(void)facts;
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
 	    " flags=N qbuf=%u omem=%u cmd=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
-	    client->input_len, client->output_len, client->last_op != OP_NONE ? op_name(client->last_op) : "NULL",
+	    client->input_len, outq_len_of_both(client->out, client->wire),
+	    client->last_op != OP_NONE ? op_name(client->last_op) : "NULL",
 	    (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,
 	    (unsigned long long)client->commands);
 }

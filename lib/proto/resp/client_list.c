@@ -74,6 +74,7 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
 	char flags[FLAGS_SIZE];
 	const uint32_t queued = queued_bytes(memory), len = stream_describe_client(client, now, memory->name, line);
+	const uint32_t unsent = outq_len_of_both(client->out, client->wire);
 
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
 	    " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
@@ -82,7 +83,7 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	    client_flags(state, tracking, flags), database_number(&facts->databases, state->database),
 	    subscriber->counts[CHANNEL_PLAIN], subscriber->counts[CHANNEL_PATTERN], subscriber->counts[CHANNEL_SHARDED],
 	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
-	    client->output_len, client->output_len, client->input_len + queued + client->output_len,
+	    unsent, unsent, client->input_len + queued + unsent,
 	    client->last_verb != RESP_NONE ? resp_command(client->last_verb)->name : "NULL",
 	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name,
 	    memory->lib_version, (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,

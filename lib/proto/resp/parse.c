@@ -745,7 +745,7 @@ parse_one(struct resp_parse *p)
 		if (!words)
 			return false;
 		found = resp_read(rest, known, words, &p->args, &hole);
-		p->stop = true;
+		p->stop = pass->settle = true; /* the next pass may overwrite the words */
 	}
 	if (__builtin_expect(pass->facts->meter.pause != PAUSE_NONE, 0) && found != RESP_BROKEN && resp_must_pause(p)) {
 		pass->is_held = p->retry = true;
