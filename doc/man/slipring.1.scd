@@ -122,6 +122,21 @@ Invalid keys, values and times are refused before anything is sent.
 	If slots change their leader, the listing starts again and keys repeat. Leaders that do not
 	answer are named on standard error, and the exit status is then 1.
 
+*hot*
+	Lists the cluster's keys with the most requests and with the most bytes, and the hosts that
+	send most, from samples of about the last 15 seconds.
+
+*slow*
+	Lists the newest Redis commands of all nodes that took _resp.slow_log_time_ or longer.
+
+*clients* [*kill*] [_FILTER_...]
+	Lists the Redis and memcached connections of all nodes, the busiest first. A connection must
+	match all filters: *node=*, *id=*, *host=*, *addr=*, *name=* and *protocol=*. *kill* needs a
+	filter, and closes the connections. In a cluster, *id=* needs *node=*.
+
+	*hot*, *slow* and *clients* name the nodes that do not answer on standard error, and the exit
+	status is then 1.
+
 *join* _HOST_[*:*_PORT_]
 	Makes the node join the cluster of another node. Nodes with seeds join automatically. _PORT_
 	is the gossip port, 7946 by default. Put an IPv6 address in brackets if a port follows.
@@ -300,7 +315,7 @@ scheme explicitly, for example for a node with _control.insecure_.
 	*events*: keeps printing new events.
 
 *-m*, *--limit* _N_
-	*keys*: lists at most _N_ keys.
+	*keys*, *hot*, *slow*, *clients*: lists at most _N_ entries.
 
 *-n*, *--database* _N_
 	*keys*, *export*: the database of Redis clients, 0 to 15; 0 by default.

@@ -176,6 +176,8 @@ class Pair:
         with ended_on_failure(self.redis_process):
             self.node_process, self.node_address = (None, (target, 6379)) if target else start(*node_options)
             self.redis, self.node = End(self.redis_address), End(self.node_address)
+            # What is slow depends on the machine, so neither end records it.
+            self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
 
     def renew(self):
         """Fresh connections."""

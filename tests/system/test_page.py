@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import socket
 import threading
 
 import pytest
@@ -140,7 +141,8 @@ class TestOneNode:
             tab.sees("#login-error", "does not know that token")
         tab.screenshot("wrong-token")
         log_in(tab)
-        for part in ("Nodes", "Resync", "Events, newest first", "Dropped frames"):
+        tab.sees("#slow", "No command")
+        for part in ("Nodes", "Resync", "Events, newest first", "Slow commands", "Dropped frames"):
             tab.press("Tab")
             assert tab.run("document.activeElement.ariaLabel") == part
         tab.open(URL)
@@ -171,6 +173,26 @@ class TestOneNode:
             tab.screen(scheme=scheme)
             background = tab.run("getComputedStyle(document.body).backgroundColor")
             assert all((int(part) < 64) == (scheme == "dark") for part in re.findall(r"\d+", background))
+
+    @needs_chromium
+    def test_hot_keys_slow_commands_and_clients(self, single, tab):
+        log_in(tab)
+        with single.socket(kind=socket.SOCK_STREAM) as link, link.makefile("rb") as replies:
+            link.settimeout(60)
+            link.connect((single.address("n1"), 6379))
+            link.sendall(b"*3\r\n$3\r\nSET\r\n$13\r\nuser:7:avatar\r\n$900000\r\n%s\r\n" % bytes(900_000))
+            link.sendall(b"CLIENT SETNAME <b>report</b>\r\n" + b'GET "<img src=x>\\xff\\n"\r\n' * 2000 +
+                         b'EVAL "for i = 1, 9000000 do end" 0 "<img src=y>"\r\n')
+            assert len([replies.readline() for _ in range(2003)]) == 2003
+            tab.sees("#hot-keys tbody tr:first-child", r"<img src=x>\\xff\\x0a")
+            tab.sees("#big-keys tbody tr:first-child", "user:7:avatar")
+            tab.sees("#slow", r'EVAL .*<img src=y>')
+            tab.sees("#connections tbody tr:first-child", "<b>report</b>")
+            assert tab.run("document.querySelectorAll('#insight img, #insight b').length") == 0
+            assert not re.search(r"upload_|NaN|undefined", tab.text("#figures"))
+            tab.screen(1280, 1500)
+            tab.screenshot("insight")
+            check_phone(tab, "insight-phone")
 
     @needs_chromium
     def test_a_node_that_hangs_dies_and_returns(self, single, tab):
@@ -248,6 +270,9 @@ def test_a_token_for_metrics_shows_the_ports_without_a_secret(tmp_path):
         tab.open(URL)
         log_in(tab)
         tab.sees("body", r"native\.port \(UDP 7411\) asks for no secret.*auth\.required")
+        lab.client().set(b"a secret key", b"v")
+        tab.sees("#insight-note", "read")
+        assert "secret key" not in tab.text("body")
 
 
 @needs_chromium
@@ -285,6 +310,14 @@ def test_five_nodes_of_which_one_is_killed(tmp_path):
         lab.post("n1", "/cluster/resume")
         tab.sees("#resync", "16,384 of 16,384.*resyncing no node")
         tab.until(lambda: not tab.run(missing), "a whole ring")
+
+        lab("kill", "n4")
+        tab.sees("#nodes", r"n4 \S+ Stopped")
+        tab.sees("#events", "n4 was stopped")
+        tab.screenshot("stopped")
+        assert not re.search("n4 is (dead|suspected)", tab.text("#events, #verdict"))
+        lab("start", "n4")
+        tab.sees("#nodes", r"n4 \S+ Alive")
 
         lab("add", "n6", "--witness", "--set=cluster.dead_delay=10m", timeout=120)
         tab.sees("#nodes", r"n6 witness \S+ Alive \S+ – –")

@@ -111,6 +111,12 @@ find_node(const struct cluster_view *cluster, uint8_t state)
 	return NULL;
 }
 
+static const char *
+describe_death(const struct cluster_member_view *member)
+{
+	return member->was_stopped ? "stopped" : "dead";
+}
+
 static bool
 advise_kept(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE])
 {
@@ -130,9 +136,9 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 		    census->under_replicated, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
 		snprintf(text, ADVICE_TEXT_SIZE,
-		    "%u slots have fewer than %u copies, as %s is dead. They are resynced when it comes back, or on "
+		    "%u slots have fewer than %u copies, as %s is %s. They are resynced when it comes back, or on "
 		    "other nodes after cluster.dead_delay",
-		    census->under_replicated, wanted, dead->id);
+		    census->under_replicated, wanted, dead->id, describe_death(dead));
 	else if (suspected)
 		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
 		    census->under_replicated, wanted, suspected->id);
@@ -153,8 +159,8 @@ advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 	if (!witness || owners >= SYNC_OWNERS_MIN || find_witness(cluster, PEER_ALIVE))
 		return false;
 	snprintf(text, ADVICE_TEXT_SIZE,
-	    "the witness %s is dead. If a node dies before it is back, the cluster stops serving. Start it again",
-	    witness->id);
+	    "the witness %s is %s. If a node dies before it is back, the cluster stops serving. Start it again",
+	    witness->id, describe_death(witness));
 	return true;
 }
 

@@ -1,10 +1,12 @@
 // The cluster's hot keys, slow commands and busiest clients. These name keys, so they need a token of scope read.
 
-import { Refusal, json } from "./api.js";
+import { json } from "./api.js";
 import { byId, html, show, table } from "./dom.js";
 import { bytes, clock, duration, percent, rate } from "./format.js";
 
 const ROWS = 8;
+
+let reading = false;
 
 // A client's text. The element keeps marks of writing direction from affecting the rest of the row.
 const literal = (text) => html("bdi", { class: "literal" }, text);
@@ -65,11 +67,13 @@ async function readAndShow() {
 
 export async function showInsight({ scope }) {
   const allowed = scope !== "metrics";
+  if (reading) return;
+  reading = true;
   try {
     show(byId("insight-note"), allowed ? await readAndShow() : "a token of scope read shows them");
   } catch (error) {
-    if (!(error instanceof Refusal) || error.denied) throw error;
     show(byId("insight-note"), html("span", { class: "warn" }, `they cannot be read now: ${error.message}`));
   }
+  reading = false;
   byId("insight").hidden = !allowed;
 }

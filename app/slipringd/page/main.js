@@ -41,7 +41,7 @@ async function showState(state) {
   byId("figures").hidden = false;
   shown = state;
   stale = false;
-  await showInsight(state);
+  showInsight(state); // not awaited, because a node that hangs delays these answers
 }
 
 function showLoading({ node_id: name, progress }) {

@@ -221,7 +221,7 @@ is_rejected(const struct resp_run *run)
 	const enum resp_reply_code code = run->requests->local;
 
 	return code == RESP_REPLY_ARITY || code == RESP_REPLY_NO_AUTH || code == RESP_REPLY_MOVED ||
-	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DATABASES_LATER || code == RESP_REPLY_UNKNOWN_SUB;
+	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DATABASES_LATER;
 }
 
 /* Whether no later pass has more of this command. */
@@ -262,7 +262,7 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 
 	if (has_failed)
 		command_stats_add_error(meter->stats, view_after(reply, 1));
-	if (!run->command || run->requests->local == RESP_REPLY_QUEUED)
+	if (!run->command || run->requests->local == RESP_REPLY_QUEUED || run->requests->local == RESP_REPLY_UNKNOWN_SUB)
 		return;
 	if (is_rejected(run)) {
 		counters_bump(&meter->stats->commands[run->command->verb].rejected, 1);
