@@ -76,7 +76,8 @@ print_key(const json_t *entry)
 	uint8_t decoded[KEY_SHOWN_MAX];
 
 	if (strcmp(json_text(entry, "key_encoding"), "base64") == 0 &&
-	    sodium_base642bin(decoded, sizeof decoded, text, len, NULL, &len, NULL, sodium_base64_VARIANT_ORIGINAL) == 0)
+	    sodium_base642bin(decoded, sizeof decoded, text, len, NULL, &len, NULL,
+		sodium_base64_VARIANT_ORIGINAL) == 0)
 		text = (const char *)decoded;
 	print_shown("%s", text, len);
 	if (number_of(entry, "key_length") > (double)len)
@@ -139,7 +140,8 @@ print_keys(const json_t *answer, const char *list, const char *title, const char
 	size_t index;
 
 	if (json_array_size(json_object_get(answer, list)) > 0)
-		printf("\n%s\n%6s %10s %10s  %9s  %-10s  KEY\n", title, "SHARE", "REQUESTS/S", "BYTES/S", "LARGEST", "NODE");
+		printf("\n%s\n%6s %10s %10s  %9s  %-10s  KEY\n", title, "SHARE", "REQUESTS/S", "BYTES/S", "LARGEST",
+		    "NODE");
 	json_array_foreach(json_object_get(answer, list), index, entry) {
 		const double part = number_of(entry, measure), all = number_of(answer, measure);
 
@@ -273,8 +275,8 @@ add_filters(const struct cli *cli, int argc, char **argv, char path[PATH_SIZE])
 			known++;
 		if (!names[known] || !argv[i][len] || (given >> known & 1) ||
 		    !control_query(path, PATH_SIZE, names[known], argv[i] + len + 1, strlen(argv[i] + len + 1))) {
-			cli_fail(cli, EXIT_USAGE, "%.100s: a filter is node=, id=, host=, addr=, name= or protocol= with a "
-			    "value, and each is given at most once", argv[i]);
+			cli_fail(cli, EXIT_USAGE, "%.100s: a filter is node=, id=, host=, addr=, name= or "
+			    "protocol= with a value, and each is given at most once", argv[i]);
 			return false;
 		}
 		given |= 1u << known;

@@ -85,7 +85,8 @@ insight_pause(const struct insight *insight, uint64_t now_ns)
 {
 	enum pause_mode mode = PAUSE_ALL;
 
-	while (mode > PAUSE_NONE && now_ns >= atomic_load_explicit(&insight->paused_until_ns[mode], memory_order_relaxed))
+	while (mode > PAUSE_NONE &&
+	    now_ns >= atomic_load_explicit(&insight->paused_until_ns[mode], memory_order_relaxed))
 		mode--;
 	return mode;
 }

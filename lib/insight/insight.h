@@ -2,8 +2,8 @@
  * insight.h - what the workers of a node share so that an operator can find hot keys, slow commands and bad clients.
  *
  * Purpose: all of it is always on. serve/insight and proto/resp/insight fill it, and answer from it.
- * Durations: a command's duration is the time of its execution, without waiting. Otherwise the commands that wait behind
- *   a slow one would push that one out of the slow log. proto/resp/insight/account.h says how it is measured.
+ * Durations: a command's duration is the time of its execution, without waiting. Otherwise the commands that wait
+ *   behind a slow one would push that one out of the slow log. proto/resp/insight/account.h says how it is measured.
  * Threads: see each part. The other fields are atomic.
  * Memory: allocated by insight_create(), and mapped on first use.
  */
@@ -18,7 +18,7 @@
 #include "insight/slow_log.h"
 #include "insight/spikes.h"
 
-/* The settings that CONFIG SET changes. The daemon copies them from its configuration, and back (slipringd/reload.h). */
+/* What CONFIG SET changes. The daemon copies these from its configuration, and back (slipringd/live.h). */
 enum live_setting {
 	LIVE_SLOW_US,       /* negative: no command is logged */
 	LIVE_SLOW_COUNT,

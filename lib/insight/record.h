@@ -1,5 +1,5 @@
 /*
- * record.h - a command as the slow log and MONITOR show it: who sent it when, and its arguments, cut as Redis cuts them.
+ * record.h - a command as the slow log and MONITOR show it: who sent it when, and its arguments, cut as in Redis.
  *
  * Format, little-endian:
  *    0 u64 id   8 u64 date in ms   16 u64 duration in us   24 the client's address   40 u16 its port   42 u16 database

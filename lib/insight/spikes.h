@@ -1,5 +1,5 @@
 /*
- * spikes.h - the history of delays that the command LATENCY shows: for each kind of event, the worst one of each second.
+ * spikes.h - the delays that the command LATENCY shows: for each kind of event, the worst one of each second.
  *
  * Threads: any; a spin lock. Memory: by value; all zero is empty.
  */

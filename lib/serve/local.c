@@ -26,7 +26,8 @@ local_execute(struct serve *serve, const struct now *now, struct request *reques
 		response->number = serve->config.steps ? step_board_kill_scripts(serve->config.steps) : 0;
 		break;
 	case OP_SHARE:
-		respond(response, resp_take_shared(&serve->facts.facts, request) ? OP_STATUS_OK : OP_STATUS_BAD_REQUEST);
+		respond(response,
+		    resp_take_shared(&serve->facts.facts, request) ? OP_STATUS_OK : OP_STATUS_BAD_REQUEST);
 		break;
 	case OP_INSIGHT:
 		report_execute(serve, now, request, response);

@@ -1,6 +1,6 @@
 /*
- * queues.h - notices the eviction of a key that clients read with blocking commands. Such a key is a queue of jobs, which
- *   the application cannot compute again, so the operator must be told.
+ * queues.h - notices the eviction of a key that clients read with blocking commands. Such a key is a queue of jobs,
+ *   which the application cannot compute again, so the operator must be told.
  *
  * How: a queue that is long enough to be evicted has busy consumers, and no waiter. So every blocking read marks its
  *   keys, also one that finds an element. A mark stays until another key takes its place in the table.

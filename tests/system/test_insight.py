@@ -143,7 +143,8 @@ def test_the_slow_log_has_the_cause_and_not_those_who_waited(cluster):
         link.ask("CONFIG", "SET", "slowlog-log-slower-than", 200_000, "latency-monitor-threshold", 200)
     links[other].ask("CLIENT", "SETNAME", "<report>")
     links[other].send_command("EVAL", SPIN.replace("6", "60"), 1, "{slow}", HOSTILE)
-    wait_for(lambda: re.search(r"^long_steps +[1-9]", cluster.cli("stats", node=owner).stdout, re.M), PATIENCE, "a step")
+    wait_for(lambda: re.search(r"^long_steps +[1-9]", cluster.cli("stats", node=owner).stdout, re.M), PATIENCE,
+             "a step")
     assert links[owner].ask("SET", "{slow}waits", 1) and links[other].read_response() is None
     found = answer_of(cluster.cli("slow", "--json", node=owner))["commands"]
     assert [(entry["node_id"], entry["name"], entry["command"][:13]) for entry in found] == \

@@ -47,7 +47,9 @@ compare_ranked(const void *left, const void *right)
 {
 	const struct ranked *a = left, *b = right;
 
-	return a->weight != b->weight ? (a->weight < b->weight ? 1 : -1) : (a->index > b->index) - (a->index < b->index);
+	if (a->weight != b->weight)
+		return a->weight < b->weight ? 1 : -1;
+	return (a->index > b->index) - (a->index < b->index);
 }
 
 void

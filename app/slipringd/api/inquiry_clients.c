@@ -140,7 +140,8 @@ end_list(struct findings *findings)
 static bool
 take_lines(struct findings *findings, const char *node, uint32_t topic, struct view page)
 {
-	json_t *count = json_object_get(findings->object, "count"), *clients = json_object_get(findings->object, "clients");
+	json_t *count = json_object_get(findings->object, "count");
+	json_t *clients = json_object_get(findings->object, "clients");
 	struct view line;
 
 	(void)topic;
@@ -153,5 +154,9 @@ take_lines(struct findings *findings, const char *node, uint32_t topic, struct v
 	return line.len == 0;
 }
 
-const struct inquiry_kind inquiry_clients = { OP_CLIENTS, CLIENTS_LIST, 1, 100, 10000, begin_list, take_lines, end_list };
-const struct inquiry_kind inquiry_kill = { OP_CLIENTS, CLIENTS_KILL, 1, 100, 10000, begin_kill, take_lines, end_list };
+const struct inquiry_kind inquiry_clients = {
+	OP_CLIENTS, CLIENTS_LIST, 1, 100, 10000, begin_list, take_lines, end_list
+};
+const struct inquiry_kind inquiry_kill = {
+	OP_CLIENTS, CLIENTS_KILL, 1, 100, 10000, begin_kill, take_lines, end_list
+};

@@ -122,4 +122,6 @@ end_hot(struct findings *findings)
 	}
 }
 
-const struct inquiry_kind inquiry_hot = { OP_INSIGHT, 0, HOT_LISTS, 10, HOT_REPORT_NAMES, begin_hot, take_report, end_hot };
+const struct inquiry_kind inquiry_hot = {
+	OP_INSIGHT, 0, HOT_LISTS, 10, HOT_REPORT_NAMES, begin_hot, take_report, end_hot
+};

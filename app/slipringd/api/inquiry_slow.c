@@ -71,4 +71,6 @@ take_records(struct findings *findings, const char *node, uint32_t topic, struct
 	return !in.failed;
 }
 
-const struct inquiry_kind inquiry_slow = { OP_INSIGHT, INSIGHT_SLOW_LOG, 1, 10, 10000, begin_slow, take_records, end_slow };
+const struct inquiry_kind inquiry_slow = {
+	OP_INSIGHT, INSIGHT_SLOW_LOG, 1, 10, 10000, begin_slow, take_records, end_slow
+};

@@ -15,6 +15,8 @@ const NAMES = {
 export function showCommands(_state, rates) {
   const rows = Object.entries(NAMES)
     .filter(([command]) => rates.increase(`${DURATIONS}_count`, { command }) > 0)
-    .map(([command, name]) => [name, ...[0.5, 0.99].map((share) => bound(rates.quantile(DURATIONS, share, { command })))]);
-  show(byId("commands"), rows.length ? table(["Request", "Median", "p99"], rows) : "No request has been sampled lately.");
+    .map(([command, name]) =>
+      [name, ...[0.5, 0.99].map((share) => bound(rates.quantile(DURATIONS, share, { command })))]);
+  show(byId("commands"),
+    rows.length ? table(["Request", "Median", "p99"], rows) : "No request has been sampled lately.");
 }

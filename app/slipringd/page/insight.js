@@ -1,10 +1,11 @@
 // The cluster's hot keys, slow commands and busiest clients. These name keys, so they need a token of scope read.
 
-import { json } from "./api.js";
+import { NoAnswer, json } from "./api.js";
 import { byId, html, show, table } from "./dom.js";
 import { bytes, clock, duration, percent, rate } from "./format.js";
 
 const ROWS = 8;
+const PATIENCE = { timeoutMs: 12000 }; // the node waits up to 10 s for the others
 
 let reading = false;
 
@@ -29,7 +30,8 @@ const traffic = (entry) => [rate(entry.requests_per_second), bytes(entry.bytes_p
 const clientCell = ({ name, addr }) => (name ? [literal(name), quiet(` ${addr}`)] : addr);
 
 // What has faded to nothing is left out.
-const active = (entries) => entries.filter((entry) => entry.requests_per_second >= 0.05 || entry.bytes_per_second >= 100);
+const active = (entries) =>
+  entries.filter((entry) => entry.requests_per_second >= 0.05 || entry.bytes_per_second >= 100);
 
 function showRows(id, headings, rows, otherwise) {
   show(byId(id), rows.length ? table(headings, rows) : otherwise);
@@ -57,8 +59,8 @@ function showSlow({ commands }) {
 }
 
 async function readAndShow() {
-  const hot = await json(`v1/hot?limit=${ROWS}`);
-  const slow = await json(`v1/slow?limit=${ROWS}`);
+  const hot = await json(`v1/hot?limit=${ROWS}`, PATIENCE);
+  const slow = await json(`v1/slow?limit=${ROWS}`, PATIENCE);
   const absent = [...new Set([...hot.absent, ...slow.absent].map((node) => node.node_id))];
   showHot(hot);
   showSlow(slow);
@@ -72,7 +74,8 @@ export async function showInsight({ scope }) {
   try {
     show(byId("insight-note"), allowed ? await readAndShow() : "a token of scope read shows them");
   } catch (error) {
-    show(byId("insight-note"), html("span", { class: "warn" }, `they cannot be read now: ${error.message}`));
+    const cause = error instanceof NoAnswer ? "no answer" : error.message;
+    show(byId("insight-note"), html("span", { class: "warn" }, `they cannot be read now: ${cause}`));
   }
   reading = false;
   byId("insight").hidden = !allowed;

@@ -79,7 +79,8 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
 	    " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
 	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u "
-	    "cmd=%s user=default redir=%lld resp=%d lib-name=%s lib-ver=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+	    "cmd=%s user=default redir=%lld resp=%d lib-name=%s lib-ver=%s "
+	    "tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
 	    client_flags(state, tracking, flags), database_number(&facts->databases, state->database),
 	    subscriber->counts[CHANNEL_PLAIN], subscriber->counts[CHANNEL_PATTERN], subscriber->counts[CHANNEL_SHARDED],
 	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
@@ -110,8 +111,8 @@ resp_compose_client_info(struct resp_compose *c, const struct resp_run *run)
 bool
 resp_is_client_type(struct view type)
 {
-	return resp_is(type, "normal") || resp_is(type, "master") || resp_is(type, "replica") || resp_is(type, "slave") ||
-	    resp_is(type, "pubsub");
+	return resp_is(type, "normal") || resp_is(type, "master") || resp_is(type, "replica") ||
+	    resp_is(type, "slave") || resp_is(type, "pubsub");
 }
 
 struct view

@@ -18,7 +18,7 @@ enum resp_setting_kind {
 	SETTING_EVENTS, /* notify-keyspace-events */
 };
 
-/* At most one of `text`, `number`, `word` and `print` gives its value. Without any, CONFIG GET leaves a fixed one out. */
+/* At most one of `text`, `number`, `word` and `print` gives its value. Without any, CONFIG GET omits a fixed one. */
 struct resp_setting {
 	const char *name;
 	const char *ours; /* the node's own setting; NULL: it has none */

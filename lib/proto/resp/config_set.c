@@ -143,7 +143,8 @@ apply_changes(struct resp_parse *p, const struct changes *changes)
 		resp_refuse(p, events);
 		return;
 	}
-	if (changes->memory_at != 0 && !(facts->resize && facts->resize(facts, (uint64_t)changes->values[LIVE_MEMORY]))) {
+	if (changes->memory_at != 0 &&
+	    !(facts->resize && facts->resize(facts, (uint64_t)changes->values[LIVE_MEMORY]))) {
 		refuse_setting(p, OBJECTION_MEMORY, changes->memory_at);
 		return;
 	}
@@ -194,9 +195,10 @@ put_reason(struct resp_out *out, enum objection objection, const struct resp_set
 		[OBJECTION_FIXED] = "can't set immutable config",
 		[OBJECTION_NO_NUMBER] = "argument couldn't be parsed into an integer",
 		[OBJECTION_NO_SIZE] = "argument must be a memory value",
-		[OBJECTION_LOG_LEVEL] = "argument(s) must be one of the following: debug, verbose, notice, warning, nothing",
-		[OBJECTION_MEMORY] = "it must be at least 16mb, hold the tables and protected keys, and not exceed the "
-		    "setting memory that the node was started with",
+		[OBJECTION_LOG_LEVEL] =
+		    "argument(s) must be one of the following: debug, verbose, notice, warning, nothing",
+		[OBJECTION_MEMORY] = ("it must be at least 16mb, hold the tables and protected keys, and not exceed "
+		    "the setting memory that the node was started with"),
 	};
 
 	if (objection == OBJECTION_RANGE)

@@ -120,7 +120,8 @@ memory(struct info *info)
 	line_bytes(info, "maxmemory", resp_maxmemory(info->facts));
 	line_text(info, "maxmemory_policy", resp_maxmemory_policy(info->facts));
 	/* Of the allocator's pages. The process also has packet buffers, which are no waste. */
-	resp_format(&info->out, "mem_fragmentation_ratio:%.2f\r\n", needed > 0 && used > needed ? (double)used / (double)needed : 1.0);
+	resp_format(&info->out, "mem_fragmentation_ratio:%.2f\r\n",
+	    needed > 0 && used > needed ? (double)used / (double)needed : 1.0);
 	line(info, "mem_fragmentation_bytes", used > needed ? used - needed : 0);
 	line_text(info, "mem_allocator", "jemalloc");
 }
@@ -130,7 +131,8 @@ cpu(struct info *info)
 {
 	uint64_t system_us = usage_of(info)->system_us, user_us = usage_of(info)->user_us;
 
-	resp_format(&info->out, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", (double)system_us / 1e6, (double)user_us / 1e6);
+	resp_format(&info->out, "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n", (double)system_us / 1e6,
+	    (double)user_us / 1e6);
 	line_text(info, "used_cpu_sys_children", "0.000000");
 	line_text(info, "used_cpu_user_children", "0.000000");
 }
@@ -256,9 +258,11 @@ static const struct {
 	void (*put)(struct info *);
 	bool usual; /* without being asked for */
 } sections[] = {
-	{ "server", "Server", server, true }, { "clients", "Clients", clients, true }, { "memory", "Memory", memory, true },
-	{ "persistence", "Persistence", persistence, true }, { "stats", "Stats", stats, true },
-	{ "replication", "Replication", replication, true }, { "cpu", "CPU", cpu, true }, { "commandstats", "Commandstats", command_stats, false },
+	{ "server", "Server", server, true }, { "clients", "Clients", clients, true },
+	{ "memory", "Memory", memory, true }, { "persistence", "Persistence", persistence, true },
+	{ "stats", "Stats", stats, true },
+	{ "replication", "Replication", replication, true }, { "cpu", "CPU", cpu, true },
+	{ "commandstats", "Commandstats", command_stats, false },
 	{ "errorstats", "Errorstats", error_stats, true }, { "latencystats", "Latencystats", latency_stats, false },
 	{ "cluster", "Cluster", cluster, true }, { "keyspace", "Keyspace", keyspace, true },
 };
@@ -350,6 +354,7 @@ resp_compose_wait(struct resp_compose *c, const struct resp_run *run)
 
 	(void)run;
 	if (ring && ring->table.copied)
-		copies = c->state->written ? __builtin_popcount(ring->table.synced[c->state->written - 1]) : ring->table.owner_count;
+		copies = c->state->written ? __builtin_popcount(ring->table.synced[c->state->written - 1]) :
+		    ring->table.owner_count;
 	resp_integer(&c->out, copies > 0 ? copies - 1 : 0);
 }

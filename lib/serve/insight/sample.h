@@ -1,9 +1,9 @@
 /*
  * sample.h - feeds a worker's traffic into its sketches (insight/hot.h).
  *
- * Keys: a request counts for its key where it is executed, whichever protocol and node it came through. The worker takes
- *   a random sample, which is every request under a light load. A rare large value would escape that, so requests of
- *   SAMPLE_LARGE bytes or more are all counted.
+ * Keys: a request counts for its key where it is executed, whichever protocol and node it came through. The worker
+ *   takes a random sample, which is every request under a light load. A rare large value would escape that, so
+ *   requests of SAMPLE_LARGE bytes or more are all counted.
  * Sources: a request counts for its source on the node that it was sent to. Datagrams are in the same sample. A
  *   connection has exact totals, and adds their growth whenever that is as much as a sample stands for.
  * Threads: the worker's lcore. Memory: none of its own.

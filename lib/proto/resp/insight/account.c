@@ -262,7 +262,8 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 
 	if (has_failed)
 		command_stats_add_error(meter->stats, view_after(reply, 1));
-	if (!run->command || run->requests->local == RESP_REPLY_QUEUED || run->requests->local == RESP_REPLY_UNKNOWN_SUB)
+	if (!run->command || run->requests->local == RESP_REPLY_QUEUED ||
+	    run->requests->local == RESP_REPLY_UNKNOWN_SUB)
 		return;
 	if (is_rejected(run)) {
 		counters_bump(&meter->stats->commands[run->command->verb].rejected, 1);

@@ -10,7 +10,8 @@ resp_put_command_stats(struct resp_out *out, const struct insight *insight)
 
 		if (calls + figures.rejected > 0)
 			resp_format(out,
-			    "cmdstat_%s:calls=%llu,usec=%.0f,usec_per_call=%.2f,rejected_calls=%llu,failed_calls=%llu\r\n",
+			    "cmdstat_%s:calls=%llu,usec=%.0f,usec_per_call=%.2f,"
+			    "rejected_calls=%llu,failed_calls=%llu\r\n",
 			    resp_command(verb)->name, calls, us, calls > 0 ? us / (double)calls : 0,
 			    (unsigned long long)figures.rejected, (unsigned long long)figures.failed);
 	}

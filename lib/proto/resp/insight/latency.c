@@ -80,8 +80,8 @@ resp_compose_latency_doctor(struct resp_compose *c, const struct resp_run *run)
 		[SPIKE_COMMAND] = "SLOWLOG GET names the commands and their clients.",
 		[SPIKE_FAST_COMMAND] = "Such commands do little work, so a worker has probably lacked CPU; "
 		    "run `slipring doctor`.",
-		[SPIKE_WAIT] = "Clients have waited behind a long command (`slipring slow`), or for another node or a disk "
-		    "(`slipring status`).",
+		[SPIKE_WAIT] = "Clients have waited behind a long command (`slipring slow`), or for another node "
+		    "or a disk (`slipring status`).",
 	};
 	const long long threshold_ms = insight_setting(c->reply->facts->meter.node, LIVE_SPIKE_MS);
 	struct spike_history history;
@@ -96,7 +96,8 @@ resp_compose_latency_doctor(struct resp_compose *c, const struct resp_run *run)
 		has_any |= history.count > 0;
 		if (history.count > 0)
 			resp_format(&text, "%s: spikes in %u different seconds, the worst of %llu ms. %s\n",
-			    spike_event_name(event), history.count, (unsigned long long)history.worst_ms, advice[event]);
+			    spike_event_name(event), history.count, (unsigned long long)history.worst_ms,
+			    advice[event]);
 	}
 	if (threshold_ms == 0)
 		resp_text(&text, "No spike is recorded now, because latency-monitor-threshold is 0.\n");
