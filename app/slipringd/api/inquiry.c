@@ -173,6 +173,7 @@ start_round(struct inquiry *inquiry)
 
 		if (question->is_over)
 			continue;
+		CHECK(question->part);
 		inquiry->asked[count] = question;
 		inquiry->ops[count++] = (struct cache_op){ .op = inquiry->kind->op, .target = question->part->target,
 			.slot = (uint16_t)question->worker, .cursor = question->cursor, .client_flags = question->topic,

@@ -1,5 +1,6 @@
 #include "proto/resp/insight/account.h"
 
+#include "base/check.h"
 #include "proto/resp/keys.h"
 
 /* An error that fits into this room is still in the output's buffer when its composer returns. */
@@ -108,9 +109,8 @@ next_queued(struct view *text, struct resp_args *args)
 }
 
 static void
-count_queued(struct resp_compose *c, uint64_t ns)
+count_queued(struct resp_compose *c, const struct resp_memory *memory, uint64_t ns)
 {
-	const struct resp_memory *memory = c->state->memory;
 	const struct stream_facts *facts = c->reply->facts;
 	struct view text = view_of(memory->text.bytes, memory->text.len);
 	struct command_record record;
@@ -271,15 +271,18 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 	}
 	ns = measure_run(c, run, account) + (memory ? memory->spent_ns : 0);
 	if (!open && !is_complete(c, run, account)) {
-		memory->spent_ns = run->command->flags & RESP_FLAG_BLOCKING ? 0 : ns; /* hours of polls would add up */
+		if (memory && !(run->command->flags & RESP_FLAG_BLOCKING)) /* hours of polls would add up */
+			memory->spent_ns = ns;
 		return;
 	}
 	if (memory)
 		memory->spent_ns = 0;
 	if (has_failed)
 		counters_bump(&meter->stats->commands[run->command->verb].failed, 1);
-	if (is_executed_transaction(run))
-		count_queued(c, ns);
+	if (is_executed_transaction(run)) {
+		CHECK(memory); /* it has the transaction's text */
+		count_queued(c, memory, ns);
+	}
 	if (!open)
 		resp_count_call(c, run->command->verb, ns);
 	if (open || ns >= meter->notable_ns)
