@@ -2,6 +2,7 @@
 import contextlib
 import os
 import random
+import re
 import socket
 import ssl
 import subprocess
@@ -206,6 +207,25 @@ def test_commands_that_come_with_finished_and_the_end(node, ending):
         client.plain.shutdown(socket.SHUT_WR)
         assert client.read(MIB).endswith(b":299\r\n:300\r\n")
     assert is_reset_or_closed(client.plain) and node.connect().ask("GET", ending) == b"300"
+
+
+def test_an_operator_watches_pauses_and_ends_clients(node):
+    admin, monitor, writer = node.connect(), node.client().shake(), node.client().shake()
+    deaf = node.client(receive_buffer=4096).shake()
+    admin.ask("SET", "unread", bytes(500_000))
+    deaf.send(command("CLIENT", "SETNAME", "deaf"), *[command("GET", "unread")] * 20)
+    found = wait_for(lambda: re.search(rb"id=(\d+) .* name=deaf .* omem=\d{7}", admin.ask("CLIENT", "LIST")), PATIENCE,
+                     "its unread replies")
+    assert admin.ask("CLIENT", "KILL", "ID", found[1]) == 1 and is_reset_or_closed(deaf.plain)
+    assert monitor.expect(command("MONITOR"), b"+OK\r\n") and admin.ask("CLIENT", "PAUSE", 3_600_000, "WRITE")
+    writer.send(command("DEL", "unread"))
+    time.sleep(0.3)
+    assert admin.ask("EXISTS", "unread") == 1 and admin.ask("CLIENT", "UNPAUSE") and writer.read(4) == b":1\r\n"
+    shown = b""
+    while not shown.endswith(b'"DEL" "unread"\r\n'):
+        shown += monitor.read(1)
+    assert b'"EXISTS" "unread"' in shown
+    admin.disconnect()
 
 
 def test_a_blocked_client_is_woken_and_one_that_has_said_goodbye_takes_nothing(node):
