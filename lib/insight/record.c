@@ -20,7 +20,7 @@ record_begin(struct command_record *record, uint64_t date_ms, const uint8_t ip[1
 bool
 record_add(struct command_record *record, struct view arg, uint32_t left)
 {
-	uint32_t len = arg.len < RECORD_ARG_KEPT ? arg.len : RECORD_ARG_KEPT;
+	uint32_t len = !arg.data ? 0 : arg.len < RECORD_ARG_KEPT ? arg.len : RECORD_ARG_KEPT;
 	char *text;
 
 	CHECK(record->count < RECORD_ARGS_MAX);

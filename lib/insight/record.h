@@ -40,7 +40,7 @@ record_arg(const struct command_record *record, uint32_t index)
 /* Begins a record without arguments, id and duration. */
 void record_begin(struct command_record *record, uint64_t date_ms, const uint8_t ip[16], uint16_t port,
     struct view name);
-/* `left` counts the arguments from this one on. Returns false if the record is full now. */
+/* `left` counts the arguments from this one on. Without data, only the length is kept. Returns false when full. */
 bool record_add(struct command_record *record, struct view arg, uint32_t left);
 
 /* Returns the encoded record. */

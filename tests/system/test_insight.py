@@ -166,7 +166,7 @@ def test_commands_of_many_passes_or_parts_have_one_entry(machine):
     ask_all(link, [("MULTI",), ("INCR", "a"), ("PING",), ("EXEC",), ("MGET", *range(200))])
     assert slow_commands(link)[::-1] == [
         [b"SLOWLOG", b"RESET"], [b"KEYS", b"key*"], [b"LRANGE", b"list", b"0", b"-1"],
-        [b"set", b"large", b"v" * 128 + b"... (499872 more bytes)"], [b"BLPOP", b"none", b"1.2"], [b"MULTI"],
+        [b"set", b"large", b"... (500000 more bytes)"], [b"BLPOP", b"none", b"1.2"], [b"MULTI"],
         [b"EXEC", b"incr a", b"ping"], [b"MGET", *(b"%d" % i for i in range(30)), b"... (170 more arguments)"]]
     assert client.info("commandstats")["cmdstat_blpop"]["usec"] < 1_000_000
     ask_all(link, [("PING",)] * 100)

@@ -67,8 +67,11 @@ add_requests(struct command_record *record, const struct resp_run *run)
 		if (!op_has_key(request->op))
 			continue;
 		has_room = record_add(record, key_name(request->key), left--);
-		if (has_room && request->op == OP_SET)
-			has_room = record_add(record, request->value.data ? request->value : view_text(""), left--);
+		if (!has_room || request->op != OP_SET)
+			continue;
+		/* A large value may have been received into an item, which the store can have freed by now. */
+		has_room = record_add(record,
+		    request->value.len < STREAM_BODY_MIN ? request->value : view_of(NULL, request->value.len), left--);
 	}
 }
 
