@@ -31,7 +31,7 @@ sketch_add(struct sketch *sketch, const struct sketch_sample *sample, uint64_t s
 	uint32_t way = find_way(set, sample->hash);
 
 	CHECK(sample->name.len > 0);
-	if (score == 0)
+	if (score == 0 && way == SKETCH_WAYS)
 		return;
 	if (way == SKETCH_WAYS) {
 		way = lightest_way(set);

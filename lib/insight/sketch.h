@@ -54,7 +54,7 @@ sketch_name(const struct sketch_entry *entry)
 	return view_of(entry->name, entry->name_len < SKETCH_NAME_MAX ? entry->name_len : SKETCH_NAME_MAX);
 }
 
-/* Does nothing for a score of 0. */
+/* With a score of 0, the sample counts only if its name has an entry. */
 void sketch_add(struct sketch *sketch, const struct sketch_sample *sample, uint64_t score);
 /* All zero for a name that has no entry. */
 struct traffic sketch_find(const struct sketch *sketch, uint64_t hash);

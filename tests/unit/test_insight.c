@@ -97,6 +97,21 @@ heavy_names_are_found_and_never_overstated(void **state)
 }
 
 static void
+the_parts_of_a_reply_count_as_bytes_in_both_lists(void **state)
+{
+	const uint32_t name = 1;
+	struct sketch_entry entries[HOT_REPORT_NAMES + 1];
+
+	(void)state;
+	for (uint32_t part = 0; part < 10; part++)
+		hot_add_key(insight->hot, 0, view_of(&name, sizeof name), (struct hot_sample){ { part == 0, 50 }, 50 });
+	for (enum hot_list list = HOT_KEYS; list <= HOT_BIG_KEYS; list++) {
+		assert_int_equal(report(list, 0, entries), 1);
+		assert_int_equal(entries[0].traffic.bytes, 50 * HOT_ONE);
+	}
+}
+
+static void
 a_steady_rate_is_right_at_any_moment_and_fades(void **state)
 {
 	struct sketch_entry entries[HOT_REPORT_NAMES + 1];
@@ -215,6 +230,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(heavy_names_are_found_and_never_overstated, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_parts_of_a_reply_count_as_bytes_in_both_lists, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_steady_rate_is_right_at_any_moment_and_fades, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_slow_log_keeps_its_newest_records_across_the_end_of_its_ring, setup,
 		    teardown),
