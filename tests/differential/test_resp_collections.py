@@ -95,6 +95,10 @@ def test_random_transactions(pair, request, proto):
         compare_contents(pair)
 
 
+def replies_with_long_map(args):
+    return args[0] == "XINFO" or ("STREAMS" in args and len(args) - args.index("STREAMS") > 3)
+
+
 @pytest.mark.parametrize("proto", ("2", "3"))
 @pytest.mark.redis_7_4
 def test_random_calls_of_scripts(pair, request, proto):
@@ -102,7 +106,8 @@ def test_random_calls_of_scripts(pair, request, proto):
     pair.both("HELLO", proto)
     for _ in range(8):
         # A map has no order in Lua.
-        commands = [args for args in (source.make() for _ in range(100)) if (args[0], proto) != ("XINFO", "3")]
+        commands = [args for args in (source.make() for _ in range(100))
+                    if proto == "2" or not replies_with_long_map(args)]
         calls = [["EVAL", CALL, 1, "{t}", proto, *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)
