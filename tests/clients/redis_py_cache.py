@@ -70,5 +70,5 @@ with checks("what Redis 7.4 has added works, or is refused by name"):
         raises(redis.ResponseError, call, name, 10, "a", text="unknown command")
     for call in (plain.httl, plain.hpttl, plain.hexpiretime, plain.hpexpiretime, plain.hpersist):
         raises(redis.ResponseError, call, name, "a", text="unknown command")
-    raises(redis.ResponseError, lambda: plain.client_kill_filter(maxage=1), text="own id")
+    assert plain.client_kill_filter(maxage=86400) == 0
 checks.end()
