@@ -103,7 +103,9 @@ report_absent(const struct cli *cli, const json_t *answer)
 		if (!cli->json)
 			fprintf(stderr, "slipring: %s is missing here: %s\n", json_text(node, "node_id"),
 			    strcmp(status, "older_release") == 0 ? "it runs an older release" :
-			    strcmp(status, "owner_dead") == 0 ? "it is down" : "it has not answered in time");
+			    strcmp(status, "owner_dead") == 0 ? "it is down" :
+			    strcmp(status, "malformed") == 0 ? "its answer cannot be read" :
+			    "it is busy, or has not answered in time");
 	}
 	return json_array_size(absent) == 0 ? EXIT_OK : EXIT_NO;
 }

@@ -127,7 +127,8 @@ Invalid keys, values and times are refused before anything is sent.
 	send most, from samples of about the last 15 seconds.
 
 *slow*
-	Lists the newest Redis commands of all nodes that took _resp.slow_log_time_ or longer.
+	Lists the newest Redis commands of all nodes that took _resp.slow_log_time_ or longer, at most
+	16 KiB of them from each node.
 
 *clients* [*kill*] [_FILTER_...]
 	Lists the Redis and memcached connections of all nodes, the busiest first. A connection must

@@ -59,15 +59,6 @@ sum_of_kinds(const struct counters *const *all, uint32_t count, const enum count
 	return sum;
 }
 
-uint64_t
-counters_operations(const struct counters *const *all, uint32_t count)
-{
-	static const enum counter kinds[] = { COUNTER_CMD_GET, COUNTER_CMD_SET, COUNTER_CMD_DELETE, COUNTER_CMD_TOUCH,
-		COUNTER_CMD_FLUSH, COUNTER_INCR_HITS, COUNTER_INCR_MISSES, COUNTER_DECR_HITS, COUNTER_DECR_MISSES };
-
-	return sum_of_kinds(all, count, kinds, sizeof kinds / sizeof *kinds);
-}
-
 /* Each connection that was accepted ends in one of these. */
 uint64_t
 counters_open(const struct counters *const *all, uint32_t count)

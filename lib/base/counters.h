@@ -45,9 +45,8 @@ struct counters {
 	struct durations commands[COUNTERS_OPERATIONS]; /* a worker's: a sample of requests, by operation (serve/timing.h) */
 } __attribute__((aligned(64)));
 
-/* Sums over `count` workers: of one counter; of the operations they have run; of the connections that are open; of those there was no room for. */
+/* Sums over `count` workers: of one counter; of the connections that are open; of those there was no room for. */
 uint64_t counters_sum(const struct counters *const *all, uint32_t count, enum counter counter);
-uint64_t counters_operations(const struct counters *const *all, uint32_t count);
 uint64_t counters_open(const struct counters *const *all, uint32_t count);
 uint64_t counters_rejected(const struct counters *const *all, uint32_t count);
 
