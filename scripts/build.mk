@@ -2,8 +2,8 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub insight collection store ring wire \
-  seal base
+LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub insight acl collection store ring \
+  wire seal base
 LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -26,7 +26,7 @@ SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print ke
   print profile compared ports) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
-  xdp_note config/keyfile config/compose_sockets config/doors logins refusals live \
+  xdp_note config/keyfile config/compose_sockets config/doors config/users_file logins refusals live users \
   core/resolver core/replication_status worker/receive_health \
   worker/local persistence/status client_tls
 LIBSETTINGS := $(BUILD)/libsettings.a
@@ -155,7 +155,7 @@ BENCHES := $(patsubst bench/%.c,$(BUILD)/bench/%,$(wildcard bench/bench_*.c))
 
 # What clients share with nodes; nothing of the cluster's packets.
 CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c, \
-  $(foreach l,proto pubsub insight collection ring seal base,$(call in,lib/$(l))))
+  $(foreach l,proto pubsub insight acl collection ring seal base,$(call in,lib/$(l))))
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 

@@ -10,6 +10,7 @@
 #include "slipringd/api/telemetry.h"
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
+#include "slipringd/config/compared.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/config.h"
@@ -31,6 +32,7 @@
 #include "slipringd/sockets.h"
 #include "slipringd/startup.h"
 #include "slipringd/supervise.h"
+#include "slipringd/users.h"
 #include "slipringd/user_files.h"
 #include "slipringd/usocket.h"
 #include "slipringd/witness/witness.h"
@@ -54,6 +56,7 @@ struct daemon {
 	struct persistence *persistence;
 	struct node *node;
 	struct security *security;
+	struct acl *acl;
 	struct api *api;
 	struct api_telemetry *telemetry;
 	struct condition condition;
@@ -119,10 +122,13 @@ start(struct daemon *d, struct error *error)
 	run_as_user(&d->config);
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
+	    users_open(&d->config, &d->acl, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
 	    persistence_open(&d->config, &d->persistence, error) != STATUS_OK ||
 	    compose_node(&d->config, &d->profile, d->persistence, &d->node_config, error) != STATUS_OK)
 		return error->status;
+	d->node_config.serve.acl = d->acl;
+	d->node_config.core.cluster.settings = compared_settings(&d->config, users_digest(d->acl));
 	d->node = node_create(&d->node_config, error);
 	memory_start_unlock();
 	if (!d->node)
@@ -184,6 +190,7 @@ stop(struct daemon *d)
 	persistence_close(d->persistence);
 	preflight_release(&d->preflight);
 	security_free(d->security);
+	users_close(d->acl);
 	return saved;
 }
 
@@ -249,6 +256,12 @@ step(void *context)
 		keep_clock(d);
 }
 
+static void
+look(void *context)
+{
+	reload_answer_loads(&((struct daemon *)context)->reload);
+}
+
 /* SIGHUP: log files were rotated, or the configuration was changed. */
 static void
 reload(void *context)
@@ -301,7 +314,7 @@ run(struct daemon *d)
 		tell_copied(d);
 		tell_notices(d);
 		tell_ready(d);
-		int cause = supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, d });
+		int cause = supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, look, d });
 
 		if (cause == SUPERVISE_REFUSED)
 			status = EXIT_REFUSED;

@@ -12,6 +12,7 @@
 #include "slipringd/config/secrets.h"
 #include "slipringd/live.h"
 #include "slipringd/log.h"
+#include "slipringd/users.h"
 
 enum { LIST_SIZE = 1024, WATCH_PERIOD_MS = 1000 };
 
@@ -32,6 +33,13 @@ reload_config(struct reload *reload, struct config *config)
 	live_adopt(reload->node, &reload->config);
 	*config = reload->config;
 	pthread_mutex_unlock(&reload->mutex);
+}
+
+/* Returns NULL without a users file. */
+static struct acl *
+acl_of(const struct reload *reload)
+{
+	return reload->node ? node_config(reload->node)->serve.acl : NULL;
 }
 
 /* --- steps that may fail ------------------------------------------------------------------- */
@@ -69,6 +77,10 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 		config_defer(changes, CONFIG_resp_password_file);
 	if (!*next->memcached_password_file != !*read->memcached_password_file)
 		config_defer(changes, CONFIG_memcached_password_file);
+	if (!*next->auth_users_file != !*read->auth_users_file) {
+		config_defer(changes, CONFIG_auth_users_file);
+		config_defer(changes, CONFIG_auth_certificate_users);
+	}
 	if (!*next->native_shared_key_file != !*read->native_shared_key_file)
 		config_defer(changes, CONFIG_native_shared_key_file);
 	for (uint32_t i = 0; i < changes->live.count; i++)
@@ -110,7 +122,6 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 	struct error error;
 	enum status status = reload->node ? secrets_clients(next, clients, &error) : STATUS_OK;
 
-	core->write_level = (enum level)next->cluster_write_consistency;
 	if (status == STATUS_OK && next->cluster_enabled)
 		status = secrets_cluster(next, &cluster, &error);
 	core->key_count = cluster.key_count;
@@ -130,19 +141,29 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 /* --- steps that cannot fail ---------------------------------------------------------------- */
 
 static void
-apply_to_node(const struct reload *reload, struct config *next, struct core_settings *core,
+tell_core(struct reload *reload, const struct config *config)
+{
+	struct core_settings *core = &reload->core;
+
+	core->write_level = (enum level)config->cluster_write_consistency;
+	core->memory_mib = (uint32_t)(config->memory >> 20);
+	core->min_feature_level = (uint8_t)config->cluster_min_feature_level;
+	core->compared = compared_settings(config, users_digest(acl_of(reload)));
+	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
+		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
+}
+
+static void
+apply_to_node(struct reload *reload, struct config *next, struct core_settings *core,
     struct config_changes *changes)
 {
 	if (next->memory != reload->config.memory && !store_resize(node_store(reload->node), next->memory)) {
 		config_take(next, &reload->config, CONFIG_memory);
 		config_defer(changes, CONFIG_memory);
 	}
-	core->memory_mib = (uint32_t)(next->memory >> 20);
-	core->min_feature_level = (uint8_t)next->cluster_min_feature_level;
-	core->compared = compared_settings(next);
 	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic, config_keyspace_events(next));
-	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
-		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
+	reload->core = *core;
+	tell_core(reload, next);
 }
 
 static void
@@ -188,18 +209,24 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 	struct config *read = calloc(2, sizeof *read), *next = read + 1;
 	struct core_settings core = { .key_count = 0 };
 	struct serve_secrets clients;
+	struct acl_users *users = NULL;
 	enum config_action action;
 	bool good = false;
 
 	if (read) {
 		config_load(read, reload->argc, reload->argv, environ, &action, problems);
 		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) &&
+		       (!acl_of(reload) || (users = users_file_read(next, problems)) != NULL) &&
 		       read_secrets(reload, next, &core, &clients, problems);
 	} else {
 		problems_add(problems, false, "no memory to read the configuration again");
 	}
 	if (good && reload->node)
 		node_reload_secrets(reload->node, &clients);
+	if (good && users)
+		users_replace(acl_of(reload), users, next);
+	else
+		acl_users_free(users);
 	if (good)
 		apply_settings(reload, next, &core, changes);
 	explicit_bzero(&core, sizeof core);
@@ -221,6 +248,44 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	log_result(reload, good, changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
 	return good;
+}
+
+/* --- ACL LOAD ------------------------------------------------------------------------------ */
+
+/* Nothing else is reloaded, because the client is no operator. */
+static void
+load_users(struct reload *reload, struct error *error)
+{
+	struct problems problems = { .count = 0 };
+	struct acl_users *users = users_file_read(&reload->config, &problems);
+
+	for (uint32_t i = 0; i < problems.count; i++) {
+		log_write(problems.list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "ACL LOAD: %s", problems.list[i].text);
+		if (!problems.list[i].warning)
+			error_set(error, STATUS_INVALID, "%s", problems.list[i].text);
+	}
+	if (!users)
+		return;
+	users_replace(acl_of(reload), users, &reload->config);
+	tell_core(reload, &reload->config);
+}
+
+void
+reload_answer_loads(struct reload *reload)
+{
+	struct acl *acl = acl_of(reload);
+	const uint64_t asked = acl ? acl->loads.asked : 0;
+	struct error error = { STATUS_OK, "" };
+
+	if (!acl || asked == acl->loads.done)
+		return;
+	pthread_mutex_lock(&reload->mutex);
+	load_users(reload, &error);
+	pthread_mutex_unlock(&reload->mutex);
+	spin_lock(&acl->loads.lock);
+	acl->loads.error = error;
+	spin_unlock(&acl->loads.lock);
+	acl->loads.done = asked;
 }
 
 /* --- tls.watch ----------------------------------------------------------------------------- */

@@ -33,6 +33,7 @@ struct reload {
 	/* under the mutex */
 	pthread_mutex_t mutex;
 	struct config config;      /* the current configuration */
+	struct core_settings core; /* what the last reload has given the core; ACL LOAD repeats its keys */
 };
 
 /* Set argc, argv, handshakers and read_stamp first. */
@@ -41,6 +42,8 @@ void reload_init(struct reload *reload, const struct config *config, struct node
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);
 /* Implements tls.watch, and follows CONFIG SET (live.h). Call it at least once a second. */
 void reload_watch(struct reload *reload, uint64_t now_ms);
+/* Implements ACL LOAD. The client waits for the next call. */
+void reload_answer_loads(struct reload *reload);
 /* Copies the current configuration. */
 void reload_config(struct reload *reload, struct config *config);
 

@@ -269,6 +269,8 @@ supervise_run(const struct supervision *supervision)
 			supervision->reload(supervision->context);
 		if (number < 0 && errno == EINTR) /* the process was stopped, and its workers with it */
 			step_ms = clock_ms() + WATCHDOG_STEP_MS;
+		if (supervision->look)
+			supervision->look(supervision->context);
 		if (node_config(node)->transparent_huge == ARENA_HUGE_NOTHING) /* memory is scarce: trim more often */
 			store_trim(node_store(node));
 		if (clock_ms() >= step_ms) {

@@ -22,6 +22,7 @@ struct supervision {
 	struct condition *condition;   /* published */
 	void (*reload)(void *context); /* SIGHUP came */
 	void (*step)(void *context);   /* called at each step of the watchdog; NULL: nothing */
+	void (*look)(void *context);   /* called four times a second; NULL: nothing */
 	void *context;
 };
 

@@ -33,6 +33,7 @@ struct turn {
 	struct blocks *blocks;    /* memory for them, and for whatever else the connection needs */
 	struct endpoint peer;
 	const uint8_t *local_ip;  /* the address that the peer has connected to; NULL: the node's own */
+	const char *certified_name; /* opened: the common name of its verified certificate; NULL: it has none */
 	uint64_t opened_ns;       /* opened: mono_ns of when it was; else 0 */
 
 	/* by the application; all zero: nothing was read */

@@ -91,6 +91,7 @@ enum slipring_status {
 	SLIPRING_NOT_ALL_IN_SYNC = 25, /* level all: too few of the key's replicas are in sync; nothing was executed */
 	SLIPRING_DISK_FAILED = 26,     /* the node cannot write its log to disk; nothing was executed */
 	SLIPRING_NO_DURABILITY = 27,   /* a durable write, and the node keeps no log; nothing was executed */
+	SLIPRING_DENIED = 28,          /* the node has users, and the default user may not do this; use the shared key */
 
 	SLIPRING_TIMEOUT = 64,         /* no answer before the deadline; nothing was changed */
 	SLIPRING_UNREACHABLE = 65,     /* as TIMEOUT, and the network said why (slipring_error) */

@@ -63,9 +63,9 @@ binary_format(const uint8_t *bytes, size_t len)
 
 /* What is wrong with the file, or NULL and its text is there. Reads one byte more than allowed, which tells enough. */
 static const char *
-read_text(int fd, bool is_pem, char **text)
+read_text(int fd, size_t max, char **text)
 {
-	const size_t max = is_pem ? SECRET_FILE_PEM_MAX : SECRET_FILE_MAX;
+	const bool is_pem = max == SECRET_FILE_PEM_MAX;
 	char *bytes = malloc(max + 1);
 	const ssize_t got = bytes ? read_all(fd, bytes, max + 1) : -1;
 	const size_t len = got < 0 ? 0 : (size_t)got;
@@ -73,7 +73,8 @@ read_text(int fd, bool is_pem, char **text)
 	size_t text_len;
 
 	if (!wrong && len > max)
-		wrong = is_pem ? "longer than 4 MiB" : "longer than 64 KiB";
+		wrong = is_pem ? "longer than 4 MiB" : max == SECRET_FILE_USERS_MAX ? "longer than 1 MiB" :
+		    "longer than 64 KiB";
 	if (!wrong && is_pem)
 		wrong = binary_format((const uint8_t *)bytes, len);
 	if (!wrong) {
@@ -110,7 +111,8 @@ exposure(int fd, const struct stat *st)
 }
 
 static char *
-read_open(int fd, const char *key, const char *path, bool secret, bool is_pem, struct error *error)
+read_open(int fd, const char *key, const char *path, bool secret, size_t max, bool *is_exposed,
+    struct error *error)
 {
 	const char *wrong;
 	struct stat st;
@@ -121,12 +123,16 @@ read_open(int fd, const char *key, const char *path, bool secret, bool is_pem, s
 		return NULL;
 	}
 	wrong = secret ? exposure(fd, &st) : NULL;
+	if (is_exposed) {
+		*is_exposed = wrong != NULL;
+		wrong = st.st_mode & (S_IWGRP | S_IWOTH) ? "others than its owner may write it" : NULL;
+	}
 	if (wrong) {
 		error_set(error, STATUS_INVALID, "%s %s: %s (mode %04o): chmod 600 %s (or 640, with a group of this "
 		    "process)", key, path, wrong, st.st_mode & 07777, path);
 		return NULL;
 	}
-	wrong = read_text(fd, is_pem, &text);
+	wrong = read_text(fd, max, &text);
 	if (!wrong)
 		return text;
 	error_set(error, STATUS_INVALID, "%s %s: %s", key, path, wrong);
@@ -135,7 +141,8 @@ read_open(int fd, const char *key, const char *path, bool secret, bool is_pem, s
 }
 
 static char *
-read_path(const char *key, const char *path, bool secret, bool is_pem, struct error *error)
+read_path(const char *key, const char *path, bool secret, size_t max, bool *is_exposed,
+    struct error *error)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	char *text;
@@ -144,7 +151,7 @@ read_path(const char *key, const char *path, bool secret, bool is_pem, struct er
 		error_set(error, STATUS_INVALID, "%s %s: %s", key, path, strerror(errno));
 		return NULL;
 	}
-	text = read_open(fd, key, path, secret, is_pem, error);
+	text = read_open(fd, key, path, secret, max, is_exposed, error);
 	close(fd);
 	return text;
 }
@@ -152,19 +159,25 @@ read_path(const char *key, const char *path, bool secret, bool is_pem, struct er
 char *
 secret_file_read(const char *key, const char *path, bool secret, struct error *error)
 {
-	return read_path(key, path, secret, false, error);
+	return read_path(key, path, secret, SECRET_FILE_MAX, NULL, error);
+}
+
+char *
+secret_file_read_users(const char *key, const char *path, bool *is_exposed, struct error *error)
+{
+	return read_path(key, path, true, SECRET_FILE_USERS_MAX, is_exposed, error);
 }
 
 char *
 secret_file_read_certificates(const char *key, const char *path, struct error *error)
 {
-	return read_path(key, path, false, true, error);
+	return read_path(key, path, false, SECRET_FILE_PEM_MAX, NULL, error);
 }
 
 char *
 secret_file_read_key(const char *key, const char *path, const char *certificates, struct error *error)
 {
-	char *text = read_path(key, path, true, true, error);
+	char *text = read_path(key, path, true, SECRET_FILE_PEM_MAX, NULL, error);
 	char *complete = text && certificates ? text_create(TLS_KEY_TEXT_SIZE) : NULL;
 	const bool is_replaced = complete && tls_key_complete(certificates, text, complete);
 

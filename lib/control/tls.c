@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "control/server.h"
+#include "tls/peer_name.h"
 
 static gnutls_datum_t
 datum(const char *text)
@@ -111,18 +112,6 @@ bool
 tls_peer_name(struct MHD_Connection *connection, char *name, size_t size)
 {
 	const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-	const gnutls_datum_t *chain;
-	gnutls_x509_crt_t certificate;
-	unsigned count = 0;
-	bool named;
 
-	if (!info || !is_verified(info->tls_session))
-		return false;
-	chain = gnutls_certificate_get_peers(info->tls_session, &count);
-	if (!chain || !count || gnutls_x509_crt_init(&certificate) < 0)
-		return false;
-	named = gnutls_x509_crt_import(certificate, &chain[0], GNUTLS_X509_FMT_DER) == 0 &&
-	    gnutls_x509_crt_get_dn_by_oid(certificate, GNUTLS_OID_X520_COMMON_NAME, 0, 0, name, &size) == 0;
-	gnutls_x509_crt_deinit(certificate);
-	return named && strlen(name) == size;
+	return info && is_verified(info->tls_session) && tls_peer_common_name(info->tls_session, name, size);
 }

@@ -75,7 +75,7 @@ client_filter_add(struct writer *filter, const char *name, struct view value)
 	bool is_possible = value.len <= FIELD_VALUE_MAX;
 
 	for (uint32_t i = 0; is_possible && i < value.len; i++)
-		is_possible = value.data[i] > ' ' && value.data[i] <= '~';
+		is_possible = value.data[i] > ' ' && value.data[i] != 0x7f;
 	if (!is_possible)
 		value = view_text("\x7f");
 	writer_text(filter, name);

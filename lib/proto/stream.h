@@ -24,7 +24,7 @@ enum {
 	/* A value of at least so many bytes that is not whole yet goes to its item directly. */
 	STREAM_BODY_MIN = 1024,
 	STREAM_STATE_SIZE = 40,
-	STREAM_LINE_SIZE = 1280, /* what is said about a connection */
+	STREAM_LINE_SIZE = 1408, /* what is said about a connection */
 };
 
 /* One connection's place in its protocol; each protocol lays its own struct over `bytes`. All zero: just opened. */
@@ -149,6 +149,9 @@ struct stream_protocol {
 	    const struct now *now, char line[STREAM_LINE_SIZE]);
 	/* The name that a client has given its connection. NULL: there are none. */
 	struct view (*client_name)(const struct stream_state *state);
+	/* After the users file has changed: whether what the connection waits for is still allowed. NULL: it is. */
+	bool (*survives_reload)(const struct stream_facts *facts, const struct stream_client *client,
+	    struct stream_state *state, bool have_rights_changed);
 	/* Its composer counts and shows its commands (insight/insight.h). Otherwise each request is one. */
 	bool counts_commands;
 };

@@ -22,6 +22,7 @@
 #include "proto/persistence.h"
 #include "ring/table.h"
 
+struct acl;
 struct outq;
 struct pubsub;
 struct ring_text;
@@ -32,6 +33,12 @@ struct tracking;
 struct waiter;
 struct waiters;
 struct writer;
+
+/* Who a connection is, on a node with a users file (proto/rights.h). All zero: a client that has shown no secret. */
+struct stream_login {
+	uint64_t user, certified; /* ids: of its user, and of the one that its certificate names */
+	uint64_t rights_digest;   /* of its user, at the login or the last reload */
+};
 
 /* A connection, as CLIENT LIST tells of it. */
 struct stream_client {
@@ -45,6 +52,7 @@ struct stream_client {
 	const struct tracking *tracking;  /* what it wants to be told; NULL: nobody can be told anything */
 	const struct subscriber *subscriber; /* its subscriptions; NULL without pub/sub */
 	struct waiter *waiter;            /* its blocking pop; NULL without pub/sub */
+	struct stream_login *login;
 	const struct outq *out, *wire;    /* the replies that it has not taken (base/turn.h) */
 	uint32_t input_len;               /* unread bytes */
 	uint64_t commands, bytes_in, bytes_out; /* since it was opened */
@@ -123,6 +131,8 @@ struct stream_facts {
 	bool first_port_redirects; /* resp.cluster is `redirect` */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
+	struct acl *acl;              /* of the node; NULL: it has no users file */
+	uint64_t script_user;         /* on a script's connection: the id of its user; 0: it may do everything */
 	struct script_cache *scripts; /* of the node */
 	bool scripts_off;       /* no Lua runs here */
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */

@@ -92,10 +92,10 @@ api_pcall(lua_State *lua)
 	return 1;
 }
 
-/* There is one user, who may do everything. */
 static int
 api_acl_check_cmd(lua_State *lua)
 {
+	const struct script_run *run = vm_of(lua)->run;
 	struct view text, names[2] = { 0 };
 	const char *error = compose_command(lua, &text);
 	const struct resp_command *container;
@@ -107,7 +107,7 @@ api_acl_check_cmd(lua_State *lua)
 		names[i] = vm_string(lua, (int)i + 1);
 	if (!resp_command_find(names, count, &container))
 		return raise_error(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
-	lua_pushboolean(lua, true);
+	lua_pushboolean(lua, !run->permits || run->permits(run->context, text));
 	return 1;
 }
 

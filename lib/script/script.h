@@ -36,6 +36,8 @@ struct script_run {
 	struct writer *reply;
 	/* Executes a command. Returns false to end the script. */
 	bool (*execute)(void *context, struct script_call *call);
+	/* Whether the script's user may run a command. NULL: it may. */
+	bool (*permits)(void *context, struct view text);
 	/* With eval.lacks_text, for a script that must be compiled. `data` is NULL if it is not known any more. */
 	struct view (*fetch_text)(void *context, struct view digest);
 	void *context;

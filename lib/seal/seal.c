@@ -46,6 +46,18 @@ seal_tag(const struct seal_key *key, const void *data, size_t len, uint8_t tag[S
 	crypto_shorthash_siphashx24(tag, data, len, key->bytes);
 }
 
+void
+seal_sha256(const void *data, size_t len, uint8_t digest[SEAL_SHA256_LEN])
+{
+	crypto_hash_sha256(digest, data, len);
+}
+
+void
+seal_hex(const uint8_t *bytes, size_t len, char *digits)
+{
+	sodium_bin2hex(digits, 2 * len + 1, bytes, len);
+}
+
 bool
 seal_equal(const void *a, const void *b, size_t len)
 {

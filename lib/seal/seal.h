@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { SEAL_SHARED_KEY_LEN = 32, SEAL_TAG_LEN = 16 };
+enum { SEAL_SHARED_KEY_LEN = 32, SEAL_TAG_LEN = 16, SEAL_SHA256_LEN = 32 };
 
 struct seal_key {
 	uint8_t bytes[16];
@@ -36,6 +36,10 @@ void seal_tag_key(struct seal_key *key, const uint8_t shared[SEAL_SHARED_KEY_LEN
 
 /* Tag of len bytes (SipHash-2-4, 128 bits; Aumasson and Bernstein, 2012). */
 void seal_tag(const struct seal_key *key, const void *data, size_t len, uint8_t tag[SEAL_TAG_LEN]);
+
+void seal_sha256(const void *data, size_t len, uint8_t digest[SEAL_SHA256_LEN]);
+/* Writes 2 * len digits in lower case, and a NUL. */
+void seal_hex(const uint8_t *bytes, size_t len, char *digits);
 
 /* Whether len bytes are equal; the time taken does not tell where they differ. */
 bool seal_equal(const void *a, const void *b, size_t len);

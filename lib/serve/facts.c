@@ -43,6 +43,7 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 	f->own_counters = config->counters;
 	f->report_login = config->report_login;
 	f->refusals = (struct refusal_log){ config->report_refusal, config->counters };
+	f->acl = config->acl;
 	f->scripts = config->scripts;
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
@@ -181,7 +182,7 @@ facts_open(struct serve *serve, const struct turn *turn, const struct stream_sta
 
 	*entry = (struct facts_client){ .client = { .id = new_id(facts, turn->id.index), .opened_ns = turn->opened_ns, .heard_ns = turn->opened_ns,
 		.peer = turn->peer, .service = turn->service, .state = state, .out = turn->out, .wire = turn->wire,
-		.tracking = tracking_of(serve, turn->id.index) } };
+		.tracking = tracking_of(serve, turn->id.index), .login = &entry->login } };
 	if (serve->pubsub.subscribers) {
 		entry->client.subscriber = &serve->pubsub.subscribers[turn->id.index];
 		entry->client.waiter = &serve->waiters.table[turn->id.index];

@@ -19,6 +19,7 @@
 struct facts_client {
 	struct stream_client client; /* first: stream_client.next leads to the next one's */
 	struct facts_client *before;
+	struct stream_login login;
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, tls;
 	bool is_held;    /* by CLIENT PAUSE (insight/clients.h) */
@@ -34,6 +35,7 @@ struct facts {
 	struct facts_client *first;
 	uint64_t opened;            /* connections of this worker, ever */
 	uint32_t index_end;         /* none of them had this index or a higher one */
+	uint32_t users_generation;  /* of the users file that its connections were last checked against (access.h) */
 	uint8_t held_under;         /* the strictest enum pause_mode that has held a connection which still waits */
 	uint64_t due_ns;
 	uint64_t operations, summed_ns; /* at the last summing */

@@ -87,6 +87,7 @@ struct serve_config {
 	bool require_auth;
 	bool notes_reads;                             /* items remember when they were read; needs store_config.extra_all */
 	const struct serve_secrets *secrets;          /* NULL: none */
+	struct acl *acl;                              /* of the node; NULL: it has no users file */
 	login_report *report_login;                   /* is told of failed logins; NULL: nobody is */
 	struct serve_prefix memcached_allow[SERVE_PREFIXES_MAX]; /* who may speak memcached over UDP */
 	uint32_t memcached_allow_count;               /* 0: nobody */

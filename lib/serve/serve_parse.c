@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
+#include "serve/access.h"
 #include "serve/condition.h"
 #include "serve/flush.h"
 #include "serve/notify/notify.h"
@@ -103,9 +104,10 @@ admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum
 		pkt_drop(pkt, counters, DROP_NATIVE_AUTH);
 	} else if (frame->cookie == fresh || is_replayed(serve, frame) ||
 	    admit_proves(&serve->admit, &frame->datagram->peer, frame->cookie)) {
-		if (verdict == NATIVE_OK)
+		if (verdict == NATIVE_OK &&
+		    (!serve->config.acl || frame->authenticated || access_allows_frame(serve, burst, frame)))
 			return true;
-		refuse(serve, burst, frame, OP_STATUS_BAD_REQUEST);
+		refuse(serve, burst, frame, verdict == NATIVE_OK ? OP_STATUS_DENIED : OP_STATUS_BAD_REQUEST);
 	} else if (verdict == NATIVE_MALFORMED) {
 		pkt_drop(pkt, counters, DROP_NATIVE_HEADER);
 	} else {
@@ -148,6 +150,10 @@ parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
 		CHECK(!datagram->mail);
 		pkt_drop(datagram->pkt, serve->config.counters,
 		    memcached_is_binary(datagram) ? DROP_MEMCACHED_BINARY : DROP_MEMCACHED_HEADER);
+		return false;
+	}
+	if (serve->config.acl && !datagram->mail && !access_allows_frame(serve, burst, frame)) {
+		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_DENIED);
 		return false;
 	}
 	return true;

@@ -210,7 +210,7 @@ memcached_settings_group(const struct serve *serve, struct writer *out)
 	line_text(out, "evictions", serve->facts.facts.eviction == EVICTION_NONE ? "off" : "on");
 	line(out, "num_threads", serve->config.worker_count);
 	line_text(out, "cas_enabled", "yes");
-	line_text(out, "auth_enabled_sasl", serve->secrets->memcached[0] ? "yes" : "no");
+	line_text(out, "auth_enabled_sasl", serve->secrets->memcached[0] || serve->config.acl ? "yes" : "no");
 	line_text(out, "binding_protocol", serve->secrets->memcached[0] ? "binary" : "auto-negotiate");
 	line_text(out, "flush_enabled", "yes");
 	line_text(out, "lru_crawler", "no");

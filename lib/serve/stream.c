@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "serve/access.h"
 #include "serve/ask.h"
 #include "serve/condition.h"
 #include "serve/insight/clients.h"
@@ -143,6 +144,8 @@ go(struct visit *v, struct view input, uint32_t count)
 	struct request *requests = burst->requests + burst->request_count;
 	uint64_t stamp = 0, work = 0;
 
+	if (__builtin_expect(v->serve->config.acl != NULL, 0) && stream->service != SERVICE_RESP)
+		access_filter_pass(v->serve, burst, count);
 	note_arrival(v, requests, count);
 	if (timing_is_due(&v->serve->timing, burst->now.mono_ns, count))
 		stamp = timing_stamp_pass(&v->serve->timing, burst->now.mono_ns, burst->requests + burst->request_count, count);
@@ -349,6 +352,8 @@ begin(struct visit *v)
 	CHECK(v->stream->service == 0);
 	*v->stream = (struct stream){ .generation = v->turn->id.generation, .service = v->turn->service };
 	facts_open(v->serve, v->turn, &v->stream->state);
+	if (v->serve->config.acl)
+		access_open(v->serve, v->turn);
 }
 
 static ON_WORKER void

@@ -98,6 +98,7 @@ fill_turn(struct tls_conn *conn, const struct turn *wire, struct turn *plain)
 	*plain = (struct turn){ .id = wire->id, .service = wire->service, .opened = !conn->announced,
 		.reason = wire->reason, .wire = wire->out, .out = &conn->store->out,
 		.blocks = wire->blocks, .peer = wire->peer, .local_ip = wire->local_ip,
+		.certified_name = conn->announced ? NULL : tls_session_peer_name(conn->session),
 		.opened_ns = conn->announced ? 0 : conn->opened_ns };
 }
 

@@ -7,12 +7,14 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "tls/peer_name.h"
 
 enum {
 	TYPE_FIRST = 20, /* change_cipher_spec */
 	TYPE_ALERT = 21,
 	TYPE_LAST = 23,  /* application_data */
 	VERSION_MAJOR = 3,
+	PEER_NAME_SIZE = 129,
 	/*
 	 * Of a client's handshake, and later of consecutive records without plaintext. GnuTLS collects a message of
 	 * up to 16 MiB before it applies its own limit.
@@ -34,6 +36,7 @@ struct tls_session {
 	struct outq *out;  /* NULL: GnuTLS writes to `flight` */
 	uint8_t *flight;
 	uint32_t flight_len;
+	char peer_name[PEER_NAME_SIZE]; /* empty: none */
 };
 
 uint32_t
@@ -257,6 +260,9 @@ tls_session_shake(struct tls_session *session, struct view records)
 	/* A ticket contains the client's certificate, which may have expired since. */
 	if (result == 0 && tls_credentials_verify_clients(session->credentials) && tls_session_is_resumed(session))
 		result = verify_client(session->gnutls);
+	if (result == 0 && tls_credentials_verify_clients(session->credentials) &&
+	    !tls_peer_common_name(session->gnutls, session->peer_name, sizeof session->peer_name))
+		session->peer_name[0] = 0;
 	session->overhead = result == 0 ? 0 : session->overhead + records.len;
 	if (result == 0)
 		session->status = TLS_OPEN;
@@ -270,6 +276,12 @@ tls_session_shake(struct tls_session *session, struct view records)
 	if (result == GNUTLS_E_DECRYPTION_FAILED)
 		note_clear_alert(session, records);
 	return records.len;
+}
+
+const char *
+tls_session_peer_name(const struct tls_session *session)
+{
+	return session->peer_name[0] ? session->peer_name : NULL;
 }
 
 struct view

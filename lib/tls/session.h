@@ -39,6 +39,8 @@ struct tls_session *tls_session_create(struct tls_credentials *credentials) MUST
 void tls_session_destroy(struct tls_session *session);
 enum tls_status tls_session_status(const struct tls_session *session);
 bool tls_session_is_resumed(const struct tls_session *session);
+/* Once it is open: the common name of the client's verified certificate, or NULL. */
+const char *tls_session_peer_name(const struct tls_session *session);
 /* After TLS_FAILED: what went wrong, for the log. */
 void tls_session_cause(const struct tls_session *session, char text[TLS_CAUSE_SIZE]);
 

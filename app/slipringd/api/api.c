@@ -11,6 +11,7 @@
 #include "control/percent.h"
 #include "ring/slot.h"
 #include "slipringd/api/body.h"
+#include "slipringd/api/access.h"
 #include "slipringd/api/cache_http.h"
 #include "slipringd/api/cluster.h"
 #include "slipringd/api/events.h"
@@ -450,7 +451,7 @@ dispatch(void *context, const struct http_request *request, struct http_reply *r
 
 	if (api->config.condition->loading && !works_while_loading(request->route))
 		api_progress_answer_loading(&api->config, request, reply);
-	else
+	else if (api_allows_route(api->view, request, reply))
 		handlers[request->route](context, request, reply);
 }
 

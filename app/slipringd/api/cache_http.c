@@ -9,6 +9,7 @@
 #include "control/base64.h"
 #include "proto/level.h"
 #include "proto/refusal.h"
+#include "slipringd/api/access.h"
 #include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/replicas.h"
@@ -269,7 +270,8 @@ errand_of_key(const struct api_view *view, const struct http_request *request, s
 	errand->ops[0].flags = flags;
 	errand->ops[0].long_key = long_key;
 	errand->ops[0].database = database;
-	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key))
+	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key) &&
+	    api_allows_op(view, request, &errand->ops[0], reply))
 		return errand;
 	free_errand(errand);
 	return NULL;
@@ -716,6 +718,12 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 			errand->ops[ops] = (struct cache_op){ 0 };
 		else
 			ops++;
+	}
+	for (uint32_t i = 0; i < ops; i++) {
+		if (!api_allows_op(view, request, &errand->ops[i], reply)) {
+			free_errand(errand);
+			return;
+		}
 	}
 	submit(cache, view, errand, ops, batch_done);
 }

@@ -9,6 +9,7 @@
 #include "ring/leaders.h"
 #include "ring/slot.h"
 #include "slipringd/api/cache_http.h"
+#include "slipringd/api/access.h"
 #include "slipringd/api/database.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/parts.h"
@@ -270,7 +271,8 @@ fill(struct listing *listing, const struct api_view *view)
 		http_refuse(listing->reply, REFUSAL_NO_TOPOLOGY, "the cluster has no partition table yet; see /cluster/status");
 		return false;
 	}
-	if (!read_request(listing))
+	if (!read_request(listing) || !api_allows_op(view, listing->request, &(struct cache_op){ .op = OP_KEYS,
+	    .key = view_text(listing->prefix), .database = listing->database }, listing->reply))
 		return false;
 	listing->clustered = view->core != NULL;
 	listing->leaders_epoch = view->snapshot.leaders_epoch;

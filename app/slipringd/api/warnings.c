@@ -6,6 +6,7 @@
 #include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
 #include "slipringd/config/doors.h"
+#include "slipringd/users.h"
 #include "slipringd/core/replication_status.h"
 #include "store/protection.h"
 
@@ -59,6 +60,43 @@ warn_of_settings(const struct cluster_view *cluster, const struct cluster_member
 			    "same value.", found.name, found.own, self->id, found.other, cluster->members[i].id));
 			break;
 		}
+}
+
+/* A member's settings come with its first heartbeat, and those of release 0.1 never. */
+static void
+warn_of_users(const struct cluster_view *cluster, const struct cluster_member_view *self, json_t *warnings)
+{
+	const struct cluster_member_view *with = compared_users(&self->settings) != 0 ? self : NULL;
+	const struct cluster_member_view *without = with || self->witness ? NULL : self, *other = NULL;
+
+	for (const struct cluster_member_view *at = cluster->members; at < cluster->members + cluster->count; at++) {
+		const uint32_t digest = compared_users(&at->settings);
+
+		if (at->witness || at->state != PEER_ALIVE || (at->settings.count == 0 && at->feature_level >= FEATURE_RELEASE_0_3))
+			continue;
+		if (digest == 0)
+			without = without ? without : at;
+		else if (!with)
+			with = at;
+		else if (digest != compared_users(&with->settings))
+			other = at;
+	}
+	if (with && without)
+		json_array_append_new(warnings, json_sprintf("%s has users, but %s enforces none, so its clients can use "
+		    "all keys. Set auth.users_file on all nodes, and upgrade those of older releases.", with->id, without->id));
+	if (other)
+		json_array_append_new(warnings, json_sprintf("%s and %s have different users. Give all nodes the same "
+		    "auth.users_file, and reload each.", with->id, other->id));
+}
+
+static void
+warn_of_default_user(const struct acl *acl, json_t *warnings)
+{
+	const char *text = users_file_openness(users_lock(acl));
+
+	users_unlock();
+	if (text)
+		json_array_append_new(warnings, json_string(text));
 }
 
 static void
@@ -142,9 +180,14 @@ api_warnings(const struct api_view *view)
 	warn_of_refused_resyncs(view, warnings);
 	warn_of_tls(view, warnings);
 	warn_of_doors(view->config->config, warnings);
-	for (uint16_t i = 0; i < view->now.cluster.count; i++)
-		if (view->now.cluster.members[i].self)
-			warn_of_settings(&view->now.cluster, &view->now.cluster.members[i], warnings);
+	if (node_config(view->config->node)->serve.acl)
+		warn_of_default_user(node_config(view->config->node)->serve.acl, warnings);
+	for (uint16_t i = 0; i < view->now.cluster.count; i++) {
+		if (!view->now.cluster.members[i].self)
+			continue;
+		warn_of_settings(&view->now.cluster, &view->now.cluster.members[i], warnings);
+		warn_of_users(&view->now.cluster, &view->now.cluster.members[i], warnings);
+	}
 	if (!view->placed)
 		return warnings;
 	ring_shares(&view->snapshot.table, slots, NULL);

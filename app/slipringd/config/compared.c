@@ -22,8 +22,9 @@ static const enum config_key compared[] = {
 	CONFIG_resp_notify_keyspace_events, /* the only text */
 	CONFIG_eviction,
 };
-enum { WITNESS_COUNT = 2, COUNT = sizeof compared / sizeof compared[0] };
-_Static_assert((int)COUNT <= (int)PEER_SETTINGS_MAX, "a heartbeat has room for them");
+enum { WITNESS_COUNT = 2, COUNT = sizeof compared / sizeof compared[0], USERS_AT = 13 };
+_Static_assert(COUNT == USERS_AT, "the digest of the users follows these; a further setting must follow that");
+_Static_assert((int)COUNT < (int)PEER_SETTINGS_MAX, "a heartbeat has room for them");
 
 static const struct key *
 key_at(uint32_t index)
@@ -72,21 +73,28 @@ print(const struct key *key, uint32_t value, char *text, size_t size)
 }
 
 struct peer_settings
-compared_settings(const struct config *config)
+compared_settings(const struct config *config, uint32_t users_digest)
 {
 	struct peer_settings settings = { .count = config->cluster_witness ? WITNESS_COUNT : COUNT };
 
 	for (uint32_t i = 0; i < settings.count; i++)
 		settings.values[i] = encode(key_at(i), config);
+	if (users_digest != 0)
+		settings.values[settings.count++] = users_digest;
 	return settings;
+}
+
+uint32_t
+compared_users(const struct peer_settings *settings)
+{
+	return settings->count > USERS_AT ? settings->values[USERS_AT] : 0;
 }
 
 bool
 compared_differ(const struct peer_settings *own, const struct peer_settings *other, uint32_t index,
     struct setting_difference *difference)
 {
-	CHECK(own->count <= COUNT);
-	if (index >= own->count || index >= other->count || own->values[index] == other->values[index])
+	if (index >= COUNT || index >= own->count || index >= other->count || own->values[index] == other->values[index])
 		return false;
 	difference->name = key_at(index)->path;
 	print(key_at(index), own->values[index], difference->own, sizeof difference->own);

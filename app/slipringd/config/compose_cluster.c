@@ -50,7 +50,7 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	cluster->replication = (uint8_t)config->cluster_replication_factor;
 	cluster->witness = config->cluster_witness;
 	cluster->memory_mib = config->cluster_witness ? 0 : (uint32_t)(config->memory >> 20);
-	cluster->settings = compared_settings(config);
+	cluster->settings = compared_settings(config, 0);
 	cluster->copies = true; /* even a factor of 1 replicates while slots move */
 	cluster->recovery_wait_ns = config->persistence_recovery_wait;
 	cluster->never_empties = config->persistence_mode == PERSISTENCE_ALWAYS;

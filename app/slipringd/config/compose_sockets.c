@@ -60,14 +60,14 @@ static void
 add_tcp_ports(const struct config *config, struct sock_listeners *listeners, bool tls)
 {
 	const struct client_ports ports = tls ? ports_tls(config) : ports_plain(config);
-	const bool certified = tls && *config->tls_client_ca, resp_guarded = certified || *config->resp_password_file;
+	const bool certified = tls && *config->tls_client_ca, resp_guarded = certified || config_guards_resp(config);
 
 	add_port(config, listeners, (struct offer){ tls ? "resp.tls_port" : "resp.port", SOCK_KIND_TCP, SERVICE_RESP,
 	    ports.resp, resp_guarded, 0 });
 	add_port(config, listeners, (struct offer){ tls ? "resp.tls_cluster_port" : "resp.cluster_port", SOCK_KIND_TCP,
 	    SERVICE_RESP, config_has_card(config) ? 0 : ports.resp_cluster, resp_guarded, 0 });
 	add_port(config, listeners, (struct offer){ tls ? "memcached.tls_port" : "memcached.port", SOCK_KIND_TCP,
-	    SERVICE_MEMCACHED_STREAM, ports.memcached, certified || *config->memcached_password_file, 0 });
+	    SERVICE_MEMCACHED_STREAM, ports.memcached, certified || config_guards_memcached(config), 0 });
 }
 
 static void
@@ -121,9 +121,9 @@ compose_sockets_warn(const struct config *config, struct problems *problems)
 		const char *protocol, *setting;
 		bool unguarded;
 	} protocols[] = {
-		{ open_tls ? "Redis" : "clear-text Redis", "resp.password_file", resp && !*config->resp_password_file },
+		{ open_tls ? "Redis" : "clear-text Redis", "resp.password_file", resp && !config_guards_resp(config) },
 		{ open_tls ? "memcached" : "clear-text memcached", "memcached.password_file",
-		    memcached && !*config->memcached_password_file },
+		    memcached && !config_guards_memcached(config) },
 		{ "native", "native.require_auth", !config->native_require_auth },
 	};
 

@@ -79,6 +79,19 @@ config_has_tls(const struct config *config)
 	return *config->tls_cert && !config->cluster_witness;
 }
 
+/* Whether the protocol has a login. users_file.h refuses a file whose default user would leave such a port open. */
+static inline bool
+config_guards_resp(const struct config *config)
+{
+	return *config->resp_password_file || *config->auth_users_file;
+}
+
+static inline bool
+config_guards_memcached(const struct config *config)
+{
+	return *config->memcached_password_file || *config->auth_users_file;
+}
+
 /* The table; percentages are of ram_bytes. */
 struct schema config_schema(uint64_t ram_bytes);
 

@@ -14,7 +14,7 @@ struct door {
 static bool
 has_client_secret(const struct config *config)
 {
-	return *config->resp_password_file || *config->memcached_password_file || *config->native_shared_key_file ||
+	return config_guards_resp(config) || config_guards_memcached(config) || *config->native_shared_key_file ||
 	    *config->tls_client_ca;
 }
 
@@ -40,8 +40,9 @@ doors_warn(const struct config *config, struct problems *problems)
 	static const char for_resp[] = "Set resp.password_file, or close the port with auth.required: true";
 	static const char for_memcached[] = "Set memcached.password_file, or close the port with auth.required: true";
 	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
-	const bool resp = *config->resp_password_file, memcached = *config->memcached_password_file;
+	const bool resp = config_guards_resp(config), memcached = config_guards_memcached(config);
 	const bool certified = *config->tls_client_ca;
+	const bool has_users = *config->auth_users_file; /* users_file.h warns of a default user that is open */
 	const struct door doors[] = {
 		{ "resp.port", SOCK_KIND_TCP, plain.resp, resp, for_resp },
 		{ "resp.cluster_port", SOCK_KIND_TCP, plain.resp_cluster, resp, for_resp },
@@ -49,9 +50,9 @@ doors_warn(const struct config *config, struct problems *problems)
 		{ "resp.tls_cluster_port", SOCK_KIND_TCP, tls.resp_cluster, resp || certified, for_resp },
 		{ "memcached.port", SOCK_KIND_TCP, plain.memcached, memcached, for_memcached },
 		{ "memcached.tls_port", SOCK_KIND_TCP, tls.memcached, memcached || certified, for_memcached },
-		{ "memcached.port", SOCK_KIND_UDP, config->memcached_udp ? config->memcached_port : 0, false,
+		{ "memcached.port", SOCK_KIND_UDP, config->memcached_udp ? config->memcached_port : 0, has_users,
 		    "memcached.allow only checks source addresses; set memcached.udp: false" },
-		{ "native.port", SOCK_KIND_UDP, config->native_port, config->native_require_auth,
+		{ "native.port", SOCK_KIND_UDP, config->native_port, config->native_require_auth || has_users,
 		    *config->native_shared_key_file ? "Set native.require_auth: true, or auth.required: true" :
 		    "Set native.shared_key_file and native.require_auth, or close the port with auth.required: true" },
 		{ "cluster.port", SOCK_KIND_UDP, config->cluster_enabled ? config->cluster_port : 0,

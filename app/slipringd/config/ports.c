@@ -5,8 +5,8 @@ static struct client_ports
 ports_of(const struct config *config, bool certified, uint32_t resp, uint32_t resp_cluster, uint32_t memcached)
 {
 	const bool needs_password = config->auth_required && !certified;
-	const bool serves_resp = config->resp_enabled && (!needs_password || *config->resp_password_file);
-	const bool serves_memcached = config->memcached_tcp && (!needs_password || *config->memcached_password_file);
+	const bool serves_resp = config->resp_enabled && (!needs_password || config_guards_resp(config));
+	const bool serves_memcached = config->memcached_tcp && (!needs_password || config_guards_memcached(config));
 	struct client_ports ports = { .resp = serves_resp ? (uint16_t)resp : 0,
 		.memcached = serves_memcached ? (uint16_t)memcached : 0 };
 	uint32_t second = resp_cluster ? resp_cluster : resp + 1;

@@ -9,6 +9,7 @@
 #include "slipringd/api/api.h"
 #include "slipringd/client_tls.h"
 #include "slipringd/config/keyfile.h"
+#include "slipringd/config/users_file.h"
 
 /*
  * The one or two lines of a password file, without what ends them. Blank lines are none, but blanks within a line may
@@ -182,6 +183,8 @@ secrets_check(const struct config *config, struct problems *problems)
 	tell(problems, read_resp(config, &clients, &error), &error);
 	tell(problems, read_memcached(config, &clients, &error), &error);
 	explicit_bzero(&clients, sizeof clients);
+	if (config_has_users(config))
+		acl_users_free(users_file_read(config, problems));
 	if (config->cluster_enabled && !(config->generates_key && access(config->cluster_key_file, F_OK) != 0))
 		check_cluster(config, problems);
 	check_control(config, problems);

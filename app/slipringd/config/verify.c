@@ -155,11 +155,13 @@ verify_tls(const struct verify *verify)
 		complain(verify, CONFIG_tls_key, "tls.cert is empty; a key needs its certificate");
 	if (*config->tls_client_ca && !*config->tls_cert)
 		complain(verify, CONFIG_tls_client_ca, "tls.cert is empty; client certificates need TLS");
+	if (config->auth_certificate_users && (!*config->tls_client_ca || !*config->auth_users_file))
+		complain(verify, CONFIG_auth_certificate_users, "this needs tls.client_ca and auth.users_file");
 	if (config->tls_only && !*config->tls_cert)
 		complain(verify, CONFIG_tls_only, "tls.cert is empty, so no Redis or memcached client could connect");
 	if (config->tls_only && config->memcached_udp)
 		complain(verify, CONFIG_memcached_udp, "these datagrams are clear text, and tls.only is set");
-	if (config->tls_only && config_has_tls(config) && !config->native_require_auth &&
+	if (config->tls_only && config_has_tls(config) && !config->native_require_auth && !*config->auth_users_file &&
 	    (config_has_card(config) || (config->sockets_insecure && !config_is_loopback(config))))
 		problems_add(verify->problems, true, "tls.only does not close native.port, where anyone can read and "
 		    "write all keys in clear text; set native.require_auth");
@@ -298,8 +300,8 @@ static void
 verify_sockets(const struct verify *verify)
 {
 	const struct config *c = verify->config;
-	bool guarded = (c->resp_enabled && *c->resp_password_file) ||
-	    (c->memcached_tcp && *c->memcached_password_file) || c->native_require_auth || c->memcached_udp ||
+	bool guarded = (c->resp_enabled && config_guards_resp(c)) ||
+	    (c->memcached_tcp && config_guards_memcached(c)) || c->native_require_auth || c->memcached_udp ||
 	    *c->tls_client_ca;
 
 	if (!verify_bind(verify) || c->cluster_witness)

@@ -60,6 +60,7 @@ reply_of(uint8_t opcode, enum op_status status)
 	case OP_STATUS_NOT_A_NUMBER: return BINARY_NOT_A_NUMBER;
 	case OP_STATUS_TOO_LARGE: return extends ? BINARY_NOT_STORED : BINARY_TOO_LARGE;
 	case OP_STATUS_OUT_OF_MEMORY: return BINARY_NO_MEMORY;
+	case OP_STATUS_DENIED: return BINARY_DENIED;
 	case OP_STATUS_BUSY:
 	case OP_STATUS_DISPUTED:
 	case OP_STATUS_DORMANT:

@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "proto/memcached/binary.h"
 #include "proto/memcached/parser.h"
-#include "proto/stream_facts.h"
+#include "proto/rights.h"
 
 struct header {
 	uint8_t opcode, extras_len; /* opcode: the loud one */
@@ -239,26 +239,43 @@ parse_stat(struct parser *p)
 		add(p, OP_STATS)->key = view_text(name);
 }
 
+static bool
+has_logins(const struct parser *p)
+{
+	return p->pass->facts && (p->pass->facts->password || p->pass->facts->acl);
+}
+
 /* RFC 4616: authorization id, NUL, name, NUL, password. */
 static bool
-plain_passes(struct view challenge, const char *password)
+plain_passes(const struct stream_pass *pass, struct view challenge)
 {
 	const uint8_t *end = challenge.data + challenge.len, *name = memchr(challenge.data, 0, challenge.len), *word;
+	struct view user = { 0 };
+	char line[STREAM_LINE_SIZE];
 
 	word = name && name + 1 < end ? memchr(name + 1, 0, (size_t)(end - name - 1)) : NULL;
-	return word && login_has_user(password, view_of(name + 1, (uint32_t)(word - name - 1)),
-	    view_of(word + 1, (uint32_t)(end - word - 1)));
+	if (word)
+		user = view_of(name + 1, (uint32_t)(word - name - 1));
+	else
+		stream_login_failed(pass->facts, LOGIN_MEMCACHED);
+	if (word && stream_log_in(pass->facts, LOGIN_MEMCACHED, user, view_of(word + 1, (uint32_t)(end - word - 1))))
+		return true;
+	if (pass->facts->acl)
+		stream_note_denial(pass->facts, pass->now, (struct acl_denial){ ACL_LOGIN, view_text("SASL") }, ACL_TOP_LEVEL,
+		    user, view_of(line, memcached_stream_protocol.describe(pass->facts, pass->facts->client, pass->now, line)));
+	return false;
 }
 
 /* AUTH and STEP. False: the challenge is not whole. */
 static bool
-parse_sasl(struct parser *p, const char *password)
+parse_sasl(struct parser *p)
 {
 	bool step = p->header.opcode == BINARY_SASL_STEP, plain = memcached_text_is(p->key, "PLAIN");
 	struct view challenge = view_of(p->input.data + p->at, p->value_len);
 
-	if (!password || p->key.len > BINARY_MECHANISM_MAX || p->value_len > BINARY_CHALLENGE_MAX) {
-		add_reply(p, !password ? BINARY_UNKNOWN : p->key.len > BINARY_MECHANISM_MAX ? BINARY_INVALID : BINARY_NO_MEMORY);
+	if (!has_logins(p) || p->key.len > BINARY_MECHANISM_MAX || p->value_len > BINARY_CHALLENGE_MAX) {
+		add_reply(p, !has_logins(p) ? BINARY_UNKNOWN :
+		    p->key.len > BINARY_MECHANISM_MAX ? BINARY_INVALID : BINARY_NO_MEMORY);
 		skip_value(p);
 		return true;
 	}
@@ -268,15 +285,16 @@ parse_sasl(struct parser *p, const char *password)
 	}
 	p->at += p->value_len;
 	p->session->authenticated = false;
+	stream_log_out(p->pass->facts);
 	if (step && !p->session->sasl_started) {
 		add_reply(p, BINARY_AUTH_FAILURE);
 	} else if (plain && !step && p->value_len == 0) {
 		p->session->sasl_started = true;
 		add_reply(p, BINARY_AUTH_CONTINUE);
 	} else {
-		p->session->authenticated = plain && plain_passes(challenge, password);
+		p->session->authenticated = plain && plain_passes(p->pass, challenge);
 		p->session->sasl_started = p->session->authenticated;
-		if (!p->session->authenticated)
+		if (!plain)
 			stream_login_failed(p->pass->facts, LOGIN_MEMCACHED);
 		add_reply(p, p->session->authenticated ? BINARY_AUTHENTICATED : BINARY_AUTH_FAILURE);
 	}
@@ -313,7 +331,7 @@ parse_flush(struct parser *p)
 
 /* One command whose header, extras and key are there. False: its value is not. */
 static bool
-parse_command(struct parser *p, const char *password)
+parse_command(struct parser *p)
 {
 	struct request *request;
 
@@ -335,8 +353,8 @@ parse_command(struct parser *p, const char *password)
 	case BINARY_NOOP: add_reply(p, BINARY_EMPTY); break;
 	case BINARY_VERSION: add_reply(p, BINARY_VERSION_TEXT); break;
 	case BINARY_QUIT: refuse(p, BINARY_EMPTY); break;
-	case BINARY_SASL_LIST: add_reply(p, password ? BINARY_MECHANISMS : BINARY_UNKNOWN); break;
-	case BINARY_SASL_AUTH: case BINARY_SASL_STEP: return parse_sasl(p, password);
+	case BINARY_SASL_LIST: add_reply(p, has_logins(p) ? BINARY_MECHANISMS : BINARY_UNKNOWN); break;
+	case BINARY_SASL_AUTH: case BINARY_SASL_STEP: return parse_sasl(p);
 	default:
 		skip_value(p);
 		add_reply(p, BINARY_UNKNOWN);
@@ -369,7 +387,6 @@ read_header(struct parser *p, const uint8_t *at)
 static bool
 take_packet(struct parser *p)
 {
-	const char *password = p->pass->facts ? p->pass->facts->password : NULL;
 	const struct header *h = &p->header;
 	const uint8_t *start = p->input.data + p->at;
 	uint32_t left = p->input.len - p->at, begin = p->at, before = p->count;
@@ -385,7 +402,7 @@ take_packet(struct parser *p)
 	read_header(p, start);
 	if (h->key_len + (uint32_t)h->extras_len > h->body_len)
 		refuse(p, BINARY_UNKNOWN);
-	else if (password && !p->session->authenticated && !is_open(h->opcode))
+	else if (memcached_lacks_login(p->session, p->pass->facts) && !is_open(h->opcode))
 		refuse(p, BINARY_AUTH_FAILURE);
 	else if (h->key_len > KEY_LEN_MAX)
 		refuse_long_key(p);
@@ -404,7 +421,7 @@ take_packet(struct parser *p)
 		refuse(p, BINARY_INVALID);
 		return false;
 	}
-	if (!parse_command(p, password)) {
+	if (!parse_command(p)) {
 		p->at = begin;
 		p->count = before;
 		return false;

@@ -260,7 +260,7 @@ parse(struct stream_pass *pass)
 		let_go(session, pass->blocks);
 	if (session->language == LANGUAGE_UNKNOWN && pass->input.len > 0)
 		session->language = pass->input.data[0] == MEMCACHED_BINARY_MAGIC ? LANGUAGE_BINARY : LANGUAGE_TEXT;
-	if (session->language == LANGUAGE_TEXT && pass->facts && pass->facts->password)
+	if (session->language == LANGUAGE_TEXT && memcached_lacks_login(session, pass->facts))
 		pass->close = true; /* as memcached -S: the binary protocol alone can ask who is there */
 	else if (session->language == LANGUAGE_TEXT)
 		parse_text(pass);
@@ -289,12 +289,12 @@ describe(const struct stream_facts *facts, const struct stream_client *client, c
     char line[STREAM_LINE_SIZE])
 {
 	const uint32_t len = stream_describe_client(client, now, "", line);
+	const struct view user = stream_user_name(facts, client);
 
-	(void)facts;
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
-	    " flags=N qbuf=%u omem=%u cmd=%s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+	    " flags=N qbuf=%u omem=%u cmd=%s user=%.*s tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
 	    client->input_len, outq_len_of_both(client->out, client->wire),
-	    client->last_op != OP_NONE ? op_name(client->last_op) : "NULL",
+	    client->last_op != OP_NONE ? op_name(client->last_op) : "NULL", (int)user.len, (const char *)user.data,
 	    (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,
 	    (unsigned long long)client->commands);
 }

@@ -11,6 +11,7 @@
 #define PROTO_MEMCACHED_SESSION_H
 
 #include "proto/memcached/text.h"
+#include "proto/rights.h"
 #include "proto/stream.h"
 #include "proto/walk.h"
 
@@ -66,6 +67,13 @@ static inline struct memcached_session *
 memcached_session_of(struct stream_state *state)
 {
 	return (struct memcached_session *)state->bytes;
+}
+
+/* `facts` is NULL for a datagram. */
+static inline bool
+memcached_lacks_login(const struct memcached_session *session, const struct stream_facts *facts)
+{
+	return facts && (facts->acl ? !stream_user(facts)->is_on : facts->password && !session->authenticated);
 }
 
 /* Replies of the text protocol. */

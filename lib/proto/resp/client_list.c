@@ -7,6 +7,7 @@
 
 #include "insight/client_line.h"
 #include "proto/resp/pubsub.h"
+#include "proto/rights.h"
 #include "proto/tracking.h"
 
 /* --- one connection ----------------------------------------------------------------- */
@@ -72,6 +73,7 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
 	const struct resp_memory *memory = state->memory ? state->memory : &nothing;
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
+	const struct view user = stream_user_name(facts, client);
 	char flags[FLAGS_SIZE];
 	const uint32_t queued = queued_bytes(memory), len = stream_describe_client(client, now, memory->name, line);
 	const uint32_t unsent = outq_len_of_both(client->out, client->wire);
@@ -79,13 +81,14 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,
 	    " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%lld "
 	    "qbuf=%u qbuf-free=0 argv-mem=0 multi-mem=%u obl=%u oll=0 omem=%u tot-mem=%u "
-	    "cmd=%s user=default redir=%lld resp=%d lib-name=%s lib-ver=%s "
+	    "cmd=%s user=%.*s redir=%lld resp=%d lib-name=%s lib-ver=%s "
 	    "tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
 	    client_flags(state, tracking, flags), database_number(&facts->databases, state->database),
 	    subscriber->counts[CHANNEL_PLAIN], subscriber->counts[CHANNEL_PATTERN], subscriber->counts[CHANNEL_SHARDED],
 	    state->mode & RESP_MODE_MULTI ? (long long)memory->queue_count : -1LL, client->input_len, queued,
 	    unsent, unsent, client->input_len + queued + unsent,
-	    client->last_verb != RESP_NONE ? resp_command(client->last_verb)->name : "NULL",
+	    client->last_verb != RESP_NONE ? resp_command(client->last_verb)->name : "NULL", (int)user.len,
+	    (const char *)user.data,
 	    tracking ? (long long)tracking->redirect : -1LL, state->shown & RESP_SHOWN_3 ? 3 : 2, memory->lib_name,
 	    memory->lib_version, (unsigned long long)client->bytes_in, (unsigned long long)client->bytes_out,
 	    (unsigned long long)client->commands);

@@ -1,6 +1,7 @@
 /* command.c - the table of commands: look-up, arity, key positions, and COMMAND, which tells of it. */
 #include <ctype.h>
 
+#include "proto/resp/access/categories.h"
 #include "proto/resp/keys.h"
 #include "pubsub/keyspace.h"
 
@@ -11,6 +12,7 @@ enum {
 	SHARDED = RESP_FLAG_SHARDED, BLOCKING = RESP_FLAG_BLOCKING, BRIEF = RESP_FLAG_BRIEF,
 	ADMIN = RESP_FLAG_ADMIN, HASH_WRITE = RESP_FLAG_HASH_WRITE | RESP_FLAG_BRIEF,
 	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2, STREAMS = RESP_FLAG_STREAMS,
+	METADATA = RESP_FLAG_METADATA, BLIND = RESP_FLAG_BLIND, STORES = RESP_FLAG_STORES, MOVES = RESP_FLAG_MOVES,
 };
 
 #define COLUMNS(suffix, text, args, marks, from, to, by, family, release, arguments, about) \
@@ -236,37 +238,15 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 			resp_simple(&c->out, names[i].name);
 }
 
-/* The category of the access lists that a group goes by there; NULL: of its own it has none. */
-static const char *
-category_of(const struct resp_command *command)
-{
-	static const char *const names[][2] = { { "generic", "keyspace" }, { "transactions", "transaction" }, { "server", NULL },
-		{ "cluster", NULL }, { "sorted-set", "sortedset" } };
-
-	if (command->verb == RESP_PUBSUB || command->verb == RESP_PUBSUB_HELP) /* as in Redis */
-		return NULL;
-	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
-		if (strcmp(command->group, names[i][0]) == 0)
-			return names[i][1];
-	return command->group;
-}
-
 static void
 put_categories(struct resp_compose *c, const struct resp_command *command)
 {
-	const char *category = category_of(command);
-	const bool blocks = command->flags & RESP_FLAG_BLOCKING;
+	const uint32_t categories = resp_categories(command);
 
-	resp_set(c, 1 + (category != NULL) + ((command->flags & (RESP_FLAG_WRITE | RESP_FLAG_READ)) != 0) + blocks);
-	if (command->flags & RESP_FLAG_WRITE)
-		resp_simple(&c->out, "@write");
-	else if (command->flags & RESP_FLAG_READ)
-		resp_simple(&c->out, "@read");
-	if (category)
-		resp_format(&c->out, "+@%s\r\n", category);
-	resp_simple(&c->out, command->flags & RESP_FLAG_FAST ? "@fast" : "@slow");
-	if (blocks)
-		resp_simple(&c->out, "@blocking");
+	resp_set(c, (uint64_t)__builtin_popcount(categories));
+	for (enum acl_category category = 0; category < ACL_CATEGORY_COUNT; category++)
+		if (categories >> category & 1)
+			resp_format(&c->out, "+@%s\r\n", acl_category_name(category));
 }
 
 /* Ten elements; tips and key specifications are left empty, as key positions say all there is. */
@@ -407,11 +387,7 @@ listed(const struct resp_command *command, const struct resp_args *args, struct 
 	if (resp_is(args->at[3], "pattern"))
 		return glob_matches(args->at[4], view_text(command->name), true, effort);
 	if (resp_is(args->at[3], "aclcat"))
-		return (category_of(command) && resp_is(args->at[4], category_of(command))) ||
-		    resp_is(args->at[4], command->flags & RESP_FLAG_WRITE ? "write" :
-		    command->flags & RESP_FLAG_READ ? "read" : "") ||
-		    ((command->flags & RESP_FLAG_BLOCKING) && resp_is(args->at[4], "blocking")) ||
-		    resp_is(args->at[4], command->flags & RESP_FLAG_FAST ? "fast" : "slow");
+		return resp_categories(command) >> acl_category_find(args->at[4]) & 1;
 	return false; /* of a module: there is none */
 }
 

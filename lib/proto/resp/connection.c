@@ -1,6 +1,7 @@
 /* connection.c - commands about the connection itself: HELLO, AUTH, CLIENT, PING, RESET, QUIT. */
 #include <stdio.h>
 
+#include "proto/resp/access/permit.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/role.h"
 
@@ -100,7 +101,7 @@ void
 resp_parse_reset(struct resp_parse *p)
 {
 	resp_forget_transaction(p->state, p->pass->blocks);
-	p->state->mode = p->pass->facts->password ? 0 : RESP_MODE_KNOWN;
+	p->state->mode = stream_log_out(p->pass->facts) ? RESP_MODE_KNOWN : 0;
 	p->state->database = 0;
 	resp_parse_alone(p); /* it changes the version, as HELLO does */
 }
@@ -122,14 +123,11 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 
 /* --- AUTH, HELLO -------------------------------------------------------------------- */
 
-/* There is one user, "default"; without a password any is right for it, as in Redis ("nopass"). */
 static bool
 authenticate(struct resp_parse *p, struct view user, struct view given)
 {
-	const char *password = p->pass->facts->password;
-
-	if (!view_equal(user, view_text("default")) || (password && !login_has_password(password, given))) {
-		stream_login_failed(p->pass->facts, LOGIN_RESP);
+	if (!stream_log_in(p->pass->facts, LOGIN_RESP, user, given)) {
+		resp_note_failed_login(p, user);
 		return false;
 	}
 	p->state->mode |= RESP_MODE_KNOWN;
@@ -143,7 +141,7 @@ resp_parse_auth(struct resp_parse *p)
 
 	if (args->count > 3)
 		resp_refuse(p, RESP_REPLY_SYNTAX);
-	else if (args->count == 2 && !p->pass->facts->password)
+	else if (args->count == 2 && !stream_needs_password(p->pass->facts))
 		resp_refuse(p, RESP_REPLY_NO_PASSWORD);
 	else if (authenticate(p, args->count == 3 ? args->at[1] : view_text("default"), args->at[args->count - 1]))
 		resp_refuse(p, RESP_REPLY_OK);

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "proto/rights.h"
 
 /* --- what is known of a key --------------------------------------------------------- */
 
@@ -376,12 +377,13 @@ accept_page(struct resp_compose *c, enum walk_step step, const struct response *
 	return false;
 }
 
-/* Gathers the keys of a page that match. False: there is no page, as with accept_page(). */
+/* Gathers the keys of a page that match and are the user's. False: there is no page, as with accept_page(). */
 static bool
 take_page(struct resp_compose *c, enum walk_step step, const struct response *response, const struct view *pattern)
 {
 	struct resp_memory *memory = c->state->memory;
 	struct reader in = reader_of(response->value.data, response->value.len);
+	const struct acl_user *user = stream_user(c->reply->facts);
 	struct glob_effort effort = { 0 };
 	struct resp_out out;
 
@@ -391,7 +393,8 @@ take_page(struct resp_compose *c, enum walk_step step, const struct response *re
 	while (reader_left(&in) > 0) {
 		struct view key = reader_view(&in, reader_le16(&in));
 
-		if (in.failed || (pattern && !glob_matches(*pattern, key, false, &effort)))
+		if (in.failed || (pattern && !glob_matches(*pattern, key, false, &effort)) ||
+		    !acl_allows_key(user, key, ACL_ANY))
 			continue;
 		resp_bulk(&out, key);
 		memory->gathered_count++;

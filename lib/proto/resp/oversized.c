@@ -54,7 +54,7 @@ resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole)
 	if ((p->state->mode & RESP_MODE_MULTI) || p->args.held != hole->arg || p->args.held < 2 ||
 	    !resp_is_key(p->args.at[1]))
 		return false;
-	objection = resp_objection(p);
+	objection = resp_objection_to_head(p);
 	if (objection != RESP_REPLY_COMPOSED && objection != RESP_REPLY_MOVED) /* the client is not redirected */
 		return false;
 	verb = p->command->verb;

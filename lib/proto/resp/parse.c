@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "proto/level.h"
+#include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/delegate/parts.h"
@@ -322,6 +323,8 @@ static void
 queue_command(struct resp_parse *p)
 {
 	resp_end_queued(p, add_to_queue(p));
+	if (p->state->memory && p->pass->facts->acl)
+		resp_note_queued(p);
 	if (p->state->memory)
 		resp_survey_command(&p->state->memory->survey, p);
 }
@@ -375,8 +378,8 @@ is_silent(const struct resp_parse *p)
 	return verb != RESP_PING && verb != RESP_QUIT && verb != RESP_RESET && p->command->parse != resp_parse_subscribe;
 }
 
-enum resp_reply_code
-resp_objection(struct resp_parse *p)
+static inline enum resp_reply_code
+find_objection(struct resp_parse *p, bool is_whole)
 {
 	const struct resp_command *container;
 
@@ -389,6 +392,11 @@ resp_objection(struct resp_parse *p)
 		return RESP_REPLY_ARITY;
 	if (!(p->state->mode & RESP_MODE_KNOWN) && !(p->command->flags & RESP_FLAG_NO_AUTH))
 		return RESP_REPLY_NO_AUTH;
+	/* The places of such a command's keys are among the arguments that may be missing. */
+	if (!is_whole && (resp_numkeys_at(p->command) > 0 || (p->command->flags & RESP_FLAG_STREAMS)))
+		return RESP_REPLY_TOO_LONG;
+	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(is_whole ? resp_permits(p) : resp_permits_head(p)))
+		return RESP_REPLY_DENIED;
 	if (p->command->flags & RESP_FLAG_HANDLED) {
 		enum resp_reply_code refusal = resp_handler_refusal(p->command, p->pass->facts->ring);
 
@@ -400,6 +408,18 @@ resp_objection(struct resp_parse *p)
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;
+}
+
+enum resp_reply_code
+resp_objection(struct resp_parse *p)
+{
+	return find_objection(p, true);
+}
+
+enum resp_reply_code
+resp_objection_to_head(struct resp_parse *p)
+{
+	return find_objection(p, false);
 }
 
 /* HTTP on this port is somebody's browser, led here by somebody else: Redis closes at once, and so it is here. */
@@ -431,6 +451,12 @@ run_command(struct resp_parse *p)
 	if (code == RESP_REPLY_UNKNOWN && is_http(p)) {
 		p->pass->close = true;
 		p->stop = true;
+	} else if (code == RESP_REPLY_DENIED) {
+		resp_deny(p);
+		if (p->command->verb == RESP_EXEC)
+			resp_forget_transaction(p->state, p->pass->blocks);
+		else if (queues)
+			p->state->mode |= RESP_MODE_ABORTED;
 	} else if (code != RESP_REPLY_COMPOSED && p->command && p->command->verb == RESP_EXEC) {
 		resp_forget_transaction(p->state, p->pass->blocks);
 		resp_refuse(p, code == RESP_REPLY_ARITY ? RESP_REPLY_EXEC_ARITY : code == RESP_REPLY_SILENT ? RESP_REPLY_EXEC_SILENT : RESP_REPLY_EXEC_NO_AUTH);
@@ -578,7 +604,7 @@ ask_for_body(struct resp_parse *p, const struct resp_hole *hole)
 	uint32_t value;
 
 	if (hole->arg_len < STREAM_BODY_MIN || (p->state->mode & RESP_MODE_MULTI) || p->args.held != hole->arg ||
-	    p->args.held < 2 || resp_objection(p) != RESP_REPLY_COMPOSED)
+	    p->args.held < 2 || resp_objection_to_head(p) != RESP_REPLY_COMPOSED)
 		return false;
 	if (p->command->verb != RESP_SET && p->command->verb != RESP_SETNX && p->command->verb != RESP_GETSET &&
 	    p->command->verb != RESP_SETEX && p->command->verb != RESP_PSETEX)
@@ -631,6 +657,10 @@ stop_refused(struct resp_parse *p, const struct resp_hole *hole)
 		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
 	if (hole->error == RESP_REPLY_TOO_LARGE && !p->command && resp_oversized_begin(p, hole))
 		return;
+	if (p->denial.reason != ACL_ALLOWED) {
+		resp_deny(p);
+		return;
+	}
 	p->command = NULL;
 	resp_refuse(p, hole->error);
 }
@@ -762,7 +792,8 @@ parse_one(struct resp_parse *p)
 	case LIMIT_REFUSALS:
 		if (resp_long_begin(p, &hole))
 			return !p->retry;
-		p->command = NULL;
+		if (p->denial.reason == ACL_ALLOWED)
+			p->command = NULL;
 		stop_refused(p, &hole);
 		return true;
 	case RESP_CUT:
@@ -817,7 +848,7 @@ static void
 open_connection(struct resp_state *state, const struct stream_facts *facts)
 {
 	state->opened = true;
-	if (!facts->password)
+	if (facts->acl ? stream_user(facts)->is_on : !facts->password)
 		state->mode |= RESP_MODE_KNOWN;
 }
 
@@ -886,5 +917,5 @@ parse(struct stream_pass *pass)
 const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
 	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined, .abandon = resp_abandon,
-	.client_name = resp_client_name, .counts_commands = true,
+	.client_name = resp_client_name, .survives_reload = resp_survives_reload, .counts_commands = true,
 };

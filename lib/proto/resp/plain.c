@@ -1,6 +1,7 @@
 #include "proto/resp/plain.h"
 
 #include "proto/part.h"
+#include "proto/resp/access/permit.h"
 #include "proto/resp/delegate/delegation.h"
 #include "proto/resp/insight/account.h"
 
@@ -95,6 +96,10 @@ resp_plain_parse(struct stream_pass *pass)
 	for (; count < FRAME_OPS_MAX && (next = read_command(at, end, &pass->requests[count])) != NULL; at = next)
 		pass->requests[count++].text_at = (uint32_t)(at - pass->input.data);
 	pass->count = count;
+	if (__builtin_expect(pass->facts->acl != NULL, 0) && !resp_permits_plain(pass)) {
+		pass->count = 0;
+		return false;
+	}
 	pass->consumed = (uint32_t)(at - pass->input.data);
 	return at == end;
 }

@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "proto/resp/access/permit.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/refusal.h"
 #include "proto/resp/writing.h"
@@ -348,7 +349,9 @@ resp_compose_reply(struct resp_compose *c, const struct resp_run *run)
 	if (code == RESP_REPLY_TOO_LARGE && run->requests->key.len > 0 &&
 	    resp_error_of(run->responses->status) != RESP_REPLY_COUNT)
 		code = RESP_REPLY_TOO_LARGE_KEPT;
-	if (texts[code][0] == '%' && code != RESP_REPLY_NULL_BULK && code != RESP_REPLY_NULL_ARRAY)
+	if (code == RESP_REPLY_DENIED)
+		resp_compose_denied(c, run);
+	else if (texts[code][0] == '%' && code != RESP_REPLY_NULL_BULK && code != RESP_REPLY_NULL_ARRAY)
 		named(c, run, code);
 	else
 		resp_reply(c, code);

@@ -18,6 +18,7 @@
 #ifndef PROTO_RESP_RESP_H
 #define PROTO_RESP_RESP_H
 
+#include "acl/log.h"
 #include "base/blocks.h"
 #include "base/bytes.h"
 #include "base/database.h"
@@ -89,7 +90,12 @@ enum resp_flag {
 	RESP_FLAG_BRIEF = 1 << 14, /* its handler replies with one number or line */
 	RESP_FLAG_HASH_WRITE = 1 << 15, /* it can also be sent as an operation (hash_operation.h) */
 	RESP_FLAG_STREAMS = 1 << 16,    /* its keys follow the word STREAMS, and an id for each follows them */
-	RESP_FLAG_ADMIN = 1 << 17,      /* MONITOR does not show it */
+	RESP_FLAG_ADMIN = 1 << 17,      /* MONITOR does not show it, and its categories are admin and dangerous */
+	/* The rights for its keys. Without these a READ needs %R, and any other command %RW (access/needs.c). */
+	RESP_FLAG_METADATA = 1 << 18,   /* either right */
+	RESP_FLAG_BLIND = 1 << 19,      /* %W, because its reply has no data */
+	RESP_FLAG_STORES = 1 << 20,     /* %W for the first key, and %R for the others */
+	RESP_FLAG_MOVES = 1 << 21,      /* %RW for the first key, and %W for the second */
 };
 
 /* The parser's part of the state. */
@@ -169,6 +175,7 @@ struct resp_rename {
 struct resp_survey {
 	uint32_t keys;
 	uint16_t slot;
+	uint8_t database;       /* with `selects` and a users file: that of the next command */
 	bool writes : 1;
 	bool crosses_slots : 1; /* the keys are beyond the node's scope */
 	bool has_scripts : 1;
@@ -388,6 +395,7 @@ struct resp_parse {
 	bool may_be_long;     /* the pass has a read whose reply may come in parts */
 	uint8_t reply_shares; /* that the pass's delegated commands have taken (delegate/single.c) */
 	bool stay;            /* it goes on: the next pass is its */
+	struct acl_denial denial; /* with RESP_REPLY_DENIED (access/permit.h) */
 	struct resp_args args;
 };
 
@@ -439,6 +447,8 @@ bool resp_is_over(struct resp_parse *p);
 void resp_went_on(struct resp_parse *p);
 /* Why the command at hand is not even queued, or COMPOSED; finds it by its name. */
 enum resp_reply_code resp_objection(struct resp_parse *p);
+/* The same for a command of which only the arguments in args.at have come. */
+enum resp_reply_code resp_objection_to_head(struct resp_parse *p);
 /* The command at hand has a value that is too large. False: just refuse it. */
 bool resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole);
 /* The command at hand is too long to be whole. False: refuse it; true: its items are parsed next, or (retry) in the next pass. */

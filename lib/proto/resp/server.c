@@ -1,6 +1,7 @@
 /* server.c - commands about the node: INFO, TIME, WAIT and DEBUG. */
 #include <stdio.h>
 
+#include "acl/acl.h"
 #include "proto/resp/config.h"
 #include "proto/resp/insight/figures.h"
 #include "proto/resp/pubsub.h"
@@ -182,6 +183,10 @@ failed_logins(struct info *info)
 	for (uint32_t i = 0; i < facts->worker_count; i++)
 		native += drop_read(facts->counters[i], DROP_NATIVE_AUTH);
 	line(info, "acl_access_denied_auth", sum(facts, COUNTER_RESP_LOGINS_FAILED));
+	line(info, "acl_access_denied_cmd", facts->acl ? facts->acl->log.totals[ACL_COMMAND] : 0);
+	line(info, "acl_access_denied_key", facts->acl ? facts->acl->log.totals[ACL_KEY] : 0);
+	line(info, "acl_access_denied_channel", facts->acl ? facts->acl->log.totals[ACL_CHANNEL] : 0);
+	line(info, "acl_access_denied_db", facts->acl ? facts->acl->log.totals[ACL_DATABASE] : 0);
 	line(info, "failed_logins_memcached", sum(facts, COUNTER_MEMCACHED_LOGINS_FAILED));
 	line(info, "failed_logins_native", native);
 	line(info, "failed_logins_http", facts->usage ? facts->usage->http_logins_failed : 0);

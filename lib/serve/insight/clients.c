@@ -7,8 +7,8 @@
 
 enum { LOOKS_PER_PAGE = 256 }; /* connections; a line takes about a microsecond */
 
-static bool
-is_open(const struct serve *serve, uint32_t connection)
+bool
+clients_is_open(const struct serve *serve, uint32_t connection)
 {
 	return serve->streams.table[connection].service != 0 && !serve->facts.table[connection].client.is_killed;
 }
@@ -22,7 +22,7 @@ describe(struct serve *serve, const struct now *now, uint32_t connection, enum c
 	struct traffic rate;
 	uint32_t len;
 
-	if (!is_open(serve, connection) || !protocol->describe ||
+	if (!clients_is_open(serve, connection) || !protocol->describe ||
 	    (action == CLIENTS_LIST_REDIS && client->service != SERVICE_RESP))
 		return view_of(line, 0);
 	len = protocol->describe(&serve->facts.facts, client, now, line);
@@ -35,8 +35,8 @@ describe(struct serve *serve, const struct now *now, uint32_t connection, enum c
 	return view_of(line, len);
 }
 
-static ON_WORKER void
-kill_connection(struct serve *serve, uint32_t connection)
+void
+clients_kill(struct serve *serve, uint32_t connection)
 {
 	notices_lose(serve, &serve->notices.queues[connection], COUNTER_CLIENTS_KILLED);
 	facts_hang_up(serve, connection);
@@ -57,7 +57,7 @@ take_page(struct serve *serve, const struct now *now, const struct request *requ
 		if (line.len == 0 || !client_filter_matches(request->value, line))
 			continue;
 		if (request->client_flags == CLIENTS_KILL)
-			kill_connection(serve, (uint32_t)index);
+			clients_kill(serve, (uint32_t)index);
 		len += line.len;
 		page[len++] = '\n';
 		response->total_len++;
@@ -72,7 +72,7 @@ unblock(struct serve *serve, const struct now *now, uint64_t id, bool fails)
 {
 	const uint32_t connection = serve->facts.index_end > 0 ? stream_client_index(&serve->facts.facts, id) : 0;
 
-	if (connection >= serve->facts.index_end || !is_open(serve, connection) ||
+	if (connection >= serve->facts.index_end || !clients_is_open(serve, connection) ||
 	    serve->facts.table[connection].client.id != id ||
 	    !waiter_unblock(&serve->waiters, &serve->waiters.table[connection], now, fails))
 		return false;
@@ -119,7 +119,7 @@ clients_round(struct serve *serve, const struct now *now)
 		return;
 	facts->held_under = PAUSE_NONE;
 	for (uint32_t i = 0; i < facts->index_end; i++) {
-		if (!facts->table[i].is_held || !is_open(serve, i))
+		if (!facts->table[i].is_held || !clients_is_open(serve, i))
 			continue;
 		facts->table[i].is_held = false;
 		serve->notices.queues[i].is_paused = true;

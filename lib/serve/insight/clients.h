@@ -16,6 +16,9 @@
 
 #include "serve/state.h"
 
+/* For an index below facts.index_end: whether a connection has it, and was not killed. */
+bool clients_is_open(const struct serve *serve, uint32_t connection);
+void clients_kill(struct serve *serve, uint32_t connection) ON_WORKER;
 void clients_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 

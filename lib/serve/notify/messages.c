@@ -1,7 +1,7 @@
 #include "serve/notify/messages.h"
 
 #include "proto/resp/pubsub.h"
-#include "serve/state.h"
+#include "serve/access.h"
 
 enum {
 	WORK_PER_COPY = 64,
@@ -165,6 +165,9 @@ struct reading {
 static bool
 is_wanted(const struct serve *serve, const struct reading *reading, const struct subscription *subscription)
 {
+	if (serve->config.acl && reading->message.kind == MESSAGE_KEYSPACE &&
+	    !access_allows_event(serve, &reading->message, subscription->connection))
+		return false;
 	if (reading->origin == ORIGIN_LOCAL)
 		return subscription->since <= reading->position;
 	return reading->message.kind != MESSAGE_KEYSPACE || !serve->facts.table[subscription->connection].redirect;

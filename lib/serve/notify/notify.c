@@ -4,6 +4,7 @@
 
 #include "proto/resp/insight/monitor.h"
 #include "proto/resp/pubsub.h"
+#include "serve/access.h"
 #include "serve/insight/clients.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/detached.h"
@@ -55,6 +56,8 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 {
 	if (!serve->pubsub.broker)
 		return;
+	if (serve->config.acl)
+		access_round(serve);
 	detached_round(serve);
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);

@@ -10,6 +10,7 @@
 #ifndef SERVE_NOTIFY_NOTIFY_H
 #define SERVE_NOTIFY_NOTIFY_H
 
+#include "acl/acl.h"
 #include "serve/state.h"
 
 /* Nothing of this is available without config->relays. Returns false if memory is short. */
@@ -24,6 +25,7 @@ notify_is_due(const struct serve *serve)
 	return serve->notifies || shard_is_watched(serve->shard) ||
 	    atomic_load_explicit(&serve->facts.facts.keyspace_events, memory_order_relaxed) != 0 ||
 	    (serve->pubsub.broker && broker_client_events(serve->pubsub.broker) != 0) ||
+	    (serve->config.acl && serve->config.acl->generation != serve->facts.users_generation) ||
 	    (serve->config.ring && track_remote_watch_changed(&serve->tracks));
 }
 

@@ -22,7 +22,7 @@ needs nothing.
 from ._library import (APPEND_MAX, KEY_MAX, LARGE_MAX, PORT, SHARED_KEY_LEN, TTL_MS_MAX, VALUE_MAX, VERSION_MAJOR,
                        VERSION_MINOR, WINDOW_MAX, WORKERS_MAX, Level, Mode, Op, Status)
 from .cache import Cache, Cluster, Counters, Item, Meta, Node, Operation, Reply, Topology, compose_frame, slot
-from .errors import (BadArgument, BadKey, Busy, Changed, DiskFailed, Error, Exists, NoHost, NoMemory, NoQuorum,
+from .errors import (BadArgument, BadKey, Busy, Changed, Denied, DiskFailed, Error, Exists, NoHost, NoMemory, NoQuorum,
                      NoDurability, NotAllInSync, NotANumber, NotFound,
                      NotStored, OutcomeUnknown, OutOfMemory, OwnerDead, OwnerTimeout, Partial, Refused, SomeFailed, Timeout, TooLarge,
                      Unreachable, error_of, status_name, status_text)
@@ -34,7 +34,7 @@ __all__ = [
     "Cache", "Cluster", "Counters", "Item", "Level", "Meta", "Mode", "Node", "Op", "Operation", "Reply", "Status", "Topology",
     "compose_frame", "slot",
     "BadArgument", "BadKey", "Busy", "Changed", "DiskFailed", "Error", "Exists", "NoHost", "NoMemory", "NoQuorum",
-    "NoDurability", "NotAllInSync", "NotANumber",
+    "Denied", "NoDurability", "NotAllInSync", "NotANumber",
     "NotFound", "NotStored", "OutOfMemory", "OutcomeUnknown", "OwnerDead", "OwnerTimeout", "Partial", "Refused", "SomeFailed", "Timeout",
     "TooLarge", "Unreachable", "error_of", "status_name", "status_text",
 ]

@@ -52,6 +52,7 @@ class Status(IntEnum):
     NOT_ALL_IN_SYNC = 25
     DISK_FAILED = 26
     NO_DURABILITY = 27
+    DENIED = 28
     TIMEOUT = 64
     UNREACHABLE = 65
     BAD_ARGUMENT = 66

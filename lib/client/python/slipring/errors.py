@@ -111,6 +111,11 @@ class NoDurability(Error):
     status = Status.NO_DURABILITY
 
 
+class Denied(Error):
+    """The node has users, and the default user may not do this; nothing was executed. The shared key allows all."""
+    status = Status.DENIED
+
+
 class Timeout(Error, TimeoutError):
     """No answer before the deadline; nothing was changed."""
     status = Status.TIMEOUT

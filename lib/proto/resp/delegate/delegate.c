@@ -7,6 +7,7 @@
 #include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
+#include "proto/rights.h"
 #include "ring/slot.h"
 
 bool
@@ -122,6 +123,8 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	if (delegation.takes_accesses && p->pass->facts->ring &&
 	    p->pass->facts->ring->feature_level >= FEATURE_RELEASE_0_3)
 		delegation.author = stream_client_token(p->pass->facts, p->pass->facts->client->id);
+	if (survey->has_scripts)
+		delegation.user = stream_script_user(p->pass->facts);
 	delegation.feeds_waiters = writes && resp_feeds_waiters(p, delegation.commands);
 	p->stop |= delegation.feeds_waiters;
 	delegation_store(request, &delegation);

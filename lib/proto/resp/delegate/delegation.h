@@ -9,6 +9,7 @@
  *   delta         1 for takes_messages
  *   handle        rules.alias in 16 bits, 8 bits of enum delegation_bit, and the author
  *   version       try
+ *   initial       user
  * Threads: any. Memory: borrowed.
  */
 #ifndef PROTO_RESP_DELEGATE_DELEGATION_H
@@ -26,6 +27,7 @@ struct delegation {
 	uint32_t key_count;          /* that the commands name */
 	struct database_rules rules; /* of the sender */
 	uint64_t author;             /* with takes_accesses: stream_client_token() of the connection; else 0 */
+	uint64_t user;               /* the id of a restricted user whose commands have scripts; else 0 */
 	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
 	bool resp3;
 	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/pubsub.h) */
@@ -56,7 +58,8 @@ delegation_of(const struct request *request)
 		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
-		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR };
+		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR,
+		.user = request->initial };
 }
 
 static inline void
@@ -77,6 +80,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
 	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES | delegation->author << DELEGATION_AUTHOR;
 	request->version = delegation->try;
+	request->initial = delegation->user;
 }
 
 #endif

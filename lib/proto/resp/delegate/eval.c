@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "proto/peer/feature.h"
+#include "proto/resp/access/permit.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/pubsub.h"
@@ -183,7 +184,9 @@ resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_le
 bool
 resp_runs_lua(const struct stream_facts *facts)
 {
-	return !facts->scripts_off && !(facts->ring && facts->ring->feature_level < FEATURE_DELEGATION);
+	/* An older node would not judge the script's commands. */
+	return !facts->scripts_off && !(facts->ring &&
+	    facts->ring->feature_level < (stream_script_user(facts) != 0 ? FEATURE_RELEASE_0_3 : FEATURE_DELEGATION));
 }
 
 /* Why Lua cannot run the command at hand, or COMPOSED. */
@@ -308,6 +311,8 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 		delegate_script(p, &survey, source);
 	else if (source->script.known == 0)
 		resp_refuse(p, obstacle);
+	else if (!resp_permits_known_script(p))
+		resp_deny(p);
 	else
 		resp_run_known_script(p, source->script.known, keys);
 }

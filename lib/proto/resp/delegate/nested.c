@@ -1,6 +1,7 @@
 #include "proto/resp/delegate/nested.h"
 
 #include "base/check.h"
+#include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
 #include "proto/resp/keys.h"
 #include "ring/slot.h"
@@ -29,8 +30,11 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t data
 }
 
 void
-resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller)
+resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller, const struct stream_facts *node,
+    uint64_t user)
 {
+	nested->facts.acl = user != 0 ? node->acl : NULL;
+	nested->facts.script_user = user;
 	resp_nested_open(nested, caller->now, resp_state(&caller->state)->database,
 	    &(struct delegation){ .rules = caller->facts.databases });
 	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
@@ -55,11 +59,13 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 		return RESP_REPLY_CALL_UNKNOWN;
 	if (!resp_command_arity(command, p->args.count))
 		return RESP_REPLY_CALL_ARITY;
+	if (!is_listing(command->verb) &&
+	    (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) || command->verb == RESP_UNWATCH))
+		return RESP_REPLY_CALL_FORBIDDEN;
+	if (p->pass->facts->script_user != 0 && !resp_permits(p))
+		return RESP_REPLY_DENIED;
 	if (is_listing(command->verb))
 		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
-	if (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) ||
-	    command->verb == RESP_UNWATCH)
-		return RESP_REPLY_CALL_FORBIDDEN;
 	if (rules->read_only && (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_PUBLISH)))
 		return RESP_REPLY_SCRIPT_READONLY;
 	if (rules->all_keys)
@@ -92,9 +98,32 @@ resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct
 		p->command->parse(p);
 		return;
 	}
+	if (refusal == RESP_REPLY_DENIED) {
+		resp_deny(p);
+		return;
+	}
 	p->command = NULL;
 	p->args.text.len = p->state->memory->text.len;
 	resp_refuse(p, refusal);
+}
+
+bool
+resp_nested_permits(struct resp_nested *nested, struct view text)
+{
+	struct resp_question question = { stream_user(&nested->facts), &nested->facts.databases,
+		.database = resp_state(&nested->state)->database };
+	const struct resp_command *container;
+	struct resp_hole hole;
+	struct resp_args args;
+
+	if (resp_read(text, true, NULL, &args, &hole) != RESP_WHOLE)
+		return question.user->is_unrestricted;
+	question.command = resp_command_find(args.at, args.held, &container);
+	question.args = &args;
+	CHECK(question.command);
+	if (!resp_command_arity(question.command, args.count))
+		return acl_allows_command(question.user, question.command->verb);
+	return resp_judge(&question).reason == ACL_ALLOWED;
 }
 
 bool

@@ -35,7 +35,10 @@ void resp_nested_init(struct resp_nested *nested, const struct stream_facts *nod
 void resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t database,
     const struct delegation *delegation);
 /* Opens it in the caller's database, without commands. resp_nested_call() gives it one at a time. */
-void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller);
+void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller, const struct stream_facts *node,
+    uint64_t user);
+/* Whether the script's user may run a command that this node knows. */
+bool resp_nested_permits(struct resp_nested *nested, struct view text);
 /* Makes a script's command the text. If the rules forbid it, its reply is an error. */
 void resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
 /* For resp_parse_text(), which has read that command. */

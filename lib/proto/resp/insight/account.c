@@ -38,6 +38,8 @@ is_secret(const struct resp_command *command, const struct resp_args *args, uint
 {
 	if (command->verb == RESP_HELLO)
 		return (i >= 2 && resp_is(args->at[i - 1], "auth")) || (i >= 3 && resp_is(args->at[i - 2], "auth"));
+	if (command->verb == RESP_ACL_SETUSER)
+		return i >= 2;
 	if (command->verb == RESP_CONFIG_SET)
 		return i >= 3 && (mentions(args->at[i - 1], "pass") || mentions(args->at[i - 1], "auth"));
 	return command->verb == RESP_AUTH && i > 0;
@@ -224,7 +226,7 @@ is_rejected(const struct resp_run *run)
 	const enum resp_reply_code code = run->requests->local;
 
 	return code == RESP_REPLY_ARITY || code == RESP_REPLY_NO_AUTH || code == RESP_REPLY_MOVED ||
-	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DATABASES_LATER;
+	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DATABASES_LATER || code == RESP_REPLY_DENIED;
 }
 
 /* Whether no later pass has more of this command. */

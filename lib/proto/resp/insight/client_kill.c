@@ -7,27 +7,30 @@
  */
 #include "insight/client_line.h"
 #include "proto/resp/resp.h"
+#include "proto/rights.h"
 
 struct kill_filter {
-	struct view address, local_address, type; /* data NULL: any */
-	int64_t id, age_s;                        /* 0: any */
+	struct view address, local_address, type, user; /* data NULL: any */
+	int64_t id, age_s;                              /* 0: any */
 	bool spares_caller;
 };
 
 static enum resp_reply_code
-read_condition(struct view name, struct view value, struct kill_filter *filter)
+read_condition(const struct stream_facts *facts, struct view name, struct view value, struct kill_filter *filter)
 {
 	if (resp_is(name, "id"))
 		return resp_number(value, &filter->id) && filter->id > 0 ? RESP_REPLY_COMPOSED : RESP_REPLY_KILL_ID;
 	if (resp_is(name, "maxage"))
 		return !resp_number(value, &filter->age_s) ? RESP_REPLY_KILL_AGE_NUMBER :
 		    filter->age_s > 0 ? RESP_REPLY_COMPOSED : RESP_REPLY_KILL_AGE;
-	if (resp_is(name, "user"))
-		return view_equal(value, view_text("default")) ? RESP_REPLY_COMPOSED : RESP_REPLY_UNKNOWN_USER;
+	if (resp_is(name, "user") && !stream_find_user(facts, value))
+		return RESP_REPLY_UNKNOWN_USER;
 	if (resp_is(name, "type") && !resp_is_client_type(value))
 		return RESP_REPLY_BAD_CLIENT_TYPE;
 	if (resp_is(name, "type"))
 		filter->type = resp_client_type(value);
+	else if (resp_is(name, "user"))
+		filter->user = value;
 	else if (resp_is(name, "addr"))
 		filter->address = value;
 	else if (resp_is(name, "laddr"))
@@ -41,8 +44,9 @@ read_condition(struct view name, struct view value, struct kill_filter *filter)
 
 /* Returns COMPOSED, or an error that may name argument *at. */
 static enum resp_reply_code
-read_filter(const struct resp_args *args, struct kill_filter *filter, uint32_t *at)
+read_filter(const struct resp_parse *p, struct kill_filter *filter, uint32_t *at)
 {
+	const struct resp_args *args = &p->args;
 	enum resp_reply_code code = args->count > args->held ? RESP_REPLY_SYNTAX : RESP_REPLY_COMPOSED;
 
 	*filter = (struct kill_filter){ .spares_caller = args->count > 3 };
@@ -50,7 +54,8 @@ read_filter(const struct resp_args *args, struct kill_filter *filter, uint32_t *
 		filter->address = args->at[2];
 	for (*at = 1; args->count > 3 && code == RESP_REPLY_COMPOSED && *at + 1 < args->held;) {
 		*at += 2;
-		code = *at < args->held ? read_condition(args->at[*at - 1], args->at[*at], filter) : RESP_REPLY_SYNTAX;
+		code = *at < args->held ? read_condition(p->pass->facts, args->at[*at - 1], args->at[*at], filter) :
+		    RESP_REPLY_SYNTAX;
 	}
 	return code;
 }
@@ -70,6 +75,8 @@ write_filter(const struct kill_filter *filter, uint64_t spared_id, uint8_t room[
 		client_filter_add(&out, "laddr", filter->local_address);
 	if (filter->type.data)
 		client_filter_add(&out, "type", filter->type);
+	if (filter->user.data)
+		client_filter_add(&out, "user", filter->user);
 	if (spared_id != 0) {
 		client_filter_add_number(&out, "spare", spared_id);
 		client_filter_add(&out, "protocol", view_text(resp_stream_protocol.name));
@@ -116,7 +123,7 @@ resp_parse_client_kill(struct resp_parse *p)
 {
 	struct kill_filter filter;
 	uint32_t at;
-	const enum resp_reply_code code = read_filter(&p->args, &filter, &at);
+	const enum resp_reply_code code = read_filter(p, &filter, &at);
 
 	if (code != RESP_REPLY_COMPOSED)
 		resp_refuse_at(p, code, at);

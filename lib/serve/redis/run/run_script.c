@@ -49,6 +49,12 @@ execute_call(void *context, struct script_call *call)
 	return host->status == OP_STATUS_OK;
 }
 
+static bool
+permits_call(void *context, struct view text)
+{
+	return resp_nested_permits(&((struct script_host *)context)->attempt->calls, text);
+}
+
 /* No handler has the workspace while a script is compiled. */
 static struct view
 fetch_text(void *context, struct view digest)
@@ -83,14 +89,16 @@ run_script(struct attempt *attempt)
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
 	struct script_run run = { .resp3 = attempt->delegation.resp3, .clustered = config->ring != NULL,
 		.timed = config->times_scripts, .allowance = &attempt->allowance, .memory = &attempt->memory,
-		.reply = &attempt->out, .execute = execute_call, .fetch_text = fetch_text, .context = &host };
+		.reply = &attempt->out, .execute = execute_call, .permits = permits_call, .fetch_text = fetch_text,
+		.context = &host };
 	enum step_limit limit;
 
 	if (!attempt->vm && !(attempt->vm = script_create()))
 		return OP_STATUS_OUT_OF_MEMORY;
 	resp_eval_read(&attempt->serve->facts.facts, parsed->command, &parsed->args, &run.eval);
 	run.seed = attempt_draw_seed(attempt);
-	resp_nested_open_script(&attempt->calls, &attempt->nested);
+	resp_nested_open_script(&attempt->calls, &attempt->nested, &attempt->serve->facts.facts,
+	    attempt->delegation.user);
 	attempt->is_in_script = true;
 	limit = attempt->hold ? run_apart(attempt, &run) : script_run(attempt->vm, &run);
 	attempt->is_in_script = false;
