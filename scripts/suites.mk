@@ -16,7 +16,8 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
   collections_kept databases eviction large_collections lists stream_type long_replies pubsub releases scripts tls \
-  transactions writers logins reference readme long_steps large_steps refusals any_node insight)
+  transactions writers logins reference readme long_steps large_steps refusals any_node insight \
+  users users_commands users_peers)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
 	@scripts/deps test

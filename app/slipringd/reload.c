@@ -260,7 +260,8 @@ load_users(struct reload *reload, struct error *error)
 	struct acl_users *users = users_file_read(&reload->config, &problems);
 
 	for (uint32_t i = 0; i < problems.count; i++) {
-		log_write(problems.list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "ACL LOAD: %s", problems.list[i].text);
+		log_write(problems.list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "ACL LOAD: %s",
+		    problems.list[i].text);
 		if (!problems.list[i].warning)
 			error_set(error, STATUS_INVALID, "%s", problems.list[i].text);
 	}

@@ -141,6 +141,11 @@ the node's disk. A node whose *persistence.mode* is neither *batch* nor *always*
 SLIPRING_NO_DURABILITY, and a release without durable writes as SLIPRING_BAD_REQUEST. Nothing was
 executed then.
 
+## Users
+
+On a node with a users file, a handle without the shared key has the rights of the default user. If
+one operation of a frame is not allowed, all of them end as SLIPRING_DENIED, and nothing was executed.
+
 ## Errors
 
 Every call returns an *enum slipring_status*. *slipring_error* describes the last failure on the

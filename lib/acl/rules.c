@@ -33,13 +33,13 @@ grow(void *list, uint32_t count, size_t size)
 static bool
 read_hash(struct view text, struct acl_password *password)
 {
-	static const char digits[16] = { '0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f' };
+	static const char digits[] = "0123456789abcdef";
 
 	if (text.len != 2 * SEAL_SHA256_LEN)
 		return false;
 	*password = (struct acl_password){ 0 };
 	for (uint32_t i = 0; i < text.len; i++) {
-		const char *digit = memchr(digits, text.data[i], sizeof digits);
+		const char *digit = memchr(digits, text.data[i], sizeof digits - 1);
 
 		if (!digit)
 			return false;
@@ -64,7 +64,8 @@ apply_password(struct acl_user *user, struct view rule)
 	if (sign == '<' || sign == '!') {
 		if (at == user->password_count)
 			return "it removes a password that the user does not have";
-		memmove(&user->passwords[at], &user->passwords[at + 1], (--user->password_count - at) * sizeof password);
+		memmove(&user->passwords[at], &user->passwords[at + 1],
+		    (--user->password_count - at) * sizeof password);
 		return NULL;
 	}
 	user->needs_no_password = false;
@@ -226,7 +227,8 @@ keep_command_rule(struct acl_draft *draft, struct view rule)
 static bool
 is_foreign_category(struct view name)
 {
-	static const char *const names[] = { "bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk" };
+	static const char *const names[] =
+		{ "bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk" };
 
 	for (uint32_t i = 0; i < sizeof names / sizeof *names; i++)
 		if (is(name, names[i]))
@@ -241,9 +243,9 @@ apply_category(struct acl_draft *draft, struct view rule)
 
 	if (category == ACL_CATEGORY_COUNT && !is_foreign_category(view_after(rule, 2)))
 		return "there is no such category; ACL CAT lists them";
-	for (uint16_t command = 0; command < ACL_COMMANDS_MAX; command++)
+	for (uint32_t command = 0; command < ACL_COMMANDS_MAX; command++)
 		if (draft->catalogue->commands[command].categories >> category & 1)
-			set_command(&draft->user, command, rule.data[0] == '+');
+			set_command(&draft->user, (uint16_t)command, rule.data[0] == '+');
 	return keep_command_rule(draft, rule);
 }
 
@@ -289,7 +291,8 @@ apply_command(struct acl_draft *draft, struct view rule)
 		return add_exception(draft, rule, command, tail);
 	draft->lacking = name;
 	for (uint16_t i = 0; command && i < ACL_COMMANDS_MAX; i++) {
-		if (draft->catalogue->commands[i].name && is_within(view_text(draft->catalogue->commands[i].name), name)) {
+		if (draft->catalogue->commands[i].name &&
+		    is_within(view_text(draft->catalogue->commands[i].name), name)) {
 			set_command(&draft->user, i, rule.data[0] == '+');
 			draft->lacking.len = 0;
 		}
@@ -393,9 +396,11 @@ write_patterns(struct writer *out, const struct acl_patterns *patterns, const ch
 {
 	const uint8_t *start = out->at;
 
-	for (const struct acl_pattern *at = patterns->list; patterns->count > 0 && at < patterns->list + patterns->count;
-	    at++)
+	for (uint32_t i = 0; i < patterns->count; i++) {
+		const struct acl_pattern *at = &patterns->list[i];
+
 		write_word(out, at->access == ACL_READ ? "%R~" : at->access == ACL_WRITE ? "%W~" : sign, at->text);
+	}
 	return words_since(out, start);
 }
 
@@ -499,8 +504,8 @@ is_unrestricted(const struct acl_draft *draft)
 {
 	const struct acl_user *user = &draft->user;
 
-	for (uint16_t command = 0; command < ACL_COMMANDS_MAX; command++)
-		if (draft->catalogue->commands[command].name && !acl_allows_command(user, command))
+	for (uint32_t command = 0; command < ACL_COMMANDS_MAX; command++)
+		if (draft->catalogue->commands[command].name && !acl_allows_command(user, (uint16_t)command))
 			return false;
 	return acl_allows_all_keys(user, ACL_READ_WRITE) && user->channels.access_to_all != 0 &&
 	    user->databases == ACL_ALL_DATABASES;

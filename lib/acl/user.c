@@ -4,7 +4,7 @@
 
 #include "base/glob.h"
 
-#define TEXT(literal) { (const uint8_t *)literal, sizeof literal - 1 }
+#define TEXT(literal) { (const uint8_t *)(literal), sizeof(literal) - 1 }
 
 const struct acl_user acl_everybody = {
 	.commands = { [0 ... ACL_COMMANDS_MAX / 64 - 1] = UINT64_MAX },

@@ -78,7 +78,9 @@ paged_open(struct workspace *space, enum value_type type, const struct tree_head
 uint64_t
 paged_next_id(const struct workspace *space)
 {
-	return prng_first(space->seed_of_ids + 1);
+	const uint64_t id = prng_first(space->seed_of_ids + 1);
+
+	return space->source && space->source->conceal ? space->source->conceal(space->source, id) : id;
 }
 
 struct paged *

@@ -21,7 +21,8 @@ access_allows_frame(struct serve *serve, const struct burst *burst, const struct
 			continue;
 		snprintf(line, sizeof line, "addr=%s protocol=%s", resp_address(peer->ip, peer->port, address),
 		    frame->service == SERVICE_NATIVE ? "native" : "memcached");
-		stream_note_denial(&serve->facts.facts, &burst->now, denial, ACL_TOP_LEVEL, user->name, view_text(line));
+		stream_note_denial(&serve->facts.facts, &burst->now, denial, ACL_TOP_LEVEL, user->name,
+		    view_text(line));
 		return false;
 	}
 	return true;
@@ -65,7 +66,8 @@ access_allows_event(const struct serve *serve, const struct message *message, ui
 	if (number == serve->facts.facts.databases.alias)
 		number = 0;
 	return at <= channel.len && number < DATABASE_COUNT && acl_allows_database(user, (uint8_t)number) &&
-	    acl_allows_key(user, view_begins_with(channel, by_key) ? view_after(channel, at) : message->payload, ACL_READ);
+	    acl_allows_key(user, view_begins_with(channel, by_key) ? view_after(channel, at) : message->payload,
+	    ACL_READ);
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
@@ -92,7 +94,8 @@ survives_reload(struct serve *serve, uint32_t connection)
 	const bool have_rights_changed = user->rights_digest != entry->login.rights_digest;
 
 	entry->login.rights_digest = user->rights_digest;
-	if ((have_rights_changed && !user->is_on) || (entry->login.certified != ACL_DEFAULT_ID && !acl->certificates_log_in))
+	if ((have_rights_changed && !user->is_on) ||
+	    (entry->login.certified != ACL_DEFAULT_ID && !acl->certificates_log_in))
 		return false;
 	return !protocol->survives_reload || protocol->survives_reload(&serve->facts.facts, &entry->client,
 	    &serve->streams.table[connection].state, have_rights_changed);

@@ -13,7 +13,7 @@
 #include "serve/state.h"
 
 /* Whether all of the frame's requests are allowed. They follow those of the burst. */
-bool access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame) ON_WORKER;
+bool access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame);
 /* Answers the requests that are not allowed with DENIED. They follow those of the burst. */
 void access_filter_pass(struct serve *serve, struct burst *burst, uint32_t count) ON_WORKER;
 /* A keyspace event names a key, which its receiver must be allowed to read. */

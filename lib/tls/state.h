@@ -7,6 +7,7 @@
  *   handshakers        the threads
  *   session            one connection in GnuTLS
  *   credentials        certificates and keys
+ *   peer_name          the common name of a client's certificate
  *   key                an EC key without its public point; called by the reader of files
  *
  * A transport's turn is called `wire` here, and the application's is called `plain`.

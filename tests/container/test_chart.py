@@ -71,7 +71,8 @@ class TestApiServer:
 class StatefulSet:
     """Acts as the kubelet: provides volumes, variables, a new address for each pod, and probes."""
 
-    def __init__(self, sandbox, values):
+    def __init__(self, sandbox, values, given=None):
+        self.given = given or {}  # the files of Secrets that the chart does not make, by name
         self.sandbox, self.objects, self.started = sandbox, render({"memory": "64M", **values}), 0
         self.spec = pod_spec(self.objects)
         self.container = self.spec["containers"][0]
@@ -84,7 +85,7 @@ class StatefulSet:
         folder.mkdir(exist_ok=True)
         files, mode = {}, 0o644
         if source and "secret" in source:
-            files, mode = self.secrets, source["secret"]["defaultMode"]
+            files, mode = self.given.get(source["secret"]["secretName"], self.secrets), source["secret"]["defaultMode"]
         elif source and "configMap" in source:
             files = {name: text.encode() for name, text in self.objects["ConfigMap"]["data"].items()}
         for name, data in files.items():
@@ -113,6 +114,18 @@ class StatefulSet:
 
     def client(self, pod, port=6379):
         return redis.Redis(pod.spec["address"], port, password=self.secrets["redis-password"], decode_responses=True)
+
+
+def test_users_come_from_a_secret(sandbox):
+    chart = StatefulSet(sandbox, {"replicas": 1, "replicationFactor": 1, "auth": {"usersSecret": "teams"}},
+                        {"teams": {"users.acl": b"user app on >secret ~app:* +@all\n"}})
+    pod, = chart.start_all("first")
+    with redis.Redis.from_url(f"redis://app:secret@{pod.spec['address']}") as app, chart.client(pod) as default:
+        assert app.set("app:key", "v") and default.get("app:key") == "v"
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            app.get("other")
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis(pod.spec["address"]).get("app:key")
 
 
 def test_a_rolling_update_and_scaling_keep_all_keys(sandbox):

@@ -20,6 +20,7 @@ VARIANTS = {
     "tls": {"auth": {"existingSecret": "mine"}, "http": {"enabled": True, "tlsSecret": "certificate"},
             "tls": {"secret": "for-clients", "clientCertificates": True}},
     "single": {"replicas": 1, "replicationFactor": 1, "config": {"resp": {"port": 6000}}},
+    "users": {"auth": {"usersSecret": "teams"}},
     "sriov": SRIOV,
     "durable": {"persistence": {"mode": "batch", "size": "2Gi"}},
 }

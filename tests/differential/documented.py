@@ -26,7 +26,7 @@ REDIS = {
         "DUMP, RESTORE": "dump",
         "SORT_RO, LCS, SWAPDB, LOLWUT, FUNCTION": "sort lcs swapdb lolwut functions",
         "and MODULE": "modules",
-        "ACL: there is one user": "acl",
+        "ACL SETUSER, DELUSER and SAVE": "acl",
         "MEMORY STATS": "memory-of-redis",
         "SCRIPT DEBUG": "diagnostics",
         "SHUTDOWN, REPLICAOF": "shutdown replication",

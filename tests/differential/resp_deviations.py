@@ -65,7 +65,7 @@ DEVIATIONS = [
     Deviation("sort", ("SORT", "none"), rb"\*0\r\n", UNKNOWN),
     Deviation("lcs", ("LCS", "a", "b"), rb"\$0\r\n\r\n", UNKNOWN),
     Deviation("functions", ("FUNCTION", "LIST"), rb"\*0\r\n", UNKNOWN),
-    Deviation("acl", ("ACL", "WHOAMI"), rb"\$7\r\ndefault\r\n", UNKNOWN),
+    Deviation("acl", ("ACL", "DELUSER", "nobody"), rb":0\r\n", rb"-ERR users are defined only by the file.*"),
     Deviation("modules", ("MODULE", "LIST"), rb"\*0\r\n", UNKNOWN),
     Deviation("shutdown", ("SHUTDOWN", "ABORT"), rb"-ERR No shutdown in progress.\r\n", UNKNOWN),
     Deviation("replication", ("REPLICAOF", "NO", "ONE"), rb"\+OK.*", UNKNOWN),

@@ -26,11 +26,12 @@ refuse(struct acl *acl, const struct http_request *request, const struct acl_use
 	acl_log_add(&acl->log, clock_now_ms(CLOCK_REALTIME), denial, ACL_TOP_LEVEL,
 	    user->is_on ? user->name : view_text(request->who.name), view_text(text));
 	if (denial.reason == ACL_LOGIN)
-		snprintf(text, sizeof text, "auth.users_file has no user %s who is on; add one, or give this caller scope "
-		    "admin", request->who.name);
+		snprintf(text, sizeof text,
+		    "auth.users_file has no user %s who is on; add one, or give this caller scope admin",
+		    request->who.name);
 	else if (denial.reason == ACL_COMMAND)
-		snprintf(text, sizeof text, "user %.*s may not run %.*s", (int)user->name.len, (const char *)user->name.data,
-		    (int)denial.object.len, (const char *)denial.object.data);
+		snprintf(text, sizeof text, "user %.*s may not run %.*s", (int)user->name.len,
+		    (const char *)user->name.data, (int)denial.object.len, (const char *)denial.object.data);
 	else
 		snprintf(text, sizeof text, "user %.*s may not use %s that this request needs", (int)user->name.len,
 		    (const char *)user->name.data, denial.reason == ACL_KEY ? "all keys" : "all databases");
@@ -60,7 +61,8 @@ bool
 api_allows_route(const struct api_view *view, const struct http_request *request, struct http_reply *reply)
 {
 	static const struct cache_op ops[ROUTE_COUNT] = {
-		[ROUTE_EVICT] = { .op = OP_EVICT }, [ROUTE_EXPIRE] = { .op = OP_EXPIRE }, [ROUTE_CLEAR] = { .op = OP_FLUSH },
+		[ROUTE_EVICT] = { .op = OP_EVICT }, [ROUTE_EXPIRE] = { .op = OP_EXPIRE },
+		[ROUTE_CLEAR] = { .op = OP_FLUSH },
 		[ROUTE_HOT] = { .op = OP_INSIGHT }, [ROUTE_SLOW] = { .op = OP_INSIGHT },
 		[ROUTE_CLIENTS] = { .op = OP_CLIENTS, .client_flags = CLIENTS_LIST },
 		[ROUTE_CLIENTS_KILL] = { .op = OP_CLIENTS, .client_flags = CLIENTS_KILL },

@@ -72,7 +72,8 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 	for (const struct cluster_member_view *at = cluster->members; at < cluster->members + cluster->count; at++) {
 		const uint32_t digest = compared_users(&at->settings);
 
-		if (at->witness || at->state != PEER_ALIVE || (at->settings.count == 0 && at->feature_level >= FEATURE_RELEASE_0_3))
+		if (at->witness || at->state != PEER_ALIVE ||
+		    (at->settings.count == 0 && at->feature_level >= FEATURE_RELEASE_0_3))
 			continue;
 		if (digest == 0)
 			without = without ? without : at;
@@ -82,8 +83,9 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 			other = at;
 	}
 	if (with && without)
-		json_array_append_new(warnings, json_sprintf("%s has users, but %s enforces none, so its clients can use "
-		    "all keys. Set auth.users_file on all nodes, and upgrade those of older releases.", with->id, without->id));
+		json_array_append_new(warnings, json_sprintf("%s has users, but %s enforces none, so its clients can "
+		    "use all keys. Set auth.users_file on all nodes, and upgrade those of older releases.",
+		    with->id, without->id));
 	if (other)
 		json_array_append_new(warnings, json_sprintf("%s and %s have different users. Give all nodes the same "
 		    "auth.users_file, and reload each.", with->id, other->id));

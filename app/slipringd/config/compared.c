@@ -94,7 +94,8 @@ bool
 compared_differ(const struct peer_settings *own, const struct peer_settings *other, uint32_t index,
     struct setting_difference *difference)
 {
-	if (index >= COUNT || index >= own->count || index >= other->count || own->values[index] == other->values[index])
+	if (index >= COUNT || index >= own->count || index >= other->count ||
+	    own->values[index] == other->values[index])
 		return false;
 	difference->name = key_at(index)->path;
 	print(key_at(index), own->values[index], difference->own, sizeof difference->own);

@@ -38,7 +38,8 @@ parse_text(const struct config *config, const char *text, struct error *error)
 		return NULL;
 	}
 	resp_fill_catalogue(catalogue, config->resp_database);
-	users = acl_users_parse(text, catalogue, *config->resp_password_file || *config->memcached_password_file, error);
+	users = acl_users_parse(text, catalogue, *config->resp_password_file || *config->memcached_password_file,
+	    error);
 	free(catalogue);
 	return users;
 }
@@ -51,12 +52,12 @@ check_users(const struct config *config, const struct acl_users *users, bool is_
 	const uint32_t errors = problems->errors;
 
 	if (is_exposed)
-		problems_add(problems, !users->had_clear_passwords, "%s %s: others may read its %s: chmod 600 %s (or 640, "
-		    "with a group of this process)", setting, path,
+		problems_add(problems, !users->had_clear_passwords,
+		    "%s %s: others may read its %s: chmod 600 %s (or 640, with a group of this process)", setting, path,
 		    users->had_clear_passwords ? "passwords" : "hashes of passwords", path);
 	if (need && acl_users_stranger(users)->is_on)
-		problems_add(problems, false, "%s %s: the default user needs no password, and %s. Give it a password, or "
-		    "make its line: user default off", setting, path, need);
+		problems_add(problems, false, "%s %s: the default user needs no password, and %s. Give it a password, "
+		    "or make its line: user default off", setting, path, need);
 	else if (users_file_openness(users))
 		problems_add(problems, true, "%s", users_file_openness(users));
 	if (*users->lacking)

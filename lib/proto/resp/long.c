@@ -6,8 +6,9 @@
  * are parts of one command to its composer. Rejected: gathering it in several blocks first, as Redis would, for nothing
  * is gained: such a command is not atomic anyway. And MGET: values that were told could not be taken back when a later
  * key turns out to be bad.
- * A bad or forbidden key ends it: what stood before has been done. An MSET with a value that is too large comes here, too, however
- * short it is otherwise. It deletes all keys that it has not stored yet, so none keeps its old value (oversized.c).
+ * A bad or forbidden key ends it: what stood before has been done. An MSET with a value that is too large comes here,
+ * too, however short it is otherwise. It deletes all keys that it has not stored yet, so none keeps its old value
+ * (oversized.c).
  * In a transaction the items are queued as they come, so they may span pieces. They follow a head with the command's
  * name and their number, which is the only inline command that a text can have.
  */
@@ -170,7 +171,8 @@ resp_long_parse(struct resp_parse *p)
 		struct resp_hole hole = { 0 };
 		enum resp_found found = read_item(rest, step, &p->args, &hole, &len);
 
-		if (found != RESP_CUT && found != RESP_BROKEN && p->args.held > 0 && !resp_permits_item(p, p->args.at[0])) {
+		if (found != RESP_CUT && found != RESP_BROKEN && p->args.held > 0 &&
+		    !resp_permits_item(p, p->args.at[0])) {
 			hole = (struct resp_hole){ .error = RESP_REPLY_DENIED_KEY,
 				.consumed = (uint32_t)(p->args.at[0].data - rest.data) + p->args.at[0].len + 2 };
 			found = LIMIT_REFUSALS;

@@ -16,126 +16,6 @@
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
 
-/* --- memory ------------------------------------------------------------------------- */
-
-struct resp_memory *
-resp_memory(struct resp_state *state, struct blocks *blocks)
-{
-	if (!state->memory) {
-		state->memory = blocks_take(blocks, sizeof *state->memory);
-		if (state->memory)
-			memset(state->memory, 0, sizeof *state->memory);
-	}
-	return state->memory;
-}
-
-bool
-resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size)
-{
-	uint8_t *bytes;
-
-	if (size <= piece->size)
-		return true;
-	if (size > BLOCK_MAX)
-		return false;
-	bytes = blocks_take(blocks, (uint32_t)size);
-	if (!bytes)
-		return false;
-	if (piece->len > 0)
-		memcpy(bytes, piece->bytes, piece->len);
-	if (piece->bytes)
-		blocks_give(blocks, piece->bytes, piece->size);
-	piece->bytes = bytes;
-	piece->size = blocks_rounded((uint32_t)size);
-	return true;
-}
-
-bool
-resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len)
-{
-	if (!resp_piece_reserve(piece, blocks, (uint64_t)piece->len + len))
-		return false;
-	if (len > 0)
-		memcpy(piece->bytes + piece->len, bytes, len);
-	piece->len += len;
-	return true;
-}
-
-void
-resp_piece_give(struct resp_piece *piece, struct blocks *blocks)
-{
-	if (piece->bytes)
-		blocks_give(blocks, piece->bytes, piece->size);
-	*piece = (struct resp_piece){ 0 };
-}
-
-void
-resp_forget_watched(struct resp_state *state, struct blocks *blocks)
-{
-	if (state->memory)
-		resp_piece_give(&state->memory->watched, blocks);
-}
-
-void
-resp_forget_transaction(struct resp_state *state, struct blocks *blocks)
-{
-	state->mode &= (uint8_t)~(RESP_MODE_MULTI | RESP_MODE_ABORTED);
-	resp_forget_watched(state, blocks);
-	if (!state->memory)
-		return;
-	resp_forget_queue(state->memory, blocks);
-	state->memory->queue_count = 0;
-}
-
-void
-resp_forget_queue(struct resp_memory *memory, struct blocks *blocks)
-{
-	for (uint32_t i = memory->queue_at; i < memory->queue_pieces; i++)
-		resp_piece_give(&memory->queue[i], blocks);
-	memory->queue_pieces = memory->queue_at = 0;
-}
-
-bool
-resp_text_left(const struct resp_memory *memory)
-{
-	return memory->text_at < memory->text.len || (memory->queue_at > 0 && memory->queue_at < memory->queue_pieces);
-}
-
-/* Text that has been run, and whatever the command that went on has gathered. */
-static void
-forget_text(struct resp_memory *memory, struct blocks *blocks)
-{
-	resp_piece_give(&memory->text, blocks);
-	resp_piece_give(&memory->spent, blocks);
-	if (memory->queue_at > 0)
-		resp_forget_queue(memory, blocks);
-	memory->text_at = memory->text_count = 0;
-	memory->text_exec = false;
-	memory->going = RESP_NONE;
-	memory->unfinished = false;
-	memory->owed = 0;
-}
-
-static void
-release(struct stream_state *stream_state, struct blocks *blocks)
-{
-	struct resp_state *state = resp_state(stream_state);
-
-	resp_forget_transaction(state, blocks);
-	if (state->memory) {
-		forget_text(state->memory, blocks);
-		outq_clear(blocks, &state->memory->gathered);
-		resp_forget_parts(state->memory, blocks);
-		resp_piece_give(&state->memory->expanded, blocks);
-		resp_piece_give(&state->memory->keys, blocks);
-		resp_piece_give(&state->memory->words, blocks);
-		resp_piece_give(&state->memory->made, blocks);
-		resp_piece_give(&state->memory->replaced, blocks);
-		blocks_give(blocks, state->memory, sizeof *state->memory);
-	}
-	memset(stream_state, 0, sizeof *stream_state);
-}
-
 /* --- requests ----------------------------------------------------------------------- */
 
 struct request *
@@ -877,7 +757,7 @@ parse_general(struct stream_pass *pass)
 		p.stop = pass->more = pass->settle = false; /* what went on had its answer already */
 	}
 	if (memory && (memory->text.bytes || memory->spent.bytes) && !resp_text_left(memory))
-		forget_text(memory, pass->blocks);
+		resp_forget_text(memory, pass->blocks);
 	if (pass->body_done) {
 		parse_behind_body(&p);
 	} else if (memory && memory->oversized && p.state->skip_bytes == 0) {
@@ -915,7 +795,8 @@ parse(struct stream_pass *pass)
 }
 
 const struct stream_protocol resp_stream_protocol = {
-	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = release, .notify = resp_notify,
-	.is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined, .abandon = resp_abandon,
-	.client_name = resp_client_name, .survives_reload = resp_survives_reload, .counts_commands = true,
+	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = resp_release,
+	.notify = resp_notify, .is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined,
+	.abandon = resp_abandon, .client_name = resp_client_name, .survives_reload = resp_survives_reload,
+	.counts_commands = true,
 };

@@ -1,5 +1,6 @@
 /*
- * resp.h - what the files of RESP share: a connection's state, the commands, a pass being parsed, a reply being composed.
+ * resp.h - what the files of RESP share: a connection's state, the commands, a pass being parsed, a reply being
+ *   composed.
  *
  * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, collections and keys, and what
  *   clients send besides. Wording and grammar are Redis 7.4's; doc/use/REDIS.md lists what differs.
@@ -36,15 +37,18 @@
 
 enum {
 	RESP_ARGS_HELD = 65, /* a name, and a key for each request of a pass */
-	RESP_COMMAND_MAX = BLOCK_MAX - 64 * 1024, /* a connection's unread bytes stand in one block, with room for what follows */
+	/* a connection's unread bytes stand in one block, with room for what follows */
+	RESP_COMMAND_MAX = BLOCK_MAX - 64 * 1024,
 	RESP_LINE_MAX = 64 * 1024,           /* Redis: PROTO_INLINE_MAX_SIZE */
 	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis: proto-max-bulk-len; more ends the connection */
 	RESP_NAME_MAX = 128,
 	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = 20,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
-	RESP_QUEUE_PIECES = 16,              /* of a transaction, BLOCK_MAX each: what still fits into the block of resp_memory */
-	RESP_QUEUE_SHARE = 4,                /* ... and behind the first one no more of a worker's blocks than one in so many bytes */
+	/* of a transaction, BLOCK_MAX each: what still fits into the block of resp_memory */
+	RESP_QUEUE_PIECES = 16,
+	/* ... and behind the first one no more of a worker's blocks than one in so many bytes */
+	RESP_QUEUE_SHARE = 4,
 };
 
 enum resp_verb {
@@ -204,7 +208,8 @@ struct resp_memory {
 	bool unfinished;              /* composer: a part of a reply was composed, and the rest is still to come */
 	uint8_t ends;                 /* composer: times that a walk came to its end */
 	uint32_t next, next_at;       /* parser: items asked for, and where the next one stands in text */
-	struct resp_mark whole;       /* ... its arguments and its length, or all zero: each pass would read all of it to know them */
+	/* ... its arguments and its length, or all zero: each pass would read all of it to know them */
+	struct resp_mark whole;
 	uint32_t total, done;         /* items of it, and those answered */
 	uint32_t owed;                /* composer: elements of EXEC's reply that are still to come */
 	uint64_t sum;
@@ -229,7 +234,10 @@ struct resp_memory {
 	bool oversized;    /* a SET's value is too large, its key is in `made`, and its options are still to come */
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
-	/* a value that no argument has as it is: fields of a hash, what RENAME has read. Its command ends the pass, and its composer gives it back */
+	/*
+	 * a value that no argument has as it is: fields of a hash, what RENAME has read. Its command ends the pass, and
+	 * its composer gives it back
+	 */
 	struct resp_piece made;
 	struct resp_piece replaced; /* what RENAME has overwritten */
 	struct resp_rename rename;
@@ -274,7 +282,10 @@ struct resp_hole {
 enum resp_found resp_read(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args,
     struct resp_hole *hole);
 
-/* ... when the same bytes, or fewer of them, were read before and left *mark; all zero at first. Only what args holds is read again. */
+/*
+ * ... when the same bytes, or fewer of them, were read before and left *mark; all zero at first. Only what args holds
+ * is read again.
+ */
 enum resp_found resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args,
     struct resp_hole *hole, struct resp_mark *mark);
 
@@ -357,8 +368,12 @@ struct resp_command {
 };
 
 const struct resp_command *resp_command(enum resp_verb verb);
-/* By name, in any case; for a container, args[1] is looked at, too. NULL: unknown; *container tells which one knows no such subcommand. */
-const struct resp_command *resp_command_find(const struct view *args, uint32_t count, const struct resp_command **container);
+/*
+ * By name, in any case; for a container, args[1] is looked at, too. NULL: unknown; *container tells which one knows no
+ * such subcommand.
+ */
+const struct resp_command *resp_command_find(const struct view *args, uint32_t count,
+    const struct resp_command **container);
 bool resp_command_has_name(const struct resp_command *command, struct view name);
 bool resp_command_arity(const struct resp_command *command, uint32_t count);
 
@@ -451,7 +466,10 @@ enum resp_reply_code resp_objection(struct resp_parse *p);
 enum resp_reply_code resp_objection_to_head(struct resp_parse *p);
 /* The command at hand has a value that is too large. False: just refuse it. */
 bool resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole);
-/* The command at hand is too long to be whole. False: refuse it; true: its items are parsed next, or (retry) in the next pass. */
+/*
+ * The command at hand is too long to be whole. False: refuse it; true: its items are parsed next, or (retry) in the
+ * next pass.
+ */
 bool resp_long_begin(struct resp_parse *p, const struct resp_hole *hole);
 /* Items of it, as many as have room and are whole. */
 void resp_long_parse(struct resp_parse *p);
@@ -473,12 +491,19 @@ void resp_forget_transaction(struct resp_state *state, struct blocks *blocks);
 void resp_forget_watched(struct resp_state *state, struct blocks *blocks);
 /* Whether there are commands in the text, or in pieces that are to be text. */
 bool resp_text_left(const struct resp_memory *memory);
+/* Gives back text that has been run, and whatever the command that went on has gathered. */
+void resp_forget_text(struct resp_memory *memory, struct blocks *blocks);
+/* As stream_protocol.release. */
+void resp_release(struct stream_state *state, struct blocks *blocks);
 /* Gives back the queue, but for what has become text. */
 void resp_forget_queue(struct resp_memory *memory, struct blocks *blocks);
 
 /* An expiry from an argument: seconds or milliseconds, absolute or from now on. False: refused. */
 bool resp_expiry(struct resp_parse *p, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms);
-/* A point in time, in ms, as an expiry. 1 stands for all that have passed: the clock of the key's owner may be behind ours. */
+/*
+ * A point in time, in ms, as an expiry. 1 stands for all that have passed: the clock of the key's owner may be behind
+ * ours.
+ */
 uint64_t resp_expiry_at(const struct resp_parse *p, int64_t ms);
 /* What follows a value in SET, or the key in GETEX; refused: false. */
 struct resp_set_options {
@@ -551,13 +576,17 @@ struct resp_run {
 
 void resp_put(struct resp_out *out, const void *bytes, uint32_t len);
 void resp_text(struct resp_out *out, const char *text);
-/* For errors: text that a client has sent, up to a NUL and `most` bytes. Line ends would end the error, and become blanks. */
+/*
+ * For errors: text that a client has sent, up to a NUL and `most` bytes. Line ends would end the error, and become
+ * blanks.
+ */
 void resp_sent(struct resp_out *out, struct view text, uint32_t most);
 void resp_format(struct resp_out *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void resp_flush(struct resp_out *out);
 void resp_integer(struct resp_out *out, int64_t number);
 void resp_simple(struct resp_out *out, const char *text);  /* +text */
-void resp_upper(struct resp_out *out, const char *name);   /* a command's name or, up to its '|', that of its container */
+/* a command's name or, up to its '|', that of its container */
+void resp_upper(struct resp_out *out, const char *name);
 void resp_bulk(struct resp_out *out, struct view bytes);
 void resp_bulk_text(struct resp_out *out, const char *text);
 void resp_array(struct resp_out *out, uint64_t count);
@@ -567,7 +596,10 @@ void resp_map(struct resp_compose *c, uint64_t pairs);
 void resp_set(struct resp_compose *c, uint64_t count);
 void resp_null(struct resp_compose *c);
 void resp_null_array(struct resp_compose *c);
-/* Appends bytes that stay where they are, and counts a pin. False: there are too many pins, or nothing is answered; append them. */
+/*
+ * Appends bytes that stay where they are, and counts a pin. False: there are too many pins, or nothing is answered;
+ * append them.
+ */
 bool resp_refer(struct resp_out *out, struct view bytes, uint16_t *pins);
 /* A value of a response, referred to when it is large and can be. */
 void resp_value(struct resp_compose *c, const struct response *response);
@@ -638,7 +670,8 @@ void resp_note_cached(struct resp_compose *c, const struct resp_run *run);
 /* The connection wants to be told nothing any more. */
 void resp_stop_tracking(struct resp_compose *c);
 /* As stream_protocol says. */
-bool resp_notify(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks, struct outq *out);
+bool resp_notify(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks,
+    struct outq *out);
 bool resp_is_between(const struct stream_state *state);
 uint32_t resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
     char line[STREAM_LINE_SIZE]);
@@ -683,14 +716,16 @@ enum resp_action {
 	RESP_SCRIPT_DELETE, RESP_SCRIPT_DELETE_TELL, RESP_SCRIPT_DELETE_ALL,
 	RESP_SCRIPT_SWAP, RESP_SCRIPT_SWAP_MS, RESP_SCRIPT_SWAP_S,
 	RESP_SCRIPT_PEXPIRE, RESP_SCRIPT_EXPIRE, RESP_SCRIPT_EXTEND, RESP_SCRIPT_EXTEND_ALL,
-	RESP_SCRIPT_ACQUIRE_ALL, RESP_SCRIPT_ACQUIRE, RESP_SCRIPT_ACQUIRE_S, RESP_SCRIPT_OBTAIN, RESP_SCRIPT_LOCK, RESP_SCRIPT_TELL,
+	RESP_SCRIPT_ACQUIRE_ALL, RESP_SCRIPT_ACQUIRE, RESP_SCRIPT_ACQUIRE_S, RESP_SCRIPT_OBTAIN, RESP_SCRIPT_LOCK,
+	RESP_SCRIPT_TELL,
 	RESP_SCRIPT_INCRBY, RESP_SCRIPT_INCRBY_PRESENT, RESP_SCRIPT_ENTRY,
 	RESP_SCRIPT_COUNT, RESP_SCRIPT_HIT, RESP_SCRIPT_HIT_ANEW, RESP_SCRIPT_COUNT_ANEW,
 };
 
 /* The number of a script that counts within some time. */
 enum resp_count {
-	RESP_COUNT_BY = 3,             /* the argument that is added; 0: it is 1. The time is the other one, or the first */
+	/* the argument that is added; 0: it is 1. The time is the other one, or the first */
+	RESP_COUNT_BY = 3,
 	RESP_COUNT_SECONDS = 1 << 2,   /* ... and in seconds */
 	RESP_COUNT_IF = 3 << 3,        /* when it begins; 0: each time */
 	RESP_COUNT_IF_FIRST = 1 << 3,  /* when the sum is what was added */

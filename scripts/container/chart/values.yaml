@@ -31,6 +31,9 @@ auth:
   # memcached-password (USER:PASSWORD) and native.key; with http.enabled also tokens. Tools that only render the chart
   # need this, because they would generate new secrets each time.
   existingSecret: ""
+  # A Secret whose key users.acl is a users file: doc/operate/USERS.md. The password above is that of the default user.
+  # After a change, wait until the pods have the new file, and run `slipring reload` in each. Empty: no users.
+  usersSecret: ""
 
 # TLS for Redis and memcached clients: doc/operate/SECURITY.md. A renewed Secret takes effect without a restart.
 tls:

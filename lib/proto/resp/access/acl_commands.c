@@ -28,7 +28,8 @@ resp_compose_acl_list(struct resp_compose *c, const struct resp_run *run)
 	resp_array(&c->out, users ? users->count : 1);
 	if (!users)
 		resp_bulk_text(&c->out, !has_rules ? "default" : facts->password ?
-		    "user default on sanitize-payload ~* &* +@all" : "user default on nopass sanitize-payload ~* &* +@all");
+		    "user default on sanitize-payload ~* &* +@all" :
+		    "user default on nopass sanitize-payload ~* &* +@all");
 	for (uint32_t i = 0; users && i < users->count; i++) {
 		resp_bulk(&c->out, has_rules ? users->list[i].line : users->list[i].name);
 		c->reply->work += WORK_PER_USER + users->list[i].line.len;
@@ -229,7 +230,8 @@ put_entry(struct resp_compose *c, const struct acl_log_entry *entry)
 	const uint64_t date_ms = now_date_of(c->reply->now, c->reply->now->wall_ms);
 	char age[32];
 
-	snprintf(age, sizeof age, "%.3f", date_ms > entry->updated_ms ? (double)(date_ms - entry->updated_ms) / 1e3 : 0);
+	snprintf(age, sizeof age, "%.3f",
+	    date_ms > entry->updated_ms ? (double)(date_ms - entry->updated_ms) / MS_PER_SEC : 0);
 	resp_map(c, 10);
 	put_number(c, "count", entry->count);
 	put_field(c, "reason", view_text(acl_reason_name(entry->reason)));

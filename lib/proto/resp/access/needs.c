@@ -74,8 +74,8 @@ judge_copy(const struct resp_question *q)
 static bool
 uses_database(const struct resp_command *command)
 {
-	return (command->flags & (RESP_FLAG_READ | RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) || command->verb == RESP_WATCH ||
-	    command->parse == resp_parse_cluster_slot_keys;
+	return (command->flags & (RESP_FLAG_READ | RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) ||
+	    command->verb == RESP_WATCH || command->parse == resp_parse_cluster_slot_keys;
 }
 
 static struct acl_denial
@@ -108,6 +108,8 @@ access_of(const struct resp_question *q, bool is_first)
 		return has_word(q->args, 3, "get", "ifeq") ? ACL_READ_WRITE : ACL_WRITE;
 	case RESP_BITFIELD:
 		return has_word(q->args, 2, "set", "incrby") ? ACL_READ_WRITE : ACL_READ;
+	case RESP_XREADGROUP: /* although it changes the group */
+		return ACL_READ;
 	case RESP_COPY:
 		return is_first ? ACL_READ : ACL_WRITE;
 	default:
@@ -170,7 +172,8 @@ judge_keys(const struct resp_question *q)
 		break;
 	}
 	if (resp_has_one_key(q->command) && q->args->count > 1)
-		return deny_unless(acl_allows_key(q->user, q->args->at[1], access_of(q, true)), ACL_KEY, q->args->at[1]);
+		return deny_unless(acl_allows_key(q->user, q->args->at[1], access_of(q, true)), ACL_KEY,
+		    q->args->at[1]);
 	return judge_named_keys(q);
 }
 
@@ -208,12 +211,12 @@ resp_judge(const struct resp_question *q)
 
 	if (q->user->is_unrestricted || (command->flags & RESP_FLAG_NO_AUTH))
 		return allowed;
-	if (!may_run(q))
-		return (struct acl_denial){ ACL_COMMAND, view_text(command->name) };
-	if (q->user->databases != ACL_ALL_DATABASES)
+	if (q->user->databases != ACL_ALL_DATABASES) /* first, as in Valkey */
 		denial = judge_databases(q);
 	if (denial.reason != ACL_ALLOWED)
 		return denial;
+	if (!may_run(q))
+		return (struct acl_denial){ ACL_COMMAND, view_text(command->name) };
 	if ((command->flags & RESP_FLAG_PUBLISH) || command->compose == resp_compose_subscribe)
 		return judge_channels(q);
 	return acl_allows_all_keys(q->user, ACL_READ_WRITE) ? allowed : judge_keys(q);

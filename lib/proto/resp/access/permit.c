@@ -116,9 +116,10 @@ resp_permits_item(struct resp_parse *p, struct view key)
 void
 resp_note_failed_login(struct resp_parse *p, struct view name)
 {
+	const char *command = p->command->verb == RESP_AUTH ? "AUTH" : "HELLO";
+
 	if (p->pass->facts->acl)
-		note_denial(p, (struct acl_denial){ ACL_LOGIN, view_text(p->command->verb == RESP_AUTH ? "AUTH" : "HELLO") },
-		    name);
+		note_denial(p, (struct acl_denial){ ACL_LOGIN, view_text(command) }, name);
 }
 
 /* The parser may log another user in before the reply is composed, so the request has the id. */
@@ -167,7 +168,8 @@ may_listen(const struct acl_user *user, const struct subscriber *subscriber)
 		const struct subscription *subscription = subscriber->oldest[kind];
 
 		for (uint32_t left = subscriber->counts[kind]; left > 0; left--, subscription = subscription->newer)
-			if (!acl_allows_channel(user, channel_name_of(subscription->channel).text, kind == CHANNEL_PATTERN))
+			if (!acl_allows_channel(user, channel_name_of(subscription->channel).text,
+			    kind == CHANNEL_PATTERN))
 				return false;
 	}
 	return true;
@@ -223,7 +225,8 @@ resp_survives_reload(const struct stream_facts *facts, const struct stream_clien
 
 	if (client->subscriber && !may_listen(user, client->subscriber))
 		return false;
-	if ((state->shown & RESP_SHOWN_MONITORS) && !(acl_allows_command(user, RESP_MONITOR) && acl_reads_everything(user)))
+	if ((state->shown & RESP_SHOWN_MONITORS) &&
+	    !(acl_allows_command(user, RESP_MONITOR) && acl_reads_everything(user)))
 		return false;
 	if (!have_rights_changed || user->is_unrestricted)
 		return true;

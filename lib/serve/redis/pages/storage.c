@@ -41,6 +41,14 @@ expect_pages(struct page_source *source, uint64_t bytes)
 	return write_set_expect(((struct storage *)(void *)source)->writes, bytes);
 }
 
+/* The workspace's seed shows in the replies of commands such as SRANDMEMBER. */
+static uint64_t
+conceal_id(const struct page_source *source, uint64_t id)
+{
+	return store_digest(((const struct storage *)(const void *)source)->serve->config.store,
+	    view_of(&id, sizeof id));
+}
+
 struct page_source
 storage_source(const struct serve *serve)
 {
@@ -55,6 +63,7 @@ storage_begin(struct storage *storage, struct serve *serve, const struct now *no
 	CHECK(storage->undo.count == 0);
 	storage->source = storage_source(serve);
 	storage->source.expect = writes ? expect_pages : NULL;
+	storage->source.conceal = conceal_id;
 	storage->source.removable_pages =
 	    (limits_allow_large_writes(serve) ? STORE_STEP_KEYS : WRITE_SET_KEYS_MAX) / 4;
 	storage->writes = writes;

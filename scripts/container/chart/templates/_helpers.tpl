@@ -82,6 +82,9 @@ native: {shared_key_file: /etc/slipring/secrets/native.key, require_auth: true}
 {{- else }}
 sockets: {insecure: true}
 {{- end }}
+{{- if .Values.auth.usersSecret }}
+auth: {users_file: /etc/slipring/users/users.acl}
+{{- end }}
 {{- $tls := include "slipring.tls" . | fromYaml }}
 {{- if $tls.secret }}
 tls:

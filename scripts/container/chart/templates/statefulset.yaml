@@ -127,6 +127,9 @@ spec:
             - {name: run, mountPath: /run/slipring}
             - {name: config, mountPath: /etc/slipring/config, readOnly: true}
             - {name: secrets, mountPath: /etc/slipring/secrets, readOnly: true}
+            {{- if .Values.auth.usersSecret }}
+            - {name: users, mountPath: /etc/slipring/users, readOnly: true}
+            {{- end }}
             {{- if .Values.http.tlsSecret }}
             - {name: tls, mountPath: /etc/slipring/tls, readOnly: true}
             {{- end }}
@@ -140,6 +143,9 @@ spec:
         - {name: run, emptyDir: {}}
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: secrets, secret: {secretName: {{ include "slipring.secret" . | quote }}, defaultMode: 0440}}
+        {{- with .Values.auth.usersSecret }}
+        - {name: users, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
         {{- with .Values.http.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
