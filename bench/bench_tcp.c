@@ -12,6 +12,7 @@
 
 #include <rte_cycles.h>
 
+#include "acl/acl.h"
 #include "base/bytes.h"
 #include "base/histogram.h"
 #include "bench/everyday.h"
@@ -19,6 +20,7 @@
 #include "bench/tcp_client.h"
 #include "net/net.h"
 #include "net/tcp_frame.h"
+#include "proto/resp/access/categories.h"
 #include "proto/resp/script_cache.h"
 #include "proto/stream.h"
 #include "serve/redis/run/step_board.h"
@@ -36,7 +38,7 @@ static const char *const stage_names[] = { "net_input", "tcp_input", "serve_pars
 struct options {
 	uint32_t keys, rounds, connections, pipeline;
 	uint16_t value_len;
-	bool memcached, huge, checksums, set;
+	bool memcached, huge, checksums, set, users;
 	const struct everyday_load *load; /* NULL: GETs or SETs */
 };
 
@@ -301,9 +303,10 @@ print_report(const struct bench *b)
 
 static const char usage[] =
     "usage: bench_tcp [--protocol resp|memcached] [--connections N] [--pipeline N] [--keys N] [--value BYTES]\n"
-    "                 [--rounds N] [--checksums] [--huge] [--set] [--load hset|sadd|everyday|large]\n"
+    "                 [--rounds N] [--checksums] [--huge] [--set] [--users] [--load hset|sadd|everyday|large]\n"
     "Times the worker's stages on 32 TCP segments of GETs per round; one line of JSON on stdout.\n"
     "--set: SETs instead, at most 8 in a pipeline.\n"
+    "--users: the client is a user with a pattern of keys.\n"
     "--load: Redis commands on collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
@@ -312,7 +315,7 @@ parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "protocol", 1, 0, 'p' }, { "connections", 1, 0, 'c' }, { "pipeline", 1, 0, 'n' },
 		{ "keys", 1, 0, 'k' }, { "value", 1, 0, 'v' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
-		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { 0 } };
+		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { "users", 0, 0, 'u' }, { 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .connections = 1024, .pipeline = 1 };
 	bool is_known = true;
 
@@ -327,6 +330,7 @@ parse_options(int argc, char **argv)
 		case 'H': options.huge = true; break;
 		case 's': options.set = true; break;
 		case 'l': options.load = everyday_find(optarg); is_known = options.load != NULL; break;
+		case 'u': options.users = true; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
 		}
@@ -339,6 +343,20 @@ parse_options(int argc, char **argv)
 		exit(2);
 	}
 	return options;
+}
+
+static struct acl *
+make_users(void)
+{
+	static struct acl_catalogue catalogue;
+	static struct acl acl;
+	struct error error;
+
+	resp_fill_catalogue(&catalogue, 0);
+	acl.users = acl_users_parse("user default on nopass ~slipring* +@all -@dangerous", &catalogue, false, &error);
+	if (!acl.users)
+		rig_fail(error.text);
+	return &acl;
 }
 
 int
@@ -355,6 +373,7 @@ main(int argc, char **argv)
 	b->rig.config.protocols[SERVICE_RESP] = &resp_stream_protocol;
 	b->rig.config.scripts = b->options.load ? script_cache_create() : NULL;
 	b->rig.config.steps = &steps;
+	b->rig.config.acl = b->options.users ? make_users() : NULL;
 	b->rig.config.times_scripts = true;
 	rig_start(&b->rig, "bench_tcp", b->options.huge, b->options.keys, b->options.value_len);
 	b->client = (struct tcp_client){ .link = { .mac = { 2, 0, 0, 0, 0, 2 }, .peer_mac = { 2, 0, 0, 0, 0, 1 }, .peer_ip = { 10, 9, 0, 1 } },

@@ -216,7 +216,7 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 	if (read) {
 		config_load(read, reload->argc, reload->argv, environ, &action, problems);
 		good = problems->errors == 0 && merge_live_settings(reload, read, next, changes, problems) &&
-		       (!acl_of(reload) || (users = users_file_read(next, problems)) != NULL) &&
+		       (!acl_of(reload) || (users = users_read_again(acl_of(reload), next, problems)) != NULL) &&
 		       read_secrets(reload, next, &core, &clients, problems);
 	} else {
 		problems_add(problems, false, "no memory to read the configuration again");
@@ -257,7 +257,7 @@ static void
 load_users(struct reload *reload, struct error *error)
 {
 	struct problems problems = { .count = 0 };
-	struct acl_users *users = users_file_read(&reload->config, &problems);
+	struct acl_users *users = users_read_again(acl_of(reload), &reload->config, &problems);
 
 	for (uint32_t i = 0; i < problems.count; i++) {
 		log_write(problems.list[i].warning ? LOG_LEVEL_WARN : LOG_LEVEL_ERROR, "ACL LOAD: %s",

@@ -53,6 +53,21 @@ users_close(struct acl *acl)
 	free(acl);
 }
 
+/* A file that is empty or cut off, because it is still being written, must not open the node to everybody. */
+struct acl_users *
+users_read_again(const struct acl *acl, const struct config *config, struct problems *problems)
+{
+	struct acl_users *users = users_file_read(config, problems);
+
+	if (!users || users->had_default || !acl_users_stranger(users)->is_on ||
+	    acl_users_stranger(acl_users(acl))->is_unrestricted)
+		return users;
+	problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so any client "
+	    "would get all rights. If that is meant, add: user default on nopass ~* &* +@all", config->auth_users_file);
+	acl_users_free(users);
+	return NULL;
+}
+
 void
 users_replace(struct acl *acl, struct acl_users *users, const struct config *config)
 {

@@ -15,6 +15,8 @@ enum status users_open(const struct config *config, struct acl **acl, struct err
 /* After the workers have ended. Does nothing for NULL. */
 void users_close(struct acl *acl);
 
+/* As users_file_read(), for users that are to replace the present ones. */
+struct acl_users *users_read_again(const struct acl *acl, const struct config *config, struct problems *problems);
 /* Takes the users over. Returns when no worker uses the former ones. */
 void users_replace(struct acl *acl, struct acl_users *users, const struct config *config);
 

@@ -213,7 +213,8 @@ acl_users_parse(const char *text, const struct acl_catalogue *catalogue, bool de
 		p.line_number++;
 		is_good = parse_line(&p, at);
 	}
-	if (is_good && !acl_users_named(p.users, acl_everybody.name))
+	p.users->had_default = acl_users_named(p.users, acl_everybody.name) != NULL;
+	if (is_good && !p.users->had_default)
 		is_good = add_user(&p, acl_everybody.name, p.users->text + len + 1);
 	if (is_good) {
 		finish_users(p.users);

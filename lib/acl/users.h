@@ -21,7 +21,7 @@ struct acl_users {
 	const struct acl_user **slots;   /* by id, with linear probing; at least one is NULL */
 	uint32_t slot_mask;
 	uint32_t digest;                 /* equal for files that define the same users; never 0 */
-	bool had_clear_passwords;
+	bool had_clear_passwords, had_default;
 	char lacking[200];               /* some of the commands that rules name and this node lacks, for a warning */
 	char *text;                      /* what names and patterns refer to */
 };

@@ -18,7 +18,7 @@ from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO, run
 from test_logins import slipring, warnings
 from test_passwords import answer, binary, secret
-from users import ABORTED, ADMIN, KEY, Error, Link, pairs, write_users
+from users import ABORTED, ADMIN, DATABASE, KEY, Error, Link, pairs, write_users
 
 OFF, TEAM = "user default off", "user team on >pw ~own:* &own:* +@all"
 DENIED, SHARED_KEY = 28, "ab" * 32
@@ -60,6 +60,12 @@ def test_a_url_with_a_user(machine):
     assert link(machine).ask_all([("GET", "own:1"), ("AUTH", "default", ""),
                                   ("HELLO", 3, "AUTH", "team", "pw")])[0] == \
         "NOAUTH Authentication required."
+
+
+def test_a_rule_may_name_database_0_by_its_second_number(machine):
+    start(machine, "user five on >pw ~* db=5 +@all", options=["--resp.database=5"])
+    assert link(machine, "five").ask_all([("GET", "own:1"), ("SELECT", 5), ("GET", "own:1"), ("SELECT", 1)]) == \
+        ["mine", "OK", "mine", DATABASE]
 
 
 def test_without_a_file_there_is_only_the_default_user(machine):
@@ -209,7 +215,7 @@ def test_the_native_protocol_is_no_way_around_the_default_user(machine, tmp_path
     refused = machine.cli("-H", machine.address, "get", "own:1")
     assert refused.returncode != 0 and "users file" in refused.stderr, refused.stderr
     assert native_error(machine, native.GET, b"own:1") == native_error(machine, native.STATS, extras=bytes(4)) == DENIED
-    assert admin.ask("RPUSH", "other:list", *range(100_000)) == 100_000
+    assert admin.ask_all([("RPUSH", "other:list", *range(50_000))] * 2)[1] == 100_000
     run(machine, "-K", key, "backup", tmp_path / "backup")
     assert admin.ask("FLUSHALL") == "OK"
     run(machine, "-K", key, "restore", tmp_path / "backup")
@@ -280,7 +286,8 @@ def test_a_reload_applies_at_once_and_closes_what_it_no_longer_allows(machine):
     assert isinstance(link(machine).ask("AUTH", "kept", "pw"), Error)
 
 
-BAD_FILES = {"user a on >se cret": "line 2, word 5: there is no such rule", "user a\nuser a": "line 3: an earlier line",
+BAD_FILES = {"": "no line for the default user any more",
+             "user a on >se cret": "line 2, word 5: there is no such rule", "user a\nuser a": "line 3: an earlier line",
              "role a ~*": "line 2: each line must begin", "user " + "n" * 129: "line 2: a user's name",
              "user a (~a +get)": r"line 2, '(~a': selectors", "user a" + " +get" * 2049: "at most 2048 rules",
              "".join(f"user u{i}\n" for i in range(10000)): "at most 10000 users", "#" * (1 << 20): "longer than 1 MiB"}

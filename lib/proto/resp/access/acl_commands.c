@@ -82,7 +82,8 @@ resp_compose_acl_getuser(struct resp_compose *c, const struct resp_run *run)
 	put_field(c, "keys", user->keys_text);
 	put_field(c, "channels", user->channels_text);
 	if (user->databases_text.len > 0)
-		put_field(c, "databases", user->databases_text);
+		put_field(c, "databases",
+		    resp_is(user->databases_text, "resetdbs") ? view_text("") : user->databases_text);
 	resp_bulk_text(&c->out, "selectors");
 	resp_array(&c->out, 0);
 }
