@@ -13,8 +13,9 @@ from users import ADMIN, Error, Link, pairs, samples, write_users
 
 PEERS = {"redis": "redis-7.4/bin/redis-server", "valkey": "valkey-9.1/bin/valkey-server"}
 SAMPLES = samples()
-# They need all keys here.
-STRICTER = {"flushall", "flushdb", "monitor", "slowlog|get", "randomkey", "cluster|getkeysinslot"}
+# They need all keys here, or the last one its database.
+STRICTER = {"flushall", "flushdb", "monitor", "slowlog|get", "randomkey", "cluster|getkeysinslot",
+            "cluster|countkeysinslot"}
 RULES = """on off nopass resetpass >pw >other #{hash} reset allkeys resetkeys ~* ~own:* %R~own:* %W~own:* %RW~own:{{t}}1
     %r~own:{{t}}[23] %W~* ~*:{{t}}? ~ allchannels resetchannels &* &own:* &own:{{t}}1 allcommands nocommands +@all -@all
     +@read -@write +@write -@dangerous +@Admin -@slow +@fast +@keyspace -@string +@pubsub -@blocking +@connection
@@ -84,14 +85,16 @@ def test_random_rules_mean_the_same_and_saved_files_load(machine, name):
         ours = start(machine)
         listed = [line.replace(" alldbs", "") for line in theirs.ask("ACL", "LIST")]
         assert ours.ask("ACL", "LIST") == listed and ours.ask("ACL", "USERS") == theirs.ask("ACL", "USERS")
-        known = [it for it in known_samples(theirs) if it.name not in STRICTER]
+        # Valkey checks only the database that the first two write to, and wants one for the third.
+        left_out = STRICTER | ({"copy", "move", "object|help"} if name == "valkey" else set())
+        known = [it for it in known_samples(theirs) if it.name not in left_out]
         for user in theirs.ask("ACL", "USERS"):
             expected = pairs(theirs.ask("ACL", "GETUSER", user))
             assert pairs(ours.ask("ACL", "GETUSER", user)) == {k: v for k, v in expected.items() if v != "alldbs"}
             questions = [("ACL", "DRYRUN", user, *it.words) for it in known]
-            for question, *answers in zip(questions, ours.ask_all(questions), theirs.ask_all(questions)):
-                # Valkey names the container where this names the subcommand.
-                assert len({re.sub(r"(database \w+)\|.*", r"\1", it) for it in answers}) == 1, (question, expected)
+            # Valkey names the container where this names the subcommand.
+            answers = [re.sub(r"(database \w+)\|.*", r"\1", it) for it in ours.ask_all(questions)]
+            assert [it for it in zip(questions, answers, theirs.ask_all(questions)) if it[1] != it[2]] == [], expected
         assert theirs.ask("ACL", "SAVE") == "OK"
     with open(f"{machine.dir}/users") as file:
         saved = file.read()
