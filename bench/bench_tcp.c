@@ -38,7 +38,7 @@ static const char *const stage_names[] = { "net_input", "tcp_input", "serve_pars
 struct options {
 	uint32_t keys, rounds, connections, pipeline;
 	uint16_t value_len;
-	bool memcached, huge, checksums, set, users;
+	bool steady, memcached, huge, checksums, set, users;
 	const struct everyday_load *load; /* NULL: GETs or SETs */
 };
 
@@ -56,6 +56,19 @@ struct bench {
 	struct histogram stages[STAGE_COUNT], rounds;
 	uint64_t replies, reply_bytes, sent_frames, short_rounds;
 };
+
+static void
+advance_clock(struct bench *b)
+{
+	struct now *now = &b->rig.burst.now;
+
+	if (!b->options.steady) {
+		rig_now(now);
+		return;
+	}
+	now->mono_ns += 20 * NS_PER_US;
+	rig_ns_per_cycle = 0; /* no command is slow */
+}
 
 /* Connection i's address and port. */
 static struct link
@@ -151,7 +164,7 @@ exchange(struct bench *b, uint32_t n)
 {
 	uint64_t at[STAGE_COUNT + 1];
 
-	rig_now(&b->rig.burst.now);
+	advance_clock(b);
 	receive(b, measured_round(b, n, at));
 }
 
@@ -244,7 +257,7 @@ run(struct bench *b, const uint32_t *trace, uint32_t rounds, bool measure)
 		uint64_t bytes = b->reply_bytes;
 		uint32_t n;
 
-		rig_now(&b->rig.burst.now);
+		advance_clock(b);
 		n = b->options.load ? commands(b, trace + position, b->options.pipeline, false) :
 		    requests(b, trace + position, b->options.pipeline, b->options.set);
 		position = position + 2 * step <= TRACE_LEN ? position + step : 0;
@@ -275,7 +288,7 @@ start_net(struct bench *b)
 	tcp.listen[1].service = SERVICE_MEMCACHED_STREAM;
 	tcp.listen_count = 2;
 	tcp.connections_max = b->options.connections + 64;
-	rig_now(&b->rig.burst.now);
+	advance_clock(b);
 	b->tcp = tcp_create(&tcp, &b->rig.counters, b->rig.burst.now.mono_ns, 1, &error);
 	if (!b->tcp)
 		rig_fail(error.text);
@@ -308,6 +321,7 @@ static const char usage[] =
     "--set: SETs instead, at most 8 in a pipeline.\n"
     "--users: the client is a user with a pattern of keys.\n"
     "--load: Redis commands on collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
+    "--steady: each round takes 20 us by the node's clock, so that timers do not change a count of instructions.\n"
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options
@@ -315,7 +329,8 @@ parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "protocol", 1, 0, 'p' }, { "connections", 1, 0, 'c' }, { "pipeline", 1, 0, 'n' },
 		{ "keys", 1, 0, 'k' }, { "value", 1, 0, 'v' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
-		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { "users", 0, 0, 'u' }, { 0 } };
+		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { "users", 0, 0, 'u' },
+		{ "steady", 0, 0, 'S' }, { 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .connections = 1024, .pipeline = 1 };
 	bool is_known = true;
 
@@ -331,6 +346,7 @@ parse_options(int argc, char **argv)
 		case 's': options.set = true; break;
 		case 'l': options.load = everyday_find(optarg); is_known = options.load != NULL; break;
 		case 'u': options.users = true; break;
+		case 'S': options.steady = true; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
 		}
