@@ -177,7 +177,7 @@ def subcommands(commands):
 
 @pytest.mark.redis_7_4
 def test_command_tells_what_redis_tells(pair):
-    """Arity, what a command does, and where its keys are; categories but for those of danger."""
+    """Arity, what a command does, and where its keys are, and its categories."""
     pair.renew()
     kept, names = {"write", "readonly", "fast", "movablekeys", "no_auth"}, set()
     for ours in subcommands(resp_ends.tree(pair.node.ask("COMMAND"))[0]):
@@ -186,8 +186,7 @@ def test_command_tells_what_redis_tells(pair):
         if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking"):
             continue  # came later, or refuses, or is no cluster's business there
         assert (ours[1], set(ours[2]) & kept, ours[3:6]) == (theirs[1], set(theirs[2]) & kept, theirs[3:6]), ours[0]
-        if ours[0] not in ("dbsize", "wait", "waitaof", "flushall", "flushdb", "xgroup", "xinfo") and ours[0].partition("|")[0] not in ("client", "command", "object", "script"):
-            assert set(ours[6]) == set(theirs[6]) - {"@admin", "@dangerous"}, ours[0]
+        assert set(ours[6]) == set(theirs[6]), ours[0]
     assert len(names) > 100
 
 
