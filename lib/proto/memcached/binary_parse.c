@@ -245,13 +245,22 @@ has_logins(const struct parser *p)
 	return p->pass->facts && (p->pass->facts->password || p->pass->facts->acl);
 }
 
+static void
+note_failed_login(const struct stream_pass *pass, struct view user)
+{
+	char line[STREAM_LINE_SIZE];
+	const uint32_t len = memcached_stream_protocol.describe(pass->facts, pass->facts->client, pass->now, line);
+
+	stream_note_denial(pass->facts, pass->now, (struct acl_denial){ ACL_LOGIN, view_text("SASL") }, ACL_TOP_LEVEL,
+	    user, view_of(line, len));
+}
+
 /* RFC 4616: authorization id, NUL, name, NUL, password. */
 static bool
 plain_passes(const struct stream_pass *pass, struct view challenge)
 {
 	const uint8_t *end = challenge.data + challenge.len, *name = memchr(challenge.data, 0, challenge.len), *word;
 	struct view user = { 0 };
-	char line[STREAM_LINE_SIZE];
 
 	word = name && name + 1 < end ? memchr(name + 1, 0, (size_t)(end - name - 1)) : NULL;
 	if (word)
@@ -261,8 +270,7 @@ plain_passes(const struct stream_pass *pass, struct view challenge)
 	if (word && stream_log_in(pass->facts, LOGIN_MEMCACHED, user, view_of(word + 1, (uint32_t)(end - word - 1))))
 		return true;
 	if (pass->facts->acl)
-		stream_note_denial(pass->facts, pass->now, (struct acl_denial){ ACL_LOGIN, view_text("SASL") }, ACL_TOP_LEVEL,
-		    user, view_of(line, memcached_stream_protocol.describe(pass->facts, pass->facts->client, pass->now, line)));
+		note_failed_login(pass, user);
 	return false;
 }
 
