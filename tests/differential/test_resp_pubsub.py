@@ -252,6 +252,10 @@ def test_events_of_collections(listening, request):
             script = ["EVAL", CALL, 1, "{t}", *args]
             seen.update(compare_events(listening, source.pick((args, args, script))))
     seen.update(compare_events(listening, ["SADD", "{t}p", "a", "b"], ["SPOP", "{t}p"], ["SPOP", "{t}p", 5]))
+    # Not every seed draws these so that they change something.
+    seen.update(compare_events(listening, *(["XADD", "{t}q", f"{i}-1", "f", "v"] for i in (1, 2)),
+                               ["XGROUP", "CREATE", "{t}q", "g", 0], ["XDEL", "{t}q", "1-1"],
+                               ["XTRIM", "{t}q", "MAXLEN", 0]))
     assert len(seen) >= 26 and {b"xadd", b"xtrim", b"xdel", b"xgroup"} <= set(seen), seen
     undone = ["BITFIELD", "{t}p", "INCRBY", "u8", 0, 1, "INCRBY", "u8", 0, -1]
     assert compare_events(listening, undone, undone) == [b"new", b"setbit", b"setbit"]
