@@ -53,16 +53,23 @@ users_close(struct acl *acl)
 	free(acl);
 }
 
-/* A file that is empty or cut off, because it is still being written, must not open the node to everybody. */
+/* Without a line of its own the default user has all rights, and no password but those of the settings. */
+static bool
+would_free_default(const struct acl_users *former, const struct acl_users *next)
+{
+	return !next->had_default && (!former->fallback->is_on || !former->fallback->is_unrestricted ||
+	    (next->fallback->needs_no_password && !former->fallback->needs_no_password));
+}
+
+/* A file that is empty or cut off, because it is still being written, must not give anybody all rights. */
 struct acl_users *
 users_read_again(const struct acl *acl, const struct config *config, struct problems *problems)
 {
 	struct acl_users *users = users_file_read(config, problems);
 
-	if (!users || users->had_default || !acl_users_stranger(users)->is_on ||
-	    acl_users_stranger(acl_users(acl))->is_unrestricted)
+	if (!users || !would_free_default(acl_users(acl), users))
 		return users;
-	problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so any client "
+	problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so that user "
 	    "would get all rights. If that is meant, add: user default on nopass ~* &* +@all", config->auth_users_file);
 	acl_users_free(users);
 	return NULL;

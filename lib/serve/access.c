@@ -19,6 +19,8 @@ access_allows_frame(struct serve *serve, const struct burst *burst, const struct
 
 		if (denial.reason == ACL_ALLOWED)
 			continue;
+		if (denial.reason == ACL_LOGIN) /* a datagram has no login that could be counted as failed */
+			serve_count(serve, COUNTER_ACCESS_DENIED);
 		snprintf(line, sizeof line, "addr=%s protocol=%s", resp_address(peer->ip, peer->port, address),
 		    frame->service == SERVICE_NATIVE ? "native" : "memcached");
 		stream_note_denial(&serve->facts.facts, &burst->now, denial, ACL_TOP_LEVEL, user->name,

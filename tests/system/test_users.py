@@ -1,6 +1,7 @@
 """Users of memcached, native, TLS and HTTP clients; reloads of the users file; nodes whose files differ."""
 import json
 import os
+import re
 import socket
 import struct
 import subprocess
@@ -215,6 +216,10 @@ def test_the_native_protocol_is_no_way_around_the_default_user(machine, tmp_path
     refused = machine.cli("-H", machine.address, "get", "own:1")
     assert refused.returncode != 0 and "users file" in refused.stderr, refused.stderr
     assert native_error(machine, native.GET, b"own:1") == native_error(machine, native.STATS, extras=bytes(4)) == DENIED
+    denied = admin.ask("INFO", "stats")
+    counted = re.findall(r"^slipring_access_denied_total\S* (\d+)", run(machine, "metrics"), re.M)
+    assert sum(map(int, counted)) == sum(map(int, re.findall(r"acl_access_denied_(?:cmd|key):(\d+)", denied))) + \
+        sum(entry["count"] for entry in map(pairs, admin.ask("ACL", "LOG", 128)) if entry["reason"] == "auth")
     assert admin.ask_all([("RPUSH", "other:list", *range(50_000))] * 2)[1] == 100_000
     run(machine, "-K", key, "backup", tmp_path / "backup")
     assert admin.ask("FLUSHALL") == "OK"
@@ -306,6 +311,14 @@ def test_a_bad_file_keeps_the_users_and_stops_a_start(machine):
     node.kill()
     write_users(f"{machine.dir}/users", "user a (~a +get)")
     assert "line 1, '(~a': selectors" in machine.start(option).refused()
+
+
+@pytest.mark.parametrize("default", (OFF, "user default on ~own:* +@all"))
+def test_a_reload_cannot_free_a_default_user_that_has_a_password(machine, tmp_path, default):
+    _, admin = start(machine, default, options=[f"--resp.password-file={secret(tmp_path / 'resp', 'shared')}"])
+    write_users(f"{machine.dir}/users", ADMIN)
+    assert "no line for the default user any more" in admin.ask("ACL", "LOAD")
+    assert isinstance(link(machine).ask_all([("AUTH", "shared"), ("GET", "other:1")])[1], Error)
 
 
 def test_files_that_would_leave_keys_open(machine):
