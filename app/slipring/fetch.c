@@ -173,7 +173,7 @@ fetch_await(struct fetch *fetch)
 	code = detour_is_needed(&place->record) ? await_detour(fetch, place) : await_short_key(place);
 	place->record.is_too_large |= !detour_is_needed(&place->record) && place->status == SLIPRING_TOO_LARGE;
 	if (place->record.is_too_large)
-		snprintf(place->why, sizeof place->why, "the key is a collection of more than 1 MiB, which only "
+		snprintf(place->why, sizeof place->why, "the value has more than 1 MiB, which only "
 		    "`slipring backup` can save");
 	place->record.expires_at_ms = place->record.ttl_ms ? place->asked_ms + place->record.ttl_ms : 0;
 	return code;

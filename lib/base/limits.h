@@ -28,6 +28,10 @@ enum {
 	STORED_KEY_LEN_MAX = DATABASE_PREFIX_LEN + RESP_KEY_LEN_MAX,
 	/* Largest value: memcached's default item size. */
 	VALUE_LEN_MAX = 1 << 20,
+	/* Of a Redis client's string, in pages. One step writes it, and its command is in memory meanwhile. */
+	STRING_LEN_MAX = 64 << 20,
+	/* Of commands that run as one step: such a string with what surrounds it, and the source of a script. */
+	LONG_TEXT_MAX = STRING_LEN_MAX + 2 * VALUE_LEN_MAX,
 
 	/* Ethernet MTU of the lab and of every profile without jumbo frames. */
 	MTU = 1500,

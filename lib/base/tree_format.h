@@ -1,5 +1,5 @@
 /*
- * tree_format.h - the items of a large collection: one *head* under the client's key, and *pages* under reserved keys.
+ * tree_format.h - the items of a large value: one *head* under the client's key, and *pages* under reserved keys.
  *
  * Purpose: pages are ordinary items, so replication, takeover, resync and the log need no records of their own. This
  *   file has what the store must know of them. collection/entries.h has the contents of a page.
@@ -7,6 +7,8 @@
  *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
  *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
+ *   A string that is longer than VALUE_LEN_MAX has STRING_HEAD_FLAGS and no roots. Its pages are numbered from 1, and
+ *     each stands for `count` bytes. Those that a page lacks at its end are 0.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: 1. Each update writes the head and the pages that it changes as one step. So a page is current or absent.
  *   2. No client can name a page, but any protocol can store a value that looks like a head.
@@ -19,6 +21,7 @@
 #define TREE_MAGIC 0x455254f5u /* 0xf5, which no UTF-8 text has, and "TRE" */
 #define XSTREAM_MAGIC 0x4d5453f5u /* likewise "STM"; a flat stream begins with it (collection/xstream_flat.h) */
 #define XSTREAM_FLAGS 0x53544d31u /* as in value_type.def */
+#define STRING_HEAD_FLAGS 0x53545232u /* STR2 */
 
 enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44 };
 
@@ -75,6 +78,7 @@ tree_has_flags(uint32_t flags)
 #define VALUE_TYPE(suffix, number, name, flat_flags, ...) case flat_flags:
 #include "base/value_type.def"
 #undef VALUE_TYPE
+	case STRING_HEAD_FLAGS - 1:
 		return true;
 	default:
 		return false;
@@ -96,6 +100,19 @@ value_is_stream(uint32_t client_flags, struct view value)
 		return false;
 	return client_flags == XSTREAM_FLAGS ? value.len >= 4 && load_le32(value.data) == XSTREAM_MAGIC :
 	    tree_is_head(client_flags, value);
+}
+
+static inline bool
+value_is_string_head(uint32_t client_flags, struct view value)
+{
+	return __builtin_expect(client_flags == STRING_HEAD_FLAGS, 0) && tree_is_head(client_flags, value);
+}
+
+/* Whether releases below feature level 9 would take a value for a short string. */
+static inline bool
+value_needs_level_9(uint32_t client_flags, struct view value)
+{
+	return value_is_stream(client_flags, value) || value_is_string_head(client_flags, value);
 }
 
 /* `value` is a head, under a key of this database. */

@@ -9,7 +9,7 @@ enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX };
 bool
 flatten_fits(enum value_type type, const struct tree_head *head)
 {
-	return head->flat_len <= VALUE_LEN_MAX &&
+	return type != TYPE_STRING && head->flat_len <= VALUE_LEN_MAX &&
 	    collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX;
 }
 

@@ -3,10 +3,11 @@
 #include "base/check.h"
 
 void
-gaps_begin(struct gap_walk *walk, const struct tree_name *name, const uint32_t roots[2])
+gaps_begin(struct gap_walk *walk, const struct tree_name *name, const uint32_t roots[2], uint32_t pages)
 {
 	walk->name = *name;
 	memcpy(walk->roots, roots, sizeof walk->roots);
+	walk->unseen = roots[0] == 0 && roots[1] == 0 && pages <= STRING_LEN_MAX / PAGE_SIZE_DEFAULT ? pages : 0;
 	walk->depth = 0;
 }
 
@@ -39,6 +40,8 @@ gaps_step(struct gap_walk *walk, struct page_source *source)
 	const uint32_t number = walk->depth > 0 ? next_child(walk, source) : next_root(walk);
 	struct view page;
 
+	if (walk->unseen > 0)
+		return source->find_bytes(source, &walk->name, walk->unseen--).data ? 0 : walk->unseen + 1;
 	if (number == 0)
 		return 0;
 	page = source->find(source, &walk->name, number);

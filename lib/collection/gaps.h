@@ -15,6 +15,7 @@
 struct gap_walk {
 	struct tree_name name;
 	uint32_t roots[2];   /* that it has not entered yet */
+	uint32_t unseen;     /* of a string, the pages up to this number */
 	uint32_t depth;
 	struct gap_step {
 		uint32_t number, level; /* of an inner page */
@@ -22,14 +23,15 @@ struct gap_walk {
 	} path[TREE_LEVELS_MAX]; /* from the root downwards */
 };
 
-void gaps_begin(struct gap_walk *walk, const struct tree_name *name, const uint32_t roots[2]);
+/* A string has no roots, and its pages have the numbers up to `pages`. */
+void gaps_begin(struct gap_walk *walk, const struct tree_name *name, const uint32_t roots[2], uint32_t pages);
 /* Looks at one more page. Returns its number if `source` lacks it, and otherwise 0. */
 uint32_t gaps_step(struct gap_walk *walk, struct page_source *source);
 
 static inline bool
 gaps_have_ended(const struct gap_walk *walk)
 {
-	return walk->depth == 0 && walk->roots[0] == 0 && walk->roots[1] == 0;
+	return walk->depth == 0 && walk->roots[0] == 0 && walk->roots[1] == 0 && walk->unseen == 0;
 }
 
 #endif

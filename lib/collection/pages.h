@@ -42,6 +42,8 @@ struct tree_hints {
 struct page_source {
 	/* The view has no data if the page is missing, and no length unless page_is_sound(). */
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
+	/* The same for a string, whose pages have no format. */
+	struct view (*find_bytes)(struct page_source *source, const struct tree_name *name, uint32_t number);
 	const struct tree_hints *hints; /* may be NULL */
 	struct page_undo *undo; /* NULL: stored pages are only read */
 	/* Whether pages of so many bytes may be written. NULL: any may. */

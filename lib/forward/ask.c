@@ -152,9 +152,9 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 		uint64_t group = first_unit(job->ask, left);
 		uint64_t more = size_of(job->ask, group);
 
-		if (more > BODY_MAX) { /* what must stay together is too long */
+		if (more > BODY_MAX || forward_parts_len(job->ask, group) > LONG_TEXT_MAX) { /* what must stay together is too long */
 			forward_fail(job, group, OP_STATUS_OUT_OF_MEMORY);
-		} else if (size + more > BODY_MAX) {
+		} else if (size + more > BODY_MAX || forward_parts_len(job->ask, batch | group) > LONG_TEXT_MAX) {
 			break;
 		} else {
 			batch |= group;
@@ -164,6 +164,8 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 	}
 	job->later |= left;
 	call = batch != 0 ? forward_call_new(forward, job, member, batch) : NULL;
+	if (call)
+		call->parts_len = (uint32_t)forward_parts_len(job->ask, batch);
 	if (call && size > FLOW_SMALL && member != forward->config.self)
 		forward_flow_request(forward, call, (uint32_t)size);
 	else if (call)
@@ -196,6 +198,7 @@ forward_ask_compose(struct forward *forward, struct now now, const struct forwar
 		.epoch = forward->ring ? forward->ring->topology.epoch : 0, .ops = call->ops };
 
 	record.flags = forward->first_job == forward->last_job ? CALL_PACED | CALL_EAGER : CALL_PACED;
+	record.flags |= call->parts_len > 0 ? CALL_LONG : 0;
 	if (call->job->memcached)
 		forward_memcached_parse(forward, now, call->job);
 	batch_head_compose(&out, (uint32_t)__builtin_popcountll(call->ops), now);
@@ -330,7 +333,10 @@ ask_read(struct forward_ask *own, struct now now, uint64_t ops)
 
 	if (!batch_open(&batch, view_of(own->ask.bytes, own->ask.bytes_len), now))
 		return false;
+	if (own->arrival)
+		batch.long_values = view_of(own->arrival->text->bytes, own->arrival->len);
 	while (batch_request_next(&batch, &request)) {
+		request.text = own->arrival && batch_long_len(&request) > 0 ? own->arrival->text : NULL;
 		if (!(ops & ~own->ops & 1ull << request.index))
 			return false;
 		own->ask.requests[request.index] = request;
@@ -352,6 +358,8 @@ forward_ask_give(struct forward *forward, struct forward_ask *own)
 		own->mails = mail->next_free;
 		mail_pool_give(&forward->mails, mail);
 	}
+	if (own->arrival)
+		forward_parts_drop(forward, own->arrival);
 	blocks_give(&forward->blocks, own->piece, own->piece->size);
 }
 
@@ -413,7 +421,11 @@ forward_ask_run(struct forward *forward, struct now now, uint64_t from, const st
 		forward_refuse_call(forward, now, from, record, record->ops, OP_STATUS_BUSY);
 		return;
 	}
-	refused = !ask_read(own, now, record->ops) ? OP_STATUS_BAD_REQUEST :
+	own->arrival = record->flags & CALL_LONG ? forward_parts_find(forward, from, record->call) : NULL;
+	if (own->arrival)
+		own->arrival->expiry_ns = 0;
+	refused = (record->flags & CALL_LONG) && !own->arrival ? OP_STATUS_BUSY :
+	    !ask_read(own, now, record->ops) ? OP_STATUS_BAD_REQUEST :
 	    forward_tables_differ(forward, record) && any_slot(forward, record, own) ? OP_STATUS_STALE_EPOCH :
 	    OP_STATUS_OK;
 	if (refused != OP_STATUS_OK) {

@@ -606,6 +606,10 @@ forward_message(struct forward *forward, struct now now, uint64_t from, struct v
 			forward_flow_held(forward, now, from, &record);
 		else if (record.kind == CALL_PULL)
 			forward_held_pull(forward, now, from, &record);
+		else if (record.kind == CALL_PART)
+			forward_parts_take(forward, now, from, &record);
+		else if (record.kind == CALL_PART_TAKEN)
+			forward_parts_on_taken(forward, now, from, &record);
 		else if (record.kind == CALL_WORKING)
 			forward_working_on_report(forward, now, from, record.call);
 		else
@@ -743,6 +747,7 @@ forward_tick(struct forward *forward, struct now now)
 	    (!forward->waiting.first->job || forward->waiting.first->retry_ns <= now.mono_ns))
 		retry(forward, now);
 	forward_held_expire(forward, now);
+	forward_parts_expire(forward, &now);
 	forward_working_report(forward, now);
 }
 

@@ -33,12 +33,13 @@
  *   for different operations, flushes apart. 3. jobs ascend by deadline. 4. no answer is put aside unless a member is clogged.
  * Bounds: FORWARD_JOBS_MAX mails wait, FORWARD_CALLS_MAX calls are out, FORWARD_MAILS_MAX of other
  *   nodes' frames are with our workers, FORWARD_LOANS large memcached replies are gathered, FORWARD_BLOCKS bytes
- *   of batches are kept; what is beyond is answered BUSY at once.
+ *   of batches are kept; what is beyond is answered BUSY at once. Long values have half as much, and one more.
  */
 #ifndef FORWARD_FORWARD_H
 #define FORWARD_FORWARD_H
 
 #include "base/blocks.h"
+#include "base/long_text.h"
 #include "base/mail.h"
 #include "base/durations.h"
 #include "base/now.h"
@@ -63,6 +64,7 @@ enum {
 	FORWARD_BLOCKS = 64 << 20,
 #endif
 	FORWARD_LENT_MAX = 1024, /* mails that have such responses */
+	FORWARD_ARRIVALS_MAX = 64, /* batches of other nodes with long values */
 	FORWARD_ABSENT_MAX = 16,
 	FORWARD_CLOGGED_MAX = 16, /* members for whom the link takes no answers; with as many, nobody's are tried */
 	FORWARD_FLOORS = 1024,    /* a power of two: clients whose last frame is known */
@@ -94,6 +96,8 @@ struct forward_call {
 	uint64_t ops;                          /* of the job, not answered yet */
 	uint8_t state;                         /* enum forward_call_state */
 	uint8_t why;                           /* waiting: status if nothing comes of it */
+	bool is_announced;                     /* the owner has room for its long values (parts.c), */
+	uint32_t parts_len, parts_taken;       /* of which it has so many bytes */
 	struct flow_call flow;
 };
 
@@ -136,6 +140,14 @@ struct forward_lent {
 	struct forward_piece *pieces;
 };
 
+/* The long values of another node's batch (parts.c). */
+struct forward_arrival {
+	uint64_t member, call;
+	uint64_t expiry_ns;     /* 0: the batch has come, and has them */
+	uint32_t len, total;
+	struct long_text *text; /* NULL: this one is free */
+};
+
 /* Another node's requests, while our workers run them and until they are answered. */
 struct forward_ask {
 	struct ask ask; /* first: mails name it */
@@ -145,7 +157,8 @@ struct forward_ask {
 	uint64_t ops, stale, sent;
 	uint64_t expiry_ns; /* while it is held */
 	bool paced, pulled; /* the asker pulls large values; it has allowed a message */
-	struct forward_piece *piece; /* where all of it stands */
+	struct forward_piece *piece; /* where all of it stands, */
+	struct forward_arrival *arrival; /* but for long values; NULL: it has none */
 };
 
 /* A mail for another node's frame. */
@@ -206,6 +219,10 @@ struct forward {
 	struct forward_asks { struct forward_ask *first, *last; } asks, asks_aside; /* run, to be answered; for clogged members */
 	struct forward_asks asks_held;    /* wait for a pull, by expiry */
 	struct flow flow;
+	struct forward_arrival arrivals[FORWARD_ARRIVALS_MAX];
+	uint32_t arrival_count;
+	struct long_texts texts;          /* a pool of their own: nodes would otherwise wait for each other's memory */
+	struct long_text_pool text_pool;
 	uint64_t working_ns;              /* when to look next for batches that workers are still busy with */
 	uint64_t posting_ops;             /* of the first one, in the message last handed out */
 	uint8_t *batch;                   /* scratch: LINK_MESSAGE_MAX */

@@ -8,6 +8,7 @@ bool
 forward_init(struct forward *forward, const struct forward_config *config)
 {
 	*forward = (struct forward){ .config = *config, .self = RING_NOBODY };
+	forward->texts = (struct long_texts){ &forward->text_pool, .limit = FORWARD_BLOCKS / 2 };
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
 	forward->jobs = calloc(FORWARD_JOBS_MAX, sizeof *forward->jobs);
 	forward->calls = calloc(FORWARD_CALLS_MAX, sizeof *forward->calls);
@@ -33,6 +34,7 @@ forward_init(struct forward *forward, const struct forward_config *config)
 void
 forward_deinit(struct forward *forward)
 {
+	forward_parts_expire(forward, NULL);
 	mail_pool_deinit(&forward->mails);
 	forward_memcached_deinit(forward);
 	forward_ask_deinit(forward);

@@ -124,11 +124,16 @@ static void
 post_call(struct forward *forward, struct now now, struct forward_post *post)
 {
 	const struct forward_call *call = forward->queued.first;
-	const struct call_record record = record_of(forward, now, call);
+	struct call_record record;
 
 	forward->posting = FORWARD_CALL;
 	post->member = call->member;
 	post->tag = call->id;
+	if (forward_has_parts_left(call)) {
+		forward_parts_post(forward, call, post);
+		return;
+	}
+	record = record_of(forward, now, call);
 	if (record.kind == CALL_BATCH) {
 		post->head = view_of(forward->batch, CALL_RECORD_LEN + record.body.len);
 		return;
@@ -150,6 +155,7 @@ run_own(struct forward *forward, struct now now)
 	}
 	if (call->member != forward->config.self)
 		return false;
+	forward_parts_copy(forward, now, call);
 	record = record_of(forward, now, call);
 	forward_queue_take(&forward->queued);
 	call->state = FORWARD_ASKED;

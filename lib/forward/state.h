@@ -1,7 +1,7 @@
 /*
  * state.h - internal interface of lib/forward: forward.c (jobs), calls.c, init.c (setup and teardown), post.c (outgoing
  *   messages), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow
- *   control), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines *job* and *call*.
+ *   control), parts.c (long values), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines *job* and *call*.
  *
  * Threads: none. Memory: struct forward's. Only this folder includes this header.
  */
@@ -136,6 +136,29 @@ void forward_ask_ran(struct forward *forward, struct now now, struct mail *mail)
 void forward_ask_give(struct forward *forward, struct forward_ask *own);
 /* Frees the blocks that workers have returned. */
 void forward_take_back(struct forward *forward);
+
+/* parts.c */
+
+static inline bool
+forward_has_parts_left(const struct forward_call *call)
+{
+	return call->parts_taken < call->parts_len;
+}
+
+/* The bytes of the long values among these requests. */
+uint64_t forward_parts_len(const struct ask *ask, uint64_t ops);
+/* Composes the next part of a call. */
+void forward_parts_post(struct forward *forward, const struct forward_call *call, struct forward_post *post);
+/* In place of that, for a call to this node itself. */
+void forward_parts_copy(struct forward *forward, struct now now, struct forward_call *call);
+/* A CALL_PART_TAKEN, or a CALL_PART, has arrived. */
+void forward_parts_on_taken(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
+void forward_parts_take(struct forward *forward, struct now now, uint64_t from, const struct call_record *record);
+/* The parts of a batch that has not come yet, or NULL. */
+struct forward_arrival *forward_parts_find(struct forward *forward, uint64_t from, uint64_t call);
+void forward_parts_drop(struct forward *forward, struct forward_arrival *arrival);
+/* Drops those whose askers have fallen silent; with `now` NULL, all. */
+void forward_parts_expire(struct forward *forward, const struct now *now);
 
 /* working.c */
 

@@ -7,8 +7,8 @@
  * Memory: views borrow from the frame (requests) or from an item under RCU
  *   (responses) and die at the end of the burst.
  * Invariants: 1. key.len is 1..KEY_LEN_MAX (RESP: STORED_KEY_LEN_MAX) for every operation
- *   that has a key (op_has_key). 2. value.len <= VALUE_LEN_MAX. 3. A request with op OP_NONE is
- *   not executed: its response is already decided by the parser (local).
+ *   that has a key (op_has_key). 2. value.len <= VALUE_LEN_MAX, but see large_string.h.
+ *   3. A request with op OP_NONE is not executed: its response is already decided by the parser (local).
  */
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
@@ -90,12 +90,14 @@ enum request_option {
 	REQUEST_PAST = 1 << 25,    /* TOUCH, GAT: an expiry that has passed deletes at once */
 	REQUEST_FIRST = 1 << 26,   /* SIGNED INCR: the expiry is set only when the sum is `delta` */
 	REQUEST_ANEW = 1 << 27,    /* SIGNED INCR: what has no expiry counts as missing */
+	REQUEST_MAY_PAGE = 1 << 21, /* APPEND: the result may be a large string */
 	/* serve */
+	REQUEST_PAGED = 1 << 22,   /* SET, APPEND, SETRANGE, while it runs as an attempt because it writes pages */
 	REQUEST_MAY_PAUSE = 1 << 18, /* writes: other clients' requests may run before this one (serve/budget.h) */
 };
 
 /*
- * The `options` of OP_KEYS and other shard jobs. Their bits are free in enum request_option: no code may test one of
+ * The `options` of OP_KEYS and other shard jobs. Some bits are also in enum request_option: no code may test one of
  * either kind without knowing the operation.
  */
 enum listing_option {
@@ -159,7 +161,14 @@ struct request {
 	uint32_t options;     /* enum request_option */
 	uint8_t local;        /* OP_NONE: the protocol's own reply code */
 	uint8_t database;     /* only until the key has its prefix (base/database.h) */
-	struct item *item;    /* REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what it found in this burst */
+	union {
+		/*
+		 * REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what
+		 * it found in this burst
+		 */
+		struct item *item;
+		struct long_text *text; /* that has a value longer than VALUE_LEN_MAX; NULL: a block has it */
+	};
 };
 
 static inline bool

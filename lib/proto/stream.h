@@ -54,11 +54,13 @@ struct stream_pass {
 	bool close;                  /* the connection ends after the replies */
 	bool more;                   /* stopped for want of room: there may be another whole command behind */
 	bool settle;                 /* what is behind is not to be parsed before this pass's reply is composed */
-	bool is_held;                /* the next command must wait for the end of a CLIENT PAUSE; with `more` */
+	bool is_held;                /* the next command waits for the end of a CLIENT PAUSE, or for memory; with `more` */
+	bool lacks_memory;           /* it is the latter */
 	/* A value that is not whole: `consumed` ends before its first byte. */
 	bool body;
 	struct request body_request; /* op, key, flags, expiry...; the caller copies its key, and hands it in again with body_done */
 	uint32_t body_len;           /* 1..VALUE_LEN_MAX */
+	uint8_t *body_room;          /* not NULL: the bytes go to this memory of the parser; no request, and no body_done */
 };
 
 struct stream_reply {

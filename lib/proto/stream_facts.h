@@ -23,8 +23,10 @@
 #include "ring/table.h"
 
 struct acl;
+struct long_texts;
 struct outq;
 struct pubsub;
+struct resp_gaps;
 struct ring_text;
 struct script_cache;
 struct stream_state;
@@ -137,6 +139,9 @@ struct stream_facts {
 	bool scripts_off;       /* no Lua runs here */
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */
 	struct waiters *waiters; /* likewise */
+	struct long_texts *texts; /* likewise */
+	uint32_t text_len_max;    /* of a command or transaction that needs one */
+	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
 	struct writer *collected; /* on a nested connection: takes its messages (resp/pubsub.h); NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
 	/* Sets the store's budget (store_resize). NULL: that is not possible. */

@@ -32,13 +32,36 @@ put_number(lua_State *lua, struct writer *out, double number)
 	resp_write_bulk(out, view_of(text, shortest_compose(number + 0.0, text)));
 }
 
+/* A command that is too long for the interpreter's own buffer counts as the script's memory. */
+static struct writer
+take_call_room(lua_State *lua, int count)
+{
+	struct script_vm *vm = vm_of(lua);
+	uint64_t len = RESP_HEAD_LEN_MAX;
+
+	for (int i = 1; i <= count; i++)
+		len += RESP_HEAD_LEN_MAX + (lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : SHORTEST_LEN_MAX) + 2;
+	if (len <= RESP_COMMAND_MAX)
+		return writer_of(vm->call_text, RESP_COMMAND_MAX);
+	len = len < LONG_TEXT_MAX ? len : LONG_TEXT_MAX;
+	if (len > vm->long_call_size) {
+		vm->long_call_text = meter_allocate(vm, vm->long_call_text, vm->long_call_size, 0);
+		vm->long_call_size = 0;
+		vm->long_call_text = meter_allocate(vm, NULL, 0, len);
+		if (!vm->long_call_text)
+			meter_stop(lua, vm->run->allowance->left < 0 ? STEP_LIMIT_WORK : STEP_LIMIT_MEMORY);
+		vm->long_call_size = len;
+	}
+	return writer_of(vm->long_call_text, len);
+}
+
 /* Writes the arguments as a command. Returns NULL or an error. */
 static const char *
 compose_command(lua_State *lua, struct view *text)
 {
-	struct script_vm *vm = vm_of(lua);
-	struct writer out = writer_of(vm->call_text, RESP_COMMAND_MAX);
-	int count = lua_gettop(lua);
+	const int count = lua_gettop(lua);
+	struct writer out = take_call_room(lua, count);
+	const uint8_t *start = out.at;
 
 	if (count == 0)
 		return "ERR Please specify at least one argument for this redis lib call";
@@ -53,7 +76,7 @@ compose_command(lua_State *lua, struct view *text)
 		else
 			return "ERR Lua redis lib command arguments must be strings or integers";
 	}
-	*text = view_of(vm->call_text, (uint32_t)(out.at - vm->call_text));
+	*text = view_of(start, (uint32_t)(out.at - start));
 	meter_charge(lua, count * WORK_PER_ARGUMENT + text->len / 8);
 	return out.failed ? too_large : NULL;
 }

@@ -258,6 +258,9 @@ script_run(struct script_vm *vm, const struct script_run *run)
 	status = lua_pcall(vm->lua, 0, 0, 0);
 	lua_settop(vm->lua, 0);
 	vm->run = NULL;
+	if (vm->long_call_text)
+		vm->long_call_text = meter_allocate(vm, vm->long_call_text, vm->long_call_size, 0);
+	vm->long_call_size = 0;
 	/* Outside the script's own call, only a limit or malloc() raises an error. */
 	if (vm->limit == STEP_WITHIN_LIMITS && (status != 0 || run->reply->failed))
 		vm->limit = status != 0 ? STEP_LIMIT_MEMORY : STEP_LIMIT_REPLY;

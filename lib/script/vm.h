@@ -47,6 +47,8 @@ struct script_vm {
 	uint64_t random;
 	bool has_set_json;            /* a run has changed a setting of cjson */
 	uint8_t *call_text;
+	uint8_t *long_call_text;      /* until the end of the run */
+	size_t long_call_size;
 	uint32_t read_only_count;
 	const void *read_only_tables[READ_ONLY_TABLES_MAX];
 };

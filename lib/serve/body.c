@@ -75,14 +75,17 @@ find_room(struct serve *serve, const struct now *now, struct blocks *blocks, str
 struct stream_body *
 body_begin(struct serve *serve, const struct now *now, struct blocks *blocks, const struct stream_pass *pass)
 {
-	struct view key = pass->body_request.key;
+	struct view key = pass->body_room ? view_of(NULL, 0) : pass->body_request.key;
 	uint32_t size = (uint32_t)sizeof(struct stream_body) + key.len;
 	struct stream_body *body = blocks_take(blocks, size);
 
 	CHECK(pass->body_len >= 1 && pass->body_len <= VALUE_LEN_MAX);
 	if (!body)
 		return NULL;
-	*body = (struct stream_body){ .request = pass->body_request, .size = size, .len = pass->body_len };
+	*body = (struct stream_body){ .lent = pass->body_room, .size = size, .len = pass->body_len };
+	if (body->lent)
+		return body;
+	body->request = pass->body_request;
 	if (key.len > 0)
 		memcpy(body->key, key.data, key.len);
 	body->request.key = view_of(body->key, key.len);
@@ -93,7 +96,7 @@ body_begin(struct serve *serve, const struct now *now, struct blocks *blocks, co
 static uint8_t *
 bytes_of(const struct stream_body *body)
 {
-	return body->item ? item_value_room(body->item) : body->block;
+	return body->item ? item_value_room(body->item) : body->lent ? body->lent : body->block;
 }
 
 uint8_t *

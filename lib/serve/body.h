@@ -4,7 +4,7 @@
  * Purpose: a storage command whose value is not whole yet (proto/stream.h) gets room for it, and the value's bytes go there
  *   as they come: into the item that will be published, when the key is this worker's and such items have not used up their
  *   share of the shard; else into a block, which the owner is asked with, or copies. What has no room is swallowed, and
- *   answered with the reason.
+ *   answered with the reason. A parser that gathers a long command lends its own room instead.
  * Threads: the worker's lcore. Memory: blocks, and an item taken and not yet published (counted in the store's budget).
  * Invariants: 1. `item` is unpublished and nobody else's. 2. at most one body a connection.
  * Bounds: one a connection; each VALUE_LEN_MAX. A connection that ends gives all of it back.
@@ -20,6 +20,7 @@ struct stream_body {
 	struct request request; /* its key stands in `key` */
 	struct item *item;      /* NULL: none, or given away */
 	uint8_t *block;         /* NULL: none */
+	uint8_t *lent;          /* the parser's own room; NULL: none */
 	uint32_t size;          /* of this struct's own block */
 	uint32_t len;           /* of the value */
 	uint32_t filled;        /* bytes that have come */

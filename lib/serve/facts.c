@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "serve/condition.h"
+#include "proto/resp/resp.h"
+#include "serve/redis/run/step_board.h"
 #include "serve/state.h"
 #include "store/protection.h"
 
@@ -44,6 +46,11 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 	f->report_login = config->report_login;
 	f->refusals = (struct refusal_log){ config->report_refusal, config->counters };
 	f->acl = config->acl;
+	facts->texts = (struct long_texts){ config->steps ? &config->steps->texts : &facts->own_pool,
+		.limit = config->resp_step_memory / 2 };
+	f->texts = &facts->texts;
+	f->text_len_max = config->resp_step_memory != 0 && config->resp_step_memory < STRING_LEN_MAX ?
+	    (uint32_t)config->resp_step_memory + VALUE_LEN_MAX : RESP_TEXT_MAX;
 	f->scripts = config->scripts;
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;
@@ -61,6 +68,7 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 void
 facts_deinit(struct facts *facts)
 {
+	long_texts_tick(&facts->texts, NULL);
 	free(facts->table);
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/turn.h"
 #include "proto/stream_facts.h"
+#include "base/long_text.h"
 #include "serve/serve.h"
 
 #define FACTS_PERIOD_NS (100 * NS_PER_MS)
@@ -22,7 +23,7 @@ struct facts_client {
 	struct stream_login login;
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, tls;
-	bool is_held;    /* by CLIENT PAUSE (insight/clients.h) */
+	bool is_held;    /* by CLIENT PAUSE, or for memory (insight/clients.h) */
 	bool is_monitor;
 	struct traffic sampled; /* its totals when they were last added to the sketches (insight/sample.h) */
 	uint64_t unsampled;     /* their growth since then, in bytes, with HOT_BYTES_LIKE_A_REQUEST for each command */
@@ -37,7 +38,10 @@ struct facts {
 	uint32_t index_end;         /* none of them had this index or a higher one */
 	uint32_t users_generation;  /* of the users file that its connections were last checked against (access.h) */
 	uint8_t held_under;         /* the strictest enum pause_mode that has held a connection which still waits */
+	uint64_t retry_ns;          /* when the held connections try again in any case; 0: none waits for memory */
 	uint64_t due_ns;
+	struct long_texts texts;
+	struct long_text_pool own_pool; /* without a step board */
 	uint64_t operations, summed_ns; /* at the last summing */
 };
 

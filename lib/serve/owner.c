@@ -97,6 +97,21 @@ go_on(struct serve *serve, const struct now *now, const struct frame *frame,
 	}
 }
 
+/* Like any other SET, one that fails does not leave the old value. */
+static ON_WORKER void __attribute__((noinline))
+write_pages(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	uint64_t written;
+
+	command_execute(serve, now, request, response);
+	if (request->op != OP_SET || (request->flags & REQUEST_ADD) || !stream_refusal_deletes(&serve->facts.facts) ||
+	    (response->status != OP_STATUS_OUT_OF_MEMORY && response->status != OP_STATUS_OVER_LIMIT))
+		return;
+	written = shard_written(serve->shard);
+	write_forget(serve, now, request->key, request->digest);
+	write_replicate_miss(serve, now, request->key, request->digest, written, response);
+}
+
 static ON_WORKER void
 execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
@@ -108,6 +123,8 @@ execute(struct serve *serve, const struct now *now, const struct frame *frame,
 		begin(serve, now, frame, request, response);
 	else if (op_is_upload(request->op))
 		go_on(serve, now, frame, request, response);
+	else if (__builtin_expect(request->options & REQUEST_PAGED, 0))
+		write_pages(serve, now, request, response);
 	else if (__builtin_expect(serve->commit_wait != NULL, 0))
 		write_execute_staged(serve, now, request, response);
 	else
@@ -152,6 +169,10 @@ replay_item(struct serve *serve, const struct now *now, const struct request *re
 	uint64_t version = response->version, number = response->number;
 	const struct item *item = version == 0 ? NULL : shard_find(serve->shard, now, request->key, request->digest);
 
+	if ((request->op == OP_APPEND || request->op == OP_SETRANGE) && number > VALUE_LEN_MAX) {
+		response->total_len = (uint32_t)number; /* of a large string */
+		return;
+	}
 	if ((request->flags & REQUEST_STATE) || !item || item->version != version) {
 		answer_unknown(serve, response);
 		return;
@@ -279,7 +300,8 @@ execute_once(struct serve *serve, const struct now *now, const struct frame *fra
 	if (request->op == OP_GUARD)
 		result.number = request->length;
 	once_tell(serve->once, request->client, request->sequence, &result);
-	if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD) && response->has_item)
+	if (frame->service != SERVICE_NATIVE && (request->options & REQUEST_OLD) && response->has_item &&
+	    !value_is_string_head(response->client_flags, response->value))
 		previous_put(&serve->previous, request->client, request->sequence, response->version, response->value);
 	if (__builtin_expect(serve->copied, 0))
 		tell_owners(serve, request, &result, written);

@@ -32,9 +32,8 @@ get_range(struct read_tally *tally, const struct request *request, const struct 
 	}
 }
 
-/* A large collection is described as its flat value (proto/flat.h). */
-static void
-describe_head(const struct item *item, struct response *response)
+void
+read_describe_head(const struct item *item, struct response *response)
 {
 	const uint64_t len = item_head(item).flat_len;
 
@@ -116,7 +115,7 @@ read_other(struct read_tally *tally, const struct now *now, const struct request
 		response->state = item_state(item) & ITEM_FETCHED ? RESPONSE_FETCHED : 0;
 		response->state |= serve_type_of(item) != TYPE_STRING ? RESPONSE_COLLECTION : 0;
 		if (item_is_head(item))
-			describe_head(item, response);
+			read_describe_head(item, response);
 	} else if (request->flags & REQUEST_RANGE) {
 		get_range(tally, request, item, response);
 	} else {
@@ -129,6 +128,8 @@ read_other(struct read_tally *tally, const struct now *now, const struct request
 			item_read(item);
 		if (!(request->flags & REQUEST_NO_VALUE))
 			response->value = item_value(item);
+		else if (item_is_head(item))
+			read_describe_head(item, response);
 	}
 	if (item && response->status == OP_STATUS_OK)
 		read_for_memcached(now, request, item, response);

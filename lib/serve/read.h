@@ -50,6 +50,9 @@ read_get(struct read_tally *tally, const struct item *item, struct response *res
  */
 void read_state(const struct request *request, const struct item *item, struct response *response) ON_WORKER;
 
+/* For a response without the value: a head is described as its flat value (proto/flat.h). */
+void read_describe_head(const struct item *item, struct response *response);
+
 /* Seconds since an item was stored, or read if that was noted. */
 uint32_t read_idle_s(const struct now *now, const struct item *item);
 /* Notes the time of a read, if the item has room for it. */

@@ -39,7 +39,9 @@ bytes_for(struct serve *serve, const struct now *now, struct request *request)
 
 	if (!op_has_key(request->op) || !op_is_write(request->op) || !is_here(serve, request))
 		return 0;
-	if (request->op == OP_COMMAND) /* a larger one finds out by trying (redis/run/command.h) */
+	/* A larger attempt finds out by trying (redis/run/command.h). */
+	if (request->op == OP_COMMAND || request->value.len > VALUE_LEN_MAX ||
+	    (request->op == OP_SETRANGE && request->offset > VALUE_LEN_MAX))
 		size = size < WORK_LIGHT ? size : WORK_LIGHT;
 	else if (request->op == OP_UPLOAD_BEGIN)
 		size += request->length;

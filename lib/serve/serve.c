@@ -237,6 +237,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		flat_cache_tick(&serve->flat_cache, serve->shard, now);
 	if (__builtin_expect(serve->long_replies.count > 0, 0))
 		long_replies_tick(&serve->long_replies, now);
+	if (__builtin_expect(serve->facts.texts.spares != NULL, 0))
+		long_texts_tick(&serve->facts.texts, now);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		return long_step_tick(serve, now); /* nothing else may change the shard */
 	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;

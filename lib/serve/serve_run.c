@@ -16,7 +16,9 @@
 #include "serve/read.h"
 #include "serve/redis/pages/ahead.h"
 #include "serve/redis/pages/request.h"
+#include "serve/redis/pages/string_reply.h"
 #include "serve/redis/run/command.h"
+#include "serve/redis/run/string_operation.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -438,9 +440,9 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 		shard_group(serve->shard, true); /* for the pass's next writes */
 }
 
-/* OP_HSET and its kin, which may be a part of a step. */
+/* OP_HSET and its kin, or a write of a large string. It may be a part of a step. */
 static ON_WORKER void __attribute__((noinline))
-run_hash_operation(struct run *run, struct request *request, uint32_t place, struct response *response)
+run_as_attempt(struct run *run, struct request *request, uint32_t place, struct response *response)
 {
 	struct serve *serve = run->serve;
 	bool has_run;
@@ -450,22 +452,45 @@ run_hash_operation(struct run *run, struct request *request, uint32_t place, str
 		shard_begin_step(serve->shard);
 		run->in_step = true;
 	}
+	request->options |= op_writes_hash(request->op) ? 0 : REQUEST_PAGED;
 	has_run = has_run && command_run(serve, run->now, run->frame, request, &run->commands, response);
+	request->options &= ~(uint32_t)REQUEST_PAGED;
 	if (run->in_step && !(has_run && (request->options & REQUEST_JOINS_NEXT))) {
 		shard_end_step(serve->shard);
 		run->in_step = false;
 	}
 	end_attempt(run, has_run, request, place, response);
+	if (serve->steps.is_closed && shard_is_installing(serve->shard))
+		await_installation(run, place + 1);
 }
 
-static ON_WORKER void __attribute__((noinline))
-finish_gat(struct run *run, const struct request *request, struct response *response)
+/* The key may have expired since a long step began, which must be claimed all the same. */
+static ON_WORKER bool __attribute__((noinline))
+writes_pages(const struct run *run, const struct request *request)
 {
-	if (response->status != OP_STATUS_OK || !tree_is_head(response->client_flags, response->value) ||
-	    !paged_wants_flat(run->frame, request))
-		return;
-	begin_attempt(run, true, false);
-	paged_finish_gat(run->serve, run->now, run->frame, &run->commands, request, response);
+	const struct mail *mail = run->frame->datagram->mail;
+
+	return (run->frame->service == SERVICE_RESP || run->frame->service == SERVICE_ASK) &&
+	    ((mail && mail->step.is_long) || string_needs_pages(run->serve, run->now, request));
+}
+
+static inline bool
+has_head(const struct response *response)
+{
+	return __builtin_expect(response->value.len == TREE_HEAD_LEN, 0) && response->has_item &&
+	    tree_is_head(response->client_flags, response->value);
+}
+
+/* The request may want what the head stands for. */
+static ON_WORKER void __attribute__((noinline))
+replace_head(struct run *run, const struct request *request, struct response *response)
+{
+	if (response->client_flags == STRING_HEAD_FLAGS && string_is_wanted(run->frame, request)) {
+		string_reply_begin(run->serve, run->now, request, response);
+	} else if (request->op == OP_GAT && paged_wants_flat(run->frame, request)) {
+		begin_attempt(run, true, false);
+		paged_finish_gat(run->serve, run->now, run->frame, &run->commands, request, response);
+	}
 	run->written = UINT64_MAX;
 }
 
@@ -493,8 +518,11 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
 		list_execute(serve, run->now, request, response);
-	} else if (op_writes_hash(request->op)) {
-		run_hash_operation(run, request, place, response);
+	} else if (op_writes_hash(request->op) || ((request->op == OP_SET ? request->value.len > VALUE_LEN_MAX :
+	    request->op == OP_APPEND || request->op == OP_SETRANGE) && writes_pages(run, request))) {
+		run_as_attempt(run, request, place, response);
+		if (has_head(response))
+			replace_head(run, request, response);
 	} else {
 		run->written |= doubts(request);
 		if (__builtin_expect(run->in_step || (request->options & REQUEST_JOINS_NEXT), 0))
@@ -504,8 +532,8 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted |= owner_tells_of_key(response);
 		if (request->op == OP_GUARD && response->status != OP_STATUS_OK)
 			bar(run, request, place, response->status);
-		else if (__builtin_expect(request->op == OP_GAT, 0))
-			finish_gat(run, request, response);
+		else if (has_head(response))
+			replace_head(run, request, response);
 	}
 }
 
@@ -563,14 +591,19 @@ static ON_WORKER bool __attribute__((noinline))
 read_pages(struct run *run, struct request *request, uint32_t place, const struct item *item, struct response *response)
 {
 	struct serve *serve = run->serve;
+	const bool wants_string = item_is_string_head(item) && string_is_wanted(run->frame, request);
 
-	if (!item_is_head(item) || !paged_wants_flat(run->frame, request))
+	if (!wants_string && (!item_is_head(item) || !paged_wants_flat(run->frame, request)))
 		return false;
-	if (serve_owner(serve, request->slot) != serve->config.worker)
+	if (serve_owner(serve, request->slot) != serve->config.worker) {
 		read_at_owner(run, request, response);
-	else
+	} else if (wants_string) {
+		read_get(&run->tally, item, response);
+		replace_head(run, request, response);
+	} else {
 		end_attempt(run, begin_attempt(run, !may_defer(run, place), false) &&
 		    paged_get(serve, run->now, run->frame, request, &run->commands, response), request, place, response);
+	}
 	return true;
 }
 

@@ -249,7 +249,8 @@ take_pass(struct visit *v)
 		pass.body_request = stream->body->request;
 	}
 	pass.count = pass.consumed = pass.wanted = pass.body_len = 0;
-	pass.close = pass.more = pass.settle = pass.body = pass.is_held = false;
+	pass.close = pass.more = pass.settle = pass.body = pass.is_held = pass.lacks_memory = false;
+	pass.body_room = NULL;
 	v->protocol->parse(&pass);
 	CHECK(pass.consumed <= input.len && pass.count <= FRAME_OPS_MAX);
 	turn->consumed += pass.consumed;
@@ -269,7 +270,7 @@ take_pass(struct visit *v)
 		return false;
 	turn->close |= stream->closing;
 	if (__builtin_expect(pass.is_held, 0) && pass.count == 0) {
-		clients_hold(v->serve, turn);
+		clients_hold(v->serve, turn, pass.lacks_memory);
 		return false;
 	}
 	if (turn->close || turn->abort || stream->body || !pass.more || pass.count + pass.consumed == 0) {
@@ -340,10 +341,15 @@ fill(struct visit *v)
 	v->serve->facts.table[turn->id.index].unsampled += body->given;
 	body->filled += body->given;
 	body->given = 0;
-	if (body->filled == body->len)
-		return true;
-	give_room(v);
-	return false;
+	if (body->filled < body->len) {
+		give_room(v);
+		return false;
+	}
+	if (body->lent) {
+		body_release(v->serve, turn->blocks, body);
+		v->stream->body = NULL;
+	}
+	return true;
 }
 
 static ON_WORKER void

@@ -402,6 +402,10 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 		respond(response, OP_STATUS_NOT_STORED);
 		return;
 	}
+	if (item_is_string_head(old)) { /* only Redis clients can change a large string */
+		respond(response, OP_STATUS_TOO_LARGE);
+		return;
+	}
 	if ((request->flags & REQUEST_CAS) && !item_is_known_as(old, request->version)) {
 		respond(response, OP_STATUS_EXISTS);
 		return;

@@ -84,6 +84,8 @@ write_meta_get(struct serve *serve, const struct now *now, const struct request 
 		item_read(item);
 	if (!(request->flags & REQUEST_NO_VALUE))
 		response->value = item_value(item);
+	else if (item_is_head(item))
+		read_describe_head(item, response);
 }
 
 /* A copy of an item's value and flags that is published as stale. */

@@ -113,7 +113,7 @@ write_range(struct serve *serve, const struct now *now, const struct request *re
 	serve_count(serve, COUNTER_CMD_SET);
 	if (write_meets_collection(old, response))
 		return;
-	if (end > VALUE_LEN_MAX) {
+	if (end > VALUE_LEN_MAX || (old && item_is_string_head(old))) { /* redis/run/string_operation.h */
 		respond(response, OP_STATUS_TOO_LARGE);
 		return;
 	}

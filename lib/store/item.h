@@ -312,6 +312,12 @@ item_is_head(const struct item *item)
 	return item_has_options(item) && tree_is_head(item_client_flags(item), item_value(item));
 }
 
+static inline bool
+item_is_string_head(const struct item *item)
+{
+	return value_is_string_head(item_client_flags(item), item_value(item));
+}
+
 static inline struct tree_head
 item_head(const struct item *item)
 {

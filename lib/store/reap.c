@@ -66,6 +66,14 @@ shard_has_whole(const struct shard *shard, const struct tree_name *name)
 	return !record || tree_is_whole(record);
 }
 
+uint32_t
+shard_tree_pages(const struct shard *shard, const struct tree_name *name)
+{
+	const struct tree_record *record = trees_find(&shard->trees, name);
+
+	return record ? record->pages : 0;
+}
+
 uint64_t
 shard_tree_bytes(const struct shard *shard, const struct tree_name *name)
 {

@@ -11,6 +11,8 @@
 
 /* Whether the table has a head and all pages of a collection. True as well if it has nothing of it. */
 bool shard_has_whole(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/* How many pages of it the table has, with or without a head. */
+uint32_t shard_tree_pages(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /* The memory that a collection takes beside its head, without what an open write set changes. */
 uint64_t shard_tree_bytes(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /*

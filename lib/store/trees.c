@@ -401,7 +401,7 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 		record->key = memcpy(take_memory(&shard->trees, key.len), key.data, key.len);
 		record->key_len = key.len;
 	}
-	if (more > 0 && value_is_stream(item_client_flags(item), item_value(item)))
+	if (more > 0 && value_needs_level_9(item_client_flags(item), item_value(item)))
 		__atomic_store_n(&shard->fence->has_streams, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;

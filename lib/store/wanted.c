@@ -68,6 +68,7 @@ describe(const struct tree_record *record)
 	const bool lacks_only_head = record->awaits_head && record->pages == record->named_pages;
 
 	return (struct wanted){ .name = record->name, .roots = { record->roots[0], record->roots[1] },
+		.pages = record->named_pages,
 		.page_len = record->pages > 0 ? (uint32_t)(record->bytes / record->pages) : 0,
 		.head_key = lacks_only_head ? key_of(record) : view_of(NULL, 0), .expiry_ms = record->expiry_ms,
 		.is_empty = record->heads == 0 && record->pages == 0 };

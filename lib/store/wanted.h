@@ -23,6 +23,7 @@ struct tree_record;
 struct wanted {
 	struct tree_name name;
 	uint32_t roots[2];    /* 0 if the shard has not seen a head */
+	uint32_t pages;       /* that the head names */
 	uint32_t page_len;    /* the mean of those that it has; 0: it has none */
 	struct view head_key; /* empty unless only the head is missing; it lasts until the shard's next write */
 	uint64_t expiry_ms;

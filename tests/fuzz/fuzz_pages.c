@@ -74,7 +74,7 @@ find_gaps(void)
 {
 	struct gap_walk walk;
 
-	gaps_begin(&walk, &store.head.name, store.head.roots);
+	gaps_begin(&walk, &store.head.name, store.head.roots, 0);
 	for (uint32_t steps = 0; steps < 10 * ELEMENTS && !gaps_have_ended(&walk); steps++)
 		gaps_step(&walk, &store.source);
 }

@@ -502,7 +502,7 @@ walks_find_all_missing_pages_level_by_level(void **state)
 		}
 		for (uint32_t walks = 0; missing > 0; walks++) {
 			assert_true(walks < TREE_LEVELS_MAX);
-			for (gaps_begin(&walk, &store.head.name, store.head.roots); !gaps_have_ended(&walk);) {
+			for (gaps_begin(&walk, &store.head.name, store.head.roots, 0); !gaps_have_ended(&walk);) {
 				if ((number = gaps_step(&walk, &store.source)) == 0)
 					continue;
 				assert_true(lost[number].data && !store.pages[number].data);

@@ -66,14 +66,14 @@ test_lengths(void **state)
 		uint32_t whole = (uint32_t)snprintf(text, sizeof text, "*1\r\n$%d\r\n%*s\r\n", len, len, "");
 
 		for (uint32_t cut = 0; cut < whole; cut++)
-			assert_int_equal(resp_read(view_of(text, cut), true, NULL, &args, &hole), RESP_CUT);
-		assert_int_equal(resp_read(view_of(text, whole), true, NULL, &args, &hole), RESP_WHOLE);
+			assert_int_equal(resp_read(view_of(text, cut), NULL, &args, &hole), RESP_CUT);
+		assert_int_equal(resp_read(view_of(text, whole), NULL, &args, &hole), RESP_WHOLE);
 		assert_int_equal(args.at[0].len, len);
 		assert_int_equal(args.text.len, whole);
 	}
 	for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
 		snprintf(text, sizeof text, "*1\r\n$%s\r\n%100s", wrong[i], "");
-		assert_int_equal(resp_read(view_text(text), true, NULL, &args, &hole), RESP_BROKEN);
+		assert_int_equal(resp_read(view_text(text), NULL, &args, &hole), RESP_BROKEN);
 	}
 }
 

@@ -12,7 +12,8 @@
 
 enum { MAGIC_LEN = 8, CHECKSUM_LEN = 8, HEADER_CHECKSUM_AT = 24, END_VALUE_LEN = 16, COMPRESSION_LEVEL = 1 };
 enum record_kind { KIND_ITEM = 1, KIND_END = 2, KIND_PART = 32, KIND_LAST_PART = 33 };
-enum { KIND_OF_STREAM = 64 }; /* is added to the kind, so that releases without streams refuse the record */
+/* It is added to the kind, so that releases without streams and large strings refuse the record. */
+enum { KIND_OF_LEVEL_9 = 64 };
 
 _Static_assert((int)ARCHIVE_KEY_MAX == (int)RESP_KEY_LEN_MAX, "longer keys need a new version of the format");
 _Static_assert((int)ARCHIVE_VALUE_MAX == (int)VALUE_LEN_MAX, "larger values need a new version of the format");
@@ -78,13 +79,20 @@ archive_write_block(struct archive *archive, struct error *error)
 	return write_bytes(archive, archive->block, ARCHIVE_BLOCK_HEADER_LEN + frame_len, error);
 }
 
+static bool
+needs_level_9(uint8_t kind, const struct archive_item *item)
+{
+	return value_is_stream(item->flags, item->value) ||
+	    ((kind == KIND_PART || kind == KIND_LAST_PART) && item->flags == 0);
+}
+
 static void
 put_record(struct archive *archive, enum record_kind kind, const struct archive_item *item)
 {
 	struct writer out =
 	    writer_of(archive->records + archive->records_len, ARCHIVE_RECORDS_MAX - archive->records_len);
 
-	writer_u8(&out, (uint8_t)(kind | (value_is_stream(item->flags, item->value) ? KIND_OF_STREAM : 0)));
+	writer_u8(&out, (uint8_t)(kind | (needs_level_9(kind, item) ? KIND_OF_LEVEL_9 : 0)));
 	writer_u8(&out, item->database);
 	writer_le16(&out, (uint16_t)item->key.len);
 	writer_le32(&out, item->value.len);
@@ -227,8 +235,8 @@ read_record(struct archive *archive, uint8_t *kind, struct archive_item *item, s
 	item->key = reader_view(&in, key_len);
 	item->value = reader_view(&in, value_len);
 	archive->records_read = (uint32_t)(in.at - archive->records);
-	if (!in.failed && value_is_stream(item->flags, item->value))
-		*kind &= (uint8_t)~KIND_OF_STREAM;
+	if (!in.failed && needs_level_9(*kind & (uint8_t)~KIND_OF_LEVEL_9, item))
+		*kind &= (uint8_t)~KIND_OF_LEVEL_9;
 	item->part = *kind == KIND_PART ? ARCHIVE_PART : *kind == KIND_LAST_PART ? ARCHIVE_LAST_PART : ARCHIVE_WHOLE;
 	if (in.failed || ((*kind == KIND_ITEM || item->part != ARCHIVE_WHOLE) && !has_valid_lengths(item)))
 		return fail_damaged(archive, "has a record with an impossible length", error);

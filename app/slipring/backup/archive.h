@@ -31,7 +31,7 @@ enum {
 	ARCHIVE_FRAME_MAX = ZSTD_COMPRESSBOUND(ARCHIVE_RECORDS_MAX),
 };
 
-/* A large collection is several records in a row, which count as one item. */
+/* A large collection or string is several records in a row, which count as one item. */
 enum archive_part { ARCHIVE_WHOLE, ARCHIVE_PART, ARCHIVE_LAST_PART };
 
 struct archive_item {

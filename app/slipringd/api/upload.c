@@ -56,7 +56,8 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 	const bool has_values = type_has(type, TRAIT_VALUES);
 	char score[SHORTEST_LEN_MAX];
 
-	if (type_has(type, TRAIT_IDS)) { /* no command of Redis could restore all that a group knows */
+	/* No command of Redis could restore all that a stream's group knows. */
+	if (type == TYPE_STRING || type_has(type, TRAIT_IDS)) {
 		begin_command(out, type_facts(type)->add, key, 1);
 		resp_write_bulk(out, value);
 		return true;
@@ -82,7 +83,7 @@ put_addition(struct writer *out, struct view key, const struct cache_op *op)
 {
 	const enum value_type type = type_of(op->client_flags, op->value);
 
-	if (type == TYPE_STRING || tree_has_flags(op->client_flags) ||
+	if ((type == TYPE_STRING && op->client_flags != 0) || tree_has_flags(op->client_flags) ||
 	    (type_has(type, TRAIT_VALUES) && hash_count(op->value) == 0))
 		return false;
 	begin_command(out, type_facts(type)->count, key, 0);

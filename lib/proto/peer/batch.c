@@ -1,6 +1,6 @@
 #include "proto/peer/batch.h"
 
-#include "base/tree_format.h"
+#include "proto/large_string.h"
 
 /* The flags that one node sends to another with a request. The others are the sender's own. */
 enum {
@@ -78,7 +78,7 @@ batch_request_compose(struct writer *out, uint32_t index, const struct request *
 	store_le32(at + 64, request->offset);
 	store_le32(at + 68, request->length);
 	writer_bytes(out, request->key.data, request->key.len);
-	writer_bytes(out, request->value.data, request->value.len);
+	writer_bytes(out, request->value.data, request->value.len - batch_long_len(request));
 }
 
 void
@@ -163,8 +163,11 @@ next_record(struct batch_reader *batch, uint32_t fixed, uint32_t key_at, uint32_
 		return NULL;
 	batch->left--;
 	if (reader_left(&batch->in) >= fixed) {
-		len += (key_at ? load_le16(at + key_at) : 0) + (uint64_t)load_le32(at + value_at);
-		batch->in.failed = load_le32(at) != len || load_le32(at + value_at) > VALUE_LEN_MAX ||
+		const uint32_t value_len = load_le32(at + value_at);
+		const bool is_long = value_len > VALUE_LEN_MAX;
+
+		len += (key_at ? load_le16(at + key_at) : 0) + (is_long ? 0 : value_len);
+		batch->in.failed = load_le32(at) != len || (is_long && value_len > batch->long_values.len) ||
 		    at[4] >= FRAME_OPS_MAX;
 	}
 	return batch->in.failed ? NULL : reader_take(&batch->in, len);
@@ -173,6 +176,8 @@ next_record(struct batch_reader *batch, uint32_t fixed, uint32_t key_at, uint32_
 static bool
 makes_sense(const struct request *request)
 {
+	if (batch_long_len(request) > 0 && !request_may_be_long(request))
+		return false;
 	if (request->op == OP_FLUSH || op_is_for_member(request->op))
 		return request->key.len == 0 && (request->op != OP_FLUSH || request->client_flags < SCOPE_COUNT);
 	if (key_name(request->key).len > RESP_KEY_LEN_MAX || key_is_page(request->key) ||
@@ -180,7 +185,8 @@ makes_sense(const struct request *request)
 		return false;
 	if (request->op == OP_KEYS) /* of this node: a prefix */
 		return true;
-	if (request->op >= OP_NUMBERS || !op_has_key(request->op) || op_is_upload(request->op))
+	if (request->op >= OP_NUMBERS || !op_has_key(request->op) || op_is_upload(request->op) ||
+	    (request->options & REQUEST_PAGED))
 		return false;
 	if (op_is_delegated(request->op) && request->offset > request->value.len)
 		return false;
@@ -201,6 +207,10 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 		.initial = load_le64(at + 48), .handle = load_le64(at + 56), .offset = load_le32(at + 64),
 		.length = load_le32(at + 68) };
 	request->value = view_of(request->key.data + request->key.len, load_le32(at + 16));
+	if (batch_long_len(request) > 0) {
+		request->value.data = batch->long_values.data;
+		batch->long_values = view_after(batch->long_values, request->value.len);
+	}
 	if (has_expiry(request))
 		request->expiry_ms = moved(batch, request->expiry_ms);
 	if (request->options & REQUEST_VIVIFY)

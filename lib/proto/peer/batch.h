@@ -10,6 +10,7 @@
  *    4 u8 index, its bit in the call's ops  5 u8 op  6 u16 flags  8 u16 slot  10 u16 key length
  *   12 u32 options  16 u32 value length  20 u32 client flags  24 u64 version  32 u64 expiry
  *   40 u64 delta  48 u64 initial  56 u64 handle  64 u32 offset  68 u32 length  72 key, value
+ *   A value of more than VALUE_LEN_MAX bytes is not in its record. It has come in parts (proto/peer/call.h).
  *   A durable request (REQUEST_DURABLE) has 128 added to its op, and one outside database 0 has 64.
  *   Behind the requests, for each write that its sender has numbered (serve/number.h), 32 bytes; nodes of earlier releases do not look there:
  *    0 u64 client  8 u64 sequence  16 u64 floor  24 u8 index  25 7 bytes 0
@@ -30,6 +31,7 @@
 #define PROTO_PEER_BATCH_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "base/now.h"
 #include "proto/request.h"
 
@@ -42,10 +44,17 @@ enum {
 	BATCH_CLOCKS_AGREE_MS = 20,
 };
 
+/* The bytes that travel in parts. */
+static inline uint32_t
+batch_long_len(const struct request *request)
+{
+	return request->value.len > VALUE_LEN_MAX ? request->value.len : 0;
+}
+
 static inline uint32_t
 batch_request_size(const struct request *request)
 {
-	return BATCH_REQUEST_LEN + request->key.len + request->value.len;
+	return BATCH_REQUEST_LEN + request->key.len + request->value.len - batch_long_len(request);
 }
 
 /* ... and of its number. */
@@ -74,6 +83,7 @@ struct batch_reader {
 	uint32_t left;  /* records */
 	int64_t ahead;  /* our wall_ms less the sender's date, ms */
 	struct view value; /* of the last response */
+	struct view long_values; /* of the requests to come; the caller sets it */
 };
 
 /* False: of another version, or no batch. */

@@ -13,9 +13,17 @@ makes_sense(const struct call_record *record)
 		return record->hops >= 1 && record->stale == 0 && record->body.len >= 1;
 	if (record->kind == CALL_HELD)
 		return record->body.len == CALL_HELD_LEN;
+	if (record->kind == CALL_PART)
+		return record->body.len >= CALL_PART_HEAD_LEN;
 	if (record->kind == CALL_ASK)
 		return record->hops >= 1 && record->stale == 0 && record->body.len >= 1 && record->body.len <= CALL_FRAME_MAX;
 	return record->status == OP_STATUS_OK || record->body.len == 0;
+}
+
+static bool
+is_kind(uint8_t kind)
+{
+	return (kind >= CALL_ASK && kind <= CALL_WORKING) || kind == CALL_PART || kind == CALL_PART_TAKEN;
 }
 
 static void
@@ -40,7 +48,7 @@ call_record_next(struct reader *in, struct call_record *record)
 			in->failed = true;
 			return false;
 		}
-		if (bytes.data[4] != CALL_VERSION || bytes.data[5] < CALL_ASK || bytes.data[5] > CALL_WORKING)
+		if (bytes.data[4] != CALL_VERSION || !is_kind(bytes.data[5]))
 			continue;
 		read_record(bytes, record);
 		in->failed = !makes_sense(record);

@@ -17,6 +17,8 @@
  *   Kinds 5 and 6 are flow control (forward/flow.h), only for a batch with CALL_PACED. 5: the owner holds the responses
  *   of `ops`; the body is a u32, the bytes of their values. 6, without a body: the owner is to send the next message.
  *   Kind 7, without a body and with all bits of `ops` set: the owner is still working on the batch.
+ *   Kind 10 is a part of the batch's long values (forward/parts.c): u32 their total length, u32 the part's offset,
+ *   and its bytes. Kind 11, without a body, acknowledges it, or refuses the call by its status.
  *   An answer may hold some of a call's operations; the others come in another one. One whose
  *   status is not OK has no frames: nothing of `ops` was run. When it is OK, what has no result was run, and the result is lost.
  * Versions: a record of another version or kind is skipped by its length.
@@ -36,12 +38,13 @@ enum {
 	CALL_RECORD_LEN = 40,
 	CALL_FRAME_MAX = MAIL_PAYLOAD_MAX,
 	CALL_HELD_LEN = 4,
+	CALL_PART_HEAD_LEN = 8,
 	CALL_HOPS_MAX = 1, /* a node that was asked never asks on */
 };
 
 enum call_kind {
 	CALL_ASK = 1, CALL_ANSWER = 2, CALL_BATCH = 3, CALL_BATCH_ANSWER = 4, CALL_HELD = 5, CALL_PULL = 6,
-	CALL_WORKING = 7,
+	CALL_WORKING = 7, CALL_PART = 10, CALL_PART_TAKEN = 11, /* watch.h and broadcast.h have 8 and 9 */
 };
 
 enum call_flag {
@@ -49,6 +52,7 @@ enum call_flag {
 	CALL_PACED = 2, /* batch: the asker pulls large values, and reads responses that share a value (batch.h) */
 	CALL_EAGER = 4, /* paced batch: the first message needs no pull */
 	CALL_KEEP = 8,  /* pull: send nothing yet, but keep the responses */
+	CALL_LONG = 16, /* batch: it has long values */
 };
 
 struct call_record {

@@ -40,11 +40,11 @@ mark_of_key(struct view key)
 	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
 }
 
-/* Likewise for releases without streams. */
+/* Likewise for releases without streams and large strings. */
 static uint8_t
 mark_of_value(const struct change *change)
 {
-	return change->kind == CHANGE_SET && value_is_stream(change->client_flags, change->value) ?
+	return change->kind == CHANGE_SET && value_needs_level_9(change->client_flags, change->value) ?
 	    CHANGE_MARK_OF_STREAM : 0;
 }
 
@@ -134,7 +134,7 @@ changes_mark_streams(uint8_t *records, uint32_t len)
 		if (step < CHANGE_HEADER_LEN || step > len - at)
 			return;
 		if (record[4] == CHANGE_SET && value_at <= step &&
-		    value_is_stream(load_le32(record + 24), view_of(record + value_at, step - value_at)))
+		    value_needs_level_9(load_le32(record + 24), view_of(record + value_at, step - value_at)))
 			record[31] |= CHANGE_MARK_OF_STREAM;
 	}
 }

@@ -51,7 +51,7 @@ span_of_request(const struct stream_facts *facts, uint16_t *first_slot, const st
 		return request->local == RESP_REPLY_NOT_ATOMIC ? SPAN_PASSES : SPAN_ATOMIC;
 	if (request->op == OP_FLUSH && !facts->clustered) /* no hash tag would help there */
 		return facts->one_writer ? SPAN_ATOMIC : SPAN_WORKERS;
-	if (!op_has_key(request->op))
+	if (!op_has_key(request->op) || request->value.len > VALUE_LEN_MAX) /* it may need a long step */
 		return SPAN_PASSES;
 	return facts->one_writer ? SPAN_ATOMIC : span_with_first(facts, first_slot, request->key);
 }

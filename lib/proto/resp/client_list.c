@@ -41,16 +41,6 @@ client_flags(const struct resp_state *state, const struct tracking *tracking, ch
 	return flags;
 }
 
-static uint32_t
-queued_bytes(const struct resp_memory *memory)
-{
-	uint32_t bytes = 0;
-
-	for (uint32_t i = memory->queue_at; i < memory->queue_pieces; i++)
-		bytes += memory->queue[i].size;
-	return bytes;
-}
-
 struct view
 resp_client_name(const struct stream_state *state)
 {
@@ -75,7 +65,7 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
 	const struct view user = stream_user_name(facts, client);
 	char flags[FLAGS_SIZE];
-	const uint32_t queued = queued_bytes(memory), len = stream_describe_client(client, now, memory->name, line);
+	const uint32_t queued = memory->queue.size, len = stream_describe_client(client, now, memory->name, line);
 	const uint32_t unsent = outq_len_of_both(client->out, client->wire);
 
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,

@@ -232,7 +232,7 @@ is_run_by_exec(const struct resp_compose *c, const struct resp_run *run)
 {
 	const struct resp_memory *memory = c->state->memory;
 
-	return (run->requests->text_at & RESP_IN_TEXT) && memory && memory->queue_at > 0;
+	return (run->requests->text_at & RESP_IN_TEXT) && memory && memory->text_is_queue;
 }
 
 /* Inside a transaction it applies to the rest of that transaction, and not to the command after EXEC. */

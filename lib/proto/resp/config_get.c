@@ -80,7 +80,7 @@ static const struct resp_setting settings[] = {
 	{ .name = "min-replicas-to-write", .ours = "cluster.write_consistency" },
 	{ .name = "notify-keyspace-events", .print = print_keyspace_events, .kind = SETTING_EVENTS },
 	{ .name = "port", .ours = "resp.port", .number = port },
-	{ .name = "proto-max-bulk-len", .text = "1048576" },
+	{ .name = "proto-max-bulk-len", .text = "67108864" },
 	{ .name = "requirepass", .ours = "resp.password_file" },
 	{ .name = "save", .ours = "persistence.mode", .text = "" },
 	{ .name = "slowlog-log-slower-than", .kind = SETTING_NUMBER, .live = LIVE_SLOW_US, .least = -1 },

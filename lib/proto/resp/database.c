@@ -41,7 +41,7 @@ resp_database_after(const struct database_rules *rules, struct view commands, ui
 	struct resp_args args;
 	struct resp_hole hole;
 
-	for (; resp_read(commands, true, NULL, &args, &hole) == RESP_WHOLE;
+	for (; resp_read(commands, NULL, &args, &hole) == RESP_WHOLE;
 	    commands = view_after(commands, args.text.len))
 		if (args.count == 2 && resp_is(args.at[0], "select"))
 			select_database(rules, args.at[1], &database);
@@ -91,7 +91,8 @@ refuse_pass(struct stream_pass *pass)
 void
 resp_prefix_keys(struct stream_pass *pass)
 {
-	uint32_t len = pass->body ? room_for(&pass->body_request) : 0;
+	const bool has_body = pass->body && !pass->body_room;
+	uint32_t len = has_body ? room_for(&pass->body_request) : 0;
 	struct resp_memory *memory;
 	uint8_t *room;
 
@@ -107,7 +108,7 @@ resp_prefix_keys(struct stream_pass *pass)
 	room = memory->keys.bytes;
 	for (uint32_t i = 0; i < pass->count; i++)
 		room = add_prefix(&pass->requests[i], room);
-	if (pass->body)
+	if (has_body)
 		add_prefix(&pass->body_request, room);
 	pass->settle = true;
 	if (memory->keys.size > KEPT_KEYS_SIZE && !pass->body && !pass->close) {

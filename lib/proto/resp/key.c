@@ -99,7 +99,7 @@ encoding_of(struct view value, enum value_type type, bool is_paged)
 		return "int";
 	if (type == TYPE_SET && !is_paged && is_compact(value, type, true))
 		return "intset";
-	if (type == TYPE_STRING ? value.len <= EMBEDDED_LEN_MAX : !is_paged && is_compact(value, type, false))
+	if (!is_paged && (type == TYPE_STRING ? value.len <= EMBEDDED_LEN_MAX : is_compact(value, type, false)))
 		return type_facts(type)->small_encoding;
 	return type_facts(type)->large_encoding;
 }

@@ -117,7 +117,7 @@ resp_text_keys_next(struct resp_text_keys *keys, struct view *key)
 		const struct resp_command *container;
 		struct resp_hole hole;
 
-		if (resp_read(keys->rest, true, NULL, args, &hole) != RESP_WHOLE || args->count == 0)
+		if (resp_read(keys->rest, NULL, args, &hole) != RESP_WHOLE || args->count == 0)
 			return false;
 		keys->rest = view_of(keys->rest.data + args->text.len, keys->rest.len - args->text.len);
 		keys->command = resp_command_find(args->at, args->held, &container);

@@ -1,4 +1,5 @@
 /* memory.c - the blocks that a connection keeps between passes (struct resp_memory). */
+#include "base/long_text.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/resp.h"
 
@@ -20,7 +21,7 @@ resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t siz
 
 	if (size <= piece->size)
 		return true;
-	if (size > BLOCK_MAX)
+	if (size > BLOCK_MAX || piece->text)
 		return false;
 	bytes = blocks_take(blocks, (uint32_t)size);
 	if (!bytes)
@@ -32,6 +33,34 @@ resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t siz
 	piece->bytes = bytes;
 	piece->size = blocks_rounded((uint32_t)size);
 	return true;
+}
+
+bool
+resp_piece_lengthen(struct resp_piece *piece, const struct stream_pass *pass, uint64_t size, bool must_grow)
+{
+	struct long_text *text = piece->text;
+	const uint32_t len = piece->len;
+
+	if (size > LONG_TEXT_MAX || !pass->facts->texts || (text && !long_text_grow(text, (uint32_t)size, must_grow)))
+		return false;
+	if (!text) {
+		text = long_text_take(pass->facts->texts, (uint32_t)size, must_grow);
+		if (!text)
+			return false;
+		if (len > 0)
+			memcpy(text->bytes, piece->bytes, len);
+		resp_piece_give(piece, pass->blocks);
+	}
+	*piece = (struct resp_piece){ text->bytes, text->size, len, text };
+	return true;
+}
+
+bool
+resp_piece_demand(struct resp_piece *piece, const struct stream_pass *pass, uint64_t size)
+{
+	if (size > BLOCK_MAX || piece->text)
+		return resp_piece_lengthen(piece, pass, size, true);
+	return resp_piece_reserve(piece, pass->blocks, size);
 }
 
 bool
@@ -48,7 +77,9 @@ resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *byte
 void
 resp_piece_give(struct resp_piece *piece, struct blocks *blocks)
 {
-	if (piece->bytes)
+	if (piece->text)
+		long_text_give(piece->text);
+	else if (piece->bytes)
 		blocks_give(blocks, piece->bytes, piece->size);
 	*piece = (struct resp_piece){ 0 };
 }
@@ -67,22 +98,14 @@ resp_forget_transaction(struct resp_state *state, struct blocks *blocks)
 	resp_forget_watched(state, blocks);
 	if (!state->memory)
 		return;
-	resp_forget_queue(state->memory, blocks);
+	resp_piece_give(&state->memory->queue, blocks);
 	state->memory->queue_count = 0;
-}
-
-void
-resp_forget_queue(struct resp_memory *memory, struct blocks *blocks)
-{
-	for (uint32_t i = memory->queue_at; i < memory->queue_pieces; i++)
-		resp_piece_give(&memory->queue[i], blocks);
-	memory->queue_pieces = memory->queue_at = 0;
 }
 
 bool
 resp_text_left(const struct resp_memory *memory)
 {
-	return memory->text_at < memory->text.len || (memory->queue_at > 0 && memory->queue_at < memory->queue_pieces);
+	return memory->text_at < memory->text.len;
 }
 
 void
@@ -90,10 +113,8 @@ resp_forget_text(struct resp_memory *memory, struct blocks *blocks)
 {
 	resp_piece_give(&memory->text, blocks);
 	resp_piece_give(&memory->spent, blocks);
-	if (memory->queue_at > 0)
-		resp_forget_queue(memory, blocks);
 	memory->text_at = memory->text_count = 0;
-	memory->text_exec = false;
+	memory->text_exec = memory->text_is_queue = false;
 	memory->going = RESP_NONE;
 	memory->unfinished = false;
 	memory->owed = 0;
@@ -110,6 +131,7 @@ resp_release(struct stream_state *stream_state, struct blocks *blocks)
 		outq_clear(blocks, &state->memory->gathered);
 		resp_forget_parts(state->memory, blocks);
 		resp_piece_give(&state->memory->expanded, blocks);
+		resp_piece_give(&state->memory->gather.piece, blocks);
 		resp_piece_give(&state->memory->keys, blocks);
 		resp_piece_give(&state->memory->words, blocks);
 		resp_piece_give(&state->memory->made, blocks);

@@ -1,5 +1,5 @@
 /*
- * oversized.c - SET and its variants with a value over the size limit.
+ * oversized.c - SET and its variants with a value that is refused for its size.
  *
  * Many cache libraries ignore a failed store, and would read the old value from then on. So the refused command
  * deletes the value that it would have replaced, as memcached does. Its conditions still hold: NX deletes nothing, and
@@ -11,12 +11,12 @@
 #include "proto/resp/resp.h"
 
 static void
-delete_old_value(struct resp_parse *p, struct view key, const struct resp_set_options *options)
+delete_old_value(struct resp_parse *p, struct view key, const struct resp_set_options *options, uint8_t error)
 {
 	struct request *request = resp_request(p, stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE);
 
 	request->key = key;
-	request->local = RESP_REPLY_TOO_LARGE;
+	request->local = error;
 	request->value = options->equal;
 	/* With these options, as in the SET, a hash is refused and stays. */
 	if (options->equal.data)
@@ -36,7 +36,7 @@ wait_for_options(struct resp_parse *p, const struct resp_hole *hole)
 	memory->made.len = 0;
 	if (!resp_piece_add(&memory->made, p->pass->blocks, key.data, key.len))
 		return false;
-	memory->oversized = true;
+	memory->oversized = hole->error;
 	p->state->body_verb = RESP_SET;
 	p->state->body_args = hole->skip_args;
 	p->state->skip_bytes = hole->arg_len; /* without its line end, as after a body */
@@ -58,10 +58,6 @@ resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole)
 	if (objection != RESP_REPLY_COMPOSED && objection != RESP_REPLY_MOVED) /* the client is not redirected */
 		return false;
 	verb = p->command->verb;
-	if ((p->command->flags & RESP_FLAG_PUBLISH) && hole->arg == 2) {
-		resp_refuse(p, RESP_REPLY_MESSAGE_TOO_LARGE);
-		return true;
-	}
 	options.get = verb == RESP_GETSET;
 	if ((verb == RESP_SET || verb == RESP_GETSET) && hole->arg == 2) {
 		if (hole->skip_args > 0)
@@ -71,7 +67,7 @@ resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole)
 	} else if (!resp_expiry(p, p->args.at[2], verb == RESP_SETEX, false, &options.expiry_ms)) {
 		return true;
 	}
-	delete_old_value(p, p->args.at[1], &options);
+	delete_old_value(p, p->args.at[1], &options, hole->error);
 	return true;
 }
 
@@ -81,8 +77,8 @@ resp_oversized_end(struct resp_parse *p, const struct resp_set_options *options)
 	const struct resp_piece *key = &p->state->memory->made;
 
 	if (options->nx)
-		resp_refuse(p, RESP_REPLY_TOO_LARGE);
+		resp_refuse(p, p->state->memory->oversized);
 	else
-		delete_old_value(p, view_of(key->bytes, key->len), options);
+		delete_old_value(p, view_of(key->bytes, key->len), options, p->state->memory->oversized);
 	p->pass->settle = true; /* the next command may overwrite the key */
 }

@@ -10,8 +10,10 @@
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/gather.h"
 #include "proto/resp/insight/pause.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/length.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/pubsub.h"
 #include "ring/slot.h"
@@ -96,7 +98,9 @@ resp_move_to_text(struct resp_parse *p)
 {
 	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
 
-	if (!memory || !resp_add_command(p, &memory->text)) {
+	if (memory && p->is_gathered) {
+		memory->text_at = 0;
+	} else if (!memory || !resp_add_command(p, &memory->text)) {
 		resp_refuse(p, RESP_REPLY_NO_BLOCK);
 		return false;
 	}
@@ -152,57 +156,38 @@ resp_is_over(struct resp_parse *p)
 
 /* --- one command -------------------------------------------------------------------- */
 
-/* Whether a transaction may have another piece. */
-static bool
-has_share(const struct resp_memory *memory, const struct blocks *blocks)
-{
-	uint64_t taken = 0;
-
-	for (uint32_t i = 0; i < memory->queue_pieces; i++)
-		taken += memory->queue[i].size;
-	return memory->queue_pieces < RESP_QUEUE_PIECES && (taken + BLOCK_MAX) * RESP_QUEUE_SHARE <= blocks->region_size;
-}
-
-/* In the newest piece, or in one behind it. */
 static enum resp_reply_code
 add_to_queue(struct resp_parse *p)
 {
 	struct resp_memory *memory = resp_memory(p->state, p->pass->blocks);
-	uint32_t pieces = memory ? memory->queue_pieces : 0;
+	enum resp_reply_code code;
 
 	if (!memory)
 		return RESP_REPLY_NO_BLOCK;
-	if (pieces > 0 && resp_add_command(p, &memory->queue[pieces - 1]))
+	if (p->is_gathered) {
+		memory->queue.len += p->args.text.len;
 		return RESP_REPLY_QUEUED;
-	if (pieces > 0 && !has_share(memory, p->pass->blocks))
-		return RESP_REPLY_EXEC_TOO_LONG;
-	memory->queue[pieces] = (struct resp_piece){ 0 };
-	memory->queue_pieces++;
-	return resp_add_command(p, &memory->queue[pieces]) ? RESP_REPLY_QUEUED : RESP_REPLY_NO_BLOCK;
-}
-
-enum resp_reply_code
-resp_queue_bytes(struct resp_parse *p, struct view bytes)
-{
-	p->args.text = bytes;
-	p->args.is_inline = false;
-	return add_to_queue(p);
-}
-
-void
-resp_end_queued(struct resp_parse *p, enum resp_reply_code code)
-{
-	if (code == RESP_REPLY_QUEUED)
-		p->state->memory->queue_count++;
-	else
-		p->state->mode |= RESP_MODE_ABORTED;
-	resp_refuse(p, code);
+	}
+	code = resp_make_room(p, &memory->queue,
+	    memory->queue.len + (p->args.is_inline ? resp_single_len(&p->args) : p->args.text.len));
+	if (code != RESP_REPLY_COMPOSED)
+		return code;
+	CHECK(resp_add_command(p, &memory->queue));
+	return RESP_REPLY_QUEUED;
 }
 
 static void
 queue_command(struct resp_parse *p)
 {
-	resp_end_queued(p, add_to_queue(p));
+	const enum resp_reply_code code = add_to_queue(p);
+
+	if (p->retry)
+		return;
+	if (code == RESP_REPLY_QUEUED)
+		p->state->memory->queue_count++;
+	else
+		p->state->mode |= RESP_MODE_ABORTED;
+	resp_refuse(p, code);
 	if (p->state->memory && p->pass->facts->acl)
 		resp_note_queued(p);
 	if (p->state->memory)
@@ -275,6 +260,12 @@ find_objection(struct resp_parse *p, bool is_whole)
 	/* The places of such a command's keys are among the arguments that may be missing. */
 	if (!is_whole && (resp_numkeys_at(p->command) > 0 || (p->command->flags & RESP_FLAG_STREAMS)))
 		return RESP_REPLY_TOO_LONG;
+	if (is_whole && resp_is_long(&p->args)) {
+		const enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, p->args.longest);
+
+		if (refusal != RESP_REPLY_COMPOSED)
+			return refusal;
+	}
 	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(is_whole ? resp_permits(p) : resp_permits_head(p)))
 		return RESP_REPLY_DENIED;
 	if (p->command->flags & RESP_FLAG_HANDLED) {
@@ -322,8 +313,8 @@ set_level(const struct resp_parse *p, uint32_t first)
 			pass->requests[i].flags |= level_flags(LEVEL_ONE);
 }
 
-static void
-run_command(struct resp_parse *p)
+void
+resp_run_command(struct resp_parse *p)
 {
 	enum resp_reply_code code = resp_objection(p);
 	bool queues = (p->state->mode & RESP_MODE_MULTI) && !p->replayed;
@@ -380,8 +371,8 @@ replay_command(struct resp_parse *p)
 	struct view rest = view_of(memory->text.bytes + memory->text_at, memory->text.len - memory->text_at);
 	struct resp_mark none = { 0, 0 };
 	struct resp_hole hole;
-	enum resp_found found =
-	    resp_read_on(rest, true, NULL, &p->args, &hole, memory->going != RESP_NONE ? &memory->whole : &none);
+	enum resp_found found = resp_read_on(rest, RESP_FROM_TEXT, NULL, &p->args, &hole,
+	    memory->going != RESP_NONE ? &memory->whole : &none);
 
 	CHECK(found == RESP_WHOLE || (p->state->mode & RESP_MODE_NESTED));
 	if (memory->going != RESP_NONE) {
@@ -389,13 +380,12 @@ replay_command(struct resp_parse *p)
 		p->stay = true;
 		p->command->parse(p);
 	} else if (p->state->mode & RESP_MODE_SCRIPT) {
-		resp_nested_parse_call(p, found, &hole);
+		CHECK(found == RESP_WHOLE);
+		resp_nested_parse_call(p);
 	} else if (p->state->mode & RESP_MODE_NESTED) {
 		run_nested(p, found);
-	} else if (p->args.is_inline) {
-		resp_long_replay_head(p);
 	} else {
-		run_command(p);
+		resp_run_command(p);
 	}
 	if (!p->retry && !p->stay)
 		memory->text_at += p->args.text.len;
@@ -406,22 +396,13 @@ resp_parse_text(struct resp_parse *p)
 {
 	struct resp_memory *memory = p->state->memory;
 
-	if (memory->text_at == memory->text.len && resp_text_left(memory)) {
-		/* Requests of the piece before have been answered. */
-		resp_piece_give(&memory->text, p->pass->blocks);
-		memory->text = memory->queue[memory->queue_at++];
-		memory->text_at = 0;
-	}
 	p->replayed = true;
 	while (memory->text_at < memory->text.len && p->pass->count < FRAME_OPS_MAX) {
 		if (p->stop && p->pass->count > 0)
 			break;
 		p->text_at = RESP_IN_TEXT | memory->text_at;
 		p->retry = p->stay = false;
-		if (memory->long_left > 0)
-			resp_long_replay(p);
-		else
-			replay_command(p);
+		replay_command(p);
 		if (p->retry)
 			break;
 	}
@@ -525,17 +506,19 @@ resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole)
 	p->stop = true;
 }
 
-static void
-stop_refused(struct resp_parse *p, const struct resp_hole *hole)
+void
+resp_stop_refused(struct resp_parse *p, const struct resp_hole *hole)
 {
+	const bool is_too_large = hole->arg_len > VALUE_LEN_MAX || hole->error == RESP_REPLY_TEXT_NO_MEMORY;
+
 	p->state->skip_bytes = hole->skip_bytes;
 	p->state->skip_args = hole->skip_args;
 	p->pass->consumed = p->at + hole->consumed;
 	if (p->state->mode & RESP_MODE_MULTI)
 		p->state->mode |= RESP_MODE_ABORTED;
-	if (hole->error == RESP_REPLY_TOO_LARGE)
+	if (is_too_large)
 		stream_count(p->pass->facts, COUNTER_TOO_LARGE);
-	if (hole->error == RESP_REPLY_TOO_LARGE && !p->command && resp_oversized_begin(p, hole))
+	if (is_too_large && !p->command && resp_oversized_begin(p, hole))
 		return;
 	if (p->denial.reason != ACL_ALLOWED) {
 		resp_deny(p);
@@ -564,12 +547,12 @@ parse_options_behind(struct resp_parse *p, struct resp_set_options *options)
 	p->command = resp_command(p->state->body_verb);
 	p->text_at = 0;
 	for (uint32_t i = 0; i < args->count; i++) {
-		enum resp_found found = resp_read_bulk(pass->input, &at, i, true, args, &hole);
+		enum resp_found found = resp_read_bulk(pass->input, &at, i, RESP_FROM_CLIENT, args, &hole);
 
 		if (found == RESP_CUT)
 			pass->wanted = hole.wanted;
 		else if (found == LIMIT_REFUSALS)
-			stop_refused(p, &hole);
+			resp_stop_refused(p, &hole);
 		else if (found != RESP_WHOLE)
 			resp_stop_broken(p, &hole);
 		if (found != RESP_WHOLE)
@@ -612,7 +595,8 @@ parse_behind_oversized(struct resp_parse *p)
 
 	if (parse_options_behind(p, &options))
 		resp_oversized_end(p, &options);
-	p->state->memory->oversized = p->pass->count == 0;
+	if (p->pass->count > 0)
+		p->state->memory->oversized = RESP_REPLY_COMPOSED;
 }
 
 /* Room for an inline command that is quoted: one a pass, as composers read its words, too. */
@@ -641,9 +625,9 @@ parse_one(struct resp_parse *p)
 {
 	struct stream_pass *pass = p->pass;
 	struct view rest = view_of(pass->input.data + p->at, pass->input.len - p->at);
-	bool known = p->state->mode & RESP_MODE_KNOWN;
+	const enum resp_source source = p->state->mode & RESP_MODE_KNOWN ? RESP_FROM_CLIENT : RESP_FROM_STRANGER;
 	struct resp_hole hole = { 0 };
-	enum resp_found found = resp_read_on(rest, known, NULL, &p->args, &hole, &p->state->mark);
+	enum resp_found found = resp_read_on(rest, source, NULL, &p->args, &hole, &p->state->mark);
 
 	if (found != RESP_CUT)
 		p->state->mark = (struct resp_mark){ 0, 0 };
@@ -654,7 +638,7 @@ parse_one(struct resp_parse *p)
 
 		if (!words)
 			return false;
-		found = resp_read(rest, known, words, &p->args, &hole);
+		found = resp_read(rest, words, &p->args, &hole);
 		p->stop = pass->settle = true; /* the next pass may overwrite the words */
 	}
 	if (__builtin_expect(pass->facts->meter.pause != PAUSE_NONE, 0) && found != RESP_BROKEN && resp_must_pause(p)) {
@@ -664,7 +648,7 @@ parse_one(struct resp_parse *p)
 	switch (found) {
 	case RESP_WHOLE:
 		if (p->args.count > 0)
-			run_command(p);
+			resp_run_command(p);
 		if (p->retry)
 			return false;
 		pass->consumed = p->at + p->args.text.len;
@@ -672,9 +656,11 @@ parse_one(struct resp_parse *p)
 	case LIMIT_REFUSALS:
 		if (resp_long_begin(p, &hole))
 			return !p->retry;
+		if (p->denial.reason == ACL_ALLOWED && resp_gather_begin(p, &hole))
+			return !p->retry;
 		if (p->denial.reason == ACL_ALLOWED)
 			p->command = NULL;
-		stop_refused(p, &hole);
+		resp_stop_refused(p, &hole);
 		return true;
 	case RESP_CUT:
 		p->retry = p->may_be_long; /* the parts must come before a large value is received */
@@ -699,9 +685,15 @@ parse_input(struct resp_parse *p)
 				pass->more = pass->consumed < pass->input.len;
 			break;
 		}
+		if (p->state->memory && p->state->memory->gather.verb != RESP_NONE) {
+			resp_gather(p);
+			break;
+		}
 		if (p->state->memory && p->state->memory->long_left > 0) {
 			resp_long_parse(p);
-			break;
+			if (p->state->memory->gather.verb == RESP_NONE)
+				break;
+			continue;
 		}
 		if (pass->consumed == pass->input.len)
 			break;
@@ -741,7 +733,7 @@ parse_general(struct stream_pass *pass)
 	resp_parse_begin(&p, pass);
 	if (!p.state->opened)
 		open_connection(p.state, pass->facts);
-	if (resp_has_parts(p.state)) {
+	if (resp_has_parts(p.state) && !pass->body_done) { /* a GET is not known to be long when it is parsed */
 		resp_ask_for_part(&p);
 		return;
 	}
@@ -756,7 +748,7 @@ parse_general(struct stream_pass *pass)
 			return;
 		p.stop = pass->more = pass->settle = false; /* what went on had its answer already */
 	}
-	if (memory && (memory->text.bytes || memory->spent.bytes) && !resp_text_left(memory))
+	if (memory && (memory->text.bytes || memory->spent.bytes || memory->text_is_queue) && !resp_text_left(memory))
 		resp_forget_text(memory, pass->blocks);
 	if (pass->body_done) {
 		parse_behind_body(&p);
@@ -768,6 +760,18 @@ parse_general(struct stream_pass *pass)
 	}
 	/* Commands behind the value are the next pass's: when nothing more comes from the peer, they are still to be answered. */
 	pass->more = pass->consumed > 0 && pass->consumed < pass->input.len && !pass->close;
+}
+
+static void
+name_long_texts(struct stream_pass *pass, const struct resp_memory *memory)
+{
+	for (struct request *request = pass->requests; request < pass->requests + pass->count; request++) {
+		const uintptr_t at = (uintptr_t)request->value.data;
+
+		if (request->value.len > VALUE_LEN_MAX)
+			request->text = at - (uintptr_t)memory->text.bytes < memory->text.size ? memory->text.text :
+			    at - (uintptr_t)memory->expanded.bytes < memory->expanded.size ? memory->expanded.text : NULL;
+	}
 }
 
 /* Not inlined, so that plain commands in database 0 save no registers for it. */
@@ -782,6 +786,8 @@ parse_with_prefixes(struct stream_pass *pass)
 		pass->requests[i].database = state->database;
 	if (!is_done)
 		parse_general(pass);
+	if (state->memory && (state->memory->text.text || state->memory->expanded.text))
+		name_long_texts(pass, state->memory);
 	resp_prefix_keys(pass);
 }
 

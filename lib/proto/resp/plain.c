@@ -24,7 +24,8 @@ is_at_rest(const struct stream_pass *pass, const struct resp_state *state)
 	    pass->body_done || (pass->facts->ring && pass->facts->redirect) || pass->facts->meter.pause != PAUSE_NONE)
 		return false;
 	return !memory || (!memory->text.bytes && !memory->spent.bytes && !memory->expanded.bytes &&
-	    memory->queue_at == 0 && memory->long_left == 0 && !memory->oversized && !memory->parts);
+	    !memory->text_is_queue && memory->long_left == 0 && !memory->oversized && !memory->parts &&
+	    memory->gather.verb == RESP_NONE);
 }
 
 /* `at` follows the '$' of an argument. Returns its end, or NULL if it is empty, cut or longer than a key may be. */

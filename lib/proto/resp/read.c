@@ -209,13 +209,11 @@ read_length(struct view bytes, uint32_t *at, int64_t *number, uint8_t too_big, u
 }
 
 enum resp_found
-resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct resp_args *args, struct resp_hole *hole)
+resp_read_length(struct view bytes, uint32_t *at, enum resp_source source, struct resp_hole *hole)
 {
-	uint32_t left = args->count - i;
 	enum resp_found found;
 	int64_t len;
 
-	hole->arg = i;
 	hole->arg_len = 0;
 	if (*at < bytes.len && bytes.data[*at] != '$' && memchr(bytes.data + *at, '\r', bytes.len - *at)) {
 		hole->error = RESP_REPLY_NOT_DOLLAR;
@@ -225,27 +223,42 @@ resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct r
 	found = read_length(bytes, at, &len, RESP_REPLY_BROKEN_BULK_COUNT, RESP_REPLY_BROKEN_BULK, hole);
 	if (found != RESP_WHOLE)
 		return found;
-	if (len < 0 || len > RESP_BULK_MAX || (!known && len > 16384)) {
+	if (len < 0 || len > RESP_BULK_MAX || (source == RESP_FROM_STRANGER && len > 16384)) {
 		hole->error = len >= 0 && len <= RESP_BULK_MAX ? RESP_REPLY_BROKEN_STRANGER_BULK : RESP_REPLY_BROKEN_BULK;
 		return RESP_BROKEN;
 	}
 	hole->arg_at = *at;
 	hole->arg_len = (uint32_t)len;
+	return RESP_WHOLE;
+}
+
+enum resp_found
+resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, enum resp_source source, struct resp_args *args,
+    struct resp_hole *hole)
+{
+	const enum resp_found found = resp_read_length(bytes, at, source, hole);
+	const uint32_t left = args->count - i, len = hole->arg_len;
+
+	hole->arg = i;
+	if (found != RESP_WHOLE)
+		return found;
 	/* Each argument to come takes six bytes at least: "$0", and CRLF twice. The name is read in any case. */
-	if (len > VALUE_LEN_MAX || *at + (uint64_t)len + 2 + (i > 0 ? left - 1 : 0) * 6ull > RESP_COMMAND_MAX) {
+	if (source != RESP_FROM_TEXT &&
+	    (len > VALUE_LEN_MAX || *at + (uint64_t)len + 2 + (i > 0 ? left - 1 : 0) * 6ull > RESP_COMMAND_MAX)) {
 		hole->error = len > VALUE_LEN_MAX ? RESP_REPLY_TOO_LARGE : RESP_REPLY_TOO_LONG;
 		hole->consumed = *at;
-		hole->skip_bytes = (uint32_t)len + 2;
+		hole->skip_bytes = len + 2;
 		hole->skip_args = left - 1;
 		return LIMIT_REFUSALS;
 	}
 	if (bytes.len - *at < (uint64_t)len + 2) {
-		hole->wanted = *at + (uint32_t)len + 2;
+		hole->wanted = *at + len + 2;
 		return RESP_CUT;
 	}
+	args->longest = len > args->longest ? len : args->longest;
 	if (i < RESP_ARGS_HELD)
-		args->at[args->held++] = view_of(bytes.data + *at, (uint32_t)len);
-	*at += (uint32_t)len + 2;
+		args->at[args->held++] = view_of(bytes.data + *at, len);
+	*at += len + 2;
 	return RESP_WHOLE;
 }
 
@@ -273,23 +286,23 @@ hold_short_bulks(struct view bytes, uint32_t at, struct resp_args *args)
 }
 
 enum resp_found
-resp_read(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
+resp_read(struct view bytes, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
 {
 	struct resp_mark none = { 0, 0 };
 
-	return resp_read_on(bytes, known, words, args, hole, &none);
+	return resp_read_on(bytes, RESP_FROM_TEXT, words, args, hole, &none);
 }
 
 enum resp_found
-resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole,
-    struct resp_mark *mark)
+resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *words, struct resp_args *args,
+    struct resp_hole *hole, struct resp_mark *mark)
 {
 	enum resp_found found;
 	uint32_t at = 0;
 	int64_t count;
 
 	args->text = view_of(bytes.data, 0);
-	args->count = args->held = 0;
+	args->count = args->held = args->longest = 0;
 	args->quoted = args->is_inline = false;
 	hole->arg = hole->arg_len = 0;
 	if (bytes.len == 0) {
@@ -301,7 +314,7 @@ resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct res
 	found = read_length(bytes, &at, &count, RESP_REPLY_BROKEN_COUNT, RESP_REPLY_BROKEN_MULTIBULK, hole);
 	if (found != RESP_WHOLE)
 		return found;
-	if (count > INT32_MAX || (!known && count > 10)) {
+	if (count > INT32_MAX || (source == RESP_FROM_STRANGER && count > 10)) {
 		hole->error = count > INT32_MAX ? RESP_REPLY_BROKEN_MULTIBULK : RESP_REPLY_BROKEN_STRANGER;
 		return RESP_BROKEN;
 	}
@@ -317,7 +330,7 @@ resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct res
 				break;
 		}
 		begin = at;
-		found = resp_read_bulk(bytes, &at, i, known, args, hole);
+		found = resp_read_bulk(bytes, &at, i, source, args, hole);
 		if (found == RESP_CUT)
 			*mark = (struct resp_mark){ i, begin };
 		if (found != RESP_WHOLE)

@@ -2,7 +2,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "proto/large_string.h"
 #include "proto/resp/access/permit.h"
+#include "proto/resp/delegate/parts.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/refusal.h"
 #include "proto/resp/writing.h"
@@ -156,8 +158,13 @@ resp_refer(struct resp_out *out, struct view bytes, uint16_t *pins)
 void
 resp_value(struct resp_compose *c, const struct response *response)
 {
-	head(&c->out, '$', response->value.len);
-	resp_put_value(&c->out, response);
+	if (response_is_large_string(response)) {
+		head(&c->out, '$', response->offset);
+		resp_put_large_string(c, response);
+	} else {
+		head(&c->out, '$', response->value.len);
+		resp_put_value(&c->out, response);
+	}
 	resp_text(&c->out, "\r\n");
 }
 
@@ -327,6 +334,8 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 {
 	if (code == RESP_REPLY_OWNER_TIMEOUT && !resp_may_write(c->run))
 		code = RESP_REPLY_READ_TIMEOUT;
+	if (code == RESP_REPLY_TOO_LARGE && c->reply->facts->ring && !c->reply->facts->ring->has_streams)
+		code = RESP_REPLY_STRING_LATER;
 	if (code == RESP_REPLY_NULL_BULK) {
 		resp_null(c);
 	} else if (code == RESP_REPLY_NULL_ARRAY) {
@@ -346,7 +355,7 @@ resp_compose_reply(struct resp_compose *c, const struct resp_run *run)
 	enum resp_reply_code code = run->requests->local;
 
 	/* An oversized SET has tried to delete the old value. */
-	if (code == RESP_REPLY_TOO_LARGE && run->requests->key.len > 0 &&
+	if (texts[code][0] == '-' && run->requests->key.len > 0 &&
 	    resp_error_of(run->responses->status) != RESP_REPLY_COUNT)
 		code = RESP_REPLY_TOO_LARGE_KEPT;
 	if (code == RESP_REPLY_DENIED)
@@ -369,6 +378,8 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_COUNT;
 	case OP_STATUS_TOO_LARGE:
 		return RESP_REPLY_TOO_LARGE;
+	case OP_STATUS_OVER_LIMIT: /* delegated requests have composers that say more */
+		return RESP_REPLY_STRING_NO_ROOM;
 	case OP_STATUS_BAD_KEY:
 		return RESP_REPLY_BAD_KEY;
 	case OP_STATUS_NOT_A_NUMBER:

@@ -9,11 +9,11 @@
  *   read the command's arguments again where they need them.
  *   The parser's part of the state runs ahead of the composer's, but for `settle`.
  * Text: commands that are not in the input: of a transaction that EXEC runs, or a command of more requests than a pass
- *   has room for. It stands in a block, and passes take from it before anything else.
+ *   has room for. It stands in a piece, and passes take from it before anything else.
  * Threads: the connection's worker. Memory: struct resp_memory, a block, taken when something must be kept; views
  *   borrow from input, text and items.
- * Bounds: RESP_COMMAND_MAX bytes a command, but for a value that a storage command ends with; RESP_ARGS_HELD
- *   arguments, but for commands that take any number of keys or names.
+ * Bounds: RESP_COMMAND_MAX bytes a command, but see length.h; RESP_ARGS_HELD arguments, but for commands that take any
+ *   number of keys or names.
  * Source: Redis serialization protocol specification; Redis 7.4 as the oracle.
  */
 #ifndef PROTO_RESP_RESP_H
@@ -40,15 +40,15 @@ enum {
 	/* a connection's unread bytes stand in one block, with room for what follows */
 	RESP_COMMAND_MAX = BLOCK_MAX - 64 * 1024,
 	RESP_LINE_MAX = 64 * 1024,           /* Redis: PROTO_INLINE_MAX_SIZE */
-	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis: proto-max-bulk-len; more ends the connection */
+	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis' default of proto-max-bulk-len; more ends the connection */
 	RESP_NAME_MAX = 128,
 	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = 20,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
-	/* of a transaction, BLOCK_MAX each: what still fits into the block of resp_memory */
-	RESP_QUEUE_PIECES = 16,
-	/* ... and behind the first one no more of a worker's blocks than one in so many bytes */
-	RESP_QUEUE_SHARE = 4,
+	/* Of a gathered command (gather.h), or a transaction. It leaves room for a script's source, or watched keys. */
+	RESP_TEXT_MAX = LONG_TEXT_MAX - VALUE_LEN_MAX,
+	/* The arguments of such a command, or the commands of such a step. They are read several times within a round. */
+	RESP_LONG_ARGS_MAX = 1 << 21,
 };
 
 enum resp_verb {
@@ -154,10 +154,23 @@ resp_state(struct stream_state *state)
 	return (struct resp_state *)state->bytes;
 }
 
-/* A block that bytes are appended to. */
+/* A block or a long text that bytes are appended to. */
 struct resp_piece {
 	uint8_t *bytes;
 	uint32_t size, len;
+	struct long_text *text; /* NULL: it is a block */
+};
+
+/* A command on its way into a long text (gather.h). */
+struct resp_gather {
+	struct resp_piece piece; /* outside MULTI */
+	uint32_t start;          /* of the command, in its piece */
+	uint32_t bytes_left;     /* of the argument at hand, with its line end */
+	uint32_t args_left;      /* behind that one */
+	uint32_t texts_given;    /* by the pool, when the wait began */
+	uint64_t wait_until_ns;  /* for memory; 0: it does not wait */
+	uint16_t verb;           /* RESP_NONE: none is on its way */
+	bool is_item;            /* only a key and its value are (long.c) */
 };
 
 /* What the requests of a command with several keys have come to so far (tally.c). */
@@ -194,6 +207,7 @@ struct resp_memory {
 	struct resp_piece expanded;   /* commands that were rewritten for their owner (delegate/single.h), likewise */
 	struct resp_piece keys;       /* of the last pass, with their prefixes (database.h) */
 	uint32_t text_at, text_count; /* commands */
+	bool text_is_queue;           /* EXEC has made it */
 	bool text_exec;               /* EXEC has delegated it */
 	uint8_t text_limit;           /* enum step_limit that it has exceeded at its owner, if it writes */
 	uint8_t text_database;        /* that was selected before EXEC */
@@ -221,17 +235,17 @@ struct resp_memory {
 	struct walk chosen;           /* RANDOMKEY: the shard to take a key from */
 	uint64_t gathered_count;
 	struct outq gathered;         /* elements of a reply whose number is not known yet */
-	/* a transaction: commands, each whole within one piece. EXEC makes the pieces the text, one after another. */
-	struct resp_piece queue[RESP_QUEUE_PIECES];
+	/* a transaction: its commands, which EXEC makes the text */
+	struct resp_piece queue;
 	uint32_t queue_count;
-	uint16_t queue_pieces, queue_at;  /* queue_at: of the piece to be text next; 0: nothing is run */
 	struct resp_piece watched;    /* of each key: version, length in four bytes, key */
 	struct resp_survey survey;    /* of the queue */
 	/* a command that is taken as it comes (long.c): items still to come */
 	uint32_t long_left;
 	uint16_t long_verb;
 	bool long_deletes; /* MSET had a value that is too large: the remaining keys are deleted instead */
-	bool oversized;    /* a SET's value is too large, its key is in `made`, and its options are still to come */
+	uint8_t oversized; /* the error of a SET whose key is in `made`, and whose options are still to come; or 0 */
+	struct resp_gather gather;
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
 	/*
@@ -253,6 +267,7 @@ struct resp_args {
 	struct view text;   /* the command's bytes */
 	uint32_t count;     /* arguments, the command's name included; 0: an empty command */
 	uint32_t held;      /* of them in `at` */
+	uint32_t longest;   /* of the arguments that were read, unless it is below 100 */
 	bool quoted;        /* words stand in the piece, not in text */
 	bool is_inline;
 	struct view at[RESP_ARGS_HELD];
@@ -275,23 +290,31 @@ struct resp_hole {
 	uint32_t arg, arg_at, arg_len;
 };
 
+/* It decides on the limits. */
+enum resp_source {
+	RESP_FROM_STRANGER, /* the input of a client that has not logged in */
+	RESP_FROM_CLIENT,
+	RESP_FROM_TEXT,     /* commands that are whole in memory, so there are none */
+};
+
 /*
- * The command that `bytes` begin with. Not `known`: within the limits for strangers. `words`: room to unquote to,
- * or NULL. Of a cut command, args holds those before the hole, and count is what it announced.
+ * The command that a text begins with. `words`: room to unquote to, or NULL. Of a cut command, args holds those before
+ * the hole, and count is what it announced.
  */
-enum resp_found resp_read(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args,
-    struct resp_hole *hole);
+enum resp_found resp_read(struct view bytes, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole);
 
 /*
  * ... when the same bytes, or fewer of them, were read before and left *mark; all zero at first. Only what args holds
  * is read again.
  */
-enum resp_found resp_read_on(struct view bytes, bool known, struct resp_piece *words, struct resp_args *args,
-    struct resp_hole *hole, struct resp_mark *mark);
+enum resp_found resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *words,
+    struct resp_args *args, struct resp_hole *hole, struct resp_mark *mark);
 
 /* One argument, number i of args->count, whose length stands at *at, which moves behind it. */
-enum resp_found resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, bool known, struct resp_args *args,
-    struct resp_hole *hole);
+enum resp_found resp_read_bulk(struct view bytes, uint32_t *at, uint32_t i, enum resp_source source,
+    struct resp_args *args, struct resp_hole *hole);
+/* Only that length, into hole->arg_len. */
+enum resp_found resp_read_length(struct view bytes, uint32_t *at, enum resp_source source, struct resp_hole *hole);
 
 /* Goes through all arguments from `first` (below held, or 0) on. */
 struct resp_walk {
@@ -405,6 +428,7 @@ struct resp_parse {
 	uint32_t at;          /* ... from here */
 	uint32_t text_at;     /* what requests carry */
 	bool replayed;        /* it stands in the connection's text */
+	bool is_gathered;     /* it stands there, or behind the queue, but is parsed for the first time */
 	bool stop;            /* the pass ends behind it */
 	bool retry;           /* ... before it: the next pass has room */
 	bool may_be_long;     /* the pass has a read whose reply may come in parts */
@@ -425,6 +449,10 @@ resp_parse_begin(struct resp_parse *p, struct stream_pass *pass)
 /* The connection's memory, taken if there is none; NULL: no block. */
 struct resp_memory *resp_memory(struct resp_state *state, struct blocks *blocks);
 bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size);
+/* Makes it a long text, or lets that grow. */
+bool resp_piece_lengthen(struct resp_piece *piece, const struct stream_pass *pass, uint64_t size, bool must_grow);
+/* For what the connection needs in order to finish a command: any size, and without waiting. */
+bool resp_piece_demand(struct resp_piece *piece, const struct stream_pass *pass, uint64_t size);
 bool resp_piece_add(struct resp_piece *piece, struct blocks *blocks, const void *bytes, uint32_t len);
 void resp_piece_give(struct resp_piece *piece, struct blocks *blocks);
 
@@ -460,6 +488,8 @@ bool resp_goes_on(const struct resp_parse *p);
 bool resp_is_over(struct resp_parse *p);
 /* The last part of a command that goes on has been asked for. */
 void resp_went_on(struct resp_parse *p);
+/* Runs, queues or refuses the command at hand, which is whole. */
+void resp_run_command(struct resp_parse *p);
 /* Why the command at hand is not even queued, or COMPOSED; finds it by its name. */
 enum resp_reply_code resp_objection(struct resp_parse *p);
 /* The same for a command of which only the arguments in args.at have come. */
@@ -473,15 +503,15 @@ bool resp_oversized_begin(struct resp_parse *p, const struct resp_hole *hole);
 bool resp_long_begin(struct resp_parse *p, const struct resp_hole *hole);
 /* Items of it, as many as have room and are whole. */
 void resp_long_parse(struct resp_parse *p);
-/* The same for such a command in a transaction's text, from its head, which is in p->args, or from its next item. */
-void resp_long_replay_head(struct resp_parse *p);
-void resp_long_replay(struct resp_parse *p);
-/* Appends bytes to the transaction's queue, within one piece. Returns QUEUED or an error. */
-enum resp_reply_code resp_queue_bytes(struct resp_parse *p, struct view bytes);
-/* Counts a queued command or aborts the transaction, and makes `code` the reply. */
-void resp_end_queued(struct resp_parse *p, enum resp_reply_code code);
+/* For gather.c: an item in p->args, which is whole or has this hole. */
+void resp_long_take_item(struct resp_parse *p);
+void resp_long_refuse_item(struct resp_parse *p, const struct resp_hole *hole);
+/* Likewise, a command. Returns false unless it is an MSET. */
+bool resp_long_refuse_gathered(struct resp_parse *p, const struct resp_hole *hole);
 /* Runs the transaction in the connection's text without delegating it. */
 void resp_exec_in_passes(struct resp_parse *p);
+/* Refuses the command at p->at with the hole's error, and skips the rest of it. */
+void resp_stop_refused(struct resp_parse *p, const struct resp_hole *hole);
 /* The protocol is broken: the connection ends with the hole's error. */
 void resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole);
 /* Commands of the connection's text, as many as have room. */
@@ -489,14 +519,12 @@ void resp_parse_text(struct resp_parse *p);
 /* Ends MULTI, WATCH: their blocks go back. */
 void resp_forget_transaction(struct resp_state *state, struct blocks *blocks);
 void resp_forget_watched(struct resp_state *state, struct blocks *blocks);
-/* Whether there are commands in the text, or in pieces that are to be text. */
+/* Whether there are commands in the text. */
 bool resp_text_left(const struct resp_memory *memory);
 /* Gives back text that has been run, and whatever the command that went on has gathered. */
 void resp_forget_text(struct resp_memory *memory, struct blocks *blocks);
 /* As stream_protocol.release. */
 void resp_release(struct stream_state *state, struct blocks *blocks);
-/* Gives back the queue, but for what has become text. */
-void resp_forget_queue(struct resp_memory *memory, struct blocks *blocks);
 
 /* An expiry from an argument: seconds or milliseconds, absolute or from now on. False: refused. */
 bool resp_expiry(struct resp_parse *p, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms);

@@ -4,7 +4,7 @@
 static bool
 is_in_transaction(const struct resp_parse *p)
 {
-	return p->replayed && p->state->memory->queue_at > 0;
+	return p->replayed && p->state->memory->text_is_queue;
 }
 
 /* A request that waits is alone in its pass, so the connection's earlier writes have been answered. */

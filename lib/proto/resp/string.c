@@ -1,6 +1,8 @@
 /* string.c - commands on values: GET, SET and their kin, counters, ranges, several keys at once. */
+#include "proto/large_string.h"
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate/delegate.h"
+#include "proto/resp/delegate/single.h"
+#include "proto/resp/length.h"
 #include "proto/resp/refusal.h"
 
 /* --- expiries ----------------------------------------------------------------------- */
@@ -117,6 +119,16 @@ resp_parse_get(struct resp_parse *p)
 	resp_key_request(p, OP_GET, p->args.at[1]);
 }
 
+/* Only the owner can compare and store long values as one step. Returns whether the command goes there. */
+static bool
+delegates_comparison(struct resp_parse *p)
+{
+	if (!resp_is_long(&p->args) || (p->state->mode & RESP_MODE_NESTED))
+		return false;
+	resp_delegate_handled(p);
+	return true;
+}
+
 /* SET, SETNX, SETEX, PSETEX, GETSET. */
 void
 resp_parse_set(struct resp_parse *p)
@@ -137,7 +149,7 @@ resp_parse_set(struct resp_parse *p)
 	} else if (p->args.count > 3 && !resp_set_options(p, args + 3, p->args.count - 3, false, &options)) {
 		return;
 	}
-	if (options.equal.data && !resp_room(p, RESP_IFEQ_REQUESTS))
+	if (options.equal.data && (delegates_comparison(p) || !resp_room(p, RESP_IFEQ_REQUESTS)))
 		return;
 	request = resp_key_request(p, OP_SET, args[1]);
 	if (!request)
@@ -155,7 +167,8 @@ resp_compose_set(struct resp_compose *c, const struct resp_run *run)
 
 	if (resp_failed(c, response))
 		return;
-	if (run->count == RESP_IFEQ_REQUESTS && response->status == OP_STATUS_OK)
+	if (run->count == RESP_IFEQ_REQUESTS && response->status == OP_STATUS_OK &&
+	    run->requests[1].value.len <= VALUE_LEN_MAX)
 		resp_bulk(&c->out, run->requests[1].value); /* the guard has found that this was there */
 	else if (run->count == RESP_IFEQ_REQUESTS)
 		resp_compose_value(c, run);
@@ -204,7 +217,7 @@ resp_parse_getdel(struct resp_parse *p)
 void
 resp_parse_delifeq(struct resp_parse *p)
 {
-	struct request *request = resp_key_request(p, OP_DELETE, p->args.at[1]);
+	struct request *request = delegates_comparison(p) ? NULL : resp_key_request(p, OP_DELETE, p->args.at[1]);
 
 	if (!request)
 		return;
@@ -310,8 +323,9 @@ resp_parse_append(struct resp_parse *p)
 
 	if (!request)
 		return;
-	request->options = REQUEST_CREATE_EMPTY;
+	request->options = REQUEST_CREATE_EMPTY | REQUEST_MAY_PAGE;
 	request->value = p->args.at[2];
+	p->pass->settle = true; /* a write of pages may have to wait */
 }
 
 void
@@ -333,43 +347,32 @@ resp_compose_strlen(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_getrange(struct resp_parse *p)
 {
-	int64_t number;
+	struct request *request;
+	int64_t first, last;
 
-	if (!resp_number(p->args.at[2], &number) || !resp_number(p->args.at[3], &number))
+	if (!resp_number(p->args.at[2], &first) || !resp_number(p->args.at[3], &last))
 		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-	else
-		resp_key_request(p, OP_GET, p->args.at[1]);
+	else if ((request = resp_key_request(p, OP_GET, p->args.at[1])))
+		request_want_bytes(request, first, last);
 }
 
+/* The owner has cut a large string already. */
 void
 resp_compose_getrange(struct resp_compose *c, const struct resp_run *run)
 {
 	struct response part = *run->responses;
-	struct resp_args args;
-	int64_t from, to, len = part.value.len;
 
 	if (part.status != OP_STATUS_OK || resp_is_collection(&part)) {
 		if (!resp_string_failed(c, &part))
 			resp_bulk_text(&c->out, "");
 		return;
 	}
-	resp_args_of(c, run, &args);
-	resp_number(args.at[2], &from);
-	resp_number(args.at[3], &to);
-	if (from < 0 && to < 0 && from > to) {
-		resp_bulk_text(&c->out, "");
-		return;
+	if (part.total_len <= VALUE_LEN_MAX) {
+		const struct byte_range range = request_bytes(run->requests, part.value.len);
+
+		part.value = view_of(range.len > 0 ? part.value.data + range.from : NULL, range.len);
+		part.client_flags = 0;
 	}
-	from = from < 0 ? from + len : from;
-	to = to < 0 ? to + len : to;
-	from = from < 0 ? 0 : from;
-	to = to < 0 ? 0 : to;
-	to = to >= len ? len - 1 : to;
-	if (from > to || len == 0) {
-		resp_bulk_text(&c->out, "");
-		return;
-	}
-	part.value = view_of(part.value.data + from, (uint32_t)(to - from + 1));
 	resp_value(c, &part);
 }
 
@@ -386,11 +389,12 @@ resp_parse_setrange(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_BAD_OFFSET);
 	} else if (value.len == 0) {
 		resp_key_request(p, OP_META, p->args.at[1]);
-	} else if (offset > VALUE_LEN_MAX - value.len) {
+	} else if (offset > STRING_LEN_MAX - (int64_t)value.len) {
 		resp_refuse(p, RESP_REPLY_TOO_LARGE);
 	} else if ((request = resp_key_request(p, OP_SETRANGE, p->args.at[1]))) {
 		request->offset = (uint32_t)offset;
 		request->value = value;
+		p->pass->settle = true; /* as for APPEND */
 	}
 }
 
@@ -477,13 +481,13 @@ wants_rollback(const struct resp_parse *p, uint32_t pairs)
 static void
 begin_each(struct resp_parse *p, uint32_t step, uint32_t n)
 {
+	const bool is_long = n > FRAME_OPS_MAX || (n > 1 && resp_is_long(&p->args));
 	struct resp_walk walk = resp_walk_from(&p->args, 1);
 	enum resp_span span;
 
-	if ((n > FRAME_OPS_MAX || (step == 2 && wants_rollback(p, n))) && !resp_reads_at_replicas(p) &&
-	    resp_delegate_command(p))
+	if ((is_long || (step == 2 && wants_rollback(p, n))) && !resp_reads_at_replicas(p) && resp_delegate_command(p))
 		return;
-	span = resp_span_max(resp_span_of_keys(p, 1, step, n), n > FRAME_OPS_MAX ? SPAN_PASSES : SPAN_ATOMIC);
+	span = resp_span_max(resp_span_of_keys(p, 1, step, n), is_long ? SPAN_PASSES : SPAN_ATOMIC);
 	if (n > 1 && resp_refuse_span(p, resp_exceeds_message(p, p->args.text.len) ? SPAN_PASSES : span, KIND_PLAIN))
 		return;
 	if (n > FRAME_OPS_MAX) {
@@ -609,7 +613,7 @@ static void
 begin_msetnx(struct resp_parse *p, uint32_t pairs)
 {
 	enum resp_span span = resp_span_max(resp_span_of_keys(p, 1, 2, pairs),
-	    2 * pairs > FRAME_OPS_MAX ? SPAN_PASSES : SPAN_ATOMIC);
+	    2 * pairs > FRAME_OPS_MAX || resp_is_long(&p->args) ? SPAN_PASSES : SPAN_ATOMIC);
 	struct resp_walk guards = resp_walk_from(&p->args, 1), sets = guards;
 	uint32_t first = p->pass->count;
 

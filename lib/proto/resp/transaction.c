@@ -1,7 +1,7 @@
 /*
  * transaction.c - MULTI, EXEC and DISCARD.
  *
- * MULTI queues commands as they came, in blocks; EXEC makes them the connection's text and runs it. It asks by guards
+ * MULTI queues commands as they came, in one piece; EXEC makes them the connection's text and runs it. It asks by guards
  * whether the watched keys (watch.c) still have their versions.
  * EXEC delegates the transaction to the owner of its keys if it can (delegate/). Otherwise it is one step only if it
  * fits into one pass (atomic.h). Any other is refused, or if resp.non_atomic allows it, runs in several passes, the
@@ -86,7 +86,7 @@ discard_queue(struct resp_parse *p, enum resp_reply_code code)
 
 	memory->going = RESP_NONE;
 	memory->text_at = memory->text.len;
-	resp_forget_queue(memory, p->pass->blocks);
+	memory->text_is_queue = false;
 	resp_refuse(p, code);
 	p->stop = true;
 }
@@ -244,15 +244,15 @@ prepare_delegation(struct resp_parse *p, struct resp_survey *survey)
 {
 	struct resp_memory *memory = p->state->memory;
 	struct reader in = resp_piece_reader(&memory->watched);
-	uint32_t len = memory->queue[0].len + memory->watched.len;
+	uint32_t len = memory->queue.len + memory->watched.len;
 	struct view key;
 	uint64_t version;
 
 	*survey = memory->survey;
 	while (resp_watched_next(&in, &key, &version))
 		resp_survey_key(survey, p->pass->facts, key);
-	return memory->queue_pieces == 1 && resp_can_delegate(p, survey, len) &&
-	    resp_piece_reserve(&memory->queue[0], p->pass->blocks, len);
+	return memory->queue_count > 0 && memory->queue_count <= RESP_LONG_ARGS_MAX && resp_can_delegate(p, survey, len) &&
+	    resp_piece_demand(&memory->queue, p->pass, len);
 }
 
 void
@@ -279,8 +279,7 @@ resp_parse_exec(struct resp_parse *p)
 	if (delegates && !resp_delegation_has_room(p))
 		return;
 	if (delegates && survey.has_scripts)
-		delegates = resp_expand_scripts(p, view_of(memory->queue[0].bytes, memory->queue[0].len),
-		    memory->watched.len);
+		delegates = resp_expand_scripts(p, view_of(memory->queue.bytes, memory->queue.len), memory->watched.len);
 	/* Otherwise a pass of its own, so that as much as possible is in one. */
 	if (!delegates && p->pass->count > 0) {
 		p->retry = true;
@@ -291,8 +290,9 @@ resp_parse_exec(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_EMPTY);
 		return;
 	}
-	memory->text = memory->queue_pieces > 0 ? memory->queue[0] : (struct resp_piece){ 0 };
-	memory->queue_at = memory->queue_pieces > 0;
+	memory->text = memory->queue;
+	memory->queue = (struct resp_piece){ 0 };
+	memory->text_is_queue = memory->text.len > 0;
 	memory->text_count = memory->queue_count;
 	memory->text_at = 0;
 	memory->spent = memory->watched;

@@ -6,6 +6,7 @@
 #include "serve/notify/blocked.h"
 
 enum { LOOKS_PER_PAGE = 256 }; /* connections; a line takes about a microsecond */
+enum { RETRY_MS = 2 };         /* other workers do not report that they have given a long text back */
 
 bool
 clients_is_open(const struct serve *serve, uint32_t connection)
@@ -97,12 +98,14 @@ clients_execute(struct serve *serve, const struct now *now, const struct request
 		take_page(serve, now, request, response);
 }
 
-/* --- CLIENT PAUSE ----------------------------------------------------------------------------- */
+/* --- held connections ------------------------------------------------------------------------- */
 
 void
-clients_hold(struct serve *serve, struct turn *turn)
+clients_hold(struct serve *serve, struct turn *turn, bool lacks_memory)
 {
-	CHECK(serve->config.relays && serve->facts.facts.meter.pause != PAUSE_NONE);
+	CHECK(serve->config.relays);
+	if (lacks_memory && serve->facts.retry_ns == 0)
+		serve->facts.retry_ns = serve->streams.now_ns + RETRY_MS * NS_PER_MS;
 	serve->facts.table[turn->id.index].is_held = serve->notifies = true;
 	if (serve->facts.facts.meter.pause > serve->facts.held_under)
 		serve->facts.held_under = serve->facts.facts.meter.pause;
@@ -115,8 +118,10 @@ clients_round(struct serve *serve, const struct now *now)
 {
 	struct facts *facts = &serve->facts;
 
-	if (facts->held_under == PAUSE_NONE || insight_pause(serve->insight, now->mono_ns) >= facts->held_under)
+	if ((facts->retry_ns == 0 || now->mono_ns < facts->retry_ns) &&
+	    (facts->held_under == PAUSE_NONE || insight_pause(serve->insight, now->mono_ns) >= facts->held_under))
 		return;
+	facts->retry_ns = 0;
 	facts->held_under = PAUSE_NONE;
 	for (uint32_t i = 0; i < facts->index_end; i++) {
 		if (!facts->table[i].is_held || !clients_is_open(serve, i))

@@ -22,9 +22,9 @@ void clients_kill(struct serve *serve, uint32_t connection) ON_WORKER;
 void clients_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response) ON_WORKER;
 
-/* The connection's next command must wait until the pause changes. */
-void clients_hold(struct serve *serve, struct turn *turn) ON_WORKER;
-/* Once a burst: gives those connections a turn again if it has. */
+/* The connection's next command must wait until the pause changes, or a moment for memory. */
+void clients_hold(struct serve *serve, struct turn *turn, bool lacks_memory) ON_WORKER;
+/* Once a burst: gives those connections a turn again when that is over. */
 void clients_round(struct serve *serve, const struct now *now) ON_WORKER;
 
 #endif

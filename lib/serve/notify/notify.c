@@ -48,7 +48,7 @@ is_in_use(const struct serve *serve)
 	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
 	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
 	    serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first ||
-	    serve->monitors.first || serve->facts.held_under != PAUSE_NONE;
+	    serve->monitors.first || serve->facts.held_under != PAUSE_NONE || serve->facts.retry_ns != 0;
 }
 
 void

@@ -175,32 +175,22 @@ may_listen(const struct acl_user *user, const struct subscriber *subscriber)
 	return true;
 }
 
-/* Judges at most `count` commands. One that is taken as it comes (long.c) counts as denied. */
+/* Judges at most `count` commands. One that is still on its way (gather.h) counts as denied. */
 static bool
-may_run_text(struct resp_question *question, struct view text, uint32_t count)
+may_run_text(struct resp_question q, struct view text, uint32_t count)
 {
-	struct resp_question q = *question;
 	const struct resp_command *container;
 	struct resp_hole hole;
 	struct resp_args args;
 
 	for (q.args = &args; text.len > 0 && count > 0; text = view_after(text, args.text.len), count--) {
-		if (resp_read(text, true, NULL, &args, &hole) != RESP_WHOLE || args.is_inline || args.count == 0)
+		if (resp_read(text, NULL, &args, &hole) != RESP_WHOLE || args.is_inline || args.count == 0)
 			return false;
 		q.command = resp_command_find(args.at, args.held, &container);
 		if (!q.command || resp_judge(&q).reason != ACL_ALLOWED)
 			return false;
-		question->database = q.database = resp_database_behind(&q);
+		q.database = resp_database_behind(&q);
 	}
-	return true;
-}
-
-static bool
-may_run_queue(struct resp_question question, const struct resp_memory *memory)
-{
-	for (uint32_t i = memory->queue_at; i < memory->queue_pieces; i++)
-		if (!may_run_text(&question, view_of(memory->queue[i].bytes, memory->queue[i].len), UINT32_MAX))
-			return false;
 	return true;
 }
 
@@ -211,7 +201,7 @@ may_go_on(struct resp_question question, const struct resp_memory *memory)
 		return acl_allows_command(question.user, memory->long_verb) &&
 		    question.user->databases == ACL_ALL_DATABASES;
 	return memory->going == RESP_NONE || !(resp_command(memory->going)->flags & RESP_FLAG_BLOCKING) ||
-	    may_run_text(&question, view_after(view_of(memory->text.bytes, memory->text.len), memory->text_at), 1);
+	    may_run_text(question, view_after(view_of(memory->text.bytes, memory->text.len), memory->text_at), 1);
 }
 
 /* A client that caches may hold keys that it may no longer read, and drops them when its connection ends. */
@@ -232,7 +222,8 @@ resp_survives_reload(const struct stream_facts *facts, const struct stream_clien
 		return true;
 	if ((state->shown & RESP_SHOWN_TRACKS) || (state->memory && !may_go_on(question, state->memory)))
 		return false;
-	if ((state->mode & RESP_MODE_MULTI) && state->memory && !may_run_queue(question, state->memory))
+	if ((state->mode & RESP_MODE_MULTI) && state->memory &&
+	    !may_run_text(question, view_of(state->memory->queue.bytes, state->memory->queue.len), UINT32_MAX))
 		state->mode |= RESP_MODE_ABORTED;
 	return true;
 }

@@ -6,6 +6,7 @@
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/length.h"
 #include "proto/resp/pubsub.h"
 #include "proto/rights.h"
 #include "ring/slot.h"
@@ -69,7 +70,7 @@ resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, 
 		return false;
 	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) : survey->keys == 0)
 		return false;
-	return !survey->crosses_slots && !survey->must_stay && len <= VALUE_LEN_MAX;
+	return !survey->crosses_slots && !survey->must_stay && len <= resp_delegation_len_max(p->pass->facts);
 }
 
 bool

@@ -5,6 +5,7 @@
 #include "proto/resp/access/permit.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/length.h"
 #include "proto/resp/pubsub.h"
 #include "proto/resp/script_cache.h"
 #include "proto/resp/share.h"
@@ -148,9 +149,12 @@ expand_queued(struct resp_parse *p, const struct resp_args *args)
 	bool found;
 
 	if (!(command->flags & RESP_FLAG_SCRIPT))
-		return resp_piece_add(piece, p->pass->blocks, args->text.data, args->text.len);
+		return resp_piece_demand(piece, p->pass, (uint64_t)piece->len + args->text.len) &&
+		    resp_piece_add(piece, p->pass->blocks, args->text.data, args->text.len);
+	if (args->at[1].len > VALUE_LEN_MAX)
+		return false;
 	found = find_source(p->pass->facts, command, args, &source);
-	if (!resp_piece_reserve(piece, p->pass->blocks, piece->len + expanded_len(args, found ? &source : NULL)))
+	if (!resp_piece_demand(piece, p->pass, piece->len + expanded_len(args, found ? &source : NULL)))
 		return false;
 	if (found)
 		remember(p->pass->facts, &source);
@@ -170,10 +174,10 @@ resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_le
 	for (uint32_t at = 0; fits && at < commands.len; at += args.text.len) {
 		struct view rest = view_of(commands.data + at, commands.len - at);
 
-		CHECK(resp_read(rest, true, NULL, &args, &hole) == RESP_WHOLE);
-		fits = expand_queued(p, &args) && piece->len + more_len <= VALUE_LEN_MAX;
+		CHECK(resp_read(rest, NULL, &args, &hole) == RESP_WHOLE);
+		fits = expand_queued(p, &args) && piece->len + more_len <= resp_delegation_len_max(p->pass->facts);
 	}
-	if (fits && resp_piece_reserve(piece, p->pass->blocks, piece->len + more_len))
+	if (fits && resp_piece_demand(piece, p->pass, piece->len + more_len))
 		return true;
 	resp_piece_give(piece, p->pass->blocks);
 	return false;
@@ -199,7 +203,8 @@ find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, cons
 		return facts->scripts_off ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_SCRIPTS_LATER;
 	if (survey->crosses_slots)
 		return facts->clustered ? RESP_REPLY_SCRIPT_CROSS_SLOT : RESP_REPLY_SCRIPT_CROSS_SHARD;
-	return expanded_len(&p->args, source) > VALUE_LEN_MAX ? RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
+	return expanded_len(&p->args, source) > resp_delegation_len_max(facts) ? RESP_REPLY_SCRIPT_TOO_LONG :
+	    RESP_REPLY_COMPOSED;
 }
 
 /* Interpreters know their compiled scripts by digests in lower case. A replayed SCRIPT FLUSH may share the pass. */
@@ -287,6 +292,8 @@ check_arguments(const struct resp_parse *p, int64_t *keys)
 
 	if (is_by_digest(p->command) && (p->state->mode & RESP_MODE_NESTED ? len == 0 : len != RESP_DIGEST_LEN))
 		return RESP_REPLY_NO_SCRIPT;
+	if (len > VALUE_LEN_MAX + (p->state->mode & RESP_MODE_NESTED ? RESP_DIGEST_LEN : 0))
+		return RESP_REPLY_SCRIPT_TOO_LONG;
 	if (!resp_number(p->args.at[KEYS_ARG - 1], keys))
 		return RESP_REPLY_NOT_INTEGER;
 	if (*keys > (int64_t)p->args.count - KEYS_ARG)
@@ -303,13 +310,13 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 	resp_survey_command(&survey, p);
 	obstacle = find_obstacle(p, &survey, source);
 	/* A transaction with a command like INFO is one step only if no script ends its pass. */
-	if (source->script.known != 0 && p->replayed && p->state->memory->survey.must_stay)
+	if (source->script.known != 0 && !resp_is_long(&p->args) && p->replayed && p->state->memory->survey.must_stay)
 		obstacle = RESP_REPLY_NOT_ATOMIC;
 	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
 		remember(p->pass->facts, source);
 	if (obstacle == RESP_REPLY_COMPOSED)
 		delegate_script(p, &survey, source);
-	else if (source->script.known == 0)
+	else if (source->script.known == 0 || resp_is_long(&p->args))
 		resp_refuse(p, obstacle);
 	else if (!resp_permits_known_script(p))
 		resp_deny(p);

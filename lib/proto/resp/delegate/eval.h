@@ -7,10 +7,10 @@
  *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/share.h).
  *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
- *   resp.scripts off, for keys beyond the scope, beyond the size of a message, and in a transaction that must stay.
+ *   resp.scripts off, for keys beyond the scope, for arguments that are too long, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
  * Memory: the connection's piece `expanded`, until the pass is answered.
- * Bounds: an expanded command has at most VALUE_LEN_MAX bytes.
+ * Bounds: a script has at most VALUE_LEN_MAX bytes, and an expanded command resp_delegation_len_max().
  */
 #ifndef PROTO_RESP_DELEGATE_EVAL_H
 #define PROTO_RESP_DELEGATE_EVAL_H

@@ -6,6 +6,7 @@
 #include "proto/resp/delegate/blocking.h"
 #include "proto/resp/hash_operation.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/length.h"
 #include "proto/resp/refusal.h"
 
 /* The owner takes only RESP arrays. */
@@ -45,7 +46,7 @@ resp_delegate_handled(struct resp_parse *p)
 	if (survey.crosses_slots) {
 		resp_refuse(p,
 		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
-	} else if (p->args.text.len > VALUE_LEN_MAX) {
+	} else if (p->args.text.len > resp_delegation_len_max(p->pass->facts)) {
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {
 		return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),

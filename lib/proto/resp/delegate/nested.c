@@ -4,6 +4,7 @@
 #include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/length.h"
 #include "ring/slot.h"
 
 void
@@ -11,7 +12,7 @@ resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, st
 {
 	nested->blocks = blocks;
 	nested->facts = (struct stream_facts){ .worker_count = 1, .one_writer = true, .non_atomic = NON_ATOMIC_ALL,
-		.scripts_off = node->scripts_off, .pubsub = node->pubsub };
+		.scripts_off = node->scripts_off, .pubsub = node->pubsub, .gaps = &nested->gaps };
 }
 
 void
@@ -51,6 +52,7 @@ static enum resp_reply_code
 find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 {
 	const struct resp_command *container, *command = resp_command_find(p->args.at, p->args.held, &container);
+	enum resp_reply_code refusal;
 	struct resp_keys keys;
 	struct view key;
 
@@ -62,6 +64,9 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 	if (!is_listing(command->verb) &&
 	    (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) || command->verb == RESP_UNWATCH))
 		return RESP_REPLY_CALL_FORBIDDEN;
+	if (resp_is_long(&p->args) && (refusal = resp_length_refusal(p->pass->facts, command, p->args.longest)) !=
+	    RESP_REPLY_COMPOSED)
+		return refusal;
 	if (p->pass->facts->script_user != 0 && !resp_permits(p))
 		return RESP_REPLY_DENIED;
 	if (is_listing(command->verb))
@@ -88,12 +93,11 @@ resp_nested_call(struct resp_nested *nested, struct view text, const struct resp
 }
 
 void
-resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct resp_hole *hole)
+resp_nested_parse_call(struct resp_parse *p)
 {
 	const struct resp_nested *nested = (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
-	enum resp_reply_code refusal = found == RESP_WHOLE ? find_refusal(p, &nested->rules) : hole->error;
+	enum resp_reply_code refusal = find_refusal(p, &nested->rules);
 
-	CHECK(found == RESP_WHOLE || found == LIMIT_REFUSALS);
 	if (refusal == RESP_REPLY_COMPOSED) {
 		p->command->parse(p);
 		return;
@@ -103,7 +107,6 @@ resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct
 		return;
 	}
 	p->command = NULL;
-	p->args.text.len = p->state->memory->text.len;
 	resp_refuse(p, refusal);
 }
 
@@ -116,7 +119,7 @@ resp_nested_permits(struct resp_nested *nested, struct view text)
 	struct resp_hole hole;
 	struct resp_args args;
 
-	if (resp_read(text, true, NULL, &args, &hole) != RESP_WHOLE)
+	if (resp_read(text, NULL, &args, &hole) != RESP_WHOLE)
 		return question.user->is_unrestricted;
 	question.command = resp_command_find(args.at, args.held, &container);
 	question.args = &args;
@@ -156,6 +159,7 @@ resp_nested_compose(struct resp_nested *nested, uint32_t from, uint32_t end, int
 	bool has_memory;
 
 	CHECK(*work_left >= 0);
+	nested->gaps.count = 0;
 	has_memory = resp_compose_pass(&reply);
 	*work_left = reply.unfinished ? -1 : *work_left - (int64_t)reply.work;
 	return has_memory && *work_left >= 0;

@@ -18,6 +18,14 @@ struct resp_call_rules {
 	uint16_t slot; /* or else use those of this slot; SLOT_COUNT: none */
 };
 
+/* Where the replies lack the bytes of large strings (proto/large_string.h). */
+struct resp_gaps {
+	uint32_t count;
+	struct resp_gap {
+		uint32_t at, number;
+	} all[FRAME_OPS_MAX];
+};
+
 struct resp_nested {
 	struct stream_facts facts;
 	struct stream_state state;
@@ -28,6 +36,7 @@ struct resp_nested {
 	struct request requests[FRAME_OPS_MAX];
 	struct response responses[FRAME_OPS_MAX];
 	uint32_t count;
+	struct resp_gaps gaps;   /* of the last replies that were composed */
 	struct resp_parse parse; /* of the last pass; `args` are those of a script or a handled command there */
 };
 
@@ -42,7 +51,7 @@ bool resp_nested_permits(struct resp_nested *nested, struct view text);
 /* Makes a script's command the text. If the rules forbid it, its reply is an error. */
 void resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
 /* For resp_parse_text(), which has read that command. */
-void resp_nested_parse_call(struct resp_parse *p, enum resp_found found, const struct resp_hole *hole);
+void resp_nested_parse_call(struct resp_parse *p);
 /* Sets `requests` and `count`. Returns false if the text is malformed, or has a command that may not be delegated. */
 bool resp_nested_parse(struct resp_nested *nested);
 /* Whether a pass can be composed up to this request, without it. */

@@ -1,7 +1,7 @@
 #include "proto/resp/delegate/parts.h"
 
 #include "proto/part.h"
-#include "proto/resp/delegate/delegation.h"
+#include "proto/resp/delegate/nested.h"
 #include "proto/resp/refusal.h"
 
 enum { REFUSALS_MAX = 16 };
@@ -58,28 +58,50 @@ has_parts(const struct resp_run *run)
 	return request->op == OP_GET && run->command->compose == resp_compose_hash_all;
 }
 
-struct resp_open_account *
-resp_note_parts(struct resp_compose *c, const struct resp_run *run)
+static struct resp_parts *
+add_parts(struct resp_compose *c, struct view key, const struct response *response, uint16_t verb)
 {
-	const struct request *request = run->requests;
 	struct resp_parts *parts, **end;
 
-	if (!has_parts(run) || c->out.muted)
+	if (c->out.muted)
 		return NULL;
 	parts = resp_memory(c->state, c->reply->blocks) ?
-	    blocks_take(c->reply->blocks, (uint32_t)sizeof *parts + request->key.len) : NULL;
+	    blocks_take(c->reply->blocks, (uint32_t)sizeof *parts + key.len) : NULL;
 	c->out.failed |= !parts;
 	if (!parts)
 		return NULL;
-	*parts = (struct resp_parts){ .handle = run->responses->number, .left = run->responses->offset,
-		.key_len = request->key.len, .verb = request->op == OP_GET ? request->verb : RESP_NONE };
-	memcpy(parts->key, request->key.data, request->key.len);
+	*parts = (struct resp_parts){ .handle = response->number, .left = response->offset, .key_len = key.len,
+		.verb = verb };
+	memcpy(parts->key, key.data, key.len);
 	for (end = &c->state->memory->parts; *end;)
 		end = &(*end)->next;
 	*end = parts;
 	resp_flush(&c->out);
 	c->out.queue = &parts->behind;
-	return &parts->account;
+	return parts;
+}
+
+struct resp_open_account *
+resp_note_parts(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct request *request = run->requests;
+	struct resp_parts *parts = !has_parts(run) ? NULL :
+	    add_parts(c, request->key, run->responses, request->op == OP_GET ? request->verb : RESP_NONE);
+
+	return parts ? &parts->account : NULL;
+}
+
+void
+resp_put_large_string(struct resp_compose *c, const struct response *response)
+{
+	struct resp_gaps *gaps = c->reply->facts->gaps;
+
+	if (!gaps) {
+		add_parts(c, response->key, response, RESP_NONE);
+		return;
+	}
+	CHECK(gaps->count < FRAME_OPS_MAX);
+	gaps->all[gaps->count++] = (struct resp_gap){ c->out.queue->len + c->out.used, (uint32_t)response->number };
 }
 
 void
@@ -125,7 +147,7 @@ resp_compose_part(struct resp_compose *c)
 	parts->account.ns += response->version + meter_since(meter, began_ns);
 	if (parts->left > 0)
 		return;
-	if (meter->stats)
+	if (meter->stats && parts->account.verb != RESP_NONE) /* a command with strings was counted at once */
 		resp_account_close(c, &parts->account);
 	resp_flush(&c->out);
 	outq_splice(c->out.queue, &parts->behind);

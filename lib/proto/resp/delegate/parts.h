@@ -28,6 +28,8 @@ void resp_compose_part(struct resp_compose *c);
  * where to keep the command's account. Otherwise it is NULL.
  */
 struct resp_open_account *resp_note_parts(struct resp_compose *c, const struct resp_run *run);
+/* In place of the bytes of a large string (proto/large_string.h). */
+void resp_put_large_string(struct resp_compose *c, const struct response *response);
 /* Where the next reply goes. */
 struct outq *resp_parts_queue(const struct resp_state *state);
 void resp_forget_parts(struct resp_memory *memory, struct blocks *blocks);

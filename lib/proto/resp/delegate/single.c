@@ -52,7 +52,7 @@ reserve(struct resp_parse *p, uint64_t len)
 		return true;
 	if (is_followed && len < JOINED_BYTES_MAX)
 		len = len * JOINED_COUNT < JOINED_BYTES_MAX ? len * JOINED_COUNT : JOINED_BYTES_MAX;
-	return resp_piece_reserve(&memory->expanded, p->pass->blocks, len);
+	return resp_piece_demand(&memory->expanded, p->pass, len);
 }
 
 bool
@@ -90,14 +90,15 @@ resp_read_single(struct resp_parse *p, const struct request *request, const stru
 
 	if (!delegation->is_one_command || delegation->watched.len > 0 ||
 	    (delegation->rules.are_withheld && key_database(request->key) != 0) ||
-	    resp_read(delegation->commands, true, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
+	    resp_read(delegation->commands, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
 	    p->args.count == 0 || p->args.text.len != delegation->commands.len)
 		return false;
 	/* The verb does not travel between nodes. */
 	p->command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
 	if (!p->command || !resp_command_has_name(p->command, p->args.at[0]))
 		p->command = resp_command_find(p->args.at, p->args.held, &container);
-	return p->command && (p->command->flags & RESP_FLAG_HANDLED) && resp_command_arity(p->command, p->args.count);
+	return p->command && (p->command->flags & RESP_FLAG_HANDLED) && resp_command_arity(p->command, p->args.count) &&
+	    p->args.longest <= VALUE_LEN_MAX;
 }
 
 void

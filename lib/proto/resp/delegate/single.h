@@ -8,7 +8,7 @@
  *   transaction, is the only request of a nested pass.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
- * Bounds: a command has at most VALUE_LEN_MAX bytes.
+ * Bounds: a command has at most resp_delegation_len_max() bytes.
  */
 #ifndef PROTO_RESP_DELEGATE_SINGLE_H
 #define PROTO_RESP_DELEGATE_SINGLE_H
@@ -17,7 +17,7 @@
 
 /* The error of a command whose handler an owner may lack, or else RESP_REPLY_COMPOSED. `ring` may be NULL. */
 enum resp_reply_code resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring);
-/* Makes the request for the command at hand, which has a handler. Returns NULL if it is refused, or must wait. */
+/* Makes the request for the command at hand, which is no script. Returns NULL if it is refused, or must wait. */
 struct request *resp_delegate_handled(struct resp_parse *p);
 
 /* At least the length of a command as a RESP array. */

@@ -107,7 +107,7 @@ next_queued(struct view *text, struct resp_args *args)
 	const struct resp_command *container;
 	struct resp_hole hole;
 
-	if (text->len == 0 || resp_read(*text, true, NULL, args, &hole) != RESP_WHOLE)
+	if (text->len == 0 || resp_read(*text, NULL, args, &hole) != RESP_WHOLE)
 		return NULL;
 	*text = view_after(*text, args->text.len);
 	return resp_command_find(args->at, args->held, &container);

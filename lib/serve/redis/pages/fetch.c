@@ -82,7 +82,7 @@ fetch_list(struct serve *serve, const struct now *now, struct writer *out, uint3
 		/* No resync would end the wait for one of which the shard has nothing. */
 		if (!is_in_sync(serve, &wanted) && !wanted.is_empty)
 			continue;
-		gaps_begin(&serve->gaps, &wanted.name, wanted.roots);
+		gaps_begin(&serve->gaps, &wanted.name, wanted.roots, wanted.pages);
 		list_gaps(&listing, &wanted);
 		has_walked = true;
 	}

@@ -4,6 +4,7 @@
 
 #include "collection/flatten.h"
 #include "collection/xstream_flat.h"
+#include "serve/redis/pages/string.h"
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
 #include "store/snapshot.h"
@@ -34,30 +35,43 @@ struct long_reply {
 /* --- the list --------------------------------------------------------------------------------- */
 
 static ON_WORKER struct view
-find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
+find_bytes(struct page_source *source, const struct tree_name *name, uint32_t number)
 {
 	const struct long_reply *reply = (struct long_reply *)(void *)source;
-	const struct view page = snapshot_page(reply->shard, reply->snapshot, number);
 
 	(void)name;
+	return snapshot_page(reply->shard, reply->snapshot, number);
+}
+
+static ON_WORKER struct view
+find_page(struct page_source *source, const struct tree_name *name, uint32_t number)
+{
+	const struct view page = find_bytes(source, name, number);
+
 	return view_of(page.data, page_is_sound(page) ? page.len : 0);
 }
 
 static struct long_reply *
-add_reply(struct attempt *attempt)
+add_reply(struct serve *serve, bool is_owed)
 {
-	struct serve *serve = attempt->serve;
 	struct long_replies *replies = &serve->long_replies;
-	struct long_reply *reply = replies->count < LONG_REPLIES_MAX ? malloc(sizeof *reply) : NULL;
+	struct long_reply *reply = replies->count < LONG_REPLIES_MAX || is_owed ? malloc(sizeof *reply) : NULL;
 
-	CHECK(!attempt->long_reply);
 	if (!reply)
 		return NULL;
-	*reply = (struct long_reply){ .source.find = find_page, .next = replies->first, .shard = serve->shard,
+	*reply = (struct long_reply){ .source = { find_page, find_bytes }, .next = replies->first,
+		.shard = serve->shard,
 		.handle = store_digest(serve->config.store, view_of(&serve->tree_ids.state, sizeof(uint64_t))) };
 	prng_next(&serve->tree_ids);
 	replies->count++;
-	return attempt->long_reply = replies->first = reply;
+	return replies->first = reply;
+}
+
+static struct long_reply *
+add_own_reply(struct attempt *attempt)
+{
+	CHECK(!attempt->long_reply);
+	return attempt->long_reply = add_reply(attempt->serve, false);
 }
 
 static ON_WORKER void
@@ -91,17 +105,38 @@ long_replies_tick(struct long_replies *replies, const struct now *now)
 
 /* --- beginning -------------------------------------------------------------------------------- */
 
-bool
-long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
+static ON_WORKER bool
+open_range(struct long_reply *reply, const struct now *now, const struct long_range *range)
 {
-	struct long_reply *reply = add_reply(attempt);
-
 	if (!reply)
 		return false;
 	reply->range = *range;
 	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
-	reply->snapshot = snapshot_open(reply->shard, attempt->storage.now, &range->head.name);
+	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name);
 	return reply->snapshot != NULL;
+}
+
+bool
+long_reply_open(struct serve *serve, const struct now *now, const struct long_range *range, bool is_owed,
+    struct response *response)
+{
+	struct long_reply *reply = add_reply(serve, is_owed);
+
+	if (!open_range(reply, now, range)) {
+		if (reply)
+			drop_reply(&serve->long_replies, reply);
+		return false;
+	}
+	reply->used_ns = now->mono_ns;
+	response->number = reply->handle;
+	response->offset = reply->coming.left;
+	return true;
+}
+
+bool
+long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
+{
+	return open_range(add_own_reply(attempt), attempt->storage.now, range);
 }
 
 bool
@@ -118,7 +153,7 @@ long_reply_begin_whole(struct attempt *attempt)
 	const struct serve *serve = attempt->serve;
 	const uint64_t share = shard_budget(serve->shard) / SHARD_PART, taken = serve->long_replies.bytes;
 	const uint64_t size = share - taken < LONG_REPLY_LEN_MAX ? share - taken : LONG_REPLY_LEN_MAX;
-	struct long_reply *reply = share > taken + VALUE_LEN_MAX ? add_reply(attempt) : NULL;
+	struct long_reply *reply = share > taken + VALUE_LEN_MAX ? add_own_reply(attempt) : NULL;
 
 	if (!reply || !(reply->bytes = malloc(size)))
 		return false;
@@ -189,6 +224,24 @@ write_entries(const struct long_range *range, struct paged *paged, uint32_t left
 
 /* Returns false after a fault. */
 static ON_WORKER bool
+write_string_part(struct attempt *attempt, struct long_reply *reply, struct view *value)
+{
+	const uint32_t left = reply->last.left, len = left < PART_LEN ? left : PART_LEN;
+	struct workspace space = attempt_workspace(attempt);
+	const struct string string = string_of_head(&space, &reply->range.head);
+	uint8_t *room = workspace_take(&space, len, 1);
+
+	space.source = &reply->source;
+	if (!room || !workspace_charge(&space, len))
+		return false;
+	string_read(&string, reply->range.ranks.to - left, len, room);
+	*value = view_of(room, len);
+	reply->coming.left = left - (space.fault == FAULT_NONE ? len : 0);
+	return space.fault == FAULT_NONE;
+}
+
+/* Likewise. */
+static ON_WORKER bool
 write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
 {
 	const struct long_range *range = &reply->range;
@@ -250,7 +303,8 @@ long_reply_write_part(struct attempt *attempt, const struct request *request, st
 
 		value = view_of(reply->bytes + reply->len - left, left < PART_LEN ? left : PART_LEN);
 		reply->coming.left = left - value.len;
-	} else if (!reply || !write_range_part(attempt, reply, request->length, &value)) {
+	} else if (!reply || !(reply->range.type == TYPE_STRING ? write_string_part(attempt, reply, &value) :
+	    write_range_part(attempt, reply, request->length, &value))) {
 		respond(response, OP_STATUS_NOT_FOUND);
 		return;
 	}

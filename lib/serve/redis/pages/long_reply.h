@@ -2,8 +2,8 @@
  * long_reply.h - replies that stay at their owner, and are fetched in parts (proto/part.h).
  *
  * Purpose: one response holds 1 MiB. A longer reply is one of two kinds.
- *   A *range* of a large collection is read from a snapshot (store/snapshot.h), and each part is written when it is
- *   asked for. So its length is not limited, it stalls nobody, and it shows one moment.
+ *   A *range* of a large collection or string is read from a snapshot (store/snapshot.h), and each part is written
+ *   when it is asked for. So its length is not limited, it stalls nobody, and it shows one moment.
  *   Any other reply is written whole, within its step.
  * Threads: the owner. Memory: malloc, outside the budget.
  * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's
@@ -15,14 +15,14 @@
 #include "collection/collection.h"
 #include "serve/state.h"
 
-enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = 64 << 20, LONG_REPLY_IDLE_MS = 60000 };
+enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = LONG_TEXT_MAX, LONG_REPLY_IDLE_MS = 60000 };
 
 struct attempt;
 
 struct long_range {
 	struct tree_head head;
 	enum value_type type;
-	struct ranks ranks;
+	struct ranks ranks; /* of a string, its bytes */
 	bool backwards;
 	bool is_flat;  /* each part is a flat value. Otherwise it is RESP, */
 	bool resp3;
@@ -31,6 +31,13 @@ struct long_range {
 
 /* Whether long_reply_begin_whole() would find room. */
 bool long_reply_has_room(const struct serve *serve);
+
+/*
+ * Outside an attempt: makes a response name a range, all of which comes in parts. Returns false if there is no room.
+ * `is_owed`: a write has removed the value, so LONG_REPLIES_MAX does not apply.
+ */
+bool long_reply_open(struct serve *serve, const struct now *now, const struct long_range *range, bool is_owed,
+    struct response *response) ON_WORKER;
 
 /* These begin the only long reply of an attempt. They return false if there is no room for it. */
 

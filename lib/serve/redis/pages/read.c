@@ -2,6 +2,7 @@
 
 #include "collection/flatten.h"
 #include "proto/flat.h"
+#include "serve/redis/pages/string.h"
 #include "store/reap.h"
 
 /* Returns false if the field does not fit. */
@@ -96,6 +97,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	const enum flat_wish wish = request->client_flags;
 	struct workspace space = attempt_workspace(attempt);
 	const struct tree_head head = storage_head(&space, request->key, response->value);
+	const uint32_t count = type == TYPE_STRING ? string_of_head(&space, &head).len : head.count;
 	struct paged *paged = paged_open(&space, type, &head);
 	bool fits = true;
 
@@ -103,7 +105,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 		return;
 	if (paged && comes_in_parts(attempt, request, &head)) {
 		if (long_reply_begin_range(attempt,
-		    &(struct long_range){ head, type, { 0, head.count }, .is_flat = true }))
+		    &(struct long_range){ head, type, { 0, count }, .is_flat = true }))
 			long_reply_write_part(attempt, request, response);
 		else
 			respond(response, OP_STATUS_BUSY);

@@ -35,6 +35,17 @@ find_page(struct page_source *source, const struct tree_name *name, uint32_t num
 	return page_value(page);
 }
 
+static ON_WORKER struct view
+find_bytes(struct page_source *source, const struct tree_name *name, uint32_t number)
+{
+	struct storage *storage = (struct storage *)(void *)source;
+	const struct item *page = shard_find_page(storage->serve->shard, name, number);
+
+	if (!page)
+		storage->name = *name;
+	return page ? item_value(page) : view_of(NULL, 0);
+}
+
 static bool
 expect_pages(struct page_source *source, uint64_t bytes)
 {
@@ -52,7 +63,7 @@ conceal_id(const struct page_source *source, uint64_t id)
 struct page_source
 storage_source(const struct serve *serve)
 {
-	return (struct page_source){ .find = find_page, .hints = &serve->tree_hints,
+	return (struct page_source){ .find = find_page, .find_bytes = find_bytes, .hints = &serve->tree_hints,
 		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
 		.may_store = !serve->config.ring || (serve->ring && serve->ring->snapshot.has_pages) };
 }
@@ -174,6 +185,52 @@ storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
 		    workspace_charge(pages->space, WORK_PER_WRITE + page->len / 8) && !write_page(paged, page))
 			workspace_fail(pages->space, FAULT_CALLER);
 	return tree_head_write(room, &pages->head);
+}
+
+/* --- strings ---------------------------------------------------------------------------------- */
+
+bool
+storage_admits_string(struct workspace *space, uint64_t bytes)
+{
+	struct storage *storage = storage_of(space);
+
+	if (!serve_may_store_streams(storage->serve))
+		workspace_fail(space, FAULT_TOO_LARGE);
+	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, bytes))
+		workspace_fail(space, FAULT_CALLER);
+	return space->fault == FAULT_NONE;
+}
+
+struct tree_name
+storage_new_name(struct workspace *space, struct view key)
+{
+	return (struct tree_name){ space->seed_of_ids = paged_next_id(space), slot_tag(slot_of_key(key)),
+		key_database(key) };
+}
+
+struct item *
+storage_take_page(struct workspace *space, const struct tree_name *name, uint32_t number, uint32_t len)
+{
+	const struct storage *storage = storage_of(space);
+	uint8_t room[PAGE_KEY_LEN];
+	struct item *page;
+
+	if (shard_take_page(storage->serve->shard, storage->now, page_key(room, name, number), len, 0, &page) ==
+	    STORE_OK)
+		return page;
+	workspace_fail(space, FAULT_CALLER);
+	return NULL;
+}
+
+void
+storage_put_page(struct workspace *space, struct item *page)
+{
+	const struct storage *storage = storage_of(space);
+
+	if (shard_publish(storage->serve->shard, storage->now, page,
+	    store_digest(storage->serve->config.store, item_key(page))) != STORE_OK ||
+	    write_set_usage(storage->writes)->state != WRITE_SET_OK)
+		workspace_fail(space, FAULT_CALLER);
 }
 
 /* --- changes in place ------------------------------------------------------------------------- */

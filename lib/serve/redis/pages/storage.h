@@ -1,5 +1,5 @@
 /*
- * storage.h - connects large collections (collection/paged.h) with the shard of their owner.
+ * storage.h - connects large collections (collection/paged.h) and strings (string.h) with the shard of their owner.
  *
  * Purpose: reads their pages, and writes the changed ones into the open write set, or back to their own items.
  * A collection that lacks a page counts as evicted. The command that finds this gets FAULT_MISSING, and is aborted.
@@ -37,6 +37,13 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
 struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
+
+/* For string.c. These fail the workspace, with FAULT_TOO_LARGE if the cluster may not store large strings yet. */
+bool storage_admits_string(struct workspace *space, uint64_t bytes);
+struct tree_name storage_new_name(struct workspace *space, struct view key);
+struct item *storage_take_page(struct workspace *space, const struct tree_name *name, uint32_t number,
+    uint32_t len) ON_WORKER;
+void storage_put_page(struct workspace *space, struct item *page) ON_WORKER;
 
 /*
  * For a command that changes one collection and nothing else. If the shard allows changes in place

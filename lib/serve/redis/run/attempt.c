@@ -12,6 +12,7 @@
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
 #include "serve/redis/run/run_script.h"
+#include "serve/redis/run/string_operation.h"
 #include "serve/write.h"
 #include "store/departures.h"
 
@@ -179,15 +180,17 @@ estimate_write(const struct attempt *attempt, const struct request *request)
 	return (int64_t)request->value.len + request->offset + (item ? item->value_len : 0);
 }
 
-static ON_WORKER void
-execute_write(struct attempt *attempt, const struct request *request, struct response *response)
+void
+attempt_write(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	struct serve *serve = attempt->serve;
 	struct counters *counters = serve->config.counters;
 
 	attempt->allowance.left -= estimate_write(attempt, request);
-	if (attempt->allowance.left < 0)
+	if (attempt->allowance.left < 0) {
+		respond(response, OP_STATUS_OVER_LIMIT);
 		return;
+	}
 	if (!attempt->has_counted)
 		memset(attempt->counters->values + COUNTED_FIRST, 0, (COUNTED_END - COUNTED_FIRST) * sizeof(uint64_t));
 	attempt->has_counted = true;
@@ -252,8 +255,12 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		long_reply_write_part(attempt, request, response);
 	else if (request->op == OP_KEYS)
 		execute_listing(attempt, request, response);
-	else
-		execute_write(attempt, request, response);
+	else if (!string_operation_write(attempt, request, response))
+		attempt_write(attempt, request, response);
+	/* A request that is not delegated gets the bytes in parts (serve/redis/pages/string_reply.h). */
+	if (response->has_item && value_is_string_head(response->client_flags, response->value) &&
+	    request != attempt->request && request_reads_large_string(request) && attempt->allowance.left >= 0)
+		string_operation_read(attempt, request, response);
 	if (__builtin_expect(attempt->delegation.takes_accesses, 0))
 		note_request(attempt, request, response);
 	return judge_request(attempt, response->status);
@@ -360,7 +367,8 @@ compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t fr
 {
 	struct outq *replies = &nested->out;
 	bool is_composed = resp_nested_compose(nested, from, end, &attempt->allowance.left);
-	uint8_t *to = is_composed ? writer_take(out, replies->len) : NULL;
+	const uint64_t gaps_len = attempt->span_count > 0 ? string_gaps_len(attempt, nested) : 0;
+	uint8_t *to = is_composed ? writer_take(out, replies->len + gaps_len) : NULL;
 
 	if (!to) {
 		attempt->limit = STEP_LIMIT_REPLY;
@@ -369,10 +377,12 @@ compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t fr
 	attempt->allowance.left -= replies->len;
 	if (attempt->allowance.left < 0)
 		return false;
-	if (replies->len > 0)
+	if (gaps_len > 0 && !string_fill_gaps(attempt, nested, to))
+		return false;
+	if (gaps_len == 0 && replies->len > 0)
 		outq_read(replies, 0, to, replies->len);
 	outq_clear(&attempt->blocks, replies);
-	attempt->kept = 0;
+	attempt->kept = attempt->span_count = 0;
 	write_set_free_replaced(attempt->writes);
 	return true;
 }
@@ -421,8 +431,9 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 			for (uint32_t skipped = 0; skipped < request->length; skipped++)
 				respond(&nested->responses[end++], response->status);
 		CHECK(end <= nested->count);
+		/* A later write could change the pages that a span names. */
 		if (end < nested->count &&
-		    (usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX ||
+		    ((usage->replaced_bytes + attempt->kept <= REPLACED_BYTES_MAX && attempt->span_count == 0) ||
 		    !resp_nested_is_boundary(nested, end)))
 			continue;
 		if (!compose_replies(attempt, nested, composed, end, out))
@@ -485,7 +496,7 @@ begin(struct attempt *attempt)
 {
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
-	attempt->scripts = attempt->kept = attempt->met_limit = 0;
+	attempt->scripts = attempt->kept = attempt->span_count = attempt->met_limit = 0;
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };

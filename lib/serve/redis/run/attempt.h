@@ -8,6 +8,7 @@
 #define SERVE_REDIS_RUN_ATTEMPT_H
 
 #include "collection/collection.h"
+#include "proto/large_string.h"
 #include "proto/resp/delegate/accessed.h"
 #include "proto/resp/delegate/delegate.h"
 #include "proto/resp/delegate/nested.h"
@@ -20,6 +21,12 @@
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32, KEPT_LEN_MAX = 4 << 20, WORK_LIMIT_DEFAULT_S = 30 };
 /* A step that needs more is a long one (long_step.h). Any command on a flat collection needs less memory. */
 enum { ATTEMPT_WORK = 2 * WORK_SLICE, ATTEMPT_MEMORY = 16 << 20 };
+
+/* Bytes of a large string that a reply still lacks (string_operation.h). */
+struct string_span {
+	struct tree_head head;
+	struct byte_range range;
+};
 
 /* Each worker has one, and another for long steps. */
 struct attempt {
@@ -41,6 +48,7 @@ struct attempt {
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
+	bool must_run;          /* in this round */
 	bool has_more_work, has_more_memory, has_more_writes; /* a long step would have */
 	bool is_single;         /* it is one command with a handler, which nested.parse has */
 	bool is_long;           /* an earlier one has exceeded `reply` */
@@ -67,6 +75,7 @@ struct attempt {
 	bool has_counted;          /* if there was one */
 	struct blocks blocks;
 	struct resp_nested nested;
+	uint32_t span_count;
 	/* scripts and handlers */
 	uint64_t seed;
 	bool is_in_script;
@@ -81,8 +90,16 @@ struct attempt {
 	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
+	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* if the delegation takes them */
 };
+
+/* Whether a request may run as a long step. */
+static inline bool
+request_may_take_long(const struct request *request)
+{
+	return op_is_delegated(request->op) || (op_is_write(request->op) && (request->options & REQUEST_PAGED));
+}
 
 static inline struct view
 attempt_reply(const struct attempt *attempt)
@@ -119,6 +136,8 @@ enum op_status attempt_execute(struct attempt *attempt, struct resp_nested *nest
 enum op_status attempt_find(struct attempt *attempt, struct view key, const struct item **item) ON_WORKER;
 /* Executes one write of a handler. Returns OK, or the reason to abort. */
 enum op_status attempt_request(struct attempt *attempt, struct request *request, struct response *response) ON_WORKER;
+/* For string_operation.c: the ordinary code of a write. */
+void attempt_write(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;
 /* The workspace behind what is kept. */
 struct workspace attempt_workspace(struct attempt *attempt);
 /* Counts what a workspace has taken as the step's memory. */

@@ -1,6 +1,7 @@
 #include "serve/redis/run/call.h"
 
 #include "serve/floats.h"
+#include "serve/redis/pages/string.h"
 #include "serve/redis/run/direct.h"
 #include "store/queues.h"
 
@@ -221,6 +222,39 @@ call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged
 		return OP_STATUS_BAD_REQUEST;
 	request.value = storage_write(paged, key_at(call, arg, database), head);
 	return call_write_in(call, database, arg, request);
+}
+
+/* --- strings ---------------------------------------------------------------------------------- */
+
+struct string
+call_string(struct call *call, const struct found *found)
+{
+	return found->is_paged ? string_of_head(&call->space, &found->head) : string_of_value(&call->space, found->value);
+}
+
+void
+call_prepare_string(struct call *call, uint32_t arg, struct string *string, uint32_t len, uint32_t bytes)
+{
+	string_prepare(string, key_at(call, arg, call->database), len, bytes);
+}
+
+enum op_status
+call_write_string(struct call *call, uint8_t database, uint32_t arg, const struct string *string,
+    struct request request)
+{
+	uint8_t head[TREE_HEAD_LEN];
+
+	request.value = tree_head_write(head, &string->head);
+	request.client_flags = STRING_HEAD_FLAGS;
+	return call_write_in(call, database, arg, request);
+}
+
+enum op_status
+call_copy_string(struct call *call, uint8_t database, uint32_t arg, const struct string *from, struct request request)
+{
+	const struct string copy = string_copy(from, key_at(call, arg, database));
+
+	return call_write_string(call, database, arg, &copy, request);
 }
 
 /* --- collections ------------------------------------------------------------------------------ */

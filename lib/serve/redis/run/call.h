@@ -20,6 +20,7 @@
 
 struct attempt;
 struct direct;
+struct string;
 
 /* A collection that is stored when the handler returns, if it has changed. */
 struct opened {
@@ -113,6 +114,18 @@ enum op_status call_write_in(struct call *call, uint8_t database, uint32_t arg, 
 
 /* Writes the pages of a new collection, and then its head as call_write_in() does. `request` lacks the value. */
 enum op_status call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged,
+    struct request request) ON_WORKER;
+
+/* A missing key is an empty string. */
+struct string call_string(struct call *call, const struct found *found);
+/* string_prepare() for the key that an argument names. */
+void call_prepare_string(struct call *call, uint32_t arg, struct string *string, uint32_t len,
+    uint32_t bytes) ON_WORKER;
+/* Writes the head of a large string as call_write_in() does. `request` lacks the value and its flags. */
+enum op_status call_write_string(struct call *call, uint8_t database, uint32_t arg, const struct string *string,
+    struct request request) ON_WORKER;
+/* The same for a copy of it. */
+enum op_status call_copy_string(struct call *call, uint8_t database, uint32_t arg, const struct string *from,
     struct request request) ON_WORKER;
 
 /* These never return NULL. A missing key is an empty collection, and an empty collection is deleted. */

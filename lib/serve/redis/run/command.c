@@ -303,7 +303,7 @@ allow_work(struct attempt *attempt)
 	const struct serve_config *config = &attempt->serve->config;
 	const int64_t limit = tries_work_limit(attempt);
 
-	attempt->has_more_memory = config->steps && op_is_delegated(attempt->request->op);
+	attempt->has_more_memory = config->steps && request_may_take_long(attempt->request) && !attempt->must_run;
 	attempt->has_more_work = attempt->has_more_memory && limit > attempt_work_max(config);
 	attempt->has_more_writes = attempt->has_more_memory && limits_allow_large_writes(attempt->serve);
 	if (!attempt->has_turn)
@@ -327,7 +327,9 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 	attempt->delegation = delegation_of(request);
 	if (request->op == OP_GET && try_direct_read(serve, now, response))
 		return;
-	attempt->is_single = resp_read_single(&attempt->nested.parse, request, &attempt->delegation);
+	/* Even reading a longer text is too much for a round. */
+	attempt->is_single = (request->value.len <= ATTEMPT_WORK || !serve->config.steps) &&
+	    resp_read_single(&attempt->nested.parse, request, &attempt->delegation);
 	if (attempt->is_single && try_direct(serve, now, response))
 		return;
 	allowed = allow_work(attempt);
@@ -361,6 +363,7 @@ admit(struct serve *serve, const struct now *now, struct mail *mail, const struc
 {
 	struct attempt *attempt = serve->attempt;
 
+	attempt->must_run = turn->must_run;
 	if (turn->must_run) {
 		attempt->may_wait = false;
 		attempt->has_turn = !is_query || serve->budget.debt < DEBT_MAX;
@@ -385,7 +388,7 @@ find_long_mail(const struct serve *serve, struct mail *mail, const struct reques
 {
 	if (!mail || !(mail->step.is_long || (serve->steps.hint == hint_of(request) && serve->steps.step)))
 		return NULL;
-	return op_is_delegated(request->op) ? mail : NULL;
+	return request_may_take_long(request) && !serve->attempt->must_run ? mail : NULL;
 }
 
 static ON_WORKER void

@@ -14,7 +14,7 @@ has_several_commands(const struct attempt *attempt)
 	struct resp_args args;
 	struct resp_hole hole;
 
-	return text.len > 0 && resp_read(text, true, NULL, &args, &hole) == RESP_WHOLE && args.text.len < text.len;
+	return text.len > 0 && resp_read(text, NULL, &args, &hole) == RESP_WHOLE && args.text.len < text.len;
 }
 
 bool
@@ -32,7 +32,7 @@ limits_end_at_refusal(struct attempt *attempt, enum resp_reply_code code)
 {
 	return attempt->is_in_script &&
 	    (code == RESP_REPLY_TOO_LARGE || code == RESP_REPLY_TOO_LONG || code == RESP_REPLY_HASH_TOO_LARGE ||
-	    code == RESP_REPLY_HANDLED_TOO_LONG || code == RESP_REPLY_MESSAGE_TOO_LARGE) &&
+	    code == RESP_REPLY_ARGUMENT_TOO_LARGE || code == RESP_REPLY_MESSAGE_TOO_LARGE) &&
 	    limits_end_at_command(attempt);
 }
 

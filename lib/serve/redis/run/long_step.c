@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/long_text.h"
 #include "base/mutation.h"
 #include "proto/resp/delegate/single.h"
 #include "serve/redis/run/limits.h"
@@ -52,7 +53,8 @@ struct long_step {
 	bool has_memory;              /* resp.step_memory */
 	int64_t allowed, spent;
 	struct hold hold;
-	uint8_t text[STORED_KEY_LEN_MAX + VALUE_LEN_MAX]; /* the request's key and value */
+	struct long_text *long_text;  /* that has the request's value; NULL: `text` has it, behind the key */
+	uint8_t text[STORED_KEY_LEN_MAX + BLOCK_MAX];
 };
 
 /* --- on the step thread ------------------------------------------------------------------------- */
@@ -285,7 +287,7 @@ start_running(struct long_step *step, const struct now *now)
 	step->stage = STAGE_RUNNING;
 	step->now = *now;
 	step->conditions = read_conditions(serve);
-	hold_begin(&step->hold, serve->shard, now, serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot);
+	hold_begin(&step->hold, serve->shard, now, serve->steps.slot);
 	step->hold.mutation = serve->config.mutation;
 	attempt->began_ns = now->mono_ns;
 	attempt->now = &step->now;
@@ -343,12 +345,14 @@ copy_request(struct long_step *step, const struct mail *mail)
 	for (uint32_t i = 0; i < mail->first_op; i++)
 		ops &= ops - 1;
 	*request = mail->ask->requests[__builtin_ctzll(ops)];
-	CHECK(op_is_delegated(request->op) && request->key.len + (uint64_t)request->value.len <= sizeof step->text);
-	memcpy(step->text, request->key.data, request->key.len);
-	if (request->value.len > 0)
-		memcpy(step->text + request->key.len, request->value.data, request->value.len);
-	request->key.data = step->text;
-	request->value.data = step->text + request->key.len;
+	step->long_text = request->value.len > VALUE_LEN_MAX ? request->text : NULL;
+	CHECK(request_may_be_long(request) && request->key.len <= STORED_KEY_LEN_MAX &&
+	    (step->long_text || request->value.len <= BLOCK_MAX));
+	request->key.data = memcpy(step->text, request->key.data, request->key.len);
+	if (step->long_text)
+		long_text_hold(step->long_text);
+	else if (request->value.len > 0)
+		request->value.data = memcpy(step->text + request->key.len, request->value.data, request->value.len);
 	request->digest = store_digest(step->serve->config.store, request->key);
 	request->slot = serve_has_one_writer(step->serve) ? 0 : slot_of_key(request->key);
 }
@@ -369,7 +373,8 @@ long_step_begin(struct serve *serve, struct mail *mail)
 	step->rounds = step->idle_rounds = IDLE_ROUNDS; /* its first slice is due at once */
 	serve->steps.owner = mail;
 	serve->steps.is_running = true;
-	serve->steps.slot = serve_has_one_writer(serve) ? SLOT_COUNT : step->request.slot;
+	serve->steps.slot = serve_has_one_writer(serve) && op_is_delegated(step->request.op) ? SLOT_COUNT :
+	    slot_of_key(step->request.key);
 	serve_count(serve, COUNTER_LONG_STEPS);
 }
 
@@ -386,6 +391,8 @@ long_step_end(struct serve *serve, const struct now *now)
 		suspend(step);
 		hold_end(&step->hold);
 	}
+	if (step->long_text)
+		long_text_let_go(step->long_text);
 	step_board_give_memory(serve->config.steps, serve->config.worker);
 	step_queue_disown(serve, now && step->stage < STAGE_SENT);
 	step->stage = STAGE_CLOSING;

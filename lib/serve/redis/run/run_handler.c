@@ -65,6 +65,8 @@ describe_fault(const struct call *call)
 {
 	if (call->type == TYPE_HASH && (call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE))
 		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
+	if (call->type == TYPE_STRING && call->space.fault == FAULT_TOO_LARGE)
+		return resp_reply_text(RESP_REPLY_STRING_LATER);
 	switch (call->space.fault) {
 	case FAULT_TOO_LONG:
 		return resp_reply_text(RESP_REPLY_FLAT_TOO_LONG);

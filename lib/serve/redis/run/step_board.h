@@ -11,12 +11,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/limits.h"
+#include "base/long_text.h"
 
 struct step_board {
 	_Atomic uint32_t memory_user;   /* the worker's number plus 1, or 0 */
 	_Atomic uint32_t memory_wanted; /* a bit for each worker that waits for it */
 	_Atomic uint8_t scripts[WORKER_MAX];
+	struct long_text_pool texts;    /* of all connections */
 };
 
 /* With `is_needed`, a worker that gets false counts as waiting until it succeeds or calls step_board_give_memory(). */

@@ -33,6 +33,14 @@ checks_for_waiter(const struct request *request)
 }
 
 static bool
+may_name_any_key(const struct request *request)
+{
+	const struct delegation delegation = delegation_of(request);
+
+	return op_is_delegated(request->op) && !(delegation.is_one_command && delegation.key_count == 1);
+}
+
+static bool
 is_in_scope(const struct serve *serve, struct request *request)
 {
 	if (request->op == OP_FLUSH) /* with several writers, any of them may execute it, so it cancels the step */
@@ -41,7 +49,7 @@ is_in_scope(const struct serve *serve, struct request *request)
 		return serve_owner(serve, request->slot) == serve->config.worker;
 	if ((!op_is_write(request->op) && !checks_for_waiter(request)) || !op_has_key(request->op))
 		return false;
-	if (serve->steps.slot == SLOT_COUNT)
+	if (serve->steps.slot == SLOT_COUNT || (serve_has_one_writer(serve) && may_name_any_key(request)))
 		return true;
 	route_find_slot(request);
 	return request->slot == serve->steps.slot;

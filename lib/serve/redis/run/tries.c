@@ -16,13 +16,13 @@ tries_work_limit(const struct attempt *attempt)
 bool
 tries_begin(struct attempt *attempt, int64_t allowed)
 {
-	const uint32_t keys = attempt->delegation.key_count;
+	const uint32_t keys = attempt->delegation.key_count, len = attempt->delegation.commands.len;
 
 	attempt->limit = STEP_WITHIN_LIMITS;
 	attempt->data_lead = 0;
 	attempt->work = 0;
 	attempt->is_long = attempt->is_reluctant = attempt->lacks_memory = attempt->lacks_page = false;
-	attempt->allowance.left = allowed - (int64_t)keys * WORK_PER_REQUEST;
+	attempt->allowance.left = allowed - (int64_t)keys * WORK_PER_REQUEST - (len > ATTEMPT_WORK ? len : 0);
 	if (attempt->allowance.left < 0 ||
 	    (MUTATED(&attempt->serve->config, LONG_EXEC_IN_PASSES) && keys > FRAME_OPS_MAX))
 		return false;

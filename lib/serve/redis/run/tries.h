@@ -12,7 +12,7 @@
 /* What the attempt's request may spend altogether. */
 int64_t tries_work_limit(const struct attempt *attempt);
 
-/* Before the first try. Returns false if the number of keys alone shows that `allowed` is too little. */
+/* Before the first try. Returns false if the size of the request alone shows that `allowed` is too little. */
 bool tries_begin(struct attempt *attempt, int64_t allowed);
 /* Returns OK if the write set is open, and may be committed. Otherwise returns why it was aborted. */
 enum op_status tries_run(struct attempt *attempt, struct response *response) ON_WORKER;

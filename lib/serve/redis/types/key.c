@@ -4,12 +4,13 @@
 #include "collection/xstream.h"
 #include "proto/resp/database.h"
 #include "ring/slot.h"
+#include "serve/redis/pages/string.h"
 #include "serve/redis/run/reply.h"
 
 static const char same_keys[] = "-ERR source and destination objects are the same";
 
 /*
- * Stores an item under the command's last key. Returns false if that exists and must stay. A large collection that
+ * Stores an item under the command's last key. Returns false if that exists and must stay. A large value that
  * `moves` keeps its pages.
  */
 static ON_WORKER bool
@@ -24,6 +25,11 @@ store_copy(struct call *call, const struct found *source, uint8_t database, bool
 		return call_write_in(call, database, key, request) == OP_STATUS_OK;
 	if (!replaces && call_find_in(call, database, key).exists)
 		return false;
+	if (source->type == TYPE_STRING) {
+		const struct string string = call_string(call, source);
+
+		return call_copy_string(call, database, key, &string, request) == OP_STATUS_OK;
+	}
 	from = paged_open(&call->space, source->type, &source->head);
 	return from && call_write_paged(call, database, key,
 	    (type_has(source->type, TRAIT_IDS) ? xstream_copy : paged_copy)(from), request) == OP_STATUS_OK;
@@ -60,7 +66,7 @@ handle_copy(struct call *call)
 	reply_integer(call, source.exists && store_copy(call, &source, database, replaces, false));
 }
 
-/* MOVE key db. The keys of pages name their database, so a large collection is copied. */
+/* MOVE key db. The keys of pages name their database, so a large value is copied. */
 void
 handle_move(struct call *call)
 {

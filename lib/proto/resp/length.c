@@ -1,0 +1,58 @@
+#include "proto/resp/length.h"
+
+#include "proto/peer/feature.h"
+#include "ring/slot.h"
+
+enum { STEP_SHARE = 4 }; /* of a worker's memory, as in store/write_set.h */
+
+static bool
+has_older_members(const struct stream_facts *facts)
+{
+	return facts->ring && facts->ring->feature_level < FEATURE_RELEASE_0_3;
+}
+
+static bool
+stores_strings(enum resp_verb verb)
+{
+	return verb == RESP_SET || verb == RESP_SETNX || verb == RESP_SETEX || verb == RESP_PSETEX ||
+	    verb == RESP_GETSET || verb == RESP_APPEND || verb == RESP_SETRANGE || verb == RESP_MSET ||
+	    verb == RESP_MSETNX;
+}
+
+enum resp_reply_code
+resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command, uint32_t argument_len)
+{
+	const bool takes_strings =
+	    stores_strings(command->verb) || command->verb == RESP_DELIFEQ || (command->flags & RESP_FLAG_SCRIPT);
+
+	if (argument_len <= VALUE_LEN_MAX)
+		return takes_strings || command->parse == resp_parse_each ||
+		    (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED ?
+		    RESP_REPLY_COMPOSED : RESP_REPLY_TOO_LONG;
+	if (!takes_strings)
+		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE : RESP_REPLY_ARGUMENT_TOO_LARGE;
+	if (argument_len > STRING_LEN_MAX)
+		return RESP_REPLY_TOO_LARGE;
+	return has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;
+}
+
+/* Another node may have more memory. */
+enum resp_reply_code
+resp_room_refusal(const struct stream_facts *facts, const struct resp_command *command, struct view key, uint32_t len)
+{
+	const uint64_t share = facts->memory_bytes / (facts->one_writer ? 1 : facts->worker_count) / STEP_SHARE;
+
+	if (len <= VALUE_LEN_MAX || !stores_strings(command->verb))
+		return RESP_REPLY_COMPOSED;
+	if (facts->ring && !facts->ring->has_streams)
+		return RESP_REPLY_STRING_LATER;
+	if (facts->clustered && (!facts->ring || ring_executor(&facts->ring->table, slot_of_key(key)) != facts->self))
+		return RESP_REPLY_COMPOSED;
+	return len > share ? RESP_REPLY_STRING_NO_ROOM : RESP_REPLY_COMPOSED;
+}
+
+uint32_t
+resp_delegation_len_max(const struct stream_facts *facts)
+{
+	return has_older_members(facts) ? VALUE_LEN_MAX : LONG_TEXT_MAX;
+}

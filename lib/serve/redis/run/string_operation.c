@@ -1,0 +1,193 @@
+#include "serve/redis/run/string_operation.h"
+
+#include "serve/redis/pages/string.h"
+
+static bool
+changes_part(const struct request *request)
+{
+	return request->op == OP_SETRANGE || (request->op == OP_APPEND && (request->options & REQUEST_MAY_PAGE));
+}
+
+static bool
+makes_large(const struct request *request, const struct item *old)
+{
+	if (!changes_part(request))
+		return request->op == OP_SET && request->value.len > VALUE_LEN_MAX;
+	if (old && item_is_string_head(old))
+		return true;
+	return (uint64_t)(request->op == OP_SETRANGE ? request->offset : old ? old->value_len : 0) + request->value.len >
+	    VALUE_LEN_MAX && (!old || serve_type_of(old) == TYPE_STRING);
+}
+
+bool
+string_needs_pages(struct serve *serve, const struct now *now, const struct request *request)
+{
+	return makes_large(request,
+	    changes_part(request) ? shard_find(serve->shard, now, request->key, request->digest) : NULL);
+}
+
+static ON_WORKER struct string
+open_item(struct workspace *space, struct view key, const struct item *item)
+{
+	struct tree_head head;
+
+	if (!item || !item_is_string_head(item))
+		return string_of_value(space, item ? item_value(item) : view_of(NULL, 0));
+	head = storage_head(space, key, item_value(item));
+	return string_of_head(space, &head);
+}
+
+/* --- writing ---------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+store_head(struct attempt *attempt, struct request set, const struct string *string, struct response *response)
+{
+	uint8_t room[TREE_HEAD_LEN];
+
+	if (!attempt_is_sound(attempt, string->space, response))
+		return;
+	set.op = OP_SET;
+	set.value = tree_head_write(room, &string->head);
+	set.client_flags = STRING_HEAD_FLAGS;
+	attempt_write(attempt, &set, response);
+}
+
+static bool
+is_refused(const struct request *set, const struct item *old)
+{
+	if (!old)
+		return set->flags & REQUEST_REPLACE;
+	return (set->flags & REQUEST_ADD) || ((set->options & REQUEST_OLD) && serve_type_of(old) != TYPE_STRING);
+}
+
+static ON_WORKER void
+set_whole(struct attempt *attempt, struct workspace *space, struct request set, const struct item *old,
+    struct response *response)
+{
+	struct string string = string_of_value(space, view_of(NULL, 0));
+
+	if (set.value.len > STRING_LEN_MAX) {
+		respond(response, OP_STATUS_TOO_LARGE);
+	} else if (is_refused(&set, old)) { /* the ordinary code finds that too, and needs no value */
+		set.value.len = 0;
+		attempt_write(attempt, &set, response);
+	} else {
+		string_prepare(&string, set.key, set.value.len, set.value.len);
+		string_write(&string, 0, set.value);
+		store_head(attempt, set, &string, response);
+	}
+}
+
+/* A retry finds the length in `number`, which the deduplication table keeps. */
+static ON_WORKER void
+change_part(struct attempt *attempt, struct string string, struct request request, struct response *response)
+{
+	struct keyspace *keyspace = &attempt->serve->keyspace;
+	const enum keyspace_event named = keyspace->named;
+	const uint32_t offset = request.op == OP_APPEND ? string.len : request.offset;
+	const uint64_t end = (uint64_t)offset + request.value.len;
+
+	if (end > STRING_LEN_MAX) {
+		respond(response, OP_STATUS_TOO_LARGE);
+		return;
+	}
+	string_prepare(&string, request.key, end > string.len ? (uint32_t)end : string.len, request.value.len);
+	string_write(&string, offset, request.value);
+	if (named == KEY_EVENT_NONE)
+		keyspace->named = request.op == OP_APPEND ? KEY_EVENT_APPEND : KEY_EVENT_SETRANGE;
+	request.options = REQUEST_KEEP_TTL;
+	request.offset = 0;
+	store_head(attempt, request, &string, response);
+	keyspace->named = named;
+	if (response->status == OP_STATUS_OK)
+		response->number = response->total_len = string.len;
+}
+
+/* The ordinary code compares with the head. */
+static ON_WORKER void
+write_beside(struct attempt *attempt, const struct string *old, struct request request, const struct item *head,
+    struct response *response)
+{
+	if ((request.options & REQUEST_COMPARE) && request.op != OP_SET)
+		request.value = view_of(item_value(head).data, string_equals(old, request.value) ? head->value_len : 0);
+	if (attempt_is_sound(attempt, old->space, response))
+		attempt_write(attempt, &request, response);
+}
+
+bool
+string_operation_write(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	const bool uses_old =
+	    changes_part(request) || request->op == OP_GAT || (request->options & (REQUEST_OLD | REQUEST_COMPARE));
+	const struct item *old;
+	struct workspace space;
+	struct string string;
+
+	if (!uses_old && request->value.len <= VALUE_LEN_MAX)
+		return false;
+	old = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
+	if (!makes_large(request, old) && !(old && item_is_string_head(old)))
+		return false;
+	space = attempt_workspace(attempt);
+	string = open_item(&space, request->key, uses_old ? old : NULL);
+	if (!attempt_is_sound(attempt, &space, response))
+		return true;
+	if (changes_part(request))
+		change_part(attempt, string, *request, response);
+	else if (makes_large(request, old))
+		set_whole(attempt, &space, *request, old, response);
+	else
+		write_beside(attempt, &string, *request, old, response);
+	return true;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+void
+string_operation_read(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct workspace space = attempt_workspace(attempt);
+	const struct tree_head head = storage_head(&space, request->key, response->value);
+	const struct string string = string_of_head(&space, &head);
+	const struct byte_range range = request_bytes(request, string.len);
+
+	if (!attempt_is_sound(attempt, &space, response))
+		return;
+	CHECK(attempt->span_count < FRAME_OPS_MAX);
+	attempt->spans[attempt->span_count] = (struct string_span){ head, range };
+	response->number = attempt->span_count++;
+	response->value.len = 0;
+	response->total_len = string.len;
+	response->offset = range.len;
+}
+
+uint64_t
+string_gaps_len(const struct attempt *attempt, const struct resp_nested *nested)
+{
+	uint64_t len = 0;
+
+	for (uint32_t i = 0; i < nested->gaps.count; i++)
+		len += attempt->spans[nested->gaps.all[i].number].range.len;
+	return len;
+}
+
+bool
+string_fill_gaps(struct attempt *attempt, struct resp_nested *nested, uint8_t *to)
+{
+	struct workspace space = attempt_workspace(attempt);
+	struct response unused;
+	uint32_t at = 0;
+
+	for (const struct resp_gap *gap = nested->gaps.all; gap < nested->gaps.all + nested->gaps.count; gap++) {
+		const struct string_span *span = &attempt->spans[gap->number];
+		const struct string string = string_of_head(&space, &span->head);
+
+		outq_read(&nested->out, at, to, gap->at - at);
+		to += gap->at - at;
+		at = gap->at;
+		string_read(&string, span->range.from, span->range.len, to);
+		to += span->range.len;
+	}
+	outq_read(&nested->out, at, to, nested->out.len - at);
+	return attempt_is_sound(attempt, &space, &unused);
+}
