@@ -16,6 +16,19 @@ resize_store(const struct stream_facts *facts, uint64_t memory_bytes)
 	return store_resize(serve->config.store, memory_bytes);
 }
 
+/* The pool has room for the longest text, so that one stalled upload cannot keep another from finishing. */
+static void
+init_texts(struct facts *facts, const struct serve_config *config)
+{
+	const uint64_t memory = config->resp_step_memory;
+	const uint32_t longest = memory != 0 && memory < STRING_LEN_MAX ? (uint32_t)memory + VALUE_LEN_MAX : RESP_TEXT_MAX;
+
+	facts->texts = (struct long_texts){ config->steps ? &config->steps->texts : &facts->own_pool,
+		.limit = memory / 2 > longest ? memory / 2 : longest };
+	facts->facts.texts = &facts->texts;
+	facts->facts.text_len_max = longest;
+}
+
 bool
 facts_init(struct facts *facts, const struct serve_config *config, struct insight *insight)
 {
@@ -46,11 +59,7 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 	f->report_login = config->report_login;
 	f->refusals = (struct refusal_log){ config->report_refusal, config->counters };
 	f->acl = config->acl;
-	facts->texts = (struct long_texts){ config->steps ? &config->steps->texts : &facts->own_pool,
-		.limit = config->resp_step_memory / 2 };
-	f->texts = &facts->texts;
-	f->text_len_max = config->resp_step_memory != 0 && config->resp_step_memory < STRING_LEN_MAX ?
-	    (uint32_t)config->resp_step_memory + VALUE_LEN_MAX : RESP_TEXT_MAX;
+	init_texts(facts, config);
 	f->scripts = config->scripts;
 	f->scripts_off = config->resp_scripts_off;
 	f->ids = config->relays ? (const uint64_t *const *)config->relays->ids : NULL;

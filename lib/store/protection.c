@@ -12,6 +12,7 @@ enum {
 	RETIRED_BYTES_MIN = 16 << 20, /* a replica waits for a grace period beyond this, or a quarter of its limit */
 	CHANGE_LEN_MIN = 32,          /* and an item takes less than twice the length of its change */
 	PAGE_BYTES_MIN = 256,         /* about the least that a page of a new collection takes */
+	WANTED_MS = 300,
 	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
 };
 
@@ -158,6 +159,29 @@ bool
 protection_is_nearly_full(const struct shard *shard)
 {
 	return shard->eviction != EVICTION_ALL && is_beyond(shard, MARK_NEARLY);
+}
+
+static bool
+is_wanted(const struct shard *shard)
+{
+	return shard->trees.now_ms < shard->protection.wanted_until_ms;
+}
+
+void
+protection_want(struct shard *shard, uint64_t bytes)
+{
+	if (shard->eviction != EVICTION_VOLATILE || (int64_t)bytes <= bytes_below(shard, MARK_FULL) ||
+	    (is_wanted(shard) && bytes < shard->protection.wanted_bytes))
+		return;
+	shard->protection.wanted_bytes = bytes;
+	shard->protection.wanted_until_ms = shard->trees.now_ms + WANTED_MS;
+}
+
+bool
+protection_lacks_room(const struct shard *shard)
+{
+	return protection_is_nearly_full(shard) ||
+	    (is_wanted(shard) && (int64_t)shard->protection.wanted_bytes > bytes_below(shard, MARK_FULL));
 }
 
 bool

@@ -29,6 +29,7 @@ struct protection {
 	uint64_t items, bytes;         /* figures */
 	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
 	uint64_t refused;              /* figure: writes */
+	uint64_t wanted_bytes, wanted_until_ms; /* see protection_want() */
 	bool has_lost;                 /* a load could not store a protected item */
 	bool overdraws;                /* the item that is being taken may exceed the budget */
 	/* for the control core, as of protection_publish() */
@@ -61,6 +62,12 @@ bool protection_admits_item(struct shard *shard, const struct now *now, const st
 /* The most bytes that a step may put in the place of a large collection. */
 uint64_t protection_exchange_room(const struct shard *shard);
 bool protection_is_nearly_full(const struct shard *shard);
+/*
+ * Pages are protected, and leave only with their heads. So a large write may lack room long before the shard is nearly
+ * full. For a moment after this call, protection_lacks_room() is true while it does.
+ */
+void protection_want(struct shard *shard, uint64_t bytes);
+bool protection_lacks_room(const struct shard *shard);
 /* False: a small write is surely admitted. */
 bool protection_may_refuse(const struct shard *shard);
 /* The most that protected items may take before the shard is full, under this limit of the arena. */

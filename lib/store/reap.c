@@ -112,7 +112,7 @@ next_record(const struct shard *shard)
 
 	if (!tree_link_is_alone(&trees->suspects))
 		return TREE_OF(trees->suspects.next, struct tree_record, duty);
-	if (!tree_link_is_alone(&trees->expiring) && protection_is_nearly_full(shard))
+	if (!tree_link_is_alone(&trees->expiring) && protection_lacks_room(shard))
 		return TREE_OF(trees->expiring.next, struct tree_record, duty);
 	return NULL;
 }

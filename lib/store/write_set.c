@@ -133,6 +133,8 @@ bool
 write_set_expect(struct write_set *set, uint64_t bytes)
 {
 	check_bounds(set, 0, set->usage.record_bytes + bytes, set->private_bytes + bytes);
+	if (set->usage.state == WRITE_SET_OK)
+		protection_want(set->shard, set->private_bytes + bytes);
 	return set->usage.state == WRITE_SET_OK;
 }
 

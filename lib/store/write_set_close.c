@@ -118,6 +118,8 @@ require_admission(struct write_set *set, const struct now *now)
 	const struct gain *gain = &set->weight.gain;
 
 	weigh_entries(set, now, set->count);
+	if (gain->protected_bytes > 0)
+		protection_want(shard, (uint64_t)gain->protected_bytes);
 	if (!protection_admits(shard, gain, set->slot) && !(set->may_borrow && protection_lends(shard, gain)))
 		write_set_fail(set,
 		    evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);

@@ -138,8 +138,8 @@ limits_warn(const struct cgroup_limits *limits, const struct config *config, str
 }
 
 /*
- * The allocator may round a script's objects up by a quarter. Long commands take half as much as the step, and one of
- * them may come on top (base/long_text.h).
+ * The allocator may round a script's objects up by a quarter. Long commands take half as much as the step, or as much
+ * as the longest of them, and one more comes on top (base/long_text.h). The longest has the step's size, up to 64 MiB.
  */
 uint64_t
 limits_step_memory(const struct cgroup_limits *limits, const struct config *config)
@@ -148,12 +148,13 @@ limits_step_memory(const struct cgroup_limits *limits, const struct config *conf
 	const uint64_t tcp_mib = mib(config->tcp_memory) > TCP_MIB ? mib(config->tcp_memory) - TCP_MIB : 0;
 	const uint64_t left_mib =
 	    spare_mib(limits, mib(config->memory) + loaded_mib(config) + config->workers * tcp_mib);
-	const uint64_t text_mib = clamp(left_mib * 4 / 11, 0, mib(LONG_TEXT_MAX));
+	const uint64_t text_mib = mib(LONG_TEXT_MAX);
+	const uint64_t fitting_mib = left_mib * 4 / 13 < text_mib ? left_mib * 4 / 13 :
+	    clamp((left_mib - 2 * text_mib) * 4 / 5, 0, (left_mib - text_mib) * 4 / 7);
 
 	if (config->resp_step_memory != 0)
 		return config->resp_step_memory;
-	return (limits->memory_bytes ? clamp((left_mib - text_mib) * 4 / 7, STEP_MIB_MIN, wanted_mib) :
-	    wanted_mib) << 20;
+	return (limits->memory_bytes ? clamp(fitting_mib, STEP_MIB_MIN, wanted_mib) : wanted_mib) << 20;
 }
 
 /*

@@ -6,7 +6,7 @@
 
 enum {
 	ROOM_MIN = 16 << 10, /* a shorter rest of an argument comes through the input */
-	ROOM_MAX = 1 << 20,  /* so much is set aside for bytes that may never come */
+	ROOM_MAX = 1 << 20,  /* is set aside for bytes that may never come; at first less */
 	LINE_END_LEN = 2,
 };
 
@@ -25,21 +25,25 @@ may_wait(const struct resp_parse *p)
 	return p->pass->facts->pubsub && p->pass->now->mono_ns < gather->wait_until_ns;
 }
 
-enum resp_reply_code
-resp_make_room(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
+static enum resp_reply_code
+lengthen(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
 {
-	const struct stream_facts *facts = p->pass->facts;
-
-	if (size <= BLOCK_MAX && !piece->text)
-		return resp_piece_reserve(piece, p->pass->blocks, size) ? RESP_REPLY_COMPOSED : RESP_REPLY_NO_BLOCK;
-	if (size > facts->text_len_max)
+	if (size > p->pass->facts->text_len_max)
 		return size > RESP_TEXT_MAX ? RESP_REPLY_TEXT_TOO_LONG : RESP_REPLY_TEXT_NO_MEMORY;
 	if (!resp_piece_lengthen(piece, p->pass, size, false) && may_wait(p)) {
 		p->retry = p->pass->is_held = p->pass->lacks_memory = true;
 		return RESP_REPLY_TEXT_NO_MEMORY;
 	}
 	p->state->memory->gather.wait_until_ns = 0;
-	return size <= piece->size ? RESP_REPLY_COMPOSED : RESP_REPLY_TEXT_NO_MEMORY;
+	return piece->text && size <= piece->size ? RESP_REPLY_COMPOSED : RESP_REPLY_TEXT_NO_MEMORY;
+}
+
+enum resp_reply_code
+resp_make_room(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
+{
+	if (size > BLOCK_MAX || piece->text)
+		return lengthen(p, piece, size);
+	return resp_piece_reserve(piece, p->pass->blocks, size) ? RESP_REPLY_COMPOSED : RESP_REPLY_NO_BLOCK;
 }
 
 static struct resp_piece *
@@ -60,10 +64,7 @@ gathered(const struct resp_parse *p)
 static enum resp_reply_code
 make_room(struct resp_parse *p, uint32_t len)
 {
-	struct resp_piece *piece = piece_of(p);
-	const uint64_t size = (uint64_t)piece->len + len;
-
-	return resp_make_room(p, piece, piece->text || size > BLOCK_MAX ? size : BLOCK_MAX + 1);
+	return lengthen(p, piece_of(p), (uint64_t)piece_of(p)->len + len);
 }
 
 static void
@@ -79,29 +80,24 @@ take_input(struct resp_parse *p, uint32_t len)
 /* --- beginning -------------------------------------------------------------------------------- */
 
 static enum resp_reply_code
-judge_length(const struct resp_parse *p, uint64_t before, uint32_t len)
+judge_length(const struct resp_parse *p, uint64_t before, uint32_t len, struct view key)
 {
-	const enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, len);
+	enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, len);
 	const uint64_t size = before + len + LINE_END_LEN;
 
+	if (refusal == RESP_REPLY_COMPOSED)
+		refusal = resp_room_refusal(p->pass->facts, p->command, key, len);
 	if (refusal != RESP_REPLY_COMPOSED || size <= p->pass->facts->text_len_max)
 		return refusal;
 	return size > RESP_TEXT_MAX ? RESP_REPLY_TEXT_TOO_LONG : RESP_REPLY_TEXT_NO_MEMORY;
 }
 
-/* `key` is that of the value, if the hole is one. */
 static enum resp_reply_code
 judge_hole(const struct resp_parse *p, const struct resp_hole *hole, struct view key)
 {
-	enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, hole->arg_len);
+	const enum resp_reply_code refusal = judge_length(p, hole->arg_at, hole->arg_len, key);
 
-	if (refusal == RESP_REPLY_COMPOSED && key.len > 0)
-		refusal = resp_room_refusal(p->pass->facts, p->command, key, hole->arg_len);
-	if (refusal == RESP_REPLY_COMPOSED)
-		refusal = judge_length(p, hole->arg_at, hole->arg_len);
-	if (refusal == RESP_REPLY_COMPOSED && !resp_memory(p->state, p->pass->blocks))
-		refusal = RESP_REPLY_NO_BLOCK;
-	return refusal;
+	return refusal != RESP_REPLY_COMPOSED || resp_memory(p->state, p->pass->blocks) ? refusal : RESP_REPLY_NO_BLOCK;
 }
 
 /* An item has no head. */
@@ -126,13 +122,13 @@ begin(struct resp_parse *p, struct resp_hole *hole, enum resp_reply_code refusal
 	return true;
 }
 
-/* The key of an MSET's value stands before it. With IFEQ, the long argument may be no value. */
+/* The key of an MSET's value stands before it. */
 static struct view
 key_of_hole(const struct resp_parse *p, const struct resp_hole *hole)
 {
 	const uint32_t key = p->command->step == 2 ? hole->arg - 1 : 1;
 
-	return key < p->args.held && (p->command->step == 2 || hole->arg <= 3) ? p->args.at[key] : view_of(NULL, 0);
+	return key < p->args.held ? p->args.at[key] : view_of(NULL, 0);
 }
 
 /* Whatever else is wrong with the command is found when it is whole, as in Redis. */
@@ -250,7 +246,7 @@ take_length(struct resp_parse *p, struct resp_gather *gather)
 			resp_stop_broken(p, &hole);
 		return false;
 	}
-	refusal = judge_length(p, (uint64_t)piece_of(p)->len + line_len, hole.arg_len);
+	refusal = judge_length(p, (uint64_t)piece_of(p)->len + line_len, hole.arg_len, view_of(NULL, 0));
 	if (refusal == RESP_REPLY_COMPOSED)
 		refusal = make_room(p, line_len + LINE_END_LEN);
 	if (p->retry)
@@ -271,9 +267,10 @@ static bool
 take_bytes(struct resp_parse *p, struct resp_gather *gather)
 {
 	struct stream_pass *pass = p->pass;
-	const uint32_t unread = pass->input.len - pass->consumed, most = unread > 0 ? unread : ROOM_MAX;
-	const uint32_t len = gather->bytes_left < most ? gather->bytes_left : most, rest = gather->bytes_left - len;
 	struct resp_piece *piece = piece_of(p);
+	const uint32_t room = piece->len < ROOM_MAX / 2 ? piece->len + ROOM_MAX / 8 : ROOM_MAX;
+	const uint32_t unread = pass->input.len - pass->consumed, most = unread > 0 ? unread : room;
+	const uint32_t len = gather->bytes_left < most ? gather->bytes_left : most, rest = gather->bytes_left - len;
 	enum resp_reply_code refusal;
 
 	if (unread == 0 && len < ROOM_MIN)

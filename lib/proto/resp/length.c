@@ -46,7 +46,8 @@ resp_room_refusal(const struct stream_facts *facts, const struct resp_command *c
 		return RESP_REPLY_COMPOSED;
 	if (facts->ring && !facts->ring->has_streams)
 		return RESP_REPLY_STRING_LATER;
-	if (facts->clustered && (!facts->ring || ring_executor(&facts->ring->table, slot_of_key(key)) != facts->self))
+	if (facts->clustered &&
+	    (!facts->ring || key.len == 0 || ring_executor(&facts->ring->table, slot_of_key(key)) != facts->self))
 		return RESP_REPLY_COMPOSED;
 	return len > share ? RESP_REPLY_STRING_NO_ROOM : RESP_REPLY_COMPOSED;
 }
