@@ -34,7 +34,7 @@ REDIS = {
     "LIMITS.md": {
         "No key is empty": "empty-key",
         "8192 bytes for Redis clients": "key-of-8192",
-        "| string | 1 MiB": "value-of-1-mib",
+        "| string | 64 MiB": "value-of-64-mib",
         "elements of 1023 KiB": "element-of-1-mib",
         "the year 10889": "expiry-of-48-bits",
         "| name | 128 bytes": "name-of-128",

@@ -22,7 +22,7 @@ DEVIATIONS = [
               rb".*redis_version:7\.4\.0\r\nslipring_version:.*"),
     Deviation("empty-key", ("SET", "", "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
     Deviation("key-of-8192", ("SET", "k" * 8193, "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
-    Deviation("value-of-1-mib", ("SETRANGE", "a", 1 << 20, "x"), rb":1048577\r\n",
+    Deviation("value-of-64-mib", ("SETRANGE", "a", 1 << 26, "x"), rb":67108865\r\n",
               rb"-ERR string exceeds maximum allowed size \(proto-max-bulk-len\)\r\n"),
     Deviation("expiry-of-48-bits", ("PEXPIRETIME", "a"), rb":500000000000000\r\n", rb":281474976710655\r\n",
               (("SET", "a", "x", "PXAT", "500000000000000"),)),

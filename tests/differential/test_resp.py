@@ -314,16 +314,19 @@ def test_what_is_wrong_within_a_long_command(pair):
     names = [part for i in range(3000) for part in (f"w:{i}", "v" * 1000)]
     partly = b"-ERR partly executed (keys changed: 3000, in doubt: 0): "
     for wrong, error, left in ((["", "x"], bad_key, 1), (["k" * 8193, "x"], bad_key, 1),
-                               (["k" * (1 << 20 | 1), "x"], large, 1), (["big", "z" * (1 << 20 | 1)], large, 0)):
+                               (["k" * (1 << 20 | 1), "x"], large, 1), (["big", bytes(1 << 26 | 1)], large, 0)):
         mset = ["MSET", *names, *wrong, *names[2:], "w:last", "x"]
         exists = [["EXISTS", "w:0", "w:last"], ["EXISTS", "w:2999"]]  # keys behind an oversized value are deleted
         replies = pair.node.ask_all([["FLUSHALL"], mset, *exists])
         assert replies[1:] == [partly + error[5:], b":1\r\n", b":%d\r\n" % left]
         assert pair.node.ask_all([["DEL", *names * 2, wrong[0], *names], ["PING"]])[1] == b"+PONG\r\n"
-        assert pair.node.ask_all([["FLUSHALL"], ["MULTI"], mset, ["EXEC"], ["DBSIZE"]])[2:] == [
-            error, b"-EXECABORT Transaction discarded because of previous errors.\r\n", b":0\r\n"]
-    too_long = b"-ERR command is too large: 2031616 bytes at most, not counting a final value\r\n"
+        assert pair.node.ask_all([["FLUSHALL"], ["MULTI"], mset, ["EXEC"], ["DBSIZE"]])[2:] == (
+            [b"+QUEUED\r\n", b"*1\r\n" + bad_key, b":0\r\n"] if left else
+            [error, b"-EXECABORT Transaction discarded because of previous errors.\r\n", b":0\r\n"])
     for args in (["MSET", *names, "odd"], ["MGET", *names], ["MSETNX", *names]):
+        both_same(pair, *args)
+    too_long = b"-ERR command is too large: 2031616 bytes at most for a command of this kind\r\n"
+    for args in (["HMGET", *names], ["WATCH", *names], ["BLPOP", *names, 1]):
         assert pair.node.ask_all([args, ["PING"]]) == [too_long, b"+PONG\r\n"]
     pair.node.socket.sendall(resp_ends.command("MSET", *names)[:-1009] + b"$x\r\n")
     assert pair.node.reply() == b"-ERR Protocol error: invalid bulk length\r\n"
@@ -334,16 +337,19 @@ def test_what_is_wrong_within_a_long_command(pair):
 
 def test_values_too_large_leave_the_stream_in_step(pair):
     refusal = b"-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
-    huge = b"z" * ((1 << 20) + 1)
-    for args in (["SET", "a", huge], ["SET", "a", huge, "EX", "10"], ["MSET", "a", "1", "b", huge, "c", "3"], ["ECHO", huge],
-                 ["GET", huge], ["NOSUCH", "x", huge, huge]):
+    large, huge = bytes((1 << 20) + 1), bytes((1 << 26) + 1)
+    for args in (["SET", "a", huge], ["SET", "a", huge, "EX", "10"], ["MSET", "a", "1", "b", huge, "c", "3"],
+                 ["NOSUCH", "x", large, large]):
         assert pair.node.ask_all([args, ["PING"]]) == [refusal, b"+PONG\r\n"]
+    for args in (["ECHO", large], ["GET", large]):
+        error, pong = pair.node.ask_all([args, ["PING"]])
+        assert error.startswith(b"-ERR string exceeds maximum allowed size: 1 MiB") and pong == b"+PONG\r\n"
     assert pair.node.ask_all([["MULTI"], ["SET", "a", huge], ["EXEC"]])[1:] == [
         refusal, b"-EXECABORT Transaction discarded because of previous errors.\r\n"]
-    assert pair.node.ask("SET", "a", b"x" * (1 << 20)) == b"+OK\r\n"
+    assert pair.node.ask("SETRANGE", "a", (1 << 26) - 1, "x") == b":67108864\r\n"
     assert pair.node.ask("APPEND", "a", "x") == refusal
-    assert pair.node.ask("SETRANGE", "a", 1 << 20, "x") == refusal
-    assert pair.node.ask("STRLEN", "a") == b":1048576\r\n"
+    assert pair.node.ask("SETRANGE", "a", 1 << 26, "x") == refusal
+    assert pair.node.ask("STRLEN", "a") == b":67108864\r\n"
 
 
 @of_a_node

@@ -264,9 +264,9 @@ def test_tens_of_thousands_of_members_stay_within_the_work_limit(pair):
 
 
 def test_other_limits_are_named(pair):
-    for args, error in ((["SADD", "k", "a" * 600000, "b" * 600000], b"-ERR this command may have at most 1 MiB"),
-                        (["SETBIT", "k", 8 * MIB, 1], b"-ERR bit offset is out of range: a string has at most 1 MiB"),
-                        (["BITFIELD", "k", "SET", "u2", 8 * MIB - 1, 1], b"-ERR bit offset is out of range: a string"),
+    for args, error in ((["SADD", "k", "a", "b" * (MIB + 1)], b"-ERR string exceeds maximum allowed size: 1 MiB"),
+                        (["SETBIT", "k", 512 * MIB, 1], b"-ERR bit offset is out of range: a string has at most 64"),
+                        (["BITFIELD", "k", "SET", "u2", 512 * MIB - 1, 1], b"-ERR bit offset is out of range: a "),
                         (["SADD", "", "m"], b"-ERR key is empty"), (["SUNION", "k", "k" * 8193], b"-ERR key is empty"),
                         (["RENAMENX", "{t}a", ""], b"-ERR key is empty")):
         pair.node.ask("SET", "{t}a", "v")

@@ -36,7 +36,7 @@ struct resp_conn {
 	bool closed;
 	/* a value that is not whole */
 	struct request body_request;
-	uint8_t *body, *body_key;
+	uint8_t *body, *body_key, *body_room;
 	uint32_t body_len, body_filled;
 };
 
@@ -120,6 +120,8 @@ resp_node_create(const char *password)
 	CHECK(node->pubsub.broker);
 	node->facts.pubsub = node->serve->facts.facts.pubsub = &node->pubsub;
 	node->facts.meter = node->serve->facts.facts.meter; /* every command is notable, so each gets its record */
+	node->facts.texts = node->serve->facts.facts.texts;
+	node->facts.text_len_max = node->serve->facts.facts.text_len_max;
 	node->facts.ids = node->all_ids;
 	node->all_ids[0] = node->ids;
 	for (uint32_t i = 0; i < RESP_END_CONNECTIONS; i++) {
@@ -156,7 +158,8 @@ resp_node_destroy(struct resp_node *node)
 		resp_conn_reset(node, &node->conns[i]);
 		free(node->conns[i].input);
 	}
-	CHECK(node->blocks.used == 0);
+	long_texts_tick(node->facts.texts, NULL);
+	CHECK(node->blocks.used == 0 && node->facts.texts->pool->bytes == 0);
 	blocks_check(&node->blocks);
 	serve_destroy(node->serve);
 	broker_destroy(node->pubsub.broker);
@@ -211,14 +214,15 @@ resp_conn_pass(struct resp_node *node, struct resp_conn *conn)
 	if (conn->body_len > 0) {
 		uint32_t part = conn->body_len - conn->body_filled < conn->len ? conn->body_len - conn->body_filled : conn->len;
 
-		memcpy(conn->body + conn->body_filled, conn->input, part);
+		memcpy((conn->body ? conn->body : conn->body_room) + conn->body_filled, conn->input, part);
 		conn->body_filled += part;
 		conn->len -= part;
 		memmove(conn->input, conn->input + part, conn->len);
 		if (conn->body_filled < conn->body_len)
 			return false;
 		pass.input = view_of(conn->input, conn->len);
-		pass.body_done = true;
+		conn->body_len = conn->body ? conn->body_len : 0;
+		pass.body_done = conn->body != NULL;
 		pass.body_request = conn->body_request;
 		pass.body_value = view_of(conn->body, conn->body_len);
 	} else if (conn->len < conn->wanted) {
@@ -244,7 +248,11 @@ resp_conn_pass(struct resp_node *node, struct resp_conn *conn)
 		conn->body = conn->body_key = NULL;
 		conn->body_len = 0;
 	}
-	if (pass.body) {
+	if (pass.body && pass.body_room) {
+		conn->body_room = pass.body_room;
+		conn->body_len = pass.body_len;
+		conn->body_filled = 0;
+	} else if (pass.body) {
 		CHECK(pass.body_len > 0 && pass.body_len <= VALUE_LEN_MAX);
 		conn->body_request = pass.body_request;
 		conn->body_key = malloc(pass.body_request.key.len);

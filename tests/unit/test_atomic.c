@@ -189,11 +189,23 @@ what_exceeds_a_step_is_refused(void **state)
 
 		send_transaction(s, is_conditional, "DBSIZE", 1);
 		expect_outcome(s, error);
-		send_transaction(s, is_conditional, "SET a #900000", 3);
-		expect_outcome(s, error);
 	}
-	resp_send(s, "MSET a #900000 b #900000 c #900000");
-	expect_outcome(s, "-ERR command is too large");
+	rig_streams_stop();
+}
+
+static void
+a_step_may_be_longer_than_a_connections_input(void **state)
+{
+	struct rig_stream *s = start_alone(2, true);
+
+	(void)state;
+	assert_true(forbids(s, NON_ATOMIC_NONE, true));
+	rig_talk(s, "WATCH a\nMULTI\n", "+OK\r\n+OK\r\n");
+	for (uint32_t i = 0; i < 3; i++) {
+		resp_send(s, "SET a #900000");
+		assert_string_equal(replies(s), "+QUEUED\r\n");
+	}
+	rig_talk(s, "EXEC\n", "*3\r\n+OK\r\n+OK\r\n+OK\r\n");
 	rig_streams_stop();
 }
 
@@ -222,6 +234,7 @@ main(void)
 		cmocka_unit_test(with_one_writer_the_scope_is_the_node),
 		cmocka_unit_test(with_several_writers_the_scope_is_a_slot),
 		cmocka_unit_test(what_exceeds_a_step_is_refused),
+		cmocka_unit_test(a_step_may_be_longer_than_a_connections_input),
 		RESP_FLEET_TEST(beside_an_older_node_a_step_is_one_pass),
 		RESP_FLEET_TEST(in_a_cluster_the_scope_is_a_slot),
 		RESP_FLEET_TEST(forwarding_does_not_split_a_command),

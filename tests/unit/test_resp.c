@@ -192,41 +192,47 @@ queue_large(uint32_t count)
 	}
 }
 
-/* A transaction stands in several blocks, as many as a quarter of them all, and they come back in the middle of EXEC, too. */
+static bool
+holds_memory(void)
+{
+	long_texts_tick(node->facts.texts, NULL);
+	return node->blocks.used > 0 || node->facts.texts->pool->bytes > 0;
+}
+
+/* Its text comes back in the middle of EXEC, too. */
 static void
-test_a_transaction_of_many_blocks(void **state)
+test_a_transaction_longer_than_a_block(void **state)
 {
 	struct resp_conn *conn = &node->conns[0];
 
 	(void)state;
 	queue_large(5);
-	assert_true(node->blocks.used >= 5 * QUEUED_LEN);
+	assert_true(node->facts.texts->pool->bytes >= 5 * QUEUED_LEN);
 	expect("INCR n\r\nEXEC\r\nPING\r\nEXEC\r\n",
 	    "+QUEUED\r\n*6\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n:1\r\n+PONG\r\n-ERR EXEC without MULTI\r\n");
 	resp_conn_reset(node, conn);
-	assert_int_equal(node->blocks.used, 0);
+	assert_false(holds_memory());
 
 	queue_large(5);
 	resp_conn_feed(node, conn, "EXE", 3);
 	memcpy(conn->input + conn->len, "C\r\n", 3);
 	conn->len += 3;
-	for (uint32_t i = 0; i < 2; i++)
-		assert_true(resp_conn_pass(node, conn));
+	assert_true(resp_conn_pass(node, conn));
 	resp_conn_reset(node, conn);
-	assert_int_equal(node->blocks.used, 0);
+	assert_false(holds_memory());
 
 	node->facts.non_atomic = NON_ATOMIC_ALL;
 	expect("WATCH k\r\nDEL k\r\n", "+OK\r\n:1\r\n");
 	queue_large(5);
 	expect("EXEC\r\nMULTI\r\nEXEC\r\nEXISTS k\r\n", "*-1\r\n+OK\r\n*0\r\n:0\r\n");
 	resp_conn_reset(node, conn);
-	assert_int_equal(node->blocks.used, 0);
+	assert_false(holds_memory());
 
-	queue_large(RESP_END_BLOCKS / RESP_QUEUE_SHARE / BLOCK_MAX * 2);
+	queue_large(RESP_TEXT_MAX / (QUEUED_LEN + 64));
 	expect("PING\r\n", "+QUEUED\r\n");
 	expect("DISCARD\r\n", "+OK\r\n");
-	queue_large(RESP_END_BLOCKS / RESP_QUEUE_SHARE / BLOCK_MAX * 2 + 1);
-	assert_true(node->blocks.used <= RESP_END_BLOCKS / RESP_QUEUE_SHARE + BLOCK_MAX);
+	queue_large(RESP_TEXT_MAX / QUEUED_LEN + 1);
+	assert_true(node->facts.texts->pool->bytes <= RESP_TEXT_MAX);
 	expect("EXEC\r\n", "-EXECABORT Transaction discarded because of previous errors.\r\n");
 }
 
@@ -364,8 +370,8 @@ test_mget_fails_as_a_whole_or_not(void **state)
 static void
 test_a_pass_is_full_when_what_is_skipped_breaks(void **state)
 {
-	static const char refused[] = "*400000\r\n$3\r\nGET\r\n$1\r\na\r\nxyz\r\n";
-	static const char told[] = "-ERR command is too large: 2031616 bytes at most, not counting a final value\r\n"
+	static const char refused[] = "*400000\r\n$5\r\nHMGET\r\n$1\r\na\r\nxyz\r\n";
+	static const char told[] = "-ERR command is too large: 2031616 bytes at most for a command of this kind\r\n"
 	    "-ERR Protocol error: invalid bulk length\r\n";
 
 	(void)state;
@@ -821,7 +827,7 @@ main(void)
 		cmocka_unit_test(test_commands_ascend), cmocka_unit_test(test_every_command_is_found), cmocka_unit_test(test_sha1),
 		ONE(test_dates_follow_the_wall_clock_and_lifetimes_do_not), ONE(test_every_portion_gives_the_same),
 		ONE(test_many_arguments_a_byte_at_a_time), ONE(test_blocks_come_back_in_the_middle_of_anything),
-		ONE(test_a_transaction_of_many_blocks),
+		ONE(test_a_transaction_longer_than_a_block),
 		ONE(test_a_very_long_inline_command_is_a_protocol_error),
 		ONE(test_without_blocks_commands_are_refused), ONE(test_names_and_info), ONE(test_info_tells_of_connections_there_was_no_room_for), ONE(test_connections_are_apart),
 		ONE(test_mget_fails_as_a_whole_or_not), ONE(test_a_pass_is_full_when_what_is_skipped_breaks),
