@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "tests/sim/stack.h"
 
+enum { STEP_MS = 10, PATIENCE_STEPS = 3000 };
+
 struct pipe *
 caller_pipe(const struct sim *sim, const struct caller *caller)
 {
@@ -69,6 +71,15 @@ caller_receive(struct sim *sim, struct caller *caller)
 	caller->is_busy = false;
 	caller->len = 0;
 	return was_busy;
+}
+
+bool
+caller_wait(struct sim *sim, uint32_t steps, const char *complaint)
+{
+	if (steps == PATIENCE_STEPS)
+		sim_fail(sim, "without faults, %s", complaint);
+	sim_run(sim, sim->now_ns + STEP_MS * NS_PER_MS);
+	return !sim->failure[0];
 }
 
 const char *

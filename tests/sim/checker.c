@@ -9,6 +9,7 @@
 #include "tests/sim/replicas.h"
 #include "tests/sim/groups.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/strings.h"
 
 enum { TAKEN_SIZE = 1 << 16 };
 #define UNDISTURBED_NS (4 * NS_PER_SEC)
@@ -560,7 +561,7 @@ packets_per_s_max(const struct sim *sim)
 	uint64_t gossip = sim->node_count * (sim->node_count - 1u) * 100 + 1000;
 
 	return gossip * (stack_has_clients(sim) ? 8 : sim->nodes[0].config.copies ? 5 : 1) +
-	    stack_load_packets_per_s(sim) + groups_packets_per_s();
+	    stack_load_packets_per_s(sim) + groups_packets_per_s() + strings_packets_per_s();
 }
 
 void

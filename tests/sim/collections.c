@@ -10,7 +10,6 @@
 #include "tests/sim/stack.h"
 
 enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, HOT_LIVE_MAX = 6, DOUBTS_MAX = 50 };
-enum { STEP_MS = 10, PATIENCE_STEPS = 3000 };
 
 enum standing { ABSENT, PRESENT, IN_DOUBT };
 
@@ -222,20 +221,10 @@ collections_step(struct sim *sim)
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-/* Returns false if the run has failed. */
-static bool
-wait_a_step(struct sim *sim, uint32_t steps, const char *complaint)
-{
-	if (steps == PATIENCE_STEPS)
-		sim_fail(sim, "without faults, %s", complaint);
-	sim_run(sim, sim->now_ns + STEP_MS * NS_PER_MS);
-	return !sim->failure[0];
-}
-
 static void
 await_reply(struct sim *sim, struct user *user)
 {
-	for (uint32_t steps = 0; user->caller.is_busy && wait_a_step(sim, steps, "a client gets no answer"); steps++)
+	for (uint32_t steps = 0; user->caller.is_busy && caller_wait(sim, steps, "a client gets no answer"); steps++)
 		read_reply(sim, user);
 }
 
@@ -244,7 +233,7 @@ static void
 insist(struct sim *sim, struct user *user)
 {
 	user->has_succeeded = false;
-	for (uint32_t steps = 0; !user->has_succeeded && wait_a_step(sim, steps, "a request fails"); steps++) {
+	for (uint32_t steps = 0; !user->has_succeeded && caller_wait(sim, steps, "a request fails"); steps++) {
 		if (caller_is_ready(sim, &state.prng, &user->caller))
 			send_request(sim, user);
 		await_reply(sim, user);
@@ -253,7 +242,7 @@ insist(struct sim *sim, struct user *user)
 
 /* A replica that has always had room keeps the pages that its leader has evicted, as its first victims. */
 static uint64_t
-count_pages(const struct sim *sim)
+count_pages(const struct sim *sim, bool may_evict)
 {
 	uint64_t pages = 0;
 
@@ -265,11 +254,18 @@ count_pages(const struct sim *sim)
 			struct shard_stats stats;
 
 			shard_stats(shard, &stats);
-			if (!state.may_evict || shard_has_lost(shard) || stats.items > 0 || !reap_can_evict(shard))
+			if (!may_evict || shard_has_lost(shard) || stats.items > 0 || !reap_can_evict(shard))
 				pages += stats.pages;
 		}
 	}
 	return pages;
+}
+
+void
+collections_await_no_pages(struct sim *sim, bool may_evict)
+{
+	for (uint32_t steps = 0; !sim->failure[0] && count_pages(sim, may_evict) > 0; steps++)
+		caller_wait(sim, steps, "pages outlast their keys");
 }
 
 void
@@ -279,7 +275,7 @@ collections_close(struct sim *sim)
 		await_reply(sim, user);
 	if (sim->verbose && !sim->failure[0])
 		printf("%u writes, %u reads, %u batches missed after an eviction or a DEL in doubt, %llu pages\n",
-		    state.writes, state.reads, state.vanished, (unsigned long long)count_pages(sim));
+		    state.writes, state.reads, state.vanished, (unsigned long long)count_pages(sim, state.may_evict));
 	for (uint32_t key = 0; key < KEYS; key++) {
 		state.users[key].key = key;
 		state.users[key].action = READS;
@@ -287,8 +283,7 @@ collections_close(struct sim *sim)
 		state.users[key].action = DELETES;
 		insist(sim, &state.users[key]);
 	}
-	for (uint32_t steps = 0; !sim->failure[0] && count_pages(sim) > 0; steps++)
-		wait_a_step(sim, steps, "pages outlast their keys");
+	collections_await_no_pages(sim, state.may_evict);
 	for (struct user *user = state.users; user < state.users + KEYS + READERS; user++)
 		if (caller_pipe(sim, &user->caller))
 			caller_pipe(sim, &user->caller)->dead = true;

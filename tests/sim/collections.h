@@ -25,6 +25,8 @@ void collections_open(const struct sim *sim, enum collections_cache cache);
 void collections_rest(bool may_miss);
 struct view collections_resting_key(uint32_t index);
 void collections_step(struct sim *sim);
+/* Check 4, also for other workloads. */
+void collections_await_no_pages(struct sim *sim, bool may_evict);
 /* In a healthy cluster. */
 void collections_close(struct sim *sim);
 

@@ -155,7 +155,7 @@ pipe_open(struct pipes *pipes, uint8_t service, struct now now)
 		if (pipe->open)
 			continue;
 		*pipe = (struct pipe){ .id = { i, ++pipes->generation }, .service = service, .open = true, .opened_ns = now.mono_ns };
-		pipe->input = malloc(PIPE_INPUT_MAX);
+		pipe->input = malloc(BLOCK_MAX);
 		CHECK(pipe->input);
 		pipes->used = i < pipes->used ? pipes->used : i + 1;
 		return pipe;
@@ -164,9 +164,17 @@ pipe_open(struct pipes *pipes, uint8_t service, struct now now)
 }
 
 uint32_t
+pipe_window(const struct pipe *pipe)
+{
+	const uint32_t size = pipe->wanted > PIPE_INPUT_MAX / 2 ? BLOCK_MAX : PIPE_INPUT_MAX;
+
+	return size > pipe->input_len ? size - pipe->input_len : 0;
+}
+
+uint32_t
 pipe_write(struct pipe *pipe, const uint8_t *bytes, uint32_t len)
 {
-	uint32_t part = len < PIPE_INPUT_MAX - pipe->input_len ? len : PIPE_INPUT_MAX - pipe->input_len;
+	uint32_t part = len < pipe_window(pipe) ? len : pipe_window(pipe);
 
 	if (part > 0)
 		memcpy(pipe->input + pipe->input_len, bytes, part);

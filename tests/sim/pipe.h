@@ -3,7 +3,8 @@
  *
  * Purpose: does to turns (base/turn.h) what TCP promises: bytes once and in order, a turn when there is something to do,
  *   none while paused. A connection dies with its node, and by its client's hand.
- * Threads: none. Memory: input grows to PIPE_INPUT_MAX a connection; output stands in the node's blocks.
+ * Threads: none. Memory: input grows to PIPE_INPUT_MAX a connection, or to BLOCK_MAX for a long request; output
+ *   stands in the node's blocks.
  */
 #ifndef TESTS_SIM_PIPE_H
 #define TESTS_SIM_PIPE_H
@@ -46,6 +47,8 @@ void pipes_after(struct pipes *pipes, struct burst *burst);
 
 /* NULL: as many are open as can be. */
 struct pipe *pipe_open(struct pipes *pipes, uint8_t service, struct now now);
+/* How many bytes a write may have now. */
+uint32_t pipe_window(const struct pipe *pipe);
 /* How many bytes were taken. */
 uint32_t pipe_write(struct pipe *pipe, const uint8_t *bytes, uint32_t len);
 /* Takes what was answered out; at most `size` bytes. */

@@ -5,6 +5,7 @@
 #include "tests/sim/groups.h"
 #include "tests/sim/site.h"
 #include "tests/sim/stalls.h"
+#include "tests/sim/strings.h"
 
 struct plan {
 	struct site *site;
@@ -249,6 +250,22 @@ power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool ve
 	run_clients(&plan, collections_step);
 	if (!sim->failure[0])
 		collections_close(sim);
+	site_close(plan.site);
+}
+
+void
+power_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const bool is_small = seed / 2 % 2;
+	struct plan plan;
+
+	sim->verbose = verbose;
+	plan = open_for_clients(sim, seed, mutation, is_small ? STRINGS_SMALL_SHARD : 0);
+	plan.site->audit.is_paused = true;
+	strings_open(sim, is_small);
+	run_clients(&plan, strings_step);
+	if (!sim->failure[0])
+		strings_close(sim);
 	site_close(plan.site);
 }
 

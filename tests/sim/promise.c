@@ -19,6 +19,7 @@
 #include "tests/sim/stack.h"
 #include "tests/sim/stalls.h"
 #include "tests/sim/steps.h"
+#include "tests/sim/strings.h"
 #include "tests/sim/succession.h"
 
 enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000, DETACHED_MS_MAX = 8000, SUCCESSIONS = 2 };
@@ -375,6 +376,15 @@ promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 }
 
 static void
+compare_copies(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++)
+		equal_record(sim, i, &stack_process(sim, i)->workers, false);
+	if (!sim->failure[0])
+		equal_check(sim, &stack_ring(sim)->snapshot);
+}
+
+static void
 run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
 	open_cluster(sim, seed, mutation, verbose);
@@ -395,10 +405,7 @@ run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	if (!sim->failure[0])
 		feeds_close(sim);
 	sim_run(sim, sim->now_ns + NS_PER_SEC);
-	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++)
-		equal_record(sim, i, &stack_process(sim, i)->workers, false);
-	if (!sim->failure[0])
-		equal_check(sim, &stack_ring(sim)->snapshot);
+	compare_copies(sim);
 }
 
 bool
@@ -453,10 +460,8 @@ run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	sim->network.delay_max_ns = NS_PER_MS;
 	await_complete(sim);
 	sim_run(sim, sim->now_ns + 2 * NS_PER_SEC);
-	for (uint16_t i = 0; !is_small && i < sim->node_count && !sim->failure[0]; i++)
-		equal_record(sim, i, &stack_process(sim, i)->workers, false);
-	if (!is_small && !sim->failure[0])
-		equal_check(sim, &stack_ring(sim)->snapshot);
+	if (!is_small)
+		compare_copies(sim);
 	if (!sim->failure[0])
 		collections_close(sim);
 }
@@ -558,5 +563,36 @@ promise_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	process_set_store_bytes(0);
 	process_set_attempt_work(0);
 	process_set_page_size(0);
+	return !sim->failure[0];
+}
+
+static void
+run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const bool is_small = seed / 2 % 2;
+
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, is_small ? STRINGS_SMALL_SHARD : 0);
+	strings_open(sim, is_small);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	run_faults(sim, strings_step);
+	await_complete(sim);
+	sim_run(sim, sim->now_ns + 2 * NS_PER_SEC);
+	if (!is_small)
+		compare_copies(sim);
+	if (!sim->failure[0])
+		strings_close(sim);
+}
+
+bool
+promise_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	process_set_store_bytes(STRINGS_STORE_BYTES);
+	(seed % 2 ? power_run_strings : run_strings)(sim, seed, mutation, verbose);
+	process_set_store_bytes(0);
 	return !sim->failure[0];
 }
