@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "store/evicted.h"
+#include "store/reap.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/storage.h"
@@ -28,6 +29,18 @@ has_logged_all(const struct recorder *recorder)
 	return true;
 }
 
+/* The page of a deleted key, which the sweep has yet to free. A load need not keep it. */
+static bool
+is_orphan(const struct shard *shard, struct view key)
+{
+	struct tree_name name;
+
+	if (!key_is_page(key))
+		return false;
+	name = page_key_tree(key);
+	return !shard_has_whole(shard, &name);
+}
+
 static void
 record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots *slots, struct now now)
 {
@@ -41,7 +54,8 @@ record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots 
 			.key_len = (uint8_t)item_key_len(item) };
 		CHECK(item_key_len(item) <= sizeof copy->key);
 		memcpy(copy->key, item->bytes, item_key_len(item));
-		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE;
+		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE &&
+		    !is_orphan(shard, item_key(item));
 	}
 }
 
