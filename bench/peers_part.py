@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import peers_cables
+import peers_large
 import peers_pubsub
 import peers_replicated
 import peers_single
@@ -25,9 +26,12 @@ SMOKE_SETTINGS = {"cluster.lease_time": "500ms"}  # a busy machine must not cost
 SINGLE_LOADS = {"get-1k": Load("GET/s of 1 kB, 16 deep", "GET", 1000, 16, 100000),
                 "get-100k": Load("GET/s of 100 kB", "GET", 100000, 1, 1500),
                 "get-1m": Load("GET/s of 1 MB", "GET", 1000000, 1, 160),
+                "set-100k": Load("SET/s of 100 kB", "SET", 100000, 1, 1500),
                 "set-1m": Load("SET/s of 1 MB", "SET", 1000000, 1, 160),
                 "lock": Load("lock scripts/s", "EVALSHA", 16, 1, 40000),
                 "lock-16": Load("lock scripts/s, 16 deep", "EVALSHA", 16, 16, 200000)}
+LARGE_LOADS = {"get-16m": Load("MB/s in GETs of 16 MB", "GET", 16000000, 1, 60),
+               "set-16m": Load("MB/s in SETs of 16 MB", "SET", 16000000, 1, 60)}
 AUDIENCES = {"fanout": [Audience("PUBLISH/s to 100 subscribers, 16 deep", 100, 0, 16, 10000),
                         Audience("PUBLISH/s to 100 subscribers", 100, 0, 1, 600)],
              "channels": [Audience("PUBLISH/s to one, 256 deep, 100 000 other channels", 1, 100000, 256, 500000),
@@ -35,7 +39,7 @@ AUDIENCES = {"fanout": [Audience("PUBLISH/s to 100 subscribers, 16 deep", 100, 0
 REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
                     "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
                     "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
-ROWS = [*SINGLE_LOADS, *AUDIENCES, *REPLICATED_LOADS, "resync", "memory", "hits"]
+ROWS = [*SINGLE_LOADS, *LARGE_LOADS, *AUDIENCES, *REPLICATED_LOADS, "resync", "memory", "hits"]
 
 
 def row_names(text: str) -> list[str]:
@@ -94,6 +98,8 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
         servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set), builds(args))
         if single:
             yield from peers_single.rates(servers, single, length, turns, profiles).items()
+        if large := {row: load for row, load in LARGE_LOADS.items() if row in args.rows}:
+            yield from peers_large.rates(servers, large, length, turns, profiles).items()
         if audiences := {row: lines for row, lines in AUDIENCES.items() if row in args.rows}:
             yield from peers_pubsub.rates(servers, audiences, length, turns).items()
         if replicated or "resync" in args.rows:

@@ -27,9 +27,11 @@ def running_until(word: str, command: list[object], log: str) -> Iterator[int]:
         wait_for(lambda: word in read(log) or process.poll() is not None, TIMEOUT_S, f"'{word}' in {log}")
         if process.poll() is not None:
             raise BenchError(f"{process.command} did not start: {read(log)[-300:]}")
-        yield int(output("pgrep", "-P", str(process.pid)))  # the child of timeout(1)
+        pid = int(output("pgrep", "-P", str(process.pid)))  # the child of timeout(1)
+        yield pid
     finally:
         end(process, signal.SIGKILL)
+    wait_for(lambda: not read(f"/proc/{pid}/maps"), TIMEOUT_S, "the end of a relay or node")  # it holds its taps
 
 
 class VhostServers(Servers):

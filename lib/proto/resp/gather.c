@@ -6,7 +6,8 @@
 
 enum {
 	ROOM_MIN = 16 << 10, /* a shorter rest of an argument comes through the input */
-	ROOM_MAX = 1 << 20,  /* is set aside for bytes that may never come; at first less */
+	/* Is set aside for bytes that may never come; at first less. More would queue up before other clients. */
+	ROOM_MAX = 256 << 10,
 	LINE_END_LEN = 2,
 };
 

@@ -229,10 +229,10 @@ write_string_part(struct attempt *attempt, struct long_reply *reply, struct view
 	const uint32_t left = reply->last.left, len = left < PART_LEN ? left : PART_LEN;
 	struct workspace space = attempt_workspace(attempt);
 	const struct string string = string_of_head(&space, &reply->range.head);
-	uint8_t *room = workspace_take(&space, len, 1);
+	uint8_t *room = attempt_room_to_keep(attempt, len);
 
 	space.source = &reply->source;
-	if (!room || !workspace_charge(&space, len))
+	if (!workspace_charge(&space, len))
 		return false;
 	string_read(&string, reply->range.ranks.to - left, len, room);
 	*value = view_of(room, len);

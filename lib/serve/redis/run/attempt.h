@@ -150,6 +150,8 @@ attempt_count_workspace(struct attempt *attempt, const struct workspace *space)
 }
 /* Moves a value from there to what is kept. */
 struct view attempt_keep(struct attempt *attempt, struct view value);
+/* Where attempt_keep() puts its next value. One that is written there is not copied. */
+uint8_t *attempt_room_to_keep(struct attempt *attempt, uint32_t len);
 /* Whether a request's workspace has no fault. Otherwise the response has an error, and the attempt ends if it must. */
 bool attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response);
 /* Another random number for each script or handler. */
