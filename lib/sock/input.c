@@ -11,6 +11,12 @@
 
 #include "base/relief.h"
 
+/*
+ * Another large value may follow one that has filled a room. Short reads then take the end of its request and the head
+ * of the next one, so that the value goes from the kernel straight to its room.
+ */
+enum { LARGE_ROOM_LEN = SOCK_READ_MAX / 2, SHORT_READS = 2, SHORT_READ_LEN = 2048 };
+
 static uint32_t
 least(uint32_t a, uint32_t b)
 {
@@ -98,11 +104,13 @@ receive_for_turn(struct sock *sock, struct sock_conn *conn)
 		conn->in.filled += len;
 		if (conn->state != SOCK_OPEN || intake_is_filling(&conn->in))
 			return;
+		conn->short_reads = conn->in.room_len >= LARGE_ROOM_LEN ? SHORT_READS : 0;
 	}
 	if (!conn->in.buffer) {
 		uint8_t *to = sock->scratch + sock->scratch_used;
 
-		conn->in.input = view_of(to, read_next(sock, conn, to, SOCK_READ_MAX));
+		conn->in.input = view_of(to, read_next(sock, conn, to, conn->short_reads ? SHORT_READ_LEN : SOCK_READ_MAX));
+		conn->short_reads -= conn->short_reads > 0 && conn->in.input.len > 0;
 		return;
 	}
 	len = read_next(sock, conn, staging(sock), least(SOCK_READ_MAX, BLOCK_MAX - conn->in.input.len));

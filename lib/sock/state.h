@@ -52,6 +52,7 @@ struct sock_conn {
 	bool backlogged;    /* too much output waits, so nothing more is executed */
 	bool listens;       /* as in its last turn */
 	bool partial;       /* it waits for the rest of a request */
+	uint8_t short_reads; /* so many more, after a large value */
 
 	struct intake in;
 	struct outq out;

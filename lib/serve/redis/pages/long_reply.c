@@ -222,17 +222,23 @@ write_entries(const struct long_range *range, struct paged *paged, uint32_t left
 	return count;
 }
 
+static uint32_t
+byte_part_len(const struct long_reply *reply)
+{
+	return reply->last.left < PART_LEN ? reply->last.left : PART_LEN;
+}
+
 /* Returns false after a fault. */
 static ON_WORKER bool
 write_string_part(struct attempt *attempt, struct long_reply *reply, struct view *value)
 {
-	const uint32_t left = reply->last.left, len = left < PART_LEN ? left : PART_LEN;
+	const uint32_t left = reply->last.left, len = byte_part_len(reply);
 	struct workspace space = attempt_workspace(attempt);
 	const struct string string = string_of_head(&space, &reply->range.head);
-	uint8_t *room = attempt_room_to_keep(attempt, len);
+	uint8_t *room = attempt->part_item ? item_value_room(attempt->part_item) : workspace_take(&space, len, 1);
 
 	space.source = &reply->source;
-	if (!workspace_charge(&space, len))
+	if (!room || !workspace_charge(&space, len))
 		return false;
 	string_read(&string, reply->range.ranks.to - left, len, room);
 	*value = view_of(room, len);
@@ -288,6 +294,14 @@ find_reply(const struct long_replies *replies, const struct request *request)
 	return reply && request->offset == reply->last.left ? reply : NULL;
 }
 
+uint32_t
+long_reply_string_part_len(const struct long_replies *replies, const struct request *request)
+{
+	const struct long_reply *reply = find_reply(replies, request);
+
+	return reply && reply->snapshot && reply->range.type == TYPE_STRING ? byte_part_len(reply) : 0;
+}
+
 void
 long_reply_write_part(struct attempt *attempt, const struct request *request, struct response *response)
 {
@@ -301,14 +315,14 @@ long_reply_write_part(struct attempt *attempt, const struct request *request, st
 	if (reply && reply->bytes) {
 		const uint32_t left = reply->last.left;
 
-		value = view_of(reply->bytes + reply->len - left, left < PART_LEN ? left : PART_LEN);
+		value = view_of(reply->bytes + reply->len - left, byte_part_len(reply));
 		reply->coming.left = left - value.len;
 	} else if (!reply || !(reply->range.type == TYPE_STRING ? write_string_part(attempt, reply, &value) :
 	    write_range_part(attempt, reply, request->length, &value))) {
 		respond(response, OP_STATUS_NOT_FOUND);
 		return;
 	}
-	response->value = attempt_keep(attempt, value);
+	response->value = attempt->flat = attempt->part_item ? value : attempt_keep(attempt, value);
 	response->pins = NULL;
 	response->total_len = value.len;
 	if (reply->snapshot)

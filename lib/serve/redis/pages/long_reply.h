@@ -45,6 +45,8 @@ bool long_reply_begin_range(struct attempt *attempt, const struct long_range *ra
 /* Gives the attempt a buffer for a whole reply, in place of its own. */
 bool long_reply_begin_whole(struct attempt *attempt) ON_WORKER;
 
+/* The length of the part that an OP_PART asks for, if that is a part of a string. Otherwise 0. */
+uint32_t long_reply_string_part_len(const struct long_replies *replies, const struct request *request);
 /* Writes the next part of the reply that the attempt has begun, or that an OP_PART names. */
 void long_reply_write_part(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;
 /* When the attempt has run: the first part of its reply, which is all of it unless the attempt has begun a long one. */

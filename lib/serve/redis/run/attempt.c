@@ -45,19 +45,13 @@ attempt_workspace(struct attempt *attempt)
 	    &attempt->allowance);
 }
 
-uint8_t *
-attempt_room_to_keep(struct attempt *attempt, uint32_t len)
-{
-	CHECK(len <= KEPT_LEN_MAX && attempt->kept + len <= attempt->reserved);
-	return attempt->workspace + attempt->kept;
-}
-
 struct view
 attempt_keep(struct attempt *attempt, struct view value)
 {
-	uint8_t *kept = attempt_room_to_keep(attempt, value.len);
+	uint8_t *kept = attempt->workspace + attempt->kept;
 
-	if (value.len > 0 && value.data != kept)
+	CHECK(value.len <= KEPT_LEN_MAX && attempt->kept + value.len <= attempt->reserved);
+	if (value.len > 0)
 		memmove(kept, value.data, value.len);
 	attempt->kept += (value.len + 7) & ~7u;
 	return attempt->flat = view_of(kept, value.len);

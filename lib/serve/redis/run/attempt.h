@@ -67,6 +67,7 @@ struct attempt {
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
 	uint8_t *out_start;
 	struct long_reply *long_reply; /* that it has begun, or reads a part of */
+	struct item *part_item; /* for the part of a string that it reads, which is then not copied again; or NULL */
 	struct view flat;       /* the last value that attempt_keep() has kept */
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
 	struct writer collected;
@@ -150,8 +151,6 @@ attempt_count_workspace(struct attempt *attempt, const struct workspace *space)
 }
 /* Moves a value from there to what is kept. */
 struct view attempt_keep(struct attempt *attempt, struct view value);
-/* Where attempt_keep() puts its next value. One that is written there is not copied. */
-uint8_t *attempt_room_to_keep(struct attempt *attempt, uint32_t len);
 /* Whether a request's workspace has no fault. Otherwise the response has an error, and the attempt ends if it must. */
 bool attempt_is_sound(struct attempt *attempt, const struct workspace *space, struct response *response);
 /* Another random number for each script or handler. */

@@ -36,14 +36,30 @@ command_deinit(struct serve *serve)
 static ON_WORKER struct item *
 reply_in_item(struct serve *serve, const struct now *now, struct view key, struct view reply, struct response *response)
 {
-	struct item *item;
+	struct item *item = serve->attempt->part_item;
 
-	if (shard_take_plain(serve->shard, now, key, reply.len, &item) != STORE_OK)
+	if (item) {
+		CHECK(reply.data == item_value(item).data);
+		serve->attempt->part_item = NULL;
+	} else if (shard_take_plain(serve->shard, now, key, reply.len, &item) == STORE_OK) {
+		memcpy(item_value_room(item), reply.data, reply.len);
+	} else {
 		return NULL;
-	memcpy(item_value_room(item), reply.data, reply.len);
+	}
 	response->value = item_value(item);
 	response->pins = &item->pins;
 	return item;
+}
+
+/* Before the attempt, because making room may evict the pages that it reads. */
+static ON_WORKER void
+take_part_item(struct serve *serve, const struct now *now, const struct request *request)
+{
+	const uint32_t len = long_reply_string_part_len(&serve->long_replies, request);
+	struct item *item;
+
+	if (len > SHORT_REPLY_LEN && shard_take_plain(serve->shard, now, request->key, len, &item) == STORE_OK)
+		serve->attempt->part_item = item;
 }
 
 /* Makes a reply last as long as the burst. */
@@ -337,11 +353,16 @@ command_execute(struct serve *serve, const struct now *now, const struct request
 		respond_abort(attempt, OP_STATUS_OVER_LIMIT, response);
 		return;
 	}
+	if (request->op == OP_PART && attempt->has_turn)
+		take_part_item(serve, now, request);
 	do {
 		status = tries_run(attempt, response);
 		if (status == OP_STATUS_OK)
 			status = commit(attempt, now, response);
 	} while (status != OP_STATUS_OK && tries_go_on(attempt, status, allowed));
+	if (attempt->part_item)
+		shard_give(serve->shard, attempt->part_item);
+	attempt->part_item = NULL;
 	if (status != OP_STATUS_OK)
 		respond_abort(attempt, status, response);
 	attempt->work += attempt_spent(attempt, allowed);
