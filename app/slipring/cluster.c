@@ -165,10 +165,10 @@ print_feature_level(const json_t *status)
 		printf("; nodes below %lld are ignored", number_of(status, "min_feature_level"));
 	if (level >= FEATURE_DATABASES && number_of(status, "databases") == 1)
 		printf("; for databases other than 0%s, set cluster.min_feature_level to %lld",
-		    level > FEATURE_PAGES ? ", large collections and streams" :
+		    level > FEATURE_PAGES ? ", large values and streams" :
 		    level == FEATURE_PAGES ? " and large collections" : "", level);
 	else if (level >= FEATURE_RELEASE_0_3 && json_is_false(json_object_get(status, "streams")))
-		printf("; for streams, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
+		printf("; for streams and large strings, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
 	putchar('\n');
 }
 

@@ -103,7 +103,7 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		    cli->node_knows_databases ? "" : " needs the control plane (--control SOCKET|URL)",
 		    cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(record))
-		snprintf(why, EXPLAIN_SIZE, "a large collection: %.500s", cli->complaint->text);
+		snprintf(why, EXPLAIN_SIZE, "a large value: %.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO)
 		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
 		    record->key_len, cli->complaint->text);

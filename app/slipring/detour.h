@@ -34,7 +34,7 @@ detour_batch_len(const struct record *record)
 int detour_get(struct cli *cli, struct record *record, char why[EXPLAIN_SIZE]);
 int detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char why[EXPLAIN_SIZE]);
 
-/* A large collection is read in parts. `cursor` is "first" at first, and empty after the last part. */
+/* A large value is read in parts. `cursor` is "first" at first, and empty after the last part. */
 enum { DETOUR_CURSOR_SIZE = 48 };
 int detour_get_part(struct cli *cli, struct record *record, char cursor[DETOUR_CURSOR_SIZE], char why[EXPLAIN_SIZE]);
 

@@ -1,7 +1,8 @@
 /*
  * state.h - internal interface of lib/forward: forward.c (jobs), calls.c, init.c (setup and teardown), post.c (outgoing
  *   messages), memcached.c (jobs of memcached frames), ask.c (jobs of connections' asks), flow.c and held.c (flow
- *   control), parts.c (long values), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines *job* and *call*.
+ *   control), parts.c (long values), owner.c (other nodes' frames), flushed.c and repair.c. forward.h defines
+ *   *job* and *call*.
  *
  * Threads: none. Memory: struct forward's. Only this folder includes this header.
  */

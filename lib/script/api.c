@@ -40,7 +40,8 @@ take_call_room(lua_State *lua, int count)
 	uint64_t len = RESP_HEAD_LEN_MAX;
 
 	for (int i = 1; i <= count; i++)
-		len += RESP_HEAD_LEN_MAX + (lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : SHORTEST_LEN_MAX) + 2;
+		len += RESP_HEAD_LEN_MAX + 2 +
+		    (lua_type(lua, i) == LUA_TSTRING ? lua_objlen(lua, i) : SHORTEST_LEN_MAX);
 	if (len <= RESP_COMMAND_MAX)
 		return writer_of(vm->call_text, RESP_COMMAND_MAX);
 	len = len < LONG_TEXT_MAX ? len : LONG_TEXT_MAX;

@@ -107,9 +107,10 @@ receive_for_turn(struct sock *sock, struct sock_conn *conn)
 		conn->short_reads = conn->in.room_len >= LARGE_ROOM_LEN ? SHORT_READS : 0;
 	}
 	if (!conn->in.buffer) {
+		const uint32_t max = conn->short_reads > 0 ? SHORT_READ_LEN : SOCK_READ_MAX;
 		uint8_t *to = sock->scratch + sock->scratch_used;
 
-		conn->in.input = view_of(to, read_next(sock, conn, to, conn->short_reads ? SHORT_READ_LEN : SOCK_READ_MAX));
+		conn->in.input = view_of(to, read_next(sock, conn, to, max));
 		conn->short_reads -= conn->short_reads > 0 && conn->in.input.len > 0;
 		return;
 	}

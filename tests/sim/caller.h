@@ -32,7 +32,7 @@ void caller_say(struct caller *caller, const char *format, ...) __attribute__((f
 void caller_send(struct sim *sim, struct caller *caller);
 /* Returns true when a request is over. `text` has its replies then, or those that came before the connection ended. */
 bool caller_receive(struct sim *sim, struct caller *caller);
-/* Lets a moment pass in a healthy cluster. Fails the run with the complaint after too many `steps`, and returns false. */
+/* Lets a moment pass in a healthy cluster. After too many `steps`, fails the run and returns false. */
 bool caller_wait(struct sim *sim, uint32_t steps, const char *complaint);
 /* "" after the last one. */
 const char *caller_next_line(const char *line);

@@ -200,6 +200,19 @@ resp_conn_run(struct resp_node *node, struct resp_conn *conn, struct stream_pass
 	reclaim_quiescent();
 }
 
+/* Returns whether the body is whole. */
+static inline bool
+resp_conn_fill_body(struct resp_conn *conn)
+{
+	const uint32_t left = conn->body_len - conn->body_filled, part = left < conn->len ? left : conn->len;
+
+	memcpy((conn->body ? conn->body : conn->body_room) + conn->body_filled, conn->input, part);
+	conn->body_filled += part;
+	conn->len -= part;
+	memmove(conn->input, conn->input + part, conn->len);
+	return part == left;
+}
+
 /* A pass. False: nothing more can be done with what there is. */
 static inline bool
 resp_conn_pass(struct resp_node *node, struct resp_conn *conn)
@@ -212,13 +225,7 @@ resp_conn_pass(struct resp_node *node, struct resp_conn *conn)
 	if (node->real_time)
 		resp_node_clock(node);
 	if (conn->body_len > 0) {
-		uint32_t part = conn->body_len - conn->body_filled < conn->len ? conn->body_len - conn->body_filled : conn->len;
-
-		memcpy((conn->body ? conn->body : conn->body_room) + conn->body_filled, conn->input, part);
-		conn->body_filled += part;
-		conn->len -= part;
-		memmove(conn->input, conn->input + part, conn->len);
-		if (conn->body_filled < conn->body_len)
+		if (!resp_conn_fill_body(conn))
 			return false;
 		pass.input = view_of(conn->input, conn->len);
 		conn->body_len = conn->body ? conn->body_len : 0;

@@ -1,4 +1,4 @@
-"""Compares strings and commands around 1 MiB and at 64 MiB with Valkey: on nodes, and through each node of a cluster."""
+"""Compares strings and commands around 1 MiB and at 64 MiB with Valkey: on nodes, and through each of a cluster."""
 import itertools
 import os
 import random

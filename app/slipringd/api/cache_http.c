@@ -111,7 +111,7 @@ explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 
 	if (op->status == OP_STATUS_TOO_LARGE && op->op == OP_GET)
 		why = "the value is over 1 MiB, or over what is left of a batch; "
-		    "/v1/collections reads a large collection";
+		    "/v1/collections reads a large value";
 	if (op->status == OP_STATUS_STALE_EPOCH)
 		why = refusals[REFUSAL_STALE_EPOCH].text; /* which also covers dormant slots */
 	snprintf(text, EXPLANATION_SIZE, "%s%s%s", why, op->missing[0] ? ". Missing: " : "", op->missing);

@@ -80,8 +80,8 @@ verify_min_level(const struct verify *verify)
 
 	if (level != FEATURE_NONE && level < FEATURE_DATABASES)
 		complain(verify, CONFIG_cluster_min_feature_level, "no feature needs a minimum of %u; give %d for "
-		    "databases, %d for large collections too, %d for streams too, or 0", level, FEATURE_DATABASES,
-		    FEATURE_PAGES, FEATURE_RELEASE_0_3);
+		    "databases, %d for large collections too, %d for streams and large strings too, or 0", level,
+		    FEATURE_DATABASES, FEATURE_PAGES, FEATURE_RELEASE_0_3);
 }
 
 static void

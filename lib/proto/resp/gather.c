@@ -186,7 +186,8 @@ read_gathered(struct resp_parse *p)
 	if (!p->state->memory->gather.is_item)
 		return resp_read(text, NULL, &p->args, &hole) == RESP_WHOLE ? p->args.count : hole.arg;
 	p->args = (struct resp_args){ .text = text, .count = 2 };
-	while (p->args.held < 2 && resp_read_bulk(text, &at, p->args.held, RESP_FROM_TEXT, &p->args, &hole) == RESP_WHOLE)
+	while (p->args.held < 2 &&
+	    resp_read_bulk(text, &at, p->args.held, RESP_FROM_TEXT, &p->args, &hole) == RESP_WHOLE)
 		;
 	return p->args.held;
 }

@@ -30,7 +30,8 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 		    (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED ?
 		    RESP_REPLY_COMPOSED : RESP_REPLY_TOO_LONG;
 	if (!takes_strings)
-		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE : RESP_REPLY_ARGUMENT_TOO_LARGE;
+		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
+		    RESP_REPLY_ARGUMENT_TOO_LARGE;
 	if (argument_len > STRING_LEN_MAX)
 		return RESP_REPLY_TOO_LARGE;
 	return has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;

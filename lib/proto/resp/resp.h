@@ -47,7 +47,7 @@ enum {
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
 	/* Of a gathered command (gather.h), or a transaction. It leaves room for a script's source, or watched keys. */
 	RESP_TEXT_MAX = LONG_TEXT_MAX - VALUE_LEN_MAX,
-	/* The arguments of such a command, or the commands of such a step. They are read several times within a round. */
+	/* The arguments of such a command, or the commands of such a step. A round reads them several times. */
 	RESP_LONG_ARGS_MAX = 1 << 21,
 };
 

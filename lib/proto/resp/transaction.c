@@ -1,8 +1,8 @@
 /*
  * transaction.c - MULTI, EXEC and DISCARD.
  *
- * MULTI queues commands as they came, in one piece; EXEC makes them the connection's text and runs it. It asks by guards
- * whether the watched keys (watch.c) still have their versions.
+ * MULTI queues commands as they came, in one piece; EXEC makes them the connection's text and runs it. It asks by
+ * guards whether the watched keys (watch.c) still have their versions.
  * EXEC delegates the transaction to the owner of its keys if it can (delegate/). Otherwise it is one step only if it
  * fits into one pass (atomic.h). Any other is refused, or if resp.non_atomic allows it, runs in several passes, the
  * guards in passes of their own, and others' commands may come between. Commands are always run in order, and all of
@@ -251,8 +251,8 @@ prepare_delegation(struct resp_parse *p, struct resp_survey *survey)
 	*survey = memory->survey;
 	while (resp_watched_next(&in, &key, &version))
 		resp_survey_key(survey, p->pass->facts, key);
-	return memory->queue_count > 0 && memory->queue_count <= RESP_LONG_ARGS_MAX && resp_can_delegate(p, survey, len) &&
-	    resp_piece_demand(&memory->queue, p->pass, len);
+	return memory->queue_count > 0 && memory->queue_count <= RESP_LONG_ARGS_MAX &&
+	    resp_can_delegate(p, survey, len) && resp_piece_demand(&memory->queue, p->pass, len);
 }
 
 void
@@ -279,7 +279,8 @@ resp_parse_exec(struct resp_parse *p)
 	if (delegates && !resp_delegation_has_room(p))
 		return;
 	if (delegates && survey.has_scripts)
-		delegates = resp_expand_scripts(p, view_of(memory->queue.bytes, memory->queue.len), memory->watched.len);
+		delegates = resp_expand_scripts(p, view_of(memory->queue.bytes, memory->queue.len),
+		    memory->watched.len);
 	/* Otherwise a pass of its own, so that as much as possible is in one. */
 	if (!delegates && p->pass->count > 0) {
 		p->retry = true;

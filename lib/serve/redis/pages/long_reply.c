@@ -59,8 +59,8 @@ add_reply(struct serve *serve, bool is_owed)
 
 	if (!reply)
 		return NULL;
-	*reply = (struct long_reply){ .source = { find_page, find_bytes }, .next = replies->first,
-		.shard = serve->shard,
+	*reply = (struct long_reply){ .source = { .find = find_page, .find_bytes = find_bytes },
+		.next = replies->first, .shard = serve->shard,
 		.handle = store_digest(serve->config.store, view_of(&serve->tree_ids.state, sizeof(uint64_t))) };
 	prng_next(&serve->tree_ids);
 	replies->count++;

@@ -19,8 +19,8 @@ page_len_of(const struct tree_head *head)
 bool
 string_head_is_sound(const struct tree_head *head)
 {
-	return page_len_of(head) <= PAGE_LEN_MAX && head->flat_len > VALUE_LEN_MAX && head->flat_len <= STRING_LEN_MAX &&
-	    head->pages == (head->flat_len - 1) / page_len_of(head) + 1;
+	return page_len_of(head) <= PAGE_LEN_MAX && head->flat_len > VALUE_LEN_MAX &&
+	    head->flat_len <= STRING_LEN_MAX && head->pages == (head->flat_len - 1) / page_len_of(head) + 1;
 }
 
 struct string
@@ -68,7 +68,8 @@ string_at(const struct string *string, uint32_t offset)
 void
 string_read(const struct string *string, uint64_t offset, uint32_t len, uint8_t *to)
 {
-	for (struct view part; len > 0 && offset < string->len && (part = string_at(string, (uint32_t)offset)).len > 0;) {
+	for (struct view part; len > 0 && offset < string->len &&
+	    (part = string_at(string, (uint32_t)offset)).len > 0;) {
 		part.len = least(part.len, len);
 		memcpy(to, part.data, part.len);
 		workspace_charge(string->space, part.len / BYTES_PER_WORK);

@@ -229,7 +229,8 @@ call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged
 struct string
 call_string(struct call *call, const struct found *found)
 {
-	return found->is_paged ? string_of_head(&call->space, &found->head) : string_of_value(&call->space, found->value);
+	return found->is_paged ? string_of_head(&call->space, &found->head) :
+	    string_of_value(&call->space, found->value);
 }
 
 void

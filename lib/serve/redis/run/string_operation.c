@@ -11,12 +11,13 @@ changes_part(const struct request *request)
 static bool
 makes_large(const struct request *request, const struct item *old)
 {
+	const uint64_t offset = request->op == OP_SETRANGE ? request->offset : old ? old->value_len : 0;
+
 	if (!changes_part(request))
 		return request->op == OP_SET && request->value.len > VALUE_LEN_MAX;
 	if (old && item_is_string_head(old))
 		return true;
-	return (uint64_t)(request->op == OP_SETRANGE ? request->offset : old ? old->value_len : 0) + request->value.len >
-	    VALUE_LEN_MAX && (!old || serve_type_of(old) == TYPE_STRING);
+	return offset + request->value.len > VALUE_LEN_MAX && (!old || serve_type_of(old) == TYPE_STRING);
 }
 
 bool

@@ -148,7 +148,8 @@ take_stretch(const struct string *string, struct bit_range *range, struct stretc
 	if (range->from >= range->to || !workspace_charge(string->space, most / 32))
 		return false;
 	bytes = string_at(string, (uint32_t)(base / 8));
-	*stretch = (struct stretch){ bytes.data, { range->from - base, left < 8ull * bytes.len ? left : 8ull * bytes.len } };
+	*stretch = (struct stretch){ bytes.data,
+		{ range->from - base, left < 8ull * bytes.len ? left : 8ull * bytes.len } };
 	range->from = base + stretch->range.to;
 	return bytes.len > 0;
 }
@@ -282,7 +283,8 @@ combine(enum bit_operation operation, const struct string *sources, uint32_t cou
 	for (uint32_t i = 0; i < count && workspace_charge(sources->space, len / 4); i++) {
 		uint32_t at = 0;
 
-		for (struct view part; at < len && (part = string_at(&sources[i], offset + at)).len > 0; at += part.len) {
+		for (struct view part; at < len &&
+		    (part = string_at(&sources[i], offset + at)).len > 0; at += part.len) {
 			part.len = part.len < len - at ? part.len : len - at;
 			combine_bytes(operation, result + at, part);
 		}
@@ -332,7 +334,8 @@ handle_bitop(struct call *call)
 		store_large_result(call, operation, sources, len);
 	} else if ((result = workspace_take(&call->space, len, 1)) != NULL) {
 		combine(operation, sources, count, 0, result, len);
-		call_write(call, 2, (struct request){ .op = len > 0 ? OP_SET : OP_DELETE, .value = view_of(result, len) });
+		call_write(call, 2,
+		    (struct request){ .op = len > 0 ? OP_SET : OP_DELETE, .value = view_of(result, len) });
 	}
 	reply_integer(call, len);
 }
