@@ -15,6 +15,8 @@ def read_versions(bed: Testbed, node: str, keys: list[str]) -> dict[str, str] | 
         request = {"items": [{"key": key} for key in batch]}
         response = bed.ask(node, "/v1/cache/batch/get?local=true", request, timeout=10)
         items = response["items"] if response else []
+        if items and items[0]["status"] == "too_large":  # even alone, so it is a string in pages
+            items[0] |= {"status": "ok", "version": "unknown"}
         # A response has room for 2 MiB of values, so the others are asked for again.
         left = [item["key"] for item in items if item["status"] not in FINAL]
         if len(left) == len(items):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 VALUE_MAX = 1 << 20
 LONG_TTL_S = 3600  # outlasts a round
-NOISE = random.Random(0).randbytes(2 * VALUE_MAX)
+NOISE = random.Random(0).randbytes(3 * VALUE_MAX)
 serials = itertools.count(1)
 
 

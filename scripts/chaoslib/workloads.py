@@ -202,10 +202,10 @@ class Pipelines(Load):
 class Large(Load):
     """Values of up to 1 MiB. A new TTL copies the value, so a pipeline of them needs much memory at once."""
 
-    clients = (ANY_SIZE, STREAMS)
+    clients: tuple[Protocols, ...] = (ANY_SIZE, STREAMS)
     key_count = 6
     pause_s = 0.6
-    SIZES = (1500, 70_000, 300_000, 300_000, VALUE_MAX)
+    SIZES: tuple[int, ...] = (1500, 70_000, 300_000, 300_000, VALUE_MAX)
 
     def prepare(self, rng: random.Random) -> list[Op]:
         return [Op(Kind.SET, key, rng.choice(self.SIZES)) for key in self.keys]
@@ -214,6 +214,15 @@ class Large(Load):
         if rng.random() < 0.2:
             return [Op(Kind.TOUCH, key) for key in self.keys]
         return self.mix(rng, {Kind.GET: 5, Kind.SET: 4, Kind.REPLACE: 1}, rng.randint(1, 3), self.SIZES)
+
+
+class Paged(Large):
+    """Strings on both sides of 1 MiB. Only Redis clients can read the longer ones, which are stored in pages."""
+
+    clients = ((Resp,), (Resp,))
+    key_count = 2
+    pause_s = 1.2
+    SIZES = (1500, VALUE_MAX + 1, VALUE_MAX + 200_000)
 
 
 class Expiring(Load):
@@ -542,6 +551,6 @@ class Flushed(Load):
 
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
-LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Expiring, Counters, Tracked,
-                                 LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
+LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Paged, Expiring, Counters,
+                                 Tracked, LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
                                  Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Feeds, Messages)

@@ -39,6 +39,7 @@ def store_large_keys(client):
     grow(client, "list", "{a}list", 12000, 1000)
     grow(client, "zset", "{a}zset", 60000)
     client.set("{a}text", bytes(MIB - 1))
+    client.setrange("{a}zeros", 64 * MIB - 2, "x")
 
 
 def check_that_limits_end_whole_steps(client):
@@ -47,7 +48,7 @@ def check_that_limits_end_whole_steps(client):
                            ("{a}list", *[("LRANGE", "{a}list", 0, -1)] * 2),
                            ("{a}list", *[("LRANGE", "{a}list", first, first + 99) for first in range(0, 12000, 100)]),
                            ("{a}zset", ("ZUNIONSTORE", "{a}all", 2, "{a}all", "{a}zset")),
-                           ("{a}hash", ("APPEND", "{a}text", "more")),
+                           ("{a}hash", ("APPEND", "{a}zeros", "more")),
                            ("{a}hash", ("EVAL", "for i = 1, 6 do redis.pcall('HKEYS', KEYS[1]) end", 1, "{a}hash"))):
         for transaction in ([*commands, ("DEL", key)], [("DEL", "{a}other"), *light, *commands, ("DEL", key)]):
             with pytest.raises(redis.exceptions.ExecAbortError, match="nothing was changed. Take a part at a time"):
@@ -56,7 +57,7 @@ def check_that_limits_end_whole_steps(client):
 
 
 def check_that_size_limits_end_whole_scripts(client):
-    for call in ("'APPEND', KEYS[3], 'more'", "'SET', KEYS[3], text .. 'more'",
+    for call in ("'SETRANGE', KEYS[3], 2^26, 'more'", "'HSET', KEYS[2], 'field', text .. 'more'",
                  "'RPUSH', KEYS[1], text, text", "'SADD', KEYS[1], text"):
         with pytest.raises(redis.ResponseError, match="size limit.*nothing was changed"):
             client.eval(f"redis.call('DEL', KEYS[1]) local text = redis.call('GET', KEYS[3]) redis.pcall({call})",

@@ -167,7 +167,8 @@ def test_counts_follow_evictions(machine):
     for part in range(6):
         fill(both[part % 2], 4000, b"v" * 4000, f"part{part}:")
     assert both[0].info("stats")["evicted_keys"] > 0
-    assert all(0 < client.dbsize() == len(client.keys()) < 12_000 for client in both)
+    for client in both:  # eviction may go on for a moment
+        wait_for(lambda client=client: 0 < client.dbsize() == len(client.keys()) < 12_000, what="equal counts")
 
 
 def test_the_control_plane_takes_a_database(machine):

@@ -8,6 +8,7 @@ import pytest
 import local
 from test_cluster_persistence import Cluster
 from test_collections import run
+from test_large_strings import SAMPLES as STRINGS
 from test_persistence import launch, start, stop
 from test_stream_type import SAMPLES
 
@@ -61,3 +62,29 @@ def test_a_cluster_with_such_a_member_refuses_streams(machine, monkeypatch):
         cluster.start(3)
     cluster.settle()
     assert 0 < stored == cluster.ask("DBSIZE") < len(results)
+
+
+def test_a_log_and_an_archive_with_large_strings_are_refused(machine, monkeypatch):
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    node, client = start(machine, "off")
+    assert "later release" in machine.cli("restore", f"{STRINGS}/cache.backup").stderr
+    assert client.dbsize() == 0
+    stop(node)
+    shutil.copytree(f"{STRINGS}/n1.data", f"{machine.dir}/n1.data", dirs_exist_ok=True)
+    assert "a later release" in launch(machine, "batch").refused()
+
+
+def test_a_cluster_with_such_a_member_refuses_large_strings(machine, monkeypatch):
+    cluster = Cluster(machine)
+    cluster.start(1, 2)
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(3)
+    cluster.settle()
+    for key in range(10):  # some are led by the earlier release
+        cluster.ask("SET", key, b"x" * (1 << 20))
+        cluster.await_error("exceeds maximum allowed size", "APPEND", key, "x")
+        cluster.await_error("exceeds maximum allowed size", "SETRANGE", key, 1 << 20, "x")
+        cluster.await_error("1 MiB", "SETBIT", key, 8 << 20, 1)
+        assert cluster.ask("STRLEN", key) == 1 << 20
+        cluster.await_error("set cluster.min_feature_level to 9", "SET", key, b"x" * (2 << 20))

@@ -104,13 +104,13 @@ def test_long_replies_pass_through_other_nodes(machine):
     assert all(cluster.retry(check_each_kind, node) for node in (1, 2, 3))
 
 
-def test_only_a_range_may_exceed_64_mib(machine):
+def test_only_a_range_may_exceed_66_mib(machine):
     _, client = start(machine, "off", "--memory=1G")
     for _ in range(70):
         client.rpush("list", bytes(1_000_000))
     assert connect(machine).lrange("list", 0, -1) == [bytes(1_000_000)] * 70
     script = "redis.call('incr', 'written') local t = {} for i = 1, ARGV[1] do t[i] = ARGV[2] end return t"
     assert client.eval(script, 0, 130, bytes(500_000)) == [bytes(500_000)] * 130
-    with pytest.raises(redis.ResponseError, match="64 MiB"):
-        client.eval(script, 0, 135, bytes(500_000))
+    with pytest.raises(redis.ResponseError, match="66 MiB"):
+        client.eval(script, 0, 139, bytes(500_000))
     assert client.get("written") == b"1"

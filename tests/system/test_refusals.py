@@ -75,7 +75,7 @@ def test_a_frequent_refusal_is_logged_once_a_second_and_hides_no_other(machine):
             fails(client, "SUBSCRIBE", "c" * 9000)
     assert len(lines(node, "subscribe")) <= 1 + time.monotonic() - began
     with refused(node, "setbit of client", NO_SETTING):
-        fails(client, "SETBIT", "secret", 8 * MIB, 1)
+        fails(client, "SETBIT", "secret", 512 * MIB, 1)
     with refused(node, "eval of client", "the setting resp.work_limit"):
         fails(client, "EVAL", "while true do end", 1, "secret")
 
@@ -89,17 +89,18 @@ def test_errors_within_a_step_are_reported_also_if_the_client_never_sees_them(ma
     for tag in TAGS:
         nodes.ask("SET", tag, bytes(MIB))
         with refused(node, "eval of client", "bit offset"):
-            assert nodes.ask("EVAL", "redis.pcall('setbit', KEYS[1], 9e6, 1) return 1", 1, tag) == 1
+            assert nodes.ask("EVAL", "redis.pcall('setbit', KEYS[1], 9e8, 1) return 1", 1, tag) == 1
         with refused(node, "exec of client", "key is empty"):  # in a later part of a long reply
             step = client.pipeline().get(tag).get(tag).get(tag + "secret" * 2000).get(tag)
             assert [type(reply) for reply in step.execute(False)] == [bytes, bytes, redis.ResponseError, bytes]
         with refused(node, times=0):
             error = "ERR key is empty or longer than 8192 bytes"
             fails(client, "EVAL", f"return redis.error_reply('{error}')", 1, tag)
-        with refused(node, "append of client", "1 MiB", times=3):
+        with refused(node, "append of client", "1 MiB", times=2):
             assert machine.client(timeout=PATIENCE).call(native.APPEND, tag.encode(), b"x").status == native.TOO_LARGE
             send(machine, b"append %s 0 0 1\r\nx\r\n" % tag.encode())
-            fails(client, "APPEND", tag, "x")
+        with refused(node, "setrange of client", "maximum allowed size"):
+            fails(client, "SETRANGE", tag, 64 * MIB, "x")
     with refused(node, "blpop of client", "256 keys"):
         assert client.blpop(list(range(256)), 0.01) is None
         fails(client, "BLPOP", *range(257), 0.01)

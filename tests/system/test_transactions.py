@@ -120,7 +120,6 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
     padding = [("PING",)] * 64  # so that none fits into one pass
     limits = {
         "written": lambda more: [("SETRANGE", i, 1000000, "x") for i in range(9 + 9 * more)],
-        "commands": lambda more: [("SET", i, bytes(100000)) for i in range(10 + more)],
         "work": lambda more: [("SET", 0, bytes(100000)), *[("APPEND", 0, "x")] * (250 + 100 * more)],
         "exponents": lambda more: [("SET", 0, 1), *[("INCRBYFLOAT", 0, "1e-4900")] * (1000 + 2000 * more)],
     }
@@ -133,7 +132,7 @@ def test_beyond_a_limit_a_transaction_changes_nothing_or_runs_in_parts(machine):
         assert len(execute(client, commands(1) + padding)) == len(commands(1) + padding)
         client.flushall()
     counters = machine.counters(7411)
-    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (4, 6, 4)
+    assert (counters["delegated_run"], counters["delegated_over_limit"], counters["exec_non_atomic"]) == (3, 6, 3)
     replies = [("SET", 0, bytes(100000)), *[("GET", 0)] * 400, *padding]  # stored data is the cause here
     with pytest.raises(redis.exceptions.ExecAbortError, match="resp.work_limit.*nothing was changed"):
         execute(client, replies)

@@ -349,13 +349,20 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 	}
 }
 
+static bool
+refuses_value(enum resp_reply_code code)
+{
+	return code == RESP_REPLY_TOO_LARGE || code == RESP_REPLY_STRING_LATER || code == RESP_REPLY_STRING_NO_ROOM ||
+	    code == RESP_REPLY_TEXT_TOO_LONG || code == RESP_REPLY_TEXT_NO_MEMORY;
+}
+
 void
 resp_compose_reply(struct resp_compose *c, const struct resp_run *run)
 {
 	enum resp_reply_code code = run->requests->local;
 
 	/* An oversized SET has tried to delete the old value. */
-	if (texts[code][0] == '-' && run->requests->key.len > 0 &&
+	if (refuses_value(code) && run->requests->key.len > 0 &&
 	    resp_error_of(run->responses->status) != RESP_REPLY_COUNT)
 		code = RESP_REPLY_TOO_LARGE_KEPT;
 	if (code == RESP_REPLY_DENIED)
