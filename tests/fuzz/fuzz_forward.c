@@ -366,10 +366,31 @@ run_held(struct reader *in)
 	forward_take(&forward, now, mail);
 }
 
+/* A part of a call's long values, mostly the one that is due; or an acknowledgment that nobody expects. */
+static void
+part(struct reader *in)
+{
+	static uint8_t body[CALL_PART_HEAD_LEN + 3000];
+	static uint32_t sent;
+	const struct view data = bytes(in, 3000);
+	struct call_record record = { .kind = CALL_PART, .call = byte(in), .ops = 1 };
+
+	sent = byte(in) < 128 ? sent : 0;
+	store_le32(body, (uint32_t)byte(in) << byte(in) % 25);
+	store_le32(body + 4, sent);
+	if (data.len > 0)
+		memcpy(body + CALL_PART_HEAD_LEN, data.data, data.len);
+	sent += data.len;
+	record.body = view_of(body, CALL_PART_HEAD_LEN + data.len);
+	if (asked_count > 0 && byte(in) < 16)
+		record = (struct call_record){ .kind = CALL_PART_TAKEN, .call = asked[byte(in) % asked_count].call, .ops = 1 };
+	message(in, &record, ids[1 + byte(in) % 2]);
+}
+
 static void
 turn(struct reader *in)
 {
-	switch (byte(in) % 12) {
+	switch (byte(in) % 13) {
 	case 0:
 		forward_message(&forward, now, ids[1 + byte(in) % 2], bytes(in, 3000));
 		break;
@@ -406,11 +427,14 @@ turn(struct reader *in)
 	case 11: {
 		struct call_record record = { .kind = CALL_BATCH, .hops = 1 + byte(in) % 2, .call = byte(in) };
 
-		record.flags = (uint8_t)record.call & (CALL_PACED | CALL_EAGER);
+		record.flags = (uint8_t)record.call & (CALL_PACED | CALL_EAGER | CALL_LONG);
 		record.body = batch_of(in, &record.ops);
 		message(in, &record, ids[1 + byte(in) % 2]);
 		break;
 	}
+	case 12:
+		part(in);
+		break;
 	case 9:
 		if (asked_count && byte(in) & 1)
 			forward_lost(&forward, now, asked[byte(in) % asked_count].call);
@@ -430,14 +454,14 @@ finish(void)
 	uint64_t kept = 0;
 
 	for (int i = 0; i < 100 && (forward.first_job || held_count || forward.home.first || forward.asks.first ||
-	    forward.notice_count || forward.clogged_count || forward.asks_held.first); i++) {
+	    forward.notice_count || forward.clogged_count || forward.asks_held.first || forward.arrival_count); i++) {
 		while (held_count)
 			run_held(&none);
 		now.mono_ns += FORWARD_PATIENCE_NS;
 		forward_tick(&forward, now);
 		drain(&none);
 	}
-	CHECK(!forward.first_job);
+	CHECK(!forward.first_job && forward.arrival_count == 0);
 	for (uint32_t i = 0; i < SLOTS; i++)
 		CHECK(!out[i]);
 	CHECK(forward.mails.out == 0);
