@@ -26,7 +26,7 @@ resp_args_of(struct resp_compose *c, const struct resp_run *run, struct resp_arg
 		text = view_of(memory->text.bytes, memory->text.len);
 	}
 	CHECK(at <= text.len);
-	if (resp_read(view_of(text.data + at, text.len - at), memory ? &memory->words : NULL, args,
+	if (at == text.len || resp_read(view_after(text, at), memory ? &memory->words : NULL, args,
 	    &hole) != RESP_WHOLE || args->count == 0) {
 		/* Refused before it was whole: no reply that names arguments comes here. */
 		args->count = args->held = 1;

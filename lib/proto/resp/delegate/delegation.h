@@ -43,13 +43,16 @@ enum delegation_bit {
 	DELEGATION_ACCESSES, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
 };
 
-/* All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. */
+/*
+ * All zero for a request of another operation. A composer may get a refused request as OP_ANSWERED. But an answered
+ * request may also have been an OP_PART, whose offset lies beyond its value.
+ */
 static inline struct delegation
 delegation_of(const struct request *request)
 {
 	const uint64_t bits = request->handle;
 
-	if (!op_is_delegated(request->op) && request->op != OP_ANSWERED)
+	if (!op_is_delegated(request->op) && (request->op != OP_ANSWERED || request->offset > request->value.len))
 		return (struct delegation){ 0 };
 	return (struct delegation){ .commands = view_of(request->value.data, request->offset),
 		.watched = view_after(request->value, request->offset), .key_count = request->length,
