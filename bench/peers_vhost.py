@@ -27,11 +27,9 @@ def running_until(word: str, command: list[object], log: str) -> Iterator[int]:
         wait_for(lambda: word in read(log) or process.poll() is not None, TIMEOUT_S, f"'{word}' in {log}")
         if process.poll() is not None:
             raise BenchError(f"{process.command} did not start: {read(log)[-300:]}")
-        pid = int(output("pgrep", "-P", str(process.pid)))  # the child of timeout(1)
-        yield pid
+        yield int(output("pgrep", "-P", str(process.pid)))  # the child of timeout(1)
     finally:
         end(process, signal.SIGKILL)
-    wait_for(lambda: not read(f"/proc/{pid}/maps"), TIMEOUT_S, "the end of a relay or node")  # it holds its taps
 
 
 class VhostServers(Servers):
@@ -41,6 +39,8 @@ class VhostServers(Servers):
         """The other products keep their address in n2. Host routes lead their traffic through the relay."""
         client, server = f"{self.lab.net}.0.254", self.lab.address("n2")
         command = [*self.lab.in_client, program("bench/bench_relay"), CLIENT_TAP, CLIENT_CPU, SERVER_TAP, SERVER_CPU]
+        wait_for(lambda: all(" tap" not in output("ip", "-n", f"{self.lab.name}-{place}", "link")
+                             for place in ("client", "n2")), TIMEOUT_S, "the removal of the last row's interfaces")
         with tempfile.TemporaryDirectory() as folder, running_until("relaying", command, f"{folder}/log") as relay:
             self.lab("in", "client", "ip", "link", "set", SERVER_TAP, "netns", f"{self.lab.name}-n2")
             for place, tap, own, other in (("client", CLIENT_TAP, client, server), ("n2", SERVER_TAP, server, client)):
