@@ -184,7 +184,7 @@ def test_samples_are_random_and_have_the_right_size(pair, name, fill):
     if name != "SRANDMEMBER":
         flat = sample(-20, "WITHSCORES" if name == "ZRANDMEMBER" else "WITHVALUES")
         assert len(flat) == 40 and set(zip(flat[::2], flat[1::2])) <= set(zip("abcdef", "123456"))
-    assert re.match(rb"-ERR .*(reply limit of 64 MiB|resp.work_limit)", pair.node.ask(name, "k", -(1 << 61)))
+    assert re.match(rb"-ERR .*(reply limit of 66 MiB|resp.work_limit)", pair.node.ask(name, "k", -(1 << 61)))
 
 
 def test_spop_returns_each_member_once(pair):
