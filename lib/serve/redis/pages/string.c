@@ -19,7 +19,7 @@ page_len_of(const struct tree_head *head)
 bool
 string_head_is_sound(const struct tree_head *head)
 {
-	return page_len_of(head) <= PAGE_LEN_MAX && head->flat_len > VALUE_LEN_MAX &&
+	return page_len_of(head) > 0 && page_len_of(head) <= PAGE_LEN_MAX && head->flat_len > VALUE_LEN_MAX &&
 	    head->flat_len <= STRING_LEN_MAX && head->pages == (head->flat_len - 1) / page_len_of(head) + 1;
 }
 
@@ -57,6 +57,7 @@ string_at(const struct string *string, uint32_t offset)
 		return view_of(NULL, 0);
 	if (string->flat)
 		return view_of(string->flat + offset, left);
+	CHECK(page_len > 0);
 	if (!workspace_charge(string->space, WORK_PER_PAGE) || !(page = find_page(string, offset / page_len)).data)
 		return view_of(NULL, 0);
 	offset %= page_len;

@@ -62,6 +62,7 @@ struct attempt {
 	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
 	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */
 	uint8_t met_limit;      /* that has failed one of its commands (proto/resp/refusal.h) */
+	bool has_counted;       /* one of its writes has used `counters` */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
@@ -72,11 +73,9 @@ struct attempt {
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
 	struct writer collected;
 	struct read_tally tally;
-	struct counters *counters; /* what the writes have counted, */
-	bool has_counted;          /* if there was one */
+	struct counters *counters; /* what the writes have counted */
 	struct blocks blocks;
 	struct resp_nested nested;
-	uint32_t span_count;
 	/* scripts and handlers */
 	uint64_t seed;
 	bool is_in_script;
@@ -91,6 +90,7 @@ struct attempt {
 	struct script_vm *vm;
 	struct resp_nested calls;
 	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
+	uint32_t span_count;
 	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* if the delegation takes them */
 };
