@@ -84,9 +84,10 @@ endif
 PIC := $(if $(filter tuned profile train,$(FLAVOUR)),,-fPIC)
 # Asked for once, and only by what needs it: `make run` may have to install pkg-config first.
 DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
+# Fused multiplications would round otherwise than Redis does, in scores and distances.
 # A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
 CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
-  -pipe -fno-strict-aliasing -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
+  -pipe -fno-strict-aliasing -ffp-contract=off -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
 LDFLAGS := $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
 LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-w) # each file was warned of by itself
 

@@ -61,6 +61,9 @@ sim-steps: $(SIM) ## long steps under the faults of sim-stalls, also with evicti
 sim-groups: $(SIM) ## steps of thousands of keys under stalls, two deaths in a row, or power loss: SEED=
 	@$(SIM) groups $(SEED) -v
 
+sim-dates: $(SIM) ## fields that expire under the faults of sim-databases, with unequal clocks: SEED=
+	@$(SIM) dates $(SEED) -v
+
 sim-strings: $(SIM) ## strings of about 1 MiB under the faults of sim-databases, also in full caches: SEED=
 	@$(SIM) strings $(SEED) -v
 

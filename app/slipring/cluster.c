@@ -168,7 +168,7 @@ print_feature_level(const json_t *status)
 		    level > FEATURE_PAGES ? ", large values and streams" :
 		    level == FEATURE_PAGES ? " and large collections" : "", level);
 	else if (level >= FEATURE_RELEASE_0_3 && json_is_false(json_object_get(status, "streams")))
-		printf("; for streams and large strings, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
+		printf("; for streams, large strings and fields that expire, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
 	putchar('\n');
 }
 

@@ -102,6 +102,10 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
 		    cli->node_knows_databases ? "" : " needs the control plane (--control SOCKET|URL)",
 		    cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO && record_is_dated_hash(record))
+		snprintf(why, EXPLAIN_SIZE, "a hash with fields that expire needs the control plane (--control "
+		    "SOCKET|URL), and an upgraded cluster must set cluster.min_feature_level to 9: %.400s",
+		    cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(record))
 		snprintf(why, EXPLAIN_SIZE, "a large value: %.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO)

@@ -20,6 +20,13 @@ detour_is_needed(const struct record *record)
 	return record->key_len > SLIPRING_KEY_MAX || record->database != 0;
 }
 
+/* The native protocol can read a hash with fields that expire, but not store it. */
+static inline bool
+detour_is_needed_to_store(const struct record *record)
+{
+	return detour_is_needed(record) || record_is_dated_hash(record);
+}
+
 /* At least the bytes that a record adds to a batch of writes. */
 static inline size_t
 detour_batch_len(const struct record *record)

@@ -107,6 +107,19 @@ record_is_stream(const struct record *record)
 	return value_is_stream(record->flags, view_of(record->value, (uint32_t)record->value_len));
 }
 
+bool
+record_is_dated_hash(const struct record *record)
+{
+	return value_is_dated_hash(record->flags, view_of(record->value, (uint32_t)record->value_len));
+}
+
+/* For a value that earlier releases would take for a string; otherwise NULL. They refuse a line with a type. */
+static const char *
+type_name(const struct record *record)
+{
+	return record_is_stream(record) ? "stream" : record_is_dated_hash(record) ? "hash" : NULL;
+}
+
 static bool
 take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 {
@@ -131,9 +144,10 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	if (record->expires_at_ms == 0 && json_is_number(json_object_get(object, "expires_at_ms")))
 		return say(problem, "expires_at_ms: 0 is not allowed; leave it out, or write null, for no expiry time");
 	record->flags = (uint32_t)flags;
-	if (type && !json_is_null(type) && (!json_is_string(type) || strcmp(json_string_value(type), "stream") != 0 ||
-	    !record_is_stream(record)))
-		return say(problem, "type: only \"stream\" is known, for the value and flags that export has written");
+	if (type && !json_is_null(type) && (!json_is_string(type) || !type_name(record) ||
+	    strcmp(json_string_value(type), type_name(record)) != 0))
+		return say(problem,
+		    "type: only \"stream\" and \"hash\" are known, for the value and flags that export has written");
 	record->database = (uint8_t)database;
 	return true;
 }
@@ -204,8 +218,8 @@ record_write(FILE *to, const struct record *record)
 		json_set_number(object, "expires_at_ms", record->expires_at_ms);
 	if (record->database)
 		json_set_number(object, "database", record->database);
-	if (record_is_stream(record)) /* so that releases without streams refuse the line */
-		json_object_set_new(object, "type", json_string("stream"));
+	if (type_name(record))
+		json_object_set_new(object, "type", json_string(type_name(record)));
 	good = json_dumpf(object, to, JSON_COMPACT) == 0 && putc('\n', to) != EOF;
 	json_decref(object);
 	return good;

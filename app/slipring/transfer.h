@@ -81,6 +81,7 @@ json_t *base64_json(const uint8_t *data, size_t len);
 /* Writes a line; false when the stream failed. */
 bool record_write(FILE *to, const struct record *record);
 bool record_is_stream(const struct record *record);
+bool record_is_dated_hash(const struct record *record);
 
 /* A bar on a terminal's standard error, redrawn ten times a second at most. */
 struct progress {

@@ -46,4 +46,11 @@ now_date_of(const struct now *now, uint64_t wall_ms)
 	return wall_ms + (uint64_t)now->stepped_ms;
 }
 
+/* The present date. */
+static inline uint64_t
+now_date(const struct now *now)
+{
+	return now_date_of(now, now->wall_ms);
+}
+
 #endif

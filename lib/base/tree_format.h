@@ -7,6 +7,7 @@
  *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
  *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
+ *   A hash with fields that expire has 20 bytes more: u32 expiring, u64 first_ms, u64 last_ms.
  *   A string that is longer than VALUE_LEN_MAX has STRING_HEAD_FLAGS and no roots. Its pages are numbered from 1, and
  *     each stands for `count` bytes. Those that a page lacks at its end are 0.
  * Threads: any. Memory: borrowed. Pure.
@@ -22,8 +23,12 @@
 #define XSTREAM_MAGIC 0x4d5453f5u /* likewise "STM"; a flat stream begins with it (collection/xstream_flat.h) */
 #define XSTREAM_FLAGS 0x53544d31u /* as in value_type.def */
 #define STRING_HEAD_FLAGS 0x53545232u /* STR2 */
+#define HASH_HEAD_FLAGS 0x48534832u /* HSH2 */
+#define DATED_HASH_FLAGS 0x48535831u /* HSX1; collection/dated_hash.h */
+#define DATED_HASH_MAGIC "+dated\r\n"
+#define FIELD_DATE_MAX ((1ull << 46) - 1) /* as in Redis */
 
-enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44 };
+enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44, TREE_HEAD_LEN_MAX = 64 };
 
 /* What the keys of a collection's pages have in common. */
 struct tree_name {
@@ -39,6 +44,8 @@ struct tree_head {
 	uint32_t pages;
 	uint32_t last_page; /* the number that was given out last */
 	uint32_t roots[2];  /* page numbers; 0: the type has no such tree */
+	uint32_t expiring;  /* fields of a hash that have dates (collection/field_expiry.h) */
+	uint64_t first_ms, last_ms; /* of those dates, or 0 */
 };
 
 static inline bool
@@ -85,11 +92,42 @@ tree_has_flags(uint32_t flags)
 	}
 }
 
+/* Whether it is the head of a hash with fields that expire. */
+static inline bool
+tree_is_dated_head(uint32_t client_flags, struct view value)
+{
+	return value.len == TREE_HEAD_LEN_MAX && client_flags == HASH_HEAD_FLAGS &&
+	    load_le32(value.data) == TREE_MAGIC && load_le32(value.data + 44) - 1 < load_le32(value.data + 24);
+}
+
 static inline bool
 tree_is_head(uint32_t client_flags, struct view value)
 {
-	return tree_has_flags(client_flags) && value.len == TREE_HEAD_LEN && load_le32(value.data) == TREE_MAGIC &&
-	    load_le32(value.data + 24) > 0;
+	if (!tree_has_flags(client_flags))
+		return false;
+	if (value.len != TREE_HEAD_LEN)
+		return tree_is_dated_head(client_flags, value);
+	return load_le32(value.data) == TREE_MAGIC && load_le32(value.data + 24) > 0;
+}
+
+static inline bool
+tree_has_due_fields(const struct tree_head *head, uint64_t date_ms)
+{
+	return __builtin_expect(head->expiring > 0, 0) && head->first_ms <= date_ms;
+}
+
+/* Whether all its fields have expired. */
+static inline bool
+tree_is_spent(const struct tree_head *head, uint64_t date_ms)
+{
+	return __builtin_expect(head->expiring == head->count, 0) && head->last_ms <= date_ms;
+}
+
+static inline bool
+value_is_dated_hash(uint32_t client_flags, struct view value)
+{
+	return __builtin_expect(client_flags == DATED_HASH_FLAGS, 0) &&
+	    view_begins_with(value, view_text(DATED_HASH_MAGIC));
 }
 
 /* Whether a value is a stream, flat or as a head. Earlier releases must not take it for a string. */
@@ -112,7 +150,8 @@ value_is_string_head(uint32_t client_flags, struct view value)
 static inline bool
 value_needs_level_9(uint32_t client_flags, struct view value)
 {
-	return value_is_stream(client_flags, value) || value_is_string_head(client_flags, value);
+	return value_is_stream(client_flags, value) || value_is_string_head(client_flags, value) ||
+	    tree_is_dated_head(client_flags, value);
 }
 
 /* `value` is a head, under a key of this database. */
@@ -120,14 +159,27 @@ static inline struct tree_head
 tree_head_read(struct view value, uint8_t database)
 {
 	const uint8_t *at = value.data;
-
-	return (struct tree_head){ .name = { load_le64(at + 8), load_le16(at + 4), database },
+	struct tree_head head = { .name = { load_le64(at + 8), load_le16(at + 4), database },
 		.flat_len = load_le64(at + 16), .count = load_le32(at + 24), .pages = load_le32(at + 28),
 		.last_page = load_le32(at + 32), .roots = { load_le32(at + 36), load_le32(at + 40) } };
+
+	if (__builtin_expect(value.len == TREE_HEAD_LEN_MAX, 0)) {
+		head.expiring = load_le32(at + 44);
+		head.first_ms = load_le64(at + 48);
+		head.last_ms = load_le64(at + 56);
+	}
+	return head;
 }
 
+static inline uint32_t
+tree_head_len(const struct tree_head *head)
+{
+	return head->expiring > 0 ? TREE_HEAD_LEN_MAX : TREE_HEAD_LEN;
+}
+
+/* `room` has tree_head_len() bytes. */
 static inline struct view
-tree_head_write(uint8_t room[TREE_HEAD_LEN], const struct tree_head *head)
+tree_head_write(uint8_t *room, const struct tree_head *head)
 {
 	store_le32(room, TREE_MAGIC);
 	store_le32(room + 4, head->name.tag);
@@ -138,7 +190,12 @@ tree_head_write(uint8_t room[TREE_HEAD_LEN], const struct tree_head *head)
 	store_le32(room + 32, head->last_page);
 	store_le32(room + 36, head->roots[0]);
 	store_le32(room + 40, head->roots[1]);
-	return view_of(room, TREE_HEAD_LEN);
+	if (__builtin_expect(head->expiring > 0, 0)) {
+		store_le32(room + 44, head->expiring);
+		store_le64(room + 48, head->first_ms);
+		store_le64(room + 56, head->last_ms);
+	}
+	return view_of(room, tree_head_len(head));
 }
 
 #endif

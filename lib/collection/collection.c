@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "base/check.h"
+#include "collection/field_expiry.h"
 #include "collection/merge.h"
 #include "collection/paged_bulk.h"
 #include "collection/splice.h"
@@ -99,7 +100,11 @@ void
 collection_init_paged(struct collection *collection, struct workspace *space, enum value_type type,
     const struct tree_head *head)
 {
-	open_pages(collection, space, type, paged_open(space, type, head));
+	struct paged *paged = paged_open(space, type, head);
+
+	if (paged)
+		field_expiry_hide(paged, space->source->date_ms);
+	open_pages(collection, space, type, paged);
 }
 
 /* --- edits ------------------------------------------------------------------------------------ */
@@ -648,6 +653,31 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	else
 		return false;
 	return true;
+}
+
+/* --- fields that expire ----------------------------------------------------------------------- */
+
+uint64_t
+collection_expiry(struct collection *hash, struct view name)
+{
+	return hash->paged ? field_expiry_of(hash->paged, name) : 0;
+}
+
+void
+collection_change_expiry(struct collection *hash, struct view name, uint64_t date_ms)
+{
+	struct workspace *space = hash->space;
+
+	CHECK(date_ms == 0 || date_ms > space->source->date_ms);
+	collection_apply(hash);
+	if (!hash->paged) {
+		const bool has_changed = hash->has_changed;
+
+		open_pages(hash, space, hash->type, paged_create(space, hash->type, hash->value));
+		hash->has_changed = has_changed;
+	}
+	if (hash->paged)
+		hash->has_changed |= field_expiry_set(hash->paged, name, date_ms) != 0 || date_ms != 0;
 }
 
 /* --- lists ------------------------------------------------------------------------------------ */

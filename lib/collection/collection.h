@@ -78,6 +78,19 @@ bool collection_remove(struct collection *collection, struct view member);
 /* How many elements of a sorted set are in front of a bound. */
 uint32_t collection_rank(struct collection *collection, const struct bound *bound);
 
+/* The date at which a field that exists expires, or 0. A put keeps it. Fields that have expired are not seen. */
+uint64_t collection_expiry(struct collection *hash, struct view name);
+/* The slow path of collection_set_expiry(). */
+void collection_change_expiry(struct collection *hash, struct view name, uint64_t date_ms);
+
+/* The date is a future one, and then the hash gets pages; or 0. */
+static inline void
+collection_set_expiry(struct collection *hash, struct view name, uint64_t date_ms)
+{
+	if (date_ms != 0 || (hash->paged && hash->paged->pages.head.expiring > 0))
+		collection_change_expiry(hash, name, date_ms);
+}
+
 /* Inserts in front of a list's rank, and behind what was inserted there before. The ranks of calls must not fall. */
 void collection_insert(struct collection *list, uint32_t rank, struct view member);
 /* Removes a list's element, which must not have been removed yet. */

@@ -1,14 +1,30 @@
 #include "collection/flatten.h"
 
 #include "collection/collection.h"
+#include "collection/dated_hash.h"
+#include "collection/field_expiry.h"
 #include "collection/merge.h"
 #include "collection/xstream_flat.h"
 
 enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX };
 
+uint32_t
+flatten_flags(enum value_type type, const struct tree_head *head, uint64_t date_ms)
+{
+	return head->expiring > 0 && date_ms == 0 ? DATED_HASH_FLAGS : type_flags(type);
+}
+
+static bool
+has_dates(const struct paged *paged)
+{
+	return flatten_flags(paged->type, &paged->pages.head, paged->date_ms) == DATED_HASH_FLAGS;
+}
+
 bool
 flatten_fits(enum value_type type, const struct tree_head *head)
 {
+	if (head->expiring > 0)
+		return head->flat_len <= VALUE_LEN_MAX && dated_hash_len(head) <= VALUE_LEN_MAX;
 	return type != TYPE_STRING && head->flat_len <= VALUE_LEN_MAX &&
 	    collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX;
 }
@@ -24,6 +40,8 @@ take_next(struct paged_walk *walk, bool is_first, uint32_t *len_left, struct pag
 		return false;
 	}
 	len = paged_element_len(walk->paged->type, element);
+	if (has_dates(walk->paged))
+		len += dated_date_len(field_expiry_of(walk->paged, element->element.member) != 0);
 	if (len > *len_left && !is_first) {
 		paged_next(walk, true, element);
 		return false;
@@ -38,11 +56,17 @@ flatten_fields(struct paged_walk *walk, uint32_t *count, uint32_t len)
 	struct workspace *space = walk->paged->pages.space;
 	uint8_t *value = workspace_take(space, 2 * VALUE_LEN_MAX, 1), *at = value;
 	const uint32_t most = *count;
+	const bool is_dated = has_dates(walk->paged);
 	struct paged_element field;
 
+	if (value && is_dated)
+		at = (uint8_t *)memcpy(at, DATED_HASH_MAGIC, DATED_MAGIC_LEN) + DATED_MAGIC_LEN;
 	for (*count = 0; value && *count < most && take_next(walk, *count == 0, &len, &field); ++*count) {
-		workspace_charge(space, WORK_PER_FIELD + (field.element.member.len + field.value.len) / 4);
-		at = hash_put_string(hash_put_string(at, field.element.member), field.value);
+		const struct view name = field.element.member;
+
+		workspace_charge(space, WORK_PER_FIELD + (name.len + field.value.len) / 4);
+		at = is_dated ? dated_hash_put(at, &(struct dated_field){ field, field_expiry_of(walk->paged, name) }) :
+		    hash_put_string(hash_put_string(at, name), field.value);
 	}
 	return view_of(value, space->fault == FAULT_NONE ? (uint32_t)(at - value) : 0);
 }

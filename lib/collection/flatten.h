@@ -1,5 +1,6 @@
 /*
  * flatten.h - writes elements of a large collection as a flat value (hash.h, packed.h, xstream_flat.h).
+ * A hash with fields that expire is written with their dates (dated_hash.h), unless it hides the expired ones.
  *
  * Purpose: other protocols, export files and backups know only flat values.
  * Threads: one worker. Memory: the workspace.
@@ -9,6 +10,8 @@
 
 #include "collection/paged.h"
 
+/* Of the values that the functions below make. `date_ms` is that of struct paged. */
+uint32_t flatten_flags(enum value_type type, const struct tree_head *head, uint64_t date_ms);
 /* Whether all elements fit into one flat value, as earlier releases limit it. */
 bool flatten_fits(enum value_type type, const struct tree_head *head);
 /*

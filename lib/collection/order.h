@@ -1,5 +1,5 @@
 /*
- * order.h - sorts many elements by a number, and then by the bytes of their members; private to this folder.
+ * order.h - sorts many elements by a number, and then by the bytes of their members.
  *
  * How: a radix sort. Elements with the same number are sorted by the next eight bytes of their members, and so on.
  * Threads: any. Memory: the caller's. Pure.
@@ -13,6 +13,17 @@ struct ordered {
 	uint64_t number;
 	const struct element *element;
 };
+
+/* A number that ascends with a score. The sum turns -0 into 0, because they are equal. */
+static inline uint64_t
+order_number_of(double score)
+{
+	uint64_t bits;
+
+	score += 0.0;
+	memcpy(&bits, &score, sizeof bits);
+	return bits >> 63 ? ~bits : bits | 1ull << 63;
+}
 
 /* `spare` has room for as many. Returns false if two have the same number and member. */
 bool order_sort(struct ordered *all, struct ordered *spare, uint32_t count);

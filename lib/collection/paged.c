@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/prng.h"
+#include "collection/field_expiry.h"
 #include "collection/paged_bulk.h"
 #include "collection/paged_keys.h"
 
@@ -59,11 +60,13 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 	if (!paged)
 		return NULL;
 	paged->type = type;
+	paged->date_ms = paged->hidden = 0;
 	paged->sought.len = UINT32_MAX;
 	paged->ranked.place.levels = 0;
 	pages_open(&paged->pages, space, head, is_stored);
 	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count };
-	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1], head->count, .is_counted = true };
+	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1],
+		type == TYPE_HASH ? 2 * head->expiring : head->count, .is_counted = true };
 	return paged;
 }
 
@@ -133,10 +136,16 @@ seek_member(struct paged *paged, struct view member)
 	return sought->is_found = tree_seek(&sought->place, &paged->by_member, &key);
 }
 
+static inline bool
+is_hidden(struct paged *paged, struct view member)
+{
+	return __builtin_expect(paged->hidden > 0, 0) && field_expiry_hides(paged, member);
+}
+
 bool
 paged_find(struct paged *paged, struct view member, struct paged_element *found)
 {
-	return seek_member(paged, member) &&
+	return seek_member(paged, member) && !is_hidden(paged, member) &&
 	    read_entry(paged, &paged->by_member, tree_entry(&paged->sought.place), found);
 }
 
@@ -145,7 +154,7 @@ static void
 change_rank(struct paged *paged, struct view member, double score, bool adds)
 {
 	uint8_t room[SCORE_LEN];
-	const struct entry_key key = score_key(room, ordered_of(score), member);
+	const struct entry_key key = score_key(room, order_number_of(score), member);
 	struct tree_place place;
 
 	if (tree_seek(&place, &paged->by_rank, &key) == adds)
@@ -178,9 +187,12 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	const struct entry_key key = { view_of(paged->sought.digest, DIGEST_LEN), member };
 	struct view value = type_has(paged->type, TRAIT_VALUES) ? element->value : view_of(NULL, 0);
 	struct tree_place *place = &paged->sought.place;
-	const bool is_new = !seek_member(paged, member);
 	double old_score = 0;
+	bool is_new;
 
+	if (is_hidden(paged, member))
+		paged_remove(paged, member);
+	is_new = !seek_member(paged, member);
 	if (!is_new && !forget_member(paged, place, &old_score))
 		return false;
 	count_element(paged, element, 1);
@@ -209,6 +221,10 @@ paged_remove(struct paged *paged, struct view member)
 	tree_remove(&paged->sought.place);
 	if (type_has(paged->type, TRAIT_SCORES))
 		change_rank(paged, member, score, false);
+	else if (paged->pages.head.expiring > 0)
+		field_expiry_set(paged, member, 0);
+	if (paged->pages.head.expiring > paged->pages.head.count)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 	return true;
 }
 
@@ -224,12 +240,13 @@ paged_sample(struct paged *paged, uint64_t random, struct paged_element *found)
 
 	workspace_charge(paged->pages.space, SAMPLE_WINDOW * WORK_PER_STEP / 4);
 	tree_seek(&place, &paged->by_member, &key);
-	for (uint32_t left = 1 + (uint32_t)(random >> 32) % window; left > 0; left--) {
-		if (tree_next(&place, &entry))
-			continue;
-		tree_seek_rank(&place, &paged->by_member, 0);
-		if (!tree_next(&place, &entry))
-			return false;
+	for (uint32_t left = 1 + (uint32_t)(random >> 32) % window; left > 0;) {
+		if (!tree_next(&place, &entry)) {
+			tree_seek_rank(&place, &paged->by_member, 0);
+			if (!tree_next(&place, &entry))
+				return false;
+		}
+		left -= entry.key.len < DIGEST_LEN || !is_hidden(paged, view_after(entry.key, DIGEST_LEN));
 	}
 	return read_entry(paged, &paged->by_member, entry, found);
 }
@@ -253,8 +270,8 @@ paged_rank(struct paged *paged, const struct bound *bound)
 		paged_next(&walk, false, &first);
 	}
 	key = bound->by == BOUND_SCORE ?
-	    score_key(room, ordered_of(bound->at.score) + bound->is_behind, view_text("")) :
-	    score_key(room, ordered_of(first.element.score), bound->at.member);
+	    score_key(room, order_number_of(bound->at.score) + bound->is_behind, view_text("")) :
+	    score_key(room, order_number_of(first.element.score), bound->at.member);
 	is_equal = tree_seek(&walk.place, &paged->by_rank, &key);
 	walk.place.path[0].index += is_equal && bound->is_behind && bound->by != BOUND_SCORE;
 	return tree_rank(&walk.place);
@@ -372,8 +389,9 @@ paged_walk_on(struct paged_walk *walk, struct paged *paged, const struct tree_ma
 	tree_seek_mark(&walk->place, walked_tree(paged), mark);
 }
 
-bool
-paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element)
+/* Passes a hidden field too. */
+static inline bool
+pass_element(struct paged_walk *walk, bool backwards, struct paged_element *element)
 {
 	const struct paged *paged = walk->paged;
 	struct entry entry;
@@ -385,6 +403,15 @@ paged_next(struct paged_walk *walk, bool backwards, struct paged_element *elemen
 	if (walk->place.tree == &paged->by_member)
 		walk->digest = load_be32(entry.key.data);
 	return true;
+}
+
+bool
+paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element)
+{
+	while (pass_element(walk, backwards, element))
+		if (!is_hidden(walk->paged, element->element.member))
+			return true;
+	return false;
 }
 
 void
@@ -402,14 +429,14 @@ paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64
 }
 
 /* Members of one digest are never parted, because a cursor cannot point between them. */
-bool
-paged_scan_next(struct paged_scan *scan, struct paged_element *element)
+static bool
+scan_element(struct paged_scan *scan, struct paged_element *element)
 {
 	const uint32_t digest = scan->walk.digest;
 	const bool is_first = scan->len_left == PAGED_SCAN_LEN;
 	uint32_t len;
 
-	if (scan->cursor != 0 || !paged_next(&scan->walk, false, element))
+	if (scan->cursor != 0 || !pass_element(&scan->walk, false, element))
 		return false;
 	len = paged_element_len(scan->walk.paged->type, element);
 	if (!is_first && scan->walk.digest > digest && (scan->left == 0 || len > scan->len_left)) {
@@ -419,4 +446,14 @@ paged_scan_next(struct paged_scan *scan, struct paged_element *element)
 	scan->left -= scan->left > 0;
 	scan->len_left -= len < scan->len_left ? len : scan->len_left;
 	return true;
+}
+
+/* Hidden fields count against the limits of a call, so that its work stays bounded. */
+bool
+paged_scan_next(struct paged_scan *scan, struct paged_element *element)
+{
+	while (scan_element(scan, element))
+		if (!is_hidden(scan->walk.paged, element->element.member))
+			return true;
+	return false;
 }

@@ -3,7 +3,7 @@
  *
  * Format: a head (base/tree_format.h) has up to two trees. Numbers in keys are big-endian, so that they ascend.
  *   type        roots[0], by member             roots[1], counted
- *   hash        u32 digest, name -> value
+ *   hash        u32 digest, name -> value       the dates of fields that expire (field_expiry.h)
  *   set         u32 digest, member
  *   sorted set  u32 digest, member -> f64       u64 score in an order-preserving form, member
  *   list                                        -> element
@@ -29,6 +29,8 @@ struct paged {
 	enum value_type type;
 	struct tree by_member, by_rank;
 	struct pages pages; /* with the head */
+	uint64_t date_ms;   /* fields that have expired by then are hidden; 0: none is */
+	uint32_t hidden;
 	/* The last search by member. A command mostly finds a member first, and then changes it. */
 	struct sought {
 		uint32_t len; /* UINT32_MAX: none is known */
@@ -78,10 +80,13 @@ uint64_t paged_next_id(const struct workspace *space);
 static inline uint32_t
 paged_count(const struct paged *paged)
 {
-	return paged->pages.head.count;
+	return paged->pages.head.count - paged->hidden;
 }
 
-/* By member; not for lists. paged_put() returns whether the member is new, and paged_remove() whether it was there. */
+/*
+ * By member; not for lists. paged_put() returns whether the member is new, and paged_remove() whether it was there.
+ * A field that is put keeps its date.
+ */
 bool paged_find(struct paged *paged, struct view member, struct paged_element *found);
 bool paged_put(struct paged *paged, const struct paged_element *element);
 bool paged_remove(struct paged *paged, struct view member);

@@ -1,6 +1,7 @@
 #include "collection/paged_bulk.h"
 
 #include "base/check.h"
+#include "collection/field_expiry.h"
 #include "collection/paged_keys.h"
 #include "collection/tree_fill.h"
 
@@ -39,7 +40,7 @@ fill_by_rank(struct paged *paged, struct ordered *elements, struct ordered *spar
 	uint8_t room[SCORE_LEN];
 
 	for (uint32_t i = 0; is_scored && i < count && workspace_charge(space, WORK_PER_NUMBERED); i++)
-		elements[i].number = ordered_of(elements[i].element->score);
+		elements[i].number = order_number_of(elements[i].element->score);
 	if (is_scored && !sort(space, elements, spare, count))
 		return;
 	tree_fill_begin(&filler, &paged->by_rank);
@@ -121,6 +122,8 @@ paged_copy(struct paged *from)
 		paged_fill(to, elements, count);
 	else
 		workspace_fail(space, FAULT_DAMAGED);
+	if (from->pages.head.expiring > 0)
+		field_expiry_copy(to, from);
 	return space->fault == FAULT_NONE ? to : NULL;
 }
 

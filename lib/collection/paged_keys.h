@@ -8,6 +8,7 @@
 
 #include <xxhash.h>
 
+#include "collection/order.h"
 #include "collection/paged.h"
 
 enum { DIGEST_LEN = 4, SCORE_LEN = 8 };
@@ -36,17 +37,6 @@ static inline struct entry_key
 member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
 {
 	return digest_key(room, digest_of(paged, member), member);
-}
-
-/* The sum turns -0 into 0, because they are equal. */
-static inline uint64_t
-ordered_of(double score)
-{
-	uint64_t bits;
-
-	score += 0.0;
-	memcpy(&bits, &score, sizeof bits);
-	return bits >> 63 ? ~bits : bits | 1ull << 63;
 }
 
 static inline struct entry_key

@@ -50,6 +50,7 @@ struct page_source {
 	bool (*expect)(struct page_source *source, uint64_t bytes);
 	/* A keyed hash. A client that could guess an id could store a head that has another key's pages. NULL: none. */
 	uint64_t (*conceal)(const struct page_source *source, uint64_t id);
+	uint64_t date_ms;   /* of the command (field_expiry.h) */
 	uint64_t room;      /* bytes that copies may still take in the place of larger collections */
 	uint32_t removable_pages; /* a step may change about so many */
 	uint32_t page_size; /* a page with several entries is split beyond it */

@@ -12,7 +12,7 @@ probe_member(struct probe *probe, uint64_t id, struct view member)
 void
 probe_score(struct probe *probe, double score, struct view member)
 {
-	probe->front_len = score_key(probe->front, ordered_of(score), member).front.len;
+	probe->front_len = score_key(probe->front, order_number_of(score), member).front.len;
 	probe->member = member;
 }
 

@@ -18,11 +18,14 @@ enum flat_wish {
 	FLAT_WHOLE = 0,    /* all elements, or TOO_LARGE */
 	FLAT_OR_HEAD = 1,  /* all elements, or else the head */
 	FLAT_IN_PARTS = 2, /* all elements, in parts (part.h) of up to `length` */
-	/* Of a hash; for other types they get the head. */
+	/* Of a hash; for other types they get the head. Only the wishes above get its dates. */
 	FLAT_FIELD = 3,    /* the field that `value` names */
 	FLAT_FIELDS = 4,   /* those that it lists, as HDEL does; or TOO_LARGE */
 	FLAT_SCAN = 5,     /* about `delta` fields from the cursor `handle` on; the response's `offset` is the next */
 	FLAT_HASH = 6,     /* all fields; in parts if they exceed one value */
+	/* From feature level 9 on. */
+	FLAT_SHORT_HASH = 7, /* all fields, or TOO_LARGE */
+	FLAT_COUNT = 8,    /* the head; the response's `offset` is how many of its fields have expired */
 };
 
 static inline void

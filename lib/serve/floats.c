@@ -92,6 +92,13 @@ score_parse_bound(struct view text, double *score)
 	return *end == 0 && !isnan(*score);
 }
 
+bool
+score_parse_weight(struct view text, double *score)
+{
+	errno = 0;
+	return score_parse_bound(text, score) && errno != ERANGE;
+}
+
 /* The C library converts in quadratic time, and needs `exponent_work` for a short number with an exponent. */
 static int64_t
 estimate_work(struct view text, int64_t exponent_work)

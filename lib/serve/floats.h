@@ -22,6 +22,8 @@ uint32_t float_compose(long double number, char text[FLOAT_LEN_MAX]);
 bool score_parse(struct view text, double *score);
 /* The end of a range is whatever strtod() takes up to a NUL, even nothing, but not NaN. */
 bool score_parse_bound(struct view text, double *score);
+/* So is a weight of SORT, but it may not be too large or too small for a double. */
+bool score_parse_weight(struct view text, double *score);
 
 /* At most about so many nanoseconds are needed to read or write this text as a long double, or as a double. */
 int64_t float_work(struct view text);

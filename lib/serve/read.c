@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/version.h"
+#include "collection/dated_hash.h"
 
 void
 read_cut_range(const struct request *request, struct response *response)
@@ -32,12 +33,19 @@ get_range(struct read_tally *tally, const struct request *request, const struct 
 	}
 }
 
+uint32_t
+read_flat_flags(const struct item *head)
+{
+	return item_head(head).expiring > 0 ? DATED_HASH_FLAGS : type_flags(serve_type_of(head));
+}
+
 void
 read_describe_head(const struct item *item, struct response *response)
 {
-	const uint64_t len = item_head(item).flat_len;
+	const struct tree_head head = item_head(item);
+	const uint64_t len = head.expiring > 0 ? dated_hash_len(&head) : head.flat_len;
 
-	response->client_flags = type_flags(serve_type_of(item));
+	response->client_flags = read_flat_flags(item);
 	response->total_len = len == 0 ? 1 : len < UINT32_MAX ? (uint32_t)len : UINT32_MAX;
 }
 

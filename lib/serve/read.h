@@ -50,6 +50,7 @@ read_get(struct read_tally *tally, const struct item *item, struct response *res
  */
 void read_state(const struct request *request, const struct item *item, struct response *response) ON_WORKER;
 
+uint32_t read_flat_flags(const struct item *head);
 /* For a response without the value: a head is described as its flat value (proto/flat.h). */
 void read_describe_head(const struct item *item, struct response *response);
 

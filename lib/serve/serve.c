@@ -8,6 +8,7 @@
 #include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 #include "serve/redis/pages/long_reply.h"
+#include "serve/redis/pages/purge.h"
 #include "serve/redis/pages/sweep.h"
 #include "serve/redis/run/command.h"
 #include "serve/redis/run/long_step.h"
@@ -85,6 +86,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->config = *config;
 	serve->epoch = config->epoch;
 	serve->shard = store_shard(config->store, config->worker);
+	serve->calendar = shard_calendar(serve->shard);
 	serve->writer_count = store_writer_count(config->store);
 	serve->first_slot = store_first_slot(config->store, config->worker);
 	serve->reads_others = serve->writer_count > 1 || config->worker > 0;
@@ -225,6 +227,13 @@ serve_is_watching(const struct serve *serve)
 	    (shard_is_watched(serve->shard) || serve->monitors.first);
 }
 
+uint64_t
+serve_due_in_ms(const struct serve *serve, const struct now *now)
+{
+	/* A purge that is overdue waits for a commit, and that wakes the worker. */
+	return purge_is_due(serve, now) ? 1 : serve->calendar->first_ms - now_date(now);
+}
+
 bool
 serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 {
@@ -243,7 +252,7 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		return long_step_tick(serve, now); /* nothing else may change the shard */
 	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;
 	if (__builtin_expect(shard_has_trees(serve->shard), 0))
-		is_due |= sweep_tick(serve, now);
+		is_due |= sweep_tick(serve, now) || (purge_is_due(serve, now) && reap_staging_allows(serve->shard, 1) > 0);
 	if (__builtin_expect(serve->notifies, 0))
 		is_due |= notify_tick(serve, now);
 	if (__builtin_expect(serve->budget.active, 0))

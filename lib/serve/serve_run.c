@@ -16,9 +16,11 @@
 #include "serve/owner.h"
 #include "serve/read.h"
 #include "serve/redis/pages/ahead.h"
+#include "serve/redis/pages/purge.h"
 #include "serve/redis/pages/request.h"
 #include "serve/redis/pages/string_reply.h"
 #include "serve/redis/run/command.h"
+#include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/string_operation.h"
 #include "serve/room.h"
 #include "serve/route.h"
@@ -411,14 +413,15 @@ writes_pages(const struct run *run, const struct request *request)
 	const struct mail *mail = run->frame->datagram->mail;
 
 	return (run->frame->service == SERVICE_RESP || run->frame->service == SERVICE_ASK) &&
-	    ((mail && mail->step.is_long) || string_needs_pages(run->serve, run->now, request));
+	    ((mail && mail->step.is_long) || string_needs_pages(run->serve, run->now, request) ||
+	    hash_operation_loads(request));
 }
 
 static inline bool
 has_head(const struct response *response)
 {
-	return __builtin_expect(response->value.len == TREE_HEAD_LEN, 0) && response->has_item &&
-	    tree_is_head(response->client_flags, response->value);
+	return __builtin_expect(response->value.len == TREE_HEAD_LEN || response->value.len == TREE_HEAD_LEN_MAX, 0) &&
+	    response->has_item && tree_is_head(response->client_flags, response->value);
 }
 
 /* The request may want what the head stands for. */
@@ -458,7 +461,8 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
 		list_execute(serve, run->now, request, response);
-	} else if (op_writes_hash(request->op) || ((request->op == OP_SET ? request->value.len > VALUE_LEN_MAX :
+	} else if (op_writes_hash(request->op) || ((request->op == OP_SET ?
+	    request->value.len > VALUE_LEN_MAX || request->client_flags == DATED_HASH_FLAGS :
 	    request->op == OP_APPEND || request->op == OP_SETRANGE) && writes_pages(run, request))) {
 		run_as_attempt(run, request, place, response);
 		if (has_head(response))
@@ -533,7 +537,12 @@ read_pages(struct run *run, struct request *request, uint32_t place, const struc
 	struct serve *serve = run->serve;
 	const bool wants_string = item_is_string_head(item) && string_is_wanted(run->frame, request);
 
-	if (!wants_string && (!item_is_head(item) || !paged_wants_flat(run->frame, request)))
+	if (item_is_spent(item, run->now)) {
+		read_other(&run->tally, run->now, request, NULL, response);
+		return true;
+	}
+	if (!wants_string && (!item_is_head(item) || !paged_wants_flat(run->frame, request) ||
+	    (paged_wants_count(request) && !item_has_due_fields(item, run->now))))
 		return false;
 	if (serve_owner(serve, request->slot) != serve->config.worker) {
 		read_at_owner(run, request, response);
@@ -840,6 +849,8 @@ void
 serve_run(struct serve *serve, struct burst *burst)
 {
 	serve->scratch_used = 0;
+	if (__builtin_expect(purge_is_due(serve, &burst->now), 0))
+		purge_run(serve, &burst->now);
 	if (serve->config.ring) {
 		if (__builtin_expect(serve_read_level(serve) != LEVEL_DEFAULT, 0))
 			set_levels(serve, burst);

@@ -35,6 +35,7 @@
 #include "serve/stream.h"
 #include "serve/timing.h"
 #include "serve/upload.h"
+#include "store/calendar.h"
 
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */
 enum { SCRATCH_SIZE = 64 * 1024 };
@@ -58,6 +59,7 @@ struct serve {
 	/* set once */
 	struct serve_config config;
 	struct shard *shard; /* this worker's */
+	const struct calendar *calendar; /* of that shard */
 	struct insight *insight; /* that of config.relays; without those, this worker's own */
 	uint32_t writer_count, first_slot; /* store_writer_count(), and store_first_slot() of this worker */
 	bool reads_others;   /* other workers own keys too */
@@ -103,6 +105,7 @@ struct serve {
 	struct job_queue jobs;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
+	uint64_t purge_credit;   /* fields that have got dates since the last purge (redis/pages/purge.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */
 	struct tree_hints tree_hints; /* redis/pages/ahead.h */
 	struct long_replies long_replies;

@@ -88,10 +88,15 @@ write_take_value(struct serve *serve, const struct now *now, const struct reques
 	return check_taken(serve, result, item, response);
 }
 
-/* An import can bring a stream as a value. Members of earlier releases would take it for a string. */
+/*
+ * An import can bring a stream as a value. Members of earlier releases would take it for a string. A hash with dates
+ * must get pages (serve/redis/run/hash_operation.h).
+ */
 static ON_WORKER bool __attribute__((noinline))
-admits_stream(struct serve *serve, const struct item *item)
+admits_flat(struct serve *serve, const struct item *item)
 {
+	if (value_is_dated_hash(item_client_flags(item), item_value(item)))
+		return false;
 	if (!value_is_stream(item_client_flags(item), item_value(item)))
 		return true;
 	if (serve_may_store_streams(serve))
@@ -103,7 +108,10 @@ void
 write_publish(struct serve *serve, const struct now *now, struct item *item, uint64_t digest,
     struct response *response)
 {
-	if (__builtin_expect(item_client_flags(item) == XSTREAM_FLAGS, 0) && !admits_stream(serve, item)) {
+	const uint32_t flags = item_client_flags(item);
+
+	if (__builtin_expect(flags != 0, 0) && (flags == XSTREAM_FLAGS || flags == DATED_HASH_FLAGS) &&
+	    !admits_flat(serve, item)) {
 		shard_give(serve->shard, item);
 		respond(response, OP_STATUS_BAD_REQUEST);
 	} else if (shard_publish(serve->shard, now, item, digest) == STORE_OK) {

@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/now.h"
 #include "base/tree_format.h"
 
 enum { ITEM_VALUE_LEN_BITS = 21, ITEM_KEY_CODE_BITS = 11, ITEM_LONG_KEY = 1 << (ITEM_KEY_CODE_BITS - 1) };
@@ -322,6 +323,25 @@ static inline struct tree_head
 item_head(const struct item *item)
 {
 	return tree_head_read(item_value(item), key_database(item_key(item)));
+}
+
+/* These two are about a hash with fields that expire. */
+static inline bool
+item_has_due_fields(const struct item *item, const struct now *now)
+{
+	return tree_is_dated_head(item_client_flags(item), item_value(item)) && item_head(item).first_ms <= now_date(now);
+}
+
+/* Reads take such a key for missing until it is purged. */
+static inline bool
+item_is_spent(const struct item *item, const struct now *now)
+{
+	struct tree_head head;
+
+	if (__builtin_expect(!item_has_due_fields(item, now), 1))
+		return false;
+	head = item_head(item);
+	return tree_is_spent(&head, now_date(now));
 }
 
 /* These two are for unpublished items. An item without options (shard_take_plain) accepts only 0. */

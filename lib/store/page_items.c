@@ -79,7 +79,7 @@ page_fits(const struct item *page, uint32_t len, uint32_t spare)
 	    (room - len <= PAGE_NOTE_SPARE && page_class_room(len) == room);
 }
 
-/* Of all that shard_put() keeps in step with the table, only the weight and the order of writes change. */
+/* Of all that shard_put() keeps in step with the table, only the weight, the order of writes and the date change. */
 bool
 shard_update_head(struct shard *shard, const struct now *now, struct item *old, uint64_t digest,
     const struct tree_head *head)
@@ -91,7 +91,8 @@ shard_update_head(struct shard *shard, const struct now *now, struct item *old, 
 
 	CHECK(former.name.id == head->name.id && former.pages == head->pages && head->count > 0 && !shard->staged);
 	if (memcmp(former.roots, head->roots, sizeof former.roots) != 0 || /* the collection's record has them */
-	    shard_take(shard, now, item_key(old), TREE_HEAD_LEN, &item) != STORE_OK)
+	    tree_head_len(head) != old->value_len ||
+	    shard_take(shard, now, item_key(old), old->value_len, &item) != STORE_OK)
 		return false;
 	tree_head_write(item_value_room(item), head);
 	item_set_client_flags(item, item_client_flags(old));
@@ -106,8 +107,12 @@ shard_update_head(struct shard *shard, const struct now *now, struct item *old, 
 	CHECK(staged_replace(shard, position, old, item, digest, 0));
 	if (!shard_protects(shard, expiry_ms))
 		s3fifo_resize(&shard->queue, item_queue(item), head_weight(&former), head_weight(head));
-	if (expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE)
-		trees_file(shard, trees_find(&shard->trees, &head->name));
+	if (head->first_ms != former.first_ms || (expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE)) {
+		struct tree_record *record = trees_find(&shard->trees, &head->name);
+
+		record->first_ms = head->first_ms;
+		trees_file(shard, record);
+	}
 	figure_add(&shard->total_items, 1);
 	return true;
 }

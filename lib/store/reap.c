@@ -179,8 +179,8 @@ reap_head(struct shard *shard, const struct now *now, struct tree_record *record
 	}
 }
 
-static uint32_t
-staging_allows(const struct shard *shard, uint32_t limit)
+uint32_t
+reap_staging_allows(const struct shard *shard, uint32_t limit)
 {
 	if (!shard->staging)
 		return limit;
@@ -195,7 +195,7 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 	struct tree_record *record = next_record(shard);
 	uint32_t steps = 0;
 
-	if (staging_allows(shard, limit) == 0)
+	if (reap_staging_allows(shard, limit) == 0)
 		return 0;
 	if (record->is_wanted) {
 		wanted_drop(shard, record);
@@ -219,7 +219,7 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 	record->is_doomed = true;
 	trees_set_leaving(&shard->trees, record, shard->eviction == EVICTION_VOLATILE);
 	/* The last page takes the record with it. */
-	for (const uint32_t pages = record->pages; steps < pages && steps < staging_allows(shard, limit); steps++) {
+	for (uint32_t left = record->pages; left > 0 && steps < reap_staging_allows(shard, limit); left--, steps++) {
 		const struct located page = locate_any_page(shard, record);
 
 		if (shard_gone(shard, page.item, now->wall_ms))

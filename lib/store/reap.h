@@ -30,7 +30,9 @@ bool shard_has_trees(const struct shard *shard);
 bool reap_next(const struct shard *shard, uint16_t *slot) ON_WORKER;
 /* Whether other owners may still complete it (wanted.h). */
 bool reap_next_is_wanted(const struct shard *shard) ON_WORKER;
-/* Removes up to `limit` of its items. Returns the steps that it has taken; 0: too many writes wait for a commit. */
+/* How many of `limit` background writes may be staged now. */
+uint32_t reap_staging_allows(const struct shard *shard, uint32_t limit);
+/* Removes up to `limit` of the next one's items. Returns its steps; 0: too many writes wait for a commit. */
 uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) ON_WORKER;
 /*
  * The same for a replica in sync, if the collection has long been without a head. A leader that has evicted pages

@@ -44,6 +44,7 @@ trees_init(struct trees *trees, const uint8_t secret[16])
 	begin_link(&trees->parked);
 	begin_link(&trees->victims);
 	begin_link(&trees->wanted);
+	trees->calendar.first_ms = UINT64_MAX;
 }
 
 /* A record's first group is the start of its memory. */
@@ -60,6 +61,7 @@ trees_deinit(struct trees *trees)
 		}
 	free(trees->buckets);
 	free(trees->recent);
+	free(trees->calendar.entries);
 }
 
 /* --- the table -------------------------------------------------------------------------------- */
@@ -173,6 +175,8 @@ trees_file(struct shard *shard, struct tree_record *record)
 	else if (record->is_doomed || tree_link_is_alone(&record->victim))
 		tree_link_move(&record->victim, record->is_doomed ? trees->victims.next : &trees->victims);
 	remove_link(&record->duty);
+	if (record->first_ms != 0 || record->calendar_place != 0)
+		calendar_set(shard, record, tree_is_whole(record) ? record->first_ms : 0);
 	if (record->heads == 0 && record->pages == 0 && !record->is_wanted) {
 		*link_of(trees, &record->name, 0) = record->first.next;
 		give_memory(trees, record->key, record->key_len);
@@ -401,11 +405,12 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 		record->key = memcpy(take_memory(&shard->trees, key.len), key.data, key.len);
 		record->key_len = key.len;
 	}
-	if (more > 0 && value_needs_level_9(item_client_flags(item), item_value(item)))
+	if ((more > 0 || head.expiring > 0) && value_needs_level_9(item_client_flags(item), item_value(item)))
 		__atomic_store_n(&shard->fence->has_streams, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
 	record->expiry_ms = item_expiry_ms(item);
+	record->first_ms = head.first_ms;
 	memcpy(record->roots, head.roots, sizeof record->roots);
 	record->owes_removal = record->awaits_head = false;
 	trees_set_leaving(&shard->trees, record, false);

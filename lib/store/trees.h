@@ -16,6 +16,7 @@
 #ifndef STORE_TREES_H
 #define STORE_TREES_H
 
+#include "store/calendar.h"
 #include "store/page_items.h"
 
 enum { TREE_GROUP_PAGES = 64, TREES_RECENT = 1024 };
@@ -44,11 +45,13 @@ struct tree_record {
 	uint64_t changed_ms;      /* when it last got a page or a head as a suspect */
 	uint64_t asked_ms;        /* since when other owners have been asked for its pages in vain; 0: they have not */
 	uint64_t bytes;           /* of its pages, as allocated */
-	uint64_t expiry_ms;       /* of the last head, like the next three */
+	uint64_t expiry_ms;       /* of the last head, like the next four */
+	uint64_t first_ms;        /* 0: none of its fields expires */
 	uint32_t roots[2];
 	uint8_t *key;             /* NULL: it has had no head */
 	uint32_t key_len;
 	uint32_t heads, pages, named_pages;
+	uint32_t calendar_place;  /* 0: none */
 	bool is_wanted;           /* wanted.h */
 	bool awaits_head;         /* it stays wanted, although a command has evicted its head for a missing page */
 	bool is_leaving;          /* it counts in `leaving_bytes` */
@@ -70,9 +73,10 @@ struct trees {
 	uint8_t secret[16];
 	struct tree_link suspects;
 	struct tree_link expiring; /* whole ones that EVICTION_VOLATILE may evict, in the order of their last writes */
-	struct tree_link parked;   /* of those two, the ones that another node leads */
+	struct tree_link parked;   /* of those two and the calendar, the ones that must wait, as for another leader */
 	struct tree_link victims;  /* suspects with pages: first the doomed ones, then by `changed_ms` */
 	struct tree_link wanted;   /* the popular suspects instead */
+	struct calendar calendar;
 	struct snapshot *snapshots; /* snapshot.h */
 	uint64_t kept_bytes;        /* by those */
 	uint64_t leaving_bytes;     /* with EVICTION_VOLATILE: of pages that the sweep is about to free */

@@ -1,9 +1,11 @@
-"""Random commands on hashes, sets, sorted sets, lists, streams and bits, and the comparison of their replies."""
+"""Random commands on collections, bits, places and HyperLogLogs, and the comparison of their replies."""
 import random
 import re
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from dated_commands import TIMES, DatedCommands, rounded_times
+from place_commands import SEARCHES, PlaceCommands
 from stream_commands import StreamCommands, without_times
 
 T = TypeVar("T")
@@ -32,10 +34,11 @@ STRAYS = ["extra", "WITHSCORES", "LIMIT", "REV", "BYLEX", "COUNT", "WEIGHTS", "A
 KEYS = {"set": ["s1", "s2", "s3"], "zset": ["z1", "z2", "z3"], "string": ["b1", "b2", "b3"], "hash": ["h1"],
         "list": ["q1", "q2", "q3"], "stream": ["x1", "x1", "x2"]}
 LEX = ["l1", "l2"]
+SKETCHES = ["{t}p1", "{t}p2", "{t}p3"]  # equal HyperLogLogs need not have the same bytes
 ALL_KEYS = sorted({key for keys in KEYS.values() for key in keys})
 
 
-class CollectionCommands(StreamCommands):
+class CollectionCommands(StreamCommands, DatedCommands, PlaceCommands):
     """Most commands are well formed. All keys have the same slot.
 
     Blocking pops have a timeout of 1 ms, which Redis notices sooner with a high `hz`.
@@ -43,10 +46,11 @@ class CollectionCommands(StreamCommands):
 
     def __init__(self, source: random.Random) -> None:
         self.random = source
+        self.queued: list[Command] = []
         self.makers: list[Callable[[], Command]] = [
             getattr(self, name) for name in dir(self) if name.startswith("make_")]
         self.makers += [self.make_sadd, self.make_zadd, self.make_zadd, self.make_zrange, self.make_push,
-                        self.make_xadd, self.make_xadd, self.make_xreadgroup]
+                        self.make_xadd, self.make_xadd, self.make_xreadgroup, self.make_hash]
 
     def pick(self, things: Sequence[T]) -> T:
         return self.random.choice(things)
@@ -79,7 +83,12 @@ class CollectionCommands(StreamCommands):
         return [self.mostly([str(len(keys))], ["0", "-1", "x", "99", MAX]), *keys]
 
     def make(self) -> Command:
+        if self.queued:
+            return self.queued.pop()
         made = self.pick(self.makers)()
+        if made[0].startswith("SORT"):  # Redis blames it for an earlier command's ERANGE, unless errno is reset
+            self.queued.append(made)
+            return ["ZADD", "{t}never", "XX", "1.5", "m"]
         chance = self.random.random()
         if chance < 0.02 and made[0] not in SAMPLES:
             return made[:-1]
@@ -242,6 +251,35 @@ class CollectionCommands(StreamCommands):
                           [self.pick(["HSET", "HMSET"]), key, *pairs], ["HDEL", key, *self.members()],
                           ["HINCRBY", key, field, self.integer(INDEXES)], ["HGETALL", key]])
 
+    def make_hyperloglog(self) -> Command:
+        keys = self.several(lambda: [self.mostly(SKETCHES, ["{t}other"])], most=3)
+        elements = [str(self.random.randrange(9999)) for _ in range(self.pick([0, 1, 3, 50]))]
+        return self.pick([["PFADD", keys[0], *elements], ["PFADD", keys[0], *self.members()], ["PFCOUNT", *keys],
+                          ["PFMERGE", *keys], ["SET", "{t}other", "text"], ["DEL", keys[0]]])
+
+    def make_lcs(self) -> Command:
+        options = self.maybe("LEN") + self.maybe("IDX") + self.maybe("WITHMATCHLEN")
+        return ["LCS", self.key("string"), self.key("string"), *options,
+                *self.maybe("MINMATCHLEN", self.integer(COUNTS))]
+
+    def make_weight(self) -> Command:
+        member, weight = self.pick(MEMBERS[:9]), self.pick(SCORES[:12])
+        return self.pick([["SET", f"{{t}}w:{member}", weight], ["HSET", f"{{t}}o:{member}:", "f", weight],
+                          ["RPUSH", "{t}numbers", *self.several(lambda: [self.pick(SCORES[:14])])]])
+
+    def make_sort(self) -> Command:
+        """Equal texts of BY have no order, and neither has a set. Redis compares texts only up to a NUL,
+        and a sorted set keeps the score -0 once it was sorted.
+        """
+        key = self.pick([self.key("list"), self.key("set"), self.lex_key(), "{t}numbers", "{t}numbers"])
+        store = self.maybe("STORE", self.key("list"))
+        patterns = ["{t}w:*", "{t}o:*:->f", "{t}o:*:->"]
+        alpha = [["ALPHA"]] * bool(store or key == "{t}numbers")
+        order = self.pick([[], ["BY", self.pick(patterns[:3])], *alpha, *[["by", "nothing"]] * len(alpha)])
+        gets = self.several(lambda: ["GET", self.pick(["#", "{t}store", *patterns[:3]])], 0, 2)
+        return [self.pick(["SORT", "SORT", "SORT_RO"]), key, *order, *self.maybe(self.pick(["ASC", "DESC"])), *gets,
+                *self.maybe("LIMIT", self.integer(INDEXES), self.integer(COUNTS)), *store]
+
     def make_key(self) -> Command:
         kind = self.pick(list(KEYS))
         key, other = self.key(kind), self.key(kind)
@@ -262,7 +300,8 @@ class CollectionCommands(StreamCommands):
 
 # A further word would be a key of another slot, or an option of a later Redis.
 NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "BITOP", "DEL", "EXISTS",
-             "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "XREAD", "XREADGROUP"}
+             "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "XREAD", "XREADGROUP",
+             "PFCOUNT", "PFMERGE"}
 LONG_SCORE = re.compile(rb"(?:\$\d+\r\n|,)(-?(?=[\d.]{17})(?:\d+\.\d+(?:e[+-]\d+)?|\d{19,}))\r\n")
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS", *SAMPLES}
@@ -296,6 +335,10 @@ def comparable(args: Command, reply: bytes) -> object:
         reply = LONG_SCORE.sub(lambda found: b",%a\r\n" % float(found[1]), reply)
     if reply[:1] not in b"*~%":
         return reply
+    if args[0] in TIMES:
+        return rounded_times(args, reply)
+    if args[0] in SEARCHES and not ({"ASC", "desc"} & set(args) or ("COUNT" in args and "ANY" not in args)):
+        return sorted(split_array(reply)[1])
     if args[0] in ("XPENDING", "XINFO"):
         return without_times(args, reply)
     if args[0] in ("HSCAN", "SSCAN", "ZSCAN"):

@@ -125,9 +125,9 @@ def redis_program():
     return program, (int(version[1]), int(version[2]))
 
 
-def start_redis(*options):
+def start_redis(*options, program=None):
     """redis-server on loopback, without files."""
-    program = redis_program()[0]
+    program = program or redis_program()[0]
     for _ in range(5):
         port = free_port()
         process = subprocess.Popen([program, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",

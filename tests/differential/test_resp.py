@@ -536,9 +536,6 @@ def test_client_list_tells_of_all_workers_and_of_silent_connections(pair):
         connection.close()
 
 
-FAMILIES = {"@geo", "@hyperloglog"}  # "and its kin"
-
-
 @of_a_node
 def test_the_document_names_every_command_that_is_not_spoken(pair):
     def told(end):
@@ -549,7 +546,7 @@ def test_the_document_names_every_command_that_is_not_spoken(pair):
     with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
         words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Differences")[0]))
     spoken = dict(told(pair.node))
-    for name, categories in told(pair.redis):
+    for name, _ in told(pair.redis):
         container, _, subcommand = name.upper().partition("|")
-        if name not in spoken and not categories & FAMILIES:
+        if name not in spoken:
             assert (subcommand if container.lower() in spoken else container) in words, name

@@ -6,7 +6,9 @@ import re
 import pytest
 
 import resp_ends
-from collection_commands import ALL_KEYS, LEX, CollectionCommands, comparable
+from collection_commands import ALL_KEYS, LEX, SKETCHES, CollectionCommands, comparable
+from dated_commands import FIELDS
+from place_commands import PLACE_KEYS
 from test_resp import scan
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 
@@ -45,7 +47,10 @@ def compare_contents(pair):
     reads = (["TYPE"], ["EXPIRETIME"], ["SMEMBERS"], ["ZRANGE", 0, -1, "WITHSCORES"], ["GET"], ["HGETALL"],
              ["LRANGE", 0, -1])
     same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads],
-         *[["XINFO", "STREAM", "{t}" + key, "FULL", "COUNT", 0] for key in ALL_KEYS])
+         *[["XINFO", "STREAM", "{t}" + key, "FULL", "COUNT", 0] for key in ALL_KEYS],
+         ["HPEXPIRETIME", "{t}h1", "FIELDS", len(FIELDS), *FIELDS], ["HLEN", "{t}h1"],
+         *[["ZRANGE", key, 0, -1, "WITHSCORES"] for key in (*PLACE_KEYS, "{t}distances")],
+         *[["PFCOUNT", key] for key in SKETCHES])
 
 
 def source_of(request, *words):
@@ -69,8 +74,9 @@ def test_random_pipelines(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
-        untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M)) - {"SLIPRING_XLOAD"}
-    assert len(untested) >= 105
+        untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
+    untested -= {"SLIPRING_XLOAD", "SLIPRING_HLOAD", "HGETDEL", "HGETEX", "HSETEX"}  # test_resp_field_expiry.py
+    assert len(untested) >= 130
     wanted = request.config.getoption("--conversations")
     for done in range(wanted + 300):
         if done >= wanted and not untested:

@@ -40,7 +40,7 @@ static const struct kind {
 	{ "databases", "sim-databases", promise_run_databases },
 	{ "collections", "sim-collections", promise_run_collections }, { "steps", "sim-steps", promise_run_steps },
 	{ "groups", "sim-groups", promise_run_groups }, { "feeds", "sim-feeds", promise_run_feeds },
-	{ "strings", "sim-strings", promise_run_strings },
+	{ "strings", "sim-strings", promise_run_strings }, { "dates", "sim-dates", promise_run_dates },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -349,7 +349,7 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings or counts\n"
+	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

@@ -1,6 +1,7 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
 #include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
+#include "tests/sim/dates.h"
 #include "tests/sim/feeds.h"
 #include "tests/sim/groups.h"
 #include "tests/sim/site.h"
@@ -250,6 +251,21 @@ power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool ve
 	run_clients(&plan, collections_step);
 	if (!sim->failure[0])
 		collections_close(sim);
+	site_close(plan.site);
+}
+
+void
+power_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	struct plan plan;
+
+	sim->verbose = verbose;
+	plan = open_for_clients(sim, seed, mutation, 0);
+	plan.site->audit.is_paused = true;
+	dates_open(sim, false, true);
+	run_clients(&plan, dates_step);
+	if (!sim->failure[0])
+		dates_close(sim);
 	site_close(plan.site);
 }
 

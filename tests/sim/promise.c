@@ -9,6 +9,7 @@
 #include "tests/sim/collections.h"
 #include "tests/sim/databases.h"
 #include "tests/sim/equal.h"
+#include "tests/sim/dates.h"
 #include "tests/sim/feeds.h"
 #include "tests/sim/groups.h"
 #include "tests/sim/history.h"
@@ -561,6 +562,36 @@ promise_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	else
 		run_groups(sim, seed, mutation, verbose, seed % 3 == 1);
 	process_set_store_bytes(0);
+	process_set_attempt_work(0);
+	process_set_page_size(0);
+	return !sim->failure[0];
+}
+
+static void
+run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const bool is_small = seed % 4 == 2;
+
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, is_small ? DATES_SMALL_SHARD : 0);
+	dates_open(sim, is_small, seed % 4 == 0);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	run_faults(sim, dates_step);
+	await_complete(sim);
+	if (!sim->failure[0])
+		dates_close(sim);
+}
+
+bool
+promise_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	process_set_page_size(COLLECTIONS_PAGE_SIZE);
+	process_set_attempt_work(STEPS_ATTEMPT_WORK);
+	(seed % 4 == 3 ? power_run_dates : run_dates)(sim, seed, mutation, verbose);
 	process_set_attempt_work(0);
 	process_set_page_size(0);
 	return !sim->failure[0];

@@ -89,6 +89,8 @@ bool promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool v
 /* With those of groups.h. Of three seeds, the second has the deaths of succession.h, and the third loses power. */
 bool promise_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 bool promise_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* With those of dates.h. By turns, seeds have equal clocks, unequal ones, full caches too, and power loss. */
+bool promise_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* With those of strings.h. Odd seeds lose power, and half of all have full caches. */
 bool promise_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
@@ -99,6 +101,7 @@ bool power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool
 void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+void power_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* volumes.c: they come back late, or with other volumes. */
 bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

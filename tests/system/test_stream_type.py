@@ -291,7 +291,7 @@ def test_an_upgraded_cluster_stores_streams_only_with_its_minimum_level(machine)
     for command in ("import", f"{SAMPLES}/export.jsonl"), ("restore", f"{SAMPLES}/cache.backup", "--add"):
         result = cluster.cli(*command)
         assert result.returncode != 0 and "set cluster.min_feature_level to 9" in result.stderr
-    assert "for streams and large strings, set cluster.min_feature_level to 9" in cluster.cli("status").stdout
+    assert "fields that expire, set cluster.min_feature_level to 9" in cluster.cli("status").stdout
     cluster.terminate(1)
     cluster.start(1, options=("--cluster.min-feature-level=9",))
     assert cluster.ask("XADD", "stream", 1, "f", "v", node=2) == b"1-0"

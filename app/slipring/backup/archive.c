@@ -12,7 +12,7 @@
 
 enum { MAGIC_LEN = 8, CHECKSUM_LEN = 8, HEADER_CHECKSUM_AT = 24, END_VALUE_LEN = 16, COMPRESSION_LEVEL = 1 };
 enum record_kind { KIND_ITEM = 1, KIND_END = 2, KIND_PART = 32, KIND_LAST_PART = 33 };
-/* It is added to the kind, so that releases without streams and large strings refuse the record. */
+/* It is added to the kind, so that releases below feature level 9 refuse the record. */
 enum { KIND_OF_LEVEL_9 = 64 };
 
 _Static_assert((int)ARCHIVE_KEY_MAX == (int)RESP_KEY_LEN_MAX, "longer keys need a new version of the format");
@@ -82,7 +82,7 @@ archive_write_block(struct archive *archive, struct error *error)
 static bool
 needs_level_9(uint8_t kind, const struct archive_item *item)
 {
-	return value_is_stream(item->flags, item->value) ||
+	return value_is_stream(item->flags, item->value) || value_is_dated_hash(item->flags, item->value) ||
 	    ((kind == KIND_PART || kind == KIND_LAST_PART) && item->flags == 0);
 }
 

@@ -63,7 +63,8 @@ static bool
 needs_ask(const struct cache_op *op)
 {
 	return op->op == OP_KEYS || op->op == OP_COMMAND || op_is_for_member(op->op) || op->in_parts ||
-	    op->key.len > KEY_LEN_MAX || op->database != 0;
+	    op->key.len > KEY_LEN_MAX || op->database != 0 ||
+	    (op->op == OP_SET && value_is_dated_hash(op->client_flags, op->value));
 }
 
 static bool

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/shortest.h"
-#include "collection/type.h"
+#include "collection/dated_hash.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
 #include "serve/decimal.h"
@@ -78,11 +78,40 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 	return has_values ? value.len == 0 : space.fault == FAULT_NONE;
 }
 
+/*
+ * Fields may expire between two parts, and the key with them. That must not look like an eviction. So one more field,
+ * which has the name of the key, counts the others until the end.
+ */
+static void
+put_tally(struct writer *out, struct view key, uint32_t more)
+{
+	char text[DECIMAL_LEN_MAX];
+
+	begin_command(out, "HINCRBY", key, 2);
+	resp_write_bulk(out, key);
+	resp_write_bulk(out, view_of(text, decimal_compose(more, text)));
+}
+
+static bool
+put_dated_fields(struct writer *out, struct view key, struct view value)
+{
+	const uint32_t count = dated_hash_count(value);
+
+	put_tally(out, key, 0);
+	begin_command(out, "SLIPRING.HLOAD", key, 1);
+	resp_write_bulk(out, value);
+	put_expiry(out, key, IDLE_MS);
+	put_tally(out, key, count);
+	return count > 0;
+}
+
 static bool
 put_addition(struct writer *out, struct view key, const struct cache_op *op)
 {
 	const enum value_type type = type_of(op->client_flags, op->value);
 
+	if (op->client_flags == DATED_HASH_FLAGS)
+		return put_dated_fields(out, key, op->value);
 	if ((type == TYPE_STRING && op->client_flags != 0) || tree_has_flags(op->client_flags) ||
 	    (type_has(type, TRAIT_VALUES) && hash_count(op->value) == 0))
 		return false;
@@ -109,6 +138,10 @@ upload_compose(struct cache_op *op, enum upload_step step, uint64_t id, uint8_t 
 	}
 	if (step != UPLOAD_ADD)
 		begin_command(&out, "DEL", key, 0);
+	if (step == UPLOAD_END && op->client_flags == DATED_HASH_FLAGS) {
+		begin_command(&out, "HDEL", op->key, 1);
+		resp_write_bulk(&out, key);
+	}
 	*op = (struct cache_op){ .op = OP_COMMAND, .key = key, .database = op->database, .long_key = true,
 		.value = view_of(room + UPLOAD_KEY_SIZE, (uint32_t)(out.at - room - UPLOAD_KEY_SIZE)),
 		.flags = op->flags & (REQUEST_LEVEL | REQUEST_DURABLE) };

@@ -80,7 +80,7 @@ verify_min_level(const struct verify *verify)
 
 	if (level != FEATURE_NONE && level < FEATURE_DATABASES)
 		complain(verify, CONFIG_cluster_min_feature_level, "no feature needs a minimum of %u; give %d for "
-		    "databases, %d for large collections too, %d for streams and large strings too, or 0", level,
+		    "databases, %d for large collections too, %d for all types, or 0", level,
 		    FEATURE_DATABASES, FEATURE_PAGES, FEATURE_RELEASE_0_3);
 }
 

@@ -261,7 +261,7 @@ sleep_us(const struct worker *w)
 {
 	uint64_t deadline = transport_deadline(w), now = w->burst.now.mono_ns;
 	uint64_t left = deadline <= now ? 0 : (deadline - now + NS_PER_US - 1) / NS_PER_US;
-	uint64_t most = w->config.idle_sleep_ms * 1000ull;
+	uint64_t most = now_earlier(w->config.idle_sleep_ms, serve_due_in_ms(w->serve, &w->burst.now)) * 1000ull;
 
 	if (most > WATCHING_SLEEP_US && serve_is_watching(w->serve))
 		most = WATCHING_SLEEP_US;

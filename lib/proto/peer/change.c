@@ -40,7 +40,7 @@ mark_of_key(struct view key)
 	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
 }
 
-/* Likewise for releases without streams and large strings. */
+/* Likewise for releases below feature level 9. */
 static uint8_t
 mark_of_value(const struct change *change)
 {

@@ -13,6 +13,7 @@ enum {
 	ADMIN = RESP_FLAG_ADMIN, HASH_WRITE = RESP_FLAG_HASH_WRITE | RESP_FLAG_BRIEF,
 	NUMKEYS_1 = RESP_FLAG_NUMKEYS_1, NUMKEYS_2 = RESP_FLAG_NUMKEYS_2, STREAMS = RESP_FLAG_STREAMS,
 	METADATA = RESP_FLAG_METADATA, BLIND = RESP_FLAG_BLIND, STORES = RESP_FLAG_STORES, MOVES = RESP_FLAG_MOVES,
+	STORE_OPTION = RESP_FLAG_STORE_OPTION,
 };
 
 #define COLUMNS(suffix, text, args, marks, from, to, by, family, release, arguments, about) \
@@ -226,7 +227,7 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 		{ RESP_FLAG_WRITE, "write" }, { RESP_FLAG_READ, "readonly" },
 		{ RESP_FLAG_BLOCKING, "blocking" }, { RESP_FLAG_FAST, "fast" },
 		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" },
-		{ RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_STREAMS, "movablekeys" },
+		{ RESP_FLAGS_MOVABLE, "movablekeys" },
 	};
 	uint32_t count = 0;
 
@@ -444,7 +445,7 @@ resp_compose_command_getkeys(struct resp_compose *c, const struct resp_run *run)
 		resp_reply(c, RESP_REPLY_BAD_ARGUMENTS);
 		return;
 	}
-	places = resp_key_places(command, args.at + 2, args.count - 2);
+	places = resp_key_places(command, &args, 2);
 	for (uint32_t i = places.first; i < places.end; i += places.step)
 		count += i != places.numkeys;
 	if (count == 0) {

@@ -12,6 +12,7 @@
 #include "proto/flat.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/hash_operation.h"
+#include "proto/resp/length.h"
 
 /* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */
 void
@@ -37,7 +38,17 @@ resp_parse_hmget(struct resp_parse *p)
 	    has_list ? resp_hash_request_of_arguments(p, OP_GET) : resp_key_request(p, OP_GET, p->args.at[1]);
 
 	if (request)
-		request_want_flat(request, has_list ? FLAT_FIELDS : FLAT_OR_HEAD);
+		request_want_flat(request, has_list ? FLAT_FIELDS :
+		    resp_has_older_members(p->pass->facts) ? FLAT_OR_HEAD : FLAT_SHORT_HASH);
+}
+
+void
+resp_parse_hlen(struct resp_parse *p)
+{
+	struct request *request = resp_key_request(p, OP_GET, p->args.at[1]);
+
+	if (request && !resp_has_older_members(p->pass->facts))
+		request_want_flat(request, FLAT_COUNT);
 }
 
 /* Sets *hash to the hash that was read, which is empty for a missing key. Returns false after composing an error. */
@@ -128,7 +139,7 @@ resp_compose_hlen(struct resp_compose *c, const struct resp_run *run)
 	struct view hash;
 
 	if (resp_type_of(run->responses) == TYPE_HASH && tree_has_flags(run->responses->client_flags))
-		resp_integer(&c->out, tree_head_read(run->responses->value, 0).count);
+		resp_integer(&c->out, tree_head_read(run->responses->value, 0).count - run->responses->offset);
 	else if (read_hash(c, run, &hash))
 		resp_integer(&c->out, hash_count(hash));
 }

@@ -32,9 +32,38 @@ resp_read_options(const struct view *args, uint32_t count)
 	return options;
 }
 
-struct resp_key_places
-resp_key_places(const struct resp_command *command, const struct view *args, uint32_t count)
+/* The values of an option of SORT or GEORADIUS, which must not be taken for options themselves. */
+static uint32_t
+values_of(struct view word)
 {
+	return resp_is(word, "limit") ? 2 : resp_is(word, "by") || resp_is(word, "get") || resp_is(word, "count");
+}
+
+/* The last STORE counts. Options follow the arguments that the arity requires. */
+static struct resp_key_places
+places_with_store(const struct resp_command *command, const struct resp_args *args, uint32_t skipped)
+{
+	const uint32_t options = skipped + (uint32_t)-command->arity;
+	struct resp_key_places places = { .first = 1, .end = 2, .step = 1 };
+	struct view word;
+
+	if (options >= args->held)
+		return places;
+	for (struct resp_walk walk = resp_walk_from(args, options); resp_walk_next(&walk, &word);) {
+		const bool stores = resp_is(word, "store") || resp_is(word, "storedist");
+
+		for (uint32_t left = stores ? 1 : values_of(word); left > 0 && resp_walk_next(&walk, &word); left--)
+			places.end = stores ? walk.index - skipped : places.end;
+	}
+	places.step = places.end > 2 ? places.end - 2 : 1;
+	return places;
+}
+
+struct resp_key_places
+resp_key_places(const struct resp_command *command, const struct resp_args *all, uint32_t skipped)
+{
+	const struct view *args = all->at + skipped;
+	const uint32_t count = all->count - skipped;
 	const uint32_t first = (uint32_t)command->first, numkeys = resp_numkeys_at(command);
 	int64_t keys;
 
@@ -46,6 +75,8 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 		return (struct resp_key_places){ .first = options.end + 1, .end = options.end + 1 + options.keys,
 			.step = 1, .is_malformed = options.keys == 0 };
 	}
+	if (command->flags & RESP_FLAG_STORE_OPTION)
+		return places_with_store(command, all, skipped);
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
 			.end = first == 0 ? 0 : (uint32_t)command->last + 1 + (command->last < 0 ? count : 0) };
@@ -58,7 +89,7 @@ resp_key_places(const struct resp_command *command, const struct view *args, uin
 uint32_t
 resp_first_key(const struct resp_command *command, const struct resp_args *args)
 {
-	struct resp_key_places places = resp_key_places(command, args->at, args->count);
+	struct resp_key_places places = resp_key_places(command, args, 0);
 
 	return places.first < places.end && places.first < args->held ? places.first : 0;
 }
@@ -66,7 +97,7 @@ resp_first_key(const struct resp_command *command, const struct resp_args *args)
 struct resp_keys
 resp_keys_of(const struct resp_command *command, const struct resp_args *args)
 {
-	struct resp_key_places places = resp_key_places(command, args->at, args->count);
+	struct resp_key_places places = resp_key_places(command, args, 0);
 
 	if (places.first >= places.end || places.first >= args->held)
 		return (struct resp_keys){ 0 };

@@ -28,9 +28,11 @@ enum { RESP_READ_OPTIONS_MAX = 48 }; /* arguments; only repeated options need mo
 /* The arguments of the option that begins with this word; 0 if none does. */
 uint32_t resp_read_option_len(struct view word);
 
-/* These two read none of the `count` arguments behind the first RESP_READ_OPTIONS_MAX. */
+/* Reads none of the `count` arguments behind the first RESP_READ_OPTIONS_MAX. */
 struct resp_read_options resp_read_options(const struct view *args, uint32_t count);
-struct resp_key_places resp_key_places(const struct resp_command *command, const struct view *args, uint32_t count);
+/* The command begins at argument `skipped`, and the places count from there. */
+struct resp_key_places resp_key_places(const struct resp_command *command, const struct resp_args *all,
+    uint32_t skipped);
 /* The number of the first key's argument, or 0. */
 uint32_t resp_first_key(const struct resp_command *command, const struct resp_args *args);
 

@@ -6,12 +6,6 @@
 enum { STEP_SHARE = 4 }; /* of a worker's memory, as in store/write_set.h */
 
 static bool
-has_older_members(const struct stream_facts *facts)
-{
-	return facts->ring && facts->ring->feature_level < FEATURE_RELEASE_0_3;
-}
-
-static bool
 stores_strings(enum resp_verb verb)
 {
 	return verb == RESP_SET || verb == RESP_SETNX || verb == RESP_SETEX || verb == RESP_PSETEX ||
@@ -34,7 +28,7 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 		    RESP_REPLY_ARGUMENT_TOO_LARGE;
 	if (argument_len > STRING_LEN_MAX)
 		return RESP_REPLY_TOO_LARGE;
-	return has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;
+	return resp_has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;
 }
 
 /* Another node may have more memory. */
@@ -56,5 +50,5 @@ resp_room_refusal(const struct stream_facts *facts, const struct resp_command *c
 uint32_t
 resp_delegation_len_max(const struct stream_facts *facts)
 {
-	return has_older_members(facts) ? VALUE_LEN_MAX : LONG_TEXT_MAX;
+	return resp_has_older_members(facts) ? VALUE_LEN_MAX : LONG_TEXT_MAX;
 }

@@ -7,7 +7,14 @@
 #ifndef PROTO_RESP_LENGTH_H
 #define PROTO_RESP_LENGTH_H
 
+#include "proto/peer/feature.h"
 #include "proto/resp/resp.h"
+
+static inline bool
+resp_has_older_members(const struct stream_facts *facts)
+{
+	return facts->ring && facts->ring->feature_level < FEATURE_RELEASE_0_3;
+}
 
 static inline bool
 resp_is_long(const struct resp_args *args)

@@ -258,7 +258,7 @@ find_objection(struct resp_parse *p, bool is_whole)
 	if (!(p->state->mode & RESP_MODE_KNOWN) && !(p->command->flags & RESP_FLAG_NO_AUTH))
 		return RESP_REPLY_NO_AUTH;
 	/* The places of such a command's keys are among the arguments that may be missing. */
-	if (!is_whole && (resp_numkeys_at(p->command) > 0 || (p->command->flags & RESP_FLAG_STREAMS)))
+	if (!is_whole && resp_has_movable_keys(p->command))
 		return RESP_REPLY_TOO_LONG;
 	if (is_whole && resp_is_long(&p->args)) {
 		const enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, p->args.longest);

@@ -100,7 +100,10 @@ enum resp_flag {
 	RESP_FLAG_BLIND = 1 << 19,      /* %W, because its reply has no data */
 	RESP_FLAG_STORES = 1 << 20,     /* %W for the first key, and %R for the others */
 	RESP_FLAG_MOVES = 1 << 21,      /* %RW for the first key, and %W for the second */
+	RESP_FLAG_STORE_OPTION = 1 << 22, /* a second key may follow the word STORE; %R for the first, and %W for it */
 };
+
+enum { RESP_FLAGS_MOVABLE = RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_STREAMS | RESP_FLAG_STORE_OPTION };
 
 /* The parser's part of the state. */
 enum resp_mode {
@@ -407,12 +410,19 @@ resp_numkeys_at(const struct resp_command *command)
 	return command->flags & RESP_FLAG_NUMKEYS_1 ? 1 : command->flags & RESP_FLAG_NUMKEYS_2 ? 2 : 0;
 }
 
+/* Whether its other arguments say which ones are keys. */
+static inline bool
+resp_has_movable_keys(const struct resp_command *command)
+{
+	return command->flags & RESP_FLAGS_MOVABLE;
+}
+
 /* Whether the first argument is the command's only key. */
 static inline bool
 resp_has_one_key(const struct resp_command *command)
 {
 	return command->first == 1 && command->last == 1 &&
-	    !(command->flags & (RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_SHARDED));
+	    !(command->flags & (RESP_FLAGS_MOVABLE | RESP_FLAG_SHARDED));
 }
 
 /* An array of what COMMAND DOCS says of a command's arguments. */
@@ -656,7 +666,7 @@ resp_type_of(const struct response *response)
 	if (response->status != OP_STATUS_OK || response->client_flags == 0)
 		return TYPE_STRING;
 	if (response->value.len < response->total_len && (response->state & RESPONSE_COLLECTION))
-		return type_of_flags(response->client_flags);
+		return response->client_flags == DATED_HASH_FLAGS ? TYPE_HASH : type_of_flags(response->client_flags);
 	return type_of(response->client_flags, response->value);
 }
 static inline bool

@@ -203,6 +203,7 @@ stats(struct info *info)
 	line(info, "total_net_input_bytes", sum(facts, COUNTER_RX_BYTES));
 	line(info, "total_net_output_bytes", sum(facts, COUNTER_TX_BYTES));
 	line(info, "rejected_connections", counters_rejected(facts->counters, facts->worker_count));
+	line(info, "expired_subkeys", sum(facts, COUNTER_FIELDS_EXPIRED));
 	line(info, "expired_keys", facts->store.expired_reclaimed);
 	line(info, "evicted_keys", facts->store.evictions);
 	line(info, "keyspace_hits", sum(facts, COUNTER_GET_HITS));

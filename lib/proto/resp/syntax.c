@@ -18,6 +18,8 @@ static const struct {
 	{ "numreplicas", "integer" }, { "offset", "integer" }, { "pattern", "pattern" }, { "protover", "integer" },
 	{ "seconds", "integer" }, { "slot", "integer" }, { "start", "integer" }, { "timeout", "integer" },
 	{ "unix-time-milliseconds", "unix-time" }, { "unix-time-seconds", "unix-time" },
+	{ "longitude", "double" }, { "latitude", "double" }, { "radius", "double" }, { "width", "double" },
+	{ "height", "double" },
 };
 
 struct argument {

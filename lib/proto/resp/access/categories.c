@@ -37,6 +37,8 @@ categories_of_subject(const struct resp_command *command)
 		return OF(KEYSPACE);
 	case RESP_FLUSHALL: case RESP_FLUSHDB: case RESP_KEYS:
 		return OF(KEYSPACE) | OF(DANGEROUS);
+	case RESP_SORT: case RESP_SORT_RO:
+		return OF(SET) | OF(SORTED_SET) | OF(LIST) | OF(DANGEROUS);
 	case RESP_INFO:
 		return OF(DANGEROUS);
 	case RESP_LASTSAVE: case RESP_ROLE: /* MONITOR shows these, so they lack the flag ADMIN */

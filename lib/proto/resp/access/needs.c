@@ -112,9 +112,13 @@ access_of(const struct resp_question *q, bool is_first)
 		return ACL_READ;
 	case RESP_COPY:
 		return is_first ? ACL_READ : ACL_WRITE;
+	case RESP_PFMERGE:
+		return is_first ? ACL_READ_WRITE : ACL_READ;
 	default:
 		break;
 	}
+	if (flags & RESP_FLAG_STORE_OPTION)
+		return is_first ? ACL_READ : ACL_WRITE;
 	if (flags & RESP_FLAG_METADATA)
 		return ACL_ANY;
 	if ((flags & RESP_FLAG_READ) || resp_is_read_only_script(q->command))
@@ -158,6 +162,18 @@ judge_tracking(const struct resp_question *q)
 	return deny_unless(has_prefix || acl_allows_all_keys(q->user, ACL_READ), ACL_KEY, view_text("*"));
 }
 
+/* A pattern with a star can name any key. A value of another option may be taken for BY or GET, which errs safely. */
+static bool
+has_key_pattern(const struct resp_args *args)
+{
+	struct view arg, previous = view_text("");
+
+	for (struct resp_walk walk = resp_walk_from(args, 2); resp_walk_next(&walk, &arg); previous = arg)
+		if ((resp_is(previous, "by") || resp_is(previous, "get")) && memchr(arg.data, '*', arg.len))
+			return true;
+	return false;
+}
+
 static struct acl_denial
 judge_keys(const struct resp_question *q)
 {
@@ -168,6 +184,10 @@ judge_keys(const struct resp_question *q)
 		return deny_unless(acl_allows_all_keys(q->user, ACL_READ), ACL_KEY, view_text("*"));
 	case RESP_CLIENT_TRACKING:
 		return judge_tracking(q);
+	case RESP_SORT: case RESP_SORT_RO:
+		if (q->args->count > 2 && has_key_pattern(q->args) && !acl_allows_all_keys(q->user, ACL_READ))
+			return (struct acl_denial){ ACL_KEY, view_text("*") };
+		break;
 	default:
 		break;
 	}

@@ -18,7 +18,7 @@ resp_may_delegate(const struct resp_command *command)
 
 	if (command->flags & (RESP_FLAG_PUBLISH | RESP_FLAG_SHARDED))
 		return command->flags & RESP_FLAG_PUBLISH;
-	if (command->first > 0 || resp_numkeys_at(command) > 0 || (command->flags & RESP_FLAG_STREAMS))
+	if (command->first > 0 || resp_has_movable_keys(command))
 		return verb != RESP_WATCH;
 	return verb == RESP_PING || verb == RESP_ECHO || verb == RESP_TIME || verb == RESP_UNWATCH ||
 	    verb == RESP_SELECT;

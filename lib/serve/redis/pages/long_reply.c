@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "collection/field_expiry.h"
 #include "collection/flatten.h"
 #include "collection/xstream_flat.h"
 #include "serve/redis/pages/string.h"
@@ -260,6 +261,7 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 	space.source = &reply->source;
 	if (!paged)
 		return false;
+	field_expiry_hide(paged, range->date_ms);
 	if (type_has(range->type, TRAIT_IDS)) { /* its ranks find a place, so it needs no mark */
 		if (range->is_flat)
 			*value = xstream_flatten(paged, range->ranks.to - start.left, &count, PART_LEN);
@@ -326,7 +328,7 @@ long_reply_write_part(struct attempt *attempt, const struct request *request, st
 	response->pins = NULL;
 	response->total_len = value.len;
 	if (reply->snapshot)
-		response->client_flags = type_flags(reply->range.type);
+		response->client_flags = flatten_flags(reply->range.type, &reply->range.head, reply->range.date_ms);
 }
 
 void

@@ -27,6 +27,7 @@ struct long_range {
 	bool is_flat;  /* each part is a flat value. Otherwise it is RESP, */
 	bool resp3;
 	uint8_t form;  /* and this is its enum reply_form */
+	uint64_t date_ms; /* as in struct paged */
 };
 
 /* Whether long_reply_begin_whole() would find room. */

@@ -1,5 +1,6 @@
 #include "serve/redis/pages/read.h"
 
+#include "collection/field_expiry.h"
 #include "collection/flatten.h"
 #include "proto/flat.h"
 #include "serve/redis/pages/string.h"
@@ -37,7 +38,7 @@ add_wanted(struct writer *out, struct paged *hash, const struct request *request
 		add_named(out, hash, request->value);
 	while (request->client_flags == FLAT_FIELDS && !out->failed && hash_next_string(&names, &name))
 		add_named(out, hash, name);
-	if (request->client_flags == FLAT_HASH)
+	if (request->client_flags == FLAT_HASH || request->client_flags == FLAT_SHORT_HASH)
 		for (paged_walk(&scan.walk, hash, 0); !out->failed && paged_next(&scan.walk, false, &field);)
 			if (workspace_charge(hash->pages.space, field.value.len / 4))
 				add_field(out, &field);
@@ -63,7 +64,7 @@ make_flat(struct paged *paged, const struct request *request, struct response *r
 		response->value = flatten_all(paged);
 		return true;
 	}
-	if (wish == FLAT_HASH && paged->pages.head.flat_len > VALUE_LEN_MAX)
+	if ((wish == FLAT_HASH || wish == FLAT_SHORT_HASH) && paged->pages.head.flat_len > VALUE_LEN_MAX)
 		return false;
 	room = workspace_take(paged->pages.space, VALUE_LEN_MAX, 1);
 	out = writer_of(room, room ? VALUE_LEN_MAX : 0);
@@ -87,7 +88,7 @@ paged_bytes(const struct serve *serve, const struct item *item)
 	const struct tree_head head = item_head(item);
 	const uint64_t bytes = shard_tree_bytes(serve->shard, &head.name);
 
-	return TREE_HEAD_LEN + (bytes > head.flat_len ? bytes : head.flat_len);
+	return item->value_len + (bytes > head.flat_len ? bytes : head.flat_len);
 }
 
 void
@@ -97,15 +98,24 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	const enum flat_wish wish = request->client_flags;
 	struct workspace space = attempt_workspace(attempt);
 	const struct tree_head head = storage_head(&space, request->key, response->value);
-	const uint32_t count = type == TYPE_STRING ? string_of_head(&space, &head).len : head.count;
+	const uint64_t date_ms = wish >= FLAT_FIELD ? space.source->date_ms : 0;
 	struct paged *paged = paged_open(&space, type, &head);
 	bool fits = true;
 
 	if (paged && wish >= FLAT_FIELD && type != TYPE_HASH)
 		return;
-	if (paged && comes_in_parts(attempt, request, &head)) {
+	if (paged)
+		field_expiry_hide(paged, date_ms);
+	if (paged && wish == FLAT_COUNT) {
+		response->offset = paged->hidden;
+		attempt_is_sound(attempt, &space, response);
+		return;
+	}
+	if (paged && space.fault == FAULT_NONE && comes_in_parts(attempt, request, &head)) {
+		const uint32_t count = type == TYPE_STRING ? string_of_head(&space, &head).len : paged_count(paged);
+
 		if (long_reply_begin_range(attempt,
-		    &(struct long_range){ head, type, { 0, count }, .is_flat = true }))
+		    &(struct long_range){ head, type, { 0, count }, .is_flat = true, .date_ms = date_ms }))
 			long_reply_write_part(attempt, request, response);
 		else
 			respond(response, OP_STATUS_BUSY);
@@ -114,7 +124,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	}
 	if (paged)
 		fits = make_flat(paged, request, response);
-	/* The head is of no use to an HMGET, and within a script that limit must end the step. */
+	/* The head is of no use to an HMGET of an earlier release, and within a script that limit must end the step. */
 	if (!attempt_is_sound(attempt, &space, response) ||
 	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))
 		return;
@@ -125,5 +135,5 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	response->value = attempt_keep(attempt, response->value);
 	response->pins = NULL;
 	response->total_len = response->value.len;
-	response->client_flags = type_flags(type);
+	response->client_flags = flatten_flags(type, &head, date_ms);
 }

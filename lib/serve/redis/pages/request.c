@@ -1,6 +1,5 @@
 #include "serve/redis/pages/request.h"
 
-#include "proto/flat.h"
 #include "serve/read.h"
 
 enum { UNCACHED_LEN = 1024 }; /* so much fits into one frame */
@@ -28,7 +27,7 @@ answer_from_cache(struct serve *serve, const struct now *now, const struct reque
 	read_count(serve->config.counters, &(struct read_tally){ .gets = is_start, .hits = is_start });
 	item_read(head);
 	respond_item(response, head);
-	response->client_flags = type_flags(serve_type_of(head));
+	response->client_flags = read_flat_flags(head);
 	response->value = item_value(flat);
 	response->total_len = flat->value_len;
 	response->pins = &flat->pins;

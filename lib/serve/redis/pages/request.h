@@ -8,6 +8,7 @@
 #ifndef SERVE_REDIS_PAGES_REQUEST_H
 #define SERVE_REDIS_PAGES_REQUEST_H
 
+#include "proto/flat.h"
 #include "serve/redis/run/command.h"
 
 /* Whether this read needs the collection as one flat value, not only its head. */
@@ -18,6 +19,13 @@ paged_wants_flat(const struct frame *frame, const struct request *request)
 		return frame->service != SERVICE_NATIVE && (request->flags & REQUEST_FLAT);
 	return (request->op == OP_GET || request->op == OP_GAT) && !(request->flags & REQUEST_NO_VALUE) &&
 	    (frame->service == SERVICE_NATIVE || (request->flags & REQUEST_FLAT));
+}
+
+/* The head has the count, unless fields have expired. */
+static inline bool
+paged_wants_count(const struct request *request)
+{
+	return (request->flags & REQUEST_FLAT) && request->client_flags == FLAT_COUNT;
 }
 
 /* Executes such a read at the owner. It returns what command_run() does. */

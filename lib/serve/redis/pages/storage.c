@@ -77,6 +77,7 @@ storage_begin(struct storage *storage, struct serve *serve, const struct now *no
 	storage->source.conceal = conceal_id;
 	storage->source.removable_pages =
 	    (limits_allow_large_writes(serve) ? STORE_STEP_KEYS : WRITE_SET_KEYS_MAX) / 4;
+	storage->source.date_ms = now_date(now);
 	storage->writes = writes;
 	storage->source.room = protection_exchange_room(serve->shard);
 	storage->serve = serve;
@@ -172,7 +173,7 @@ write_page(const struct paged *paged, const struct page_copy *page)
 }
 
 struct view
-storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN])
+storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN_MAX])
 {
 	struct pages *pages = &paged->pages;
 

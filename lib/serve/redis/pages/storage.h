@@ -36,7 +36,7 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  * Writes the changed pages of a collection that has elements, and returns the value of its head, which the caller
  * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
-struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN]) ON_WORKER;
+struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN_MAX]) ON_WORKER;
 
 /* For string.c. These fail the workspace, with FAULT_TOO_LARGE if the cluster may not store large strings yet. */
 bool storage_admits_string(struct workspace *space, uint64_t bytes);

@@ -8,13 +8,19 @@
 enum { STEPS_PER_TICK = 64, RECALL_MS = 250 };
 
 /* A write would cost a frozen slot its eligible replicas. */
+bool
+sweep_may_write(const struct serve *serve, uint16_t slot)
+{
+	return route_is_ours(serve, slot) && !level_is_frozen(serve, slot) && !serve->refuses_writes &&
+	    serve->refusal == OP_STATUS_OK;
+}
+
 static bool
 may_sweep(const struct serve *serve, uint16_t slot)
 {
 	if (MUTATED(&serve->config, REPLICAS_SWEEP))
 		return true;
-	return !MUTATED(&serve->config, PARTS_ARE_SERVED) && route_is_ours(serve, slot) &&
-	    !level_is_frozen(serve, slot) && !serve->refuses_writes && serve->refusal == OP_STATUS_OK;
+	return !MUTATED(&serve->config, PARTS_ARE_SERVED) && sweep_may_write(serve, slot);
 }
 
 /* The sweep would delete a popular collection at the owners that are about to complete it (fetch.h). */

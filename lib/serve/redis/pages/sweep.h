@@ -10,6 +10,8 @@
 
 #include "serve/state.h"
 
+/* Whether this node may write in a slot without a request. */
+bool sweep_may_write(const struct serve *serve, uint16_t slot);
 /* Returns whether it has more to do at once. */
 bool sweep_tick(struct serve *serve, const struct now *now) ON_WORKER;
 

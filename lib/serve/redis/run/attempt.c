@@ -157,6 +157,10 @@ execute_read(struct attempt *attempt, const struct request *request, struct resp
 		if (!level_read_all(serve, now, request, &item, response))
 			return;
 	}
+	if (item && item_is_spent(item, now)) { /* it is not absent, so there is no miss to replicate */
+		read_other(&attempt->tally, now, request, NULL, response);
+		return;
+	}
 	read_other(&attempt->tally, now, request, item, response);
 	if ((request->flags & REQUEST_FLAT) && response->value.len > 0 && item_is_head(item))
 		paged_read(attempt, request, response);
@@ -255,6 +259,8 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		long_reply_write_part(attempt, request, response);
 	else if (request->op == OP_KEYS)
 		execute_listing(attempt, request, response);
+	else if (hash_operation_loads(request))
+		hash_operation_load(attempt, request, response);
 	else if (!string_operation_write(attempt, request, response))
 		attempt_write(attempt, request, response);
 	/* A request that is not delegated gets the bytes in parts (serve/redis/pages/string_reply.h). */

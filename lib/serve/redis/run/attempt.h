@@ -28,6 +28,13 @@ struct string_span {
 	struct byte_range range;
 };
 
+/* Of a HyperLogLog that was counted lately (types/hyperloglog.c). */
+enum { KNOWN_COUNTS = 1024 };
+struct known_count {
+	uint64_t digest; /* of its value; never 0 */
+	int64_t count;
+};
+
 /* Each worker has one, and another for long steps. */
 struct attempt {
 	struct serve *serve;
@@ -93,6 +100,8 @@ struct attempt {
 	uint32_t span_count;
 	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* if the delegation takes them */
+	uint64_t count_seed;
+	struct known_count counts[KNOWN_COUNTS];
 };
 
 /* Whether a request may run as a long step. */

@@ -141,7 +141,8 @@ find(struct call *call, struct view key, struct found *found)
 		workspace_fail(&call->space, FAULT_CALLER);
 	if (item && (found->is_paged = item_is_head(item)))
 		found->head = storage_head(&call->space, key, item_value(item));
-	if (!item || call_has_failed(call)) {
+	if (!item || call_has_failed(call) ||
+	    (found->is_paged && tree_is_spent(&found->head, call->space.source->date_ms))) {
 		*found = (struct found){ .value = view_text("") };
 		return;
 	}
@@ -176,6 +177,18 @@ call_find(struct call *call, uint32_t arg)
 	return call_find_in(call, call->database, arg);
 }
 
+/* Many keys would fill the workspace, so the key is not taken from there. */
+struct found
+call_find_named(struct call *call, struct view name)
+{
+	struct found found = { .value = view_text("") };
+	uint8_t room[STORED_KEY_LEN_MAX];
+
+	if (resp_is_key(name))
+		find(call, call->database == 0 ? name : key_in_database(room, call->database, name), &found);
+	return found;
+}
+
 struct found
 call_find_typed(struct call *call, uint32_t arg, enum value_type type)
 {
@@ -185,7 +198,7 @@ call_find_typed(struct call *call, uint32_t arg, enum value_type type)
 	return found;
 }
 
-/* Many keys would fill the workspace, so the key is not taken from there. */
+/* As in call_find_named(), the key is not taken from the workspace. */
 void
 call_mark_queue(struct call *call, uint32_t arg)
 {
@@ -216,7 +229,7 @@ call_write(struct call *call, uint32_t arg, struct request request)
 enum op_status
 call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged, struct request request)
 {
-	uint8_t head[TREE_HEAD_LEN];
+	uint8_t head[TREE_HEAD_LEN_MAX];
 
 	if (call_has_failed(call))
 		return OP_STATUS_BAD_REQUEST;
@@ -243,7 +256,7 @@ enum op_status
 call_write_string(struct call *call, uint8_t database, uint32_t arg, const struct string *string,
     struct request request)
 {
-	uint8_t head[TREE_HEAD_LEN];
+	uint8_t head[TREE_HEAD_LEN_MAX];
 
 	request.value = tree_head_write(head, &string->head);
 	request.client_flags = STRING_HEAD_FLAGS;
@@ -314,13 +327,13 @@ call_open_members(struct call *call, uint32_t arg, enum value_type type)
 }
 
 struct collection *
-call_open_either(struct call *call, uint32_t arg)
+call_open_any(struct call *call, uint32_t arg, uint32_t traits)
 {
 	struct found found = call_find(call, arg);
+	const enum value_type type = (type_facts(found.type)->traits & traits) == traits ? found.type : TYPE_SORTED_SET;
 
-	if (found.exists && found.type != TYPE_SET && found.type != TYPE_SORTED_SET)
-		call_refuse(call, RESP_REPLY_WRONG_TYPE);
-	return open_found(call, NULL, found.type == TYPE_SET ? TYPE_SET : TYPE_SORTED_SET, &found, true);
+	require_type(call, &found, type);
+	return open_found(call, NULL, type, &found, true);
 }
 
 struct collection *
@@ -340,6 +353,13 @@ call_add_event(struct call *call, enum keyspace_event event)
 {
 	if (!call_has_failed(call))
 		call->last_opened->next_event = event;
+}
+
+void
+call_set_event(struct call *call, enum keyspace_event event)
+{
+	if (!call_has_failed(call))
+		call->last_opened->event = event;
 }
 
 struct collection *
@@ -366,7 +386,7 @@ call_store(struct call *call)
 		const enum keyspace_event event =
 		    opened->replaces && opened->collection.count == 0 ? KEY_EVENT_NONE : opened->event;
 		struct response response;
-		uint8_t head[TREE_HEAD_LEN];
+		uint8_t head[TREE_HEAD_LEN_MAX];
 
 		if (!opened->collection.has_changed || call_has_failed(call))
 			continue;

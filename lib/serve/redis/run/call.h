@@ -101,6 +101,8 @@ struct found {
 
 struct found call_find(struct call *call, uint32_t arg) ON_WORKER;
 struct found call_find_in(struct call *call, uint8_t database, uint32_t arg) ON_WORKER;
+/* A key that no argument names, within the step's scope. A name that cannot be a key's is missing. */
+struct found call_find_named(struct call *call, struct view name) ON_WORKER;
 /* Fails if the key has another type. */
 struct found call_find_typed(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /* For each key of a blocking command that may wait (store/queues.h). */
@@ -132,11 +134,12 @@ enum op_status call_copy_string(struct call *call, uint8_t database, uint32_t ar
 struct collection *call_open(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
 /* Faster, for a handler that only finds, puts and removes members, and does not look at the count. */
 struct collection *call_open_members(struct call *call, uint32_t arg, enum value_type type) ON_WORKER;
-/* A set or a sorted set, which the handler does not change. */
-struct collection *call_open_either(struct call *call, uint32_t arg) ON_WORKER;
+/* A collection of any type that has all these traits, which the handler does not change. */
+struct collection *call_open_any(struct call *call, uint32_t arg, uint32_t traits) ON_WORKER;
 /* An empty collection that replaces whatever the key has, with its expiry. */
 struct collection *call_replace(struct call *call, uint32_t arg, enum value_type type);
-/* The collection that was opened last reports this event behind its own. */
+/* The collection that was opened last reports this event in place of its own, or behind it. */
+void call_set_event(struct call *call, enum keyspace_event event);
 void call_add_event(struct call *call, enum keyspace_event event);
 /* An empty collection that is not stored. */
 struct collection *call_temporary(struct call *call, enum value_type type);

@@ -157,7 +157,7 @@ record_pages(struct attempt *attempt, const struct direct *direct)
 {
 	const struct request *request = attempt->request;
 	struct shard *shard = attempt->serve->shard;
-	uint8_t room[TREE_HEAD_LEN];
+	uint8_t room[TREE_HEAD_LEN_MAX];
 	struct view head;
 	struct item *item;
 

@@ -1,5 +1,6 @@
 #include "serve/redis/run/hash_operation.h"
 
+#include "collection/dated_hash.h"
 #include "serve/decimal.h"
 #include "serve/redis/run/run_handler.h"
 
@@ -64,4 +65,28 @@ hash_operation_run(struct attempt *attempt, struct response *response)
 	if (status == OP_STATUS_OK)
 		respond_line(response, view_of(line, (uint32_t)(out.at - line) - 2));
 	return status;
+}
+
+/* If a condition on the version refuses the head, the sweep takes the pages. */
+void
+hash_operation_load(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	struct workspace space = attempt_workspace(attempt);
+	const bool exists = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
+	uint8_t room[TREE_HEAD_LEN_MAX];
+	struct request set = *request;
+	struct paged *hash;
+
+	if (!serve_may_store_streams(attempt->serve) || (request->options & REQUEST_ITEM) ||
+	    dated_hash_count(request->value) == 0) {
+		respond(response, OP_STATUS_BAD_REQUEST);
+		return;
+	}
+	set.value.len = 0;
+	set.client_flags = HASH_HEAD_FLAGS;
+	if (!(request->flags & (exists ? REQUEST_ADD : REQUEST_REPLACE)) &&
+	    (hash = dated_hash_load(&space, request->value)) != NULL)
+		set.value = storage_write(hash, request->key, room);
+	if (attempt_is_sound(attempt, &space, response))
+		attempt_write(attempt, &set, response);
 }

@@ -8,6 +8,7 @@
 
 enum {
 	WORK_PER_PIECE = 8,
+	WORK_PER_DECIMAL = 400,
 	WORK_PER_LISTED = 32,       /* about the least for an element of a range */
 	RANGE_LEN_MAX = 1024 << 10, /* by an estimate; a longer range comes in parts */
 	RANGE_OVERHEAD = 16,        /* of an element */
@@ -67,13 +68,9 @@ reply_bulk(struct call *call, struct view bytes)
 		resp_write_bulk(&call->out, bytes);
 }
 
-/* Returns its work. */
-static uint32_t
-write_score(struct writer *out, double score, bool as_double)
+static inline void
+write_number(struct writer *out, struct view text, bool as_double)
 {
-	char room[SHORTEST_LEN_MAX];
-	struct view text = view_of(room, shortest_compose(score, room));
-
 	if (as_double) {
 		writer_u8(out, ',');
 		writer_bytes(out, text.data, text.len);
@@ -81,6 +78,16 @@ write_score(struct writer *out, double score, bool as_double)
 	} else {
 		resp_write_bulk(out, text);
 	}
+}
+
+/* Returns its work. */
+static uint32_t
+write_score(struct writer *out, double score, bool as_double)
+{
+	char room[SHORTEST_LEN_MAX];
+	struct view text = view_of(room, shortest_compose(score, room));
+
+	write_number(out, text, as_double);
 	return (uint32_t)score_work(text) + WORK_PER_PIECE;
 }
 
@@ -101,6 +108,15 @@ void
 reply_score_text(struct call *call, double score)
 {
 	put_score(call, score, false);
+}
+
+void
+reply_decimal(struct call *call, double number)
+{
+	char room[FLOAT_LEN_MAX];
+
+	if (admit(call, WORK_PER_DECIMAL))
+		write_number(&call->out, view_of(room, float_compose(number, room)), call->resp3);
 }
 
 void

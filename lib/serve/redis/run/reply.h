@@ -15,6 +15,8 @@ void reply_bulk(struct call *call, struct view bytes);
 void reply_score(struct call *call, double score);
 /* A score as a string in both versions. */
 void reply_score_text(struct call *call, double score);
+/* With up to 17 digits behind the point, and no exponent. */
+void reply_decimal(struct call *call, double number);
 void reply_null(struct call *call);
 void reply_null_array(struct call *call);
 

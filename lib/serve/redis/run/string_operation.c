@@ -43,7 +43,7 @@ open_item(struct workspace *space, struct view key, const struct item *item)
 static ON_WORKER void
 store_head(struct attempt *attempt, struct request set, const struct string *string, struct response *response)
 {
-	uint8_t room[TREE_HEAD_LEN];
+	uint8_t room[TREE_HEAD_LEN_MAX];
 
 	if (!attempt_is_sound(attempt, string->space, response))
 		return;

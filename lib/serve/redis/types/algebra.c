@@ -73,7 +73,8 @@ open_sources(struct call *call, struct algebra *algebra)
 		uint32_t arg = algebra->first + i;
 
 		algebra->sources[i] = (struct source){ .weight = 1, .position = i, .collection =
-		    algebra->type == TYPE_SET ? call_open(call, arg, TYPE_SET) : call_open_either(call, arg) };
+		    algebra->type == TYPE_SET ? call_open(call, arg, TYPE_SET) :
+		    call_open_any(call, arg, TRAIT_MEMBERS | TRAIT_PACKED) };
 	}
 }
 
@@ -110,15 +111,6 @@ parse_options(struct call *call, struct algebra *algebra)
 }
 
 /* --- scores ----------------------------------------------------------------------------------- */
-
-/* The product is rounded by itself; a fused multiply-add would give other sums than Redis'. */
-static double
-weigh(const struct source *source, double score)
-{
-	volatile double product = source->weight * score;
-
-	return product;
-}
 
 static double
 zero_if_nan(double score)
@@ -158,7 +150,7 @@ unite(const struct algebra *algebra, struct collection *result)
 		struct element element;
 
 		while (collection_next(&all, &element)) {
-			double score = zero_if_nan(weigh(source, element.score)), so_far;
+			double score = zero_if_nan(source->weight * element.score), so_far;
 
 			if (algebra->type == TYPE_SORTED_SET && collection_find(result, element.member, &so_far))
 				score = aggregate(algebra, so_far, score);
@@ -174,12 +166,12 @@ passes_others(const struct algebra *algebra, struct element *element)
 	const bool must_be_there = algebra->operation == INTERSECTION;
 	double score;
 
-	element->score = zero_if_nan(weigh(algebra->sources, element->score));
+	element->score = zero_if_nan(algebra->sources->weight * element->score);
 	for (const struct source *source = algebra->sources + 1; source < algebra->sources + algebra->count; source++) {
 		if (collection_find(source->collection, element->member, &score) != must_be_there)
 			return false;
 		if (must_be_there)
-			element->score = aggregate(algebra, element->score, weigh(source, score));
+			element->score = aggregate(algebra, element->score, source->weight * score);
 	}
 	return true;
 }
@@ -227,11 +219,11 @@ join_sources(const struct algebra *algebra, struct collection *result, uint32_t 
 		join_add(&join, algebra->sources[i].collection);
 	join_sort(&join);
 	for (const struct joined *first, *other; (first = join_next_member(&join)) != NULL;) {
-		double score = zero_if_nan(weigh(&algebra->sources[first->source], first->element.score));
+		double score = zero_if_nan(algebra->sources[first->source].weight * first->element.score);
 		uint32_t sources = 1;
 
 		for (; (other = join_next_source(&join)) != NULL; sources++) {
-			const double weighed = weigh(&algebra->sources[other->source], other->element.score);
+			const double weighed = algebra->sources[other->source].weight * other->element.score;
 
 			score = aggregate(algebra, score, algebra->operation == UNION ? zero_if_nan(weighed) : weighed);
 		}

@@ -1,5 +1,5 @@
 /*
- * hash.c - commands that set the fields of a hash. members.c has HDEL, and random.c has HRANDFIELD.
+ * hash.c - commands that set the fields of a hash. See also members.c, random.c and hash_expiry.c.
  *
  * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
  *   tree by name (collection/paged.h).
@@ -24,9 +24,14 @@ handle_hset(struct call *call)
 		call_fail(call, call->verb == RESP_HMSET ? "-ERR wrong number of arguments for 'hmset' command" :
 		    "-ERR wrong number of arguments for 'hset' command");
 	hash = call_open_members(call, 1, TYPE_HASH);
-	for (uint32_t i = 2; i + 1 < call->count; i += 2)
-		if (call->verb != RESP_HSETNX || !collection_find_field(hash, call->args[i], &present))
-			added += collection_put_field(hash, call->args[i], call->args[i + 1]);
+	for (uint32_t i = 2; i + 1 < call->count; i += 2) {
+		if (call->verb == RESP_HSETNX && collection_find_field(hash, call->args[i], &present))
+			continue;
+		if (collection_put_field(hash, call->args[i], call->args[i + 1]))
+			added++;
+		else
+			collection_set_expiry(hash, call->args[i], 0);
+	}
 	if (call->verb == RESP_HMSET)
 		reply_ok(call);
 	else

@@ -1,0 +1,200 @@
+#include "collection/field_expiry.h"
+
+#include "base/check.h"
+#include "collection/paged_keys.h"
+
+enum { DATE_LEN = 8, PURGED_LEN_MAX = 64 << 10 };
+
+static struct entry_key
+date_key(uint8_t room[DATE_LEN], uint64_t date_ms, struct view name)
+{
+	store_be64(room, date_ms);
+	return (struct entry_key){ view_of(room, DATE_LEN), name };
+}
+
+static struct entry_key
+name_key(uint8_t room[DATE_LEN], const struct paged *hash, struct view name)
+{
+	return date_key(room, 1ull << 63 | digest_of(hash, name), name);
+}
+
+/* Returns 0, with a fault, unless it is a date. */
+static uint64_t
+check_date(const struct paged *hash, uint64_t date_ms)
+{
+	if (date_ms == 0 || date_ms > FIELD_DATE_MAX)
+		workspace_fail(hash->pages.space, FAULT_DAMAGED);
+	return hash->pages.space->fault == FAULT_NONE ? date_ms : 0;
+}
+
+/* Passes a field in the order of dates, and returns its date; 0 after a fault. */
+static uint64_t
+next_date(const struct paged *hash, struct tree_place *place, struct view *name)
+{
+	struct entry entry;
+
+	if (!tree_next(place, &entry) || entry.key.len < DATE_LEN)
+		return check_date(hash, 0);
+	*name = view_after(entry.key, DATE_LEN);
+	return check_date(hash, load_be64(entry.key.data));
+}
+
+static uint64_t
+date_at(struct paged *hash, uint32_t rank, struct view *name)
+{
+	struct tree_place place;
+
+	if (hash->pages.space->fault != FAULT_NONE)
+		return 0;
+	tree_seek_rank(&place, &hash->by_rank, rank);
+	return next_date(hash, &place, name);
+}
+
+/* Goes to a field's entry by name, and returns its date, or 0. */
+static uint64_t
+seek_name(struct paged *hash, struct tree_place *place, const struct entry_key *key)
+{
+	struct view value;
+
+	if (!tree_seek(place, &hash->by_rank, key))
+		return 0;
+	value = tree_entry(place).value;
+	return check_date(hash, value.len == DATE_LEN ? load_le64(value.data) : 0);
+}
+
+uint32_t
+field_expiry_count_due(struct paged *hash, uint64_t date_ms)
+{
+	uint8_t room[DATE_LEN];
+	const struct entry_key key = date_key(room, date_ms + 1, view_text(""));
+	struct tree_place place;
+
+	tree_seek(&place, &hash->by_rank, &key);
+	if (tree_rank(&place) > hash->pages.head.expiring)
+		workspace_fail(hash->pages.space, FAULT_DAMAGED);
+	return hash->pages.space->fault == FAULT_NONE ? tree_rank(&place) : 0;
+}
+
+uint64_t
+field_expiry_of(struct paged *hash, struct view name)
+{
+	uint8_t room[DATE_LEN];
+	struct tree_place place;
+	struct entry_key key;
+
+	if (hash->pages.head.expiring == 0)
+		return 0;
+	key = name_key(room, hash, name);
+	return seek_name(hash, &place, &key);
+}
+
+bool
+field_expiry_hides(struct paged *hash, struct view name)
+{
+	const uint64_t date_ms = field_expiry_of(hash, name);
+
+	return date_ms != 0 && date_ms <= hash->date_ms;
+}
+
+/* Adds a field's entry by date, with `sign` 1, or removes it, with -1. */
+static void
+change_date(struct paged *hash, struct view name, uint64_t date_ms, int sign)
+{
+	uint8_t room[DATE_LEN];
+	const struct entry_key key = date_key(room, date_ms, name);
+	const bool is_hidden = date_ms <= hash->date_ms;
+	struct tree_place place;
+
+	if (tree_seek(&place, &hash->by_rank, &key) == (sign > 0) ||
+	    (sign < 0 && (hash->pages.head.expiring == 0 || (is_hidden && hash->hidden == 0))))
+		workspace_fail(hash->pages.space, FAULT_DAMAGED);
+	if (hash->pages.space->fault != FAULT_NONE)
+		return;
+	if (sign > 0)
+		tree_insert(&place, &key, view_of(NULL, 0));
+	else
+		tree_remove(&place);
+	hash->pages.head.expiring += (uint32_t)sign;
+	hash->hidden += is_hidden ? (uint32_t)sign : 0;
+}
+
+/* Keeps the first and the last date in the head exact, after one date has replaced another. Either may be 0. */
+static void
+note_dates(struct paged *hash, uint64_t old_ms, uint64_t date_ms)
+{
+	struct tree_head *head = &hash->pages.head;
+	struct view name;
+
+	if (head->expiring == 0) {
+		head->first_ms = head->last_ms = 0;
+		return;
+	}
+	if (date_ms != 0 && (date_ms <= head->first_ms || head->first_ms == 0))
+		head->first_ms = date_ms;
+	else if (old_ms == head->first_ms)
+		head->first_ms = date_at(hash, 0, &name);
+	if (date_ms >= head->last_ms)
+		head->last_ms = date_ms;
+	else if (old_ms == head->last_ms)
+		head->last_ms = date_at(hash, head->expiring - 1, &name);
+}
+
+uint64_t
+field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms)
+{
+	uint8_t room[DATE_LEN], date[DATE_LEN];
+	const struct entry_key key = name_key(room, hash, name);
+	struct tree_place place;
+	const uint64_t old_ms = seek_name(hash, &place, &key);
+
+	CHECK(hash->type == TYPE_HASH && date_ms <= FIELD_DATE_MAX);
+	if (old_ms == date_ms || hash->pages.space->fault != FAULT_NONE)
+		return old_ms;
+	store_le64(date, date_ms);
+	if (date_ms == 0)
+		tree_remove(&place);
+	else
+		(old_ms == 0 ? tree_insert : tree_replace)(&place, &key, view_of(date, DATE_LEN));
+	if (old_ms != 0)
+		change_date(hash, name, old_ms, -1);
+	if (date_ms != 0)
+		change_date(hash, name, date_ms, 1);
+	note_dates(hash, old_ms, date_ms);
+	return old_ms;
+}
+
+void
+field_expiry_copy(struct paged *to, struct paged *from)
+{
+	struct tree_place place;
+	struct view name;
+	uint64_t date_ms;
+
+	tree_seek_rank(&place, &from->by_rank, 0);
+	for (uint32_t i = 0; i < from->pages.head.expiring && (date_ms = next_date(from, &place, &name)) != 0; i++)
+		field_expiry_set(to, name, date_ms);
+}
+
+/* A name is copied, because its removal moves the bytes of the page that has it. */
+uint32_t
+field_expiry_purge(struct paged *hash, uint64_t date_ms, uint32_t most)
+{
+	struct workspace *space = hash->pages.space;
+	struct tree_head *head = &hash->pages.head;
+	const uint64_t flat_len = head->flat_len;
+	uint32_t count = 0;
+
+	CHECK(hash->date_ms == 0);
+	for (; count < most && tree_has_due_fields(head, date_ms) && flat_len - head->flat_len < PURGED_LEN_MAX;
+	    count++) {
+		struct view name = view_text("");
+		const bool is_first = date_at(hash, 0, &name) == head->first_ms;
+		uint8_t *copy = workspace_take(space, name.len, 1);
+
+		if (!copy || !is_first || !paged_remove(hash, view_of(memcpy(copy, name.data, name.len), name.len))) {
+			workspace_fail(space, FAULT_DAMAGED);
+			break;
+		}
+	}
+	return count;
+}

@@ -1,0 +1,33 @@
+/*
+ * calendar.h - a shard's whole hashes with fields that expire, by their first dates (base/tree_format.h).
+ *
+ * Purpose: the slot's leader purges such fields on time (serve/redis/pages/purge.h). Every owner keeps a calendar, so
+ *   that a new leader goes on at once. A hash that cannot be purged now is parked, and returns with reap_recall().
+ * How: a binary heap of the hashes' records (trees.h).
+ * Threads: the shard's owner. Memory: malloc, counted in the shard's tables; 16 to 64 bytes for each such hash.
+ */
+#ifndef STORE_CALENDAR_H
+#define STORE_CALENDAR_H
+
+#include "store/store.h"
+
+struct tree_record;
+
+struct calendar {
+	uint64_t first_ms; /* UINT64_MAX: it is empty */
+	struct calendar_entry {
+		uint64_t date_ms;
+		struct tree_record *record;
+	} *entries; /* from 1 on */
+	uint32_t count, size;
+};
+
+const struct calendar *shard_calendar(const struct shard *shard);
+/* The key of the first hash, of a calendar that is not empty. The view lasts until the shard changes. */
+struct view calendar_first_key(const struct shard *shard) ON_WORKER;
+void calendar_park_first(struct shard *shard) ON_WORKER;
+
+/* For trees.c. Enters a record, moves it, or with date 0 takes it out. */
+void calendar_set(struct shard *shard, struct tree_record *record, uint64_t date_ms);
+
+#endif
