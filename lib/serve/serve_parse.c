@@ -8,6 +8,7 @@
 #include "serve/notify/track_keys.h"
 #include "serve/repair.h"
 #include "serve/state.h"
+#include "store/reap.h"
 
 /* Answers a frame of which nothing is executed; never with more bytes than it had. */
 static void
@@ -190,7 +191,11 @@ see_disk(struct serve *serve)
 void
 serve_see_table(struct serve *serve, const struct now *now)
 {
+	const struct serve_ring *former = serve->ring;
+
 	serve->ring = atomic_load_explicit(serve->config.ring, memory_order_acquire);
+	if (__builtin_expect(serve->ring != former, 0)) /* a new leader purges fields before its first read */
+		reap_recall(serve->shard);
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
 	serve->strict = (serve->config.persistence && see_disk(serve)) || (serve->ring && serve->ring->strict);
 	serve->refusal = (uint8_t)condition_refusal(serve);

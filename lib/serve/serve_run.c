@@ -536,16 +536,15 @@ read_pages(struct run *run, struct request *request, uint32_t place, const struc
 {
 	struct serve *serve = run->serve;
 	const bool wants_string = item_is_string_head(item) && string_is_wanted(run->frame, request);
+	const bool is_spent = item_is_spent(item, run->now);
 
-	if (item_is_spent(item, run->now)) {
-		read_other(&run->tally, run->now, request, NULL, response);
-		return true;
-	}
-	if (!wants_string && (!item_is_head(item) || !paged_wants_flat(run->frame, request) ||
+	if (!wants_string && !is_spent && (!item_is_head(item) || !paged_wants_flat(run->frame, request) ||
 	    (paged_wants_count(request) && !item_has_due_fields(item, run->now))))
 		return false;
 	if (serve_owner(serve, request->slot) != serve->config.worker) {
-		read_at_owner(run, request, response);
+		read_at_owner(run, request, response); /* of a spent key, so that the answer waits for its purge */
+	} else if (is_spent) {
+		read_other(&run->tally, run->now, request, NULL, response);
 	} else if (wants_string) {
 		read_get(&run->tally, item, response);
 		replace_head(run, request, response);

@@ -138,7 +138,7 @@ def start_redis(*options, program=None):
                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         for _ in range(100):
             try:
-                End((HERE, port)).close()
+                socket.create_connection((HERE, port)).close()
                 return process, (HERE, port)
             except OSError:
                 time.sleep(0.02)

@@ -2,8 +2,10 @@
  * Damages the pages and the head of a large collection, and then reads and changes it. Logs and peers bring pages, and
  * any protocol can store a head. No operation may leave a page, or go on without end.
  *
- * The first byte chooses the type. Each three bytes behind it are a page (0: the head), a place in it, and a byte.
+ * The first byte chooses the type, and whether fields expire. Each three bytes behind it are a page (0: the head),
+    a place in it, and a byte.
  */
+#include "collection/field_expiry.h"
 #include "collection/flatten.h"
 #include "collection/gaps.h"
 #include "collection/paged_bulk.h"
@@ -25,6 +27,14 @@ put(struct paged *paged, uint8_t number)
 	else
 		paged_put(paged, &(struct paged_element){ { .member = member, .score = number % 7 },
 		    view_of(name, paged->type == TYPE_HASH) });
+}
+
+static void
+set_dates(struct paged *hash, uint8_t first)
+{
+	for (uint8_t number = first; number < ELEMENTS && store.space.fault == FAULT_NONE; number += 2)
+		field_expiry_set(hash, view_of((uint8_t[]){ number, number, number }, 1 + number % 3),
+		    first + number % 9u);
 }
 
 static void
@@ -106,7 +116,7 @@ send_probes(uint8_t number)
 static bool
 damage(enum value_type type, struct view changes)
 {
-	uint8_t room[TREE_HEAD_LEN];
+	uint8_t room[TREE_HEAD_LEN_MAX];
 	const struct view head = tree_head_write(room, &store.head);
 
 	for (const uint8_t *at = changes.data; at + 3 <= changes.data + changes.len; at += 3) {
@@ -125,14 +135,18 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	enum value_type type;
 	struct paged *paged;
+	bool has_dates;
 
 	if (size < 1 || size > 256)
 		return 0;
 	type = TYPE_HASH + data[0] % 4;
+	has_dates = type == TYPE_HASH && data[0] & 8;
 	page_store_clear(&store, PAGE_SIZE);
 	paged = page_store_open(&store, type);
 	for (uint32_t i = 0; i < ELEMENTS; i++)
 		put(paged, (uint8_t)i);
+	if (has_dates)
+		set_dates(paged, 0);
 	page_store_save(&store, paged);
 	if (!damage(type, view_of(data + 1, (uint32_t)size - 1)))
 		return 0;
@@ -144,7 +158,13 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		store.allowance.left = WORK;
 		if (!paged)
 			break;
-		if (step == 0)
+		if (has_dates && step < 3)
+			field_expiry_hide(paged, data[0] / 32);
+		if (has_dates && step == 3)
+			field_expiry_purge(paged, data[0] / 16, ELEMENTS);
+		if (has_dates && step == 5)
+			set_dates(paged, 1);
+		if (step == 0 && paged_count(paged) > 0)
 			read_all(paged, data[0]);
 		if (step == 3 && type >= TYPE_SORTED_SET)
 			paged_remove_range(paged, data[0] / 16 % paged_count(paged) / 2, paged_count(paged) / 2);

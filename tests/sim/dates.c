@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ring/in_sync.h"
+#include "ring/slot.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/collections.h"
 #include "tests/sim/stack.h"
 
 enum { USERS = 6, KEYS = 2 * USERS, FIELDS = 64, BATCH_MAX = 8, LIFE_MS_MAX = 2500, SKEW_MS = 2000, PADDING = 60 };
+enum { THAW_MS = 500 }; /* a leader may learn so much later than others that it can write again */
 
 struct field {
 	uint32_t value; /* 0: it was removed, or a reply has lacked it */
@@ -20,6 +23,8 @@ struct field {
 struct key {
 	char name[8];
 	struct field fields[FIELDS];
+	uint64_t read_ms;   /* when the last read was sent */
+	uint64_t frozen_ms; /* when its slot was last seen frozen */
 };
 
 enum action { SETS, SETS_BY_SCRIPT, KEEPS, REMOVES, READS };
@@ -37,7 +42,7 @@ static struct {
 	struct prng prng;
 	struct key keys[KEYS];
 	struct user users[USERS];
-	bool may_evict;
+	bool may_evict, has_equal_clocks;
 	uint32_t writes, reads, expiries;
 } state;
 
@@ -53,6 +58,7 @@ dates_open(struct sim *sim, bool may_evict, bool has_equal_clocks)
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed ^ 0xda7e5;
 	state.may_evict = may_evict;
+	state.has_equal_clocks = has_equal_clocks;
 	for (uint32_t i = 0; i < KEYS; i++)
 		snprintf(state.keys[i].name, sizeof state.keys[i].name, "{%u}%u", i % 5, i);
 	for (uint16_t i = 0; i < sim->node_count && !has_equal_clocks; i++)
@@ -86,6 +92,8 @@ say_fields(struct user *user)
 static void
 begin(struct sim *sim, struct user *user, enum action action)
 {
+	static const char *const names[] =
+		{ [SETS] = "HSETEX", [KEEPS] = "HSET", [REMOVES] = "HDEL", [READS] = "HGETALL" };
 	struct caller *caller = &user->caller;
 
 	user->action = action;
@@ -96,8 +104,7 @@ begin(struct sim *sim, struct user *user, enum action action)
 		caller_say(caller, "EVAL \"local r = redis.pcall('hsetex', KEYS[1], unpack(ARGV)) "
 		    "for i = 1, %u do end return r\" 1", draw(30000));
 	else
-		caller_say(caller, action == SETS ? "HSETEX" : action == KEEPS ? "HSET" : action == READS ?
-		    "HGETALL" : "HDEL");
+		caller_say(caller, "%s", names[action]);
 	caller_say(caller, " %s", user->key->name);
 	if (action <= SETS_BY_SCRIPT)
 		caller_say(caller, " PXAT %" PRIu64 " FIELDS %u", user->written.date_ms, caller->count);
@@ -113,12 +120,15 @@ act(struct sim *sim, struct user *user)
 	static const enum action actions[] = { SETS, SETS, SETS, SETS_BY_SCRIPT, KEEPS, REMOVES, REMOVES };
 	struct caller *caller = &user->caller;
 	const uint32_t most = 1 + draw(BATCH_MAX);
+	enum action action = actions[draw(sizeof actions / sizeof *actions)];
 
 	user->key = &state.keys[user - state.users + USERS * draw(KEYS / USERS)];
 	caller->first = draw(FIELDS - BATCH_MAX);
 	for (caller->count = 0; caller->count < most && !user->key->fields[caller->first + caller->count].is_in_doubt;)
 		caller->count++;
-	begin(sim, user, caller->count == 0 || draw(4) > 0 ? READS : actions[draw(sizeof actions / sizeof *actions)]);
+	if (action == SETS_BY_SCRIPT && !state.has_equal_clocks)
+		action = SETS;
+	begin(sim, user, caller->count == 0 || draw(4) > 0 ? READS : action);
 }
 
 /* --- replies ---------------------------------------------------------------------------------- */
@@ -133,14 +143,16 @@ check_field(struct sim *sim, const struct user *user, uint32_t index, uint32_t v
 		fault = "has returned";
 	else if (value != 0 && value != field->value)
 		fault = "has another value";
-	else if (value != 0 && field->date_ms != 0 && field->date_ms <= user->sent_ms)
+	else if (value != 0 && field->date_ms != 0 && field->date_ms <= user->key->read_ms)
 		fault = "is seen after its date";
 	else if (value == 0 && field->value != 0 && !state.may_evict && field->date_ms - 1 >= clock_ms(sim, true))
 		fault = "is missing before its date";
 	if (fault && !field->is_in_doubt)
-		sim_fail(sim, "field %u of %s %s", index, user->key->name, fault);
+		sim_fail(sim, "field %u of %s %s; its date is %" PRId64 " ms after the read", index, user->key->name,
+		    fault, (int64_t)(field->date_ms - user->sent_ms));
 	/* A replica may still have what its leader has evicted. */
-	if (value == 0 && field->value != 0 && (!state.may_evict || field->date_ms - 1 < user->sent_ms)) {
+	if (value == 0 && field->value != 0 && (field->date_ms - 1 < user->sent_ms ||
+	    (!state.may_evict && user->key->frozen_ms + THAW_MS < user->sent_ms))) {
 		field->value = 0;
 		state.expiries++;
 	}
@@ -159,6 +171,7 @@ note_read(struct sim *sim, const struct user *user, const char *line)
 	}
 	for (uint32_t i = 0; i < FIELDS; i++)
 		check_field(sim, user, i, values[i]);
+	user->key->read_ms = user->sent_ms;
 	state.reads++;
 }
 
@@ -197,6 +210,11 @@ receive(struct sim *sim, struct user *user)
 void
 dates_step(struct sim *sim)
 {
+	const struct serve_ring *ring = stack_ring(sim);
+
+	for (struct key *key = state.keys; ring && key < state.keys + KEYS; key++)
+		if (ring_is_frozen(&ring->snapshot.table, slot_of_key(view_text(key->name))))
+			key->frozen_ms = clock_ms(sim, false);
 	for (struct user *user = state.users; user < state.users + USERS; user++) {
 		receive(sim, user);
 		if (caller_is_ready(sim, &state.prng, &user->caller))

@@ -273,7 +273,8 @@ start_store(uint32_t index, struct error *error)
 {
 	struct store_config config = { .shard_count = settings.workers, .expected_item_size = 256,
 		.memory_bytes = (uint64_t)settings.memory_mb << 20, .items_max = settings.nodes > 1 ? 80000 : 200000, .node = (uint16_t)index,
-		.staged_max = serving_staged_max(), .one_writer = settings.one_writer };
+		.staged_max = 4 * serving_staged_max(), /* for the pages of the longest string */
+		.one_writer = settings.one_writer };
 
 	seal_random(config.secret, sizeof config.secret);
 	return store_create(&config, error);
