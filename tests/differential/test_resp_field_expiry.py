@@ -31,7 +31,7 @@ def is_well_formed(args):
     at = next((i for i, word in enumerate(args) if word.upper() == "FIELDS" and i > 1), 0)
     width = 2 if args[0] == "HSETEX" else 1
     return at and args[at + 1:at + 2] == [str((len(args) - at - 2) / width).removesuffix(".0")] and not (
-        {*NO_TIMES} & set(args[:at]))
+        {*NO_TIMES, "FIELD"} & set(args[:at]))
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))

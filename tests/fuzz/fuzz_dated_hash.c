@@ -1,4 +1,4 @@
-/* Files bring hashes with dates. One that is accepted must get pages, and come back from them with its promised length. */
+/* Files bring hashes with dates. One that is accepted must get pages, and come back with its promised length. */
 #include "collection/dated_hash.h"
 #include "collection/field_expiry.h"
 #include "collection/flatten.h"

@@ -3,7 +3,7 @@
  * any protocol can store a head. No operation may leave a page, or go on without end.
  *
  * The first byte chooses the type, and whether fields expire. Each three bytes behind it are a page (0: the head),
-    a place in it, and a byte.
+ * a place in it, and a byte.
  */
 #include "collection/field_expiry.h"
 #include "collection/flatten.h"
