@@ -6,6 +6,7 @@
 
 #define EARTH_RADIUS 6372797.560856 /* Redis' */
 #define RADIANS (M_PI / 180.0)
+#define ROUNDING 1e-7 /* degrees; far more than the error of a computed bound */
 
 enum { BITS = 26, STEPS = 1 << BITS, CELLS_MAX = GEO_SPANS_MAX - 1 };
 
@@ -110,14 +111,18 @@ geo_distance(struct place from, struct place to)
 	return 2 * EARTH_RADIUS * asin(sqrt(haversine < 1 ? haversine : 1)); /* rounding can exceed 1 at the antipode */
 }
 
-/* A box is measured at the latitude of the place. Of a circle, the first test only saves time. */
+/* A box is measured at the latitude of the place. The first test only saves time. */
 bool
 geo_contains(const struct geo_area *area, struct place place, double *distance)
 {
 	const struct place abreast = { area->centre.longitude, place.latitude };
+	const double across = fabs(place.longitude - area->centre.longitude);
 
-	if (distance_in_latitude(place, area->centre) > area->half_height * (area->is_box ? 1 : 1.001) ||
-	    (area->is_box && geo_distance(place, abreast) > area->half_width))
+	if (fabs(place.latitude - area->centre.latitude) > area->reach.latitude ||
+	    (across > area->reach.longitude && 360 - across > area->reach.longitude))
+		return false;
+	if (area->is_box && (distance_in_latitude(place, area->centre) > area->half_height ||
+	    geo_distance(place, abreast) > area->half_width))
 		return false;
 	*distance = geo_distance(area->centre, place);
 	return area->is_box || *distance <= area->half_width;
@@ -184,14 +189,16 @@ join_spans(struct geo_span *spans, uint32_t count)
 
 /* Takes the finest grid of which the area touches few cells. */
 uint32_t
-geo_cover(const struct geo_area *area, struct geo_span spans[GEO_SPANS_MAX])
+geo_cover(struct geo_area *area, struct geo_span spans[GEO_SPANS_MAX])
 {
-	const double height = fmin(area->half_height / EARTH_RADIUS / RADIANS, 180);
-	const struct extent columns = extent_of(area->centre.longitude, reach_sideways(area, height), 180);
+	const double height = fmin(area->half_height / EARTH_RADIUS / RADIANS, 180) + ROUNDING;
+	const double width = reach_sideways(area, height) + ROUNDING;
+	const struct extent columns = extent_of(area->centre.longitude, width, 180);
 	struct extent rows = extent_of(area->centre.latitude, height, GEO_LATITUDE_MAX);
 	const bool has_upper_end = columns.first <= 0 || columns.last >= STEPS || rows.last >= STEPS;
 	uint32_t shift = 0, count = 0;
 
+	area->reach = (struct place){ width, height };
 	rows = (struct extent){ rows.first > 0 ? rows.first : 0, rows.last < STEPS ? rows.last : STEPS - 1 };
 	while (cells_in(columns, shift) * cells_in(rows, shift) > CELLS_MAX)
 		shift++;

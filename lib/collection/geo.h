@@ -25,6 +25,7 @@ struct geo_area {
 	struct place centre;
 	bool is_box;
 	double half_width, half_height;
+	struct place reach; /* set by geo_cover(): no place of it is more degrees away */
 };
 
 /* The scores from `from` up to, but without, `to`. */
@@ -40,9 +41,9 @@ struct place geo_place(double score);
 void geo_hash(struct place place, char text[GEO_HASH_LEN]);
 double geo_distance(struct place from, struct place to);
 
-/* Sets *distance to that from the centre, if the area contains the place. */
-bool geo_contains(const struct geo_area *area, struct place place, double *distance);
 /* Writes ascending spans, among which are the scores of all places in the area. Returns how many. */
-uint32_t geo_cover(const struct geo_area *area, struct geo_span spans[GEO_SPANS_MAX]);
+uint32_t geo_cover(struct geo_area *area, struct geo_span spans[GEO_SPANS_MAX]);
+/* After that. Sets *distance to the one from the centre, if the area contains the place. */
+bool geo_contains(const struct geo_area *area, struct place place, double *distance);
 
 #endif

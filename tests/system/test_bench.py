@@ -89,6 +89,14 @@ def test_bulk_measures_every_command(programs):
     assert all(float(table[label][2]) > 0 for label in ("SUNIONSTORE", "COPY of a hash", "a script of as many DELs"))
 
 
+def test_computed_measures_every_command(programs, monkeypatch):
+    monkeypatch.setenv("PATH", f"{ROOT}/build/clients/valkey-9.1/bin:{os.environ['PATH']}")
+    if not shutil.which("valkey-server"):
+        pytest.skip("needs valkey-server")
+    table = rows(bench("computed", "--seconds", "0.01", "--repeat", "1"))
+    assert all(float(table[label][2]) > 0 for label in ("HSETEX", "PFCOUNT", "GEOSEARCH, nearest 10", "SORT", "LCS"))
+
+
 def test_blocking_measures_a_node_and_a_cluster(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")

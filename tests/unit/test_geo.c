@@ -40,14 +40,16 @@ is_covered(const struct geo_span *spans, uint32_t count, uint64_t score)
 
 /* Returns how many places it has found in the area. */
 static uint32_t
-check_area(const struct geo_area *area)
+check_area(struct geo_area *area)
 {
 	const double reach = fmax(area->half_width, area->half_height) / 1e5;
 	struct geo_span spans[GEO_SPANS_MAX];
 	const uint32_t count = geo_cover(area, spans);
+	struct geo_area unbounded = *area;
 	uint32_t found = 0;
 	double distance;
 
+	unbounded.reach = (struct place){ 360, 360 };
 	assert_in_range(count, 1, GEO_SPANS_MAX);
 	for (uint32_t i = 1; i < count; i++)
 		assert_true(spans[i - 1].to < spans[i].from);
@@ -57,9 +59,9 @@ check_area(const struct geo_area *area)
 		const uint64_t score = geo_score((struct place){ remainder(east, 360),
 		    fmax(fmin(north, GEO_LATITUDE_MAX), -GEO_LATITUDE_MAX) });
 
-		if (!geo_contains(area, geo_place((double)score), &distance))
+		if (!geo_contains(&unbounded, geo_place((double)score), &distance))
 			continue;
-		assert_true(is_covered(spans, count, score));
+		assert_true(is_covered(spans, count, score) && geo_contains(area, geo_place((double)score), &distance));
 		found++;
 	}
 	return found;
@@ -85,7 +87,7 @@ spans_cover_every_place_of_an_area(void **state)
 static void
 a_small_area_needs_few_scores(void **state)
 {
-	const struct geo_area area = { { 13.4, 52.5 }, .half_width = 1000, .half_height = 1000 };
+	struct geo_area area = { { 13.4, 52.5 }, .half_width = 1000, .half_height = 1000 };
 	struct geo_span spans[GEO_SPANS_MAX];
 	uint64_t scores = 0;
 

@@ -29,9 +29,10 @@ struct string_span {
 };
 
 /* Of a HyperLogLog that was counted lately (types/hyperloglog.c). */
-enum { KNOWN_COUNTS = 1024 };
+enum { KNOWN_COUNTS = 4096 };
 struct known_count {
-	uint64_t digest; /* of its value; never 0 */
+	uintptr_t value; /* with the version, its address identifies an item */
+	uint64_t version;
 	int64_t count;
 };
 
@@ -100,7 +101,6 @@ struct attempt {
 	uint32_t span_count;
 	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* if the delegation takes them */
-	uint64_t count_seed;
 	struct known_count counts[KNOWN_COUNTS];
 };
 

@@ -149,6 +149,7 @@ find(struct call *call, struct view key, struct found *found)
 	found->exists = true;
 	found->client_flags = item_client_flags(item);
 	found->expiry_ms = item_expiry_ms(item);
+	found->version = item->version;
 	found->value = item_value(item);
 	found->type = type_of(found->client_flags, found->value);
 }

@@ -93,7 +93,7 @@ struct found {
 	bool exists;
 	enum value_type type;
 	uint32_t client_flags;
-	uint64_t expiry_ms;
+	uint64_t expiry_ms, version;
 	struct view value;
 	bool is_paged;         /* the value is a head, */
 	struct tree_head head; /* and this is in it */

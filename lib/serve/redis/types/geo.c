@@ -314,7 +314,7 @@ search_span(struct call *call, const struct search *search, struct geo_span span
 
 /* The hits in the order of the reply; otherwise, and among equal distances, by their scores. NULL after a fault. */
 static struct ordered *
-find_hits(struct call *call, const struct search *search, uint32_t *count)
+find_hits(struct call *call, struct search *search, uint32_t *count)
 {
 	struct hits hits = { .most = search->takes_any ? search->count : INT64_MAX };
 	struct geo_span spans[GEO_SPANS_MAX];
@@ -358,7 +358,7 @@ reply_hit(struct call *call, const struct search *search, const struct hit *hit)
 }
 
 static void
-run_search(struct call *call, const struct search *search)
+run_search(struct call *call, struct search *search)
 {
 	uint32_t count = 0;
 	const struct ordered *order = find_hits(call, search, &count);

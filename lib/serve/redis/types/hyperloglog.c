@@ -5,9 +5,6 @@
  *   string. A read changes nothing here, so the worker remembers recent counts instead.
  */
 #include "collection/hyperloglog.h"
-
-#include <xxhash.h>
-
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
 
@@ -76,23 +73,21 @@ merge_keys(struct call *call, struct found *first, bool *has_dense)
 	return call_has_failed(call) ? NULL : registers;
 }
 
-/* A digest of a value takes a twentieth of the time of its count. */
-static int64_t
-count_value(struct call *call, struct view value)
+/* What a step has written itself has no version yet. */
+static ON_WORKER int64_t
+count_key(struct call *call)
 {
-	struct attempt *attempt = call->attempt;
-	struct known_count *known;
-	uint64_t digest;
+	const struct found found = find_hll(call, 1);
+	const uintptr_t address = (uintptr_t)found.value.data;
+	struct known_count *known = &call->attempt->counts[prng_first(address) % KNOWN_COUNTS], fresh = { 0 };
 
-	if (hll_stored_count(value) >= 0)
-		return hll_stored_count(value);
-	if (attempt->count_seed == 0)
-		attempt->count_seed = store_digest(attempt->serve->config.store, view_text("hyperloglog")) | 1;
-	digest = XXH3_64bits_withSeed(value.data, value.len, attempt->count_seed) | 1;
-	known = &attempt->counts[(digest >> 1) % KNOWN_COUNTS];
-	if (workspace_charge(&call->space, known->digest == digest ? value.len / 16 : value.len) &&
-	    known->digest != digest)
-		*known = (struct known_count){ digest, hll_count(value) };
+	if (hll_stored_count(found.value) >= 0)
+		return hll_stored_count(found.value);
+	if (write_set_count(call->attempt->writes) > 0)
+		known = &fresh;
+	if ((known->value != address || known->version != found.version) &&
+	    workspace_charge(&call->space, found.value.len))
+		*known = (struct known_count){ address, found.version, hll_count(found.value) };
 	return known->count;
 }
 
@@ -106,7 +101,7 @@ handle_pfcount(struct call *call)
 	int64_t count = 0;
 
 	if (call->count == 2)
-		count = count_value(call, find_hll(call, 1).value);
+		count = count_key(call);
 	else if ((registers = merge_keys(call, &first, &has_dense)) != NULL)
 		count = hll_count_registers(registers);
 	if (count < 0)
