@@ -394,7 +394,8 @@ One JSON object per line:
 
 A key or value that is not UTF-8 goes in _key_base64_ or _value_base64_ (RFC 4648, with padding).
 _flags_ and _database_ default to 0; an older release refuses a line with _database_.
-A Redis stream has the _type_ "stream", which releases without streams refuse too.
+A Redis stream has the _type_ "stream", and a hash with fields that expire "hash"; older releases
+refuse those too. Importing such a hash needs the control plane.
 Numbers must be whole, but may be written as 7.0. Other fields are refused. A
 line has at most 8 MiB; blank lines are skipped. Files may be UTF-8, with or without a byte-order
 mark, or UTF-16, with any line endings. For a CSV file or a JSON array, *import* prints a command

@@ -1,8 +1,9 @@
 """Redis clients whose commands cover more than one value: hashes, MGET and MSET, SCAN, FLUSHALL and RENAME."""
+import contextlib
 import itertools
 import time
 
-from connection import Connection, stamp_end
+from connection import Connection, Refusal, stamp_end
 from history import BadReply, Kind, Op, parse_value
 from proto_resp import Resp, encode
 from testbed import Testbed
@@ -31,6 +32,32 @@ class Fields(Resp):
             op.complete()
         else:
             super().record(op, line)
+
+
+class DatedFields(Fields):
+    """Its fields expire after the round. Each batch adds one that expires at once, so that purges meet the faults."""
+
+    name = "resp-hash-dated"
+    CONDITIONS = {Kind.SET: [], Kind.ADD: [b"FNX"], Kind.REPLACE: [b"FXX"]}
+    kinds = frozenset({Kind.GET, Kind.DELETE, *CONDITIONS})
+
+    def execute(self, ops: list[Op]) -> None:
+        for op in ops[:1]:
+            with contextlib.suppress(Refusal):
+                self.call(b"HSETEX", prefix_of(op.key), b"PX", b"30", b"FIELDS", b"1", op.key + b" brief", b"")
+        super().execute(ops)
+
+    def compose(self, op: Op) -> bytes:
+        if op.kind not in self.CONDITIONS:
+            return super().compose(op)
+        return encode(b"HSETEX", prefix_of(op.key), *self.CONDITIONS[op.kind], b"EX", b"3600", b"FIELDS", b"1", op.key,
+                      op.value())
+
+    def record(self, op: Op, line: bytes) -> None:
+        if op.kind in self.CONDITIONS and line in (b":0", b":1"):
+            op.complete_store(line == b":1")
+        else:
+            Resp.record(self, op, line)
 
 
 def parse_fields(words: list[bytes]) -> dict[bytes, bytes]:

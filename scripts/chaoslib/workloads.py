@@ -13,7 +13,7 @@ from connection import Connection
 from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key, without_reads_in_doubt
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
-from proto_compound import AllFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
+from proto_compound import AllFields, DatedFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
 from proto_feed import Feeding
 from proto_http import Http
 from proto_memcached import Binary, Text
@@ -318,6 +318,18 @@ class HashCounters(Counters):
     plain: type[Connection] = Fields
 
 
+class DatedHash(Load):
+    """Pipelines on the fields of a hash whose fields expire."""
+
+    clients = ((DatedFields,),) * 2
+    key_count = 200
+    pause_s = 0.2
+    plain = DatedFields
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, MIX, rng.choice((1, 20, 60)), (100,))
+
+
 class LargeSet(Load):
     """Pipelines on the members of a set that has pages."""
 
@@ -552,5 +564,6 @@ class Flushed(Load):
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Paged, Expiring, Counters,
-                                 Tracked, LargeHash, HashCounters, LargeSet, Leaderboard, ScoreCounters, ScriptCounters,
-                                 Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Feeds, Messages)
+                                 Tracked, LargeHash, HashCounters, DatedHash, LargeSet, Leaderboard, ScoreCounters,
+                                 ScriptCounters, Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Feeds,
+                                 Messages)

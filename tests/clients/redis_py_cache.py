@@ -63,12 +63,12 @@ with checks("a key that expires"):
     plain.set(KEYS[0], "short", px=100)
     caching.get(KEYS[0])
     eventually(lambda: caching.get(KEYS[0]) is None)
-with checks("what Redis 7.4 has added works, or is refused by name"):
+with checks("what Redis 7.4 has added works"):
     plain.hset(name, mapping={"a": 1, "b": 2, "other": 3})
     assert sorted(plain.hscan_iter(name, match="?", no_values=True)) == [b"a", b"b"]
-    for call in (plain.hexpire, plain.hpexpire, plain.hexpireat, plain.hpexpireat):
-        raises(redis.ResponseError, call, name, 10, "a", text="unknown command")
-    for call in (plain.httl, plain.hpttl, plain.hexpiretime, plain.hpexpiretime, plain.hpersist):
-        raises(redis.ResponseError, call, name, "a", text="unknown command")
+    assert plain.hexpireat(name, 1 << 32, "a", "none") == [1, -2] and plain.hexpiretime(name, "a", "b") == [1 << 32, -1]
+    assert plain.hpexpire(name, 100, "a", lt=True) == [1]
+    caching.hgetall(name)
+    eventually(lambda: caching.hgetall(name) == {b"b": b"2", b"other": b"3"})
     assert plain.client_kill_filter(maxage=86400) == 0
 checks.end()

@@ -77,6 +77,7 @@ hash_operation_load(struct attempt *attempt, const struct request *request, stru
 	struct request set = *request;
 	struct paged *hash;
 
+	workspace_charge(&space, request->value.len);
 	if (!serve_may_store_streams(attempt->serve) || (request->options & REQUEST_ITEM) ||
 	    dated_hash_count(request->value) == 0) {
 		respond(response, OP_STATUS_BAD_REQUEST);
