@@ -2,8 +2,11 @@
 
 #include "base/check.h"
 #include "collection/paged_keys.h"
+#include "collection/tree_fill.h"
 
-enum { DATE_LEN = 8, PURGED_LEN_MAX = 64 << 10 };
+#define BY_NAME (1ull << 63)
+
+enum { DATE_LEN = 8, PURGED_LEN_MAX = 64 << 10, WORK_PER_SORTED = 48 };
 
 static struct entry_key
 date_key(uint8_t room[DATE_LEN], uint64_t date_ms, struct view name)
@@ -15,7 +18,7 @@ date_key(uint8_t room[DATE_LEN], uint64_t date_ms, struct view name)
 static struct entry_key
 name_key(uint8_t room[DATE_LEN], const struct paged *hash, struct view name)
 {
-	return date_key(room, 1ull << 63 | digest_of(hash, name), name);
+	return date_key(room, BY_NAME | digest_of(hash, name), name);
 }
 
 /* Returns 0, with a fault, unless it is a date. */
@@ -163,16 +166,55 @@ field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms)
 	return old_ms;
 }
 
+/* Each element's score is its date, which a double holds exactly. */
+static void
+fill_by_name(struct tree_filler *filler, struct paged *hash, struct ordered *fields, uint32_t count)
+{
+	struct workspace *space = hash->pages.space;
+	uint8_t room[DATE_LEN], date[DATE_LEN];
+
+	if (!workspace_begin_apart(space, (uint64_t)count * WORK_PER_SORTED))
+		return;
+	if (!order_sort(fields, fields + count, count))
+		workspace_fail(space, FAULT_DAMAGED);
+	workspace_end_apart(space);
+	for (uint32_t i = 0; i < count && space->fault == FAULT_NONE; i++) {
+		const struct entry_key key = date_key(room, BY_NAME | fields[i].number, fields[i].element->member);
+
+		order_prefetch(fields, i, count);
+		store_le64(date, (uint64_t)fields[i].element->score);
+		tree_fill_add(filler, &key, view_of(date, DATE_LEN));
+	}
+}
+
+/* The entries by date keep their order. Those by name get other digests. */
 void
 field_expiry_copy(struct paged *to, struct paged *from)
 {
+	const struct tree_head *head = &from->pages.head;
+	struct element *all = workspace_take(to->pages.space, head->expiring, sizeof *all);
+	struct ordered *fields = workspace_take(to->pages.space, head->expiring, 2 * sizeof *fields);
+	struct tree_filler filler;
 	struct tree_place place;
-	struct view name;
+	uint8_t room[DATE_LEN];
 	uint64_t date_ms;
 
+	if (!all || !fields)
+		return;
 	tree_seek_rank(&place, &from->by_rank, 0);
-	for (uint32_t i = 0; i < from->pages.head.expiring && (date_ms = next_date(from, &place, &name)) != 0; i++)
-		field_expiry_set(to, name, date_ms);
+	tree_fill_begin(&filler, &to->by_rank);
+	for (uint32_t i = 0; i < head->expiring && (date_ms = next_date(from, &place, &all[i].member)) != 0; i++) {
+		const struct entry_key key = date_key(room, date_ms, all[i].member);
+
+		all[i].score = (double)date_ms;
+		fields[i] = (struct ordered){ digest_of(to, all[i].member), &all[i] };
+		tree_fill_add(&filler, &key, view_of(NULL, 0));
+	}
+	fill_by_name(&filler, to, fields, head->expiring);
+	tree_fill_end(&filler);
+	to->pages.head.expiring = head->expiring;
+	to->pages.head.first_ms = head->first_ms;
+	to->pages.head.last_ms = head->last_ms;
 }
 
 /* A name is copied, because its removal moves the bytes of the page that has it. */
