@@ -234,13 +234,27 @@ postpone_write(struct run *run, struct request *request, struct response *respon
 		mail->budget = MAIL_PAUSED;
 }
 
+/* A RENAME stores its value and deletes the source by version in one step. If the first fails, the source must stay. */
+static void
+spare_source(struct run *run, uint32_t place, const struct response *response)
+{
+	const struct request *set = &run->burst->requests[place];
+
+	if (response->status == OP_STATUS_OK || set->op != OP_SET || !(set->options & REQUEST_JOINS_NEXT) ||
+	    place + 1 == run->frame_end || set[1].op != OP_DELETE || !(set[1].flags & REQUEST_CAS))
+		return;
+	run->barred = place + 2;
+	run->why = response->status;
+}
+
 /* A step that does not end with a write stays open until the next write, or the end of the burst. */
 static ON_WORKER void __attribute__((noinline))
-write_in_step(struct run *run, const struct request *request, struct response *response)
+write_in_step(struct run *run, const struct request *request, uint32_t place, struct response *response)
 {
 	if (!run->in_step)
 		shard_begin_step(run->serve->shard);
 	owner_execute(run->serve, run->now, run->frame, request, response);
+	spare_source(run, place, response);
 	run->in_step = request->options & REQUEST_JOINS_NEXT;
 	if (!run->in_step)
 		shard_end_step(run->serve->shard);
@@ -397,6 +411,8 @@ run_as_attempt(struct run *run, struct request *request, uint32_t place, struct 
 	request->options |= op_writes_hash(request->op) ? 0 : REQUEST_PAGED;
 	has_run = has_run && command_run(serve, run->now, run->frame, request, &run->commands, response);
 	request->options &= ~(uint32_t)REQUEST_PAGED;
+	if (has_run)
+		spare_source(run, place, response);
 	if (run->in_step && !(has_run && (request->options & REQUEST_JOINS_NEXT))) {
 		shard_end_step(serve->shard);
 		run->in_step = false;
@@ -470,7 +486,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 	} else {
 		run->written |= doubts(request);
 		if (__builtin_expect(run->in_step || (request->options & REQUEST_JOINS_NEXT), 0))
-			write_in_step(run, request, response);
+			write_in_step(run, request, place, response);
 		else
 			owner_execute(serve, run->now, run->frame, request, response);
 		run->frame->uncommitted |= owner_tells_of_key(response);

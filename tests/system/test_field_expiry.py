@@ -248,6 +248,22 @@ def test_expiring_fields_make_room_in_a_full_node(machine, policy, options):
     assert dates(link, "h") == expected((range(10), -1))
 
 
+@pytest.mark.parametrize("kind", ["dated hash", "hash", "string"])
+def test_a_rename_that_finds_no_room_keeps_its_source(machine, kind):
+    """Some of the new names are in other slots of the same worker."""
+    _, client = start(machine, "off", "--eviction=none", *TWO, "--writers=all")
+    link = link_to(machine)
+    if kind == "string":
+        client.set("h", bytes(250000))
+    else:
+        store(link, "h", range(500), *["PXAT", FAR] * (kind != "hash"), width=500)
+    fill_up(client, bytes(20000), "large")
+    fill_up(client, bytes(300), "small")
+    for name in (f"o{number}" for number in range(6)):
+        error, *exist = link.ask_all([["RENAME", "h", name], ["EXISTS", "h"], ["EXISTS", name]])
+        assert error.startswith("OOM") and exist == [1, 0]
+
+
 def test_a_full_cache_evicts_whole_hashes_and_purges_the_others(machine):
     start(machine, "off", "--memory=32M")
     link = link_to(machine)
