@@ -267,16 +267,20 @@ class CollectionCommands(StreamCommands, DatedCommands, PlaceCommands):
         return self.pick([["SET", f"{{t}}w:{member}", weight], ["HSET", f"{{t}}o:{member}:", "f", weight],
                           ["RPUSH", "{t}numbers", *self.several(lambda: [self.pick(SCORES[:14])])]])
 
+    def make_sortable(self) -> Command:
+        return [*self.pick([["RPUSH", "{t}texts"], ["SADD", "{t}tags"]]), *self.members()]
+
     def make_sort(self) -> Command:
-        """Equal texts of BY have no order, and neither has a set. Redis compares texts only up to a NUL,
-        and a sorted set keeps the score -0 once it was sorted.
+        """Equal texts of BY have no order, and neither has a set. Redis compares texts only up to a NUL.
+
+        SORT has keys of its own, because it changes how Redis stores the score -0 in a sorted set.
         """
-        key = self.pick([self.key("list"), self.key("set"), self.lex_key(), "{t}numbers", "{t}numbers"])
-        store = self.maybe("STORE", self.key("list"))
+        key = self.mostly(["{t}texts", "{t}tags", self.lex_key(), "{t}numbers", "{t}numbers"], ["{t}other"])
+        store = self.maybe("STORE", "{t}sorted")
         patterns = ["{t}w:*", "{t}o:*:->f", "{t}o:*:->"]
         alpha = [["ALPHA"]] * bool(store or key == "{t}numbers")
-        order = self.pick([[], ["BY", self.pick(patterns[:3])], *alpha, *[["by", "nothing"]] * len(alpha)])
-        gets = self.several(lambda: ["GET", self.pick(["#", "{t}store", *patterns[:3]])], 0, 2)
+        order = self.pick([[], ["BY", self.pick(patterns)], *alpha, *[["by", "nothing"]] * len(alpha)])
+        gets = self.several(lambda: ["GET", self.pick(["#", "{t}store", *patterns])], 0, 2)
         return [self.pick(["SORT", "SORT", "SORT_RO"]), key, *order, *self.maybe(self.pick(["ASC", "DESC"])), *gets,
                 *self.maybe("LIMIT", self.integer(INDEXES), self.integer(COUNTS)), *store]
 
@@ -302,7 +306,7 @@ class CollectionCommands(StreamCommands, DatedCommands, PlaceCommands):
 NO_STRAYS = {"SUNION", "SINTER", "SDIFF", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE", "BITOP", "DEL", "EXISTS",
              "MGET", "ZRANK", "ZREVRANK", "BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "XREAD", "XREADGROUP",
              "PFCOUNT", "PFMERGE"}
-LONG_SCORE = re.compile(rb"(?:\$\d+\r\n|,)(-?(?=[\d.]{17})(?:\d+\.\d+(?:e[+-]\d+)?|\d{19,}))\r\n")
+LONG_SCORE = re.compile(rb"(?:\$\d+\r\n|,)(-?(?=[\d.]{12})(?:\d+\.\d+(?:e[+-]\d+)?|\d{19,}))\r\n")
 SAMPLES = {"SPOP", "SRANDMEMBER", "ZRANDMEMBER", "HRANDFIELD"}
 UNORDERED = {"SMEMBERS", "SUNION", "SINTER", "SDIFF", "HGETALL", "HKEYS", "HVALS", *SAMPLES}
 

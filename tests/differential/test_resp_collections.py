@@ -49,6 +49,7 @@ def compare_contents(pair):
     same(pair, *[[name, "{t}" + key, *args] for key in ALL_KEYS + LEX for name, *args in reads],
          *[["XINFO", "STREAM", "{t}" + key, "FULL", "COUNT", 0] for key in ALL_KEYS],
          ["HPEXPIRETIME", "{t}h1", "FIELDS", len(FIELDS), *FIELDS], ["HLEN", "{t}h1"],
+         ["LRANGE", "{t}sorted", 0, -1],
          *[["ZRANGE", key, 0, -1, "WITHSCORES"] for key in (*PLACE_KEYS, "{t}distances")],
          *[["PFCOUNT", key] for key in SKETCHES])
 
@@ -94,7 +95,7 @@ def test_random_transactions(pair, request, proto):
     pair.both("HELLO", proto)
     for _ in range(15):
         commands = [source.make() for _ in range(source.pick((2, 20, 150)))]
-        commands = [args for args in commands if is_queued(pair, args)]
+        commands = [args for args in commands if is_queued(pair, args)] or [["PING"]]
         if source.random.random() < 0.3:  # in a cluster, this makes it run in passes
             commands += [["SADD", f"other{i}", "m"] for i in range(3)]
         compare(commands, run_transaction(pair.redis, commands), run_transaction(pair.node, commands))
