@@ -105,7 +105,7 @@ struct serve {
 	struct job_queue jobs;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
-	uint64_t purge_credit;   /* fields that have got dates since the last purge (redis/pages/purge.h) */
+	uint64_t purge_credit;   /* fields that have got dates lately (redis/pages/purge.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */
 	struct tree_hints tree_hints; /* redis/pages/ahead.h */
 	struct long_replies long_replies;

@@ -38,7 +38,7 @@ class DatedFields(Fields):
     """Its fields expire after the round. Each batch adds one that expires at once, so that purges meet the faults."""
 
     name = "resp-hash-dated"
-    CONDITIONS = {Kind.SET: [], Kind.ADD: [b"FNX"], Kind.REPLACE: [b"FXX"]}
+    CONDITIONS: dict[Kind, list[bytes]] = {Kind.SET: [], Kind.ADD: [b"FNX"], Kind.REPLACE: [b"FXX"]}
     kinds = frozenset({Kind.GET, Kind.DELETE, *CONDITIONS})
 
     def execute(self, ops: list[Op]) -> None:

@@ -6,7 +6,7 @@ import os
 import sys
 import time
 
-from checks import Checks, raises
+from checks import Checks
 
 sys.path.insert(0, sys.argv[3])
 redis = importlib.import_module("redis")

@@ -6,10 +6,7 @@
 #include "serve/redis/run/attempt.h"
 #include "store/reap.h"
 
-enum {
-	FIELDS_PER_ROUND = 64, FIELDS_PER_STEP = 64, CREDIT_MAX = 4096,
-	STEP_COST = 2, /* as much as so many fields */
-};
+enum { FIELDS_PER_ROUND = 64, FIELDS_PER_STEP = 64, CREDIT_MAX = 4096 };
 
 struct purge {
 	struct serve *serve;
@@ -21,16 +18,20 @@ struct purge {
 	bool is_last;    /* the key has gone with them */
 };
 
+/* During such a long step no hash can be purged. Parked ones would miss the rounds between two steps. */
+static bool
+must_wait(const struct serve *serve)
+{
+	return serve->steps.is_running && (serve->steps.is_closed || serve->steps.slot == SLOT_COUNT);
+}
+
 /* A long step has read the hash, and would write its former pages back. */
 static bool
 may_purge(const struct serve *serve, uint16_t slot)
 {
-	const struct step_queue *steps = &serve->steps;
-
 	if (!sweep_may_write(serve, slot) && !MUTATED(&serve->config, REPLICAS_PURGE))
 		return false;
-	return !steps->is_running || MUTATED(&serve->config, PURGE_OVERTAKES_STEP) ||
-	    !(steps->is_closed || steps->slot == SLOT_COUNT || steps->slot == slot);
+	return !serve->steps.is_running || serve->steps.slot != slot || MUTATED(&serve->config, PURGE_OVERTAKES_STEP);
 }
 
 /* These two write into the open set. */
@@ -98,7 +99,7 @@ take_step(struct purge *purge, uint32_t most)
 	return true;
 }
 
-/* Returns its cost. The key is copied, because the hash's record may go. */
+/* Returns its cost, in fields. The key is copied, because the hash's record may go. */
 static ON_WORKER uint32_t
 purge_first(struct serve *serve, const struct now *now, uint32_t most)
 {
@@ -110,7 +111,7 @@ purge_first(struct serve *serve, const struct now *now, uint32_t most)
 	if (may_purge(serve, slot_of_key(purge.key))) {
 		purge.digest = store_digest(serve->config.store, purge.key);
 		if (take_step(&purge, most))
-			return STEP_COST + (purge.is_last ? 0 : purge.fields);
+			return purge.is_last ? 1 : purge.fields;
 	}
 	if (purge_is_due(serve, now)) /* opening the set may have evicted the hash */
 		calendar_park_first(serve->shard);
@@ -123,13 +124,13 @@ purge_run(struct serve *serve, const struct now *now)
 	const uint32_t credit = serve->purge_credit < CREDIT_MAX ? (uint32_t)serve->purge_credit : CREDIT_MAX;
 	uint32_t left = reap_staging_allows(serve->shard, FIELDS_PER_ROUND);
 
-	serve->purge_credit = 0;
-	if (left == 0 || shard_is_installing(serve->shard) ||
+	if (left == 0 || must_wait(serve) || shard_is_installing(serve->shard) ||
 	    (MUTATED(&serve->config, FIELDS_ONLY_HIDDEN) && now->wall_ms % MS_PER_SEC > 20))
 		return;
+	serve->purge_credit = 0;
 	if (shard_is_watched(serve->shard))
 		shard_set_author(serve->shard, 0);
-	for (left += credit * (1 + STEP_COST); left > 0 && purge_is_due(serve, now);) {
+	for (left += credit; left > 0 && purge_is_due(serve, now);) {
 		const uint32_t cost = purge_first(serve, now, left < FIELDS_PER_STEP ? left : FIELDS_PER_STEP);
 
 		left -= cost < left ? cost : left;

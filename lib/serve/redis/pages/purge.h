@@ -4,7 +4,7 @@
  * Purpose: the removals are ordinary writes, so replicas, the log and tracking clients follow them. They come in front
  *   of a burst's requests, whose answers then wait for their commit. So a field that a client has missed does not
  *   return with a leader whose clock is behind, unless the purge has fallen behind.
- * Bounds: a round removes a few fields, and as many more as the last burst has given dates.
+ * Bounds: a round removes a few fields, and as many more as have got dates lately, so that it keeps up with writers.
  * Threads: the worker's lcore. Memory: the workspace of its attempt.
  */
 #ifndef SERVE_REDIS_PAGES_PURGE_H

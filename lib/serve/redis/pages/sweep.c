@@ -49,6 +49,7 @@ sweep_tick(struct serve *serve, const struct now *now)
 
 	if (now->mono_ns >= serve->recall_ns && !MUTATED(&serve->config, SUSPECTS_FORGOTTEN)) {
 		serve->recall_ns = now->mono_ns + RECALL_MS * NS_PER_MS;
+		serve->purge_credit = 0; /* an old one would make a single round long (purge.h) */
 		reap_recall(serve->shard);
 	}
 	for (; steps < STEPS_PER_TICK && taken > 0 && reap_next(serve->shard, &slot); steps += taken)
