@@ -6,7 +6,7 @@
 #include "collection/merge.h"
 #include "collection/xstream_flat.h"
 
-enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX };
+enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX, HIDDEN_MAX = 1024 };
 
 uint32_t
 flatten_flags(enum value_type type, const struct tree_head *head, uint64_t date_ms)
@@ -57,11 +57,13 @@ flatten_fields(struct paged_walk *walk, uint32_t *count, uint32_t len)
 	uint8_t *value = workspace_take(space, 2 * VALUE_LEN_MAX, 1), *at = value;
 	const uint32_t most = *count;
 	const bool is_dated = has_dates(walk->paged);
+	uint32_t hidden_left = HIDDEN_MAX;
 	struct paged_element field;
 
 	if (value && is_dated)
 		at = (uint8_t *)memcpy(at, DATED_HASH_MAGIC, DATED_MAGIC_LEN) + DATED_MAGIC_LEN;
-	for (*count = 0; value && *count < most && take_next(walk, *count == 0, &len, &field); ++*count) {
+	for (*count = 0; value && *count < most && paged_pass_hidden(walk, &hidden_left) &&
+	    take_next(walk, *count == 0, &len, &field); ++*count) {
 		const struct view name = field.element.member;
 
 		workspace_charge(space, WORK_PER_FIELD + (name.len + field.value.len) / 4);

@@ -16,7 +16,8 @@ uint32_t flatten_flags(enum value_type type, const struct tree_head *head, uint6
 bool flatten_fits(enum value_type type, const struct tree_head *head);
 /*
  * Takes up to *count elements of a walk, and sets *count to their number. It takes one, and more only within `len`
- * bytes, which is at most VALUE_LEN_MAX. The value is empty after a fault.
+ * bytes, which is at most VALUE_LEN_MAX. The value is empty after a fault. Many hidden fields end it early,
+ * even before the first element.
  */
 struct view flatten_walk(struct paged_walk *walk, uint32_t *count, uint32_t len);
 /* All elements of a collection that fits. */

@@ -414,6 +414,17 @@ paged_next(struct paged_walk *walk, bool backwards, struct paged_element *elemen
 	return false;
 }
 
+bool
+paged_pass_hidden(struct paged_walk *walk, uint32_t *most)
+{
+	struct paged_element field;
+
+	for (; walk->paged->hidden > 0 && *most > 0 && pass_element(walk, false, &field); --*most)
+		if (!is_hidden(walk->paged, field.element.member))
+			return pass_element(walk, true, &field);
+	return *most > 0;
+}
+
 void
 paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count)
 {

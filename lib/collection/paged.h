@@ -106,6 +106,9 @@ void paged_walk(struct paged_walk *walk, struct paged *paged, uint32_t rank);
 void paged_walk_on(struct paged_walk *walk, struct paged *paged, const struct tree_mark *mark);
 bool paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element);
 
+/* Passes the hidden fields in front of the next element. Returns false if that has used up *most. */
+bool paged_pass_hidden(struct paged_walk *walk, uint32_t *most);
+
 /* A scan returns each member that stays from its first call to its last exactly once. Not for lists. */
 struct paged_scan {
 	struct paged_walk walk;

@@ -11,9 +11,9 @@ from conftest import BUILD, ROOT
 
 import slipring
 
-# Other databases need a control plane, so tests/system/test_databases.py imports those.
+# Other databases and fields that expire need a control plane, so tests in tests/system import those.
 EXPORTS = sorted(path for path in glob.glob(os.path.join(ROOT, "tests/released/*/export.jsonl"))
-                 if "/released/databases-" not in path)
+                 if "/released/databases-" not in path and "/released/field-expiry-" not in path)
 
 
 def bytes_of(line, name):

@@ -88,10 +88,12 @@ def test_expired_fields_are_hidden_until_they_are_purged(machine):
     link, live = link_to(machine), names(range(40))
     store(link, "h", range(20), width=40000)
     store(link, "h", range(20, 40), "PXAT", FAR, width=40000)
-    store(link, "few", range(3))
-    date = now_ms() + 1500
+    for key in "few", "sparse":
+        store(link, key, range(3))
+    date = now_ms() + 2500
     for key in "h", "few", "spent":
         store(link, key, range(40, 80), "PXAT", date)
+    store(link, "sparse", range(3, 9003), "PXAT", date, width=200)
     with purge_held_up(machine):
         sleep_until(date)
         for reader in (link_to(machine) for _ in range(4)):
@@ -101,6 +103,7 @@ def test_expired_fields_are_hidden_until_they_are_purged(machine):
             assert reader.ask_all([[name, "h", "f40"] for name in ("HGET", "HEXISTS", "HSTRLEN")]) == [None, 0, 0]
             reads = {"EXISTS": 0, "TYPE": "none", "HLEN": 0, "HGETALL": [], "TTL": -2, "HRANDFIELD": None}
             assert {name: reader.ask(name, "spent") for name in reads} == reads
+        assert dates(link, "sparse") == expected((range(3), -1))
         assert link.ask("HMGET", "few", "f2", "f50", *["x" * 600000] * 2) == [b"f2", None, None, None]
         assert set(link.ask("HRANDFIELD", "few", -50)) == set(link.ask("HKEYS", "few")) == set(live[:3])
         cursor, scanned = None, []
@@ -108,7 +111,7 @@ def test_expired_fields_are_hidden_until_they_are_purged(machine):
             cursor, found = link.ask("HSCAN", "h", cursor or 0, "NOVALUES")
             scanned += found
         assert sorted(scanned) == sorted(live) and purged(link) == 0
-    wait_for(lambda: purged(link) == 120, PATIENCE, "the purge")
+    wait_for(lambda: purged(link) == 9120, PATIENCE, "the purge")
 
 
 def test_expiries_have_events_end_watches_and_invalidate_caches(machine):

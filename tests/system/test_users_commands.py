@@ -81,11 +81,16 @@ def test_a_reader_cannot_write_and_a_writer_cannot_read(connect):
     reader, writer = connect("reader"), connect("writer")
     for it in SAMPLES:
         if it.keys and "WRITE" in it.flags and it.name != "xreadgroup":  # as in Redis
-            check_denied(reader, [*it.words, *["SET", "u8", 0, 1] * (it.name == "bitfield")], KEY)
+            store = ["STORE", "own:{t}2"] * ("STORE_OPTION" in it.flags)
+            check_denied(reader, [*it.words, *["SET", "u8", 0, 1] * (it.name == "bitfield"), *store], KEY)
         if it.keys and not it.flags & {"BLIND", "METADATA"} and it.name != "set":
             check_denied(writer, it.words, KEY)
     for options in (("GET",), ("IFEQ", "kept"), ("EX", 9, "get")):
         check_denied(writer, ("SET", "own:{t}1", "new", *options), KEY)
+    for name in ("SORT", "SORT_RO"):
+        for option in ("BY", "GET"):
+            check_denied(reader, (name, "own:{t}none", option, "other:{t}*"), KEY)
+        assert reader.ask(name, "own:{t}none", "BY", "nothing", "GET", "#") == []
     assert reader.ask("GET", "own:{t}1") == "kept" and writer.ask("SET", "own:{t}1", "kept") == "OK"
 
 

@@ -86,7 +86,8 @@ def test_random_rules_mean_the_same_and_saved_files_load(machine, name):
         listed = [line.replace(" alldbs", "") for line in theirs.ask("ACL", "LIST")]
         assert ours.ask("ACL", "LIST") == listed and ours.ask("ACL", "USERS") == theirs.ask("ACL", "USERS")
         # Valkey checks only the database that the first two write to, and wants one for the third.
-        left_out = STRICTER | ({"copy", "move", "object|help"} if name == "valkey" else set())
+        # It lets a reader change expiries with the fourth.
+        left_out = STRICTER | ({"copy", "move", "object|help", "hgetex"} if name == "valkey" else set())
         known = [it for it in known_samples(theirs) if it.name not in left_out]
         for user in theirs.ask("ACL", "USERS"):
             expected = pairs(theirs.ask("ACL", "GETUSER", user))

@@ -161,7 +161,7 @@ resp_put_fields(struct resp_compose *c, enum resp_verb verb, const struct respon
 	}
 }
 
-/* HGETALL, HKEYS, HVALS. The fields of further parts count too. */
+/* HGETALL, HKEYS, HVALS. The fields of further parts count too, and any part may be empty. */
 void
 resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
 {
@@ -171,7 +171,7 @@ resp_compose_hash_all(struct resp_compose *c, const struct resp_run *run)
 
 	if (!read_hash(c, run, &hash))
 		return;
-	count = hash.len > 0 ? (uint64_t)hash_count(hash) + run->responses->offset : 0;
+	count = run->responses->status == OP_STATUS_OK ? (uint64_t)hash_count(hash) + run->responses->offset : 0;
 	if (verb == RESP_HGETALL)
 		resp_map(c, count);
 	else

@@ -2,7 +2,7 @@
  * syntax.c - the arguments of commands, as COMMAND DOCS tells them and redis-cli hints at them. In command.def:
  *   word       an argument; of type string, unless types[] knows the name; word/type tells it
  *   WORD       a token, as are * $ = ~; with an argument behind it, that argument's
- *   [x]        may be left out        x...       once or more often
+ *   [x]        may be left out        x...       once or more often; [WORD x]... repeats the token too
  *   (n: x|y)   one of them            {n: x y}   both, as one argument of name n
  */
 #include <ctype.h>
@@ -26,7 +26,7 @@ struct argument {
 	struct view name, token;
 	struct view type;
 	struct view parts;  /* of one of several, or of a block */
-	bool optional, multiple;
+	bool optional, multiple, repeats_token;
 };
 
 /* How far the first piece of `text` goes that ends with a byte of `ends` outside all brackets. */
@@ -76,9 +76,13 @@ take_argument(struct view *text)
 	uint8_t first = piece.data[0];
 
 	if (first == '[') {
-		piece = view_of(piece.data + 1, piece.len - 2);
+		const bool repeats = piece.data[piece.len - 1] == '.';
+
+		piece = view_of(piece.data + 1, piece.len - (repeats ? 5 : 2));
 		argument = take_argument(&piece);
 		argument.optional = true;
+		argument.multiple |= repeats;
+		argument.repeats_token = repeats && argument.token.len > 0;
 		return argument;
 	}
 	if (isupper(first) || strchr("*$=~", first)) {
@@ -135,11 +139,13 @@ put_argument(struct resp_compose *c, const struct argument *argument)
 	}
 	if (argument->optional || argument->multiple) {
 		resp_bulk_text(&c->out, "flags");
-		resp_set(c, (uint64_t)argument->optional + argument->multiple);
+		resp_set(c, (uint64_t)argument->optional + argument->multiple + argument->repeats_token);
 		if (argument->optional)
 			resp_simple(&c->out, "optional");
 		if (argument->multiple)
 			resp_simple(&c->out, "multiple");
+		if (argument->repeats_token)
+			resp_simple(&c->out, "multiple_token");
 	}
 	if (argument->parts.len > 0) {
 		resp_bulk_text(&c->out, "arguments");

@@ -15,6 +15,7 @@ enum { PART_LEN = 256 << 10, FIRST_PART_LEN = VALUE_LEN_MAX, SHARD_PART = 8, TIC
 /* Where a part begins. */
 struct part_start {
 	uint32_t left; /* elements of a range, or bytes */
+	bool has_mark; /* a part may have passed only hidden fields */
 	struct tree_mark mark;
 };
 
@@ -270,7 +271,7 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 		reply->coming.left = start.left - (space.fault == FAULT_NONE ? count : 0);
 		return space.fault == FAULT_NONE;
 	}
-	if (start.left == range->ranks.to - range->ranks.from)
+	if (!start.has_mark)
 		paged_walk(&walk, paged, range->backwards ? range->ranks.to : range->ranks.from);
 	else
 		paged_walk_on(&walk, paged, &start.mark);
@@ -280,7 +281,7 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 		count = write_elements(range, &walk, count, value);
 	if (space.fault != FAULT_NONE)
 		return false;
-	reply->coming = (struct part_start){ start.left - count, tree_mark_of(&walk.place) };
+	reply->coming = (struct part_start){ start.left - count, true, tree_mark_of(&walk.place) };
 	return true;
 }
 
