@@ -670,12 +670,8 @@ collection_change_expiry(struct collection *hash, struct view name, uint64_t dat
 
 	CHECK(date_ms == 0 || date_ms > space->source->date_ms);
 	collection_apply(hash);
-	if (!hash->paged) {
-		const bool has_changed = hash->has_changed;
-
+	if (!hash->paged)
 		open_pages(hash, space, hash->type, paged_create(space, hash->type, hash->value));
-		hash->has_changed = has_changed;
-	}
 	if (hash->paged)
 		hash->has_changed |= field_expiry_set(hash->paged, name, date_ms) != 0 || date_ms != 0;
 }

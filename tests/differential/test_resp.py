@@ -540,13 +540,13 @@ def test_client_list_tells_of_all_workers_and_of_silent_connections(pair):
 def test_the_document_names_every_command_that_is_not_spoken(pair):
     def told(end):
         for command in resp_ends.tree(end.ask("COMMAND"))[0]:
-            yield command[0], set(command[6])
-            yield from ((sub[0], set(sub[6])) for sub in command[9])
+            yield command[0]
+            yield from (sub[0] for sub in command[9])
 
     with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
         words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Differences")[0]))
-    spoken = dict(told(pair.node))
-    for name, _ in told(pair.redis):
+    spoken = set(told(pair.node))
+    for name in told(pair.redis):
         container, _, subcommand = name.upper().partition("|")
         if name not in spoken:
             assert (subcommand if container.lower() in spoken else container) in words, name

@@ -45,9 +45,7 @@ stream_store_and_wake(struct call *call, struct stream_key *key)
 int64_t
 stream_now(const struct call *call)
 {
-	const struct now *now = call->attempt->now;
-
-	return (int64_t)now_date_of(now, now->wall_ms);
+	return (int64_t)now_date(call->attempt->now);
 }
 
 int64_t
