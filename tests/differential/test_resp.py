@@ -57,7 +57,8 @@ class Commands:
         made = [self.any_case(made[0]), *made[1:]]
         if self.random.random() < 0.03:
             made = made[:-1] if len(made) > 2 and made[0].upper() != "SCAN" else made
-        if self.random.random() < 0.02 and made[0].upper() not in ("SCAN", "EVAL"):
+        # Redis 7.4 does not answer AUTH with an unknown user while it has earlier replies to send.
+        if self.random.random() < 0.02 and made[0].upper() not in ("SCAN", "EVAL", "AUTH"):
             # The number may become a time to live, where another argument was dropped: none that runs out while two ends are asked.
             made.append(self.pick([b"extra", TIMES[0], b"NX", b"GET"]))
         return made
