@@ -2,8 +2,8 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub insight acl collection store \
-  ring wire seal base
+LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub insight acl rdb collection \
+  store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)
 
@@ -96,7 +96,7 @@ endif
 
 # Packages are built with _FORTIFY_SOURCE, which ends a program for some calls that work without it. What is off the data path has it
 # in the release and tuned builds too, so that the tests meet the same.
-FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,backup machine rehearse) \
+FORTIFIED := lib/machine lib/control app/slipring $(addprefix app/slipring/,backup machine migrate rehearse) \
   app/slipringd $(addprefix app/slipringd/,api config persistence witness)
 ifneq ($(filter release tuned,$(FLAVOUR)$(findstring _FORTIFY_SOURCE,$(EXTRA_CFLAGS))),)
 $(call obj,$(wildcard $(FORTIFIED:%=%/*.c))): CFLAGS += -D_FORTIFY_SOURCE=2
@@ -114,7 +114,9 @@ CFLAGS_tests_differential = -I.
 CFLAGS_tests_fuzz = -Wno-missing-prototypes -I. -Iapp
 CFLAGS_bench = $(DPDK_CFLAGS) -I.
 CFLAGS_bench_generator = $(DPDK_CFLAGS) -I.
+CFLAGS_app_slipring = -Iapp
 CFLAGS_app_slipring_backup = -Iapp
+CFLAGS_app_slipring_migrate = -Iapp
 CFLAGS_app_slipring_machine = -Iapp
 CFLAGS_app_slipring_rehearse = -Iapp
 CFLAGS_app_slipringd = $(DPDK_CFLAGS) -Iapp
@@ -141,7 +143,7 @@ LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
 # lib/script/intern.c replaces a function of Lua, which is therefore static.
 LUA_LIBS := -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1.a -Wl,--wrap=luaS_newlstr
 # The last one seals packets between nodes; a program that does not is not made to load it.
-CORE_LIBS := $(LUA_LIBS) -lsodium -lxxhash -lpthread -lm -Wl,--push-state,--as-needed -lIPSec_MB -Wl,--pop-state
+CORE_LIBS := $(LUA_LIBS) -llzf -lsodium -lxxhash -lpthread -lm -Wl,--push-state,--as-needed -lIPSec_MB -Wl,--pop-state
 CONTROL_LIBS := -lmicrohttpd -lgnutls -ljansson
 
 # Programs. tests/unit and tests/fuzz link the pure core with the model leaves and no DPDK;
@@ -251,7 +253,7 @@ endif
 $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lzstd -ljansson $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lgnutls -lzstd -ljansson $(CORE_LIBS)
 
 .PRECIOUS: $(BUILD)/%.o $(BUILD)/%.a
 .SECONDARY:

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli.h"
 
@@ -34,10 +35,32 @@ cli_free(struct cli *cli)
 	}
 }
 
+/* A terminal's line may have a progress bar. */
+static void
+print_complaint(const char *text)
+{
+	char *shown = text_shown(text, strlen(text), "\n\t");
+
+	fprintf(stderr, "%sslipring: %s\n", isatty(STDERR_FILENO) ? "\r\033[K" : "", shown);
+	free(shown);
+}
+
+void
+cli_warn(const char *format, ...)
+{
+	char text[1024];
+	va_list arguments;
+
+	va_start(arguments, format);
+	vsnprintf(text, sizeof text, format, arguments);
+	va_end(arguments);
+	print_complaint(text);
+}
+
 int
 cli_fail(const struct cli *cli, int code, const char *format, ...)
 {
-	char text[1024], *shown;
+	char text[1024];
 	va_list arguments;
 
 	va_start(arguments, format);
@@ -53,9 +76,7 @@ cli_fail(const struct cli *cli, int code, const char *format, ...)
 		json_set_number(object, "exit", (uint64_t)code);
 		json_print(object);
 	} else {
-		shown = text_shown(text, strlen(text), "\n\t");
-		fprintf(stderr, "slipring: %s\n", shown);
-		free(shown);
+		print_complaint(text);
 	}
 	return code;
 }

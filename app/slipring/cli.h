@@ -37,6 +37,14 @@ struct complaint {
 	char text[1024];
 };
 
+/* The input of import, whose first bytes were read to tell its format. */
+struct cli_input {
+	bool is_open;
+	int fd;
+	uint8_t first[9];
+	uint32_t first_len;
+};
+
 /* What the options say, as options_parse leaves it. */
 struct cli {
 	const struct command *command;
@@ -76,7 +84,12 @@ struct cli {
 	uint32_t window;      /* operations in flight */
 	uint32_t interval_ms;
 	bool once;
-	bool overwrite;       /* restore */
+	bool overwrite;       /* restore, migrate */
+	struct cli_input input;
+	/* the commands of migrate/migrate.h */
+	const char *node_url;
+	bool rdb, dry_run, skip_unsupported, mirror, finish, verify;
+	uint32_t rdb_version; /* 0: the oldest that has the data */
 	uint32_t database;    /* keys, export */
 	bool node_knows_databases; /* its control plane has said so */
 	/* nic */
@@ -136,6 +149,8 @@ void options_each(const char *letters, void (*each)(const struct option_spec *sp
 
 /* "slipring: ..." on stderr, or {"error": ...} on stdout with --json; returns code. */
 int cli_fail(const struct cli *cli, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* The same on stderr, for what does not end the command. */
+void cli_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Why an operation failed. */
 const char *cli_why(const struct cli *cli, enum slipring_status status);
 /* The same for the native protocol, also while the control plane is open. Valid until the next call. */
@@ -229,6 +244,7 @@ int command_bench(struct cli *cli, int argc, char **argv);
 int command_top(struct cli *cli, int argc, char **argv);
 int command_import(struct cli *cli, int argc, char **argv);
 int command_export(struct cli *cli, int argc, char **argv);
+int command_migrate(struct cli *cli, int argc, char **argv);
 int command_backup(struct cli *cli, int argc, char **argv);
 int command_restore(struct cli *cli, int argc, char **argv);
 int command_status(struct cli *cli, int argc, char **argv);

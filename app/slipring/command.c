@@ -33,20 +33,32 @@ const struct command commands[] = {
 	  "For each key found: the key, a space, the length of the value, a newline, the\n"
 	  "value's bytes and a newline. Keys not found are named on standard error, and the\n"
 	  "exit status is then 1." },
-	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY", "FILE|-", "Store many keys from a file of JSON lines",
-	  "Each line is an object: key or key_base64, value or value_base64, and optionally flags,\n"
+	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY@0!", "FILE|-",
+	  "Store many keys from JSON lines, or from Redis' dump.rdb",
+	  "An RDB file of Redis or Valkey goes to the node's Redis port; a password for that comes from\n"
+	  "--node or $SLIPRING_PASSWORD. A regular file is checked first, so nothing is stored if it is\n"
+	  "damaged or has what a node cannot store.\n\n"
+	  "Otherwise each line is an object: key or key_base64, value or value_base64, and optionally flags,\n"
 	  "ttl_ms, expires_at_ms and database, as `slipring export` writes them. Expired lines are\n"
 	  "skipped. Up to --window writes are in flight at once. Keys over 250 bytes, and those outside\n"
 	  "database 0, go through the node's control plane.\n"
 	  "With --add, existing keys are not changed. The import stops at the first line that cannot\n"
 	  "be read or stored, and prints the --from value to resume with: all earlier lines were stored.\n\n"
 	  "  slipring export keys | slipring -H n2 import -" },
-	{ "export", command_export, 1, 1, WAY_NODE, "fx7UkAEY", "KEYFILE|-",
-	  "Print many keys with their values as JSON lines",
+	{ "export", command_export, 1, 1, WAY_NODE, "fx7UkAEY@%8", "KEYFILE|-",
+	  "Print many keys as JSON lines, or save all as an RDB file",
+	  "With --rdb, the argument is the file to write, or - for standard output.\n\n"
 	  "KEYFILE has one key per line (hexadecimal with --hex); empty lines are skipped. The output\n"
 	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
 	  "250 bytes, and those outside database 0, go through the node's control plane." },
+	{ "migrate", command_migrate, 1, 1, WAY_NOBODY, "HUkAEY@5=.?!", "redis://HOST[:PORT]",
+	  "Copy a running Redis or Valkey, and follow its changes",
+	  "The source may be any node of a Redis Cluster. The address may have USER:PASSWORD@ before\n"
+	  "the host, and rediss:// for TLS. Passwords can also come from $REDISCLI_AUTH for the source,\n"
+	  "and $SLIPRING_PASSWORD for the target. Nothing is written to the source.\n"
+	  "When all keys are copied, stop the source's writers, wait for \"Safe to switch\", end this\n"
+	  "command with Ctrl-C, and start the writers on the target." },
 	{ "backup", command_backup, 1, 1, WAY_BOTH, "", "FILE", "Save all items of a node or cluster in an archive",
 	  "Clients are served meanwhile. The archive has every key that exists during the whole backup,\n"
 	  "each as it was at some moment of it. If leaders change, the backup starts again; if the\n"

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "fetch.h"
+#include "migrate/migrate.h"
 
 struct export {
 	struct cli *cli;
@@ -149,6 +150,8 @@ command_export(struct cli *cli, int argc, char **argv)
 	int code;
 
 	(void)argc;
+	if (cli->rdb)
+		return export_rdb(cli, argv[0]);
 	export->cli = export->fetch.cli = cli;
 	if (!lines_open(cli, &export->lines, argv[0]))
 		return EXIT_USAGE;

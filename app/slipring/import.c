@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "migrate/migrate.h"
 #include "put.h"
 
 struct import {
@@ -126,6 +127,8 @@ command_import(struct cli *cli, int argc, char **argv)
 	struct import *import = cli_alloc(cli, sizeof *import);
 
 	(void)argc;
+	if (cli->rdb)
+		return import_rdb(cli, argv[0]);
 	import->cli = cli;
 	if (!lines_open(cli, &import->lines, argv[0]))
 		return EXIT_USAGE;

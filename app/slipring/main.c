@@ -6,6 +6,7 @@
 
 #include "base/release.h"
 #include "control.h"
+#include "migrate/migrate.h"
 #include "target.h"
 
 enum { TIMEOUT_MS = 2000, TRY_TIMEOUT_MS = 200 };
@@ -73,6 +74,15 @@ run(struct cli *cli, int argc, char **argv)
 		return cli_fail(cli, EXIT_USAGE, "%s takes %s%s; see slipring %s --help", command->name,
 		    command->synopsis[0] ? command->synopsis : "no arguments", argc > command->arguments_max ? " and no more" : "",
 		    command->name);
+	if (command->run == command_import && import_is_rdb(cli, argv[0]))
+		cli->rdb = true;
+	else if (!cli->rdb && command->run != command_migrate &&
+	    (cli->node_url || cli->dry_run || cli->skip_unsupported || cli->rdb_version))
+		return cli_fail(cli, EXIT_USAGE, "--node, --dry-run, --skip-unsupported and --rdb-version are for RDB files%s",
+		    command->run == command_export ? "; add --rdb" : cli->input.is_open ? ", and this is none" :
+		    ", and this one cannot be opened");
+	if (cli->rdb) /* that needs only the Redis port */
+		way = WAY_NOBODY;
 	/* Not for commands such as leave, which act on the node itself, nor to wait for a node that is starting. */
 	if (way == WAY_NODE || way == WAY_BOTH || (command->run == command_status && !cli->wait))
 		target_choose_stand_in(cli);

@@ -65,7 +65,15 @@ static const struct option_spec specs[] = {
 	{ '7', 'n', "database", "N", "the database of Redis clients, 0 to 15; default 0" },
 	{ 'm', 'm', "limit", "N", "list at most N entries" },
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
-	{ '5', 'O', "overwrite", NULL, "restore into a target that has keys, and replace their values" },
+	{ '5', 'O', "overwrite", NULL, "store into a target that has keys, and replace their values" },
+	{ '@', 'N', "node", "URL", "the node's Redis port, as redis://USER:PASSWORD@HOST:PORT; default: by --host" },
+	{ '%', 'R', "rdb", NULL, "write all keys as an RDB file, which Redis and Valkey load" },
+	{ '8', 'V', "rdb-version", "N", "10, 11 or 12 for Redis 7.0, 7.2 or 7.4, or 80 for Valkey 9; default: the oldest" },
+	{ '0', 'n', "dry-run", NULL, "store nothing; list what cannot be stored, and the memory needed" },
+	{ '!', 'S', "skip-unsupported", NULL, "leave out what cannot be stored, instead of stopping" },
+	{ '=', 'M', "mirror", NULL, "like --overwrite, and delete the keys that the source lacks" },
+	{ '.', 'F', "finish", NULL, "exit as soon as it is safe to switch" },
+	{ '?', 'v', "verify", NULL, "change nothing, and compare all keys of both sides" },
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
@@ -274,6 +282,25 @@ take_bench(struct cli *cli, int letter, const char *text)
 }
 
 static bool
+take_redis(struct cli *cli, int letter, const char *text)
+{
+	switch (letter) {
+	case '@': cli->node_url = text; return true;
+	case '%': return cli->rdb = true;
+	case '0': return cli->dry_run = true;
+	case '!': return cli->skip_unsupported = true;
+	case '=': return cli->mirror = true;
+	case '.': return cli->finish = true;
+	case '?': return cli->verify = true;
+	case '8':
+		cli->rdb_version = (uint32_t)atoi(text);
+		return (strlen(text) == 2 && ((cli->rdb_version >= 10 && cli->rdb_version <= 12) || cli->rdb_version == 80)) ||
+		    complain(cli, "rdb-version", text, "not 10, 11, 12 or 80");
+	default: return take_bench(cli, letter, text);
+	}
+}
+
+static bool
 take_many(struct cli *cli, int letter, const char *text)
 {
 	switch (letter) {
@@ -283,7 +310,7 @@ take_many(struct cli *cli, int letter, const char *text)
 	case 'O': return cli->once = true;
 	case '5': return cli->overwrite = true;
 	case '7': return take_u32(cli, "database", text, 0, DATABASE_COUNT - 1, &cli->database);
-	default: return take_bench(cli, letter, text);
+	default: return take_redis(cli, letter, text);
 	}
 }
 

@@ -53,9 +53,9 @@ find_host(struct cli *cli)
 		cli->host = "n1";
 }
 
-/* The first address of the kernel's at which a node serves the native protocol, from its list of sockets; or NULL. */
+/* The first address at which a node has a service, from its list of sockets; or NULL. */
 static const char *
-native_address(struct cli *cli, const json_t *sockets)
+service_address(struct cli *cli, const json_t *sockets, const char *service, bool of_kernel)
 {
 	const json_t *entry;
 	size_t i;
@@ -65,8 +65,8 @@ native_address(struct cli *cli, const json_t *sockets)
 		size_t size = strlen(local) + sizeof "127.0.0.1";
 		char *address;
 
-		if (!port || strcmp(json_text(entry, "service"), "native") != 0 ||
-		    !strstr(json_text(entry, "detail"), "kernel"))
+		if (!port || strcmp(json_text(entry, "service"), service) != 0 || local[0] == '/' ||
+		    (of_kernel && !strstr(json_text(entry, "detail"), "kernel")))
 			continue;
 		address = cli_alloc(cli, size);
 		if (strncmp(local, "0.0.0.0:", 8) == 0 || strncmp(local, "[::]:", 5) == 0)
@@ -174,7 +174,7 @@ find_local_node(struct cli *cli)
 		return true;
 	cli->control_at = path;
 	sockets = ask_quietly(cli, "/sockets");
-	address = native_address(cli, sockets);
+	address = service_address(cli, sockets, "native", true);
 	is_closed = !cli->host && json_is_array(sockets) && !has_native_port(sockets);
 	json_decref(sockets);
 	if (address)
@@ -230,4 +230,56 @@ target_find_host(struct cli *cli)
 	if (!find_local_node(cli))
 		return EXIT_UNREACHABLE;
 	return cli->host ? EXIT_OK : ask_for_host(cli);
+}
+
+/* The address that the node's control plane names, or NULL. */
+static const char *
+ask_for_resp(struct cli *cli, const char **scheme)
+{
+	json_t *sockets = ask_quietly(cli, "/sockets");
+	const char *address = NULL;
+
+	for (int try = 0; try < 4 && !address; try++) {
+		address = service_address(cli, sockets, try % 2 ? "resp-tls" : "resp", try < 2);
+		*scheme = address && try % 2 ? "rediss" : "redis";
+	}
+	json_decref(sockets);
+	return address;
+}
+
+/* A port behind --host is the native one, so a node on another machine is assumed to have Redis' own. */
+const char *
+target_find_resp(struct cli *cli)
+{
+	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL"), *scheme = "redis", *address = NULL;
+	char *path = cli_alloc(cli, PATH_MAX), *url = cli_alloc(cli, PATH_MAX);
+
+	target_choose_stand_in(cli);
+	if (!cli->host && host && host[0])
+		cli->host = host;
+	if (cli->host && !cli_split_port(cli))
+		return NULL;
+	if (!cli->control_at && !cli->host && where && where[0])
+		cli->control_at = where;
+	if (cli->port && cli->port != SLIPRING_PORT) {
+		cli_fail(cli, EXIT_USAGE, "that port is the native one, and this command needs the node's port for Redis "
+		    "clients; name it with --node redis://HOST:PORT");
+		return NULL;
+	}
+	if (!cli->control_at && !(cli->host && resolves(cli->host)) && control_find_socket(cli, path, PATH_MAX))
+		cli->control_at = path;
+	if (cli->control_at && cli->control_at[0] == '/' && !(cli->host && resolves(cli->host)))
+		address = ask_for_resp(cli, &scheme);
+	if (!address && !cli->host && resolves("n1"))
+		cli->host = "n1";
+	if (!address && !cli->host) {
+		cli_fail(cli, EXIT_USAGE, "no node with a port for Redis clients was found on this machine: start slipringd, "
+		    "or name one with --node redis://HOST:PORT");
+		return NULL;
+	}
+	if (address)
+		snprintf(url, PATH_MAX, "%s://%s", scheme, address);
+	else
+		snprintf(url, PATH_MAX, strchr(cli->host, ':') ? "redis://[%s]" : "redis://%s", cli->host);
+	return url;
 }

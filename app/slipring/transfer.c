@@ -20,12 +20,14 @@ lines_open(struct cli *cli, struct lines *lines, const char *name)
 	struct stat facts;
 
 	*lines = (struct lines){ .name = standard ? "standard input" : name, .cache = cli->cache,
-		.fd = standard ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC) };
+		.fd = cli->input.is_open ? cli->input.fd : standard ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC),
+		.unread_len = cli->input.first_len };
 	if (lines->fd < 0)
 		return cli_fail(cli, EXIT_USAGE, "%s: %s", name, strerror(errno)) == EXIT_OK;
 	if (fstat(lines->fd, &facts) == 0 && S_ISREG(facts.st_mode))
 		lines->size = (uint64_t)facts.st_size;
 	lines->bytes = cli_alloc(cli, INPUT_SIZE);
+	memcpy(lines->bytes, cli->input.first, lines->unread_len);
 	lines->input = cli_alloc(cli, TEXTFILE_ROOM(INPUT_SIZE));
 	lines->text = cli_alloc(cli, LINE_SIZE_MAX + 1);
 	return true;
@@ -46,17 +48,21 @@ static ssize_t
 read_bytes(struct lines *lines)
 {
 	struct pollfd input = { lines->fd, POLLIN, 0 };
+	const size_t ahead = lines->unread_len;
 	ssize_t count;
 
+	lines->unread_len = 0;
 	if (poll(&input, 1, 0) == 0) {
+		if (ahead > 0)
+			return (ssize_t)ahead;
 		slipring_flush(lines->cache);
 		if (lines->before_wait)
 			lines->before_wait(lines->context);
 	}
 	do
-		count = interrupted() ? 0 : read(lines->fd, lines->bytes, INPUT_SIZE);
+		count = interrupted() ? 0 : read(lines->fd, lines->bytes + ahead, INPUT_SIZE - ahead);
 	while (count < 0 && errno == EINTR);
-	return count;
+	return count < 0 ? count : count + (ssize_t)ahead;
 }
 
 /* More text. LINE_END: there is none; LINE_BAD tells the problem. */

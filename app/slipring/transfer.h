@@ -34,6 +34,7 @@ struct lines {
 	void *context;
 	struct textfile file;
 	char *bytes;      /* as they were read */
+	size_t unread_len; /* of them, that were read before it was opened */
 	char *input;      /* text read ahead: begin..end-1 */
 	size_t begin, end;
 	char *text;       /* the line last read, without its newline; NUL-terminated */

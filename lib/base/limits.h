@@ -30,6 +30,8 @@ enum {
 	VALUE_LEN_MAX = 1 << 20,
 	/* Of a Redis client's string, in pages. One step writes it, and its command is in memory meanwhile. */
 	STRING_LEN_MAX = 64 << 20,
+	/* Of RESTORE: such a string, with its length and a footer. */
+	PAYLOAD_LEN_MAX = STRING_LEN_MAX + 16,
 	/* Of commands that run as one step: such a string with what surrounds it, and the source of a script. */
 	LONG_TEXT_MAX = STRING_LEN_MAX + 2 * VALUE_LEN_MAX,
 

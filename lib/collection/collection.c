@@ -529,6 +529,20 @@ collection_find_field(struct collection *hash, struct view name, struct view *va
 	return spot.to > spot.from;
 }
 
+void
+collection_put_in_pages(struct collection *collection, const struct paged_element *element)
+{
+	struct paged *paged = collection->paged;
+
+	CHECK(paged && collection->edit_count == 0);
+	if (type_has(collection->type, TRAIT_MEMBERS))
+		paged_put(paged, element);
+	else
+		paged_insert_at(paged, paged_count(paged), element->element.member);
+	collection->count = collection->applied_count = paged_count(paged);
+	collection->has_changed = true;
+}
+
 static bool
 note_field(struct collection *hash, struct view name, struct view value)
 {
@@ -538,9 +552,7 @@ note_field(struct collection *hash, struct view name, struct view value)
 	struct edit state;
 
 	if (noted && hash->paged && hash->edit_count == 0) { /* a note would cost a second search */
-		paged_put(hash->paged, &field);
-		hash->count = hash->applied_count = paged_count(hash->paged);
-		hash->has_changed = true;
+		collection_put_in_pages(hash, &field);
 	} else if (noted && look_up(hash, name, &state, &old)) {
 		hash->count += !state.is_present;
 		hash->flat_len += len;

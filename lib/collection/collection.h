@@ -73,6 +73,8 @@ bool collection_put(struct collection *collection, struct view member, double sc
 /* The same two for a hash. A put is a change even if the field has that value, as in Redis. */
 bool collection_find_field(struct collection *hash, struct view name, struct view *value);
 bool collection_put_field(struct collection *hash, struct view name, struct view value);
+/* Puts or appends an element at once, without borrowing it. For a collection with pages and without noted changes. */
+void collection_put_in_pages(struct collection *collection, const struct paged_element *element);
 /* Returns whether it was there. */
 bool collection_remove(struct collection *collection, struct view member);
 /* How many elements of a sorted set are in front of a bound. */

@@ -352,14 +352,16 @@ xlist_pending(struct xlist *list, struct xstream *stream, const struct xgroup *g
 }
 
 void
-xlist_skip_to_last(struct xlist *list)
+xlist_skip(struct xlist *list, uint32_t count)
 {
-	const uint32_t end = tree_rank(&list->place) + list->left;
+	const uint32_t rank = tree_rank(&list->place);
 
-	if (list->left == 0 || end > list->stream->records.count)
-		return;
-	tree_seek_rank(&list->place, &list->stream->records, end - 1);
-	list->left = 1;
+	if (count >= list->left) {
+		list->left = 0;
+	} else if (count > 0 && rank + list->left <= list->stream->records.count) {
+		tree_seek_rank(&list->place, &list->stream->records, rank + count);
+		list->left -= count;
+	}
 }
 
 static bool

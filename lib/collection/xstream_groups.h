@@ -69,8 +69,8 @@ uint32_t xlist_groups(struct xlist *list, struct xstream *stream);
 uint32_t xlist_consumers(struct xlist *list, struct xstream *stream, const struct xgroup *group);
 uint32_t xlist_pending(struct xlist *list, struct xstream *stream, const struct xgroup *group,
     const struct xconsumer *consumer, struct xid from, struct xid to);
-/* Goes on to the last record of a list that has any. */
-void xlist_skip_to_last(struct xlist *list);
+/* Passes so many records, or all. */
+void xlist_skip(struct xlist *list, uint32_t count);
 /* These return false at the end, and after a fault. */
 bool xlist_next_group(struct xlist *list, struct xgroup *group);
 bool xlist_next_consumer(struct xlist *list, struct xconsumer *consumer);

@@ -401,3 +401,9 @@ write_set_growth(const struct write_set *set, const struct now *now, uint8_t dat
 	}
 	return growth;
 }
+
+uint64_t
+write_set_version(const struct write_set *set)
+{
+	return set->version;
+}

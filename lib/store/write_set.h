@@ -78,6 +78,8 @@ bool write_set_weigh(struct write_set *set, const struct now *now) ON_WORKER;
 uint32_t write_set_new_keys(const struct write_set *set);
 /* Checks that the set can be committed, with room for one more staged write. No write may follow. */
 enum write_set_state write_set_prepare(struct write_set *set, const struct now *now) ON_WORKER;
+/* That its items get, once it is prepared. */
+uint64_t write_set_version(const struct write_set *set);
 /* Publishes or stages the prepared writes as one step, and closes the set. */
 void write_set_commit(struct write_set *set, const struct now *now) ON_WORKER;
 void write_set_abort(struct write_set *set) ON_WORKER;

@@ -32,7 +32,7 @@ FROM ${BASE}
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       curl ibverbs-providers libatomic1 libbpf1 libbsd0 libipsec-mb1 libjansson4 libjemalloc2 libmicrohttpd12 \
-      libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 \
+      liblzf1 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 slipring \
  && useradd --uid 10001 --gid slipring --no-log-init --home-dir /var/lib/slipring --shell /usr/sbin/nologin slipring \

@@ -16,7 +16,9 @@ stores_strings(enum resp_verb verb)
 enum resp_reply_code
 resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command, uint32_t argument_len)
 {
-	const bool takes_strings =
+	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
+	    command->verb == RESP_SLIPRING_LOAD;
+	const bool takes_strings = restores ||
 	    stores_strings(command->verb) || command->verb == RESP_DELIFEQ || (command->flags & RESP_FLAG_SCRIPT);
 
 	if (argument_len <= VALUE_LEN_MAX)
@@ -26,7 +28,9 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 	if (!takes_strings)
 		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
 		    RESP_REPLY_ARGUMENT_TOO_LARGE;
-	if (argument_len > STRING_LEN_MAX)
+	if (restores && argument_len > PAYLOAD_LEN_MAX)
+		return RESP_REPLY_PAYLOAD_TOO_LARGE;
+	if (!restores && argument_len > STRING_LEN_MAX)
 		return RESP_REPLY_TOO_LARGE;
 	return resp_has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;
 }

@@ -226,7 +226,8 @@ is_elsewhere(const struct resp_parse *p)
 	const struct stream_facts *facts = p->pass->facts;
 	uint32_t first;
 
-	if (!facts->ring || !facts->redirect || (p->state->mode & RESP_MODE_ASKING))
+	if (!facts->ring || !facts->redirect || (p->state->mode & RESP_MODE_ASKING) ||
+	    p->command->verb == RESP_RESTORE_ASKING)
 		return false;
 	first = resp_first_key(p->command, &p->args);
 	return first > 0 && resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
@@ -765,12 +766,15 @@ parse_general(struct stream_pass *pass)
 static void
 name_long_texts(struct stream_pass *pass, const struct resp_memory *memory)
 {
-	for (struct request *request = pass->requests; request < pass->requests + pass->count; request++) {
-		const uintptr_t at = (uintptr_t)request->value.data;
+	const struct resp_piece *const pieces[] = { &memory->text, &memory->expanded, &memory->made };
 
-		if (request->value.len > VALUE_LEN_MAX)
-			request->text = at - (uintptr_t)memory->text.bytes < memory->text.size ? memory->text.text :
-			    at - (uintptr_t)memory->expanded.bytes < memory->expanded.size ? memory->expanded.text : NULL;
+	for (struct request *request = pass->requests; request < pass->requests + pass->count; request++) {
+		if (request->value.len <= VALUE_LEN_MAX)
+			continue;
+		request->text = NULL;
+		for (size_t i = 0; i < sizeof pieces / sizeof(struct resp_piece *); i++)
+			if ((uintptr_t)request->value.data - (uintptr_t)pieces[i]->bytes < pieces[i]->size)
+				request->text = pieces[i]->text;
 	}
 }
 
@@ -786,7 +790,7 @@ parse_with_prefixes(struct stream_pass *pass)
 		pass->requests[i].database = state->database;
 	if (!is_done)
 		parse_general(pass);
-	if (state->memory && (state->memory->text.text || state->memory->expanded.text))
+	if (state->memory && (state->memory->text.text || state->memory->expanded.text || state->memory->made.text))
 		name_long_texts(pass, state->memory);
 	resp_prefix_keys(pass);
 }

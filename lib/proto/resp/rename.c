@@ -18,15 +18,18 @@
  * Rejected: deleting first. The value would be lost if the node ended between the two steps. A loser would also be
  * answered before the destination is stored, and its next write to that key would be overwritten.
  * A large collection keeps its pages within a slot. Into another slot it travels as a flat value (proto/flat.h). One
- * that is too large for that can only go where one writer has both slots.
+ * that is too large for that keeps them where one writer has both slots, and otherwise travels as a payload of DUMP,
+ * between steps 2 and 3 (rename_large.h).
  * A read is not replicated. So if it finds no item, a guard confirms the miss, which removes the key on replicas too.
  */
 #include "proto/flat.h"
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate/delegate.h"
+#include "proto/resp/delegate/single.h"
+#include "proto/resp/length.h"
+#include "proto/resp/rename_large.h"
 #include "ring/slot.h"
 
-enum { READING, CLAIMING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
+enum { READING, CLAIMING, FETCHING, STORING, DELETING, CONFIRMING_MISS, UNDOING };
 enum { TRIES_MAX = 8, GUARDED_REQUESTS = 3 };
 /* A destination that keeps changing is overwritten unconditionally after this many tries. */
 enum { CONDITIONAL_TRIES_MAX = 4 };
@@ -53,6 +56,12 @@ static enum resp_span
 span_of(const struct resp_parse *p)
 {
 	return resp_span_of_keys(p, 1, 1, 2);
+}
+
+static bool
+is_one_step(const struct resp_parse *p)
+{
+	return resp_has_one_owner(span_of(p)) && !p->state->memory->rename.takes_passes;
 }
 
 static void
@@ -94,7 +103,7 @@ static void
 ask_read(struct resp_parse *p, const struct resp_memory *memory)
 {
 	ask_item(p, p->args.at[1]);
-	if (memory->rename.stored_version == 0 && !resp_has_one_owner(span_of(p)))
+	if (memory->rename.stored_version == 0 && !is_one_step(p))
 		ask_item(p, p->args.at[2]);
 }
 
@@ -107,17 +116,26 @@ ask_claim(struct resp_parse *p, const struct resp_piece *made)
 	guard->version = found_in(made)->version;
 }
 
+/* The version that the destination must have, which is 0 for a missing key; or NULL. */
+static const uint64_t *
+expected_version(const struct resp_memory *memory)
+{
+	if (memory->rename.stored_version != 0)
+		return &memory->rename.stored_version;
+	return memory->replaced.len > 0 ? &found_in(&memory->replaced)->version : NULL;
+}
+
 static void
 ask_store(struct resp_parse *p, const struct resp_memory *memory)
 {
-	struct request *request = ask_set(p, &memory->made);
+	const uint64_t *version = expected_version(memory);
 
-	if (memory->rename.stored_version != 0)
-		require_version(request, memory->rename.stored_version);
-	else if (memory->replaced.len > 0 && found_in(&memory->replaced)->version != 0)
-		require_version(request, found_in(&memory->replaced)->version);
-	else if (memory->replaced.len > 0)
-		request->flags = REQUEST_ADD;
+	if (memory->rename.is_large)
+		rename_ask_restore(p, version);
+	else if (version && *version != 0)
+		require_version(ask_set(p, &memory->made), *version);
+	else
+		ask_set(p, &memory->made)->flags = version ? REQUEST_ADD : 0;
 }
 
 static void
@@ -161,7 +179,9 @@ resp_parse_rename(struct resp_parse *p)
 		resp_key_request(p, OP_GUARD, p->args.at[1]);
 	else if (memory->phase == CLAIMING)
 		ask_claim(p, &memory->made);
-	else if (memory->phase == STORING && resp_has_one_owner(span_of(p)))
+	else if (memory->phase == FETCHING)
+		rename_ask_payload(p);
+	else if (memory->phase == STORING && is_one_step(p))
 		ask_guarded_move(p, &memory->made);
 	else if (memory->phase == STORING)
 		ask_store(p, memory);
@@ -171,9 +191,9 @@ resp_parse_rename(struct resp_parse *p)
 		ask_undo(p, memory);
 }
 
-/* Copies an item into a piece. If memory is short, returns false and leaves the piece empty. */
+/* Copies an item into a piece, with room behind it. If memory is short, returns false and leaves the piece empty. */
 static bool
-keep_item(struct resp_compose *c, struct resp_piece *piece, const struct response *response)
+keep_item(struct resp_compose *c, struct resp_piece *piece, const struct response *response, uint32_t spare_len)
 {
 	struct found found = { 0 };
 	struct view value = { 0 };
@@ -182,8 +202,8 @@ keep_item(struct resp_compose *c, struct resp_piece *piece, const struct respons
 		found = (struct found){ response->version, response->expiry_ms, response->client_flags };
 		value = response->value;
 	}
-	piece->len = 0;
-	return resp_piece_reserve(piece, c->reply->blocks, sizeof found + value.len) &&
+	resp_piece_give(piece, c->reply->blocks);
+	return resp_piece_reserve(piece, c->reply->blocks, sizeof found + value.len + spare_len) &&
 	    resp_piece_add(piece, c->reply->blocks, &found, sizeof found) &&
 	    resp_piece_add(piece, c->reply->blocks, value.data, value.len);
 }
@@ -253,7 +273,7 @@ on_destination_read(struct resp_compose *c, const struct response *response)
 	if (error != RESP_REPLY_COUNT)
 		fail_rename(c, error);
 	else if (memory->ends < CONDITIONAL_TRIES_MAX && !has_head(response) &&
-	    !keep_item(c, &memory->replaced, response))
+	    !keep_item(c, &memory->replaced, response, 0))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 }
 
@@ -261,21 +281,27 @@ static void
 on_read(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
+	struct resp_rename *rename = &memory->rename;
 	struct resp_args args;
 
 	resp_args_of(c, run, &args);
+	rename->is_large =
+	    has_head(run->responses) && (run->requests->flags & REQUEST_FLAT) && !c->reply->facts->one_writer;
+	rename->command_at = rename->parts_left = 0;
 	if (run->responses->status != OP_STATUS_OK)
 		memory->phase = CONFIRMING_MISS;
 	else if (view_equal(args.at[1], args.at[2]))
 		end_with_reply(c, RESP_REPLY_OK);
-	else if (has_head(run->responses) && (run->requests->flags & REQUEST_FLAT) && !c->reply->facts->one_writer)
-		fail_rename(c, RESP_REPLY_RENAME_TOO_LARGE);
-	else if (!keep_item(c, &memory->made, run->responses))
+	else if (rename->is_large && resp_has_older_members(c->reply->facts))
+		fail_rename(c, RESP_REPLY_RENAME_LATER);
+	else if (!keep_item(c, &memory->made, run->responses, rename->is_large ? RENAME_ASKING_LEN : 0))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 	else if (run->count > 1)
 		on_destination_read(c, &run->responses[1]);
+	else if (rename->is_large && rename->stored_version == 0)
+		rename->takes_passes = true; /* one worker has both keys, but cannot move this value in one step */
 	else
-		memory->phase = STORING;
+		memory->phase = rename->is_large ? FETCHING : STORING;
 }
 
 static bool
@@ -297,8 +323,22 @@ on_claimed(struct resp_compose *c, uint8_t status)
 		read_again(c);
 	} else if (!held_by_other || !waits_for_claim(&memory->rename, c->reply->now->mono_ns)) {
 		memory->rename.claimed_version = version;
-		memory->phase = STORING;
+		memory->phase = memory->rename.is_large ? FETCHING : STORING;
 	}
+}
+
+static void
+on_fetched(struct resp_compose *c, const struct resp_run *run)
+{
+	struct resp_memory *memory = c->state->memory;
+	const enum resp_reply_code error = rename_take_payload(c, run, found_in(&memory->made)->expiry_ms);
+
+	if (error == RESP_REPLY_NO_SUCH_KEY)
+		read_again(c);
+	else if (error != RESP_REPLY_COUNT)
+		fail_rename(c, error);
+	else if (rename_has_payload(&memory->rename))
+		memory->phase = STORING;
 }
 
 static void
@@ -317,6 +357,23 @@ on_stored(struct resp_compose *c, const struct response *response)
 }
 
 static void
+on_restored(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct response stored = rename_take_restore(run->responses);
+
+	if (stored.status == OP_STATUS_OUTCOME_UNKNOWN) {
+		end_with_reply(c, RESP_REPLY_OWNER_TIMEOUT);
+	} else if (stored.status != OP_STATUS_BAD_REQUEST) {
+		on_stored(c, &stored);
+	} else if (c->state->memory->rename.stored_version != 0) {
+		fail_rename(c, RESP_REPLY_FAILED);
+	} else {
+		resp_put_value(&c->out, &stored);
+		end_rename(c);
+	}
+}
+
+static void
 on_guarded(struct resp_compose *c, const struct resp_run *run)
 {
 	if (run->responses->status == OP_STATUS_CHANGED)
@@ -331,8 +388,10 @@ void
 resp_compose_rename(struct resp_compose *c, const struct resp_run *run)
 {
 	uint8_t status = run->responses->status;
-	enum resp_reply_code error = resp_error_of(status);
 	const struct resp_memory *memory = c->state->memory;
+	const bool is_step = memory->rename.is_large && (memory->phase == FETCHING || memory->phase == STORING);
+	enum resp_reply_code error =
+	    is_step && status == OP_STATUS_OVER_LIMIT ? resp_describe_limit(run) : resp_error_of(status);
 
 	if (run->count == GUARDED_REQUESTS)
 		on_guarded(c, run);
@@ -350,6 +409,10 @@ resp_compose_rename(struct resp_compose *c, const struct resp_run *run)
 		on_read(c, run);
 	else if (memory->phase == CLAIMING)
 		on_claimed(c, status);
+	else if (memory->phase == FETCHING)
+		on_fetched(c, run);
+	else if (is_step)
+		on_restored(c, run);
 	else if (memory->phase == STORING)
 		on_stored(c, run->responses);
 	else if (status == OP_STATUS_CHANGED || status == OP_STATUS_EXISTS)

@@ -189,6 +189,12 @@ struct resp_rename {
 	uint64_t stored_version;  /* of the item that it has stored at the destination, or 0 */
 	uint64_t wait_until_ns;   /* when it stops waiting for the claim of another RENAME */
 	uint32_t polls;           /* times that it has found such a claim */
+	/* of a large value (rename_large.h) */
+	uint32_t command_at;      /* in `made`; 0: no payload has come yet */
+	uint64_t handle;
+	uint32_t parts_left;
+	bool is_large;
+	bool takes_passes;        /* although one worker has both keys */
 };
 
 /* What is known of commands that may be delegated (delegate/delegate.h). All zero: there are none yet. */

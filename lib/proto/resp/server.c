@@ -80,6 +80,8 @@ server(struct info *info)
 	line(info, "arch_bits", 64);
 	line(info, "process_id", info->facts->process_id);
 	line_run_id(info);
+	if (info->facts->ring) /* slipring migrate notices by this line that a member has failed or restarted */
+		line(info, "slipring_epoch", info->facts->ring->topology.epoch);
 	line(info, "tcp_port", info->facts->resp_port ? info->facts->resp_port : info->facts->resp_tls_port);
 	line(info, "server_time_usec", now_date_of(info->now, info->now->wall_ms) * 1000);
 	line(info, "uptime_in_seconds", uptime_s(info));

@@ -46,7 +46,8 @@ key_events_of(const struct key_write *write, enum keyspace_event events[KEY_EVEN
 	/* Its expiry may have passed already. The key is there all the same, and will be reported as expired. */
 	const bool is_set = is_done && request->op == OP_SET && write->named == KEY_EVENT_NONE;
 	/* Redis deletes the destination first. */
-	const bool is_anew = is_done && (write->named == KEY_EVENT_RENAME_TO || write->named == KEY_EVENT_COPY_TO);
+	const bool is_anew = is_done && (write->named == KEY_EVENT_RENAME_TO || write->named == KEY_EVENT_COPY_TO ||
+	    write->named == KEY_EVENT_RESTORE);
 	uint32_t count = 0;
 
 	if (is_anew || (!write->before && (write->after || is_set)))

@@ -36,6 +36,7 @@ categories_of_subject(const struct resp_command *command)
 	case RESP_DBSIZE:
 		return OF(KEYSPACE);
 	case RESP_FLUSHALL: case RESP_FLUSHDB: case RESP_KEYS:
+	case RESP_RESTORE: case RESP_RESTORE_ASKING: case RESP_SLIPRING_LOAD:
 		return OF(KEYSPACE) | OF(DANGEROUS);
 	case RESP_SORT: case RESP_SORT_RO:
 		return OF(SET) | OF(SORTED_SET) | OF(LIST) | OF(DANGEROUS);

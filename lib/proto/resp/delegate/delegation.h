@@ -35,12 +35,13 @@ struct delegation {
 	bool is_one_command;    /* so a range of a collection can be the end of the reply */
 	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */
 	bool takes_accesses;    /* the response is to name the keys that were read and written (accessed.h) */
+	bool takes_version;     /* the reply is followed by the u64 version of the step's writes (rename_large.h) */
 	bool feeds_waiters;     /* only for the sender (serve_first.h) */
 };
 
 enum delegation_bit {
 	DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
-	DELEGATION_ACCESSES, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
+	DELEGATION_ACCESSES, DELEGATION_VERSION, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
 };
 
 /*
@@ -62,7 +63,7 @@ delegation_of(const struct request *request)
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
 		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR,
-		.user = request->initial };
+		.takes_version = bits >> DELEGATION_VERSION & 1, .user = request->initial };
 }
 
 static inline void
@@ -81,6 +82,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	    (uint32_t)delegation->is_one_command << DELEGATION_ONE |
 	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT |
 	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
+	    (uint32_t)delegation->takes_version << DELEGATION_VERSION |
 	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES | delegation->author << DELEGATION_AUTHOR;
 	request->version = delegation->try;
 	request->initial = delegation->user;

@@ -69,8 +69,8 @@ resp_parse_handled(struct resp_parse *p)
 		resp_delegate_handled(p);
 }
 
-static enum resp_reply_code
-describe_limit(const struct resp_run *run)
+enum resp_reply_code
+resp_describe_limit(const struct resp_run *run)
 {
 	if (step_limit_is_bound(run->responses->number))
 		return resp_bound_reply(run->responses->number, false);
@@ -105,7 +105,7 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 	if (run->requests->local != RESP_REPLY_SINGLE)
 		resp_compose_hash_operation(c, run);
 	else if (response->status == OP_STATUS_OVER_LIMIT)
-		resp_reply(c, describe_limit(run));
+		resp_reply(c, resp_describe_limit(run));
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
 		resp_reply(c, level_error(run->command));
 	else if (!resp_failed(c, response))

@@ -51,7 +51,7 @@ has_parts(const struct resp_run *run)
 {
 	const struct request *request = run->requests;
 
-	if (!response_has_parts(run->responses))
+	if (!response_has_parts(run->responses) || run->command->verb == RESP_RENAME) /* see rename_large.h */
 		return false;
 	if (op_is_delegated(request->op))
 		return delegation_of(request).takes_parts;

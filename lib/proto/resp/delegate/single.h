@@ -19,6 +19,8 @@
 enum resp_reply_code resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring);
 /* Makes the request for the command at hand, which is no script. Returns NULL if it is refused, or must wait. */
 struct request *resp_delegate_handled(struct resp_parse *p);
+/* The error for a response to such a request that is OVER_LIMIT. */
+enum resp_reply_code resp_describe_limit(const struct resp_run *run);
 
 /* At least the length of a command as a RESP array. */
 uint64_t resp_single_len(const struct resp_args *args);

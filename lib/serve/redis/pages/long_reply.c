@@ -17,6 +17,7 @@ struct part_start {
 	uint32_t left; /* elements of a range, or bytes */
 	bool has_mark; /* a part may have passed only hidden fields */
 	struct tree_mark mark;
+	struct dump_cursor dump;
 };
 
 struct long_reply {
@@ -114,6 +115,8 @@ open_range(struct long_reply *reply, const struct now *now, const struct long_ra
 		return false;
 	reply->range = *range;
 	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
+	reply->last.dump = reply->coming.dump = range->dump;
+	reply->source.date_ms = range->date_ms;
 	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name);
 	return reply->snapshot != NULL;
 }
@@ -138,7 +141,8 @@ long_reply_open(struct serve *serve, const struct now *now, const struct long_ra
 bool
 long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
 {
-	return open_range(add_own_reply(attempt), attempt->storage.now, range);
+	return open_range(attempt->long_reply ? attempt->long_reply : add_own_reply(attempt), attempt->storage.now,
+	    range);
 }
 
 bool
@@ -250,6 +254,29 @@ write_string_part(struct attempt *attempt, struct long_reply *reply, struct view
 
 /* Likewise. */
 static ON_WORKER bool
+write_dump_part(struct attempt *attempt, struct long_reply *reply, struct view *value)
+{
+	struct workspace space = attempt_workspace(attempt);
+	struct dump_cursor cursor = reply->last.dump;
+	uint8_t *room = workspace_take(&space, DUMP_ROOM, 1);
+	struct dump_source source;
+
+	space.source = &reply->source;
+	dump_open(&source, &space, reply->range.type, &reply->range.head, view_of(NULL, 0));
+	*value = view_of(room, room ? dump_write_part(&source, &cursor, room) : 0);
+	if (space.fault != FAULT_NONE)
+		return false;
+	CHECK((cursor.phase == DUMP_ENDED) == (reply->last.left == 1) && value->len <= VALUE_LEN_MAX - 2);
+	if (cursor.phase == DUMP_ENDED) {
+		memcpy(room + value->len, "\r\n", 2);
+		value->len += 2;
+	}
+	reply->coming = (struct part_start){ reply->last.left - 1, .dump = cursor };
+	return true;
+}
+
+/* Likewise. */
+static ON_WORKER bool
 write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
 {
 	const struct long_range *range = &reply->range;
@@ -281,8 +308,17 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 		count = write_elements(range, &walk, count, value);
 	if (space.fault != FAULT_NONE)
 		return false;
-	reply->coming = (struct part_start){ start.left - count, true, tree_mark_of(&walk.place) };
+	reply->coming = (struct part_start){ start.left - count, true, .mark = tree_mark_of(&walk.place) };
 	return true;
+}
+
+static ON_WORKER bool
+write_from_snapshot(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
+{
+	if (reply->range.is_dump)
+		return write_dump_part(attempt, reply, value);
+	return reply->range.type == TYPE_STRING ? write_string_part(attempt, reply, value) :
+	    write_range_part(attempt, reply, most, value);
 }
 
 static struct long_reply *
@@ -302,7 +338,8 @@ long_reply_string_part_len(const struct long_replies *replies, const struct requ
 {
 	const struct long_reply *reply = find_reply(replies, request);
 
-	return reply && reply->snapshot && reply->range.type == TYPE_STRING ? byte_part_len(reply) : 0;
+	return reply && reply->snapshot && reply->range.type == TYPE_STRING && !reply->range.is_dump ?
+	    byte_part_len(reply) : 0;
 }
 
 void
@@ -320,8 +357,7 @@ long_reply_write_part(struct attempt *attempt, const struct request *request, st
 
 		value = view_of(reply->bytes + reply->len - left, byte_part_len(reply));
 		reply->coming.left = left - value.len;
-	} else if (!reply || !(reply->range.type == TYPE_STRING ? write_string_part(attempt, reply, &value) :
-	    write_range_part(attempt, reply, request->length, &value))) {
+	} else if (!reply || !write_from_snapshot(attempt, reply, request->length, &value)) {
 		respond(response, OP_STATUS_NOT_FOUND);
 		return;
 	}
@@ -342,6 +378,10 @@ long_reply_end_attempt(struct attempt *attempt, struct response *response)
 	attempt->long_reply = NULL;
 	if (!response && is_part) /* it will be asked for again */
 		return;
+	if (reply->snapshot) { /* a long step has written only the first part into its buffer */
+		free(reply->bytes);
+		reply->bytes = NULL;
+	}
 	if (response && reply->bytes && !is_part) {
 		replies->bytes += reply->len = attempt_reply(attempt).len;
 		reply->last.left = reply->coming.left = reply->len - long_reply_first_part(attempt).len;

@@ -12,7 +12,7 @@
 #ifndef SERVE_REDIS_PAGES_LONG_REPLY_H
 #define SERVE_REDIS_PAGES_LONG_REPLY_H
 
-#include "collection/collection.h"
+#include "serve/redis/pages/dump.h"
 #include "serve/state.h"
 
 enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = LONG_TEXT_MAX, LONG_REPLY_IDLE_MS = 60000 };
@@ -28,6 +28,8 @@ struct long_range {
 	bool resp3;
 	uint8_t form;  /* and this is its enum reply_form */
 	uint64_t date_ms; /* as in struct paged */
+	bool is_dump;     /* instead, it is the rest of DUMP's reply, and the ranks count its parts */
+	struct dump_cursor dump;
 };
 
 /* Whether long_reply_begin_whole() would find room. */
@@ -42,6 +44,7 @@ bool long_reply_open(struct serve *serve, const struct now *now, const struct lo
 
 /* These begin the only long reply of an attempt. They return false if there is no room for it. */
 
+/* The attempt may have a buffer already. What it has written there must fit into the first part. */
 bool long_reply_begin_range(struct attempt *attempt, const struct long_range *range) ON_WORKER;
 /* Gives the attempt a buffer for a whole reply, in place of its own. */
 bool long_reply_begin_whole(struct attempt *attempt) ON_WORKER;

@@ -181,6 +181,10 @@ commit(struct attempt *attempt, const struct now *now, struct response *response
 	enum op_status status = prepare(attempt, now);
 	struct item *for_replicas = NULL;
 
+	if (status == OP_STATUS_OK && attempt->delegation.takes_version) { /* in the reply, which a retry gets too */
+		writer_le64(&attempt->out, write_set_version(attempt->writes));
+		reply = tries_reply(attempt);
+	}
 	if (status == OP_STATUS_OK)
 		status = take_reply(serve, now, reply, response, &for_replicas);
 	if (status != OP_STATUS_OK) {

@@ -157,25 +157,32 @@ reply_element(struct call *call, const struct element *element, enum reply_form 
 		    reply_write_element(&call->out, element, form, call->resp3) - WORK_PER_PIECE);
 }
 
-/* Only a stored collection that the step does not change has a snapshot. Returns whether the range comes in parts. */
-static ON_WORKER bool
-leave_to_parts(struct call *call, const struct paged *paged, struct ranks ranks, bool backwards, enum reply_form form)
+bool
+reply_leave_to_parts(struct call *call, const struct long_range *range)
 {
 	struct attempt *attempt = call->attempt;
-	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
-	if (!head || !paged->pages.is_stored || attempt->request->op != OP_QUERY || call_has_failed(call) ||
-	    !attempt->delegation.is_one_command || attempt->long_reply ||
-	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) <= RANGE_LEN_MAX)
+	if (attempt->request->op != OP_QUERY || call_has_failed(call) || !attempt->delegation.is_one_command)
 		return false;
 	if (call->direct) { /* only an attempt has parts */
 		workspace_fail(&call->space, FAULT_CALLER);
-	} else if (!long_reply_begin_range(attempt, &(struct long_range){ *head, paged->type, ranks, backwards,
-	    .resp3 = call->resp3, .form = (uint8_t)form })) {
+	} else if (!long_reply_begin_range(attempt, range)) {
 		call->status = OP_STATUS_BUSY;
 		workspace_fail(&call->space, FAULT_CALLER);
 	}
 	return true;
+}
+
+/* Only a stored collection that the step does not change has a snapshot. Returns whether the range comes in parts. */
+static ON_WORKER bool
+leave_to_parts(struct call *call, const struct paged *paged, struct ranks ranks, bool backwards, enum reply_form form)
+{
+	const struct tree_head *head = paged ? &paged->pages.head : NULL;
+
+	return head && paged->pages.is_stored && !call_has_failed(call) && !call->attempt->long_reply &&
+	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) > RANGE_LEN_MAX &&
+	    reply_leave_to_parts(call, &(struct long_range){ *head, paged->type, ranks, backwards,
+	    .resp3 = call->resp3, .form = (uint8_t)form });
 }
 
 /* An attempt must write a long range, and should not have to repeat its beginning. */

@@ -9,6 +9,8 @@
 #include "collection/xstream.h"
 #include "serve/redis/run/call.h"
 
+struct long_range;
+
 void reply_ok(struct call *call);
 void reply_integer(struct call *call, int64_t number);
 void reply_bulk(struct call *call, struct view bytes);
@@ -52,8 +54,10 @@ void reply_entries(struct call *call, struct xstream *stream, struct ranks ranks
 /* An entry without a call, as above. */
 uint32_t reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_entry entry);
 
-/* These three must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
+/* These four must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
 
+/* Of a stored value that the command does not change. Returns false if the caller must write the reply itself. */
+bool reply_leave_to_parts(struct call *call, const struct long_range *range) ON_WORKER;
 /* An array of all that the iterator has left. */
 void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form) ON_WORKER;
 /* All members, as a set. */

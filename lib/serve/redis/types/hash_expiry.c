@@ -7,6 +7,7 @@
 #include "collection/dated_hash.h"
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
+#include "serve/redis/types/hash_expiry.h"
 
 /* What the replies say of a field. */
 enum { NO_FIELD = -2, NO_EXPIRY = -1, NOT_MET = 0, CHANGED = 1, DELETED = 2 };
@@ -162,6 +163,15 @@ expire_field(struct call *call, struct collection *hash, struct view name, uint6
 	collection_set_expiry(hash, name, date_ms);
 	serve->purge_credit++;
 	return CHANGED;
+}
+
+void
+hash_set_date(struct call *call, struct collection *hash, struct view name, uint64_t date_ms)
+{
+	if (date_ms != 0)
+		expire_field(call, hash, name, date_ms);
+	else
+		collection_set_expiry(hash, name, 0);
 }
 
 /* A full node goes on taking expiries, because they are a way to make room. */
@@ -332,10 +342,7 @@ handle_hload(struct call *call)
 		if (dated.date_ms != 0 && dated.date_ms <= today(call))
 			continue;
 		collection_put_field(hash, name, dated.field.value);
-		if (dated.date_ms != 0)
-			expire_field(call, hash, name, dated.date_ms);
-		else
-			collection_set_expiry(hash, name, 0);
+		hash_set_date(call, hash, name, dated.date_ms);
 	}
 	reply_ok(call);
 }

@@ -17,7 +17,7 @@ static bool
 helps_to_drain(const struct call *call)
 {
 	return call->verb != RESP_XADD && call->verb != RESP_XSETID && call->verb != RESP_XGROUP_CREATE &&
-	    call->verb != RESP_XGROUP_CREATECONSUMER && call->verb != RESP_SLIPRING_XLOAD;
+	    call->verb != RESP_XGROUP_CREATECONSUMER && call->verb != RESP_SLIPRING_XLOAD && call->type == TYPE_STREAM;
 }
 
 void

@@ -69,7 +69,7 @@ reply_summary(struct call *call)
 		return;
 	}
 	reply_id(call, pending.id);
-	xlist_skip_to_last(&list);
+	xlist_skip(&list, list.left > 0 ? list.left - 1 : 0);
 	xlist_next_pending(&list, &pending); /* without a second one, the first is the last */
 	reply_id(call, pending.id);
 	reply_array(call, list_busy_consumers(call, &key.stream, &group, false));

@@ -1,0 +1,35 @@
+/*
+ * address.h - where a server for Redis clients is, and how to log in.
+ *
+ * Syntax: redis://[[USER]:PASSWORD@]HOST[:PORT][,HOST[:PORT]]..., or rediss:// for TLS. A lone word before the @ is
+ *   the user if the environment has the password, and otherwise the password, as in redis-cli.
+ * Threads: one. Memory: cli_alloc().
+ */
+#ifndef SLIPRING_MIGRATE_ADDRESS_H
+#define SLIPRING_MIGRATE_ADDRESS_H
+
+#include "slipring/cli.h"
+
+enum { HOST_SIZE = 256, SEEDS_MAX = 16 };
+
+struct place {
+	char host[HOST_SIZE];
+	uint16_t port;
+};
+
+struct address {
+	const char *variable; /* of the environment, that may have the password */
+	struct place seeds[SEEDS_MAX];
+	uint32_t seed_count;
+	bool uses_tls;
+	const char *user, *password; /* NULL: none */
+	const char *ca_file, *cert_file, *key_file;
+};
+
+/* These return false after complaining. No complaint shows a password. */
+
+bool address_parse(struct cli *cli, const char *url, const char *variable, struct address *address);
+/* Of our own node: --node, or else the Redis port of the node that the other options name. */
+bool address_of_node(struct cli *cli, struct address *address);
+
+#endif

@@ -1,0 +1,53 @@
+/*
+ * loader.h - stores values of the RDB format in a Slipring, for import and migrate.
+ *
+ * How: a string is a SET, and a short collection a RESTORE of its bytes as they are. These wait in a batch. A longer
+ *   one goes in pieces (pieces.h), one after the other, and is deleted again if it cannot be finished.
+ * Errors: functions return EXIT_OK, or what to exit with after complaining. The caller reports a fault of the input.
+ * Threads: one. Memory: a batch of about 1 MiB, and the longest string.
+ */
+#ifndef SLIPRING_MIGRATE_LOADER_H
+#define SLIPRING_MIGRATE_LOADER_H
+
+#include "slipring/migrate/batch.h"
+#include "slipring/migrate/judge.h"
+#include "slipring/migrate/key_set.h"
+#include "slipring/migrate/pieces.h"
+
+struct loaded_key {
+	uint64_t database;
+	struct view name;
+	uint64_t name_len;  /* also if the input has passed over it */
+	uint64_t expiry_ms; /* a date; 0: never */
+	uint32_t form, version;
+};
+
+/* All zero at first, but for the first four. */
+struct loader {
+	struct cli *cli;
+	struct batch batch;   /* without a server, keys are only counted */
+	struct chore chore;   /* between pieces */
+	bool follows;         /* the target follows a source, so a key that is not stored is deleted */
+	uint64_t stored, existed, expired, unsupported;
+	uint64_t memory;      /* that the counted keys would take */
+	/* private */
+	struct rdb_value value;
+	struct judgement judgement;
+	struct pieces pieces;
+	struct key_set named; /* as unsupported */
+	struct buffer payload;
+};
+
+/* Reads the key's value to its end, unless that fails. */
+int loader_store(struct loader *loader, const struct loaded_key *key, struct rdb_input *input);
+int loader_delete(struct loader *loader, uint64_t database, struct view key);
+/* Returns when all is stored. */
+int loader_flush(struct loader *loader);
+/* Frees the buffers that belong to an input, before that ends. */
+void loader_leave_input(struct loader *loader);
+void loader_free(struct loader *loader);
+
+/* Reports something that a node cannot store. It fails unless the options say to go on. */
+int loader_refuse(struct loader *loader, const char *what, const char *obstacle);
+
+#endif

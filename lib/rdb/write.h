@@ -1,0 +1,53 @@
+/*
+ * write.h - writes values of the RDB format (format.h).
+ *
+ * How: always in the plain forms, which every server converts as it likes, and without compression. The caller writes
+ *   the parts of a value in the order in which they are declared here. value_stream.c describes a stream.
+ * Threads: any. Memory: the caller's writer. A part takes at most RDB_OVERHEAD_MAX bytes more than an element's `len`.
+ */
+#ifndef RDB_WRITE_H
+#define RDB_WRITE_H
+
+#include "rdb/value.h"
+
+enum { RDB_OVERHEAD_MAX = 160 };
+
+void rdb_write_length(struct writer *out, uint64_t len);
+void rdb_write_string(struct writer *out, struct view bytes);
+
+/* The form for servers that know this version. A hash with dates has one only from RDB_VERSION_REDIS_7_4 on. */
+enum rdb_form rdb_form_for(enum value_type type, bool has_dates, uint32_t version);
+/* The first version that has such a form. */
+uint32_t rdb_version_of(enum rdb_form form);
+
+/* Begins a collection of `count` elements, or a stream of `count` nodes. Its length does not depend on the count. */
+void rdb_write_head(struct writer *out, enum rdb_form form, uint32_t count);
+void rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
+
+/* A stream's node that is being written. All zero: none. */
+struct rdb_node {
+	uint8_t *start; /* of its listpack */
+	struct rdb_container names;
+	struct xid base;
+	uint32_t entries, items, name_count;
+};
+
+/* Whether an entry of `len` bytes should begin a node. */
+bool rdb_node_is_full(const struct rdb_node *node, const struct writer *out, uint64_t len);
+void rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields,
+    uint32_t count);
+void rdb_end_node(struct writer *out, struct rdb_node *node);
+
+void rdb_write_state(struct writer *out, const struct rdb_stream_state *state, uint64_t entries, struct xid first,
+    uint64_t groups);
+/* Its pending entries follow, and then the number of its consumers as a length. */
+void rdb_write_group(struct writer *out, const struct xgroup *group, uint64_t pending);
+void rdb_write_pending(struct writer *out, const struct xpending *pending);
+/* The ids of its pending entries follow. */
+void rdb_write_consumer(struct writer *out, enum rdb_form form, const struct xconsumer *consumer, uint64_t pending);
+void rdb_write_id(struct writer *out, struct xid id);
+
+/* Ends a payload. `crc` is that of its bytes before `start`. */
+void rdb_write_footer(struct writer *out, const uint8_t *start, uint64_t crc, uint32_t version);
+
+#endif
