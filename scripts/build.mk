@@ -23,7 +23,7 @@ LIBCONTROL := $(BUILD)/libcontrol.a
 
 # Parts of the daemon that need neither DPDK nor a network: unit tests link them, a fuzzer those that read settings.
 SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print keys config defaults limits verify \
-  print profile compared ports) $(addprefix core/,peer_text floor)
+  print profile compared ports foreign_flags redis_conf redis_directives) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
   xdp_note config/keyfile config/compose_sockets config/doors config/users_file logins refusals live users \

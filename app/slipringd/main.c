@@ -25,6 +25,7 @@
 #include "slipringd/plan.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"
+#include "slipringd/config/redis_conf.h"
 #include "slipringd/config/secrets.h"
 #include "slipringd/reload.h"
 #include "slipringd/restart.h"
@@ -426,6 +427,8 @@ main(int argc, char **argv)
 	config_load(&daemon.config, argc, argv, environ, &action, &problems);
 	if (informed(action))
 		return EXIT_STOPPED;
+	if (action == CONFIG_CONVERT && !problems.errors)
+		return redis_conf_convert_file(daemon.config.file, stdout, stderr) ? EXIT_STOPPED : EXIT_BAD_CONFIG;
 	if (!problems.errors && config_has_card(&daemon.config))
 		profile_load(&daemon.profile, daemon.config.profile, &problems);
 	if (!problems.errors && (action == CONFIG_CHECK || action == CONFIG_MACHINE)) {

@@ -36,7 +36,7 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 slipring \
  && useradd --uid 10001 --gid slipring --no-log-init --home-dir /var/lib/slipring --shell /usr/sbin/nologin slipring \
- && install -d -o slipring -g slipring /run/slipring /var/lib/slipring /etc/slipring/secrets
+ && install -d -o slipring -g slipring /run/slipring /var/lib/slipring /etc/slipring/secrets /data
 COPY LICENSE /usr/local/share/doc/slipring/
 COPY drivers-config /usr/local/share/slipring/drivers-config
 COPY scripts/container/slipring-entrypoint scripts/container/slipring-health /usr/local/bin/

@@ -6,6 +6,7 @@
 
 #include "machine/user_dirs.h"
 #include "slipringd/config/defaults.h"
+#include "slipringd/config/foreign_flags.h"
 #include "slipringd/config/limits.h"
 
 /* Variables with our prefix that are no keys: of the CLI, the lab (LAB, LAB_...) and this file. */
@@ -231,44 +232,63 @@ action_flag(const struct flag *flag, enum config_action *action)
 	return false;
 }
 
+static void
+refuse_argument(const char *text, struct problems *problems)
+{
+	const size_t len = strlen(text);
+
+	if (len > 5 && strcmp(text + len - 5, ".conf") == 0)
+		problems_add(problems, false, "'%.80s': a node cannot start from Redis' file. This converts it for "
+		    "--config: slipringd --convert-redis-conf %.80s >slipring.yaml", text, text);
+	else
+		problems_add(problems, false, "'%.80s': unexpected argument; a configuration file "
+		    "is given as --config FILE", text);
+}
+
 /* One pass looks for the file and the action only, the later one sets keys: flags override the file. */
 static void
 read_flags(const struct schema *schema, struct config *config, int argc, char *const *argv, bool set_keys,
     enum config_action *action, struct problems *problems)
 {
+	struct redis_settings foreign = { .keeps_keys = false };
+	struct problems ignored = { 0 };
+
 	for (int i = 1; i < argc;) {
+		const int foreign_count = foreign_flag_take(&foreign, argc - i, argv + i, set_keys ? problems : &ignored);
 		const char *text = strcmp(argv[i], "-c") == 0 ? "--config" :
 		    strcmp(argv[i], "-h") == 0 ? "--help" : argv[i];
 		const char *next = i + 1 < argc ? argv[i + 1] : NULL;
 		struct flag flag;
 
-		if (strncmp(text, "--", 2) != 0 || !text[2]) {
-			if (set_keys)
-				problems_add(problems, false, "'%.80s': unexpected argument; a configuration file "
-				    "is given as --config FILE", text);
-			i++;
+		if (foreign_count > 0 || strncmp(text, "--", 2) != 0 || !text[2]) {
+			if (set_keys && foreign_count == 0)
+				refuse_argument(text, problems);
+			i += foreign_count > 0 ? foreign_count : 1;
 			continue;
 		}
 		split_flag(text, &flag);
 		if (action_flag(&flag, action)) {
 			i++;
-		} else if (strcmp(flag.name, "config") == 0) {
+		} else if (strcmp(flag.name, "config") == 0 || strcmp(flag.name, "convert-redis-conf") == 0) {
 			const char *file = flag.value ? flag.value : next;
 
+			if (file && strcmp(flag.name, "config") != 0)
+				*action = CONFIG_CONVERT;
 			if (file && !set_keys)
 				set_file(config, "--config", file, problems);
 			else if (!file && set_keys)
-				problems_add(problems, false, "--config: the name of a file must follow");
+				problems_add(problems, false, "--%s: the name of a file must follow", flag.name);
 			i += flag.value ? 1 : 2;
 		} else {
 			/* The same steps on a scratch copy, so that both passes see the same flags. */
 			struct config scratch = { .file = "" };
-			struct problems ignored = { 0 };
 
 			i += set_keys ? key_flag(schema, config, &flag, next, problems) :
 			    key_flag(schema, &scratch, &flag, next, &ignored);
 		}
 	}
+	if (set_keys)
+		foreign_flags_apply(&foreign, schema, config, problems);
 }
 
 static const char *
@@ -296,7 +316,8 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 	*action = CONFIG_RUN;
 	schema_defaults(&schema, config);
 	read_flags(&schema, config, argc, argv, false, action, problems);
-	if (*action == CONFIG_HELP || *action == CONFIG_VERSION || *action == CONFIG_MANUAL || *action == CONFIG_HTTP)
+	if (*action == CONFIG_HELP || *action == CONFIG_VERSION || *action == CONFIG_MANUAL || *action == CONFIG_HTTP ||
+	    *action == CONFIG_CONVERT)
 		return;
 	if (!*config->file && variable)
 		set_file(config, "SLIPRING_CONFIG", variable, problems);

@@ -14,6 +14,7 @@
 
 #include <stdio.h>
 
+#include "proto/login.h"
 #include "proto/persistence.h"
 #include "ring/table.h"
 #include "slipringd/config/schema.h"
@@ -54,6 +55,7 @@ struct config {
 #undef KEY
 	struct origin origins[CONFIG_KEY_COUNT];
 	char file[VALUE_TEXT_SIZE]; /* the YAML file read, or "" */
+	char resp_password[LOGIN_PASSWORD_MAX + 1]; /* of --requirepass; it is no setting, so nothing prints it */
 	/* Defaults that config_derive() has chosen. */
 	bool binds_by_default; /* to loopback; a machine without IPv6 does without ::1 */
 	bool run_dir_is_users, state_dir_is_users; /* machine/user_dirs.h */
@@ -66,6 +68,7 @@ enum config_action {
 	CONFIG_MACHINE,  /* --check-machine */
 	CONFIG_PRINT,    /* --print-config */
 	CONFIG_PLAN,     /* --print-plan: as JSON, what a start would take of the machine */
+	CONFIG_CONVERT,  /* --convert-redis-conf: `file` is a redis.conf */
 	CONFIG_HELP,
 	CONFIG_VERSION,
 	CONFIG_MANUAL,   /* --dump-config-scd: source of slipring.yaml(5) */
@@ -79,11 +82,17 @@ config_has_tls(const struct config *config)
 	return *config->tls_cert && !config->cluster_witness;
 }
 
+static inline bool
+config_has_resp_password(const struct config *config)
+{
+	return *config->resp_password_file || *config->resp_password;
+}
+
 /* Whether the protocol has a login. users_file.h refuses a file whose default user would leave such a port open. */
 static inline bool
 config_guards_resp(const struct config *config)
 {
-	return *config->resp_password_file || *config->auth_users_file;
+	return config_has_resp_password(config) || *config->auth_users_file;
 }
 
 static inline bool

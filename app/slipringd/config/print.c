@@ -78,13 +78,17 @@ config_print_help(FILE *out)
 	    "  --check-machine     also run the startup checks of this machine, changing nothing; exit 0, 2 or 3\n"
 	    "  --print-config      print the effective configuration and where each value is from\n"
 	    "  --print-plan        print as JSON which CPUs, interfaces and memory the node would use\n"
+	    "  --convert-redis-conf FILE\n"
+	    "                      print Redis' configuration as ours, and list what is not carried over\n"
 	    "  --version, --help\n\n"
 	    "Keys, as flags. Each can also be set in the file (native: port:) or in the environment\n"
 	    "(SLIPRING_NATIVE__PORT); flags override the environment, which overrides the file.\n"
 	    "Boolean flags need no value; --no-KEY is false; --no-huge is --huge-pages no.\n"
 	    "--join NODE is --cluster.enabled --cluster.seed-nodes NODE, and may be repeated;\n"
 	    "--advertise-addr is --cluster.gossip-addr, --gossip-interval is --cluster.gossip-interval,\n"
-	    "--bind is --sockets.bind.\n\n",
+	    "--bind is --sockets.bind.\n"
+	    "Redis' usual flags work too, such as --port, --requirepass, --maxmemory, --maxmemory-policy,\n"
+	    "--appendonly, --save, --dir, --aclfile and --tls-port, and memcached's -m, -p, -l, -t and -M.\n\n",
 	    default_config_file);
 	for (uint32_t i = 0; i < schema.count; i++) {
 		const struct key *key = &schema.keys[i];

@@ -70,6 +70,7 @@ read_native(const struct config *config, struct serve_secrets *secrets, struct e
 static enum status
 read_resp(const struct config *config, struct serve_secrets *secrets, struct error *error)
 {
+	snprintf(secrets->resp, sizeof secrets->resp, "%s", config->resp_password);
 	return read_passwords("resp.password_file", config->resp_password_file, secrets->resp, error);
 }
 

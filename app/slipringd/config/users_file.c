@@ -38,7 +38,7 @@ parse_text(const struct config *config, const char *text, struct error *error)
 		return NULL;
 	}
 	resp_fill_catalogue(catalogue, config->resp_database);
-	users = acl_users_parse(text, catalogue, *config->resp_password_file || *config->memcached_password_file,
+	users = acl_users_parse(text, catalogue, config_has_resp_password(config) || *config->memcached_password_file,
 	    error);
 	free(catalogue);
 	return users;
