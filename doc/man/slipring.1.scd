@@ -52,10 +52,17 @@ Invalid keys, values and times are refused before anything is sent.
 	newline, the value, a newline. Keys not found are named on standard error.
 
 *import* _FILE_|*-*
-	Stores many keys from a file of JSON lines; see *IMPORT AND EXPORT*.
+	Stores many keys from a file of JSON lines; see *IMPORT AND EXPORT*. For Redis' _dump.rdb_, see
+	*REDIS*.
 
 *export* _KEYFILE_|*-*
 	Prints many keys with their values as JSON lines; see *IMPORT AND EXPORT*.
+
+*export* *--rdb* _FILE_|*-*
+	Saves all keys as a file that Redis loads; see *REDIS*.
+
+*migrate* _URL_
+	Copies a running Redis or Valkey, and follows its changes; see *REDIS*.
 
 *top*
 	Watches a node: operations, hit ratio, ping time, frames, drops, memory, and how busy each
@@ -375,13 +382,42 @@ scheme explicitly, for example for a node with _control.insecure_.
 	are limited to about 16 MiB.
 
 *-O*, *--overwrite*
-	*restore*: the target may have keys, and the archive's values replace theirs.
+	*restore*, *migrate*: the target may have keys, and the new values replace theirs.
 
 *-i*, *--interval* _TIME_
 	*top*: refresh interval, 100ms to 1h; 1s by default.
 
 *-O*, *--once*
 	*top*: prints one table and exits.
+
+## RDB files, migrate
+
+*-N*, *--node* _URL_
+	The node's port for Redis clients. Without it, a node of this machine is asked for that port,
+	and one that *--host* names is expected at 6379.
+
+*-R*, *--rdb*
+	*export*: writes an RDB file.
+
+*-V*, *--rdb-version* _N_
+	*export*: 10, 11 or 12 for Redis 7.0, 7.2 or 7.4, or 80 for Valkey 9.
+
+*-n*, *--dry-run*
+	*import*: needs no node, and stores nothing. Lists what cannot be stored, and then exits with 1.
+	Estimates the _memory_ that one copy of the keys takes.
+
+*-S*, *--skip-unsupported*
+	*import*, *migrate*: names what cannot be stored, and goes on.
+
+*-M*, *--mirror*
+	*migrate*: like *--overwrite*, and deletes the keys that the source lacks.
+
+*-F*, *--finish*
+	*migrate*: exits as soon as it is safe to switch.
+
+*-v*, *--verify*
+	*migrate*: changes nothing, and compares the values and expiries of all keys. Exits with 1 if
+	some still differ after three tries. With *--overwrite*, the target may have further keys.
 
 # IMPORT AND EXPORT
 
@@ -428,6 +464,41 @@ with *--from* and that line number. Storing an item twice is harmless, so this i
 exit status 5. Ctrl-C stops the import in the same way, with status 130. On a terminal, standard
 error shows a progress bar. With *--json* the result is an object with _stored_, _skipped_,
 _expired_ and _seconds_, and after a failure also _line_, _error_ and _exit_.
+
+# REDIS
+
+These commands talk to the node as a Redis client. A _URL_ is
+*redis://*[[_USER_]*:*_PASSWORD_*@*]_HOST_[*:*_PORT_], or *rediss://* for TLS, which takes *--ca*,
+*--cert* and *--key*. Further hosts may follow behind commas, for a cluster with _resp.cluster_ off.
+Passwords are better given as *REDISCLI_AUTH* for the source, and *SLIPRING_PASSWORD* for the node.
+
+A node cannot store a module's type, a library of functions, a database above 15, or what exceeds the
+limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
+grow. If the node evicts keys meanwhile, the command fails.
+
+*import* reads RDB versions 5 to 13, and Valkey's 80. It reads a regular file twice, and stores nothing
+unless all is intact. From a pipe, damage is noticed only when it is reached, and a wrong checksum at
+the end. Its memory depends on the longest string, and on the pending entries of a stream's largest
+group.
+
+*export* *--rdb* shows each key as it was at some moment of the export, without memcached's flags. It
+writes the oldest version that has all types. Only fields that expire need 12, which Valkey refuses.
+Version 10 lacks the time at which a stream's consumer was last active. The command needs memory for the
+largest value, and up to 64 bytes per key.
+
+*migrate* becomes a replica of each primary of the source, which forks once for that. It then scans the
+keys, and reads each by *DUMP*. Of replicated commands it takes only the names of keys, and reads those
+again, each at most once a second, and a large one less often. It names keys that never settle. A user on
+the source needs *+@read +info +select +psync +replconf*, and in a cluster *+cluster|slots +asking*.
+
+It waits for either side as long as that is down. All keys are copied again after a failover of the
+source, a gap in its replication backlog, or a change of the target's nodes. A flush of the source
+deletes the target's keys in that primary's slots, and so does a restart that empties it. With
+*--overwrite* these cannot be told from the target's own keys, so the command fails instead.
+
+It is *safe to switch* when the source has had no write for two seconds, and all is copied. Deletions do
+not count as writes, because expiries cause them. Ctrl-C waits some seconds for that state, and exits
+with 0 only in it.
 
 # REHEARSALS
 
@@ -660,7 +731,7 @@ _failures_ are operations without a successful answer.
 	once or not at all.
 
 *130*
-	*import*, *export*, *backup*, *restore*: interrupted.
+	*import*, *export*, *migrate*, *backup*, *restore*: interrupted.
 
 # ENVIRONMENT
 
@@ -669,6 +740,9 @@ _failures_ are operations without a successful answer.
 
 *SLIPRING_CONTROL*
 	The control plane to ask without *--control* and *--host*.
+
+*SLIPRING_PASSWORD*, *REDISCLI_AUTH*
+	The passwords of the node's Redis port, and of the source of *migrate*.
 
 *SLIPRING_RUN_DIR*
 	Where the sockets of control planes are; _/run/slipring_ by default.

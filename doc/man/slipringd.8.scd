@@ -57,6 +57,11 @@ refuses clients until then. Without it a node starts empty.
 	each worker, and how much memory for packets and hash tables of fixed size (_dpdk_bytes_, in
 	huge pages when enough are free) and for items. *slipring doctor* reads it.
 
+*--convert-redis-conf* _FILE_|*-*
+	Print a _redis.conf_ as our YAML, and list on standard error what is not carried over. Redis'
+	defaults for addresses, memory, eviction and snapshots are written out. A password is never
+	copied: the YAML names a file for it.
+
 *--KEY* _VALUE_, *--KEY*=_VALUE_
 	Set a key of *slipring.yaml*(5); use dots for groups and commas for lists: *--native.port
 	7500*, *--worker-cpus 1,2*. Boolean keys need no value, and *--no-KEY* is false.
@@ -64,6 +69,10 @@ refuses clients until then. Without it a node starts empty.
 *--bind* _ADDRESS_[,_ADDRESS_]...
 	The same as *--sockets.bind*: addresses on which the node listens through the kernel. Beyond
 	loopback a protocol needs a password, or *--sockets.insecure*.
+
+*--port*, *--requirepass*, *--maxmemory*, *--appendonly* and other flags of Redis; *-m*, *-p*, *-l*, *-t*, *-M* of memcached
+	These set the keys that _doc/start/MOVING.md_ lists. A key's own flag goes first.
+	*--requirepass* also sets _auth.required_, so it leaves no other protocol open.
 
 *--port-offset* _N_
 	Add _N_ to every port, for several nodes on one machine:

@@ -39,6 +39,15 @@ def test_a_plain_run_needs_the_password_that_it_generated(sandbox):
     assert redis.Redis("127.0.0.1", password=password).ping()
 
 
+def test_the_command_line_of_redis_works(sandbox):
+    node = start_single(sandbox, command=["redis-server", "--requirepass", "given", "--appendonly", "yes",
+                                          "--dir", "/data", "--maxmemory", "64mb"])
+    assert "docker exec" not in node.log_file.read_text()
+    assert redis.Redis("127.0.0.1", password="given").set("key", "value")
+    assert node.execute("slipring", "export", "--rdb", "--node", "redis://:given@127.0.0.1",
+                        "/data/out.rdb").stdout.startswith("1 exported")
+
+
 def test_the_daemon_has_no_privileges(sandbox):
     status = pathlib.Path(f"/proc/{start_single(sandbox).daemon()}/status").read_text()
     for line in ("Uid:\t10001\t10001", "CapEff:\t0000000000000000", "CapPrm:\t0000000000000000", "Seccomp:\t2"):

@@ -97,6 +97,14 @@ def test_computed_measures_every_command(programs, monkeypatch):
     assert all(float(table[label][2]) > 0 for label in ("HSETEX", "PFCOUNT", "GEOSEARCH, nearest 10", "SORT", "LCS"))
 
 
+def test_import_measures_every_way(programs, monkeypatch):
+    monkeypatch.setenv("PATH", f"{ROOT}/build/clients/valkey-9.1/bin:{os.environ['PATH']}")
+    if not shutil.which("valkey-server"):
+        pytest.skip("needs valkey-server")
+    table = rows(bench("import", "--seconds", "0.01", "--repeat", "1"))
+    assert all(float(table[label][1]) > 0 for label in ("import", "export --rdb", "migrate", "Valkey's own load"))
+
+
 def test_blocking_measures_a_node_and_a_cluster(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")

@@ -161,7 +161,7 @@ migration_report(const struct migration *migration)
 		json_print(object);
 		return;
 	}
-	printf("%llu values stored", (unsigned long long)loader->stored);
+	printf("%llu stored, counting each time that a key has changed", (unsigned long long)loader->stored);
 	if (loader->unsupported > 0)
 		printf(", %llu keys left out", (unsigned long long)loader->unsupported);
 	printf("%s\n", migration->follows ? "" : ". This was one copy by SCAN: what was written meanwhile may be missing");

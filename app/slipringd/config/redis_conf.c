@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -103,6 +104,16 @@ add_default(struct conversion *conversion, bool is_given, const char *directive,
 		redis_settings_take(&conversion->settings, directive, (const char *[]){ first, second }, second ? 2 : 1, &why);
 }
 
+/* Otherwise Redis' protected mode serves only this machine, as a node does by default. */
+static bool
+is_for_others(const struct conversion *conversion)
+{
+	const struct redis_settings *settings = &conversion->settings;
+
+	return *settings->password || conversion->has_users || settings->is_set[CONFIG_auth_users_file] ||
+	    strcmp(settings->values[CONFIG_sockets_insecure], "true") == 0;
+}
+
 /* The YAML names files for the secrets, so that no node starts without them. */
 static void
 finish_settings(struct conversion *conversion)
@@ -110,7 +121,7 @@ finish_settings(struct conversion *conversion)
 	struct redis_settings *settings = &conversion->settings;
 	struct why why;
 
-	add_default(conversion, settings->is_set[CONFIG_sockets_bind], "bind", "*", NULL);
+	add_default(conversion, settings->is_set[CONFIG_sockets_bind] || !is_for_others(conversion), "bind", "*", NULL);
 	add_default(conversion, settings->is_set[CONFIG_memory], "maxmemory", "0", NULL);
 	add_default(conversion, settings->is_set[CONFIG_eviction], "maxmemory-policy", "noeviction", NULL);
 	add_default(conversion, conversion->has_save, "save", "60", "1");
@@ -126,15 +137,34 @@ finish_settings(struct conversion *conversion)
 	if (conversion->has_users && !settings->is_set[CONFIG_auth_users_file])
 		redis_settings_set(settings, CONFIG_auth_users_file, users_path);
 	if (conversion->needless > 0)
-		fprintf(conversion->notes, "%s: %u other lines tune what a node does not have\n", conversion->name,
+		fprintf(conversion->notes, "%s: other lines only tune what a node does not have (%u)\n", conversion->name,
 		    conversion->needless);
+}
+
+/* Sets `value` to the setting as YAML, which can have only UTF-8. */
+static bool
+convert_value(struct conversion *conversion, uint32_t key, char value[CONFIG_VALUE_SIZE], struct why *why)
+{
+	const struct schema schema = config_schema(1ull << 40);
+	const char *text = conversion->settings.values[key];
+	json_t *string = json_string(text);
+
+	json_decref(string);
+	if (!string)
+		return value_refuse(why, "its value is not UTF-8");
+	if (!schema_set_text(&schema, key, &conversion->config, text, why))
+		return false;
+	if (key == CONFIG_memory) /* a percentage is of the node's machine */
+		snprintf(value, CONFIG_VALUE_SIZE, "%s", text);
+	else
+		schema_print_value(&schema.keys[key], &conversion->config, value, CONFIG_VALUE_SIZE);
+	return true;
 }
 
 static void
 print_settings(struct conversion *conversion, FILE *yaml)
 {
-	const struct schema schema = config_schema(1ull << 40);
-	const struct redis_settings *settings = &conversion->settings;
+	const struct schema schema = config_schema(0);
 	char value[CONFIG_VALUE_SIZE], group[SCHEMA_PATH_SIZE] = "";
 	struct why why;
 
@@ -142,18 +172,16 @@ print_settings(struct conversion *conversion, FILE *yaml)
 		const char *path = schema.keys[key].path, *dot = strchr(path, '.');
 		const size_t group_len = dot ? (size_t)(dot - path) + 1 : 0;
 
-		if (!settings->is_set[key])
+		if (!conversion->settings.is_set[key])
 			continue;
-		if (!schema_set_text(&schema, key, &conversion->config, settings->values[key], &why)) {
+		if (!convert_value(conversion, key, value, &why)) {
 			fprintf(conversion->notes, "%s: not carried over: %s: %s\n", conversion->name, path, why.text);
 			continue;
 		}
 		if (dot && strncmp(group, path, group_len) != 0)
 			fprintf(yaml, "%.*s:\n", (int)group_len - 1, path);
 		snprintf(group, sizeof group, "%.*s", (int)group_len, path);
-		schema_print_value(&schema.keys[key], &conversion->config, value, sizeof value);
-		fprintf(yaml, "%s%s: %s\n", dot ? "  " : "", path + group_len,
-		    key == CONFIG_memory ? settings->values[key] : value); /* a percentage is of the node's machine */
+		fprintf(yaml, "%s%s: %s\n", dot ? "  " : "", path + group_len, value);
 	}
 }
 

@@ -1,0 +1,140 @@
+"""The command lines and files of Redis and memcached start a node, and the page "Moving from Redis" works."""
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+import yaml
+
+import local
+from authority import Authority
+from large_strings import Link
+from rack import ROOT
+from test_sockets_start import as_user
+
+
+@pytest.fixture
+def machine():
+    with local.machine() as made:
+        yield made
+
+
+def slipringd(*arguments):
+    return subprocess.run([f"{local.BUILD}/slipringd", *map(str, arguments)], capture_output=True, text=True, timeout=60,
+                          env={"SLIPRING_CONFIG": "/dev/null"})
+
+
+def flat(tree):
+    return {f"{name}.{inner}" if isinstance(value, dict) else name: it for name, value in tree.items()
+            for inner, it in (value if isinstance(value, dict) else {"": value}).items()}
+
+
+def changed_by(*flags):
+    result, usual = slipringd("--print-config", *flags), flat(yaml.safe_load(slipringd("--print-config").stdout))
+    assert result.returncode == 0, result.stderr
+    return {name: value for name, value in flat(yaml.safe_load(result.stdout)).items() if value != usual[name]}
+
+
+@pytest.mark.parametrize("flags, settings", [
+    ("--port 7001 --loglevel warning --timeout=5", {"resp.port": 7001, "log_level": "warn", "tcp.idle_timeout": "5s"}),
+    ("--maxmemory 1gb", {"memory": "1G", "eviction": "none"}),
+    ("--maxmemory 100m --maxmemory-policy volatile-ttl", {"memory": 10**8, "eviction": "volatile"}),
+    ("--maxmemory 1gb --eviction all --memory 2G", {"memory": "2G"}),
+    ("--appendonly yes --maxmemory-policy allkeys-lru --save 60 1", {"persistence.mode": "batch"}),
+    ("--appendfsync always --appendonly yes --dir /data",
+     {"persistence.mode": "always", "state_dir": "/data", "eviction": "none"}),
+    ("--save 900 1 20 5 --appendonly no",
+     {"persistence.mode": "snapshot", "persistence.snapshot_interval": "20s", "eviction": "none"}),
+    ("--save --daemonize no --hz 10 --io-threads 4", {}),
+    ("--bind * -::* --protected-mode no", {"sockets.bind": ["0.0.0.0"], "sockets.insecure": True}),
+    ("--aclfile /users.acl --slowlog-log-slower-than -1", {"auth.users_file": "/users.acl", "resp.slow_log_time": "24h"}),
+    ("--port 0 --tls-port 6379 --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",
+     {"tls.only": True, "resp.tls_port": 6379, "tls.cert": "/c", "tls.key": "/k", "tls.client_ca": "/a"}),
+    ("--tls-auth-clients no --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",
+     {"tls.cert": "/c", "tls.key": "/k"}),
+    ("--requirepass --secret", {"auth.required": True, "native.require_auth": True}),
+    ("-m 64 -p11300 -l localhost -M",
+     {"memory": "64M", "memcached.port": 11300, "sockets.bind": ["127.0.0.1"], "eviction": "none"})])
+def test_flags_become_settings(flags, settings):
+    assert changed_by(*flags.split()) == settings
+
+
+@pytest.mark.parametrize("flags, advice", [
+    ("--port http", "resp.port"), ("--maxmemory 1tb", "such as 512mb"), ("--port 0", "needs tls-port"),
+    ("--rename-command FLUSHALL x", "auth.users_file"), ("--replicaof host 6379", "slipring migrate"),
+    ("--save 60", "pairs"), ("--appendonly", "a value must follow"), ("redis.conf", "--convert-redis-conf redis.conf"),
+    ("--requirepass a --resp.password-file /b", "only one"), ("-m", "a value must follow")])
+def test_other_flags_get_advice(flags, advice):
+    result = slipringd("--check-config", *flags.split())
+    assert result.returncode == 2 and advice in result.stderr
+
+
+def test_requirepass_leaves_nothing_open_and_is_never_shown(machine):
+    authority = Authority(machine.dir)
+    authority.issue("server", machine.address)
+    pathlib.Path(machine.dir, "dump.rdb").touch()
+    node = machine.start("--requirepass", "open sesame", "--protected-mode", "no", "--dir", machine.dir, "--tls-port",
+                         6400, "--tls-cert-file", f"{machine.dir}/server.pem", "--tls-key-file",
+                         f"{machine.dir}/server.key").ready()
+    assert machine.cli("reload").returncode == 0
+    link = Link((machine.address, 6379))
+    assert link.ask("GET", "k").startswith("NOAUTH") and link.ask("AUTH", "open sesame") == "OK"
+    listening = subprocess.run(["ss", "-Hlntu", "src", machine.address], capture_output=True, text=True).stdout
+    assert sorted(re.findall(rf"{machine.address}:(\d+)", listening)) == ["6379", "6400"]
+    assert "sesame" not in node.log() + slipringd("--print-config", "--requirepass", "open sesame").stdout
+    assert f"slipring import {machine.dir}/dump.rdb" in node.log()
+
+
+CONF = """# a comment with a " in it
+bind 127.0.0.1 -::1
+Port 7000
+requirepass "se cret"
+maxmemory 2GB
+save 900 1
+save 300 10
+dir "/var/lib/my \\x72edis"
+logfile ''
+rename-command CONFIG ""
+hash-max-listpack-entries 128
+made-up yes
+timeout never
+"""
+
+
+@pytest.mark.parametrize("encoding, newline", [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
+def test_a_redis_conf_is_converted(tmp_path, encoding, newline):
+    (tmp_path / "redis.conf").write_text(CONF, encoding, newline=newline)
+    result = slipringd("--convert-redis-conf", tmp_path / "redis.conf")
+    (tmp_path / "ours.yaml").write_text(result.stdout)
+    assert changed_by("--config", tmp_path / "ours.yaml") == {
+        "sockets.bind": ["127.0.0.1"], "resp.port": 7000, "memory": "2G", "eviction": "none",
+        "state_dir": "/var/lib/my redis", "persistence.mode": "snapshot", "persistence.snapshot_interval": "5m",
+        "auth.required": True, "native.require_auth": True, "resp.password_file": "/etc/slipring/redis.password"}
+    assert re.findall(r":(\d+): not carried over: ([\w-]+)", result.stderr) == [
+        ("10", "rename-command"), ("12", "made-up"), ("13", "timeout")]
+    assert result.returncode == 0 and "requirepass" in result.stderr and "cret" not in result.stdout + result.stderr
+
+
+def test_other_files_are_not_converted(tmp_path):
+    for content, message in (b"workers: 2\n", "no line has a directive"), (b"#" * (1 << 21), "longer than 1 MiB"):
+        (tmp_path / "file").write_bytes(content)
+        result = slipringd("--convert-redis-conf", tmp_path / "file")
+        assert (result.returncode, result.stdout) == (2, "") and message in result.stderr
+
+
+def test_the_page_on_moving():
+    if not os.path.exists("/usr/bin/redis-server"):
+        pytest.skip("needs redis-server")
+    blocks = re.findall("^```sh\n(.*?)^```", pathlib.Path(ROOT, "doc/start/MOVING.md").read_text(), re.M | re.S)
+    output = as_user(f"""set -e
+        printf 'save 3600 1\\nrepl-diskless-sync-delay 0\\n' >redis.conf
+        /usr/bin/redis-server redis.conf >/dev/null &
+        until redis-cli rpush jobs a b && redis-cli save; do sleep 0.1; done >/dev/null 2>&1
+        {"".join(blocks)}
+        slipringd --config slipring.yaml --print-config >/dev/null
+        redis-cli -p 6380 -a secret --no-auth-warning lindex jobs 1
+        /usr/bin/redis-server --port 6381 --dbfilename back.rdb >/dev/null &
+        until redis-cli -p 6381 llen jobs 2>/dev/null | grep -x 2; do sleep 0.1; done""")
+    said = ["Safe to switch", "1 compared, all equal", "1 can be stored", "\n1 stored\n", "1 exported", "\nb\n2\n"]
+    assert re.search(".*".join(said), output, re.S), output
