@@ -251,7 +251,8 @@ ask_for_resp(struct cli *cli, const char **scheme)
 const char *
 target_find_resp(struct cli *cli)
 {
-	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL"), *scheme = "redis", *address = NULL;
+	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL");
+	const char *scheme = "redis", *address = NULL;
 	char *path = cli_alloc(cli, PATH_MAX), *url = cli_alloc(cli, PATH_MAX);
 
 	target_choose_stand_in(cli);
@@ -262,8 +263,8 @@ target_find_resp(struct cli *cli)
 	if (!cli->control_at && !cli->host && where && where[0])
 		cli->control_at = where;
 	if (cli->port && cli->port != SLIPRING_PORT) {
-		cli_fail(cli, EXIT_USAGE, "that port is the native one, and this command needs the node's port for Redis "
-		    "clients; name it with --node redis://HOST:PORT");
+		cli_fail(cli, EXIT_USAGE, "that port is the native one, and this command needs the node's port for "
+		    "Redis clients; name it with --node redis://HOST:PORT");
 		return NULL;
 	}
 	if (!cli->control_at && !(cli->host && resolves(cli->host)) && control_find_socket(cli, path, PATH_MAX))
@@ -273,8 +274,8 @@ target_find_resp(struct cli *cli)
 	if (!address && !cli->host && resolves("n1"))
 		cli->host = "n1";
 	if (!address && !cli->host) {
-		cli_fail(cli, EXIT_USAGE, "no node with a port for Redis clients was found on this machine: start slipringd, "
-		    "or name one with --node redis://HOST:PORT");
+		cli_fail(cli, EXIT_USAGE, "no node with a port for Redis clients was found on this machine: start "
+		    "slipringd, or name one with --node redis://HOST:PORT");
 		return NULL;
 	}
 	if (address)

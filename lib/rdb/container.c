@@ -32,7 +32,8 @@ rdb_container_open(struct rdb_input *input, enum rdb_container_kind kind, struct
 			kind, load_le32(bytes.data) };
 	if (kind != RDB_INTSET && bytes.len > header_len && load_le32(bytes.data) == bytes.len &&
 	    bytes.data[bytes.len - 1] == CONTAINER_END)
-		return (struct rdb_container){ reader_of(bytes.data + header_len, bytes.len - header_len - 1), kind, 0 };
+		return (struct rdb_container){ reader_of(bytes.data + header_len, bytes.len - header_len - 1),
+			kind, 0 };
 	if (bytes.len > 0 || input->passed_len == 0) /* one that was passed over counts as empty */
 		rdb_malformed(input, "a packed collection has a wrong header");
 	return (struct rdb_container){ 0 };
@@ -62,7 +63,7 @@ read_listpack_data(struct reader *in)
 	if (tag < LISTPACK_INT_13)
 		return read_text(in, tag & 63);
 	if (tag < LISTPACK_TEXT_12)
-		return (struct rdb_item){ .number = (int64_t)((tag & 15) << 8 | reader_u8(in)) - (tag & 16 ? 4096 : 0) };
+		return (struct rdb_item){ .number = (int64_t)((tag & 15) << 8 | reader_u8(in)) - ((tag & 16) << 8) };
 	if (tag < LISTPACK_TEXT_32)
 		return read_text(in, (tag & 15) << 8 | reader_u8(in));
 	if (tag == LISTPACK_TEXT_32)

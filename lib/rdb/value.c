@@ -43,7 +43,10 @@ is_known(uint32_t form, uint32_t version)
 {
 	if (form >= sizeof forms / sizeof *forms || !forms[form].is_known)
 		return false;
-	return form <= RDB_FORM_STREAM_3 || (version == RDB_VERSION_VALKEY_9) == (form == RDB_FORM_VALKEY_DATED_HASH);
+	/* Previews of Redis 7.4 had another 22. Some tools give all their payloads an old version. */
+	if (form == RDB_FORM_VALKEY_DATED_HASH)
+		return version < RDB_VERSION_REDIS_7_4 || version == RDB_VERSION_VALKEY_9;
+	return form <= RDB_FORM_STREAM_3 || version != RDB_VERSION_VALKEY_9;
 }
 
 /* The id is the name in 9 letters of 6 bits, and then 10 bits of the module's own version. */

@@ -65,7 +65,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	writer_bytes(&out, data + 1, size - 1);
 	rdb_write_footer(&out, payload, 0, data[0]);
-	if (view_begins_with(run(OP_COMMAND, "restore", view_of(payload, (uint32_t)(out.at - payload))), view_text("+")))
+	if (view_begins_with(run(OP_COMMAND, "restore", view_of(payload, (uint32_t)(out.at - payload))),
+	    view_text("+")))
 		check_stored(view_of(payload, (uint32_t)(out.at - payload)));
 	else
 		CHECK(shard_live(node->serve->shard, &node->now, 0) == 0);

@@ -111,7 +111,8 @@ def fill(link, large=30000):
                 ["PFADD", "sketch", *range(300)], ["GEOADD", "places", 13.36, 38.11, "Palermo"],
                 ["SET", "expires", 1], ["PEXPIREAT", "expires", FAR], ["SET", "large", noise(large * 50) * 2],
                 ["ZADD", "zset:scores", "inf", "a", "-inf", "b", "1e-300", "c", "0.1", "d", 1 << 53, "e"],
-                *collections("small", NUMBERS + TEXTS), *collections("long", [b"y" * n for n in (64, 254, 4096, 17000)]),
+                *collections("small", NUMBERS + TEXTS),
+                *collections("long", [b"y" * n for n in (64, 254, 4096, 17000)]),
                 *(["SADD", f"intset:{bits}", -1 << bits - 1, 0, 5] for bits in (16, 32, 64)),
                 *collections("medium", many[:700]), *collections("large", many),
                 ["PEXPIREAT", "list:large", FAR + 1], ["PEXPIREAT", "set:small", FAR + 2],
@@ -169,5 +170,5 @@ def contents(*links, counts=True, times=True):
 
 def assert_equal(ours, theirs):
     different = [key for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)]
-    assert not different, "\n".join(str(brief(it)) for key in different[:3] for it in (key, ours.get(key), theirs.get(key)))
+    assert not different, "\n".join(str(brief([key, ours.get(key), theirs.get(key)])) for key in different[:3])
     assert theirs

@@ -109,7 +109,8 @@ def calls(link):
 
 @pytest.mark.parametrize("name", ["7.4", "valkey"])
 def test_random_writes_a_broken_connection_and_a_killed_node_end_equal(machine, name):
-    source, cluster = Peer(machine, name), cluster_of(machine, **{"resp.cluster": "forward" if name == "7.4" else "off"})
+    source = Peer(machine, name)
+    cluster = cluster_of(machine, **{"resp.cluster": "forward" if name == "7.4" else "off"})
     fill(source.link, 12000)
     with random_writes(source):
         migration = Migration(machine, "--node", f"{machine.address}:6379,{machine.address}:6380", source.url)
@@ -139,7 +140,8 @@ def test_a_restarted_target_and_a_lost_backlog_are_copied_again(machine):
         migration.await_text("has left, joined or restarted, so all keys are copied again")
     wait_for(lambda: target.ask("EXISTS", "sketch"), PATIENCE)
     migration.process.send_signal(signal.SIGSTOP)
-    run_all(source.link, [["CLIENT", "KILL", "TYPE", "replica"], ["DEL", "sketch"], *[["SET", "gap", bytes(99999)]] * 30])
+    run_all(source.link, [["CLIENT", "KILL", "TYPE", "replica"], ["DEL", "sketch"]])
+    run_all(source.link, [["SET", "gap", bytes(99999)]] * 30)
     migration.process.send_signal(signal.SIGCONT)
     migration.await_text("no longer has the changes")
     migration.finish()
@@ -156,6 +158,18 @@ def test_flushes_and_swaps_are_followed(machine):
     run_all(source.link, [["FLUSHALL"], ["SET", "last", 1]])
     migration.finish()
     assert_copied(machine, source.url, [source], target)
+
+
+def test_the_last_deletion_is_copied_before_the_end(machine):
+    source, target = Peer(machine, "7.4"), node_of(machine)
+    source.link.ask("HSET", "h", 1, 1, 2, 2, 3, 3)
+    migration = Migration(machine, source.url)
+    migration.await_text("Safe to switch")
+    source.link.ask("HDEL", "h", 1)
+    wait_for(lambda: target.ask("HLEN", "h") == 2, PATIENCE)
+    source.link.ask("HDEL", "h", 2)  # while the key rests
+    migration.process.send_signal(signal.SIGINT)
+    assert migration.process.wait(PATIENCE) == 0 and target.ask("HKEYS", "h") == [b"3"]
 
 
 def test_a_hot_key_is_named_and_read_once_a_second_and_the_source_is_only_read(machine):
@@ -196,7 +210,8 @@ def test_a_redis_cluster_with_a_moving_slot_and_a_flush_of_one_primary(machine):
         migration = Migration(machine, peers[1].url)
         migration.await_text("All keys are copied")
         assert target.ask("MGET", "{a}0", "{a}1") == [b"0", b"1"]
-        run_all(old, [["MIGRATE", *peers[0].address, "", 0, 5000, "KEYS", *old.ask("CLUSTER", "GETKEYSINSLOT", slot, 99)]])
+        rest = old.ask("CLUSTER", "GETKEYSINSLOT", slot, 99)
+        run_all(old, [["MIGRATE", *peers[0].address, "", 0, 5000, "KEYS", *rest]])
         for link in new, old, peers[1].link:
             run_all(link, [["CLUSTER", "SETSLOT", slot, "NODE", ids[1]]])
         run_all(new, [["SET", "{a}0", "moved"]])

@@ -82,7 +82,8 @@ def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     assert succeed(machine.cli("import", source.save())) == f"{len(expected)} stored\n"
     assert_equal(contents(link, counts=counts), expected)
     said = succeed(machine.cli("export", "--rdb", path, *["--rdb-version", 80] * (name == "valkey")))
-    assert said.startswith(f"{len(expected)} exported, as RDB version {dict(valkey=80).get(name, 10 + 2 * (name > '7.3'))}")
+    version = {"6.2": 10, "7.0": 10, "valkey": 80}.get(name, 12)
+    assert said.startswith(f"{len(expected)} exported, as RDB version {version}")
     assert_equal(contents(loading(machine, max(name, "7.0"), path).link, counts=counts), expected)
 
 
@@ -212,7 +213,8 @@ def test_a_dry_run_tells_the_memory(machine, shape):
 @pytest.mark.parametrize("eviction, message", [("all", "has evicted"), ("volatile", "OOM"), ("none", "OOM")])
 def test_a_node_that_is_too_small_fails_the_import(machine, eviction, message):
     link = node_of(machine, "--memory", "16M", "--eviction", eviction)
-    result = machine.cli("import", write_file(machine, *(b"\0" + text(b"k%d" % i) + text(bytes(900)) for i in range(30000))))
+    path = write_file(machine, *(b"\0" + text(b"k%d" % i) + text(bytes(900)) for i in range(30000)))
+    result = machine.cli("import", path)
     assert result.returncode == 4 and message in result.stderr
     link.ask("FLUSHALL")
     result = machine.cli("import", write_file(machine, b"\x01\x01l\x80\0\0\x80\0" + text(bytes(900)) * 32768))
@@ -261,7 +263,7 @@ def test_migrate_of_redis_reaches_a_node(machine):
     source, link = Peer(machine, "valkey"), node_of(machine, *TWO, "--writers=all")
     fill(source.link, 3000)
     expected = {key: (kind, value) for key, (kind, _, value) in in_first_database(source.link).items()}
-    assert source.link.ask("MIGRATE", machine.address, 6379, "", 0, 20000, "KEYS", *(key for _, key in expected)) == "OK"
+    run_all(source.link, [["MIGRATE", machine.address, 6379, "", 0, 20000, "KEYS", *(key for _, key in expected)]])
     assert_equal({key: (kind, value) for key, (kind, _, value) in contents(link).items()}, expected)
     assert abs(link.ask("PEXPIRETIME", "expires") - FAR) < 20000
 
@@ -272,9 +274,10 @@ def test_restore_answers_like_redis(machine):
                ["FREQ", "x"], ["FREQ", 3, "REPLACE"], ["FREQ", 1, "IDLETIME", 1], ["NOPE"]]
     payloads = [good, good[:-1] + b"!", b"", sealed(b"\0\x01v", 99), sealed(b"\x01\0"), sealed(b"\x63\0"),
                 sealed(b"\x01\x02\x01a"), sealed(b"\x05\x01\x01m" + b"\xff" * 8), sealed(b"\x02\x01\x01m")]
-    commands = [it for before in (["DEL", "k"], ["LPUSH", "k", 1]) for ttl in (0, 90000, -1, "x") for payload in payloads
-                for option in options for it in (["DEL", "k"], before, ["RESTORE", "k", ttl, payload, *option],
-                                                 ["TYPE", "k"], ["PERSIST", "k"])]
+    commands = [it for before in (["DEL", "k"], ["LPUSH", "k", 1]) for ttl in (0, 90000, -1, "x")
+                for payload in payloads for option in options
+                for it in (["DEL", "k"], before, ["RESTORE", "k", ttl, payload, *option], ["TYPE", "k"],
+                           ["PERSIST", "k"])]
     commands += [["DUMP", "missing"], ["RESTORE-ASKING", "asked", 0, good], ["GET", "asked"]]
     for it, ours, theirs in zip(commands, link.ask_all(commands), peer.link.ask_all(commands)):
         assert ours == theirs, it

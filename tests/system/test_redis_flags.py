@@ -21,8 +21,8 @@ def machine():
 
 
 def slipringd(*arguments):
-    return subprocess.run([f"{local.BUILD}/slipringd", *map(str, arguments)], capture_output=True, text=True, timeout=60,
-                          env={"SLIPRING_CONFIG": "/dev/null"})
+    return subprocess.run([f"{local.BUILD}/slipringd", *map(str, arguments)], capture_output=True, text=True,
+                          timeout=60, env={"SLIPRING_CONFIG": "/dev/null"})
 
 
 def flat(tree):
@@ -48,7 +48,8 @@ def changed_by(*flags):
      {"persistence.mode": "snapshot", "persistence.snapshot_interval": "20s", "eviction": "none"}),
     ("--save --daemonize no --hz 10 --io-threads 4", {}),
     ("--bind * -::* --protected-mode no", {"sockets.bind": ["0.0.0.0"], "sockets.insecure": True}),
-    ("--aclfile /users.acl --slowlog-log-slower-than -1", {"auth.users_file": "/users.acl", "resp.slow_log_time": "24h"}),
+    ("--aclfile /users.acl --slowlog-log-slower-than -1",
+     {"auth.users_file": "/users.acl", "resp.slow_log_time": "24h"}),
     ("--port 0 --tls-port 6379 --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",
      {"tls.only": True, "resp.tls_port": 6379, "tls.cert": "/c", "tls.key": "/k", "tls.client_ca": "/a"}),
     ("--tls-auth-clients no --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",

@@ -16,7 +16,8 @@ decode(struct cli *cli, const char *from, const char *end)
 	char *text = cli_alloc(cli, (size_t)(end - from) + 1), *at = text;
 
 	for (; from < end; from++) {
-		const bool is_escape = *from == '%' && end - from > 2 && hex_digit(from[1]) >= 0 && hex_digit(from[2]) >= 0;
+		const bool is_escape = *from == '%' && end - from > 2 && hex_digit(from[1]) >= 0 &&
+		    hex_digit(from[2]) >= 0;
 
 		*at++ = is_escape ? (char)(hex_digit(from[1]) << 4 | hex_digit(from[2])) : *from;
 		from += is_escape ? 2 : 0;

@@ -66,7 +66,8 @@ backlog_mark(struct backlog *backlog, uint64_t database, struct view name, uint6
 	if (backlog->ready.count + backlog->resting.count >= backlog->bucket_count)
 		grow(backlog);
 	for (key = *bucket_of(backlog, digest); key; key = key->next_in_bucket)
-		if (key->digest == digest && key->database == database && view_equal(view_of(key->name, key->len), name))
+		if (key->digest == digest && key->database == database &&
+		    view_equal(view_of(key->name, key->len), name))
 			break;
 	if (!key) {
 		key = must_allocate(1, sizeof *key + name.len);
@@ -154,7 +155,8 @@ backlog_oldest_ns(const struct backlog *backlog)
 	uint64_t oldest_ns = UINT64_MAX;
 
 	for (int i = 0; i < 2 && backlog->marked > 0; i++)
-		for (const struct backlog_key *key = (i == 0 ? backlog->ready : backlog->resting).first; key; key = key->next)
+		for (const struct backlog_key *key = (i == 0 ? backlog->ready : backlog->resting).first; key;
+		    key = key->next)
 			if (key->marked_ns != 0)
 				oldest_ns = now_earlier(oldest_ns, key->marked_ns);
 	return oldest_ns;

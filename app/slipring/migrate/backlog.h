@@ -1,8 +1,8 @@
 /*
  * backlog.h - the keys that migrate has to read, each at most once a second.
  *
- * How: a marked key is *ready*, and is taken in its order of arrival. Then it *rests* for a second, or longer if reading
- *   it was slow. If it was marked again meanwhile, it is ready again, and otherwise it is forgotten.
+ * How: a marked key is *ready*, and is taken in its order of arrival. Then it *rests* for a second, or longer if it
+ *   is large. If it was marked again meanwhile, it is ready again, and otherwise it is forgotten.
  * Threads: one. Memory: malloc, for the keys that are ready or resting.
  */
 #ifndef SLIPRING_MIGRATE_BACKLOG_H

@@ -231,7 +231,8 @@ run_round(struct round *round)
 
 	round->troubled = NULL;
 	for (struct job *job = jobs_of(batch); job < end; job++)
-		job->node = job->is_done ? NULL : job->asked ? job->asked : server->of_slot[slot_of_key(key_of(batch, job))];
+		job->node = job->is_done ? NULL : job->asked ? job->asked :
+		    server->of_slot[slot_of_key(key_of(batch, job))];
 	for (uint32_t i = 0; i < server->node_count && code == EXIT_OK; i++)
 		if (has_jobs(batch, server->nodes[i]))
 			code = send_jobs(round, server->nodes[i]);

@@ -49,7 +49,8 @@ conn_tls_open(struct conn *conn, const struct address *address, const char *host
 	struct conn_tls *tls = conn->tls = must_allocate(1, sizeof *tls);
 
 	if (gnutls_certificate_allocate_credentials(&tls->credentials) < 0 ||
-	    gnutls_init(&tls->session, GNUTLS_CLIENT | GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_FORCE_CLIENT_CERT) < 0 ||
+	    gnutls_init(&tls->session,
+	    GNUTLS_CLIENT | GNUTLS_NONBLOCK | GNUTLS_NO_SIGNAL | GNUTLS_FORCE_CLIENT_CERT) < 0 ||
 	    gnutls_set_default_priority(tls->session) < 0)
 		return conn_fail(conn, "cannot set TLS up");
 	if (!load_files(conn, address))

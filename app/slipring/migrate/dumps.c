@@ -35,7 +35,8 @@ dumps_add(struct dumps *dumps, uint64_t database, struct view key)
 	dumps->batch.database = database;
 	batch_add(&dumps->batch, (struct view[]){ view_text(dumps->knows_dates ? "PEXPIRETIME" : "PTTL"), key }, 2);
 	if (dumps->version)
-		batch_extend(&dumps->batch, (struct view[]){ view_text("SLIPRING.DUMP"), key, view_text(dumps->version) }, 3);
+		batch_extend(&dumps->batch,
+		    (struct view[]){ view_text("SLIPRING.DUMP"), key, view_text(dumps->version) }, 3);
 	else
 		batch_extend(&dumps->batch, (struct view[]){ view_text("DUMP"), key }, 2);
 }
@@ -60,7 +61,8 @@ take_dump(void *context, const struct outcome_of_job *outcome)
 {
 	struct dumps *dumps = context;
 	const struct server *server = dumps->batch.server;
-	struct dumped dumped = { outcome->index, dumps->batch.database, outcome->key, .exists = outcome->reply.kind != 0 };
+	struct dumped dumped = { outcome->index, dumps->batch.database, outcome->key,
+	    .exists = outcome->reply.kind != 0 };
 
 	if (outcome->reply.kind == '-')
 		return batch_fail(&dumps->batch, outcome);

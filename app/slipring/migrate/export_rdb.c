@@ -47,8 +47,8 @@ write_key(void *context, const struct dumped *dumped)
 	if (!dumped->exists)
 		return EXIT_OK;
 	if (dumped->version > export->version && export->cli->rdb_version != 0)
-		return cli_fail(export->cli, EXIT_REFUSED, "%s has fields that expire, which need --rdb-version 12 for Redis, "
-		    "or 80 for Valkey", key_shown(dumped->database, dumped->key));
+		return cli_fail(export->cli, EXIT_REFUSED, "%s has fields that expire, which need --rdb-version 12 for "
+		    "Redis, or 80 for Valkey", key_shown(dumped->database, dumped->key));
 	export->version = dumped->version > export->version ? dumped->version : export->version;
 	if (dumped->database != export->database) {
 		writer_u8(&out, RDB_OPCODE_DATABASE);
@@ -152,7 +152,8 @@ report(const struct rdb_export *export)
 		    version == RDB_VERSION_VALKEY_9 ? "Valkey 9 and later" :
 		    version == RDB_VERSION_REDIS_7_4 ? "Redis 7.4 and later. Valkey needs --rdb-version 80" :
 		    version == RDB_VERSION_REDIS_7_2 ? "Redis 7.2 and later, and Valkey" :
-		    version == RDB_VERSION_REDIS_7_0 ? "Redis 7.0 and later, and Valkey" : "Redis 5 and later, and Valkey");
+		    version == RDB_VERSION_REDIS_7_0 ? "Redis 7.0 and later, and Valkey" :
+		    "Redis 5 and later, and Valkey");
 		return EXIT_OK;
 	}
 	object = json_object();
@@ -169,7 +170,7 @@ export_to_output(struct rdb_export *export)
 
 	export->path = "standard output, or its temporary file";
 	if (isatty(STDOUT_FILENO))
-		return cli_fail(export->cli, EXIT_USAGE, "an RDB file is not for a terminal; name a file, or redirect it");
+		return cli_fail(export->cli, EXIT_USAGE, "an RDB file is not for a terminal; name a file");
 	export->stream = tmpfile();
 	if (!export->stream)
 		return fail_write(export);
@@ -200,7 +201,8 @@ export_rdb(struct cli *cli, const char *path)
 	int code;
 
 	if (cli->from > 0 || cli->database > 0 || cli->hex)
-		return cli_fail(cli, EXIT_USAGE, "--rdb exports all keys, so --from, --database and --hex do not apply");
+		return cli_fail(cli, EXIT_USAGE,
+		    "--rdb exports all keys, so --from, --database and --hex do not apply");
 	export->cli = cli;
 	export->path = path;
 	export->version = cli->rdb_version ? cli->rdb_version : RDB_VERSION_REDIS_5;

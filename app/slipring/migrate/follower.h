@@ -35,7 +35,7 @@ struct follower {
 };
 
 /*
- * Reads what has come, without waiting for more. With `is_free`, it may also connect, and use the source's other connections.
+ * Reads what has come, without waiting for more. With `is_free`, it may also connect, and ask the primary.
  * Returns whether anything has come.
  */
 bool follower_poll(struct follower *follower, bool is_free);

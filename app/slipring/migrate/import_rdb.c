@@ -145,8 +145,8 @@ check_end(struct rdb_import *import)
 		;
 	len = (size_t)(input->end - input->at);
 	if (len > 0 && *input->at == '*')
-		return fail_input(import, "this is an append-only file, with commands behind its RDB part. Let Redis load "
-		    "it and SAVE, and import that dump.rdb");
+		return fail_input(import, "this is an append-only file, with commands behind its RDB part. Let Redis "
+		    "load it and SAVE, and import that dump.rdb");
 	if (len > 2 && len != END_MARK_LEN) /* a line end does no harm */
 		return fail_input(import, "other data follows the end of the RDB file");
 	return EXIT_OK;
@@ -162,8 +162,8 @@ take_record(struct rdb_import *import, enum rdb_record record)
 
 	if (record == RDB_KEY)
 		return loader_store(&import->loader, &(struct loaded_key){ file->database, file->name, file->name_len,
-		    !file->expires ? 0 : file->expiry_ms > 0 ? (uint64_t)file->expiry_ms : 1, file->form, file->version },
-		    &import->input);
+		    !file->expires ? 0 : file->expiry_ms > 0 ? (uint64_t)file->expiry_ms : 1, file->form,
+		    file->version }, &import->input);
 	snprintf(what, sizeof what, "%s \"%.*s\"", record == RDB_FUNCTIONS ? "the library" : "data of the module type",
 	    file->name.len < 100 ? (int)file->name.len : 100, (const char *)file->name.data);
 	if (record == RDB_FUNCTIONS)
@@ -243,7 +243,8 @@ report(const struct rdb_import *import, uint64_t began_ns)
 	if (loader->unsupported > 0)
 		printf(", %llu %s", (unsigned long long)loader->unsupported, is_dry ? "cannot" : "left out");
 	if (is_dry)
-		printf("\nEach copy takes about %llu MiB of the setting memory", (unsigned long long)(loader->memory >> 20) + 1);
+		printf("\nEach copy takes about %llu MiB of the setting memory",
+		    (unsigned long long)(loader->memory >> 20) + 1);
 	putchar('\n');
 	return EXIT_OK;
 }
@@ -259,11 +260,11 @@ store_all(struct rdb_import *import)
 		return code;
 	server_refresh(target);
 	if (target->upsets > 0)
-		cli_warn("a node has restarted, or the cluster has changed. Unless it has replicas, keys may be missing; "
-		    "to be sure, import the file again");
+		cli_warn("a node has restarted, or the cluster has changed. Unless it has replicas, keys may be "
+		    "missing; to be sure, import the file again");
 	if (server_sum(target, "stats", "evicted_keys") > evicted)
-		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but the node is full and has evicted some. "
-		    "Raise its setting memory; --dry-run says how much the file needs",
+		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but the node is full and has "
+		    "evicted some. Raise its setting memory; --dry-run says how much the file needs",
 		    (unsigned long long)import->loader.stored);
 	return EXIT_OK;
 }

@@ -62,7 +62,8 @@ judge_element(struct judgement *judgement, const struct rdb_element *element)
 	if (judgement->type == TYPE_STRING && element->len > STRING_LEN_MAX)
 		object(judgement, "it has %llu bytes, and a string may have 64 MiB", (unsigned long long)element->len);
 	else if (judgement->type != TYPE_STRING && element->len > PAGED_ELEMENT_MAX)
-		object(judgement, "an element has %llu bytes, and the limit is 1023 KiB", (unsigned long long)element->len);
+		object(judgement, "an element has %llu bytes, and the limit is 1023 KiB",
+		    (unsigned long long)element->len);
 	judgement->count++;
 	judgement->bytes += element->len + (element->part > RDB_STATE ? 80 : 0);
 	if (element->part == RDB_MEMBER && element->date_ms != 0) {
@@ -75,7 +76,8 @@ uint64_t
 judge_memory(const struct judgement *judgement)
 {
 	const struct cost *cost = &costs[judgement->type];
-	const uint64_t flat = judgement->bytes + judgement->count * cost->flat, item = ITEM_OVERHEAD + judgement->key_len;
+	const uint64_t flat = judgement->bytes + judgement->count * cost->flat;
+	const uint64_t item = ITEM_OVERHEAD + judgement->key_len;
 
 	if (judgement->type == TYPE_STRING ? flat <= VALUE_LEN_MAX :
 	    flat <= FLAT_LEN_MAX && judgement->type != TYPE_STREAM && !judgement->has_dates)

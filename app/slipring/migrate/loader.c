@@ -35,8 +35,8 @@ loader_refuse(struct loader *loader, const char *what, const char *obstacle)
 	const struct cli *cli = loader->cli;
 
 	if (!cli->skip_unsupported && !cli->dry_run)
-		return cli_fail(cli, EXIT_REFUSED, "%s cannot be stored: %s. --skip-unsupported leaves out what cannot%s",
-		    what, obstacle, loader->follows ? "" : ", and --dry-run lists it");
+		return cli_fail(cli, EXIT_REFUSED, "%s cannot be stored: %s. --skip-unsupported leaves out what "
+		    "cannot%s", what, obstacle, loader->follows ? "" : ", and --dry-run lists it");
 	if (loader->follows && !key_set_add(&loader->named, 0, view_text(what)))
 		return EXIT_OK;
 	loader->unsupported++;
@@ -130,7 +130,8 @@ submit_whole(struct loader *loader, const struct loaded_key *key, struct view by
 	writer_u8(&out, (uint8_t)key->form);
 	writer_bytes(&out, bytes.data, bytes.len);
 	rdb_write_footer(&out, payload, 0, rdb_version_is_known(key->version) ? key->version : RDB_VERSION_REDIS_7_4);
-	return submit(loader, key->database, args, list_restore(loader, key, view_of(payload, (uint32_t)len), args, date));
+	return submit(loader, key->database, args,
+	    list_restore(loader, key, view_of(payload, (uint32_t)len), args, date));
 }
 
 /* --- pieces ----------------------------------------------------------------------------------- */
@@ -203,7 +204,8 @@ add_element(struct transfer *transfer, const struct rdb_element *element)
 {
 	struct pieces *pieces = &transfer->loader->pieces;
 	const int code = pieces_are_due(pieces, element) ? send_piece(transfer) : EXIT_OK;
-	const uint64_t date_ms = element && element->part == RDB_MEMBER && element->date_ms ? element->date_ms : UINT64_MAX;
+	const uint64_t date_ms = element && element->part == RDB_MEMBER && element->date_ms ? element->date_ms :
+	    UINT64_MAX;
 
 	if (element)
 		pieces_add(pieces, element);

@@ -24,9 +24,13 @@ poll_followers(struct migration *migration, bool is_free)
 {
 	bool has_news = false;
 
+	if (migration->is_polling) /* a follower is waiting for the primary, in the middle of a command */
+		return false;
+	migration->is_polling = true;
 	for (uint32_t i = 0; i < migration->source.node_count; i++)
 		if (migration->followed[i])
 			has_news |= follower_poll(&migration->followed[i]->follower, is_free);
+	migration->is_polling = false;
 	return has_news;
 }
 
@@ -52,8 +56,8 @@ stop_following(struct migration *migration, const struct follower *follower)
 	if (migration->read > 0)
 		return cli_fail(migration->cli, EXIT_REFUSED, "the source, %s, no longer allows PSYNC: %s",
 		    follower->primary->name, follower->conn.problem);
-	cli_warn("the source, %s, does not allow PSYNC (%s). Its keys are copied once by SCAN, and later changes are not "
-	    "followed, so stop its writers first", follower->primary->name, follower->conn.problem);
+	cli_warn("the source, %s, does not allow PSYNC (%s). Its keys are copied once by SCAN, and later changes are "
+	    "not followed, so stop its writers first", follower->primary->name, follower->conn.problem);
 	migration->follows = false;
 	changes_want_all(&migration->changes, NULL);
 	for (uint32_t i = 0; i < migration->source.node_count; i++)
@@ -77,7 +81,8 @@ choose_followers(struct migration *migration)
 			changes_want_all(&migration->changes, "a primary of the source is gone");
 		} else if (!*followed && source->nodes[i]->is_primary) {
 			*followed = must_allocate(1, sizeof **followed);
-			(*followed)->follower = (struct follower){ source, source->nodes[i], .changes = &migration->changes };
+			(*followed)->follower = (struct follower){ source, source->nodes[i],
+			    .changes = &migration->changes };
 		}
 	}
 	return EXIT_OK;
@@ -105,8 +110,8 @@ begin_scans(struct migration *migration)
 	if (migration->read == 0 && !cli->mirror)
 		wanted->target_databases = 0;
 	if (wanted->target_databases != 0 && cli->overwrite)
-		return cli_fail(cli, EXIT_REFUSED, "%s. Its deleted keys cannot be told from the target's own, so some may "
-		    "remain there. Begin again with an empty target, or with --mirror", migration->changes.removal);
+		return cli_fail(cli, EXIT_REFUSED, "%s. Its deleted keys cannot be told from the target's own, so some "
+		    "may remain there. Begin again with an empty target, or with --mirror", migration->changes.removal);
 	if (!wanted->of_source && wanted->target_databases == 0)
 		return EXIT_OK;
 	if (migration->read > 0 && wanted->of_source)
@@ -116,7 +121,8 @@ begin_scans(struct migration *migration)
 	migration->is_scanning = true;
 	migration->scanned = 0;
 	migration->total = scan_estimate(&migration->source);
-	scan_begin(&migration->scan, migration->scanning.target_databases != 0 ? &migration->target : &migration->source);
+	scan_begin(&migration->scan,
+	    migration->scanning.target_databases != 0 ? &migration->target : &migration->source);
 	return EXIT_OK;
 }
 
@@ -132,7 +138,8 @@ scan_on(struct migration *migration)
 
 	for (struct view key; scan_next_key(scan, &key); migration->scanned += !is_target)
 		if (!is_target ||
-		    ((scanning->target_databases >> scan->database & 1) && slot_set_has(&scanning->slots, slot_of_key(key))))
+		    ((scanning->target_databases >> scan->database & 1) &&
+		    slot_set_has(&scanning->slots, slot_of_key(key))))
 			backlog_mark(&migration->changes.backlog, scan->database, key, now_ns);
 	if (scan->has_ended && is_target && scanning->of_source) {
 		scan_begin(scan, &migration->source);
@@ -143,7 +150,7 @@ scan_on(struct migration *migration)
 	return code;
 }
 
-/* Without replicas the target may have lost keys, or gone back to deleted ones. Its own keys must stay, if it has any. */
+/* Without replicas the target may have lost keys, or gone back to deleted ones. But its own keys must stay. */
 static void
 note_target_upsets(struct migration *migration)
 {
@@ -154,7 +161,8 @@ note_target_upsets(struct migration *migration)
 		return;
 	migration->target_upsets = migration->target.upsets;
 	migration->evicted = server_sum(&migration->target, "stats", "evicted_keys");
-	changes_want_all(changes, databases != 0 ? changes->removal : "a node of the target has left, joined or restarted");
+	changes_want_all(changes,
+	    databases != 0 ? changes->removal : "a node of the target has left, joined or restarted");
 	if (migration->cli->overwrite)
 		changes->wanted.target_databases = databases;
 }
@@ -192,9 +200,10 @@ copy_batch(struct migration *migration)
 	const uint64_t now_ns = clock_ns();
 	int code;
 
-	for (uint32_t i = 0; backlog->ready.first && dumps_have_room(&migration->dumps, backlog->ready.first->database);) {
-		struct backlog_key *key = migration->reading[i++] = backlog_take(backlog, now_ns);
+	while (backlog->ready.first && dumps_have_room(&migration->dumps, backlog->ready.first->database)) {
+		struct backlog_key *key = backlog_take(backlog, now_ns);
 
+		migration->reading[migration->dumps.batch.count] = key;
 		migration_name_restless(migration, key);
 		dumps_add(&migration->dumps, key->database, view_of(key->name, key->len));
 	}
@@ -232,25 +241,31 @@ static int
 run(struct migration *migration)
 {
 	const struct cli *cli = migration->cli;
-	uint64_t stock_ns = 0, interrupted_ns = 0;
+	uint64_t stock_ns = 0, interrupted_ns = 0, ending_ns = 0;
 	int code = EXIT_OK;
 
 	while (code == EXIT_OK) {
 		code = work(migration);
 		if (interrupted() && interrupted_ns == 0)
-			interrupted_ns = stock_ns = clock_ns();
+			interrupted_ns = stock_ns = ending_ns = clock_ns();
 		if (code != EXIT_OK || clock_ns() < stock_ns)
 			continue;
+		if (migration->stage != STAGE_SAFE)
+			ending_ns = clock_ns();
 		server_refresh(&migration->source);
 		code = migration_take_stock(migration);
 		stock_ns = clock_ns() + STOCK_NS;
-		if (migration->stage == STAGE_SAFE && (cli->finish || interrupted_ns != 0 || !migration->follows))
+		/* Deletions may still be waiting in that stage. Those up to now must be copied. */
+		if (migration->stage == STAGE_SAFE && migration->copied_ns >= ending_ns &&
+		    (cli->finish || interrupted_ns != 0 || !migration->follows))
 			return code;
 		if (code == EXIT_OK && interrupted_ns != 0 && migration->stage < STAGE_FOLLOWING)
-			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted before all keys were copied. --mirror begins again");
-		if (code == EXIT_OK && interrupted_ns != 0 && clock_ns() > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
-			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted while the source is still written, so the target "
-			    "lacks the last changes. --mirror begins again");
+			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted before all keys were copied. --mirror "
+			    "begins again");
+		if (code == EXIT_OK && interrupted_ns != 0 &&
+		    clock_ns() > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
+			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted while the source is still written, so the "
+			    "target lacks the last changes. --mirror begins again");
 	}
 	return code;
 }
@@ -267,8 +282,9 @@ require_empty_target(struct migration *migration)
 	for (scan_begin(scan, &migration->target); code == EXIT_OK && !scan->has_ended;) {
 		code = scan_next_page(scan);
 		if (scan_next_key(scan, &key))
-			return cli_fail(migration->cli, EXIT_REFUSED, "the target is not empty: it has the %s. --overwrite keeps "
-			    "the keys that the source lacks, and --mirror deletes them", key_shown(scan->database, key));
+			return cli_fail(migration->cli, EXIT_REFUSED, "the target is not empty: it has the %s. "
+			    "--overwrite keeps the keys that the source lacks, and --mirror deletes them",
+			    key_shown(scan->database, key));
 	}
 	return code;
 }

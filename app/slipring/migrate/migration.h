@@ -35,7 +35,7 @@ struct migration {
 	struct changes_to_copy changes;
 	struct wanted_scan scanning;
 	struct scan scan;
-	bool is_scanning;
+	bool is_scanning, is_polling;
 	uint64_t scanned_ns;        /* when the last scan has ended; 0: none has */
 	uint64_t target_upsets;     /* that scans were asked for */
 	struct dumps dumps;
@@ -44,6 +44,7 @@ struct migration {
 	uint64_t read, scanned;     /* keys */
 	/* for the reports */
 	enum migration_stage stage;
+	uint64_t copied_ns;         /* all changes before this time are copied, once the scans have ended */
 	uint64_t lag_ns, began_ns, shown_ns, total, evicted;
 	struct key_set restless;    /* that were named */
 };

@@ -17,7 +17,8 @@ migration_name_restless(struct migration *migration, const struct backlog_key *k
 
 	if (key->reads >= RESTLESS_READS && migration->restless.count < RESTLESS_NAMED_MAX &&
 	    key_set_add(&migration->restless, key->database, name))
-		cli_warn("%s never settles, so its copy is behind until its writers stop%s", key_shown(key->database, name),
+		cli_warn("%s never settles, so its copy is behind until its writers stop%s",
+		    key_shown(key->database, name),
 		    migration->restless.count == RESTLESS_NAMED_MAX ? ". Further such keys are not named" : "");
 }
 
@@ -69,8 +70,8 @@ has_scans_left(const struct migration *migration)
 {
 	const struct wanted_scan *wanted = &migration->changes.wanted;
 
-	return migration->is_scanning || migration->scanned_ns == 0 || wanted->of_source || wanted->target_databases != 0 ||
-	    migration->target_upsets != migration->target.upsets;
+	return migration->is_scanning || migration->scanned_ns == 0 || wanted->of_source ||
+	    wanted->target_databases != 0 || migration->target_upsets != migration->target.upsets;
 }
 
 static void
@@ -101,10 +102,12 @@ show(struct migration *migration, enum migration_stage former)
 		fprintf(stderr, "\r\033[K");
 	if (is_news && migration->stage == STAGE_SAFE && migration->follows)
 		fprintf(news, "Safe to switch: nobody writes to the source, and the target has all its keys.%s\n",
-		    migration->cli->finish || interrupted() ? "" : " End this with Ctrl-C, and then start the clients.");
+		    migration->cli->finish || interrupted() ? "" :
+		    " End this with Ctrl-C, and then start the clients.");
 	else if (is_news && migration->stage == STAGE_FOLLOWING && migration->follows)
 		fprintf(news, "%s To switch, stop the source's writers.\n",
-		    former == STAGE_SAFE ? "Not safe to switch: the source was written again." : "All keys are copied.");
+		    former == STAGE_SAFE ? "Not safe to switch: the source was written again." :
+		    "All keys are copied.");
 	fflush(news);
 	describe(migration, text, sizeof text);
 	if (is_terminal) {
@@ -125,8 +128,8 @@ migration_take_stock(struct migration *migration)
 	const uint64_t copied_ns = now_earlier(noted_ns, oldest_ns), written_ns = migration->changes.written_ns;
 
 	if (has_target && server_sum(&migration->target, "stats", "evicted_keys") > migration->evicted)
-		return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its setting "
-		    "memory, and begin again with --mirror");
+		return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its "
+		    "setting memory, and begin again with --mirror");
 	if (noted_ns == 0 || !has_target)
 		migration->stage = STAGE_CONNECTING;
 	else if (has_scans_left(migration) || oldest_ns <= migration->scanned_ns)
@@ -135,6 +138,7 @@ migration_take_stock(struct migration *migration)
 		migration->stage = STAGE_SAFE;
 	else
 		migration->stage = STAGE_FOLLOWING;
+	migration->copied_ns = copied_ns;
 	migration->lag_ns = noted_ns == 0 ? 0 : clock_ns() - copied_ns;
 	for (uint32_t i = 0; migration->stage >= STAGE_FOLLOWING && i < migration->source.node_count; i++)
 		if (migration->followed[i] && migration->changes.backlog.marked == 0)
@@ -157,12 +161,13 @@ migration_report(const struct migration *migration)
 		json_set_number(object, "stored", loader->stored);
 		json_set_number(object, "unsupported", loader->unsupported);
 		json_object_set_new(object, "followed", json_boolean(migration->follows));
-		json_object_set_new(object, "seconds", json_real((double)(clock_ns() - migration->began_ns) / NS_PER_SEC));
+		json_object_set_new(object, "seconds",
+		    json_real((double)(clock_ns() - migration->began_ns) / NS_PER_SEC));
 		json_print(object);
 		return;
 	}
 	printf("%llu stored, counting each time that a key has changed", (unsigned long long)loader->stored);
 	if (loader->unsupported > 0)
 		printf(", %llu keys left out", (unsigned long long)loader->unsupported);
-	printf("%s\n", migration->follows ? "" : ". This was one copy by SCAN: what was written meanwhile may be missing");
+	puts(migration->follows ? "" : ". This was one copy by SCAN: what was written meanwhile may be missing");
 }

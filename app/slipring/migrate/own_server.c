@@ -17,8 +17,8 @@ open_own_server(struct cli *cli, struct server *server, const char *role)
 		return code;
 	node = server->of_slot[0];
 	if (!server->is_slipring)
-		return cli_fail(cli, EXIT_USAGE, "%s, %s, is no Slipring node. Name one with --node redis://HOST:PORT", role,
-		    server->guide->name);
+		return cli_fail(cli, EXIT_USAGE, "%s, %s, is no Slipring node. Name one with --node redis://HOST:PORT",
+		    role, server->guide->name);
 	if (!server_connect(server, node) || !conn_ask(&node->conn, &reply, "SLIPRING.LOAD"))
 		return server->is_cluster && node != server->guide && !node->conn.is_refused ? EXIT_OK :
 		    cli_fail(cli, EXIT_UNREACHABLE, "%s, %s: %s", role, node->name, node->conn.problem);

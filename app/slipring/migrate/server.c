@@ -216,8 +216,8 @@ server_open(struct server *server, struct cli *cli, const char *role, const stru
 		server_node_at(server, view_text(address->seeds[i].host), address->seeds[i].port);
 	server->guide = server->nodes[0];
 	if (!server_refresh(server))
-		return cli_fail(cli, server->guide->conn.is_refused ? EXIT_REFUSED : EXIT_UNREACHABLE, "%s, %s: %s", role,
-		    server->guide->name, server->guide->conn.problem);
+		return cli_fail(cli, server->guide->conn.is_refused ? EXIT_REFUSED : EXIT_UNREACHABLE, "%s, %s: %s",
+		    role, server->guide->name, server->guide->conn.problem);
 	server->upsets = 0;
 	return EXIT_OK;
 }
@@ -237,8 +237,8 @@ server_close(struct server *server)
 bool
 server_asks_to_wait(const struct token *reply)
 {
-	static const char *const prefixes[] = { "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "NOREPLICAS", "BUSY ",
-		"NOMASTERLINK", "ERR unavailable", "ERR the key's owner did not answer" };
+	static const char *const prefixes[] = { "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "NOREPLICAS",
+		"BUSY ", "NOMASTERLINK", "ERR unavailable", "ERR the key's owner did not answer" };
 
 	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
 		if (token_is_error(reply, prefixes[i]))

@@ -101,7 +101,8 @@ add_default(struct conversion *conversion, bool is_given, const char *directive,
 	struct why why;
 
 	if (!is_given)
-		redis_settings_take(&conversion->settings, directive, (const char *[]){ first, second }, second ? 2 : 1, &why);
+		redis_settings_take(&conversion->settings, directive, (const char *[]){ first, second },
+		    second ? 2 : 1, &why);
 }
 
 /* Otherwise Redis' protected mode serves only this machine, as a node does by default. */
@@ -128,17 +129,18 @@ finish_settings(struct conversion *conversion)
 	if (!redis_settings_finish(settings, &why))
 		fprintf(conversion->notes, "%s: not carried over: %s\n", conversion->name, why.text);
 	if (strcmp(settings->values[CONFIG_memory], "50%") == 0)
-		fprintf(conversion->notes, "%s: a node needs a limit, so memory is half of the machine's\n", conversion->name);
+		fprintf(conversion->notes, "%s: a node needs a limit, so memory is half of the machine's\n",
+		    conversion->name);
 	if (*settings->password) {
 		redis_settings_set(settings, CONFIG_resp_password_file, password_path);
-		fprintf(conversion->notes, "%s: not carried over: the password of requirepass. Write it into %s, which only "
-		    "the node's user may read\n", conversion->name, password_path);
+		fprintf(conversion->notes, "%s: not carried over: the password of requirepass. Write it into %s, which "
+		    "only the node's user may read\n", conversion->name, password_path);
 	}
 	if (conversion->has_users && !settings->is_set[CONFIG_auth_users_file])
 		redis_settings_set(settings, CONFIG_auth_users_file, users_path);
 	if (conversion->needless > 0)
-		fprintf(conversion->notes, "%s: other lines only tune what a node does not have (%u)\n", conversion->name,
-		    conversion->needless);
+		fprintf(conversion->notes, "%s: other lines only tune what a node does not have (%u)\n",
+		    conversion->name, conversion->needless);
 }
 
 /* Sets `value` to the setting as YAML, which can have only UTF-8. */

@@ -88,7 +88,8 @@ take_choice(const struct taking *taking)
 	char theirs[32], ours[32];
 	int len;
 
-	for (const char *at = taking->directive->text; sscanf(at, "%31[^=]=%31s %n", theirs, ours, &len) == 2; at += len)
+	for (const char *at = taking->directive->text; sscanf(at, "%31[^=]=%31s %n", theirs, ours, &len) == 2;
+	    at += len)
 		if (fnmatch(theirs, taking->words[0], FNM_CASEFOLD) == 0)
 			return put(taking, ours);
 	return refuse_value(taking, "one of its values");
@@ -259,7 +260,8 @@ static const struct directive directives[] = {
 	    false },
 	{ "maxclients", take_text, CONFIG_tcp_connections, NULL, false },
 	{ "maxmemory", take_memory, CONFIG_memory, NULL, false },
-	{ "maxmemory-policy", take_choice, CONFIG_eviction, "allkeys-*=all volatile-*=volatile noeviction=none ", false },
+	{ "maxmemory-policy", take_choice, CONFIG_eviction, "allkeys-*=all volatile-*=volatile noeviction=none ",
+	    false },
 	{ "notify-keyspace-events", take_text, CONFIG_resp_notify_keyspace_events, NULL, false },
 	{ "port", take_port, CONFIG_resp_port, NULL, false },
 	{ "protected-mode", take_choice, CONFIG_sockets_insecure, "yes=false no=true ", false },
@@ -297,14 +299,17 @@ static const struct directive directives[] = {
 #undef OTHER
 };
 
-static const char *const needless[] = { "acllog-max-len", "active*", "always-show-logo", "aof-*", "appenddirname",
-	"appendfilename", "auto-aof-*", "busy-reply-threshold", "dbfilename", "disable-thp", "dynamic-hz",
-	"enable-debug-command", "enable-module-command", "enable-protected-configs", "*-max-listpack-*", "*-max-ziplist-*",
+static const char *const needless[] = {
+	"acllog-max-len", "active*", "always-show-logo", "aof-*", "appenddirname", "appendfilename", "auto-aof-*",
+	"busy-reply-threshold", "dbfilename", "disable-thp", "dynamic-hz", "enable-debug-command",
+	"enable-module-command", "enable-protected-configs", "*-max-listpack-*", "*-max-ziplist-*",
 	"hll-sparse-max-bytes", "hz", "io-threads-do-reads", "jemalloc-bg-thread", "lazyfree-*", "lfu-*",
 	"list-compress-depth", "locale-collate", "lua-time-limit", "maxmemory-samples", "no-appendfsync-on-rewrite",
 	"oom-score-adj*", "pidfile", "proc-title-template", "rdb*", "repl-*", "replica-*", "set-max-intset-entries",
-	"set-proc-title", "stop-writes-on-bgsave-error", "stream-node-max-*", "supervised", "tcp-backlog", "tls-client-*",
-	"tls-cluster", "tls-dh-params-file", "tls-prefer-server-ciphers", "tls-replication", "tls-session-*" };
+	"set-proc-title", "stop-writes-on-bgsave-error", "stream-node-max-*", "supervised", "tcp-backlog",
+	"tls-client-*", "tls-cluster", "tls-dh-params-file", "tls-prefer-server-ciphers", "tls-replication",
+	"tls-session-*",
+};
 
 static const struct directive *
 find_directive(const char *name)

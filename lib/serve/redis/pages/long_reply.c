@@ -268,8 +268,8 @@ write_dump_part(struct attempt *attempt, struct long_reply *reply, struct view *
 		return false;
 	CHECK((cursor.phase == DUMP_ENDED) == (reply->last.left == 1) && value->len <= VALUE_LEN_MAX - 2);
 	if (cursor.phase == DUMP_ENDED) {
-		memcpy(room + value->len, "\r\n", 2);
-		value->len += 2;
+		room[value->len++] = '\r';
+		room[value->len++] = '\n';
 	}
 	reply->coming = (struct part_start){ reply->last.left - 1, .dump = cursor };
 	return true;

@@ -1,5 +1,5 @@
 /*
- * restore.c - RESTORE, which stores a payload of DUMP (rdb/format.h), and SLIPRING.LOAD, which adds one to a collection.
+ * restore.c - RESTORE, which stores a payload of DUMP (rdb/format.h), and SLIPRING.LOAD, which adds one to a key.
  *
  * A collection of any size is a RESTORE and then several SLIPRING.LOAD, each of which may be repeated.
  */
@@ -12,7 +12,7 @@
 
 enum {
 	CRC_STRIDE = 64 << 10,
-	/* So many changes are noted, and then fill pages in one go. Further ones would take too much memory that way. */
+	/* So many changes are noted, and then fill pages in one go. Notes of all would take too much memory. */
 	NOTES_MAX = 1 << 16,
 };
 
@@ -62,8 +62,8 @@ open_payload(struct loading *loading, struct call *call, struct view payload)
 	if (!rdb_value_open(&loading->value, &loading->input, *rdb_read_fixed(&loading->input, 1), version))
 		call_fail(call, bad_format);
 	else if (loading->value.type == TYPE_ANY)
-		call_fail_naming(call, "-ERR Bad data format: the value has a module's type, %, and a node has no modules",
-		    view_text(loading->value.module), view_text(""));
+		call_fail_naming(call, "-ERR Bad data format: the value has a module's type, %, and a node has no "
+		    "modules", view_text(loading->value.module), view_text(""));
 	return !call_has_failed(call);
 }
 
@@ -118,7 +118,8 @@ load_members(struct loading *loading, struct collection *collection)
 	struct rdb_element element;
 
 	for (uint64_t count = 0; next_element(loading, &element); count++) {
-		if (count < loading->repeated || (element.date_ms != 0 && element.date_ms <= call->space.source->date_ms))
+		if (count < loading->repeated ||
+		    (element.date_ms != 0 && element.date_ms <= call->space.source->date_ms))
 			continue;
 		if (collection->edit_count == NOTES_MAX)
 			collection_apply(collection);
@@ -319,7 +320,8 @@ handle_load(struct call *call)
 	is_list = loading.value.type == TYPE_LIST;
 	collection = call_open(call, 1, loading.value.type);
 	if ((position > 0 && !call_find(call, 1).exists) || (is_list && collection->count < position))
-		call_fail(call, "-NOPIECES the key lacks the earlier pieces: it was evicted, or has changed or expired");
+		call_fail(call,
+		    "-NOPIECES the key lacks the earlier pieces: it was evicted, or has changed or expired");
 	else if (is_list)
 		loading.repeated = collection->count - (uint64_t)position;
 	load_collection(&loading, collection);
