@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -11,7 +12,7 @@ from argparse import Namespace
 from typing import Any
 
 from collections_part import connect
-from harness import BenchError, median, output, program, table
+from harness import BenchError, median, output, program, read, table
 from sockets_part import HOST, builds, free_ports, node, serving
 
 PEER, VALUE_LEN = "valkey-server", 100
@@ -21,12 +22,14 @@ def timed(*words: object) -> tuple[float, int]:
     """The seconds of a command of ours, and its peak of resident memory in MiB."""
     with subprocess.Popen([program("slipring"), *map(str, words), "--json"], stdout=subprocess.PIPE,
                           stderr=subprocess.DEVNULL, text=True) as process:
-        assert process.stdout
-        facts = json.loads(process.stdout.read())
-        usage = os.wait4(process.pid, 0)[2]
+        peak = 0
+        while process.poll() is None:
+            peak = max([peak, *map(int, re.findall(r"VmHWM:\s*(\d+)", read(f"/proc/{process.pid}/status")))])
+            time.sleep(0.05)
+        facts = json.loads(process.communicate()[0])
     if "error" in facts:
         raise BenchError(facts["error"])
-    return facts["seconds"], usage.ru_maxrss >> 10
+    return facts["seconds"], peak >> 10
 
 
 def measure(args: Namespace, keys: int, folder: str) -> dict[str, tuple[float, int]]:

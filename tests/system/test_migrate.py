@@ -109,16 +109,15 @@ def calls(link):
 
 @pytest.mark.parametrize("name", ["7.4", "valkey"])
 def test_random_writes_a_broken_connection_and_a_killed_node_end_equal(machine, name):
-    source = Peer(machine, name)
+    source = Peer(machine, name, "--user", "mover", "on", "nopass", "~*", "+@all")
     cluster = cluster_of(machine, **{"resp.cluster": "forward" if name == "7.4" else "off"})
     fill(source.link, 12000)
     with random_writes(source):
-        migration = Migration(machine, "--node", f"{machine.address}:6379,{machine.address}:6380", source.url)
+        migration = Migration(machine, "--node", f"{machine.address}:6379,{machine.address}:6380",
+                              source.url.replace("//", "//mover:any@"))
         migration.await_text("All keys are copied")
         assert source.link.ask("CLIENT", "KILL", "TYPE", "replica") == 1
-        reader, = (line for line in source.link.ask("CLIENT", "LIST").decode().splitlines()
-                   if "flags=N" in line and any(f"cmd={it}" in line for it in ("dump", "info", "cluster", "select")))
-        assert source.link.ask("CLIENT", "KILL", "ID", reader.split()[0][3:]) == 1
+        assert source.link.ask("CLIENT", "KILL", "USER", "mover") == 1
         migration.await_text("connecting again")
         cluster.nodes[1].kill()
         migration.await_text("a node of the target has left")

@@ -56,7 +56,7 @@ batch_add(struct batch *batch, const struct view *args, uint32_t count)
 void
 batch_extend(struct batch *batch, const struct view *args, uint32_t count)
 {
-	CHECK(batch->count > 0);
+	CHECK(batch->count > 0 && !batch->is_sent);
 	buffer_add_command(&batch->text, args, count);
 	jobs_of(batch)[batch->count - 1].end = batch->text.len;
 }
@@ -119,9 +119,8 @@ queue_command(struct conn *conn, const struct job *job, const uint8_t *text, siz
 
 /* SELECT is answered first, because commands behind a refused one would change another database. */
 static int
-send_jobs(struct round *round, struct server_node *node)
+send_jobs(const struct batch *batch, struct server_node *node)
 {
-	const struct batch *batch = round->batch;
 	struct token reply;
 
 	if (!server_select(batch->server, node, batch->database, &reply))
@@ -221,22 +220,32 @@ receive_job(struct round *round, struct job *job)
 	return code;
 }
 
-static int
-run_round(struct round *round)
+int
+batch_send(struct batch *batch)
 {
-	const struct batch *batch = round->batch;
 	struct server *server = batch->server;
-	struct job *const end = jobs_of(batch) + batch->count;
 	int code = EXIT_OK;
 
-	round->troubled = NULL;
-	for (struct job *job = jobs_of(batch); job < end; job++)
+	CHECK(!batch->is_sent);
+	for (struct job *job = jobs_of(batch); job < jobs_of(batch) + batch->count; job++)
 		job->node = job->is_done ? NULL : job->asked ? job->asked :
 		    server->of_slot[slot_of_key(key_of(batch, job))];
 	for (uint32_t i = 0; i < server->node_count && code == EXIT_OK; i++)
 		if (has_jobs(batch, server->nodes[i]))
-			code = send_jobs(round, server->nodes[i]);
-	for (struct job *job = jobs_of(batch); job < end && code == EXIT_OK; job++)
+			code = send_jobs(batch, server->nodes[i]);
+	batch->is_sent = true;
+	return code;
+}
+
+static int
+run_round(struct round *round)
+{
+	struct batch *batch = round->batch;
+	int code = batch->is_sent ? EXIT_OK : batch_send(batch);
+
+	batch->is_sent = false;
+	round->troubled = NULL;
+	for (struct job *job = jobs_of(batch); job < jobs_of(batch) + batch->count && code == EXIT_OK; job++)
 		if (job->node)
 			code = receive_job(round, job);
 	return code;

@@ -15,6 +15,7 @@ struct batch {
 	struct server *server;
 	uint64_t database;
 	uint32_t count; /* of jobs */
+	bool is_sent;
 	struct buffer jobs, text;
 };
 
@@ -35,6 +36,8 @@ typedef int batch_handler(void *context, const struct outcome_of_job *outcome);
 void batch_add(struct batch *batch, const struct view *args, uint32_t count);
 /* Gives the last job its second command. */
 void batch_extend(struct batch *batch, const struct view *args, uint32_t count);
+/* Lets the server begin. Nothing else may use the server until batch_run(). It returns what that does. */
+int batch_send(struct batch *batch);
 /* Leaves the batch empty. Returns EXIT_OK, or what to exit with after complaining. */
 int batch_run(struct batch *batch, batch_handler *handle, void *context);
 void batch_free(struct batch *batch);

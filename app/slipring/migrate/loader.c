@@ -55,29 +55,50 @@ take_stored(void *context, const struct outcome_of_job *outcome)
 	if (outcome->reply.kind == 0 || token_is_error(&outcome->reply, "BUSYKEY"))
 		loader->existed++;
 	else if (outcome->reply.kind == '-')
-		return batch_fail(&loader->batch, outcome);
+		return batch_fail(&loader->sent, outcome);
 	else if (outcome->reply.kind == '+') /* and not the number of DEL */
 		loader->stored++;
 	return EXIT_OK;
 }
 
+static int
+await_sent(struct loader *loader)
+{
+	return loader->sent.count > 0 ? batch_run(&loader->sent, take_stored, loader) : EXIT_OK;
+}
+
+static int
+send_batch(struct loader *loader)
+{
+	const struct batch full = loader->batch;
+	const int code = await_sent(loader);
+
+	if (code != EXIT_OK || full.count == 0)
+		return code;
+	loader->batch = (struct batch){ full.server, .jobs = loader->sent.jobs, .text = loader->sent.text };
+	loader->sent = full;
+	return batch_send(&loader->sent);
+}
+
 int
 loader_flush(struct loader *loader)
 {
-	return loader->batch.count > 0 ? batch_run(&loader->batch, take_stored, loader) : EXIT_OK;
+	const int code = send_batch(loader);
+
+	return code == EXIT_OK ? await_sent(loader) : code;
 }
 
 static int
 submit(struct loader *loader, uint64_t database, const struct view *args, uint32_t count)
 {
 	struct batch *batch = &loader->batch;
-	const int code = database != batch->database ? loader_flush(loader) : EXIT_OK;
+	const int code = batch->count > 0 && database != batch->database ? send_batch(loader) : EXIT_OK;
 
 	if (code != EXIT_OK)
 		return code;
 	batch->database = database;
 	batch_add(batch, args, count);
-	return batch->count >= BATCH_JOBS || batch->text.len >= BATCH_LEN ? loader_flush(loader) : EXIT_OK;
+	return batch->count >= BATCH_JOBS || batch->text.len >= BATCH_LEN ? send_batch(loader) : EXIT_OK;
 }
 
 int
@@ -345,6 +366,7 @@ void
 loader_free(struct loader *loader)
 {
 	batch_free(&loader->batch);
+	batch_free(&loader->sent);
 	pieces_free(&loader->pieces);
 	key_set_free(&loader->named);
 	buffer_free(&loader->payload);

@@ -4,7 +4,7 @@
  * How: a string is a SET, and a short collection a RESTORE of its bytes as they are. These wait in a batch. A longer
  *   one goes in pieces (pieces.h), one after the other, and is deleted again if it cannot be finished.
  * Errors: functions return EXIT_OK, or what to exit with after complaining. The caller reports a fault of the input.
- * Threads: one. Memory: a batch of about 1 MiB, and the longest string.
+ * Threads: one. Memory: two batches of about 1 MiB, and the longest string.
  */
 #ifndef SLIPRING_MIGRATE_LOADER_H
 #define SLIPRING_MIGRATE_LOADER_H
@@ -31,6 +31,7 @@ struct loader {
 	uint64_t stored, existed, expired, unsupported;
 	uint64_t memory;      /* that the counted keys would take */
 	/* private */
+	struct batch sent;    /* the target works on it while the next batch is filled */
 	struct rdb_value value;
 	struct judgement judgement;
 	struct pieces pieces;

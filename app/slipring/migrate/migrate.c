@@ -237,37 +237,55 @@ work(struct migration *migration)
 	return code;
 }
 
+/* Deletions may still be on their way when it is safe to switch. Those before the end was wanted must be copied. */
+struct ending {
+	uint64_t wanted_ns, noted_ns; /* the latter: when those were all in the backlog */
+};
+
+static bool
+may_end(const struct migration *migration, struct ending *ending, uint64_t stock_ns)
+{
+	if (migration->stage != STAGE_SAFE || (!migration->cli->finish && !interrupted() && migration->follows)) {
+		*ending = (struct ending){ 0 };
+		return false;
+	}
+	if (ending->wanted_ns == 0)
+		ending->wanted_ns = stock_ns;
+	if (ending->noted_ns == 0 && migration->noted_ns >= ending->wanted_ns)
+		ending->noted_ns = clock_ns();
+	return ending->noted_ns != 0 && migration->oldest_ns > ending->noted_ns;
+}
+
 static int
 run(struct migration *migration)
 {
 	const struct cli *cli = migration->cli;
-	uint64_t stock_ns = 0, interrupted_ns = 0, ending_ns = 0;
-	int code = EXIT_OK;
+	uint64_t stock_ns = 0, interrupted_ns = 0;
+	struct ending ending = { 0 };
 
-	while (code == EXIT_OK) {
-		code = work(migration);
+	for (;;) {
+		int code = work(migration);
+		const uint64_t now_ns = clock_ns();
+
+		if (code != EXIT_OK)
+			return code;
 		if (interrupted() && interrupted_ns == 0)
-			interrupted_ns = stock_ns = ending_ns = clock_ns();
-		if (code != EXIT_OK || clock_ns() < stock_ns)
+			interrupted_ns = now_ns;
+		else if (now_ns < stock_ns + STOCK_NS)
 			continue;
-		if (migration->stage != STAGE_SAFE)
-			ending_ns = clock_ns();
 		server_refresh(&migration->source);
 		code = migration_take_stock(migration);
-		stock_ns = clock_ns() + STOCK_NS;
-		/* Deletions may still be waiting in that stage. Those up to now must be copied. */
-		if (migration->stage == STAGE_SAFE && migration->copied_ns >= ending_ns &&
-		    (cli->finish || interrupted_ns != 0 || !migration->follows))
+		if (code != EXIT_OK || may_end(migration, &ending, now_ns))
 			return code;
-		if (code == EXIT_OK && interrupted_ns != 0 && migration->stage < STAGE_FOLLOWING)
-			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted before all keys were copied. --mirror "
-			    "begins again");
-		if (code == EXIT_OK && interrupted_ns != 0 &&
-		    clock_ns() > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
+		stock_ns = clock_ns();
+		if (interrupted_ns != 0 && migration->stage < STAGE_FOLLOWING)
+			return cli_fail(cli, EXIT_INTERRUPTED,
+			    "interrupted before all keys were copied. --mirror begins again");
+		if (interrupted_ns != 0 && migration->stage != STAGE_SAFE &&
+		    now_ns > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
 			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted while the source is still written, so the "
 			    "target lacks the last changes. --mirror begins again");
 	}
-	return code;
 }
 
 /* --- the command ------------------------------------------------------------------------------ */

@@ -44,7 +44,8 @@ struct migration {
 	uint64_t read, scanned;     /* keys */
 	/* for the reports */
 	enum migration_stage stage;
-	uint64_t copied_ns;         /* all changes before this time are copied, once the scans have ended */
+	uint64_t noted_ns;          /* all changes before this time are in the backlog, or copied */
+	uint64_t oldest_ns;         /* of the backlog's marks */
 	uint64_t lag_ns, began_ns, shown_ns, total, evicted;
 	struct key_set restless;    /* that were named */
 };

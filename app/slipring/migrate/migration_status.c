@@ -138,7 +138,8 @@ migration_take_stock(struct migration *migration)
 		migration->stage = STAGE_SAFE;
 	else
 		migration->stage = STAGE_FOLLOWING;
-	migration->copied_ns = copied_ns;
+	migration->noted_ns = noted_ns;
+	migration->oldest_ns = oldest_ns;
 	migration->lag_ns = noted_ns == 0 ? 0 : clock_ns() - copied_ns;
 	for (uint32_t i = 0; migration->stage >= STAGE_FOLLOWING && i < migration->source.node_count; i++)
 		if (migration->followed[i] && migration->changes.backlog.marked == 0)
