@@ -489,7 +489,8 @@ largest value, and up to 64 bytes per key.
 *migrate* becomes a replica of each primary of the source, which forks once for that. It then scans the
 keys, and reads each by *DUMP*. Of replicated commands it takes only the names of keys, and reads those
 again, each at most once a second, and a large one less often. It names keys that never settle. A user on
-the source needs *+@read +info +select +psync +replconf*, and in a cluster *+cluster|slots +asking*.
+the source needs *+@read +info +select +psync +replconf +command|getkeys*, and in a cluster
+*+cluster|slots +asking*.
 
 It waits for either side as long as that is down. All keys are copied again after a failover of the
 source, a gap in its replication backlog, or a change of the target's nodes. A flush of the source

@@ -41,7 +41,7 @@ struct long_text {
 	uint32_t size;            /* the bytes that may be written */
 	bool exceeds;
 	_Atomic uint32_t holders; /* its owner, and readers */
-	uint8_t bytes[];
+	_Alignas(8) uint8_t bytes[]; /* like those of a block */
 };
 
 /* Returns a text of at least `size` bytes, or NULL. */

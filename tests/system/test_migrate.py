@@ -185,9 +185,13 @@ def test_a_hot_key_is_named_and_read_once_a_second_and_the_source_is_only_read(m
         "incr", "ping", "info", "cluster", "replconf", "psync", "scan", "dump", "pexpiretime"}
 
 
+def member(machine, number):
+    return Peer(machine, "7.4", "--cluster-enabled", "yes", "--cluster-announce-ip", machine.address,
+                "--bind-source-addr", machine.address, port=7000 + number)
+
+
 def redis_cluster(machine):
-    peers = [Peer(machine, "7.4", "--cluster-enabled", "yes", "--cluster-node-timeout", 3000, "--cluster-announce-ip",
-                  machine.address, "--bind-source-addr", machine.address, port=7000 + i) for i in range(3)]
+    peers = [member(machine, i) for i in range(3)]
     for i, (peer, first, last) in enumerate(zip(peers, (0, 5000, 11000), (4999, 10999, 16383))):
         run_all(peer.link, [["CLUSTER", "SET-CONFIG-EPOCH", i + 1], ["CLUSTER", "ADDSLOTSRANGE", first, last],
                             ["CLUSTER", "MEET", *peers[0].address]])
@@ -218,6 +222,25 @@ def test_a_redis_cluster_with_a_moving_slot_and_a_flush_of_one_primary(machine):
     migration.finish()
     assert 1500 < target.ask("DBSIZE") < 3000
     assert_copied(machine, peers[0].url, peers, target)
+
+
+def test_a_failover_of_the_source_takes_back_what_it_has_lost(machine):
+    peers, replica, target = redis_cluster(machine), member(machine, 3), node_of(machine)
+    old = peers[2]
+    run_all(old.link, [["SET", "{a}kept", 1]])
+    replica.link.ask("CLUSTER", "MEET", *old.address)
+    wait_for(lambda: replica.link.ask("CLUSTER", "REPLICATE", old.link.ask("CLUSTER", "MYID")) == "OK", PATIENCE)
+    wait_for(lambda: replica.link.ask("DBSIZE") == 1 and b"state:ok" in replica.link.ask("CLUSTER", "INFO"), PATIENCE)
+    wait_for(lambda: all(b"slave" in it.link.ask("CLUSTER", "NODES") for it in peers), PATIENCE)
+    migration = Migration(machine, old.url)
+    run_all(replica.link, [["CONFIG", "SET", "masterauth", "wrong"], ["CLIENT", "KILL", "TYPE", "master"]])
+    run_all(old.link, [["SET", "{a}lost", 1]])
+    wait_for(lambda: target.ask("EXISTS", "{a}lost"), PATIENCE)
+    old.kill()
+    run_all(replica.link, [["CLUSTER", "FAILOVER", "TAKEOVER"], ["SET", "{a}new", 1]])
+    migration.await_text("all keys are copied again")
+    migration.finish()
+    assert sorted(target.ask("KEYS", "*")) == [b"{a}kept", b"{a}new"]
 
 
 def test_tls_and_users_on_both_sides(machine):

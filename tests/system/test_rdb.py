@@ -342,6 +342,15 @@ def test_large_values_are_renamed_to_other_slots(machine, layout):
     assert_equal(contents(link), before)
 
 
+@pytest.mark.parametrize("eviction", ["volatile", "none"])
+def test_a_large_value_that_finds_no_room_keeps_its_name(machine, eviction):
+    link = node_of(machine, *TWO, "--writers=all", "--memory", "64M", "--eviction", eviction)
+    run_all(link, [["RPUSH", "jobs", *[bytes(1000)] * 100]] * 30 + [["SET", "a", "old"]])
+    link.ask_all([["SET", f"k{i}", bytes(1000)] for i in range(70000)])
+    assert link.ask("RENAME", "jobs", "a").startswith("OOM")
+    assert link.ask_all([["LLEN", "jobs"], ["GET", "a"]]) == [3000, b"old"]
+
+
 def test_one_of_several_clients_renames_a_large_list(machine):
     cluster_of(machine, **{"resp.cluster": "off"})
     links = [link_to(machine, n) for n in ALL]

@@ -45,6 +45,7 @@ void dumps_add(struct dumps *dumps, uint64_t database, struct view key);
 /* Returns EXIT_OK, or what to exit with after complaining. */
 int dumps_run(struct dumps *dumps, dump_handler *handle, void *context);
 
+/* Of a key that exists. */
 static inline struct rdb_input
 dumped_input(const struct dumped *dumped)
 {

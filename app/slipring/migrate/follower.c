@@ -144,7 +144,8 @@ drop_snapshot(struct follower *follower)
 	follower->conn.read_at += len;
 	if (follower->end_mark[0] ? !mark : follower->snapshot_left > 0)
 		return;
-	changes_want_all(follower->changes, "the source no longer has the changes since the connection broke");
+	changes_want_all(follower->changes, follower->has_followed ?
+	    "the source no longer has the changes since the connection broke" : "the source has a new primary");
 	begin_following(follower);
 }
 

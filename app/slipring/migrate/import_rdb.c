@@ -173,6 +173,14 @@ take_record(struct rdb_import *import, enum rdb_record record)
 	return EXIT_OK;
 }
 
+static void
+show_progress(void *context)
+{
+	struct rdb_import *import = context;
+
+	progress_show(&import->progress, position(import), import->size, import->loader.stored);
+}
+
 static int
 read_records(struct rdb_import *import)
 {
@@ -185,7 +193,7 @@ read_records(struct rdb_import *import)
 	    (record = rdb_file_next(file)) != RDB_END; count++) {
 		code = take_record(import, record);
 		if (count % PROGRESS_KEYS == 0)
-			progress_show(&import->progress, position(import), import->size, import->loader.stored);
+			show_progress(import);
 	}
 	progress_end(&import->progress);
 	if (code == EXIT_OK)
@@ -208,6 +216,7 @@ run_pass(struct rdb_import *import, struct server *target)
 	int code;
 
 	loader->batch.server = target;
+	loader->chore = (struct chore){ show_progress, import };
 	loader->stored = loader->expired = loader->unsupported = 0;
 	progress_start(&import->progress, target ? "stored" : "checked", !import->cli->json);
 	rewind_input(import);

@@ -173,13 +173,14 @@ static int
 store_dumped(void *context, const struct dumped *dumped)
 {
 	struct migration *migration = context;
-	struct rdb_input input = dumped_input(dumped);
 	const uint64_t began_ns = clock_ns();
+	struct rdb_input input;
 	int code;
 
 	migration->read++;
 	if (!dumped->exists)
 		return loader_delete(&migration->loader, dumped->database, dumped->key);
+	input = dumped_input(dumped);
 	code = loader_store(&migration->loader, &(struct loaded_key){ dumped->database, dumped->key, dumped->key.len,
 	    dumped->expiry_ms, dumped->form, dumped->version }, &input);
 	loader_leave_input(&migration->loader);

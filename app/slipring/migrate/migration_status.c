@@ -75,12 +75,25 @@ has_scans_left(const struct migration *migration)
 }
 
 static void
+describe_wait(const struct migration *migration, char *text, size_t size)
+{
+	snprintf(text, size, "waiting for a node to answer");
+	for (uint32_t i = 0; i < migration->source.node_count; i++) {
+		const struct follower *follower = migration->followed[i] ? &migration->followed[i]->follower : NULL;
+
+		if (follower && follower->state != FOLLOWER_FOLLOWS)
+			snprintf(text, size, "waiting for the source, %.60s: %.100s", follower->primary->name,
+			    follower->state == FOLLOWER_APART ? follower->conn.problem : "it prepares to replicate");
+	}
+}
+
+static void
 describe(const struct migration *migration, char *text, size_t size)
 {
 	const unsigned long long read = migration->read, waiting = migration->changes.backlog.marked;
 
 	if (migration->stage == STAGE_CONNECTING)
-		snprintf(text, size, "waiting for the source to begin replication, or for the target");
+		describe_wait(migration, text, size);
 	else if (migration->stage == STAGE_COPYING && migration->scanning.of_source)
 		snprintf(text, size, "copying: %llu of about %llu keys", (unsigned long long)migration->scanned,
 		    (unsigned long long)migration->total);

@@ -85,13 +85,14 @@ summarize(void *context, const struct dumped *dumped)
 	struct comparison *comparison = context;
 	struct summary *summary = &comparison->filling[dumped->index];
 	struct rdb_value *value = &comparison->value;
-	struct rdb_input input = dumped_input(dumped);
+	struct rdb_input input;
 	struct rdb_element element;
 	uint64_t consumer = 0;
 
 	*summary = (struct summary){ .expiry_ms = dumped->expiry_ms };
 	if (!dumped->exists)
 		return EXIT_OK;
+	input = dumped_input(dumped);
 	rdb_value_open(value, &input, dumped->form, dumped->version);
 	while (rdb_value_next(value, &element)) {
 		if (element.part == RDB_MEMBER && element.date_ms != 0 && element.date_ms <= comparison->date_ms)
