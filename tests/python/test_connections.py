@@ -20,9 +20,8 @@ SIZES = (0, 1, 10, 100, 1023, 1024, 2047, 2048, 5000, 20000, 70000, 200000)
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """Below the kernel's own range, in which closed connections may hold every second port."""
+    return random.SystemRandom().randrange(20000, 32000)
 
 
 class Server:

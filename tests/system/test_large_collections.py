@@ -203,15 +203,12 @@ def test_rename_and_copy(machine, writers):
     client.zpopmax("{a}copy", 10)
     for name in ("b", "c", "d", "medium"):
         assert client.rename("medium", name) and client.rename(name, "medium")
-    if writers == "all":
-        with pytest.raises(redis.ResponseError, match="hash tag"):
-            client.rename("{a}renamed", "elsewhere")
-    else:
-        assert client.rename("{a}renamed", "elsewhere")
+    assert client.rename("{a}renamed", "elsewhere")
+    if writers == "one":  # its pages have stayed in the old slot
         stop(node)
         assert "writers" in launch(machine, "batch", *TWO, "--writers=all").refused()
         node, client = start(machine, "batch", *TWO, "--writers=one")
-        assert client.rename("elsewhere", "{a}renamed")
+    assert client.rename("elsewhere", "{a}renamed")
     node.kill()
     start(machine, "batch", *TWO, "--writers=all")
     assert sorted(client.keys()) == [b"medium", b"{a}copy", b"{a}renamed"]

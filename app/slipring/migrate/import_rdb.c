@@ -262,7 +262,7 @@ static int
 store_all(struct rdb_import *import)
 {
 	struct server *target = &import->target;
-	const uint64_t evicted = server_sum(target, "stats", "evicted_keys");
+	const uint64_t evicted = server_evictions(target, false);
 	const int code = run_pass(import, target);
 
 	if (code != EXIT_OK)
@@ -271,7 +271,7 @@ store_all(struct rdb_import *import)
 	if (target->upsets > 0)
 		cli_warn("a node has restarted, or the cluster has changed. Unless it has replicas, keys may be "
 		    "missing; to be sure, import the file again");
-	if (server_sum(target, "stats", "evicted_keys") > evicted)
+	if (server_evictions(target, true) > evicted)
 		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but the node is full and has "
 		    "evicted some. Raise its setting memory; --dry-run says how much the file needs",
 		    (unsigned long long)import->loader.stored);

@@ -160,7 +160,7 @@ note_target_upsets(struct migration *migration)
 	if (migration->target_upsets == migration->target.upsets)
 		return;
 	migration->target_upsets = migration->target.upsets;
-	migration->evicted = server_sum(&migration->target, "stats", "evicted_keys");
+	migration->evicted = server_evictions(&migration->target, false);
 	changes_want_all(changes,
 	    databases != 0 ? changes->removal : "a node of the target has left, joined or restarted");
 	if (migration->cli->overwrite)
@@ -328,7 +328,7 @@ migrate(struct migration *migration)
 		return code;
 	migration->follows = migration->source.waits_for_ever = migration->target.waits_for_ever = true;
 	migration->began_ns = clock_ns();
-	migration->evicted = server_sum(&migration->target, "stats", "evicted_keys");
+	migration->evicted = server_evictions(&migration->target, false);
 	migration->loader.cli = cli;
 	migration->loader.batch.server = &migration->target;
 	migration->loader.follows = true;

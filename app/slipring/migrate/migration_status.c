@@ -140,9 +140,6 @@ migration_take_stock(struct migration *migration)
 	const uint64_t noted_ns = noted_until(migration), oldest_ns = backlog_oldest_ns(&migration->changes.backlog);
 	const uint64_t copied_ns = now_earlier(noted_ns, oldest_ns), written_ns = migration->changes.written_ns;
 
-	if (has_target && server_sum(&migration->target, "stats", "evicted_keys") > migration->evicted)
-		return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its "
-		    "setting memory, and begin again with --mirror");
 	if (noted_ns == 0 || !has_target)
 		migration->stage = STAGE_CONNECTING;
 	else if (has_scans_left(migration) || oldest_ns <= migration->scanned_ns)
@@ -151,6 +148,10 @@ migration_take_stock(struct migration *migration)
 		migration->stage = STAGE_SAFE;
 	else
 		migration->stage = STAGE_FOLLOWING;
+	if (has_target && server_evictions(&migration->target, migration->stage == STAGE_SAFE && former != STAGE_SAFE) >
+	    migration->evicted)
+		return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its "
+		    "setting memory, and begin again with --mirror");
 	migration->noted_ns = noted_ns;
 	migration->oldest_ns = oldest_ns;
 	migration->lag_ns = noted_ns == 0 ? 0 : clock_ns() - copied_ns;

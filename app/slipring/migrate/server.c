@@ -8,6 +8,7 @@
 #include "slipring/clock.h"
 
 enum { PATIENCE_S = 60, COMPLAINT_S = 2, PAUSE_MS = 100 };
+enum { FIGURES_MS = 120 }; /* a node renews those of INFO every 100 ms */
 
 /* --- INFO ------------------------------------------------------------------------------------- */
 
@@ -37,15 +38,17 @@ info_number(struct view info, const char *name)
 }
 
 uint64_t
-server_sum(struct server *server, const char *section, const char *name)
+server_evictions(struct server *server, bool waits)
 {
 	struct token info;
 	uint64_t sum = 0;
 
+	if (waits)
+		poll(NULL, 0, FIGURES_MS);
 	for (uint32_t i = 0; i < server->node_count; i++)
 		if (server->nodes[i]->is_primary && server_connect(server, server->nodes[i]) &&
-		    conn_ask(&server->nodes[i]->conn, &info, "INFO %s", section))
-			sum += info_number(token_view(&info), name);
+		    conn_ask(&server->nodes[i]->conn, &info, "INFO stats"))
+			sum += info_number(token_view(&info), "evicted_keys");
 	return sum;
 }
 

@@ -63,7 +63,7 @@ void server_works(struct server *server);
 /* The value of a line of INFO, or a view without data. */
 struct view info_value(struct view info, const char *name);
 uint64_t info_number(struct view info, const char *name);
-/* The sum of a number of INFO over the primaries that answer. */
-uint64_t server_sum(struct server *server, const char *section, const char *name);
+/* The keys that the answering primaries have evicted. To count the last moments too, it has to wait a little. */
+uint64_t server_evictions(struct server *server, bool waits);
 
 #endif

@@ -306,11 +306,15 @@ handle_restore(struct call *call)
 void
 handle_load(struct call *call)
 {
+	static const char no_pieces[] =
+	    "-NOPIECES the key lacks the earlier pieces: it was evicted, or has changed or expired";
 	const int64_t position = call_count(call, 2);
 	struct collection *collection;
 	struct loading loading;
 	bool is_list;
 
+	if (position > 0 && !call_find(call, 1).exists)
+		call_fail(call, no_pieces);
 	if (call_has_failed(call) || !open_payload(&loading, call, call->args[3]))
 		return;
 	if (loading.value.type == TYPE_STRING) {
@@ -319,9 +323,8 @@ handle_load(struct call *call)
 	}
 	is_list = loading.value.type == TYPE_LIST;
 	collection = call_open(call, 1, loading.value.type);
-	if ((position > 0 && !call_find(call, 1).exists) || (is_list && collection->count < position))
-		call_fail(call,
-		    "-NOPIECES the key lacks the earlier pieces: it was evicted, or has changed or expired");
+	if (is_list && collection->count < position)
+		call_fail(call, no_pieces);
 	else if (is_list)
 		loading.repeated = collection->count - (uint64_t)position;
 	load_collection(&loading, collection);
