@@ -8,34 +8,34 @@ enum { NODE_PLAIN = 1, NODE_PACKED = 2 }; /* of a list */
 enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
 
 static const struct form {
-	bool is_known;
 	enum value_type type;
 	enum rdb_container_kind container;
+	bool is_known;
 	bool is_counted; /* it begins with the number of its elements or containers; otherwise it has one */
 } forms[] = {
-	[RDB_FORM_STRING] = { true, TYPE_STRING, RDB_NO_CONTAINER, false },
-	[RDB_FORM_LIST] = { true, TYPE_LIST, RDB_NO_CONTAINER, true },
-	[RDB_FORM_SET] = { true, TYPE_SET, RDB_NO_CONTAINER, true },
-	[RDB_FORM_ZSET_TEXT] = { true, TYPE_SORTED_SET, RDB_NO_CONTAINER, true },
-	[RDB_FORM_HASH] = { true, TYPE_HASH, RDB_NO_CONTAINER, true },
-	[RDB_FORM_ZSET] = { true, TYPE_SORTED_SET, RDB_NO_CONTAINER, true },
-	[RDB_FORM_MODULE] = { true, TYPE_ANY, RDB_NO_CONTAINER, false },
-	[RDB_FORM_LIST_ZIPLIST] = { true, TYPE_LIST, RDB_ZIPLIST, false },
-	[RDB_FORM_SET_INTSET] = { true, TYPE_SET, RDB_INTSET, false },
-	[RDB_FORM_ZSET_ZIPLIST] = { true, TYPE_SORTED_SET, RDB_ZIPLIST, false },
-	[RDB_FORM_HASH_ZIPLIST] = { true, TYPE_HASH, RDB_ZIPLIST, false },
-	[RDB_FORM_LIST_ZIPLISTS] = { true, TYPE_LIST, RDB_ZIPLIST, true },
-	[RDB_FORM_STREAM_1] = { true, TYPE_STREAM, RDB_LISTPACK, true },
-	[RDB_FORM_HASH_LISTPACK] = { true, TYPE_HASH, RDB_LISTPACK, false },
-	[RDB_FORM_ZSET_LISTPACK] = { true, TYPE_SORTED_SET, RDB_LISTPACK, false },
-	[RDB_FORM_LIST_LISTPACKS] = { true, TYPE_LIST, RDB_LISTPACK, true },
-	[RDB_FORM_STREAM_2] = { true, TYPE_STREAM, RDB_LISTPACK, true },
-	[RDB_FORM_SET_LISTPACK] = { true, TYPE_SET, RDB_LISTPACK, false },
-	[RDB_FORM_STREAM_3] = { true, TYPE_STREAM, RDB_LISTPACK, true },
-	[RDB_FORM_VALKEY_DATED_HASH] = { true, TYPE_HASH, RDB_NO_CONTAINER, true },
-	[RDB_FORM_DATED_HASH] = { true, TYPE_HASH, RDB_NO_CONTAINER, true },
-	[RDB_FORM_DATED_HASH_LISTPACK] = { true, TYPE_HASH, RDB_LISTPACK, false },
-	[RDB_FORM_STREAM_4] = { true, TYPE_STREAM, RDB_LISTPACK, true },
+	[RDB_FORM_STRING] = { TYPE_STRING, RDB_NO_CONTAINER, true, false },
+	[RDB_FORM_LIST] = { TYPE_LIST, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_SET] = { TYPE_SET, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_ZSET_TEXT] = { TYPE_SORTED_SET, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_HASH] = { TYPE_HASH, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_ZSET] = { TYPE_SORTED_SET, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_MODULE] = { TYPE_ANY, RDB_NO_CONTAINER, true, false },
+	[RDB_FORM_LIST_ZIPLIST] = { TYPE_LIST, RDB_ZIPLIST, true, false },
+	[RDB_FORM_SET_INTSET] = { TYPE_SET, RDB_INTSET, true, false },
+	[RDB_FORM_ZSET_ZIPLIST] = { TYPE_SORTED_SET, RDB_ZIPLIST, true, false },
+	[RDB_FORM_HASH_ZIPLIST] = { TYPE_HASH, RDB_ZIPLIST, true, false },
+	[RDB_FORM_LIST_ZIPLISTS] = { TYPE_LIST, RDB_ZIPLIST, true, true },
+	[RDB_FORM_STREAM_1] = { TYPE_STREAM, RDB_LISTPACK, true, true },
+	[RDB_FORM_HASH_LISTPACK] = { TYPE_HASH, RDB_LISTPACK, true, false },
+	[RDB_FORM_ZSET_LISTPACK] = { TYPE_SORTED_SET, RDB_LISTPACK, true, false },
+	[RDB_FORM_LIST_LISTPACKS] = { TYPE_LIST, RDB_LISTPACK, true, true },
+	[RDB_FORM_STREAM_2] = { TYPE_STREAM, RDB_LISTPACK, true, true },
+	[RDB_FORM_SET_LISTPACK] = { TYPE_SET, RDB_LISTPACK, true, false },
+	[RDB_FORM_STREAM_3] = { TYPE_STREAM, RDB_LISTPACK, true, true },
+	[RDB_FORM_VALKEY_DATED_HASH] = { TYPE_HASH, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_DATED_HASH] = { TYPE_HASH, RDB_NO_CONTAINER, true, true },
+	[RDB_FORM_DATED_HASH_LISTPACK] = { TYPE_HASH, RDB_LISTPACK, true, false },
+	[RDB_FORM_STREAM_4] = { TYPE_STREAM, RDB_LISTPACK, true, true },
 };
 
 static bool

@@ -150,7 +150,7 @@ read_line(struct conn *conn, struct view *line)
 bool
 conn_next(struct conn *conn, struct token *token)
 {
-	struct view line = { 0 };
+	struct view line = view_text("-");
 
 	if (!conn->is_open || !read_line(conn, &line))
 		return false;

@@ -18,8 +18,8 @@ struct taking {
 struct directive {
 	const char *name; /* a pattern of fnmatch() */
 	enum directive_fate (*take)(const struct taking *taking);
-	enum config_key key;
 	const char *text; /* for `take` */
+	enum config_key key;
 	bool takes_many;  /* words */
 };
 
@@ -249,35 +249,35 @@ static const char replicates[] = "copies are those of a cluster: --join and clus
 
 /* The first that matches counts. */
 static const struct directive directives[] = {
-	{ "aclfile", take_text, CONFIG_auth_users_file, NULL, false },
-	{ "appendfsync", take_appendfsync, 0, NULL, false },
-	{ "appendonly", take_appendonly, 0, NULL, false },
-	{ "bind", take_addresses, CONFIG_sockets_bind, NULL, true },
-	{ "dir", take_text, CONFIG_state_dir, NULL, false },
-	{ "latency-monitor-threshold", take_duration, CONFIG_resp_latency_time, "ms", false },
-	{ "logfile", take_text, CONFIG_log_file, NULL, false },
-	{ "loglevel", take_choice, CONFIG_log_level, "debug=debug verbose=info notice=info warning=warn nothing=error ",
-	    false },
-	{ "maxclients", take_text, CONFIG_tcp_connections, NULL, false },
-	{ "maxmemory", take_memory, CONFIG_memory, NULL, false },
-	{ "maxmemory-policy", take_choice, CONFIG_eviction, "allkeys-*=all volatile-*=volatile noeviction=none ",
-	    false },
-	{ "notify-keyspace-events", take_text, CONFIG_resp_notify_keyspace_events, NULL, false },
-	{ "port", take_port, CONFIG_resp_port, NULL, false },
-	{ "protected-mode", take_choice, CONFIG_sockets_insecure, "yes=false no=true ", false },
-	{ "requirepass", take_password, 0, NULL, false },
-	{ "save", take_save, 0, NULL, true },
-	{ "slowlog-log-slower-than", take_duration, CONFIG_resp_slow_log_time, "us", false },
-	{ "slowlog-max-len", take_text, CONFIG_resp_slow_log_length, NULL, false },
-	{ "tcp-keepalive", take_duration, CONFIG_tcp_keepalive, "s", false },
-	{ "timeout", take_duration, CONFIG_tcp_idle_timeout, "s", false },
-	{ "tls-auth-clients", take_auth_clients, 0, NULL, false },
-	{ "tls-ca-cert-file", take_text, CONFIG_tls_client_ca, NULL, false },
-	{ "tls-cert-file", take_text, CONFIG_tls_cert, NULL, false },
-	{ "tls-key-file", take_text, CONFIG_tls_key, NULL, false },
-	{ "tls-port", take_text, CONFIG_resp_tls_port, NULL, false },
-	{ "unixsocket", take_text, CONFIG_resp_socket, NULL, false },
-#define OTHER(name, take, text) { name, take, 0, text, true }
+	{ "aclfile", take_text, NULL, CONFIG_auth_users_file, false },
+	{ "appendfsync", take_appendfsync, NULL, 0, false },
+	{ "appendonly", take_appendonly, NULL, 0, false },
+	{ "bind", take_addresses, NULL, CONFIG_sockets_bind, true },
+	{ "dir", take_text, NULL, CONFIG_state_dir, false },
+	{ "latency-monitor-threshold", take_duration, "ms", CONFIG_resp_latency_time, false },
+	{ "logfile", take_text, NULL, CONFIG_log_file, false },
+	{ "loglevel", take_choice, "debug=debug verbose=info notice=info warning=warn nothing=error ",
+	    CONFIG_log_level, false },
+	{ "maxclients", take_text, NULL, CONFIG_tcp_connections, false },
+	{ "maxmemory", take_memory, NULL, CONFIG_memory, false },
+	{ "maxmemory-policy", take_choice, "allkeys-*=all volatile-*=volatile noeviction=none ",
+	    CONFIG_eviction, false },
+	{ "notify-keyspace-events", take_text, NULL, CONFIG_resp_notify_keyspace_events, false },
+	{ "port", take_port, NULL, CONFIG_resp_port, false },
+	{ "protected-mode", take_choice, "yes=false no=true ", CONFIG_sockets_insecure, false },
+	{ "requirepass", take_password, NULL, 0, false },
+	{ "save", take_save, NULL, 0, true },
+	{ "slowlog-log-slower-than", take_duration, "us", CONFIG_resp_slow_log_time, false },
+	{ "slowlog-max-len", take_text, NULL, CONFIG_resp_slow_log_length, false },
+	{ "tcp-keepalive", take_duration, "s", CONFIG_tcp_keepalive, false },
+	{ "timeout", take_duration, "s", CONFIG_tcp_idle_timeout, false },
+	{ "tls-auth-clients", take_auth_clients, NULL, 0, false },
+	{ "tls-ca-cert-file", take_text, NULL, CONFIG_tls_client_ca, false },
+	{ "tls-cert-file", take_text, NULL, CONFIG_tls_cert, false },
+	{ "tls-key-file", take_text, NULL, CONFIG_tls_key, false },
+	{ "tls-port", take_text, NULL, CONFIG_resp_tls_port, false },
+	{ "unixsocket", take_text, NULL, CONFIG_resp_socket, false },
+#define OTHER(name, take, text) { name, take, text, 0, true }
 	OTHER("cluster-enabled", refuse_yes, "a cluster is formed by --join. For cluster clients, set resp.cluster"),
 	OTHER("daemonize", refuse_yes, "a node stays in the foreground; use its systemd unit"),
 	OTHER("include", refuse, "join the files with cat first"),
@@ -314,7 +314,7 @@ static const char *const needless[] = {
 static const struct directive *
 find_directive(const char *name)
 {
-	static const struct directive nothing = { "", ignore, 0, NULL, true };
+	static const struct directive nothing = { "", ignore, NULL, 0, true };
 
 	for (size_t i = 0; i < sizeof directives / sizeof *directives; i++)
 		if (fnmatch(directives[i].name, name, FNM_CASEFOLD) == 0)
