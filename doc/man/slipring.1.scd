@@ -472,6 +472,9 @@ These commands talk to the node as a Redis client. A _URL_ is
 *--cert* and *--key*. Further hosts may follow behind commas, for a cluster with _resp.cluster_ off.
 Passwords are better given as *REDISCLI_AUTH* for the source, and *SLIPRING_PASSWORD* for the node.
 
+A user needs *INFO* on either side, and all databases where keys are listed. *migrate* refuses
+a node with _resp.database_, and *export* writes that database as number 0.
+
 A node cannot store a module's type, a library of functions, a database above 15, or what exceeds the
 limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
 grow. If the node evicts keys meanwhile, the command fails.

@@ -302,6 +302,28 @@ def test_a_target_with_keys_needs_an_option_and_verify_names_differences(machine
     assert "is no Slipring" in machine.cli("migrate", "--node", source.url, f"redis://{machine.address}").stderr
 
 
+def test_a_refusal_is_not_taken_for_an_empty_database_or_a_single_server(machine):
+    peers, users = redis_cluster(machine), f"{machine.dir}/users"
+    with open(os.open(users, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        file.write("user default on nopass ~* +@all\nuser narrow on >x ~* +@all -select\n")
+    target = node_of(machine, "--aclfile", users)
+    for rule, needed in ("-cluster", "CLUSTER SLOTS is needed"), ("-info", "INFO is needed"):
+        run_all(peers[0].link, [["ACL", "SETUSER", "mover", "on", ">x", "~*", "+@all", "-cluster", rule]])
+        result = machine.cli("migrate", "--finish", peers[0].url.replace("//", "//mover:x@"))
+        assert result.returncode == 4 and needed in result.stderr
+    run_all(target, [["SELECT", 1], ["SET", "hidden", 1]])
+    result = machine.cli("export", "--rdb", "--node", f"narrow:x@{machine.address}", f"{machine.dir}/out.rdb")
+    assert result.returncode == 4 and "database 1: NOPERM" in result.stderr
+
+
+def test_a_second_number_for_database_0_neither_doubles_nor_deletes_keys(machine):
+    source, target = Peer(machine, "7.4"), node_of(machine, "--resp.database", 3)
+    target.ask("SET", "once", 1)
+    assert succeed(machine.cli("export", "--rdb", f"{machine.dir}/out.rdb")).startswith("1 exported")
+    result = machine.cli("migrate", "--mirror", "--finish", source.url)
+    assert result.returncode == 4 and "resp.database" in result.stderr and target.ask("GET", "once") == b"1"
+
+
 def test_an_unsupported_key_stops_it_and_so_does_a_full_target(machine):
     source, target = Peer(machine, "7.4", "--databases", 20), node_of(machine, "--memory", "16M")
     run_all(source.link, [["SELECT", 17], ["SET", "far", 1], ["SELECT", 0], ["MSET", "", 1, "near", 1]])

@@ -267,9 +267,8 @@ store_all(struct rdb_import *import)
 
 	if (code != EXIT_OK)
 		return code;
-	server_refresh(target);
-	if (target->upsets > 0)
-		cli_warn("a node has restarted, or the cluster has changed. Unless it has replicas, keys may be "
+	if (!server_refresh(target) || target->upsets > 0)
+		cli_warn("a node has stopped, or the cluster has changed. Unless it has replicas, keys may be "
 		    "missing; to be sure, import the file again");
 	if (server_evictions(target, true) > evicted)
 		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but the node is full and has "

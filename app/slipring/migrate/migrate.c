@@ -359,6 +359,9 @@ command_migrate(struct cli *cli, int argc, char **argv)
 		code = open_own_server(cli, &migration->target, "the target");
 	if (code == EXIT_OK && shares_a_node(&migration->source, &migration->target))
 		code = cli_fail(cli, EXIT_USAGE, "the source and the target are the same; name the target with --node");
+	if (code == EXIT_OK && migration->target.alias != 0) /* a key that one of the two lacks would be deleted */
+		code = cli_fail(cli, EXIT_REFUSED, "the target's setting resp.database joins the databases 0 and %llu, "
+		    "which are two on the source; remove that setting", (unsigned long long)migration->target.alias);
 	interrupt_catch();
 	if (code == EXIT_OK)
 		code = cli->verify ? verify_servers(cli, &migration->source, &migration->target) : migrate(migration);

@@ -22,7 +22,6 @@ migration_name_restless(struct migration *migration, const struct backlog_key *k
 		    migration->restless.count == RESTLESS_NAMED_MAX ? ". Further such keys are not named" : "");
 }
 
-/* Where INFO is forbidden the goal is 0, and what has arrived must do. */
 static void
 advance_goal(struct migration *migration, struct followed *followed)
 {
@@ -38,7 +37,7 @@ advance_goal(struct migration *migration, struct followed *followed)
 		return;
 	followed->reached_ns = followed->goal_ns > followed->reached_ns ? followed->goal_ns : followed->reached_ns;
 	if (!server_connect(&migration->source, follower->primary) ||
-	    !conn_ask(&follower->primary->conn, &info, "INFO replication") || server_asks_to_wait(&info))
+	    !conn_ask(&follower->primary->conn, &info, "INFO replication") || info.kind == '-')
 		return;
 	followed->goal = info_number(token_view(&info), "master_repl_offset");
 	followed->goal_ns = now_ns;

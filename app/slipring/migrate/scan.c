@@ -53,7 +53,7 @@ scan_estimate(struct server *server)
 
 /*
  * Goes on to the node's next database, or to the next node. INFO of a Slipring counts only the keys that the node
- * leads, but its SCAN may cover the cluster. So all its databases are tried, as are those of a server without INFO.
+ * leads, but its SCAN may cover the cluster. So all its databases are tried.
  */
 static bool
 choose_database(struct scan *scan, struct server_node *node)
@@ -65,7 +65,7 @@ choose_database(struct scan *scan, struct server_node *node)
 	if (scan->has_begun_node && next == 0) {
 		if (!server_connect(scan->server, node) || !conn_ask(&node->conn, &reply, "INFO keyspace"))
 			return false;
-		if (server_asks_to_wait(&reply))
+		if (reply.kind == '-')
 			return conn_fail(&node->conn, "%.*s", TOKEN_TEXT(&reply));
 		for (struct view info = token_view(&reply); next_database(&info, &database, &keys);)
 			if (database > scan->database && (next == 0 || database < next))
@@ -112,7 +112,9 @@ ask_for_page(struct scan *scan, struct server_node *node)
 
 	if (!server_select(server, node, scan->database, &reply))
 		return RETRY;
-	if (reply.kind == '-' && server->is_slipring && !server_asks_to_wait(&reply)) { /* it was only a guess */
+	/* It lacks the database, or would list database 0 again. Any other refusal may hide keys. */
+	if (server->is_slipring && (token_is_error(&reply, "ERR DB index") ||
+	    (scan->database != 0 && scan->database == server->alias))) {
 		scan->cursor[0] = '\0';
 		return EXIT_OK;
 	}

@@ -162,31 +162,35 @@ note_layout(struct server *server)
 	server->layout = XXH3_64bits(server->of_slot, sizeof server->of_slot);
 }
 
+/* A server that does not say whether it is a cluster, or which nodes it has, would be copied only in part. */
+static bool
+fail_question(struct conn *conn, const char *command, const struct token *reply)
+{
+	conn->is_refused = !server_asks_to_wait(reply);
+	return conn_fail(conn, "%s is needed, and it says: %.*s", command, TOKEN_TEXT(reply));
+}
+
 static bool
 ask_guide(struct server *server)
 {
 	struct conn *conn = &server->guide->conn;
 	struct token reply;
 	uint64_t epoch;
-	bool may_be_cluster;
 
 	if (!server_connect(server, server->guide) || !conn_ask(conn, &reply, "INFO"))
 		return false;
-	if (server_asks_to_wait(&reply))
-		return conn_fail(conn, "%.*s", TOKEN_TEXT(&reply));
-	may_be_cluster = reply.kind == '-' || info_number(token_view(&reply), "cluster_enabled") == 1;
-	server->is_slipring = reply.kind == '-' || info_value(token_view(&reply), "slipring_version").data;
+	if (reply.kind == '-')
+		return fail_question(conn, "INFO", &reply);
+	server->is_cluster = info_number(token_view(&reply), "cluster_enabled") == 1;
+	server->is_slipring = info_value(token_view(&reply), "slipring_version").data;
+	server->alias = info_number(token_view(&reply), "slipring_database_alias");
 	epoch = info_number(token_view(&reply), "slipring_epoch");
 	server->upsets += epoch != server->epoch;
 	server->epoch = epoch;
 	if (!conn_ask(conn, &reply, "CLUSTER SLOTS"))
 		return false;
-	/* Without the right to ask, MOVED would show the slots one by one, and a scan would miss nodes. */
-	if (may_be_cluster && reply.kind == '-' && token_is_error(&reply, "NOPERM") && server->guide->run_id[0]) {
-		conn->is_refused = true;
-		return conn_fail(conn, "%.*s", TOKEN_TEXT(&reply));
-	}
-	server->is_cluster = may_be_cluster && reply.kind == '*';
+	if (server->is_cluster && reply.kind != '*')
+		return fail_question(conn, "CLUSTER SLOTS", &reply);
 	if (reply.kind == '*' && !read_slots(server, conn, reply.number))
 		return conn->is_open && conn_fail(conn, "its reply to CLUSTER SLOTS is malformed");
 	note_layout(server);

@@ -29,6 +29,7 @@ struct server {
 	bool waits_for_ever;
 	bool is_cluster;  /* otherwise one node answers for all keys */
 	bool is_slipring;
+	uint64_t alias;   /* a Slipring's second number for database 0, or 0 */
 	uint64_t layout;  /* changes with the slots' nodes */
 	uint64_t upsets;  /* counts restarts of nodes, and changes of a Slipring cluster: data may have been lost */
 	struct server_node *nodes[SERVER_NODES_MAX];

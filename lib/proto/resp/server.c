@@ -82,6 +82,8 @@ server(struct info *info)
 	line_run_id(info);
 	if (info->facts->ring) /* slipring migrate notices by this line that a member has failed or restarted */
 		line(info, "slipring_epoch", info->facts->ring->topology.epoch);
+	if (info->facts->databases.alias != 0)
+		line(info, "slipring_database_alias", info->facts->databases.alias);
 	line(info, "tcp_port", info->facts->resp_port ? info->facts->resp_port : info->facts->resp_tls_port);
 	line(info, "server_time_usec", now_date_of(info->now, info->now->wall_ms) * 1000);
 	line(info, "uptime_in_seconds", uptime_s(info));

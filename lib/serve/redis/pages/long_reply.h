@@ -4,7 +4,7 @@
  * Purpose: one response holds 1 MiB. A longer reply is one of two kinds.
  *   A *range* of a large collection or string is read from a snapshot (store/snapshot.h), and each part is written
  *   when it is asked for. So its length is not limited, it stalls nobody, and it shows one moment.
- *   Any other reply is written whole, within its step.
+ *   So is the payload of DUMP (dump.h), once it has been measured. Any other reply is written whole, within its step.
  * Threads: the owner. Memory: malloc, outside the budget.
  * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's
  *   budget together. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
