@@ -92,7 +92,7 @@ read_groups(struct xstream *stream)
 
 	for (xlist_groups(&groups, stream); xlist_next_group(&groups, &group);) {
 		xlist_pending(&list, stream, &group, NULL, XID_MIN, XID_MAX);
-		xlist_skip_to_last(&list);
+		xlist_skip(&list, list.left / 2);
 		for (xlist_next_pending(&list, &pending), xlist_consumers(&consumers, stream, &group);
 		    xlist_next_consumer(&consumers, &consumer);)
 			for (xlist_pending(&list, stream, &group, &consumer, id_of(1), XID_MAX);
