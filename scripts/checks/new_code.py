@@ -3,6 +3,7 @@
 A file is new if it was added since the first release; moving a file does not make it new. Without git the new files
 cannot be determined, so there are none.
 """
+import functools
 import hashlib
 import os
 import re
@@ -41,23 +42,37 @@ def report_findings(output: str, advice: str) -> None:
         report(path, line, text, advice)
 
 
+@functools.cache
+def direct_includes(path: str) -> list[str]:
+    """The files of this tree that `path` includes."""
+    places = (os.path.normpath(os.path.join(folder, name))
+              for name in re.findall(r'^#\s*include "([^"]+)"', read(path), re.M)
+              for folder in (os.path.dirname(path), "lib", "app", ""))
+    return [place for place in places if os.path.isfile(os.path.join(ROOT, place))]
+
+
+@functools.cache
+def digest(path: str) -> str:
+    """Cached, so that a file that is edited during the run is not marked as passed."""
+    return hashlib.sha256(read(path).encode()).hexdigest()
+
+
 def pass_marker(path: str, checks: str) -> str:
-    return os.path.join(PASSED, hashlib.sha256((read(".clang-tidy") + checks + path + read(path)).encode()).hexdigest())
+    """The marker's name covers the headers too: a changed declaration can break a file that has not changed."""
+    inputs = [".clang-tidy", path]
+    for known in inputs:  # grows while the loop runs
+        inputs += [header for header in dict.fromkeys(direct_includes(known)) if header not in inputs]
+    state = checks + "".join(name + digest(name) for name in inputs)
+    return os.path.join(PASSED, hashlib.sha256(state.encode()).hexdigest())
 
 
 def own_headers(sources: list[str], headers: list[str]) -> dict[str, str]:
     """Maps each source to the header of the same name, if that is among `headers` and the source includes it."""
-    def includes(source: str, header: str) -> bool:
-        return any(header in (name, f"lib/{name}", f"app/{name}")
-                   for name in re.findall(r'^#include "([^"]+)"', read(source), re.M))
-
     pairs = ((source, source[:-1] + "h") for source in sources)
-    return {source: header for source, header in pairs if header in headers and includes(source, header)}
+    return {source: header for source, header in pairs if header in headers and header in direct_includes(source)}
 
 
 def tidy_batch(paths: list[str], headers: list[str], checks: str, flags: list[str]) -> None:
-    # Before the run, during which a file may be edited.
-    markers = [pass_marker(path, checks) for path in paths + headers]
     shown = [f"--header-filter=(^|/)({'|'.join(headers)})$"] if headers else []
     # A header's inline functions are called only by the files that include it.
     alone = ["-Wno-unused-function"] if paths[0].endswith(".h") else []
@@ -68,14 +83,15 @@ def tidy_batch(paths: list[str], headers: list[str], checks: str, flags: list[st
                         "the name in brackets is the rule; .clang-tidy lists our rules")
         return
     os.makedirs(PASSED, exist_ok=True)
-    for marker in markers:
-        with open(marker, "w"):
+    for path in paths + headers:
+        with open(pass_marker(path, checks), "w"):
             pass
 
 
 def tidy(paths: list[str], checks: str, batch_size: int, pairs_headers: bool = False) -> None:
-    """Applies `checks` to the rules of .clang-tidy. A file that passed is skipped until it or the rules change.
+    """Applies `checks` to the rules of .clang-tidy.
 
+    A file that passed is skipped until the file, one of its headers or the rules change.
     With `pairs_headers` a header is checked as a part of its source, which saves reading the system's headers again.
     """
     flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]

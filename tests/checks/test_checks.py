@@ -211,6 +211,17 @@ def test_lint_looks_at_a_header_that_is_new_together_with_its_source(released):
     assert status == 1 and "lib/base/new.h:1" in said and "bugprone-macro-parentheses" in said, said
 
 
+def test_lint_looks_at_a_file_again_when_a_header_changes(released):
+    root, lint = released
+    (root / "lib/base/inner.h").write_text("int first(void);\n")
+    (root / "lib/base/outer.h").write_text('#include "inner.h"\n')
+    (root / "lib/base/new.c").write_text('#include "base/outer.h"\n\nint\nmain(void)\n{\n\treturn first();\n}\n')
+    assert lint() == (0, "")
+    (root / "lib/base/inner.h").write_text("int second(void);\n")
+    status, said = lint()
+    assert status == 1 and "lib/base/new.c:6" in said and "'first'" in said, said
+
+
 def test_the_analyzer_finds_what_lint_passes_in_exactly_one_part(released):
     root, lint = released
     (root / "lib/base/new.c").write_text("int f(void);\nint\nf(void)\n{\n\tint *p = 0;\n\n\treturn *p;\n}\n")
