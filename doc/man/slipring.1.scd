@@ -497,8 +497,9 @@ the source needs *+@read +info +select +psync +replconf +command|getkeys*, and i
 
 It waits for either side as long as that is down. All keys are copied again after a failover of the
 source, a gap in its replication backlog, or a change of the target's nodes. A flush of the source
-deletes the target's keys in that primary's slots, and so does a restart that empties it. With
-*--overwrite* these cannot be told from the target's own keys, so the command fails instead.
+deletes the target's keys in that primary's slots. With *--overwrite* these cannot be told from the
+target's own keys, so the command fails instead. It also fails if a primary of the source restarts,
+because the target may then have the only copy.
 
 It is *safe to switch* when the source has had no write for two seconds, and all is copied. Deletions do
 not count as writes, because expiries cause them. Ctrl-C waits some seconds for that state, and exits

@@ -147,6 +147,25 @@ def test_a_restarted_target_and_a_lost_backlog_are_copied_again(machine):
     assert_copied(machine, source.url, [source], target)
 
 
+@pytest.mark.parametrize("options", [(), ("--mirror",)])
+def test_a_source_that_restarts_empty_does_not_empty_the_target(machine, options):
+    source, target = Peer(machine, "7.4"), node_of(machine)
+    fill(source.link, 100)
+    copied = contents(source.link)
+    migration = Migration(machine, *options, source.url)
+    migration.await_text("Safe to switch")
+    source.link.ask("DEL", "sketch")
+    wait_for(lambda: not target.ask("EXISTS", "sketch"), PATIENCE)
+    source.link.ask("SET", "sketch", 1)  # while the key rests, so that it is read after the restart
+    source.kill()
+    source.start()
+    migration.await_text("has restarted")
+    assert migration.process.wait(PATIENCE) == 4 and "--mirror" in migration.log()
+    target.ask("DEL", "sketch")
+    del copied[0, b"sketch"]
+    assert_equal(contents(target), copied)
+
+
 def test_flushes_and_swaps_are_followed(machine):
     source, target = Peer(machine, "7.0", "--repl-diskless-sync", "no"), node_of(machine)
     fill(source.link, 100)

@@ -327,6 +327,9 @@ migrate(struct migration *migration)
 	if (code != EXIT_OK)
 		return code;
 	migration->follows = migration->source.waits_for_ever = migration->target.waits_for_ever = true;
+	/* A source without persistence comes back empty, and then the target has the only copy. */
+	migration->source.restart_problem = "it has restarted, and may have lost keys. The target keeps them; "
+	    "--mirror begins again, and deletes them there too";
 	migration->began_ns = clock_ns();
 	migration->evicted = server_evictions(&migration->target, false);
 	migration->loader.cli = cli;

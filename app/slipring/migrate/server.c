@@ -77,6 +77,7 @@ server_connect(struct server *server, struct server_node *node)
 	char run_id[RUN_ID_SIZE];
 	struct token info;
 	struct view id;
+	bool has_restarted;
 
 	if (node->conn.is_open)
 		return true;
@@ -85,10 +86,17 @@ server_connect(struct server *server, struct server_node *node)
 	    !conn_ask(&node->conn, &info, "INFO server"))
 		return false;
 	id = info_value(token_view(&info), "run_id");
+	if (server->restart_problem && server_asks_to_wait(&info)) /* a restart would go unnoticed */
+		return conn_fail(&node->conn, "%.*s", TOKEN_TEXT(&info));
 	if (!id.data) /* INFO is forbidden, or must wait */
 		return true;
 	snprintf(run_id, sizeof run_id, "%.*s", (int)id.len, (const char *)id.data);
-	server->upsets += node->run_id[0] && strcmp(run_id, node->run_id) != 0;
+	has_restarted = node->run_id[0] && strcmp(run_id, node->run_id) != 0;
+	if (has_restarted && node->is_primary && server->restart_problem) {
+		node->conn.is_refused = true;
+		return conn_fail(&node->conn, "%s", server->restart_problem);
+	}
+	server->upsets += has_restarted;
 	memcpy(node->run_id, run_id, sizeof run_id);
 	return true;
 }

@@ -27,6 +27,7 @@ struct server {
 	struct address address;
 	struct chore chore;
 	bool waits_for_ever;
+	const char *restart_problem; /* unless NULL: a primary that has restarted is refused with this text */
 	bool is_cluster;  /* otherwise one node answers for all keys */
 	bool is_slipring;
 	uint64_t alias;   /* a Slipring's second number for database 0, or 0 */
