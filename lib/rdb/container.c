@@ -77,8 +77,10 @@ read_listpack_item(struct reader *in)
 {
 	const uint8_t *start = in->at;
 	const struct rdb_item item = read_listpack_data(in);
+	const uint64_t len = (uint64_t)(in->at - start);
+	const bool is_padded = listpack_may_pad(len) && reader_left(in) > 0 && *in->at == 0;
 
-	reader_take(in, listpack_back_len((uint64_t)(in->at - start)));
+	reader_take(in, listpack_back_len(len) + is_padded);
 	return item;
 }
 

@@ -58,11 +58,21 @@ rdb_item_text(struct rdb_item item, uint8_t room[RDB_DECIMAL_SIZE])
 	return item.text.data ? item.text : rdb_decimal(item.number, room);
 }
 
-/* Of the field that follows a listpack's item of `len` bytes. */
+/* Of the field that follows a listpack's item of `len` bytes, without padding. */
 static inline uint32_t
 listpack_back_len(uint64_t len)
 {
-	return len <= 127 ? 1 : len < 16383 ? 2 : len < 2097151 ? 3 : len < 268435455 ? 4 : 5;
+	return len <= 127 ? 1 : len <= 16383 ? 2 : len <= 2097151 ? 3 : len <= 268435455 ? 4 : 5;
+}
+
+/*
+ * Whether Redis up to 8.6 begins that field with a zero byte. Valkey 9.1 does not, and each misreads the other's
+ * listpack, although the RDB version may be the same.
+ */
+static inline bool
+listpack_may_pad(uint64_t len)
+{
+	return len > 127 && listpack_back_len(len) != listpack_back_len(len + 1);
 }
 
 #endif

@@ -104,7 +104,7 @@ rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_elem
 static void
 end_item(struct writer *out, struct rdb_node *node, uint64_t len)
 {
-	const uint32_t back_len = listpack_back_len(len);
+	const uint32_t back_len = listpack_back_len(len) + (node->pads && listpack_may_pad(len));
 
 	for (uint32_t i = 0; i < back_len; i++)
 		writer_u8(out, (uint8_t)((len >> 7 * (back_len - 1 - i) & 127) | (i > 0 ? 128 : 0)));
@@ -144,7 +144,8 @@ rdb_node_is_full(const struct rdb_node *node, const struct writer *out, uint64_t
 
 /* rdb_end_node() fills in the lengths and counts. */
 static void
-begin_node(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields, uint32_t count)
+begin_node(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields, uint32_t count,
+    bool pads)
 {
 	const uint8_t *names;
 
@@ -152,7 +153,7 @@ begin_node(struct writer *out, struct rdb_node *node, struct xid id, const struc
 	rdb_write_id(out, id);
 	writer_u8(out, RDB_LENGTH_32);
 	writer_take(out, sizeof(uint32_t));
-	*node = (struct rdb_node){ .start = out->at, .base = id, .name_count = count };
+	*node = (struct rdb_node){ .start = out->at, .base = id, .name_count = count, .pads = pads };
 	writer_take(out, LISTPACK_HEADER_LEN);
 	write_number(out, node, 0);
 	write_number(out, node, 0);
@@ -177,12 +178,13 @@ shares_names(const struct rdb_node *node, const struct view *fields, uint32_t co
 }
 
 void
-rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields, uint32_t count)
+rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields, uint32_t count,
+    bool pads)
 {
 	bool shares;
 
 	if (!node->start)
-		begin_node(out, node, id, fields, count);
+		begin_node(out, node, id, fields, count, pads);
 	shares = !out->failed && shares_names(node, fields, count);
 	write_number(out, node, shares ? RDB_ENTRY_SAME_NAMES : 0);
 	write_number(out, node, (int64_t)(id.ms - node->base.ms));

@@ -30,13 +30,17 @@ struct rdb_node {
 	struct rdb_container names;
 	struct xid base;
 	uint32_t entries, items, name_count;
+	bool pads;      /* see listpack_may_pad() */
 };
 
 /* Whether an entry of `len` bytes should begin a node. */
 bool rdb_node_is_full(const struct rdb_node *node, const struct writer *out, uint64_t len);
 void rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, const struct view *fields,
-    uint32_t count);
+    uint32_t count, bool pads);
 void rdb_end_node(struct writer *out, struct rdb_node *node);
+
+/* The only length of a name or value in a stream's entry that makes `pads` matter. */
+enum { RDB_PADDED_TEXT_LEN = 16378 };
 
 void rdb_write_state(struct writer *out, const struct rdb_stream_state *state, uint64_t entries, struct xid first,
     uint64_t groups);

@@ -78,12 +78,16 @@ def sealed(value, version=11):
 def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     source, link, counts = Peer(machine, name), node_of(machine, *TWO), name != "6.2"
     fill(source.link)
+    for length in 125, 126, 16377, 16378, 16379:  # where a listpack's trailing length gains a byte
+        item = b"z" * length
+        run_all(source.link, [["RPUSH", "edges", item, 1], ["XADD", "edges:stream", "*", item, item, "g", 1]])
     expected, path = contents(source.link, counts=counts), f"{machine.dir}/out.rdb"
     assert succeed(machine.cli("import", source.save())) == f"{len(expected)} stored\n"
     assert_equal(contents(link, counts=counts), expected)
-    said = succeed(machine.cli("export", "--rdb", path, *["--rdb-version", 80] * (name == "valkey")))
+    result = machine.cli("export", "--rdb", path, *["--rdb-version", 80] * (name == "valkey"))
+    assert 'key "edges:stream" has a field of 16378 bytes' in result.stderr and result.stderr.count("\n") == 1
     version = {"6.2": 10, "7.0": 10, "valkey": 80}.get(name, 12)
-    assert said.startswith(f"{len(expected)} exported, as RDB version {version}")
+    assert succeed(result).startswith(f"{len(expected)} exported, as RDB version {version}")
     assert_equal(contents(loading(machine, max(name, "7.0"), path).link, counts=counts), expected)
 
 
@@ -111,6 +115,14 @@ def test_the_export_has_the_oldest_version_that_holds_the_data(machine):
     assert result.returncode == 4 and 'key "hash:c" has fields that expire' in result.stderr
     with open(path, "rb") as file:
         assert file.read(9) == b"REDIS0009"
+
+
+@pytest.mark.parametrize("name", ["7.4", "valkey"])
+def test_an_item_at_the_next_edge_of_a_listpack_is_too_large_and_not_damaged(machine, name):
+    source = Peer(machine, name)
+    run_all(source.link, [["XADD", "wide", "*", "f", bytes(2097146), "g", 1], ["SET", "fine", 1]])
+    result = machine.cli("import", "--dry-run", source.save())
+    assert result.returncode == 1 and result.stdout.startswith("1 can be stored") and "an element has" in result.stderr
 
 
 def test_what_cannot_be_stored_is_named_and_stops_the_import(machine):

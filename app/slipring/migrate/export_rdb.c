@@ -24,6 +24,7 @@ struct rdb_export {
 	FILE *stream;
 	uint32_t version;
 	uint64_t database, exported;
+	bool has_warned;
 	struct server server;
 	struct scan scan;
 	struct dumps dumps;
@@ -35,6 +36,22 @@ static int
 fail_write(const struct rdb_export *export)
 {
 	return cli_fail(export->cli, EXIT_REFUSED, "%s: %s", export->path, strerror(errno));
+}
+
+/* No listpack with such a text suits all servers (rdb/container.h). */
+static void
+warn_of_padding(struct rdb_export *export, const struct dumped *dumped)
+{
+	static const uint8_t tag[] = { LISTPACK_TEXT_32, RDB_PADDED_TEXT_LEN & 0xff, RDB_PADDED_TEXT_LEN >> 8, 0, 0 };
+
+	if (export->has_warned || (dumped->form != RDB_FORM_STREAM_2 && dumped->form != RDB_FORM_STREAM_3) ||
+	    !memmem(dumped->value, dumped->value_len, tag, sizeof tag))
+		return;
+	export->has_warned = true;
+	cli_warn("%s has a field of %d bytes, which servers encode in two ways. %s",
+	    key_shown(dumped->database, dumped->key), RDB_PADDED_TEXT_LEN, export->version == RDB_VERSION_VALKEY_9 ?
+	    "This file suits Valkey 9.1; for older servers, leave out --rdb-version" :
+	    "This file suits Redis up to 8.6; Valkey 9.1 needs --rdb-version 80");
 }
 
 static int
@@ -50,6 +67,7 @@ write_key(void *context, const struct dumped *dumped)
 		return cli_fail(export->cli, EXIT_REFUSED, "%s has fields that expire, which need --rdb-version 12 for "
 		    "Redis, or 80 for Valkey", key_shown(dumped->database, dumped->key));
 	export->version = dumped->version > export->version ? dumped->version : export->version;
+	warn_of_padding(export, dumped);
 	if (dumped->database != export->database) {
 		writer_u8(&out, RDB_OPCODE_DATABASE);
 		rdb_write_length(&out, export->database = dumped->database);

@@ -74,7 +74,7 @@ add_entry(struct pieces *pieces, const struct rdb_element *entry)
 		rdb_end_node(&pieces->out, &pieces->node);
 		pieces->count++;
 	}
-	rdb_write_entry(&pieces->out, &pieces->node, entry->id, entry->fields, entry->field_count);
+	rdb_write_entry(&pieces->out, &pieces->node, entry->id, entry->fields, entry->field_count, false);
 	pieces->entries++;
 	pieces->state.last_id = entry->id;
 }

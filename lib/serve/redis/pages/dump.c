@@ -175,7 +175,7 @@ write_entries(struct part *part)
 			rdb_end_node(&part->out, &node);
 			cursor->nodes++;
 		}
-		rdb_write_entry(&part->out, &node, entry.id, fields, entry.count);
+		rdb_write_entry(&part->out, &node, entry.id, fields, entry.count, cursor->pads);
 	}
 	rdb_end_node(&part->out, &node);
 	return cursor->done == xstream_count(stream) && enter(part, DUMP_STATE);

@@ -25,6 +25,7 @@ struct dump_cursor {
 	enum rdb_form form;
 	enum dump_phase phase;
 	bool sums;            /* false: the parts are only measured, and lack the CRC */
+	bool pads;            /* see listpack_may_pad() */
 	bool has_mark;
 	uint64_t crc;
 	uint32_t done;        /* elements, bytes or pending entries of this phase */

@@ -33,7 +33,8 @@ dump(struct call *call, uint32_t version)
 	const struct found found = call_find(call, 1);
 	const struct tree_head *head = found.is_paged ? &found.head : NULL;
 	uint8_t *room = found.exists ? workspace_take(&call->space, DUMP_ROOM, 1) : NULL;
-	struct dump_cursor cursor = { .form = rdb_form_for(found.type, head && head->expiring > 0, version) };
+	struct dump_cursor cursor = { .form = rdb_form_for(found.type, head && head->expiring > 0, version),
+		.pads = version != RDB_VERSION_VALKEY_9 };
 	struct dump_source source;
 	struct extent extent;
 
