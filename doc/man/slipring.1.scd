@@ -477,7 +477,8 @@ a node with _resp.database_, and *export* writes that database as number 0.
 
 A node cannot store a module's type, a library of functions, a database above 15, or what exceeds the
 limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
-grow. If the node evicts keys meanwhile, the command fails.
+grow. If a node evicts keys meanwhile, the command fails. With _resp.cluster_ off, only the node that is
+asked counts; _eviction_ none refuses at every node.
 
 *import* reads RDB versions 5 to 13, and Valkey's 80. It reads a regular file twice, and stores nothing
 unless all is intact. From a pipe, damage is noticed only when it is reached, and a wrong checksum at
