@@ -43,7 +43,8 @@ class StreamCommands:
     def trim(self) -> Command:
         exact = self.pick([["MAXLEN", *self.maybe("="), self.integer(["30", "20", "9", "1", "0", "-1"])],
                            ["minid", *self.maybe("="), self.stream_id()]])
-        rough = self.pick([["MAXLEN", "~", self.mostly(["9999"], ["0"])], ["MINID", "~", self.mostly(["0"], [TOP])]])
+        # No MINID is sure to remove all, because an entry may have the highest id.
+        rough = self.pick([["MAXLEN", "~", self.mostly(["9999"], ["0"])], ["MINID", "~", "0"]])
         limit = ["LIMIT", self.mostly(["0", "9999"], ["-1", "x"])]
         return self.mostly([exact, rough + self.maybe(*limit)], [exact + limit, limit, exact + rough, ["MAXLEN", "~"]])
 

@@ -160,6 +160,12 @@ def same(pair, *commands):
         assert comparable(args, ours) == comparable(args, theirs), args[:12]
 
 
+def test_an_approximate_trim_above_the_last_id_removes_all(pair):
+    pair.renew()
+    pair.both("FLUSHALL")
+    same(pair, *[["XADD", "k", i, "f", "v"] for i in range(1, 300)], ["XTRIM", "k", "MINID", "~", 300], ["XLEN", "k"])
+
+
 @pytest.mark.parametrize("proto", ("2", "3"))
 def test_only_stream_commands(pair, request, proto):
     """Without other commands that delete the keys, groups live long enough for claims, gaps and lags."""
