@@ -117,6 +117,12 @@ def test_a_redis_conf_is_converted(tmp_path, encoding, newline):
     assert result.returncode == 0 and "requirepass" in result.stderr and "cret" not in result.stdout + result.stderr
 
 
+def test_the_word_null_stays_text(tmp_path):
+    (tmp_path / "redis.conf").write_text("dir NULL\n")
+    (tmp_path / "ours.yaml").write_text(slipringd("--convert-redis-conf", tmp_path / "redis.conf").stdout)
+    assert changed_by("--config", tmp_path / "ours.yaml")["state_dir"] == "NULL"
+
+
 def test_other_files_are_not_converted(tmp_path):
     for content, message in (b"workers: 2\n", "no line has a directive"), (b"#" * (1 << 21), "longer than 1 MiB"):
         (tmp_path / "file").write_bytes(content)

@@ -1,6 +1,7 @@
 /* Keys and values as text for a person; every value printed is accepted again. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "slipringd/config/schema.h"
@@ -80,7 +81,8 @@ schema_allowed(const struct key *key, char *text, size_t size)
 static bool
 needs_quotes(const char *text)
 {
-	return !*text || strcspn(text, ":#,[]{}&*!|>'\"%@`\\ ") != strlen(text) || strchr("-?~", *text);
+	return !*text || strcspn(text, ":#,[]{}&*!|>'\"%@`\\ ") != strlen(text) || strchr("-?~", *text) ||
+	    strcasecmp(text, "null") == 0;
 }
 
 static size_t
