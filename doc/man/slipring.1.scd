@@ -488,8 +488,8 @@ group.
 *export* *--rdb* shows each key as it was at some moment of the export, without memcached's flags. It
 writes the oldest version that has all types. Only fields that expire need 12, which Valkey refuses.
 Version 10 lacks the time at which a stream's consumer was last active. Valkey 9.1 also needs version 80
-if a stream has a field of exactly 16378 bytes, and the command warns of that. It needs memory for the
-largest value, and up to 64 bytes per key.
+if a stream has a field of exactly 16378 bytes, and the command warns of that. An export needs memory for
+the largest value, and up to 64 bytes per key.
 
 *migrate* becomes a replica of each primary of the source, which forks once for that. It then scans the
 keys, and reads each by *DUMP*. Of replicated commands it takes only the names of keys, and reads those

@@ -21,7 +21,7 @@ struct chore {
 /* All zero: closed. */
 struct conn {
 	bool is_open;
-	bool is_refused; /* the last problem would only recur: a certificate, or the login */
+	bool is_refused; /* the last problem would only recur: a certificate, the login, or a restart (server.h) */
 	int fd;
 	struct conn_tls *tls;
 	const struct chore *chore;
