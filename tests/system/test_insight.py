@@ -141,6 +141,7 @@ def test_the_slow_log_has_the_cause_and_not_those_who_waited(cluster):
     other = owner % 3 + 1
     for link in links.values():
         link.ask("CONFIG", "SET", "slowlog-log-slower-than", 200_000, "latency-monitor-threshold", 200)
+        link.ask("SLOWLOG", "RESET")  # on a busy machine, commands of earlier tests were slow by the default threshold
     links[other].ask("CLIENT", "SETNAME", "<report>")
     links[other].send_command("EVAL", SPIN.replace("6", "60"), 1, "{slow}", HOSTILE)
     wait_for(lambda: re.search(r"^long_steps +[1-9]", cluster.cli("stats", node=owner).stdout, re.M), PATIENCE,
