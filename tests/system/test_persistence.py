@@ -10,6 +10,7 @@ import socket
 import struct
 import subprocess
 import threading
+import time
 
 import pytest
 import redis
@@ -160,7 +161,9 @@ def test_a_full_cache_is_loaded_into_less_memory_without_an_old_value(machine):
 def test_a_full_cache_is_loaded_into_the_same_memory_without_loss(machine, mode, count, size):
     node, client = start(machine, mode, "--memory", "32M")
     fill(client, count, bytes(size), "longer-key")
-    before = client.dbsize()
+    before = None
+    while before != (before := client.dbsize()):  # the node goes on evicting until it has its reserve again
+        time.sleep(0.5)
     client.close()
     stop(node)
     _, client = start(machine, mode, "--memory", "32M")
