@@ -134,16 +134,19 @@ DPDK_WHOLE = $(call installed,bus_vdev bus_pci bus_auxiliary bus_vmbus mempool_r
   common_ionic common_mlx5 common_nfp common_sfc_efx net_af_xdp net_af_packet net_ring net_vhost) $(DPDK_CARDS)
 DPDK_GROUP = $(call installed,vhost cryptodev dmadev hash rcu ethdev mbuf mempool ring eal argparse log telemetry \
   kvargs net meter pci gso security ip_frag timer bpf cmdline metrics cfgfile sched bitratestats)
+IPSEC_MB := -lIPSec_MB
 # lib/io/tsc_rate.c replaces a function of EAL.
 DPDK_LIBS = $(FAST_LINKER) -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
   -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group $(if $(call installed,net_mana),-lmana) \
-  -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic -lIPSec_MB -lpcap
+  -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic \
+  $(IPSEC_MB) -lpcap
 LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
 # lib/script/intern.c replaces a function of Lua, which is therefore static.
 LUA_LIBS := -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1.a -Wl,--wrap=luaS_newlstr
-# The last one seals packets between nodes; a program that does not is not made to load it.
-CORE_LIBS := $(LUA_LIBS) -llzf -lsodium -lxxhash -lpthread -lm -Wl,--push-state,--as-needed -lIPSec_MB -Wl,--pop-state
+# The last two are for lib/seal/gcm.h, and only programs that call aead_start() load them.
+CORE_LIBS := $(LUA_LIBS) -llzf -lsodium -lxxhash -lpthread -lm \
+  -Wl,--push-state,--as-needed $(IPSEC_MB) -lnettle -Wl,--pop-state
 CONTROL_LIBS := -lmicrohttpd -lgnutls -ljansson
 
 # Programs. tests/unit and tests/fuzz link the pure core with the model leaves and no DPDK;
@@ -156,7 +159,7 @@ FUZZERS := $(patsubst tests/fuzz/%.c,$(BUILD)/tests/fuzz/%,$(wildcard tests/fuzz
 BENCHES := $(patsubst bench/%.c,$(BUILD)/bench/%,$(wildcard bench/bench_*.c))
 
 # What clients share with nodes; nothing of the cluster's packets, and nothing that needs libm.
-CLIENT_PURE := $(filter-out lib/seal/aead.c lib/seal/gcm.c lib/collection/geo.c lib/collection/hyperloglog.c, \
+CLIENT_PURE := $(filter-out lib/seal/aead_start.c lib/seal/gcm% lib/collection/geo.c lib/collection/hyperloglog.c, \
   $(foreach l,proto pubsub insight acl collection ring seal base,$(call in,lib/$(l))))
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))

@@ -9,14 +9,13 @@
 #include "base/mutation.h"
 #include "seal/digest.h"
 
-enum { WINDOW_WORDS = ENVELOPE_WINDOW / 64, KEY_NONE = ENVELOPE_KEYS_MAX /* key_index of a life whose key is out of use */ };
+enum { KEY_NONE = ENVELOPE_KEYS_MAX /* key_index of a life whose key is out of use */ };
 
 /* One life of one sender, under one key and algorithm. */
 struct envelope_life {
 	uint64_t boot;
-	uint64_t newest;               /* highest counter taken; 0: none yet */
 	uint64_t heard;                /* envelope->clock of the last packet */
-	uint64_t seen[WINDOW_WORDS];   /* bit counter % 1024 */
+	struct replay_window window;
 	uint8_t key_index;
 	struct aead_key key;
 };
@@ -197,28 +196,6 @@ life_keep(struct envelope *envelope, const struct envelope_life *life)
 }
 
 static bool
-window_refuses(const struct envelope_life *life, uint64_t counter)
-{
-	if (counter == 0 || (counter <= life->newest && life->newest - counter >= ENVELOPE_WINDOW))
-		return true;
-	return counter <= life->newest && life->seen[counter % ENVELOPE_WINDOW / 64] >> counter % 64 & 1;
-}
-
-static void
-window_take(struct envelope_life *life, uint64_t counter)
-{
-	if (counter > life->newest) {
-		if (counter - life->newest >= ENVELOPE_WINDOW)
-			memset(life->seen, 0, sizeof life->seen);
-		else
-			for (uint64_t i = life->newest + 1; i <= counter; i++)
-				life->seen[i % ENVELOPE_WINDOW / 64] &= ~(1ull << i % 64);
-		life->newest = counter;
-	}
-	life->seen[counter % ENVELOPE_WINDOW / 64] |= 1ull << counter % 64;
-}
-
-static bool
 tag_right(struct envelope *envelope, const struct envelope_life *life, uint64_t counter, uint8_t *packet, size_t len)
 {
 	uint8_t *data = packet + ENVELOPE_HEADER_LEN;
@@ -278,7 +255,7 @@ life_verdict(struct envelope *envelope, const struct envelope_life *life, uint8_
 {
 	uint64_t counter = load_le64(packet + 16);
 
-	if (window_refuses(life, counter) && !MUTATED(&envelope->config, NO_REPLAY_WINDOW))
+	if (replay_refuses(&life->window, counter) && !MUTATED(&envelope->config, NO_REPLAY_WINDOW))
 		return ENVELOPE_REPLAYED;
 	if (!tag_right(envelope, life, counter, packet, len) && !MUTATED(&envelope->config, TAG_UNCHECKED))
 		return ENVELOPE_FORGED;
@@ -318,7 +295,7 @@ envelope_open(struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *
 	}
 	if (verdict != ENVELOPE_OK)
 		return verdict;
-	window_take(life, load_le64(packet + 16));
+	replay_take(&life->window, load_le64(packet + 16));
 	life->heard = ++envelope->clock;
 	envelope_content(envelope, packet, len, boot, payload, payload_len);
 	return ENVELOPE_OK;
@@ -350,6 +327,6 @@ envelope_check(const struct envelope *envelope)
 		const struct envelope_life *life = &envelope->lives[i];
 
 		CHECK(*bucket_of(envelope, life->boot) == i + 1);
-		CHECK(life->newest > 0 && life->heard <= envelope->clock);
+		CHECK(life->window.newest > 0 && life->heard <= envelope->clock);
 	}
 }

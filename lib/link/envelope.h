@@ -30,13 +30,14 @@
 
 #include "base/bytes.h"
 #include "seal/aead.h"
+#include "seal/replay.h"
 
 enum {
 	ENVELOPE_VERSION = 1,
 	ENVELOPE_HEADER_LEN = 24,
 	ENVELOPE_CLEAR_LEN = 8, /* what stands for the tag in clear text */
 	ENVELOPE_OVERHEAD_MAX = ENVELOPE_HEADER_LEN + AEAD_TAG_LEN,
-	ENVELOPE_WINDOW = 1024, /* counters */
+	ENVELOPE_WINDOW = REPLAY_WINDOW, /* counters */
 	ENVELOPE_KEYS_MAX = 2,
 	ENVELOPE_NAME_MAX = 63,
 };

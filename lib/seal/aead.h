@@ -1,15 +1,14 @@
 /*
- * aead.h - authenticated encryption of packets between nodes (leaf: libsodium, and gcm.h).
+ * aead.h - authenticated encryption of packets (leaf: libsodium, and gcm.h).
  *
  * Purpose: seals and opens one packet under a key that belongs to one life of one
  *   sender. Each life (boot nonce) has a sub-key derived from the cluster key, so that a
  *   96-bit nonce made of a counter alone can never repeat under a key, whatever a
- *   restarted node forgot. AES-256-GCM where the CPU has it, else
- *   ChaCha20-Poly1305-IETF; the packet names which, so both kinds of machine talk.
- *   AES-256-GCM is done by gcm.h where that is ready, else by libsodium: the bytes are the same.
- * Threads: any, after seal_start and aead_start. Memory: the caller's; a key is 1088 bytes,
+ *   restarted node forgot. A machine seals with AES-256-GCM if its CPU has instructions for that, and else with
+ *   ChaCha20-Poly1305-IETF. The packet names which, and after aead_start() every machine opens both.
+ * Threads: any, after seal_start and aead_start. Memory: the caller's; a key is large,
  *   because AES keeps its schedule ready, and wants its alignment: not from calloc.
- * Invariants: a key keeps the kind of AES that it was derived for.
+ * Invariants: a key keeps the implementation of AES that it was made for.
  * Rejected: random nonces: 96 bits collide after 2^32 packets and give no replay window.
  */
 #ifndef SEAL_AEAD_H
@@ -19,7 +18,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { AEAD_CLUSTER_KEY_LEN = 32, AEAD_TAG_LEN = 16 };
+#include "seal/gcm.h"
+
+enum { AEAD_KEY_LEN = 32, AEAD_CLUSTER_KEY_LEN = 32, AEAD_NONCE_LEN = 12, AEAD_TAG_LEN = 16 };
 
 /* On the wire. */
 enum aead_algorithm {
@@ -29,21 +30,26 @@ enum aead_algorithm {
 };
 
 struct aead_key {
-	uint8_t schedule[1280] __attribute__((aligned(64))); /* AES only */
-	uint8_t bytes[32];
-	uint8_t algorithm; /* enum aead_algorithm */
-	bool wide;         /* expanded by gcm.h */
-	uint8_t pad[30];
+	uint8_t bytes[AEAD_KEY_LEN];
+	const struct gcm *gcm; /* NULL: ChaCha20 */
+	uint8_t algorithm;     /* enum aead_algorithm */
+	uint8_t pad[23];
+	_Alignas(GCM_SCHEDULE_ALIGN) uint8_t schedule[GCM_SCHEDULE_LEN]; /* AES only */
 };
 
-/* Readies gcm.h. Main thread, after seal_start, once or more; without it libsodium does everything. */
+/* Chooses the best of gcm.h. Main thread, after seal_start, once or more; without it libsodium does everything. */
 void aead_start(void);
+/* Keys that are made from now on use this implementation of AES. NULL is libsodium's. */
+void aead_use(const struct gcm *gcm);
 
 /* Whether this machine can do it. */
 bool aead_supported(enum aead_algorithm algorithm);
 
 /* The faster one of those supported. */
 enum aead_algorithm aead_best(void);
+
+/* Makes a key of these bytes. The algorithm must be supported. */
+void aead_expand(struct aead_key *key, const uint8_t bytes[AEAD_KEY_LEN], enum aead_algorithm algorithm);
 
 /* The key of one life of one sender. The algorithm must be supported. */
 void aead_derive(struct aead_key *key, const uint8_t cluster_key[AEAD_CLUSTER_KEY_LEN], uint64_t boot,
@@ -60,5 +66,11 @@ void aead_seal(const struct aead_key *key, uint64_t counter, const void *ad, siz
 
 /* Decrypts len bytes in place, the tag behind them; false, and the data is wiped: not made by a holder of the key. */
 bool aead_open(const struct aead_key *key, uint64_t counter, const void *ad, size_t ad_len, uint8_t *data, size_t len);
+
+/* The same two with a whole nonce. That of a counter is four zeros and its eight bytes, little-endian. */
+void aead_seal_with(const struct aead_key *key, const uint8_t nonce[AEAD_NONCE_LEN], const void *ad, size_t ad_len,
+    uint8_t *data, size_t len);
+bool aead_open_with(const struct aead_key *key, const uint8_t nonce[AEAD_NONCE_LEN], const void *ad, size_t ad_len,
+    uint8_t *data, size_t len);
 
 #endif

@@ -1,5 +1,7 @@
 #include "seal/gcm.h"
 
+#ifdef __x86_64__
+
 #include <string.h>
 
 #include <intel-ipsec-mb.h>
@@ -23,7 +25,7 @@ wipe(void *secret, size_t len)
 	__asm__ volatile("" : : "r"(secret) : "memory");
 }
 
-static IMB_MGR *manager; /* written by gcm_start only; NULL: not for this machine */
+static IMB_MGR *manager; /* written by gcm_ipsec only; NULL: not for this machine */
 
 /* No emulation of AES, which would be slow and read tables by secret indexes. */
 static bool
@@ -36,65 +38,65 @@ sound(IMB_MGR *fresh)
 	    fresh->gcm256_enc && fresh->gcm256_dec;
 }
 
-bool
-gcm_start(void)
-{
-	static bool tried;
-	IMB_MGR *fresh;
-
-	if (tried)
-		return gcm_ready();
-	tried = true;
-	fresh = alloc_mb_mgr(0);
-	if (!fresh)
-		return false;
-	init_mb_mgr_auto(fresh, NULL);
-	if (sound(fresh))
-		manager = fresh;
-	else
-		free_mb_mgr(fresh);
-	return gcm_ready();
-}
-
-bool
-gcm_ready(void)
-{
-	return manager != NULL;
-}
-
-void
-gcm_expand(uint8_t *schedule, const uint8_t key[GCM_KEY_LEN])
+static void
+expand(void *schedule, const uint8_t key[GCM_KEY_LEN])
 {
 	CHECK(manager && (uintptr_t)schedule % GCM_SCHEDULE_ALIGN == 0);
-	memset(schedule, 0, GCM_SCHEDULE_LEN); /* narrower code leaves some of it alone */
-	IMB_AES256_GCM_PRE(manager, key, (struct gcm_key_data *)(void *)schedule);
+	memset(schedule, 0, sizeof(struct gcm_key_data)); /* narrower code leaves some of it alone */
+	IMB_AES256_GCM_PRE(manager, key, schedule);
 }
 
-void
-gcm_seal(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data,
-    size_t len, uint8_t tag[GCM_TAG_LEN])
+static void
+seal(const void *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data, size_t len)
 {
 	struct gcm_context_data context;
 
-	IMB_AES256_GCM_ENC(manager, (const struct gcm_key_data *)(const void *)schedule, &context, data, data, len, nonce,
-	    ad, ad_len, tag, GCM_TAG_LEN);
+	IMB_AES256_GCM_ENC(manager, schedule, &context, data, data, len, nonce, ad, ad_len, data + len, GCM_TAG_LEN);
 	wipe(&context, sizeof context); /* the end of the key stream */
 }
 
-bool
-gcm_open(const uint8_t *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data,
-    size_t len, const uint8_t tag[GCM_TAG_LEN])
+static bool
+open_sealed(const void *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void *ad, size_t ad_len, uint8_t *data,
+    size_t len)
 {
 	struct gcm_context_data context;
 	uint8_t right[GCM_TAG_LEN] = { 0 };
 	bool genuine;
 
-	IMB_AES256_GCM_DEC(manager, (const struct gcm_key_data *)(const void *)schedule, &context, data, data, len, nonce,
-	    ad, ad_len, right, GCM_TAG_LEN);
-	genuine = seal_equal(right, tag, GCM_TAG_LEN);
+	IMB_AES256_GCM_DEC(manager, schedule, &context, data, data, len, nonce, ad, ad_len, right, GCM_TAG_LEN);
+	genuine = seal_equal(right, data + len, GCM_TAG_LEN);
 	if (!genuine)
 		explicit_bzero(data, len);
 	wipe(right, sizeof right); /* of a forged packet it would be the tag to send */
 	wipe(&context, sizeof context);
 	return genuine;
 }
+
+/* The library's error word is shared by all threads. It says nothing about one call, and is read only here. */
+const struct gcm *
+gcm_ipsec(void)
+{
+	static const struct gcm functions = { expand, seal, open_sealed, false };
+	static bool tried;
+	IMB_MGR *fresh = tried ? NULL : alloc_mb_mgr(0);
+
+	tried = true;
+	if (fresh) {
+		init_mb_mgr_auto(fresh, NULL);
+		if (sound(fresh))
+			manager = fresh;
+		else
+			free_mb_mgr(fresh);
+	}
+	return manager ? &functions : NULL;
+}
+
+#else
+
+const struct gcm *
+gcm_ipsec(void)
+{
+	return NULL;
+}
+
+#endif

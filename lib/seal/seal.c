@@ -32,12 +32,23 @@ seal_number(void)
 }
 
 void
+seal_derive(uint8_t *out, size_t out_len, const uint8_t key[SEAL_SHARED_KEY_LEN], const void *purpose, size_t len)
+{
+	CHECK(crypto_generichash(out, out_len, purpose, len, key, SEAL_SHARED_KEY_LEN) == 0);
+}
+
+void
+seal_wipe(void *secret, size_t len)
+{
+	sodium_memzero(secret, len);
+}
+
+void
 seal_tag_key(struct seal_key *key, const uint8_t shared[SEAL_SHARED_KEY_LEN])
 {
 	static const unsigned char purpose[] = "slipring frame tag v1";
 
-	CHECK(crypto_generichash(key->bytes, sizeof key->bytes, purpose, sizeof purpose - 1,
-	    shared, SEAL_SHARED_KEY_LEN) == 0);
+	seal_derive(key->bytes, sizeof key->bytes, shared, purpose, sizeof purpose - 1);
 }
 
 void

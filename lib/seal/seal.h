@@ -31,6 +31,11 @@ void seal_random(void *out, size_t len);
 /* Likewise a number that is not 0, which often means "none". */
 uint64_t seal_number(void);
 
+/* Derives 16 to 64 bytes for a purpose: the keyed BLAKE2b of its text. */
+void seal_derive(uint8_t *out, size_t out_len, const uint8_t key[SEAL_SHARED_KEY_LEN], const void *purpose, size_t len);
+/* Clears a secret, even if nothing reads it afterwards. */
+void seal_wipe(void *secret, size_t len);
+
 /* The key of frame tags, derived from the shared key. */
 void seal_tag_key(struct seal_key *key, const uint8_t shared[SEAL_SHARED_KEY_LEN]);
 

@@ -16,7 +16,7 @@
 
 enum { LEN_MAX = 1500, AD_MAX = 100, PAGE = 4096 };
 
-/* The same key, derived before aead_start and after it: libsodium's kind of AES and ours. */
+/* The same key for two implementations of AES. `wide` is the one that is tested. */
 static struct aead_key narrow, wide;
 static struct prng prng = { .state = 1 };
 static uint8_t plain[LEN_MAX], ad[AD_MAX];
@@ -66,15 +66,11 @@ static const struct {
 static void
 published_vectors_hold(void **state)
 {
-	_Alignas(GCM_SCHEDULE_ALIGN) uint8_t schedule[GCM_SCHEDULE_LEN];
+	struct aead_key made;
 
 	(void)state;
-	if (!gcm_ready()) {
-		print_message("needs a processor with AES-GCM\n");
-		skip();
-	}
 	for (size_t i = 0; i < sizeof vectors / sizeof vectors[0]; i++) {
-		uint8_t key[GCM_KEY_LEN], nonce[GCM_NONCE_LEN], with[32], text[64], data[64], sealed[64], tag[16], right[16];
+		uint8_t key[GCM_KEY_LEN], nonce[GCM_NONCE_LEN], with[32], text[64], data[80], sealed[64], right[16];
 		size_t ad_len = from_hex(with, vectors[i].ad), len = from_hex(text, vectors[i].plain);
 
 		assert_int_equal(from_hex(key, vectors[i].key), sizeof key);
@@ -82,11 +78,11 @@ published_vectors_hold(void **state)
 		assert_int_equal(from_hex(sealed, vectors[i].sealed), len);
 		from_hex(right, vectors[i].tag);
 		memcpy(data, text, len);
-		gcm_expand(schedule, key);
-		gcm_seal(schedule, nonce, with, ad_len, data, len, tag);
+		aead_expand(&made, key, AEAD_AES256_GCM);
+		aead_seal_with(&made, nonce, with, ad_len, data, len);
 		assert_memory_equal(data, sealed, len);
-		assert_memory_equal(tag, right, sizeof tag);
-		assert_true(gcm_open(schedule, nonce, with, ad_len, data, len, tag));
+		assert_memory_equal(data + len, right, sizeof right);
+		assert_true(aead_open_with(&made, nonce, with, ad_len, data, len));
 		assert_memory_equal(data, text, len);
 	}
 }
@@ -215,15 +211,19 @@ main(void)
 		cmocka_unit_test(a_key_survives_being_copied_but_not_being_wiped),
 	};
 	static const uint8_t secret[AEAD_CLUSTER_KEY_LEN] = { 3, 1, 4 };
-	enum aead_algorithm algorithm;
+	int failed;
 
 	if (!seal_start())
 		return 1;
-	algorithm = aead_best(); /* where the CPU has no AES at all, the other algorithm stands the same tests */
-	aead_derive(&narrow, secret, 9, algorithm);
+	if (!aead_supported(AEAD_AES256_GCM)) /* by libsodium */
+		aead_use(gcm_nettle());
+	aead_derive(&narrow, secret, 9, AEAD_AES256_GCM);
 	aead_start();
-	aead_derive(&wide, secret, 9, algorithm);
-	if (narrow.wide || wide.wide != (gcm_ready() && algorithm == AEAD_AES256_GCM))
+	aead_derive(&wide, secret, 9, AEAD_AES256_GCM);
+	if (gcm_ipsec() && wide.gcm != gcm_ipsec())
 		return 1;
-	return cmocka_run_group_tests_name("aead", tests, NULL, NULL);
+	failed = cmocka_run_group_tests_name("aead", tests, NULL, NULL);
+	aead_use(gcm_nettle());
+	aead_derive(&wide, secret, 9, AEAD_AES256_GCM);
+	return failed + cmocka_run_group_tests_name("aead with Nettle", tests, NULL, NULL);
 }
