@@ -26,7 +26,8 @@ SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print ke
   print profile compared ports foreign_flags redis_conf redis_directives) $(addprefix core/,peer_text floor)
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
-  xdp_note config/keyfile config/compose_sockets config/doors config/users_file logins refusals live users \
+  xdp_note config/keyfile config/compose_sockets config/doors config/user_keys config/users_file \
+  logins refusals live users \
   core/resolver core/replication_status worker/receive_health \
   worker/local persistence/status client_tls
 LIBSETTINGS := $(BUILD)/libsettings.a

@@ -125,7 +125,8 @@ hint_for(const struct cli *cli, enum slipring_status status)
 		return "Beyond loopback, this port is open only with native.shared_key_file and native.require_auth";
 	if (status != SLIPRING_TIMEOUT)
 		return NULL;
-	return cli->key_file ? "If the node runs, check that -K has a key of its native.shared_key_file" :
+	return cli->key_file ?
+	    "If the node runs, check that -K has a key of its native.shared_key_file or native.user_keys_file" :
 	    "If the node has native.require_auth or auth.required, give its key with -K FILE";
 }
 

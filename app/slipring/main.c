@@ -6,25 +6,11 @@
 
 #include "base/release.h"
 #include "control.h"
+#include "key_file.h"
 #include "migrate/migrate.h"
 #include "target.h"
 
 enum { TIMEOUT_MS = 2000, TRY_TIMEOUT_MS = 200 };
-
-static bool
-read_shared_key(struct cli *cli, uint8_t key[SLIPRING_SHARED_KEY_LEN])
-{
-	char text[SMALL_TEXT_SIZE];
-	uint8_t keys[2][SLIPRING_SHARED_KEY_LEN] = { { 0 } }; /* a node's file has two while one replaces the other */
-	bool good = small_text_read(cli, "--key-file", cli->key_file, text);
-
-	if (good && textfile_keys(text, keys[0], SLIPRING_SHARED_KEY_LEN, 2) == 0)
-		good = cli_fail(cli, EXIT_USAGE, "--key-file %s: not 64 hexadecimal digits", cli->key_file) == EXIT_OK;
-	memcpy(key, keys[0], sizeof keys[0]);
-	explicit_bzero(keys, sizeof keys);
-	explicit_bzero(text, sizeof text);
-	return good;
-}
 
 /* EXIT_OK, or what to exit with after complaining. */
 static int
@@ -38,9 +24,6 @@ open_cache(struct cli *cli)
 	slipring_options_init(&options);
 	if (!cli_split_port(cli))
 		return EXIT_USAGE;
-	if (cli->key_file && !read_shared_key(cli, options.shared_key))
-		return EXIT_USAGE;
-	options.authenticate = cli->key_file != NULL;
 	options.port = cli->port ? cli->port : SLIPRING_PORT;
 	options.deadline_us = 1000 * (cli->timeout_ms ? cli->timeout_ms : TIMEOUT_MS);
 	options.try_timeout_us = 1000 * TRY_TIMEOUT_MS;
@@ -51,6 +34,8 @@ open_cache(struct cli *cli)
 		options.window = cli->batch;
 	if (cli->window > options.window)
 		options.window = cli->window;
+	if (cli->key_file && !key_file_apply(cli, &options))
+		return EXIT_USAGE;
 	cli->options = options;
 	cli->cache = slipring_open(cli->host, &options);
 	if (!cli->cache)

@@ -14,7 +14,7 @@ static const struct option_spec specs[] = {
 	{ 'H', 'H', "host", "HOST[:PORT]", "node to talk to; default $SLIPRING_HOST, 127.0.0.1, or n1 in the lab" },
 	{ 'p', 'p', "port", "PORT", "its UDP port; default 7411" },
 	{ 't', 't', "timeout", "TIME", "timeout for an answer; default 2s, or 5s for a control plane" },
-	{ 'K', 'K', "key-file", "FILE", "sign frames with this shared key (64 hexadecimal digits)" },
+	{ 'K', 'K', "key-file", "FILE", "encrypt frames with this shared or user's key (64 hex digits)" },
 	{ 's', 's', "spin", NULL, "busy-poll for answers: lowest latency, but uses a whole CPU" },
 	{ 'j', 'j', "json", NULL, "print the result as one JSON object" },
 	{ 'h', 'h', "help", NULL, "print this help" },

@@ -18,7 +18,7 @@ logins_report(enum login_protocol protocol, const struct endpoint *peer)
 	static const char *const causes[LOGIN_PROTOCOL_COUNT] = {
 		[LOGIN_RESP] = "a Redis client has sent a wrong password or user",
 		[LOGIN_MEMCACHED] = "a memcached client has sent a wrong password or user",
-		[LOGIN_NATIVE] = "a native frame is not signed with a key of native.shared_key_file",
+		[LOGIN_NATIVE] = "a native frame has no key of native.shared_key_file or native.user_keys_file",
 		[LOGIN_HTTP] = "a caller of the control plane has sent a wrong token or certificate",
 	};
 	char address[SOCK_ADDRESS_TEXT_SIZE];

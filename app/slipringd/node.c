@@ -455,6 +455,7 @@ node_stop(struct node *node)
 	if (node->io_started)
 		io_stop();
 	script_cache_destroy(node->scripts);
+	keyring_destroy(node->secrets->keyring);
 	free(node);
 }
 
@@ -595,6 +596,7 @@ node_reload_secrets(struct node *node, const struct serve_secrets *secrets)
 	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
 		serve_reload_secrets(node->workers[i]->serve, node->secrets);
 	reclaim_wait();
+	keyring_destroy(former->keyring);
 	explicit_bzero(former, sizeof *former);
 }
 

@@ -83,6 +83,8 @@ merge_live_settings(const struct reload *reload, const struct config *read, stru
 	}
 	if (!*next->native_shared_key_file != !*read->native_shared_key_file)
 		config_defer(changes, CONFIG_native_shared_key_file);
+	if (!*next->native_user_keys_file != !*read->native_user_keys_file)
+		config_defer(changes, CONFIG_native_user_keys_file);
 	for (uint32_t i = 0; i < changes->live.count; i++)
 		config_take(next, read, (enum config_key)changes->live.keys[i]);
 	config_verify(&schema, next, problems);
@@ -208,7 +210,7 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 {
 	struct config *read = calloc(2, sizeof *read), *next = read + 1;
 	struct core_settings core = { .key_count = 0 };
-	struct serve_secrets clients;
+	struct serve_secrets clients = { .keyring = NULL };
 	struct acl_users *users = NULL;
 	enum config_action action;
 	bool good = false;
@@ -223,6 +225,8 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 	}
 	if (good && reload->node)
 		node_reload_secrets(reload->node, &clients);
+	else
+		keyring_destroy(clients.keyring);
 	if (good && users)
 		users_replace(acl_of(reload), users, next);
 	else

@@ -143,7 +143,7 @@ executed then.
 
 ## Users
 
-On a node with a users file, a handle without the shared key has the rights of the default user. If
+On a node with a users file, a handle without a key has the rights of the default user. If
 one operation of a frame is not allowed, all of them end as SLIPRING_DENIED, and nothing was executed.
 
 ## Errors
@@ -152,9 +152,13 @@ Every call returns an *enum slipring_status*. *slipring_error* describes the las
 handle; *slipring_status_text* and *slipring_status_name* describe any status. Invalid arguments are
 detected before anything is sent.
 
-## Shared key
+## Keys
 
-With _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
+*slipring_options_seal*(_options_, _key_) makes a handle encrypt every frame, with the shared key or the key
+of a user. No frame can then be changed or replayed. A write that may have been executed is repeated for at
+most 30 seconds. A node without keys, or of release 0.2 or earlier, gives *SLIPRING_UNSUPPORTED_VERSION*.
+
+With only _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
 answers without a valid tag are ignored. A node drops frames with a wrong tag, so a wrong key
 looks like silence. It drops frames without a tag only if it has *native.require_auth* or
 *auth.required*; a key alone keeps nobody out. Values are not encrypted.

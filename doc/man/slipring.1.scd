@@ -285,8 +285,9 @@ with *-*.
 	progress.
 
 *-K*, *--key-file* _FILE_
-	Signs every frame with the shared key in _FILE_, 64 hexadecimal digits, and
-	accepts only answers signed with it. Of a file with two keys, the first is used.
+	Encrypts every frame with the key in _FILE_, 64 hexadecimal digits: the shared key, or that of
+	a user. Of a file with two keys, the first is used. If the node proves to be of release 0.2 or
+	earlier, frames are only signed, and a warning says so.
 
 *-s*, *--spin*
 	Busy-polls the socket. This lowers latency but uses a whole CPU.

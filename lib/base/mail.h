@@ -33,6 +33,7 @@
 #include <stdint.h>
 
 #include "base/endpoint.h"
+#include "base/frame_key.h"
 #include "base/limits.h"
 
 enum {
@@ -99,7 +100,6 @@ struct mail {
 	 */
 	uint64_t flush_epoch;
 	uint64_t cookie;     /* native frames for other nodes: the cookie for the answers */
-	uint8_t tag_key[16]; /* native frames with a tag: the key that made it, which the answers get too */
 	struct ask *ask;     /* SERVICE_ASK: the requests that `ops` names */
 	struct repl_job *job; /* SERVICE_COPY */
 	struct endpoint peer;
@@ -140,6 +140,8 @@ struct mail {
 	uint8_t budget;             /* enum mail_budget */
 	uint8_t to;                 /* in the control core's list: the mailbox it goes to */
 
+	struct frame_key key; /* of a native frame with the flag AUTH; part of the request */
+
 	/* set once */
 	uint32_t reply_size;
 	uint8_t *reply;
@@ -160,7 +162,7 @@ mail_reset(struct mail *mail)
 	mail->step = (struct mail_step){ 0 };
 	mail->reply_len = 0;
 	mail->payload_len = 0;
-	mail->first_op = mail->reply_state = 0;
+	mail->first_op = mail->reply_state = mail->key.algorithm = 0;
 	mail->budget = MAIL_RUNNING;
 	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = false;
 	mail->repaired = mail->answered = mail->flush_failed = false;

@@ -11,6 +11,7 @@
  *   route                                       ROUTE: the lane that an operation takes
  *   lane  lane_send  lane_receive  hedge        LANE: operations in flight at one worker of a node
  *   path  socket                                SOCKET: one way to a worker, and its datagrams
+ *   session                                     encrypts the frames of a path
  *   node                                        NODE: where a node is, and whether it answers
  *   handle  text                                time, errors, results
  *
@@ -37,6 +38,7 @@
 #include "client/lookup.h"
 #include "client/node.h"
 #include "client/refresh.h"
+#include "client/session.h"
 #include "seal/seal.h"
 
 enum {
@@ -60,7 +62,8 @@ struct slipring {
 	enum slipring_status ready;
 	uint32_t forks;          /* handle_forks when it was opened */
 	struct prng prng;
-	struct seal_key tag_key; /* with options.authenticate */
+	struct seal_key tag_key; /* with options.authenticate, unless it is sealed */
+	uint8_t sealing_key[AEAD_KEY_LEN]; /* with options.sealed */
 	struct slipring_counters counters;
 	uint64_t failovers, hedges, hedge_wins;
 	char error[512];
@@ -210,6 +213,13 @@ static inline uint32_t
 handle_tag_len(const struct slipring *handle)
 {
 	return handle->options.authenticate ? NATIVE_TAG_LEN : 0;
+}
+
+/* Bytes before the frame in every request. */
+static inline uint32_t
+handle_envelope_len(const struct slipring *handle)
+{
+	return handle->options.sealed ? SEALED_HEADER_LEN : 0;
 }
 
 #endif

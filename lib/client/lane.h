@@ -63,6 +63,7 @@ struct pending {
 	uint64_t due_ns;      /* when to send it (again) */
 	uint64_t sent_ns;     /* last time */
 	uint64_t frame;       /* sequence of operation 0 of the frame it last went in */
+	uint64_t counter;     /* of that frame */
 	const struct node *via; /* the node that the last send went to; only compared */
 	lane_run run;
 	void *context;
@@ -82,6 +83,7 @@ struct pending {
 	bool turned;          /* due because its path changed, not because nobody answered */
 	bool strayed;         /* an unanswered send may still wait at another node than the one that answers now */
 	bool hedged;          /* a read that was asked of a second node as well */
+	bool alone;           /* it gets a frame of its own, because a frame with others was denied */
 };
 
 struct lane {
@@ -92,6 +94,7 @@ struct lane {
 	struct path *path;    /* the one in use */
 	uint64_t client;
 	uint64_t floor, unsent, next;
+	uint64_t counter;     /* frames sent by either path; the nonce of the last, if it was sealed */
 	uint64_t retry_ns;    /* no sent operation is due before */
 	uint64_t early_ns;    /* a deadline before that of the oldest; UINT64_MAX none */
 	uint64_t hedge_ns;    /* when a read may be due for a hedge; UINT64_MAX never */
@@ -156,7 +159,7 @@ void lane_send(struct lane *lane, uint64_t now_ns);
 /* Earliest time lane_send has something to do for what is queued or in flight; UINT64_MAX: nothing. */
 uint64_t lane_deadline(const struct lane *lane);
 /* One datagram of one of the lane's sockets. */
-void lane_receive(struct path *path, const uint8_t *payload, uint32_t len, uint64_t now_ns);
+void lane_receive(struct path *path, uint8_t *payload, uint32_t len, uint64_t now_ns);
 /* The way through another node, if there is one, ends. */
 void lane_detour_close(struct lane *lane);
 void lane_check(const struct lane *lane);

@@ -1,7 +1,16 @@
 /* One worker's lane, the way in: answers find their operations. */
+#include <errno.h>
+
 #include "base/check.h"
 #include "client/pending.h"
 #include "proto/level.h"
+
+/* Where a response comes from. */
+struct arrival {
+	struct completion from;
+	uint64_t counter; /* of the sealed request that it answers; 0: it is not sealed */
+	uint64_t safe_ns; /* a sealed challenge: no request that was sent since then has been executed */
+};
 
 /* Only of operations sent once (Karn's rule), and by one path. */
 static void
@@ -89,15 +98,25 @@ may_outlive_refusal(const struct pending *pending, const struct completion *from
 	return pending->strayed || (!pending->clean && pending->epoch != from->epoch);
 }
 
+/* An intruder can replay the refusal of an earlier attempt, and hide that a later one was executed. */
+static bool
+is_outdated_refusal(const struct pending *pending, const struct arrival *arrival, enum op_status status)
+{
+	return arrival->counter != 0 && arrival->counter != pending->counter &&
+	    (status == OP_STATUS_BUSY || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_STALE_BOOT);
+}
+
 static void
-on_result(struct path *path, uint64_t sequence, const struct native_result *result, const struct completion *from,
+on_result(struct path *path, uint64_t sequence, const struct native_result *result, const struct arrival *arrival,
     uint64_t now_ns)
 {
+	const struct completion *from = &arrival->from;
 	struct lane *lane = path->lane;
 	struct pending *pending = pending_live(lane, sequence);
 	enum slipring_status status = (enum slipring_status)result->status;
 
-	if (!pending || pending->tries == 0 || pending->op != result->op) {
+	if (!pending || pending->tries == 0 || pending->op != result->op ||
+	    is_outdated_refusal(pending, arrival, (enum op_status)result->status)) {
 		lane->handle->counters.strays++;
 		return;
 	}
@@ -133,13 +152,43 @@ refuse_waiting(struct path *path, enum slipring_status status)
 			lane_settle(lane, pending_at(lane, s), status, NULL, NULL);
 }
 
+/* The operation of this number, if it was last sent in the frame that is answered. */
+static struct pending *
+pending_of_frame(struct lane *lane, const struct native_header *header, const struct arrival *arrival,
+    uint64_t sequence)
+{
+	struct pending *pending = pending_live(lane, sequence);
+
+	return pending && pending->tries > 0 && pending->frame == header->sequence &&
+	    (arrival->counter == 0 || arrival->counter == pending->counter) ? pending : NULL;
+}
+
+/* One denied operation refuses its whole frame. Returns whether there were others, which then are all sent apart. */
+static bool
+split_denied(struct lane *lane, const struct native_header *header, const struct arrival *arrival, uint64_t now_ns)
+{
+	uint32_t count = 0;
+
+	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX; s++)
+		count += pending_of_frame(lane, header, arrival, s) != NULL;
+	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX && count > 1; s++) {
+		struct pending *pending = pending_of_frame(lane, header, arrival, s);
+
+		if (!pending)
+			continue;
+		pending->alone = pending->turned = true;
+		lane->retry_ns = pending->due_ns = now_ns;
+	}
+	return count > 1;
+}
+
 /*
  * A frame was refused as a whole: nothing of it was executed. A challenge is
  * answered by sending it again; what may have run under an earlier boot is not
  * (give_up sees to that).
  */
 static void
-on_refusal(struct path *path, const struct native_header *header, uint64_t now_ns)
+on_refusal(struct path *path, const struct native_header *header, const struct arrival *arrival, uint64_t now_ns)
 {
 	bool challenge = header->error == OP_STATUS_UNPROVEN || header->error == OP_STATUS_STALE_BOOT;
 	struct lane *lane = path->lane;
@@ -147,16 +196,21 @@ on_refusal(struct path *path, const struct native_header *header, uint64_t now_n
 	lane->handle->counters.challenges += challenge;
 	if (header->sequence == 0 && !challenge)
 		refuse_waiting(path, (enum slipring_status)header->error);
+	/* Only a sealed refusal names its attempt. Others might be taken for that of an operation which is sent apart. */
+	if (header->error == OP_STATUS_DENIED && path->session && split_denied(lane, header, arrival, now_ns))
+		return;
 	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX; s++) {
-		struct pending *pending = pending_live(lane, s);
+		struct pending *pending = pending_of_frame(lane, header, arrival, s);
 
-		if (!pending || pending->tries == 0 || pending->frame != header->sequence)
+		if (!pending)
 			continue;
 		if (!challenge) {
 			lane_settle(lane, pending, (enum slipring_status)header->error, NULL, NULL);
 			continue;
 		}
-		pending->refused = true;
+		/* A sealed challenge may answer the copy of a frame that was executed (session.h). */
+		pending->refused |= pending->sent_ns >= arrival->safe_ns;
+		pending->turned = true;
 		if (pending->tries <= PROMPT_TRIES)
 			lane->retry_ns = pending->due_ns = now_ns;
 	}
@@ -195,6 +249,23 @@ authentic(struct slipring *handle, const uint8_t *payload, uint32_t *len, const 
 	return seal_equal(tag, payload + *len, NATIVE_TAG_LEN);
 }
 
+/* Decrypts a datagram, reads its header, and takes the tag off *len. Returns false if it is not genuine. */
+static bool
+open_sealed(struct path *path, uint8_t *payload, uint32_t *len, struct native_header *header, struct arrival *arrival,
+    uint64_t now_ns)
+{
+	if (session_is_unsupported(path->session, view_of(payload, *len))) {
+		socket_failed(path, EPROTONOSUPPORT); /* no more than a hint, like an ICMP error */
+		return false;
+	}
+	if (!session_open(path->session, path->lane->client, payload, *len, header, &arrival->counter))
+		return false;
+	if (header->flags & NATIVE_FLAG_CHALLENGE)
+		arrival->safe_ns = session_take_challenge(path->session, payload, arrival->counter, now_ns, header);
+	*len -= NATIVE_TAG_LEN;
+	return true;
+}
+
 /* A request of this lane that the answer may belong to: else it is late, repeated, or forged. */
 static bool
 expected(const struct lane *lane, const struct native_header *header)
@@ -205,14 +276,13 @@ expected(const struct lane *lane, const struct native_header *header)
 
 static void
 take_results(struct path *path, const struct native_header *header, const uint8_t *payload, uint32_t len,
-    uint64_t now_ns)
+    const struct arrival *arrival, uint64_t now_ns)
 {
-	const struct completion from = { .by = path->node, .epoch = header->epoch };
 	struct reader in = reader_of(payload + NATIVE_HEADER_LEN, len - NATIVE_HEADER_LEN);
 	struct native_result result;
 
 	while (native_result_parse(&in, &result))
-		on_result(path, header->sequence + result.index, &result, &from, now_ns);
+		on_result(path, header->sequence + result.index, &result, arrival, now_ns);
 	path->lane->handle->counters.bad_frames += in.failed;
 }
 
@@ -229,14 +299,16 @@ on_epoch(struct slipring *handle, uint32_t epoch, struct node *by, uint64_t now_
 }
 
 void
-lane_receive(struct path *path, const uint8_t *payload, uint32_t len, uint64_t now_ns)
+lane_receive(struct path *path, uint8_t *payload, uint32_t len, uint64_t now_ns)
 {
 	struct lane *lane = path->lane;
 	struct slipring *handle = lane->handle;
+	struct arrival arrival = { .from.by = path->node };
 	struct native_header header;
 
 	handle->counters.frames_received++;
-	if (!native_header_parse(view_of(payload, len), &header) || !authentic(handle, payload, &len, &header)) {
+	if (path->session ? !open_sealed(path, payload, &len, &header, &arrival, now_ns) :
+	    !native_header_parse(view_of(payload, len), &header) || !authentic(handle, payload, &len, &header)) {
 		handle->counters.bad_frames++;
 		return;
 	}
@@ -245,9 +317,10 @@ lane_receive(struct path *path, const uint8_t *payload, uint32_t len, uint64_t n
 		return;
 	}
 	path_heard(path);
+	arrival.from.epoch = header.epoch;
 	if (header.version != NATIVE_VERSION) {
 		header.error = OP_STATUS_UNSUPPORTED_VERSION;
-		on_refusal(path, &header, now_ns);
+		on_refusal(path, &header, &arrival, now_ns);
 		return;
 	}
 	take_cookie(path, &header, now_ns);
@@ -256,8 +329,8 @@ lane_receive(struct path *path, const uint8_t *payload, uint32_t len, uint64_t n
 	else
 		handle->refresh.confirmed_ns = now_ns;
 	if (header.error != 0)
-		on_refusal(path, &header, now_ns);
+		on_refusal(path, &header, &arrival, now_ns);
 	/* The cookie is all that a probe asks for. */
 	if (header.error == 0 && header.sequence != 0)
-		take_results(path, &header, payload, len, now_ns);
+		take_results(path, &header, payload, len, &arrival, now_ns);
 }

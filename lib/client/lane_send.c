@@ -1,4 +1,6 @@
 /* One worker's lane, the way out: frames, repeats, probes, and which path they take. */
+#include <errno.h>
+
 #include "base/check.h"
 #include "client/pending.h"
 #include "proto/native/topology.h"
@@ -37,6 +39,7 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 	pending->sent_ns = now_ns;
 	pending->due_ns = now_ns + path_repeat_ns(handle, lane->path, pending->tries);
 	pending->frame = frame;
+	pending->counter = lane->counter + 1;
 	if (pending->clean && !pending->told)
 		pending->boot = lane->boot;
 	if (pending->sequence >= lane->unsent) {
@@ -52,9 +55,10 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 		lane->retry_ns = pending->due_ns;
 }
 
-/* Writes the header of a frame of len bytes, signs it, and puts it into the batch. */
+/* Writes the header of a frame of len bytes, signs or seals it, and puts it into the batch. */
 static void
-seal_frame(struct path *path, uint8_t *frame, uint64_t sequence, uint32_t count, uint16_t boot, uint32_t len)
+seal_frame(struct path *path, uint8_t *frame, uint64_t sequence, uint32_t count, uint16_t boot, uint32_t len,
+    uint64_t now_ns)
 {
 	struct lane *lane = path->lane;
 	struct slipring *handle = lane->handle;
@@ -64,7 +68,14 @@ seal_frame(struct path *path, uint8_t *frame, uint64_t sequence, uint32_t count,
 		.window = sequence ? (uint32_t)(sequence - lane->floor) : 0 };
 
 	native_header_compose(&header, frame);
-	if (handle->options.authenticate) {
+	lane->counter++;
+	if (path->session) {
+		/* A completion has forked, and the parent uses this nonce for another frame. */
+		if (!handle_is_ours(handle))
+			return;
+		len = session_seal(path->session, lane->counter, now_ns, frame - SEALED_HEADER_LEN,
+		    len + NATIVE_TAG_LEN);
+	} else if (handle->options.authenticate) {
 		seal_tag(&handle->tag_key, frame, len, frame + len);
 		len += NATIVE_TAG_LEN;
 	}
@@ -88,8 +99,11 @@ send_frame(struct lane *lane, uint64_t first, uint32_t most, uint64_t now_ns)
 		struct pending *pending = pending_live(lane, first + count);
 		uint16_t wanted;
 
-		if (!pending || pending->due_ns > now_ns || pending->wire_len > writer_left(&out))
+		if (!pending || pending->due_ns > now_ns || pending->wire_len > writer_left(&out) ||
+		    (pending->alone && count > 0))
 			break;
+		if (pending->alone)
+			most = 1;
 		wanted = boot_for(lane, pending);
 		if (op_is_once((enum op)pending->op)) {
 			if (bound && wanted != boot)
@@ -103,7 +117,7 @@ send_frame(struct lane *lane, uint64_t first, uint32_t most, uint64_t now_ns)
 	}
 	if (count == 0)
 		return 0;
-	seal_frame(lane->path, frame, first, count, boot, (uint32_t)(out.at - frame));
+	seal_frame(lane->path, frame, first, count, boot, (uint32_t)(out.at - frame), now_ns);
 	return count;
 }
 
@@ -115,7 +129,7 @@ lane_send_hedge(struct lane *lane, struct pending *pending)
 	struct writer out = writer_of(frame + NATIVE_HEADER_LEN, lane_wire_room(lane));
 
 	writer_bytes(&out, pending_wire(lane, pending), pending->wire_len);
-	seal_frame(&lane->detour, frame, pending->sequence, 1, 0, (uint32_t)(out.at - frame));
+	seal_frame(&lane->detour, frame, pending->sequence, 1, 0, (uint32_t)(out.at - frame), handle_now_ns());
 }
 
 /* A timeout is taken for congestion once a round trip, however many operations it hit. */
@@ -139,7 +153,19 @@ given_up(const struct lane *lane, const struct pending *pending)
 		return SLIPRING_OUTCOME_UNKNOWN;
 	if (pending->said)
 		return (enum slipring_status)pending->said;
+	if (lane->path->network_error == EPROTONOSUPPORT)
+		return SLIPRING_UNSUPPORTED_VERSION;
 	return lane->path->network_error ? SLIPRING_UNREACHABLE : SLIPRING_TIMEOUT;
+}
+
+/* An intruder could hold a later retry back until the owner has forgotten the write. */
+static bool
+is_too_old(const struct lane *lane, const struct pending *pending, uint64_t now_ns)
+{
+	const struct slipring_options *options = &lane->handle->options;
+
+	return options->sealed && op_is_once((enum op)pending->op) && pending_perhaps_executed(pending) &&
+	    now_ns + options->deadline_us * NS_PER_US > pending->deadline_ns + SEALED_RETRY_MS * NS_PER_MS;
 }
 
 /*
@@ -164,7 +190,7 @@ give_up(struct lane *lane, uint64_t now_ns)
 			continue;
 		if (pending->deadline_ns <= now_ns)
 			lane_settle(lane, pending, given_up(lane, pending), NULL, NULL);
-		else if (is_lost(lane, pending))
+		else if (is_lost(lane, pending) || is_too_old(lane, pending, now_ns))
 			lane_settle(lane, pending, SLIPRING_OUTCOME_UNKNOWN, NULL, NULL);
 		else if (pending->deadline_ns < lane->early_ns)
 			lane->early_ns = pending->deadline_ns;
@@ -207,7 +233,7 @@ probe(struct path *path, uint64_t now_ns)
 	struct writer out = writer_of(frame + NATIVE_HEADER_LEN, lane_wire_room(lane));
 
 	native_request_compose(&out, &ping);
-	seal_frame(path, frame, 0, 1, 0, (uint32_t)(out.at - frame));
+	seal_frame(path, frame, 0, 1, 0, (uint32_t)(out.at - frame), now_ns);
 	path->probe_ns = now_ns + path_repeat_ns(lane->handle, path, ++path->probes);
 }
 

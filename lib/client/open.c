@@ -24,6 +24,17 @@ slipring_options_init(struct slipring_options *options)
 		.hedge_after_percent = HEDGE_AFTER_DEFAULT };
 }
 
+/* slipring_options_init() writes the whole struct, so a new member must fit into the padding of released programs. */
+_Static_assert(sizeof(struct slipring_options) == 80, "the size of released programs");
+
+/* A function and not only a member, so that a program that seals cannot run with a library that would not. */
+void
+slipring_options_seal(struct slipring_options *options, const uint8_t key[SLIPRING_SHARED_KEY_LEN])
+{
+	memmove(options->shared_key, key, sizeof options->shared_key);
+	options->authenticate = options->sealed = true;
+}
+
 static enum slipring_status
 check_options(struct slipring *handle)
 {
@@ -61,7 +72,10 @@ take_options(struct slipring *handle, const struct slipring_options *options)
 	handle->prng.state = handle->options.seed;
 	if (handle->options.seed == 0)
 		seal_random(&handle->prng.state, sizeof handle->prng.state);
-	if (handle->options.authenticate)
+	handle->options.authenticate |= handle->options.sealed;
+	if (handle->options.sealed)
+		memcpy(handle->sealing_key, handle->options.shared_key, sizeof handle->sealing_key);
+	else if (handle->options.authenticate)
 		seal_tag_key(&handle->tag_key, handle->options.shared_key);
 	memset(handle->options.shared_key, 0, sizeof handle->options.shared_key);
 }
@@ -116,6 +130,7 @@ slipring_close(struct slipring *handle)
 	free(handle->active);
 	free(handle->polls);
 	free(handle->polled);
+	seal_wipe(handle->sealing_key, sizeof handle->sealing_key);
 	free(handle);
 }
 

@@ -10,8 +10,11 @@ path_open(struct path *path, struct lane *lane, struct node *node, uint32_t work
 {
 	*path = (struct path){ .lane = lane, .node = node, .port = (uint16_t)(node->first_port + worker) };
 	path->fd = socket_open(lane->handle, node, path->port);
-	if (path->fd < 0)
-		path->node = NULL;
+	if (path->fd >= 0 && lane->handle->options.sealed &&
+	    !(path->session = session_create(lane->handle->sealing_key)))
+		handle_fail(lane->handle, SLIPRING_NO_MEMORY, "no memory for a key");
+	if (path->fd < 0 || (lane->handle->options.sealed && !path->session))
+		path_close(path);
 	return path->fd >= 0;
 }
 
@@ -20,6 +23,8 @@ path_close(struct path *path)
 {
 	if (path->fd >= 0)
 		close(path->fd);
+	session_destroy(path->session);
+	path->session = NULL;
 	path->fd = -1;
 	path->node = NULL;
 }

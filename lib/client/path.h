@@ -4,7 +4,7 @@
  * Purpose: a lane has one that leads straight to its node and, when that is down or
  *   for a hedged read, another that leads through a second node. Cookies stand for a
  *   source port and a node, so each path has its own.
- * Threads: the handle's. Memory: by value; a socket while open.
+ * Threads: the handle's. Memory: by value; a socket and a session while open.
  */
 #ifndef CLIENT_PATH_H
 #define CLIENT_PATH_H
@@ -14,6 +14,7 @@
 
 struct lane;
 struct node;
+struct session;
 struct slipring;
 
 enum {
@@ -28,6 +29,7 @@ enum {
 struct path {
 	struct lane *lane;
 	struct node *node;     /* that it leads to; NULL: closed */
+	struct session *session; /* NULL: closed, or frames are not sealed */
 	int fd;                /* connected; -1 closed */
 	int network_error;     /* last errno of the socket, 0 none since the last answer */
 	uint16_t port;

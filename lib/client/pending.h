@@ -36,7 +36,7 @@ pending_wire(const struct lane *lane, const struct pending *pending)
 static inline uint32_t
 lane_wire_room(const struct lane *lane)
 {
-	return WIRE_MAX - handle_tag_len(lane->handle);
+	return WIRE_MAX - handle_tag_len(lane->handle) - handle_envelope_len(lane->handle);
 }
 
 /* Returns the key's slot as encoded in the request, or at least SLOT_COUNT for an operation without a key. */

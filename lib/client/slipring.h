@@ -82,7 +82,7 @@ enum slipring_status {
 	SLIPRING_BAD_RANGE = 16,
 	SLIPRING_UNPROVEN = 17,
 	SLIPRING_STALE_BOOT = 18,
-	SLIPRING_UNSUPPORTED_VERSION = 19, /* the node speaks another protocol version */
+	SLIPRING_UNSUPPORTED_VERSION = 19, /* the node speaks another protocol version, or disagrees about sealing */
 	SLIPRING_UPLOAD_INCOMPLETE = 20, /* the node lacks parts of a large value; nothing was changed */
 	SLIPRING_OWNER_DEAD = 21,      /* cluster: the key's node is dead, and its keys have no other yet; nothing was executed */
 	SLIPRING_OWNER_TIMEOUT = 22,   /* cluster: the key's node did not answer the one asked; nothing was changed */
@@ -91,7 +91,7 @@ enum slipring_status {
 	SLIPRING_NOT_ALL_IN_SYNC = 25, /* level all: too few of the key's replicas are in sync; nothing was executed */
 	SLIPRING_DISK_FAILED = 26,     /* the node cannot write its log to disk; nothing was executed */
 	SLIPRING_NO_DURABILITY = 27,   /* a durable write, and the node keeps no log; nothing was executed */
-	SLIPRING_DENIED = 28,          /* the node has users, and the default user may not do this; use the shared key */
+	SLIPRING_DENIED = 28,          /* the node has users, and that of the key, or else the default user, may not do this */
 
 	SLIPRING_TIMEOUT = 64,         /* no answer before the deadline; nothing was changed */
 	SLIPRING_UNREACHABLE = 65,     /* as TIMEOUT, and the network said why (slipring_error) */
@@ -119,6 +119,7 @@ struct slipring_options {
 	bool spin;                 /* default false: wait by spinning on the socket instead of sleeping */
 	bool authenticate;         /* default false: sign frames with shared_key, and demand it back */
 	uint8_t shared_key[SLIPRING_SHARED_KEY_LEN];
+	bool sealed;               /* set by slipring_options_seal */
 	uint64_t seed;             /* of retry jitter; default 0: random */
 	uint32_t hedge_percent;    /* 0..50, default 0: at most so many reads in a hundred are asked of a second
 	                              node as well, when the first is late; the first answer counts */
@@ -127,6 +128,11 @@ struct slipring_options {
 };
 
 void slipring_options_init(struct slipring_options *options);
+/*
+ * Makes the handle encrypt all frames, with the shared key or the key of a user. It never falls back to clear text: a
+ * node without keys, or of release 0.2 or earlier, gives SLIPRING_UNSUPPORTED_VERSION.
+ */
+void slipring_options_seal(struct slipring_options *options, const uint8_t key[SLIPRING_SHARED_KEY_LEN]);
 
 struct slipring; /* a handle */
 

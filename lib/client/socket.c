@@ -119,7 +119,7 @@ socket_frame(struct path *path)
 	if (handle->out_count > 0 && (handle->out_path != path || handle->out_count == CLIENT_BATCH))
 		socket_flush(handle);
 	handle->out_path = path;
-	return handle->out[handle->out_count];
+	return handle->out[handle->out_count] + handle_envelope_len(handle);
 }
 
 void

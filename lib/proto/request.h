@@ -13,6 +13,7 @@
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 
+#include "base/frame_key.h"
 #include "base/view.h"
 #include "proto/operation.h"
 
@@ -34,7 +35,6 @@ enum op_status {
 	OP_STATUS_WRONG_TYPE = 254,
 	OP_STATUS_OVER_LIMIT = 249, /* likewise: too much for one step, so nothing was executed */
 };
-#include "seal/seal.h"
 
 const char *op_status_name(enum op_status status); /* "unknown" for a number without a name */
 const char *op_status_text(enum op_status status);
@@ -260,7 +260,6 @@ struct frame {
 	uint64_t stamp;       /* of a request that is timed (serve/timing.h); 0: none is */
 	/* native */
 	uint64_t client, sequence, cookie;
-	struct seal_key tag_key; /* with `authenticated`. A copy, because the answer may wait beyond a reload */
 	struct mail *flush_mail; /* asks other nodes for its flush, once this node's part is committed; NULL: none */
 	uint32_t epoch;
 	uint16_t boot;        /* the only one that may execute its writes; 0 any */
@@ -269,6 +268,7 @@ struct frame {
 	/* streams */
 	struct turn *turn;    /* the connection's; NULL: a datagram */
 	struct view input;    /* the pass's bytes */
+	struct frame_key key; /* native, with `authenticated` */
 };
 
 #endif

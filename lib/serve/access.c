@@ -8,9 +8,9 @@
 /* --- requests --------------------------------------------------------------------------------- */
 
 bool
-access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame)
+access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame, uint64_t user_id)
 {
-	const struct acl_user *user = acl_users_stranger(acl_users(serve->config.acl));
+	const struct acl_user *user = login_user(serve->config.acl, &(struct stream_login){ .user = user_id });
 	const struct endpoint *peer = &frame->datagram->peer;
 	char address[RESP_ADDRESS_SIZE], line[RESP_ADDRESS_SIZE + 32];
 

@@ -2,7 +2,7 @@
  * access.h - enforces a users file (acl/acl.h) where no parser does: on datagrams, on memcached's connections, on
  *   keyspace events, and on connections that were opened under an earlier file.
  *
- * Purpose: a datagram has no login, so it is a stranger's. A native frame with the shared key is not judged.
+ * Purpose: a datagram is a stranger's, unless it is sealed with a user's key. One with the shared key is not judged.
  * Threads: the worker's lcore. Memory: none. Every function needs config.acl.
  */
 #ifndef SERVE_ACCESS_H
@@ -12,8 +12,8 @@
 #include "pubsub/message.h"
 #include "serve/state.h"
 
-/* Whether all of the frame's requests are allowed. They follow those of the burst. */
-bool access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame);
+/* Whether all of the frame's requests are allowed. They follow those of the burst. User 0 is a stranger. */
+bool access_allows_frame(struct serve *serve, const struct burst *burst, const struct frame *frame, uint64_t user_id);
 /* Answers the requests that are not allowed with DENIED. They follow those of the burst. */
 void access_filter_pass(struct serve *serve, struct burst *burst, uint32_t count) ON_WORKER;
 /* A keyspace event names a key, which its receiver must be allowed to read. */

@@ -9,9 +9,8 @@
 static void
 pass_key(const struct frame *frame, struct mail *mail)
 {
-	_Static_assert(sizeof mail->tag_key == sizeof frame->tag_key, "a mail holds a whole key");
 	if (frame->authenticated)
-		memcpy(mail->tag_key, &frame->tag_key, sizeof mail->tag_key);
+		mail->key = frame->key;
 }
 
 /* A datagram whose requests are being routed in a cluster. */

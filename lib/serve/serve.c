@@ -12,6 +12,7 @@
 #include "serve/redis/pages/sweep.h"
 #include "serve/redis/run/command.h"
 #include "serve/redis/run/long_step.h"
+#include "serve/sessions.h"
 #include "store/evicted.h"
 #include "store/reap.h"
 
@@ -28,6 +29,7 @@ check_config(const struct serve_config *config)
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)
 		CHECK(config->memcached_allow[i].bits <= 128);
 	CHECK(config->test_network_count <= SERVE_PREFIXES_MAX);
+	CHECK(config->require_auth || !config->require_sealed);
 	CHECK(!config->commit || ((config->ring || config->persistence) && config->commit_delay == 0));
 	for (uint32_t i = 0; i < config->test_network_count; i++)
 		CHECK(config->test_networks[i].bits <= 128);
@@ -47,6 +49,18 @@ static uint64_t
 seed_of_channels(const struct serve_config *config)
 {
 	return digest_siphash13(config->cookie_secret, (const uint8_t *)"channels", 8);
+}
+
+/* Returns false if memory is short. */
+static bool
+create_sessions(struct serve *serve, const struct serve_config *config)
+{
+	const struct view name = view_text(config->node_name ? config->node_name : "");
+	const struct sessions_config made = { .boot = config->boot,
+		.seeds = { seed_of(config, 6), seed_of(config, 7), seed_of(config, 8), seed_of(config, 9) },
+		.node = digest_siphash13((const uint8_t[16]){ 0 }, name.data, name.len) };
+
+	return !config->secrets || !config->secrets->keyring || (serve->sessions = sessions_create(&made)) != NULL;
 }
 
 /* Main is the shard's owner until the worker starts. */
@@ -71,7 +85,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->once = once_create(seed_of(config, 1));
 	if (!serve->once)
 		goto no_once;
-	if (!streams_init(&serve->streams, config->connections_max))
+	if (!create_sessions(serve, config) || !streams_init(&serve->streams, config->connections_max))
 		goto no_streams;
 	serve->insight = config->relays ? config->relays->insight : insight_create(config->worker_count);
 	if (!serve->insight || !facts_init(&serve->facts, config, serve->insight))
@@ -113,6 +127,7 @@ no_facts:
 		insight_destroy(serve->insight);
 	free(serve->streams.table);
 no_streams:
+	sessions_destroy(serve->sessions);
 	once_destroy(serve->once);
 no_once:
 	mail_pool_deinit(&serve->mails);
@@ -140,6 +155,7 @@ serve_destroy(struct serve *serve)
 		insight_destroy(serve->insight);
 	uploads_deinit(&serve->uploads);
 	seen_clear(&serve->restaged);
+	sessions_destroy(serve->sessions);
 	once_destroy(serve->once);
 	mail_pool_deinit(&serve->mails);
 	free(serve);
@@ -240,6 +256,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	bool is_due;
 
 	uploads_tick(&serve->uploads, now);
+	if (serve->sessions)
+		sessions_tick(serve->sessions, now);
 	if (__builtin_expect(serve->lent_replies > 0, 0))
 		command_tick(serve);
 	if (__builtin_expect(serve->flat_cache.count > 0, 0))

@@ -85,6 +85,7 @@ struct serve_config {
 	uint16_t refer_min;                           /* so long values are referred to by native replies, rather than copied; 0: none */
 	uint16_t boot;                                /* boot id in cookies: native_boot_id() */
 	bool require_auth;
+	bool require_sealed;                          /* needs require_auth */
 	bool notes_reads;                             /* items remember when they were read; needs store_config.extra_all */
 	const struct serve_secrets *secrets;          /* NULL: none */
 	struct acl *acl;                              /* of the node; NULL: it has no users file */

@@ -4,19 +4,8 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
+#include "serve/admit_native.h"
 #include "serve/notify/notify.h"
-
-/* The tag covers all that stands before it, so it comes last. */
-static void
-write_tags(const struct seal_key *key, struct reply *replies, uint32_t n)
-{
-	for (uint32_t i = 0; i < n; i++) {
-		uint8_t *payload = replies[i].pkt->data + PKT_UDP_PAYLOAD_OFFSET;
-		uint16_t len = replies[i].payload_len - SEAL_TAG_LEN;
-
-		seal_tag(key, payload, len, payload + len);
-	}
-}
 
 static uint32_t
 compose(struct serve *serve, struct burst *burst, struct frame *frame)
@@ -44,7 +33,7 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	n = native_compose(frame, &context,
 	    requests, responses, &burst->now, &burst->spares, serve->config.counters, replies);
 	if (frame->authenticated)
-		write_tags(&frame->tag_key, replies, n);
+		admit_protect(serve, &frame->key, replies, n);
 	return n;
 }
 
@@ -142,12 +131,8 @@ adopt(struct serve *serve, const struct mail *mail, struct view frame, struct re
 	memcpy(payload, frame.data, frame.len);
 	native_adopt(payload, &(struct native_context){ .cookie = mail->cookie, .epoch = serve->epoch });
 	*reply = (struct reply){ .pkt = reply->pkt, .payload_len = (uint16_t)frame.len, .peer = &mail->peer };
-	if (payload[3] & NATIVE_FLAG_AUTH) {
-		struct seal_key key;
-
-		memcpy(&key, mail->tag_key, sizeof key);
-		write_tags(&key, reply, 1);
-	}
+	if (payload[3] & NATIVE_FLAG_AUTH)
+		admit_protect(serve, &mail->key, reply, 1);
 }
 
 /* Sends what other nodes have answered, each frame in a fresh packet; the mail is free then. */

@@ -2,6 +2,7 @@
 #include "proto/memcached/memcached.h"
 #include "proto/native/native.h"
 #include "serve/access.h"
+#include "serve/admit_native.h"
 #include "serve/condition.h"
 #include "serve/flush.h"
 #include "serve/notify/notify.h"
@@ -10,114 +11,7 @@
 #include "serve/state.h"
 #include "store/reap.h"
 
-/* Answers a frame of which nothing is executed; never with more bytes than it had. */
-static void
-refuse(struct serve *serve, struct burst *burst, const struct frame *frame, enum op_status error)
-{
-	struct datagram *datagram = frame->datagram;
-	uint8_t *payload = datagram->pkt->data + PKT_UDP_PAYLOAD_OFFSET;
-	struct native_context context = { .cookie = admit_cookie(&serve->admit, &datagram->peer), .epoch = serve->epoch };
-	uint16_t len = native_compose_refusal(frame, &context, error, payload);
-
-	CHECK(len <= datagram->payload_len);
-	if (frame->authenticated)
-		seal_tag(&frame->tag_key, payload, len - SEAL_TAG_LEN, payload + len - SEAL_TAG_LEN);
-	burst->replies[burst->reply_count++] = (struct reply){ .pkt = datagram->pkt, .payload_len = len, .peer = &datagram->peer };
-}
-
-static void
-challenge(struct serve *serve, struct burst *burst, const struct frame *frame)
-{
-	uint16_t boot = native_cookie_boot(frame->cookie);
-
-	serve_count(serve, COUNTER_CHALLENGES);
-	if (boot != 0 && boot != serve->config.boot) {
-		serve_count(serve, COUNTER_ONCE_UNKNOWN);
-		refuse(serve, burst, frame, OP_STATUS_STALE_BOOT);
-	} else {
-		refuse(serve, burst, frame, OP_STATUS_UNPROVEN);
-	}
-}
-
-/* Whether one of the node's keys has made the frame's tag. The answer gets the same key. */
-static bool
-find_key(const struct serve_secrets *secrets, struct frame *frame)
-{
-	const struct datagram *datagram = frame->datagram;
-	const uint16_t len = datagram->payload_len - SEAL_TAG_LEN;
-	uint8_t tag[SEAL_TAG_LEN];
-
-	if (datagram->payload_len < NATIVE_HEADER_LEN + SEAL_TAG_LEN)
-		return false;
-	for (uint32_t i = 0; i < secrets->key_count; i++) {
-		seal_tag(&secrets->tag_keys[i], datagram->payload, len, tag);
-		if (seal_equal(tag, datagram->payload + len, SEAL_TAG_LEN)) {
-			frame->tag_key = secrets->tag_keys[i];
-			return true;
-		}
-	}
-	return false;
-}
-
-/* A tag that is there must be right; whether it must be there, the configuration says. */
-static bool
-tag_holds(const struct serve *serve, struct frame *frame)
-{
-	return frame->authenticated ? find_key(serve->secrets, frame) : !serve->config.require_auth;
-}
-
-/* Such frames may come by the million, so each worker bounds the rate before anything is printed. */
-static void
-report_stranger(struct serve *serve, const struct burst *burst, const struct frame *frame)
-{
-	if (!serve->config.report_login || burst->now.mono_ns < serve->report_due_ns)
-		return;
-	serve->report_due_ns = burst->now.mono_ns + NS_PER_SEC;
-	serve->config.report_login(LOGIN_NATIVE, &frame->datagram->peer);
-}
-
-/*
- * A packet generator repeats its frames as they are and cannot fill in a cookie. Only a sender without a client id is let
- * in this way: to all others "unproven" promises that nothing was executed, and they may then write to another boot.
- */
-static bool
-is_replayed(const struct serve *serve, const struct frame *frame)
-{
-	return frame->cookie == 0 && frame->client == 0 && admit_listed(serve->config.test_networks,
-	    serve->config.test_network_count, frame->datagram->peer.ip);
-}
-
-/* Whether the frame's requests are to be executed; else it is answered or dropped here. */
-static bool
-admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum native_verdict verdict,
-    uint64_t fresh)
-{
-	struct pkt *pkt = frame->datagram->pkt;
-	struct counters *counters = serve->config.counters;
-
-	if (verdict == NATIVE_NO_REQUEST) {
-		pkt_drop(pkt, counters, DROP_NATIVE_HEADER);
-	} else if (verdict == NATIVE_WRONG_VERSION) {
-		frame->authenticated = false; /* another version may keep its tag elsewhere */
-		refuse(serve, burst, frame, OP_STATUS_UNSUPPORTED_VERSION);
-	} else if (!tag_holds(serve, frame)) {
-		report_stranger(serve, burst, frame);
-		pkt_drop(pkt, counters, DROP_NATIVE_AUTH);
-	} else if (frame->cookie == fresh || is_replayed(serve, frame) ||
-	    admit_proves(&serve->admit, &frame->datagram->peer, frame->cookie)) {
-		if (verdict == NATIVE_OK &&
-		    (!serve->config.acl || frame->authenticated || access_allows_frame(serve, burst, frame)))
-			return true;
-		refuse(serve, burst, frame, verdict == NATIVE_OK ? OP_STATUS_DENIED : OP_STATUS_BAD_REQUEST);
-	} else if (verdict == NATIVE_MALFORMED) {
-		pkt_drop(pkt, counters, DROP_NATIVE_HEADER);
-	} else {
-		challenge(serve, burst, frame);
-	}
-	return false;
-}
-
-static bool
+static ON_WORKER bool
 parse_native(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
@@ -128,9 +22,9 @@ parse_native(struct serve *serve, struct burst *burst, struct frame *frame)
 
 	if (!datagram->mail && !admit_native(serve, burst, frame, verdict, fresh))
 		return false;
-	CHECK(verdict == NATIVE_OK); /* the home worker has parsed the frame of a mail before */
+	CHECK(frame->verdict == NATIVE_OK); /* the home worker has parsed the frame of a mail before */
 	if (datagram->mail && frame->authenticated)
-		memcpy(&frame->tag_key, datagram->mail->tag_key, sizeof frame->tag_key);
+		frame->key = datagram->mail->key;
 	frame->cookie = fresh;
 	return true;
 }
@@ -153,7 +47,7 @@ parse_memcached(struct serve *serve, struct burst *burst, struct frame *frame)
 		    memcached_is_binary(datagram) ? DROP_MEMCACHED_BINARY : DROP_MEMCACHED_HEADER);
 		return false;
 	}
-	if (serve->config.acl && !datagram->mail && !access_allows_frame(serve, burst, frame)) {
+	if (serve->config.acl && !datagram->mail && !access_allows_frame(serve, burst, frame, 0)) {
 		pkt_drop(datagram->pkt, serve->config.counters, DROP_MEMCACHED_DENIED);
 		return false;
 	}

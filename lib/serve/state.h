@@ -69,6 +69,7 @@ struct serve {
 	struct admit admit;
 	struct mail_pool mails;
 	struct once *once;
+	struct sessions *sessions; /* NULL: the node has no keys */
 	struct uploads uploads;
 	struct streams streams;
 	struct facts facts;

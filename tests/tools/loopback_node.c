@@ -48,6 +48,7 @@ struct settings {
 	bool authenticate;
 	const char *memcached_password;
 	uint8_t key[SEAL_SHARED_KEY_LEN];
+	struct keyring *keyring;
 };
 
 static struct settings settings = { .nodes = 1, .host = 1, .workers = 1, .memory_mb = 64, .seed = 1, .memcached_password = "" };
@@ -312,6 +313,7 @@ start_node(struct node *node, struct error *error)
 
 	node->secrets.key_count = 1;
 	seal_tag_key(&node->secrets.tag_keys[0], settings.key);
+	node->secrets.keyring = settings.keyring;
 	snprintf(node->secrets.memcached, sizeof node->secrets.memcached, "%s", settings.memcached_password);
 	config.secrets = &node->secrets;
 	config.steps = &node->steps;
@@ -584,6 +586,8 @@ main(int argc, char **argv)
 	signal(SIGINT, on_signal);
 	parse_arguments(argc, argv);
 	CHECK(seal_start());
+	if (settings.authenticate)
+		CHECK((settings.keyring = keyring_create(1)) && keyring_add(settings.keyring, settings.key, 0));
 	prepare();
 	if (reclaim_start(&error) == STATUS_OK)
 		reclaim_register();

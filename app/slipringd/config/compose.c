@@ -261,6 +261,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.native_port = (uint16_t)config->native_port;
 	node->native_is_closed = !ports_serve_native(config);
 	node->serve.require_auth = config->native_require_auth;
+	node->serve.require_sealed = config->native_require_sealed;
 	node->serve.report_login = logins_report;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;

@@ -75,6 +75,12 @@ enum config_action {
 	CONFIG_HTTP,     /* --dump-http-md: doc/reference/HTTP.md */
 };
 
+static inline bool
+config_has_native_keys(const struct config *config)
+{
+	return *config->native_shared_key_file || *config->native_user_keys_file;
+}
+
 /* Whether Redis and memcached clients can use TLS. A witness may share the nodes' configuration. */
 static inline bool
 config_has_tls(const struct config *config)

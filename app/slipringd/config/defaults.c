@@ -180,7 +180,7 @@ void
 config_derive(struct config *config, struct problems *problems)
 {
 	config->cluster_enabled |= config->cluster_witness;
-	config->native_require_auth |= config->auth_required;
+	config->native_require_auth |= config->auth_required || config->native_require_sealed;
 	shift_ports(config, problems);
 	if (config->cluster_witness && config->ipv4.len > 0) {
 		uint8_t ip[16];

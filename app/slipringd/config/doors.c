@@ -14,7 +14,7 @@ struct door {
 static bool
 has_client_secret(const struct config *config)
 {
-	return config_guards_resp(config) || config_guards_memcached(config) || *config->native_shared_key_file ||
+	return config_guards_resp(config) || config_guards_memcached(config) || config_has_native_keys(config) ||
 	    *config->tls_client_ca;
 }
 
@@ -53,7 +53,7 @@ doors_warn(const struct config *config, struct problems *problems)
 		{ "memcached.port", SOCK_KIND_UDP, config->memcached_udp ? config->memcached_port : 0, has_users,
 		    "memcached.allow only checks source addresses; set memcached.udp: false" },
 		{ "native.port", SOCK_KIND_UDP, config->native_port, config->native_require_auth || has_users,
-		    *config->native_shared_key_file ? "Set native.require_auth: true, or auth.required: true" :
+		    config_has_native_keys(config) ? "Set native.require_auth: true, or auth.required: true" :
 		    "Set native.shared_key_file and native.require_auth, or close the port with auth.required: true" },
 		{ "cluster.port", SOCK_KIND_UDP, config->cluster_enabled ? config->cluster_port : 0,
 		    !config->cluster_insecure, "Set cluster.key_file in place of cluster.insecure" },

@@ -37,5 +37,5 @@ ports_tls(const struct config *config)
 bool
 ports_serve_native(const struct config *config)
 {
-	return !config->auth_required || *config->native_shared_key_file;
+	return !config->auth_required || config_has_native_keys(config);
 }

@@ -9,6 +9,7 @@
 #include "slipringd/api/api.h"
 #include "slipringd/client_tls.h"
 #include "slipringd/config/keyfile.h"
+#include "slipringd/config/user_keys.h"
 #include "slipringd/config/users_file.h"
 
 /*
@@ -63,6 +64,9 @@ read_native(const struct config *config, struct serve_secrets *secrets, struct e
 	CHECK(seal_start());
 	for (secrets->key_count = 0; secrets->key_count < count; secrets->key_count++)
 		seal_tag_key(&secrets->tag_keys[secrets->key_count], keys[secrets->key_count]);
+	if (status == STATUS_OK && config_has_native_keys(config) &&
+	    !(secrets->keyring = user_keys_read(config->native_user_keys_file, keys[0], count, error)))
+		status = error->status;
 	explicit_bzero(keys, sizeof keys);
 	return status;
 }
@@ -92,9 +96,9 @@ enum status
 secrets_clients(const struct config *config, struct serve_secrets *secrets, struct error *error)
 {
 	memset(secrets, 0, sizeof *secrets);
-	if (read_native(config, secrets, error) != STATUS_OK || read_resp(config, secrets, error) != STATUS_OK)
+	if (read_resp(config, secrets, error) != STATUS_OK || read_memcached(config, secrets, error) != STATUS_OK)
 		return error->status;
-	return read_memcached(config, secrets, error);
+	return read_native(config, secrets, error); /* last, because it allocates */
 }
 
 /* One pair of keys in 256 (envelope.h, key tag). */
@@ -183,6 +187,7 @@ secrets_check(const struct config *config, struct problems *problems)
 	tell(problems, read_native(config, &clients, &error), &error);
 	tell(problems, read_resp(config, &clients, &error), &error);
 	tell(problems, read_memcached(config, &clients, &error), &error);
+	keyring_destroy(clients.keyring);
 	explicit_bzero(&clients, sizeof clients);
 	if (config_has_users(config))
 		acl_users_free(users_file_read(config, problems));

@@ -14,7 +14,7 @@
 #include "slipringd/config/config.h"
 #include "serve/serve.h"
 
-/* native.shared_key_file, resp.password_file, memcached.password_file. */
+/* The files of native keys and of passwords. After success, the keyring is the caller's. */
 enum status secrets_clients(const struct config *config, struct serve_secrets *secrets, struct error *error) MUST_USE;
 /* cluster.key_file and cluster.previous_key_file. */
 enum status secrets_cluster(const struct config *config, struct cluster_config *cluster, struct error *error) MUST_USE;

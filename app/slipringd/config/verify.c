@@ -164,7 +164,7 @@ verify_tls(const struct verify *verify)
 	if (config->tls_only && config_has_tls(config) && !config->native_require_auth && !*config->auth_users_file &&
 	    (config_has_card(config) || (config->sockets_insecure && !config_is_loopback(config))))
 		problems_add(verify->problems, true, "tls.only does not close native.port, where anyone can read and "
-		    "write all keys in clear text; set native.require_auth");
+		    "write all keys in clear text; set native.require_sealed");
 	verify_tls_ports(verify);
 }
 
@@ -238,8 +238,11 @@ verify_access(const struct verify *verify)
 	if (config->memcached_udp && !config->memcached_allow.count)
 		complain(verify, CONFIG_memcached_udp,
 		    "memcached.allow is empty, so no client would be answered; list the clients' networks");
-	if (config->native_require_auth && !*config->native_shared_key_file && !config->auth_required)
-		complain(verify, CONFIG_native_require_auth,
+	if (*config->native_user_keys_file && !*config->auth_users_file)
+		complain(verify, CONFIG_native_user_keys_file, "auth.users_file is empty, so there are no such users");
+	if (config->native_require_auth && !config_has_native_keys(config) && !config->auth_required)
+		complain(verify,
+		    config->native_require_sealed ? CONFIG_native_require_sealed : CONFIG_native_require_auth,
 		    "native.shared_key_file is empty, so no client could authenticate; make a key: "
 		    "head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n'");
 }

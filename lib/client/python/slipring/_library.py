@@ -98,7 +98,7 @@ class Level(IntEnum):
 class Options(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("port", c_uint16), ("try_timeout_us", c_uint32), ("deadline_us", c_uint32),
                 ("window", c_uint32), ("spin", c_bool), ("authenticate", c_bool),
-                ("shared_key", c_uint8 * SHARED_KEY_LEN), ("seed", c_uint64),
+                ("shared_key", c_uint8 * SHARED_KEY_LEN), ("sealed", c_bool), ("seed", c_uint64),
                 ("hedge_percent", c_uint32), ("hedge_after_percent", c_uint32)]
 
 
@@ -155,6 +155,7 @@ PROTOTYPES = {
     "slipring_status_name": (c_char_p, [c_int]),
     "slipring_status_text": (c_char_p, [c_int]),
     "slipring_options_init": (None, [POINTER(Options)]),
+    "slipring_options_seal": (None, [POINTER(Options), c_char_p]),
     "slipring_open": (c_void_p, [c_char_p, POINTER(Options)]),
     "slipring_ready": (c_int, _HANDLE),
     "slipring_close": (None, _HANDLE),

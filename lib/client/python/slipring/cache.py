@@ -247,7 +247,8 @@ class Cache:
     timeout: seconds after which an operation gives up, 0.0001 to 4294; for values over one frame
       (about 1400 bytes): seconds without progress.
     key: the shared key, 32 bytes or 64 hexadecimal digits: frames are signed, and only signed
-      answers believed. try_timeout: seconds until the first repeat, 0.0001 to 60; measured round
+      answers believed. sealed: frames are encrypted with the key, which may also be a user's.
+    try_timeout: seconds until the first repeat, 0.0001 to 60; measured round
       trips shorten it. window: operations in flight per worker, 1 to 4096. spin: wait by asking
       the socket again and again, for the lowest latency and a whole CPU. seed: of retry jitter;
       0 is random. hedge: at most so many reads in a hundred, 0 to 50, are asked of a second node
@@ -268,7 +269,7 @@ class Cache:
 
     def __init__(self, host: Union[str, Sequence[str]], port: int = c.PORT, timeout: Seconds = 2.0, key: Union[bytes, str, None] = None, *,
                  try_timeout: Optional[Seconds] = None, window: int = 256, spin: bool = False, seed: int = 0,
-                 hedge: int = 0, hedge_after: int = 100) -> None:
+                 hedge: int = 0, hedge_after: int = 100, sealed: bool = False) -> None:
         self._handle: Optional[int] = None
         self._c = load()
         options = c.Options()
@@ -282,7 +283,11 @@ class Cache:
         options.seed = _number("seed", seed, 0, U64_MAX)
         options.hedge_percent = _number("hedge", hedge, 0, 50)
         options.hedge_after_percent = _number("hedge_after", hedge_after, 10, 1000)
-        if key is not None:
+        if sealed:
+            if key is None:
+                raise BadArgument("sealed needs a key")
+            self._c.slipring_options_seal(ctypes.byref(options), _shared_key(key))
+        elif key is not None:
             options.shared_key[:] = _shared_key(key)
             options.authenticate = True
         if isinstance(host, (list, tuple)) and all(isinstance(one, str) for one in host):
