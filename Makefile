@@ -24,8 +24,16 @@ ROOT := $(filter 0,$(shell id -u))
 ifeq ($(MAKELEVEL)$(findstring -j,$(MAKEFLAGS)),0)
   MAKEFLAGS += -j$(shell nproc)
 endif
-CC := gcc
-MARCH ?= x86-64-v3
+# A cross build names the prefix of its tools, such as aarch64-linux-gnu-, and the folder with the other's libraries.
+CROSS ?=
+SYSROOT ?=
+CC := $(CROSS)gcc
+PKG_CONFIG := $(if $(SYSROOT),PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) \
+  PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/$(CROSS:-=)/pkgconfig:$(SYSROOT)/usr/share/pkgconfig) pkg-config
+ARM := $(filter aarch64%,$(or $(CROSS),$(shell uname -m)))
+MARCH ?= $(if $(ARM),armv8-a+crc,x86-64-v3)
+# The code takes char to be signed, as it is on x86. ARM's atomic instructions are used where the CPU has them.
+TARGET_FLAGS := $(if $(ARM),-fsigned-char -moutline-atomics) $(if $(SYSROOT),--sysroot=$(SYSROOT))
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # Warnings are errors with CI's compiler only, and never for the goals of users. WERROR=1 or WERROR= overrides that.
@@ -34,7 +42,7 @@ export WERROR := $(WERROR)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla $(if $(WERROR),-Werror)
 # Copies and clears are libc's or written out: what GCC puts in their place for a generic x86-64, rep movs and rep stos, takes longer
 # to begin than a hundred bytes take.
-STRINGS := -mstringop-strategy=libcall
+STRINGS := $(if $(ARM),,-mstringop-strategy=libcall)
 OPT := -O3 $(STRINGS)
 SAN :=
 LTO :=
@@ -83,13 +91,13 @@ endif
 # Objects for the shared library are compiled apart where that costs speed, else all are as it needs them.
 PIC := $(if $(filter tuned profile train,$(FLAVOUR)),,-fPIC)
 # Asked for once, and only by what needs it: `make run` may have to install pkg-config first.
-DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell pkg-config --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
+DPDK_CFLAGS = $(eval DPDK_CFLAGS := $$(shell $(PKG_CONFIG) --cflags libdpdk | sed 's/-march=[^ ]*//; s/-I/-isystem /g'))$(DPDK_CFLAGS)
 # Fused multiplications would round otherwise than Redis does, in scores and distances.
 # A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
-CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(WARN) $(SAN) -ffile-prefix-map=$(CURDIR)/= \
-  -pipe -fno-strict-aliasing -ffp-contract=off -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
-LDFLAGS := $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
-LDFLAGS_WHOLE := $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-w) # each file was warned of by itself
+CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(TARGET_FLAGS) $(WARN) $(SAN) \
+  -ffile-prefix-map=$(CURDIR)/= -pipe -fno-strict-aliasing -ffp-contract=off -D_GNU_SOURCE -Ilib $(EXTRA_CFLAGS)
+LDFLAGS := $(TARGET_FLAGS) $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(EXTRA_LDFLAGS)
+LDFLAGS_WHOLE := $(TARGET_FLAGS) $(SAN) $(LTO) $(EXTRA_LDFLAGS) $(if $(LTO),-w) # each file was warned of by itself
 
 include scripts/build.mk
 include scripts/train.mk
@@ -286,6 +294,19 @@ system: $(call needs,$(SYSTEM)) ## all tests with real nodes; those in the lab n
 
 test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run
+
+ARM64 := OUT=$(OUT)/arm64 CROSS=aarch64-linux-gnu- SYSROOT=$(abspath $(OUT))/arm64/root FLAVOUR=dev
+$(OUT)/arm64/root/complete: scripts/deps scripts/arm64-root
+	@scripts/arm64-root $(@D)
+
+arm64-programs: $(OUT)/arm64/root/complete
+	@$(MAKE) --no-print-directory $(ARM64) all client unit-programs
+
+arm64: all $(CLIENT_SO) arm64-programs ## cross-build for arm64, and run its unit tests and a node under qemu-user
+	@scripts/emulate-arm64 $(OUT)/arm64
+	@status=0; SUITE=arm64 SLIPRING_BUILD=$(abspath $(OUT))/arm64/emulated TEST_JOBS=2 TEST_TIMEOUT=1200 \
+	  scripts/run-tests $(UNIT:$(BUILD)/%=$(OUT)/arm64/emulated/%) || status=1; \
+	  SLIPRING_ARM64=$(abspath $(OUT))/arm64/emulated $(PYTEST) tests/system/test_arm64.py && exit $$status
 
 drill: all $(CLIENT_SO) ## fault drills on a cluster: kill, stop, partition, loss, attacks; NAME=kill runs one
 	@scripts/drill $(or $(NAME),all)

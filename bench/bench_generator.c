@@ -125,6 +125,7 @@ static const char usage[] =
     "  --client IP    (10.9.0.2)                  --port N       (7411)\n"
     "  --echo-port N  echo against this service of a node, not against macswap\n"
     "  --around CMD   a shell command to run just before and after the measured interval\n"
+    "  --sealed       encrypt the native frames; the node's shared key must be that of bench/workload.h\n"
     "  --seed N       of keys and arrivals (42)\n"
     "One line of JSON on stdout.\n";
 
@@ -133,7 +134,8 @@ static const struct option long_options[] = { { "mode", 1, 0, 'm' }, { "window",
 	{ "value", 1, 0, 'v' }, { "zipf", 1, 0, 'z' }, { "seconds", 1, 0, 't' }, { "warm", 1, 0, 'W' },
 	{ "loaded", 0, 0, 'L' }, { "checksums", 0, 0, 'C' }, { "server", 1, 0, 'S' }, { "client", 1, 0, 'c' },
 	{ "port", 1, 0, 'p' }, { "echo-port", 1, 0, 'e' }, { "seed", 1, 0, 'd' }, { "around", 1, 0, 'a' },
-	{ "connections", 1, 0, 'i' }, { "protocol", 1, 0, 'o' }, { "foreign", 0, 0, 'f' }, { 0 } };
+	{ "connections", 1, 0, 'i' }, { "protocol", 1, 0, 'o' }, { "foreign", 0, 0, 'f' },
+	{ "sealed", 0, 0, 'E' }, { 0 } };
 
 static void
 bad_usage(void)
@@ -186,6 +188,7 @@ parse_option(struct options *o, int c)
 	case 'o': o->memcached = strcmp(optarg, "memcached") == 0; break;
 	case 'a': o->around = optarg; break;
 	case 'f': o->foreign = true; break;
+	case 'E': o->sealed = true; break;
 	default: bad_usage();
 	}
 }
@@ -203,7 +206,7 @@ parse_options(int argc, char **argv)
 		parse_option(&o, c);
 	if (o.mode == MODE_OPEN && o.rate == 0)
 		o.rate = 100000;
-	if (o.rate != 0 && o.mode != MODE_OPEN && o.mode != MODE_ECHO)
+	if ((o.rate != 0 && o.mode != MODE_OPEN && o.mode != MODE_ECHO) || (o.sealed && o.mode > MODE_OPEN))
 		bad_usage();
 	if (o.keys < 1024 || o.window < BURST_MAX || o.window > FLIGHTS / 2 || o.ops < 1
 	    || o.ops > FRAME_OPS_MAX || o.rate < 0 || o.seconds <= 0 || o.set_percent > 100)
@@ -240,6 +243,8 @@ main(int argc, char **argv)
 		streams_create(g);
 	if (g->options.mode != MODE_ECHO && !g->options.skip_preload)
 		phases_preload(g);
+	if (g->options.sealed)
+		sealing_meet(g);
 	result = measure(g);
 	print_report(g, &result);
 	if (is_tcp(&g->options))

@@ -14,7 +14,8 @@
  *   time: share of the wire's packets that brought something new, and time for one message of 100 bytes
  *   and its answer.
  */
-#include <x86intrin.h>
+
+#include <rte_cycles.h>
 
 #include "base/histogram.h"
 #include "seal/seal.h"
@@ -113,10 +114,10 @@ measure(bool exchange, uint32_t len, uint32_t batch, uint32_t count)
 		for (int i = 0; i < WARM; i++)
 			turn(exchange, len, batch);
 		before = got;
-		start = __rdtsc();
+		start = rte_rdtsc();
 		for (uint32_t i = 0; i < turns; i++)
 			turn(exchange, len, batch);
-		samples[s] = (double)(__rdtsc() - start) / (double)(got - before);
+		samples[s] = (double)(rte_rdtsc() - start) / (double)(got - before);
 		CHECK(got - before == (uint64_t)turns * batch * (exchange ? 2 : 1));
 	}
 	qsort(samples, count, sizeof samples[0], by_value);
@@ -136,13 +137,13 @@ measure_aead(uint32_t len, uint32_t count)
 
 	aead_derive(&key, secret, 1, aead_best());
 	for (uint32_t s = 0; s < count; s++) {
-		uint64_t start = __rdtsc();
+		uint64_t start = rte_rdtsc();
 
 		for (int i = 0; i < SAMPLE_MESSAGES; i++) {
 			aead_seal(&key, ++counter, secret, ENVELOPE_HEADER_LEN, packet, payload);
 			CHECK(aead_open(&key, counter, secret, ENVELOPE_HEADER_LEN, packet, payload));
 		}
-		samples[s] = (double)(__rdtsc() - start) / SAMPLE_MESSAGES;
+		samples[s] = (double)(rte_rdtsc() - start) / SAMPLE_MESSAGES;
 	}
 	qsort(samples, count, sizeof samples[0], by_value);
 	printf("{\"bench\":\"link\",\"kind\":\"aead\",\"bytes\":%u,\"cycles\":%.0f,\"cycles_p10\":%.0f}\n", len,

@@ -3,8 +3,8 @@
  *
  * How: blocks of round trips in turn, over the same link to the same node in the
  *   same process: bare datagrams to the node's echo port and synchronous GETs of
- *   the client library, each with a spinning and with a blocking client. Turns are
- *   short, so whatever slows the machine slows all four.
+ *   the client library, in clear text and sealed, each with a spinning and with a blocking client. Turns are
+ *   short, so whatever slows the machine slows all six.
  * One line of JSON on stdout; every value that comes back is compared.
  */
 #include <arpa/inet.h>
@@ -30,14 +30,16 @@ enum {
 	TIMEOUT_MS = 200,
 };
 
-enum trip { BARE_SPIN, GET_SPIN, BARE_BLOCK, GET_BLOCK, TRIPS };
+enum trip { BARE_SPIN, GET_SPIN, SEALED_SPIN, BARE_BLOCK, GET_BLOCK, SEALED_BLOCK, TRIPS };
 static const struct {
 	const char *name, *beside;
 } trips[TRIPS] = {
 	{ "bare, spinning", "bare, spinning" },
 	{ "GET, spinning", "bare, spinning" },
+	{ "sealed GET, spinning", "bare, spinning" },
 	{ "bare, blocking", "bare, blocking" },
 	{ "GET, blocking", "bare, blocking" },
+	{ "sealed GET, blocking", "bare, blocking" },
 };
 
 struct bench {
@@ -45,7 +47,7 @@ struct bench {
 	uint16_t port, echo_port;
 	double seconds;
 	int fd;
-	struct slipring *handles[2]; /* blocking, spinning */
+	struct slipring *handles[TRIPS]; /* NULL for the bare ones */
 	struct histogram times[TRIPS];
 	uint64_t failed, number;
 	struct prng prng;
@@ -107,14 +109,18 @@ bare(struct bench *b, bool spin)
 /* ---- the library ---- */
 
 static struct slipring *
-open_handle(const struct bench *b, bool spin)
+open_handle(const struct bench *b, enum trip trip)
 {
+	uint8_t key[SLIPRING_SHARED_KEY_LEN];
 	struct slipring_options options;
 	struct slipring *handle;
 
 	slipring_options_init(&options);
 	options.port = b->port;
-	options.spin = spin;
+	options.spin = trip < BARE_BLOCK;
+	memset(key, WORKLOAD_KEY_BYTE, sizeof key);
+	if (trip == SEALED_SPIN || trip == SEALED_BLOCK)
+		slipring_options_seal(&options, key);
 	handle = slipring_open(b->server, &options);
 	if (!handle || slipring_ready(handle) != SLIPRING_OK)
 		fail("client library", handle ? slipring_error(handle) : "no memory");
@@ -129,20 +135,20 @@ preload(struct bench *b)
 	for (uint32_t i = 0; i < KEYS; i++) {
 		workload_key(key, i);
 		workload_value(value, sizeof value, i);
-		if (slipring_set(b->handles[1], key, sizeof key, value, sizeof value, 0, 0, NULL) != SLIPRING_OK)
-			fail("set", slipring_error(b->handles[1]));
+		if (slipring_set(b->handles[GET_SPIN], key, sizeof key, value, sizeof value, 0, 0, NULL) != SLIPRING_OK)
+			fail("set", slipring_error(b->handles[GET_SPIN]));
 	}
 }
 
 static bool
-get(struct bench *b, bool spin)
+get(struct bench *b, enum trip trip)
 {
 	uint32_t index = (uint32_t)prng_below(&b->prng, KEYS);
 	uint8_t key[WORKLOAD_KEY_LEN];
 	struct slipring_result result;
 
 	workload_key(key, index);
-	if (slipring_get(b->handles[spin], key, sizeof key, &result) != SLIPRING_OK)
+	if (slipring_get(b->handles[trip], key, sizeof key, &result) != SLIPRING_OK)
 		return false;
 	if (result.value_len != VALUE_LEN || !workload_value_is(result.value, VALUE_LEN, index))
 		fail("get", "a wrong value came back");
@@ -154,9 +160,7 @@ get(struct bench *b, bool spin)
 static bool
 travel(struct bench *b, enum trip trip)
 {
-	bool spin = trip == BARE_SPIN || trip == GET_SPIN;
-
-	return trip == BARE_SPIN || trip == BARE_BLOCK ? bare(b, spin) : get(b, spin);
+	return b->handles[trip] ? get(b, trip) : bare(b, trip == BARE_SPIN);
 }
 
 static void
@@ -228,8 +232,8 @@ main(int argc, char **argv)
 	for (int i = 0; i < TRIPS; i++)
 		histogram_init(&b->times[i]);
 	open_echo(b);
-	b->handles[0] = open_handle(b, false);
-	b->handles[1] = open_handle(b, true);
+	for (enum trip trip = 0; trip < TRIPS; trip++)
+		b->handles[trip] = trip == BARE_SPIN || trip == BARE_BLOCK ? NULL : open_handle(b, trip);
 	preload(b);
 	for (int i = 0; i < WARM_TURNS; i++)
 		turn(b, false);
@@ -237,8 +241,8 @@ main(int argc, char **argv)
 	while (now_ns() < end)
 		turn(b, true);
 	print_report(b);
-	slipring_close(b->handles[0]);
-	slipring_close(b->handles[1]);
+	for (enum trip trip = 0; trip < TRIPS; trip++)
+		slipring_close(b->handles[trip]);
 	close(b->fd);
 	return 0;
 }

@@ -14,8 +14,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <x86intrin.h>
 
+#include <rte_cycles.h>
 #include <rte_mbuf.h>
 
 #include "base/check.h"
@@ -118,7 +118,7 @@ static uint64_t
 burst(const struct way *way)
 {
 	struct pkt arrived[FRAMES];
-	uint64_t start = __rdtsc();
+	uint64_t start = rte_rdtsc();
 	uint32_t got;
 
 	for (uint32_t i = 0; i < FRAMES; i++)
@@ -133,7 +133,7 @@ burst(const struct way *way)
 		arrived[i].disposition = PKT_DONE;
 	}
 	port_tx(bench.port, arrived, got, &bench.counters);
-	return __rdtsc() - start;
+	return rte_rdtsc() - start;
 }
 
 static int

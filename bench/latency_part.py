@@ -3,13 +3,14 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+import tempfile
 from argparse import Namespace
 from collections.abc import Iterator
 from typing import Any
 
 from beside import in_turn
 from harness import headline, median, program, spread, table
-from places import LAB_SETTINGS, Lab
+from places import LAB_SETTINGS, Lab, write_shared_key
 
 Run = dict[str, Any]
 
@@ -40,7 +41,7 @@ def latency_cells(latency_us: dict[str, float]) -> list[str]:
 
 @contextlib.contextmanager
 def all_servers() -> Iterator[Lab]:
-    with Lab() as lab:
+    with tempfile.TemporaryDirectory() as folder, Lab(f"native.shared_key_file={write_shared_key(folder)}") as lab:
         lab.serve("memcached", "-u", "nobody", "-l", PEERS, "-p", "11211", "-U", "11211", "-m", "1024", "-t", "1",
                   port=11211)
         if shutil.which("valkey-server"):

@@ -71,7 +71,16 @@ huge_pages: "yes"
 echo:
   port: 7
 run_dir: {folder}
+native:
+  shared_key_file: {key}
 """
+
+
+def write_shared_key(folder):
+    """Returns the path of the key with which the benchmarks seal frames."""
+    with open(os.open(f"{folder}/native.key", os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        file.write("42" * 32)
+    return f"{folder}/native.key"
 
 
 def start_slipring(vhost, build=BUILD, settings="", arguments=()):
@@ -81,7 +90,8 @@ def start_slipring(vhost, build=BUILD, settings="", arguments=()):
     config, log = f"{vhost.folder}/slipringd.yaml", f"{vhost.folder}/slipringd.log"
     with open(config, "w") as f:
         f.write(SERVER_YAML.format(socket=vhost.socket, cpu=SERVER_CPU, control=CLIENT_CPU,
-                                   items=int(KEYS * 1.2), folder=vhost.folder) + settings)
+                                   items=int(KEYS * 1.2), folder=vhost.folder, key=write_shared_key(vhost.folder))
+                + settings)
     process = start([program("slipringd", build), "--config", config, *arguments], log, limit=300)
     try:
         wait_for(lambda: re.search(r"\bready\b", read(log)) or process.poll() is not None, 15, "slipringd")
@@ -100,6 +110,7 @@ LOADS = {
     "SET": ["--checksums", "--set", "100"],
     "10 % SET, Zipf 0.99": ["--checksums", "--zipf", "0.99", "--set", "10"],
 }
+SEALED = ("GET", "GET, 16 a frame", "SET")  # the loads that `bench/run transport` repeats with --sealed
 
 
 def udp_loads(args, names=tuple(LOADS)):

@@ -19,6 +19,7 @@
 #include "base/zipf.h"
 
 enum { WORKLOAD_KEY_LEN = 16, TRACE_LEN = 1 << 21 };
+enum { WORKLOAD_KEY_BYTE = 0x42 }; /* each byte of the shared key, as write_shared_key() in places.py has it */
 
 /* "slipring" and the index in eight hexadecimal digits. */
 static inline void

@@ -49,7 +49,7 @@ $(LIBCONTROL): $(call obj,$(wildcard lib/control/*.c))
 $(BUILD)/%.a:
 	$(call say,AR,$@)
 	$(folder)
-	$(Q)rm -f $@ && ar rcs $@ $^
+	$(Q)rm -f $@ && $(CROSS)ar rcs $@ $^
 
 $(BUILD)/obj/%.o: %.c
 	$(call say,CC,$<)
@@ -124,18 +124,18 @@ CFLAGS_app_slipringd = $(DPDK_CFLAGS) -Iapp
 $(foreach f,api config core persistence witness worker,$(eval CFLAGS_app_slipringd_$(f) = $$(CFLAGS_app_slipringd)))
 
 # DPDK, static: `pkg-config --static` does not link on Debian 12. Drivers register in constructors, so they are linked whole.
-DPDK_ARCHIVES = $(eval DPDK_ARCHIVES := $$(shell pkg-config --variable=libdir libdpdk))$(DPDK_ARCHIVES)
+DPDK_ARCHIVES = $(eval DPDK_ARCHIVES := $$(shell $(PKG_CONFIG) --variable=libdir libdpdk))$(DPDK_ARCHIVES)
 # Each release of DPDK has only some of the archives below.
 installed = $(patsubst $(DPDK_ARCHIVES)/librte_%.a,%,$(wildcard $(1:%=$(DPDK_ARCHIVES)/librte_%.a)))
-# All network drivers for x86 cards are here: `-d driver.so` cannot add one to a static program.
+# All network drivers for PCI cards are here: `-d driver.so` cannot add one to a static program.
 DPDK_CARDS = $(call installed,$(addprefix net_,ark atlantic avp axgbe bnx2x bnxt cpfl cxgbe e1000 ena enic fm10k gve \
   hinic i40e iavf ice idpf igc ionic ixgbe liquidio mana mlx4 mlx5 netvsc nfp ngbe octeon_ep qede r8169 sfc txgbe \
-  virtio vmxnet3))
+  virtio vmxnet3 $(if $(ARM),hns3 thunderx)))
 DPDK_WHOLE = $(call installed,bus_vdev bus_pci bus_auxiliary bus_vmbus mempool_ring common_iavf common_idpf \
   common_ionic common_mlx5 common_nfp common_sfc_efx net_af_xdp net_af_packet net_ring net_vhost) $(DPDK_CARDS)
 DPDK_GROUP = $(call installed,vhost cryptodev dmadev hash rcu ethdev mbuf mempool ring eal argparse log telemetry \
   kvargs net meter pci gso security ip_frag timer bpf cmdline metrics cfgfile sched bitratestats)
-IPSEC_MB := -lIPSec_MB
+IPSEC_MB := $(if $(ARM),,-lIPSec_MB )
 # lib/io/tsc_rate.c replaces a function of EAL.
 DPDK_LIBS = $(FAST_LINKER) -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
   -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
@@ -255,7 +255,7 @@ $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_file
 
 # ld takes a second for each program with DPDK. Those that only tests run are linked by lld, if it is installed.
 ifeq ($(FLAVOUR),release)
-$(DPDK_TESTS) $(BENCHES) $(FAILING_CARD): private FAST_LINKER = $(if $(shell command -v ld.lld),-fuse-ld=lld)
+$(DPDK_TESTS) $(BENCHES) $(FAILING_CARD): private FAST_LINKER = $(if $(CROSS),,$(if $(shell command -v ld.lld),-fuse-ld=lld))
 endif
 
 # The core is for rehearsals, which simulate a cluster.

@@ -13,10 +13,10 @@ ifneq ($(filter release tuned dev,$(FLAVOUR)),)
 $(LIBCLIENT): scripts/client.mk
 	$(call say,AR,$@)
 	$(folder)
-	$(Q)ld -r -o $(@D)/slipring-all.o $(filter %.o,$^)
-	$(Q)objcopy --wildcard --keep-global-symbol='slipring_*' --remove-section='.gnu.lto_*' \
+	$(Q)$(CROSS)ld -r -o $(@D)/slipring-all.o $(filter %.o,$^)
+	$(Q)$(CROSS)objcopy --wildcard --keep-global-symbol='slipring_*' --remove-section='.gnu.lto_*' \
 	  --remove-section='.gnu.debuglto_*' $(@D)/slipring-all.o
-	$(Q)rm -f $@ && ar rcs $@ $(@D)/slipring-all.o
+	$(Q)rm -f $@ && $(CROSS)ar rcs $@ $(@D)/slipring-all.o
 endif
 
 $(BUILD)/pic/%.o: %.c
@@ -38,7 +38,7 @@ $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix
 $(BUILD)/examples/%: doc/examples/%.c $(CLIENT_SO) lib/client/slipring.h
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) -std=c11 -O2 $(WARN) $(SAN) $(EXTRA_CFLAGS) $(EXTRA_LDFLAGS) -Ilib/client -o $@ $< -L$(BUILD) -lslipring -Wl,-rpath,'$$ORIGIN/..'
+	$(Q)$(CC) -std=c11 -O2 $(TARGET_FLAGS) $(WARN) $(SAN) $(EXTRA_CFLAGS) $(EXTRA_LDFLAGS) -Ilib/client -o $@ $< -L$(BUILD) -lslipring -Wl,-rpath,'$$ORIGIN/..'
 
 $(BUILD)/tests/tools/%: $(BUILD)/obj/tests/tools/%.o $(LIBCLIENT) $(LIBSOCK) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)

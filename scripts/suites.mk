@@ -40,14 +40,14 @@ SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+d
 SUITES_1 := system-1+sim-long+tcp-sim-test+analyze-1 system-short
 SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages long-steps
 SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 system-timed new-seeds \
-  late-commits asan-unit asan-dpdk-cli
+  late-commits asan-unit asan-dpdk-cli arm64
 
 SYSTEM_0 := $(call system_files,install packages)
 SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \
   clients_redis offload)
 SYSTEM_3 := $(call system_files,debian_13 oracles tour upkeep witness)
 # All others, so that no new file is left out.
-SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
+SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3) $(call system_files,arm64),$(SYSTEM))
 
 ALL_PARTS := 0 1 2 3
 PARTS := $(or $(PART),$(ALL_PARTS))

@@ -15,8 +15,8 @@ $(BUILD)/obj-slow/%.o: %.c
 
 # Of the second build only its table of functions is seen (tests/tcp/api.h).
 $(TCP_SLOW): $(TCP_CORE:%.c=$(BUILD)/obj-slow/%.o) $(BUILD)/obj-slow/tests/tcp/api.o
-	$(Q)ld -r -o $@.all $^
-	$(Q)objcopy --keep-global-symbol=tcp_slow_api $@.all $@
+	$(Q)$(CROSS)ld -r -o $@.all $^
+	$(Q)$(CROSS)objcopy --keep-global-symbol=tcp_slow_api $@.all $@
 	$(Q)rm -f $@.all
 
 $(TCP_TESTS): $(BUILD)/tests/tcp/%: $(BUILD)/obj/tests/tcp/%.o $(TCP_RIG) $(LIBCORE) $(LIBMODEL)

@@ -6,8 +6,8 @@
 TRAINED := $(OUT)/train/done
 TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
 
-# TRAIN=no builds without counts.
-ifneq ($(and $(filter tuned profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),yes))),)
+# TRAIN=no builds without counts. So does a cross build, whose programs do not run here.
+ifneq ($(and $(filter tuned profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),$(if $(CROSS),no,yes)))),)
 TRAINED_OBJ := $(call obj,$(filter-out lib/seal/seal.c,$(wildcard lib/*/*.c lib/*/*/*.c lib/*/*/*/*.c)))
 $(TRAINED_OBJ): $(TRAINED)
 # The counts lie beside the objects of build/train, which were warned of everything.

@@ -19,6 +19,7 @@
 
 #include "base/histogram.h"
 #include "bench/tcp_client.h"
+#include "proto/native/sealed.h"
 
 enum {
 	PORT = 0,
@@ -41,7 +42,7 @@ struct options {
 	uint16_t ops, value_len;
 	double theta, seconds, warm_seconds;
 	double rate; /* of Poisson arrivals; 0: the loop is closed */
-	bool checksums, skip_preload, memcached;
+	bool checksums, skip_preload, memcached, sealed;
 	bool foreign; /* the server is not ours: no cookie, no counters */
 	uint32_t connections;
 	uint16_t echo_port; /* of a node's echo service; 0: the other end turns every frame around */
@@ -76,7 +77,15 @@ struct stats {
 	uint64_t longest_turn_tsc; /* of the open loop: the generator's own stalls */
 };
 
+struct sealing {
+	struct aead_key key;
+	struct sealed_header header; /* of the last request */
+	struct sealed_challenge challenge;
+	uint64_t challenged_tsc;
+};
+
 struct generator {
+	struct sealing sealing;
 	struct options options;
 	struct rte_mempool *pool;
 	uint16_t *slots;
@@ -92,6 +101,7 @@ struct generator {
 	uint32_t in_flight;
 	uint8_t *missing;      /* preload: keys that did not come back */
 	bool measuring;
+	bool seals;            /* this phase does */
 	struct stats stats;
 	struct histogram latencies;
 	struct prng prng;
@@ -166,6 +176,13 @@ void phases_run_for(struct generator *g, double seconds);
 void phases_drain(struct generator *g);
 /* Stores every key and reads every key back; what is missing or lost is tried again. */
 void phases_preload(struct generator *g);
+
+/* sealing.c: encrypted frames. Lengths are those of Ethernet frames. */
+void sealing_meet(struct generator *g);
+void sealing_set_time(struct generator *g, uint64_t tsc);
+/* Returns the new length. */
+uint16_t sealing_seal(struct generator *g, uint8_t *frame, uint16_t len);
+bool sealing_open(const struct generator *g, uint8_t *frame, uint32_t len);
 
 /* node.c: what a server is asked besides: its MAC; a node, also a cookie. */
 void node_meet(struct generator *g);

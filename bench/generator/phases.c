@@ -13,6 +13,7 @@ phases_begin(struct generator *g, const uint32_t *keys, uint32_t keys_len, uint1
 	g->keys = keys;
 	g->keys_len = keys_len;
 	g->measuring = measuring;
+	g->seals = o->sealed && keys == g->trace;
 	memset(&g->stats, 0, sizeof g->stats);
 	histogram_init(&g->latencies);
 	if (!template_init(&g->get, &link, g->client, OP_GET, ops, o->value_len)

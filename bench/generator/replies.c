@@ -65,7 +65,7 @@ take_reply(struct generator *g, const uint8_t *frame, uint32_t len, uint64_t now
 
 	if (!native_header_parse(payload, &header) || !(flight = flight_of(g, header.sequence)))
 		return;
-	if (header.cookie)
+	if (header.cookie && !g->seals)
 		g->cookie = header.cookie;
 	if (header.error) {
 		g->stats.refused++;
@@ -80,11 +80,13 @@ take_reply(struct generator *g, const uint8_t *frame, uint32_t len, uint64_t now
 }
 
 static void
-take_frame(struct generator *g, const uint8_t *frame, uint32_t len, uint64_t now)
+take_frame(struct generator *g, uint8_t *frame, uint32_t len, uint64_t now)
 {
 	struct flight *flight;
 
 	if (len < TEMPLATE_OPS || load_be16(frame + 12) != 0x0800 || frame[ETHERNET_HEADER_LEN + 9] != 17)
+		return;
+	if (g->seals && !sealing_open(g, frame, len))
 		return;
 	if (g->options.mode != MODE_ECHO) {
 		take_reply(g, frame, len, now);

@@ -23,8 +23,10 @@ request_write(struct generator *g, struct rte_mbuf *m, uint64_t due_tsc)
 		.set = t == &g->set };
 	template_write(t, frame, g->base + (g->next << stride_shift(t->ops)), g->cookie,
 	    g->keys + g->keys_at, g->slots);
+	if (g->seals)
+		rte_pktmbuf_append(m, (uint16_t)(sealing_seal(g, frame, t->len) - t->len));
 	if (g->options.checksums)
-		frame_checksum(frame, t->len);
+		frame_checksum(frame, rte_pktmbuf_data_len(m));
 	g->keys_at += t->ops;
 	g->next++;
 }
@@ -36,6 +38,8 @@ requests_send(struct generator *g, const uint64_t *due_tsc, uint16_t n)
 
 	if (rte_pktmbuf_alloc_bulk(g->pool, mbufs, n))
 		generator_fail("out of packet buffers");
+	if (g->seals)
+		sealing_set_time(g, rte_rdtsc());
 	for (uint16_t i = 0; i < n; i++)
 		request_write(g, mbufs[i], due_tsc[i]);
 	g->in_flight += n;

@@ -8,8 +8,10 @@
 #ifndef BASE_EIGHT_H
 #define BASE_EIGHT_H
 
-#include <immintrin.h>
 #include <stdint.h>
+#ifdef __AVX2__
+#include <immintrin.h>
+#endif
 
 #include "base/race.h"
 

@@ -10,12 +10,23 @@ struct spin {
 	bool is_locked;
 };
 
+/* Tells the CPU that this thread only waits. ARM's yield does nothing on most cores, while isb takes a moment. */
+static inline void
+spin_pause(void)
+{
+#ifdef __aarch64__
+	__asm__ volatile("isb");
+#else
+	__builtin_ia32_pause();
+#endif
+}
+
 static inline void
 spin_lock(struct spin *spin)
 {
 	while (__atomic_test_and_set(&spin->is_locked, __ATOMIC_ACQUIRE))
 		while (__atomic_load_n(&spin->is_locked, __ATOMIC_RELAXED))
-			__builtin_ia32_pause();
+			spin_pause();
 }
 
 static inline void

@@ -13,11 +13,11 @@
 #include <rte_cycles.h>
 
 #include "base/now.h"
+#include "io/tsc.h"
 
 enum {
 	INTERVAL_NS = 2000000,
 	TRIES = 32,
-	ROUNDING_HZ = 10000000, /* as EAL rounds */
 };
 
 struct reading {
@@ -61,5 +61,5 @@ __wrap_get_tsc_freq(void)
 		return 0;
 	double hz = (double)(last.tsc - first.tsc) * NS_PER_SEC / (double)(last.ns - first.ns);
 
-	return ((uint64_t)hz + ROUNDING_HZ / 2) / ROUNDING_HZ * ROUNDING_HZ;
+	return tsc_round_hz((uint64_t)hz);
 }

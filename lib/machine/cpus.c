@@ -131,6 +131,22 @@ read_turbo(const char *root, struct cpus *cpus)
 		snprintf(cpus->turbo_switch, sizeof cpus->turbo_switch, "%s", others);
 }
 
+/* ARM has no such flags, so the firmware's names tell a virtual machine, and the kernel which pages it has. */
+static void
+read_arm(const char *root, struct cpus *cpus)
+{
+	static const char *const hosts[] = { "QEMU", "KVM", "Amazon EC2", "Google", "Virtual", "VMware", "OpenStack" };
+	char vendor[128], product[128];
+
+	cpus->arm = true;
+	cpus->giant_pages = sysfs_number(-1, "%s/sys/kernel/mm/hugepages/hugepages-1048576kB/nr_hugepages", root) >= 0;
+	sysfs_text(vendor, sizeof vendor, "%s/sys/class/dmi/id/sys_vendor", root);
+	sysfs_text(product, sizeof product, "%s/sys/class/dmi/id/product_name", root);
+	for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+		cpus->virtual_machine |= (strstr(vendor, hosts[i]) || strstr(product, hosts[i])) &&
+		    !strstr(product, "metal");
+}
+
 void
 cpus_read(const char *root, struct cpus *cpus)
 {
@@ -154,6 +170,9 @@ cpus_read(const char *root, struct cpus *cpus)
 	cpus->giant_pages = strstr(text, " pdpe1gb") != NULL;
 	find_line(root, "/proc/cpuinfo", "vendor_id", text, sizeof text);
 	cpus->intel = strstr(text, "GenuineIntel") != NULL;
+	find_line(root, "/proc/cpuinfo", "CPU implementer", text, sizeof text);
+	if (text[0])
+		read_arm(root, cpus);
 }
 
 bool

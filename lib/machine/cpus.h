@@ -35,7 +35,7 @@ struct cpus {
 	cpu_set_t rcu_offloaded; /* rcu_nocbs= */
 	int node_count;
 	char turbo_switch[64]; /* the file in /sys that disables turbo; "" if turbo is on or absent */
-	bool virtual_machine, intel;
+	bool virtual_machine, intel, arm;
 	bool giant_pages;    /* the CPU supports 1 GiB pages */
 	struct cpu list[CPU_SETSIZE];
 };

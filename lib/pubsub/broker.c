@@ -159,7 +159,7 @@ next_chain(struct broker_walk *walk)
 			return false;
 		if (walk->bucket % BUCKETS_PER_LOCK == 0) {
 			spin_unlock(&broker->lock);
-			__builtin_ia32_pause();
+			spin_pause();
 			spin_lock(&broker->lock);
 		}
 	}

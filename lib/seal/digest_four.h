@@ -9,12 +9,12 @@
 #ifndef SEAL_DIGEST_FOUR_H
 #define SEAL_DIGEST_FOUR_H
 
-#include <immintrin.h>
-
 #include "base/view.h"
 #include "seal/digest.h"
 
 #ifdef __AVX2__
+
+#include <immintrin.h>
 
 typedef uint64_t digest_lanes __attribute__((vector_size(32)));
 

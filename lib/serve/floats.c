@@ -1,6 +1,8 @@
 #include "serve/floats.h"
 
 #include <errno.h>
+#include <fenv.h>
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +25,99 @@ may_be_number(struct view text)
 	return text.len > 0 && text.data[0] != ' ' && (text.data[0] < '\t' || text.data[0] > '\r');
 }
 
+#if LDBL_MANT_DIG == 64
+
+#define read_extended strtold
+
+long double
+float_add(long double a, long double b)
+{
+	return a + b;
+}
+
+long double
+float_multiply(long double number, uint16_t factor)
+{
+	return number * factor;
+}
+
+#else
+
+/*
+ * IEEE's binary128, as on ARM. It has the exponents of x86's format, so rounding its lowest bits away gives that
+ * format, subnormal numbers and overflow included. A result that lies halfway was perhaps rounded to there.
+ */
+_Static_assert(LDBL_MANT_DIG == 113, "long double is x86's, or binary128");
+
+#define HALF ((unsigned __int128)1 << (LDBL_MANT_DIG - 64 - 1))
+
+union quad {
+	long double number;
+	unsigned __int128 bits;
+};
+
+static bool
+is_halfway(long double number)
+{
+	return (union quad){ number }.bits % (2 * HALF) == HALF;
+}
+
+/* The exact result was number + rest. Only the sign of `rest` matters. */
+static long double
+narrow(long double number, long double rest)
+{
+	union quad quad = { number };
+	bool goes_up = quad.bits & HALF;
+
+	if (!isfinite(number))
+		return number;
+	if (is_halfway(number))
+		goes_up = rest != 0 ? (rest > 0) == (number > 0) : (quad.bits & 2 * HALF) != 0;
+	quad.bits = quad.bits - quad.bits % (2 * HALF) + (goes_up ? 2 * HALF : 0);
+	return quad.number;
+}
+
+static long double
+read_rounded(const char *text, int direction)
+{
+	long double number;
+
+	fesetround(direction);
+	number = strtold(text, NULL);
+	fesetround(FE_TONEAREST);
+	return number;
+}
+
+static long double
+read_extended(const char *text, char **end)
+{
+	const long double wide = strtold(text, end);
+	const long double number = narrow(wide, !is_halfway(wide) ? 0 :
+	    (read_rounded(text, FE_UPWARD) - wide) + (read_rounded(text, FE_DOWNWARD) - wide));
+
+	if (number != wide && (number == 0 || isinf(number)))
+		errno = ERANGE;
+	return number;
+}
+
+/* Dekker's Fast2Sum gives what the addition has lost. */
+long double
+float_add(long double a, long double b)
+{
+	const long double sum = a + b;
+
+	return narrow(sum, fabsl(a) >= fabsl(b) ? b - (sum - a) : a - (sum - b));
+}
+
+/* The wide product is exact. */
+long double
+float_multiply(long double number, uint16_t factor)
+{
+	return narrow(number * factor, 0);
+}
+
+#endif
+
 bool
 float_parse(struct view text, long double *number)
 {
@@ -31,7 +126,7 @@ float_parse(struct view text, long double *number)
 	if (!may_be_number(text) || !terminate(text, room))
 		return false;
 	errno = 0;
-	*number = strtold(room, &end);
+	*number = read_extended(room, &end);
 	return end == room + text.len && !isnan(*number) && (errno != ERANGE || (!isinf(*number) && *number != 0));
 }
 

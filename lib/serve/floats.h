@@ -2,7 +2,8 @@
  * floats.h - floating-point numbers as text, in the forms that Redis accepts and writes.
  *
  * Purpose: INCRBYFLOAT and HINCRBYFLOAT compute with long doubles, and the scores of sorted sets are doubles, which
- *   base/shortest.h writes.
+ *   base/shortest.h writes. Long doubles have the 64 bits of precision of x86 on every machine, so that the nodes of
+ *   a cluster compute alike. Use only the functions below for their arithmetic.
  * Threads: any. Memory: the caller's. Pure.
  */
 #ifndef SERVE_FLOATS_H
@@ -17,6 +18,8 @@ enum { FLOAT_LEN_MAX = 5 * 1024 };
 bool float_parse(struct view text, long double *number);
 /* 17 digits behind the point, without trailing zeros. Returns the length. */
 uint32_t float_compose(long double number, char text[FLOAT_LEN_MAX]);
+long double float_add(long double a, long double b);
+long double float_multiply(long double number, uint16_t factor);
 
 /* By the rules of float_parse(). */
 bool score_parse(struct view text, double *score);

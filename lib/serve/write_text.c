@@ -92,7 +92,7 @@ write_float(struct serve *serve, const struct now *now, const struct request *re
 		respond(response, OP_STATUS_NOT_A_NUMBER);
 		return;
 	}
-	number += delta;
+	number = float_add(number, delta);
 	if (isnan(number) || isinf(number))
 		respond(response, OP_STATUS_BAD_RANGE);
 	else

@@ -18,7 +18,7 @@ const char *malloc_conf = "thp:never,tcache_max:16384,slab_sizes:32-32:4|64-64:4
     "tcache_nslots_small_max:64,percpu_arena:disabled,background_thread:false";
 
 enum {
-	PAGE_LEN = 4096,
+	PAGE_LEN = 4096, /* the unit of slabs; jemalloc's own pages may be larger (page_shift) */
 	HUGE_PAGE_LEN = 2 << 20,
 	/* Dirty pages below this, and below 1/16 of the active ones, stay: they are used again. */
 	DIRTY_MIN = 2 << 20,
@@ -114,6 +114,18 @@ struct arena {
 static extent_hooks_t *default_hooks, huge_hooks;
 
 static bool purges_early;
+
+/* On ARM, jemalloc may have been built for pages of up to 64 KiB, whichever the kernel has. */
+static uint32_t page_shift;
+
+static void __attribute__((constructor))
+read_page_size(void)
+{
+	size_t page_len, len = sizeof page_len;
+
+	CHECK(mallctl("arenas.page", &page_len, &len, NULL, 0) == 0);
+	page_shift = (uint32_t)__builtin_ctzl(page_len);
+}
 
 void
 arena_purge_early(void)
@@ -388,7 +400,7 @@ arena_destroy(struct arena *arena)
 static uint64_t
 pool_bytes(const struct pool *pool)
 {
-	return (uint64_t)__atomic_load_n(pool->pages, __ATOMIC_RELAXED) * PAGE_LEN;
+	return (uint64_t)__atomic_load_n(pool->pages, __ATOMIC_RELAXED) << page_shift;
 }
 
 /* The owner calls this when it gives memory back to jemalloc. */
@@ -512,7 +524,7 @@ free_block(struct arena *arena, struct waiting *waiting, void *block, int flags)
 bool
 arena_is_drained(const struct arena *arena, const void *memory)
 {
-	return ((uintptr_t)memory / PAGE_LEN - arena->drain.first) % STRIPE_PERIOD < arena->drain.width;
+	return (((uintptr_t)memory >> page_shift) - arena->drain.first) % STRIPE_PERIOD < arena->drain.width;
 }
 
 /* Returns false if the free block may be used again. */
@@ -719,7 +731,7 @@ arena_trim(struct arena *arena)
 	/* jemalloc's figures are those of its last epoch. */
 	CHECK(mallctl("epoch", NULL, NULL, &epoch, sizeof epoch) == 0);
 	for (int i = 0; i < 2; i++)
-		if (figure(pools[i], "pdirty") * PAGE_LEN > DIRTY_MIN + arena_active(arena) / 16)
+		if (figure(pools[i], "pdirty") << page_shift > DIRTY_MIN + arena_active(arena) / 16)
 			pool_call(pools[i], "purge");
 }
 

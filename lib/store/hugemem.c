@@ -3,8 +3,7 @@
 
 #include <rte_malloc.h>
 #include <sys/mman.h>
-
-enum { PAGE_LEN = 4096 };
+#include <unistd.h>
 
 void *
 hugemem_take(uint64_t bytes)
@@ -38,8 +37,8 @@ hugemem_unreserve(void *memory, uint64_t bytes)
 void
 hugemem_release(void *memory, uint64_t bytes)
 {
-	uint64_t skipped = -(uintptr_t)memory % PAGE_LEN;
+	const uint64_t page_len = (uint64_t)sysconf(_SC_PAGESIZE), skipped = -(uintptr_t)memory % page_len;
 
 	if (bytes > skipped)
-		madvise((uint8_t *)memory + skipped, (bytes - skipped) / PAGE_LEN * PAGE_LEN, MADV_DONTNEED);
+		madvise((uint8_t *)memory + skipped, (bytes - skipped) / page_len * page_len, MADV_DONTNEED);
 }

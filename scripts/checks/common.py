@@ -37,7 +37,8 @@ def run(*command, **how):
 def compiler_flags():
     """For gcc and clang: what every source and header compiles with."""
     dpdk = run("pkg-config", "--cflags", "libdpdk").stdout.split()
-    return ["-std=gnu11", "-D_GNU_SOURCE", "-march=x86-64-v3", "-Wall", "-Wextra",
+    target = ["-march=armv8-a+crc", "-fsigned-char"] if os.uname().machine == "aarch64" else ["-march=x86-64-v3"]
+    return ["-std=gnu11", "-D_GNU_SOURCE", *target, "-Wall", "-Wextra",
             *(f for f in dpdk if not f.startswith("-march")), "-Ilib", "-Iapp", "-I."]
 
 

@@ -13,11 +13,12 @@ COPY lib lib
 COPY bench bench
 COPY tests/support tests/support
 COPY app app
-# An image moves between machines, so the default needs no AVX2.
-ARG MARCH=x86-64-v2
+# An image moves between machines, so the default for x86 needs no AVX2.
+ARG MARCH
 # For --version. The context has no .git.
 ARG COMMIT
-RUN make all FLAVOUR=tuned MARCH=${MARCH} COMMIT=${COMMIT} \
+RUN case $(uname -m) in x86_64) : "${MARCH:=x86-64-v2}" ;; *) : "${MARCH:=armv8-a+crc}" ;; esac \
+ && make all FLAVOUR=tuned MARCH=${MARCH} COMMIT=${COMMIT} \
  && strip --strip-debug build/tuned/slipringd build/tuned/slipring
 
 # `--build-context programs=FOLDER` replaces this stage with programs that are already built.
@@ -31,8 +32,9 @@ COPY --from=build /usr/share/doc/lua-bitop/copyright /copyright.lua-bitop
 FROM ${BASE}
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      curl ibverbs-providers libatomic1 libbpf1 libbsd0 libipsec-mb1 libjansson4 libjemalloc2 libmicrohttpd12 \
-      liblzf1 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 \
+      curl ibverbs-providers libatomic1 libbpf1 libbsd0 libjansson4 libjemalloc2 libmicrohttpd12 \
+      liblzf1 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 libnettle8 \
+      $([ "$(uname -m)" != x86_64 ] || echo libipsec-mb1) \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 slipring \
  && useradd --uid 10001 --gid slipring --no-log-init --home-dir /var/lib/slipring --shell /usr/sbin/nologin slipring \

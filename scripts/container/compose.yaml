@@ -5,7 +5,6 @@ name: slipring
 
 x-container: &container
   image: slipring:latest
-  platform: linux/amd64
   pull_policy: never
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -217,7 +217,7 @@ def test_a_flame_graph_shows_the_workers_code(programs, tmp_path):
 def test_round_trips_over_the_lab(programs):
     need_root()
     table = rows(bench("pingpong"))
-    for trip in ("bare", "GET", "slipring, RESP", "memcached 1.6, TCP"):
+    for trip in ("bare", "GET", "sealed GET", "slipring, RESP", "memcached 1.6, TCP"):
         for waiting in ("spinning", "blocking"):
             p50, p99, p999 = (float(cell.split()[0]) for cell in table[f"{trip}, {waiting}"][:3])
             assert 0 < p50 <= p99 + 0.05 and p99 <= p999

@@ -9,7 +9,9 @@ import local
 from test_cluster_persistence import Cluster
 from test_collections import run
 from test_large_strings import SAMPLES as STRINGS
+from test_passwords import secret
 from test_persistence import launch, start, stop
+from test_sealed import KEY, cache_of
 from test_stream_type import SAMPLES
 
 BEFORE = os.environ.get("SLIPRING_BEFORE")
@@ -88,3 +90,21 @@ def test_a_cluster_with_such_a_member_refuses_large_strings(machine, monkeypatch
         cluster.await_error("1 MiB", "SETBIT", key, 8 << 20, 1)
         assert cluster.ask("STRLEN", key) == 1 << 20
         cluster.await_error("set cluster.min_feature_level to 9", "SET", key, b"x" * (2 << 20))
+
+
+def test_its_library_signs_and_todays_command_line_seals_where_it_can(machine, monkeypatch, tmp_path):
+    key = secret(tmp_path / "key", KEY.hex())
+    cluster = Cluster(machine)
+    cluster.start(1, 2, options=(f"--native.shared-key-file={key}",))
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(3, options=(f"--native.shared-key-file={key}",))
+    cluster.settle()
+    items = {f"key{i}": os.urandom(100 * i) for i in range(40)}
+    with cache_of(machine.address) as cache:  # the others pass on what is for the earlier node
+        cache.mset(items)
+        assert cache.mget(items) == items
+    done = cluster.cli("-K", key, "set", "k", "v", node=3)
+    assert done.returncode == 0 and "not encrypted" in done.stderr
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    assert cluster.cli("-K", key, "get", "k").stdout == "v"

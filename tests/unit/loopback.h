@@ -8,6 +8,7 @@
 #ifndef TESTS_LOOPBACK_H
 #define TESTS_LOOPBACK_H
 
+#include <errno.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -41,10 +42,8 @@ static inline void
 loopback_path(char path[PATH_MAX], const char *name)
 {
 	char self[PATH_MAX];
-	ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
 
-	CHECK(len > 0);
-	self[len] = '\0';
+	CHECK(realpath(program_invocation_name, self)); /* under emulation this is a script, unlike /proc/self/exe */
 	/* build/FLAVOUR/tests/unit/test_x */
 	CHECK(snprintf(path, PATH_MAX, "%s/../../%s", dirname(self), name) < PATH_MAX);
 }

@@ -552,6 +552,57 @@ a_child_of_fork_is_refused_and_its_parent_undisturbed(void **state)
 	assert_memory_equal(r.value, "10", 2);
 }
 
+#define ZEROS "00000000000000000000000000000000"
+
+struct forking {
+	struct slipring *cache;
+	struct slipring_counters at_fork;
+	pid_t child; /* -1: not yet */
+};
+
+static void
+fork_once(void *context, const struct slipring_result *result)
+{
+	struct forking *forking = context;
+
+	(void)result;
+	if (forking->child >= 0)
+		return;
+	slipring_counters(forking->cache, &forking->at_fork);
+	forking->child = fork();
+}
+
+/* The child is in the middle of a round, and would use the same nonces as its parent. */
+static void
+a_child_that_a_completion_forks_seals_nothing(void **state)
+{
+	const uint8_t key[SLIPRING_SHARED_KEY_LEN] = { 0 };
+	struct loopback node = loopback_start(0, "--key-file /dev/stdin <<END\n" ZEROS ZEROS "\nEND");
+	struct forking forking = { .child = -1 };
+	struct slipring_options options;
+	struct slipring_counters counters;
+	int status;
+
+	(void)state;
+	slipring_options_init(&options);
+	slipring_options_seal(&options, key);
+	options.port = node.port;
+	forking.cache = slipring_open("127.0.0.1", &options);
+	assert_int_equal(slipring_get(forking.cache, KEY("k"), NULL), SLIPRING_NOT_FOUND);
+	for (int i = 0; i < 200; i++) /* more than are sent at first */
+		submit(forking.cache, &(struct slipring_request){ .op = SLIPRING_OP_GET, .key = "k", .key_len = 1,
+		    .done = fork_once, .context = &forking });
+	usleep(300000); /* overdue answers are taken before the round sends */
+	slipring_flush(forking.cache);
+	slipring_counters(forking.cache, &counters);
+	if (forking.child == 0)
+		_exit(counters.frames_sent != forking.at_fork.frames_sent);
+	assert_int_equal(waitpid(forking.child, &status, 0), forking.child);
+	assert_int_equal(status, 0);
+	slipring_close(forking.cache);
+	loopback_kill(&node, SIGTERM);
+}
+
 int
 main(void)
 {
@@ -569,6 +620,7 @@ main(void)
 		WITH_WORKERS(many_in_flight_complete_once_each),
 		WITH(a_completion_may_submit_the_next_operation),
 		WITH(a_child_of_fork_is_refused_and_its_parent_undisturbed),
+		cmocka_unit_test(a_child_that_a_completion_forks_seals_nothing),
 		WITH(a_multi_get_shares_frames),
 		WITH_WORKERS(a_multi_get_shares_frames),
 		WITH(large_values_in_flight_together_do_not_mix),

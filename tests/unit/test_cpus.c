@@ -68,6 +68,24 @@ isolated_cpus_are_usable_outside_the_affinity_mask(void **state)
 }
 
 static void
+an_arm_machine_is_known_without_flags(void **state)
+{
+	static const char *const products[] = { "c7g.metal", "c7g.large" };
+	static struct cpus cpus;
+	char command[512];
+
+	(void)state;
+	for (int is_virtual = 0; is_virtual < 2; is_virtual++) {
+		snprintf(command, sizeof command, "cd %s && d=sys/class/dmi/id h=sys/kernel/mm/hugepages/hugepages-1048576kB "
+		    "&& mkdir -p proc $d $h && echo 0 >$h/nr_hugepages && echo 'CPU implementer\t: 0x41' >proc/cpuinfo && "
+		    "echo Amazon EC2 >$d/sys_vendor && echo %s >$d/product_name", root, products[is_virtual]);
+		assert_int_equal(system(command), 0);
+		cpus_read(root, &cpus);
+		assert_true(cpus.arm && cpus.giant_pages && !cpus.intel && cpus.virtual_machine == is_virtual);
+	}
+}
+
+static void
 cpu_lists_use_the_format_of_the_kernel(void **state)
 {
 	static const char *const lists[] = { "", "0", "0-3,8", "1,3,5-7", "1023" };
@@ -91,6 +109,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(isolated_cpus_are_usable_outside_the_affinity_mask),
+		cmocka_unit_test(an_arm_machine_is_known_without_flags),
 		cmocka_unit_test(cpu_lists_use_the_format_of_the_kernel),
 	};
 

@@ -175,8 +175,8 @@ check_huge_size(const struct facts *facts, struct finding *finding)
 static const char *
 parameters_of(const struct facts *facts)
 {
-	/* AMD's IOMMU is on unless the firmware disables it */
-	return facts->cpus.intel ? "intel_iommu=on iommu=pt" : "iommu=pt";
+	/* The IOMMUs of AMD and ARM are on unless the firmware disables them */
+	return facts->cpus.intel ? "intel_iommu=on iommu=pt" : facts->cpus.arm ? "iommu.passthrough=1" : "iommu=pt";
 }
 
 /* Checks a card that DPDK drives directly, through vfio or uio. */

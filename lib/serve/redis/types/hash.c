@@ -103,7 +103,7 @@ handle_hincrbyfloat(struct call *call)
 		call_fail(call, "-ERR value is NaN or Infinity");
 	hash = call_open_members(call, 1, TYPE_HASH);
 	if (collection_find_field(hash, call->args[2], &value))
-		sum += parse_float(call, value, "-ERR hash value is not a float");
+		sum = float_add(sum, parse_float(call, value, "-ERR hash value is not a float"));
 	if (!isfinite(sum))
 		call_refuse(call, RESP_REPLY_NOT_FINITE);
 	text = workspace_take(&call->space, FLOAT_LEN_MAX, 1);

@@ -110,7 +110,7 @@ parse_timeout(struct call *call, uint32_t arg)
 	if (!workspace_charge(&call->space, (uint64_t)float_work(call->args[arg])) ||
 	    !float_parse(call->args[arg], &seconds))
 		call_fail(call, "-ERR timeout is not a float or out of range");
-	ms = ceill(seconds * 1000);
+	ms = ceill(float_multiply(seconds, 1000));
 	if (ms < 0)
 		call_fail(call, "-ERR timeout is negative");
 	if (ms > (long double)INT64_MAX)

@@ -32,7 +32,7 @@ spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-      nodeSelector: {{- merge (dict "kubernetes.io/arch" "amd64") .Values.nodeSelector | toYaml | nindent 8 }}
+      nodeSelector: {{- merge (dict) .Values.nodeSelector (dict "kubernetes.io/arch" "amd64") | toYaml | nindent 8 }}
       tolerations: {{ toJson .Values.tolerations }}
       affinity:
         {{- if .Values.affinity }}
