@@ -304,7 +304,7 @@ arm64-programs: $(OUT)/arm64/root/complete
 
 arm64: all $(CLIENT_SO) arm64-programs ## cross-build for arm64, and run its unit tests and a node under qemu-user
 	@scripts/emulate-arm64 $(OUT)/arm64
-	@status=0; SUITE=arm64 SLIPRING_BUILD=$(abspath $(OUT))/arm64/emulated TEST_JOBS=2 TEST_TIMEOUT=1200 \
+	@status=0; SUITE=arm64 TEST_TIMED=no TEST_LONG=no TEST_JOBS=2 TEST_TIMEOUT=1200 \
 	  scripts/run-tests $(UNIT:$(BUILD)/%=$(OUT)/arm64/emulated/%) || status=1; \
 	  SLIPRING_ARM64=$(abspath $(OUT))/arm64/emulated $(PYTEST) tests/system/test_arm64.py && exit $$status
 

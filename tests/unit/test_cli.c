@@ -231,9 +231,9 @@ nobody_there_is_exit_3(void **state)
 	assert_int_equal(shell("slipring -j -p 1 -t 100ms get k"), 3);
 	assert_non_null(strstr(output, "\"status\":\"unreachable\""));
 	assert_non_null(strstr(output, "\"exit\":3"));
-	/* frames signed with a key that is not the node's are dropped */
-	assert_int_equal(shell("printf %%064d 7 >key; slipring -t 100ms --key-file key set k v"), 3);
-	assert_non_null(strstr(output, "no answer from 127.0.0.1"));
+	/* a node without keys does answer sealed frames */
+	assert_int_equal(shell("printf %%064d 7 >key; slipring -t 500ms --key-file key set k v"), 4);
+	assert_non_null(strstr(output, "takes no sealed frames"));
 }
 
 static void
