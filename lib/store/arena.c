@@ -12,9 +12,12 @@
 /*
  * Read by jemalloc before main. Only arenas with huge_hooks get transparent huge pages, whatever the kernel's default
  * is. Items of 16 KiB and more bypass the caches. Slabs of 32 and 64 bytes get four pages instead of one, because
- * each slab costs 128 bytes of metadata.
+ * each slab costs 128 bytes of metadata. On ARM, Debian's jemalloc has pages of 64 KiB, so one is enough.
  */
-const char *malloc_conf = "thp:never,tcache_max:16384,slab_sizes:32-32:4|64-64:4,"
+const char *malloc_conf = "thp:never,tcache_max:16384,"
+#ifndef __aarch64__
+    "slab_sizes:32-32:4|64-64:4,"
+#endif
     "tcache_nslots_small_max:64,percpu_arena:disabled,background_thread:false";
 
 enum {

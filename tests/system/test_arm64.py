@@ -8,8 +8,7 @@ import pytest
 import local
 import native
 import sealed
-from rack import wait_for
-from test_cluster_persistence import ALL, PATIENCE, Cluster
+from test_cluster_persistence import ALL, Cluster
 from test_collections import TWO, run
 from test_passwords import secret
 from test_persistence import fill, start, stop
@@ -77,15 +76,17 @@ def test_native_clients(machine, tmp_path):
 
 
 @pytest.mark.parametrize("page_size", (4096, 65536))
-def test_a_full_cache_keeps_its_budget(machine, page_size):
+def test_a_full_cache_keeps_its_budget_and_takes_all_sizes(machine, page_size):
+    """Debian's jemalloc has pages of 64 KiB there, whichever the kernel has."""
     with on_arm64():
-        node = machine.start("--memory=32M", variables={"QEMU_PAGESIZE": str(page_size)})
-        wait_for(lambda: " ready: " in node.log() or node.process.poll() is not None, PATIENCE)
-    if "Unsupported system page size" in node.log():
-        pytest.skip("Debian's jemalloc was built for smaller pages")
+        machine.start("--memory=128M", variables={"QEMU_PAGESIZE": str(page_size)}).ready()
+    draw = random.Random(1)
     with Cluster(machine).client() as client:
-        fill(client, 60_000, bytes(1000))
-        assert 15_000 < client.dbsize() < 32_000 and client.get("key59999") == bytes(1000)
+        fill(client, 40_000, bytes(4000))
+        assert 20_000 < client.dbsize() < 33_000 and client.get("key39999") == bytes(4000)
+        for i in range(5000):
+            assert client.set(i, bytes(int(2 ** draw.uniform(0, 19))), px=draw.randrange(10 ** 6, 10 ** 7))
+        assert sum(map(client.strlen, client.keys())) > 64 << 20
 
 
 def test_it_joins_two_other_nodes_and_takes_over_from_one(machine):
