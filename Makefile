@@ -114,7 +114,7 @@ ifeq ($(MAKELEVEL),0)
 endif
 
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' Makefile scripts/*.mk
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' Makefile scripts/*.mk
 	@echo
 	@echo "  V=1 shows commands; FLAVOUR=tuned|dev|asan|tsan|fuzz|cover builds into build/FLAVOUR"
 
@@ -391,4 +391,4 @@ clean: ## remove what was built
 	$(Q)rm -rf build
 
 # Whatever has a plain name is no file, though a folder may be called so.
-.PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile scripts/*.mk)
+.PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' Makefile scripts/*.mk)

@@ -104,8 +104,8 @@ report_stranger(struct serve *serve, const struct burst *burst, const struct fra
 }
 
 /*
- * A packet generator repeats its frames as they are and cannot fill in a cookie. Only a sender without a client id is let
- * in this way: to all others "unproven" promises that nothing was executed, and they may then write to another boot.
+ * A packet generator repeats its frames as they are and cannot fill in a cookie. Only a sender without a client id is
+ * let in this way: to all others "unproven" promises that nothing was executed, so they may write to another boot.
  */
 static bool
 is_replayed(const struct serve *serve, const struct frame *frame)
@@ -126,8 +126,8 @@ admit_sealed(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
 	struct sessions_frame opened;
-	const enum sessions_verdict proof = sessions_open(serve->sessions, serve->secrets->keyring, &burst->now, datagram,
-	    &opened);
+	const enum sessions_verdict proof = sessions_open(serve->sessions, serve->secrets->keyring, &burst->now,
+	    datagram, &opened);
 	enum native_verdict verdict;
 
 	if (proof == SESSIONS_FORGED) {
@@ -162,7 +162,9 @@ admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum
 
 	if (verdict == NATIVE_NO_REQUEST) {
 		pkt_drop(pkt, counters, DROP_NATIVE_HEADER);
-	} else if (verdict == NATIVE_WRONG_VERSION) {
+		return false;
+	}
+	if (verdict == NATIVE_WRONG_VERSION) {
 		if (serve->sessions && frame->datagram->payload[2] == SEALED_VERSION)
 			return admit_sealed(serve, burst, frame);
 		frame->authenticated = false; /* another version may keep its tag elsewhere */

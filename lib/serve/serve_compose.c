@@ -144,9 +144,13 @@ send_answered(struct serve *serve, struct burst *burst, struct mail *mail)
 	while (reader_left(&in) > 0) {
 		uint16_t len = reader_le16(&in);
 		struct view frame = reader_view(&in, len);
-		struct pkt *pkt = spares_take(&burst->spares);
+		struct pkt *pkt;
 
 		CHECK(!in.failed && frame.len >= NATIVE_HEADER_LEN && frame.len <= UDP_PAYLOAD_MAX);
+		/* Such a frame has no room for a tag, and the answer to a sealed request must never be clear text. */
+		if (mail->key.algorithm != AEAD_NONE && !(frame.data[3] & NATIVE_FLAG_AUTH))
+			continue;
+		pkt = spares_take(&burst->spares);
 		note_refusals(serve, mail, frame);
 		if (!pkt) {
 			counters_bump(&serve->config.counters->drops[DROP_NO_SPARE], 1);

@@ -146,8 +146,8 @@ judge(struct sessions *sessions, const struct now *now, struct session *session,
 }
 
 enum sessions_verdict
-sessions_open(struct sessions *sessions, const struct keyring *keyring, const struct now *now, struct datagram *datagram,
-    struct sessions_frame *frame)
+sessions_open(struct sessions *sessions, const struct keyring *keyring, const struct now *now,
+    struct datagram *datagram, struct sessions_frame *frame)
 {
 	const struct keyring_key *owner;
 	struct sealed_header header;

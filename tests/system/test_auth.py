@@ -41,7 +41,7 @@ def test_an_optional_key(fresh, keys):
 
 def test_large_values_with_tags(fresh, keys, tmp_path):
     """A tag takes 16 bytes of each frame: ranges and chunks still meet."""
-    lab = fresh(settings={"native.shared_key_file": keys["right"], "native.require_auth": "true"})
+    lab = fresh(workers=2, settings={"native.shared_key_file": keys["right"], "native.require_sealed": "true"})
     value = random.randbytes(300_001)
     (tmp_path / "value").write_bytes(value)
     lab.cli("-K", keys["right"], "set", "large", f"@{tmp_path}/value")

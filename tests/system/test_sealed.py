@@ -120,6 +120,18 @@ def test_a_replay_is_not_executed_anywhere(machine, start):
     assert client.call(native.GET, b"n").value == b"2"
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("eviction", ("all", "volatile", "none"))
+def test_answers_that_wait_for_memory_or_the_disk_are_sealed_too(machine, start, eviction):
+    start("--memory=32M", f"--eviction={eviction}", "--persistence.mode=always")
+    with cache_of(machine.address) as cache:
+        writes = (slipring.Operation(slipring.Op.SET, f"key{i}", bytes(1000 + i % 7 * 1000), ttl=600)
+                  for i in range(12_000))
+        errors = {type(reply.error) for reply in cache.run(writes) if reply.error}
+        assert errors == ({slipring.OutOfMemory} if eviction == "none" else set())
+        assert cache.counters().bad_frames == 0 and (cache.stats()["evictions"] > 0) == (eviction != "none")
+
+
 def test_other_frames_are_refused(machine, start):
     node = start()
     assert machine.client(timeout=0.3).send(native.operation(native.PING)) is None

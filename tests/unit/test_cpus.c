@@ -76,9 +76,10 @@ an_arm_machine_is_known_without_flags(void **state)
 
 	(void)state;
 	for (int is_virtual = 0; is_virtual < 2; is_virtual++) {
-		snprintf(command, sizeof command, "cd %s && d=sys/class/dmi/id h=sys/kernel/mm/hugepages/hugepages-1048576kB "
-		    "&& mkdir -p proc $d $h && echo 0 >$h/nr_hugepages && echo 'CPU implementer\t: 0x41' >proc/cpuinfo && "
-		    "echo Amazon EC2 >$d/sys_vendor && echo %s >$d/product_name", root, products[is_virtual]);
+		snprintf(command, sizeof command,
+		    "cd %s && d=sys/class/dmi/id h=sys/kernel/mm/hugepages/hugepages-1048576kB && mkdir -p proc $d $h"
+		    " && echo 0 >$h/nr_hugepages && echo 'CPU implementer\t: 0x41' >proc/cpuinfo"
+		    " && echo Amazon EC2 >$d/sys_vendor && echo %s >$d/product_name", root, products[is_virtual]);
 		assert_int_equal(system(command), 0);
 		cpus_read(root, &cpus);
 		assert_true(cpus.arm && cpus.giant_pages && !cpus.intel && cpus.virtual_machine == is_virtual);

@@ -49,9 +49,9 @@ a_pause_costs_no_challenge_but_a_wrong_clock_does(void **state)
 	static const struct {
 		int64_t error_ms;
 		enum sessions_verdict verdict;
-	} cases[] = { { 0, SESSIONS_PROVEN }, { -SEALED_LATE_MS, SESSIONS_PROVEN }, { SEALED_EARLY_MS, SESSIONS_PROVEN },
-		{ -SEALED_LATE_MS - 1, SESSIONS_UNPROVEN }, { SEALED_EARLY_MS + 1, SESSIONS_UNPROVEN },
-		{ INT64_MAX, SESSIONS_UNPROVEN } };
+	} cases[] = { { 0, SESSIONS_PROVEN }, { -SEALED_LATE_MS, SESSIONS_PROVEN },
+		{ SEALED_EARLY_MS, SESSIONS_PROVEN }, { -SEALED_LATE_MS - 1, SESSIONS_UNPROVEN },
+		{ SEALED_EARLY_MS + 1, SESSIONS_UNPROVEN }, { INT64_MAX, SESSIONS_UNPROVEN } };
 	const uint64_t day_ms = 86400000;
 
 	(void)state;

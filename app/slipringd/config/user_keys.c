@@ -30,7 +30,8 @@ add_line(struct keyring *keyring, const char *line)
 static struct keyring *
 parse(char *text, const char *path, const uint8_t *shared, uint32_t shared_count, struct error *error)
 {
-	struct keyring *keyring = keyring_create(shared_count + (uint32_t)(text ? strlen(text) / (2 * AEAD_KEY_LEN) : 0));
+	const size_t keys_max = shared_count + (text ? strlen(text) / (2 * AEAD_KEY_LEN) : 0);
+	struct keyring *keyring = keyring_create((uint32_t)keys_max);
 
 	if (!keyring) {
 		error_set(error, STATUS_NO_MEMORY, "no memory for the keys of native clients");
