@@ -196,7 +196,7 @@ on_refusal(struct path *path, const struct native_header *header, const struct a
 	lane->handle->counters.challenges += challenge;
 	if (header->sequence == 0 && !challenge)
 		refuse_waiting(path, (enum slipring_status)header->error);
-	/* Only a sealed refusal names its attempt. Others might be taken for that of an operation which is sent apart. */
+	/* Only a sealed refusal names its attempt. Another might seem to be for an operation that was sent apart. */
 	if (header->error == OP_STATUS_DENIED && path->session && split_denied(lane, header, arrival, now_ns))
 		return;
 	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX; s++) {

@@ -102,7 +102,7 @@ def test_import_measures_every_way(programs, monkeypatch):
     if not shutil.which("valkey-server"):
         pytest.skip("needs valkey-server")
     table = rows(bench("import", "--seconds", "0.01", "--repeat", "1"))
-    assert all(float(table[label][1]) > 0 for label in ("import", "export --rdb", "migrate", "Valkey's own load"))
+    assert all(float(table[label][0]) > 0 for label in ("import", "export --rdb", "migrate", "Valkey's own load"))
 
 
 def test_blocking_measures_a_node_and_a_cluster(programs):
