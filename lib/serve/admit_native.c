@@ -121,7 +121,7 @@ drop_stranger(struct serve *serve, const struct burst *burst, const struct frame
 	pkt_drop(frame->datagram->pkt, serve->config.counters, DROP_NATIVE_AUTH);
 }
 
-static ON_WORKER bool __attribute__((noinline))
+bool
 admit_sealed(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
@@ -165,8 +165,6 @@ admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum
 		return false;
 	}
 	if (verdict == NATIVE_WRONG_VERSION) {
-		if (serve->sessions && frame->datagram->payload[2] == SEALED_VERSION)
-			return admit_sealed(serve, burst, frame);
 		frame->authenticated = false; /* another version may keep its tag elsewhere */
 		refuse(serve, burst, frame, OP_STATUS_UNSUPPORTED_VERSION);
 	} else if (!tag_holds(serve, frame)) {

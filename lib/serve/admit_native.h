@@ -18,6 +18,12 @@
 bool admit_native(struct serve *serve, struct burst *burst, struct frame *frame, enum native_verdict verdict,
     uint64_t fresh) ON_WORKER;
 
+/*
+ * The same for a datagram that claims to be sealed, which this function opens and parses. Needs serve->sessions.
+ * The frame keeps its own cookie, of which the answers show only the boot id.
+ */
+bool admit_sealed(struct serve *serve, struct burst *burst, struct frame *frame) ON_WORKER;
+
 /* Signs or seals the answers to a frame with the flag AUTH. Nothing may change them afterwards. */
 void admit_protect(struct serve *serve, const struct frame_key *key, const struct reply *replies, uint32_t count);
 

@@ -57,7 +57,8 @@ create_sessions(struct serve *serve, const struct serve_config *config)
 {
 	const struct view name = view_text(config->node_name ? config->node_name : "");
 	const struct sessions_config made = { .boot = config->boot,
-		.seeds = { seed_of(config, 6), seed_of(config, 7), seed_of(config, 8), seed_of(config, 9) },
+		.seeds = { seed_of(config, 6), seed_of(config, 7), seed_of(config, 8), seed_of(config, 9),
+		    seed_of(config, 10) },
 		.node = digest_siphash13((const uint8_t[16]){ 0 }, name.data, name.len) };
 
 	return !config->secrets || !config->secrets->keyring || (serve->sessions = sessions_create(&made)) != NULL;

@@ -1,6 +1,6 @@
 #include "base/check.h"
 #include "proto/memcached/memcached.h"
-#include "proto/native/native.h"
+#include "proto/native/sealed.h"
 #include "serve/access.h"
 #include "serve/admit_native.h"
 #include "serve/condition.h"
@@ -22,7 +22,7 @@ parse_native(struct serve *serve, struct burst *burst, struct frame *frame)
 
 	if (!datagram->mail && !admit_native(serve, burst, frame, verdict, fresh))
 		return false;
-	CHECK(frame->verdict == NATIVE_OK); /* the home worker has parsed the frame of a mail before */
+	CHECK(verdict == NATIVE_OK); /* the home worker has parsed the frame of a mail before */
 	if (datagram->mail && frame->authenticated)
 		frame->key = datagram->mail->key;
 	frame->cookie = fresh;
@@ -59,6 +59,10 @@ parse(struct serve *serve, struct burst *burst, struct frame *frame)
 {
 	struct datagram *datagram = frame->datagram;
 
+	/* A mail has the frame as its home worker has opened it. */
+	if (datagram->service == SERVICE_NATIVE && __builtin_expect(serve->sessions != NULL, 0) && !datagram->mail &&
+	    sealed_is_claimed(datagram->payload, datagram->payload_len))
+		return admit_sealed(serve, burst, frame);
 	if (datagram->service == SERVICE_NATIVE)
 		return parse_native(serve, burst, frame);
 	if (datagram->service == SERVICE_MEMCACHED)

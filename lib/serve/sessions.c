@@ -2,11 +2,13 @@
 
 #include <stdlib.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "base/bytes.h"
 #include "base/eight.h"
 #include "seal/digest.h"
 #include "seal/replay.h"
-#include "seal/seal.h"
 
 enum { WAYS = 8, SCHEDULES = 1024 };
 
@@ -15,6 +17,9 @@ struct session {
 	uint64_t key_id;
 	uint64_t serial; /* no other entry of this worker ever has it */
 	uint64_t heard_ns;
+	uint64_t cookie; /* for the next two; 0: none yet */
+	uint8_t ip[16];
+	uint16_t port;
 	uint8_t key[AEAD_KEY_LEN];
 	uint8_t algorithm;
 	struct replay_window window;
@@ -22,7 +27,8 @@ struct session {
 
 struct sessions {
 	void *memory;
-	uint8_t secret[16];
+	uint8_t secret[16]; /* of cookies */
+	uint64_t seed;      /* of the table, into which only holders of a key put anything */
 	struct sealed_nonces nonces;
 	uint64_t node;
 	uint64_t serial;   /* of the newest entry */
@@ -47,6 +53,7 @@ sessions_create(const struct sessions_config *config)
 	sessions->memory = memory;
 	memcpy(sessions->secret, config->seeds, sizeof sessions->secret);
 	sessions->nonces = (struct sealed_nonces){ (uint32_t)config->seeds[2], config->seeds[3] };
+	sessions->seed = config->seeds[4];
 	sessions->node = config->node;
 	sessions->boot = config->boot;
 	return sessions;
@@ -66,12 +73,22 @@ sessions_tick(struct sessions *sessions, const struct now *now)
 		sessions->began_ns = now->mono_ns + 1;
 }
 
+static inline bool
+is_same_key(const uint8_t *a, const uint8_t *b)
+{
+	uint64_t differs = 0;
+
+	for (uint32_t at = 0; at < AEAD_KEY_LEN; at += 8)
+		differs |= load_le64(a + at) ^ load_le64(b + at);
+	return differs == 0;
+}
+
 static const struct aead_key *
 schedule_of(struct sessions *sessions, const struct frame_key *key)
 {
 	struct aead_key *schedule = &sessions->schedules[key->place % SCHEDULES];
 
-	if (schedule->algorithm != key->algorithm || !seal_equal(schedule->bytes, key->bytes, AEAD_KEY_LEN))
+	if (schedule->algorithm != key->algorithm || !is_same_key(schedule->bytes, key->bytes))
 		aead_expand(schedule, key->bytes, key->algorithm);
 	return schedule;
 }
@@ -114,14 +131,19 @@ enter(struct sessions *sessions, uint64_t hash, const struct sealed_header *head
 }
 
 static uint64_t
-cookie_of(const struct sessions *sessions, const struct session *session, const struct endpoint *peer)
+cookie_of(const struct sessions *sessions, struct session *session, const struct endpoint *peer)
 {
 	uint8_t text[26];
 
+	if (session->cookie != 0 && session->port == peer->port && memcmp(session->ip, peer->ip, 16) == 0)
+		return session->cookie;
+	memcpy(session->ip, peer->ip, 16);
+	session->port = peer->port;
 	store_le64(text, session->serial);
 	memcpy(text + 8, peer->ip, 16);
 	store_le16(text + 24, peer->port);
-	return (uint64_t)sessions->boot << 48 | digest_siphash13(sessions->secret, text, sizeof text) >> 16;
+	session->cookie = (uint64_t)sessions->boot << 48 | digest_siphash13(sessions->secret, text, sizeof text) >> 16;
+	return session->cookie;
 }
 
 static bool
@@ -161,7 +183,7 @@ sessions_open(struct sessions *sessions, const struct keyring *keyring, const st
 	owner = keyring_find(keyring, header.key_id);
 	if (!owner)
 		return SESSIONS_FORGED;
-	hash = digest_siphash13(sessions->secret, header.sender, sizeof header.sender) | 1ull << 63;
+	hash = XXH3_64bits_withSeed(header.sender, sizeof header.sender, sessions->seed) | 1ull << 63;
 	session = find(sessions, hash, &header);
 	frame->key = (struct frame_key){ .counter = header.counter, .place = (uint16_t)hash,
 		.algorithm = header.algorithm };

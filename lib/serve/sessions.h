@@ -29,7 +29,7 @@ enum sessions_verdict {
 };
 
 struct sessions_config {
-	uint64_t seeds[4]; /* random, and different for each worker and boot */
+	uint64_t seeds[5]; /* random, and different for each worker and boot */
 	uint64_t node;     /* for challenges */
 	uint16_t boot;
 };

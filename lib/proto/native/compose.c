@@ -307,11 +307,12 @@ compose_all(struct composer *composer, const struct request *requests,
 }
 
 static inline bool
-is_plain_hit(const struct frame *frame, const struct request *request, const struct response *response)
+is_plain_hit(const struct frame *frame, const struct request *request, const struct response *response,
+    uint32_t tag_len)
 {
-	return frame->count == 1 && !frame->authenticated && request->op == OP_GET &&
+	return frame->count == 1 && request->op == OP_GET &&
 	    !(request->flags & (REQUEST_FOREIGN | REQUEST_WITH_TTL)) && response->status == OP_STATUS_OK &&
-	    response->has_item && response->value.len <= NATIVE_GET_VALUE_MAX &&
+	    response->has_item && response->value.len <= NATIVE_GET_VALUE_MAX - tag_len &&
 	    frame->datagram->pkt->room >= PKT_UDP_PAYLOAD_OFFSET + NATIVE_FRAME_MAX;
 }
 
@@ -337,7 +338,7 @@ compose_plain_hit(const struct frame *frame, const struct native_context *contex
 static inline bool
 is_plain_set(const struct frame *frame, const struct request *request, const struct response *response)
 {
-	return frame->count == 1 && !frame->authenticated && request->op == OP_SET && !(request->flags & REQUEST_FOREIGN) &&
+	return frame->count == 1 && request->op == OP_SET && !(request->flags & REQUEST_FOREIGN) &&
 	    response->status == OP_STATUS_OK;
 }
 
@@ -360,12 +361,20 @@ native_compose(const struct frame *frame, const struct native_context *context,
 {
 	struct composer composer;
 
-	if (__builtin_expect(is_plain_hit(frame, requests, responses), 1)) {
+	if (__builtin_expect(!frame->authenticated && is_plain_hit(frame, requests, responses, 0), 1)) {
 		compose_plain_hit(frame, context, requests, responses, replies);
 		return 1;
 	}
 	if (is_plain_set(frame, requests, responses)) {
 		compose_plain_set(frame, context, requests, responses, replies);
+		replies->payload_len += frame->authenticated ? NATIVE_TAG_LEN : 0;
+		return 1;
+	}
+	if (frame->authenticated && is_plain_hit(frame, requests, responses, NATIVE_TAG_LEN)) {
+		const struct native_context copying = { .cookie = context->cookie, .epoch = context->epoch };
+
+		compose_plain_hit(frame, &copying, requests, responses, replies);
+		replies->payload_len += NATIVE_TAG_LEN;
 		return 1;
 	}
 	composer = (struct composer){

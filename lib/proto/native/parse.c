@@ -17,6 +17,8 @@ enum { SET_EXTRAS_LEN = 12 };
 
 /* Bytes 0..7 of a plain header: magic, version, no flags, one operation, no error, no boot. */
 #define PLAIN_ONE_OP (NATIVE_MAGIC | (uint64_t)NATIVE_VERSION << 16 | 1ull << 32)
+/* The same with the flag AUTH. */
+#define TAGGED_ONE_OP (PLAIN_ONE_OP | (uint64_t)NATIVE_FLAG_AUTH << 24)
 
 static void
 read_identity(struct frame *frame, const uint8_t *header)
@@ -63,13 +65,13 @@ read_plain_get(const uint8_t *op, uint32_t index, struct request *request)
 	request->index = (uint8_t)index;
 }
 
-/* Whether the frame holds exactly one such GET and has no header flag. */
+/* Whether the frame holds exactly one such GET, and begins with `start`. `len` is without a tag. */
 static inline bool
-is_plain_frame(const uint8_t *payload, uint16_t len)
+is_plain_frame(const uint8_t *payload, uint16_t len, uint64_t start)
 {
 	const uint8_t *op = payload + NATIVE_HEADER_LEN;
 
-	return len > NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN && load_le64(payload) == PLAIN_ONE_OP &&
+	return len > NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN && load_le64(payload) == start &&
 	    is_plain_get(op) && len == NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN + load_le16(op + 4);
 }
 
@@ -286,15 +288,15 @@ parse_ops(struct frame *frame, const struct now *now, struct request *requests, 
 	return NATIVE_OK;
 }
 
-/* Whether the frame holds exactly one SET that names its slot and has no flags, and has no header flag. */
+/* As is_plain_frame(), for one SET that names its slot and has no flags. */
 static inline bool
-is_plain_set(const uint8_t *payload, uint16_t len)
+is_plain_set(const uint8_t *payload, uint16_t len, uint64_t start)
 {
 	const uint8_t *op = payload + NATIVE_HEADER_LEN;
 	uint32_t fixed_len = NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN + SET_EXTRAS_LEN;
 
 	/* Here, too, one number holds key_len, extras_len and reserved. The lengths are compared with the frame's, so they cannot overflow. */
-	return len > fixed_len && load_le64(payload) == PLAIN_ONE_OP && load_le16(op) == OP_SET && load_le16(op + 2) < SLOT_COUNT &&
+	return len > fixed_len && load_le64(payload) == start && load_le16(op) == OP_SET && load_le16(op + 2) < SLOT_COUNT &&
 	    load_le32(op + 4) - (SET_EXTRAS_LEN << 16) - 1 < KEY_LEN_MAX &&
 	    load_le32(op + 8) == len - fixed_len - load_le16(op + 4) && payload[fixed_len] != DATABASE_MARK_FIRST;
 }
@@ -318,6 +320,31 @@ read_plain_set(const struct frame *frame, const uint8_t *payload, const struct n
 	};
 }
 
+/* The short paths for a SET, and for a GET with a tag. Returns false if the frame is neither. */
+static inline bool
+parse_single(struct frame *frame, const struct now *now, struct request *request)
+{
+	const uint8_t *payload = frame->datagram->payload;
+	uint16_t len = frame->datagram->payload_len;
+	const bool is_tagged = len > NATIVE_HEADER_LEN && load_le64(payload) == TAGGED_ONE_OP;
+	const uint64_t start = is_tagged ? TAGGED_ONE_OP : PLAIN_ONE_OP;
+	bool is_set;
+
+	len -= is_tagged ? NATIVE_TAG_LEN : 0;
+	is_set = is_plain_set(payload, len, start);
+	if (!is_set && !is_plain_frame(payload, len, start))
+		return false;
+	read_identity(frame, payload);
+	if (is_set)
+		read_plain_set(frame, payload, now, request);
+	else
+		read_plain_get(payload + NATIVE_HEADER_LEN, 0, request);
+	frame->authenticated = is_tagged;
+	frame->count = 1;
+	frame->verdict = NATIVE_OK;
+	return true;
+}
+
 /* Parses every frame but that of a plain GET. It is not inlined, so that a plain GET does not save registers for it. */
 static __attribute__((noinline)) enum native_verdict
 parse_general(struct frame *frame, const struct now *now, struct request *requests, uint32_t size)
@@ -325,13 +352,8 @@ parse_general(struct frame *frame, const struct now *now, struct request *reques
 	const struct datagram *datagram = frame->datagram;
 	enum native_verdict verdict;
 
-	if (!datagram->mail && is_plain_set(datagram->payload, datagram->payload_len)) {
-		read_identity(frame, datagram->payload);
-		read_plain_set(frame, datagram->payload, now, requests);
-		frame->count = 1;
-		frame->verdict = NATIVE_OK;
+	if (!datagram->mail && parse_single(frame, now, requests))
 		return NATIVE_OK;
-	}
 	verdict = judge_header(datagram->payload, datagram->payload_len);
 	if (verdict != NATIVE_NO_REQUEST)
 		read_identity(frame, datagram->payload);
@@ -353,7 +375,7 @@ native_parse(struct datagram *datagram, const struct now *now, struct frame *fra
 	const uint8_t *payload = datagram->payload;
 
 	start_frame(frame, datagram);
-	if (__builtin_expect(!is_plain_frame(payload, datagram->payload_len) ||
+	if (__builtin_expect(!is_plain_frame(payload, datagram->payload_len, PLAIN_ONE_OP) ||
 	    (datagram->mail && !asks_for_it(datagram->mail)), 0))
 		return parse_general(frame, now, requests, size);
 	read_identity(frame, payload);

@@ -51,6 +51,12 @@ struct sealed_challenge {
 	uint64_t node; /* the same in all boots of a node */
 };
 
+static inline bool
+sealed_is_claimed(const uint8_t *packet, uint32_t len)
+{
+	return len >= NATIVE_HEADER_LEN && packet[2] == SEALED_VERSION;
+}
+
 /* The public name of a user's key. */
 uint64_t sealed_key_id(const uint8_t key[AEAD_KEY_LEN]);
 /* The key of the header's sender and algorithm. */
