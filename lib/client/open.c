@@ -29,7 +29,7 @@ _Static_assert(sizeof(struct slipring_options) == 80, "the size of released prog
 
 /* A function and not only a member, so that a program that seals cannot run with a library that would not. */
 void
-slipring_options_seal(struct slipring_options *options, const uint8_t key[SLIPRING_SHARED_KEY_LEN])
+slipring_options_seal(struct slipring_options *options, const void *key)
 {
 	memmove(options->shared_key, key, sizeof options->shared_key);
 	options->authenticate = options->sealed = true;

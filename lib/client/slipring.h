@@ -129,10 +129,11 @@ struct slipring_options {
 
 void slipring_options_init(struct slipring_options *options);
 /*
- * Makes the handle encrypt all frames, with the shared key or the key of a user. It never falls back to clear text: a
- * node without keys, or of release 0.2 or earlier, gives SLIPRING_UNSUPPORTED_VERSION.
+ * Makes the handle encrypt all frames. `key` has SLIPRING_SHARED_KEY_LEN bytes, and is the shared key or a user's.
+ * The handle never falls back to clear text: a node without keys, or of release 0.2 or earlier, gives
+ * SLIPRING_UNSUPPORTED_VERSION.
  */
-void slipring_options_seal(struct slipring_options *options, const uint8_t key[SLIPRING_SHARED_KEY_LEN]);
+void slipring_options_seal(struct slipring_options *options, const void *key);
 
 struct slipring; /* a handle */
 
