@@ -47,7 +47,7 @@ SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_clus
   clients_redis offload)
 SYSTEM_3 := $(call system_files,debian_13 oracles tour upkeep witness)
 # All others, so that no new file is left out.
-SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3) $(call system_files,arm64),$(SYSTEM))
+SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(SYSTEM))
 
 ALL_PARTS := 0 1 2 3
 PARTS := $(or $(PART),$(ALL_PARTS))
