@@ -74,7 +74,7 @@ log_applied(struct recorder *recorder, uint32_t worker, const struct repl_job *j
 		} else if (!has_key || !is_own(recorder, worker, change.slot)) {
 			continue;
 		}
-		change.expiry_ms = expiry_moved(change.expiry_ms, (int64_t)(job->ran_ms - job->leader_ms));
+		change.expiry_ms = expiry_received(change.expiry_ms, job->leader_ms, job->ran_ms);
 		recorder->dirty.changes++;
 		if (!recorder_put_change(recorder, &change))
 			return false;

@@ -136,6 +136,29 @@ expiry_moved(uint64_t expiry_ms, int64_t ahead)
 	return expiry_ms == 0 || expiry_ms == EXPIRY_MS_MAX ? expiry_ms : expiry_at((int64_t)(expiry_ms + (uint64_t)ahead));
 }
 
+enum { EXPIRY_LEEWAY_DIVISOR = 1000, EXPIRY_LEEWAY_MAX_MS = 60000 };
+
+/*
+ * How far to move an expiry from another node. `ahead`: this node's clock minus `sent_ms`, the sender's at sending.
+ * That difference includes the time in transit, which must not alter a date that a client has named. So a difference
+ * that is negligible beside the remaining lifetime is ignored.
+ */
+static inline int64_t
+expiry_skew(uint64_t expiry_ms, uint64_t sent_ms, int64_t ahead)
+{
+	const uint64_t share = expiry_ms > sent_ms ? (expiry_ms - sent_ms) / EXPIRY_LEEWAY_DIVISOR : 0;
+	const int64_t leeway = share < EXPIRY_LEEWAY_MAX_MS ? (int64_t)share : EXPIRY_LEEWAY_MAX_MS;
+
+	return ahead >= -leeway && ahead <= leeway ? 0 : ahead;
+}
+
+/* An expiry that was sent at `sent_ms` of the sender's clock, for a receiver whose clock shows `now_ms`. */
+static inline uint64_t
+expiry_received(uint64_t expiry_ms, uint64_t sent_ms, uint64_t now_ms)
+{
+	return expiry_moved(expiry_ms, expiry_skew(expiry_ms, sent_ms, (int64_t)(now_ms - sent_ms)));
+}
+
 struct request {
 	struct view key;
 	uint64_t digest;      /* keyed hash; set by serve */

@@ -9,7 +9,7 @@
 static uint64_t
 moved_expiry(const struct now *now, const struct repl_job *job, const struct change *change)
 {
-	return expiry_moved(change->expiry_ms, (int64_t)(now->wall_ms - job->leader_ms));
+	return expiry_received(change->expiry_ms, job->leader_ms, now->wall_ms);
 }
 
 static ON_WORKER void

@@ -141,6 +141,30 @@ points_in_time_stay_when_the_clocks_agree(void **state)
 	}
 }
 
+static void
+a_slow_way_does_not_alter_a_distant_date(void **state)
+{
+	static const struct { uint64_t lifetime_ms, way_ms, moved_ms; } cases[] = {
+		{ 26000, 26, 0 }, { 25999, 26, 26 }, { 1ull << 40, 60000, 0 }, { 1ull << 40, 60001, 60001 } };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const uint64_t date = sender.wall_ms + cases[i].lifetime_ms;
+		const struct now here = { .wall_ms = sender.wall_ms + cases[i].way_ms };
+		const struct request request = { .op = OP_GAT, .key = view_text("k"), .expiry_ms = date };
+		struct writer out = writer_of(bytes, sizeof bytes);
+		struct batch_reader batch;
+		struct request read;
+
+		batch_head_compose(&out, 1, sender);
+		batch_request_compose(&out, 0, &request, sender);
+		assert_true(batch_open(&batch, view_of(bytes, (uint32_t)(out.at - bytes)), here));
+		assert_true(batch_request_next(&batch, &read));
+		assert_int_equal(read.expiry_ms, date + cases[i].moved_ms);
+		assert_int_equal(expiry_received(date, sender.wall_ms, here.wall_ms), date + cases[i].moved_ms);
+	}
+}
+
 /* One node started before its wall clock was set, the other after: both show the same date now. */
 static void
 dates_pass_between_nodes_whose_clocks_were_set(void **state)
@@ -237,6 +261,7 @@ main(void)
 		cmocka_unit_test(what_is_serves_own_does_not_travel),
 		cmocka_unit_test(points_in_time_move_with_the_clock),
 		cmocka_unit_test(points_in_time_stay_when_the_clocks_agree),
+		cmocka_unit_test(a_slow_way_does_not_alter_a_distant_date),
 		cmocka_unit_test(dates_pass_between_nodes_whose_clocks_were_set),
 		cmocka_unit_test(a_response_comes_as_it_was),
 		cmocka_unit_test(what_makes_no_sense_is_not_read),

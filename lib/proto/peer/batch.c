@@ -138,10 +138,11 @@ batch_open(struct batch_reader *batch, struct view bytes, struct now now)
 	if (!head || head[0] != BATCH_VERSION)
 		return false;
 	batch->left = load_le16(head + 2);
-	batch->ahead = (int64_t)(now_date_of(&now, now.wall_ms) - load_le64(head + 8));
+	batch->sent_ms = load_le64(head + 8);
+	batch->ahead = (int64_t)(now_date(&now) - batch->sent_ms);
 	if (batch->ahead >= -BATCH_CLOCKS_AGREE_MS && batch->ahead <= BATCH_CLOCKS_AGREE_MS)
 		batch->ahead = 0;
-	batch->ahead -= now.stepped_ms;
+	batch->stepped_ms = now.stepped_ms;
 	return true;
 }
 
@@ -149,7 +150,7 @@ batch_open(struct batch_reader *batch, struct view bytes, struct now now)
 static uint64_t
 moved(const struct batch_reader *batch, uint64_t date_ms)
 {
-	return expiry_moved(date_ms, batch->ahead);
+	return expiry_moved(date_ms, expiry_skew(date_ms, batch->sent_ms, batch->ahead) - batch->stepped_ms);
 }
 
 /* Returns the next record if its lengths add up, or NULL. */

@@ -22,7 +22,7 @@
  *   sets CALL_PACED gets such responses.
  * Time: points in time are dates by the sender's wall clock; readers move them by the difference of both clocks, so
  *   that what is left of a lifetime stays what it was. Clocks no further apart than a way takes on a busy machine agree:
- *   then a time is what the client said, to the millisecond (PEXPIREAT, PEXPIRETIME).
+ *   then a time is what the client said, to the millisecond (PEXPIREAT, PEXPIRETIME). See also expiry_skew().
  * Threads: any. Memory: borrowed; views die with the bytes.
  * Invariants: 1. readers never touch a byte outside. 2. a request that was read keeps request.h's invariants, names an
  *   operation that a node runs for another, and no flag of serve's own.
@@ -81,7 +81,9 @@ void batch_shared_compose(struct writer *out, uint32_t index, const struct respo
 struct batch_reader {
 	struct reader in;
 	uint32_t left;  /* records */
-	int64_t ahead;  /* our wall_ms less the sender's date, ms */
+	uint64_t sent_ms; /* the sender's date */
+	int64_t ahead;  /* our date less that one, ms */
+	int64_t stepped_ms; /* of our clock */
 	struct view value; /* of the last response */
 	struct view long_values; /* of the requests to come; the caller sets it */
 };
