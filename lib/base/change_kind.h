@@ -22,7 +22,22 @@ enum change_kind {
 	CHANGE_FLUSH_LATER = 8, /* the slots of the key are to be flushed at the expiry; 0: never (store/deadline.h) */
 	CHANGE_NUMBERS = 9,     /* no change, and skipped like an unknown kind (proto/peer/write_numbers.h) */
 	CHANGE_REPLY = 10,      /* no key: the value is the reply that belongs to the next record, an outcome */
+	CHANGE_PATCH = 32,      /* a SET whose value is a patch (base/patch.h) of the key's previous one */
 };
+
+/* Whether it gives a key a value. */
+static inline bool
+change_is_store(unsigned kind)
+{
+	return kind == CHANGE_SET || kind == CHANGE_PATCH;
+}
+
+/* Whether it gives a key a value, or removes it. */
+static inline bool
+change_is_write(unsigned kind)
+{
+	return change_is_store(kind) || kind == CHANGE_DELETE;
+}
 
 /* The key of a flush, immediate or delayed, is a struct slot_set. */
 static inline bool

@@ -71,7 +71,7 @@ log_block_len(struct view bytes)
 static bool
 is_known_database(uint8_t kind, uint8_t database)
 {
-	if (kind == CHANGE_SET || kind == CHANGE_DELETE)
+	if (change_is_write(kind))
 		return (database & ~(CHANGE_MARK_OF_PAGE | CHANGE_MARK_OF_STREAM)) < DATABASE_COUNT;
 	return database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
 }
@@ -117,8 +117,7 @@ is_known(const struct log_record *record, bool is_first)
 	if (record->kind == LOG_CLEAR)
 		return is_first && record->body.len == sizeof(struct slot_set);
 	if (record->kind != LOG_SLOT_STATES)
-		return record->kind == CHANGE_SET || record->kind == CHANGE_DELETE || record->kind == CHANGE_CAS ||
-		    change_is_flush(record->kind);
+		return change_is_write(record->kind) || record->kind == CHANGE_CAS || change_is_flush(record->kind);
 	while (slot_state_next(&in, &slot, &state))
 		continue;
 	return !in.failed;
@@ -204,7 +203,7 @@ log_manifest_parse(struct view bytes, struct log_manifest *manifest)
 	if (in.failed || magic != MANIFEST_MAGIC || checksum != checksum_of(bytes.data, bytes.len, 0))
 		return LOG_GARBLED;
 	if ((version != LOG_VERSION && !manifest->of_cluster) || bytes.len != manifest_len(manifest) ||
-	    manifest->flags > (LOG_STOPPED | LOG_OUTDATED))
+	    manifest->flags > (LOG_STOPPED | LOG_OUTDATED | LOG_LACKS_BASES))
 		return LOG_UNKNOWN;
 	manifest->disk_id = reader_le64(&in);
 	manifest->first.segment = reader_le64(&in);

@@ -67,6 +67,7 @@ struct log_place {
 enum log_manifest_flag {
 	LOG_STOPPED = 1,  /* the node has stopped cleanly, so the log has its last write */
 	LOG_OUTDATED = 2, /* the node has served without this log, so it must not be loaded */
+	LOG_LACKS_BASES = 4, /* a repair has cut off the values that some patches need; a checkpoint ends that */
 };
 
 struct log_manifest {

@@ -52,9 +52,18 @@ advance_positions(struct recorder *recorder, uint32_t worker, const struct repl_
 		return;
 	}
 	while (change_next(&in, &change))
-		if ((change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
-		    is_own(recorder, worker, change.slot))
+		if (change_is_write(change.kind) && is_own(recorder, worker, change.slot))
 			advance_position(recorder, job, change.slot, 0);
+}
+
+/* Returns the record for a key that the worker has removed, because its patch did not fit. */
+static struct change
+follow_misfit(struct recorder *recorder, const struct change *patch)
+{
+	if (patch->state & PATCH_LOST)
+		log_slots_set(recorder->config.slots, patch->slot, (struct slot_state){ .grade = SLOT_UNUSABLE });
+	return (struct change){ .kind = CHANGE_DELETE, .slot = patch->slot, .key = patch->key,
+		.version = patch->version };
 }
 
 /* Flushes need no record here, because log_slots_compose_fence() finds them. */
@@ -65,16 +74,18 @@ log_applied(struct recorder *recorder, uint32_t worker, const struct repl_job *j
 	struct change change;
 
 	for (; change_next(&in, &change); rest = in) {
-		bool has_key = change.kind == CHANGE_SET || change.kind == CHANGE_DELETE;
 		struct slot_set slots;
 
 		if (change.kind == CHANGE_FLUSH_LATER) {
 			slots = jobs_own_part(recorder, worker, change.key.data);
 			change.key = view_of(&slots, sizeof slots);
-		} else if (!has_key || !is_own(recorder, worker, change.slot)) {
+		} else if (!change_is_write(change.kind) || !is_own(recorder, worker, change.slot)) {
 			continue;
 		}
 		change.expiry_ms = expiry_received(change.expiry_ms, job->leader_ms, job->ran_ms);
+		if (change.kind == CHANGE_PATCH && (change.state & PATCH_DROPPED))
+			change = follow_misfit(recorder, &change);
+		recorder_mark_patch(recorder, worker, &change);
 		recorder->dirty.changes++;
 		if (!recorder_put_change(recorder, &change))
 			return false;

@@ -159,6 +159,19 @@ recorder_put_change(struct recorder *recorder, const struct change *change)
 	return true;
 }
 
+/* A log begins with the walk of a checkpoint, in which a key's patches may precede its page. */
+void
+recorder_mark_patch(const struct recorder *recorder, uint32_t worker, struct change *change)
+{
+	if (change->kind != CHANGE_PATCH)
+		return;
+	change->state &= ITEM_STATES;
+	if ((recorder->phase != RECORDER_WALKING || MUTATED(&recorder->config, CHECKPOINT_NEEDS_BASES)) &&
+	    shard_is_protected(store_shard(recorder->config.store, worker), change->expiry_ms) &&
+	    change->expiry_ms == 0) /* the expiries that a replica logs for one key differ slightly */
+		change->state |= PATCH_NEEDS_BASE;
+}
+
 static bool
 log_slot_states(struct recorder *recorder)
 {
@@ -213,6 +226,7 @@ bool
 recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 {
 	const struct journal *journal = recorder->config.state->journal;
+	const bool takes_patches = !journal || recorder->config.state->takes_patches; /* else the store decides */
 	struct recorder_shard *shard = &recorder->shards[worker];
 
 	for (; shard->logged.write < upto; shard->logged.write++) {
@@ -224,7 +238,8 @@ recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 		recorder->flushed |= write.kind == CHANGE_FLUSH_SLOTS;
 		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE && write.kind != CHANGE_FLUSH_LATER)
 			continue;
-		change = staged_change_of(&write);
+		change = staged_change_of(&write, takes_patches);
+		recorder_mark_patch(recorder, worker, &change);
 		if (!recorder_put_change(recorder, &change))
 			return false;
 		if (journal && write.kind != CHANGE_FLUSH_LATER)
@@ -712,7 +727,7 @@ take_over_snapshot(struct recorder *recorder, struct error *error)
 		manifest.first = (struct log_place){ 0 };
 		manifest.last_segment = 0;
 	}
-	manifest.flags = 0;
+	manifest.flags &= LOG_LACKS_BASES;
 	recorder_release_workers(recorder);
 	return log_writer_set_manifest(&recorder->writer, &manifest, error);
 }

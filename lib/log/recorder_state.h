@@ -16,6 +16,8 @@ bool recorder_make_room(struct recorder *recorder, uint32_t len_max, struct writ
 /* Adds what was written there to the open block. */
 void recorder_put(struct recorder *recorder, const struct writer *out);
 bool recorder_put_change(struct recorder *recorder, const struct change *change) MUST_USE;
+/* Sets PATCH_NEEDS_BASE, if that is true of a worker's change that is logged next. */
+void recorder_mark_patch(const struct recorder *recorder, uint32_t worker, struct change *change);
 /* Logs a worker's writes up to `upto`, which must be the end of one of its rounds. They may stay in the open block. */
 bool recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto) MUST_USE;
 /* The same for all that the worker has done, as far as its groups are whole. */

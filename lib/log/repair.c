@@ -6,11 +6,25 @@
 struct run {
 	struct log_place first, end; /* `end` follows the last whole group */
 	struct log_stamp stamp;      /* of that group */
+	bool has_patches;
 };
+
+static bool
+has_patches(struct view body)
+{
+	struct reader in = reader_of(body.data, body.len);
+	struct log_record record;
+
+	while (log_record_next(&in, &record))
+		if (record.kind == CHANGE_PATCH)
+			return true;
+	return false;
+}
 
 static void
 extend_run(struct run *run, const struct log_reader *reader, const struct log_block *block)
 {
+	run->has_patches = run->has_patches || has_patches(block->body);
 	if (block->more)
 		return;
 	run->end = reader->at;
@@ -30,6 +44,8 @@ keep_run(struct log_repair *repair, const struct run *run)
 		manifest->last_segment = 0;
 		return;
 	}
+	if (run->has_patches && run->first.number != manifest->first.number) /* earlier releases refuse this flag */
+		manifest->flags |= LOG_LACKS_BASES;
 	manifest->first = run->first;
 	manifest->last_segment = run->end.segment;
 	manifest->synced = run->end.number - 1;
@@ -42,7 +58,7 @@ log_repair_plan(struct log_reader *reader, enum log_keep keep, struct log_repair
 {
 	enum log_read found = log_find_end(reader, error);
 	bool ends_damaged = found == LOG_READ_BAD;
-	struct run run = { reader->manifest.first, reader->manifest.first, reader->stamp }, earliest = run;
+	struct run run = { reader->manifest.first, reader->manifest.first, reader->stamp, false }, earliest = run;
 	struct log_stamp newest = reader->stamp;
 	struct log_block block;
 

@@ -14,10 +14,12 @@ begin(struct log_replay *replay)
 		shard_load_begin(store_shard(replay->store, w));
 }
 
-static ON_WORKER void
+/* Returns false if a protected key is lost, because the log lacks the base of its patch. */
+static ON_WORKER bool
 load_block(struct log_replay *replay, const struct log_block *block)
 {
 	const struct log_startup *startup = replay->startup;
+	bool lacks_base = false;
 
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++) {
 		struct serve_load load = { .changes = block->body,
@@ -26,8 +28,20 @@ load_block(struct log_replay *replay, const struct log_block *block)
 
 		while (!serve_load(replay->serves[w], &replay->now, &load))
 			shard_load_room(store_shard(replay->store, w), &replay->now, 0); /* frees what is cleared */
+		lacks_base |= load.lacks_base;
 	}
 	replay->bytes += LOG_HEADER_LEN + block->body.len;
+	return !lacks_base || (startup->reader.manifest.flags & LOG_LACKS_BASES);
+}
+
+static enum log_read
+refuse_misfit(const struct log_replay *replay, const struct log_block *block, struct error *error)
+{
+	error_set(error, STATUS_INVALID, "persistence: the log is damaged: block %llu updates a protected key whose "
+	    "previous value is not in it. %s. The data is unchanged", (unsigned long long)block->number,
+	    replay->startup->slots ? "Move the data directory away, so that the node is resynced" :
+	    "Restore a backup. Or give up such keys: start once with `eviction: all`, and send SAVE");
+	return LOG_READ_FAILED;
 }
 
 static bool
@@ -70,7 +84,8 @@ log_replay_step(struct log_replay *replay, struct error *error)
 	if (replay->bytes == 0)
 		begin(replay);
 	while ((found = log_startup_next(replay->startup, &block, error)) == LOG_READ_BLOCK) {
-		load_block(replay, &block);
+		if (!load_block(replay, &block))
+			return refuse_misfit(replay, &block, error);
 		if (overflows(replay, error))
 			return LOG_READ_FAILED;
 		if (replay->bytes >= until)

@@ -88,7 +88,7 @@ end_manifest_here(const struct log_writer *writer, struct log_manifest *manifest
 	manifest->last_segment = writer->at.segment;
 	manifest->synced = writer->at.number - 1;
 	manifest->stamp = writer->stamp;
-	manifest->flags = 0;
+	manifest->flags &= LOG_LACKS_BASES;
 }
 
 /* --- blocks and syncs ------------------------------------------------------------------------- */
@@ -292,6 +292,7 @@ begin_manifest_at(struct log_manifest *manifest, uint64_t first, const struct lo
 	if (first == 0)
 		return;
 	manifest->first = (struct log_place){ .segment = first, .number = first };
+	manifest->flags &= (uint16_t)~LOG_LACKS_BASES;
 	manifest->saved_ms = stamp->wall_ms + (uint64_t)stamp->stepped_ms;
 }
 
@@ -315,7 +316,7 @@ log_writer_publish(struct log_writer *writer, uint64_t first, const struct log_s
 	writer->stamp = *stamp;
 	end_manifest_here(writer, &manifest);
 	begin_manifest_at(&manifest, first, stamp);
-	manifest.flags = flags;
+	manifest.flags |= flags;
 	if (log_writer_set_manifest(writer, &manifest, error) != STATUS_OK)
 		return error->status;
 	writer->detached_from = 0;

@@ -26,6 +26,18 @@ enum step {
 	STEP_END,
 };
 
+/* Earlier releases refuse a log with patches. */
+static void
+allow_patches(struct node_logic *logic)
+{
+	struct cluster *cluster = logic->config.cluster;
+
+	if (store_has_patches(logic->config.store) && cluster_may_store(cluster, FEATURE_RELEASE_0_3))
+		cluster_require_level(cluster, FEATURE_RELEASE_0_3);
+	if (cluster->authority.levels.minimum >= FEATURE_RELEASE_0_3)
+		logic->config.persistence->takes_patches = true;
+}
+
 void
 node_logic_begin(struct node_logic *logic, struct now now)
 {
@@ -38,6 +50,8 @@ node_logic_begin(struct node_logic *logic, struct now now)
 		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
 	if (store_uses_streams(logic->config.store))
 		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_3);
+	if (logic->config.persistence && !logic->config.persistence->takes_patches)
+		allow_patches(logic);
 }
 
 /* The cluster's time starts with its first step. Packets sent before the network is up would be lost. */

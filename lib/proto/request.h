@@ -136,7 +136,7 @@ expiry_moved(uint64_t expiry_ms, int64_t ahead)
 	return expiry_ms == 0 || expiry_ms == EXPIRY_MS_MAX ? expiry_ms : expiry_at((int64_t)(expiry_ms + (uint64_t)ahead));
 }
 
-enum { EXPIRY_LEEWAY_DIVISOR = 1000, EXPIRY_LEEWAY_MAX_MS = 60000 };
+enum { EXPIRY_LEEWAY_DIVISOR = 1000, EXPIRY_LEEWAY_MAX_MS = 10000 };
 
 /*
  * How far to move an expiry from another node. `ahead`: this node's clock minus `sent_ms`, the sender's at sending.

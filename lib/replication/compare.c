@@ -115,30 +115,35 @@ compare_on_read(struct replication *repl, struct repl_mail *mail)
 		finish_leader_read(repl, mail);
 }
 
-/* Writes the body of REPL_DIFFERS. */
-static bool
-compose_differing(const struct repl_batch *batch, struct writer *out)
+/* Many patches of one key may follow each other, and the leader needs to send the key only once. */
+void
+compare_ask_for(struct replication *repl, struct repl_peer *peer, const struct repl_batch *batch, uint8_t states,
+    uint8_t flags)
 {
+	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	struct reader in = reader_of(batch->bytes, batch->len);
+	struct repl_record record = { .kind = REPL_DIFFERS };
+	struct view last = { 0 };
 	struct change change;
 
-	while (change_next(&in, &change))
-		if (change.state != 0)
-			change_compose(out,
-			    &(struct change){ .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key });
-	return !out->failed;
+	if (peer->compare.differs)
+		return;
+	while (change_next(&in, &change)) {
+		if (change.kind == CHANGE_OUTCOME || !(change.state & states) || view_equal(change.key, last))
+			continue;
+		change_compose(&out, &(struct change){ .kind = CHANGE_DELETE, .slot = change.slot, .key = change.key });
+		last = change.key;
+	}
+	record.body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch));
+	peer->compare.differs = repl_batch_take(repl, &record);
+	peer->compare.differs_flags = flags;
 }
 
 void
 compare_on_applied(struct replication *repl, struct repl_peer *peer, struct repl_batch *batch)
 {
-	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX);
-	struct repl_record record = { .kind = REPL_DIFFERS };
-
-	if (batch->differ > 0 && !peer->compare.differs && compose_differing(batch, &out)) {
-		record.body = view_of(repl->scratch, (uint32_t)(out.at - repl->scratch));
-		peer->compare.differs = repl_batch_take(repl, &record);
-	}
+	if (batch->differ > 0)
+		compare_ask_for(repl, peer, batch, UINT8_MAX, 0);
 	repl_batch_give(repl, batch);
 }
 
@@ -166,7 +171,10 @@ compare_on_record(struct replication *repl, struct repl_peer *peer, const struct
 
 	if (count == 0)
 		return;
-	if (record->kind == REPL_DIFFERS) {
+	if (record->kind == REPL_DIFFERS && (record->flags & REPL_NO_BASE)) {
+		repl->counters.misfits_resent += count;
+		takeover_queue_restage(repl, record);
+	} else if (record->kind == REPL_DIFFERS) {
 		repl->counters.differences += count;
 		repl->counters.last_differing = peer->id;
 		takeover_queue_restage(repl, record);
@@ -181,7 +189,8 @@ bool
 compare_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
 {
 	const struct repl_compare *compare = &peer->compare;
-	struct repl_record record = { .kind = compare->differs ? REPL_DIFFERS : REPL_HELD, .epoch = repl->epoch };
+	struct repl_record record = { .kind = compare->differs ? REPL_DIFFERS : REPL_HELD, .epoch = repl->epoch,
+		.flags = compare->differs ? compare->differs_flags : 0 };
 
 	if (compare->differs)
 		record.body = view_of(compare->differs->bytes, compare->differs->len);

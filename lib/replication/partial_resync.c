@@ -65,8 +65,7 @@ partial_record_change(struct replication *repl, const struct change *change)
 		partial_forget(repl, &flushed);
 		return;
 	}
-	if ((change->kind != CHANGE_SET && change->kind != CHANGE_DELETE) ||
-	    !slot_set_has(&repl->recorded, change->slot))
+	if (!change_is_write(change->kind) || !slot_set_has(&repl->recorded, change->slot))
 		return;
 	backlog_add(&repl->backlog, change->slot, change->key);
 	if (repl->backlog.first > repl->recorded_from)

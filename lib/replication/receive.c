@@ -89,6 +89,19 @@ notes_add(struct replication *repl, struct notes *notes, uint16_t slot, uint64_t
 	notes->slots[notes->count++] = slot;
 }
 
+static void
+weigh_change(struct replication *repl, struct repl_batch *batch, const struct change *change)
+{
+	if (!change_is_store(change->kind))
+		return;
+	batch->items++;
+	batch->item_bytes += change_stored_len(change);
+	if (change->kind != CHANGE_PATCH)
+		return;
+	batch->weight += change_stored_len(change);
+	repl->counters.patches_in++;
+}
+
 bool
 receive_assign_workers(struct replication *repl, const struct repl_peer *peer, struct repl_batch *batch)
 {
@@ -97,14 +110,14 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 	struct change change;
 
 	batch->lacks_flushes = true;
+	batch->weight = batch->len;
 	while (change_next(&in, &change)) {
 		batch->lacks_flushes &= !change_is_flush(change.kind);
 		if (peer && change_is_flush(change.kind))
 			flushes_restrict(&change, &peer->led);
 		if (repl->recording)
 			partial_record_change(repl, &change);
-		batch->items += change.kind == CHANGE_SET;
-		batch->item_bytes += change.kind == CHANGE_SET ? change.value.len : 0;
+		weigh_change(repl, batch, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
 		if (!change_is_flush(change.kind) && !batch->compares && batch->position != 0)
 			notes_add(repl, &notes, change.slot, batch->position);
@@ -142,7 +155,7 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 		mail->job.is_takeover = batch->is_takeover;
 		mail->job.more = later >> __builtin_ctz(batch->workers) & 1;
 		batch->out++;
-		repl->fullness.applying[__builtin_ctz(batch->workers)] += kind == REPL_JOB_APPLY ? batch->len : 0;
+		repl->fullness.applying[__builtin_ctz(batch->workers)] += kind == REPL_JOB_APPLY ? batch->weight : 0;
 		repl_mail_send(repl, mail, (uint32_t)__builtin_ctz(batch->workers));
 		batch->workers &= batch->workers - 1;
 	}
@@ -157,11 +170,15 @@ acknowledge_applied(struct replication *repl, struct repl_peer *peer, uint32_t s
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 
+	if (repl->lacks_base)
+		return;
 	while (inflow->line.first && inflow->line.first->workers == 0 && inflow->line.first->out == 0) {
 		struct repl_batch *batch = repl_list_take(&inflow->line);
 
 		inflow->applied = batch->message;
 		peer->acks_due |= 1u << stream;
+		if (batch->misfits & PATCH_WANTED)
+			compare_ask_for(repl, peer, batch, PATCH_WANTED, REPL_NO_BASE);
 		if (batch->compares)
 			compare_on_applied(repl, peer, batch);
 		else
@@ -207,7 +224,9 @@ void
 receive_on_applied(struct replication *repl, struct repl_mail *mail)
 {
 	CHECK(mail->batch->out > 0);
-	repl->fullness.applying[mail->mail.to] -= mail->job.changes.len;
+	repl->fullness.applying[mail->mail.to] -= mail->batch->weight;
+	if (mail->job.misfits != 0)
+		patches_on_misfits(repl, mail);
 	mail->batch->differ += mail->job.keys;
 	mail->batch->out--; /* the next tick acknowledges it */
 	repl_mail_give(repl, mail);
@@ -346,7 +365,7 @@ take_message(struct replication *repl, struct repl_peer *peer, const struct repl
 static bool
 may_follow(const struct replication *repl, const struct repl_record *record)
 {
-	return repl->replicated && repl->named && !repl->log_failed &&
+	return repl->replicated && repl->named && !repl->log_failed && !repl->lacks_base &&
 	    (record->epoch == repl->epoch || MUTATED(&repl->config, OLD_LEADER_FOLLOWED));
 }
 

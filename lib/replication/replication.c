@@ -207,7 +207,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
 	peer->sealing = peer->sealed = 0;
 	peer->acks_due = 0;
-	peer->takes_large = false;
+	peer->takes_large = peer->takes_patches = false;
 }
 
 /* Returns the peer with this id, which is added if necessary. NULL: there is no room. */
@@ -380,6 +380,7 @@ classify_slots(struct replication *repl, uint16_t self, bool follows)
 		classify_unreplicated(repl);
 	repl->any_frozen = slot_set_any(&repl->frozen);
 	repl->any_no_data = slot_set_any(&repl->no_data);
+	repl->lacks_base &= repl->any_no_data;
 	repl->any_pending = slot_set_any(&repl->pending);
 	repl->own_changes++;
 }

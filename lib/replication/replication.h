@@ -203,6 +203,8 @@ struct replication_counters {
 	uint64_t takeovers, restaged;      /* restaged: lists of keys that this node has staged again */
 	uint64_t resyncs, resyncs_done, resyncs_aborted, malformed;
 	uint64_t compared, differences;    /* keys of replicas */
+	uint64_t patches_in, misfits;      /* that this node has received; those of them that did not fit */
+	uint64_t misfits_resent;           /* keys that replicas have asked for because of that */
 	uint64_t last_differing;           /* the id of the replica that has reported a difference last */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t resyncs_partial;          /* those of resyncs_done that were partial */
@@ -223,6 +225,7 @@ struct replication {
 	bool cannot_lead;       /* set by the caller: this node may never get a lease, so it must refuse them too */
 	bool log_failed;        /* its log cannot be written */
 	bool withdraws;         /* this node must not stay in sync, because of its disk */
+	bool lacks_base;        /* a patch of a protected key did not fit, so this node follows no leader (patches.c) */
 	bool paused;            /* set by the caller: resyncs send no items for now */
 	bool settled;           /* no worker is still in a round that began under an older table */
 	bool cleared;           /* no old items are left in `vacated` */

@@ -25,6 +25,8 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 		stream->safe = repl->commit[worker];
 	repl->encoded.peer = NULL;
 	stream->run = ++repl->run;
+	if (!MUTATED(&repl->config, PATCHES_REPEATED))
+		stream->whole_upto = store_submitted(repl->config.store, worker);
 	stream->next = stream->safe + 1;
 	stream->message = stream->acked = stream->received = stream->bytes_out = stream->group_bytes =
 	    stream->pages_out = stream->page_pace.bytes_out = 0;
@@ -173,13 +175,13 @@ concerns_peer(const struct repl_peer *peer, const struct store_change *change)
  * them. Returns false if there is no room.
  */
 static bool
-compose_write(const struct store_change *write, struct writer *out)
+compose_write(const struct store_change *write, bool may_patch, struct writer *out)
 {
 	uint32_t len = write->outcome ? CHANGE_OUTCOME_LEN : 0;
 	struct change change;
 
 	if (write->kind != CHANGE_OUTCOME) {
-		change = staged_change_of(write);
+		change = staged_change_of(write, may_patch);
 		len += change_len(&change);
 	} else if (write->item) {
 		change = (struct change){ .kind = CHANGE_REPLY, .slot = write->slot, .value = item_value(write->item) };
@@ -215,6 +217,8 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 	/* The end of a long group gets a message of its own. */
 	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : target_len(stream));
 	uint64_t number = stream->next, cut = 0; /* cut: the number after the last change with a key, or 0 */
+	const uint64_t patches_from = patches_first(repl, peer, worker);
+	uint64_t weight = 0;
 	uint8_t *cut_at = NULL;
 
 	for (; number <= upto; number++) {
@@ -225,7 +229,8 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 		if (!concerns_peer(peer, &write) || groups_is_void(repl, worker, number, &write))
 			continue;
 		joined = groups_is_joined(repl, worker, number, &write);
-		if ((out->at > enough && !joined) || !compose_write(&write, out)) {
+		if (((out->at > enough || weight > REPL_MESSAGE_WEIGHT) && !joined) ||
+		    !compose_write(&write, number >= patches_from, out)) {
 			*more = joined && (peer->takes_large || stream->group_bytes < REPL_GROUP_BYTES || cut == 0);
 			if (!joined || *more)
 				break;
@@ -237,6 +242,7 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 			cut = number + 1;
 			cut_at = out->at;
 		}
+		weight += write.recipe ? write.item->value_len : 0;
 	}
 	return number;
 }
@@ -352,6 +358,8 @@ send_can_share(const struct replication *repl, const struct repl_peer *peer)
 	return encoded->peer && stream->next == encoded->from && is_plain(peer, stream) && is_open(peer, stream) &&
 	    !is_page_next(stream) && encoded->next - 1 <= send_limit(repl, stream, encoded->worker) &&
 	    (encoded->len <= target_len(stream) || encoded->target_len <= target_len(stream)) &&
+	    (encoded->patches_from == patches_first(repl, peer, encoded->worker) ||
+	    MUTATED(&repl->config, PATCHES_SHARED)) &&
 	    memcmp(&peer->wanted, &encoded->peer->wanted, sizeof peer->wanted) == 0;
 }
 
@@ -373,7 +381,7 @@ next_changes(struct replication *repl, const struct repl_peer *peer, uint32_t wo
 			baseline_number_writes(repl, peer, worker, next, &out);
 		*encoded = (struct repl_encoded){ .bytes = encoded->bytes, .from = stream->next, .next = next,
 			.worker = worker, .len = (uint32_t)(out.at - encoded->bytes),
-			.target_len = target_len(stream) };
+			.target_len = target_len(stream), .patches_from = patches_first(repl, peer, worker) };
 		if (encoded->len > 0 && is_plain(peer, stream) && !repl->posting.more)
 			encoded->peer = peer;
 	}

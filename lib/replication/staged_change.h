@@ -11,7 +11,7 @@
 
 /* The write must have an item. The result's views live until the write is committed. */
 static inline struct change
-staged_change_of(const struct store_change *write)
+staged_change_of(const struct store_change *write, bool may_patch)
 {
 	struct change change = { .kind = write->kind, .slot = write->slot, .version = write->item->version,
 		.key = item_key(write->item), .scope = write->scope };
@@ -25,6 +25,10 @@ staged_change_of(const struct store_change *write)
 	change.state = item_state(write->item);
 	change.cas = item_own_cas(write->item);
 	change.heat = item_heat(write->item);
+	if (may_patch && write->recipe) {
+		change.kind = CHANGE_PATCH;
+		change.recipe = write->recipe;
+	}
 	return change;
 }
 

@@ -6,6 +6,7 @@
  *   post.c                        chooses the next message for the link
  *   send.c, receive.c             the two ends of a stream of changes; commit points
  *   groups.c                      changes that a replica applies atomically
+ *   patches.c                     which replicas get patches, and those that do not fit
  *   working.c                     keeps a replica that works on a large group from being silent
  *   takeover.c                    a new leader, and keys in doubt (takeover.h)
  *   orphans.c, flushes.c          keep the lists of keys and flushes in doubt short
@@ -147,6 +148,15 @@ void groups_tail_staged(struct replication *repl, uint32_t worker, uint64_t writ
 /* The last batch of the group that begins with `first`. NULL: it has not arrived, or there are too few free mails. */
 struct repl_batch *groups_last_batch(const struct replication *repl, struct repl_batch *first);
 
+/* patches.c */
+
+/* As the leader: the first change of the stream's next message that may be a patch. UINT64_MAX: none may. */
+uint64_t patches_first(const struct replication *repl, const struct repl_peer *peer, uint32_t worker);
+/* As a replica: REPL_PATCHES, or 0. */
+uint8_t patches_ack_flags(const struct replication *repl);
+/* An APPLY job has returned with misfits. */
+void patches_on_misfits(struct replication *repl, const struct repl_mail *mail);
+
 /* working.c */
 
 /* As a replica: tells the leaders that wait here of this node's progress. */
@@ -230,6 +240,9 @@ uint64_t compare_deadline(const struct replication *repl);
 void compare_on_read(struct replication *repl, struct repl_mail *mail);
 /* The replica's workers have compared a batch of the leader's digests. */
 void compare_on_applied(struct replication *repl, struct repl_peer *peer, struct repl_batch *batch);
+/* Asks the leader for the keys of a batch whose state has one of these bits, unless another list waits to be sent. */
+void compare_ask_for(struct replication *repl, struct repl_peer *peer, const struct repl_batch *batch, uint8_t states,
+    uint8_t flags);
 /* Handles REPL_HELD and REPL_DIFFERS. */
 void compare_on_record(struct replication *repl, struct repl_peer *peer, const struct repl_record *record);
 bool compare_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post);

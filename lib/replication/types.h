@@ -20,6 +20,7 @@
 enum {
 	REPL_WINDOW = 64,              /* unacknowledged messages of a stream */
 	REPL_MESSAGE_LEN = 128 << 10,  /* of a message with several changes; a single change may be longer */
+	REPL_MESSAGE_WEIGHT = 1 << 20, /* the same for the values that its patches make a replica allocate */
 	REPL_GROUP_BYTES = 8 << 20,    /* a replica without REPL_LARGE gets a longer group (groups.c) in parts */
 	REPL_GROUP_WINDOW = 4 << 20,   /* bytes of a group that are on their way to a replica */
 	REPL_EARLY_MAX = 64,           /* messages of a stream that are buffered because they arrived out of order */
@@ -65,6 +66,7 @@ struct repl_stream {
 	uint64_t message, acked;   /* the last message sent; the last one applied, or received within a group */
 	uint64_t received;         /* the last message that the replica has, applied or not */
 	uint64_t safe;             /* the replica has all changes up to this one that concern it */
+	uint64_t whole_upto;       /* changes up to this one are sent without patches (patches.c) */
 	uint64_t commit_sent;      /* the last commit point sent to the replica */
 	uint64_t retry_since_ns;   /* the last acknowledgement, or the latest transmission of the oldest message */
 	uint64_t waiting_since_ns; /* the same, but its first transmission; decides when the replica is silent */
@@ -93,6 +95,7 @@ struct repl_encoded {
 	const struct repl_peer *peer; /* it was composed for this one; NULL: there is none */
 	uint8_t *bytes;               /* room for one message */
 	uint64_t from, next;          /* its first change, and the one after its last */
+	uint64_t patches_from;        /* patches_first() */
 	uint32_t worker, len;
 	uint32_t target_len;          /* it ends with the first group that goes beyond this length */
 	uint16_t offered;             /* the peers before this index have had their chance to get it */
@@ -133,7 +136,10 @@ struct repl_batch {
 	bool lacks_flushes;       /* it is known to have none */
 	bool is_compacted;        /* orphans_compact() has passed it under this table */
 	bool is_apart;            /* its memory is malloc's, and not a block */
-	uint32_t items, item_bytes; /* its SETs, and their values */
+	uint8_t misfits;          /* as in struct repl_job */
+	uint32_t items;           /* its SETs and patches */
+	uint64_t item_bytes;      /* their values */
+	uint64_t weight;          /* `len`, and the values that its patches make */
 	uint32_t differ;          /* compared keys that differ */
 	uint32_t len, size;       /* of `bytes`; of the whole block */
 	struct slot_set *flushed; /* the slots in which its flushes are staged again */
@@ -248,6 +254,7 @@ struct repl_compare {
 	struct repl_mail *read;     /* the job that lists keys for REPL_HELD */
 	bool read_done;
 	struct repl_batch *differs; /* keys for REPL_DIFFERS, or NULL */
+	uint8_t differs_flags;      /* of that message */
 };
 
 enum repair_state { REPAIR_FREE = 0, REPAIR_DUE, REPAIR_ASKED, REPAIR_STORING, REPAIR_DONE };
@@ -274,6 +281,7 @@ struct repl_peer {
 	bool synced;            /* it is in sync in some slots that this node leads */
 	bool leads;             /* it leads slots in which this node is complete or was the leader */
 	bool takes_large;       /* REPL_LARGE */
+	bool takes_patches;     /* REPL_PATCHES */
 	bool needs_resync;      /* it is out of sync, or returning, in some slots that this node leads */
 	struct slot_set led;    /* the slots that it leads */
 	struct slot_set wanted; /* it gets this node's changes in these slots */

@@ -43,35 +43,66 @@ apply_copy_of(const struct now *now, const struct repl_job *job, const struct ch
 		.heat = change->heat };
 }
 
-void
+/*
+ * A shard that has evicted pages usually lacks their whole collection, which one more page would not bring back.
+ * wanted.h fetches the popular ones.
+ */
+static ON_WORKER uint8_t
+drop_misfit(struct serve *serve, const struct now *now, const struct change *change, const struct store_copy *copy)
+{
+	const bool is_gone = change->version < apply_hidden_below(serve, now, change) ||
+	    (copy->expiry_ms != 0 && copy->expiry_ms <= now->wall_ms);
+	const bool is_futile = key_is_page(copy->key) && shard_has_lost(serve->shard) &&
+	    !shard_now(serve->shard, now, copy->key, copy->digest);
+
+	if (!MUTATED(&serve->config, MISFIT_KEEPS_VALUE))
+		shard_apply_delete(serve->shard, copy->key, copy->digest, copy->version);
+	if (is_gone)
+		return PATCH_DROPPED;
+	if (shard_is_protected(serve->shard, copy->expiry_ms))
+		return PATCH_DROPPED | PATCH_LOST;
+	shard_inherit_evictions(serve->shard);
+	return is_futile ? PATCH_DROPPED : PATCH_DROPPED | PATCH_WANTED;
+}
+
+static ON_WORKER uint8_t
+apply_write(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change,
+    uint64_t digest)
+{
+	const struct store_copy copy = apply_copy_of(now, job, change, digest);
+
+	if (change->kind == CHANGE_SET)
+		shard_apply(serve->shard, now, &copy);
+	else if (change->kind != CHANGE_PATCH)
+		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
+	else if (!shard_apply_patch(serve->shard, now, &copy))
+		return drop_misfit(serve, now, change, &copy);
+	return 0;
+}
+
+static ON_WORKER void
+apply_outcome(struct serve *serve, const struct now *now, const struct change *change)
+{
+	const struct outcome outcome = change_outcome(change);
+
+	once_learn(serve->once, now, change->slot, &outcome);
+	if (change->value.len > 0)
+		replies_put(serve->replies, outcome.client, outcome.sequence, outcome.number, change->value);
+}
+
+uint8_t
 apply_change(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change,
     uint64_t digest)
 {
-	struct store_copy copy;
-
-	if (change->kind == CHANGE_FLUSH_LATER) {
+	if (change->kind == CHANGE_FLUSH_LATER)
 		apply_deadline(serve, now, job, change);
-		return;
-	}
-	if (change->kind == CHANGE_FLUSH_SLOTS) {
+	else if (change->kind == CHANGE_FLUSH_SLOTS)
 		apply_flush(serve, change);
-		return;
-	}
-	if (!apply_is_own(serve, change) && !change_is_floor(change))
-		return;
-	if (change->kind == CHANGE_OUTCOME) {
-		const struct outcome outcome = change_outcome(change);
-
-		once_learn(serve->once, now, change->slot, &outcome);
-		if (change->value.len > 0)
-			replies_put(serve->replies, outcome.client, outcome.sequence, outcome.number, change->value);
-		return;
-	}
-	copy = apply_copy_of(now, job, change, digest);
-	if (change->kind == CHANGE_SET)
-		shard_apply(serve->shard, now, &copy);
-	else
-		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);
+	else if (change->kind != CHANGE_OUTCOME)
+		return apply_is_own(serve, change) ? apply_write(serve, now, job, change, digest) : 0;
+	else if (apply_is_own(serve, change) || change_is_floor(change))
+		apply_outcome(serve, now, change);
+	return 0;
 }
 
 bool
@@ -109,7 +140,7 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 			const struct outcome outcome = change_outcome(change);
 
 			once_prefetch(serve->once, outcome.client, outcome.sequence);
-		} else if (change->kind == CHANGE_SET || change->kind == CHANGE_DELETE) {
+		} else if (change_is_write(change->kind)) {
 			*digest = store_digest(serve->config.store, change->key);
 			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
 			shard_prefetch_apply(serve->shard, *digest, change->slot);

@@ -18,19 +18,19 @@ static ON_WORKER void
 prepare_change(struct serve *serve, const struct now *now, const struct serve_load *load, struct change *change,
     uint64_t digest)
 {
-	uint64_t bytes = item_size(change->key.len, change->value.len) + ITEM_EXTRA_SIZE;
+	uint64_t bytes = item_size(change->key.len, change_stored_len(change)) + ITEM_EXTRA_SIZE;
 
-	if (change->kind == CHANGE_SET && is_gone(serve, now, load, change))
+	if (change_is_store(change->kind) && is_gone(serve, now, load, change))
 		change->kind = CHANGE_DELETE;
 	else if (!load->is_serving && change_is_eviction(change))
 		shard_load_eviction(serve->shard, &(struct eviction){ change->key, change->version, change->heat },
 		    digest);
 	if (!load->is_serving)
-		shard_load_room(serve->shard, now, change->kind == CHANGE_SET ? bytes : 0);
+		shard_load_room(serve->shard, now, change_is_store(change->kind) ? bytes : 0);
 }
 
 static ON_WORKER void
-load_changes(struct serve *serve, const struct now *now, const struct serve_load *load)
+load_changes(struct serve *serve, const struct now *now, struct serve_load *load)
 {
 	struct reader in = reader_of(load->changes.data, load->changes.len);
 	struct repl_job job = { .leader_ms = now->wall_ms };
@@ -39,9 +39,12 @@ load_changes(struct serve *serve, const struct now *now, const struct serve_load
 	do {
 		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {
-			if (serve_owner(serve, batch.changes[i].slot) == serve->config.worker)
-				prepare_change(serve, now, load, &batch.changes[i], batch.digests[i]);
-			apply_change(serve, now, &job, &batch.changes[i], batch.digests[i]);
+			struct change *change = &batch.changes[i];
+
+			if (serve_owner(serve, change->slot) == serve->config.worker)
+				prepare_change(serve, now, load, change, batch.digests[i]);
+			if (apply_change(serve, now, &job, change, batch.digests[i]) & PATCH_LOST)
+				load->lacks_base |= change->state & PATCH_NEEDS_BASE;
 		}
 	} while (batch.count == APPLY_BATCH);
 }

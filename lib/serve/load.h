@@ -15,6 +15,7 @@ struct serve_load {
 	uint32_t clear_position;
 	bool expiries_passed; /* items with an expiry have expired */
 	bool is_serving;      /* the worker has clients, so it cannot wait for room as in store/load.h */
+	bool lacks_base;      /* result: a protected key is missing, because its patch did not fit as it had to */
 };
 
 /*

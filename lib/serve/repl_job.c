@@ -87,7 +87,7 @@ compare_key(struct serve *serve, const struct now *now, struct repl_job *job, co
 		same = digest_of(item) == change->version;
 	if (same)
 		return;
-	change_set_differs(change);
+	change_set_state(change, 1);
 	job->keys++;
 }
 
@@ -171,15 +171,22 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
 }
 
-/* The shard raises a version that its own fence would hide (shard_apply). The log must get that one. */
+/*
+ * The log must get what the shard has done: a patch may not fit, and the shard raises a version that its own fence
+ * would hide (shard_apply).
+ */
 static ON_WORKER void
-apply_for_log(struct serve *serve, const struct now *now, const struct repl_job *job, const struct change *change,
+apply_and_note(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change,
     uint64_t digest)
 {
+	const uint8_t misfit = apply_change(serve, now, job, change, digest);
 	const struct item *item;
 
-	apply_change(serve, now, job, change, digest);
-	if (change->version >= apply_hidden_below(serve, now, change) || !apply_is_own(serve, change))
+	job->misfits |= misfit;
+	if (misfit != 0)
+		change_set_state(change, misfit);
+	if (!serve_has_journal(serve) || !change_is_store(change->kind) ||
+	    change->version >= apply_hidden_below(serve, now, change) || !apply_is_own(serve, change))
 		return;
 	item = shard_now(serve->shard, now, change->key, digest);
 	if (item)
@@ -191,7 +198,6 @@ static ON_WORKER void
 apply_changes(struct serve *serve, const struct now *now, struct repl_job *job, uint32_t most)
 {
 	struct reader in = reader_of(job->changes.data, job->changes.len);
-	const bool journals = serve_has_journal(serve);
 	struct outcome outcome = { 0 };
 	struct apply_batch batch;
 	uint32_t count = 0;
@@ -205,10 +211,8 @@ apply_changes(struct serve *serve, const struct now *now, struct repl_job *job, 
 
 			keep_previous(serve, now, &outcome, change);
 			outcome = change->kind == CHANGE_OUTCOME ? change_outcome(change) : (struct outcome){ 0 };
-			if (journals && change->kind == CHANGE_SET)
-				apply_for_log(serve, now, job, change, batch.digests[i]);
-			else if (change->kind != CHANGE_COMPARE)
-				apply_change(serve, now, job, change, batch.digests[i]);
+			if (change->kind != CHANGE_COMPARE)
+				apply_and_note(serve, now, job, change, batch.digests[i]);
 			else if (apply_is_own(serve, change))
 				compare_key(serve, now, job, change);
 		}

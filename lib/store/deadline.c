@@ -255,7 +255,7 @@ deadline_expire(struct store *store, const struct now *now, const struct slot_se
 
 	if (all->node_ms != 0 && all->node_ms <= now->wall_ms)
 		expire_node(all, fence, led);
-	below = store_next_fence(store);
+	below = store_choose_flush(store);
 	next_ms = all->node_ms;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
 		struct slot_deadline *own = find_deadline(all, fence, slot);

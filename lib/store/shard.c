@@ -12,7 +12,7 @@
 #include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
-#include "store/staged.h"
+#include "store/staged_patch.h"
 #include "store/wanted.h"
 #include "store/write_set.h"
 
@@ -540,6 +540,8 @@ put(struct shard *shard, const struct now *now, struct item *item, uint64_t dige
 		done = insert(shard, item, digest, keeps, 0, &position);
 	} else if (retire_has_room(&shard->retired)) {
 		done = replace(shard, position, old, item, digest, keeps);
+		if (__builtin_expect(shard->staging != NULL, 0) && done && staged_may_patch(item))
+			staged_patch(shard, now);
 	}
 	if (!done)
 		return false;
@@ -693,19 +695,20 @@ version_of(struct shard *shard, const struct now *now, const struct store_copy *
 }
 
 static ON_WORKER enum store_result
-take_for_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item **item)
+take_for_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, uint32_t len,
+    struct item **item)
 {
 	enum store_result result;
 
 	shard->protection.overdraws = shard_protects(shard, copy->expiry_ms) ||
-	    (arena_active(shard->arena) + 2 * (item_size(copy->key.len, copy->value.len) + ITEM_EXTRA_SIZE) >
-	    shard_arena_limit(shard) && wanted_may_overdraw(shard, copy));
+	    (arena_active(shard->arena) + 2 * (item_size(copy->key.len, len) + ITEM_EXTRA_SIZE) >
+	    shard_arena_limit(shard) && wanted_may_overdraw(shard, copy, len));
 	if (copy->cas != 0)
-		result = shard_take_extra(shard, now, copy->key, copy->value.len, copy->cas, item);
+		result = shard_take_extra(shard, now, copy->key, len, copy->cas, item);
 	else if (copy->expiry_ms != 0 || copy->client_flags != 0)
-		result = shard_take(shard, now, copy->key, copy->value.len, item);
+		result = shard_take(shard, now, copy->key, len, item);
 	else
-		result = shard_take_plain(shard, now, copy->key, copy->value.len, item);
+		result = shard_take_plain(shard, now, copy->key, len, item);
 	shard->protection.overdraws = false;
 	return result;
 }
@@ -730,17 +733,20 @@ refuse_copy(struct shard *shard, const struct store_copy *copy)
 	return false;
 }
 
-bool
-shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
+/* `base`: the copy's value is a patch that fits this item. Eviction may retire the item, but cannot free it yet. */
+static inline ON_WORKER bool
+store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base)
 {
 	struct item *item;
 	uint32_t position;
 
 	if (__builtin_expect(shard->hold != NULL, 0))
 		hold_note_change(shard->hold, copy->key);
-	if (take_for_copy(shard, now, copy, &item) != STORE_OK)
+	if (take_for_copy(shard, now, copy, base ? patch_result_len(copy->value) : copy->value.len, &item) != STORE_OK)
 		return refuse_copy(shard, copy);
-	if (copy->value.len > 0)
+	if (base)
+		patch_apply(copy->value, item_value(base), item_value_room(item));
+	else if (copy->value.len > 0)
 		memcpy(item_value_room(item), copy->value.data, copy->value.len);
 	item_set_client_flags(item, copy->client_flags);
 	item_set_expiry_ms(item, copy->expiry_ms);
@@ -759,6 +765,29 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 		expiry_put(&shard->expiry, position, copy->expiry_ms, now->wall_ms);
 	figure_add(&shard->total_items, 1);
 	return true;
+}
+
+bool
+shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
+{
+	return store_copy(shard, now, copy, NULL);
+}
+
+bool
+shard_apply_patch(struct shard *shard, const struct now *now, const struct store_copy *copy)
+{
+	const struct item *base = shard_now(shard, now, copy->key, copy->digest);
+
+	if (!base || !patch_fits(copy->value, item_value(base)))
+		return false;
+	store_copy(shard, now, copy, base);
+	return true;
+}
+
+bool
+shard_is_protected(const struct shard *shard, uint64_t expiry_ms)
+{
+	return shard_protects(shard, expiry_ms);
 }
 
 bool

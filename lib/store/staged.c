@@ -39,18 +39,35 @@ newest_of_key(const struct staged *staged, uint64_t digest, struct view key)
 	return NULL;
 }
 
-/* The same for the key at a position. */
-static struct staged_write *
-newest_at(const struct staged *staged, uint32_t position)
+/* The same for the key at a position, among the writes of its chain from number `at` down. */
+static inline struct staged_write *
+newest_from(const struct staged *staged, uint32_t position, uint64_t at)
 {
 	struct staged_write *write;
 
-	for (uint64_t at = *staged_position_head(staged, position); at > staged->gone; at = write->older_by_position) {
+	for (; at > staged->gone; at = write->older_by_position) {
 		write = staged_write_at(staged, at);
 		if (!write->ended && write->position == position)
 			return write;
 	}
 	return NULL;
+}
+
+static struct staged_write *
+newest_at(const struct staged *staged, uint32_t position)
+{
+	return newest_from(staged, position, *staged_position_head(staged, position));
+}
+
+/* A version that supersede_write() has dropped is passed over, as nobody gets it. */
+const struct item *
+staged_replaced(const struct shard *shard)
+{
+	const struct staged_write *last = staged_write_at(shard->staging, shard->staging->put);
+	const struct staged_write *write = newest_from(shard->staging, last->position, last->older_by_position);
+	const struct item *item = write ? write->item : keymap_at(shard->map, last->position);
+
+	return (write && write->removes) || item == &keymap_nothing ? NULL : item;
 }
 
 bool
@@ -604,5 +621,6 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
 		.kind = write->kind, .joined = write->joined,
 		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,
-		.outcome = write->numbered ? staged_outcome_at(staged, number) : NULL };
+		.outcome = write->numbered ? staged_outcome_at(staged, number) : NULL,
+		.recipe = write->patched ? staged_recipe_at(staged, number) : NULL };
 }

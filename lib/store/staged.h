@@ -18,7 +18,7 @@
  * Keys that another node leads now: the new leader's changes replace the writes still staged here (staged_forget).
  * Threads: the owner. Any thread reads `committed`, and the core also reads the writes.
  * Memory: 128 bytes for each write that may be staged (staged_ring.h). Only numbered writes touch the 48 bytes for the
- *   outcome.
+ *   outcome. A write with a patch (staged_patch.h) touches 64 bytes more, outside the budget.
  * Invariants:
  *   1. A write's number determines its index in the ring.
  *   2. The table has a position for every key with a staged write that is not `ended`.
@@ -58,6 +58,7 @@ struct staged_write {
 	bool numbered;              /* its outcome is stored in `outcomes` */
 	bool joined;                /* it belongs to the same group as the previous write */
 	bool superseded;            /* its item is counted in shard.superseded_bytes */
+	bool patched;               /* its recipe is stored in `recipes` */
 };
 
 /* The last write for the low bits of a digest, and of a position. */
@@ -92,6 +93,8 @@ uint64_t staged_bytes(const struct staged *staged);
 
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
+/* The item that the last write has replaced, which stays until that write's commit. NULL: the key had none. */
+const struct item *staged_replaced(const struct shard *shard);
 /* The digest of the key at a position that holds `keymap_nothing`. */
 uint64_t staged_digest_at(const struct staged *staged, uint32_t position);
 /* A key has moved to another position of the table. Its staged writes, if it has any, follow. */

@@ -9,6 +9,7 @@
 #ifndef STORE_STAGED_RING_H
 #define STORE_STAGED_RING_H
 
+#include "base/patch.h"
 #include "store/staged.h"
 
 enum { STAGED_CHUNK_WRITES = 256 };
@@ -16,6 +17,7 @@ enum { STAGED_CHUNK_WRITES = 256 };
 struct staged_chunk {
 	struct staged_write writes[STAGED_CHUNK_WRITES];
 	struct outcome outcomes[STAGED_CHUNK_WRITES]; /* same index */
+	struct patch_recipe recipes[STAGED_CHUNK_WRITES];
 };
 
 static inline struct staged_chunk *
@@ -34,6 +36,12 @@ static inline struct outcome *
 staged_outcome_at(const struct staged *staged, uint64_t number)
 {
 	return &staged_chunk_of(staged, number)->outcomes[number % STAGED_CHUNK_WRITES];
+}
+
+static inline struct patch_recipe *
+staged_recipe_at(const struct staged *staged, uint64_t number)
+{
+	return &staged_chunk_of(staged, number)->recipes[number % STAGED_CHUNK_WRITES];
 }
 
 static inline uint64_t *

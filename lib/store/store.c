@@ -290,12 +290,27 @@ since_epoch(uint64_t wall_ms)
 	return wall_ms > VERSION_EPOCH_MS ? wall_ms - VERSION_EPOCH_MS : 0;
 }
 
+/* A write that the flush's version will not cover must be able to see that flush coming (staged_patch.c). */
+static void
+begin_choosing(struct store *store)
+{
+	__atomic_fetch_add(&store->fence->choosing, 1, __ATOMIC_SEQ_CST);
+	__atomic_thread_fence(__ATOMIC_SEQ_CST);
+}
+
+static void
+end_choosing(struct store *store)
+{
+	__atomic_fetch_sub(&store->fence->choosing, 1, __ATOMIC_RELEASE);
+}
+
 void
 store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 {
 	uint64_t last = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE);
 	uint64_t from = since_epoch(now->wall_ms), before = from;
 
+	begin_choosing(store);
 	if (when_ms > now->wall_ms)
 		from = before = since_epoch(when_ms);
 	else
@@ -306,6 +321,7 @@ store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 		fence_lift(&store->flush.floor, flush_boundary_of(latest_clock(store, before)));
 	__atomic_store_n(&store->flush.word,
 	    flush_word(VERSION_EPOCH_MS + from, latest_clock(store, before) - from), __ATOMIC_RELEASE);
+	end_choosing(store);
 }
 
 bool
@@ -354,6 +370,18 @@ store_next_fence(const struct store *store)
 		clock = last > clock ? last : clock;
 	}
 	return (clock + 1) << VERSION_NODE_BITS;
+}
+
+uint64_t
+store_choose_flush(struct store *store)
+{
+	uint64_t version;
+
+	begin_choosing(store);
+	version = store_next_fence(store);
+	fence_lift(&store->fence->chosen, version);
+	end_choosing(store);
+	return version;
 }
 
 void
@@ -418,6 +446,18 @@ store_uses_streams(const struct store *store)
 }
 
 void
+store_make_patches(struct store *store, bool on)
+{
+	__atomic_store_n(&store->fence->makes_patches, on, __ATOMIC_RELAXED);
+}
+
+bool
+store_has_patches(const struct store *store)
+{
+	return __atomic_load_n(&store->fence->has_patches, __ATOMIC_RELAXED);
+}
+
+void
 store_note_stream(struct store *store)
 {
 	__atomic_store_n(&store->fence->has_streams, true, __ATOMIC_RELEASE);
@@ -443,7 +483,7 @@ bool
 store_flush_slots(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots, uint64_t version)
 {
 	if (version == 0)
-		version = store_next_fence(store);
+		version = store_choose_flush(store);
 	if (store->shards[shard].staging &&
 	    !staged_flush(&store->shards[shard], CHANGE_FLUSH_SLOTS, scope, slots, version, 0))
 		return false;

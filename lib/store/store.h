@@ -259,7 +259,12 @@ struct store_change {
 	uint8_t scope;           /* of a FLUSH */
 	bool joined;             /* it is in one group with the change before it (shard_group) */
 	const struct outcome *outcome; /* of the numbered write that made the change; NULL: it had no number. OUTCOME: that is all there is to tell */
+	const struct patch_recipe *recipe; /* SET: how the value follows from the key's previous one; or NULL */
 };
+/* Any thread. Whether staged updates of collections get patches (staged_patch.h); at first they do not. */
+void store_make_patches(struct store *store, bool on);
+/* Any thread. Whether one has got a patch. */
+bool store_has_patches(const struct store *store);
 /* Owner, right after a write: what became of it, if its client has numbered it. */
 void shard_outcome(struct shard *shard, const struct outcome *outcome) ON_WORKER;
 /* Owner. Tells replicas an outcome by itself, which is a write as any. False: there is no room. While staging is off, nothing happens. */
@@ -322,6 +327,10 @@ struct store_copy {
  * A protected item always has room (protection.h).
  */
 bool shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy) ON_WORKER;
+/* Owner. The same for a copy whose value is a patch (base/patch.h). False: it does not fit, and nothing has changed. */
+bool shard_apply_patch(struct shard *shard, const struct now *now, const struct store_copy *copy) MUST_USE ON_WORKER;
+/* Whether the shard never evicts an item with this expiry. */
+bool shard_is_protected(const struct shard *shard, uint64_t expiry_ms);
 /* Owner. Starts to load what shard_apply() reads for a key, except for the table. */
 void shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot) ON_WORKER;
 /*
@@ -352,6 +361,8 @@ void store_fence_below(struct store *store, uint8_t scope, const struct slot_set
 uint64_t store_highest_fence(const struct store *store);
 /* Any thread. A version above that of every item, fence and deadline. */
 uint64_t store_next_fence(const struct store *store);
+/* Any thread. The same, for a flush. */
+uint64_t store_choose_flush(struct store *store);
 /* Any thread. A bit for each scope that has had a fence, and for each database but 0 that has had a key. */
 uint32_t store_scopes(const struct store *store);
 /* Any thread. A slot's fence in one scope, its highest one, and a number that changes when any fence is raised. */

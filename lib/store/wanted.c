@@ -25,13 +25,13 @@ wanted_heat_of(const struct shard *shard, struct view page)
 
 /* The heat of a page that has just been written says nothing about its collection. */
 bool
-wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy)
+wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy, uint32_t value_len)
 {
 	const uint64_t limit = shard_arena_limit(shard);
 	const bool is_page = key_is_page(copy->key);
 
 	if ((!is_page && !tree_is_head(copy->client_flags, copy->value)) || shard->eviction != EVICTION_ALL ||
-	    arena_active(shard->arena) + copy->value.len > limit + limit / WANTED_OVERDRAFT_PART)
+	    arena_active(shard->arena) + value_len > limit + limit / WANTED_OVERDRAFT_PART)
 		return false;
 	return !is_page || heat_is_popular(copy->heat) || heat_is_popular(wanted_heat_of(shard, copy->key));
 }

@@ -45,7 +45,7 @@ void wanted_note_asked(struct shard *shard, const struct now *now, const struct 
 /* For lib/store. */
 
 /* Whether a copy from another owner may exceed the budget. */
-bool wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy) ON_WORKER;
+bool wanted_may_overdraw(const struct shard *shard, const struct store_copy *copy, uint32_t value_len) ON_WORKER;
 /* The collection of a head or a page in the table is popular. */
 void wanted_add(struct shard *shard, const struct item *item);
 /* Makes it an ordinary suspect. That may free the record. */

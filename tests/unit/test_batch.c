@@ -145,7 +145,7 @@ static void
 a_slow_way_does_not_alter_a_distant_date(void **state)
 {
 	static const struct { uint64_t lifetime_ms, way_ms, moved_ms; } cases[] = {
-		{ 26000, 26, 0 }, { 25999, 26, 26 }, { 1ull << 40, 60000, 0 }, { 1ull << 40, 60001, 60001 } };
+		{ 26000, 26, 0 }, { 25999, 26, 26 }, { 1ull << 40, 10000, 0 }, { 1ull << 40, 10001, 10001 } };
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -272,6 +272,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.resp_scripts_off = !config->resp_scripts;
 	node->serve.resp_database = config->resp_database;
 	node->serve.keyspace_events = config_keyspace_events(config);
+	node->store_makes_patches = compose_makes_patches(config);
 	node->serve.resp_non_atomic = (uint8_t)config->resp_non_atomic;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
 	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;

@@ -16,21 +16,27 @@ is_valid_change(const struct change *change, uint32_t key_len, uint32_t left)
 		return key_len == sizeof(struct slot_set) && left == key_len;
 	if (change->kind == CHANGE_OUTCOME)
 		return key_len == CHANGE_OUTCOME_KEY && left == key_len;
-	return key_len > 0 && (change->kind == CHANGE_SET || left == key_len);
+	return key_len > 0 && (change_is_store(change->kind) || left == key_len);
+}
+
+/* Only the receiver of a patch can check the rest. */
+static bool
+is_valid_patch(struct view patch)
+{
+	return patch.len >= PATCH_HEADER_LEN && patch_result_len(patch) <= VALUE_LEN_MAX;
 }
 
 /* Whether change_next() returns records of this kind. */
 static bool
 is_change(uint8_t kind)
 {
-	return kind == CHANGE_SET || kind == CHANGE_DELETE || kind == CHANGE_OUTCOME || kind == CHANGE_COMPARE ||
-	    change_is_flush(kind);
+	return change_is_write(kind) || kind == CHANGE_OUTCOME || kind == CHANGE_COMPARE || change_is_flush(kind);
 }
 
 static bool
 has_key(const struct change *change)
 {
-	return change->kind == CHANGE_SET || change->kind == CHANGE_DELETE || change->kind == CHANGE_COMPARE;
+	return change_is_write(change->kind) || change->kind == CHANGE_COMPARE;
 }
 
 /* Releases without pages refuse a log that has some, because this is not the key's database. */
@@ -82,6 +88,9 @@ change_next(struct reader *in, struct change *change)
 		change->value = view_of(at + CHANGE_HEADER_LEN + key_len, left - key_len);
 		if (change->kind == CHANGE_OUTCOME)
 			change->value = reply;
+		in->failed = change->kind == CHANGE_PATCH && !is_valid_patch(change->value);
+		if (in->failed)
+			return false;
 		if (!has_key(change) || (at[31] == 0 && !key_is_reserved(change->key)))
 			return true;
 		if (at[31] != 0) {
@@ -107,7 +116,7 @@ change_compose(struct writer *out, const struct change *change)
 		store_le64(at + 8, change->cas);
 		at += CHANGE_HEADER_LEN;
 	}
-	store_le32(at, CHANGE_HEADER_LEN + change->key.len + change->value.len);
+	store_le32(at, (uint32_t)(out->at - at));
 	at[4] = change->kind;
 	at[5] = change->state;
 	store_le16(at + 6, change->slot);
@@ -119,7 +128,9 @@ change_compose(struct writer *out, const struct change *change)
 	at[31] = has_key(change) ? mark_of_key(change->key) : change->scope;
 	if (change->key.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN, change->key.data, change->key.len);
-	if (change->value.len > 0)
+	if (change->recipe)
+		patch_compose(change->recipe, change->value, at + CHANGE_HEADER_LEN + change->key.len);
+	else if (change->value.len > 0)
 		memcpy(at + CHANGE_HEADER_LEN + change->key.len, change->value.data, change->value.len);
 }
 

@@ -1,8 +1,8 @@
 /*
  * change.h - wire format of a change to one item, as a leader sends it to its replicas.
  *
- * Purpose: a change has the resulting state of a key, not the operation. So applying it twice does no harm, and a
- *   replica needs to know no client protocol.
+ * Purpose: a change has the resulting state of a key, not the operation. So a replica needs to know no client
+ *   protocol, and applying a change twice does no harm. A patch is the exception, and is never sent twice.
  * Format, little-endian, one record after the other:
  *    0 u32 length of the record, these 32 bytes included
  *    4 u8 kind   5 u8 state of the item (enum item_state)   6 u16 slot
@@ -13,6 +13,7 @@
  *      or in a log 64 for a stream
  *   32 key, then the value
  * Some kinds use the fields differently:
+ *   PATCH        Like SET. The state also has the bits of enum patch_state.
  *   DELETE       In a log, state CHANGE_SOURCE_EVICTED marks an eviction. Version and heat are the item's.
  *   FLUSH_SLOTS  Items below `version` are removed in a set of slots. The key is their bitmap of 2048 bytes, and byte
  *                31 the scope. A record with no slots ends a resync; its state is CHANGE_SOURCE_EVICTED if the sender
@@ -36,6 +37,7 @@
 #include "base/change_kind.h"
 #include "base/database.h"
 #include "base/outcome.h"
+#include "base/patch.h"
 
 enum {
 	CHANGE_HEADER_LEN = 32,
@@ -47,9 +49,19 @@ enum {
 };
 enum { CHANGE_SOURCE_EVICTED = 1 };
 
+enum patch_state {
+	PATCH_NEEDS_BASE = 0x01, /* in a log: the key is protected, and the log has its previous value */
+	/* A replica's worker notes these for its core and its log. They are never sent or logged. */
+	PATCH_DROPPED = 0x02,    /* it did not fit, so the key was removed */
+	PATCH_WANTED = 0x40,     /* and the leader is to send the key again */
+	PATCH_LOST = 0x80,       /* and the key was protected */
+	PATCH_RESULTS = PATCH_DROPPED | PATCH_WANTED | PATCH_LOST,
+};
+
 struct change {
 	struct view key, value;
 	uint64_t version, expiry_ms;
+	const struct patch_recipe *recipe; /* PATCH, to compose it: if not NULL, `value` is the result */
 	uint64_t cas; /* SET: if not 0, a record of kind CAS precedes it */
 	uint32_t client_flags;
 	uint16_t slot;
@@ -69,7 +81,15 @@ change_is_eviction(const struct change *change)
 static inline uint32_t
 change_len(const struct change *change)
 {
-	return (change->cas ? 2 : 1) * CHANGE_HEADER_LEN + change->key.len + change->value.len;
+	return (change->cas ? 2 : 1) * CHANGE_HEADER_LEN + change->key.len +
+	    (change->recipe ? change->recipe->len : change->value.len);
+}
+
+/* The length of the value that a change from change_next() stores. */
+static inline uint32_t
+change_stored_len(const struct change *change)
+{
+	return change->kind == CHANGE_PATCH ? patch_result_len(change->value) : change->value.len;
 }
 
 /* Parses the next record of a known kind. Returns false at the end, or if the input is malformed (in->failed). */
@@ -80,11 +100,11 @@ void change_compose(struct writer *out, const struct change *change);
 /* Only for a log. An older replica would refuse such a record too, and so could never be in sync. */
 void changes_mark_streams(uint8_t *records, uint32_t len);
 
-/* Flags a COMPARE record as different, in the bytes that it was parsed from. */
+/* Replaces the state of a record with a key, in the bytes that it was parsed from. */
 static inline void
-change_set_differs(const struct change *change)
+change_set_state(const struct change *change, uint8_t state)
 {
-	((uint8_t *)(uintptr_t)change->key.data)[5 - CHANGE_HEADER_LEN] = 1;
+	((uint8_t *)(uintptr_t)change->key.data)[5 - CHANGE_HEADER_LEN] = state;
 }
 
 /* Replaces the version of a record with a key, likewise. */

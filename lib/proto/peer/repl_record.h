@@ -70,6 +70,8 @@ enum repl_flag {
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
 	REPL_WORKING = 16, /* APPLIED: a large group delays the replica's acknowledgements, and makes progress */
 	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
+	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
+	REPL_NO_BASE = 1,  /* DIFFERS: patches of these keys did not fit */
 };
 
 enum repl_report_flag {
