@@ -55,6 +55,9 @@ sim-databases: $(SIM) ## FLUSHDB under the faults of sim-stalls (even seeds) or 
 sim-collections: $(SIM) ## collections in tiny pages under the faults of sim-databases, also in full caches: SEED=
 	@$(SIM) collections $(SEED) -v
 
+sim-patches: $(SIM) ## patches that meet repeats, evictions, checkpoints, damage or an earlier release: SEED=
+	@$(SIM) patches $(SEED) -v
+
 sim-steps: $(SIM) ## long steps under the faults of sim-stalls, also with eviction or flushes: SEED=
 	@$(SIM) steps $(SEED) -v
 

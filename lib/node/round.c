@@ -26,16 +26,20 @@ enum step {
 	STEP_END,
 };
 
-/* Earlier releases refuse a log with patches. */
+/* A replica logs what it receives, and earlier releases refuse a log with patches. So a log needs the minimum level. */
 static void
 allow_patches(struct node_logic *logic)
 {
 	struct cluster *cluster = logic->config.cluster;
+	struct persistence_state *log = logic->config.persistence;
 
-	if (store_has_patches(logic->config.store) && cluster_may_store(cluster, FEATURE_RELEASE_0_3))
+	if (log && store_has_patches(logic->config.store) && cluster_may_store(cluster, FEATURE_RELEASE_0_3))
 		cluster_require_level(cluster, FEATURE_RELEASE_0_3);
-	if (cluster->authority.levels.minimum >= FEATURE_RELEASE_0_3)
-		logic->config.persistence->takes_patches = true;
+	if ((log ? cluster->authority.levels.minimum : cluster->config.feature_level) < FEATURE_RELEASE_0_3)
+		return;
+	logic->replication.takes_patches = true;
+	if (log)
+		log->takes_patches = true;
 }
 
 void
@@ -50,7 +54,7 @@ node_logic_begin(struct node_logic *logic, struct now now)
 		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
 	if (store_uses_streams(logic->config.store))
 		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_3);
-	if (logic->config.persistence && !logic->config.persistence->takes_patches)
+	if (!logic->replication.takes_patches)
 		allow_patches(logic);
 }
 

@@ -25,13 +25,6 @@ patches_first(const struct replication *repl, const struct repl_peer *peer, uint
 	return whole_upto < stream->next ? stream->next : whole_upto + 1;
 }
 
-/* A replica logs what it receives. */
-uint8_t
-patches_ack_flags(const struct replication *repl)
-{
-	return !repl->config.persistence || repl->config.persistence->takes_patches ? REPL_PATCHES : 0;
-}
-
 static void
 give_up_slot(struct replication *repl, uint16_t slot)
 {

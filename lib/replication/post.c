@@ -31,7 +31,7 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		CHECK(inflow->applied < inflow->next);
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
 			.flags = (inflow->behind ? REPL_BEHIND : 0) | (peer->is_working_due ? REPL_WORKING : 0) |
-			    REPL_LARGE | patches_ack_flags(repl) | fullness_ack_flags(repl, inflow),
+			    REPL_LARGE | (repl->takes_patches ? REPL_PATCHES : 0) | fullness_ack_flags(repl, inflow),
 			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied,
 			.upto = inflow->next - 1 }, at);
 	}

@@ -225,6 +225,7 @@ struct replication {
 	bool cannot_lead;       /* set by the caller: this node may never get a lease, so it must refuse them too */
 	bool log_failed;        /* its log cannot be written */
 	bool withdraws;         /* this node must not stay in sync, because of its disk */
+	bool takes_patches;     /* set by the caller: leaders may send them, and so the log may get them */
 	bool lacks_base;        /* a patch of a protected key did not fit, so this node follows no leader (patches.c) */
 	bool paused;            /* set by the caller: resyncs send no items for now */
 	bool settled;           /* no worker is still in a round that began under an older table */

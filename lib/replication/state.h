@@ -152,8 +152,6 @@ struct repl_batch *groups_last_batch(const struct replication *repl, struct repl
 
 /* As the leader: the first change of the stream's next message that may be a patch. UINT64_MAX: none may. */
 uint64_t patches_first(const struct replication *repl, const struct repl_peer *peer, uint32_t worker);
-/* As a replica: REPL_PATCHES, or 0. */
-uint8_t patches_ack_flags(const struct replication *repl);
 /* An APPLY job has returned with misfits. */
 void patches_on_misfits(struct replication *repl, const struct repl_mail *mail);
 

@@ -216,6 +216,8 @@ compose_report(const struct replication *repl, uint16_t leader, uint64_t *offset
 				return false;
 			if (change_is_flush(change.kind) || repl_leader(repl, change.slot) != leader)
 				continue;
+			if (change.kind == CHANGE_PATCH && MUTATED(&repl->config, PATCHES_NOT_IN_DOUBT))
+				continue;
 			if (ring_is_frozen(&repl->ring->table, change.slot) && !is_in_sync(repl, change.slot))
 				continue; /* the leader does not wait for this node, and may write nothing later */
 			if (change.kind == CHANGE_OUTCOME)

@@ -71,7 +71,8 @@ apply_write(struct serve *serve, const struct now *now, const struct repl_job *j
 {
 	const struct store_copy copy = apply_copy_of(now, job, change, digest);
 
-	if (change->kind == CHANGE_SET)
+	if (change->kind == CHANGE_SET || (MUTATED(&serve->config, PATCH_BECOMES_VALUE) &&
+	    change->kind == CHANGE_PATCH && !shard_now(serve->shard, now, copy.key, digest)))
 		shard_apply(serve->shard, now, &copy);
 	else if (change->kind != CHANGE_PATCH)
 		shard_apply_delete(serve->shard, copy.key, copy.digest, copy.version);

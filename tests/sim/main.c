@@ -41,6 +41,7 @@ static const struct kind {
 	{ "collections", "sim-collections", promise_run_collections }, { "steps", "sim-steps", promise_run_steps },
 	{ "groups", "sim-groups", promise_run_groups }, { "feeds", "sim-feeds", promise_run_feeds },
 	{ "strings", "sim-strings", promise_run_strings }, { "dates", "sim-dates", promise_run_dates },
+	{ "patches", "sim-patches", promise_run_patches },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -203,6 +204,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			    seed_shows(promise_run_groups, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_collections, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_patches, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_databases, first + round * STALLS_TRIES + k, mutation))
 				return true;
 		if (!mistakes_run(seed, mutation, failure, sizeof failure) ||
@@ -349,7 +351,7 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates or counts\n"
+	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");
 	return 2;

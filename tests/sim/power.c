@@ -239,16 +239,16 @@ run_clients(const struct plan *plan, void (*step)(struct sim *sim))
 }
 
 void
-power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, bool is_small,
+    void (*step)(struct sim *sim))
 {
-	const bool is_small = seed / 2 % 2;
 	struct plan plan;
 
 	sim->verbose = verbose;
 	plan = open_for_clients(sim, seed, mutation, is_small ? COLLECTIONS_SMALL_SHARD : 0);
 	plan.site->audit.is_paused = true;
 	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
-	run_clients(&plan, collections_step);
+	run_clients(&plan, step);
 	if (!sim->failure[0])
 		collections_close(sim);
 	site_close(plan.site);

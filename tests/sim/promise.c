@@ -13,6 +13,7 @@
 #include "tests/sim/feeds.h"
 #include "tests/sim/groups.h"
 #include "tests/sim/history.h"
+#include "tests/sim/patches.h"
 #include "tests/sim/process.h"
 #include "tests/sim/pubsub.h"
 #include "tests/sim/queues.h"
@@ -487,9 +488,55 @@ bool
 promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
 	process_set_page_size(COLLECTIONS_PAGE_SIZE);
-	(seed % 2 ? power_run_collections : seed % 8 == 6 ? run_hot_collections : run_collections)(sim, seed, mutation,
-	    verbose);
+	if (seed % 2)
+		power_run_collections(sim, seed, mutation, verbose, seed / 2 % 2, collections_step);
+	else
+		(seed % 8 == 6 ? run_hot_collections : run_collections)(sim, seed, mutation, verbose);
 	process_set_page_size(0);
+	return !sim->failure[0];
+}
+
+static void
+run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enum patches_company company)
+{
+	const bool is_small = company == PATCHES_EVICTION;
+
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open(sim);
+	stack_quiet(sim);
+	stack_accept_connections(sim, is_small ? COLLECTIONS_SMALL_SHARD : 0);
+	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
+	if (company == PATCHES_EARLIER_MEMBER)
+		patches_add_earlier_member(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	if (company == PATCHES_DAMAGE) {
+		patches_damage_successor(sim);
+	} else {
+		sim->network.delay_max_ns = prng_below(&sim->prng, 2) ? 10 * NS_PER_MS : NS_PER_MS;
+		run_faults(sim, patches_step);
+	}
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	run_calmly(sim, patches_step, 500 * NS_PER_MS);
+	sim_run(sim, sim->now_ns + 2 * NS_PER_SEC);
+	if (!is_small)
+		compare_copies(sim);
+	if (!sim->failure[0])
+		collections_close(sim);
+}
+
+bool
+promise_run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const enum patches_company company = patches_begin(seed);
+
+	if (company == PATCHES_POWER || company == PATCHES_POWER_AND_EVICTION)
+		power_run_collections(sim, seed, mutation, verbose, company != PATCHES_POWER, patches_step);
+	else
+		run_patches(sim, seed, mutation, verbose, company);
+	patches_end(sim);
 	return !sim->failure[0];
 }
 

@@ -85,6 +85,8 @@ bool promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool 
 bool promise_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* The same with those of collections.h. Half of the seeds have full caches, and an eighth slow_resync.h. */
 bool promise_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* The same clients, with what patches can meet (patches.h). */
+bool promise_run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 bool promise_run_steps(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* With those of groups.h. Of three seeds, the second has the deaths of succession.h, and the third loses power. */
 bool promise_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
@@ -98,7 +100,8 @@ bool promise_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... in mode always and without losing a disk, with the clients of databases.h. */
 bool power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
-void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, bool is_small,
+    void (*step)(struct sim *sim));
 void power_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
