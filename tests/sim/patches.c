@@ -66,7 +66,7 @@ patches_step(struct sim *sim)
 	}
 }
 
-/* --- damage ----------------------------------------------------------------------------------- */
+/* --- failovers -------------------------------------------------------------------------------- */
 
 /* Stops early when `*count` is not 0. */
 static void
@@ -87,11 +87,38 @@ owner_of(const struct sim *sim, struct view key, unsigned rank)
 	return sim_find(sim, ring->topology.members[ring_owner(&ring->table, slot_of_key(key), rank)].id);
 }
 
+static struct view
+draw_key(void)
+{
+	return collections_resting_key((uint32_t)prng_below(&state.prng, COLLECTIONS_RESTING));
+}
+
+static void
+pause_resyncs(struct sim *sim, bool is_paused)
+{
+	for (uint32_t node = 0; node < sim->node_count; node++)
+		stack_process(sim, node)->logic.replication.paused = is_paused;
+}
+
+/* For a while the node gets live changes, but none of the items that they change. */
+static void
+restart_node(struct sim *sim, uint16_t node)
+{
+	if (sim->verbose)
+		printf("%10.3f n%u ends\n", (double)sim->now_ns / 1e9, node + 1u);
+	sim_crash(sim, node);
+	run_until(sim, NS_PER_SEC, NULL);
+	sim_start(sim, node);
+	pause_resyncs(sim, true);
+	run_until(sim, NS_PER_SEC, NULL);
+	pause_resyncs(sim, false);
+}
+
 /* Anti-entropy or a DEL may come before the next patch. Nothing more happens then. */
 void
 patches_damage_successor(struct sim *sim)
 {
-	const struct view key = collections_resting_key((uint32_t)prng_below(&state.prng, COLLECTIONS_RESTING));
+	const struct view key = draw_key();
 	const uint16_t leader = owner_of(sim, key, 0), successor = owner_of(sim, key, 1);
 	const uint64_t *misfits = &stack_process(sim, successor)->logic.replication.counters.misfits;
 	const struct item *item;
@@ -112,11 +139,22 @@ patches_damage_successor(struct sim *sim)
 	if (item && item->version == version)
 		sim_fail(sim, "n%u keeps a value that a patch did not fit", successor + 1u);
 	run_until(sim, (20 + prng_below(&state.prng, 300)) * NS_PER_MS, NULL);
-	if (sim->verbose)
-		printf("%10.3f n%u ends, after a misfit at n%u\n", (double)sim->now_ns / 1e9, leader + 1u, successor + 1u);
-	sim_crash(sim, leader);
-	run_until(sim, NS_PER_SEC, NULL);
-	sim_start(sim, leader);
+	restart_node(sim, leader);
+}
+
+void
+patches_interrupt_leader(struct sim *sim)
+{
+	const struct view key = draw_key();
+	const uint16_t leader = owner_of(sim, key, 0), successor = owner_of(sim, key, 1);
+
+	run_until(sim, 300 * NS_PER_MS, NULL);
+	sim_pair(sim, leader, successor)->cut = true;
+	sim_disturb(sim, leader);
+	sim_disturb(sim, successor);
+	run_until(sim, (20 + prng_below(&state.prng, 60)) * NS_PER_MS, NULL);
+	sim_pair(sim, leader, successor)->cut = false;
+	restart_node(sim, leader);
 }
 
 void

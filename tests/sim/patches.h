@@ -19,6 +19,7 @@ enum patches_company {
 	PATCHES_EARLIER_MEMBER,
 	PATCHES_DAMAGE,
 	PATCHES_POWER_AND_EVICTION,
+	PATCHES_TAKEOVER,
 	PATCHES_COMPANIES
 };
 
@@ -30,6 +31,8 @@ void patches_add_earlier_member(struct sim *sim);
 void patches_step(struct sim *sim);
 /* In a complete cluster: changes a value at the replica that would lead next, and then kills the leader. */
 void patches_damage_successor(struct sim *sim);
+/* Likewise: a leader dies when only the replica that will not lead has its last patches. */
+void patches_interrupt_leader(struct sim *sim);
 void patches_end(struct sim *sim);
 
 #endif

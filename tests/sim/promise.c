@@ -513,6 +513,8 @@ run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enu
 	await_complete(sim);
 	if (company == PATCHES_DAMAGE) {
 		patches_damage_successor(sim);
+	} else if (company == PATCHES_TAKEOVER) {
+		patches_interrupt_leader(sim);
 	} else {
 		sim->network.delay_max_ns = prng_below(&sim->prng, 2) ? 10 * NS_PER_MS : NS_PER_MS;
 		run_faults(sim, patches_step);

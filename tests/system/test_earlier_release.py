@@ -10,6 +10,8 @@ from test_cluster_persistence import Cluster
 from test_collections import run
 from test_large_strings import SAMPLES as STRINGS
 from test_passwords import secret
+from test_patches import SAMPLES as PATCHES
+from test_patches import Model, total
 from test_persistence import launch, start, stop
 from test_sealed import KEY, cache_of
 from test_stream_type import SAMPLES
@@ -108,3 +110,34 @@ def test_its_library_signs_and_todays_command_line_seals_where_it_can(machine, m
     assert done.returncode == 0 and "not encrypted" in done.stderr
     monkeypatch.setattr(local, "BUILD", BEFORE)
     assert cluster.cli("-K", key, "get", "k").stdout == "v"
+
+
+def test_a_log_with_patches_is_refused_and_a_single_node_writes_none_by_default(machine, monkeypatch):
+    node, client = start(machine, "batch")
+    model = Model(client).update(300)
+    stop(node)
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    node, client = start(machine, "batch")
+    model.check(client)
+    stop(node)
+    shutil.rmtree(f"{machine.dir}/n1.data")
+    shutil.copytree(f"{PATCHES}/n1.data", f"{machine.dir}/n1.data")
+    assert "a later release" in launch(machine, "batch").refused()
+
+
+@pytest.mark.parametrize("mode", ["off", "batch"])
+def test_such_a_member_gets_whole_values_and_can_take_over(machine, monkeypatch, mode):
+    cluster = Cluster(machine)
+    cluster.settings["persistence.mode"] = mode
+    cluster.start(1, 2)
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(3)
+    cluster.settle()
+    model = cluster.retry(lambda client: Model(client, tags=12, sizes=(60,)).update(1000))
+    assert (total(cluster, "copies_patches_in", 1, 2) > 0) == (mode == "off")  # a log needs the minimum level
+    for node in 1, 2:
+        cluster.nodes[node].kill()
+        cluster.retry(model.check, node=3)
+        cluster.start(node)
+        cluster.settle()

@@ -47,18 +47,27 @@ is_flushed(const struct log_reader *reader, const struct change *change)
 	    (flush_active(flush->word, reader->stamp.wall_ms) && change->version < flush_boundary(flush->word));
 }
 
+static const char *
+kind_of(const struct change *change)
+{
+	return change->kind == CHANGE_SET ? "set" : change->kind == CHANGE_PATCH ? "patch" : "delete";
+}
+
 static void
 print_record_json(const struct log_reader *reader, const struct log_block *block, const struct change *change)
 {
 	char page[PAGE_NAME_SIZE];
 	const struct view name = name_of(change->key, page);
-	json_t *object = json_pack("{s:s}", "kind", change->kind == CHANGE_SET ? "set" : "delete");
+	json_t *object = json_pack("{s:s}", "kind", kind_of(change));
 
 	json_set_number(object, "block", block->number);
 	json_set_bytes(object, "key", name.data, name.len);
 	json_set_number(object, "database", key_database(change->key));
-	if (change->kind == CHANGE_SET) {
-		json_set_bytes(object, "value", change->value.data, change->value.len);
+	if (change_is_store(change->kind)) {
+		if (change->kind == CHANGE_SET)
+			json_set_bytes(object, "value", change->value.data, change->value.len);
+		else
+			json_set_number(object, "value_bytes", change_stored_len(change));
 		json_set_number(object, "flags", change->client_flags);
 		json_set_text(object, "version", "%llu", (unsigned long long)change->version);
 		json_set_number(object, "expires_ms", date_of(&reader->stamp, change->expiry_ms));
@@ -77,9 +86,9 @@ print_record(const struct log_reader *reader, const struct log_block *block, con
 	char *key = text_shown(name.data, name.len, ""), date[DATE_SIZE], database[DATABASE_NOTE_SIZE];
 
 	database_note(key_database(change->key), database);
-	if (change->kind == CHANGE_SET)
-		printf("%llu\tset\t%s\t%u bytes, expires %s%s%s\n", (unsigned long long)block->number, key,
-		    change->value.len, format_date(date_of(&reader->stamp, change->expiry_ms), date),
+	if (change_is_store(change->kind))
+		printf("%llu\t%s\t%s\t%u bytes, expires %s%s%s\n", (unsigned long long)block->number, kind_of(change),
+		    key, change_stored_len(change), format_date(date_of(&reader->stamp, change->expiry_ms), date),
 		    is_flushed(reader, change) ? ", flushed" : "", database);
 	else
 		printf("%llu\tdelete\t%s%s%s\n", (unsigned long long)block->number, key,
@@ -120,7 +129,7 @@ survey_block(const struct log_reader *reader, const struct log_block *block, str
 		}
 		if (!change_next(&in, &change))
 			return;
-		survey->sets += change.kind == CHANGE_SET;
+		survey->sets += change_is_store(change.kind);
 		survey->deletes += change.kind == CHANGE_DELETE;
 		if (survey->dump)
 			print_change(survey->dump, reader, block, &change);
