@@ -8,6 +8,7 @@ import random
 import select
 import shutil
 import socket
+import tempfile
 import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
@@ -19,9 +20,10 @@ from cpu_guard import stopped, undisturbed
 from harness import BenchError, headline, median, output, read, table, wait_for
 from peers_client import RespClient, command
 from places import SERVER_CPU
-from sockets_part import HOST, NODE, free_ports, node, redis, serving
+from sockets_part import HOST, NODE, Server, free_ports, node, redis, serving
 
 SIZES = (10, 1000, 100_000, 1_000_000)
+COPIED_SIZE = 100_000  # of the large collections with three copies
 MANY_KEYS = {10: 2000, 100: 200}  # of each type, by their number of elements
 CONNECTIONS, DEPTH, BATCHES, FILL_BATCH = 16, 16, 8192, 1000
 Address = tuple[str, int]
@@ -187,13 +189,17 @@ def single_servers(args: Namespace, peers: list[str]) -> Iterator[dict[str, Targ
         yield {name: Target((HOST, server.ports["RESP"]), [server.pid]) for name, server in servers.items()}
 
 
+def key_count(args: Namespace, size: int) -> int:
+    return MANY_KEYS[size] if args.seconds >= 0.1 else MANY_KEYS[size] // 20
+
+
 def many_keys(args: Namespace, peers: list[str]) -> dict[str, Any]:
     """The client may be the limit of these rates, so the CPU times are compared too."""
     rows = [[f"many keys: commands/s, {DEPTH} deep", NODE, *peers, "relative to the fastest peer", "by CPU time"]]
     runs: dict[str, dict[str, Result]] = {}
     with single_servers(args, peers) as targets:
-        for size, keys in MANY_KEYS.items():
-            tags = [f"{{{size}:{number}}}" for number in range(keys if args.seconds >= 0.1 else keys // 20)]
+        for size in MANY_KEYS:
+            tags = [f"{{{size}:{number}}}" for number in range(key_count(args, size))]
             for target in targets.values():
                 fill_many(target, tags, size)
             for label, load in {**LOADS, **EVERYDAY_LOADS}.items():
@@ -242,25 +248,28 @@ def one_copy(args: Namespace, peers: list[str], sizes: list[int]) -> dict[str, A
 
 
 @contextlib.contextmanager
-def replicated_peer(name: str) -> Iterator[Target]:
+def replicated_peer(name: str, has_log: bool) -> Iterator[Target]:
     """A primary with two replicas. Unlike a leader here, it answers without waiting for them."""
+    def start(*options: object) -> Server:
+        ports, folder = free_ports("RESP"), stack.enter_context(tempfile.TemporaryDirectory())
+        return stack.enter_context(serving([
+            name, "--bind", HOST, "--port", ports["RESP"], "--save", "", "--dir", folder, "--appendonly",
+            "yes" if has_log else "no", "--auto-aof-rewrite-percentage", 0, *options], ports))
+
     with contextlib.ExitStack() as stack:
-        primary = stack.enter_context(redis(name))
-        address, pids = (HOST, primary.ports["RESP"]), [primary.pid]
+        primary = start("--repl-diskless-sync-delay", 0)
+        address = (HOST, primary.ports["RESP"])
+        replicas = [start("--repl-diskless-load", "swapdb", "--replicaof", *address) for _ in range(2)]
         with connect(address) as client:
-            client.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
-            for ports in (free_ports("RESP"), free_ports("RESP")):
-                pids.append(stack.enter_context(serving([
-                    name, "--bind", HOST, "--port", ports["RESP"], "--save", "", "--repl-diskless-load", "swapdb",
-                    "--replicaof", *address], ports)).pid)
             wait_for(lambda: client.ask("INFO", "replication").count(b"state=online") == 2, 60, "two replicas")
-        yield Target(address, pids)
+        yield Target(address, [server.pid for server in (primary, *replicas)])
 
 
 @contextlib.contextmanager
-def replicated_node(build: str) -> Iterator[Target]:
+def replicated_node(build: str, has_log: bool) -> Iterator[Target]:
     """The leader of the collections' slot."""
-    with cluster(build, "--memory=1G") as ((host, port), pids), connect((host, port)) as client:
+    flags = ["--memory=1G", *["--persistence.mode=batch"] * has_log]
+    with cluster(build, *flags) as ((host, port), pids), connect((host, port)) as client:
         slot = int(client.call("CLUSTER", "KEYSLOT", "{c}")[1:])
         client.call("SET", "{c}", "")
 
@@ -270,18 +279,41 @@ def replicated_node(build: str) -> Iterator[Target]:
         yield Target(next(filter(leads, ((host, port + n) for n in range(len(pids))))), pids)
 
 
-def three_copies(args: Namespace, peer: str, size: int) -> dict[str, Any]:
+def measure_copies(targets: dict[str, Target], args: Namespace, batches: Batches) -> dict[str, Result]:
+    """The idle system keeps running, because a cluster that is stopped would start a failover."""
+    pids = [pid for target in targets.values() for pid in target.pids]
+    results: dict[str, list[Result]] = {name: [] for name in targets}
+    for turn in range(args.repeat):
+        for name in in_turn(list(targets), turn):
+            results[name].append(undisturbed(name, pids, {SERVER_CPU}, functools.partial(
+                drive, targets[name], batches, args.seconds)))
+            if name != NODE:  # replicas that lag must not catch up during the node's turn
+                with connect(targets[name].address) as client:
+                    client.call("SET", "{c}", "")
+                    client.call("WAIT", 2, 0)
+    return {name: Result(*map(median, zip(*turns))) for name, turns in results.items()}
+
+
+def three_copies(args: Namespace, peer: str, large: int, has_log: bool) -> dict[str, Any]:
     """All three processes of a system share one CPU, so a rate counts the work of the replicas too."""
-    runs: dict[str, dict[str, Result]] = {label: {} for label, load in LOADS.items() if load.writes}
-    for name, system in ((NODE, replicated_node(builds(args)[0])), (peer, replicated_peer(peer))):
-        with system as target:
-            fill(target, size, 0)
-            for label in runs:
-                runs[label].update(measure({name: target}, args, LOADS[label], size))
-    table([[f"three copies, {size} elements", NODE, peer, "ratio"],
-           *([f"{label} with three copies", f"{run[NODE].rate:.0f}", f"{run[peer].rate:.0f}",
-              f"{run[NODE].rate / run[peer].rate:.2f}"] for label, run in runs.items())])
-    return {"three_copies": runs}
+    setup = "three copies and logs" if has_log else "three copies"
+    runs: dict[str, dict[str, Result]] = {}
+    with replicated_node(builds(args)[0], has_log) as ours, replicated_peer(peer, has_log) as theirs:
+        targets = {NODE: ours, peer: theirs}
+        for size in (*MANY_KEYS, large):
+            tags = [f"{{c}}{size}:{number}" for number in range(key_count(args, size))] if size in MANY_KEYS else []
+            for target in targets.values():
+                if tags:
+                    fill_many(target, tags, size)
+                else:
+                    fill(target, size, 0)
+            runs.update((f"{label}, {size} elements, {setup}",
+                         measure_copies(targets, args, prepare(load, tags or ["{c}"], size, args.seconds)))
+                        for label, load in LOADS.items() if load.writes)
+    table([[f"commands/s, {DEPTH} deep", NODE, peer, "ratio", "by CPU time"],
+           *([label, f"{run[NODE].rate:.0f}", f"{run[peer].rate:.0f}", f"{run[NODE].rate / run[peer].rate:.2f}",
+              f"{run[peer].cpu_us / max(run[NODE].cpu_us, 0.01):.2f}"] for label, run in runs.items())])
+    return {setup.replace(" ", "_"): runs}
 
 
 def part_collections(args: Namespace) -> dict[str, Any]:
@@ -290,5 +322,7 @@ def part_collections(args: Namespace) -> dict[str, Any]:
     if not peers:
         raise BenchError("redis-server is not on PATH: run `scripts/deps`")
     sizes = list(SIZES if args.seconds >= 0.1 else SIZES[:2])
-    return {**many_keys(args, peers), **one_copy(args, peers, sizes), **three_copies(args, peers[0], sizes[-1]),
+    return {**many_keys(args, peers), **one_copy(args, peers, sizes),
+            **three_copies(args, peers[0], min(sizes[-1], COPIED_SIZE), has_log=False),
+            **three_copies(args, peers[0], min(sizes[-1], COPIED_SIZE), has_log=True),
             "versions": {name: output(name, "--version") for name in peers}}

@@ -143,7 +143,8 @@ def part_peers(args: argparse.Namespace) -> dict[str, Any]:
             results[row] = lines
     finally:  # a row that fails does not hide those before it
         if results:
-            show(results, [*[BESIDE] * bool(args.beside), *peers])
+            encrypted = [peers_replicated.VALKEY_TLS] * (VALKEY in peers and bool(results.keys() & REPLICATED_LOADS))
+            show(results, [*[BESIDE] * bool(args.beside), *peers, *encrypted])
         if profiles:
             profiles.show()
     return {"rows": results, "settings": dict(args.set), "vhost": args.vhost, "sockets": args.sockets,

@@ -1,8 +1,8 @@
 """The rows of `bench/run peers` with three copies of each key: the rate of SETs, and resync.
 
 A Slipring cluster acknowledges a write when all in-sync replicas have it. A Valkey or Redis primary does not wait for
-its two replicas. Servers and clients share all CPUs. The idle servers keep running, because a cluster that is stopped
-would start a failover.
+its two replicas. A second Valkey encrypts its replication, as a cluster does; clients reach all in clear text. Servers
+and clients share all CPUs. The idle servers keep running, because a cluster that is stopped would start a failover.
 """
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import functools
 import itertools
 import os
 import random
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -22,10 +23,12 @@ from cpu_guard import undisturbed
 from harness import BenchError, wait_for
 from peers_client import KEY, RespClient
 from peers_profile import Profiles
-from peers_servers import RESP_PORT, TIMEOUT_S, Lines, Server, Servers, lab_of, set_flags
+from peers_servers import RESP_PORT, TIMEOUT_S, VALKEY, Lines, Server, Servers, lab_of, set_flags
 from peers_single import Load
 from replication_part import await_replication, leaders
+from tls_part import make_certificate
 
+VALKEY_TLS, TLS_PORT = "valkey-tls", 7999
 SET_KEYS = 10000
 RESYNC_KEYS, RESYNC_VALUE_LEN = 300000, 1000
 RESYNC_TIMEOUT_S = 120
@@ -98,6 +101,23 @@ Copies = SlipringCopies | RedisCopies
 
 
 @contextlib.contextmanager
+def redis_copies(servers: Servers, product: str, is_encrypted: bool) -> Iterator[RedisCopies]:
+    with contextlib.ExitStack() as stack:
+        options: list[object] = [*REDIS_OPTIONS]
+        if is_encrypted:
+            cert, key = make_certificate(stack.enter_context(tempfile.TemporaryDirectory()))
+            options += ["--tls-port", TLS_PORT, "--tls-replication", "yes", "--tls-cert-file", cert, "--tls-key-file",
+                        key, "--tls-ca-cert-file", cert, "--tls-ciphersuites", "TLS_AES_256_GCM_SHA384"]
+        start = functools.partial(servers.peer, product, *options, pinned=False)
+        primary = stack.enter_context(start())
+        source = (primary.host, TLS_PORT if is_encrypted else primary.port)
+        replicas = [stack.enter_context(start("--replicaof", *source, node=node)) for node in ("n3", "n4")]
+        last = replicas[-1].resp()
+        with last:
+            yield RedisCopies(primary, replicas, last)
+
+
+@contextlib.contextmanager
 def three_copies(servers: Servers, settings: dict[str, str], cable: str,
                  on_sockets: bool) -> Iterator[dict[str, Copies]]:
     settings = {"memory": "512M", "cluster.dead_node_removal_enabled": "false", **peers_cables.node_settings(cable),
@@ -110,13 +130,9 @@ def three_copies(servers: Servers, settings: dict[str, str], cable: str,
             peers_cables.fit(lab, 3, cable)
             groups[product] = SlipringCopies(product, lab)
         for product in servers.like_redis:
-            start = functools.partial(servers.peer, product, *REDIS_OPTIONS, pinned=False)
-            primary = stack.enter_context(start())
-            replicas = [stack.enter_context(start("--replicaof", primary.host, primary.port, node=node))
-                        for node in ("n3", "n4")]
-            last = replicas[-1].resp()
-            stack.enter_context(last)
-            groups[product] = RedisCopies(primary, replicas, last)
+            groups[product] = stack.enter_context(redis_copies(servers, product, False))
+        if VALKEY in servers.like_redis:
+            groups[VALKEY_TLS] = stack.enter_context(redis_copies(servers, VALKEY, True))
         for group in groups.values():
             group.await_sync()
         yield groups
@@ -164,6 +180,7 @@ def baseline_p99_us(client: RespClient, keys: int, seconds: float) -> float:
 
 def resync(groups: dict[str, Copies], scale: float, turns: int) -> Lines:
     """Only the interval before a resync is guarded: the guard cannot follow processes that start during it."""
+    groups = {product: group for product, group in groups.items() if product != VALKEY_TLS}
     keys = max(1, int(RESYNC_KEYS * scale))
     megabytes = keys * RESYNC_VALUE_LEN / 1e6
     lines: Lines = {label: {product: [] for product in groups}

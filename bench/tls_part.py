@@ -29,14 +29,20 @@ LOADS = {str(load): load for load in (Load("TLS", op, pipeline) for pipeline in 
 QUIET, BUSY = "p99 us without handshakes", "p99 us with them"
 
 
+def make_certificate(folder: str) -> tuple[str, str]:
+    """The paths of a self-signed certificate and of its P-256 key."""
+    cert, key = f"{folder}/cert.pem", f"{folder}/key.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
+                    "-subj", "/CN=bench", "-keyout", key, "-out", cert], check=True, capture_output=True)
+    return cert, key
+
+
 @contextlib.contextmanager
 def servers_with_tls(build: str, peers: list[str]) -> Iterator[dict[str, Server]]:
     """All use one certificate with a P-256 key, TLS 1.3 and AES-128-GCM."""
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory())
-        cert, key, tls_port = f"{folder}/cert.pem", f"{folder}/key.pem", free_ports("TLS")
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc",
-                        "-subj", "/CN=bench", "-keyout", key, "-out", cert], check=True, capture_output=True)
+        (cert, key), tls_port = make_certificate(folder), free_ports("TLS")
         ours = stack.enter_context(node(build, "--tls.cert", cert, "--tls.key", key, "--resp.tls-port", tls_port["TLS"],
                                         "--memcached.tls-port", 0))
         servers = {NODE: Server(ours.pid, {**ours.ports, **tls_port})}

@@ -79,6 +79,7 @@ def test_collections_measures_every_size(programs):
     table = rows(bench("collections", "--seconds", "0.01", "--repeat", "1"))
     labels = [f"{name}, {size} elements" for name in ("ZSCORE", "ZINCRBY") for size in (10, 1000)]
     labels += [f"{name}, 100 elements each" for name in ("HSET", "mixed pipeline", "MULTI of 3")]
+    labels += [f"ZINCRBY, {size} elements, three copies{logs}" for size in (10, 1000) for logs in ("", " and logs")]
     assert all(float(table[label][0]) > 0 for label in labels)
 
 

@@ -45,6 +45,7 @@ def test_every_row_is_measured_beside_every_peer(tmp_path):
     for label, line in lines.items():
         compared = PEERS if "resident" in label else PEERS[-1:] if "memcached text" in label else PEERS[:-1]
         assert [name for name in PEERS if name in line] == compared, label
+        assert ("valkey-tls" in line) == ("three copies" in label and "valkey" in PEERS), label
         for name in compared:
             if min(line["slipring"], line[name]) >= 50:  # smaller figures are rounded too much
                 assert line[f"to {name}"] == pytest.approx(line["slipring"] / line[name], rel=0.03, abs=0.01), label
