@@ -1,5 +1,6 @@
 #include "base/patch.h"
 
+#define XXH_INLINE_ALL /* for the vector instructions of -march */
 #include <xxhash.h>
 
 #include "base/check.h"

@@ -4,6 +4,8 @@
 
 #include "base/mutation.h"
 #include "store/deadline.h"
+#include "store/page_items.h"
+#include "store/reap.h"
 
 /* Converts the change's expiry to this node's clock. */
 static uint64_t
@@ -127,7 +129,8 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 {
 	struct lookup lookups[APPLY_BATCH];
 	const struct item *items[APPLY_BATCH];
-	uint32_t keys = 0;
+	struct page_wish wishes[APPLY_BATCH];
+	uint32_t keys = 0, pages = 0;
 	uint64_t expired;
 
 	for (batch->count = 0; batch->count < APPLY_BATCH && change_next(in, &batch->changes[batch->count]);) {
@@ -141,6 +144,10 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 			const struct outcome outcome = change_outcome(change);
 
 			once_prefetch(serve->once, outcome.client, outcome.sequence);
+		} else if (change->kind == CHANGE_PATCH && key_is_page(change->key)) {
+			*digest = store_digest(serve->config.store, change->key);
+			wishes[pages++] = (struct page_wish){ page_key_tree(change->key), page_key_number(change->key), NULL };
+			shard_prefetch_write(serve->shard, *digest);
 		} else if (change_is_write(change->kind)) {
 			*digest = store_digest(serve->config.store, change->key);
 			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
@@ -149,4 +156,6 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 	}
 	if (keys > 1)
 		store_find(serve->config.store, now, lookups, keys, items, &expired);
+	if (pages > 1 && shard_has_trees(serve->shard))
+		shard_load_pages(serve->shard, wishes, pages);
 }

@@ -53,11 +53,23 @@ shard_prefetch_write(const struct shard *shard, uint64_t digest)
  *   - A paused long step refers to the pages that it has read.
  *   - Long replies and backups read a snapshot, which copies a page only when that leaves the table.
  */
+static bool
+has_no_reader(const struct shard *shard, const struct tree_name *name)
+{
+	return !shard->write_set && !shard->is_installing && !shard->hold &&
+	    !(shard->trees.snapshots && snapshots_read(shard, name));
+}
+
 bool
 shard_may_rewrite(const struct shard *shard, const struct tree_name *name)
 {
-	return !shard->staged && !shard->write_set && !shard->is_installing && !shard->hold &&
-	    !(shard->trees.snapshots && snapshots_read(shard, name));
+	return !shard->staged && has_no_reader(shard, name);
+}
+
+bool
+shard_may_patch_page(const struct shard *shard, const struct tree_name *name, uint64_t digest)
+{
+	return !shard_is_staged(shard, digest) && has_no_reader(shard, name);
 }
 
 /* The longest value that the item can hold. */

@@ -4,7 +4,7 @@
  * Purpose: no client can name a page, and no response refers to one. So the owner needs no digest to find a page, and
  *   mostly no new item to change it.
  * How: a page is found in its collection's directory (trees.h). Its item may have spare bytes behind the value, so that
- *   the next changes fit. shard_may_rewrite() alone decides whether anybody could notice a change in place.
+ *   the next changes fit. shard_may_rewrite() and shard_may_patch_page() decide whether anybody could notice.
  * Threads: the shard's owner. Memory: at most PAGE_SPARE_MAX bytes for each page, beyond its size class.
  */
 #ifndef STORE_PAGE_ITEMS_H
@@ -44,6 +44,8 @@ page_of_value(const uint8_t *value)
 
 /* Whether a collection's pages may change in place, until the owner begins another command. */
 bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) ON_WORKER;
+/* The same for one page, and a patch that is not staged: from a leader, or from the log. */
+bool shard_may_patch_page(const struct shard *shard, const struct tree_name *name, uint64_t digest) ON_WORKER;
 /* Whether the item has room for a value of this length. One of a lower size class may leave `spare` bytes. */
 bool page_fits(const struct item *page, uint32_t len, uint32_t spare);
 /*

@@ -2,6 +2,7 @@
 #include "store/shard.h"
 
 #include "base/check.h"
+#include "base/patch.h"
 #include "store/departures.h"
 #include "store/evicted.h"
 #include "store/flush.h"
@@ -12,7 +13,7 @@
 #include "store/reap.h"
 #include "store/reclaim.h"
 #include "store/snapshot.h"
-#include "store/staged_patch.h"
+#include "store/staged.h"
 #include "store/wanted.h"
 #include "store/write_set.h"
 
@@ -24,6 +25,9 @@ enum { FREES_PER_STEP = 16 };
 
 /* Items that defragmentation looks at for each step of the tick, and in a tick while a write waits for room. */
 enum { DEFRAGS_PER_STEP = 32, DEFRAGS_MAX = 1024 };
+
+/* A longer page gets a new item for each patch. */
+enum { PATCHED_PAGE_MAX = 8192 };
 
 /* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
 enum { SHRINK_PART = 64 };
@@ -540,8 +544,6 @@ put(struct shard *shard, const struct now *now, struct item *item, uint64_t dige
 		done = insert(shard, item, digest, keeps, 0, &position);
 	} else if (retire_has_room(&shard->retired)) {
 		done = replace(shard, position, old, item, digest, keeps);
-		if (__builtin_expect(shard->staging != NULL, 0) && done && staged_may_patch(item))
-			staged_patch(shard, now);
 	}
 	if (!done)
 		return false;
@@ -707,6 +709,8 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 		result = shard_take_extra(shard, now, copy->key, len, copy->cas, item);
 	else if (copy->expiry_ms != 0 || copy->client_flags != 0)
 		result = shard_take(shard, now, copy->key, len, item);
+	else if (key_is_page(copy->key))
+		result = shard_take_page(shard, now, copy->key, len, 0, item);
 	else
 		result = shard_take_plain(shard, now, copy->key, len, item);
 	shard->protection.overdraws = false;
@@ -773,14 +777,37 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 	return store_copy(shard, now, copy, NULL);
 }
 
+/* Returns false if the page needs a new item. */
+static ON_WORKER bool
+patch_page(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item *page)
+{
+	const struct tree_name name = page_key_tree(copy->key);
+	const uint32_t len = patch_result_len(copy->value);
+	uint8_t result[PATCHED_PAGE_MAX];
+
+	if (len > sizeof result || !page_fits(page, len, 0) || !shard_may_patch_page(shard, &name, copy->digest))
+		return false;
+	patch_apply(copy->value, page_value(page), result);
+	page->page_notes &= (uint16_t)~PAGE_NOTE_SOUND;
+	page_rewrite(page, view_of(result, len), version_of(shard, now, copy));
+	shard_follow(shard, page->version);
+	figure_add(&shard->total_items, 1);
+	return true;
+}
+
 bool
 shard_apply_patch(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {
-	const struct item *base = shard_now(shard, now, copy->key, copy->digest);
+	const bool is_page = key_is_page(copy->key);
+	const struct tree_name name = is_page ? page_key_tree(copy->key) : (struct tree_name){ 0 };
+	uint32_t position;
+	struct item *base = is_page ? trees_page(&shard->trees, &name, page_key_number(copy->key)) :
+	    staged_find(shard, copy->digest, copy->key, &position);
 
-	if (!base || !patch_fits(copy->value, item_value(base)))
+	if (!base || shard_gone(shard, base, now->wall_ms) || !patch_fits(copy->value, item_value(base)))
 		return false;
-	store_copy(shard, now, copy, base);
+	if (!is_page || !patch_page(shard, now, copy, base))
+		store_copy(shard, now, copy, base);
 	return true;
 }
 

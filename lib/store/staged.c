@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "store/departures.h"
 #include "store/loan.h"
+#include "store/staged_patch.h"
 #include "store/staged_ring.h"
 #include "store/write_set.h"
 
@@ -39,32 +40,34 @@ newest_of_key(const struct staged *staged, uint64_t digest, struct view key)
 	return NULL;
 }
 
-/* The same for the key at a position, among the writes of its chain from number `at` down. */
-static inline struct staged_write *
+/* The number of the newest write of the key at a position, in its chain from number `at` down; or 0. */
+static inline uint64_t
 newest_from(const struct staged *staged, uint32_t position, uint64_t at)
 {
-	struct staged_write *write;
+	const struct staged_write *write;
 
 	for (; at > staged->gone; at = write->older_by_position) {
 		write = staged_write_at(staged, at);
 		if (!write->ended && write->position == position)
-			return write;
+			return at;
 	}
-	return NULL;
+	return 0;
 }
 
 static struct staged_write *
 newest_at(const struct staged *staged, uint32_t position)
 {
-	return newest_from(staged, position, *staged_position_head(staged, position));
+	const uint64_t number = newest_from(staged, position, *staged_position_head(staged, position));
+
+	return number != 0 ? staged_write_at(staged, number) : NULL;
 }
 
 /* A version that supersede_write() has dropped is passed over, as nobody gets it. */
 const struct item *
-staged_replaced(const struct shard *shard)
+staged_replaced(const struct shard *shard, const struct staged_write *last)
 {
-	const struct staged_write *last = staged_write_at(shard->staging, shard->staging->put);
-	const struct staged_write *write = newest_from(shard->staging, last->position, last->older_by_position);
+	const uint64_t number = newest_from(shard->staging, last->position, last->older_by_position);
+	const struct staged_write *write = number != 0 ? staged_write_at(shard->staging, number) : NULL;
 	const struct item *item = write ? write->item : keymap_at(shard->map, last->position);
 
 	return (write && write->removes) || item == &keymap_nothing ? NULL : item;
@@ -132,6 +135,13 @@ staged_newest(const struct staged *staged, uint32_t position, struct item *item)
 	return write->removes ? NULL : write->item;
 }
 
+void
+staged_end_run(struct staged *staged)
+{
+	staged->run_from = staged->put;
+	staged->run_bytes = 0;
+}
+
 /* Appends a write to the ring. The caller has checked that there is room. */
 static void
 append_write(struct staged *staged, struct staged_write write)
@@ -139,6 +149,10 @@ append_write(struct staged *staged, struct staged_write write)
 	CHECK(count_of(staged) < staged->limit + staged->loan);
 	if (write.item)
 		write.slot = slot_of_key(item_key(write.item));
+	if (staged->put <= staged->submitted || staged->run_bytes > STAGED_RUN_BYTES ||
+	    staged_write_at(staged, staged->put)->slot != write.slot)
+		staged_end_run(staged);
+	staged->run_bytes += STAGED_RECORD_BYTES + (write.item ? write.item->value_len : 0);
 	write.joined = staged->put > staged->group_from && staged_write_at(staged, staged->put)->slot == write.slot;
 	staged_link(staged, &write, ++staged->put);
 	*staged_write_at(staged, staged->put) = write;
@@ -177,48 +191,72 @@ staged_add(struct shard *shard, struct item *item, uint64_t digest, uint8_t keep
 	return staged_change(shard, *position, item, digest, keeps);
 }
 
-/* Whether the last write can be replaced by one that joins its group, and the core has not seen it yet. */
+/* Whether the write before the last one is in its group, and the core has not seen it yet. */
 static bool
-can_merge(const struct staged *staged, const struct staged_write *write)
+precedes_in_group(const struct staged *staged, uint64_t number)
 {
-	return write == staged_write_at(staged, staged->put) && staged->put > staged->group_from &&
-	    staged->put > staged->submitted;
+	return number == staged->put - 1 && number > staged->group_from && number > staged->submitted;
+}
+
+/* Makes the run one group, if it has both this write and the last one. Tracking must learn of each author. */
+static bool
+join_run(struct staged *staged, uint64_t number)
+{
+	if (number <= staged->run_from ||
+	    staged_write_at(staged, number)->author != staged_write_at(staged, staged->put)->author)
+		return false;
+	if (staged->run_joined <= staged->run_from)
+		staged->run_joined = staged->run_from + 1;
+	while (staged->run_joined < staged->put)
+		staged_write_at(staged, ++staged->run_joined)->joined = true;
+	return true;
 }
 
 /*
- * A key is written again while a large version of it is staged. Replicas apply a group as a whole, so a version that
- * the next write of its group replaces is dropped, and only its outcome is sent. Any other version stays until its
- * commit. Returns the `keeps` of the new write.
+ * The last write has replaced a version that may still be staged. Replicas apply a group as a whole, so a version that
+ * its own group replaces is dropped, and only its outcome is sent. Any other version stays until its commit.
  */
-static uint8_t __attribute__((noinline))
-supersede_write(struct shard *shard, uint32_t position, uint8_t keeps)
+static void __attribute__((noinline))
+supersede_write(struct shard *shard, bool is_of_collection)
 {
-	struct staged_write *write = newest_at(shard->staging, position);
+	struct staged *staged = shard->staging;
+	struct staged_write *last = staged_write_at(staged, staged->put), *write;
+	const uint64_t number = newest_from(staged, last->position, last->older_by_position);
+	bool is_large;
 
-	if (!write || !write->stores || write->removes || write->item->value_len < STAGED_LARGE_LEN)
-		return keeps;
-	if (!can_merge(shard->staging, write)) {
-		write->superseded = true;
-		shard->superseded_bytes += item_bytes(write->item);
-		return keeps;
+	if (number == 0)
+		return;
+	write = staged_write_at(staged, number);
+	if (!write->stores || write->removes)
+		return;
+	is_large = write->item->value_len >= STAGED_LARGE_LEN && last->item->value_len >= STAGED_LARGE_LEN;
+	if (!(is_large && precedes_in_group(staged, number)) && !(is_of_collection && join_run(staged, number))) {
+		write->superseded = is_large;
+		shard->superseded_bytes += is_large ? item_bytes(write->item) : 0;
+		return;
 	}
 	retire_put(&shard->retired, write->item);
 	write->item = NULL;
 	write->kind = write->numbered ? CHANGE_OUTCOME : CHANGE_NOTHING;
-	write->stores = false;
+	write->stores = write->patched = false;
 	write->ended = true;
-	return keeps & write->keeps;
+	last->keeps &= write->keeps;
 }
 
 bool
 staged_change(struct shard *shard, uint32_t position, struct item *item, uint64_t digest, uint8_t keeps)
 {
+	const bool may_patch = staged_may_patch(item), is_of_collection = may_patch || item_is_head(item);
+
 	if (!has_room(shard, 1))
 		return false;
-	if (__builtin_expect(item->value_len >= STAGED_LARGE_LEN, 0))
-		keeps = supersede_write(shard, position, keeps);
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
-	    .position = position, .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true });
+	    .position = position, .author = shard->author, .kind = CHANGE_SET, .keeps = keeps, .stores = true,
+	    .wants_patch = may_patch });
+	if (__builtin_expect(is_of_collection || item->value_len >= STAGED_LARGE_LEN, 0))
+		supersede_write(shard, is_of_collection);
+	if (may_patch)
+		shard->staging->last_wanting = shard->staging->put;
 	return true;
 }
 
@@ -598,8 +636,11 @@ shard_stage_barrier(struct shard *shard)
 void
 shard_submit(struct shard *shard)
 {
-	if (shard->staging && !shard->is_installing)
-		__atomic_store_n(&shard->staging->submitted, shard->staging->put, __ATOMIC_RELEASE);
+	if (!shard->staging || shard->is_installing)
+		return;
+	if (shard->staging->last_wanting > shard->staging->submitted)
+		staged_patch(shard, shard->staging->submitted);
+	__atomic_store_n(&shard->staging->submitted, shard->staging->put, __ATOMIC_RELEASE);
 }
 
 uint64_t

@@ -14,7 +14,9 @@
  *   submitted (store.h, struct store_change). These do not change afterwards. Eviction and expiry of a staged item set
  *   other fields.
  * Several versions of one key: if a frame rewrites a large item in consecutive writes, only the last version stays
- *   staged. Other superseded versions wait for their commit, and no item is evicted to make room for them.
+ *   staged. The same holds for the items of collections within a *run*: unsubmitted writes that follow each other in
+ *   one slot, and then become one group. Other superseded versions wait for their commit, and no item is evicted to
+ *   make room for them.
  * Keys that another node leads now: the new leader's changes replace the writes still staged here (staged_forget).
  * Threads: the owner. Any thread reads `committed`, and the core also reads the writes.
  * Memory: 128 bytes for each write that may be staged (staged_ring.h). Only numbered writes touch the 48 bytes for the
@@ -34,6 +36,8 @@
 
 /* Superseded versions with shorter values are not worth a lookup for every write. */
 enum { STAGED_LARGE_LEN = 1024 };
+/* A run ends after so many bytes of records, so that its group stays far below what any replica takes as one. */
+enum { STAGED_RUN_BYTES = 1 << 20, STAGED_RECORD_BYTES = 128 /* about what a record has beside its value */ };
 
 /* Writes are counted from 1. */
 struct staged_write {
@@ -58,6 +62,7 @@ struct staged_write {
 	bool numbered;              /* its outcome is stored in `outcomes` */
 	bool joined;                /* it belongs to the same group as the previous write */
 	bool superseded;            /* its item is counted in shard.superseded_bytes */
+	bool wants_patch;           /* staged_may_patch(); it gets its patch when it is submitted */
 	bool patched;               /* its recipe is stored in `recipes` */
 };
 
@@ -72,6 +77,9 @@ struct staged { // NOLINT(clang-analyzer-optin.performance.Padding): cache lines
 	struct staged_heads heads;
 	uint64_t put, gone;             /* how many writes were ever staged, and how many of them are committed */
 	uint64_t group_from;            /* writes after this one may form a group; UINT64_MAX: no group is open */
+	uint64_t run_from, run_joined;  /* the run has the writes after the first, and is one group up to the second */
+	uint64_t run_bytes;
+	uint64_t last_wanting;          /* the last write with `wants_patch` */
 	uint64_t due;                   /* above `gone` while a commit takes several calls */
 	uint32_t promised;              /* writes that a large write set has yet to stage */
 	uint32_t chunk_count;
@@ -93,8 +101,10 @@ uint64_t staged_bytes(const struct staged *staged);
 
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
-/* The item that the last write has replaced, which stays until that write's commit. NULL: the key had none. */
-const struct item *staged_replaced(const struct shard *shard);
+/* The item that an uncommitted write has replaced. NULL: the key had none. */
+const struct item *staged_replaced(const struct shard *shard, const struct staged_write *write);
+/* No later write replaces an earlier one as a part of its run. */
+void staged_end_run(struct staged *staged);
 /* The digest of the key at a position that holds `keymap_nothing`. */
 uint64_t staged_digest_at(const struct staged *staged, uint32_t position);
 /* A key has moved to another position of the table. Its staged writes, if it has any, follow. */

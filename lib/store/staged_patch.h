@@ -25,7 +25,7 @@ staged_may_patch(const struct item *item)
 	    (item_is_page(item) || (item_has_options(item) && patch_knows_flags(item_client_flags(item))));
 }
 
-/* For the last write, which has replaced an item with one that staged_may_patch(). */
-void staged_patch(struct shard *shard, const struct now *now);
+/* Makes the patches of the writes after this one, which are not submitted yet. */
+void staged_patch(struct shard *shard, uint64_t after);
 
 #endif

@@ -7,7 +7,7 @@
 #include "store/loan.h"
 #include "store/reap.h"
 #include "store/snapshot.h"
-#include "store/staged.h"
+#include "store/staged_patch.h"
 
 enum {
 	RETIRED_PER_WRITE = 5, /* an insertion into a full table also reclaims up to four expired items */
@@ -250,6 +250,8 @@ install_slice(struct write_set *set, const struct now *now)
 	if (staged)
 		staged->group_from = set->group_from;
 	done = publish_entries(set, now, shard->step_slice);
+	if (staged) /* its end is submitted without shard_submit(), and would take too long */
+		staged_patch(shard, staged->put - done);
 	shard_forget_demand(shard);
 	shard->author = author;
 	if (staged) {
@@ -289,6 +291,8 @@ write_set_commit(struct write_set *set, const struct now *now)
 	CHECK(set->usage.state == WRITE_SET_OK && (set->count == 0 || !set->shard->is_installing));
 	write_set_detach(set);
 	set->cursor = 0;
+	if (set->shard->staging && set->usage.record_bytes > STAGED_RUN_BYTES / 4)
+		staged_end_run(set->shard->staging);
 	if (set->count > 0) {
 		shard_begin_step(set->shard);
 		if (write_set_needs_slices(set)) {

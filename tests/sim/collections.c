@@ -40,7 +40,7 @@ static struct {
 	struct prng prng;
 	struct key keys[KEYS];
 	struct user users[KEYS + READERS];
-	bool may_evict, are_hot;
+	bool may_evict, are_hot, pipelines;
 	uint32_t resting; /* the first so many keys are only read */
 	uint32_t writes, reads, vanished;
 } state;
@@ -54,6 +54,12 @@ collections_open(const struct sim *sim, enum collections_cache cache)
 	state.are_hot = cache == CACHE_HOT;
 	for (uint32_t i = 0; i < KEYS; i++)
 		state.keys[i].may_vanish = cache == CACHE_SMALL;
+}
+
+void
+collections_pipeline(void)
+{
+	state.pipelines = true;
 }
 
 void
@@ -111,6 +117,10 @@ send_request(struct sim *sim, struct user *user)
 			    user->batch, adds ? commands->after : "");
 	}
 	caller_say(caller, "\n");
+	if (state.pipelines && user->action <= REMOVES && draw(2))
+		caller_say(caller, "%s c%u %spad%s\n%s c%u %spad\n", commands->add, user->key, commands->before,
+		    commands->after, commands->remove ? commands->remove : "LREM", user->key,
+		    commands->remove ? "" : "0 ");
 	caller_send(sim, caller);
 }
 
@@ -192,7 +202,7 @@ note_read(struct sim *sim, struct user *user, const char *line)
 		return;
 	for (uint32_t i = 0; i < count && line[0] != 0; i++) {
 		line = caller_next_line(caller_next_line(line));
-		found[strtoul(line + 2, NULL, 10) % BATCHES]++;
+		found[strtoul(line + 2, NULL, 10) % BATCHES] += line[0] != 'p';
 	}
 	for (uint32_t batch = 0; batch < BATCHES; batch++)
 		if (found[batch] != 0 && found[batch] != BATCH_LEN)

@@ -21,6 +21,8 @@ enum collections_cache {
 };
 
 void collections_open(const struct sim *sim, enum collections_cache cache);
+/* From now on, many writes have two more behind them in their pipeline, which add an element and remove it. */
+void collections_pipeline(void);
 /* From now on, one key of each type is only read. `may_miss` says whether reads of these may find nothing. */
 void collections_rest(bool may_miss);
 struct view collections_resting_key(uint32_t index);

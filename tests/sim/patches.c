@@ -54,6 +54,7 @@ check_node(struct sim *sim, uint16_t node, const struct replication_counters *co
 void
 patches_step(struct sim *sim)
 {
+	collections_pipeline();
 	collections_step(sim);
 	for (uint32_t node = 0; node < sim->node_count; node++) {
 		const struct process *process = stack_process(sim, node);

@@ -27,7 +27,7 @@ enum patches_company {
 enum patches_company patches_begin(uint64_t seed);
 /* Before the nodes start: one of them acts as 55b20bd. */
 void patches_add_earlier_member(struct sim *sim);
-/* Includes collections_step(). */
+/* Includes collections_step(), with pipelines. */
 void patches_step(struct sim *sim);
 /* In a complete cluster: changes a value at the replica that would lead next, and then kills the leader. */
 void patches_damage_successor(struct sim *sim);

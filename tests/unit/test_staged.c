@@ -931,6 +931,47 @@ a_patch_skips_the_version_that_its_group_has_dropped(void **state)
 	end_store(store, now);
 }
 
+static void
+stage_hash(struct shard *shard, const struct now *now, const char *key)
+{
+	struct item *item;
+
+	assert_int_equal(shard_take(shard, now, view_text(key), 100, &item), STORE_OK);
+	memset(item_value_room(item), 0, 100);
+	item_set_client_flags(item, HASH_FLAGS);
+	assert_int_equal(shard_publish(shard, now, item, keymap_digest_of(shard->map, item)), STORE_OK);
+}
+
+static void
+a_run_sends_only_the_last_version_of_a_collection(void **state)
+{
+	static const struct {
+		const char *key;
+		uint64_t author;
+		bool is_sent, is_joined;
+	} writes[] = { { "{b}1", 0, true, false }, { "{a}1", 0, false, false }, { "{a}2", 0, true, true },
+		{ "{a}1", 0, true, true }, { "{b}1", 0, true, false }, { "{b}1", 7, true, false } };
+	struct store *store = new_staging_store(one_shard);
+	struct shard *shard = store_shard(store, 0);
+	const struct now now = at_ms(0);
+	const uint32_t count = sizeof writes / sizeof *writes;
+	struct store_change change;
+
+	(void)state;
+	for (uint32_t i = 0; i < count; i++) {
+		shard->author = writes[i].author;
+		stage_hash(shard, &now, writes[i].key);
+	}
+	shard_submit(shard);
+	stage_hash(shard, &now, "{b}1"); /* the core may be reading the last one by now */
+	for (uint32_t i = 0; i < count; i++) {
+		store_change(store, 0, i + 1, &change);
+		assert_int_equal(change.kind, writes[i].is_sent ? CHANGE_SET : CHANGE_NOTHING);
+		assert_int_equal(change.joined, writes[i].is_joined);
+	}
+	end_store(store, now);
+}
+
 static const struct CMUnitTest staged_tests[] = {
 	cmocka_unit_test(only_the_owner_sees_a_write_before_its_commit),
 	cmocka_unit_test(nothing_is_staged_or_numbered_while_staging_is_off),
@@ -946,6 +987,7 @@ static const struct CMUnitTest staged_tests[] = {
 	cmocka_unit_test(a_key_that_is_newer_than_a_late_flush_is_counted),
 	cmocka_unit_test(only_a_collection_whose_base_lasts_gets_a_patch),
 	cmocka_unit_test(a_patch_skips_the_version_that_its_group_has_dropped),
+	cmocka_unit_test(a_run_sends_only_the_last_version_of_a_collection),
 	cmocka_unit_test(random_writes_and_commits),
 };
 
