@@ -87,6 +87,11 @@ CFLAGS_lib_seal = $(if $(LTO),-fno-lto)
 $(BUILD)/obj/tests/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 $(BUILD)/obj-sim/%.o: CFLAGS += $(if $(LTO),-fno-lto)
 
+# Optimizing the unit tests takes longer than it saves them.
+ifeq ($(FLAVOUR),release)
+$(BUILD)/obj/tests/unit/%.o: CFLAGS += -O0
+endif
+
 # Under the sanitizers, optimizing these folders takes longer than it saves the tests.
 ifeq ($(FLAVOUR),asan)
 UNOPTIMIZED := app tests/unit $(addprefix lib/,client control forward machine net node proto script serve sock tls)

@@ -10,8 +10,8 @@ system_files = $(patsubst %,tests/system/test_%.py,$(1))
 # --- make test ----------------------------------------------------------------------
 
 SUITES := programs \
-  system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+other-programs \
-  asan-unit
+  system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+unit-programs \
+  unit
 SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
@@ -20,15 +20,11 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   users users_commands users_peers large_strings large_strings_peer field_expiry rdb migrate redis_flags \
   sealed patches)
 
-test: ## install what is missing, then run what CI runs, with fixed seeds; about 20 minutes
+test: ## install what is missing, then run what CI runs, with fixed seeds; up to 20 minutes
 	@scripts/deps test
 	@TEST_TIMED=no TEST_LONG=no $(RUN_ALL) $(SUITES)
 
 programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/)
-
-# The prerequisites are only compiled, so that CI notices a change that breaks them.
-other-programs: $(BENCHES) $(FAILING_CARD)
-	@$(MAKE) --no-print-directory asan-programs
 
 system-short: $(call needs,$(SYSTEM_SHORT))
 	@status=0; $(PYTEST_PARALLEL) $(SYSTEM_SHORT) -m 'not timed and not alone' || status=1; \

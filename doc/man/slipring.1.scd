@@ -218,7 +218,8 @@ Invalid keys, values and times are refused before anything is sent.
 	Reads the files of a stopped node with _persistence.mode_, in _state_dir_/_node_id_.data.
 	*inspect* shows their size and whether the node stopped cleanly. *verify* checks every block,
 	and exits with 1 if there is damage. *dump* prints all records in the order of the log, and
-	with *--json* also their values. *repair* shows what can be kept of a damaged log, and with
+	with *--json* also their values; a patch of a collection has only its result's length.
+	*repair* shows what can be kept of a damaged log, and with
 	*--yes* gives up the rest. It keeps what follows the last damage, so that no old value
 	returns; with *--rollback* it keeps what precedes the first damage. *inspect*, *verify* and
 	*dump* also read a _FILE_ of *backup*.

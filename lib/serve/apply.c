@@ -146,7 +146,8 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 			once_prefetch(serve->once, outcome.client, outcome.sequence);
 		} else if (change->kind == CHANGE_PATCH && key_is_page(change->key)) {
 			*digest = store_digest(serve->config.store, change->key);
-			wishes[pages++] = (struct page_wish){ page_key_tree(change->key), page_key_number(change->key), NULL };
+			wishes[pages++] = (struct page_wish){ .name = page_key_tree(change->key),
+				.number = page_key_number(change->key) };
 			shard_prefetch_write(serve->shard, *digest);
 		} else if (change_is_write(change->kind)) {
 			*digest = store_digest(serve->config.store, change->key);

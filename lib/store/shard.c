@@ -26,9 +26,6 @@ enum { FREES_PER_STEP = 16 };
 /* Items that defragmentation looks at for each step of the tick, and in a tick while a write waits for room. */
 enum { DEFRAGS_PER_STEP = 32, DEFRAGS_MAX = 1024 };
 
-/* A longer page gets a new item for each patch. */
-enum { PATCHED_PAGE_MAX = 8192 };
-
 /* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
 enum { SHRINK_PART = 64 };
 
@@ -683,8 +680,8 @@ put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t he
  * The leader's version, unless something here would hide it: clocks differ. But a leader's flush may come before what it hides, as another worker
  * of the leader told of that.
  */
-static uint64_t
-version_of(struct shard *shard, const struct now *now, const struct store_copy *copy)
+uint64_t
+shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy)
 {
 	const struct fence *fence = shard->fence;
 	const uint8_t database = key_database(copy->key);
@@ -717,16 +714,6 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 	return result;
 }
 
-void
-shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
-{
-	__builtin_prefetch(&shard->fence->since[SCOPE_ALL][slot]);
-	__builtin_prefetch(&shard->fence->told[SCOPE_ALL][slot]);
-	__builtin_prefetch(&shard->slots.in[0].keys.visible[slot], 1);
-	ghost_prefetch(&shard->queue.ghost, digest);
-	shard_prefetch_staged(shard, digest);
-}
-
 static ON_WORKER bool
 refuse_copy(struct shard *shard, const struct store_copy *copy)
 {
@@ -737,9 +724,9 @@ refuse_copy(struct shard *shard, const struct store_copy *copy)
 	return false;
 }
 
-/* `base`: the copy's value is a patch that fits this item. Eviction may retire the item, but cannot free it yet. */
-static inline ON_WORKER bool
-store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base)
+/* Eviction may retire the base, but cannot free it yet. */
+bool
+shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base)
 {
 	struct item *item;
 	uint32_t position;
@@ -756,7 +743,7 @@ store_copy(struct shard *shard, const struct now *now, const struct store_copy *
 	item_set_expiry_ms(item, copy->expiry_ms);
 	item->freq = copy->heat & HEAT_COUNT;
 	item_set_state(item, copy->state & ITEM_STATES);
-	item->version = version_of(shard, now, copy);
+	item->version = shard_copy_version(shard, now, copy);
 	shard_follow(shard, item->version);
 	forget_staged(shard, copy->key, copy->digest);
 	if (shard->items < shard->items_limit || !staged_find(shard, copy->digest, copy->key, &position))
@@ -772,52 +759,6 @@ store_copy(struct shard *shard, const struct now *now, const struct store_copy *
 }
 
 bool
-shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy)
-{
-	return store_copy(shard, now, copy, NULL);
-}
-
-/* Returns false if the page needs a new item. */
-static ON_WORKER bool
-patch_page(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item *page)
-{
-	const struct tree_name name = page_key_tree(copy->key);
-	const uint32_t len = patch_result_len(copy->value);
-	uint8_t result[PATCHED_PAGE_MAX];
-
-	if (len > sizeof result || !page_fits(page, len, 0) || !shard_may_patch_page(shard, &name, copy->digest))
-		return false;
-	patch_apply(copy->value, page_value(page), result);
-	page->page_notes &= (uint16_t)~PAGE_NOTE_SOUND;
-	page_rewrite(page, view_of(result, len), version_of(shard, now, copy));
-	shard_follow(shard, page->version);
-	figure_add(&shard->total_items, 1);
-	return true;
-}
-
-bool
-shard_apply_patch(struct shard *shard, const struct now *now, const struct store_copy *copy)
-{
-	const bool is_page = key_is_page(copy->key);
-	const struct tree_name name = is_page ? page_key_tree(copy->key) : (struct tree_name){ 0 };
-	uint32_t position;
-	struct item *base = is_page ? trees_page(&shard->trees, &name, page_key_number(copy->key)) :
-	    staged_find(shard, copy->digest, copy->key, &position);
-
-	if (!base || shard_gone(shard, base, now->wall_ms) || !patch_fits(copy->value, item_value(base)))
-		return false;
-	if (!is_page || !patch_page(shard, now, copy, base))
-		store_copy(shard, now, copy, base);
-	return true;
-}
-
-bool
-shard_is_protected(const struct shard *shard, uint64_t expiry_ms)
-{
-	return shard_protects(shard, expiry_ms);
-}
-
-bool
 shard_repair(struct shard *shard, const struct now *now, const struct store_copy *copy, uint64_t after)
 {
 	const uint64_t floor = settle_flush(shard, now);
@@ -827,7 +768,7 @@ shard_repair(struct shard *shard, const struct now *now, const struct store_copy
 	if (!shard->staging || staged_last(shard->staging, copy->digest) > after || copy->version < floor || copy->version < since ||
 	    shard_now(shard, now, copy->key, copy->digest))
 		return false;
-	if (!shard_apply(shard, now, copy))
+	if (!shard_store_copy(shard, now, copy, NULL))
 		return false;
 	/* A head alone would be swept away, and the other owners' collection with it. */
 	item = shard_now(shard, now, copy->key, copy->digest);

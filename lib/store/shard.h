@@ -174,6 +174,10 @@ void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uin
 /* The two halves of shard_publish(). If shard_put() fails, the item is still the caller's. */
 uint64_t shard_fresh_version(struct shard *shard, const struct now *now);
 bool shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps);
+/* shard_apply(). With a `base`, the copy's value is a patch that fits this item. */
+bool shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base) ON_WORKER;
+/* The version that a copy gets here. */
+uint64_t shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy);
 /* Evicts as one shard_take() would. */
 void shard_evict_ahead(struct shard *shard, const struct now *now);
 

@@ -149,11 +149,12 @@ append_write(struct staged *staged, struct staged_write write)
 	CHECK(count_of(staged) < staged->limit + staged->loan);
 	if (write.item)
 		write.slot = slot_of_key(item_key(write.item));
-	if (staged->put <= staged->submitted || staged->run_bytes > STAGED_RUN_BYTES ||
-	    staged_write_at(staged, staged->put)->slot != write.slot)
+	write.joined = staged->put > staged->group_from && staged_write_at(staged, staged->put)->slot == write.slot;
+	/* A long run ends between two groups, or one of them would join it to the next run. */
+	if (staged->put <= staged->submitted || staged_write_at(staged, staged->put)->slot != write.slot ||
+	    (staged->run_bytes > STAGED_RUN_BYTES && !write.joined))
 		staged_end_run(staged);
 	staged->run_bytes += STAGED_RECORD_BYTES + (write.item ? write.item->value_len : 0);
-	write.joined = staged->put > staged->group_from && staged_write_at(staged, staged->put)->slot == write.slot;
 	staged_link(staged, &write, ++staged->put);
 	*staged_write_at(staged, staged->put) = write;
 	__builtin_prefetch(staged_write_at(staged, staged->put + PREFETCH_AHEAD), 1);

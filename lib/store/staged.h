@@ -102,7 +102,7 @@ uint64_t staged_bytes(const struct staged *staged);
 /* Whether a write of the key at this position is staged. */
 bool staged_has(const struct staged *staged, uint32_t position);
 /* The item that an uncommitted write has replaced. NULL: the key had none. */
-const struct item *staged_replaced(const struct shard *shard, const struct staged_write *write);
+const struct item *staged_replaced(const struct shard *shard, const struct staged_write *last);
 /* No later write replaces an earlier one as a part of its run. */
 void staged_end_run(struct staged *staged);
 /* The digest of the key at a position that holds `keymap_nothing`. */

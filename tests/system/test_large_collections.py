@@ -253,7 +253,9 @@ def test_a_collection_that_outgrows_the_cache(machine, policy):
 
 
 @pytest.mark.parametrize("policy, options", [
-    ("all", ("--writers=all", "--table=rte_hash")), ("volatile", ("--writers=one",)), ("none", ("--writers=all",))])
+    ("all", ("--writers=all", "--table=rte_hash")),
+    pytest.param("volatile", ("--writers=one",), marks=pytest.mark.long),
+    pytest.param("none", ("--writers=all",), marks=pytest.mark.long)])
 def test_pipelined_updates_without_a_log_agree_with_a_model_while_the_cache_fills(machine, policy, options):
     """Pages change in place here. A full node may refuse an update, but then it must have no effect."""
     def update(number):
@@ -319,6 +321,7 @@ def test_one_hash_holds_the_tags_of_50000_pages(machine):
     assert client.hlen("__sharedTags__") == client.dbsize() - 1 == 45000
 
 
+@pytest.mark.long
 def test_a_cluster_keeps_them_through_a_failover_a_resync_and_a_restart(machine):
     def push(client):
         acknowledged = []

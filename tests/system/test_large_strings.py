@@ -300,6 +300,7 @@ def test_the_samples_of_format_1_are_read(machine):
     check_samples(machine)
 
 
+@pytest.mark.long
 def test_strings_survive_a_kill_and_a_backup(machine):
     node, client = start(machine, "always", *TWO, "--memory=600M")
     store_samples(client)

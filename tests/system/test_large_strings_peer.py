@@ -141,6 +141,7 @@ def test_random_commands_around_1_mib(pair, form):
         pair.same(["MGET", *KEYS], *[["PEXPIRETIME", key] for key in KEYS])
 
 
+@pytest.mark.long
 def test_strings_of_64_mib(pair):
     value = noise(MOST)
     assert pair.same(["SET", "{t}a", value, "EX", 1000], ["GET", "{t}a"], ["STRLEN", "{t}a"]) == ["OK", value, MOST]

@@ -107,7 +107,7 @@ def calls(link):
     return {line.split(":")[0][8:]: int(line.split("calls=")[1].split(",")[0]) for line in lines}
 
 
-@pytest.mark.parametrize("name", ["7.4", "valkey"])
+@pytest.mark.parametrize("name", [pytest.param("7.4", marks=pytest.mark.long), "valkey"])
 def test_random_writes_a_broken_connection_and_a_killed_node_end_equal(machine, name):
     source = Peer(machine, name, "--user", "mover", "on", "nopass", "~*", "+@all")
     cluster = cluster_of(machine, **{"resp.cluster": "forward" if name == "7.4" else "off"})

@@ -6,7 +6,6 @@ import shutil
 import time
 
 import pytest
-import redis
 
 import local
 from rack import ROOT, wait_for

@@ -74,7 +74,8 @@ def sealed(value, version=11):
 
 # --- import and export ----------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("name", PROGRAMS)
+@pytest.mark.parametrize("name", [
+    name if name in ("7.4", "valkey") else pytest.param(name, marks=pytest.mark.long) for name in PROGRAMS])
 def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     source, link, counts = Peer(machine, name), node_of(machine, *TWO), name != "6.2"
     fill(source.link)
@@ -91,7 +92,8 @@ def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     assert_equal(contents(loading(machine, max(name, "7.0"), path).link, counts=counts), expected)
 
 
-@pytest.mark.parametrize("mode", ["forward", "redirect", "off"])
+@pytest.mark.parametrize("mode", [
+    "forward", pytest.param("redirect", marks=pytest.mark.long), pytest.param("off", marks=pytest.mark.long)])
 def test_a_cluster_takes_standard_input_and_exports_to_standard_output(machine, mode):
     source = Peer(machine, "7.4", "--rdbcompression", "no")
     cluster = cluster_of(machine, **{"resp.cluster": mode, "workers": 2})
@@ -260,7 +262,8 @@ def in_first_database(link):
 
 @pytest.mark.parametrize("wrap", [
     lambda it: [it], lambda it: [["MULTI"], it, ["EXEC"]],
-    lambda it: [["EVAL", f"return redis.call('{it[0]}', KEYS[1], unpack(ARGV))", 1, *it[1:]]]],
+    pytest.param(lambda it: [["EVAL", f"return redis.call('{it[0]}', KEYS[1], unpack(ARGV))", 1, *it[1:]]],
+                 marks=pytest.mark.long)],
     ids=["alone", "multi", "script"])
 def test_payloads_go_both_ways_through_any_node(machine, wrap):
     source, back = Peer(machine, "7.4"), Peer(machine, "7.4", "--sanitize-dump-payload", "yes", port=7001)
@@ -341,7 +344,7 @@ def test_a_long_dump_shows_one_moment_and_has_no_limit(machine):
 
 # --- RENAME ---------------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("layout", ["cluster", "workers"])
+@pytest.mark.parametrize("layout", [pytest.param("cluster", marks=pytest.mark.long), "workers"])
 def test_large_values_are_renamed_to_other_slots(machine, layout):
     if layout == "cluster":
         cluster_of(machine, **{"resp.cluster": "off"})

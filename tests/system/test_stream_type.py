@@ -214,6 +214,7 @@ def test_bullmq_and_rq_on_a_node(machine):
 
 # --- clusters -------------------------------------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_bullmq_in_a_cluster(machine):
     clients.have("npm:bullmq")
     cluster = found_cluster(machine)

@@ -1,8 +1,8 @@
 /*
  * batch.h - requests of connections, and their responses, from one node to another as they are.
  *
- * Purpose: body of a call (proto/peer/call.h) about requests that have no frame of their own: what protocols over streams ask
- *   can say more than the native protocol does, and keys and values are longer there.
+ * Purpose: body of a call (proto/peer/call.h) about requests that have no frame of their own: what protocols over
+ *   streams ask can say more than the native protocol does, and keys and values are longer there.
  * Format, little-endian: a head of 16 bytes
  *    0 u8 version (1)  1 u8 0  2 u16 records  4 u32 0  8 u64 the sender's wall clock, ms since 1970
  *   and records one behind the other. Request:
@@ -12,7 +12,8 @@
  *   40 u64 delta  48 u64 initial  56 u64 handle  64 u32 offset  68 u32 length  72 key, value
  *   A value of more than VALUE_LEN_MAX bytes is not in its record. It has come in parts (proto/peer/call.h).
  *   A durable request (REQUEST_DURABLE) has 128 added to its op, and one outside database 0 has 64.
- *   Behind the requests, for each write that its sender has numbered (serve/number.h), 32 bytes; nodes of earlier releases do not look there:
+ *   Behind the requests, for each write that its sender has numbered (serve/number.h), 32 bytes; nodes of earlier
+ *   releases do not look there:
  *    0 u64 client  8 u64 sequence  16 u64 floor  24 u8 index  25 7 bytes 0
  *   Response:
  *    0 u32 length of the record, these 48 bytes included
@@ -21,8 +22,9 @@
  *   With bit 1 of byte 6, the response has the value of the one before it, and none of its own. Only an asker that
  *   sets CALL_PACED gets such responses.
  * Time: points in time are dates by the sender's wall clock; readers move them by the difference of both clocks, so
- *   that what is left of a lifetime stays what it was. Clocks no further apart than a way takes on a busy machine agree:
- *   then a time is what the client said, to the millisecond (PEXPIREAT, PEXPIRETIME). See also expiry_skew().
+ *   that what is left of a lifetime stays what it was. Clocks no further apart than a way takes on a busy machine
+ *   agree: then a time is what the client said, to the millisecond (PEXPIREAT, PEXPIRETIME).
+ *   expiry_skew() allows more for a distant time.
  * Threads: any. Memory: borrowed; views die with the bytes.
  * Invariants: 1. readers never touch a byte outside. 2. a request that was read keeps request.h's invariants, names an
  *   operation that a node runs for another, and no flag of serve's own.
