@@ -16,8 +16,8 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
   collections_kept databases eviction large_collections lists stream_type long_replies pubsub releases scripts tls \
-  transactions writers logins reference readme long_steps large_steps refusals any_node insight \
-  users users_commands users_peers large_strings large_strings_peer field_expiry rdb migrate redis_flags \
+  transactions writers logins reference readme long_steps refusals any_node insight \
+  users users_commands users_peers large_strings field_expiry rdb migrate redis_flags \
   sealed patches)
 
 test: ## install what is missing, then run what CI runs, with fixed seeds; up to 20 minutes

@@ -13,7 +13,7 @@ def pytest_addoption(parser):
                     "resp.non_atomic: all; default: the programs of this folder, "
                     "with one worker, with several, and two or three nodes")
     group.addoption("--seed", type=int, default=os.environ["TEST_SEED"], help="seed of the random conversations")
-    group.addoption("--conversations", type=int, default=10 if os.environ.get("TEST_LONG") == "no" else 80,
+    group.addoption("--conversations", type=int, default=20 if os.environ.get("TEST_LONG") == "no" else 80,
                     help="random conversations (about 100 commands each)")
     group.addoption("--database", type=int, help="the database of Redis connections; default: 0 or 1 for each file, "
                     "by the seed")

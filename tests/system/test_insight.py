@@ -351,6 +351,7 @@ def test_the_first_eviction_of_a_queue_is_logged(machine, kind):
 
 # --- when nodes fail -----------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_the_others_answer_while_nodes_are_down(machine):
     cluster = found_cluster(machine)
     link = connection(machine)

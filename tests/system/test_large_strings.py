@@ -175,6 +175,7 @@ def test_stalled_uploads_hold_what_they_have_sent_and_delay_nobody(machine):
     assert stalled[0].read() == "OK" and client.get("k") == VALUE
 
 
+@pytest.mark.long
 def test_uploads_take_turns_within_their_memory(machine):
     node, _ = start(machine, "off", *TWO, "--memory=256M", "--resp.step-memory=32M")
 

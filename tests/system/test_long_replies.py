@@ -62,6 +62,7 @@ def test_a_slow_reader_gets_one_moment_and_delays_no_writer(machine):
     await_no_pages(machine)
 
 
+@pytest.mark.long
 def test_readers_that_leave_release_the_collection(machine):
     _, client = start(machine, "off", *TWO, "--memory=512M")
     grow(client, "set", "set", 30000, 1000)

@@ -212,7 +212,9 @@ def test_a_repair_drops_the_keys_whose_bases_it_cuts_off(machine):
         repaired = file.read()
     for _ in range(2):  # a start keeps the manifest's flag
         node, client = start(machine, "batch", *options)
-        assert client.keys() == [b"last"]
+        kept = [key for key in model.keys if client.exists(key)]  # an update that saves little is logged whole
+        assert len(kept) < len(model.keys) and client.exists("last") and not client.exists("middle")
+        assert all(contents(client, model.keys[key][0], key) == model.expected(key) for key in kept)
         stop(node)
     node, client = start(machine, "batch", *options)
     client.save()

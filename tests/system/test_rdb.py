@@ -213,6 +213,7 @@ def used_memory(link):
 
 
 @pytest.mark.parametrize("shape", ["strings", "small", "large"])
+@pytest.mark.long
 def test_a_dry_run_tells_the_memory(machine, shape):
     source, link = Peer(machine, "7.0"), node_of(machine)
     members = [b"%020d" % i for i in range(100000)]
@@ -261,7 +262,7 @@ def in_first_database(link):
 
 
 @pytest.mark.parametrize("wrap", [
-    lambda it: [it], lambda it: [["MULTI"], it, ["EXEC"]],
+    pytest.param(lambda it: [it], marks=pytest.mark.long), lambda it: [["MULTI"], it, ["EXEC"]],
     pytest.param(lambda it: [["EVAL", f"return redis.call('{it[0]}', KEYS[1], unpack(ARGV))", 1, *it[1:]]],
                  marks=pytest.mark.long)],
     ids=["alone", "multi", "script"])

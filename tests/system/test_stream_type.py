@@ -203,6 +203,7 @@ def run_program(machine, program, *arguments):
     assert done.returncode == 0 and "ok " in done.stdout, done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_bullmq_and_rq_on_a_node(machine):
     """RQ's commands span slots, so it needs a node with one writer."""
     clients.have("npm:bullmq", f"{clients.RQ}/rq")
