@@ -5,11 +5,11 @@
 #include "base/check.h"
 #include "cluster/cluster.h"
 #include "seal/seal.h"
+#include "tests/fuzz/rewind.h"
 
-static struct cluster cluster;
+static struct cluster clusters[2]; /* without and with replication */
 static struct cluster_actions actions;
 static struct envelope peer;
-static uint64_t now_ns;
 
 static void
 config_fill(struct cluster_config *config)
@@ -23,24 +23,34 @@ config_fill(struct cluster_config *config)
 }
 
 static void
-begin(bool copies)
+set_up(void)
 {
 	struct envelope_config envelope = { .insecure = true, .lives_max = 4 };
 	struct cluster_config config;
 
 	CHECK(seal_start());
+	rewind_begin();
+	rewind_include(clusters, sizeof clusters);
+	rewind_include(&peer, sizeof peer);
 	config_fill(&config);
-	config.copies = copies;
-	now_ns = NS_PER_SEC;
-	CHECK(cluster_init(&cluster, &config, (struct now){ .mono_ns = now_ns }, 1));
+	for (uint32_t i = 0; i < 2; i++) {
+		config.copies = i == 1;
+		CHECK(cluster_init(&clusters[i], &config, (struct now){ .mono_ns = NS_PER_SEC }, 1));
+	}
 	CHECK(envelope_init(&peer, &envelope, 2));
+	rewind_mark();
 }
 
 /* The input is cut into payloads by two bytes of length each. */
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	begin(size > 0 && data[0] % 2); /* of the first payload's length */
+	struct cluster *cluster = &clusters[size > 0 ? data[0] % 2 : 0]; /* by the first payload's length */
+	uint64_t now_ns = NS_PER_SEC;
+
+	if (!cluster->self)
+		set_up();
+	rewind_begin();
 	for (size_t at = 0; at + 2 <= size;) {
 		uint8_t packet[UDP_PAYLOAD_MAX];
 		struct cluster_event event = { .kind = CLUSTER_PACKET, .from = { .port = 7946 }, .data = packet };
@@ -53,12 +63,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		at += len;
 		event.len = envelope_seal(&peer, packet, len, ENVELOPE_CONTROL);
 		now_ns += 10 * NS_PER_MS;
-		cluster_step(&cluster, (struct now){ .mono_ns = now_ns }, &event, &actions);
-		cluster_check(&cluster);
+		cluster_step(cluster, (struct now){ .mono_ns = now_ns }, &event, &actions);
+		cluster_check(cluster);
 		for (uint32_t i = 0; i < actions.count; i++)
 			CHECK(actions.list[i].kind != CLUSTER_SEND || actions.list[i].len <= UDP_PAYLOAD_MAX);
 	}
-	cluster_deinit(&cluster);
-	envelope_deinit(&peer);
+	rewind_restore();
 	return 0;
 }

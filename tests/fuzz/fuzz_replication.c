@@ -9,17 +9,17 @@
 #include "base/check.h"
 #include "replication/replication.h"
 #include "store/store.h"
+#include "tests/fuzz/rewind.h"
 #include "tests/support/numbered_ring.h"
 
 enum { NODES = 4, WORKERS = 2, SELF = 1 };
+enum { TABLE_EVENT = 0xa8, TABLES_MAX = 8 }; /* a table takes as long as a hundred messages, so it is rare */
 
 static struct ring_snapshot all, rings[2]; /* the owners, computed once; tables with in-sync sets */
 static struct ring_in_sync in_sync;
 static struct replication repl;
-static struct store *store;
 static uint64_t now_ns;
 static uint32_t turn;
-static bool begun;
 
 static struct now
 now(void)
@@ -43,9 +43,8 @@ publish_table(uint8_t choice)
 				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &in_sync);
 	replication_on_table(&repl, now(), &(struct replication_table){ .ring = ring,
-	    .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32, .vacant = !begun,
+	    .named = choice & 16 ? turn % 2 : 1, .follows = choice & 32, .vacant = turn == 1,
 	    .lease_wait_ns = 160 * NS_PER_MS });
-	begun = true;
 	if (choice & 64)
 		replication_on_settled(&repl);
 }
@@ -90,42 +89,37 @@ receive_message(const uint8_t *at, uint32_t len)
 }
 
 static void
-create_store_and_ring(void)
-{
-	struct error error;
-
-	store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096,
-	    .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64, .secret = "copies" }, &error);
-	CHECK(store);
-	numbered_ring(&all, 0, NODES, 3);
-}
-
-static void
-begin(void)
+set_up(void)
 {
 	struct replication_config config = { .self = SELF, .worker_count = WORKERS, .peers_max = NODES,
 		.silent_ns = 500 * NS_PER_MS, .memory = 4 << 20, .backlog = 1 << 15 };
+	struct error error;
 
-	if (!store)
-		create_store_and_ring();
-	config.store = store;
-	now_ns = NS_PER_SEC;
-	turn = 0;
-	begun = false;
-	CHECK(replication_init(&repl, &config));
+	numbered_ring(&all, 0, NODES, 3);
+	rewind_begin();
+	rewind_include(&repl, sizeof repl);
+	rewind_include(rings, sizeof rings);
+	config.store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096,
+	    .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64, .secret = "copies" }, &error);
+	CHECK(config.store && replication_init(&repl, &config));
 	publish_table(64);
+	rewind_mark();
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	begin();
-	for (size_t at = 0, tables = 0; at + 8 <= size;) {
+	now_ns = NS_PER_SEC;
+	if (turn == 0)
+		set_up();
+	turn = 1;
+	rewind_begin();
+	for (size_t at = 0; at + 8 <= size;) {
 		uint32_t len = data[at + 1] < size - at - 8 ? data[at + 1] : (uint32_t)(size - at - 8);
 
 		switch (data[at] % 8) {
 		case 0:
-			if (tables++ < 8) /* building a table is the slowest step */
+			if (data[at] == TABLE_EVENT && turn <= TABLES_MAX)
 				publish_table(data[at + 1]);
 			at += 2;
 			break;
@@ -143,6 +137,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		}
 		run_node();
 	}
-	replication_deinit(&repl);
+	rewind_restore();
 	return 0;
 }

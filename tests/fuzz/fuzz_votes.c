@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "cluster/cluster.h"
 #include "seal/seal.h"
+#include "tests/fuzz/rewind.h"
 
 enum { STEPS = 3 };
 
@@ -12,7 +13,7 @@ static struct cluster_actions actions;
 static uint8_t saved[CLUSTER_VOTES_LEN_MAX];
 
 static void
-begin(void)
+set_up(void)
 {
 	struct cluster_config config;
 
@@ -23,7 +24,11 @@ begin(void)
 	config.address.port = 7946;
 	config.members_max = 8;
 	config.insecure = config.copies = true;
-	CHECK(seal_start() && cluster_init(&cluster, &config, (struct now){ .mono_ns = NS_PER_SEC }, 1));
+	CHECK(seal_start());
+	rewind_begin();
+	rewind_include(&cluster, sizeof cluster);
+	CHECK(cluster_init(&cluster, &config, (struct now){ .mono_ns = NS_PER_SEC }, 1));
+	rewind_mark();
 }
 
 int
@@ -32,7 +37,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct writer out = writer_of(saved, sizeof saved);
 	bool is_accepted;
 
-	begin();
+	if (!cluster.self)
+		set_up();
+	rewind_begin();
 	is_accepted = cluster_votes_restore(&cluster, view_of(data, (uint32_t)size));
 	for (uint64_t step = 1; is_accepted && step <= STEPS; step++) {
 		cluster_step(&cluster, (struct now){ .mono_ns = (1 + step) * NS_PER_SEC },
@@ -41,10 +48,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	if (is_accepted) {
 		cluster_votes_compose(&cluster, &out);
-		cluster_deinit(&cluster);
-		begin();
+		rewind_restore();
+		rewind_begin();
 		CHECK(!out.failed && cluster_votes_restore(&cluster, view_of(saved, (uint32_t)(out.at - saved))));
 	}
-	cluster_deinit(&cluster);
+	rewind_restore();
 	return 0;
 }
