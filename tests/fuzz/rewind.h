@@ -13,6 +13,8 @@
 
 #include <sanitizer/allocator_interface.h>
 #include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
