@@ -314,8 +314,8 @@ drill: all $(CLIENT_SO) ## fault drills on a cluster: kill, stop, partition, los
 drill-slice: all $(CLIENT_SO)
 	@scripts/drill slice
 
-drill-upgrade: all $(CLIENT_SO) ## a rolling upgrade under load from the latest release, or from RELEASE=commit
-	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade
+drill-upgrade: all $(CLIENT_SO) ## rolling upgrades and downgrades under load, with the latest release or RELEASE=commit
+	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade downgrade downgrade-new
 	@SLIPRING_BEFORE=$$(scripts/build-release) $(PYTEST) tests/system/test_earlier_release.py
 
 pure: $(call obj,$(pure_src))

@@ -31,7 +31,7 @@ struct rewind_range {
 
 static struct {
 	struct rewind_range blocks[REWIND_BLOCKS_MAX]; /* those of the setup, and then those of the input */
-	struct rewind_range pieces[REWIND_PIECES_MAX]; /* to restore: the blocks' partial pages, and then written pages */
+	struct rewind_range pieces[REWIND_PIECES_MAX]; /* to restore: partial pages, and then written ones */
 	uint32_t block_count, setup_blocks, piece_count, partial_pieces, inputs;
 	size_t page_size;
 	struct sigaction earlier_handler;
@@ -76,7 +76,8 @@ static inline void
 rewind_add_piece(const struct rewind_range *block, size_t offset, size_t len)
 {
 	CHECK(rewinder.piece_count < REWIND_PIECES_MAX);
-	rewinder.pieces[rewinder.piece_count++] = (struct rewind_range){ block->at + offset, block->copy + offset, len };
+	rewinder.pieces[rewinder.piece_count++] =
+	    (struct rewind_range){ block->at + offset, block->copy + offset, len };
 }
 
 static inline void
