@@ -29,7 +29,10 @@ put_number(lua_State *lua, struct writer *out, double number)
 
 	if (fabs(number) >= 1e17 || number != floor(number))
 		meter_charge(lua, WORK_PER_DOUBLE);
-	resp_write_bulk(out, view_of(text, shortest_compose(number + 0.0, text)));
+	if (isnan(number) && signbit(number)) /* Redis shows this sign in arguments, but not in replies */
+		resp_write_bulk(out, view_text("-nan"));
+	else
+		resp_write_bulk(out, view_of(text, shortest_compose(number + 0.0, text)));
 }
 
 /* A command that is too long for the interpreter's own buffer counts as the script's memory. */

@@ -46,6 +46,7 @@ redis.setresp(3) redis.setresp(2) return redis.call("get", KEYS[1]) == false
 redis.call("set", KEYS[1], "9007199254740992") return redis.call("incr", KEYS[1])
 local n = redis.call("decrby", KEYS[1], 5) return {type(n), n, type(redis.call("incrbyfloat", KEYS[1], 0.5))}
 local r = {} for i, n in ipairs{0.1, 1e15, 1e17, -0, 2^53, 1/3, 1/0, -5} do r[i] = redis.call("echo", n) end return r
+local nan = 0/0 return {redis.call("echo", nan), redis.call("echo", -nan), {double = nan}, {double = -nan}}
 return redis.call("echo", tonumber("-0"))
 return {redis.call("PiNg"), redis.call("ping", "x"), redis.call("select", 0), #redis.call("time")}
 redis.call("set", KEYS[1], "v") redis.call("rename", KEYS[1], KEYS[2]) return redis.call("mget", KEYS[1], KEYS[2])

@@ -127,13 +127,15 @@ def test_large_sorts(same, request):
          ["SORT", "{t}l", "LIMIT", 0, 3, *["GET", "{t}n*"] * 50, "STORE", "{t}l"], ["LRANGE", "{t}l", 0, -1])
 
 
-def test_keys_that_options_name(ends, same):
+def test_keys_that_options_name(ends, same, request):
     many = ["GET", "store"] * 50
     same(*[["COMMAND", "GETKEYS", *words] for words in (
         ["SORT", "a"], ["SORT", "a", "STORE"], ["SORT", "a", "STORE", "b", "ALPHA", "STORE", "c"], ["SORT", "a", *many],
         ["SORT", "a", *many, "STORE", "b"], ["SORT", "a", "LIMIT", "store", "b", "BY", "store", "DESC"],
         ["GEORADIUS", "a", 1, 1, 1, "m", "STOREDIST", "b"], ["GEORADIUSBYMEMBER", "a", "store", 1, "m", "ASC"],
         ["GEORADIUSBYMEMBER", "a", "m", 1, "m", "STORE", "b"])])
+    if request.config.getoption("--target"):  # it may have one writer or several
+        return
     same(["RPUSH", "{t}l", 2, 1], ["SET", "w1", 5])
     replies = ends.node.ask_all([["SORT", "{t}l", "STORE", "other"], ["SORT", "{t}l", *many, "STORE", "other"],
                                  ["SORT", "{t}l", "BY", "w*"], ["SORT", "{t}l", "GET", "w*{t}"]])
