@@ -102,12 +102,12 @@ struct repl_job {
 	bool is_journaled;            /* the log has to see it, as job number `journaled` */
 	bool is_void;                 /* RELOAD */
 	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
+	uint8_t misfits;              /* APPLY: the PATCH_RESULTS (proto/peer/change.h) of all patches together */
 	uint64_t journaled;           /* with a journal: the worker's last job in it when this one ended */
 	uint64_t evicted;             /* evicted_mark() when it ended */
 	uint64_t ran_ms;              /* the worker's wall_ms */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
 	                                 HOT_LIST: items that eviction had passed */
-	uint8_t misfits;              /* APPLY: the PATCH_RESULTS (proto/peer/change.h) of all patches together */
 	uint32_t positions;           /* READ: the cursor's value at the end of the items */
 	uint64_t requests;            /* READ, READ_KEYS: a count that rises with this worker's clients' requests */
 	uint64_t written;             /* the shard's last write when the job ended; `out` shows the state after it.

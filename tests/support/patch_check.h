@@ -21,7 +21,7 @@ patch_round_trip(struct view base, struct view result, bool is_page, uint32_t cl
 	if (!patch_make(&recipe, &from, &to))
 		return 0;
 	patch = malloc(recipe.len);
-	again = malloc(result.len);
+	again = malloc(result.len > 0 ? result.len : 1);
 	CHECK(patch && again);
 	patch_compose(&recipe, result, patch);
 	CHECK(patch_fits(view_of(patch, recipe.len), base));

@@ -90,7 +90,7 @@ a_patch_skips_the_version_that_its_group_has_dropped(void **state)
 	shard_group(shard, true);
 	assert_int_equal(set(store, now, "k", view_of(first, PATCHED_LEN - 1), 0), STORE_OK);
 	change = stage_update(store, now, HASH_FLAGS, 900, 0);
-	assert_int_equal(change.kind, CHANGE_PATCH);
+	CHECK(change.kind == CHANGE_PATCH && change.recipe);
 	patch_compose(change.recipe, change.value, patch);
 	assert_true(patch_fits(view_of(patch, change.recipe->len), view_of(first, sizeof first)));
 	end_store(store, now);
