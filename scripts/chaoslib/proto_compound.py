@@ -137,6 +137,7 @@ class Scan(Resp):
 class Flushing(Resp):
     name = "resp-flush"
     kinds = frozenset({Kind.FLUSH})
+    needs_all_keys = True
     needs_healthy_cluster = True
 
     def compose(self, op: Op) -> bytes:

@@ -6,6 +6,7 @@ import native
 import slipring
 from slipring import Status
 
+import users
 from connection import TIMEOUT_S, Connection, stamp_end
 from history import LONG_TTL_S, READS, STORES, BadReply, Kind, Op, Outcome
 from testbed import Testbed
@@ -50,7 +51,8 @@ class Library(Connection):
     kinds = KINDS
 
     def __init__(self, bed: Testbed, node: str) -> None:
-        self.cache = slipring.Cache(bed.lab.address(node), timeout=TIMEOUT_S / 2)
+        key = users.NATIVE_KEY if bed.shape.has_users else None
+        self.cache = slipring.Cache(bed.lab.address(node), timeout=TIMEOUT_S / 2, key=key, sealed=key is not None)
 
     def execute(self, ops: list[Op]) -> None:
         requests = [slipring.Operation(OPCODES[op.kind], op.key, op.value() if OPCODES[op.kind] == native.SET else b"",

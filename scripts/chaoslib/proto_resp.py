@@ -1,8 +1,10 @@
 """A Redis client."""
 from typing import Any
 
+import users
 from connection import Refusal, Stream
 from history import LONG_TTL_S, READS, STORES, BadReply, Kind, Op, Outcome
+from testbed import Testbed
 
 ERRORS = {
     b"-TRYAGAIN ": Outcome.REFUSED,
@@ -42,6 +44,22 @@ def record_error(op: Op, line: bytes) -> bool:
 class Resp(Stream):
     name = "resp"
     port = 6379
+    needs_all_keys = False  # such a client stays `default`
+
+    def __init__(self, bed: Testbed, node: str) -> None:
+        super().__init__(bed, node)
+        self.is_restricted = bed.shape.has_users and not self.needs_all_keys
+        try:
+            if self.is_restricted:
+                self.log_in()
+        except OSError:
+            self.close()
+            raise
+
+    def log_in(self) -> None:
+        self.send(encode(b"AUTH", users.NAME, users.PASSWORD))
+        if (line := self.take_line()) != b"+OK":
+            raise BadReply(f"AUTH was answered {line[:200]!r}")
 
     def compose(self, op: Op) -> bytes:
         if op.kind in COMMANDS:

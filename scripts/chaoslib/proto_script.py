@@ -1,9 +1,12 @@
 """Redis clients that count with Lua scripts."""
+import users
 from history import BadReply, Kind, Op
 from proto_resp import Resp, encode, record_error
 
 # It reads and writes in separate commands, so only an atomic run counts correctly. Some runs must wait for their turn.
+# The leader must refuse a key that begins with ARGV[2], if there is one.
 COUNT = b"""
+if ARGV[2] and redis.pcall('set', ARGV[2] .. '{' .. KEYS[1] .. '}', 1).ok then return 'a forbidden key was written' end
 local count = (redis.call('get', KEYS[1]) or 0) + 1
 for _ = 1, ARGV[1] do end
 redis.call('set', KEYS[1], count)
@@ -36,7 +39,8 @@ class Scripting(Resp):
 
     def compose(self, op: Op) -> bytes:
         if op.kind is Kind.INCR:
-            return encode(b"EVAL", COUNT, b"1", op.key, b"%d" % IDLE_LOOPS[op.serial % len(IDLE_LOOPS)])
+            loops = b"%d" % IDLE_LOOPS[op.serial % len(IDLE_LOOPS)]
+            return encode(b"EVAL", COUNT, b"1", op.key, loops, *[users.FORBIDDEN_PREFIX] * self.is_restricted)
         return encode(b"EVAL_RO", b"return redis.call('get', KEYS[1])", b"1", op.key)
 
 

@@ -7,6 +7,7 @@ import os
 import random
 import select
 import signal
+import tempfile
 import threading
 import time
 from collections import Counter
@@ -16,6 +17,7 @@ from typing import Any
 
 import cluster
 
+import users
 from history import Violation
 
 COPIES = 3
@@ -42,6 +44,7 @@ class Shape:
     transport: str
     persistence: str = "none"  # a persistence.mode asks for outages of all nodes
     eviction: str = "all"
+    has_users: bool = False
 
     @staticmethod
     def draw(seed: int) -> "Shape":
@@ -49,7 +52,7 @@ class Shape:
         rng = random.Random(seed)
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
         return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3],
-                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0])
+                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0], has_users=seed % 5 > 0)
 
     def socket_nodes(self) -> list[str]:
         """In a mixed cluster every second node uses kernel sockets."""
@@ -59,7 +62,7 @@ class Shape:
     def __str__(self) -> str:
         return (f"{self.nodes} nodes, workers {self.workers}, cluster.core {self.core}, "
                 f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}, "
-                f"eviction {self.eviction}"
+                f"eviction {self.eviction}" + ", users" * self.has_users
                 + f", persistence {self.persistence}" * (self.persistence != "none"))
 
 
@@ -84,6 +87,7 @@ class Testbed:
         self.lab = cluster.Cluster(f"{os.environ.get('SLIPRING_LAB') or 'chaos'}-{os.getpid()}")
         self.lab.net = self.lab.env["SLIPRING_LAB_SUBNET"] = os.environ.get("SLIPRING_LAB_SUBNET") or self.lab.net
         self.folder = os.path.dirname(self.lab.socket_path("n1"))
+        self.secrets = tempfile.TemporaryDirectory(prefix="chaos-")
         self.nodes = [f"n{i + 1}" for i in range(shape.nodes)]
         self.current: dict[str, Process] = {}
         self.processes: list[Process] = []  # including those that have ended
@@ -146,6 +150,7 @@ class Testbed:
         settings = [f"memory={MEMORY >> 20}M", f"cluster.core={self.shape.core}", "tcp.stop_timeout=300ms",
                     f"cluster.read_repair_enabled={str(self.shape.read_repair).lower()}", "idle_polls=100",
                     f"eviction={self.shape.eviction}"]
+        settings += users.write_files(self.secrets.name) if self.shape.has_users else []
         sockets = [f"--sockets={','.join(nodes)}"] if (nodes := self.shape.socket_nodes()) else []
         mode = [f"--persistence={self.shape.persistence}"] if self.shape.persistence not in ("none", "off") else []
         settings += [f"persistence.checkpoint_size={CHECKPOINT_SIZE}"] if mode else []
@@ -160,6 +165,7 @@ class Testbed:
             process.send(signal.SIGKILL)
             process.ended.wait(RECOVERY_S)
         self.command("down", "--wipe", check=False)
+        self.secrets.cleanup()
 
     def start(self, *nodes: str) -> None:
         self.note(f"start {' '.join(nodes)}")
