@@ -234,8 +234,8 @@ a_thousand_members_are_asked_each_for_its_own(void **state)
 	assert_int_equal(cluster.epoch, EPOCH);
 	assert_int_equal(cluster.member_count, MEMBERS);
 	assert_int_equal(cluster.owner_count, 3);
-	/* Asked for once, and again when nothing confirmed it for so long. */
-	assert_in_range(cluster.topologies, 1, 1 + (now_ms() - begun_ms) / REFRESH_DOUBT_MS);
+	/* Asked for once, and again when nothing confirmed it for so long, or a stall made a node seem silent. */
+	assert_in_range(cluster.topologies, 1, 1 + cluster.failovers + (now_ms() - begun_ms) / REFRESH_DOUBT_MS);
 	/* A repeat on a busy machine may go round, the others do not. */
 	assert_in_range(straight, asked - 30, asked);
 	assert_in_range(cluster.lanes, 1, 130);
