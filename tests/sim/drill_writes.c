@@ -282,6 +282,40 @@ flush_at_one_replica(uint64_t seed, uint32_t mutation)
 		sim_fail(&sim, "only one of n%u and n%u has flushed a key", first + 1u, second + 1u);
 }
 
+/*
+ * A leader whose clock is ahead executes a flush that nobody gets, and falls out of sync. Its successor acknowledges a
+ * write below that flush's version, and dies. The next takeover must not repeat the flush.
+ */
+static void
+flush_of_a_leader_out_of_sync(uint64_t seed, uint32_t mutation)
+{
+	uint16_t leader, next, last, asked;
+
+	open_cluster(seed, mutation, 3, NODES);
+	if (sim.failure[0])
+		return;
+	leader = owner_of("k", 0);
+	next = owner_of("k", 1);
+	last = owner_of("k", 2);
+	asked = non_owner_of("k");
+	for (uint16_t node = 0; node < NODES; node++)
+		if (node != leader)
+			cut(leader, node, true);
+	sim.nodes[leader].wall_offset_ms += 3600000;
+	read_answers(send_text(leader, SERVICE_RESP, "SET {k}2 v\r\n"), 5); /* a flush follows the highest version */
+	read_answers(send_text(asked, SERVICE_RESP, "FLUSHALL\r\n"), 20);
+	crash(asked); /* or it would retry the flush */
+	restart(asked);
+	run_ms(FAILOVER_MS);
+	expect(next, SERVICE_RESP, "SET k w\r\n", "+OK\r\n");
+	cut_from_all(leader, false);
+	cut_both(leader, next, true); /* a node keeps its uncommitted writes until all leaders have its report */
+	run_ms(FAILOVER_MS / 2);
+	crash(next);
+	run_ms(RESYNC_MS);
+	expect(last, SERVICE_RESP, "GET k\r\n", "$1\r\nw\r\n");
+}
+
 enum { FLUSH_KEYS = 100, FLUSH_DELAY_MS = 15000 };
 
 /* DBSIZE and FLUSHALL arrive at some point during a failover. Both must wait for the new leaders. */
@@ -427,7 +461,7 @@ drills_writes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 		writes_to_evicted_keys, read_of_an_uncommitted_flush, flush_at_one_replica, delayed_flush_with_restarts,
 		delayed_flush_with_a_new_node, source_dies_while_slots_are_cleared,
 		write_at_a_replica_that_is_not_heard, count_and_flush_during_a_failover,
-		replies_of_transactions_are_lost,
+		replies_of_transactions_are_lost, flush_of_a_leader_out_of_sync,
 	};
 
 	return run_drills(drills, sizeof drills / sizeof *drills, seed, mutation, "writes", failure, size);
