@@ -298,7 +298,7 @@ flush_of_a_leader_out_of_sync(uint64_t seed, uint32_t mutation)
 	next = owner_of("k", 1);
 	last = owner_of("k", 2);
 	asked = non_owner_of("k");
-	for (uint16_t node = 0; node < NODES; node++)
+	for (uint32_t node = 0; node < NODES; node++)
 		if (node != leader)
 			cut(leader, node, true);
 	sim.nodes[leader].wall_offset_ms += 3600000;
