@@ -118,10 +118,10 @@ CFLAGS_tests_dpdk = $(DPDK_CFLAGS) -I. -Iapp -Wno-missing-prototypes
 CFLAGS_tests_model = -I.
 CFLAGS_tests_differential = -I.
 CFLAGS_tests_fuzz = -Wno-missing-prototypes -I. -Iapp
-# These loop over all slots, where tracing each comparison would take most of a fuzzer's time.
+# These loop over all slots or buckets, where tracing each comparison would take most of a fuzzer's time.
 ifeq ($(FLAVOUR),fuzz)
 EDGES_ONLY := -fno-sanitize=fuzzer-no-link -fsanitize-coverage=inline-8bit-counters,pc-table
-$(foreach f,replication ring store,$(eval CFLAGS_lib_$(f) += $(EDGES_ONLY)))
+$(foreach f,pubsub replication ring store,$(eval CFLAGS_lib_$(f) += $(EDGES_ONLY)))
 endif
 CFLAGS_bench = $(DPDK_CFLAGS) -I.
 CFLAGS_bench_generator = $(DPDK_CFLAGS) -I.

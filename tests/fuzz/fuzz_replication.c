@@ -13,7 +13,7 @@
 #include "tests/support/numbered_ring.h"
 
 enum { NODES = 4, WORKERS = 2, SELF = 1 };
-enum { TABLE_EVENT = 0xa8, TABLES_MAX = 8 }; /* a table takes as long as a hundred messages, so it is rare */
+enum { TABLE_EVENT = 0xa8, TABLES_MAX = 8, TABLES_ONE_IN = 32 };
 
 static struct ring_snapshot all, rings[2]; /* the owners, computed once; tables with in-sync sets */
 static struct ring_in_sync in_sync;
@@ -104,6 +104,19 @@ set_up(void)
 	CHECK(config.store && replication_init(&repl, &config));
 	publish_table(64);
 	rewind_mark();
+}
+
+size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t size_max);
+
+/* A table takes as long as hundreds of messages, so most new inputs get none. */
+size_t
+LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t size_max, unsigned seed)
+{
+	size = LLVMFuzzerMutate(data, size, size_max);
+	for (size_t at = 0; at < size && seed % TABLES_ONE_IN != 0; at++)
+		if (data[at] == TABLE_EVENT)
+			data[at] = 0;
+	return size;
 }
 
 int
