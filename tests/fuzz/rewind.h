@@ -11,7 +11,6 @@
 #ifndef TESTS_FUZZ_REWIND_H
 #define TESTS_FUZZ_REWIND_H
 
-#include <sanitizer/allocator_interface.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -21,6 +20,10 @@
 #include <unistd.h>
 
 #include "base/check.h"
+
+/* Only clang has the header for this function. */
+int __sanitizer_install_malloc_and_free_hooks(void (*on_malloc)(const volatile void *at, size_t len),
+    void (*on_free)(const volatile void *at));
 
 enum { REWIND_BLOCKS_MAX = 4096, REWIND_PIECES_MAX = 1 << 16, REWIND_PROTECT_EVERY = 4096 };
 
