@@ -339,19 +339,17 @@ copy_run(struct blocks *blocks, struct outq *q, struct outq_run **link)
 	return true;
 }
 
-/* Many peers may stall on the same shared bytes, and a copy for each would use up the blocks. */
-static bool
-is_worth_copying(const struct blocks *blocks, const struct outq_run *run)
-{
-	return is_in_item(run) || (run->pins && blocks->used + run->len < blocks->region_size / 2);
-}
-
 bool
-outq_copy_out(struct blocks *blocks, struct outq *q)
+outq_copy_out(struct blocks *blocks, struct outq *q, bool is_overdue)
 {
-	for (struct outq_run **link = &q->first; *link; link = &(*link)->next)
-		if (is_worth_copying(blocks, *link) && !copy_run(blocks, q, link))
+	for (struct outq_run **link = &q->first; *link; link = &(*link)->next) {
+		bool must = is_overdue && is_in_item(*link);
+		/* Many peers may pause on the same bytes, and a copy for each would use up the blocks. */
+		bool may = (*link)->pins && blocks->used + (*link)->len < blocks->region_size / 2;
+
+		if ((must || may) && !copy_run(blocks, q, link) && must)
 			return false;
+	}
 	return true;
 }
 

@@ -64,10 +64,10 @@ struct pkt_tail outq_piece(struct outq *q, uint32_t offset, uint16_t len);
 /* The first `len` bytes are not needed any more. */
 void outq_drop(struct blocks *blocks, struct outq *q, uint32_t len);
 /*
- * Pinned runs become copies, so that a peer that does not answer holds no item. Shared bytes are copied only while half
- * of the blocks stay free. False: no room for all.
+ * Pinned runs become copies while half of the blocks stay free. With `is_overdue` all runs in items do, so that a peer
+ * that does not answer holds no item. False: no room for those.
  */
-bool outq_copy_out(struct blocks *blocks, struct outq *q);
+bool outq_copy_out(struct blocks *blocks, struct outq *q, bool is_overdue);
 /* Moves all of `from` to the end of `to`. */
 void outq_splice(struct outq *to, struct outq *from);
 void outq_clear(struct blocks *blocks, struct outq *q);

@@ -24,9 +24,9 @@ turn_store_held(const struct turn_store *stores, uint32_t index)
 
 /* As outq_copy_out(). */
 static inline bool
-turn_store_copy_out(struct blocks *blocks, struct turn_store *stores, uint32_t index)
+turn_store_copy_out(struct blocks *blocks, struct turn_store *stores, uint32_t index, bool is_overdue)
 {
-	return !stores || outq_copy_out(blocks, &stores[index].out);
+	return !stores || outq_copy_out(blocks, &stores[index].out, is_overdue);
 }
 
 static inline void

@@ -88,8 +88,11 @@ is_stuck(const struct sock *sock, const struct sock_conn *conn)
 static bool
 unpin_output(struct sock *sock, struct sock_conn *conn)
 {
-	return outq_copy_out(sock->blocks, &conn->out) &&
-	    turn_store_copy_out(sock->blocks, sock->limits.stores, sock->first_index + sock_index(sock, conn));
+	uint32_t index = sock->first_index + sock_index(sock, conn);
+	bool is_overdue = exceeds(conn->blocked_s, TCP_PINNED_S);
+
+	return outq_copy_out(sock->blocks, &conn->out, is_overdue) &&
+	    turn_store_copy_out(sock->blocks, sock->limits.stores, index, is_overdue);
 }
 
 static void

@@ -674,6 +674,16 @@ on_early_timer(struct tcp *tcp, struct tcp_conn *conn)
 	tcp_list_output(tcp, conn);
 }
 
+/* A peer that does not answer, or takes nothing, holds no item for long. False: no memory. */
+static bool
+unpin_output(struct tcp *tcp, struct tcp_conn *conn)
+{
+	bool is_overdue = tcp->now_ms - conn->queued_ms >= TCP_PINNED_S * 1000;
+
+	return outq_copy_out(&tcp->blocks, &conn->out, is_overdue) &&
+	    turn_store_copy_out(&tcp->blocks, tcp->config.stores, conn_index(tcp, conn), is_overdue);
+}
+
 void
 tcp_rtx_timeout(struct tcp *tcp, struct tcp_conn *conn)
 {
@@ -689,9 +699,7 @@ tcp_rtx_timeout(struct tcp *tcp, struct tcp_conn *conn)
 	if (conn->backoff < 16)
 		conn->backoff++;
 	conn->flags |= CONN_COLD;
-	/* A peer that does not answer, or takes nothing, holds no item. */
-	if (!outq_copy_out(&tcp->blocks, &conn->out) ||
-	    !turn_store_copy_out(&tcp->blocks, tcp->config.stores, conn_index(tcp, conn))) {
+	if (!unpin_output(tcp, conn)) {
 		tcp_close_reset(tcp, conn, TCP_NO_MEMORY);
 		return;
 	}

@@ -34,6 +34,7 @@ enum {
 	TCP_KEEPALIVE_STEP_S = 15,
 	TCP_KEEPALIVES_MAX = 5,    /* probes without an answer before a connection is given up */
 	TCP_STUCK_S = 10,          /* for a peer that reads no replies, and whose requests cannot be kept any more */
+	TCP_PINNED_S = 5,          /* for a peer that takes nothing, until its items are copied at any cost */
 	/* Where TCP's header stands in a packet to send, whatever its peer's family: what IPv6 and a tag need more, goes before. */
 	TCP_FRAME_OFFSET = ETHERNET_HEADER_LEN + IPV4_HEADER_LEN,
 	/* Payload of a bulk frame. With the longest headers, the frame still stays below 64 KiB. */

@@ -39,7 +39,8 @@ def test_900_clients_fill_the_cache_while_it_is_reloaded(node):
     assert metrics["tls_handshakes_failed_total"] == metrics["tls_broken_total"] == 0
 
 
-def test_200_clients_read_more_than_tcp_memory_at_once(node):
+@pytest.mark.parametrize("pause_s", (0, 2.5))
+def test_200_clients_read_more_than_tcp_memory_at_once(node, pause_s):
     value, waiting = os.urandom(MIB), selectors.DefaultSelector()
     assert node.connect().ask("SET", "large", value)
     with node.sockets, waiting:
@@ -47,6 +48,7 @@ def test_200_clients_read_more_than_tcp_memory_at_once(node):
         for reader in readers:
             reader.send(command("GET", "large"))
             waiting.register(reader.plain, selectors.EVENT_READ, reader)
+        time.sleep(pause_s)
         while waiting.get_map():
             ready = waiting.select(PATIENCE)
             assert ready
@@ -55,6 +57,24 @@ def test_200_clients_read_more_than_tcp_memory_at_once(node):
                 if key.data.incoming.pending > MIB:
                     waiting.unregister(key.fileobj)
         assert all(reader.read(len(bulk(value))) == bulk(value) for reader in readers)
+    wait_for(lambda: node.connection_memory() == 0, PATIENCE, "free memory")
+
+
+def test_clear_text_clients_may_pause_in_more_than_tcp_memory(node):
+    value = os.urandom(MIB)
+    assert node.connect().ask("SET", "large", value)
+    with node.sockets:
+        readers = [node.socket(node.end.port["resp"], receive_buffer=65536) for _ in range(100)]
+        for reader in readers:
+            reader.sendall(command("GET", "large") * 6)
+        time.sleep(2.5)
+
+        def read(reader):
+            with reader.makefile("rb") as stream:
+                return all(stream.read(len(bulk(value))) == bulk(value) for _ in range(6))
+
+        with ThreadPoolExecutor(len(readers)) as pool:
+            assert all(pool.map(read, readers))
     wait_for(lambda: node.connection_memory() == 0, PATIENCE, "free memory")
 
 

@@ -219,6 +219,40 @@ struct piece {
 };
 
 static void
+give_pieces(struct blocks *blocks, struct piece *pieces)
+{
+	while (pieces) {
+		struct piece *piece = pieces;
+
+		pieces = piece->next;
+		blocks_give(blocks, piece, piece->size);
+	}
+}
+
+static void
+with_half_of_the_memory_taken_only_a_long_stall_copies_items(void **state)
+{
+	struct piece *pieces = NULL;
+	struct blocks *blocks;
+
+	(void)state;
+	begin(2);
+	blocks = rig.api->blocks(rig.tcp);
+	for (struct piece *piece; blocks->used < blocks->region_size / 2; pieces = piece) {
+		piece = blocks_take(blocks, 1 << 16);
+		assert_non_null(piece);
+		*piece = (struct piece){ pieces, 1 << 16 };
+	}
+	rig_wait(&rig, rig.now_ns + (TCP_PINNED_S - 1) * NS_PER_SEC);
+	assert_int_equal(pinned(), 2);
+	rig_wait(&rig, rig.now_ns + (TCP_PINNED_S + 2) * NS_PER_SEC);
+	assert_int_equal(pinned(), 0);
+	assert_int_equal(rig_figures(&rig).connections, 1);
+	give_pieces(blocks, pieces);
+	finish();
+}
+
+static void
 a_silent_peer_whose_items_find_no_room_to_be_copied_is_given_up(void **state)
 {
 	struct piece *pieces = NULL;
@@ -235,12 +269,7 @@ a_silent_peer_whose_items_find_no_room_to_be_copied_is_given_up(void **state)
 	assert_int_equal(rig_figures(&rig).connections, 0);
 	assert_int_equal(counter_read(&rig.counters, COUNTER_TCP_NO_MEMORY), 1);
 	assert_int_equal(counter_read(&rig.counters, COUNTER_LIMIT_REFUSALS), 1);
-	while (pieces) {
-		struct piece *piece = pieces;
-
-		pieces = piece->next;
-		blocks_give(blocks, piece, piece->size);
-	}
+	give_pieces(blocks, pieces);
 	finish();
 }
 
@@ -403,6 +432,7 @@ main(void)
 		BOTH(a_multi_get_of_a_hundred_items_arrives_and_lets_go_of_all),
 		BOTH(the_first_timeout_copies_what_a_silent_peer_has_pinned_and_sends_the_old_bytes_still),
 		BOTH(each_probe_of_a_closed_window_copies_what_is_pinned),
+		BOTH(with_half_of_the_memory_taken_only_a_long_stall_copies_items),
 		BOTH(a_silent_peer_whose_items_find_no_room_to_be_copied_is_given_up),
 		BOTH(every_end_of_a_connection_lets_go),
 		cmocka_unit_test_setup(a_frame_at_the_nic_keeps_an_item_that_is_acknowledged, waits),

@@ -121,7 +121,7 @@ test_outq_is_a_byte_array(void **state)
 			break;
 		case 5:
 			if (step % 16 == 0)
-				assert_true(outq_copy_out(&blocks, &q));
+				assert_true(outq_copy_out(&blocks, &q, true));
 			break;
 		default:
 			break;
@@ -177,7 +177,7 @@ test_outq_a_copied_value_takes_little_more_than_its_bytes(void **state)
 	assert_true(outq_pin(&pins));
 	assert_true(outq_put_pinned(&blocks, &q, view_of(value, sizeof value), &pins));
 	outq_drop(&blocks, &q, sizeof value / 2);
-	assert_true(outq_copy_out(&blocks, &q));
+	assert_true(outq_copy_out(&blocks, &q, false));
 	assert_int_equal(pins, 0);
 	assert_int_equal(q.len, sizeof value / 2);
 	assert_true(blocks.used < sizeof value * 9 / 16); /* what the peer has is not copied */
@@ -200,7 +200,7 @@ test_outq_copies_of_shared_bytes_leave_half_of_the_blocks(void **state)
 	for (struct outq *q = queues; q < queues + QUEUES; q++)
 		assert_true(outq_put_shared(&blocks, q, view_of(message, sizeof message), &pins));
 	for (struct outq *q = queues; q < queues + QUEUES; q++)
-		assert_true(outq_copy_out(&blocks, q));
+		assert_true(outq_copy_out(&blocks, q, true));
 	assert_in_range(pins, 1, QUEUES - 1);
 	assert_in_range(blocks.used, BLOCK_MAX - sizeof message, BLOCK_MAX + sizeof message);
 	for (struct outq *q = queues; q < queues + QUEUES; q++) {
