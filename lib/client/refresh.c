@@ -146,7 +146,8 @@ adopt(struct slipring *handle, uint64_t now_ns)
 	finish(handle, done ? SLIPRING_OK : SLIPRING_BAD_REPLY);
 	if (done && handle->incomplete) {
 		refresh->wanted = true;
-		refresh->next_ns = now_ns + REFRESH_GAP_MS_MAX * NS_PER_MS;
+		/* Not from now_ns: a slow machine may have computed the table for longer than this pause. */
+		refresh->next_ns = handle_now_ns() + REFRESH_GAP_MS_MAX * NS_PER_MS;
 	}
 }
 
