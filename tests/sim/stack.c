@@ -372,7 +372,7 @@ static void
 answered(struct sim *sim, uint32_t node, struct call *call, const struct native_result *result)
 {
 	struct stack_op *op = &sim->stack->ops[call->number];
-	uint64_t took = now_of(sim, (uint16_t)node).mono_ns - call->begun_ns;
+	uint64_t now_ns = now_of(sim, (uint16_t)node).mono_ns, took = now_ns - call->begun_ns;
 
 	if (call->asker) {
 		rivals_answer(sim, call->asker, result);
@@ -380,7 +380,8 @@ answered(struct sim *sim, uint32_t node, struct call *call, const struct native_
 	}
 	op->answers++;
 	op->status = result->status;
-	if (took > ANSWERED_NS && sim->nodes[node].disturbed_ns + 2 * NS_PER_SEC < sim->now_ns && !stack_stood(sim, (uint16_t)node, took))
+	if (took > ANSWERED_NS && now_ns > workers_progress_ns(&stack_process(sim, node)->workers) + ANSWERED_NS &&
+	    sim->nodes[node].disturbed_ns + 2 * NS_PER_SEC < sim->now_ns && !stack_stood(sim, (uint16_t)node, took))
 		sim_fail(sim, "operation %u was answered after %" PRIu64 " ms", call->number, (uint64_t)(took / NS_PER_MS));
 	if (op->op == OP_INCR && result->status == OP_STATUS_OK && result->number != 1)
 		sim_fail(sim, "operation %u was executed before: it counts to %" PRIu64, call->number, result->number);

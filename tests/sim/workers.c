@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/prng.h"
+#include "serve/commit_wait.h"
 #include "serve/state.h"
 #include "tests/support/aligned.h"
 
@@ -79,6 +80,20 @@ workers_receive(struct workers *workers, uint32_t worker, const struct endpoint 
 	memcpy(frame->bytes + PKT_UDP_PAYLOAD_OFFSET, bytes, len);
 	w->frame_count++;
 	return true;
+}
+
+uint64_t
+workers_progress_ns(const struct workers *workers)
+{
+	uint64_t last_ns = 0;
+
+	for (uint32_t i = 0; i < workers->count; i++) {
+		const struct commit_wait *wait = workers->at[i]->s.serve->commit_wait;
+
+		if (wait && wait->progress_ns > last_ns)
+			last_ns = wait->progress_ns;
+	}
+	return last_ns;
 }
 
 void

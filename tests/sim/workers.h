@@ -74,6 +74,8 @@ void workers_stop(struct workers *workers);
 
 /* Commits all staged writes, so that every executed write can be read. */
 void workers_commit(struct workers *workers);
+/* Returns when a large group last restarted the timeouts of waiting writes (serve/commit_wait.h), or 0. */
+uint64_t workers_progress_ns(const struct workers *workers);
 
 /* Sends a mail to a worker, to the control core, or back to the process. */
 void workers_send(struct workers *workers, struct mail *mail, uint32_t to);
