@@ -13,15 +13,15 @@ def pytest_addoption(parser):
                     "resp.non_atomic: all; default: the programs of this folder, "
                     "with one worker, with several, and two or three nodes")
     group.addoption("--seed", type=int, default=os.environ["TEST_SEED"], help="seed of the random conversations")
-    group.addoption("--conversations", type=int, default=20 if os.environ.get("TEST_LONG") == "no" else 80,
+    group.addoption("--conversations", type=int, default=12 if os.environ.get("TEST_LONG") == "no" else 80,
                     help="random conversations (about 100 commands each)")
     group.addoption("--database", type=int, help="the database of Redis connections; default: 0 or 1 for each file, "
                     "by the seed")
 
 
 def pytest_itemcollected(item):
-    """Input in small portions is slow. The unit tests of the protocols divide their input too."""
-    if {"portions_of_7", "small_portions"} & set(item.name.partition("[")[2].rstrip("]").split("-")):
+    """Input in small portions is slow, and the unit tests divide theirs too. second_node resembles first_node."""
+    if {"portions_of_7", "small_portions", "first_node"} & set(item.name.partition("[")[2].rstrip("]").split("-")):
         item.add_marker(pytest.mark.long)
 
 

@@ -176,8 +176,11 @@ class Pair:
         with ended_on_failure(self.redis_process):
             self.node_process, self.node_address = (None, (target, 6379)) if target else start(*node_options)
             self.redis, self.node = End(self.redis_address), End(self.node_address)
-            # What is slow depends on the machine, so neither end records it.
-            self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
+            self.stop_slow_log()
+
+    def stop_slow_log(self):
+        """What is slow depends on the machine, so neither end records it."""
+        self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
 
     def renew(self):
         """Fresh connections."""

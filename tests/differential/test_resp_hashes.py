@@ -51,6 +51,7 @@ def test_the_limit_is_exact_and_a_refusal_changes_nothing(pair):
     assert pair.node.ask_all([["HLEN", "h"], ["HSTRLEN", "h", "f"]]) == [b":1\r\n", b":%d\r\n" % most]
 
 
+@pytest.mark.timed
 def test_the_largest_hash_does_not_take_quadratic_time(pair):
     """Comparing each name with each field would take minutes."""
     names = [f"{i:04x}" for i in range(65000)]

@@ -67,6 +67,8 @@ def open_pair(request, kind):
     made.runs_lua = True
     made.nodes = 1 if request.param == "alone" else 2
     made.node_address = (made.node_address[0], made.node_address[1] + (request.param == "second_node"))
+    resp_ends.Pair.renew(made)
+    made.stop_slow_log()
     return made
 
 

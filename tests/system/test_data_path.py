@@ -77,7 +77,7 @@ def test_two_workers_on_two_queues(fresh):
     assert all(w["rx_frames"] > 0 for w in stats), stats
 
 
-@pytest.mark.parametrize("profile", ["af_xdp", "af_packet"])
+@pytest.mark.parametrize("profile", ["af_xdp", pytest.param("af_packet", marks=pytest.mark.long)])
 def test_two_workers_on_two_interfaces(fresh, profile):
     """A port each: the switch sees one MAC behind both, and either may be asked."""
     lab = fresh(settings={"echo.port": ECHO, "profile": profile})

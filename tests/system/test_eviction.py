@@ -101,7 +101,7 @@ def test_a_full_node_refuses_more_and_keeps_what_it_has(machine, policy, mode, o
 
 
 @pytest.mark.parametrize("policy, mode, writers", [("all", "batch", "all"), ("volatile", "off", "one"),
-                                                   ("none", "off", "all")])
+                                                   pytest.param("none", "off", "all", marks=pytest.mark.long)])
 def test_small_collections_stay_whole_in_a_full_cache(machine, policy, mode, writers):
     _, client = start(machine, mode, *TWO, "--memory=32M", f"--eviction={policy}", f"--writers={writers}")
     element, lengths = bytes(1000), {}
@@ -145,7 +145,8 @@ def test_volatile_evicts_only_keys_with_an_expiry(machine):
     assert count_present(client, keys) == len(keys) > 20000 and count_present(client, freed) < 7000
 
 
-@pytest.mark.parametrize("options", [(), ("--items-max=3000",), ("--table=rte_hash",)], ids=" ".join)
+@pytest.mark.parametrize("options", [
+    pytest.param((), marks=pytest.mark.long), ("--items-max=3000",), ("--table=rte_hash",)], ids=" ".join)
 def test_small_keys_fill_the_table(machine, options):
     _, client = start(machine, "off", "--memory=16M", "--eviction=none", *options)
     keys = fill_up(client, b"1")
@@ -181,7 +182,8 @@ def found_cluster(machine, memories, copies=3):
     return cluster
 
 
-@pytest.mark.parametrize("copies", (2, pytest.param(3, marks=pytest.mark.long)))
+@pytest.mark.long
+@pytest.mark.parametrize("copies", (2, 3))
 def test_a_replica_with_less_memory_loses_nothing(machine, copies):
     cluster = found_cluster(machine, ("96M", "96M", "24M"), copies)
     client, keys = cluster.client(), []

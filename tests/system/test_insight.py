@@ -88,6 +88,7 @@ def memcached(machine, node=1):
 
 # --- hot keys ------------------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_the_ten_hottest_keys_of_a_zipf_load_over_three_nodes(cluster):
     draw, names = random.Random(1), [f"zipf:{rank}" for rank in range(100_000)]
     weights = list(itertools.accumulate((rank + 1) ** -0.99 for rank in range(len(names))))

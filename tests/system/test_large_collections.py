@@ -219,7 +219,8 @@ def test_rename_and_copy(machine, writers):
     await_no_pages(machine)
 
 
-@pytest.mark.parametrize("options", [("--writers=one",), ("--writers=all", "--table=rte_hash")], ids=" ".join)
+@pytest.mark.parametrize("options", [
+    ("--writers=one",), pytest.param(("--writers=all", "--table=rte_hash"), marks=pytest.mark.long)], ids=" ".join)
 def test_a_full_cache_evicts_whole_collections_and_keeps_the_used_one(machine, options):
     _, client = start(machine, "batch", *TWO, "--memory=64M", *options)
     grow(client, "hash", "hot", 20000)
@@ -306,6 +307,7 @@ def test_with_eviction_volatile_only_expiring_collections_make_room(machine):
     assert client.hdel("kept", member(0, 1000)) == 1
 
 
+@pytest.mark.long
 def test_one_hash_holds_the_tags_of_50000_pages(machine):
     """The commands of the Redis cache handler for Next.js, which scans that hash to invalidate a tag."""
     _, client = start(machine, "batch", *TWO)

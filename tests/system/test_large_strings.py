@@ -222,6 +222,7 @@ def test_a_value_that_cannot_fit_is_refused_before_it_has_come(machine, size, op
     assert remedy in replies[2] and replies[3].startswith("EXECABORT") and replies[4] == 0
 
 
+@pytest.mark.long
 def test_other_arguments_keep_their_limit(machine):
     start(machine, "off", "--memory=1G")
     link, large = link_to(machine), VALUE[:MIB + 1]
@@ -337,7 +338,8 @@ def test_a_bit_logs_one_page_and_the_head(machine):
 
 # --- full caches ----------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("options", [(), (*TWO, "--writers=one", "--table=rte_hash"), ("--persistence.mode=batch",)])
+@pytest.mark.parametrize("options", [(), (*TWO, "--writers=one", "--table=rte_hash"),
+                                     pytest.param(("--persistence.mode=batch",), marks=pytest.mark.long)])
 def test_a_full_cache_makes_room_and_evicts_whole_strings(machine, options):
     machine.start("--memory=128M", *options).ready()
     link, sizes = link_to(machine), {f"large{i}": (2, 24, 5, 13)[i % 4] * MIB for i in range(24)}

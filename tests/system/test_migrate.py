@@ -107,7 +107,8 @@ def calls(link):
     return {line.split(":")[0][8:]: int(line.split("calls=")[1].split(",")[0]) for line in lines}
 
 
-@pytest.mark.parametrize("name", [pytest.param("7.4", marks=pytest.mark.long), "valkey"])
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["7.4", "valkey"])
 def test_random_writes_a_broken_connection_and_a_killed_node_end_equal(machine, name):
     source = Peer(machine, name, "--user", "mover", "on", "nopass", "~*", "+@all")
     cluster = cluster_of(machine, **{"resp.cluster": "forward" if name == "7.4" else "off"})
@@ -262,6 +263,7 @@ def test_a_failover_of_the_source_takes_back_what_it_has_lost(machine):
     assert sorted(target.ask("KEYS", "*")) == [b"{a}kept", b"{a}new"]
 
 
+@pytest.mark.long
 def test_tls_and_users_on_both_sides(machine):
     authority, secret = Authority(machine.dir), f"{machine.dir}/password"
     authority.issue("server", machine.address)

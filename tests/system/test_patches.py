@@ -113,8 +113,8 @@ def test_a_replica_and_its_log_get_only_the_change(machine):
     assert cluster.status()["min_feature_level"] == 9
 
 
-@pytest.mark.parametrize("eviction", ["none", pytest.param("all", marks=pytest.mark.long),
-                                      pytest.param("volatile", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("eviction", ["none", "all", "volatile"])
 def test_patched_values_survive_failovers_a_paused_resync_and_a_kill_of_all(machine, eviction):
     def write(client):
         model = Model(client, tags=3, sizes=(100, 1000)).update(1000)

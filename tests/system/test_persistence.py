@@ -90,7 +90,7 @@ def test_a_restart_with_other_workers_keeps_every_kind_of_item(machine, mode):
     assert "did not stop cleanly" not in node.log()
 
 
-@pytest.mark.parametrize("mode", ["snapshot", "batch"])
+@pytest.mark.parametrize("mode", [pytest.param("snapshot", marks=pytest.mark.long), "batch"])
 def test_a_checkpoint_after_native_writes_can_be_loaded(machine, mode):
     """The node remembers the result of each, and a resync would carry those along with the items."""
     node, client = start(machine, mode)
@@ -143,6 +143,7 @@ def test_kill_under_load_and_checkpoints_loses_no_acknowledged_write(machine, mo
         assert client.dbsize() == 2008 and "did not stop cleanly" in node.log()
 
 
+@pytest.mark.long
 def test_a_full_cache_is_loaded_into_less_memory_without_an_old_value(machine):
     node, client = start(machine, "batch")
     for generation in (b"1", b"2"):

@@ -75,7 +75,7 @@ def sealed(value, version=11):
 # --- import and export ----------------------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("name", [
-    name if name in ("7.4", "valkey") else pytest.param(name, marks=pytest.mark.long) for name in PROGRAMS])
+    name if name == "valkey" else pytest.param(name, marks=pytest.mark.long) for name in PROGRAMS])
 def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     source, link, counts = Peer(machine, name), node_of(machine, *TWO), name != "6.2"
     fill(source.link)
@@ -92,8 +92,8 @@ def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     assert_equal(contents(loading(machine, max(name, "7.0"), path).link, counts=counts), expected)
 
 
-@pytest.mark.parametrize("mode", [
-    "forward", pytest.param("redirect", marks=pytest.mark.long), pytest.param("off", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("mode", ["forward", "redirect", "off"])
 def test_a_cluster_takes_standard_input_and_exports_to_standard_output(machine, mode):
     source = Peer(machine, "7.4", "--rdbcompression", "no")
     cluster = cluster_of(machine, **{"resp.cluster": mode, "workers": 2})
@@ -236,6 +236,7 @@ def test_a_node_that_is_too_small_fails_the_import(machine, eviction, message):
     assert result.returncode == 4 and 'key "l"' in result.stderr and link.ask("EXISTS", "l") == 0
 
 
+@pytest.mark.long
 def test_add_keeps_existing_keys(machine):
     source, link = Peer(machine, "7.0"), node_of(machine)
     fill(source.link)

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 
+import pytest
 import redis
 
 from nodes import BUILD, ROOT, await_steady
@@ -150,6 +151,7 @@ def test_a_wildcard_answers_from_the_address_that_was_asked():
     assert output.replace("\n", "").startswith("v1v2v3v4") and " 192.0.2.1:6379@" in output, output
 
 
+@pytest.mark.long
 def test_a_card_and_sockets_at_once(fresh, tmp_path):
     """Local clients of a node with a card get every key, although the card's clients are redirected."""
     path = str(tmp_path / "resp")
