@@ -185,7 +185,7 @@ PYTEST_PARALLEL := $(PYTEST) -n $(PYTEST_JOBS) --dist loadfile
 
 # Its parts run side by side and print when they end. The purity check reads the objects of the chosen build.
 check: ## the fast checks, about a minute: source rules, unit tests, thread roles
-	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules
+	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules check-checks
 
 reference: all ## write the generated pages of doc/reference again
 	@SLIPRING_BUILD=$(BUILD) scripts/reference
@@ -194,7 +194,11 @@ check-static:
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=release check-roles check-rules
 
 check-rules: pure $(BUILD)/gen/pmds.def
-	@SLIPRING_PURE=$(BUILD)/obj/lib scripts/run-checks $(CHECKS) && $(PYTEST) tests/checks
+	@SLIPRING_PURE=$(BUILD)/obj/lib scripts/run-checks $(CHECKS)
+
+# The tests of the checks, and of the suites themselves.
+check-checks:
+	@$(PYTEST) tests/checks
 
 check-roles: roles
 
@@ -213,9 +217,6 @@ dpdk: $(DPDK_TESTS) ## tests of the code that uses DPDK: lib/io and the leaf fil
 
 differential: $(call needs,tests/differential/) ## replies compared with memcached's and Redis', byte for byte
 	@$(PYTEST_PARALLEL) tests/differential
-	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_collections.py \
-	  tests/differential/test_resp_hashes.py -k 'alone or whole'
-	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential/test_resp_stream_type.py -k two_nodes
 
 tiny-pages: $(call needs,tests/differential/) ## the comparisons with Redis again, with every collection in 64-byte pages
 	@SLIPRING_TEST_PAGE_SIZE=64 $(PYTEST) tests/differential -k 'not memcached'

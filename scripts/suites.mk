@@ -10,7 +10,7 @@ system_files = $(patsubst %,tests/system/test_%.py,$(1))
 # --- make test ----------------------------------------------------------------------
 
 SUITES := programs \
-  system-short,differential,python,dpdk,containers-slice+sim-short+tcp-sim-test+check-static+unit-programs \
+  system-short,differential,python,dpdk,containers-slice+sim-short+check-static+unit-programs \
   unit
 SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
@@ -32,7 +32,8 @@ system-short: $(call needs,$(SYSTEM_SHORT))
 
 # --- make test-long -----------------------------------------------------------------
 
-SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade
+SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+drills-pci-slice drill-upgrade \
+  check-checks
 SUITES_1 := system-1+sim-long+tcp-sim-test+analyze-1 system-short
 SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages long-steps
 SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 system-timed new-seeds \

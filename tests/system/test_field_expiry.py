@@ -280,6 +280,7 @@ def test_a_full_cache_evicts_whole_hashes_and_purges_the_others(machine):
 
 # --- clusters -------------------------------------------------------------------------------------------------------
 
+@pytest.mark.long
 def test_dates_survive_failovers_and_a_resync_and_each_leader_purges(machine):
     cluster = Cluster(machine)
     cluster.found()
@@ -309,6 +310,7 @@ def test_dates_survive_failovers_and_a_resync_and_each_leader_purges(machine):
     assert [dates(link, key) for key in keys] == [expected((range(300), FAR))] * len(keys)
 
 
+@pytest.mark.long
 def test_an_upgraded_cluster_lets_fields_expire_only_with_its_minimum_level(machine):
     shutil.copytree(f"{ROOT}/tests/released/55b20bd", machine.dir, dirs_exist_ok=True)
     cluster = Cluster(machine)

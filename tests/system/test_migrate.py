@@ -191,6 +191,7 @@ def test_the_last_deletion_is_copied_before_the_end(machine):
     assert migration.process.wait(PATIENCE) == 0 and target.ask("HKEYS", "h") == [b"3"]
 
 
+@pytest.mark.long
 def test_a_hot_key_is_named_and_read_once_a_second_and_the_source_is_only_read(machine):
     source, target = Peer(machine, "7.4"), node_of(machine)
     migration = Migration(machine, source.url)

@@ -141,6 +141,7 @@ def test_patched_values_survive_failovers_a_paused_resync_and_a_kill_of_all(mach
     cluster.retry(model.check)
 
 
+@pytest.mark.long
 def test_a_replica_that_has_evicted_a_key_gets_it_again(machine):
     def update():
         """Returns how many patches the small node has got, and how many of them it has missed."""

@@ -220,6 +220,7 @@ def let_expire(cluster, prefix):
     return sorted(keys)
 
 
+@pytest.mark.long
 def test_a_cluster_reports_an_expiry_once_and_waits_for_no_dead_member(machine):
     cluster = found_cluster(machine)
     # On the second port a client listens at every node, and each reports its own keys.

@@ -346,7 +346,8 @@ def test_a_long_dump_shows_one_moment_and_has_no_limit(machine):
 
 # --- RENAME ---------------------------------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("layout", [pytest.param("cluster", marks=pytest.mark.long), "workers"])
+@pytest.mark.parametrize("layout", ["cluster", "workers"])
+@pytest.mark.long
 def test_large_values_are_renamed_to_other_slots(machine, layout):
     if layout == "cluster":
         cluster_of(machine, **{"resp.cluster": "off"})

@@ -284,6 +284,7 @@ def test_readers_and_a_group_go_on_through_failovers_and_a_resync(machine):
         assert waiter.read_response()[0][1] == [[b"5-0", [b"f", b"v"]]]
 
 
+@pytest.mark.long
 def test_an_upgraded_cluster_stores_streams_only_with_its_minimum_level(machine):
     shutil.copytree(f"{ROOT}/tests/released/55b20bd", machine.dir, dirs_exist_ok=True)
     cluster = Cluster(machine)

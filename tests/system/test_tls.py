@@ -329,6 +329,7 @@ def test_a_ticket_resumes_a_session_until_the_certificate_expires(node):
 
 
 @pytest.mark.parametrize("transport", clients.TRANSPORTS)
+@pytest.mark.long
 def test_time_and_memory_limits(transport, tmp_path):
     limits = {"tls.handshakes": 4, "tls.handshake_timeout": "4s", "tcp.partial": "2s", "tcp.memory": "8M"}
     with tls_node(transport, tmp_path, **limits) as node, node.sockets:
