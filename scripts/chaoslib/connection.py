@@ -25,6 +25,7 @@ class Connection(abc.ABC):
     depth_max = 1 << 30  # operations in one call of execute()
     # True if it succeeds only while all nodes are healthy, which may never be the case during the faults.
     needs_healthy_cluster = False
+    is_collection = False  # it keeps all keys of a load as the elements of one collection
 
     @abc.abstractmethod
     def __init__(self, bed: Testbed, node: str) -> None:

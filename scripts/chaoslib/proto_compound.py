@@ -18,6 +18,7 @@ class Fields(Resp):
     """Keeps all keys of a load as the fields of one hash."""
 
     name = "resp-hash"
+    is_collection = True
     COMMANDS = {Kind.GET: b"HGET", Kind.COUNT: b"HGET", Kind.DELETE: b"HDEL", Kind.INCR: b"HINCRBY",
                 Kind.SET: b"HSET", Kind.RESET: b"HSET"}
     kinds = frozenset(COMMANDS)

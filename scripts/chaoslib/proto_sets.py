@@ -25,6 +25,7 @@ class Members(Resp):
     """A member has no value, so TOUCH stands for the question whether it is there."""
 
     name = "resp-set"
+    is_collection = True
     COMMANDS = {Kind.ADD: b"SADD", Kind.DELETE: b"SREM", Kind.TOUCH: b"SISMEMBER"}
     kinds = frozenset(COMMANDS)
 
@@ -42,6 +43,7 @@ class Scores(OtherDatabase):
     """A member's score is the serial of its write, or its count."""
 
     name = "resp-sorted-set"
+    is_collection = True
     database = 9
     kinds = frozenset({Kind.GET, Kind.SET, Kind.ADD, Kind.REPLACE, Kind.DELETE, Kind.RESET, Kind.INCR, Kind.COUNT})
 

@@ -200,7 +200,7 @@ class Run:
                 violations += load.check_evictions()
         if evictions:
             # Each key that is missing without a reason in its history needs an eviction of its own.
-            vanished = sum(1 for load in self.loads for _ in load.check(evicting=False))
+            vanished = sum(load.count_vanished() for load in self.loads)
             if vanished > evictions:
                 violations.append(Violation(f"{vanished} keys vanished, but only {evictions} evictions were counted"))
         for violation in violations:

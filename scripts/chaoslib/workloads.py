@@ -77,6 +77,11 @@ class Load(abc.ABC):
     def check(self, evicting: bool) -> Iterator[Violation]:
         return filter(None, (check_register(ops, evicting) for ops in self.histories()))
 
+    def count_vanished(self) -> int:
+        """Returns the fewest evictions that explain the history. A collection is evicted as a whole."""
+        missing = sum(1 for _ in self.check(evicting=False))
+        return min(missing, 1) if self.plain.is_collection else missing
+
     def check_evictions(self) -> Iterator[Violation]:
         """Reports keys that eviction should have spared."""
         return iter(())

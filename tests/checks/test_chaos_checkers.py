@@ -6,7 +6,8 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../scripts/chaoslib"))
+sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..", folder)
+                for folder in ("scripts/chaoslib", "tests/system", "lib/client/python")]
 from check_counter import check_counter  # noqa: E402
 from check_feed import check_feed  # noqa: E402
 from check_messages import check_messages  # noqa: E402
@@ -15,6 +16,7 @@ from check_register import check_register  # noqa: E402
 from check_rename import check_rename  # noqa: E402
 from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Entry, Kind, Op, Outcome, compose_value,  # noqa: E402
                      parse_value, without_reads_in_doubt)
+from workloads import Cold, HotHash, Leaderboard  # noqa: E402
 
 
 def history(text):
@@ -80,6 +82,17 @@ def test_a_wrong_value_is_found_with_and_without_eviction(text, complaint, evict
 def test_a_missing_key_is_a_loss_unless_the_cache_evicts(text):
     assert check_register(history(text), evicting=False)
     assert not check_register(history(text), evicting=True)
+
+
+@pytest.mark.parametrize("kind, evictions", [(Cold, 3), (HotHash, 1), (Leaderboard, 1)])
+def test_each_missing_key_needs_an_eviction_but_a_collection_only_one(kind, evictions):
+    load = kind(1, 3)
+    assert load.count_vanished() == 0
+    for key in load.keys[:3]:
+        for op in history("set 1, get miss"):
+            op.key = key
+            load.history.append(op)
+    assert load.count_vanished() == evictions
 
 
 @pytest.mark.parametrize("text, complaint", [
