@@ -1,7 +1,8 @@
-"""TCP: cycles of each stage in one process; GETs and connections over vhost; one client against a node, Redis and memcached
-over veth; and redis-benchmark against a node and Redis."""
+"""TCP: cycles of each stage in one process; GETs and connections over vhost; one client against a node, Valkey
+and memcached over veth; and redis-benchmark against a node and Valkey. Redis takes the place of a missing Valkey."""
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 
@@ -17,6 +18,7 @@ STAGES = {
     "GET, RESP, 50000 connections": ["--connections", "50000"],
 }
 NODE, REDIS, FOREIGN = "10.19.0.1", "10.19.0.2", "10.19.0.3"
+PEER = "valkey-server" if shutil.which("valkey-server") else "redis-server"
 BENCHMARK_KEYS, BENCHMARK_VALUE = 100000, 64  # of redis-benchmark
 
 
@@ -76,18 +78,17 @@ def beside_redis(args, cycles_hz):
         return {"server_us_per_request": (server_seconds(server) - before) / requests * 1e6, **run}
 
     with Lab() as lab:
-        lab.serve("redis-server", "--bind", REDIS, "--protected-mode", "no", "--save", "", "--appendonly", "no",
-                  port=PORTS["redis-server"])
+        lab.serve(PEER, "--bind", REDIS, "--protected-mode", "no", "--save", "", "--appendonly", "no", port=PORTS[PEER])
         for host in (NODE, REDIS):
             store_benchmark_keys(lab, host)
         for _ in range(min(args.repeat, 3)):
             for pipeline, requests in ((1, 100000), (16, 500000)):
-                for name, server, host in (("slipring", "slipring", NODE), ("redis 7.0", "redis-server", REDIS)):
+                for server, host in (("slipring", NODE), (PEER, REDIS)):
                     run = lab.measure(server, lambda: ask(server, host, pipeline, requests))
-                    runs.append({"server": name, "pipeline": pipeline, "requests": requests, **run})
+                    runs.append({"server": server, "pipeline": pipeline, "requests": requests, **run})
     rows = [["redis-benchmark GET, 50 connections, over veth", "requests/s", "p50 ms", "p99 ms", "server's CPU us per request"]]
     for pipeline in (1, 16):
-        for name in ("slipring", "redis 7.0"):
+        for name in ("slipring", PEER):
             same = [r for r in runs if r["server"] == name and r["pipeline"] == pipeline]
             rows.append([f"{name}, pipeline {pipeline}"] + [f"{median([r[key] for r in same]):.{digits}f}" for key, digits in (
                 ("requests_per_s", 0), ("p50_ms", 3), ("p99_ms", 3), ("server_us_per_request", 2))])
@@ -129,14 +130,14 @@ def over_vhost(args):
 
 
 SERVERS = {
-    "redis-server": ("--bind", FOREIGN, "--protected-mode", "no", "--save", "", "--appendonly", "no"),
+    PEER: ("--bind", FOREIGN, "--protected-mode", "no", "--save", "", "--appendonly", "no"),
     "memcached": ("-l", FOREIGN, "-t", "1", "-m", "512", "-u", "root", "-c", "20000"),
 }
-PORTS = {"redis-server": 6379, "memcached": 11211}
+PORTS = {PEER: 6379, "memcached": 11211}
 
 
 def one_client(args, cycles_hz):
-    """The same generator over the same veth path against a node, and against one thread of Redis and of memcached on the
+    """The same generator over the same veth path against a node, and against one thread of PEER and of memcached on the
     kernel's TCP. Their CPU is their process's; what the kernel does for them in interrupts is not in it."""
     runs = []
 
@@ -151,12 +152,12 @@ def one_client(args, cycles_hz):
     with Lab("memory=512M", f"items_max={int(KEYS * 1.2)}", "expected_item_size=80", empty=2) as lab:
         for name, options in SERVERS.items():
             lab.serve(name, *options, port=PORTS[name], node="n3")
-        for server, protocol in (("slipring", "resp"), ("redis-server", "resp"), ("memcached", "memcached")):
+        for server, protocol in (("slipring", "resp"), (PEER, "resp"), ("memcached", "memcached")):
             ask(server, "--protocol", protocol, "--seconds", 0.1)  # stores the keys
         for _ in range(min(args.repeat, 3)):
             for load, options in LOADS.items():
                 options = ["--seconds", args.seconds, "--warm", 0, "--loaded", *options]
-                for server in ("slipring", "memcached" if "memcached" in load else "redis-server"):
+                for server in ("slipring", "memcached" if "memcached" in load else PEER):
                     runs.append({"load": load, **lab.measure(server, lambda: ask(server, *options))})
     rows = [["one client over veth, 64 connections", "operations/s", "p50 us", "p99 us", "server's CPU us per op", "retransmitted", "wrong"]]
     for load, server in dict.fromkeys((r["load"], r["server_name"]) for r in runs):

@@ -137,8 +137,9 @@ def test_tcp_answers_every_load_with_right_values(programs):
     """The generator's own TCP against a node over vhost, and over veth against a node, Redis and memcached."""
     before = pages()
     table = rows(bench("tcp"))
+    peer = "valkey-server" if shutil.which("valkey-server") else "redis-server"
     for load in ("GET, RESP", "GET, memcached text", "GET, RESP, pipeline of 16", "SET, RESP", "connection, GET, end"):
-        other = "memcached" if "memcached" in load else "redis-server"
+        other = "memcached" if "memcached" in load else peer
         for name, wrong in ((load, "TCP over vhost, connections 256"), (f"{load}: slipring", "one client over veth, 64 connections"),
                             (f"{load}: {other}", "one client over veth, 64 connections")):
             assert float(table[name][0]) > 0 and table[name][table[wrong].index("wrong")] == "0", name
