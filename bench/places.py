@@ -125,6 +125,11 @@ def slipring_loads(vhost, loads, stores, args):
         for name, options in loads.items():
             loaded = ["--loaded"] if stores in results else []
             results[name] = vhost.measure(process, *options, "--seconds", args.seconds, *loaded)
+    except BenchError as error:
+        counters = subprocess.run(["curl", "-sm5", "--unix-socket", f"{vhost.folder}/bench.sock", "http://n/metrics"],
+                                  text=True, capture_output=True).stdout
+        raised = re.findall(r"^slipring_(\w*(?:tcp|drop).* [1-9]\S*)$", counters, re.MULTILINE)
+        raise BenchError(f"{error}\nthe node's counters: {', '.join(raised)}") from None
     finally:
         end(process)
     return results
