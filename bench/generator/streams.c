@@ -205,16 +205,18 @@ take_end(struct generator *g, uint32_t i, const struct tcp_seen *seen, uint64_t 
 		make_ready(g, i);
 }
 
-/* RFC 9293 3.5.2: a server that answers a SYN with a mere ACK has a connection from this port, whose end it has not heard. */
+/* RFC 9293 3.5.2: a server that acknowledges something else than the SYN knows a former connection from this port. */
 static void
-end_former(struct generator *g, uint32_t i, uint32_t expected, uint64_t now)
+end_former(struct generator *g, uint32_t i, uint32_t expected)
 {
 	struct stream *stream = &g->streams[i];
+	uint32_t first = stream->seq;
 
 	stream->seq = expected;
 	stream->phase = STREAM_ABORTED;
 	transmit(g, &i, 1);
-	start_stream(stream, now);
+	stream->seq = first; /* the first SYN may have arrived, and its answer must stay valid */
+	stream->phase = STREAM_SYN;
 	transmit(g, &i, 1);
 }
 
@@ -232,6 +234,10 @@ take_segment(struct generator *g, const uint8_t *frame, uint32_t len, uint64_t n
 	seen = tcp_client_read(&stream->conn, frame, (uint16_t)(ip_len - IPV4_HEADER_LEN));
 	if (seen.flags & FLAG_RST)
 		generator_fail("the server reset a connection");
+	if (stream->phase == STREAM_SYN && seen.ack != stream->seq + 1) {
+		end_former(g, i, seen.ack);
+		return;
+	}
 	if (seen.flags & FLAG_SYN) {
 		if (stream->phase != STREAM_SYN)
 			return;
@@ -241,10 +247,9 @@ take_segment(struct generator *g, const uint8_t *frame, uint32_t len, uint64_t n
 		make_ready(g, i);
 		return;
 	}
-	if (stream->phase == STREAM_SYN) {
-		end_former(g, i, seen.ack, now);
+	/* A restarted node probes the connections of the last run, which began with the same numbers. */
+	if (stream->phase == STREAM_SYN)
 		return;
-	}
 	take_payload(g, i, &seen, now);
 	if (seen.flags & FLAG_FIN)
 		take_end(g, i, &seen, now);
