@@ -118,6 +118,16 @@ def udp_loads(args, names=tuple(LOADS)):
     return {name: ["--window", args.window, "--keys", KEYS, "--value", VALUE, *LOADS[name]] for name in names}
 
 
+def describe_counters(vhost):
+    """The node's counters of TCP and of dropped frames that are not zero."""
+    done = subprocess.run(["curl", "-fsSm5", "--unix-socket", f"{vhost.folder}/bench.sock", "http://n/metrics"],
+                          text=True, capture_output=True)
+    if done.returncode:
+        return f"the node's counters cannot be read: {done.stderr.strip()}"
+    raised = re.findall(r"^slipring_(\w*(?:tcp|drop).* [1-9]\S*)$", done.stdout, re.MULTILINE)
+    return f"the node's counters of TCP and drops: {', '.join(raised) or 'all zero'}"
+
+
 def slipring_loads(vhost, loads, stores, args):
     """Figures of each load, one after the other, by one node; the one that `stores` names puts the keys in."""
     process, results = start_slipring(vhost), {}
@@ -126,10 +136,7 @@ def slipring_loads(vhost, loads, stores, args):
             loaded = ["--loaded"] if stores in results else []
             results[name] = vhost.measure(process, *options, "--seconds", args.seconds, *loaded)
     except BenchError as error:
-        counters = subprocess.run(["curl", "-sm5", "--unix-socket", f"{vhost.folder}/bench.sock", "http://n/metrics"],
-                                  text=True, capture_output=True).stdout
-        raised = re.findall(r"^slipring_(\w*(?:tcp|drop).* [1-9]\S*)$", counters, re.MULTILINE)
-        raise BenchError(f"{error}\nthe node's counters: {', '.join(raised)}") from None
+        raise BenchError(f"{error}\n{describe_counters(vhost)}") from None
     finally:
         end(process)
     return results

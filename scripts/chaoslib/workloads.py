@@ -78,7 +78,7 @@ class Load(abc.ABC):
         return filter(None, (check_register(ops, evicting) for ops in self.histories()))
 
     def count_vanished(self) -> int:
-        """Returns the fewest evictions that explain the history. A collection is evicted as a whole."""
+        """Returns a lower bound of the evictions in the history. A collection is evicted as a whole."""
         missing = sum(1 for _ in self.check(evicting=False))
         return min(missing, 1) if self.plain.is_collection else missing
 
