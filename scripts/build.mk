@@ -183,7 +183,8 @@ $(UNIT): $(BUILD)/tests/unit/%: $(BUILD)/obj/tests/unit/%.o $(LIBPLAIN) $(LIBSET
 	  $(CONTROL_LIBS) $(CORE_LIBS)
 
 # What the command line's doctor says of made-up machines.
-$(BUILD)/tests/unit/test_doctor: $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks memory cpu card facts))
+$(BUILD)/tests/unit/test_doctor: \
+  $(call obj,$(patsubst %,app/slipring/machine/doctor_%.c,checks pages memory cpu card facts))
 
 # The command line's archives.
 $(BUILD)/tests/unit/test_archive $(BUILD)/tests/fuzz/fuzz_archive: $(call obj,app/slipring/backup/archive.c)

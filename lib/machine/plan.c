@@ -29,7 +29,7 @@ struct maker {
 static void
 add_setting(struct maker *m, enum setting_kind kind, const char *target, const char *wanted)
 {
-	const struct place place = { m->root, m->device->link.name, m->plan->node };
+	const struct place place = { m->root, m->device->link.name };
 	struct setting *setting = &m->plan->settings[m->plan->count];
 
 	if (m->plan->count == PLAN_SETTINGS_MAX || !setting_read(&place, kind, target, setting->former))
@@ -240,20 +240,17 @@ bytes_needed(uint32_t workers, uint64_t memory)
 	return (12ull << 20) + workers * ((34ull << 20) + table_bytes + table_bytes / 8);
 }
 
-static void
-add_pages(struct maker *m)
+static enum status
+plan_pages(struct maker *m)
 {
-	const struct place place = { m->root, "", m->plan->node };
-	uint64_t bytes = bytes_needed(m->plan->workers, m->options->memory), page_bytes;
-	uint64_t have = setting_free_pages(&place, &page_bytes);
-	uint64_t need = page_bytes ? (bytes + page_bytes - 1) / page_bytes : 0;
-	struct setting *setting = &m->plan->settings[m->plan->count];
+	struct pages pages;
 
-	if (have >= need || m->plan->count == PLAN_SETTINGS_MAX)
-		return;
-	*setting = (struct setting){ SETTING_PAGES, "-", "0", "" };
-	snprintf(setting->wanted, sizeof setting->wanted, "%llu", (unsigned long long)(need - have));
-	m->plan->count++;
+	huge_pages_read(m->root, &pages);
+	if (pages.machine_bytes > 0 && m->options->memory > pages.machine_bytes)
+		return error_set(m->error, STATUS_INVALID, "--memory: %lluM is more than the %lluM that this machine has",
+		    (unsigned long long)m->options->memory >> 20, (unsigned long long)pages.machine_bytes >> 20);
+	m->plan->pages = reservation_create(&pages, m->plan->node, bytes_needed(m->plan->workers, m->options->memory));
+	return STATUS_OK;
 }
 
 enum status
@@ -283,9 +280,8 @@ plan_create(const char *root, const struct devices *devices, const struct device
 	plan->node = cpus.node_count > 1 ? device->numa_node : -1;
 	plan->workers = options->workers ? options->workers : default_workers(&m, &cpus);
 	bool stays = is_kernel_profile(profile) || (device->pmd && device->pmd->keeps_kernel);
-	if ((stays ? plan_interface(&m) : plan_card(&m)) != STATUS_OK)
+	if ((stays ? plan_interface(&m) : plan_card(&m)) != STATUS_OK || plan_pages(&m) != STATUS_OK)
 		return error->status;
-	add_pages(&m);
 	if (plan->count == PLAN_SETTINGS_MAX)
 		return error_set(error, STATUS_UNAVAILABLE,
 		    "%s: more than %d settings, because its IOMMU group has too many cards",

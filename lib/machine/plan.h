@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "machine/device.h"
+#include "machine/reservation.h"
 #include "machine/setting.h"
 
 enum { PLAN_SETTINGS_MAX = 64 };
@@ -27,6 +28,7 @@ struct plan {
 	int node;                 /* the NIC's NUMA node; -1 if the machine has only one */
 	struct setting settings[PLAN_SETTINGS_MAX]; /* in the order in which they are applied */
 	uint32_t count;
+	struct reservation pages; /* applied after the settings */
 };
 
 struct plan_options {
@@ -46,6 +48,8 @@ enum status plan_create(const char *root, const struct devices *devices, const s
 const struct device *plan_device(const struct devices *devices, const struct plan *plan, struct error *error);
 /* Merges a new plan with the device's old one, so that each `former` keeps the original value. */
 void plan_continue(struct plan *plan, const struct plan *old);
+/* Finds the huge pages that other plans have added in this boot, and that this plan must not count as its own. */
+void plan_count_later_pages(const char *root, struct plan *plan);
 /*
  * Adapts a saved plan to the machine after a reboot. The NIC may have another bus address, and its IOMMU group may have
  * other members.
@@ -62,11 +66,13 @@ typedef void plan_warn(const char *text);
 void plan_now(const char *root, const struct plan *plan, uint32_t index, char *value);
 /* Whether the setting would be changed by plan_run. */
 bool plan_changes(const char *root, const struct plan *plan, uint32_t index);
+/* Whether plan_run would change a setting or add huge pages. */
+bool plan_has_changes(const char *root, const struct plan *plan);
 /* Prints the shell command that is equivalent to a setting. */
 void plan_command(const char *root, const struct plan *plan, uint32_t index, char *text, size_t size);
 enum status plan_run(const char *root, struct plan *plan, plan_warn *warn, struct error *error) MUST_USE;
 /* Undoes all settings. It continues after a failure, and returns the first error. */
-enum status plan_undo(const char *root, struct plan *plan, struct error *error) MUST_USE;
+enum status plan_undo(const char *root, struct plan *plan, plan_warn *warn, struct error *error) MUST_USE;
 
 /* --- plan_file.c ------------------------------------------------------------------------------ */
 

@@ -41,7 +41,7 @@ plan_lock(const char *root, struct error *error)
 }
 
 static void
-write_plan(FILE *file, const struct plan *plan)
+write_plan(const char *root, FILE *file, const struct plan *plan)
 {
 	fprintf(file, "# Made by `slipring nic use`, applied again whenever the machine starts.\n"
 	    "# `slipring nic release %s` undoes it and removes this file.\n", *plan->name ? plan->name : plan->id);
@@ -52,6 +52,7 @@ write_plan(FILE *file, const struct plan *plan)
 	for (uint32_t i = 0; i < plan->count; i++)
 		fprintf(file, "set %s %s %s %s\n", setting_name(plan->settings[i].kind), plan->settings[i].target,
 		    plan->settings[i].former, plan->settings[i].wanted);
+	reservation_write(root, &plan->pages, file);
 }
 
 enum status
@@ -64,7 +65,7 @@ plan_save(const char *root, const struct plan *plan, struct error *error)
 	FILE *file = fopen(fresh, "we");
 	if (!file)
 		return error_set(error, STATUS_IO, "%s: %s", fresh, strerror(errno));
-	write_plan(file, plan);
+	write_plan(root, file, plan);
 	int why = fflush(file) == 0 && fsync(fileno(file)) == 0 ? 0 : errno;
 	if (fclose(file) != 0 && why == 0)
 		why = errno;
@@ -90,11 +91,13 @@ plan_remove(const char *root, const struct plan *plan, struct error *error)
 /* --- reading --------------------------------------------------------------------------------- */
 
 static bool
-read_setting(struct plan *plan, const char *line)
+read_setting(const char *root, struct plan *plan, const char *line)
 {
 	struct setting *setting = &plan->settings[plan->count];
 	char kind[16];
 
+	if (strncmp(line, RESERVATION_PREFIX, strlen(RESERVATION_PREFIX)) == 0)
+		return reservation_parse(root, plan->node, plan->workers, line, &plan->pages);
 	if (plan->count == PLAN_SETTINGS_MAX ||
 	    sscanf(line, "set %15s %39s %31s %31s", kind, setting->target, setting->former, setting->wanted) != 4 ||
 	    (setting->kind = setting_kind(kind)) == SETTING_KINDS)
@@ -135,7 +138,7 @@ read_fact(struct plan *plan, const char *line)
 }
 
 static enum status
-read_plan(const char *path, struct plan *plan, struct error *error)
+read_plan(const char *root, const char *path, struct plan *plan, struct error *error)
 {
 	char line[256];
 	int number = 0;
@@ -150,7 +153,7 @@ read_plan(const char *path, struct plan *plan, struct error *error)
 		number++;
 		if (line[strspn(line, " \t\r\n")] == '\0' || line[0] == '#')
 			continue;
-		if (!(strncmp(line, "set ", 4) == 0 ? read_setting(plan, line) : read_fact(plan, line)))
+		if (!(strncmp(line, "set ", 4) == 0 ? read_setting(root, plan, line) : read_fact(plan, line)))
 			error_set(error, STATUS_INVALID, "%s:%d: not understood; `slipring nic use` writes these files",
 			    path, number);
 	}
@@ -178,7 +181,7 @@ plan_each(const char *root, void (*each)(const struct plan *plan, const struct e
 
 		snprintf(path, sizeof path, "%s" PLAN_FOLDER "/%s", root, name);
 		if (name[0] != '.' && !(end && strcmp(end, ".new") == 0)) {
-			bool good = read_plan(path, &plan, &error) == STATUS_OK;
+			bool good = read_plan(root, path, &plan, &error) == STATUS_OK;
 
 			each(good ? &plan : NULL, good ? NULL : &error, context);
 		}

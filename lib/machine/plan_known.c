@@ -72,6 +72,8 @@ plan_continue(struct plan *plan, const struct plan *old)
 	/* Keep the old list and update its wanted values, so that earlier changes can still be undone. */
 	plan->count = old->count;
 	memcpy(plan->settings, old->settings, sizeof plan->settings);
+	plan->pages.added = old->pages.added;
+	plan->pages.size_kb = old->pages.size_kb;
 	if (!*plan->name)
 		snprintf(plan->name, sizeof plan->name, "%s", old->name);
 	if (!*plan->mac)
@@ -85,6 +87,22 @@ plan_continue(struct plan *plan, const struct plan *old)
 		else if (!there && plan->count < PLAN_SETTINGS_MAX)
 			plan->settings[plan->count++] = *setting;
 	}
+}
+
+/* A plan that was made while this plan's node ran has more foreign pages. A boot may apply that plan first. */
+static void
+add_later_pages(const struct plan *other, const struct error *error, void *context)
+{
+	struct plan *plan = context;
+
+	if (!error && other->node == plan->node && other->pages.foreign_bytes > plan->pages.foreign_bytes)
+		plan->pages.later_bytes += other->pages.added * other->pages.size_kb << 10;
+}
+
+void
+plan_count_later_pages(const char *root, struct plan *plan)
+{
+	plan_each(root, add_later_pages, plan);
 }
 
 static bool
@@ -103,6 +121,8 @@ plan_renew(const char *root, const struct devices *devices, const struct device 
 	if (plan_create(root, devices, device, &options, &fresh, error) != STATUS_OK)
 		return error->status;
 	plan->count = 0;
+	if (plan->pages.added == 0) /* the NIC may be at another socket, or the machine may have only one now */
+		plan->node = fresh.node;
 	snprintf(plan->id, sizeof plan->id, "%s", device->id);
 	for (uint32_t i = 0; i < old.count; i++) {
 		struct setting *setting = &plan->settings[plan->count];

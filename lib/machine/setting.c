@@ -1,14 +1,12 @@
 #include "machine/setting.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "machine/bind.h"
 #include "machine/device.h"
-#include "machine/pages.h"
 #include "machine/program.h"
 #include "machine/sysfs.h"
 
@@ -32,7 +30,6 @@ static const struct {
 	[SETTING_NOIOMMU] = { "noiommu",
 	    "modprobe vfio; echo %1$.0s%2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
 	[SETTING_DRIVER] = { "driver", "dpdk-devbind.py -b %2$s %1$s", false },
-	[SETTING_PAGES] = { "pages", "sysctl -w vm.nr_hugepages=%1$.0s%2$s", true },
 };
 
 const char *
@@ -59,31 +56,6 @@ setting_is_optional(enum setting_kind kind)
 
 /* --- reading ------------------------------------------------------------------------- */
 
-uint64_t
-setting_free_pages(const struct place *place, uint64_t *page_bytes)
-{
-	struct pages pages;
-
-	huge_pages_read(place->root, &pages);
-	const struct pages_pool *pool = pages_find(&pages, pages.default_kb);
-	*page_bytes = pages.default_kb << 10;
-	return !pool ? 0 : place->node < 0 ? pool->all.free : pool->nodes[place->node].free;
-}
-
-/* Builds the path of the writable file that holds the number of huge pages of the default size. */
-static void
-pages_path(const struct place *place, char *path, size_t size)
-{
-	struct pages pages;
-
-	huge_pages_read(place->root, &pages);
-	if (place->node < 0)
-		snprintf(path, size, "%s/proc/sys/vm/nr_hugepages", place->root);
-	else
-		snprintf(path, size, "%s/sys/devices/system/node/node%d/hugepages/hugepages-%llukB/nr_hugepages",
-		    place->root, place->node, (unsigned long long)pages.default_kb);
-}
-
 static bool
 find_link(const char *name, struct link *found)
 {
@@ -105,17 +77,13 @@ setting_command(const struct place *place, enum setting_kind kind, const char *t
     size_t size)
 {
 	const char *who = kind == SETTING_DRIVER ? target : place->interface;
-	char path[PATH_MAX];
 	struct link link;
 
 	if (kind == SETTING_IPV6)
 		value = strcmp(value, "on") == 0 ? "0" : "1";
 	if (kind == SETTING_DRIVER && strcmp(value, "none") == 0)
 		snprintf(text, size, "dpdk-devbind.py -u %s", target);
-	else if (kind == SETTING_PAGES && place->node >= 0) {
-		pages_path(place, path, sizeof path);
-		snprintf(text, size, "echo %s >%s", value, path);
-	} else if (kind == SETTING_QUEUES && find_link(place->interface, &link) && link.separate_queues)
+	else if (kind == SETTING_QUEUES && find_link(place->interface, &link) && link.separate_queues)
 		snprintf(text, size, "ethtool -L %s rx %s tx %s", who, value, value);
 	else
 		snprintf(text, size, kinds[kind].command, who, value);
@@ -136,19 +104,14 @@ set_word(char *value, const char *word)
 static bool
 read_machine_setting(const struct place *place, enum setting_kind kind, const char *target, char *value)
 {
-	char path[PATH_MAX];
-
 	if (kind == SETTING_DRIVER) {
 		bind_driver(place->root, target, value, SETTING_VALUE_SIZE);
 		if (!*value)
 			set_word(value, "none");
-	} else if (kind == SETTING_NOIOMMU) {
+	} else {
 		sysfs_text(value, SETTING_VALUE_SIZE, "%s%s", place->root, unsafe_mode);
 		if (!*value)
 			set_word(value, "N");
-	} else {
-		pages_path(place, path, sizeof path);
-		sysfs_text(value, SETTING_VALUE_SIZE, "%s", path);
 	}
 	return *value != '\0';
 }
@@ -203,23 +166,6 @@ write_link_setting(const struct place *place, enum setting_kind kind, const char
 	}
 }
 
-/* The kernel allocates as many pages as it finds contiguous memory for, and reports no error, so read back. */
-static enum status
-write_pages(const struct place *place, const char *value, struct error *error)
-{
-	char got[SETTING_VALUE_SIZE] = "", path[PATH_MAX];
-
-	pages_path(place, path, sizeof path);
-	int failed = sysfs_write(value, "%s", path);
-	if (failed)
-		return error_set(error, STATUS_IO, "%s: %s", path, strerror(failed));
-	read_machine_setting(place, SETTING_PAGES, "", got);
-	if (strtoul(got, NULL, 10) < strtoul(value, NULL, 10))
-		return error_set(error, STATUS_NO_MEMORY, "only %s of %s huge pages could be allocated, because "
-		    "memory is full or fragmented; more are available soon after a reboot", got, value);
-	return STATUS_OK;
-}
-
 static enum status
 write_unsafe_mode(const struct place *place, const char *value, struct error *error)
 {
@@ -245,8 +191,6 @@ setting_write(const struct place *place, enum setting_kind kind, const char *tar
 
 	if (setting_read(place, kind, target, now) && strcmp(now, value) == 0)
 		return STATUS_OK;
-	if (kind == SETTING_PAGES)
-		return write_pages(place, value, error);
 	if (kind == SETTING_NOIOMMU)
 		return write_unsafe_mode(place, value, error);
 	if (kind == SETTING_DRIVER)

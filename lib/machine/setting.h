@@ -25,7 +25,6 @@ enum setting_kind {
 	SETTING_IPV6,    /* IPv6 on the interface; a router advertisement would give it an address */
 	SETTING_NOIOMMU, /* vfio's no-IOMMU mode; machine-wide */
 	SETTING_DRIVER,  /* the kernel driver of NIC `target`, or "none" */
-	SETTING_PAGES,   /* huge pages; machine-wide; `target` is the kernel's boot id when they were added */
 	SETTING_KINDS
 };
 
@@ -38,11 +37,10 @@ struct setting {
 	char wanted[SETTING_VALUE_SIZE];  /* "-": not changed, but restored on undo (a driver change resets it) */
 };
 
-/* The machine, interface and NUMA node that a setting applies to. */
+/* The machine and interface that a setting applies to. */
 struct place {
 	const char *root;      /* as for devices_read */
 	const char *interface; /* "" while the kernel has none */
-	int node;              /* NUMA node whose huge pages are counted; -1 for the whole machine */
 };
 
 /* Convert between a kind and its name in plan files, such as "mtu". An unknown name gives SETTING_KINDS. */
@@ -57,7 +55,5 @@ bool setting_is_optional(enum setting_kind kind);
 /* Prints the equivalent shell command, such as "ip link set dev eth1 mtu 1500". */
 void setting_command(const struct place *place, enum setting_kind kind, const char *target, const char *value,
     char *text, size_t size);
-/* Returns the number of free huge pages of the default size, and that size in *page_bytes. */
-uint64_t setting_free_pages(const struct place *place, uint64_t *page_bytes);
 
 #endif

@@ -58,7 +58,7 @@ put_pages(int node, int all, int on_node)
 {
 	char path[128];
 
-	put("/proc/meminfo", "MemTotal: 1 kB\nHugepagesize: 2048 kB");
+	put("/proc/meminfo", "MemTotal: 268435456 kB\nHugepagesize: 2048 kB");
 	put("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages", "%d", all);
 	put("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages", "%d", all);
 	snprintf(path, sizeof path, "/sys/devices/system/node/node%d/hugepages/hugepages-2048kB/nr_hugepages", node);
@@ -253,10 +253,37 @@ large_tables_get_a_hint_to_use_1_gib_pages(void **state)
 	read_machine(put_server, 1, 4, 0);
 	facts.node.dpdk_bytes = 5000ull * MIB;
 	assert_int_equal(run_check(check_huge_size), VERDICT_HINT);
-	EXPECT_TEXT(permanent, "default_hugepagesz=1G hugepagesz=1G hugepages=10");
+	EXPECT_TEXT(permanent, "$GRUB_CMDLINE_LINUX hugepagesz=1G hugepages=1:5\"");
+	EXPECT_TEXT(permanent, "rm -f /etc/sysctl.d/80-slipring.conf /etc/tmpfiles.d/slipring-node*.conf\n");
 	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
-	EXPECT_TEXT(now, "sysctl -w vm.nr_hugepages=2500\n");
-	EXPECT_TEXT(permanent, "echo vm.nr_hugepages=2500 >/etc/sysctl.d/80-slipring.conf\n");
+	assert_string_equal(finding.permanent, "echo 'w /sys/devices/system/node/node1/hugepages/hugepages-2048kB/"
+	    "nr_hugepages - - - - 2500' >/etc/tmpfiles.d/slipring-node1.conf\n");
+	put("/sys/kernel/mm/hugepages/hugepages-1048576kB/nr_hugepages", "5");
+	put("/sys/kernel/mm/hugepages/hugepages-1048576kB/free_hugepages", "5");
+	huge_pages_read(root, &facts.pages);
+	assert_int_equal(run_check(check_huge_size), VERDICT_GOOD);
+	assert_int_equal(run_check(check_huge_pages), VERDICT_GOOD);
+	facts.node.dpdk_bytes = 150000ull * MIB;
+	assert_int_equal(run_check(check_huge_size), VERDICT_NONE);
+	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
+	assert_string_equal(finding.permanent, "");
+}
+
+static void
+earlier_advice_that_takes_all_memory_is_found_before_the_boot(void **state)
+{
+	(void)state;
+	read_machine(put_server, 1, 4, 0);
+	put(DOCTOR_SYSCTL_FILE, "vm.nr_hugepages=3760");
+	facts_free(&facts);
+	facts_read(root, &facts);
+	assert_int_equal(run_check(check_huge_boot), VERDICT_NONE);
+	put(DOCTOR_GRUB_FILE, "GRUB_CMDLINE_LINUX=\"$GRUB_CMDLINE_LINUX default_hugepagesz=1G hugepages=16\"");
+	facts_free(&facts);
+	facts_read(root, &facts);
+	assert_int_equal(run_check(check_huge_boot), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "3760 GiB at the next boot, and the machine has 256 GiB");
+	EXPECT_TEXT(permanent, "rm /etc/sysctl.d/80-slipring.conf\n");
 }
 
 static void
@@ -266,6 +293,7 @@ a_virtual_machine_lacks_huge_pages_and_has_steal_time(void **state)
 	read_machine(put_virtual_machine, 1, 1, 0);
 	assert_int_equal(run_check(check_huge_pages), VERDICT_PROBLEM);
 	EXPECT_TEXT(text, "0 pages of 2 MiB are free, and the node takes 40");
+	EXPECT_TEXT(permanent, "w /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages - - - - 40");
 	facts.node.huge_pages = false;
 	assert_int_equal(run_check(check_huge_pages), VERDICT_GOOD);
 	assert_int_equal(run_check(check_steal), VERDICT_PROBLEM);
@@ -454,6 +482,7 @@ main(void)
 		cmocka_unit_test_teardown(a_server_set_up_well_has_no_findings, remove_machine),
 		cmocka_unit_test_teardown(workers_far_from_their_card_and_pages_are_found, remove_machine),
 		cmocka_unit_test_teardown(large_tables_get_a_hint_to_use_1_gib_pages, remove_machine),
+		cmocka_unit_test_teardown(earlier_advice_that_takes_all_memory_is_found_before_the_boot, remove_machine),
 		cmocka_unit_test_teardown(a_virtual_machine_lacks_huge_pages_and_has_steal_time, remove_machine),
 		cmocka_unit_test_teardown(a_running_node_without_huge_pages_must_start_again, remove_machine),
 		cmocka_unit_test_teardown(a_laptop_saves_energy, remove_machine),

@@ -2,7 +2,7 @@
  * doctor.h - `slipring doctor`: facts about this machine and its node, and the checks on them.
  *
  * Purpose: a check depends only on struct facts, so tests can describe any machine. To add a check, write it in
- *   doctor_memory.c, doctor_cpu.c or doctor_card.c, and list it in the table in doctor_checks.c.
+ *   doctor_pages.c, doctor_memory.c, doctor_cpu.c or doctor_card.c, and list it in the table in doctor_checks.c.
  * Threads: one. Memory: the facts are large; doctor.c allocates them once.
  */
 #ifndef SLIPRING_DOCTOR_H
@@ -63,10 +63,16 @@ struct doctor_card {
 	char iommu_domain[16];  /* "DMA" and "DMA-FQ" translate, "identity" does not; "" none */
 };
 
+/* Releases up to 0.3.0 advised both files: a number of pages of the default size, and a default size of 1 GiB. */
+#define DOCTOR_SYSCTL_FILE "/etc/sysctl.d/80-slipring.conf"
+#define DOCTOR_GRUB_FILE "/etc/default/grub.d/slipring-pages.cfg"
+
 struct facts {
 	struct cpus cpus;
 	cpu_set_t watched;      /* the workers' CPUs, or all CPUs if workers are not pinned */
 	struct pages pages;
+	uint64_t sysctl_pages;  /* vm.nr_hugepages in DOCTOR_SYSCTL_FILE, or 0 */
+	bool boots_giant;       /* DOCTOR_GRUB_FILE makes pages of 1 GiB the default */
 	struct activity activity; /* without the interrupts of the node's own cards */
 	struct doctor_node node;
 	uint32_t card_count;
@@ -139,8 +145,11 @@ extern const struct check doctor_checks[]; /* ends with a NULL name */
 
 /* Returns the network card of a worker, or NULL if it was not found. */
 const struct doctor_card *worker_card(const struct facts *facts, uint32_t worker);
+/* The NUMA node where a worker belongs: that of its network card if known, otherwise that of its CPU. */
+int worker_home(const struct facts *facts, uint32_t worker);
 
 enum verdict check_configuration(const struct facts *facts, struct finding *finding);
+enum verdict check_huge_boot(const struct facts *facts, struct finding *finding);
 enum verdict check_huge_pages(const struct facts *facts, struct finding *finding);
 enum verdict check_huge_spread(const struct facts *facts, struct finding *finding);
 enum verdict check_huge_size(const struct facts *facts, struct finding *finding);

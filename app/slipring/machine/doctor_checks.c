@@ -15,6 +15,7 @@ check_open_ports(const struct facts *facts, struct finding *finding)
 const struct check doctor_checks[] = {
 	{ "configuration", check_configuration, NULL },
 	{ "open_ports", check_open_ports, NULL },
+	{ "huge_pages_at_boot", check_huge_boot, NULL },
 	{ "huge_pages", check_huge_pages, NULL },
 	{ "huge_pages_by_node", check_huge_spread, NULL },
 	{ "huge_pages_size", check_huge_size, NULL },
@@ -46,6 +47,15 @@ worker_card(const struct facts *facts, uint32_t worker)
 		if (facts->cards[i].found && strcmp(facts->cards[i].name, facts->node.workers[worker].interface) == 0)
 			return &facts->cards[i];
 	return NULL;
+}
+
+int
+worker_home(const struct facts *facts, uint32_t worker)
+{
+	const struct doctor_card *card = worker_card(facts, worker);
+
+	return card && card->device.numa_node >= 0 ? card->device.numa_node :
+	    facts->cpus.list[facts->node.workers[worker].cpu].node;
 }
 
 void

@@ -205,12 +205,25 @@ drop_own_irqs(const char *root, struct facts *facts)
 	activity->irq_count = kept;
 }
 
+static void
+read_boot_pages(const char *root, struct facts *facts)
+{
+	unsigned long long count;
+	char line[256];
+
+	sysfs_text(line, sizeof line, "%s" DOCTOR_SYSCTL_FILE, root);
+	facts->sysctl_pages = sscanf(line, " vm.nr_hugepages = %llu", &count) == 1 ? count : 0;
+	sysfs_text(line, sizeof line, "%s" DOCTOR_GRUB_FILE, root);
+	facts->boots_giant = strstr(line, "default_hugepagesz=1G") != NULL;
+}
+
 void
 facts_read(const char *root, struct facts *facts)
 {
 	cpus_read(root, &facts->cpus);
 	choose_watched(facts);
 	huge_pages_read(root, &facts->pages);
+	read_boot_pages(root, facts);
 	read_cards(root, facts);
 	read_irqbalance(root, facts);
 	facts->container =

@@ -104,16 +104,9 @@ make_plan(const struct cli *cli, const struct devices *devices, const struct dev
 		return cli_fail(cli, error.status == STATUS_INVALID ? EXIT_USAGE : EXIT_REFUSED, "%s", error.text);
 	if (known)
 		plan_continue(plan, &old);
+	if (known && !cli->memory && old.pages.needed_bytes > plan->pages.needed_bytes)
+		plan->pages = old.pages; /* an earlier --memory still holds */
 	return EXIT_OK;
-}
-
-static bool
-has_changes(const struct plan *plan)
-{
-	for (uint32_t i = 0; i < plan->count; i++)
-		if (plan_changes(nic_root(), plan, i))
-			return true;
-	return false;
 }
 
 /* Saves the plan first, so that `slipring nic release` can undo it even if this process is killed halfway. */
@@ -181,7 +174,7 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		return EXIT_USAGE;
 	if ((code = make_plan(cli, devices, device, plan)) != EXIT_OK)
 		return code;
-	bool systemd = has_unit(), boot = systemd && !is_unit_on(), changes = has_changes(plan) || boot;
+	bool systemd = has_unit(), boot = systemd && !is_unit_on(), changes = plan_has_changes(nic_root(), plan) || boot;
 	if (cli->yes && !may_change(cli))
 		return EXIT_REFUSED;
 	if (cli->yes && changes && check_free(device, &error) != STATUS_OK)
@@ -222,7 +215,7 @@ undo_plan(const struct cli *cli, struct plan *plan)
 	int lock = plan_lock(nic_root(), &error);
 	if (lock < 0)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
-	enum status status = plan_undo(nic_root(), plan, &error);
+	enum status status = plan_undo(nic_root(), plan, print_warning, &error);
 	if (status == STATUS_OK)
 		status = plan_remove(nic_root(), plan, &error);
 	close(lock);
@@ -262,7 +255,7 @@ forget_missing_device(const struct cli *cli, struct plan *plan)
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < plan->count; i++)
-		if (plan->settings[i].kind == SETTING_PAGES || plan->settings[i].kind == SETTING_NOIOMMU)
+		if (plan->settings[i].kind == SETTING_NOIOMMU)
 			plan->settings[count++] = plan->settings[i];
 	plan->count = count;
 	if (!may_change(cli) || undo_plan(cli, plan) != EXIT_OK)
@@ -339,10 +332,11 @@ apply_plan(const struct applying *applying, struct plan *plan, bool *changed, st
 	if (!device_is_bound_for_dpdk(device) &&
 	    plan_renew(nic_root(), applying->devices, device, plan, error) != STATUS_OK)
 		return error->status;
-	*changed = has_changes(plan);
+	plan_count_later_pages(nic_root(), plan);
+	*changed = plan_has_changes(nic_root(), plan);
 	if (*changed && check_free(device, error) != STATUS_OK)
 		return error->status;
-	if (*changed && plan_run(nic_root(), plan, print_warning, error) != STATUS_OK)
+	if (plan_run(nic_root(), plan, print_warning, error) != STATUS_OK)
 		return error->status;
 	if (*device->link.name)
 		snprintf(plan->name, sizeof plan->name, "%s", device->link.name);

@@ -16,6 +16,18 @@ now_text(const struct plan *plan, uint32_t index, char *now)
 		snprintf(now, SETTING_VALUE_SIZE, "unknown");
 }
 
+/* Returns the huge pages that the plan would add, and prints the command for that. */
+static struct pages_demand
+find_missing_pages(const struct plan *plan, char *command, size_t size)
+{
+	struct pages pages;
+
+	huge_pages_read(nic_root(), &pages);
+	const struct pages_demand demand = reservation_demand(&plan->pages, &pages, plan->node);
+	pages_command(&pages, &demand, command, size);
+	return demand;
+}
+
 /* Intel's E8xx cards need a firmware file that Debian ships in a separate package. */
 static bool
 lacks_firmware(const struct plan *plan)
@@ -50,6 +62,9 @@ nic_print_plan(const struct plan *plan, const struct device *device)
 			? "; in the same IOMMU group, so it is rebound too"
 			: "");
 	}
+	const struct pages_demand pages = find_missing_pages(plan, command, sizeof command);
+	if (pages.missing > 0)
+		printf("  %-58s # now %llu\n", command, (unsigned long long)pages.now.total);
 	if (lacks_firmware(plan))
 		printf("  %-58s # missing: the card needs its firmware (section non-free-firmware)\n",
 		    "apt-get install firmware-misc-nonfree");
@@ -130,6 +145,11 @@ nic_plan_json(const struct cli *cli, const struct plan *plan, const struct devic
 		    changes, json_pack("{s:s, s:s, s:s, s:s}", "setting", setting_name(plan->settings[i].kind), "now",
 				 now, "wanted", plan->settings[i].wanted, "command", command));
 	}
+	const struct pages_demand pages = find_missing_pages(plan, command, sizeof command);
+	if (pages.missing > 0)
+		json_array_append_new(changes, json_pack("{s:s, s:o, s:o, s:s}", "setting", "pages",
+		    "now", json_sprintf("%llu", (unsigned long long)pages.now.total),
+		    "wanted", json_sprintf("%llu", (unsigned long long)pages.missing), "command", command));
 	config = json_pack("{s:s, s:[s], s:i}", "profile", plan->profile, "interfaces", config_name(plan, device),
 	    "workers", (int)plan->workers);
 	if (cli->memory)
