@@ -1,4 +1,4 @@
-"""The latest release refuses data that it would misread. `make drill-upgrade` builds it, and runs these tests."""
+"""Release 0.2.0 refuses data that it would misread. `make drill-upgrade` builds it, and runs these tests."""
 import json
 import os
 import shutil

@@ -15,7 +15,7 @@ from test_collections import run
 from test_persistence import start, stop
 
 SAMPLES = Path(ROOT, "tests/released")
-KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316}
+KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316, "b9634ef2": 321}
 
 
 @pytest.fixture
@@ -59,11 +59,22 @@ def check_collections_and_databases(client):
     assert client.pipeline(transaction=False).select(3).get("key:0").dbsize().select(0).execute()[1:3] == [b"third", 1]
 
 
+def check_types_of_0_3(client):
+    assert [entry[0] for entry in client.xrange("stream")] == [b"%d-1" % i for i in range(1, 201)]
+    assert [entry["message_id"] for entry in client.xpending_range("stream", "group", "-", "+", 99)] == \
+        [b"%d-1" % i for i in range(2, 11)]
+    assert time.gmtime(client.execute_command("HEXPIRETIME", "dated", "FIELDS", 1, "goes")[0]).tm_year == 2100
+    assert client.pfcount("counted") == 20 and client.hget("patched", "field7") == b"50"
+    assert client.get("string:large") == b"start".ljust(2_000_000, b"\0") + b"end"
+
+
 def check_sample_keys(machine, client, release):
     assert client.mget("deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
     assert client.dbsize() == KEY_COUNTS[release]
     if release != "72ea2e8":
         check_collections_and_databases(client)
+    if release == "b9634ef2":
+        check_types_of_0_3(client)
 
     def items(text):
         return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
@@ -90,11 +101,14 @@ def test_a_backup_is_restored_whole(machine, release):
     check_sample_keys(machine, client, release)
 
 
-def test_a_cluster_of_release_55b20bd_opens_whole(machine):
-    shutil.copytree(SAMPLES / "55b20bd", machine.dir, dirs_exist_ok=True)
+@pytest.mark.parametrize("release", ["55b20bd", "b9634ef2"])
+def test_a_cluster_opens_whole(machine, release):
+    shutil.copytree(SAMPLES / release, machine.dir, dirs_exist_ok=True)
     cluster = Cluster(machine)
     cluster.start(*ALL)
     cluster.settle()
     assert cluster.ask("MGET", "deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
-    assert cluster.ask("DBSIZE") == KEY_COUNTS["55b20bd"]
+    assert cluster.ask("DBSIZE") == KEY_COUNTS[release]
     cluster.retry(check_collections_and_databases)
+    if release == "b9634ef2":
+        cluster.retry(check_types_of_0_3)
