@@ -16,6 +16,9 @@ enum {
 	TABLE_ENTRIES_MAX = (1 << 28) - 1, /* DPDK 22.11 computes the offset of a slot in 32 bits */
 };
 
+/* DPDK maps at most 64 GiB of huge pages at one socket. Beyond this sum, `table: auto` chooses compact tables. */
+#define TABLES_BYTES_MAX (56ull << 30)
+
 /* The lowest power of two above `entries`, which must not be 0. */
 static inline uint32_t
 table_power_above(uint32_t entries)

@@ -44,6 +44,22 @@ open_file(const char *folder, const char *name)
 	return fopen(path, "re");
 }
 
+static void
+read_huge_limits(const char *folder, const char *name, struct cgroup_limits *limits)
+{
+	const long huge = sysfs_number(-1, "%s/hugetlb.2MB.%s", folder, name);
+	const long giant = sysfs_number(-1, "%s/hugetlb.1GB.%s", folder, name);
+
+	lower(&limits->huge_bytes, huge == 0 ? 1 : huge);
+	lower(&limits->giant_bytes, giant == 0 ? 1 : giant);
+}
+
+static void
+read_v1_huge(const char *folder, struct cgroup_limits *limits)
+{
+	read_huge_limits(folder, "limit_in_bytes", limits);
+}
+
 /* Each file holds "max" if there is no limit. */
 static void
 read_v2(const char *folder, struct cgroup_limits *limits)
@@ -53,6 +69,7 @@ read_v2(const char *folder, struct cgroup_limits *limits)
 
 	lower(&limits->memory_bytes, sysfs_number(0, "%s/memory.max", folder));
 	lower(&limits->memory_bytes, sysfs_number(0, "%s/memory.high", folder));
+	read_huge_limits(folder, "max", limits);
 	sysfs_text(text, sizeof text, "%s/cpu.max", folder);
 	quota_us = strtoll(text, &period, 10);
 	lower_quota(limits, quota_us, strtoll(period, NULL, 10));
@@ -208,6 +225,8 @@ cgroup_limits_read(const char *root)
 			read_ancestors(root, &mount, "memory", read_v1_memory, &limits);
 		if (strcmp(mount.type, "cgroup") == 0 && is_listed(mount.options, "cpu"))
 			read_ancestors(root, &mount, "cpu", read_v1_cpu, &limits);
+		if (strcmp(mount.type, "cgroup") == 0 && is_listed(mount.options, "hugetlb"))
+			read_ancestors(root, &mount, "hugetlb", read_v1_huge, &limits);
 	}
 	free(line);
 	fclose(file);

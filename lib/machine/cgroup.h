@@ -16,6 +16,8 @@
 struct cgroup_limits {
 	uint64_t memory_bytes; /* the lower of the hard limit and memory.high, above which the process is throttled */
 	uint64_t cpu_millis;   /* quota in thousandths of a CPU */
+	/* Of huge pages of 2 MiB and of 1 GiB. A limit of 0, as Kubernetes sets it by default, is stored as 1. */
+	uint64_t huge_bytes, giant_bytes;
 };
 
 /* `root` is a prefix for /sys and /proc: "" or a test tree. Files that cannot be read set no limit. */

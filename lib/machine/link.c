@@ -206,6 +206,17 @@ link_read(const char *name, struct link *link)
 	return 0;
 }
 
+void
+link_read_driver(struct link *link)
+{
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0)
+		return;
+	read_driver(fd, link);
+	close(fd);
+}
+
 /* --- changes ------------------------------------------------------------------------- */
 
 /* Changes an interface's flags and, unless `type` is 0, one attribute with `len` bytes of data. */

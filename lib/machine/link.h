@@ -34,6 +34,8 @@ struct link {
 int link_list(struct link **links, size_t *count);
 /* Reads one interface, except for its driver, bus and speed. Returns 0 or an errno. */
 int link_read(const char *name, struct link *link);
+/* Adds the driver and the bus to what link_read() has found. */
+void link_read_driver(struct link *link);
 /* Each changes one setting of an interface and returns 0 or errno. */
 int link_set_up(const char *name, bool up);
 int link_set_mtu(const char *name, uint32_t mtu);

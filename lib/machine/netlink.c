@@ -1,6 +1,7 @@
 #include "machine/netlink.h"
 
 #include <errno.h>
+#include <linux/genetlink.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -44,12 +45,12 @@ read_some(int fd, bool dump, netlink_each *each, void *context, int *failed)
 	return !dump;
 }
 
-int
-netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
+static int
+exchange(int protocol, struct nlmsghdr *message, netlink_each *each, void *context)
 {
 	const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
 	const struct timeval timeout = { .tv_sec = 10 };
-	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE), failed = 0;
+	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), failed = 0;
 
 	if (fd < 0)
 		return errno;
@@ -62,4 +63,58 @@ netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
 			;
 	close(fd);
 	return failed;
+}
+
+int
+netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
+{
+	return exchange(NETLINK_ROUTE, message, each, context);
+}
+
+struct wanted_attribute {
+	unsigned short type, size;
+	void *value;
+	bool is_found;
+};
+
+static void
+copy_attribute(const struct nlmsghdr *message, void *context)
+{
+	struct wanted_attribute *wanted = context;
+	const struct rtattr *a = (const struct rtattr *)((const char *)NLMSG_DATA(message) + GENL_HDRLEN);
+
+	for (int len = (int)NLMSG_PAYLOAD(message, GENL_HDRLEN); RTA_OK(a, len); a = RTA_NEXT(a, len))
+		if (a->rta_type == wanted->type && RTA_PAYLOAD(a) == wanted->size) {
+			memcpy(wanted->value, RTA_DATA(a), wanted->size);
+			wanted->is_found = true;
+		}
+}
+
+static int
+ask_by_id(unsigned short family, const struct netlink_query *query, void *answer, unsigned short size)
+{
+	struct {
+		struct nlmsghdr header;
+		struct genlmsghdr generic;
+		char attribute[RTA_SPACE(GENL_NAMSIZ)];
+	} request = { .header = { .nlmsg_len = NLMSG_LENGTH(GENL_HDRLEN), .nlmsg_type = family },
+		.generic = { .cmd = query->command, .version = 1 } };
+	struct wanted_attribute wanted = { query->answer_type, size, answer, false };
+
+	if (query->key_len > GENL_NAMSIZ)
+		return EINVAL;
+	netlink_put((struct nlmsghdr *)&request, query->key_type, query->key, query->key_len);
+	const int failed = exchange(NETLINK_GENERIC, &request.header, copy_attribute, &wanted);
+	return failed || wanted.is_found ? failed : ENODATA;
+}
+
+int
+netlink_ask_family(const char *family, const struct netlink_query *query, void *answer, unsigned short size)
+{
+	const struct netlink_query by_name = { .command = CTRL_CMD_GETFAMILY, .key_type = CTRL_ATTR_FAMILY_NAME,
+		.key = family, .key_len = (unsigned short)(strlen(family) + 1), .answer_type = CTRL_ATTR_FAMILY_ID };
+	unsigned short id = 0;
+	const int failed = ask_by_id(GENL_ID_CTRL, &by_name, &id, sizeof id);
+
+	return failed ? failed : ask_by_id(id, query, answer, size);
 }

@@ -1,5 +1,5 @@
 /*
- * netlink.h - sends rtnetlink requests, and passes each message of the reply to a callback.
+ * netlink.h - sends netlink requests, and passes each message of the reply to a callback.
  *
  * Threads: any; each request has its own socket. Memory: a message is valid until the callback returns.
  */
@@ -18,5 +18,15 @@ void netlink_put(struct nlmsghdr *message, unsigned short type, const void *data
  * message of the reply. Returns 0 or an errno.
  */
 int netlink_request(struct nlmsghdr *message, netlink_each *each, void *context);
+
+/* A request of generic netlink with one attribute, whose reply has the wanted attribute. */
+struct netlink_query {
+	unsigned char command;
+	unsigned short key_type, key_len, answer_type;
+	const void *key; /* at most 16 bytes */
+};
+
+/* Copies the wanted attribute, which must have `size` bytes. Returns 0 or an errno. */
+int netlink_ask_family(const char *family, const struct netlink_query *query, void *answer, unsigned short size);
 
 #endif

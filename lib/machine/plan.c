@@ -9,9 +9,10 @@
 #include "base/table_size.h"
 #include "machine/bind.h"
 #include "machine/choice.h"
-#include "machine/cpus.h"
 #include "machine/handover.h"
+#include "machine/placement.h"
 #include "machine/sysfs.h"
+#include "machine/xdp.h"
 
 struct maker {
 	const char *root;
@@ -185,6 +186,8 @@ plan_interface(struct maker *m)
 	if (xdp && m->plan->workers > link->queues_max)
 		return error_set(m->error, STATUS_INVALID,
 		    "%s has at most %u receive queues, and each worker needs one", link->name, link->queues_max);
+	if (xdp && xdp_check(m->device->driver, link, xdp_read_offer(link), m->plan->workers, m->error) != STATUS_OK)
+		return m->error->status;
 	if (xdp)
 		add_number(m, SETTING_QUEUES, m->plan->workers);
 	if (link->mtu > MTU)
@@ -195,6 +198,10 @@ plan_interface(struct maker *m)
 	}
 	if (xdp)
 		add_setting(m, SETTING_VLAN, "-", "off");
+	if (xdp && m->device->bus != DEVICE_VIRTUAL) {
+		add_number(m, SETTING_DEFERRED_IRQS, XDP_DEFERRED_IRQS);
+		add_number(m, SETTING_FLUSH_TIMEOUT, XDP_FLUSH_TIMEOUT_NS);
+	}
 	if (!device_is_needed(m->device))
 		add_setting(m, SETTING_IPV6, "-", "off");
 	add_setting(m, SETTING_UP, "-", "up");
@@ -203,23 +210,21 @@ plan_interface(struct maker *m)
 
 /* --- workers and memory ----------------------------------------------------------------------------------- */
 
-/* Returns one worker for each usable CPU on the NIC's NUMA node, minus one CPU for the node's other threads. */
+/* Returns one worker for each physical core on the NIC's NUMA node, minus one core for the node's other threads. */
 static uint32_t
 default_workers(const struct maker *m, const struct cpus *cpus)
 {
 	const struct device *device = m->device;
-	uint32_t count = 0;
+	const uint32_t queues = strcmp(m->plan->profile, "af_xdp") == 0 ?
+	    xdp_queues_advised(device->driver, &device->link) : device->link.queues_max;
+	uint32_t count = placement_workers_max(cpus, m->plan->node);
 
 	if (strcmp(m->plan->profile, "af_packet") == 0)
 		return 1;
-	for (int i = 0; i < CPU_SETSIZE; i++)
-		count += CPU_ISSET(i, &cpus->allowed) && CPU_ISSET(i, &cpus->online) &&
-		    (m->plan->node < 0 || cpus->list[i].node == m->plan->node);
-	count = count > 1 ? count - 1 : 1;
 	if (device->bus == DEVICE_VIRTUAL) /* more queues would also have to be set on the peer interface */
 		count = device->link.queues;
-	if (device->link.index && count > device->link.queues_max)
-		count = device->link.queues_max;
+	if (device->link.index && count > queues)
+		count = queues;
 	count = count > WORKER_MAX ? WORKER_MAX : count ? count : 1;
 	while (strcmp(m->plan->profile, "vmxnet3") == 0 && count & (count - 1)) /* it takes powers of two only */
 		count--;
@@ -229,14 +234,17 @@ default_workers(const struct maker *m, const struct cpus *cpus)
 /*
  * An upper bound of what slipringd asks for (io_memory_mb) with the profiles that are shipped and the default
  * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each worker, and an rte_hash for each
- * worker, with the margin that the node adds. A system test compares the two.
+ * worker, or a compact table in the largest nodes, with the margin that the node adds. A system test compares the two.
  */
 static uint64_t
 bytes_needed(uint32_t workers, uint64_t memory)
 {
 	const uint64_t item_bytes = 329; /* 256 with header, rounding and a word of the table */
+	const uint64_t compact_bytes = memory / workers / 21, compact_max = 2ull << 30;
 	uint64_t table_bytes = table_bytes_of(table_entries_for_budget(memory / workers, item_bytes));
 
+	if (workers * table_bytes > TABLES_BYTES_MAX)
+		table_bytes = compact_bytes < compact_max ? compact_bytes : compact_max;
 	return (12ull << 20) + workers * ((34ull << 20) + table_bytes + table_bytes / 8);
 }
 

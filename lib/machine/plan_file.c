@@ -10,7 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/limits.h"
 #include "machine/plan.h"
+
+/* Releases up to 0.3.0 refuse a plan with an unknown setting. So later settings begin as a comment does. */
+#define LATER_PREFIX "#+ "
 
 /* A NIC's file is named after its bus address, and that of any other device after its interface. */
 static void
@@ -49,9 +53,12 @@ write_plan(const char *root, FILE *file, const struct plan *plan)
 	    *plan->name ? plan->name : "-", *plan->id ? plan->id : "-", *plan->mac ? plan->mac : "-", plan->profile,
 	    plan->workers, plan->node, plan->take_nic ? "yes" : "no");
 	fprintf(file, "# setting, target, old value, new value\n");
-	for (uint32_t i = 0; i < plan->count; i++)
-		fprintf(file, "set %s %s %s %s\n", setting_name(plan->settings[i].kind), plan->settings[i].target,
-		    plan->settings[i].former, plan->settings[i].wanted);
+	for (const struct setting *setting = plan->settings; setting < plan->settings + plan->count; setting++) {
+		const bool is_later = setting->kind == SETTING_DEFERRED_IRQS || setting->kind == SETTING_FLUSH_TIMEOUT;
+
+		fprintf(file, "%sset %s %s %s %s\n", is_later ? LATER_PREFIX : "", setting_name(setting->kind),
+		    setting->target, setting->former, setting->wanted);
+	}
 	reservation_write(root, &plan->pages, file);
 }
 
@@ -94,12 +101,12 @@ static bool
 read_setting(const char *root, struct plan *plan, const char *line)
 {
 	struct setting *setting = &plan->settings[plan->count];
-	char kind[16];
+	char kind[32];
 
 	if (strncmp(line, RESERVATION_PREFIX, strlen(RESERVATION_PREFIX)) == 0)
 		return reservation_parse(root, plan->node, plan->workers, line, &plan->pages);
 	if (plan->count == PLAN_SETTINGS_MAX ||
-	    sscanf(line, "set %15s %39s %31s %31s", kind, setting->target, setting->former, setting->wanted) != 4 ||
+	    sscanf(line, "set %31s %39s %31s %31s", kind, setting->target, setting->former, setting->wanted) != 4 ||
 	    (setting->kind = setting_kind(kind)) == SETTING_KINDS)
 		return false;
 	plan->count++;
@@ -133,7 +140,8 @@ read_fact(struct plan *plan, const char *line)
 	else if (strcmp(name, "take_nic") == 0)
 		plan->take_nic = strcmp(value, "yes") == 0;
 	else
-		return strcmp(name, "workers") == 0 && (plan->workers = (uint32_t)strtoul(value, NULL, 10)) > 0;
+		return strcmp(name, "workers") == 0 && (plan->workers = (uint32_t)strtoul(value, NULL, 10)) > 0 &&
+		    plan->workers <= WORKER_MAX;
 	return true;
 }
 
@@ -151,6 +159,8 @@ read_plan(const char *root, const char *path, struct plan *plan, struct error *e
 	error->status = STATUS_OK;
 	while (error->status == STATUS_OK && fgets(line, sizeof line, file)) {
 		number++;
+		if (strncmp(line, LATER_PREFIX, strlen(LATER_PREFIX)) == 0)
+			read_setting(root, plan, line + strlen(LATER_PREFIX)); /* an unknown one is skipped */
 		if (line[strspn(line, " \t\r\n")] == '\0' || line[0] == '#')
 			continue;
 		if (!(strncmp(line, "set ", 4) == 0 ? read_setting(root, plan, line) : read_fact(plan, line)))

@@ -27,6 +27,9 @@ static const struct {
 	[SETTING_LRO] = { "lro", "ethtool -K %s lro %s", true },
 	[SETTING_VLAN] = { "rxvlan", "ethtool -K %s rxvlan %s", true },
 	[SETTING_IPV6] = { "ipv6", "sysctl -w net.ipv6.conf.%s.disable_ipv6=%s", true },
+	[SETTING_DEFERRED_IRQS] = { "napi_defer_hard_irqs", "echo %2$s >/sys/class/net/%1$s/napi_defer_hard_irqs",
+	    true },
+	[SETTING_FLUSH_TIMEOUT] = { "gro_flush_timeout", "echo %2$s >/sys/class/net/%1$s/gro_flush_timeout", true },
 	[SETTING_NOIOMMU] = { "noiommu",
 	    "modprobe vfio; echo %1$.0s%2$s >/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", false },
 	[SETTING_DRIVER] = { "driver", "dpdk-devbind.py -b %2$s %1$s", false },
@@ -130,6 +133,11 @@ setting_read(const struct place *place, enum setting_kind kind, const char *targ
 	case SETTING_UP: set_word(value, link.up ? "up" : "down"); return true;
 	case SETTING_QUEUES: set_number(value, link.queues); return true;
 	case SETTING_MTU: set_number(value, link.mtu); return true;
+	case SETTING_DEFERRED_IRQS:
+	case SETTING_FLUSH_TIMEOUT:
+		sysfs_text(value, SETTING_VALUE_SIZE, "%s/sys/class/net/%s/%s", place->root, place->interface,
+		    kinds[kind].name);
+		return *value != '\0';
 	case SETTING_IPV6: {
 		long off = sysfs_number(-1, "%s/proc/sys/net/ipv6/conf/%s/disable_ipv6", place->root, place->interface);
 
@@ -160,6 +168,9 @@ write_link_setting(const struct place *place, enum setting_kind kind, const char
 	case SETTING_GRO: return link_set_offload(place->interface, LINK_GRO, on);
 	case SETTING_LRO: return link_set_offload(place->interface, LINK_LRO, on);
 	case SETTING_VLAN: return link_set_offload(place->interface, LINK_VLAN, on);
+	case SETTING_DEFERRED_IRQS:
+	case SETTING_FLUSH_TIMEOUT:
+		return sysfs_write(value, "%s/sys/class/net/%s/%s", place->root, place->interface, kinds[kind].name);
 	default:
 		return sysfs_write(on ? "0" : "1", "%s/proc/sys/net/ipv6/conf/%s/disable_ipv6", place->root,
 		    place->interface);

@@ -220,6 +220,7 @@ a_server_set_up_well_has_no_findings(void **state)
 
 	(void)state;
 	read_machine(put_server, 2, 4, 5);
+	facts.node.control_cpu = 6;
 	for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++)
 		if (run_check(wanted[i].check) != wanted[i].verdict)
 			fail_msg("check %zu: %s", i, finding.text);
@@ -236,7 +237,7 @@ workers_far_from_their_card_and_pages_are_found(void **state)
 		snprintf(facts.node.workers[i].interface, sizeof facts.node.workers[i].interface, "eth1");
 	assert_int_equal(run_check(check_distance), VERDICT_PROBLEM);
 	EXPECT_TEXT(text, "worker 0 runs on CPU 2 of NUMA node 0, and its card eth1 is on node 1");
-	EXPECT_TEXT(permanent, "sed -i '/^worker_cpus:/d; $a worker_cpus: [4, 5]' /etc/slipring/slipring.yaml\n");
+	EXPECT_TEXT(permanent, "workers: 2\\ncontrol_cpu: 6\\nworker_cpus: [4, 5]'");
 	assert_int_equal(run_check(check_cores), VERDICT_PROBLEM);
 	EXPECT_TEXT(text, "share one physical core");
 	assert_int_equal(run_check(check_huge_spread), VERDICT_GOOD);
@@ -244,6 +245,37 @@ workers_far_from_their_card_and_pages_are_found(void **state)
 	assert_int_equal(run_check(check_huge_spread), VERDICT_PROBLEM);
 	EXPECT_TEXT(now, "echo 40 >/sys/devices/system/node/node0/hugepages/hugepages-2048kB/nr_hugepages\n");
 	EXPECT_TEXT(permanent, "/etc/tmpfiles.d/slipring-node0.conf");
+}
+
+static void
+the_control_cpu_gets_a_core_of_its_own_beside_the_workers(void **state)
+{
+	(void)state;
+	read_machine(put_server, 2, 4, 7);
+	assert_int_equal(run_check(check_cores), VERDICT_GOOD);
+	assert_int_equal(run_check(check_distance), VERDICT_HINT);
+	EXPECT_TEXT(text, "control_cpu 0 is on NUMA node 0");
+	facts.node.control_cpu = 6;
+	assert_int_equal(run_check(check_distance), VERDICT_GOOD);
+	assert_int_equal(run_check(check_cores), VERDICT_HINT);
+	EXPECT_TEXT(permanent, "control_cpu: 6\\nworker_cpus: [4, 5]");
+}
+
+static void
+with_too_few_cores_the_fix_has_fewer_workers(void **state)
+{
+	char command[FINDING_SIZE + 256];
+
+	(void)state;
+	read_machine(put_laptop, 2, 2, 3);
+	put("/node.yaml", "workers: 2\nmemory: 1G\nworker_cpus: [2, 3]");
+	put("/fixed.yaml", "memory: 1G\nworkers: 1\ncontrol_cpu: 0\nworker_cpus: [2]");
+	snprintf(facts.node.file, sizeof facts.node.file, "%s/node.yaml", root);
+	assert_int_equal(run_check(check_cores), VERDICT_PROBLEM);
+	EXPECT_TEXT(text, "the machine has cores for 1 worker");
+	snprintf(command, sizeof command, "%.*s && diff %s/*.yaml", (int)strcspn(finding.permanent, "\n"),
+	    finding.permanent, root);
+	assert_int_equal(system(command), 0);
 }
 
 static void
@@ -270,7 +302,7 @@ large_tables_get_a_hint_to_use_1_gib_pages(void **state)
 }
 
 static void
-earlier_advice_that_takes_all_memory_is_found_before_the_boot(void **state)
+earlier_advice_that_takes_all_memory_is_found(void **state)
 {
 	(void)state;
 	read_machine(put_server, 1, 4, 0);
@@ -481,8 +513,10 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_teardown(a_server_set_up_well_has_no_findings, remove_machine),
 		cmocka_unit_test_teardown(workers_far_from_their_card_and_pages_are_found, remove_machine),
+		cmocka_unit_test_teardown(the_control_cpu_gets_a_core_of_its_own_beside_the_workers, remove_machine),
+		cmocka_unit_test_teardown(with_too_few_cores_the_fix_has_fewer_workers, remove_machine),
 		cmocka_unit_test_teardown(large_tables_get_a_hint_to_use_1_gib_pages, remove_machine),
-		cmocka_unit_test_teardown(earlier_advice_that_takes_all_memory_is_found_before_the_boot, remove_machine),
+		cmocka_unit_test_teardown(earlier_advice_that_takes_all_memory_is_found, remove_machine),
 		cmocka_unit_test_teardown(a_virtual_machine_lacks_huge_pages_and_has_steal_time, remove_machine),
 		cmocka_unit_test_teardown(a_running_node_without_huge_pages_must_start_again, remove_machine),
 		cmocka_unit_test_teardown(a_laptop_saves_energy, remove_machine),

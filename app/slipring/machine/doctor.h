@@ -42,6 +42,7 @@ struct doctor_node {
 	char open_ports[2048];  /* sentences about ports without a secret, beside others that have one; or "" */
 	bool floats, busy, huge_pages;
 	uint64_t dpdk_bytes;    /* for packets and tables; on huge pages if possible */
+	int control_cpu;
 	uint32_t worker_count;
 	struct doctor_worker workers[WORKER_MAX];
 	/* about the running node */
@@ -60,6 +61,7 @@ struct doctor_card {
 	struct doctor_losses losses;
 	double lane_gts, lane_gts_max; /* PCIe GT/s per lane, or 0 if unknown */
 	int lanes, lanes_max;
+	bool interrupts_early;  /* napi_defer_hard_irqs or gro_flush_timeout is 0 */
 	char iommu_domain[16];  /* "DMA" and "DMA-FQ" translate, "identity" does not; "" none */
 };
 
@@ -129,10 +131,8 @@ void finding_add_boot(struct finding *finding, const char *name, const char *par
 void finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_set_t *cpus, const char *file,
     const char *value, const char *name);
 
-/* Adds the commands that change a key in the configuration file and restart the node. */
-void finding_add_key(struct finding *finding, const struct facts *facts, const char *key, const char *value);
-/* The same for worker_cpus: one core of this NUMA node per worker. Adds nothing if there are too few cores. */
-void finding_add_worker_cpus(struct finding *finding, const struct facts *facts, int numa_node);
+/* Adds the commands that give each thread a core of this NUMA node, with fewer workers if the cores are too few. */
+void finding_add_placement(struct finding *finding, const struct facts *facts, int numa_node);
 
 struct check {
 	const char *name;
@@ -170,6 +170,7 @@ enum verdict check_steal(const struct facts *facts, struct finding *finding);
 enum verdict check_link(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
 enum verdict check_speed(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
 enum verdict check_pcie(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
+enum verdict check_busy_polling(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
 enum verdict check_card_drops(const struct facts *facts, const struct doctor_card *card, struct finding *finding);
 enum verdict check_port_drops(const struct facts *facts, struct finding *finding);
 enum verdict check_node_drops(const struct facts *facts, struct finding *finding);

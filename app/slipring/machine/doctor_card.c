@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "doctor.h"
+#include "machine/xdp.h"
 
 enum {
 	HARMLESS_FRAMES = 10,      /* a few drops are normal: switches send LLDP and spanning tree frames */
@@ -97,6 +98,22 @@ check_pcie(const struct facts *facts, const struct doctor_card *card, struct fin
 	    has / 1000);
 	finding_add(finding->now, "lspci -vv -s %s | grep -E 'LnkCap:|LnkSta:'\n", card->device.id);
 	return VERDICT_PROBLEM;
+}
+
+/* On a physical card, an AF_XDP worker runs the kernel's driver itself. Interrupts would compete with the worker. */
+enum verdict
+check_busy_polling(const struct facts *facts, const struct doctor_card *card, struct finding *finding)
+{
+	if (!card->found || card->device.bus == DEVICE_VIRTUAL || facts->node.assumed ||
+	    strcmp(facts->node.driver, "net_af_xdp") != 0 || !card->interrupts_early)
+		return VERDICT_NONE;
+	finding_add(finding->text, "the card raises interrupts even while the workers poll its queues");
+	finding_add(finding->now, "echo %d >/sys/class/net/%s/napi_defer_hard_irqs\n"
+	    "echo %d >/sys/class/net/%s/gro_flush_timeout\n", XDP_DEFERRED_IRQS, card->name, XDP_FLUSH_TIMEOUT_NS,
+	    card->name);
+	finding_add(finding->permanent, "slipring nic use %s --profile af_xdp --workers %u --yes # while no node runs\n",
+	    card->name, card->device.link.queues);
+	return VERDICT_HINT;
 }
 
 /* --- dropped frames ---------------------------------------------------------------------------- */

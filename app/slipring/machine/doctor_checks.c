@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "doctor.h"
+#include "machine/placement.h"
 #include "machine/user_dirs.h"
 
 static enum verdict
@@ -34,6 +35,7 @@ const struct check doctor_checks[] = {
 	{ "link", NULL, check_link },
 	{ "link_speed", NULL, check_speed },
 	{ "pcie", NULL, check_pcie },
+	{ "busy_polling", NULL, check_busy_polling },
 	{ "interface_drops", NULL, check_card_drops },
 	{ "port_drops", check_port_drops, NULL },
 	{ "node_drops", check_node_drops, NULL },
@@ -109,33 +111,26 @@ finding_add_cpus(struct finding *finding, const struct facts *facts, const cpu_s
 
 /* sed would remove only the first line of a multi-line value. --check-config then rejects the file. */
 void
-finding_add_key(struct finding *finding, const struct facts *facts, const char *key, const char *value)
+finding_add_placement(struct finding *finding, const struct facts *facts, int numa_node)
 {
-	const char *file = facts->node.file[0] ? facts->node.file : default_config_file;
+	const struct doctor_node *node = &facts->node;
+	const char *file = node->file[0] ? node->file : default_config_file;
+	const uint32_t most = placement_workers_max(&facts->cpus, numa_node);
+	const uint32_t count = node->worker_count < most ? node->worker_count : most;
+	const struct placement placement = placement_choose(&facts->cpus, numa_node, count);
+	char list[PLACEMENT_TEXT_SIZE];
 
-	finding_add(finding->permanent,
-	    "sed -i '/^%s:/d; $a %s: %s' %s\nslipringd --check-config --config %s && systemctl restart slipring\n", key,
-	    key, value, file, file);
-}
-
-/* Skips CPU 0, which is left to the kernel, and the second hardware thread of each core. */
-void
-finding_add_worker_cpus(struct finding *finding, const struct facts *facts, int numa_node)
-{
-	uint32_t wanted = facts->node.worker_count;
-	char list[WORKER_MAX * 6 + 4] = "[";
-	size_t at = 1;
-
-	for (int cpu = 1; cpu < CPU_SETSIZE && wanted; cpu++) {
-		const struct cpu *one = &facts->cpus.list[cpu];
-
-		if (!(CPU_ISSET(cpu, &facts->cpus.allowed) || CPU_ISSET(cpu, &facts->cpus.isolated)) ||
-		    one->node != numa_node || one->core != cpu)
-			continue;
-		at += (size_t)snprintf(list + at, sizeof list - at, at > 1 ? ", %d" : "%d", cpu);
-		wanted--;
-	}
-	snprintf(list + at, sizeof list - at, "]");
-	if (wanted == 0)
-		finding_add_key(finding, facts, "worker_cpus", list);
+	if (count < node->worker_count)
+		finding_add(finding->text, ". Beside the control CPU, %s has cores for %u worker%s",
+		    facts->cpus.node_count < 2 ? "the machine" : "that socket", count, count == 1 ? "" : "s");
+	/* With an interface for each worker, only the operator knows which ones to give up. */
+	if (placement.worker_count == 0 || (count < node->worker_count && facts->card_count > 1))
+		return;
+	placement_print_workers(&placement, list);
+	finding_add(finding->permanent, "sed -i -e '$a workers: %u\\ncontrol_cpu: %d\\nworker_cpus: %s' "
+	    "-e '/^workers:/d; /^control_cpu:/d; /^worker_cpus:/d' %s\n", count, placement.control, list, file);
+	if (count < node->worker_count && strcmp(node->driver, "net_af_xdp") == 0)
+		finding_add(finding->permanent, "systemctl stop slipring && slipring nic use %s --profile af_xdp "
+		    "--workers %u --yes\n", node->workers[0].interface, count);
+	finding_add(finding->permanent, "slipringd --check-config --config %s && systemctl restart slipring\n", file);
 }

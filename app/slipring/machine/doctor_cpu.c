@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "doctor.h"
+#include "machine/placement.h"
 
 enum {
 	LATE_US = 50,     /* the longest acceptable wake-up latency of an idle CPU */
@@ -27,12 +28,33 @@ print_others(const struct facts *facts, char *text, size_t size)
 
 /* --- competing threads --------------------------------------------------------------------- */
 
+/* A machine without a spare core has no better place for the control threads. */
+static bool
+report_control_core(const struct facts *facts, struct finding *finding)
+{
+	const struct doctor_node *node = &facts->node;
+	const struct cpu *list = facts->cpus.list;
+	const struct placement better = placement_choose(&facts->cpus, worker_home(facts, 0), node->worker_count);
+
+	if (better.worker_count == 0 || list[better.control].core == list[better.workers[0]].core)
+		return false;
+	for (uint32_t i = 0; i < node->worker_count; i++) {
+		if (list[node->workers[i].cpu].core != list[node->control_cpu].core)
+			continue;
+		finding_add(finding->text, "worker %u (CPU %d) shares its physical core with control_cpu %d",
+		    i, node->workers[i].cpu, node->control_cpu);
+		finding_add_placement(finding, facts, worker_home(facts, i));
+		return true;
+	}
+	return false;
+}
+
 enum verdict
 check_cores(const struct facts *facts, struct finding *finding)
 {
 	const struct doctor_node *node = &facts->node;
 
-	if (!are_pinned(facts) || node->worker_count < 2)
+	if (!are_pinned(facts) || node->worker_count == 0)
 		return VERDICT_NONE;
 	for (uint32_t i = 0; i < node->worker_count; i++) {
 		for (uint32_t k = i + 1; k < node->worker_count; k++) {
@@ -43,11 +65,15 @@ check_cores(const struct facts *facts, struct finding *finding)
 			finding_add(finding->text,
 			    "workers %u and %u (CPUs %d and %d) share one physical core: each has about half of it", i,
 			    k, a, b);
-			finding_add_worker_cpus(finding, facts, facts->cpus.list[a].node);
+			finding_add_placement(finding, facts, worker_home(facts, i));
 			return VERDICT_PROBLEM;
 		}
 	}
-	finding_add(finding->text, "each worker has a physical core of its own");
+	if (report_control_core(facts, finding))
+		return VERDICT_HINT;
+	if (node->worker_count < 2)
+		return VERDICT_NONE;
+	finding_add(finding->text, "no two workers share a physical core");
 	return VERDICT_GOOD;
 }
 

@@ -87,6 +87,8 @@ add_card(const char *root, struct facts *facts, const char *name, const struct d
 		return;
 	card->found = true;
 	card->device = *device;
+	card->interrupts_early = sysfs_number(1, "%s/sys/class/net/%s/napi_defer_hard_irqs", root, name) == 0 ||
+	    sysfs_number(1, "%s/sys/class/net/%s/gro_flush_timeout", root, name) == 0;
 	read_bus(root, card);
 	read_losses(card);
 }

@@ -98,6 +98,13 @@ check_distance(const struct facts *facts, struct finding *finding)
 	for (uint32_t i = 0; i < node->worker_count && far < 0; i++)
 		if (worker_home(facts, i) != facts->cpus.list[node->workers[i].cpu].node)
 			far = (int)i;
+	if (far < 0 && facts->cpus.list[node->control_cpu].node != worker_home(facts, 0)) {
+		finding_add(finding->text, "control_cpu %d is on NUMA node %d, and worker 0 on node %d: replication and "
+		    "logging cross over", node->control_cpu, facts->cpus.list[node->control_cpu].node,
+		    worker_home(facts, 0));
+		finding_add_placement(finding, facts, worker_home(facts, 0));
+		return VERDICT_HINT;
+	}
 	if (far < 0) {
 		finding_add(finding->text, "every worker runs beside its card");
 		return VERDICT_GOOD;
@@ -106,6 +113,6 @@ check_distance(const struct facts *facts, struct finding *finding)
 	finding_add(finding->text,
 	    "worker %d runs on CPU %d of NUMA node %d, and its card %s is on node %d: every frame crosses over", far,
 	    cpu, facts->cpus.list[cpu].node, node->workers[far].interface, home);
-	finding_add_worker_cpus(finding, facts, home);
+	finding_add_placement(finding, facts, home);
 	return VERDICT_PROBLEM;
 }

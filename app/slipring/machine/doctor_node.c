@@ -158,6 +158,7 @@ take_plan(const json_t *plan, struct doctor_node *node)
 	node->busy = json_is_true(json_object_get(plan, "busy"));
 	node->huge_pages = json_is_true(json_object_get(plan, "huge_pages"));
 	node->dpdk_bytes = (uint64_t)json_integer_value(json_object_get(plan, "dpdk_bytes"));
+	node->control_cpu = (int)json_integer_value(json_object_get(plan, "control_cpu")) % CPU_SETSIZE;
 	node->worker_count = 0;
 	json_array_foreach(workers, i, worker) {
 		if (i == WORKER_MAX)

@@ -1,11 +1,10 @@
 /* Prints a plan as text or JSON: the equivalent shell commands, and the lines for slipring.yaml. */
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "machine/cpus.h"
+#include "machine/firmware.h"
+#include "machine/placement.h"
 #include "nic.h"
 
 static void
@@ -28,27 +27,17 @@ find_missing_pages(const struct plan *plan, char *command, size_t size)
 	return demand;
 }
 
-/* Intel's E8xx cards need a firmware file that Debian ships in a separate package. */
 static bool
-lacks_firmware(const struct plan *plan)
+stays_with_kernel(const struct plan *plan)
 {
-	static const char *const files[] = { "updates/", "" };
-	static const char *const ends[] = { "", ".xz", ".zst" };
-	char path[PATH_MAX];
-
-	for (size_t i = 0; i < 6; i++) {
-		snprintf(path, sizeof path, "%s/lib/firmware/%sintel/ice/ddp/ice.pkg%s", nic_root(), files[i % 2],
-		    ends[i / 2]);
-		if (access(path, F_OK) == 0)
-			return false;
-	}
-	return strcmp(plan->profile, "ice") == 0;
+	return strcmp(plan->profile, "af_xdp") == 0 || strcmp(plan->profile, "af_packet") == 0;
 }
 
 void
 nic_print_plan(const struct plan *plan, const struct device *device)
 {
 	char command[200], now[SETTING_VALUE_SIZE];
+	struct firmware_lack lack;
 
 	for (uint32_t i = 0; i < plan->count; i++) {
 		const struct setting *setting = &plan->settings[i];
@@ -65,46 +54,30 @@ nic_print_plan(const struct plan *plan, const struct device *device)
 	const struct pages_demand pages = find_missing_pages(plan, command, sizeof command);
 	if (pages.missing > 0)
 		printf("  %-58s # now %llu\n", command, (unsigned long long)pages.now.total);
-	if (lacks_firmware(plan))
-		printf("  %-58s # missing: the card needs its firmware (section non-free-firmware)\n",
-		    "apt-get install firmware-misc-nonfree");
+	if (!stays_with_kernel(plan) && firmware_is_lacking(nic_root(), device, &lack))
+		printf("  %-58s # run this yourself: %s\n", lack.command, lack.reason);
 }
 
 /* The configuration names a card by its PCI address, or by its interface if the kernel keeps driving it. */
 static const char *
 config_name(const struct plan *plan, const struct device *device)
 {
-	bool by_name = strcmp(plan->profile, "af_xdp") == 0 || strcmp(plan->profile, "af_packet") == 0;
-
-	return by_name ? device_name(device) : device->id;
+	return stays_with_kernel(plan) ? device_name(device) : device->id;
 }
 
-/*
- * On a NUMA machine, lists the CPUs of the card's NUMA node: the first for control threads, the following ones for
- * workers. Otherwise both texts are empty.
- */
-static void
-cpus_text(const struct plan *plan, char *control, char *workers, size_t size)
+/* The CPUs that the configuration should name. There are none if the node's own choice is as good. */
+static struct placement
+place_threads(const struct plan *plan, uint32_t *workers_max)
 {
-	struct cpus *cpus = calloc(1, sizeof *cpus);
-	uint32_t count = 0;
-	size_t at = 0;
+	static struct cpus cpus;
+	struct placement placement;
 
-	control[0] = workers[0] = '\0';
-	if (!cpus)
-		return;
-	cpus_read(nic_root(), cpus);
-	for (int i = 0; plan->node >= 0 && i < CPU_SETSIZE && count <= plan->workers; i++) {
-		if (!CPU_ISSET(i, &cpus->allowed) || !CPU_ISSET(i, &cpus->online) || cpus->list[i].node != plan->node)
-			continue;
-		if (count++ == 0)
-			snprintf(control, size, "%d", i);
-		else if (at < size)
-			at += (size_t)snprintf(workers + at, size - at, "%s%d", at ? ", " : "", i);
-	}
-	if (count <= plan->workers) /* too few: let the daemon choose */
-		control[0] = workers[0] = '\0';
-	free(cpus);
+	cpus_read(nic_root(), &cpus);
+	*workers_max = placement_workers_max(&cpus, plan->node);
+	placement = placement_choose(&cpus, plan->node, plan->workers);
+	if (plan->node < 0 && placement_is_default(&cpus, &placement))
+		placement.worker_count = 0;
+	return placement;
 }
 
 static bool
@@ -117,17 +90,36 @@ must_take(const struct plan *plan, const struct device *device)
 void
 nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device)
 {
-	char control[128], workers[128];
+	uint32_t workers_max;
+	const struct placement placement = place_threads(plan, &workers_max);
+	char workers[PLACEMENT_TEXT_SIZE];
 
-	cpus_text(plan, control, workers, sizeof control);
+	if (plan->workers > workers_max)
+		printf("# Only %u of the workers can have a physical core of their own%s. The others are slower.\n",
+		    workers_max, plan->node < 0 ? "" : " at the card's socket");
+	placement_print_workers(&placement, workers);
 	printf("profile: %s\ninterfaces: [\"%s\"]\nworkers: %u\n", plan->profile, config_name(plan, device),
 	    plan->workers);
-	if (*workers)
-		printf("control_cpu: %s\nworker_cpus: [%s]\n", control, workers);
+	if (placement.worker_count > 0)
+		printf("control_cpu: %d\nworker_cpus: %s\n", placement.control, workers);
 	if (cli->memory)
 		printf("memory: %lluM\n", (unsigned long long)cli->memory >> 20);
 	if (must_take(plan, device))
 		printf("take_nic: true\n");
+}
+
+static void
+add_cpus(json_t *config, const struct plan *plan)
+{
+	uint32_t workers_max;
+	const struct placement placement = place_threads(plan, &workers_max);
+	char workers[PLACEMENT_TEXT_SIZE];
+
+	if (placement.worker_count == 0)
+		return;
+	placement_print_workers(&placement, workers);
+	json_object_set_new(config, "control_cpu", json_integer(placement.control));
+	json_object_set_new(config, "worker_cpus", json_loads(workers, 0, NULL));
 }
 
 json_t *
@@ -152,6 +144,7 @@ nic_plan_json(const struct cli *cli, const struct plan *plan, const struct devic
 		    "wanted", json_sprintf("%llu", (unsigned long long)pages.missing), "command", command));
 	config = json_pack("{s:s, s:[s], s:i}", "profile", plan->profile, "interfaces", config_name(plan, device),
 	    "workers", (int)plan->workers);
+	add_cpus(config, plan);
 	if (cli->memory)
 		json_set_text(config, "memory", "%lluM", (unsigned long long)cli->memory >> 20);
 	if (must_take(plan, device))
