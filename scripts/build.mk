@@ -218,7 +218,7 @@ $(BUILD)/tests/dpdk/test_workers: $(POLL_LOOP)
 $(BUILD)/tests/dpdk/test_tails: $(POLL_LOOP) $(call obj,tests/tcp/segment.c)
 $(BUILD)/tests/dpdk/test_peer_io: $(call obj,app/slipringd/core/peer_io.c)
 $(BUILD)/tests/dpdk/test_interfaces: LDFLAGS += -Wl,--wrap=netdev_is_nic
-$(BUILD)/tests/dpdk/test_shared_port: LDFLAGS += -Wl,--wrap=rte_eth_stats_get
+$(BUILD)/tests/dpdk/test_shared_port: LDFLAGS += -Wl,--wrap=rte_eth_stats_get,--wrap=rte_eth_link_get_nowait
 
 $(DPDK_TESTS): $(BUILD)/tests/dpdk/%: $(BUILD)/obj/tests/dpdk/%.o $(LIBCORE) $(LIBLEAF) $(LIBIO)
 	$(call say,LD,$@)
@@ -257,7 +257,7 @@ $(BUILD)/slipringd: $(DAEMON_PARTS)
 
 # The daemon with a card that fails on request, for the system tests.
 FAILING_CARD := $(BUILD)/tests/system/failing_card
-FAILING_CARD_WRAPS := dev_start dev_info_get xstats_get_id_by_name xstats_get_by_id
+FAILING_CARD_WRAPS := dev_configure dev_start dev_info_get xstats_get_id_by_name xstats_get_by_id
 CFLAGS_tests_system = $(CFLAGS_tests_dpdk)
 $(FAILING_CARD): $(BUILD)/obj/tests/system/failing_card.o $(BUILD)/gen/page_files.o $(DAEMON_PARTS)
 	$(call say,LD,$@)

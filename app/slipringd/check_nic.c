@@ -3,14 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "machine/xdp.h"
 #include "xdp_note.h"
 
 enum {
-	/*
-	 * XDP needs a frame, its headroom and the kernel's metadata to fit in one page. That leaves 3498 to 3506 bytes,
-	 * depending on the driver (tested: 3506 on veth).
-	 */
-	XDP_MTU_MAX = 3506,
 	/* AF_PACKET's ring: the driver's frame size without framesz, and the kernel's header before each frame. */
 	RING_FRAME_SIZE = 2048, RING_FRAME_HEAD = 66,
 };
@@ -69,11 +65,31 @@ check_xdp(const struct config *config, const char *interface, const struct nic *
 		problems_add(problems, false, "interface %s has an XDP program attached (id %u%s%s) that is "
 		    "not ours: stop what uses it, or: ip link set dev %s xdp off", interface, nic->xdp_program,
 		    *nic->xdp_name ? ", " : "", nic->xdp_name, interface);
-	if (nic->mtu > XDP_MTU_MAX)
+}
+
+static void
+check_xdp_driver(const struct config *config, const char *interface, struct problems *problems)
+{
+	struct error error;
+	struct link link;
+	bool merges = false;
+
+	if (link_read(interface, &link) != 0) {
+		problems_add(problems, false, "interface %s has disappeared", interface);
+		return;
+	}
+	link_read_driver(&link);
+	const enum xdp_offer offer = xdp_read_offer(&link);
+	if (xdp_check(link.driver, &link, offer, check_queues_wanted(config, interface), &error) != STATUS_OK)
+		problems_add(problems, false, "%s", error.text);
+	if (link.mtu > xdp_mtu_max(link.driver, offer))
 		problems_add(problems, false,
-		    "interface %s has an MTU of %u, and AF_XDP takes %d at most; the node sends no frames beyond %d: "
+		    "interface %s has an MTU of %u, and AF_XDP takes %u at most; the node sends no frames beyond %d: "
 		    "ip link set dev %s mtu %d",
-		    interface, nic->mtu, XDP_MTU_MAX, MTU, interface, MTU);
+		    interface, link.mtu, xdp_mtu_max(link.driver, offer), MTU, interface, MTU);
+	if (xdp_forbids_lro(link.driver, offer) && link_get_offload(interface, LINK_LRO, &merges) == 0 && merges)
+		problems_add(problems, false, "interface %s: the driver %s refuses XDP with LRO: ethtool -K %s lro off",
+		    interface, link.driver, interface);
 }
 
 /* A large MTU is only a warning, because only packets that really are that large get lost. */
@@ -124,6 +140,7 @@ check_nic(
 	if (strcmp(profile->driver, "net_af_xdp") == 0) {
 		check_queues(config, interface, &nic, problems);
 		check_xdp(config, interface, &nic, problems);
+		check_xdp_driver(config, interface, problems);
 	} else {
 		check_ring(config, profile, interface, &nic, problems);
 	}

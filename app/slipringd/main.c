@@ -19,6 +19,7 @@
 #include "slipringd/core/floor.h"
 #include "slipringd/graceful_close.h"
 #include "slipringd/foreign_log.h"
+#include "slipringd/late_network.h"
 #include "slipringd/log.h"
 #include "slipringd/memory.h"
 #include "slipringd/persistence/persistence.h"
@@ -120,6 +121,7 @@ start(struct daemon *d, struct error *error)
 	log_info("slipringd %s (%s) starting%s%s%s%s", SLIPRING_VERSION, build_commit,
 	    config_has_card(&d->config) ? ", profile " : " on the kernel's sockets", d->profile.name,
 	    *d->config.file ? ", configuration " : "", d->config.file);
+	late_network_await(&d->config, &d->profile);
 	run_as_user(&d->config);
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
@@ -347,8 +349,11 @@ run_witness(const struct config *config, struct reload *reload)
 	int status;
 
 	supervise_block_signals();
-	if (log_open(config->node_id, (enum log_level)config->log_level, config->log_format == LOG_FORMAT_JSON, config->log_file,
-	    &error) == STATUS_OK && witness_run(config, reload, &end, &error) == STATUS_OK) {
+	const bool has_log = log_open(config->node_id, (enum log_level)config->log_level,
+	    config->log_format == LOG_FORMAT_JSON, config->log_file, &error) == STATUS_OK;
+	if (has_log)
+		late_network_await(config, &(struct io_profile){ .driver = "" });
+	if (has_log && witness_run(config, reload, &end, &error) == STATUS_OK) {
 		status = end == WITNESS_REFUSED ? EXIT_REFUSED : end == WITNESS_YIELDED ? START_AGAIN : EXIT_STOPPED;
 	} else {
 		log_error("%s", error.text);

@@ -6,50 +6,70 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Facts of /proc/meminfo. */
-struct memory {
-	uint64_t page_bytes, huge_total; /* huge pages */
-	uint64_t available;              /* MemAvailable in bytes, which excludes huge pages */
-};
+#include "rights.h"
 
-static void
-read_memory(struct memory *memory)
+#define SOCKET_BYTES_MAX (64ull << 30) /* of one page size: DPDK's RTE_MAX_MEM_MB_PER_TYPE */
+
+static uint64_t
+least(uint64_t a, uint64_t b)
 {
-	FILE *file = fopen("/proc/meminfo", "r");
-	unsigned long long pages = 0, size_kb = 2048, available_kb = 0;
-	char line[128];
-
-	while (file && fgets(line, sizeof line, file)) {
-		sscanf(line, "HugePages_Total: %llu", &pages);
-		sscanf(line, "Hugepagesize: %llu kB", &size_kb);
-		sscanf(line, "MemAvailable: %llu kB", &available_kb);
-	}
-	if (file)
-		fclose(file);
-	*memory = (struct memory){ size_kb * 1024, pages, available_kb * 1024 };
+	return a < b ? a : b;
 }
 
-struct memory_held
-memory_held_by(pid_t process)
+void
+memory_read(pid_t replaced, struct memory_supply *supply)
 {
+	struct pages *pages = &supply->pages;
 	unsigned long long huge_kb = 0, small_kb = 0;
 	char path[40], line[256];
 
-	if (!process)
-		return (struct memory_held){ 0 };
-	snprintf(path, sizeof path, "/proc/%d/status", (int)process);
-	FILE *file = fopen(path, "r");
+	huge_pages_read("", pages);
+	supply->limits = cgroup_limits_read("");
+	snprintf(path, sizeof path, "/proc/%d/status", (int)replaced);
+	FILE *file = replaced ? fopen(path, "r") : NULL;
 	while (file && fgets(line, sizeof line, file)) {
 		sscanf(line, "HugetlbPages: %llu kB", &huge_kb);
 		sscanf(line, "RssAnon: %llu kB", &small_kb);
 	}
 	if (file)
 		fclose(file);
-	return (struct memory_held){ huge_kb * 1024, small_kb * 1024 };
+	pages->available_bytes += small_kb << 10;
+	/* The kernel does not say of which size the process's pages are. */
+	for (struct pages_pool *pool = pages->pools; pool < pages->pools + pages->count; pool++)
+		pool->all.free = least(pool->all.total, pool->all.free + huge_kb / pool->size_kb);
 }
 
-/* A starting node normally allocates its pages in much less time. */
-enum { START_LOCK_WAIT_MS = 10000 };
+static uint64_t
+usable_bytes(const struct memory_supply *supply, const struct pages_pool *pool)
+{
+	const uint64_t page_bytes = pool->size_kb << 10;
+	const uint64_t limit = pool->size_kb == PAGES_GIANT_KB ? supply->limits.giant_bytes :
+	    pool->size_kb == 2048 ? supply->limits.huge_bytes : 0;
+	uint64_t mappable = 0;
+
+	for (int node = 0; node < PAGES_NODES_MAX; node++)
+		mappable += least(pool->nodes[node].total * page_bytes, SOCKET_BYTES_MAX);
+	if (mappable == 0) /* a kernel without NUMA */
+		mappable = SOCKET_BYTES_MAX;
+	return least(pool->all.free * page_bytes, limit ? least(limit, mappable) : mappable);
+}
+
+uint64_t
+memory_page_kb(const struct memory_supply *supply, uint64_t bytes)
+{
+	uint64_t size_kb = 0;
+
+	for (uint32_t i = 0; i < supply->pages.count; i++) {
+		const struct pages_pool *pool = &supply->pages.pools[i];
+
+		if (usable_bytes(supply, pool) >= bytes && (size_kb == 0 || pool->size_kb < size_kb))
+			size_kb = pool->size_kb;
+	}
+	return size_kb;
+}
+
+/* A starting node takes about a second for each GiB of its tables. */
+enum { START_LOCK_WAIT_MS = 60000 };
 
 static int start_lock_fd = -1;
 
@@ -72,45 +92,65 @@ memory_start_unlock(void)
 	start_lock_fd = -1;
 }
 
-/*
- * Reports too few huge pages: as an error with huge_pages: yes, otherwise as a warning. Both give the command to run.
- */
 static void
-report_shortage(const struct config *config, const struct memory *memory, uint64_t bytes, uint64_t huge_free_bytes,
-    struct problems *problems)
+print_remedy(const struct pages *pages, const struct pages_demand *demand, uint64_t bytes, char *text, size_t size)
 {
-	unsigned long long needed = (bytes + memory->page_bytes - 1) / memory->page_bytes;
-	unsigned long long free_pages = huge_free_bytes / memory->page_bytes;
-	unsigned long long to_set = memory->huge_total + needed - free_pages;
-
-	if (config->huge_pages == HUGE_PAGES_YES)
-		problems_add(problems, false, "%llu huge pages of %llu KiB are needed and %llu are free: "
-		    "sysctl -w vm.nr_hugepages=%llu (huge_pages: auto runs without them)", needed,
-		    (unsigned long long)(memory->page_bytes >> 10), free_pages, to_set);
+	if (demand->size_kb == 0)
+		snprintf(text, size, "use a kernel that has huge pages");
+	else if (!pages_are_affordable(pages, bytes))
+		snprintf(text, size, "lower `memory`, because the pages would take over half of this machine's memory");
+	else if (demand->missing > 0)
+		pages_command(pages, demand, text, size);
+	else if (bytes > SOCKET_BYTES_MAX)
+		snprintf(text, size, "set table: auto, because DPDK maps at most 64 GiB at one socket");
 	else
-		problems_add(problems, true,
-		    "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: sysctl "
-		    "-w vm.nr_hugepages=%llu",
-		    free_pages, needed, (unsigned long long)(bytes >> 20), to_set);
+		snprintf(text, size, "raise the container's or cgroup's limit of huge pages");
 }
 
-bool
-memory_decide(const struct config *config, uint64_t bytes, uint64_t huge_free_bytes, uint64_t small_free_bytes,
+static void
+report_shortage(const struct config *config, const struct memory_supply *supply, uint64_t bytes, const char *obstacle,
     struct problems *problems)
 {
-	bool no_huge = config->huge_pages == HUGE_PAGES_NO || huge_free_bytes < bytes;
-	uint64_t needed = config->memory + (no_huge ? bytes : 0);
-	struct memory memory;
+	const struct pages_demand demand = pages_demand(&supply->pages, -1, bytes);
+	const struct pages_pool *pool = pages_find(&supply->pages, demand.size_kb);
+	unsigned long long needed = demand.needed, usable = pool ? usable_bytes(supply, pool) / 1024 / pool->size_kb : 0;
+	char remedy[2 * PAGES_TEXT_SIZE];
 
-	read_memory(&memory);
-	if (config->huge_pages != HUGE_PAGES_NO && no_huge)
-		report_shortage(config, &memory, bytes, huge_free_bytes, problems);
+	print_remedy(&supply->pages, &demand, bytes, remedy, sizeof remedy);
+	if (obstacle)
+		problems_add(problems, false, "%s, and too few are free: %s", obstacle, remedy);
+	else if (config->huge_pages == HUGE_PAGES_YES)
+		problems_add(problems, false, "%llu huge pages of %llu KiB are needed and %llu are free: %s (huge_pages: "
+		    "auto runs without them)", needed, (unsigned long long)demand.size_kb, usable, remedy);
+	else
+		problems_add(problems, true,
+		    "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: %s",
+		    usable, needed, (unsigned long long)(bytes >> 20), remedy);
+}
+
+uint64_t
+memory_decide(const struct config *config, const struct memory_supply *supply, uint64_t bytes, const char *obstacle,
+    struct problems *problems)
+{
+	const uint64_t page_kb = config->huge_pages == HUGE_PAGES_NO ? 0 : memory_page_kb(supply, bytes);
+	const uint64_t needed = config->memory + (page_kb ? 0 : bytes), available = supply->pages.available_bytes;
+
+	if (config->huge_pages == HUGE_PAGES_NO && obstacle)
+		problems_add(problems, false, "%s: remove `huge_pages: no`", obstacle);
+	else if (config->huge_pages != HUGE_PAGES_NO && page_kb == 0)
+		report_shortage(config, supply, bytes, obstacle, problems);
 	/* Only a warning: other processes may free memory before the cache is full. */
-	if (memory.available && needed > memory.available + small_free_bytes)
+	if (available && needed > available)
 		problems_add(problems, true,
 		    "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used up the "
-		    "kernel kills processes",
-		    (unsigned long long)(needed >> 20),
-		    (unsigned long long)((memory.available + small_free_bytes) >> 20));
-	return no_huge;
+		    "kernel kills processes", (unsigned long long)(needed >> 20), (unsigned long long)(available >> 20));
+	return page_kb;
+}
+
+void
+memory_check_locked(uint64_t bytes, struct problems *problems)
+{
+	if (!rights_may_lock(bytes))
+		problems_add(problems, false, "vfio locks up to %llu MiB of packet buffers and tables: raise `ulimit -l` "
+		    "or LimitMEMLOCK=, or give the process cap_ipc_lock", (unsigned long long)bytes >> 20);
 }

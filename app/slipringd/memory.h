@@ -8,27 +8,37 @@
 
 #include <sys/types.h>
 
+#include "machine/cgroup.h"
+#include "machine/pages.h"
 #include "slipringd/config/config.h"
 
-/* The memory that a process holds, and that would be free if it were restarted. Both are 0 for process 0. */
-struct memory_held {
-	uint64_t huge_bytes, small_bytes;
+/* The memory that a starting node finds. */
+struct memory_supply {
+	struct pages pages;
+	struct cgroup_limits limits;
 };
-struct memory_held memory_held_by(pid_t process);
+
+/* The memory of `replaced` counts as free. That is a running node which this one will replace, or 0. */
+void memory_read(pid_t replaced, struct memory_supply *supply);
+/* The smallest size, in KiB, of huge pages of which the node can get so many bytes; 0 if there is none. */
+uint64_t memory_page_kb(const struct memory_supply *supply, uint64_t bytes);
 
 /*
  * Nodes that start together on one machine would all count on the same free huge pages, and the last would find too few
  * for its tables. Each therefore holds a lock on /proc/sys/vm/nr_hugepages from its decision until it has its pages. A
- * node waits at most 10 s for the lock.
+ * node waits at most a minute for the lock.
  */
 void memory_start_lock(void);
 void memory_start_unlock(void);
 
 /*
- * Returns true if the node must run without huge pages. `bytes` is the need in addition to the cache's `memory`. With
- * huge_pages: yes, a shortage adds an error with the command to run.
+ * Returns the size of the node's huge pages in KiB, or 0 if it must run without. `bytes` is what DPDK needs. A shortage
+ * adds a problem with the command to run. That is an error with huge_pages: yes, or if `obstacle` says why the card
+ * cannot work with small pages.
  */
-bool memory_decide(const struct config *config, uint64_t bytes, uint64_t huge_free_bytes, uint64_t small_free_bytes,
-    struct problems *problems);
+uint64_t memory_decide(const struct config *config, const struct memory_supply *supply, uint64_t bytes,
+    const char *obstacle, struct problems *problems);
+/* For a card under vfio, which locks all of DPDK's memory. */
+void memory_check_locked(uint64_t bytes, struct problems *problems);
 
 #endif

@@ -15,7 +15,9 @@
 #include "proto/relay.h"
 #include "slipringd/connection_file.h"
 #include "slipringd/facts.h"
+#include "slipringd/log.h"
 #include "slipringd/nic.h"
+#include "slipringd/notify.h"
 #include "slipringd/sockets.h"
 #include "store/reclaim.h"
 #include "slipringd/usage.h"
@@ -23,6 +25,7 @@
 enum {
 	SHARED_POLLS = 64,   /* some 16 us: a client on the same machine has asked again by then */
 	TCP_HEADERS_LEN = 52, /* IPv4, TCP and timestamps */
+	SLOW_START_MB = 2048, TABLE_TIMEOUT_US = 120000000,
 	STAGED_MAX = 32768,  /* writes of a shard that wait for a commit: as many as a worker executes in some 30 ms */
 };
 
@@ -81,6 +84,7 @@ open_ports(struct node *node, struct error *error)
 	if (config->has_mac)
 		memcpy(config->io.mac, config->mac, 6);
 	config->io.mtu = config->tcp.mtu;
+	config->io.never_sleeps = config->idle == WORKER_BUSY;
 	config->io.tagged = config->vlan != 0;
 	if (config->cluster) {
 		config->io.peer_port = config->core.port;
@@ -89,7 +93,9 @@ open_ports(struct node *node, struct error *error)
 	for (uint32_t i = 0; i < config->io.worker_count; i++) {
 		uint8_t mac[6];
 
+		io_allocate_for(&config->io, i);
 		node->ports[i] = port_open(&config->io, i, mac, error);
+		io_allocate_for_control(&config->io);
 		if (!node->ports[i])
 			return error->status;
 		/* All ports of a node share one MAC and IP: a frame may come in at any. */
@@ -206,7 +212,9 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 		config.tcp.queue_bytes = node->config.io.profile.rx_descriptors * (uint32_t)(MTU - TCP_HEADERS_LEN);
 	config.tcp.refer_min = config.serve.refer_min = info.tails == PORT_TAILS_REFERRED ? PORT_TAIL_MIN : 0;
 	seal_random(config.fragment_secret, sizeof config.fragment_secret);
+	io_allocate_for(&node->config.io, i);
 	node->workers[i] = worker_create(&config, node->ports[i], &node->counters[i], error);
+	io_allocate_for_control(&node->config.io);
 	return node->workers[i] ? STATUS_OK : error->status;
 }
 
@@ -344,6 +352,20 @@ start_handshakers(struct node_tls *tls, struct error *error)
 	return tls->filter.handshakers ? STATUS_OK : error->status;
 }
 
+/* Large tables take seconds each, so the operator and the service manager learn of the progress. */
+static ON_MAIN void
+prepare_shard(void *context, uint32_t shard)
+{
+	const struct io_config *io = &((const struct node *)context)->config.io;
+
+	io_allocate_for(io, shard);
+	if (io->memory_mb < SLOW_START_MB)
+		return;
+	log_info("making hash table %u of %u", shard + 1, io->worker_count);
+	notify_send("EXTEND_TIMEOUT_USEC=%u\nSTATUS=making hash table %u of %u", TABLE_TIMEOUT_US, shard + 1,
+	    io->worker_count);
+}
+
 /* The ladder up; node_stop is the same ladder down, from wherever this got to. */
 static ON_MAIN enum status
 start(struct node *node, struct error *error)
@@ -371,7 +393,10 @@ start(struct node *node, struct error *error)
 	node->config.store.saves_cpu = !io_has_card(&node->config.io);
 	node->config.store.step_keys_max = STORE_STEP_KEYS;
 	node->config.store.grows_on_huge_pages = node->config.transparent_huge != ARENA_HUGE_NOTHING;
+	node->config.store.before_shard = prepare_shard;
+	node->config.store.context = node;
 	node->store = store_create(&node->config.store, error);
+	io_allocate_for_control(&node->config.io);
 	if (!node->store)
 		return error->status;
 	store_make_patches(node->store, node->config.store_makes_patches);
@@ -480,14 +505,16 @@ node_duplicates(const struct node *node)
 }
 
 /* The drivers of the kernel's interfaces say that there is always a link. */
-static bool
+static ON_MAIN bool
 has_link(const struct node *node, uint32_t worker)
 {
 	const struct io_config *io = &node->config.io;
 	struct port_info info;
 
+	if (node->ports[worker])
+		port_read_link(node->ports[worker]);
 	node_port_info(node, worker, &info);
-	if (strcmp(io->profile.driver, "net_af_xdp") == 0 || strcmp(io->profile.driver, "net_af_packet") == 0)
+	if (io_uses_interfaces(&io->profile))
 		return info.usable && nic_has_carrier(io->interfaces[worker]);
 	return info.link_up;
 }

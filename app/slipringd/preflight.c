@@ -11,6 +11,7 @@
 #include "interface_lock.h"
 #include "log.h"
 #include "machine/binding.h"
+#include "machine/firmware.h"
 #include "nic.h"
 #include "rights.h"
 #include "slipringd/config/compose_sockets.h"
@@ -113,6 +114,17 @@ look_at_family(const struct io_profile *profile, const struct device *device, st
 		    profile->cards, device->id, pmd, device->profile);
 }
 
+/* A profile's arguments may name another file, or let the driver run without one. */
+static void
+look_at_firmware(const struct io_profile *profile, const struct device *device, struct problems *problems)
+{
+	struct firmware_lack lack;
+
+	if (!strstr(profile->arguments, "ddp_pkg_file=") && !strstr(profile->arguments, "safe-mode-support=1") &&
+	    firmware_is_lacking("", device, &lack))
+		problems_add(problems, false, "card %s: %s: %s", device->id, lack.reason, lack.command);
+}
+
 static void
 look_at_card(const struct config *config, const struct io_profile *profile, const struct devices *devices, const char *id,
     struct problems *problems)
@@ -131,6 +143,7 @@ look_at_card(const struct config *config, const struct io_profile *profile, cons
 		return;
 	}
 	look_at_family(profile, device, problems);
+	look_at_firmware(profile, device, problems);
 	tell(problems, rights_check_card(profile, id, binding_way("", device), &error), &error);
 	if (device->pmd && device->pmd->keeps_kernel)
 		look_at_shared_card(config, device, problems);

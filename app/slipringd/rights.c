@@ -36,13 +36,20 @@ require_capability(struct missing *missing, unsigned capability, const char *nam
 		snprintf(missing->names + len, sizeof missing->names - len, "%s%s", len ? "," : "", name);
 }
 
+bool
+rights_may_lock(uint64_t bytes)
+{
+	struct rlimit limit;
+
+	return (getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur >= bytes) ||
+	    (effective_capabilities() >> CAP_IPC_LOCK & 1);
+}
+
 /* AF_XDP's packet memory and the memory that vfio maps for a card must be locked. */
 static void
 require_locked_memory(struct missing *missing, const struct io_profile *profile)
 {
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_MEMLOCK, &limit) != 0 || limit.rlim_cur < (uint64_t)profile->mbufs * 4096)
+	if (!rights_may_lock((uint64_t)profile->mbufs * 4096))
 		require_capability(missing, CAP_IPC_LOCK, "cap_ipc_lock");
 }
 

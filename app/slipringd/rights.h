@@ -15,5 +15,7 @@ enum status rights_check(const struct io_profile *profile, struct error *error) 
 /* Checks for a network card that DPDK drives. */
 enum status rights_check_card(const struct io_profile *profile, const char *card, enum binding_way way,
     struct error *error) MUST_USE;
+/* Whether the process may lock so much memory. */
+bool rights_may_lock(uint64_t bytes);
 
 #endif

@@ -1,5 +1,6 @@
 #include "slipringd/startup.h"
 
+#include <signal.h>
 #include <stdio.h>
 
 #include "slipringd/core/replication_status.h"
@@ -36,4 +37,12 @@ startup_step(struct startup *startup, const struct readiness_report *report, uin
 		notify_send("READY=1\nSTATUS=%s", reason);
 		startup->notified = true;
 	}
+}
+
+bool
+startup_is_interrupted(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) == 0 && (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT));
 }

@@ -22,5 +22,7 @@ struct startup {
 void startup_begin(struct startup *startup, const char *address, uint32_t workers, uint64_t now_ns);
 /* Call it every few seconds. */
 void startup_step(struct startup *startup, const struct readiness_report *report, uint64_t now_ns);
+/* Whether SIGTERM or SIGINT is pending. Both are blocked until the node has started. */
+bool startup_is_interrupted(void);
 
 #endif

@@ -75,7 +75,7 @@ static struct receive_counts
 listen_to(const struct node *node, uint32_t worker)
 {
 	const struct io_config *io = &node_config(node)->io;
-	bool kernels = strcmp(io->profile.driver, "net_af_xdp") == 0 || strcmp(io->profile.driver, "net_af_packet") == 0;
+	bool kernels = io_uses_interfaces(&io->profile);
 	struct receive_counts figures = { 0 };
 	struct port_info info;
 

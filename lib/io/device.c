@@ -1,6 +1,7 @@
 #include "io/device.h"
 
 #include <limits.h>
+#include <linux/pci_regs.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -8,6 +9,7 @@
 
 #include <rte_uuid.h>
 
+#include "base/bytes.h"
 #include "io/netdev.h"
 
 bool
@@ -103,6 +105,43 @@ bool
 device_is_physical(enum device_binding binding)
 {
 	return binding == DEVICE_NOIOMMU || binding == DEVICE_UIO || binding == DEVICE_VMBUS;
+}
+
+/* The size of the card's MSI-X table; 0 if unknown. Without cap_sys_admin, the capabilities cannot be read. */
+static uint32_t
+count_vectors(const char *folder, const char *address)
+{
+	uint8_t config[PCI_CFG_SPACE_SIZE] = { 0 };
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof path, "%s/%s/config", folder, address);
+	FILE *file = fopen(path, "re");
+	const size_t len = file ? fread(config, 1, sizeof config, file) : 0;
+	if (file)
+		fclose(file);
+	for (size_t steps = 0, at = config[PCI_CAPABILITY_LIST]; at != 0 && at + 4 <= len && steps < len / 4;
+	     steps++, at = config[at + PCI_CAP_LIST_NEXT])
+		if (config[at] == PCI_CAP_ID_MSIX)
+			return (load_le16(config + at + PCI_MSIX_FLAGS) & PCI_MSIX_FLAGS_QSIZE) + 1u;
+	return 0;
+}
+
+const char *
+device_interrupt_obstacle(const char *pci_folder, const char *address, const char *driver, uint32_t queues)
+{
+	enum { IAVF_USUAL_VECTORS = 5 };
+	const uint32_t vectors = count_vectors(pci_folder, address);
+
+	/*
+	 * i40e_dev_rx_queue_intr_disable() does not set WB_ON_ITR, as ice and iavf do. The card then writes descriptors
+	 * back only by whole cache lines. An interrupt that stayed enabled would fire all the time under load.
+	 */
+	if (strcmp(driver, "net_i40e") == 0)
+		return "with interrupts, the driver would hold frames back while a worker polls";
+	/* iavf_dev_start() asks vfio for a vector for each queue and one more, and ignores a refusal. */
+	if (strcmp(driver, "net_iavf") == 0 && queues >= (vectors ? vectors : IAVF_USUAL_VECTORS))
+		return "the virtual function has too few interrupt vectors for all workers";
+	return NULL;
 }
 
 bool

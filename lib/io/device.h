@@ -28,6 +28,8 @@ enum device_binding {
 enum device_binding device_binding(const char *pci_folder, const char *address);
 /* Whether DMA needs physical addresses, which only huge pages have for good. */
 bool device_is_physical(enum device_binding binding);
+/* Why a card of this DPDK driver must run without receive interrupts, or NULL. */
+const char *device_interrupt_obstacle(const char *pci_folder, const char *address, const char *driver, uint32_t queues);
 /* Hyper-V's cards are named by a UUID. */
 bool device_is_vmbus(const char *address);
 

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "io/device.h"
+#include "io/dma.h"
 #include "io/io.h"
 #include "io/pool.h"
 #include "io/tail.h"
@@ -78,14 +79,10 @@ add_lcores(struct arguments *a, const struct io_config *config)
 	a->vector[a->count++] = a->lcores;
 }
 
-/* Whether a card wants physical addresses: there is no IOMMU in most virtual machines. */
 static bool
-is_physical(const struct io_config *config)
+sets_memory(const char *options)
 {
-	for (uint32_t i = 0; i < config->worker_count; i++)
-		if (device_is_pci(config) && device_is_physical(device_binding(DEVICE_PCI_FOLDER, config->interfaces[i])))
-			return true;
-	return false;
+	return strstr(options, "-m ") || strstr(options, "--socket-mem") || strstr(options, "--numa-mem");
 }
 
 /*
@@ -95,14 +92,21 @@ is_physical(const struct io_config *config)
 static void
 add_memory(struct arguments *a, const struct io_config *config)
 {
-	add(a, "--iova-mode=%s", is_physical(config) ? "pa" : "va");
+	add(a, "--iova-mode=%s", dma_is_physical(config) ? "pa" : "va");
 	if (config->no_huge) {
 		add(a, "--no-huge");
 		add(a, "--no-shconf");
-		add(a, "-m");
-		add(a, "%u", config->memory_mb);
 	} else {
 		add(a, "--in-memory");
+	}
+	/* EAL would otherwise keep a descriptor for each huge page. Newer versions refuse a repeated option. */
+	if (!config->no_huge && !strstr(config->profile.eal, "--single-file-segments") &&
+	    !strstr(config->profile.eal, "--legacy-mem"))
+		add(a, "--single-file-segments");
+	/* A heap that grows on demand wastes up to a page for each table. One that is mapped at once has no such gaps. */
+	if (config->no_huge || (config->giant_pages && !sets_memory(config->profile.eal))) {
+		add(a, "-m");
+		add(a, "%u", config->memory_mb);
 	}
 }
 
@@ -186,25 +190,13 @@ add_extra(struct arguments *a, const char *extra)
 		add(a, "%s", word);
 }
 
-/* Only huge pages keep their physical addresses. */
-enum status
-io_check_pages(const struct io_config *config, struct error *error)
-{
-	if (!config->no_huge || !is_physical(config))
-		return STATUS_OK;
-	return error_set(error, STATUS_NO_MEMORY,
-	    "interface %s: the card works without an IOMMU here, so its packet buffers must be in huge pages, and too "
-	    "few are free: sysctl -w vm.nr_hugepages=%u (and no `huge_pages: no`)", config->interfaces[0],
-	    config->memory_mb / 2 + config->memory_mb / 16 + 1);
-}
-
 enum status
 io_start(const struct io_config *config, struct error *error)
 {
 	static struct arguments arguments; /* EAL keeps pointers into it */
 
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
-	if (io_check_pages(config, error) != STATUS_OK)
+	if (config->no_huge && io_check_small_pages(config, error) != STATUS_OK)
 		return error->status;
 	arguments.count = 0;
 	add(&arguments, "slipringd");
@@ -243,22 +235,32 @@ io_join(uint32_t worker)
 	return rte_eal_wait_lcore(worker + 1);
 }
 
-uint64_t
-io_huge_free_bytes(void)
+/*
+ * SOCKET_ID_ANY means the caller's socket first and then the others, also within drivers, whereas an allocation that
+ * names a socket fails when that has no pages. The kernel too places a page at the socket that first touches it.
+ */
+static void
+move_main_thread(const struct io_config *config, uint32_t cpu)
 {
-	FILE *file = fopen("/proc/meminfo", "r");
-	unsigned long long pages = 0, promised = 0, size_kb = 0;
-	char line[128];
+	rte_cpuset_t cpus;
 
-	if (!file)
-		return 0;
-	while (fgets(line, sizeof line, file)) {
-		sscanf(line, "HugePages_Free: %llu", &pages);
-		sscanf(line, "HugePages_Rsvd: %llu", &promised); /* others have mapped them, and not touched them yet */
-		sscanf(line, "Hugepagesize: %llu kB", &size_kb);
-	}
-	fclose(file);
-	return pages > promised ? (pages - promised) * size_kb * 1024 : 0;
+	if (config->float_lcores || rte_socket_count() < 2)
+		return;
+	CPU_ZERO(&cpus);
+	CPU_SET(cpu, &cpus);
+	rte_thread_set_affinity(&cpus); /* DPDK logs a failure, which costs only speed */
+}
+
+void
+io_allocate_for(const struct io_config *config, uint32_t worker)
+{
+	move_main_thread(config, config->worker_cpus[worker]);
+}
+
+void
+io_allocate_for_control(const struct io_config *config)
+{
+	move_main_thread(config, config->control_cpu);
 }
 
 uint32_t

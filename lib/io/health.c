@@ -1,5 +1,6 @@
 #include "io/health.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,9 @@ enum { RECOVERING = 1, NEEDS_RESET = 2, REMOVED = 4, RECOVERY_FAILED = 8, BAD_DE
 
 /* Indexed by DPDK's port number, so that an event which races with port_close() touches no freed memory. */
 static _Atomic uint32_t flags[RTE_MAX_ETHPORTS];
+static atomic_bool has_link[RTE_MAX_ETHPORTS];
+
+static pthread_mutex_t query_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static int
 on_event(uint16_t id, enum rte_eth_event_type event, void *argument, void *result)
@@ -46,6 +50,12 @@ health_subscribe(const struct port *port, struct error *error)
 	    port->interface, rte_strerror(-rc));
 }
 
+void
+health_forget_reset(const struct port *port)
+{
+	flags[port->id] &= ~(uint32_t)NEEDS_RESET;
+}
+
 /*
  * When ENA's driver meets a bad descriptor in a burst, it marks the card for a reset. Its watchdog then returns early
  * for good, without raising the event (ena_timer_wd_callback). Only these counters show it. DPDK 22.11 lacks
@@ -75,6 +85,46 @@ health_is_good(const struct port *port)
 	return flags[port->id] == 0;
 }
 
+void
+health_read_link(const struct port *port)
+{
+	struct rte_eth_link link = { 0 };
+
+	/* The drivers of kernel interfaces say "up" whatever the cable does. */
+	if (strcmp(port->driver, "pci") != 0 && port->netdev.socket >= 0) {
+		has_link[port->id] = netdev_is_running(&port->netdev);
+		return;
+	}
+	pthread_mutex_lock(&query_lock);
+	if (health_is_good(port))
+		has_link[port->id] = rte_eth_link_get_nowait(port->id, &link) != 0 || link.link_status;
+	pthread_mutex_unlock(&query_lock);
+}
+
+bool
+health_has_link(const struct port *port)
+{
+	return has_link[port->id];
+}
+
+/* A failed reading repeats the previous one, because a counter that falls and rises again would look like losses. */
+void
+health_read_losses(struct port *port, struct port_info *info)
+{
+	struct rte_eth_stats stats;
+
+	pthread_mutex_lock(&query_lock);
+	if (health_is_good(port) && rte_eth_stats_get(port->id, &stats) == 0) {
+		port->rx_missed = stats.imissed;
+		port->rx_nombuf = stats.rx_nombuf;
+		port->tx_errors = stats.oerrors;
+	}
+	info->rx_missed = port->rx_missed;
+	info->rx_nombuf = port->rx_nombuf;
+	info->tx_errors = port->tx_errors;
+	pthread_mutex_unlock(&query_lock);
+}
+
 static bool
 has_fatal_count(const struct port *port)
 {
@@ -93,11 +143,13 @@ port_failure(const struct port *port)
 {
 	uint32_t found;
 
+	pthread_mutex_lock(&query_lock);
 	/* Mellanox' drivers raise the event for a removal only if the port was configured for it. */
 	if (port->owns_device && health_is_good(port) && rte_eth_dev_is_removed(port->id))
 		flags[port->id] |= REMOVED;
 	if (health_is_good(port) && has_fatal_count(port))
 		flags[port->id] |= BAD_DESCRIPTOR;
+	pthread_mutex_unlock(&query_lock);
 	found = flags[port->id];
 	if (found & REMOVED)
 		return "the card was removed";
@@ -122,6 +174,9 @@ io_run_timers(void)
 
 	skipped = !skipped && cycles - last_cycles > rte_get_timer_hz();
 	last_cycles = cycles;
-	if (!skipped)
-		rte_timer_manage();
+	if (skipped)
+		return;
+	pthread_mutex_lock(&query_lock);
+	rte_timer_manage();
+	pthread_mutex_unlock(&query_lock);
 }

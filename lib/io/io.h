@@ -13,6 +13,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/limits.h"
 #include "base/now.h"
@@ -43,9 +44,11 @@ struct io_config {
 	uint32_t worker_cpus[WORKER_MAX]; /* cpu of each worker */
 	uint32_t control_cpu;
 	bool float_lcores;                /* lab: let lcores run on any cpu */
+	bool never_sleeps;                /* idle workers keep polling, so cards need no interrupts */
 	bool shares;                      /* every page that items stand in goes through io_share() */
-	bool no_huge;                     /* decided by the caller (io_huge_free_bytes) */
-	uint32_t memory_mb;               /* EAL memory with no_huge: computed by io_memory_mb */
+	bool no_huge;                     /* decided by the caller */
+	bool giant_pages;                 /* the huge pages are larger than 2 MiB */
+	uint32_t memory_mb;               /* EAL memory with no_huge or giant_pages: computed by io_memory_mb */
 	uint16_t mtu;                     /* of TCP; 0: MTU */
 	uint16_t peer_port;               /* UDP port on which other nodes may send jumbo frames; 0: none */
 	uint16_t peer_threads;            /* threads other than workers that send to other nodes (tx_queue.h) */
@@ -65,19 +68,33 @@ io_has_card(const struct io_config *config)
 	return config->profile.driver[0] != '\0';
 }
 
+/* Whether the profile's ports are sockets on the kernel's interfaces. */
+static inline bool
+io_uses_interfaces(const struct io_profile *profile)
+{
+	return strcmp(profile->driver, "net_af_xdp") == 0 || strcmp(profile->driver, "net_af_packet") == 0;
+}
+
 /* Which of its device's queues worker i serves: how many earlier workers share the device. */
 uint32_t io_queue_of(const struct io_config *config, uint32_t worker);
 
-/* Free huge page bytes of the machine now (/proc/meminfo). */
-uint64_t io_huge_free_bytes(void);
 /* EAL memory a configuration needs, MiB: pools, rings, tables of `table_bytes`. */
 uint32_t io_memory_mb(const struct io_config *config, uint64_t table_bytes);
 
-/* Whether the cards can do with the pages that no_huge decides on. */
-enum status io_check_pages(const struct io_config *config, struct error *error) MUST_USE;
+/* Whether the cards could work without huge pages. The error ends with "must be in huge pages". */
+enum status io_check_small_pages(const struct io_config *config, struct error *error) MUST_USE;
+/* Whether all of EAL's memory counts against RLIMIT_MEMLOCK. */
+bool io_locks_memory(const struct io_config *config);
 /* Starts EAL. Errors say what to run (huge pages, interface, permissions). */
 enum status io_start(const struct io_config *config, struct error *error) MUST_USE ON_MAIN;
 void io_stop(void) ON_MAIN;
+
+/*
+ * Between these calls, the main thread allocates at the socket of a worker's CPU, and at other sockets when that has no
+ * memory left. The thread runs on that CPU meanwhile, so it must start no thread, which would stay there.
+ */
+void io_allocate_for(const struct io_config *config, uint32_t worker) ON_MAIN;
+void io_allocate_for_control(const struct io_config *config) ON_MAIN;
 
 /* Runs main(argument) on worker i's lcore; io_join waits for its end and returns its result. */
 enum status io_launch(uint32_t worker, int (*main)(void *), void *argument) MUST_USE ON_MAIN;
@@ -146,6 +163,8 @@ struct port_info {
 	uint32_t buffers, buffers_free; /* for packets; the rest waits in the card's queues, to be filled or sent */
 };
 void port_info(struct port *port, struct port_info *info);
+/* Renews port_info.link_up for all ports of a device. Only the device's first port asks the driver. */
+void port_read_link(const struct port *port) ON_MAIN;
 
 /* Runs the drivers' timers, such as ENA's watchdog. Call it several times a second. */
 void io_run_timers(void) ON_MAIN;

@@ -1,60 +1,35 @@
 /* Opening and closing ports. */
 #include "io/port.h"
 
-#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 
+#include "io/driver_sockets.h"
 #include "io/health.h"
 #include "io/offload.h"
 #include "io/setup.h"
 
-/* AF_XDP and AF_PACKET ports have a socket to poll, which the PMD does not tell:
- * it is the one that appeared while the port was set up. */
-static bool
-is_device_socket(int fd)
-{
-	int domain, type;
-	socklen_t len = sizeof domain;
-
-	return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &len) == 0 && (domain == AF_PACKET || domain == AF_XDP) &&
-	    getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) == 0 && type == SOCK_RAW /* netdev.c's are not */;
-}
-
-enum { FD_SCAN_MAX = 1024 };
-
-static void
-mark_sockets(bool *seen)
-{
-	for (int fd = 0; fd < FD_SCAN_MAX; fd++)
-		seen[fd] = is_device_socket(fd);
-}
-
+/* AF_XDP's socket appears with its queue. AF_PACKET's exist since probing, in the order of the workers. */
 static int
-new_socket(const bool *seen)
+find_socket(struct port *port, const struct driver_sockets *before)
 {
-	int found = -1;
+	int fd = -1;
 
-	for (int fd = 0; fd < FD_SCAN_MAX; fd++)
-		if (is_device_socket(fd) && !seen[fd])
-			found = fd;
-	return found;
-}
-
-/* AF_PACKET's sockets exist since probing: the worker-th one is ours. */
-static int
-nth_socket(uint32_t n)
-{
-	for (int fd = 0; fd < FD_SCAN_MAX; fd++)
-		if (is_device_socket(fd) && n-- == 0)
-			return fd;
-	return -1;
+	if (strcmp(port->driver, "net_af_xdp") == 0)
+		fd = driver_sockets_find_new(before);
+	else if (strcmp(port->driver, "net_af_packet") != 0)
+		return -1;
+	else if (port->worker < before->count)
+		fd = before->fds[port->worker];
+	if (fd < 0)
+		port_note(port, "interface %s: the driver's socket is not in /proc/self/fd, so frames cannot wake the "
+		    "worker and wait up to 1 ms. Mount /proc", port->interface);
+	return fd;
 }
 
 void
@@ -120,11 +95,10 @@ hear(struct port *port, const struct io_config *config)
 static ON_MAIN enum status
 start(struct port *port, const struct io_config *config, struct error *error)
 {
-	bool seen[FD_SCAN_MAX];
+	const struct driver_sockets before = driver_sockets_list();
 	enum status status;
 	int rc;
 
-	mark_sockets(seen);
 	status = port->owns_device ? health_subscribe(port, error) : STATUS_OK;
 	if (status == STATUS_OK)
 		status = setup_device(port, config, error);
@@ -136,17 +110,16 @@ start(struct port *port, const struct io_config *config, struct error *error)
 		return status;
 	/* A shared device starts when its last queue is set up. */
 	if (port->queue + 1u == device_queues(config, port->worker)) {
+		health_forget_reset(port);
 		rc = rte_eth_dev_start(port->id);
 		if (rc != 0)
 			return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s did not start: %s",
 			    port->interface, port->driver, rte_strerror(-rc));
 		hear(port, config);
 		health_find_counters(port, port->queue + 1u);
+		health_read_link(port);
 	}
-	port->fd = new_socket(seen);
-	port->late = port->fd < 0 && setup_may_interrupt(port);
-	if (port->fd < 0 && strcmp(port->driver, "net_af_packet") == 0)
-		port->fd = nth_socket(port->worker);
+	port->fd = find_socket(port, &before);
 	offload_start(port); /* last, because its packet socket looks like a driver's */
 	return STATUS_OK;
 }
@@ -236,37 +209,11 @@ port_close(struct port *port)
 	free(port);
 }
 
-/* The drivers of kernel interfaces say "up" whatever the cable does. */
-static bool
-is_up(const struct port *port)
+void
+port_read_link(const struct port *port)
 {
-	struct rte_eth_link link = { 0 };
-
-	if (strcmp(port->driver, "pci") != 0 && port->netdev.socket >= 0)
-		return netdev_is_running(&port->netdev);
-	return rte_eth_link_get_nowait(port->id, &link) != 0 || link.link_status;
-}
-
-/*
- * Drivers accumulate their statistics without a lock, and several threads ask for them. After a reading that failed the
- * previous one is repeated, because a counter that falls to 0 and rises again would look like new losses.
- */
-static void
-read_losses(struct port *port, struct port_info *info)
-{
-	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-	struct rte_eth_stats stats;
-
-	pthread_mutex_lock(&lock);
-	if (health_is_good(port) && rte_eth_stats_get(port->id, &stats) == 0) {
-		port->rx_missed = stats.imissed;
-		port->rx_nombuf = stats.rx_nombuf;
-		port->tx_errors = stats.oerrors;
-	}
-	info->rx_missed = port->rx_missed;
-	info->rx_nombuf = port->rx_nombuf;
-	info->tx_errors = port->tx_errors;
-	pthread_mutex_unlock(&lock);
+	if (port->owns_device)
+		health_read_link(port);
 }
 
 void
@@ -284,10 +231,10 @@ port_info(struct port *port, struct port_info *info)
 	info->accepts_runs = port->accepts_runs;
 	info->tx_checksum = port->tx_checksum;
 	info->usable = health_is_good(port);
-	info->link_up = info->usable && is_up(port);
+	info->link_up = info->usable && health_has_link(port);
 	info->notice = port->notice;
 	if (port->owns_device)
-		read_losses(port, info);
+		health_read_losses(port, info);
 	info->buffers = port->pool->size;
 	info->buffers_free = rte_mempool_avail_count(port->pool);
 }

@@ -50,7 +50,7 @@ struct port {
 	uint8_t rss_key[DEVICE_RSS_KEY_MAX]; /* drivers read it again when the device starts */
 	uint64_t fatal_ids[PORT_FATAL_PER_QUEUE * WORKER_MAX]; /* xstats that mean a failed device (health.c) */
 	uint32_t fatal_count;
-	/* any thread, under the lock of read_losses() */
+	/* any thread, under the lock of health.c */
 	uint64_t rx_missed, rx_nombuf, tx_errors;
 	/* owner lcore */
 	uint32_t blind_us; /* next wait without anything to wake us */

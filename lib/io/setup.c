@@ -17,11 +17,20 @@
  * uio has no MSI-X. Some drivers then refuse to start with RX interrupts (ena, virtio), and others share the single
  * interrupt with link events.
  */
-bool
-setup_may_interrupt(const struct port *port)
+static bool
+may_interrupt(struct port *port, const struct io_config *config, const struct rte_eth_dev_info *info, uint16_t queues)
 {
-	return strcmp(port->driver, "net_virtio_user") == 0 ||
-	    (strcmp(port->driver, "pci") == 0 && device_binding(DEVICE_PCI_FOLDER, port->interface) != DEVICE_UIO);
+	const char *obstacle;
+
+	if (strcmp(port->driver, "pci") != 0)
+		return strcmp(port->driver, "net_virtio_user") == 0;
+	if (config->never_sleeps || device_binding(DEVICE_PCI_FOLDER, port->interface) == DEVICE_UIO)
+		return false;
+	obstacle = device_interrupt_obstacle(DEVICE_PCI_FOLDER, port->interface, info->driver_name, queues);
+	if (obstacle && port->owns_device)
+		port_note(port, "interface %s: %s. So frames do not wake a sleeping worker, and the first one after a pause "
+		    "waits up to 1 ms; `idle: busy` avoids that", port->interface, obstacle);
+	return !obstacle;
 }
 
 /* Requests RX interrupts if the device may have them, and falls back to a configuration without them. */
@@ -31,7 +40,7 @@ configure(struct port *port, uint16_t queues, struct rte_eth_conf *conf)
 	uint16_t tx_queues = (uint16_t)(queues + port->spare_end - port->spare_next);
 	int rc = -ENOTSUP;
 
-	conf->intr_conf.rxq = setup_may_interrupt(port);
+	conf->intr_conf.rxq = port->late;
 	if (conf->intr_conf.rxq)
 		rc = rte_eth_dev_configure(port->id, queues, tx_queues, conf);
 	if (rc != 0) {
@@ -95,7 +104,8 @@ check_limits(const struct port *port, const struct rte_eth_dev_info *info, uint1
 
 	if (lacks_burst_functions(info))
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s: this machine type's card has queue "
-		    "format DQO, which DPDK's driver does not support: use profile af_xdp", port->interface);
+		    "format DQO, which DPDK's driver supports from 23.07 on: use the packages for Debian 13, or "
+		    "profile af_xdp with Linux 6.1", port->interface);
 	if (queues > most)
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s has %u queue%s (%s) for %u workers: "
 		    "give the others another card, or set workers: %u", port->interface, most, most == 1 ? "" : "s",
@@ -119,6 +129,7 @@ setup_device(struct port *port, const struct io_config *config, struct error *er
 		return error_set(error, STATUS_UNAVAILABLE, "interface %s: %s does not report its capabilities: %s",
 		    port->interface, port->driver, rte_strerror(-rc));
 	port->tx_checksum = config->profile.checksum_offload && (info.tx_offload_capa & CHECKSUMS) == CHECKSUMS;
+	port->late = may_interrupt(port, config, &info, queues);
 	port->tails = tail_decide(config, port->worker, &info);
 	if (port->owns_device)
 		netdev_open(&port->netdev, info.if_index, io_queue_of(config, port->worker) == 0);
@@ -193,7 +204,8 @@ explain_queue(const struct port *port, const struct io_profile *profile, int rc,
 	/* Another process is not a likely cause: the daemon has locked the interface and looked for XDP programs. */
 	return error_set(error, STATUS_UNAVAILABLE,
 	    "interface %s queue %u: %s could not set up its queues (%s); DPDK's message above names the step that "
-	    "failed. Without the card, the node can serve on the kernel's sockets (doc/start/SOCKETS.md)",
+	    "failed, and `dmesg` may have the reason of the kernel's driver. Without the card, the node can serve on "
+	    "the kernel's sockets (doc/start/SOCKETS.md)",
 	    port->interface, port->queue, port->driver, rte_strerror(-rc));
 }
 

@@ -18,7 +18,4 @@ enum status setup_device(struct port *port, const struct io_config *config, stru
 enum status setup_pools(struct port *port, const struct io_config *config, struct error *error) MUST_USE ON_MAIN;
 enum status setup_queue(struct port *port, const struct io_config *config, struct error *error) MUST_USE ON_MAIN;
 
-/* Whether the driver may have RX interrupts to sleep on. */
-bool setup_may_interrupt(const struct port *port);
-
 #endif

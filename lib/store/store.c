@@ -43,6 +43,8 @@ store_create(const struct store_config *config, struct error *error)
 	for (uint32_t i = 0; i < config->shard_count; i++) {
 		const struct store_config *own = i < store->writer_count ? config : &empty;
 
+		if (config->before_shard)
+			config->before_shard(config->context, i);
 		store->shards[i].has_slots = own == config;
 		if (!store->fence || !store->deadlines ||
 		    shard_init(&store->shards[i], own, &store->flush, store->fence, error) != STATUS_OK) {

@@ -10,7 +10,10 @@
 
 #include <cmocka.h>
 
+#include <rte_version.h>
+
 #include "io/device.h"
+#include "io/dma.h"
 
 static void
 flows_are_spread_under_a_key_that_nobody_knows(void **state)
@@ -106,6 +109,66 @@ cards_without_an_iommu_want_physical_addresses(void **state)
 }
 
 static void
+run_in(const char *folder, const char *script)
+{
+	char command[512];
+
+	snprintf(command, sizeof command, "cd %s && %s", folder, script);
+	assert_int_equal(system(command), 0);
+}
+
+static void
+small_pages_must_fit_into_the_mappings_of_vfio(void **state)
+{
+	const uint32_t merging = RTE_VERSION_NUM(22, 11, 11, 99), later = RTE_VERSION_NUM(24, 11, 0, 99);
+	struct io_config config = { .worker_count = 1, .interfaces = { "0000:00:01.0" }, .profile.driver = "pci" };
+	char root[] = "/tmp/slipring-test-XXXXXX", cards[64];
+	struct error error;
+
+	(void)state;
+	assert_non_null(mkdtemp(root));
+	run_in(root, "mkdir -p ." DEVICE_PCI_FOLDER " sys/module/vfio_iommu_type1/parameters");
+	snprintf(cards, sizeof cards, "%s" DEVICE_PCI_FOLDER, root);
+	plug(cards, "0000:00:01.0", "vfio-pci", NULL);
+	plug(cards, "0000:00:02.0", "igb_uio", NULL);
+	config.memory_mb = 255;
+	assert_int_equal(dma_check_small_pages(root, later, &config, &error), STATUS_OK);
+	config.memory_mb = 256;
+	assert_int_equal(dma_check_small_pages(root, merging, &config, &error), STATUS_OK);
+	assert_int_equal(dma_check_small_pages(root, later, &config, &error), STATUS_NO_MEMORY);
+	assert_non_null(strstr(error.text, "vfio maps at most 255 MiB of small pages"));
+	run_in(root, "echo 512000 >sys/module/vfio_iommu_type1/parameters/dma_entry_limit");
+	assert_int_equal(dma_check_small_pages(root, later, &config, &error), STATUS_OK);
+	strcpy(config.interfaces[0], "0000:00:02.0");
+	assert_int_equal(dma_check_small_pages(root, merging, &config, &error), STATUS_NO_MEMORY);
+	run_in(root, "rm -r \"$PWD\"");
+}
+
+static void
+interrupts_are_requested_only_where_they_work(void **state)
+{
+	/* The capabilities of power management at 0x40, and of MSI-X with 9 vectors at 0x70. */
+	const uint8_t space[256] = { [0x34] = 0x40, [0x40] = 0x01, 0x70, [0x70] = 0x11, 0x00, 0x08, 0x80 };
+	char folder[] = "/tmp/slipring-test-XXXXXX", path[64];
+	FILE *file;
+
+	(void)state;
+	assert_non_null(mkdtemp(folder));
+	plug(folder, "card", "vfio-pci", NULL);
+	assert_null(device_interrupt_obstacle(folder, "card", "net_iavf", 4));
+	assert_non_null(device_interrupt_obstacle(folder, "card", "net_iavf", 5));
+	snprintf(path, sizeof path, "%s/card/config", folder);
+	assert_non_null(file = fopen(path, "w"));
+	assert_int_equal(fwrite(space, sizeof space, 1, file), 1);
+	fclose(file);
+	assert_null(device_interrupt_obstacle(folder, "card", "net_iavf", 8));
+	assert_non_null(device_interrupt_obstacle(folder, "card", "net_iavf", 9));
+	assert_non_null(device_interrupt_obstacle(folder, "card", "net_i40e", 1));
+	assert_null(device_interrupt_obstacle(folder, "card", "net_ice", 16));
+	run_in(folder, "rm -r \"$PWD\"");
+}
+
+static void
 arguments_of_the_profile_reach_the_device(void **state)
 {
 	struct io_config config = { .worker_count = 1, .interfaces = { "lo" }, .profile = { .driver = "net_af_xdp",
@@ -125,6 +188,8 @@ main(void)
 		cmocka_unit_test(a_device_that_takes_no_key_keeps_its_own),
 		cmocka_unit_test(udp_is_spread_by_addresses_where_ports_are_not_hashed),
 		cmocka_unit_test(cards_without_an_iommu_want_physical_addresses),
+		cmocka_unit_test(small_pages_must_fit_into_the_mappings_of_vfio),
+		cmocka_unit_test(interrupts_are_requested_only_where_they_work),
 		cmocka_unit_test(arguments_of_the_profile_reach_the_device),
 	};
 

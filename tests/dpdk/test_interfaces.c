@@ -88,6 +88,7 @@ static bool
 link_becomes(struct port *port, bool up, struct port_info *info)
 {
 	for (int i = 0; i < 200; i++, usleep(10000)) {
+		port_read_link(port);
 		port_info(port, info);
 		if (info->link_up == up)
 			return true;

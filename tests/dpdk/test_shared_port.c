@@ -12,7 +12,8 @@
 #include "tests/dpdk/eal.h"
 
 static uint64_t missed;
-static bool unreadable;
+static bool unreadable, is_linked = true;
+static uint32_t link_queries;
 
 /* The linker routes the library's calls here (scripts/build.mk). */
 int /* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
@@ -24,6 +25,29 @@ __wrap_rte_eth_stats_get(uint16_t id, struct rte_eth_stats *stats)
 		return -EIO;
 	*stats = (struct rte_eth_stats){ .imissed = missed, .rx_nombuf = 2 * missed, .oerrors = 3 * missed };
 	return 0;
+}
+
+int /* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+__wrap_rte_eth_link_get_nowait(uint16_t id, struct rte_eth_link *link)
+{
+	(void)id;
+	link_queries++;
+	link->link_status = is_linked;
+	return 0;
+}
+
+static void
+expect_link_from_one_query(struct port *const ports[2])
+{
+	struct port_info info;
+
+	link_queries = 0;
+	for (uint32_t i = 0; i < 2; i++) {
+		port_read_link(ports[i]);
+		port_info(ports[i], &info);
+		assert_int_equal(info.link_up, is_linked);
+	}
+	assert_int_equal(link_queries, 1);
 }
 
 static void
@@ -40,7 +64,7 @@ expect_sums(struct port *const ports[2], uint64_t expected)
 }
 
 static void
-nic_drops_are_counted_once_and_never_decrease(void **state)
+drops_and_the_link_are_read_once_for_the_device(void **state)
 {
 	static const struct io_config config = { .worker_count = 2, .no_huge = true,
 		.interfaces = { "net_ring_card", "net_ring_card" },
@@ -59,6 +83,9 @@ nic_drops_are_counted_once_and_never_decrease(void **state)
 	expect_sums(ports, 8);
 	unreadable = true;
 	expect_sums(ports, 8);
+	expect_link_from_one_query(ports);
+	is_linked = false;
+	expect_link_from_one_query(ports);
 	port_stop(ports[0]);
 	port_close(ports[1]);
 	port_close(ports[0]);
@@ -68,7 +95,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(nic_drops_are_counted_once_and_never_decrease),
+		cmocka_unit_test(drops_and_the_link_are_read_once_for_the_device),
 	};
 
 	eal_start();

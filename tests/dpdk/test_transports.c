@@ -370,6 +370,7 @@ huge_pages(const char *path, long set)
 	return fclose(file) == 0 ? pages : -1;
 }
 
+#define FREE_HUGE "/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages"
 #define NR_HUGE "/proc/sys/vm/nr_hugepages"
 
 static long pages_before = -1; /* -1: nothing was added */
@@ -378,7 +379,7 @@ static int
 take_huge_pages(void **state)
 {
 	(void)state;
-	if (io_huge_free_bytes() < HUGE_PAGES * 2ull << 20) {
+	if (huge_pages(FREE_HUGE, -1) < HUGE_PAGES) {
 		pages_before = huge_pages(NR_HUGE, -1);
 		if (pages_before >= 0)
 			huge_pages(NR_HUGE, pages_before + HUGE_PAGES);
@@ -411,7 +412,7 @@ vhost_and_virtio_user_carry_every_length(void **state)
 	pid_t server, client;
 
 	(void)state;
-	if (io_huge_free_bytes() < HUGE_PAGES * 2ull << 20) {
+	if (huge_pages(FREE_HUGE, -1) < HUGE_PAGES) {
 		print_message("needs %d free huge pages, and root to add them\n", HUGE_PAGES);
 		skip();
 	}

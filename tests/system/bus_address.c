@@ -1,6 +1,6 @@
 /*
  * Preloaded into a node, this gives every interface a bus address, so that the node takes a veth for a real card.
- * Each such answer is noted on standard error, for the test to see.
+ * Each such answer is noted on standard error, for the test to see. CARD_DRIVER replaces the name of the driver.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -10,6 +10,7 @@
 #include <net/if.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -30,6 +31,8 @@ ioctl(int fd, unsigned long request, ...)
 	info = (void *)argument->ifr_data;
 	if (info->cmd == ETHTOOL_GDRVINFO) {
 		snprintf(info->bus_info, sizeof info->bus_info, "0000:ff:1f.7");
+		if (getenv("CARD_DRIVER"))
+			snprintf(info->driver, sizeof info->driver, "%s", getenv("CARD_DRIVER"));
 		dprintf(STDERR_FILENO, "%s has a bus address\n", argument->ifr_name);
 	}
 	return 0;

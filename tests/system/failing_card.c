@@ -58,6 +58,16 @@ on_timer(struct rte_timer *expired, void *path)
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names. */
 int __real_rte_eth_dev_start(uint16_t id);
 int __real_rte_eth_dev_info_get(uint16_t id, struct rte_eth_dev_info *info);
+int __real_rte_eth_dev_configure(uint16_t id, uint16_t rx, uint16_t tx, const struct rte_eth_conf *conf);
+
+/* iavf raises this event when it asks its host for more queues. */
+int
+__wrap_rte_eth_dev_configure(uint16_t id, uint16_t rx, uint16_t tx, const struct rte_eth_conf *conf)
+{
+	if (getenv("CARD_RESETS_FOR_QUEUES"))
+		rte_eth_dev_callback_process(rte_eth_devices, RTE_ETH_EVENT_INTR_RESET, NULL);
+	return __real_rte_eth_dev_configure(id, rx, tx, conf);
+}
 
 int
 __wrap_rte_eth_dev_start(uint16_t id)

@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from local import preloading
 from nodes import DAEMON, ip, xdp_of
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -91,3 +92,18 @@ def test_jumbo_frames_that_a_ring_would_truncate_cause_a_warning(check, netns):
     assert [problem.split(":")[:2] for problem in problems] == \
         [["warning", " interface e0 has an MTU of 9000, and the frames of profile af_packet hold 1968"]] and \
         "ip link set dev e0 mtu 1500" in problems[0]
+
+
+@pytest.mark.skipif(tuple(map(int, os.uname().release.split(".")[:2])) < (6, 3), reason="needs Linux 6.3")
+@pytest.mark.parametrize("driver, interface, workers, refusal", [
+    ("gve", "q0", 2, "accepts XDP with at most 1 of its 2 queues"),
+    ("gve", "br0", 1, "has no XDP for the queue format"),
+    ("ena", "br0", 1, "needs two queues for XDP"),
+    ("ice", "q0", 2, None)])
+def test_a_driver_that_would_refuse_xdp_is_not_ready(check, netns, tmp_path, driver, interface, workers, refusal):
+    """The kernel says that a veth offers XDP, and that a bridge does not."""
+    ip("-n", netns, "link", "add", "br0", "up", "type", "bridge")
+    status, problems, output = check("--interfaces", interface, "--workers", str(workers), CARD_DRIVER=driver,
+                                     **preloading("bus_address", tmp_path))
+    assert (status, output) == ((3, []) if refusal else (0, ["the machine is ready for node n1"]))
+    assert not refusal or refusal in "".join(problems)

@@ -52,3 +52,9 @@ def test_a_node_is_unready_while_the_driver_recovers_its_card(start, fault):  # 
     fault.write_text("recovered")
     wait_for(lambda: node.get("/readyz")["status"] == "ready", 5, "a ready node")
     assert node.stop() == 0
+
+
+def test_a_reset_that_configuring_the_card_causes_is_no_failure(start, fault):  # noqa: F811
+    node = start("--interfaces", "e0", CARD_FAULT=str(fault), CARD_RESETS_FOR_QUEUES="yes").ready()
+    assert node.get("/readyz")["status"] == "ready"
+    assert node.stop() == 0

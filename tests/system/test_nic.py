@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from local import preloading
 from machine import Machine, ip
 from nodes import DAEMON
 from rack import need_root
@@ -29,14 +30,16 @@ def pages(machine):
     return int(machine.read("proc/sys/vm/nr_hugepages"))
 
 
-@pytest.mark.parametrize("workers, memory", [(1, "256M"), (4, "256M"), (3, "2G")])
+@pytest.mark.parametrize("workers, memory", [(1, "256M"), (4, "256M"), (3, "2G"), (16, "200G"), (16, "500G"),
+                                             (16, "1000G")])
 def test_as_many_huge_pages_are_reserved_as_the_node_asks_for(machine, workers, memory):
     machine.add_card(CARD, "eth1", group=7)
     size = ["--workers", str(workers), "--memory", memory]
     suggested = machine.nic("use", "eth1", *size).split("to apply it: slipring nic ")[1].splitlines()[0]
     machine.nic(*suggested.split())
     plan = subprocess.run([DAEMON, "--print-plan", "--profile", "ice", "--interfaces", CARD, "--ipv4", "10.9.0.1/24",
-                           "--float-lcores", *size], text=True, capture_output=True, timeout=20)
+                           "--float-lcores", *size], text=True, capture_output=True, timeout=20,
+                          env=os.environ | preloading("large_machine", machine.root))
     assert plan.returncode == 0, plan.stderr
     needed = json.loads(plan.stdout)["dpdk_bytes"] / (2 << 20)
     assert needed <= pages(machine) <= needed * 1.07

@@ -13,19 +13,23 @@
 #include "app/slipringd/memory.h"
 #include "app/slipringd/nic.h"
 #include "app/slipringd/preflight.h"
+#include "machine/xdp.h"
 
 #define MIB (1ull << 20)
 
 static bool no_huge;
+static const char *obstacle;
 static struct error error;
 
 static enum status
 decide(enum config_huge_pages wish, uint64_t need, uint64_t available)
 {
 	const struct config config = { .huge_pages = wish };
+	const struct memory_supply supply = { .pages = { .default_kb = 2048, .count = 1,
+		.pools = { { .size_kb = 2048, .all = { 100, available / (2 * MIB) } } } } };
 	struct problems problems = { 0 };
 
-	no_huge = memory_decide(&config, need, available, 0, &problems);
+	no_huge = memory_decide(&config, &supply, need, obstacle, &problems) == 0;
 	return preflight_verdict(&problems, &error);
 }
 
@@ -57,6 +61,52 @@ without_enough_it_goes_without_or_says_what_to_run(void **state)
 	assert_true(needed * page_kib * 1024 >= 65 * MIB && (needed - 1) * page_kib * 1024 < 65 * MIB);
 	assert_int_equal(available, 4 * MIB / (page_kib * 1024));
 	assert_true(to_run >= needed - available); /* on top of what there is */
+}
+
+static void
+a_card_that_needs_huge_pages_does_not_start_without(void **state)
+{
+	(void)state;
+	obstacle = "buffers must be in huge pages";
+	assert_int_equal(decide(HUGE_PAGES_AUTO, 64 * MIB, 64 * MIB), STATUS_OK);
+	assert_int_equal(decide(HUGE_PAGES_AUTO, 65 * MIB, 64 * MIB), STATUS_UNAVAILABLE);
+	assert_non_null(strstr(error.text, "in huge pages, and too few are free: sysctl -w vm.nr_hugepages=101"));
+	assert_int_equal(decide(HUGE_PAGES_NO, 64 * MIB, 64 * MIB), STATUS_UNAVAILABLE);
+	obstacle = NULL;
+}
+
+static void
+pages_of_any_size_count_as_far_as_the_node_may_map_them(void **state)
+{
+	struct memory_supply supply = { .pages = { .default_kb = 2048, .count = 2, .pools = {
+		{ .size_kb = PAGES_GIANT_KB, .all = { 100, 100 }, .nodes = { { 100, 100 } } },
+		{ .size_kb = 2048, .all = { 50, 50 }, .nodes = { { 50, 50 } } } } } };
+
+	(void)state;
+	assert_int_equal(memory_page_kb(&supply, 100 * MIB), 2048);
+	assert_int_equal(memory_page_kb(&supply, 101 * MIB), PAGES_GIANT_KB);
+	assert_int_equal(memory_page_kb(&supply, 70000 * MIB), 0);
+	supply.limits.giant_bytes = 1;
+	assert_int_equal(memory_page_kb(&supply, 101 * MIB), 0);
+}
+
+static void
+xdp_has_conditions_on_the_cards_of_clouds(void **state)
+{
+	static const struct {
+		const char *driver;
+		enum xdp_offer offer;
+		uint32_t most;
+	} cards[] = { { "ena", XDP_OFFER_UNKNOWN, 4 }, { "ena", XDP_OFFER_NO, 4 }, { "ena", XDP_OFFER_YES, 6 },
+		{ "gve", XDP_OFFER_UNKNOWN, 8 }, { "gve", XDP_OFFER_NO, 0 }, { "gve", XDP_OFFER_YES, 4 },
+		{ "ice", XDP_OFFER_UNKNOWN, 8 } };
+	const struct link link = { .name = "eth1", .queues = 6, .queues_max = 8 };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cards / sizeof *cards; i++)
+		for (uint32_t queues = 1; queues <= link.queues_max; queues++)
+			assert_int_equal(xdp_check(cards[i].driver, &link, cards[i].offer, queues, &error) == STATUS_OK,
+			    queues <= cards[i].most);
 }
 
 static void
@@ -138,6 +188,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(huge_pages_are_used_when_enough_are_free),
 		cmocka_unit_test(without_enough_it_goes_without_or_says_what_to_run),
+		cmocka_unit_test(a_card_that_needs_huge_pages_does_not_start_without),
+		cmocka_unit_test(pages_of_any_size_count_as_far_as_the_node_may_map_them),
+		cmocka_unit_test(xdp_has_conditions_on_the_cards_of_clouds),
 		cmocka_unit_test(the_loopback_interface_is_read),
 		cmocka_unit_test(cards_and_sockets_that_are_not_there_are_refused),
 		cmocka_unit_test(an_interface_is_locked_until_it_is_released),

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/release.h"
+#include "base/table_size.h"
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compose_addresses.h"
@@ -139,7 +140,8 @@ fill_store(const struct config *config, struct store_config *store)
 	store->expected_item_size = config->expected_item_size;
 	store->grows = config->table == TABLE_COMPACT || (config->table == TABLE_AUTO && !config_has_card(config));
 	store->table = store->grows ? NULL : &keymap_rte_hash;
-	if (config->table == TABLE_AUTO && store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART)
+	if (config->table == TABLE_AUTO && (store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART ||
+	    store_table_bytes(store) > TABLES_BYTES_MAX))
 		store->table = NULL;
 }
 
@@ -164,32 +166,41 @@ compose_check_tables(const struct config *config, struct problems *problems)
  * Machines that were set up for earlier releases have reserved only that number of pages.
  */
 static void
-fit_table(const struct config *config, uint64_t huge_free_bytes, struct store_config *store, struct io_config *io)
+fit_table(const struct config *config, const struct memory_supply *supply, struct store_config *store,
+    struct io_config *io)
 {
 	struct store_config compact = *store;
 	uint32_t compact_mb;
 
 	if (config->table != TABLE_AUTO || config->huge_pages == HUGE_PAGES_NO ||
-	    huge_free_bytes >> 20 >= io->memory_mb)
+	    memory_page_kb(supply, (uint64_t)io->memory_mb << 20) != 0)
 		return;
 	compact.table = NULL;
 	compact_mb = io_memory_mb(io, store_table_bytes(&compact));
-	if (huge_free_bytes >> 20 < compact_mb)
+	if (memory_page_kb(supply, (uint64_t)compact_mb << 20) == 0)
 		return;
 	*store = compact;
 	io->memory_mb = compact_mb;
 }
 
-/* Chooses the table, and then the kind of pages. `held` is the memory of a running node that this one will replace. */
+/* Chooses the table, and then the kind of pages. `replaced` is a running node that this one will replace, or 0. */
 static void
-choose_memory(const struct config *config, struct memory_held held, struct store_config *store, struct io_config *io,
+choose_memory(const struct config *config, pid_t replaced, struct store_config *store, struct io_config *io,
     struct problems *problems)
 {
-	uint64_t huge_free_bytes = io_huge_free_bytes() + held.huge_bytes;
+	struct memory_supply supply;
+	struct error error;
+	uint64_t page_kb;
 
+	memory_read(replaced, &supply);
 	fill_store(config, store);
-	fit_table(config, huge_free_bytes, store, io);
-	io->no_huge = memory_decide(config, (uint64_t)io->memory_mb << 20, huge_free_bytes, held.small_bytes, problems);
+	fit_table(config, &supply, store, io);
+	page_kb = memory_decide(config, &supply, (uint64_t)io->memory_mb << 20,
+	    io_check_small_pages(io, &error) == STATUS_OK ? NULL : error.text, problems);
+	io->no_huge = page_kb == 0;
+	io->giant_pages = page_kb > 2048;
+	if (io_locks_memory(io))
+		memory_check_locked((uint64_t)io->memory_mb << 20, problems);
 }
 
 static void
@@ -439,7 +450,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	node->serve.resp_step_memory = limits_step_memory(&limits, config);
 	limits_warn(&limits, config, &problems);
 	memory_start_lock();
-	choose_memory(config, (struct memory_held){ 0 }, &node->store, &node->io, &problems);
+	choose_memory(config, 0, &node->store, &node->io, &problems);
 	volume_warn(config, node->store.memory_bytes, &problems);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
 		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
@@ -467,10 +478,8 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	if (compose_io(config, profile, &io, &error) != STATUS_OK ||
 	    (config_has_tls(config) && compose_tls_cpus(config, &io, &tls, &error) != STATUS_OK))
 		problems_add(problems, false, "%s", error.text);
-	choose_memory(config, memory_held_by(self), &store, &io, problems);
+	choose_memory(config, self, &store, &io, problems);
 	volume_warn(config, store.memory_bytes, problems);
-	if (io_check_pages(&io, &error) != STATUS_OK)
-		problems_add(problems, false, "%s", error.text);
 	compose_sockets(config, &sockets);
 	if (!self && sockets_try(&sockets, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);

@@ -1,6 +1,5 @@
 #include "slipringd/persistence/replay.h"
 
-#include <signal.h>
 #include <time.h>
 
 #include "log/replay.h"
@@ -9,6 +8,7 @@
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
+#include "slipringd/startup.h"
 
 enum { PROGRESS_MS = 2000 };
 
@@ -17,14 +17,6 @@ struct replay {
 	struct persistence_state *state;
 	uint64_t total_bytes, begun_ms, report_ms;
 };
-
-static bool
-is_asked_to_stop(void)
-{
-	sigset_t pending;
-
-	return sigpending(&pending) == 0 && (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT));
-}
 
 static void
 report_progress(struct replay *replay)
@@ -96,7 +88,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 		replay.log.serves[w] = workers[w]->serve;
 	while ((found = log_replay_step(&replay.log, error)) == LOG_READ_BLOCK) {
 		report_progress(&replay);
-		if (is_asked_to_stop())
+		if (startup_is_interrupted())
 			return error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");
 	}
 	if (found == LOG_READ_BAD)

@@ -110,6 +110,12 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 10
             failureThreshold: 2
+          # A large node makes its tables before it answers.
+          startupProbe:
+            exec: {command: [slipring-health, healthz]}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 300
           livenessProbe:
             exec: {command: [slipring-health, healthz]}
             initialDelaySeconds: 30
