@@ -27,7 +27,7 @@ SETTINGS := $(addprefix config/,value changes schema schema_yaml schema_print ke
 API := $(filter-out %/telemetry.c,$(wildcard app/slipringd/api/*.c))
 PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic preflight supervise graceful_close reload config/secrets check_nic clock_file interface_lock memory rights segments \
   xdp_note config/keyfile config/compose_sockets config/doors config/user_keys config/users_file \
-  logins refusals live users \
+  logins refusals live users full_table \
   core/resolver core/replication_status worker/receive_health \
   worker/local persistence/status client_tls
 LIBSETTINGS := $(BUILD)/libsettings.a

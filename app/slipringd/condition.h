@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "slipringd/full_table.h"
 
 struct condition {
 	_Atomic uint32_t stalled; /* bit i: worker i does not poll (watchdog.h) */
@@ -18,6 +19,7 @@ struct condition {
 	_Atomic bool stopping;          /* the node was asked to stop */
 	_Atomic uint32_t connections;   /* stopping: TCP connections that it still serves */
 	_Atomic uint32_t busy[WORKER_MAX]; /* share of the last step that worker i spent in rounds with work, of BUSY_ALL (busy.h) */
+	struct full_table full_table;
 };
 
 #endif

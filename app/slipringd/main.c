@@ -252,6 +252,7 @@ step(void *context)
 	struct daemon *d = context;
 
 	preflight_answer(&d->preflight);
+	full_table_step(&d->condition.full_table, node_store(d->node), &node_config(d->node)->store, clock_ms());
 	reload_watch(&d->reload, clock_ms());
 	if (!atomic_load(&d->condition.stopping))
 		report_startup(d);

@@ -18,7 +18,7 @@
 #include "store/queues.h"
 #include "watchdog.h"
 
-enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LINK_STEP_MS = 250 };
+enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LINK_STEP_MS = 250, TRIM_MS = 100 };
 enum { REFILL_BUFFERS = 2 * BURST_MAX }; /* drivers refill a receive queue in batches, or not at all */
 
 static struct timespec asked; /* when the latest signal came that counted; set before the handler is, and by it */
@@ -231,6 +231,17 @@ watch(struct watchdog *watchdog, struct receive_health *receive_health, const st
 		notify_send("WATCHDOG=1");
 }
 
+/* After a flush, giving back all memory of a large node would take longer than the service manager's watchdog waits. */
+static void
+trim_shards(struct store *store)
+{
+	static uint32_t next;
+	const uint64_t until_ms = clock_ms() + TRIM_MS;
+
+	for (uint32_t i = 0; i < store_shard_count(store) && clock_ms() < until_ms; i++)
+		shard_trim(store_shard(store, next++ % store_shard_count(store)));
+}
+
 /* The next signal; negative when none has come until then. */
 static int
 wait_for_signal(const sigset_t *set, uint64_t until_ms)
@@ -272,13 +283,13 @@ supervise_run(const struct supervision *supervision)
 		if (supervision->look)
 			supervision->look(supervision->context);
 		if (node_config(node)->transparent_huge == ARENA_HUGE_NOTHING) /* memory is scarce: trim more often */
-			store_trim(node_store(node));
+			trim_shards(node_store(node));
 		if (clock_ms() >= step_ms) {
 			watch(&watchdog, &receive_health, supervision);
 			find_busy(&busy, node, supervision->condition);
 			tell_duplicates(node, &duplicates);
 			has_lost_queue = has_lost_queue || report_evicted_queue(node);
-			store_trim(node_store(node));
+			trim_shards(node_store(node));
 			node_note_usage(node);
 			if (supervision->step)
 				supervision->step(supervision->context);

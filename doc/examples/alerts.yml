@@ -109,6 +109,16 @@ groups:
           summary: "{{ $labels.instance }} has filled its memory. New items cause evictions."
           runbook: "doc/operate/RUNBOOK.md, row SlipringMemoryFull"
 
+      - alert: SlipringTableFull
+        expr: >-
+          sum without (worker) (increase(slipring_store_evictions_table_full_total[10m])) > 0
+          or sum without (worker) (increase(slipring_store_refused_table_full_total[10m])) > 0
+          or sum without (worker) (slipring_store_tables_full) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has free memory, but a full hash table. See expected_item_size and items_max."
+          runbook: "doc/operate/RUNBOOK.md, row SlipringTableFull"
+
       - alert: SlipringWritesRefused
         expr: >-
           sum without (worker) (rate(slipring_store_refused_memory_total[2m])

@@ -51,7 +51,8 @@ overflows(const struct log_replay *replay, struct error *error)
 		if (!shard_load_overflows(store_shard(replay->store, w)))
 			continue;
 		error_set(error, STATUS_NO_MEMORY, "persistence: the keys that `eviction` protects do not fit into "
-		    "this node; raise `memory` (and `items_max`, if it is set). The data is unchanged");
+		    "this node; raise `memory` (and `items_max`, if it is set), or lower `expected_item_size`. "
+		    "The data is unchanged");
 		return true;
 	}
 	return false;

@@ -278,3 +278,14 @@ evict_has_swept(const struct shard *shard, const struct now *now)
 	return shard->sweep_position == 0 && shard->expiry.missed == 0 && shard->swept.fence == fence_raised(shard->fence) &&
 	    shard->swept.floor == shard_flushed_below(shard, now->wall_ms);
 }
+
+/* An expired item or an abandoned page may go instead of a live key. Those are no loss, and are not counted. */
+bool
+evict_for_table(struct shard *shard, const struct now *now)
+{
+	const uint64_t before = shard->evictions;
+	const bool has_freed = evict(shard, now) > 0;
+
+	figure_add(&shard->evictions_table_full, shard->evictions - before);
+	return has_freed;
+}

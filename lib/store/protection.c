@@ -137,6 +137,21 @@ protection_admits(const struct shard *shard, const struct gain *gain, uint16_t s
 	    !has_full_replica(&shard->protection, slot);
 }
 
+/* A table that could grow is full only for lack of memory. */
+static bool
+lacks_only_table(const struct shard *shard, const struct gain *gain, enum mark mark)
+{
+	return shard->growth.due_at == 0 && gain->keys > keys_below(shard, mark) &&
+	    bytes_of(gain) <= bytes_below(shard, mark);
+}
+
+void
+protection_count_refusal(struct shard *shard, const struct gain *gain)
+{
+	figure_add(&shard->protection.refused, 1);
+	figure_add(&shard->refused_table_full, lacks_only_table(shard, gain, MARK_FULL));
+}
+
 bool
 protection_admits_group(const struct shard *shard, uint32_t stores)
 {
@@ -191,14 +206,22 @@ protection_may_refuse(const struct shard *shard)
 	    atomic_load_explicit(&shard->protection.has_full_slots, memory_order_relaxed);
 }
 
-bool
-protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest)
+static struct gain
+gain_of_item(struct shard *shard, const struct item *item, uint64_t digest)
 {
 	struct gain gain = { 0 };
 	uint32_t position;
 
 	gain_add(&gain, shard, item, 1);
 	gain_add(&gain, shard, staged_find(shard, digest, item_key(item), &position), -1);
+	return gain;
+}
+
+bool
+protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest)
+{
+	const struct gain gain = gain_of_item(shard, item, digest);
+
 	return protection_admits(shard, &gain, shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0);
 }
 
@@ -212,7 +235,8 @@ protection_admits_item(struct shard *shard, const struct now *now, const struct 
 			break;
 		evict_swept(shard, now, SWEEP_STEP);
 	}
-	figure_add(&shard->protection.refused, 1);
+	const struct gain gain = gain_of_item(shard, item, digest);
+	protection_count_refusal(shard, &gain);
 	return false;
 }
 
@@ -291,6 +315,8 @@ protection_publish(struct shard *shard, const struct now *now)
 		fullness = is_beyond(shard, MARK_RESYNC) ? FULLNESS_NO_RESYNC :
 		    is_beyond(shard, MARK_FULL) ? FULLNESS_FULL : FULLNESS_NEARLY;
 	atomic_store_explicit(&protection->fullness, (uint8_t)fullness, memory_order_relaxed);
+	atomic_store_explicit(&protection->fills_table, fullness != FULLNESS_NONE &&
+	    lacks_only_table(shard, &(struct gain){ 0 }, MARK_NEARLY), memory_order_relaxed);
 	atomic_store_explicit(&protection->room[0], copy_room(shard, MARK_CHANGES), memory_order_relaxed);
 	atomic_store_explicit(&protection->room[1], copy_room(shard, MARK_RESYNC), memory_order_relaxed);
 	atomic_store_explicit(&protection->keys_room, keys_room(shard), memory_order_relaxed);

@@ -36,6 +36,7 @@ struct protection {
 	_Atomic int64_t room[2];       /* for changes, and for pages of a resync */
 	_Atomic int64_t keys_room;     /* for the items of one group */
 	_Atomic uint8_t fullness;
+	_Atomic bool fills_table;      /* the table causes that fullness, and not memory */
 	/* from it */
 	_Atomic bool has_full_slots;
 	struct slot_set full_slots;    /* atomic words */
@@ -51,6 +52,8 @@ struct gain {
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
 void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
+/* Counts writes that were not admitted, and whether only the table lacked room for them. */
+void protection_count_refusal(struct shard *shard, const struct gain *gain);
 /* Whether they fit into the first quarter of the reserve. */
 bool protection_lends(const struct shard *shard, const struct gain *gain);
 /* Whether a replica like this shard would take a group that stores so many items. */

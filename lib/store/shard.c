@@ -218,7 +218,7 @@ shard_make_places(struct shard *shard, const struct now *now, uint32_t keys)
 	if (keymap_room(shard->map) >= keys)
 		return true;
 	for (uint32_t done = 0; done < SHARD_EVICT_MAX && shard->items + keys > shard->items_limit; done++)
-		figure_add(&shard->evictions_table_full, evict(shard, now) > 0);
+		evict_for_table(shard, now);
 	keymap_tick(shard->map, SHARD_EVICT_MAX);
 	return false;
 }
@@ -497,12 +497,8 @@ make_place(struct shard *shard, const struct now *now)
 {
 	if (shard->growth.due_at != 0 || shard->growth.stage != GROWTH_IDLE)
 		growth_on_insert(shard, now);
-	if (shard->items >= shard->items_limit) {
-		if (evict(shard, now))
-			figure_add(&shard->evictions_table_full, 1);
-		else if (shard->eviction != EVICTION_ALL)
-			growth_force(shard, now);
-	}
+	if (shard->items >= shard->items_limit && !evict_for_table(shard, now) && shard->eviction != EVICTION_ALL)
+		growth_force(shard, now);
 	if (s3fifo_sweep_due(&shard->queue))
 		evict_sweep_queue(shard);
 }

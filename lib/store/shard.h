@@ -135,7 +135,7 @@ struct shard {
 	/* figures: owner writes, anyone reads (relaxed) */
 	uint64_t last_clock __attribute__((aligned(64)));
 	uint64_t items, item_bytes, map_bytes, table_bytes, retired_count;
-	uint64_t evictions, evictions_table_full, expired_reclaimed, total_items;
+	uint64_t evictions, evictions_table_full, refused_table_full, expired_reclaimed, total_items;
 	uint64_t refused_memory, refused_retired;
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
 	struct protection protection;
@@ -186,6 +186,8 @@ struct item *shard_take_name(struct shard *shard, struct view key);
 
 /* Evicts one item: first an expired one, or a page that is of no use. Returns the work done, in ordinary evictions; 0 if none may go. */
 uint32_t evict(struct shard *shard, const struct now *now);
+/* The same, because the table is full. Returns false if nothing could go. */
+bool evict_for_table(struct shard *shard, const struct now *now);
 /* Evicts the item at a position. */
 void evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest);
 /* Whether evict() has anything to take. */

@@ -146,6 +146,8 @@ shard_stats(const struct shard *shard, struct shard_stats *stats)
 		.refused_memory = figure_read(&shard->refused_memory),
 		.protected_bytes = figure_read(&shard->protection.bytes),
 		.refused_full = figure_read(&shard->protection.refused),
+		.refused_table_full = figure_read(&shard->refused_table_full),
+		.tables_full = shard->protection.fills_table,
 		.refused_retired = figure_read(&shard->refused_retired),
 	};
 }

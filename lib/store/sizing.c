@@ -1,5 +1,6 @@
 #include "store/sizing.h"
 
+#include "base/check.h"
 #include "base/table_size.h"
 #include "store/arena.h"
 #include "store/keymap.h"
@@ -83,6 +84,32 @@ size_rte_hash(const struct store_config *config)
 		.bytes = table_bytes_of(all) };
 }
 
+bool
+store_has_page_room(const struct store_config *config)
+{
+	return config->table && config->items_max == 0 && config->page_size > 0 &&
+	    config->expected_item_size > config->page_size / 2;
+}
+
+/*
+ * Each page of a collection has an entry, and a split leaves pages half full. The room for them is not charged to the
+ * budget: a cache of large strings would lose an eighth, and the full log of an earlier release would not load.
+ */
+static struct sizing
+size_rte_hash_for_pages(const struct store_config *config)
+{
+	const struct sizing for_keys = size_rte_hash(config);
+	struct store_config of_pages = *config;
+	struct sizing size;
+
+	of_pages.expected_item_size = config->page_size / 2;
+	size = size_rte_hash(&of_pages);
+	CHECK(size.bytes >= for_keys.bytes);
+	size.page_room_bytes = size.bytes - for_keys.bytes;
+	size.bytes = for_keys.bytes;
+	return size;
+}
+
 static struct sizing
 size_compact(uint32_t buckets)
 {
@@ -129,7 +156,7 @@ struct sizing
 sizing_of(const struct store_config *config)
 {
 	if (config->table)
-		return size_rte_hash(config);
+		return store_has_page_room(config) ? size_rte_hash_for_pages(config) : size_rte_hash(config);
 	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
 	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
 		return size_growing(config->memory_bytes / sizing_writers(config));
@@ -156,5 +183,5 @@ store_table_bytes(const struct store_config *config)
 {
 	struct sizing size = sizing_of(config);
 
-	return size.buckets_max > 0 ? 0 : sizing_writers(config) * size.bytes;
+	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.page_room_bytes);
 }

@@ -23,7 +23,8 @@ struct sizing {
 	uint32_t positions_max;   /* of the largest level */
 	uint32_t positions_total; /* of all levels together */
 	uint32_t items_limit;     /* at the start */
-	uint64_t bytes;           /* at the start */
+	uint64_t bytes;           /* at the start, within the budget */
+	uint64_t page_room_bytes; /* beyond the budget: what an rte_hash is larger for the pages of collections */
 };
 
 /* How many shards share the budget. */

@@ -554,10 +554,9 @@ store_resize(struct store *store, uint64_t memory_bytes)
 }
 
 void
-store_trim(struct store *store)
+shard_trim(struct shard *shard)
 {
-	for (uint32_t i = 0; i < store->shard_count; i++)
-		arena_trim(store->shards[i].arena);
+	arena_trim(shard->arena);
 }
 
 struct store_keys

@@ -37,6 +37,7 @@ struct store_config {
 	uint64_t memory_bytes;       /* budget of all shards together */
 	uint64_t items_max;          /* all shards; 0: from memory and expected_item_size */
 	uint32_t expected_item_size; /* bytes of key + value, for sizing tables */
+	uint32_t page_size;          /* of collections, which an rte_hash without items_max has room for; 0: none */
 	bool grows;                  /* a compact table without items_max starts small and grows (growth.h) */
 	bool grows_on_huge_pages;    /* transparent ones */
 	bool saves_cpu;              /* a few retired items may wait some milliseconds for others (retire_tick) */
@@ -81,6 +82,8 @@ struct group_progress *store_progress(struct store *store);
 
 /* Bytes of DPDK memory that store_create needs for its tables, to size EAL's with. */
 uint64_t store_table_bytes(const struct store_config *config);
+/* Whether the pages of collections make the tables larger than expected_item_size does. */
+bool store_has_page_room(const struct store_config *config);
 
 /* Keyed digest of a key (SipHash-1-3 under the secret). Any thread. */
 uint64_t store_digest(const struct store *store, struct view key);
@@ -436,7 +439,7 @@ bool store_resize(struct store *store, uint64_t memory_bytes);
  * it, inside the budget; the process only looks larger. Any thread that may wait for
  * some milliseconds, never a worker: the main thread calls it at every step of its watchdog.
  */
-void store_trim(struct store *store);
+void shard_trim(struct shard *shard);
 
 /* Any thread; figures are relaxed snapshots. Sizes in bytes; figure.def tells what each is. */
 struct shard_stats {

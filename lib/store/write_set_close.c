@@ -128,7 +128,8 @@ require_admission(struct write_set *set, const struct now *now)
 	else if (shard->growth.due_at == 0 && gain->keys > 0 &&
 	    (int64_t)shard->items + gain->keys - evictable > shard->items_limit)
 		write_set_fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */
-	figure_add(&shard->protection.refused, set->usage.state == WRITE_SET_FULL);
+	if (set->usage.state == WRITE_SET_FULL)
+		protection_count_refusal(shard, gain);
 }
 
 enum write_set_state
@@ -144,6 +145,8 @@ write_set_prepare(struct write_set *set, const struct now *now)
 			require_entries(set, now);
 		if (set->shard->eviction != EVICTION_ALL)
 			require_admission(set, now);
+		figure_add(&set->shard->refused_table_full,
+		    set->usage.state == WRITE_SET_TOO_LARGE && set->usage.bound == WRITE_BOUND_TABLE);
 		set->version = shard_fresh_version(set->shard, now);
 	}
 	/* After the version is taken, so that a later flush hides what was computed from flushed items. */

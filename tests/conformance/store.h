@@ -628,7 +628,7 @@ memory_returns_to_its_baseline_after_everything_is_deleted(void **state)
 			shard_remove(shard, item, digest);
 		}
 		settle(store, now);
-		store_trim(store);
+		shard_trim(store_shard(store, 0));
 		shard_stats(shard, &after);
 		assert_int_equal(after.items, 0);
 		assert_int_equal(after.item_bytes, 0);

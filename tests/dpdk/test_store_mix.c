@@ -131,7 +131,7 @@ trim(struct run *run)
 	struct shard_stats stats;
 	uint64_t before = resident(), after;
 
-	store_trim(run->store);
+	shard_trim(store_shard(run->store, 0));
 	after = resident();
 	shard_stats(store_shard(run->store, 0), &stats);
 	print_message("%-14s  resident %.1f MiB, after trimming %.1f\n", "", before / 1048576.0, after / 1048576.0);

@@ -161,6 +161,23 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{alertname="SlipringMemoryFull", instance="bad"}', value: 1}]
 
+  - name: a table is full
+    interval: 30s
+    input_series:
+      - {series: 'slipring_store_evictions_table_full_total{instance="evicts", worker="0"}', values: 0 0 1x30}
+      - {series: 'slipring_store_evictions_table_full_total{instance="earlier", worker="0"}', values: 7x32}
+      - {series: 'slipring_store_refused_table_full_total{instance="refuses", worker="0"}', values: 0 0 1x30}
+      - {series: 'slipring_store_tables_full{instance="replica", worker="0"}', values: 0 0 1x4 0x25}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30s, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="SlipringTableFull", instance="evicts"}', value: 1}
+          - {labels: '{alertname="SlipringTableFull", instance="refuses"}', value: 1}
+          - {labels: '{alertname="SlipringTableFull", instance="replica"}', value: 1}
+      - {expr: *firing, eval_time: 15m, exp_samples: []}
+
   - name: writes are refused for lack of memory
     interval: 30s
     input_series:

@@ -10,6 +10,12 @@ from nodes import ROOT, ip
 ADDRESS = "10.8.0.1"
 
 
+@pytest.fixture(autouse=True)
+def loopback(netns):
+    """A namespace without any address lets a socket bind every address."""
+    ip("-n", netns, "link", "set", "lo", "up")
+
+
 @pytest.mark.parametrize("option", [f"--bind={ADDRESS}", f"--control.listen={ADDRESS}:7480", None])
 def test_a_node_starts_when_the_network_comes(start, netns, tmp_path, option):
     tokens = tmp_path / "tokens"
@@ -18,7 +24,8 @@ def test_a_node_starts_when_the_network_comes(start, netns, tmp_path, option):
     ip("-n", netns, "link", "set", "e0", "up" if option else "down")
     node = start("--interfaces=e0", "--sockets.insecure", "--control.insecure", f"--control.tokens-file={tokens}",
                  *filter(None, [option]), NOTIFY_SOCKET=str(tmp_path / "notify"))
-    assert any(f"to bring up {ADDRESS if option else 'interface e0'}" in line for line in node.process.stderr)
+    first = next(line for line in node.process.stderr if re.search("waiting|ready|ERROR", line))
+    assert f"to bring up {ADDRESS if option else 'interface e0'}" in first
     ip("-n", netns, "addr", "add", f"{ADDRESS}/24", "dev", "e1")
     ip("-n", netns, "link", "set", "e0", "up")
     assert node.ready().stop() == 0

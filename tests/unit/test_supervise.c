@@ -9,11 +9,12 @@
 
 static int steps, reloads;
 
-/* Each step of the watchdog ends with it. */
+/* A step of the watchdog that has no time left trims one shard. */
 void
-store_trim(struct store *store)
+shard_trim(struct shard *shard)
 {
-	(void)store;
+	(void)shard;
+	usleep(110000);
 	steps++;
 }
 

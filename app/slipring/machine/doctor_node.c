@@ -266,7 +266,8 @@ static void
 add_settings(const json_t *settings, struct arguments *arguments, struct doctor_node *node)
 {
 	static const char wanted[] = " node_id run_dir interfaces profile ipv4 workers worker_cpus control_cpu "
-				     "float_lcores idle memory table items_max expected_item_size huge_pages ";
+				     "float_lcores idle memory table items_max expected_item_size huge_pages "
+				     "resp.enabled resp.page_size ";
 	const json_t *setting;
 	size_t i;
 

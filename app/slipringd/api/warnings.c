@@ -102,14 +102,22 @@ warn_of_default_user(const struct acl *acl, json_t *warnings)
 }
 
 static void
-warn_of_fullness(struct store *store, json_t *warnings)
+warn_of_fullness(const struct api_config *config, json_t *warnings)
 {
+	struct store *store = node_store(config->node);
+	char text[FULL_TABLE_TEXT_SIZE];
+	struct shard_stats stats;
+
+	if (full_table_describe(&config->condition->full_table, &node_config(config->node)->store, text))
+		json_array_append_new(warnings, json_string(text));
+	store_stats(store, &stats);
+	const char *remedy = stats.tables_full > 0 ? "enlarge its hash table" : "raise its memory setting";
 	if (store_fullness(store) == FULLNESS_NO_RESYNC)
-		json_array_append_new(warnings, json_string("Protected keys fill this node, so it cannot hold all its "
-		    "replicas, and writes that add data are refused. Delete keys, or raise its memory setting."));
+		json_array_append_new(warnings, json_sprintf("Protected keys fill this node, so it cannot hold all its "
+		    "replicas, and writes that add data are refused. Delete keys, or %s.", remedy));
 	else if (store_fullness(store) != FULLNESS_NONE)
-		json_array_append_new(warnings, json_string("Protected keys fill this node, or nearly so. It refuses "
-		    "writes that add data then. Delete keys, or raise its memory setting."));
+		json_array_append_new(warnings, json_sprintf("Protected keys fill this node, or nearly so. It refuses "
+		    "writes that add data then. Delete keys, or %s.", remedy));
 }
 
 static void
@@ -178,7 +186,7 @@ api_warnings(const struct api_view *view)
 	else if (persistence && persistence->checkpoint_failed)
 		json_array_append_new(warnings, json_string("The last snapshot or checkpoint has failed. "
 		    "Free disk space or repair the disk, and run SAVE."));
-	warn_of_fullness(store, warnings);
+	warn_of_fullness(view->config, warnings);
 	warn_of_refused_resyncs(view, warnings);
 	warn_of_tls(view, warnings);
 	warn_of_doors(view->config->config, warnings);

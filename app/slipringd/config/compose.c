@@ -128,6 +128,14 @@ has_one_writer(const struct config *config)
 	    config->resp_cluster != RESP_REDIRECT && fits_one_shard(config);
 }
 
+/* A table that grows has room for the pages of collections without reserving it. */
+static void
+replace_rte_hash(struct store_config *store)
+{
+	store->grows = store_has_page_room(store);
+	store->table = NULL;
+}
+
 static void
 fill_store(const struct config *config, struct store_config *store)
 {
@@ -138,11 +146,12 @@ fill_store(const struct config *config, struct store_config *store)
 	store->eviction = (enum eviction_policy)config->eviction;
 	store->items_max = config->items_max;
 	store->expected_item_size = config->expected_item_size;
+	store->page_size = config->resp_enabled ? config->resp_page_size : 0;
 	store->grows = config->table == TABLE_COMPACT || (config->table == TABLE_AUTO && !config_has_card(config));
 	store->table = store->grows ? NULL : &keymap_rte_hash;
-	if (config->table == TABLE_AUTO && (store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART ||
-	    store_table_bytes(store) > TABLES_BYTES_MAX))
-		store->table = NULL;
+	if (config->table == TABLE_AUTO && store->table && (store_table_bytes(store) > TABLES_BYTES_MAX ||
+	    store_table_bytes(store) > config->memory / RTE_HASH_BUDGET_PART))
+		replace_rte_hash(store);
 }
 
 void
@@ -161,26 +170,35 @@ compose_check_tables(const struct config *config, struct problems *problems)
 		    "that; for more keys set writers: all", ONE_WRITER_ITEMS_MAX / 1000000);
 }
 
+static bool
+has_huge_pages(const struct config *config, const struct memory_supply *supply, uint32_t memory_mb)
+{
+	return config->huge_pages != HUGE_PAGES_NO && memory_page_kb(supply, (uint64_t)memory_mb << 20) != 0;
+}
+
 /*
- * With table: auto, falls back to a compact table of fixed size if the free huge pages are enough only for that.
- * Machines that were set up for earlier releases have reserved only that number of pages.
+ * Falls back to a smaller table if the free huge pages are enough only for that. Machines that were set up for earlier
+ * releases have reserved only that number of pages.
  */
 static void
 fit_table(const struct config *config, const struct memory_supply *supply, struct store_config *store,
     struct io_config *io)
 {
-	struct store_config compact = *store;
-	uint32_t compact_mb;
+	struct store_config smaller = *store;
+	uint32_t smaller_mb;
 
-	if (config->table != TABLE_AUTO || config->huge_pages == HUGE_PAGES_NO ||
-	    memory_page_kb(supply, (uint64_t)io->memory_mb << 20) != 0)
+	if (!store->table || has_huge_pages(config, supply, io->memory_mb))
 		return;
-	compact.table = NULL;
-	compact_mb = io_memory_mb(io, store_table_bytes(&compact));
-	if (memory_page_kb(supply, (uint64_t)compact_mb << 20) == 0)
+	if (config->table == TABLE_AUTO)
+		replace_rte_hash(&smaller);
+	else
+		smaller.page_size = 0;
+	smaller_mb = io_memory_mb(io, store_table_bytes(&smaller));
+	/* In small pages, rte_hash's room for collections would come on top of `memory`. A growing table avoids that. */
+	if (!has_huge_pages(config, supply, smaller_mb) && !smaller.grows)
 		return;
-	*store = compact;
-	io->memory_mb = compact_mb;
+	*store = smaller;
+	io->memory_mb = smaller_mb;
 }
 
 /* Chooses the table, and then the kind of pages. `replaced` is a running node that this one will replace, or 0. */
@@ -453,7 +471,8 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	choose_memory(config, 0, &node->store, &node->io, &problems);
 	volume_warn(config, node->store.memory_bytes, &problems);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
-		log_info("using the compact table: rte_hash needs more huge pages, or over a third of `memory`");
+		log_info("using the compact table: rte_hash needs more huge pages, over a third of `memory` or "
+		    "over 56 GiB");
 	if (preflight_verdict(&problems, error) != STATUS_OK)
 		return error->status;
 	if (!node->io.no_huge || (config->huge_pages == HUGE_PAGES_NO && config_has_card(config)))
