@@ -1,4 +1,5 @@
 /* slipring bench: three measurements and their table, or a pcap of request frames. */
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -62,6 +63,10 @@ json_row(const char *name, const struct load_result *result)
 static bool
 report(struct cli *cli, json_t *rows, const char *name, const struct load_result *result)
 {
+	if (interrupted()) {
+		json_decref(rows);
+		return false;
+	}
 	if (rows)
 		json_array_append_new(rows, json_row(name, result));
 	else
@@ -110,6 +115,22 @@ measure(struct cli *cli, struct load *load)
 	return rows ? json_print(rows) : EXIT_OK;
 }
 
+static int
+measure_and_delete(struct cli *cli, struct load *load)
+{
+	struct load_result *result = cli_alloc(cli, sizeof *result);
+	int code;
+
+	interrupt_catch();
+	signal(SIGPIPE, SIG_IGN); /* as in `slipring bench | head -2` */
+	code = measure(cli, load);
+	load_delete(load, result);
+	if (result->failure != SLIPRING_OK)
+		fprintf(stderr, "slipring: keys that begin with bench: are left, because deleting them failed: %s\n",
+		    slipring_status_text(result->failure));
+	return interrupted() ? EXIT_INTERRUPTED : code != EXIT_OK ? code : exit_code_of(result->failure);
+}
+
 int
 command_bench(struct cli *cli, int argc, char **argv)
 {
@@ -129,5 +150,5 @@ command_bench(struct cli *cli, int argc, char **argv)
 	value = cli_alloc(cli, load.value_len + 1);
 	memset(value, 'v', load.value_len);
 	load.value = value;
-	return cli->pcap ? pcap_write(cli, &load) : measure(cli, &load);
+	return cli->pcap ? pcap_write(cli, &load) : measure_and_delete(cli, &load);
 }

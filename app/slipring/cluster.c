@@ -179,6 +179,9 @@ print_status(const json_t *status)
 	size_t index;
 
 	printf("node               %s\n", text_of(status, "node_id"));
+	json_array_foreach(json_object_get(status, "unready"), index, warning)
+		if (json_is_string(warning))
+			printf("NOT READY          %s\n", json_string_value(warning));
 	if (json_object_get(status, "version")) /* releases 0.1 do not report it */
 		printf("version            %s (%s)\n", text_of(status, "version"), text_of(status, "commit"));
 	printf("nodes              %lld\nepoch              %lld\nreplication factor %lld\n"
@@ -279,6 +282,15 @@ print_bar(double share, double largest)
 		fputs(i >= filled ? " " : blocks ? "\u2588" : "#", stdout);
 }
 
+/* The topology says whether slots are coming or going, but only the failure detector knows whether a member runs. */
+static const char *
+state_in_ring(const json_t *member)
+{
+	const char *seen = json_text(member, "member_status"), *placed = text_of(member, "status");
+
+	return !*seen || strcmp(seen, "Alive") == 0 || strcmp(placed, "Left") == 0 ? placed : seen;
+}
+
 static void
 print_ring(const json_t *ring)
 {
@@ -302,7 +314,7 @@ print_ring(const json_t *ring)
 	printf("%-16s %-10s %6s  %-*s %7s %11s %11s\n", "NODE", "STATUS", "WEIGHT", BAR_WIDTH, "KEYS OWNED FIRST", "SHARE",
 	    "FIRST SLOTS", "ALL SLOTS");
 	for (index = 0; index < count; index++) {
-		printf("%-16s %-10s %6lld  ", text_of(members[index], "node_id"), text_of(members[index], "status"),
+		printf("%-16s %-10s %6lld  ", text_of(members[index], "node_id"), state_in_ring(members[index]),
 		    number_of(members[index], "weight"));
 		print_bar(real_of(members[index], "share"), largest);
 		printf(" %5.1f %% %11lld %11lld%s\n", 100 * real_of(members[index], "share"),

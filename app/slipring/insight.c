@@ -89,6 +89,14 @@ print_key(const json_t *entry)
 
 /* --- answers ---------------------------------------------------------------------------------- */
 
+const char *
+absence_text(const char *status)
+{
+	return strcmp(status, "older_release") == 0 ? "it runs an older release" :
+	    strcmp(status, "owner_dead") == 0 ? "it is down" :
+	    strcmp(status, "malformed") == 0 ? "its answer cannot be read" : "it is busy, or has not answered in time";
+}
+
 /* Returns EXIT_NO if a node is missing from the answer. */
 static int
 report_absent(const struct cli *cli, const json_t *answer)
@@ -97,16 +105,10 @@ report_absent(const struct cli *cli, const json_t *answer)
 	size_t index;
 
 	fflush(stdout);
-	json_array_foreach(absent, index, node) {
-		const char *status = json_text(node, "status");
-
+	json_array_foreach(absent, index, node)
 		if (!cli->json)
 			fprintf(stderr, "slipring: %s is missing here: %s\n", json_text(node, "node_id"),
-			    strcmp(status, "older_release") == 0 ? "it runs an older release" :
-			    strcmp(status, "owner_dead") == 0 ? "it is down" :
-			    strcmp(status, "malformed") == 0 ? "its answer cannot be read" :
-			    "it is busy, or has not answered in time");
-	}
+			    absence_text(json_text(node, "status")));
 	return json_array_size(absent) == 0 ? EXIT_OK : EXIT_NO;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cli.h"
 #include "clock.h"
 
 /* One operation in flight. */
@@ -67,12 +68,13 @@ run_init(struct run *run, struct load *load, struct load_result *result, uint32_
 
 /* Submits key number `i`; false when the library's window is full. */
 static bool
-shoot(struct run *run, uint32_t i, bool read, uint64_t start_ns)
+shoot(struct run *run, uint32_t i, enum slipring_op op, uint64_t start_ns)
 {
 	struct shot *shot = run->free;
 	char key[LOAD_KEY_SIZE];
-	struct slipring_request request = { .op = read ? SLIPRING_OP_GET : SLIPRING_OP_SET, .key = key,
-		.value = run->load->value, .value_len = read ? 0 : run->load->value_len, .done = shot_done, .context = shot };
+	struct slipring_request request = { .op = op, .key = key,
+		.value = run->load->value, .value_len = op == SLIPRING_OP_SET ? run->load->value_len : 0,
+		.done = shot_done, .context = shot };
 	enum slipring_status status;
 
 	if (!shot)
@@ -94,6 +96,12 @@ load_draw_read(struct load *load)
 	return prng_below(&load->prng, 100) < load->reads;
 }
 
+static enum slipring_op
+draw_op(struct load *load)
+{
+	return load_draw_read(load) ? SLIPRING_OP_GET : SLIPRING_OP_SET;
+}
+
 uint32_t
 load_draw_key(struct load *load)
 {
@@ -110,18 +118,32 @@ run_end(struct run *run, uint64_t start_ns)
 	free(run->shots);
 }
 
-void
-load_fill(struct load *load, struct load_result *result)
+/* A signal ends the storing, but not the deleting. */
+static void
+shoot_each_key(struct load *load, enum slipring_op op, uint32_t count, struct load_result *result)
 {
 	uint64_t start_ns = clock_ns();
 	struct run run;
 
 	if (!run_init(&run, load, result, load->batch))
 		return;
-	for (uint32_t i = 0; i < load->keys && result->failures == 0; i++)
-		while (!shoot(&run, i, false, clock_ns()))
+	for (uint32_t i = 0; i < count && result->failures == 0 && !(op == SLIPRING_OP_SET && interrupted()); i++)
+		while (!shoot(&run, i, op, clock_ns()))
 			slipring_poll(load->cache, 10000);
 	run_end(&run, start_ns);
+}
+
+void
+load_fill(struct load *load, struct load_result *result)
+{
+	shoot_each_key(load, SLIPRING_OP_SET, load->keys, result);
+	load->stored = result->failures < result->operations ? (uint32_t)result->operations : 0;
+}
+
+void
+load_delete(struct load *load, struct load_result *result)
+{
+	shoot_each_key(load, SLIPRING_OP_DELETE, load->stored, result);
 }
 
 void
@@ -131,7 +153,7 @@ load_serial(struct load *load, struct load_result *result)
 
 	*result = (struct load_result){ .failure = SLIPRING_OK };
 	histogram_init(&result->latency);
-	while (now_ns - start_ns < load->duration_ns) {
+	while (now_ns - start_ns < load->duration_ns && !interrupted()) {
 		uint64_t before_ns = now_ns;
 		enum slipring_status status;
 		char key[LOAD_KEY_SIZE];
@@ -155,8 +177,8 @@ load_closed(struct load *load, struct load_result *result)
 
 	if (!run_init(&run, load, result, load->batch))
 		return;
-	while (now_ns - start_ns < load->duration_ns) {
-		while (run.free && shoot(&run, load_draw_key(load), load_draw_read(load), now_ns))
+	while (now_ns - start_ns < load->duration_ns && !interrupted()) {
+		while (run.free && shoot(&run, load_draw_key(load), draw_op(load), now_ns))
 			;
 		slipring_poll(load->cache, 10000);
 		now_ns = clock_ns();
@@ -181,9 +203,9 @@ load_open(struct load *load, double rate, struct load_result *result)
 
 	if (!run_init(&run, load, result, OPEN_IN_FLIGHT))
 		return;
-	while (next_ns - start_ns < load->duration_ns) {
+	while (next_ns - start_ns < load->duration_ns && !interrupted()) {
 		/* What is due but finds the window full stays due, and its latency grows. */
-		while (next_ns <= now_ns && shoot(&run, load_draw_key(load), load_draw_read(load), next_ns)) {
+		while (next_ns <= now_ns && shoot(&run, load_draw_key(load), draw_op(load), next_ns)) {
 			result->late += now_ns - next_ns > LATE_NS;
 			next_ns += draw_gap_ns(load, rate);
 		}

@@ -18,6 +18,7 @@ struct load {
 	struct slipring *cache;
 	struct prng prng;
 	uint32_t keys, value_len, batch;
+	uint32_t stored;          /* keys below this number may exist */
 	uint32_t reads;           /* percent */
 	struct zipf zipf;         /* of the keys drawn; n 0: uniformly */
 	uint64_t duration_ns;
@@ -42,6 +43,8 @@ uint32_t load_draw_key(struct load *load);
 
 /* Stores every key once. */
 void load_fill(struct load *load, struct load_result *result);
+/* Deletes the keys that load_fill() has stored. */
+void load_delete(struct load *load, struct load_result *result);
 /* One synchronous operation after the other. */
 void load_serial(struct load *load, struct load_result *result);
 /* load->batch operations in flight. */

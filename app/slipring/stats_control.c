@@ -123,6 +123,41 @@ stats_control_sockets(struct cli *cli, enum slipring_status *status)
 	return fetch(cli, "/sockets", status);
 }
 
+/* Why a node's figures are missing or incomplete, or NULL. */
+static const char *
+find_absence(const json_t *answer, const json_t *node)
+{
+	const json_t *absent;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "absent"), i, absent)
+		if (strcmp(json_text(absent, "node_id"), json_text(node, "node_id")) == 0)
+			return absence_text(json_text(absent, "status"));
+	return json_object_get(node, "stats") ? NULL : "no answer";
+}
+
+json_t *
+stats_control_nodes(struct cli *cli)
+{
+	enum slipring_status status;
+	json_t *answer = fetch(cli, "/cluster/stats", &status), *nodes = json_object_get(answer, "nodes"), *node;
+	size_t i;
+
+	json_array_foreach(nodes, i, node) {
+		const char *absence = find_absence(answer, node);
+
+		json_set_text(node, "node", "%s", json_text(node, "node_id"));
+		json_object_set(node, "taken_ns", json_object_get(json_object_get(node, "stats"), "clock_ns"));
+		if (absence) {
+			json_set_text(node, "error", "%s", absence);
+			json_object_del(node, "stats");
+		}
+	}
+	nodes = json_array_size(nodes) > 1 ? json_incref(nodes) : NULL;
+	json_decref(answer);
+	return nodes;
+}
+
 /* Any route that responds immediately works as a ping. */
 enum slipring_status
 stats_control_ping(struct cli *cli)

@@ -161,9 +161,10 @@ ask_for_host(const struct cli *cli)
 /*
  * Nodes of this machine have no host names, and may have shifted ports. So the node's control socket is asked for its
  * address. If that fails, nothing changes, and the caller reports the name. False: the node's native port is closed.
+ * If only a card has that port, *on_card becomes its address.
  */
 static bool
-find_local_node(struct cli *cli)
+find_local_node(struct cli *cli, const char **on_card)
 {
 	char *path = cli_alloc(cli, PATH_MAX);
 	const char *address;
@@ -175,6 +176,7 @@ find_local_node(struct cli *cli)
 	cli->control_at = path;
 	sockets = ask_quietly(cli, "/sockets");
 	address = service_address(cli, sockets, "native", true);
+	*on_card = address ? NULL : service_address(cli, sockets, "native", false);
 	is_closed = !cli->host && json_is_array(sockets) && !has_native_port(sockets);
 	json_decref(sockets);
 	if (address)
@@ -188,6 +190,14 @@ find_local_node(struct cli *cli)
 	return !is_closed;
 }
 
+static int
+explain_card(const struct cli *cli, const char *address)
+{
+	return cli_fail(cli, EXIT_USAGE, "the node runs, but %s needs its native port, which is only on its network card, "
+	    "at %s. Set sockets.bind: [127.0.0.1] and restart the node, or pass -H %s if the network leads from here to "
+	    "that card", cli->command->name, address, address);
+}
+
 /*
  * A command that uses both ways must reach the same cluster by both. So unless a host is named, the control socket is
  * asked for it, and no host is guessed for a control plane that was named.
@@ -195,17 +205,19 @@ find_local_node(struct cli *cli)
 static int
 find_host_of_control(struct cli *cli)
 {
-	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL");
+	const char *host = getenv("SLIPRING_HOST"), *where = getenv("SLIPRING_CONTROL"), *on_card = NULL;
 
 	if (cli->host || (host && host[0]))
 		return EXIT_OK;
 	if (!cli->control_at && where && where[0])
 		cli->control_at = where;
 	where = cli->control_at;
-	if (!find_local_node(cli))
+	if (!find_local_node(cli, &on_card))
 		return EXIT_UNREACHABLE;
 	if (!where || cli->host)
 		return EXIT_OK;
+	if (on_card)
+		return explain_card(cli, on_card);
 	return cli_fail(cli, EXIT_USAGE, "%s does not say where its node is; name the node with -H HOST, too", where);
 }
 
@@ -223,12 +235,15 @@ int
 target_find_host(struct cli *cli)
 {
 	const int code = asks_control_first(cli) ? find_host_of_control(cli) : EXIT_OK;
+	const char *on_card = NULL;
 
 	if (code != EXIT_OK)
 		return code;
 	find_host(cli);
-	if (!find_local_node(cli))
+	if (!find_local_node(cli, &on_card))
 		return EXIT_UNREACHABLE;
+	if (on_card)
+		return explain_card(cli, on_card);
 	return cli->host ? EXIT_OK : ask_for_host(cli);
 }
 

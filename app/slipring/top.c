@@ -145,7 +145,7 @@ watch(struct cli *cli, struct top_nodes *nodes, const struct screen *screen)
 			now = look_take(cli, nodes);
 			status = now.status;
 			next_ms = clock_ns() / NS_PER_MS + interval_ms;
-			fresh = nodes ? top_cluster_figures(&before, &now) : top_figures(&before, &now);
+			fresh = top_cluster_figures(&before, &now);
 			if (fresh) {
 				json_decref(figures);
 				figures = fresh;

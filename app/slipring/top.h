@@ -10,7 +10,7 @@
 struct look {
 	json_t *node;    /* object; NULL: no answer, and `why` says why */
 	json_t *workers; /* array of objects */
-	json_t *nodes;   /* of a cluster, instead of both: as top_nodes_look() has them */
+	json_t *nodes;   /* of a cluster, as top_nodes_look() has them; only a control plane gives all three */
 	uint64_t taken_ns;
 	uint64_t rtt_us; /* of a ping; 0: it was not answered */
 	enum slipring_status status;
@@ -25,7 +25,7 @@ void look_free(struct look *look);
 
 /* What happened from one look to the next, as --json prints it. NULL without two answers. */
 json_t *top_figures(const struct look *before, const struct look *now);
-/* The same of several nodes: their sum, and each one's in `nodes`. */
+/* The same of several nodes: their sum, and each one's in `nodes`. For one node, top_figures(). */
 json_t *top_cluster_figures(const struct look *before, const struct look *now);
 
 /* Draws figures as text for people, each line at most `columns` wide, at most `rows` lines; 0: any number. */

@@ -101,7 +101,7 @@ busiest(const json_t *workers)
 static void
 draw_one(FILE *to, const json_t *one)
 {
-	char hits[16], memory[16];
+	char hits[16], memory[16], ping[24] = "-";
 
 	fprintf(to, "%-22s %-10s ", json_string_value(json_object_get(one, "node")),
 	    json_string_value(json_object_get(one, "status")));
@@ -109,9 +109,11 @@ draw_one(FILE *to, const json_t *one)
 		fprintf(to, "%s\n", json_string_value(json_object_get(one, "error")));
 		return;
 	}
-	fprintf(to, "%7zu %6.1f%% %10.0f %7s %6.0fus %10.0f %7s %8.0f\n", json_array_size(json_object_get(one, "workers")),
+	if (json_object_get(one, "rtt_us"))
+		snprintf(ping, sizeof ping, "%.0fus", real(one, "rtt_us"));
+	fprintf(to, "%7zu %6.1f%% %10.0f %7s %8s %10.0f %7s %8.0f\n", json_array_size(json_object_get(one, "workers")),
 	    100 * busiest(json_object_get(one, "workers")), real(one, "operations_per_second"), percent(one, "hit_ratio", hits),
-	    real(one, "rtt_us"), real(one, "items"), percent(one, "memory_ratio", memory), real(one, "drops_per_second"));
+	    ping, real(one, "items"), percent(one, "memory_ratio", memory), real(one, "drops_per_second"));
 }
 
 /* Every worker of every node: after the nodes, as far as there is room. */
@@ -147,6 +149,7 @@ draw_cluster(FILE *to, const char *where, const json_t *figures)
 	json_array_foreach(nodes, index, one)
 		draw_one(to, one);
 	draw_all_workers(to, nodes);
+	draw_drops(to, json_object_get(figures, "drops")); /* of the node whose control plane is asked */
 }
 
 /* A terminal wraps what is too long and scrolls what is too much: both are cut. */

@@ -50,6 +50,8 @@ look_take(struct cli *cli, struct top_nodes *nodes)
 		look.rtt_us = ping_us(cli);
 	}
 	look.taken_ns = clock_ns();
+	if (cli->control && look.node && json_integer_value(json_object_get(look.node, "epoch")) > 0)
+		look.nodes = stats_control_nodes(cli);
 	return look;
 }
 
@@ -161,7 +163,7 @@ top_figures(const struct look *before, const struct look *now)
 	double seconds, drops_per_second;
 	size_t index;
 
-	if (!before->node || !now->node)
+	if (!before->node || !now->node || now->taken_ns <= before->taken_ns) /* a reboot sets a clock back */
 		return NULL;
 	seconds = (double)(now->taken_ns - before->taken_ns) / 1e9;
 	figures = json_object();
@@ -262,7 +264,7 @@ top_cluster_figures(const struct look *before, const struct look *now)
 	if (!before->nodes || !now->nodes) {
 		json_decref(figures);
 		json_decref(nodes);
-		return NULL;
+		return top_figures(before, now);
 	}
 	json_array_foreach(now->nodes, index, one) {
 		json_t *seen = json_object_get(json_object_get(one, "stats"), "epoch");
@@ -278,5 +280,7 @@ top_cluster_figures(const struct look *before, const struct look *now)
 	set_hit_ratio(figures, nodes);
 	json_object_set_new(figures, "items", json_integer((json_int_t)sum_of(nodes, "items")));
 	json_object_set_new(figures, "nodes", nodes);
+	/* Scripts that use a control plane also read the other figures of its node here. */
+	json_object_update_missing_new(figures, top_figures(before, now));
 	return figures;
 }

@@ -79,25 +79,53 @@ worker_name(uint32_t worker, struct writer *out)
 	writer_u8(out, '_');
 }
 
+/* Counts lines, and leaves of the text what starts at line `first`. */
+static uint32_t
+cut_lines(struct view *text, uint32_t first)
+{
+	const uint8_t *at = text->data, *end = text->data + text->len;
+	const uint8_t *start = first == 0 ? at : end;
+	uint32_t lines = 0;
+
+	while (at < end) {
+		at = (const uint8_t *)memchr(at, '\n', (size_t)(end - at)) + 1;
+		if (++lines == first)
+			start = at;
+	}
+	*text = view_of(start, (uint32_t)(end - start));
+	return lines;
+}
+
 static void
-workers_group(const struct serve *serve, struct writer *out)
+worker_line(const struct serve *serve, uint32_t worker, enum counter counter, struct writer *out)
+{
+	worker_name(worker, out);
+	line(out, counter_name(counter), counter_read(serve->config.all_counters[worker], counter));
+}
+
+/*
+ * The counters of many workers exceed the scratch. So a line before `first` is only counted, and so are those beyond
+ * a page. Returns the number of all lines.
+ */
+static uint32_t
+write_workers_page(const struct serve *serve, uint32_t first, struct writer *out)
 {
 	const _Atomic uint32_t *unlinked = serve->config.unlinked;
+	const uint8_t *start = out->at;
+	struct view facts = view_text(serve->config.worker_facts ? serve->config.worker_facts : "");
+	uint32_t lines = cut_lines(&facts, first);
 
-	if (serve->config.worker_facts)
-		writer_text(out, serve->config.worker_facts);
+	writer_bytes(out, facts.data, facts.len);
 	for (uint32_t worker = 0; worker < serve->config.worker_count; worker++) {
-		if (unlinked) {
+		if (unlinked && lines++ >= first && out->at - start < KEYS_WIDE_MAX) {
 			worker_name(worker, out);
 			line_text(out, "link", atomic_load_explicit(unlinked, memory_order_relaxed) >> worker & 1 ? "down" : "up");
 		}
-		for (uint32_t i = 0; i < COUNTER_COUNT; i++) {
-			if (counter_is_core(i))
-				continue;
-			worker_name(worker, out);
-			line(out, counter_name(i), counter_read(serve->config.all_counters[worker], i));
-		}
+		for (uint32_t i = 0; i < COUNTER_COUNT; i++)
+			if (!counter_is_core(i) && lines++ >= first && out->at - start < KEYS_WIDE_MAX)
+				worker_line(serve, worker, i, out);
 	}
+	return lines;
 }
 
 static uint64_t
@@ -118,6 +146,25 @@ all_group(const struct serve *serve, const struct now *now, struct writer *out)
 	counters_group(serve, out);
 	drops_group(serve, out);
 	store_group(serve, out);
+}
+
+void
+stats_report(const struct serve *serve, const struct now *now, uint32_t topic, struct writer *out)
+{
+	static const enum counter loads[] = { COUNTER_BUSY_CYCLES, COUNTER_SLEEPS, COUNTER_MAIL_RUN, COUNTER_RX_FRAMES,
+		COUNTER_TX_FRAMES, COUNTER_CMD_GET, COUNTER_CMD_SET, COUNTER_CMD_DELETE, COUNTER_CMD_TOUCH,
+		COUNTER_GET_HITS, COUNTER_GET_MISSES, COUNTER_INCR_HITS, COUNTER_INCR_MISSES, COUNTER_DECR_HITS,
+		COUNTER_DECR_MISSES };
+
+	if (topic == INSIGHT_NODE_STATS) {
+		line(out, "clock_ns", now->mono_ns);
+		all_group(serve, now, out);
+	}
+	if (topic == INSIGHT_WORKER_PLACES && serve->config.worker_facts)
+		writer_text(out, serve->config.worker_facts);
+	for (uint32_t worker = 0; topic == INSIGHT_WORKER_LOADS && worker < serve->config.worker_count; worker++)
+		for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
+			worker_line(serve, worker, loads[i], out);
 }
 
 /* Counters that memcached knows under another name, or in another order. */
@@ -237,8 +284,6 @@ write_group(const struct serve *serve, const struct now *now, struct view name, 
 {
 	if (name.len == 0)
 		all_group(serve, now, out);
-	else if (view_equal(name, view_text("workers")))
-		workers_group(serve, out);
 	else if (view_equal(name, view_text("sockets")) && serve->config.socket_facts)
 		writer_text(out, serve->config.socket_facts);
 	else if (view_equal(name, view_text("drops")))
@@ -260,32 +305,17 @@ write_group(const struct serve *serve, const struct now *now, struct view name, 
 	return true;
 }
 
-/* Counts lines, and leaves of the text what starts at line `first`. */
-static uint32_t
-cut_lines(struct view *text, uint32_t first)
-{
-	const uint8_t *at = text->data, *end = text->data + text->len;
-	const uint8_t *start = first == 0 ? at : end;
-	uint32_t lines = 0;
-
-	while (at < end) {
-		at = (const uint8_t *)memchr(at, '\n', (size_t)(end - at)) + 1;
-		if (++lines == first)
-			start = at;
-	}
-	*text = view_of(start, (uint32_t)(end - start));
-	return lines;
-}
-
 void
 stats_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response)
 {
 	uint8_t *start = serve->scratch + serve->scratch_used;
 	struct writer out = writer_of(start, SCRATCH_SIZE - serve->scratch_used);
+	const bool is_of_workers = view_equal(request->key, view_text("workers"));
+	const uint32_t worker_lines = is_of_workers ? write_workers_page(serve, request->offset, &out) : 0;
 	struct view text;
 
-	if (!write_group(serve, now, request->key, &out)) {
+	if (!is_of_workers && !write_group(serve, now, request->key, &out)) {
 		respond(response, OP_STATUS_NOT_FOUND);
 		return;
 	}
@@ -296,7 +326,7 @@ stats_execute(struct serve *serve, const struct now *now, const struct request *
 	text = view_of(start, (uint32_t)(out.at - start));
 	serve->scratch_used += text.len;
 	respond(response, OP_STATUS_OK);
-	response->total_len = cut_lines(&text, request->offset);
+	response->total_len = is_of_workers ? worker_lines : cut_lines(&text, request->offset);
 	response->value = text;
 }
 

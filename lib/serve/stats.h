@@ -20,6 +20,9 @@
 void stats_execute(struct serve *serve, const struct now *now, const struct request *request,
     struct response *response);
 
+/* The lines of a topic from INSIGHT_NODE_STATS on. Each topic fits into KEYS_WIDE_MAX bytes. */
+void stats_report(const struct serve *serve, const struct now *now, uint32_t topic, struct writer *out);
+
 void stats_topology(struct serve *serve, const struct request *request, struct response *response);
 
 #endif

@@ -115,6 +115,16 @@ fetch = async (path, options) => {
 };
 """
 
+# A single node sends nothing without a link, whereas a cluster node goes on sending heartbeats.
+TX_FULL_GROWS = """
+const plain = fetch;
+fetch = async (path, options) => {
+  const response = await plain(path, options);
+  if (path !== "metrics" || !response.ok) return response;
+  return new Response(`${await response.text()}slipring_dropped_frames_total{reason="tx_full"} ${Date.now()}\\n`);
+};
+"""
+
 
 class TestOneNode:
     def test_only_the_files_need_no_token(self, single):
@@ -210,6 +220,19 @@ class TestOneNode:
         tab.sees("#events", "n1 has restarted")
         assert not re.search(r"NaN|undefined|Infinity|-\d", tab.text("#figures"))
         tab.sees("#operations .value", "^0$")
+
+    @needs_chromium
+    def test_a_link_that_is_down_is_no_overload(self, single, tab):
+        tab.run(TX_FULL_GROWS)
+        log_in(tab)
+        tab.sees("#verdict", "overloaded")
+        single("in", "n1", "ip", "link", "set", "e0", "down")
+        try:
+            tab.sees("#verdict", "^The link of n1 is down")
+            assert "overloaded" not in tab.text("#verdict")
+        finally:
+            single("in", "n1", "ip", "link", "set", "e0", "up")
+        tab.sees("#verdict", "^This node was overloaded")
 
     @needs_chromium
     def test_progress(self, single, tab):

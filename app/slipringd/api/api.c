@@ -201,6 +201,7 @@ get_status(void *context, const struct http_request *request, struct http_reply 
 
 	(void)request;
 	reply->json = api_cluster_status(api->view);
+	json_object_set_new(reply->json, "unready", api_unready_reasons(api->view));
 	json_object_set_new(reply->json, "progress", api_progress_list(&api->progress, clock_ms()));
 }
 
@@ -371,10 +372,13 @@ post_sweep(void *context, const struct http_request *request, struct http_reply 
 static void
 inquire(void *context, const struct http_request *request, struct http_reply *reply)
 {
+	static const struct inquiry_kind *const kinds[ROUTE_COUNT] = {
+		[ROUTE_HOT] = &inquiry_hot, [ROUTE_SLOW] = &inquiry_slow, [ROUTE_CLIENTS] = &inquiry_clients,
+		[ROUTE_CLIENTS_KILL] = &inquiry_kill, [ROUTE_CLUSTER_STATS] = &inquiry_stats,
+	};
 	struct api *api = context;
 
-	inquiry_start(request->route == ROUTE_HOT ? &inquiry_hot : request->route == ROUTE_SLOW ? &inquiry_slow :
-	    request->route == ROUTE_CLIENTS ? &inquiry_clients : &inquiry_kill, api->view, api->cache, request, reply);
+	inquiry_start(kinds[request->route], api->view, api->cache, request, reply);
 }
 
 static void
@@ -431,6 +435,7 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_EVICT] = post_sweep,
 	[ROUTE_EXPIRE] = post_sweep,
 	[ROUTE_CLEAR] = post_sweep,
+	[ROUTE_CLUSTER_STATS] = inquire,
 	[ROUTE_HOT] = inquire,
 	[ROUTE_SLOW] = inquire,
 	[ROUTE_CLIENTS] = inquire,

@@ -55,7 +55,7 @@ api_body_health(const struct api_config *config, bool *healthy)
 }
 
 json_t *
-api_body_ready(struct api_view *view, bool *ready)
+api_unready_reasons(const struct api_view *view)
 {
 	const struct api_config *config = view->config;
 	uint32_t stalled = api_stalled(config), deaf = api_deaf(config);
@@ -63,7 +63,6 @@ api_body_ready(struct api_view *view, bool *ready)
 	char resyncing[ADVICE_TEXT_SIZE];
 	const char *unready;
 
-	api_view_take(view);
 	unready = api_cluster_unready(view);
 	if (!unready && view->core && replication_status_unready(&view->now.readiness, resyncing))
 		unready = resyncing;
@@ -80,6 +79,17 @@ api_body_ready(struct api_view *view, bool *ready)
 		if (deaf >> i & 1)
 			json_array_append_new(reasons, json_sprintf("worker %u has a stalled receive queue", i));
 	}
+	return reasons;
+}
+
+json_t *
+api_body_ready(struct api_view *view, bool *ready)
+{
+	const struct api_config *config = view->config;
+	json_t *reasons;
+
+	api_view_take(view);
+	reasons = api_unready_reasons(view);
 	*ready = json_array_size(reasons) == 0;
 	return json_pack("{s:s, s:s, s:o}", "status", *ready ? "ready" : "unready", "node", config->config->node_id,
 	    "reasons", reasons);

@@ -311,7 +311,8 @@ place_object(const struct api_view *view, uint16_t position, uint32_t slots, uin
 	char name[PEER_ID_MAX + 1];
 
 	api_view_name(view, position, name);
-	return with_witness(json_pack("{s:s, s:s, s:i, s:i, s:I, s:I, s:I, s:f, s:I}", "node_id", name, "status",
+	return with_witness(json_pack("{s:s, s:s, s:s, s:i, s:i, s:I, s:I, s:I, s:f, s:I}", "node_id", name,
+	    "member_status", known ? member_state_name(known->state) : "Unknown", "status",
 	    witness ? member_state_name(known->state) : ring_state_name(member->state), "index", (int)member->index, "weight",
 	    witness ? 0 : (int)member->weight, "rack", (json_int_t)member->rack, "slots", (json_int_t)slots, "first_slots",
 	    (json_int_t)firsts, "share", (double)firsts / SLOT_COUNT, "slots_in_sync", (json_int_t)synced), known);

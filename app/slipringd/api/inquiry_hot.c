@@ -6,6 +6,7 @@
 #include "base/database.h"
 #include "proto/stream_text.h"
 #include "slipringd/api/json.h"
+#include "slipringd/api/upload.h"
 
 static const char *const list_names[HOT_LISTS] = { "keys", "big_keys", "sources", "clients" };
 
@@ -67,6 +68,8 @@ add_entry(json_t *entries, enum hot_list list, const char *node, const struct sk
 	char id[PEER_ID_MAX + 20];
 	json_t *known, *largest;
 
+	if ((list == HOT_KEYS || list == HOT_BIG_KEYS) && upload_is_temporary(key_name(sketch_name(entry))))
+		return true;
 	/* Two nodes may have connections with the same id. */
 	snprintf(id, sizeof id, "%llx %s", (unsigned long long)entry->hash, list == HOT_CLIENTS ? node : "");
 	if (!json_object_get(entries, id) && json_object_set_new(entries, id, describe_name(list, node, entry)) != 0)

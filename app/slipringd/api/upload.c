@@ -11,6 +11,7 @@
 #include "serve/decimal.h"
 
 enum { IDLE_MS = 60000, TAG_LEN = 4 };
+#define AFTER_TAG "}slipring-upload:"
 
 /* Four letters reach every slot. */
 static struct view
@@ -24,7 +25,14 @@ temporary_key(uint8_t room[UPLOAD_KEY_SIZE], struct view key, uint64_t id)
 		for (uint32_t i = 0, rest = number; i < TAG_LEN; i++, rest /= sizeof letters - 1)
 			tag[i] = letters[rest % (sizeof letters - 1)];
 	return view_of(room,
-	    (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "{%s}slipring-upload:%" PRIu64, tag, id));
+	    (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "{%s" AFTER_TAG "%" PRIu64, tag, id));
+}
+
+bool
+upload_is_temporary(struct view name)
+{
+	return name.len > 1 + TAG_LEN + strlen(AFTER_TAG) && name.data[0] == '{' &&
+	    memcmp(name.data + 1 + TAG_LEN, AFTER_TAG, strlen(AFTER_TAG)) == 0;
 }
 
 /* `more` arguments must follow. */

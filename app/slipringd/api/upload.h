@@ -19,6 +19,8 @@ enum upload_step { UPLOAD_ADD, UPLOAD_END, UPLOAD_DROP };
  * Returns false if the value of UPLOAD_ADD is no flat collection, or has too many elements.
  */
 bool upload_compose(struct cache_op *op, enum upload_step step, uint64_t id, uint8_t *room);
+/* Whether a key, without its database, is the temporary one of an upload. */
+bool upload_is_temporary(struct view name);
 
 struct upload_result {
 	enum op_status status;

@@ -34,6 +34,7 @@ const SYMPTOMS = [
   },
   {
     ...warn("This node was overloaded", "It dropped frames because it had no room for them; see Dropped frames."),
+    needsLink: true, // without a link, frames are dropped because none can leave
     series: [
       ...counters("port_rx_missed_frames", "port_rx_nombuf_frames"),
       ...drops("no_spare", "tx_full", "deferred_full", "control_full", "peer_full", "tcp_memory", "tcp_connections"),
@@ -46,11 +47,16 @@ const SYMPTOMS = [
   },
 ];
 const lastSeen = new Map();
+const LINK_SECONDS = 8; // longer than the window of the rates
+let unlinkedAt = -Infinity;
+const isOfLink = (reason) => reason.endsWith("link down");
 
 // A symptom stays for a while after its counter has stopped, so that there is time to read it.
-function* ofCounters({ metrics }, rates) {
-  for (const { level, title, detail, series } of SYMPTOMS) {
+function* ofCounters({ metrics, unready }, rates) {
+  if (unready.some(isOfLink)) unlinkedAt = metrics.at;
+  for (const { level, title, detail, series, needsLink } of SYMPTOMS) {
     if (series.some(([name, labels]) => rates.increase(name, labels) > 0)) lastSeen.set(title, metrics.at);
+    if (needsLink && metrics.at - unlinkedAt < LINK_SECONDS) lastSeen.delete(title);
     const since = metrics.at - lastSeen.get(title);
     if (since < REMEMBER_SECONDS)
       yield { level, title, detail: since ? `${detail} It stopped ${age(since)} ago.` : detail };
@@ -58,6 +64,8 @@ function* ofCounters({ metrics }, rates) {
 }
 
 function* ofThisNode({ name, unready, copies }) {
+  if (unready.some(isOfLink))
+    yield bad(`The link of ${name} is down`, "Check the cable, the switch's port and the interface.");
   if (copies.state === "kept" && copies.slots_led > 0 && !copies.lease_held)
     yield bad(`${name} cannot answer for its keys`,
       "Too few nodes confirm its lease. They are down, or this node is cut off from them.");

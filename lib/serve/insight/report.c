@@ -1,5 +1,7 @@
 #include "serve/insight/report.h"
 
+#include "serve/stats.h"
+
 _Static_assert((int)HOT_REPORT_SIZE <= (int)KEYS_WIDE_MAX && (int)RECORD_SIZE <= (int)KEYS_WIDE_MAX, "they fit a page");
 
 static bool
@@ -32,7 +34,8 @@ report_execute(struct serve *serve, const struct now *now, const struct request 
 	uint8_t *page = serve->scratch + serve->scratch_used;
 	struct writer out;
 
-	if (request->client_flags >= HOT_LISTS && request->client_flags != INSIGHT_SLOW_LOG) {
+	if (request->client_flags >= HOT_LISTS &&
+	    (request->client_flags < INSIGHT_SLOW_LOG || request->client_flags >= INSIGHT_TOPIC_END)) {
 		respond(response, OP_STATUS_BAD_REQUEST);
 		return;
 	}
@@ -42,6 +45,8 @@ report_execute(struct serve *serve, const struct now *now, const struct request 
 	out = writer_of(page, KEYS_WIDE_MAX);
 	if (request->client_flags == INSIGHT_SLOW_LOG)
 		write_slow_log(serve->insight->slow_log, &out);
+	else if (request->client_flags > INSIGHT_SLOW_LOG)
+		stats_report(serve, now, request->client_flags, &out);
 	else
 		hot_report(serve->insight->hot, serve->config.worker_count, now->mono_ns, request->client_flags,
 		    request->client_flags == HOT_CLIENTS ? is_connected : NULL, &serve->facts.facts, &out);
