@@ -19,6 +19,7 @@
 #include "slipringd/nic.h"
 #include "slipringd/notify.h"
 #include "slipringd/sockets.h"
+#include "store/hugemem.h"
 #include "store/reclaim.h"
 #include "slipringd/usage.h"
 
@@ -474,6 +475,7 @@ node_stop(struct node *node)
 		if (node->ports[i])
 			port_close(node->ports[i]);
 	relays_destroy(node->relays);
+	hugemem_abandon();
 	if (node->store)
 		store_destroy(node->store);
 	if (node->reclaim_started)

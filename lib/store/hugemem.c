@@ -5,6 +5,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+static bool is_abandoned;
+
 void *
 hugemem_take(uint64_t bytes)
 {
@@ -14,7 +16,20 @@ hugemem_take(uint64_t bytes)
 void
 hugemem_give(void *memory)
 {
-	rte_free(memory);
+	if (!is_abandoned)
+		rte_free(memory);
+}
+
+void
+hugemem_abandon(void)
+{
+	is_abandoned = true;
+}
+
+bool
+hugemem_is_abandoned(void)
+{
+	return is_abandoned;
 }
 
 void *

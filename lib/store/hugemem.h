@@ -16,6 +16,12 @@
 /* Returns zeroed memory that is aligned to a cache line, or NULL if there is not enough. */
 void *hugemem_take(uint64_t bytes) ON_MAIN;
 void hugemem_give(void *memory) ON_MAIN;
+/*
+ * From now on, tables' memory is left for the end of EAL to unmap. DPDK clears what is freed, and so touches every page
+ * of a table that was hardly used. For a large node that takes about a minute, and memory that it has never had.
+ */
+void hugemem_abandon(void);
+bool hugemem_is_abandoned(void);
 
 /* Returns zeroed memory whose pages become resident when they are written, or NULL. `huge`: transparent huge pages. */
 void *hugemem_reserve(uint64_t bytes, bool huge) ON_MAIN;

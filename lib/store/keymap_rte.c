@@ -9,6 +9,7 @@
 #include "base/race.h"
 #include "base/table_size.h"
 #include "store/chain.h"
+#include "store/hugemem.h"
 #include "store/reclaim.h"
 
 enum {
@@ -99,7 +100,8 @@ destroy_table(void *state)
 
 	if (!table)
 		return;
-	rte_hash_free(table->hash);
+	if (!hugemem_is_abandoned())
+		rte_hash_free(table->hash);
 	chain_pool_deinit(&table->pool);
 	free(table);
 }

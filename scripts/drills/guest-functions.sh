@@ -31,7 +31,8 @@ bind() {
 # /run/node.log its log.
 node() {
 	{
-		printf '%s\n' 'node_id: n1' 'ipv4: 10.9.0.1/24' 'memory: 32M' 'float_lcores: true' 'control_cpu: 0' "$@"
+		printf '%s\n' 'node_id: n1' 'ipv4: 10.9.0.1/24' 'memory: 32M' 'control_cpu: 0' "$@"
+		printf '%s\n' "$@" | grep -q ^float_lcores: || echo 'float_lcores: true'
 		printf '%s\n' "$@" | grep -q ^profile: || echo 'profile: pci'
 	} >/etc/slipring/slipring.yaml
 	slipringd --config /etc/slipring/slipring.yaml >/run/node.log 2>&1 &

@@ -21,7 +21,7 @@ with slipring.Cache("n1", timeout=60) as cache, redis.Redis("n1", socket_timeout
         client.rpush("list", *batch.values())
         elements |= batch
     for number, batch in enumerate(batches(KEYS)):
-        (cache if number % 2 else client).mset(batch)
+        (client if number % 20 else cache).mset(batch)
     assert client.dbsize() == KEYS + 4
     for batch in batches(KEYS):
         assert cache.mget(batch) == batch

@@ -15,7 +15,8 @@ FULL = "hash table has run out of room"
 @pytest.fixture
 def serve(start, tmp_path):
     def make(*arguments):
-        node = start("--interfaces=q0", "--workers=2", "--memory=48M", f"--resp.socket={tmp_path}/redis", *arguments)
+        node = start("--interfaces=q0", "--workers=2", "--memory=48M", f"--resp.socket={tmp_path}/redis",
+                     "--tcp.stop-timeout=0s", *arguments)
         return node.ready(), redis.Redis(unix_socket_path=f"{tmp_path}/redis", socket_timeout=60)
     return make
 

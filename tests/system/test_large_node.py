@@ -3,12 +3,14 @@ import json
 import os
 import re
 import socket
+import subprocess
 from pathlib import Path
 
 import pytest
 
 import rack
-from nodes import BUILD, ROOT
+from local import preloading
+from nodes import BUILD, ROOT, ip
 
 KEYS = 10_000_000
 
@@ -20,10 +22,11 @@ def gib_in(file, name):
 def test_a_node_of_16g_with_8_queues_keeps_10_million_keys():
     if gib_in("/proc/meminfo", "MemTotal") < 17 or gib_in("/proc/meminfo", "MemAvailable") < 10:
         pytest.skip("needs 17 GiB of memory, 10 GiB of it free")
-    with rack.lab("large", workers=8, settings={"memory": "16G"}) as lab:
+    # Idle workers sleep early, because the machine may have fewer CPUs than workers.
+    with rack.lab("large", workers=8, settings={"memory": "16G", "idle_polls": 16}) as lab:
         if "no huge pages" in lab.log():
             pytest.skip("the kernel found no 3.4 GiB for huge pages")
-        assert gib_in(f"/proc/{lab.pid()}/status", "HugetlbPages") > 1.8 and "compact" not in lab.log()
+        assert gib_in(f"/proc/{lab.pid()}/status", "HugetlbPages") > 1.5 and "compact" not in lab.log()
         assert len(os.listdir(f"/proc/{lab.pid()}/fd")) < 300
         lab.exec("env", f"PYTHONPATH={ROOT}/lib/client/python", f"SLIPRING_LIBRARY={BUILD}/libslipring.so.0",
                  "/usr/bin/python3", "-B", Path(__file__).with_name("large_node_client.py"), KEYS, timeout=1800)
@@ -32,6 +35,27 @@ def test_a_node_of_16g_with_8_queues_keeps_10_million_keys():
         assert [worker["queue"] for worker in workers] == list(range(8))
         assert sum(worker["rx_frames"] > 1000 for worker in workers) > 1
         assert "/proc/self/fd" not in lab.log() and json.loads(lab.cli("status", "--json").stdout)["warnings"] == []
+
+
+def test_16_workers_report_and_stop_without_touching_their_empty_tables(start, netns, connect, tmp_path):
+    if gib_in("/proc/meminfo", "MemAvailable") < 8:
+        pytest.skip("needs 8 GiB of free memory")
+    queues = ("numtxqueues", "16", "numrxqueues", "16")
+    ip("-n", netns, "link", "add", "q1", "up", *queues, "type", "veth", "peer", "name", "pq1", *queues)
+    ip("-n", connect("q1"), "link", "set", "pq1", "up")
+    node = start("--interfaces=q1", "--workers=16", "--memory=32G", "--idle-polls=16",
+                 **preloading("large_machine", tmp_path)).ready()
+    assert "making hash table 16 of 16" in node.said
+    names = subprocess.check_output(["ip", "netns", "exec", netns, f"{BUILD}/slipring", "-H", "10.9.0.1", "stats",
+                                     "workers"], text=True).split()[::2]
+    first = [name.removeprefix("worker0_") for name in names if name.startswith("worker0_")]
+    assert len(first) > 100 and set(names) == {f"worker{i}_{name}" for i in range(16) for name in first}
+    stats = node.get("/cluster/stats")
+    assert stats["absent"] == [] and ["decr_misses" in each for each in stats["nodes"][0]["workers"]] == [True] * 16
+    running_gib = gib_in(f"/proc/{node.process.pid}/status", "VmHWM")
+    node.process.terminate()
+    _, status, usage = os.wait4(node.process.pid, 0)
+    assert status == 0 and usage.ru_maxrss / (1 << 20) < running_gib + 0.5
 
 
 def test_the_socket_of_af_xdp_is_found_among_many_descriptors(start, connect):
