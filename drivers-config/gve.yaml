@@ -1,7 +1,7 @@
 # Google's gVNIC: the second interface of a Compute Engine instance, created with nic-type=GVNIC.
 #
 # Its queues have one of two formats. DPDK 22.11 drives GQI, which older machine types have, and not DQO, which
-# newer ones have (C3 and later): use `profile: af_xdp` there, or build with DPDK 23.07 or later.
+# newer ones have (C3 and later): use DPDK 23.07 or later there (Debian 13), or `profile: af_xdp` with Linux 6.1.
 # Bind: slipring nic use DEV --yes (without an IOMMU: README.md).
 # The network's MTU must be 1500, and Google's default is 1460: native replies have up to 1480 bytes.
 #   gcloud compute networks update NETWORK --mtu=1500

@@ -193,9 +193,9 @@ find_local_node(struct cli *cli, const char **on_card)
 static int
 explain_card(const struct cli *cli, const char *address)
 {
-	return cli_fail(cli, EXIT_USAGE, "the node runs, but %s needs its native port, which is only on its network card, "
-	    "at %s. Set sockets.bind: [127.0.0.1] and restart the node, or pass -H %s if the network leads from here to "
-	    "that card", cli->command->name, address, address);
+	return cli_fail(cli, EXIT_USAGE, "the node runs, but %s needs its native port, which is only on its network "
+	    "card, at %s. Set sockets.bind: [127.0.0.1] and restart the node, or pass -H %s if the network leads "
+	    "from here to that card", cli->command->name, address, address);
 }
 
 /*

@@ -28,7 +28,8 @@ full_table_step(struct full_table *table, struct store *store, const struct stor
 			continue;
 		table->losses[i] = losses;
 		table->has_evicted = stats.evictions_table_full > 0;
-		table->memory_percent = (uint32_t)(100 * (stats.item_bytes + stats.table_bytes) / (stats.budget_bytes + 1));
+		table->memory_percent =
+		    (uint32_t)(100 * (stats.item_bytes + stats.table_bytes) / (stats.budget_bytes + 1));
 		table->entries = (uint32_t)entries;
 		table->item_bytes = (uint32_t)(stats.item_bytes / (entries + 1));
 		table->recent_until_ms = now_ms + RECENT_MS;
@@ -66,8 +67,8 @@ full_table_describe(const struct full_table *table, const struct store_config *c
 	if (!table->is_recent)
 		return false;
 	print_remedy(table, config, remedy, sizeof remedy);
-	snprintf(text, FULL_TABLE_TEXT_SIZE, "A worker's hash table has run out of room at %u %% of its memory, with %u "
-	    "keys and pages. %s. %s, and restart the node.", table->memory_percent, table->entries,
+	snprintf(text, FULL_TABLE_TEXT_SIZE, "A worker's hash table has run out of room at %u %% of its memory, with "
+	    "%u keys and pages. %s. %s, and restart the node.", table->memory_percent, table->entries,
 	    table->has_evicted ? "Keys were evicted for that" : "Writes that do not fit are refused", remedy);
 	return true;
 }

@@ -113,15 +113,16 @@ report_shortage(const struct config *config, const struct memory_supply *supply,
 {
 	const struct pages_demand demand = pages_demand(&supply->pages, -1, bytes);
 	const struct pages_pool *pool = pages_find(&supply->pages, demand.size_kb);
-	unsigned long long needed = demand.needed, usable = pool ? usable_bytes(supply, pool) / 1024 / pool->size_kb : 0;
+	unsigned long long needed = demand.needed;
+	unsigned long long usable = pool ? usable_bytes(supply, pool) / 1024 / pool->size_kb : 0;
 	char remedy[2 * PAGES_TEXT_SIZE];
 
 	print_remedy(&supply->pages, &demand, bytes, remedy, sizeof remedy);
 	if (obstacle)
 		problems_add(problems, false, "%s, and too few are free: %s", obstacle, remedy);
 	else if (config->huge_pages == HUGE_PAGES_YES)
-		problems_add(problems, false, "%llu huge pages of %llu KiB are needed and %llu are free: %s (huge_pages: "
-		    "auto runs without them)", needed, (unsigned long long)demand.size_kb, usable, remedy);
+		problems_add(problems, false, "%llu huge pages of %llu KiB are needed and %llu are free: %s "
+		    "(huge_pages: auto runs without them)", needed, (unsigned long long)demand.size_kb, usable, remedy);
 	else
 		problems_add(problems, true,
 		    "only %llu of %llu huge pages are free: using %llu MiB of small pages instead. For speed: %s",
@@ -143,7 +144,8 @@ memory_decide(const struct config *config, const struct memory_supply *supply, u
 	if (available && needed > available)
 		problems_add(problems, true,
 		    "memory: the node may grow to %llu MiB, and %llu MiB are available now; once they are used up the "
-		    "kernel kills processes", (unsigned long long)(needed >> 20), (unsigned long long)(available >> 20));
+		    "kernel kills processes",
+		    (unsigned long long)(needed >> 20), (unsigned long long)(available >> 20));
 	return page_kb;
 }
 
@@ -151,6 +153,6 @@ void
 memory_check_locked(uint64_t bytes, struct problems *problems)
 {
 	if (!rights_may_lock(bytes))
-		problems_add(problems, false, "vfio locks up to %llu MiB of packet buffers and tables: raise `ulimit -l` "
-		    "or LimitMEMLOCK=, or give the process cap_ipc_lock", (unsigned long long)bytes >> 20);
+		problems_add(problems, false, "vfio locks up to %llu MiB of packet buffers and tables: raise "
+		    "`ulimit -l` or LimitMEMLOCK=, or grant cap_ipc_lock", (unsigned long long)bytes >> 20);
 }

@@ -387,7 +387,9 @@ start(struct node *node, struct error *error)
 	if (reclaim_start(error) != STATUS_OK)
 		return error->status;
 	node->reclaim_started = true;
-	node->config.io.shares = io_can_share(&node->config.io.profile);
+	/* Each shard's arena takes addresses for twice its budget, and begins at a whole GiB. */
+	node->config.io.shares = io_can_share(&node->config.io.profile,
+	    2 * node->config.store.memory_bytes + node->config.io.worker_count * (2ull << 30));
 	node->config.store.share = node->config.io.shares ? io_share : NULL;
 	if ((node->config.cluster && node->config.core.cluster.copies) || node->config.persistence)
 		node->config.store.staged_max = STAGED_MAX;

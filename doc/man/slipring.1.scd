@@ -70,7 +70,7 @@ Invalid keys, values and times are refused before anything is sent.
 	operations, hits, round-trip time from here, items, memory, drops) and the totals. On a
 	terminal it redraws the screen until *q* or Ctrl-C and adapts to the terminal's size.
 	Otherwise it prints one table after the other, or with *--json* one object per line. Rates
-	cover the last *--interval*. A node that does not answer is marked on the screen and asked
+	cover the last *--interval*. Through a control plane there are no round-trip times. A node that does not answer is marked on the screen and asked
 	again.
 
 *stats* [_GROUP_]
@@ -571,7 +571,8 @@ system over the network), and the driver profile that fits, with the reason.
 the lines for _slipring.yaml_. With *--yes* it makes the changes: the card goes to vfio-pci
 (without an IOMMU to uio_pci_generic if it has working legacy interrupts, else to igb_uio), or an interface that stays with the kernel
 gets as many queues as there will be workers, an MTU of at most 1500, no receive offloads that merge frames,
-no kernel IPv6, and is brought up. Missing huge pages are reserved. When a step fails, the earlier
+deferred interrupts for AF_XDP, no kernel IPv6, and is brought up. Missing huge pages are reserved
+at the card's NUMA node; pages of any size count. When a step fails, the earlier
 steps are undone. _DEV_ is an interface or an address on the bus.
 
 The changes are applied again at every boot, before the node starts: by the service _slipring-nic_,
@@ -589,11 +590,12 @@ All cards of one IOMMU group change their driver together; the plan names them.
 	kernel.
 
 *-w*, *--workers* _N_
-	Workers of the node. By default one for each CPU but the first, on the card's NUMA
-	node, and no more than the device allows.
+	Workers of the node. By default one for each physical core but the first, on the card's
+	NUMA node, and no more than the device allows.
 
 *-m*, *--memory* _SIZE_
-	The node's *memory*, as 512M or 4G, used to compute the number of huge pages. Default 256M.
+	The node's *memory*, as 512M or 4G, used to compute the number of huge pages. Default: 256M,
+	or what an earlier *use* has planned.
 	The count assumes the default *table*, *items_max* and *expected_item_size*;
 	*slipring doctor* gives it for others.
 
@@ -619,7 +621,7 @@ a node with default settings. Without root, the command reports which checks nee
 |  open ports
 :  a port asks for no secret, although another one does
 |  huge pages
-:  too few, on the wrong NUMA node, or a node that started without
+:  too few, too many at the next boot, on the wrong NUMA node, or a node that started without
 |  IOMMU
 :  off where *vfio-pci* needs it
 |  workers' CPUs
@@ -645,7 +647,8 @@ operation at a time; *--batch* operations in flight; and an open loop, whose
 operations start at times drawn beforehand (Poisson arrivals). In the open loop
 latency counts from the time at which an operation should have started, so a stall counts for every
 operation that was due during it. The client spins during the open loop; on a machine that it shares
-with the node, that takes a CPU from it.
+with the node, that takes a CPU from it. At the end, and after Ctrl-C, the keys are deleted. They are
+_bench:0000000000_ and the following ones.
 
 Latencies are microseconds, read from a histogram that is never under the true
 value and at most 0.8 % over it. _misses_ are keys not found (evicted),

@@ -139,7 +139,7 @@ SIGHUP
 	full.
 
 *5*
-	A card needs a reset, was removed, or could not be recovered by its driver. The log names it.
+	A card was removed, or its driver reports that it needs a reset. The log names the card.
 	The service manager restarts the node, which sets the card up again.
 
 *6*

@@ -134,9 +134,10 @@ enum { PORT_TAIL_MIN = 1024 }; /* what is shorter is as cheaply copied (measured
 
 /*
  * A PCI card reads bytes where they stand only if the IOMMU lets it: io_can_share() tells, after io_start(), whether
- * the profile asks for that and it can be had; io_share() makes pages known to all cards, for as long as the process lives.
+ * the profile asks for that and it can be had for `len` bytes of addresses; io_share() makes pages known to all cards,
+ * for as long as the process lives.
  */
-bool io_can_share(const struct io_profile *profile) ON_MAIN;
+bool io_can_share(const struct io_profile *profile, uint64_t len) ON_MAIN;
 bool io_share(void *memory, uint64_t len);
 
 /* Whether a port sends bytes from where they stand, and why it does not. */

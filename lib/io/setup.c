@@ -28,8 +28,8 @@ may_interrupt(struct port *port, const struct io_config *config, const struct rt
 		return false;
 	obstacle = device_interrupt_obstacle(DEVICE_PCI_FOLDER, port->interface, info->driver_name, queues);
 	if (obstacle && port->owns_device)
-		port_note(port, "interface %s: %s. So frames do not wake a sleeping worker, and the first one after a pause "
-		    "waits up to 1 ms; `idle: busy` avoids that", port->interface, obstacle);
+		port_note(port, "interface %s: %s. So frames do not wake a sleeping worker, and the first one after "
+		    "a pause waits up to 1 ms; `idle: busy` avoids that", port->interface, obstacle);
 	return !obstacle;
 }
 

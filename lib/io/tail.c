@@ -52,26 +52,38 @@ io_share(void *memory, uint64_t len)
 	return rte_vfio_container_dma_map(RTE_VFIO_DEFAULT_CONTAINER_FD, at, at, len) == 0;
 }
 
+/* As store/arena.c will: an IOMMU may know 39 bits of addresses only. With two sockets, DPDK has the first of these. */
+static uint8_t *
+reserve_low(uint64_t len)
+{
+	const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, rights = PROT_READ | PROT_WRITE;
+	void *memory = MAP_FAILED;
+
+	for (uint64_t at = 1ull << 38; memory == MAP_FAILED && at + len <= 1ull << 39; at += 1ull << 30)
+		memory = mmap((void *)(uintptr_t)at, len, rights, flags | MAP_FIXED_NOREPLACE, -1, 0);
+	return memory != MAP_FAILED ? memory : mmap(NULL, len, rights, flags, -1, 0);
+}
+
 bool
-io_can_share(const struct io_profile *profile)
+io_can_share(const struct io_profile *profile, uint64_t len)
 {
 	enum { TRIAL = 2 << 20 };
-	void *const low = (void *)(1ull << 38); /* as store/arena.c will: an IOMMU may know 39 bits of addresses only */
 	uint64_t at;
 	bool can;
 	void *memory;
 
+	CHECK(len >= TRIAL);
 	if (!profile->external_tx || strcmp(profile->driver, "pci") != 0 || rte_eal_iova_mode() != RTE_IOVA_VA ||
 	    rte_vfio_noiommu_is_enabled() == 1)
 		return false;
-	memory = mmap(low, TRIAL, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	memory = reserve_low(len);
 	if (memory == MAP_FAILED)
 		return false;
 	at = (uint64_t)(uintptr_t)memory;
 	can = io_share(memory, TRIAL);
 	if (can)
 		can = rte_vfio_container_dma_unmap(RTE_VFIO_DEFAULT_CONTAINER_FD, at, at, TRIAL) == 0;
-	munmap(memory, TRIAL);
+	munmap(memory, len);
 	return can;
 }
 

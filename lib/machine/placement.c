@@ -54,7 +54,8 @@ take_best_cpu(const struct cpus *cpus, int node, struct taken *taken)
 	int best = -1, best_cost = INT_MAX;
 
 	for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
-		if (!is_usable(cpus, cpu) || CPU_ISSET(cpu, &taken->cpus) || cost_of(cpus, node, taken, cpu) >= best_cost)
+		if (!is_usable(cpus, cpu) || CPU_ISSET(cpu, &taken->cpus) ||
+		    cost_of(cpus, node, taken, cpu) >= best_cost)
 			continue;
 		best = cpu;
 		best_cost = cost_of(cpus, node, taken, cpu);

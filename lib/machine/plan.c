@@ -255,7 +255,8 @@ plan_pages(struct maker *m)
 
 	huge_pages_read(m->root, &pages);
 	if (pages.machine_bytes > 0 && m->options->memory > pages.machine_bytes)
-		return error_set(m->error, STATUS_INVALID, "--memory: %lluM is more than the %lluM that this machine has",
+		return error_set(m->error, STATUS_INVALID,
+		    "--memory: %lluM is more than the %lluM that this machine has",
 		    (unsigned long long)m->options->memory >> 20, (unsigned long long)pages.machine_bytes >> 20);
 	m->plan->pages = reservation_create(&pages, m->plan->node, bytes_needed(m->plan->workers, m->options->memory));
 	return STATUS_OK;

@@ -23,7 +23,7 @@ enum setting_kind {
 	SETTING_LRO,
 	SETTING_VLAN,    /* the NIC strips VLAN tags */
 	SETTING_IPV6,    /* IPv6 on the interface; a router advertisement would give it an address */
-	SETTING_DEFERRED_IRQS, SETTING_FLUSH_TIMEOUT, /* numbers that keep interrupts off while a worker polls (xdp.h) */
+	SETTING_DEFERRED_IRQS, SETTING_FLUSH_TIMEOUT, /* these keep interrupts off while a worker polls (xdp.h) */
 	SETTING_NOIOMMU, /* vfio's no-IOMMU mode; machine-wide */
 	SETTING_DRIVER,  /* the kernel driver of NIC `target`, or "none" */
 	SETTING_KINDS

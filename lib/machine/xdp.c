@@ -59,9 +59,9 @@ xdp_check(const char *driver, const struct link *link, enum xdp_offer offer, uin
 	    is_gve_with_xdp(driver, offer);
 
 	if (is_gve(driver) && offer == XDP_OFFER_NO)
-		return error_set(error, STATUS_INVALID, "interface %s: this kernel's driver gve has no XDP for the queue "
-		    "format of this machine type. Use profile gve, which needs DPDK 23.07 or later here (Debian 13), or "
-		    "profile af_packet", link->name);
+		return error_set(error, STATUS_INVALID, "interface %s: this kernel's driver gve has no XDP for the "
+		    "queue format of this machine type. Use profile gve, which needs DPDK 23.07 or later here "
+		    "(Debian 13), or profile af_packet", link->name);
 	if (!is_limited || queues <= most)
 		return STATUS_OK;
 	if (most == 0)

@@ -131,6 +131,7 @@ struct shard {
 	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
+	uint32_t page_positions; /* whose bookkeeping is not part of table_bytes (sizing.page_room) */
 
 	/* figures: owner writes, anyone reads (relaxed) */
 	uint64_t last_clock __attribute__((aligned(64)));

@@ -15,11 +15,12 @@ enum { SHARED_EXTRA = 64 << 20 };
 void
 shard_count_tables(struct shard *shard)
 {
-	uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&shard->taken);
+	const struct taken charged = { .positions = shard->taken.positions - shard->page_positions };
+	const uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&charged);
+	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->page_positions; /* a byte for each position */
 
 	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
-	    s3fifo_bytes(&shard->queue) + expiry_bytes(&shard->expiry) + chain_pool_bytes(&shard->retired.pool) +
-	    shard->trees.bytes);
+	    s3fifo_bytes(&shard->queue) + expiry + chain_pool_bytes(&shard->retired.pool) + shard->trees.bytes);
 }
 
 /* Everything that is indexed by position is allocated for the largest table. Untouched pages cost nothing. */
@@ -29,7 +30,8 @@ init_bookkeeping(struct shard *shard, const struct store_config *config, const s
 {
 	bool grows = size->buckets_max > 0;
 	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
-	uint32_t items_max = grows ? most : size->items_limit, loan_max = LOAN_GROUPS * config->step_keys_max;
+	uint32_t items_max = grows ? most : size->items_limit - size->page_room.items; /* pages are in no queue */
+	uint32_t loan_max = LOAN_GROUPS * config->step_keys_max;
 
 	if (retire_init(&shard->retired, expected, most, config->staged_max + loan_max, error) != STATUS_OK ||
 	    s3fifo_init(&shard->queue, most, items_max, shard->budget_bytes, error) != STATUS_OK ||
@@ -76,6 +78,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->step_keys_max = config->step_keys_max;
 	shard->step_slice = config->step_slice > 0 ? config->step_slice : STORE_STEP_SLICE;
 	shard->entries = size.positions;
+	shard->page_positions = size.page_room.positions;
 	shard->items_limit = size.items_limit;
 	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / sizing_writers(config);
 	shard->map_bytes = size.bytes;

@@ -9,7 +9,7 @@
 enum {
 	SPARE_PERCENT = 25,       /* more items than expected, for a table that follows from the budget */
 	FIRST_BUCKETS_MIN = 512,
-	FIRST_BUDGET_PART = 128,  /* a growing table starts with this fraction of the budget */
+	FIRST_BUDGET_PART = 128,  /* a growing table starts with at most this fraction of the budget */
 	BUDGET_PER_BUCKET = 200,  /* its largest level has room for a budget that is full of the smallest items */
 	TOTAL_PER_LARGEST = 5,    /* each level is at least 5/4 of the one before */
 };
@@ -104,8 +104,10 @@ size_rte_hash_for_pages(const struct store_config *config)
 
 	of_pages.expected_item_size = config->page_size / 2;
 	size = size_rte_hash(&of_pages);
-	CHECK(size.bytes >= for_keys.bytes);
-	size.page_room_bytes = size.bytes - for_keys.bytes;
+	CHECK(size.bytes >= for_keys.bytes && size.items_limit >= for_keys.items_limit);
+	size.page_room.bytes = size.bytes - for_keys.bytes;
+	size.page_room.positions = size.positions - for_keys.positions;
+	size.page_room.items = size.items_limit - for_keys.items_limit;
 	size.bytes = for_keys.bytes;
 	return size;
 }
@@ -139,9 +141,10 @@ size_fixed(const struct store_config *config)
 }
 
 static struct sizing
-size_growing(uint64_t budget_bytes)
+size_growing(uint64_t budget_bytes, uint32_t expected)
 {
-	uint64_t first = budget_bytes / FIRST_BUDGET_PART / KEYMAP_BUCKET_BYTES;
+	const uint64_t usual = budget_bytes / FIRST_BUDGET_PART / KEYMAP_BUCKET_BYTES;
+	const uint64_t first = usual < expected ? usual : expected;
 	struct sizing size = size_compact(keymap_buckets((first > FIRST_BUCKETS_MIN ? first : FIRST_BUCKETS_MIN) *
 	    KEYMAP_WAYS));
 
@@ -159,7 +162,7 @@ sizing_of(const struct store_config *config)
 		return store_has_page_room(config) ? size_rte_hash_for_pages(config) : size_rte_hash(config);
 	/* Every level uses up positions. A table that is expected to need most of them starts at its full size. */
 	if (config->grows && config->items_max == 0 && expected_buckets(config) <= KEYMAP_BUCKETS_MAX / 2)
-		return size_growing(config->memory_bytes / sizing_writers(config));
+		return size_growing(config->memory_bytes / sizing_writers(config), expected_buckets(config));
 	return size_fixed(config);
 }
 
@@ -183,5 +186,5 @@ store_table_bytes(const struct store_config *config)
 {
 	struct sizing size = sizing_of(config);
 
-	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.page_room_bytes);
+	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.page_room.bytes);
 }

@@ -24,7 +24,11 @@ struct sizing {
 	uint32_t positions_total; /* of all levels together */
 	uint32_t items_limit;     /* at the start */
 	uint64_t bytes;           /* at the start, within the budget */
-	uint64_t page_room_bytes; /* beyond the budget: what an rte_hash is larger for the pages of collections */
+	/* By how much an rte_hash is larger for the pages of collections. The budget pays for none of that. */
+	struct {
+		uint64_t bytes;
+		uint32_t positions, items;
+	} page_room;
 };
 
 /* How many shards share the budget. */

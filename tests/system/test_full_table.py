@@ -73,3 +73,14 @@ def test_a_collection_that_exceeds_an_empty_table_is_reported(serve):
     with pytest.raises(redis.ResponseError):
         client.rpush("list", *[b"x" * 400] * 2000)
     wait_for(lambda: "Raise items_max" in warnings_of(node), 30, "the warning")
+
+
+@pytest.mark.parametrize("size", [300, 50000])
+def test_room_for_pages_takes_nothing_from_the_items(start, size):
+    """Otherwise the full log of a release without that room would not load whole."""
+    def table_bytes(*arguments):
+        node = start("--interfaces=e0", "--memory=256M", f"--expected-item-size={size}", *arguments).ready()
+        store = node.get("/stats")["store"]
+        node.stop()
+        return store["table_bytes"]
+    assert table_bytes() <= table_bytes("--table=rte_hash") == table_bytes("--no-resp.enabled")

@@ -12,7 +12,7 @@ static struct cgroup_limits limits;
 static void
 fit(const char *yaml, uint64_t limit_mib, uint64_t cpu_millis)
 {
-	limits = (struct cgroup_limits){ limit_mib * MIB, cpu_millis };
+	limits = (struct cgroup_limits){ .memory_bytes = limit_mib * MIB, .cpu_millis = cpu_millis };
 	read_text(yaml);
 	assert_int_equal(problems.count, 0);
 	limits_fit(&limits, &config, &problems);
@@ -24,9 +24,9 @@ static void
 percentages_refer_to_the_lower_of_limit_and_ram(void **state)
 {
 	(void)state;
-	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ 0, 0 }, 8 * GIB), 8 * GIB);
-	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ GIB, 0 }, 8 * GIB), GIB);
-	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ 9 * GIB, 0 }, 8 * GIB), 8 * GIB);
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ 0 }, 8 * GIB), 8 * GIB);
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ .memory_bytes = GIB }, 8 * GIB), GIB);
+	assert_int_equal(limits_ram_bytes(&(struct cgroup_limits){ .memory_bytes = 9 * GIB }, 8 * GIB), 8 * GIB);
 }
 
 static void

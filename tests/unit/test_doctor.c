@@ -438,6 +438,22 @@ links_are_judged_by_what_the_card_can_do(void **state)
 }
 
 static void
+xdp_on_a_card_gets_a_hint_to_defer_interrupts(void **state)
+{
+	struct doctor_card card = good_card();
+
+	(void)state;
+	memset(&facts, 0, sizeof facts);
+	snprintf(facts.node.driver, sizeof facts.node.driver, "net_af_xdp");
+	assert_int_equal(run_card_check(check_busy_polling, &card), VERDICT_NONE);
+	card.interrupts_early = true;
+	assert_int_equal(run_card_check(check_busy_polling, &card), VERDICT_HINT);
+	EXPECT_TEXT(now, "echo 2 >/sys/class/net/eth1/napi_defer_hard_irqs\n");
+	card.device.bus = DEVICE_VIRTUAL;
+	assert_int_equal(run_card_check(check_busy_polling, &card), VERDICT_NONE);
+}
+
+static void
 drops_are_reported_if_they_grow_or_were_many(void **state)
 {
 	struct doctor_card card = good_card();
@@ -522,6 +538,7 @@ main(void)
 		cmocka_unit_test_teardown(a_laptop_saves_energy, remove_machine),
 		cmocka_unit_test_teardown(other_work_on_a_workers_cpu_is_named, remove_machine),
 		cmocka_unit_test(links_are_judged_by_what_the_card_can_do),
+		cmocka_unit_test(xdp_on_a_card_gets_a_hint_to_defer_interrupts),
 		cmocka_unit_test(drops_are_reported_if_they_grow_or_were_many),
 		cmocka_unit_test(a_configuration_needs_an_interface),
 		cmocka_unit_test(the_iommu_matters_for_cards_bound_to_dpdk),

@@ -111,7 +111,7 @@ check_busy_polling(const struct facts *facts, const struct doctor_card *card, st
 	finding_add(finding->now, "echo %d >/sys/class/net/%s/napi_defer_hard_irqs\n"
 	    "echo %d >/sys/class/net/%s/gro_flush_timeout\n", XDP_DEFERRED_IRQS, card->name, XDP_FLUSH_TIMEOUT_NS,
 	    card->name);
-	finding_add(finding->permanent, "slipring nic use %s --profile af_xdp --workers %u --yes # while no node runs\n",
+	finding_add(finding->permanent, "slipring nic use %s --profile af_xdp --workers %u --yes # stop the node\n",
 	    card->name, card->device.link.queues);
 	return VERDICT_HINT;
 }

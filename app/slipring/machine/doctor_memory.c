@@ -99,8 +99,8 @@ check_distance(const struct facts *facts, struct finding *finding)
 		if (worker_home(facts, i) != facts->cpus.list[node->workers[i].cpu].node)
 			far = (int)i;
 	if (far < 0 && facts->cpus.list[node->control_cpu].node != worker_home(facts, 0)) {
-		finding_add(finding->text, "control_cpu %d is on NUMA node %d, and worker 0 on node %d: replication and "
-		    "logging cross over", node->control_cpu, facts->cpus.list[node->control_cpu].node,
+		finding_add(finding->text, "control_cpu %d is on NUMA node %d, and worker 0 on node %d: replication "
+		    "and logging cross over", node->control_cpu, facts->cpus.list[node->control_cpu].node,
 		    worker_home(facts, 0));
 		finding_add_placement(finding, facts, worker_home(facts, 0));
 		return VERDICT_HINT;

@@ -174,7 +174,8 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		return EXIT_USAGE;
 	if ((code = make_plan(cli, devices, device, plan)) != EXIT_OK)
 		return code;
-	bool systemd = has_unit(), boot = systemd && !is_unit_on(), changes = plan_has_changes(nic_root(), plan) || boot;
+	bool systemd = has_unit(), boot = systemd && !is_unit_on();
+	bool changes = plan_has_changes(nic_root(), plan) || boot;
 	if (cli->yes && !may_change(cli))
 		return EXIT_REFUSED;
 	if (cli->yes && changes && check_free(device, &error) != STATUS_OK)

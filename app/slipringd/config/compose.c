@@ -194,7 +194,7 @@ fit_table(const struct config *config, const struct memory_supply *supply, struc
 	else
 		smaller.page_size = 0;
 	smaller_mb = io_memory_mb(io, store_table_bytes(&smaller));
-	/* In small pages, rte_hash's room for collections would come on top of `memory`. A growing table avoids that. */
+	/* In small pages, rte_hash's room for collections would come on top of `memory`. Growing avoids that. */
 	if (!has_huge_pages(config, supply, smaller_mb) && !smaller.grows)
 		return;
 	*store = smaller;
