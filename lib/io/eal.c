@@ -103,7 +103,7 @@ add_memory(struct arguments *a, const struct io_config *config)
 	if (!config->no_huge && !strstr(config->profile.eal, "--single-file-segments") &&
 	    !strstr(config->profile.eal, "--legacy-mem"))
 		add(a, "--single-file-segments");
-	/* A heap that grows on demand wastes up to a page for each table. One that is mapped at once has no such gaps. */
+	/* A heap that grows on demand wastes up to a page for each table. One that is mapped at once does not. */
 	if (config->no_huge || (config->giant_pages && !sets_memory(config->profile.eal))) {
 		add(a, "-m");
 		add(a, "%u", config->memory_mb);

@@ -104,8 +104,8 @@ worker_line(const struct serve *serve, uint32_t worker, enum counter counter, st
 }
 
 /*
- * The counters of many workers can exceed the scratch. So a line before `first` is only counted, and so are those beyond
- * a page. Returns the number of all lines.
+ * The counters of many workers can exceed the scratch. So a line before `first` is only counted, and so are those
+ * beyond a page. Returns the number of all lines.
  */
 static uint32_t
 write_workers_page(const struct serve *serve, uint32_t first, struct writer *out)

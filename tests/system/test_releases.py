@@ -65,6 +65,9 @@ def check_types_of_0_3(client):
         [b"%d-1" % i for i in range(2, 11)]
     assert time.gmtime(client.execute_command("HEXPIRETIME", "dated", "FIELDS", 1, "goes")[0]).tm_year == 2100
     assert client.pfcount("counted") == 20 and client.hget("patched", "field7") == b"50"
+
+
+def check_large_string(client):
     assert client.get("string:large") == b"start".ljust(2_000_000, b"\0") + b"end"
 
 
@@ -75,7 +78,11 @@ def check_sample_keys(machine, client, release):
         check_collections_and_databases(client)
     if release == "b9634ef2":
         check_types_of_0_3(client)
+        check_large_string(client)
+    check_export(machine, release)
 
+
+def check_export(machine, release):
     def items(text):
         return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
                 for line in map(json.loads, text.splitlines())}
@@ -112,3 +119,11 @@ def test_a_cluster_opens_whole(machine, release):
     cluster.retry(check_collections_and_databases)
     if release == "b9634ef2":
         cluster.retry(check_types_of_0_3)
+        cluster.retry(check_large_string)
+
+
+def test_an_export_of_0_3_is_imported_whole(machine):
+    _, client = start(machine, "off")
+    run(machine, "import", SAMPLES / "b9634ef2/export.jsonl")
+    check_types_of_0_3(client)
+    check_export(machine, "b9634ef2")

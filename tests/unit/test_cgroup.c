@@ -77,6 +77,10 @@ the_lowest_limit_of_all_ancestors_counts(void **state)
 	expect(256 * MIB, 500);
 	put("sys/fs/cgroup/pods/a:b/memory.high", "134217728\n");
 	expect(128 * MIB, 500);
+	put("sys/fs/cgroup/pods/hugetlb.2MB.max", "max\n");
+	put("sys/fs/cgroup/pods/hugetlb.1GB.max", "0\n");
+	assert_int_equal(cgroup_limits_read(scratch).huge_bytes, 0);
+	assert_int_equal(cgroup_limits_read(scratch).giant_bytes, 1);
 }
 
 static void

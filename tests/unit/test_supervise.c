@@ -9,12 +9,11 @@
 
 static int steps, reloads;
 
-/* A step of the watchdog that has no time left trims one shard. */
+/* Each step of the watchdog ends with it. */
 void
 shard_trim(struct shard *shard)
 {
 	(void)shard;
-	usleep(110000);
 	steps++;
 }
 
