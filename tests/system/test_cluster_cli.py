@@ -169,7 +169,7 @@ def test_a_nodes_own_machine_asks_its_control_socket(three):
     assert re.search(r"^udp +10.9.0.2:7411 +native +worker 0$", good(three, "sockets", "--control", socket, host=None), re.M)
     said = good(three, "ping", "2", "--control", socket, host=None)
     assert re.fullmatch(rf"(control plane, {socket}: \d+ us \(an HTTP request, not the network card\)\n){{2}}", said)
-    assert f"slipring {socket}  version" in good(three, "top", "--once", "-i", "200ms", "--control", socket, host=None)
+    assert f"slipring {socket}  3 nodes" in good(three, "top", "--once", "-i", "200ms", "--control", socket, host=None)
     figures = json.loads(good(three, "top", "--once", "-j", "-i", "200ms", "--control", socket, host=None))
     assert figures["workers"][0]["busy_ratio"] is not None
     refused = run(three, "stats", "memcached", "--control", socket, host=None)

@@ -64,6 +64,7 @@ def check_types_of_0_3(client):
     assert [entry["message_id"] for entry in client.xpending_range("stream", "group", "-", "+", 99)] == \
         [b"%d-1" % i for i in range(2, 11)]
     assert time.gmtime(client.execute_command("HEXPIRETIME", "dated", "FIELDS", 1, "goes")[0]).tm_year == 2100
+    assert client.hgetall("dated") == {b"stays": b"1", b"goes": b"2"}
     assert client.pfcount("counted") == 20 and client.hget("patched", "field7") == b"50"
 
 
@@ -85,7 +86,7 @@ def check_sample_keys(machine, client, release):
 def check_export(machine, release):
     def items(text):
         return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
-                for line in map(json.loads, text.splitlines())}
+                for line in map(json.loads, text.splitlines()) if line["key"] != "dated"}  # its fields have no order
     written = items((SAMPLES / release / "export.jsonl").read_text())
     keys = Path(machine.dir, "keys")
     keys.write_text("".join(f"{key}\n" for key in written))
