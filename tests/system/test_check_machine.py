@@ -1,10 +1,12 @@
 """slipringd --check-machine reports all problems that a start would find, and changes nothing."""
+import contextlib
 import os
 import subprocess
 
 import pytest
 
 from local import preloading
+from machine import Machine
 from nodes import DAEMON, ip, xdp_of
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -107,3 +109,19 @@ def test_a_driver_that_would_refuse_xdp_is_not_ready(check, netns, tmp_path, dri
                                      **preloading("bus_address", tmp_path))
     assert (status, output) == ((3, []) if refusal else (0, ["the machine is ready for node n1"]))
     assert not refusal or refusal in "".join(problems)
+
+
+@pytest.mark.parametrize("file, status", [("ice.pkg", 0), ("ice.pkg.zst", 3)])
+def test_a_card_with_compressed_firmware_is_not_ready(tmp_path, file, status):
+    # The overlay creates /lib/firmware where the machine has none.
+    script = """mount -t overlay -o lowerdir=lib:/lib none /lib; mount --bind lib/firmware /lib/firmware
+        mount --bind sys /sys; exec "$@" """
+    with contextlib.closing(Machine(tmp_path)) as machine:
+        machine.add_card("0000:03:00.0", "eth1", group=7)
+        machine.nic("use", "eth1", "--yes")
+        machine.write(f"lib/firmware/intel/ice/ddp/{file}", "")
+        done = subprocess.run(["unshare", "-mn", "sh", "-ec", script, "sh", DAEMON, "--check-machine", "--profile=ice",
+                               "--interfaces=0000:03:00.0", "--ipv4=10.9.0.1/24", f"--run-dir={tmp_path}"],
+                              cwd=tmp_path, text=True, capture_output=True, timeout=20)
+    assert done.returncode == status, done.stderr
+    assert ("zstd -dc </lib/firmware/intel/ice/ddp/ice.pkg.zst" in done.stderr) == (status != 0)
