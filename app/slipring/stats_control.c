@@ -8,21 +8,29 @@
 #include "base/counters.h"
 #include "control.h"
 
-/* On failure, the message is stored in cli->complaint for the caller to report. */
+enum { HTTP_OK = 200, HTTP_NOT_FOUND = 404 };
+
+/* On failure, the message is stored in cli->complaint for the caller to report. `allowed` is an HTTP status. */
 static json_t *
-fetch(struct cli *cli, const char *path, enum slipring_status *status)
+fetch_allowing(struct cli *cli, const char *path, long allowed, enum slipring_status *status)
 {
 	struct control_answer answer;
 	json_t *json;
 
 	cli->complaint->hold = true;
-	*status = control_ask(cli, "GET", path, NULL, &answer) == EXIT_OK ? SLIPRING_OK : SLIPRING_UNREACHABLE;
+	*status = control_ask_allowing(cli, path, allowed, &answer) == EXIT_OK ? SLIPRING_OK : SLIPRING_UNREACHABLE;
 	cli->complaint->hold = false;
 	if (*status != SLIPRING_OK)
 		return NULL;
 	json = json_incref(answer.json);
 	control_free(&answer);
 	return json;
+}
+
+static json_t *
+fetch(struct cli *cli, const char *path, enum slipring_status *status)
+{
+	return fetch_allowing(cli, path, HTTP_OK, status);
 }
 
 /* Copies the members of `from` into `object`, with a prefix before each name. */
@@ -137,10 +145,10 @@ find_absence(const json_t *answer, const json_t *node)
 }
 
 json_t *
-stats_control_nodes(struct cli *cli)
+stats_control_nodes(struct cli *cli, enum slipring_status *status)
 {
-	enum slipring_status status;
-	json_t *answer = fetch(cli, "/cluster/stats", &status), *nodes = json_object_get(answer, "nodes"), *node;
+	json_t *answer = fetch_allowing(cli, "/cluster/stats", HTTP_NOT_FOUND, status);
+	json_t *nodes = json_object_get(answer, "nodes"), *node;
 	size_t i;
 
 	json_array_foreach(nodes, i, node) {

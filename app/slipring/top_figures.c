@@ -42,6 +42,9 @@ look_take(struct cli *cli, struct top_nodes *nodes)
 	look.node = stats_object(cli, "", &look.status);
 	if (look.node)
 		look.workers = stats_workers(cli, &look.status);
+	look.taken_ns = clock_ns();
+	if (cli->control && look.workers && json_integer_value(json_object_get(look.node, "epoch")) > 0)
+		look.nodes = stats_control_nodes(cli, &look.status);
 	if (look.status != SLIPRING_OK) {
 		snprintf(look.why, sizeof look.why, "%s", cli_why(cli, look.status));
 		json_decref(look.node);
@@ -49,9 +52,6 @@ look_take(struct cli *cli, struct top_nodes *nodes)
 	} else if (!cli->control) {
 		look.rtt_us = ping_us(cli);
 	}
-	look.taken_ns = clock_ns();
-	if (cli->control && look.node && json_integer_value(json_object_get(look.node, "epoch")) > 0)
-		look.nodes = stats_control_nodes(cli);
 	return look;
 }
 
