@@ -166,7 +166,8 @@ print_feature_level(const json_t *status)
 	if (level >= FEATURE_DATABASES && number_of(status, "databases") == 1)
 		printf("; for databases other than 0%s, set cluster.min_feature_level to %lld",
 		    level > FEATURE_PAGES ? ", large values and streams" :
-		    level == FEATURE_PAGES ? " and large collections" : "", level);
+		    level == FEATURE_PAGES ? " and large collections" : "",
+		    level < FEATURE_RELEASE_0_3 ? level : FEATURE_RELEASE_0_3);
 	else if (level >= FEATURE_RELEASE_0_3 && json_is_false(json_object_get(status, "streams")))
 		printf("; for streams, large strings and fields that expire, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
 	putchar('\n');

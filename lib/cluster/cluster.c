@@ -104,10 +104,10 @@ alone(const struct cluster_config *config)
 	return true;
 }
 
-static uint8_t
+static uint32_t
 abilities_of(const struct cluster_config *config)
 {
-	uint8_t tables = PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE;
+	uint32_t tables = PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE;
 
 	if (config->runs != CLUSTER_RUNS_UNKNOWN)
 		tables |= PEER_KNOWS_RUNS | (config->runs == CLUSTER_RUNS_DECLINED ? PEER_DECLINES_RUNS : 0);
@@ -131,6 +131,8 @@ own_record(const struct cluster_config *config, uint8_t state)
 	record.disk = config->disk;
 	if (config->clients.resp_cluster_port != 0)
 		record.abilities |= PEER_HAS_CLUSTER_PORT;
+	if (config->feature_level >= FEATURE_RELEASE_0_4)
+		record.abilities |= PEER_HAS_ALL_ABILITIES;
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
 	memcpy(record.id, config->id, record.id_len);
 	return record;
@@ -383,6 +385,8 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 		break;
 	case PEER_LINK:
 		messages_receive(arrival->c, arrival->member, section->body);
+		break;
+	case PEER_LEVELS: /* read with the header */
 		break;
 	default:
 		arrival->c->counters.unknown_sections++;

@@ -173,6 +173,7 @@ draft_send(struct draft *draft)
 		draft_record(draft, draft->member); /* the accused is the first to be told */
 		draft->member->told_ns = c->now_ns;
 	}
+	peer_levels_compose(&draft->out, &c->authority.levels);
 	news_fill(draft);
 	draft_seal(draft);
 }

@@ -94,6 +94,10 @@ levels_admit(struct arrival *arrival, struct reader in)
 		return !arrival->member || arrival->member->record.feature_level >= c->authority.levels.minimum;
 	if (arrival->header.levels.own >= c->authority.levels.minimum)
 		return true;
+	/* A full packet has no room for the whole level. */
+	if (arrival->header.levels.own == PEER_HEADER_LEVEL_MAX && arrival->member &&
+	    arrival->member->record.feature_level >= c->authority.levels.minimum)
+		return true;
 	if (c->now_ns >= c->too_old_ns && (news = action_add(c, CLUSTER_NEWS)) != NULL) {
 		news->news = CLUSTER_TOO_OLD;
 		news->id = arrival->header.sender;

@@ -258,6 +258,11 @@ clients_merge(struct cluster *c, struct member *member, struct peer_record *reco
 		member->record.clients = record->clients;
 		c->clients_learned++;
 	}
+	if (record->abilities & ~member->record.abilities & PEER_HAS_ALL_ABILITIES) {
+		member->record.abilities = record->abilities;
+		c->clients_learned++;
+	}
+	record->abilities |= member->record.abilities & ~PEER_FIRST_ABILITIES;
 	record->clients = member->record.clients;
 	record->feature_level = member->record.feature_level;
 	record->lease_us = member->record.lease_us;
@@ -281,7 +286,7 @@ gossip_learn(struct arrival *arrival, const struct peer_record *record)
 		return;
 	}
 	if (taken.abilities == 0 && arrival->header.sender != id)
-		taken.abilities = member->record.abilities; /* nodes of older releases pass records on without them */
+		taken.abilities = member->record.abilities & PEER_FIRST_ABILITIES; /* release 0d21145 drops them */
 	clients_merge(c, member, &taken);
 	newer = member_compare(record, &member->record);
 	if (MUTATED(&c->config, RANK_REVERSED) && record->incarnation == member->record.incarnation &&
@@ -487,6 +492,7 @@ abilities_ask(struct cluster *c)
 		struct member *member = members_at(&c->members, i);
 		bool incomplete = (c->config.copies && !(member->record.abilities & expected)) ||
 		    member->record.feature_level < c->config.feature_level ||
+		    (c->self->record.abilities & ~member->record.abilities & PEER_HAS_ALL_ABILITIES) ||
 		    (c->config.clients.known && !member->record.clients.known) ||
 		    (c->config.clients.resp_tls_port != 0 && member->record.clients.resp_tls_port == 0 &&
 		    !member_is_witness(member));

@@ -83,7 +83,7 @@ sync_restored(const struct authority_table *from, const struct authority_table *
 }
 
 bool
-sync_all_can(const struct members *members, const struct ring_topology *ring, uint8_t ability)
+sync_all_can(const struct members *members, const struct ring_topology *ring, uint32_t ability)
 {
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(members, ring->members[i].id);

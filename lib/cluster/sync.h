@@ -117,7 +117,7 @@ bool sync_needs_table(const struct authority *authority, const struct members *m
 bool sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_member *entry);
 
 /* Whether all members of a topology that have not left are known to have an ability (enum peer_ability). */
-bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint8_t ability);
+bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint32_t ability);
 
 /* sync_slot.c: sets sync->next_in_sync, sync->next_eligible and sync->returning for one slot. */
 void sync_slot_decide(const struct authority *authority, uint16_t slot);

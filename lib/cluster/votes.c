@@ -4,7 +4,8 @@
  * Format, little-endian: u64 floor, u64 known, u64 instance, then the promised and the accepted ballot as u32 round and
  *   u64 proposer each. Then three lists of sections (proto/peer/peer.h), each after a u32 with its length: the current
  *   table, the accepted table, and the records of the members. All three are empty unless the table names disks.
- *   Then the history and the levels, as in a packet's header. Earlier releases neither write nor read them.
+ *   Then the history and the levels, as in a packet's header, and the section PEER_LEVELS if that is needed. An earlier
+ *   release ends sooner, and does not read the rest.
  */
 #include <string.h>
 
@@ -88,6 +89,7 @@ cluster_votes_compose(const struct cluster *c, struct writer *out)
 	put_table(out, keeps_votes && authority->accepted_ballot.round != 0 ? &authority->accepted : NULL);
 	put_members(out, c, table);
 	peer_history_compose(out, &history, &levels);
+	peer_levels_compose(out, &levels);
 	return authority->changes;
 }
 
@@ -106,8 +108,10 @@ take_history(struct reader *in, struct peer_levels *levels)
 {
 	struct peer_history history = { .id = HISTORY_UNNAMED };
 
-	if (reader_left(in) >= PEER_HISTORY_LEN)
+	if (reader_left(in) >= PEER_HISTORY_LEN) {
 		peer_history_parse(in, &history, levels);
+		peer_levels_find(*in, levels);
+	}
 	return history;
 }
 

@@ -59,6 +59,18 @@ a_level_that_an_older_node_has_dropped_is_fetched(void **state)
 }
 
 static void
+abilities_that_an_older_node_has_dropped_are_fetched(void **state)
+{
+	struct peer_record *record = &members_find(&nodes[0].members, nodes[1].self->id)->record;
+
+	(void)state;
+	nodes[1].self->record.abilities |= 1 << 20;
+	record->abilities &= PEER_FIRST_ABILITIES;
+	pass(400);
+	assert_int_equal(record->abilities, nodes[1].self->record.abilities);
+}
+
+static void
 an_owner_without_a_record_lowers_only_the_certain_level(void **state)
 {
 	(void)state;
@@ -76,6 +88,7 @@ the_level_follows_the_disk(void **state)
 	uint8_t bytes[300];
 
 	(void)state;
+	record.abilities |= 1u << 31;
 	for (record.disk = 0; record.disk < 2; record.disk++) {
 		struct writer out = writer_of(bytes, sizeof bytes);
 		struct reader in = reader_of(bytes, sizeof bytes);
@@ -84,6 +97,11 @@ the_level_follows_the_disk(void **state)
 		assert_int_equal(out.at - bytes, peer_record_len(&record));
 		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_LATEST);
 		assert_int_equal(read.lease_us, 100000);
+		assert_int_equal(read.abilities, record.abilities);
+		store_le16(bytes, load_le16(bytes) - 8); /* as release b9634ef2 passes it on */
+		in = reader_of(bytes, sizeof bytes);
+		assert_true(peer_record_parse(&in, &read) && read.feature_level == FEATURE_LATEST);
+		assert_int_equal(read.abilities, record.abilities & PEER_FIRST_ABILITIES);
 		store_le16(bytes, load_le16(bytes) - 4); /* a level without its lease time */
 		in = reader_of(bytes, sizeof bytes);
 		assert_false(peer_record_parse(&in, &read));
@@ -167,6 +185,64 @@ the_setting_waits_for_the_last_upgrade(void **state)
 	expect_databases(true, FEATURE_DATABASES);
 }
 
+static void
+a_founder_of_the_last_release_allows_no_newer_data(void **state)
+{
+	(void)state;
+	found_with(FEATURE_RELEASE_0_3);
+	for (int i = 0; i < count; i++)
+		restart(i, FEATURE_RELEASE_0_4);
+	expect_level(FEATURE_RELEASE_0_4);
+	for (int i = 0; i < count; i++) {
+		assert_true(cluster_may_store(&nodes[i], FEATURE_RELEASE_0_3));
+		assert_false(cluster_may_store(&nodes[i], FEATURE_RELEASE_0_4));
+	}
+}
+
+static void
+levels_beyond_the_header_spread_and_shut_out_lower_ones(void **state)
+{
+	static const uint8_t levels[] = { FEATURE_RELEASE_0_4, PEER_HEADER_LEVEL_MAX, PEER_HEADER_LEVEL_MAX + 1, 255 };
+
+	(void)state;
+	for (size_t k = 0; k < sizeof levels; k++) {
+		found_with(levels[k]);
+		for (int i = 0; i < count; i++)
+			assert_true(cluster_may_store(&nodes[i], levels[k]));
+		cluster_require_level(&nodes[2], levels[k]);
+		pass(200);
+		restart(1, levels[k] - 1);
+		assert_int_not_equal(state_of(0, 1), PEER_ALIVE);
+		restart(1, levels[k]);
+		assert_int_equal(state_of(0, 1), PEER_ALIVE);
+		assert_int_equal(cluster_topology(&nodes[1])->epoch, cluster_topology(&nodes[0])->epoch);
+		expect_databases(true, levels[k]);
+		assert_int_equal(nodes[0].counters.unknown_sections, 0);
+	}
+}
+
+static void
+a_full_packet_has_the_highest_levels_that_fit(void **state)
+{
+	const struct peer_header sent = { .history.is_known = true, .levels = { 40, 30, 20 }, .sender = 1,
+		.state = PEER_ALIVE };
+	const struct peer_levels capped = { 13, 13, 9 };
+	uint8_t bytes[PEER_HEADER_LEN + PEER_HISTORY_LEN + 7];
+
+	(void)state;
+	for (uint32_t lacking = 0; lacking < 2; lacking++) {
+		struct writer out = writer_of(bytes, sizeof bytes - lacking);
+		struct peer_header read;
+		struct reader in;
+
+		peer_header_compose(&out, &sent);
+		peer_levels_compose(&out, &sent.levels);
+		in = reader_of(bytes, (size_t)(out.at - bytes));
+		assert_true(!out.failed && peer_header_parse(&in, &read));
+		assert_memory_equal(&read.levels, lacking ? &capped : &sent.levels, sizeof capped);
+	}
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int
@@ -176,11 +252,15 @@ main(void)
 		TEST(the_lowest_level_counts),
 		TEST(a_dead_member_counts_until_its_slots_have_moved),
 		TEST(a_level_that_an_older_node_has_dropped_is_fetched),
+		TEST(abilities_that_an_older_node_has_dropped_are_fetched),
 		TEST(an_owner_without_a_record_lowers_only_the_certain_level),
 		TEST(the_level_follows_the_disk),
 		TEST(a_new_cluster_admits_older_nodes_until_it_uses_databases),
 		TEST(an_upgraded_cluster_needs_the_setting),
 		TEST(the_setting_waits_for_the_last_upgrade),
+		TEST(a_founder_of_the_last_release_allows_no_newer_data),
+		TEST(levels_beyond_the_header_spread_and_shut_out_lower_ones),
+		TEST(a_full_packet_has_the_highest_levels_that_fit),
 	};
 
 	assert_true(seal_start());

@@ -12,16 +12,12 @@
 #define PROTO_PEER_FEATURE_H
 
 enum feature_level {
-	FEATURE_NONE = 0,        /* the member announces no level. No release has had 1 to 5 */
-	/*
-	 * It isolates steps (proto/step.h), announces its lease time (cluster/lease.h), and runs delegated commands
-	 * (proto/resp/delegate/delegate.h): transactions, scripts and handlers.
-	 */
-	FEATURE_DELEGATION = 6,
-	FEATURE_DATABASES = 7,   /* it knows prefixes of keys, and scopes of flushes (base/database.h) */
-	FEATURE_PAGES = 8,       /* it knows large collections (base/tree_format.h) */
-	FEATURE_RELEASE_0_3 = 9, /* everything that is added between the releases 0.2 and 0.3 */
-	FEATURE_LATEST = FEATURE_RELEASE_0_3,
+	FEATURE_NONE = 0, /* the member announces no level. No release has had 1 to 5 */
+#define FEATURE(suffix, number) FEATURE_##suffix = number,
+#include "proto/peer/feature.def"
+#undef FEATURE
+	FEATURE_END,
+	FEATURE_LATEST = FEATURE_END - 1,
 };
 
 #endif

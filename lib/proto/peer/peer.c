@@ -7,8 +7,8 @@ state_known(uint8_t state)
 }
 
 /* One byte was all that a packet had left, beside a range of in_sync.h. */
-enum { LEVEL_BASE = FEATURE_DELEGATION };
-_Static_assert(FEATURE_LATEST - LEVEL_BASE < 4, "the founder's level has two bits");
+enum { LEVEL_BASE = FEATURE_DELEGATION, FOUNDER_LEVEL_MAX = LEVEL_BASE + 3, LEVELS_LEN = 3 };
+_Static_assert(PEER_HEADER_LEVEL_MAX == LEVEL_BASE + 7, "three bits");
 
 static uint8_t
 level_of_bits(uint8_t bits)
@@ -17,9 +17,9 @@ level_of_bits(uint8_t bits)
 }
 
 static uint8_t
-bits_of_level(uint8_t level)
+bits_of_level(uint8_t level, uint8_t highest)
 {
-	return level > LEVEL_BASE ? level - LEVEL_BASE : 0;
+	return level > LEVEL_BASE ? (level < highest ? level : highest) - LEVEL_BASE : 0;
 }
 
 void
@@ -46,8 +46,33 @@ peer_history_compose(struct writer *out, const struct peer_history *history, con
 	writer_le32(out, history->fork_epoch);
 	writer_le16(out, history->running);
 	writer_u8(out, history->flags);
-	writer_u8(out, (uint8_t)(bits_of_level(levels->own) | bits_of_level(levels->minimum) << 3 |
-	    bits_of_level(levels->founder) << 6));
+	writer_u8(out, (uint8_t)(bits_of_level(levels->own, PEER_HEADER_LEVEL_MAX) |
+	    bits_of_level(levels->minimum, PEER_HEADER_LEVEL_MAX) << 3 |
+	    bits_of_level(levels->founder, FOUNDER_LEVEL_MAX) << 6));
+}
+
+void
+peer_levels_find(struct reader sections, struct peer_levels *levels)
+{
+	struct peer_section section;
+
+	while (peer_section_next(&sections, &section))
+		if (section.type == PEER_LEVELS && section.body.len >= LEVELS_LEN)
+			*levels = (struct peer_levels){ section.body.data[0], section.body.data[1], section.body.data[2] };
+}
+
+void
+peer_levels_compose(struct writer *out, const struct peer_levels *levels)
+{
+	const bool header_suffices = levels->own <= PEER_HEADER_LEVEL_MAX && levels->minimum <= PEER_HEADER_LEVEL_MAX &&
+	    levels->founder <= FOUNDER_LEVEL_MAX;
+	uint8_t *section;
+
+	if (header_suffices || writer_left(out) < PEER_SECTION_LEN + LEVELS_LEN)
+		return;
+	section = peer_section_begin(out, PEER_LEVELS, 0);
+	writer_bytes(out, (uint8_t[LEVELS_LEN]){ levels->own, levels->minimum, levels->founder }, LEVELS_LEN);
+	peer_section_end(out, section);
 }
 
 bool
@@ -75,7 +100,11 @@ peer_header_parse(struct reader *in, struct peer_header *header)
 		peer_history_parse(in, &header->history, &header->levels);
 		header_len -= PEER_HISTORY_LEN;
 	}
-	return reader_take(in, header_len - (size_t)PEER_HEADER_LEN) != NULL && !in->failed;
+	if (!reader_take(in, header_len - (size_t)PEER_HEADER_LEN) || in->failed)
+		return false;
+	if (header->levels.own >= FEATURE_RELEASE_0_4)
+		peer_levels_find(*in, &header->levels);
+	return true;
 }
 
 void
@@ -239,6 +268,8 @@ record_body(struct reader *in, struct peer_record *record)
 		record->clients.resp_tls_port = reader_le16(in);
 		record->clients.resp_tls_cluster_port = reader_le16(in);
 	}
+	if (record->feature_level >= FEATURE_RELEASE_0_4 && reader_left(in) >= 4)
+		record->abilities = reader_le32(in) | PEER_HAS_ALL_ABILITIES;
 	return !in->failed && memchr(record->id, 0, id.len) == NULL;
 }
 
@@ -275,7 +306,7 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 	writer_u8(out, record->workers);
 	writer_u8(out, record->replication);
 	if (record->abilities || record->clients.known)
-		writer_u8(out, record->abilities);
+		writer_u8(out, record->abilities & PEER_FIRST_ABILITIES);
 	if (!record->clients.known)
 		return;
 	clients_compose(out, &record->clients);
@@ -286,10 +317,12 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 	if (record->feature_level < FEATURE_DELEGATION)
 		return;
 	writer_le32(out, record->lease_us);
-	if (record->clients.resp_tls_port == 0)
+	if (record->clients.resp_tls_port == 0 && !(record->abilities & PEER_HAS_ALL_ABILITIES))
 		return;
 	writer_le16(out, record->clients.resp_tls_port);
 	writer_le16(out, record->clients.resp_tls_cluster_port);
+	if (record->abilities & PEER_HAS_ALL_ABILITIES)
+		writer_le32(out, record->abilities);
 }
 
 bool

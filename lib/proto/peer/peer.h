@@ -6,7 +6,8 @@
  *   header, 48 bytes: 0 u8 version (1)  1 u8 state  2 u16 header_len  4 u32 incarnation
  *     8 u64 sender  16 u64 to_boot  24 u64 epoch  32 u64 epoch_digest  40 u64 table_digest
  *   except before PEER_LINK, 16 more: 48 u32 history  52 u32 parent  56 u32 fork_epoch  60 u16 running  62 u8 flags
- *     63 u8 levels, less 6: the sender's in bits 0 to 2, the minimum in 3 to 5, the founder's in 6 and 7
+ *     63 u8 levels, less 6: the sender's in bits 0 to 2, the minimum in 3 to 5, the founder's in 6 and 7.
+ *       A level that does not fit has all its bits set, and the section PEER_LEVELS has the whole number.
  *   then sections until the end: 0 u8 type  1 u8 flags  2 u16 len  4 body[len].
  *   So every packet is a heartbeat too: it says who speaks, in which state and
  *   incarnation, at which epoch, and (by one number) what it believes of all others.
@@ -32,6 +33,7 @@ enum {
 	PEER_VERSION = 1,
 	PEER_HEADER_LEN = 48,
 	PEER_HISTORY_LEN = 16, /* with the levels */
+	PEER_HEADER_LEVEL_MAX = 13, /* as the sender's level in a header, this may stand for a higher one */
 	PEER_SECTION_LEN = 4,
 	PEER_ID_MAX = 63,
 	PEER_HOST_MAX = 127,
@@ -79,6 +81,7 @@ enum peer_section_type {
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
 	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
+	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; left out if the header suffices, or the packet is full */
 };
 
 enum peer_flag {
@@ -98,6 +101,9 @@ enum peer_ability {
 	PEER_KNOWS_DISKS = PEER_KNOWS_RUNS, /* it knows tables that name disks, which came with the same release */
 	PEER_DECLINES_RUNS = 64, /* it is configured to keep the cluster at version 1 */
 	PEER_HAS_CLUSTER_PORT = 128, /* it serves RESP on resp.cluster_port too */
+	/* Nodes below FEATURE_RELEASE_0_4 pass a record on with only the abilities above. */
+	PEER_FIRST_ABILITIES = 255,
+	PEER_HAS_ALL_ABILITIES = 1 << 8, /* no such node has cut this record */
 };
 
 /* What a table says of copies, in each part. */
@@ -181,7 +187,11 @@ struct peer_record {
 	uint8_t state;        /* enum peer_state */
 	uint8_t workers;      /* 1..; its native ports are api.port .. api.port + workers - 1; behind the id on the wire */
 	uint8_t replication;  /* owners a slot that it is configured with; behind `workers`; 0: it did not say */
-	uint8_t abilities;    /* enum peer_ability; behind `replication`, if there are any or `clients` follows */
+	/*
+	 * enum peer_ability. The low byte follows `replication`, if it is not 0 or `clients` follows. With
+	 * PEER_HAS_ALL_ABILITIES, the whole number follows the ports for TLS, which are then always sent.
+	 */
+	uint32_t abilities;
 	uint8_t id_len;       /* 1..PEER_ID_MAX */
 	char id[PEER_ID_MAX + 1];
 	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
@@ -273,6 +283,8 @@ struct peer_lease {
 /* Reading. Each returns false for bytes that make no sense. */
 bool peer_header_parse(struct reader *in, struct peer_header *header);
 void peer_history_parse(struct reader *in, struct peer_history *history, struct peer_levels *levels);
+/* Replaces *levels if `sections` has PEER_LEVELS. */
+void peer_levels_find(struct reader sections, struct peer_levels *levels);
 /* The next section; false at the end and when the rest is cut (in->failed tells them apart). */
 bool peer_section_next(struct reader *in, struct peer_section *section);
 bool peer_record_parse(struct reader *in, struct peer_record *record);
@@ -289,6 +301,8 @@ bool peer_lease_parse(struct view body, struct peer_lease *lease);
 /* Writing; what does not fit sets out->failed. */
 void peer_header_compose(struct writer *out, const struct peer_header *header);
 void peer_history_compose(struct writer *out, const struct peer_history *history, const struct peer_levels *levels);
+/* Writes PEER_LEVELS if a header cannot hold the levels, and if there is room. Never sets out->failed. */
+void peer_levels_compose(struct writer *out, const struct peer_levels *levels);
 /* Opens a section; NULL when it does not fit. peer_section_end() with what it returned sets the length. */
 uint8_t *peer_section_begin(struct writer *out, enum peer_section_type type, uint8_t flags);
 void peer_section_end(struct writer *out, uint8_t *section);
@@ -315,7 +329,7 @@ peer_record_len(const struct peer_record *record)
 	uint32_t end_len = record->feature_level ? 9 : record->disk ? 8 : 0;
 
 	if (record->feature_level >= FEATURE_DELEGATION)
-		end_len += record->clients.resp_tls_port ? 8 : 4;
+		end_len += record->abilities & PEER_HAS_ALL_ABILITIES ? 12 : record->clients.resp_tls_port ? 8 : 4;
 	if (record->clients.known)
 		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + end_len;
 	return len + (record->abilities != 0);

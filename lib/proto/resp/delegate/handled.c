@@ -23,7 +23,10 @@ rewrite_inline(struct resp_parse *p)
 static enum resp_reply_code
 level_error(const struct resp_command *command)
 {
-	return command->level > FEATURE_DELEGATION ? RESP_REPLY_NEEDS_LEVEL_9 : RESP_REPLY_NEEDS_LEVEL_6;
+	CHECK(command->level <= FEATURE_LATEST);
+	if (command->level <= FEATURE_DELEGATION)
+		return RESP_REPLY_NEEDS_DELEGATION;
+	return RESP_REPLY_NEEDS_DELEGATION + (command->level - FEATURE_DELEGATION);
 }
 
 enum resp_reply_code
