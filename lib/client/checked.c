@@ -77,7 +77,7 @@ check_rest(struct slipring *handle, const struct slipring_request *from)
 }
 
 /* The flags for the handle's level and durability, for what has them. */
-static uint16_t
+static uint32_t
 handle_flags(const struct slipring *handle, enum op op)
 {
 	if (!handle || !op_has_key(op))
@@ -116,7 +116,7 @@ request_check(struct slipring *handle, const struct slipring_request *from, stru
 	if (status != SLIPRING_OK)
 		return status;
 	*to = (struct request){ .op = (uint8_t)from->op,
-		.flags = (uint16_t)((unsigned)from->mode | handle_flags(handle, (enum op)from->op)),
+		.flags = (uint32_t)((unsigned)from->mode | handle_flags(handle, (enum op)from->op)),
 		.version = from->version, .expiry_ms = from->ttl_ms, .delta = from->delta,
 		.initial = from->initial, .client_flags = from->flags };
 	if (op_has_key(to->op)) {

@@ -37,7 +37,7 @@ request_may_be_long(const struct request *request)
 {
 	return op_is_delegated(request->op) || request->op == OP_SETRANGE ||
 	    (request->op == OP_SET && !(request->options & REQUEST_COMPARE)) ||
-	    (request->op == OP_APPEND && (request->options & REQUEST_MAY_PAGE));
+	    (request->op == OP_APPEND && (request->flags & REQUEST_MAY_PAGE));
 }
 
 struct byte_range {

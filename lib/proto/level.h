@@ -34,13 +34,13 @@ _Static_assert(LEVEL_ALL << LEVEL_SHIFT == REQUEST_LEVEL, "all levels fit their 
 static inline enum level
 request_level(const struct request *request)
 {
-	return (enum level)(request->flags >> LEVEL_SHIFT);
+	return (enum level)((request->flags & REQUEST_LEVEL) >> LEVEL_SHIFT);
 }
 
-static inline uint16_t
+static inline uint32_t
 level_flags(enum level level)
 {
-	return (uint16_t)(level << LEVEL_SHIFT);
+	return (uint32_t)level << LEVEL_SHIFT;
 }
 
 /* How many replicas in sync a level requires. */

@@ -41,27 +41,31 @@ const char *op_status_text(enum op_status status);
 /* The same where nothing can have changed: the text does not warn of a write. */
 const char *op_status_text_of_read(enum op_status status);
 
+/* The low 16 bits keep their places on the wires. peer/batch.c says how the others reach another node. */
 enum request_flag {
 	REQUEST_ADD = 1,       /* SET, UPLOAD_COMMIT only when missing; GUARD: claim the item */
 	REQUEST_REPLACE = 2,   /* SET, UPLOAD_COMMIT, SIGNED INCR only when present */
-	REQUEST_FLAT = 2,      /* the same bit with GET, GAT, META: a large collection's pages are wanted (flat.h) */
 	REQUEST_CAS = 4,       /* only when the version is `version` */
 	REQUEST_CREATE = 8,    /* INCR, DECR: create from `initial` when missing */
 	REQUEST_RANGE = 16,    /* GET: from `offset` of `version` */
-	REQUEST_DURABLE = 16,  /* the same bit with writes and FLUSH: answer after a sync (serve/durable.h) */
 	REQUEST_ONCE = 32,     /* (client, sequence) names this write: at most once */
 	REQUEST_FOREIGN = 64,  /* serve: belongs to another worker, mailed; no response here */
 	REQUEST_TRUST_SLOT = 128, /* slot came from the wire; a miss recomputes it, a write verifies it */
 	/* memcached meta: the rest of what changes execution */
 	REQUEST_NO_VALUE = 256, /* GET: hit or miss only */
 	REQUEST_KEEP_WIDTH = 512, /* INCR, DECR in memcached's way: see memcached.h */
-	REQUEST_MEMCACHED = 512,  /* the same bit with GET, GAT, TOUCH, META: the response's version is item_cas(), and its offset is the seconds since the last use, and 1 */
 	REQUEST_NO_BUMP = 1024, /* GET: not to be counted for eviction */
 	/* a cluster */
 	REQUEST_WITH_TTL = 2048, /* GET, GAT of another node: the answer tells the time left */
 	REQUEST_SLOT_KNOWN = 4096, /* serve has computed the slot */
 	REQUEST_STATE = 8192, /* GET, GAT: `options` are read, and the response tells the item's state (memcached meta) */
 	REQUEST_LEVEL = 3 << 14, /* two bits: enum level (proto/level.h) */
+	REQUEST_FLAT = 1 << 16,    /* GET, GAT, META: a large collection's pages are wanted (flat.h) */
+	REQUEST_DURABLE = 1 << 17, /* writes and FLUSH: answer after a sync (serve/durable.h) */
+	/* The response's version is item_cas(), and its offset is the seconds since the last use, and 1. */
+	REQUEST_MEMCACHED = 1 << 18,
+	REQUEST_MAY_PAGE = 1 << 19, /* APPEND: the result may be a large string */
+	REQUEST_PAGED = 1 << 20,    /* serve: a SET, APPEND or SETRANGE runs as an attempt, because it writes pages */
 };
 
 /* What protocols over streams ask beyond request_flag; `options` is only read of operations other than a plain GET. */
@@ -90,16 +94,11 @@ enum request_option {
 	REQUEST_PAST = 1 << 25,    /* TOUCH, GAT: an expiry that has passed deletes at once */
 	REQUEST_FIRST = 1 << 26,   /* SIGNED INCR: the expiry is set only when the sum is `delta` */
 	REQUEST_ANEW = 1 << 27,    /* SIGNED INCR: what has no expiry counts as missing */
-	REQUEST_MAY_PAGE = 1 << 21, /* APPEND: the result may be a large string */
 	/* serve */
-	REQUEST_PAGED = 1 << 22,   /* SET, APPEND, SETRANGE, while it runs as an attempt because it writes pages */
 	REQUEST_MAY_PAUSE = 1 << 18, /* writes: other clients' requests may run before this one (serve/budget.h) */
 };
 
-/*
- * The `options` of OP_KEYS and other shard jobs. Some bits are also in enum request_option: no code may test one of
- * either kind without knowing the operation.
- */
+/* The `options` of OP_KEYS and other shard jobs. They use the bits that enum request_option leaves free. */
 enum listing_option {
 	REQUEST_DETAILS = 1 << 17, /* with WIDE: KEYS_DETAILS_LEN bytes follow each key, as the response's offset says */
 	REQUEST_WIDE = 1 << 21,    /* lengths of keys have two bytes, little-endian, and pages KEYS_WIDE_MAX */
@@ -162,12 +161,14 @@ expiry_received(uint64_t expiry_ms, uint64_t sent_ms, uint64_t now_ms)
 struct request {
 	struct view key;
 	uint64_t digest;      /* keyed hash; set by serve */
+	uint32_t flags;       /* enum request_flag */
 	uint16_t slot;        /* 0..16383 */
-	uint16_t flags;       /* enum request_flag */
 	uint8_t op;           /* enum op */
 	uint8_t index;        /* position in its frame */
 	uint16_t verb;        /* the protocol's own command code, for its composer */
 	/* Only for operations other than a plain GET: */
+	uint16_t local;       /* OP_NONE: the protocol's own reply code */
+	uint8_t database;     /* only until the key has its prefix (base/database.h) */
 	struct view value;    /* SET, APPEND, PREPEND, UPLOAD_CHUNK */
 	uint64_t version;     /* CAS, RANGE */
 	uint64_t expiry_ms;   /* absolute wall ms; 0 never; SET, TOUCH, GAT, CREATE, FLUSH, UPLOAD_BEGIN */
@@ -182,8 +183,6 @@ struct request {
 	uint32_t length;      /* RANGE: most bytes wanted; UPLOAD_BEGIN: total length; KEYS, EVICT: most items */
 	uint32_t text_at;     /* memcached, RESP: where in the datagram or pass the command starts */
 	uint32_t options;     /* enum request_option */
-	uint8_t local;        /* OP_NONE: the protocol's own reply code */
-	uint8_t database;     /* only until the key has its prefix (base/database.h) */
 	union {
 		/*
 		 * REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what

@@ -19,7 +19,7 @@ isolation_take_deferred(struct request *requests, uint32_t count)
 
 	for (uint32_t i = 0; i < count; i++) {
 		deferred |= (uint64_t)((requests[i].flags & REQUEST_FOREIGN) != 0) << i;
-		requests[i].flags &= (uint16_t)~REQUEST_FOREIGN;
+		requests[i].flags &= (uint32_t)~REQUEST_FOREIGN;
 	}
 	return deferred;
 }

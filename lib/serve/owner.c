@@ -123,7 +123,7 @@ execute(struct serve *serve, const struct now *now, const struct frame *frame,
 		begin(serve, now, frame, request, response);
 	else if (op_is_upload(request->op))
 		go_on(serve, now, frame, request, response);
-	else if (__builtin_expect(request->options & REQUEST_PAGED, 0))
+	else if (__builtin_expect(request->flags & REQUEST_PAGED, 0))
 		write_pages(serve, now, request, response);
 	else if (__builtin_expect(serve->commit_wait != NULL, 0))
 		write_execute_staged(serve, now, request, response);

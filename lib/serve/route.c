@@ -44,7 +44,7 @@ route_away(const struct serve *serve, enum route_asker asker, struct request *re
 		if (op_is_write(request->op))
 			return route_nobody(OP_STATUS_WRONG_SLOT);
 		request->slot = slot;
-		request->flags = (uint16_t)((request->flags & ~REQUEST_TRUST_SLOT) | REQUEST_SLOT_KNOWN);
+		request->flags = (uint32_t)((request->flags & ~REQUEST_TRUST_SLOT) | REQUEST_SLOT_KNOWN);
 		if (route_is_ours(serve, slot))
 			return (struct route){ .to = ROUTE_ANY };
 	}

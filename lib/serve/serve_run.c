@@ -408,9 +408,9 @@ run_as_attempt(struct run *run, struct request *request, uint32_t place, struct 
 		shard_begin_step(serve->shard);
 		run->in_step = true;
 	}
-	request->options |= op_writes_hash(request->op) ? 0 : REQUEST_PAGED;
+	request->flags |= op_writes_hash(request->op) ? 0 : REQUEST_PAGED;
 	has_run = has_run && command_run(serve, run->now, run->frame, request, &run->commands, response);
-	request->options &= ~(uint32_t)REQUEST_PAGED;
+	request->flags &= ~(uint32_t)REQUEST_PAGED;
 	if (has_run)
 		spare_source(run, place, response);
 	if (run->in_step && !(has_run && (request->options & REQUEST_JOINS_NEXT))) {
@@ -503,7 +503,7 @@ find_by_key(struct run *run, struct request *request)
 {
 	uint16_t slot = slot_of_key(request->key);
 
-	request->flags &= (uint16_t)~REQUEST_TRUST_SLOT;
+	request->flags &= (uint32_t)~REQUEST_TRUST_SLOT;
 	if (slot == request->slot)
 		return NULL;
 	request->slot = slot;

@@ -64,7 +64,7 @@ with_version(struct request request, uint64_t version)
 }
 
 static struct request
-with_flags(struct request request, uint16_t flags)
+with_flags(struct request request, uint32_t flags)
 {
 	request.flags |= flags;
 	return request;

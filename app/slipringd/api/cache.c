@@ -94,7 +94,7 @@ wants_more(const struct cache_op *op)
  * The level of what follows an operation's first frame. All parts of a value are of one version, so level all has done its work with the first one. What a
  * replica has answered it is asked for again, as the leader may have another version.
  */
-static uint16_t
+static uint32_t
 level_of_rest(const struct cache_op *op)
 {
 	return (op->flags & REQUEST_LEVEL) == level_flags(LEVEL_ONE) ? level_flags(LEVEL_ONE) : 0;

@@ -42,7 +42,7 @@ struct cache_op {
 	uint16_t slot;         /* KEYS, EVICT, EXPIRE: names a shard; others: the module's */
 	uint32_t limit;        /* KEYS, EVICT */
 	uint64_t cursor;       /* KEYS, EXPIRE; afterwards where to go on, 0 at the end */
-	uint16_t flags;        /* REQUEST_ADD, REQUEST_CAS, REQUEST_DURABLE, and a level (proto/level.h) */
+	uint32_t flags;        /* REQUEST_ADD, REQUEST_CAS, REQUEST_DURABLE, and a level (proto/level.h) */
 	uint64_t version;      /* CAS; afterwards the item's */
 	uint64_t ttl_ms;       /* SET: 0 never; afterwards, of GET and META, what is left, UINT64_MAX never */
 	uint32_t client_flags; /* SET; afterwards the item's */

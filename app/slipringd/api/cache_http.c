@@ -193,7 +193,7 @@ out_of_memory(struct http_reply *reply)
 
 /* The level as flags of the operation; 0: what the node is configured with. False: there is none of this name. */
 static bool
-read_consistency(const struct http_request *request, struct http_reply *reply, uint16_t *flags)
+read_consistency(const struct http_request *request, struct http_reply *reply, uint32_t *flags)
 {
 	enum level level = LEVEL_DEFAULT;
 	char name[16];
@@ -210,7 +210,7 @@ read_consistency(const struct http_request *request, struct http_reply *reply, u
 }
 
 bool
-api_read_durable(const struct http_request *request, struct http_reply *reply, uint16_t *flags)
+api_read_durable(const struct http_request *request, struct http_reply *reply, uint32_t *flags)
 {
 	const char *durable = http_header(request, "Slipring-Durable");
 
@@ -253,7 +253,7 @@ errand_of_key(const struct api_view *view, const struct http_request *request, s
 {
 	struct errand *errand;
 	uint32_t len_max;
-	uint16_t flags;
+	uint32_t flags;
 	uint8_t database;
 	bool long_key;
 
@@ -680,7 +680,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	size_t count;
 	bool here = false, long_keys;
 	uint8_t database;
-	uint16_t flags;
+	uint32_t flags;
 
 	if (!read_consistency(request, reply, &flags) ||
 	    (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))

@@ -30,7 +30,7 @@ void api_cache_batch(
     struct cache *cache, const struct api_view *view, const struct http_request *request, struct http_reply *reply);
 
 /* Adds REQUEST_DURABLE to *flags if the header Slipring-Durable asks for it. False: the reply is a refusal. */
-bool api_read_durable(const struct http_request *request, struct http_reply *reply, uint16_t *flags);
+bool api_read_durable(const struct http_request *request, struct http_reply *reply, uint32_t *flags);
 
 /* Convert an enum op_status or CACHE_TIMEOUT into a stable code, and into an HTTP error. */
 const char *api_status_name(int status);

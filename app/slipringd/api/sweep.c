@@ -30,7 +30,7 @@ struct sweep {
 	const struct http_request *request;
 	struct http_reply *reply;
 	enum op op;
-	uint16_t flags;       /* FLUSH: REQUEST_DURABLE */
+	uint32_t flags;       /* FLUSH: REQUEST_DURABLE */
 	uint64_t count;       /* EVICT: items of each node */
 	uint64_t until_ms;
 	bool by_leaders;      /* FLUSH with replicas */

@@ -143,7 +143,7 @@ quiet_verb(const struct flags *flags, enum memcached_verb verb)
 static void
 get_options(struct request *request, const struct flags *flags)
 {
-	request->flags = (uint16_t)(REQUEST_STATE | REQUEST_MEMCACHED |
+	request->flags = (uint32_t)(REQUEST_STATE | REQUEST_MEMCACHED |
 	    (flags->value ? REQUEST_FLAT : REQUEST_NO_VALUE) | (flags->no_bump ? REQUEST_NO_BUMP : 0));
 	request->expiry_ms = flags->expiry_ms;
 	request->initial = flags->has_ttl && !flags->vivify_last ? flags->expiry_ms : flags->vivify_ms;
@@ -184,9 +184,9 @@ memcached_meta_get(struct memcached_parser *p, struct memcached_tokens *tokens)
 
 /* What mode and CAS make of a set: its operation and flags. False: no such mode. */
 static bool
-set_mode(const struct flags *flags, enum op *op, uint16_t *request_flags)
+set_mode(const struct flags *flags, enum op *op, uint32_t *request_flags)
 {
-	uint16_t cas = flags->has_cas ? REQUEST_CAS : 0;
+	uint32_t cas = flags->has_cas ? REQUEST_CAS : 0;
 
 	*op = OP_SET;
 	switch (flags->mode) {
@@ -206,7 +206,7 @@ set_mode(const struct flags *flags, enum op *op, uint16_t *request_flags)
 /* Flags, mode and size of an ms whose length is known; LINE_NONE when it may be stored. */
 static enum memcached_line
 set_error(struct memcached_parser *p, struct memcached_tokens *tokens, struct flags *flags,
-    enum op *op, uint16_t *request_flags)
+    enum op *op, uint32_t *request_flags)
 {
 	enum memcached_line error = scan_flags(p, tokens, 3, flags);
 
@@ -235,7 +235,7 @@ memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
 	struct flags flags;
 	enum memcached_line error = LINE_BAD_FORMAT;
 	struct request *request;
-	uint16_t request_flags = 0;
+	uint32_t request_flags = 0;
 	enum op op = OP_SET;
 	int32_t len;
 	struct view data = { NULL, 0 };
@@ -354,7 +354,7 @@ memcached_meta_count(struct memcached_parser *p, struct memcached_tokens *tokens
 	if (!request)
 		return;
 	request->key = tokens->at[1];
-	request->flags = (uint16_t)(REQUEST_KEEP_WIDTH | (flags.cas ? REQUEST_CAS : 0) |
+	request->flags = (uint32_t)(REQUEST_KEEP_WIDTH | (flags.cas ? REQUEST_CAS : 0) |
 	    (flags.vivify ? REQUEST_CREATE : 0) | (flags.value ? 0 : REQUEST_NO_VALUE));
 	request->version = flags.cas;
 	request->delta = flags.delta;

@@ -234,7 +234,7 @@ memcached_parser_too_large(struct memcached_parser *p, struct view key, bool set
 /* set, add, replace, append, prepend: command key flags exptime bytes [cas] [noreply] */
 static void
 parse_store(struct memcached_parser *p, const struct memcached_tokens *tokens, enum op op,
-    uint16_t flags)
+    uint32_t flags)
 {
 	uint32_t quiet = has_noreply(tokens) ? VERB_QUIET : 0, client_flags;
 	int32_t exptime, len;
@@ -428,7 +428,7 @@ static const struct command {
 	char name[12];
 	uint8_t least, most; /* tokens, the name included; fewer or more: ERROR */
 	uint8_t kind, op, verb;
-	uint16_t flags;
+	uint32_t flags;
 } commands[] = {
 	{ "get", 2, ANY, KIND_GET, OP_GET, VERB_GET, 0 },
 	{ "gets", 2, ANY, KIND_GET, OP_GET, VERB_GETS, 0 },

@@ -200,12 +200,12 @@ read_extras(struct reader in, uint8_t fields, const struct now *now, struct requ
 }
 
 /* Flags that the node adds to those of the client. */
-static uint16_t
+static uint32_t
 execution_flags(const uint8_t *op, uint64_t client)
 {
 	bool names_slot = native_names_slot(native_rule(op[0]));
 
-	return (uint16_t)((names_slot && load_le16(op + 2) != NATIVE_SLOT_NONE ? REQUEST_TRUST_SLOT : 0) |
+	return (uint32_t)((names_slot && load_le16(op + 2) != NATIVE_SLOT_NONE ? REQUEST_TRUST_SLOT : 0) |
 	    (client != 0 && op_is_once(op[0]) ? REQUEST_ONCE : 0));
 }
 
@@ -254,7 +254,7 @@ read_inner(uint8_t flags, struct request *request)
 	if (native_rule(request->op)->answer == NATIVE_ANSWER_ITEM)
 		request->flags |= REQUEST_WITH_TTL;
 	if (request->op == OP_GET)
-		request->flags |= (uint16_t)((flags & NATIVE_OP_NO_VALUE ? REQUEST_NO_VALUE : 0) |
+		request->flags |= (uint32_t)((flags & NATIVE_OP_NO_VALUE ? REQUEST_NO_VALUE : 0) |
 		    (flags & NATIVE_OP_NO_BUMP ? REQUEST_NO_BUMP : 0));
 	else if (request->op == OP_INCR || request->op == OP_DECR)
 		request->flags |= flags & NATIVE_OP_KEEP_WIDTH ? REQUEST_KEEP_WIDTH : 0;

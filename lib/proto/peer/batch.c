@@ -9,6 +9,13 @@ enum {
 	    REQUEST_LEVEL, /* nodes below feature level 9 ignore it, and take their configured level */
 };
 
+/*
+ * The released format has no bits of their own for these. Each takes the place of a flag or an option that its
+ * operations never have. A new flag takes one of the bits that FLAGS leaves free.
+ */
+enum { WIRE_FLAT = REQUEST_REPLACE, WIRE_DURABLE = REQUEST_RANGE, WIRE_MEMCACHED = REQUEST_KEEP_WIDTH };
+enum { WIRE_MAY_PAGE = REQUEST_WIDE }; /* in the options */
+
 /* Added to the op of a durable request. Releases that would ignore the flag then refuse the batch. */
 enum { OP_DURABLE = 128 };
 /* Likewise, outside database 0. Those releases never add it, so their clients cannot get there by a reserved key. */
@@ -53,6 +60,31 @@ op_on_wire(const struct request *request)
 	return request->op | (request_is_durable(request) ? OP_DURABLE : 0) | (is_in_database ? OP_IN_DATABASE : 0);
 }
 
+static uint16_t
+flags_on_wire(uint32_t flags)
+{
+	return (flags & FLAGS) | (flags & REQUEST_FLAT ? WIRE_FLAT : 0) | (flags & REQUEST_DURABLE ? WIRE_DURABLE : 0) |
+	    (flags & REQUEST_MEMCACHED ? WIRE_MEMCACHED : 0);
+}
+
+/* Moves the shared bits of a request that has arrived to the flags that its operation means. */
+static void
+unfold_flags(struct request *request)
+{
+	const enum op op = request->op;
+
+	if ((request->flags & WIRE_FLAT) && (op == OP_GET || op == OP_GAT || op == OP_META))
+		request->flags ^= WIRE_FLAT | REQUEST_FLAT;
+	if ((request->flags & WIRE_DURABLE) && op_may_be_durable(op))
+		request->flags ^= WIRE_DURABLE | REQUEST_DURABLE;
+	if ((request->flags & WIRE_MEMCACHED) && op != OP_INCR && op != OP_DECR)
+		request->flags ^= WIRE_MEMCACHED | REQUEST_MEMCACHED;
+	if ((request->options & WIRE_MAY_PAGE) && op == OP_APPEND) {
+		request->options ^= WIRE_MAY_PAGE;
+		request->flags |= REQUEST_MAY_PAGE;
+	}
+}
+
 void
 batch_request_compose(struct writer *out, uint32_t index, const struct request *request, struct now now)
 {
@@ -64,10 +96,11 @@ batch_request_compose(struct writer *out, uint32_t index, const struct request *
 	store_le32(at, batch_request_size(request));
 	at[4] = (uint8_t)index;
 	at[5] = op_on_wire(request);
-	store_le16(at + 6, request->flags & FLAGS);
+	store_le16(at + 6, flags_on_wire(request->flags));
 	store_le16(at + 8, request->slot);
 	store_le16(at + 10, (uint16_t)request->key.len);
-	store_le32(at + 12, request->options & ~(uint32_t)REQUEST_ITEM);
+	store_le32(at + 12,
+	    (request->options & ~(uint32_t)REQUEST_ITEM) | (request->flags & REQUEST_MAY_PAGE ? WIRE_MAY_PAGE : 0));
 	store_le32(at + 16, request->value.len);
 	store_le32(at + 20, request->client_flags);
 	store_le64(at + 24, request->version);
@@ -186,8 +219,7 @@ makes_sense(const struct request *request)
 		return false;
 	if (request->op == OP_KEYS) /* of this node: a prefix */
 		return true;
-	if (request->op >= OP_NUMBERS || !op_has_key(request->op) || op_is_upload(request->op) ||
-	    (request->options & REQUEST_PAGED))
+	if (request->op >= OP_NUMBERS || !op_has_key(request->op) || op_is_upload(request->op))
 		return false;
 	if (op_is_delegated(request->op) && request->offset > request->value.len)
 		return false;
@@ -207,6 +239,7 @@ batch_request_next(struct batch_reader *batch, struct request *request)
 		.version = load_le64(at + 24), .expiry_ms = load_le64(at + 32), .delta = load_le64(at + 40),
 		.initial = load_le64(at + 48), .handle = load_le64(at + 56), .offset = load_le32(at + 64),
 		.length = load_le32(at + 68) };
+	unfold_flags(request);
 	request->value = view_of(request->key.data + request->key.len, load_le32(at + 16));
 	if (batch_long_len(request) > 0) {
 		request->value.data = batch->long_values.data;

@@ -160,7 +160,7 @@ static void
 switch_off(struct resp_compose *c, struct tracking *tracking)
 {
 	c->reply->tracks = true;
-	c->state->shown &= (uint8_t)~RESP_SHOWN_TRACKS;
+	c->state->shown &= (uint16_t)~RESP_SHOWN_TRACKS;
 	tracking_clear(tracking, c->reply->blocks);
 }
 

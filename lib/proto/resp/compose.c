@@ -117,7 +117,7 @@ compose_run(struct resp_compose *c, struct resp_run *run)
 		run->last = memory->done == memory->total;
 	}
 	if (run->last)
-		c->state->shown &= (uint8_t)~RESP_SHOWN_SKIP;
+		c->state->shown &= (uint16_t)~RESP_SHOWN_SKIP;
 	if (__builtin_expect(c->state->shown & RESP_SHOWN_TRACKS, 0))
 		resp_note_cached(c, run);
 	/* Whatever the operation: it is OP_ANSWERED when the request was asked for with others. */
@@ -195,7 +195,7 @@ resp_compose_pass(struct stream_reply *reply)
 	}
 	reply->unfinished = reply->count - i;
 	c.state->composed = reply->unfinished ? (uint8_t)i : 0;
-	c.state->shown &= (uint8_t)~RESP_SHOWN_VOID;
+	c.state->shown &= (uint16_t)~RESP_SHOWN_VOID;
 	resp_flush(&c.out);
 	reply->goes_on = resp_has_parts(c.state);
 	return !c.out.failed;

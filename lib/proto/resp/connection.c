@@ -93,7 +93,7 @@ resp_parse_readwrite(struct resp_parse *p)
 {
 	if (resp_refuse_without_cluster(p))
 		return;
-	p->state->mode &= (uint8_t)~RESP_MODE_READONLY;
+	p->state->mode &= (uint16_t)~RESP_MODE_READONLY;
 	resp_refuse(p, RESP_REPLY_OK);
 }
 
@@ -232,7 +232,7 @@ resp_compose_hello(struct resp_compose *c, const struct resp_run *run)
 	}
 	if (args.count >= 2 && resp_number(args.at[1], &version)) {
 		c->resp3 = version == 3;
-		c->state->shown = (uint8_t)((c->state->shown & ~RESP_SHOWN_3) | (c->resp3 ? RESP_SHOWN_3 : 0));
+		c->state->shown = (uint16_t)((c->state->shown & ~RESP_SHOWN_3) | (c->resp3 ? RESP_SHOWN_3 : 0));
 	}
 	resp_map(c, 7);
 	resp_bulk_text(&c->out, "server");
@@ -337,7 +337,7 @@ resp_compose_client_reply(struct resp_compose *c, const struct resp_run *run)
 
 	resp_args_of(c, run, &args);
 	if (resp_is(args.at[2], "on")) {
-		c->state->shown &= (uint8_t)~(RESP_SHOWN_MUTE | RESP_SHOWN_SKIP);
+		c->state->shown &= (uint16_t)~(RESP_SHOWN_MUTE | RESP_SHOWN_SKIP);
 		c->out.muted = false;
 		resp_simple(&c->out, "OK");
 	} else if (resp_is(args.at[2], "off")) {

@@ -111,7 +111,7 @@ begin(struct resp_parse *p, struct resp_hole *hole, enum resp_reply_code refusal
 	if (refusal == RESP_REPLY_COMPOSED)
 		refusal = make_room(p, hole->arg_at);
 	if (refusal != RESP_REPLY_COMPOSED) {
-		hole->error = (uint8_t)refusal;
+		hole->error = (uint16_t)refusal;
 		return p->retry;
 	}
 	gather = &p->state->memory->gather;
@@ -197,7 +197,7 @@ static void
 refuse(struct resp_parse *p, enum resp_reply_code code, uint32_t left)
 {
 	const struct resp_gather gather = p->state->memory->gather;
-	const struct resp_hole hole = { .error = (uint8_t)code, .arg = read_gathered(p), .skip_bytes = left,
+	const struct resp_hole hole = { .error = (uint16_t)code, .arg = read_gathered(p), .skip_bytes = left,
 		.arg_len = left > LINE_END_LEN ? left - LINE_END_LEN : 0, .skip_args = gather.args_left };
 
 	end(p);

@@ -23,7 +23,7 @@ step_of(const struct resp_memory *memory)
 }
 
 static void
-begin_items(struct resp_parse *p, uint8_t error)
+begin_items(struct resp_parse *p, uint16_t error)
 {
 	struct resp_memory *memory = p->state->memory;
 

@@ -94,7 +94,7 @@ resp_forget_watched(struct resp_state *state, struct blocks *blocks)
 void
 resp_forget_transaction(struct resp_state *state, struct blocks *blocks)
 {
-	state->mode &= (uint8_t)~(RESP_MODE_MULTI | RESP_MODE_ABORTED);
+	state->mode &= (uint16_t)~(RESP_MODE_MULTI | RESP_MODE_ABORTED);
 	resp_forget_watched(state, blocks);
 	if (!state->memory)
 		return;

@@ -11,7 +11,7 @@
 #include "proto/resp/resp.h"
 
 static void
-delete_old_value(struct resp_parse *p, struct view key, const struct resp_set_options *options, uint8_t error)
+delete_old_value(struct resp_parse *p, struct view key, const struct resp_set_options *options, uint16_t error)
 {
 	struct request *request = resp_request(p, stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE);
 

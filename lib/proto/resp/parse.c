@@ -38,7 +38,7 @@ resp_request(struct resp_parse *p, enum op op)
 void
 resp_refuse(struct resp_parse *p, enum resp_reply_code code)
 {
-	resp_request(p, OP_NONE)->local = (uint8_t)code;
+	resp_request(p, OP_NONE)->local = (uint16_t)code;
 }
 
 void
@@ -347,7 +347,7 @@ resp_run_command(struct resp_parse *p)
 		if (__builtin_expect(resp_work_factors[p->command->verb] != 0, 0))
 			p->pass->settle = true;
 		if (asking && !p->retry)
-			p->state->mode &= (uint8_t)~RESP_MODE_ASKING;
+			p->state->mode &= (uint16_t)~RESP_MODE_ASKING;
 	}
 }
 
@@ -487,7 +487,7 @@ ask_for_body(struct resp_parse *p, const struct resp_hole *hole)
 	pass->body_request.key = p->args.at[1];
 	pass->body_request.database = p->state->database;
 	resp_set_request(&pass->body_request, p->command->verb, &options);
-	p->state->mode &= (uint8_t)~RESP_MODE_ASKING;
+	p->state->mode &= (uint16_t)~RESP_MODE_ASKING;
 	p->state->body_verb = p->command->verb;
 	p->state->body_args = p->args.count - value - 1;
 	p->state->mark = (struct resp_mark){ 0, 0 };

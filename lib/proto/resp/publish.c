@@ -20,7 +20,7 @@ resp_parse_publish(struct resp_parse *p)
 {
 	struct request *request = resp_request(p, OP_NONE);
 
-	request->local = (uint8_t)find_refusal(p);
+	request->local = (uint16_t)find_refusal(p);
 	request->key = p->args.at[1];
 	request->value = p->args.at[2];
 	p->pass->settle = true;

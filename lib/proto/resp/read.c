@@ -180,7 +180,7 @@ read_short_length(const uint8_t *line, size_t *number)
 
 /* The number behind the byte at `*at`, which is no CR, up to CR and one byte more. */
 static inline enum resp_found
-read_length(struct view bytes, uint32_t *at, int64_t *number, uint8_t too_big, uint8_t bad, struct resp_hole *hole)
+read_length(struct view bytes, uint32_t *at, int64_t *number, uint16_t too_big, uint16_t bad, struct resp_hole *hole)
 {
 	const uint32_t left = bytes.len - *at;
 	size_t short_length;

@@ -4,7 +4,7 @@
 
 /* Nodes tell each other a limit by its position here, from 1. So new rows go to the end. */
 static const struct {
-	uint8_t code, remedy;
+	uint16_t code, remedy;
 } limits[] = {
 	{ RESP_REPLY_SCRIPT_WORK, REMEDY_WORK_LIMIT },
 	{ RESP_REPLY_HANDLED_WORK, REMEDY_WORK_LIMIT },

@@ -227,7 +227,7 @@ end_with_reply(struct resp_compose *c, enum resp_reply_code code)
 static void
 end_partly(struct resp_compose *c, enum resp_reply_code code, uint32_t in_doubt)
 {
-	resp_reply_tally(c, &(struct resp_tally){ .changed = 1, .in_doubt = in_doubt, .error = (uint8_t)code });
+	resp_reply_tally(c, &(struct resp_tally){ .changed = 1, .in_doubt = in_doubt, .error = (uint16_t)code });
 	end_rename(c);
 }
 
@@ -242,7 +242,7 @@ fail_rename(struct resp_compose *c, enum resp_reply_code code)
 	} else if (memory->replaced.len == 0) {
 		end_partly(c, code, 0);
 	} else {
-		memory->refused = (uint8_t)(code == RESP_REPLY_OWNER_TIMEOUT ? RESP_REPLY_READ_TIMEOUT : code);
+		memory->refused = (uint16_t)(code == RESP_REPLY_OWNER_TIMEOUT ? RESP_REPLY_READ_TIMEOUT : code);
 		memory->phase = UNDOING;
 	}
 }

@@ -67,7 +67,7 @@ enum resp_reply_code {
 #undef RESP_REPLY
 	RESP_REPLY_COUNT
 };
-_Static_assert(RESP_VERB_COUNT <= UINT16_MAX && RESP_REPLY_COUNT <= UINT8_MAX, "see `verb` and `local` of a request");
+_Static_assert(RESP_VERB_COUNT <= UINT16_MAX && RESP_REPLY_COUNT <= UINT16_MAX, "a request's `verb` and `local`");
 
 /* `initial` of requests: they are a part of a command that goes on over several passes. */
 enum { RESP_PART = 1 };
@@ -142,8 +142,8 @@ struct resp_state {
 	struct resp_mark mark;      /* of the command that the input begins with */
 	uint32_t body_args;         /* arguments behind a large value that was asked for */
 	uint16_t body_verb;
-	uint8_t mode;               /* enum resp_mode */
-	uint8_t shown;              /* enum resp_shown */
+	uint16_t mode;              /* enum resp_mode */
+	uint16_t shown;             /* enum resp_shown */
 	bool opened;
 	uint8_t composed;           /* requests of an unfinished pass whose replies are composed */
 	uint16_t written;           /* with copies: a slot of the last write, and 1; 0: there was none */
@@ -180,7 +180,7 @@ struct resp_gather {
 struct resp_tally {
 	uint32_t changed;  /* keys */
 	uint32_t in_doubt; /* keys whose writes may have happened */
-	uint8_t error;     /* enum resp_reply_code of the first failure; 0: none */
+	uint16_t error;    /* enum resp_reply_code of the first failure; 0: none */
 };
 
 /* The state of a RENAME whose keys are on different workers (rename.c). */
@@ -225,7 +225,7 @@ struct resp_memory {
 	uint8_t phase;                /* how far it is, where that is more than a number */
 	uint8_t script;               /* ... and the number of its script */
 	bool failed;                  /* composer: a guard failed */
-	uint8_t refused;              /* composer: failed, or a RENAME is undone: the reply; enum resp_reply_code */
+	uint16_t refused;             /* composer: failed, or a RENAME is undone: the reply; enum resp_reply_code */
 	struct resp_tally tally;      /* composer */
 	bool finished;                /* composer: there is nothing more to be asked */
 	bool unfinished;              /* composer: a part of a reply was composed, and the rest is still to come */
@@ -253,7 +253,7 @@ struct resp_memory {
 	uint32_t long_left;
 	uint16_t long_verb;
 	bool long_deletes; /* MSET had a value that is too large: the remaining keys are deleted instead */
-	uint8_t oversized; /* the error of a SET whose key is in `made`, and whose options are still to come; or 0 */
+	uint16_t oversized; /* the error of a SET whose key is in `made`, and whose options are still to come; or 0 */
 	struct resp_gather gather;
 	/* words of an inline command that was quoted */
 	struct resp_piece words;
@@ -292,7 +292,7 @@ enum resp_found {
 
 struct resp_hole {
 	uint32_t wanted;
-	uint8_t error;      /* enum resp_reply_code */
+	uint16_t error;     /* enum resp_reply_code */
 	uint8_t byte;       /* RESP_BROKEN: the one that was not expected */
 	uint32_t consumed, skip_bytes, skip_args;
 	/* RESP_CUT: the argument that is not whole; len 0: not even its length is */
@@ -783,7 +783,7 @@ enum resp_count {
 struct resp_script {
 	uint8_t action;          /* enum resp_action */
 	uint8_t keys, args;      /* how many it has; keys 0: any number */
-	uint8_t done, otherwise; /* enum resp_reply_code, where the action has no reply of its own */
+	uint16_t done, otherwise; /* enum resp_reply_code, where the action has no reply of its own */
 	const char *text;
 };
 

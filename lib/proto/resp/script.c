@@ -50,7 +50,7 @@ ask_renewal(struct resp_parse *p, enum resp_action action, const struct view *ar
 }
 
 static void
-ask_set(struct resp_parse *p, bool seconds, const struct view *argv, uint16_t flags, uint32_t options)
+ask_set(struct resp_parse *p, bool seconds, const struct view *argv, uint32_t flags, uint32_t options)
 {
 	struct request *request;
 	uint64_t expiry_ms;
@@ -388,7 +388,7 @@ resp_compose_eval(struct resp_compose *c, const struct resp_run *run)
 		done += response[i].status == OP_STATUS_OK;
 	if (run->part && c->state->memory->going != RESP_NONE) {
 		c->state->memory->failed = done != run->count;
-		c->state->memory->refused = (uint8_t)resp_guards_refusal(run, RESP_REPLY_ZERO);
+		c->state->memory->refused = (uint16_t)resp_guards_refusal(run, RESP_REPLY_ZERO);
 		return;
 	}
 	if (script->action == RESP_SCRIPT_ENTRY) {

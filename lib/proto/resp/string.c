@@ -196,7 +196,7 @@ resp_compose_value(struct resp_compose *c, const struct resp_run *run)
 void
 resp_compose_getex(struct resp_compose *c, const struct resp_run *run)
 {
-	struct request complaint = { .op = OP_NONE, .local = (uint8_t)run->requests->length, .text_at = run->requests->text_at };
+	struct request complaint = { .op = OP_NONE, .local = (uint16_t)run->requests->length, .text_at = run->requests->text_at };
 	struct resp_run alone = { .command = run->command, .requests = &complaint, .responses = run->responses, .count = 1 };
 
 	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_collection(run->responses))
@@ -323,7 +323,8 @@ resp_parse_append(struct resp_parse *p)
 
 	if (!request)
 		return;
-	request->options = REQUEST_CREATE_EMPTY | REQUEST_MAY_PAGE;
+	request->options = REQUEST_CREATE_EMPTY;
+	request->flags |= REQUEST_MAY_PAGE;
 	request->value = p->args.at[2];
 	p->pass->settle = true; /* a write of pages may have to wait */
 }
@@ -671,7 +672,7 @@ resp_compose_msetnx(struct resp_compose *c, const struct resp_run *run)
 
 	if (run->part && memory->done <= memory->total / 2) { /* guards */
 		memory->failed = refused != RESP_REPLY_COUNT;
-		memory->refused = (uint8_t)refused;
+		memory->refused = (uint16_t)refused;
 	} else if (!resp_any_failed(c, run) && run->last) {
 		resp_integer(&c->out, refused == RESP_REPLY_COUNT);
 	}

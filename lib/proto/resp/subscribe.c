@@ -61,8 +61,8 @@ confirm(struct resp_compose *c, const struct view *name, uint32_t leaving)
 static void
 note_mode(struct resp_compose *c)
 {
-	c->state->mode &= (uint8_t)~RESP_MODE_SUBSCRIBED;
-	c->state->shown &= (uint8_t)~RESP_SHOWN_LISTENS;
+	c->state->mode &= (uint16_t)~RESP_MODE_SUBSCRIBED;
+	c->state->shown &= (uint16_t)~RESP_SHOWN_LISTENS;
 	if (!subscriber_listens(c->reply->facts->client->subscriber))
 		return;
 	c->state->mode |= RESP_MODE_SUBSCRIBED;

@@ -52,7 +52,7 @@ add_response(struct resp_tally *tally, const struct request *request, const stru
 		return;
 	}
 	if (code != RESP_REPLY_COUNT && tally->error == RESP_REPLY_COMPOSED)
-		tally->error = (uint8_t)code;
+		tally->error = (uint16_t)code;
 	if (changes_key(request)) {
 		tally->changed += response->status == OP_STATUS_OK;
 		tally->in_doubt += code == RESP_REPLY_OWNER_TIMEOUT;

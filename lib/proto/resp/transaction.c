@@ -170,7 +170,7 @@ find_refusal(const struct resp_parse *p, enum resp_span span, uint32_t guards)
 static void
 run_queue(struct resp_parse *p, uint32_t guards)
 {
-	uint8_t mode = p->state->mode; /* parsers of commands such as READONLY change it */
+	uint16_t mode = p->state->mode; /* parsers of commands such as READONLY change it */
 	enum resp_span span = parse_queue(p);
 	enum resp_reply_code refusal = find_refusal(p, span, guards);
 
@@ -286,7 +286,7 @@ resp_parse_exec(struct resp_parse *p)
 		p->retry = true;
 		return;
 	}
-	p->state->mode &= (uint8_t)~RESP_MODE_MULTI;
+	p->state->mode &= (uint16_t)~RESP_MODE_MULTI;
 	if (!memory) {
 		resp_refuse(p, RESP_REPLY_EMPTY);
 		return;
@@ -318,7 +318,7 @@ resp_compose_exec(struct resp_compose *c, const struct resp_run *run)
 
 	if (run->part) {
 		memory->failed = refused != RESP_REPLY_COUNT;
-		memory->refused = (uint8_t)refused;
+		memory->refused = (uint16_t)refused;
 	} else if (refused != RESP_REPLY_COUNT) {
 		c->state->shown |= RESP_SHOWN_VOID;
 		c->state->database = memory->text_database; /* the parser has seen the queue's SELECTs */

@@ -108,7 +108,7 @@ struct attempt {
 static inline bool
 request_may_take_long(const struct request *request)
 {
-	return op_is_delegated(request->op) || (op_is_write(request->op) && (request->options & REQUEST_PAGED));
+	return op_is_delegated(request->op) || (request->flags & REQUEST_PAGED);
 }
 
 static inline struct view

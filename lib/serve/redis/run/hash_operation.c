@@ -31,7 +31,7 @@ list_arguments(struct call *call, const struct request *request, struct view inc
 static void
 respond_line(struct response *response, struct view line)
 {
-	static const uint8_t errors[][2] = { { RESP_REPLY_WRONG_TYPE, OP_STATUS_WRONG_TYPE },
+	static const uint16_t errors[][2] = { { RESP_REPLY_WRONG_TYPE, OP_STATUS_WRONG_TYPE },
 		{ RESP_REPLY_FIELD_NOT_INTEGER, OP_STATUS_NOT_A_NUMBER }, { RESP_REPLY_OVERFLOW, OP_STATUS_BAD_RANGE },
 		{ RESP_REPLY_HASH_TOO_LARGE, OP_STATUS_TOO_LARGE } };
 	int64_t number;

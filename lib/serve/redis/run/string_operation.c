@@ -5,7 +5,7 @@
 static bool
 changes_part(const struct request *request)
 {
-	return request->op == OP_SETRANGE || (request->op == OP_APPEND && (request->options & REQUEST_MAY_PAGE));
+	return request->op == OP_SETRANGE || (request->op == OP_APPEND && (request->flags & REQUEST_MAY_PAGE));
 }
 
 static bool
