@@ -37,6 +37,7 @@ voter_rank(const struct authority_table *table, uint16_t position)
 
 	for (uint16_t i = 0; i < position; i++)
 		rank += authority_votes(table, i);
+	CHECK(authority_votes(table, position) && rank < SYNC_VOTERS_MAX); /* tables with more voters are refused */
 	return rank;
 }
 
@@ -111,6 +112,8 @@ count_grants(struct cluster *c)
 		if (as_late >= needed && c->lease.granted_ns[i] > agreed_ns)
 			agreed_ns = c->lease.granted_ns[i];
 	}
+	CHECK(c->authority.committed.copied && needed >= 1 && needed <= SYNC_VOTERS_MAX);
+	CHECK(agreed_ns <= c->now_ns || MUTATED(&c->config, WALL_CLOCK)); /* no lease is longer than lease_ns */
 	count_expiry(c);
 	if (agreed_ns && agreed_ns + c->config.lease_ns > c->lease.until_ns) {
 		c->lease.until_ns = agreed_ns + c->config.lease_ns;
@@ -141,6 +144,7 @@ request_lease(struct cluster *c, uint16_t self, struct member *voter)
 	const struct peer_lease lease = { .stamp = c->now_ns, .lease_us = (uint32_t)(c->config.lease_ns / NS_PER_US) };
 	struct draft draft;
 
+	CHECK(voter != c->self && self != RING_NOBODY && !c->config.witness);
 	draft_open_member(&draft, c, voter);
 	if (draft.packet) {
 		peer_lease_compose(&draft.out, &lease, PEER_REPLY_WANTED);
@@ -212,6 +216,8 @@ grant_lease(struct arrival *arrival, struct peer_lease lease)
 
 	if (!may_grant(c))
 		return;
+	CHECK(sender_position(arrival) != RING_NOBODY); /* rule 2; lease_section() has dropped other requests */
+	CHECK(end_ns - c->now_ns >= lease_ns || MUTATED(&c->config, LEASES_END_AT_ONCE));
 	if (end_ns > arrival->member->leased_ns)
 		arrival->member->leased_ns = end_ns;
 	lease.quiet = lease_expired_members(c);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/mutation.h"
 #include "base/now.h"
 #include "cluster/authority_state.h"
@@ -40,6 +41,7 @@ sync_begin(struct authority *authority)
 	struct sync *sync = authority->config.sync;
 	const struct authority_table *table = &authority->committed;
 
+	CHECK(!table->copied || table->marks);
 	if (!MUTATED(&authority->config, CLAIMS_OUTLIVE_EPOCHS))
 		sync->claims.count = 0;
 	sync->key = sync->unchanged_key = 0;
@@ -110,6 +112,7 @@ note_in_sync_members(struct sync *sync)
 
 			if (!ring_is_synced(before, slot, n))
 				continue;
+			CHECK(owner < RING_MEMBERS_MAX); /* ring_in_sync_check() has passed */
 			sync->in_sync[owner / 64] |= 1ull << owner % 64;
 			if (before->synced[slot] & (before->synced[slot] - 1) || ring_is_frozen(before, slot))
 				sync->replaceable[owner / 64] |= 1ull << owner % 64;
@@ -218,6 +221,7 @@ blocks_requests(const struct authority *authority, uint16_t position)
 {
 	struct sync *sync = authority->config.sync;
 
+	CHECK(position < authority->committed.ring.count && sync->status[position] != SYNC_PRESENT);
 	sync_owners(authority);
 	return sync_has(sync->status[position] == SYNC_GONE ? sync->in_sync : sync->replaceable, position);
 }
@@ -236,6 +240,9 @@ assess_member(const struct authority *authority, const struct members *members, 
 	if (next != RING_NOBODY && wanted->boots[next] == table->boots[position] &&
 	    wanted->ring.members[next].state != RING_LEFT && (!member || member->record.boot == table->boots[position]))
 		status = (uint8_t)status_of(authority, member, position, now_ns);
+	/* Rule 1: only the process that the table names can stay in sync. */
+	CHECK(status == SYNC_GONE || MUTATED(&authority->config, MARKS_OUTLIVE_RESTARTS) ||
+	    (next != RING_NOBODY && wanted->boots[next] == table->boots[position]));
 	sync->status[position] = status;
 	if (status == SYNC_ABSENT && member && member->record.state == PEER_SUSPECTED &&
 	    !asks_for_removal(sync, position))
@@ -358,6 +365,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 	struct sync *sync = authority->config.sync;
 	uint64_t dormant_key;
 
+	CHECK(wanted != &authority->committed); /* only a vote changes the current table */
 	changed |= dormant_name_disks(authority, members, wanted);
 	wanted->copied = wanted->has_disks || wants_replication(authority, members, &wanted->ring);
 	sync->urgent = sync->completes = sync->unclear = sync->forced = false;
@@ -378,6 +386,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 	    nothing_changed(authority))
 		return false;
 	sync->key = hash_inputs(authority, wanted, dormant_key);
+	CHECK(sync->key != 0); /* sync_begin() uses 0 for "never built" */
 	sync->urgent &= !sync->moves;
 	sync->completes = !changed && !sync->unclear && sync->key != sync->unchanged_key &&
 	    now_ns >= authority->adopted_ns + authority->config.settle_ns && all_are_resynced(authority);

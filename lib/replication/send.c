@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "replication/staged_change.h"
 
 #define BEHIND_RETRY_NS (2 * NS_PER_MS)
@@ -42,6 +43,8 @@ acknowledge_message(struct repl_stream *stream, struct now now, const struct rep
 {
 	uint64_t took_ns = now.mono_ns - sent->at_ns;
 
+	CHECK(stream->bytes_out >= sent->bytes && stream->pages_out >= sent->page);
+	CHECK(sent->upto >= stream->safe); /* a commit may already rely on `safe` */
 	if (!sent->more) /* a group has a window of its own */
 		pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
 	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS :
@@ -58,6 +61,14 @@ static bool
 has_in_flight(const struct repl_stream *stream)
 {
 	return stream->message != stream->acked;
+}
+
+static void
+check_stream(const struct repl_stream *stream)
+{
+	CHECK(stream->message - stream->acked <= REPL_WINDOW && stream->received <= stream->message);
+	CHECK(stream->safe < stream->next);
+	CHECK(has_in_flight(stream) || (stream->bytes_out == 0 && stream->pages_out == 0));
 }
 
 /* With no message in flight, the replica has every examined change that concerns it. */
@@ -123,6 +134,7 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		repl->reports_due = true;
 	}
 	advance_safe(stream);
+	check_stream(stream);
 	send_advance_commit(repl);
 }
 
@@ -146,6 +158,8 @@ send_advance_commit(struct replication *repl)
 		for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++)
 			if (commit_waits_for(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
 				upto = repl->peers[i].out[w].safe;
+		/* Each replica that is waited for has all committed writes. */
+		CHECK(commit <= upto);
 		if (repl->config.logged && repl->config.logged[w] < upto && !MUTATED(&repl->config, COMMIT_UNLOGGED))
 			upto = repl->config.logged[w];
 		if (repl->any_frozen)
@@ -313,6 +327,9 @@ post_message(struct replication *repl, struct now now, struct repl_peer *peer, u
 		.upto = posting->next - 1, .committed = visible_commit(repl, worker), .wall_ms = now.wall_ms,
 		.body = body };
 
+	CHECK(worker < repl->config.worker_count && body.len <= LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	CHECK(!posting->numbered || (stream->run != 0 && is_open(peer, stream)));
+	CHECK(!posting->page || stream->read_done);
 	repl_record_compose(&record, repl->scratch);
 	posting->peer = peer;
 	posting->kind = REPL_CHANGES;
@@ -377,6 +394,7 @@ next_changes(struct replication *repl, const struct repl_peer *peer, uint32_t wo
 		uint64_t next = compose_changes(repl, peer, worker, send_limit(repl, stream, worker), &out,
 		    &repl->posting.more);
 
+		CHECK(next >= stream->next && !out.failed);
 		if (repl->ring->has_disks && out.at > encoded->bytes)
 			baseline_number_writes(repl, peer, worker, next, &out);
 		*encoded = (struct repl_encoded){ .bytes = encoded->bytes, .from = stream->next, .next = next,
@@ -496,6 +514,7 @@ send_on_posted(struct replication *repl, struct now now)
 	stream->bytes_out += posting->bytes;
 	repl->counters.bytes_out += posting->bytes;
 	repl->counters.changes_out++;
+	check_stream(stream);
 }
 
 /*

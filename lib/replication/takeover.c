@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/check.h"
+
 enum { LOST_BLOCK_LEN = 64 << 10 };
 
 /* --- keys in doubt ---------------------------------------------------------------------------- */
@@ -161,6 +163,7 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 		lacks_flushes &= !change_is_flush(write.kind);
 	}
 	record.body.len = (uint32_t)(out.at - repl->scratch);
+	CHECK(!out.failed && (number > upto || record.body.len > 0)); /* any write fits an empty block */
 	batch = record.body.len > 0 ? repl_batch_take(repl, &record) : NULL;
 	if (batch) {
 		batch->epoch = repl->epoch - 1;
@@ -173,9 +176,11 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 void
 takeover_on_settled(struct replication *repl)
 {
+	CHECK(repl->settled && !repl->reported); /* no write may be lost behind a report */
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 		uint64_t last = store_submitted(repl->config.store, w);
 
+		CHECK(repl->commit[w] <= last);
 		repl->lost_upto[w] = last;
 		for (uint64_t number = repl->commit[w] + 1; number <= last;)
 			number = orphan_lost_writes(repl, w, number, last);
@@ -245,6 +250,7 @@ takeover_post_report(struct replication *repl, struct now now, struct repl_peer 
 
 	if (!repl->reported || !peer->leads || peer->ready || now.mono_ns < peer->report_ns)
 		return false;
+	CHECK(repl->settled && repl->cleared); /* the new leader takes a report for proof that this node has stopped */
 	last = compose_report(repl, ring_find_id(&repl->ring->topology, peer->id), &offset, &out);
 	record.upto = last ? peer->part + 1 : 0;
 	record.committed = repl->inherited_leases_end_ns > now.mono_ns ?
@@ -281,6 +287,7 @@ expect_owners(struct replication *repl, uint16_t slot, uint64_t leases_end_ns, b
 	uint16_t before = repl_former_leader(repl, slot);
 	struct repl_peer *former = before == RING_NOBODY ? NULL : repl_peer_at(repl, before);
 
+	CHECK(!slot_set_has(&repl->own, slot)); /* workers execute nothing in a pending slot */
 	for (unsigned n = 1; n < ring_places(&repl->ring->table, slot); n++) {
 		struct repl_peer *peer = repl_peer_at(repl, ring_owner(&repl->ring->table, slot, n));
 
@@ -300,6 +307,7 @@ takeover_begin(struct replication *repl, uint64_t leases_end_ns, bool unfinished
 {
 	drop_restage_queue(repl);
 	groups_tail_interrupt(repl);
+	CHECK(!repl->settled && !repl->reported && !repl->tail.begun); /* nothing counts from the former table */
 	if (unfinished && repl->leases_end_ns > repl->old_leases_end_ns)
 		repl->old_leases_end_ns = repl->leases_end_ns;
 	repl->leases_end_ns = leases_end_ns;
@@ -362,6 +370,7 @@ takeover_on_restaged(struct replication *repl, struct repl_mail *mail)
 {
 	uint32_t worker = mail->mail.to;
 
+	CHECK(worker < repl->config.worker_count && mail->batch->out > 0);
 	if (mail->job.cursor == REPL_JOB_END)
 		mail->batch->staging &= ~(1u << worker);
 	groups_tail_staged(repl, worker, mail->job.written, mail->job.cursor == mail->cursor);
@@ -442,6 +451,8 @@ is_restage_committed(const struct replication *repl)
 static void
 finish_takeover(struct replication *repl)
 {
+	CHECK(repl->settled && repl->cleared && repl->reported);
+	CHECK(!repl->restage.first && slot_set_any(&repl->pending));
 	slot_set_add_all(&repl->own, &repl->pending);
 	memset(&repl->pending, 0, sizeof repl->pending);
 	repl->any_pending = false;
