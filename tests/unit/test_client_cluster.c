@@ -540,6 +540,20 @@ late_answers_about_the_boot_leave_no_outcome_unknown(void **state)
 	assert_int_equal(counted(f, 0), 2);
 }
 
+/* Adds to `exposed` the writes that are in flight while the handle and the nodes go by different tables. */
+static void
+change_table(struct fixture *f, struct tally *tallies, struct prng *prng, uint32_t epoch, unsigned *exposed)
+{
+	for (unsigned k = 0; k < COUNTED_KEYS; k++)
+		exposed[k] -= tallies[k].ok + tallies[k].unknown + tallies[k].none;
+	loopback_order(&f->nodes, "topology %u", epoch);
+	for (int i = 0; i < 20; i++)
+		increment(f, tallies, (unsigned)prng_below(prng, COUNTED_KEYS));
+	follow(f, epoch);
+	for (unsigned k = 0; k < COUNTED_KEYS; k++)
+		exposed[k] += tallies[k].submitted;
+}
+
 static void
 increments_execute_once_while_slots_change_hands(void **state)
 {
@@ -547,7 +561,7 @@ increments_execute_once_while_slots_change_hands(void **state)
 	struct tally tallies[COUNTED_KEYS] = { 0 };
 	struct prng prng = { test_seed(6) };
 	uint32_t away = 0, epoch = 1;
-	unsigned total = 0, unknown = 0;
+	unsigned total = 0, unknown = 0, exposed[COUNTED_KEYS] = { 0 };
 
 	for (int round = 0; round < 14; round++) {
 		uint64_t until = now_ms() + 30 + prng_below(&prng, 80);
@@ -555,7 +569,7 @@ increments_execute_once_while_slots_change_hands(void **state)
 		meddle(f, &prng, &away);
 		if (round % 2) {
 			loopback_order(&f->nodes, "state 2 %u", round % 4 == 1 ? 5 : 1); /* leaves, and is back */
-			loopback_order(&f->nodes, "topology %u", ++epoch);
+			change_table(f, tallies, &prng, ++epoch, exposed);
 		}
 		increment_until(f, tallies, &prng, until);
 	}
@@ -581,11 +595,12 @@ increments_execute_once_while_slots_change_hands(void **state)
 		unsigned ran = with[k] + (second[k] ? counted(f, k) : 0);
 
 		assert_in_range(ran, tallies[k].ok, tallies[k].ok + tallies[k].unknown);
+		/* However slow the machine is, only a write whose key moves under it may end unknown. */
+		assert_in_range(tallies[k].unknown, 0, second[k] ? exposed[k] : 0);
 		total += tallies[k].ok;
 		unknown += tallies[k].unknown;
 	}
 	print_message("%u executed, %u unknown\n", total, unknown);
-	/* A stall across a change of owners leaves all writes in flight unknown. */
 	assert_in_range(unknown, 0, total / (timing_is_checked() ? 20 : 2));
 }
 
@@ -832,9 +847,9 @@ a_late_read_is_asked_of_a_second_node(void **state)
 	struct slipring *cache = loopback_handle(f->nodes.ports[0], with_hedging);
 	uint32_t number = 0;
 	const char *key = key_of(f, 1, &number);
-	struct slipring_cluster cluster;
+	struct slipring_cluster cluster, before;
 	struct slipring_node owner;
-	unsigned reads = 0;
+	unsigned reads = 0, rescued = 0;
 	uint64_t start;
 
 	assert_int_equal(slipring_set(cache, key, strlen(key), "v", 1, 0, 0, NULL), SLIPRING_OK);
@@ -844,11 +859,17 @@ a_late_read_is_asked_of_a_second_node(void **state)
 		assert_int_equal(slipring_get(cache, key, strlen(key), NULL), SLIPRING_OK);
 	slipring_cluster(cache, &cluster);
 	assert_in_range(cluster.hedges, 0, reads / 10 + 4);
-	for (int i = 0; i < 5; i++) {
+	/* On a busy machine, a retry can be answered before the hedge. Then the owner is cut off once more. */
+	for (int cuts = 0; rescued < 3; cuts++) {
+		assert_in_range(cuts, 0, 50);
+		slipring_cluster(cache, &before);
 		loopback_order(&f->nodes, "cut 2");
 		start = now_ms();
 		assert_int_equal(slipring_get(cache, key, strlen(key), NULL), SLIPRING_OK);
 		assert_duration(now_ms() - start, 0, 500);
+		slipring_cluster(cache, &cluster);
+		rescued += cluster.hedge_wins > before.hedge_wins;
+		reads++;
 		loopback_order(&f->nodes, "mend 2");
 		start = now_ms();
 		do { /* until it is taken for up again */
@@ -859,9 +880,7 @@ a_late_read_is_asked_of_a_second_node(void **state)
 	}
 	slipring_cluster(cache, &cluster);
 	print_message("%u reads, %u hedges, %u won\n", reads, (unsigned)cluster.hedges, (unsigned)cluster.hedge_wins);
-	assert_in_range(cluster.hedges, 0, reads / 10 + 4);
-	/* On a busy machine, a retry can be answered before the hedge. */
-	assert_true(cluster.hedge_wins > 0 || !timing_is_checked());
+	assert_in_range(cluster.hedges, rescued, reads / 10 + 4);
 	/* without the option there are none */
 	slipring_cluster(f->cache, &cluster);
 	assert_int_equal(cluster.hedges, 0);
