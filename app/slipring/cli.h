@@ -217,7 +217,7 @@ int print_facts(const struct cli *cli, json_t *facts);
 json_t *stats_object(struct cli *cli, const char *group, enum slipring_status *status);
 json_t *stats_workers(struct cli *cli, enum slipring_status *status);
 
-/* The same of the control plane (stats_control.c), which answers where cli->control is open. Only groups "", drops, store and workers. */
+/* The same of the control plane (stats_control.c), which answers where cli->control is open. Only groups "", drops, refusals, store and workers. */
 json_t *stats_control_object(struct cli *cli, const char *group, enum slipring_status *status);
 json_t *stats_control_workers(struct cli *cli, enum slipring_status *status);
 json_t *stats_control_sockets(struct cli *cli, enum slipring_status *status); /* as `slipring sockets --json` has them */

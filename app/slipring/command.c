@@ -73,7 +73,8 @@ const struct command commands[] = {
 	  "On a terminal it redraws the screen until q or Ctrl-C; elsewhere it prints one table\n"
 	  "after the other. --json prints one object per line. Rates cover the last interval." },
 	{ "stats", command_stats, 0, 1, WAY_EITHER, "", "[GROUP]", "Print the node's counters",
-	  "GROUP is drops, store, workers or memcached. Without it, all counters are printed." },
+	  "GROUP is drops, refusals, store, workers or memcached. Without it, the general\n"
+	  "counters, the drops and the store's figures are printed." },
 	{ "ping", command_ping, 0, 1, WAY_EITHER, "", "[COUNT]", "Measure round trips to each worker",
 	  "Through a control plane, it measures the round trip of an HTTP request instead." },
 	{ "workers", command_workers, 0, 0, WAY_EITHER, "", "", "List the workers: lcore, port, queue, load", "" },

@@ -12,7 +12,7 @@
 /* Arguments that are one of a few words. */
 static const struct {
 	const char *command, *words;
-} choices[] = { { "stats", "drops store workers sockets memcached" }, { "completion", "bash zsh" }, { "nic", "use release apply" },
+} choices[] = { { "stats", "drops refusals store workers sockets memcached" }, { "completion", "bash zsh" }, { "nic", "use release apply" },
 	{ "data", "inspect verify dump repair" }, { "cluster", "stop" },
 	{ "rehearse", "drain kill join upgrade" } };
 

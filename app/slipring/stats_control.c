@@ -84,7 +84,7 @@ stats_control_object(struct cli *cli, const char *group, enum slipring_status *s
 
 	if (strcmp(group, "workers") == 0)
 		return workers_group(cli, status);
-	if (!all && strcmp(group, "drops") != 0 && strcmp(group, "store") != 0) {
+	if (!all && strcmp(group, "drops") != 0 && strcmp(group, "refusals") != 0 && strcmp(group, "store") != 0) {
 		*status = SLIPRING_NOT_FOUND;
 		return NULL;
 	}
@@ -96,6 +96,8 @@ stats_control_object(struct cli *cli, const char *group, enum slipring_status *s
 		add_node(cli, object, stats);
 	if (all || strcmp(group, "drops") == 0)
 		add_all(object, "drop_", json_object_get(stats, "drops"));
+	if (strcmp(group, "refusals") == 0)
+		add_all(object, "refusal_", json_object_get(stats, "refusals"));
 	if (all || strcmp(group, "store") == 0)
 		add_all(object, "", json_object_get(stats, "store"));
 	json_decref(stats);

@@ -74,7 +74,7 @@ Invalid keys, values and times are refused before anything is sent.
 	again.
 
 *stats* [_GROUP_]
-	Prints the node's counters. _GROUP_ is *drops*, *store*, *workers*, *sockets* or
+	Prints the node's counters. _GROUP_ is *drops*, *refusals*, *store*, *workers*, *sockets* or
 	*memcached*. Without it, the totals of all counters are printed.
 
 *ping* [_COUNT_]

@@ -16,6 +16,27 @@ static const struct {
 };
 
 const char *
+busy_cause_name(enum busy_cause cause)
+{
+	static const char *const names[] = {
+#define BUSY(suffix, name, ...) name,
+#include "base/busy.def"
+	};
+
+	return names[cause];
+}
+
+uint64_t
+counters_refusals(const struct counters *const *all, uint32_t count, enum busy_cause cause)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		sum += __atomic_load_n(&all[i]->refusals[cause], __ATOMIC_RELAXED);
+	return sum;
+}
+
+const char *
 drop_name(enum drop drop)
 {
 	return drops[drop].name;

@@ -1,7 +1,7 @@
 /*
  * counters.h - drops, counters and durations of one worker, or of the control core.
  *
- * Purpose: drop.def and counter.def are at once enum, counter, metric and text.
+ * Purpose: drop.def, busy.def and counter.def are at once enum, counter, metric and text.
  * Threads: the owner lcore adds; any thread may read (relaxed), sums are made
  *   by the reader. No atomics read-modify-write: there is one writer.
  */
@@ -19,6 +19,12 @@ enum drop {
 #include "base/drop.def"
 #undef DROP
 	DROP_COUNT
+};
+
+enum busy_cause {
+#define BUSY(suffix, ...) BUSY_##suffix,
+#include "base/busy.def"
+	BUSY_CAUSE_COUNT
 };
 
 enum counter {
@@ -43,13 +49,16 @@ struct counters {
 	struct durations rounds;    /* those that found work */
 	struct durations forwarded; /* the core's: frames with operations on other nodes' keys, until all were answered */
 	struct durations commands[COUNTERS_OPERATIONS]; /* a worker's: a sample of requests, by operation (serve/timing.h) */
+	uint64_t refusals[BUSY_CAUSE_COUNT]; /* that this worker's clients were told */
 } __attribute__((aligned(64)));
 
 /* Sums over `count` workers: of one counter; of the connections that are open; of those there was no room for. */
 uint64_t counters_sum(const struct counters *const *all, uint32_t count, enum counter counter);
 uint64_t counters_open(const struct counters *const *all, uint32_t count);
 uint64_t counters_rejected(const struct counters *const *all, uint32_t count);
+uint64_t counters_refusals(const struct counters *const *all, uint32_t count, enum busy_cause cause);
 
+const char *busy_cause_name(enum busy_cause cause);
 const char *drop_name(enum drop drop);          /* metric name, "none" for DROP_NONE */
 const char *drop_text(enum drop drop);          /* a sentence for a person */
 /* true: the figure counts cycles, which only this machine understands. */

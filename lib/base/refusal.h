@@ -46,4 +46,12 @@ struct refusal_log {
 void refusal_note(const struct refusal_log *log, const char *command, const struct endpoint *client, const char *error,
     enum refusal_remedy remedy) __attribute__((cold));
 
+/* Counts a refusal that invites a retry (busy.def). Does nothing for BUSY_CAUSE_COUNT, or if `log` is NULL. */
+static inline void
+refusal_count(const struct refusal_log *log, enum busy_cause cause)
+{
+	if (cause != BUSY_CAUSE_COUNT && log && log->counters)
+		counters_bump(&log->counters->refusals[cause], 1);
+}
+
 #endif

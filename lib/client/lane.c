@@ -60,7 +60,8 @@ enum slipring_status
 lane_explain(const struct lane *lane, enum slipring_status status)
 {
 	struct slipring *handle = lane->handle;
-	const char *text = slipring_status_text(status);
+	const char *text = status == SLIPRING_BUSY && lane->last_busy ? op_status_text(lane->last_busy) :
+	    slipring_status_text(status);
 	char way[400];
 
 	name_way(lane, way, sizeof way);

@@ -113,6 +113,7 @@ struct lane {
 	bool active;          /* in the handle's list of lanes to look at */
 	bool restless;        /* its path was found dead: another is to be had at once */
 	bool own;             /* the refresh's: not the application's */
+	uint8_t last_busy; /* the last BUSY with its cause (proto/busy.h), for the message; 0: none */
 	struct pending *pending;
 	uint8_t (*wires)[WIRE_MAX];
 };

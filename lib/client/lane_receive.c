@@ -122,6 +122,8 @@ on_result(struct path *path, uint64_t sequence, const struct native_result *resu
 	}
 	if (status != SLIPRING_OWNER_TIMEOUT) /* which took as long as somebody's patience */
 		measured(path, pending, now_ns);
+	if (status == SLIPRING_BUSY)
+		lane->last_busy = native_result_status(result);
 	if (asks_again(lane, pending, (enum op_status)result->status))
 		return;
 	if (result->status == OP_STATUS_STALE_BOOT && op_is_once((enum op)pending->op)) {

@@ -102,6 +102,7 @@ answer(struct http *http, const struct http_request *request, struct http_reply 
 	}
 	free_content(reply);
 	http->figures.by_status[reply->status]++;
+	http->figures.refusals[reply->cause] += reply->is_busy;
 	if (reply->limit)
 		report_limit(http, request, reply->limit);
 	return result;
@@ -115,9 +116,20 @@ http_note_refusal(struct http_reply *reply, enum refusal_id refusal)
 }
 
 void
+http_note_cause(struct http_reply *reply, enum busy_cause cause)
+{
+	if (cause != BUSY_CAUSE_COUNT) {
+		reply->is_busy = true;
+		reply->cause = cause;
+	}
+}
+
+void
 http_refuse(struct http_reply *reply, enum refusal_id refusal, const char *text)
 {
 	http_note_refusal(reply, refusal);
+	if (refusal == REFUSAL_BUSY && !reply->is_busy) /* the control plane's own queues */
+		http_note_cause(reply, BUSY_HTTP_QUEUE);
 	reply->status = refusals[refusal].status;
 	reply->json = json_pack("{s:s, s:s}", "code", refusals[refusal].code, "error", text);
 }
@@ -211,7 +223,7 @@ check_room(const struct http *http, const struct http_connection *ours, enum con
 {
 	if (wanted == SCOPE_NONE || !crowd_is_busy(http, ours))
 		return fine;
-	return (struct verdict){ REFUSAL_BUSY, "too many requests are in progress; try again" };
+	return (struct verdict){ REFUSAL_BUSY, "too many requests are in progress; try again (http_queue)" };
 }
 
 static struct verdict

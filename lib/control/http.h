@@ -85,6 +85,8 @@ struct http_reply {
 	const char *type; /* of text and stream */
 	bool length_only; /* to a HEAD: text_len is told, and there is no text */
 	enum refusal_id limit; /* one that the request, or an item of it, has met; 0: none */
+	bool is_busy;          /* the request, or an item of it, was refused for `cause` */
+	enum busy_cause cause;
 	uint32_t header_count;
 	struct {
 		const char *name;
@@ -99,6 +101,8 @@ bool http_has_query(const struct http_request *request, const char *name);
 bool http_query_flag(const struct http_request *request, const char *name, bool *flag);
 /* {"code": ..., "error": text}, with the refusal's status. */
 void http_refuse(struct http_reply *reply, enum refusal_id refusal, const char *text);
+/* The reply will be counted under this cause. Does nothing for BUSY_CAUSE_COUNT. */
+void http_note_cause(struct http_reply *reply, enum busy_cause cause);
 /* For a reply that holds the refusals of single items: one that names a limit is reported (base/refusal.h). */
 void http_note_refusal(struct http_reply *reply, enum refusal_id refusal);
 
@@ -137,7 +141,7 @@ struct http_figures {
 	uint64_t by_status[HTTP_STATUS_MAX];
 	uint64_t overdue;     /* connections ended at the deadline */
 	uint64_t crowded_out; /* silent connections ended to make room */
-	uint64_t limit_refusals;
+	uint64_t limit_refusals, refusals[BUSY_CAUSE_COUNT];
 	uint32_t connections; /* now */
 	struct durations durations; /* of requests, from the header to the reply's last byte; streams have no end */
 };

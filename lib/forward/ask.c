@@ -184,7 +184,7 @@ forward_ask_next(struct forward *forward, struct now now, struct forward_job *jo
 		forward_extend(forward, now, job);
 		forward_ask_owners(forward, now, job, forward_ask_parse(forward, job), ops);
 	} else {
-		forward_fail(job, ops, OP_STATUS_BUSY);
+		forward_fail(job, ops, OP_STATUS_BUSY_NO_TABLE);
 	}
 	return true;
 }
@@ -247,7 +247,7 @@ drop_values(struct forward *forward, struct forward_job *job)
 {
 	for (uint64_t left = job->mail->ops; left != 0; left &= left - 1)
 		if (job->ask->responses[__builtin_ctzll(left)].value.len > 0)
-			forward_results_lost(job, left & -left, OP_STATUS_BUSY);
+			forward_results_lost(job, left & -left, OP_STATUS_BUSY_FORWARDED_REPLY);
 	give_pieces(forward, job->pieces);
 }
 
@@ -394,7 +394,7 @@ send_mail(struct forward *forward, struct forward_ask *own, const struct call_re
 	struct mail *mail = forward_slot_take(forward, own->member, record);
 
 	for (uint64_t left = ops; left != 0; left &= left - 1)
-		own->ask.responses[__builtin_ctzll(left)] = (struct response){ .status = OP_STATUS_BUSY };
+		own->ask.responses[__builtin_ctzll(left)] = (struct response){ .status = OP_STATUS_BUSY_OWNER_QUEUE };
 	if (!mail)
 		return;
 	mail->ask = &own->ask;
@@ -418,13 +418,14 @@ forward_ask_run(struct forward *forward, struct now now, uint64_t from, const st
 	}
 	own = forward->ring && forward->mails.out < FORWARD_MAILS_MAX ? ask_take(forward, from, record, 64 - (uint32_t)__builtin_clzll(record->ops)) : NULL;
 	if (!own) {
-		forward_refuse_call(forward, now, from, record, record->ops, OP_STATUS_BUSY);
+		forward_refuse_call(forward, now, from, record, record->ops,
+		    forward->ring ? OP_STATUS_BUSY_OWNER_QUEUE : OP_STATUS_BUSY_NO_TABLE);
 		return;
 	}
 	own->arrival = record->flags & CALL_LONG ? forward_parts_find(forward, from, record->call) : NULL;
 	if (own->arrival)
 		own->arrival->expiry_ns = 0;
-	refused = (record->flags & CALL_LONG) && !own->arrival ? OP_STATUS_BUSY :
+	refused = (record->flags & CALL_LONG) && !own->arrival ? OP_STATUS_BUSY_LONG_VALUES :
 	    !ask_read(own, now, record->ops) ? OP_STATUS_BAD_REQUEST :
 	    forward_tables_differ(forward, record) && any_slot(forward, record, own) ? OP_STATUS_STALE_EPOCH :
 	    OP_STATUS_OK;

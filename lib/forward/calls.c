@@ -104,7 +104,7 @@ forward_wait(struct forward *forward, struct now now, struct forward_job *job, u
 	struct forward_call *call = forward_call_take(forward, job, member, ops);
 
 	if (!call) {
-		forward_fail(job, ops, OP_STATUS_BUSY);
+		forward_fail(job, ops, OP_STATUS_BUSY_FORWARD_QUEUE);
 		return;
 	}
 	call->state = FORWARD_WAITING;

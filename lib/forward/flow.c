@@ -229,7 +229,7 @@ forward_flow_reroute(struct forward *forward, struct now now)
 		next = call->flow.after;
 		if (call->state != FORWARD_HELD)
 			continue;
-		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_BUSY);
+		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_BUSY_SLOTS_MOVING);
 		forward_call_end(forward, call);
 		forward_finish_if_done(forward, now, job);
 	}

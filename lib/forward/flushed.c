@@ -119,7 +119,7 @@ forward_flush_next(struct forward *forward, struct now now, struct forward_job *
 	if (job->flush_outdated || forward->taking_over) {
 		if (!job->flush_outdated)
 			extend_flush(forward, now, job);
-		forward_wait(forward, now, job, NO_MEMBER, ops, OP_STATUS_BUSY);
+		forward_wait(forward, now, job, NO_MEMBER, ops, OP_STATUS_BUSY_SLOTS_MOVING);
 	} else if (must_flush_here_again(forward, job)) {
 		job->mail->flush_failed = false;
 		job->mail->flush_epoch = 0;
@@ -234,11 +234,11 @@ forward_flush_answer(struct forward *forward, struct now now, const struct forwa
 	if (failed == 0)
 		return;
 	if (job->flush_round == 0 || !(job->flush_copied || split)) {
-		forward_call_fail(forward, call, failed, OP_STATUS_BUSY);
+		forward_call_fail(forward, call, failed, OP_STATUS_BUSY_SLOTS_MOVING);
 	} else if (epoch > job->flush_epoch) {
 		job->flush_outdated = true;
 	} else {
 		extend_flush(forward, now, job);
-		forward_wait(forward, now, job, call->member, failed, OP_STATUS_BUSY);
+		forward_wait(forward, now, job, call->member, failed, OP_STATUS_BUSY_SLOTS_MOVING);
 	}
 }

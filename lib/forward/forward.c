@@ -58,7 +58,7 @@ forward_call_fail(struct forward *forward, const struct forward_call *call, uint
 void
 forward_fail_later(struct forward_job *job)
 {
-	forward_fail(job, job->later, OP_STATUS_BUSY);
+	forward_fail(job, job->later, OP_STATUS_BUSY_BEHIND_FAILURE);
 	job->later = 0;
 }
 
@@ -140,7 +140,7 @@ count_told(struct forward *forward, const struct forward_job *job)
 		counters->owner_dead += status == OP_STATUS_OWNER_DEAD;
 		counters->owner_timeout += status == OP_STATUS_OWNER_TIMEOUT;
 		counters->stale_epoch += status == OP_STATUS_STALE_EPOCH;
-		counters->busy += status == OP_STATUS_BUSY;
+		counters->busy += op_status_is_busy(status);
 		counters->partial += status == OP_STATUS_PARTIAL;
 	}
 }
@@ -248,7 +248,7 @@ forward_call_new(struct forward *forward, struct forward_job *job, uint64_t memb
 	if (!call) {
 		if (ops & job->flushes)
 			forward_note_absent(forward, member);
-		forward_fail(job, ops, OP_STATUS_BUSY);
+		forward_fail(job, ops, OP_STATUS_BUSY_FORWARD_QUEUE);
 	}
 	return call;
 }
@@ -313,7 +313,7 @@ forward_ask_owners(struct forward *forward, struct now now, struct forward_job *
 			left &= ~(1ull << i);
 		}
 		if (owner == RING_NOBODY)
-			forward_fail(job, same, OP_STATUS_BUSY);
+			forward_fail(job, same, OP_STATUS_BUSY_NO_OWNER);
 		else if (may_have_forgotten(forward, job, owner, same)) /* a replica may be about to take over */
 			forward_wait(forward, now, job, topology->members[owner].id, same, OP_STATUS_STALE_EPOCH);
 		else
@@ -346,7 +346,7 @@ job_start(struct forward *forward, struct now now, struct forward_job *job)
 	forward_note_settled(forward, count);
 	forward->counters.asked += count;
 	if (!forward->ring) {
-		forward_fail(job, mail->ops, OP_STATUS_BUSY);
+		forward_fail(job, mail->ops, OP_STATUS_BUSY_NO_TABLE);
 	} else if (mail->target != 0) {
 		forward_call_add(forward, job, mail->target, mail->ops);
 	} else {
@@ -365,7 +365,7 @@ refuse_slot(struct forward *forward, struct mail *mail)
 
 	if (mail->service == SERVICE_MEMCACHED)
 		forward_memcached_open(&job);
-	forward_set_status(&job, mail->ops, OP_STATUS_BUSY);
+	forward_set_status(&job, mail->ops, OP_STATUS_BUSY_FORWARD_QUEUE);
 	go_home(forward, &job);
 }
 
@@ -477,12 +477,12 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		return;
 	}
 	if ((ops & call->job->doubtful) && forward_has_level_refusal(now, call->job, record->body)) {
-		forward_results_lost(call->job, ops, OP_STATUS_BUSY); /* frames are passed on whole or not at all */
+		forward_results_lost(call->job, ops, OP_STATUS_BUSY_BEHIND_FAILURE); /* frames are passed on whole or not at all */
 		return;
 	}
 	if (ops != 0)
 		ops &= ~keep_results(forward, now, call, ops, record->body);
-	forward_results_lost(call->job, ops, OP_STATUS_BUSY);
+	forward_results_lost(call->job, ops, OP_STATUS_BUSY_FORWARDED_REPLY);
 }
 
 void
@@ -630,7 +630,7 @@ static enum op_status
 status_of(const struct forward_call *call)
 {
 	return call->state == FORWARD_ASKED ? OP_STATUS_OWNER_TIMEOUT :
-	    call->state == FORWARD_WAITING ? call->why : OP_STATUS_BUSY;
+	    call->state == FORWARD_WAITING ? call->why : OP_STATUS_BUSY_LINK_FULL;
 }
 
 /* Calls that wait for their turn outlive the deadline; all others fail. */

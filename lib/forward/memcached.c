@@ -128,7 +128,7 @@ keep_value(struct forward *forward, struct forward_job *job, uint32_t op, struct
 		return false;
 	}
 	if (value->len > job->bytes_size - job->bytes_used && (job->mail->lent || !borrow(forward, job))) {
-		forward_results_lost(job, 1ull << op, OP_STATUS_BUSY);
+		forward_results_lost(job, 1ull << op, OP_STATUS_BUSY_FORWARDED_REPLY);
 		return false;
 	}
 	room = (uint8_t *)(job->answers + 1) + job->bytes_used;
@@ -188,7 +188,7 @@ forward_memcached_start(struct forward *forward, struct now now, struct forward_
 	forward_note_kinds(forward, job, count);
 	forward->counters.asked += (uint64_t)__builtin_popcountll(job->mail->ops);
 	if (!forward->ring) {
-		forward_memcached_set_status(job, job->mail->ops, OP_STATUS_BUSY);
+		forward_memcached_set_status(job, job->mail->ops, OP_STATUS_BUSY_NO_TABLE);
 		return;
 	}
 	if (forward->ring->exact && (job->mail->ops & ~job->reads & ~job->flushes))

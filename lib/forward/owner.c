@@ -108,7 +108,7 @@ mail_shares(struct forward *forward, struct now now, uint64_t from, const struct
 		if (!mail)
 			mail = forward_slot_take(forward, from, record);
 		if (!mail) {
-			forward_refuse_call(forward, now, from, record, shares[w], OP_STATUS_BUSY);
+			forward_refuse_call(forward, now, from, record, shares[w], OP_STATUS_BUSY_OWNER_QUEUE);
 			continue;
 		}
 		mail->ops = shares[w];
@@ -130,7 +130,8 @@ forward_run(struct forward *forward, struct now now, uint64_t from, const struct
 	}
 	mail = forward->ring ? forward_slot_take(forward, from, record) : NULL;
 	if (!mail) {
-		forward_refuse_call(forward, now, from, record, record->ops, OP_STATUS_BUSY);
+		forward_refuse_call(forward, now, from, record, record->ops,
+		    forward->ring ? OP_STATUS_BUSY_OWNER_QUEUE : OP_STATUS_BUSY_NO_TABLE);
 		return;
 	}
 	mail->ops = record->ops;

@@ -70,7 +70,7 @@ forward_parts_on_taken(struct forward *forward, struct now now, uint64_t from, c
 	if (record->status == OP_STATUS_OK || now.mono_ns < job->start_ns + LONG_TEXT_WAIT_MS * NS_PER_MS)
 		forward_flow_on_results(forward, now, call);
 	if (record->status != OP_STATUS_OK) {
-		forward_wait(forward, now, job, from, call->ops, OP_STATUS_BUSY);
+		forward_wait(forward, now, job, from, call->ops, OP_STATUS_BUSY_LONG_VALUES);
 		forward_call_end(forward, call);
 		forward_finish_if_done(forward, now, job);
 		return;
@@ -143,7 +143,7 @@ forward_parts_take(struct forward *forward, struct now now, uint64_t from, const
 	    load_le32(record->body.data + 4), view_after(record->body, CALL_PART_HEAD_LEN));
 
 	forward_notify(forward, (struct forward_notice){ .member = from, .call = record->call, .ops = record->ops,
-	    .kind = CALL_PART_TAKEN, .status = is_taken ? OP_STATUS_OK : OP_STATUS_BUSY });
+	    .kind = CALL_PART_TAKEN, .status = is_taken ? OP_STATUS_OK : OP_STATUS_BUSY_LONG_VALUES });
 }
 
 /* The job may end before its batch has run, so the values are copied here too. */

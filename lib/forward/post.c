@@ -222,7 +222,7 @@ call_posted(struct forward *forward, struct now now, struct forward_call *call, 
 		return;
 	/* A connection is slowed down by a full link. Clients of datagrams repeat their requests themselves. */
 	if (result == FORWARD_BUSY && job->ask && job->mail->target == 0 && (call->ops & job->flushes) == 0) {
-		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_BUSY);
+		forward_wait(forward, now, job, call->member, call->ops, OP_STATUS_BUSY_LINK_FULL);
 		forward_call_end(forward, call);
 		forward_finish_if_done(forward, now, job);
 		return;
@@ -232,7 +232,7 @@ call_posted(struct forward *forward, struct now now, struct forward_call *call, 
 		forward_call_end(forward, call);
 		return;
 	}
-	forward_call_fail(forward, call, call->ops, result == FORWARD_BUSY ? OP_STATUS_BUSY : OP_STATUS_OWNER_DEAD);
+	forward_call_fail(forward, call, call->ops, result == FORWARD_BUSY ? OP_STATUS_BUSY_LINK_FULL : OP_STATUS_OWNER_DEAD);
 	forward_call_end(forward, call);
 	forward_finish_if_done(forward, now, job);
 }

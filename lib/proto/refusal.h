@@ -1,5 +1,6 @@
 /*
- * refusal.h - the statuses of operations that name a limit, for base/refusal.h. Redis clients have resp/refusal.h.
+ * refusal.h - the statuses of operations that name a limit or invite a retry, for base/refusal.h.
+ *   Redis clients have resp/refusal.h.
  *
  * Threads: any. Memory: none.
  */
@@ -7,7 +8,7 @@
 #define PROTO_REFUSAL_H
 
 #include "base/refusal.h"
-#include "proto/request.h"
+#include "proto/busy.h"
 
 static inline bool
 op_status_is_limit(uint8_t status)
@@ -29,6 +30,8 @@ refusal_note_status(const struct refusal_log *log, uint8_t op, const struct endp
 	if (__builtin_expect(op_status_is_limit(status), 0))
 		refusal_note(log, op == OP_ANSWERED ? "a command" : op_name(op), client, op_status_text(status),
 		    status == OP_STATUS_OUT_OF_MEMORY ? REMEDY_MEMORY : REMEDY_NONE);
+	else if (__builtin_expect(status >= OP_STATUS_BUSY, 0))
+		refusal_count(log, busy_cause_of(status));
 }
 
 /* The same for a result of the native protocol. */

@@ -9,6 +9,9 @@ op_status_name(enum op_status status)
 #undef OP_STATUS
 	case OP_STATUS_WRONG_TYPE: return "wrong_type";
 	case OP_STATUS_OVER_LIMIT: return "over_limit";
+#define BUSY(suffix, ...) case OP_STATUS_BUSY_##suffix:
+#define UNAVAILABLE(...)
+#include "base/busy.def"
 	case OP_STATUS_DISPUTED:
 	case OP_STATUS_DORMANT:
 	case OP_STATUS_HAS_LEFT:
@@ -25,6 +28,9 @@ op_status_text(enum op_status status)
 #define OP_STATUS(suffix, number, name, text) case OP_STATUS_##suffix: return text;
 #include "proto/op_status.def"
 #undef OP_STATUS
+#define BUSY(suffix, name, text, remedy) case OP_STATUS_BUSY_##suffix: return text " (" name ")";
+#define UNAVAILABLE(...)
+#include "base/busy.def"
 	case OP_STATUS_WRONG_TYPE: return "wrong type: the operation needs a string and found a hash, or the reverse";
 	case OP_STATUS_OVER_LIMIT: return "too much for one step; nothing was executed";
 	case OP_STATUS_NOT_JOINED: return "this node has not joined its cluster yet";

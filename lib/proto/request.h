@@ -13,9 +13,12 @@
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 
+#include "base/counters.h"
 #include "base/frame_key.h"
 #include "base/view.h"
 #include "proto/operation.h"
+
+enum { OP_STATUS_FIRST_CAUSE = 128 };
 
 enum op_status {
 #define OP_STATUS(suffix, number, name, text) OP_STATUS_##suffix = number,
@@ -34,7 +37,19 @@ enum op_status {
 	/* Only for what Redis clients ask: the key has another type than the command needs. */
 	OP_STATUS_WRONG_TYPE = 254,
 	OP_STATUS_OVER_LIMIT = 249, /* likewise: too much for one step, so nothing was executed */
+	/* BUSY with its cause (busy.h). */
+#define BUSY(suffix, ...) OP_STATUS_BUSY_##suffix = OP_STATUS_FIRST_CAUSE + BUSY_##suffix,
+#define UNAVAILABLE(...)
+#include "base/busy.def"
 };
+_Static_assert(OP_STATUS_FIRST_CAUSE + BUSY_CAUSE_COUNT <= OP_STATUS_OVER_LIMIT, "the causes have statuses of their own");
+
+/* With or without a cause. */
+static inline bool
+op_status_is_busy(uint32_t status)
+{
+	return status == OP_STATUS_BUSY || status - OP_STATUS_FIRST_CAUSE < BUSY_CAUSE_COUNT;
+}
 
 const char *op_status_name(enum op_status status); /* "unknown" for a number without a name */
 const char *op_status_text(enum op_status status);

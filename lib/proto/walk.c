@@ -102,7 +102,7 @@ walk_judge(struct walk *walk, const struct stream_facts *facts, const struct now
 		*walk = (struct walk){ .waiting = walk->waiting, .waiting_since_s = walk->waiting_since_s };
 		return wait_or_time_out(walk, now, WALK_RESTARTED);
 	}
-	if (status == OP_STATUS_BUSY || status == OP_STATUS_STALE_EPOCH)
+	if (op_status_is_busy(status) || status == OP_STATUS_STALE_EPOCH)
 		return wait_or_time_out(walk, now, WALK_AGAIN);
 	if (status != OP_STATUS_OK && status != OP_STATUS_BAD_RANGE) /* a made-up position is an empty last page */
 		return WALK_FAILED;

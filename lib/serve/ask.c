@@ -54,7 +54,7 @@ send_mail(struct serve *serve, struct burst *burst, struct ask *ask, uint64_t op
 	ask->out++;
 	ask->ops |= ops;
 	for (uint64_t left = ops; left != 0; left &= left - 1)
-		respond(&ask->responses[__builtin_ctzll(left)], OP_STATUS_BUSY); /* unless somebody says something else */
+		respond(&ask->responses[__builtin_ctzll(left)], OP_STATUS_BUSY_NOT_RUN); /* unless somebody says something else */
 	counter_add(serve->config.counters, to == MAIL_CORE ? COUNTER_FORWARD_SENT : COUNTER_MAIL_SENT,
 	    (uint64_t)__builtin_popcountll(ops));
 	outbox_add(&burst->outbox, mail, to);
@@ -232,7 +232,7 @@ refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 		if (!(refused >> i & 1))
 			continue;
 		burst->requests[burst->request_count + i].op = OP_ANSWERED;
-		respond(&burst->responses[burst->request_count + i], plan->nobody >> i & 1 ? plan->status[i] : OP_STATUS_BUSY);
+		respond(&burst->responses[burst->request_count + i], plan->nobody >> i & 1 ? plan->status[i] : OP_STATUS_BUSY_CONNECTION_MEMORY);
 	}
 }
 
@@ -271,9 +271,9 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 }
 
 void
-ask_lose(struct response *response, const struct request *request)
+ask_lose(struct response *response, const struct request *request, enum op_status busy)
 {
-	respond(response, op_is_write(request->op) || request->op == OP_FLUSH ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_BUSY);
+	respond(response, op_is_write(request->op) || request->op == OP_FLUSH ? OP_STATUS_OWNER_TIMEOUT : busy);
 }
 
 /* The responses of `ops` that have the value of response i. Only long values are shared, as by pipelined HGETs. */
@@ -306,7 +306,7 @@ copy_values(struct ask *ask, uint64_t ops)
 			continue;
 		bytes = blocks_take(ask->blocks, response->value.len);
 		if (!bytes) {
-			ask_lose(response, &ask->requests[i]);
+			ask_lose(response, &ask->requests[i], OP_STATUS_BUSY_CONNECTION_MEMORY);
 			continue;
 		}
 		memcpy(bytes, response->value.data, response->value.len);
@@ -368,7 +368,7 @@ ask_time_out(struct ask *ask)
 		uint32_t i = (uint32_t)__builtin_ctzll(left);
 
 		drop_value(ask, i);
-		ask_lose(&ask->responses[i], &ask->requests[i]);
+		ask_lose(&ask->responses[i], &ask->requests[i], OP_STATUS_BUSY_NOT_CONFIRMED);
 	}
 }
 
@@ -442,7 +442,7 @@ wait_again(struct ask_line *line, struct ask *ask)
 static bool
 is_refusal(uint8_t status)
 {
-	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_NOT_JOINED;
+	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_NOT_JOINED;
 }
 
 void
@@ -480,7 +480,7 @@ is_lost(const struct serve *serve, const struct ask *ask, uint32_t i)
 	uint8_t status = ask->responses[i].status;
 
 	if (is_reading(request))
-		return status == OP_STATUS_OWNER_TIMEOUT || (status == OP_STATUS_BUSY && !route_is_ours(serve, request->slot));
+		return status == OP_STATUS_OWNER_TIMEOUT || (op_status_is_busy(status) && !route_is_ours(serve, request->slot));
 	return (request->flags & REQUEST_ONCE) && !(request->options & REQUEST_ITEM) &&
 	    (status == OP_STATUS_OWNER_TIMEOUT || ((ask->unsure >> i & 1) && is_refusal(status)));
 }
@@ -511,7 +511,7 @@ reads_behind(struct ask *ask, uint32_t i)
 		if (!is_reading(&ask->requests[k]) || ask->requests[k].slot != ask->requests[i].slot || !(ask->answered >> k & 1))
 			continue;
 		drop_value(ask, k);
-		respond(&ask->responses[k], OP_STATUS_BUSY);
+		respond(&ask->responses[k], OP_STATUS_BUSY_BEHIND_FAILURE);
 		again |= (uint64_t)!is_followed(ask, k, 0) << k;
 	}
 	return again;
@@ -572,7 +572,7 @@ drop_joined_reads(struct ask *ask, uint64_t again)
 		if (!op_is_read(ask->requests[i].op) || is_followed(ask, i, 0))
 			continue;
 		drop_value(ask, i);
-		respond(&ask->responses[i], OP_STATUS_BUSY);
+		respond(&ask->responses[i], OP_STATUS_BUSY_BEHIND_FAILURE);
 		dropped |= 1ull << i;
 	}
 	return dropped;
@@ -694,7 +694,7 @@ keep(struct mail *mail, struct response *kept, const struct response *response, 
 		kept->value.data = mail->reply + mail->reply_len;
 		mail->reply_len += response->value.len;
 	} else {
-		ask_lose(kept, request);
+		ask_lose(kept, request, OP_STATUS_BUSY_REPLY_SPACE);
 	}
 }
 

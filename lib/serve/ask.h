@@ -64,7 +64,7 @@ struct ask *ask_take(struct blocks *blocks, struct view input, const struct requ
 /* Keeps the responses of requests `ops` beyond the burst: values stay in their items, pinned, or are copied. */
 void ask_keep(struct ask *ask, const struct response *responses, uint64_t ops);
 /* An answer that did not come in time, or a value without room: "busy", but for a write, which may have happened. */
-void ask_lose(struct response *response, const struct request *request);
+void ask_lose(struct response *response, const struct request *request, enum op_status busy);
 /* ... for all requests of an ask that this worker has run. */
 void ask_time_out(struct ask *ask);
 /*

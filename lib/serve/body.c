@@ -131,7 +131,7 @@ remove_old_value(struct serve *serve, const struct now *now, const struct reques
 		return;
 	}
 	if (!shard_can_write(serve->shard)) {
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_WRITE_BACKLOG);
 		return;
 	}
 	write_forget(serve, now, key, digest);

@@ -347,7 +347,7 @@ time_out_frame(const struct burst *burst, const struct frame *frame)
 		uint32_t i = frame->first + (uint32_t)__builtin_ctzll(left);
 
 		if (burst->requests[i].op != OP_NONE && burst->requests[i].op != OP_ANSWERED)
-			ask_lose(&burst->responses[i], &burst->requests[i]);
+			ask_lose(&burst->responses[i], &burst->requests[i], OP_STATUS_BUSY_CONNECTION_MEMORY);
 	}
 }
 

@@ -73,7 +73,7 @@ condition_explain(const struct serve *serve, const struct request *requests, str
 		uint8_t *status = &responses[i].status;
 		bool reads_key = op_has_trait(request->op, OP_TRAIT_READ | OP_TRAIT_QUERY);
 		bool reads = reads_key || request->op == OP_KEYS;
-		bool refused = *status == OP_STATUS_BUSY || *status == OP_STATUS_OWNER_DEAD ||
+		bool refused = op_status_is_busy(*status) || *status == OP_STATUS_OWNER_DEAD ||
 		    *status == OP_STATUS_STALE_EPOCH || (reads && *status == OP_STATUS_OWNER_TIMEOUT);
 
 		if (!refused || !needs_cluster(request->op))
@@ -82,7 +82,7 @@ condition_explain(const struct serve *serve, const struct request *requests, str
 			*status = serve->refusal;
 		else if (needs_dormant_slot(serve, request))
 			*status = OP_STATUS_DORMANT;
-		else if (*status == OP_STATUS_BUSY && reads_key && is_lease_expired(serve) &&
+		else if (op_status_is_busy(*status) && reads_key && is_lease_expired(serve) &&
 		    route_is_ours(serve, request->slot))
 			*status = OP_STATUS_NO_MAJORITY;
 	}

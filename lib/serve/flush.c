@@ -27,17 +27,17 @@ flush_all(struct serve *serve, const struct now *now, uint64_t when_ms)
 	struct store *store = serve->config.store;
 
 	if (serve->config.persistence && !serve->copied)
-		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK : OP_STATUS_BUSY;
+		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK : OP_STATUS_BUSY_WRITE_BACKLOG;
 	if (__builtin_expect(!serve->copied, 1)) {
 		store_flush(store, now, when_ms);
 		return OP_STATUS_OK;
 	}
 	if (when_ms > now->wall_ms) {
 		if (!deadline_set(store, serve->config.worker, &serve->ring->own, when_ms))
-			return OP_STATUS_BUSY;
+			return OP_STATUS_BUSY_WRITE_BACKLOG;
 	} else {
 		if (!store_flush_slots(store, serve->config.worker, SCOPE_ALL, &serve->ring->own, 0))
-			return OP_STATUS_BUSY;
+			return OP_STATUS_BUSY_WRITE_BACKLOG;
 		deadline_set_for_node(store, 0); /* the last flush wins */
 	}
 	return OP_STATUS_OK;
@@ -53,17 +53,17 @@ flush_execute(struct serve *serve, const struct now *now, const struct request *
 	if (serve->log_failed)
 		return OP_STATUS_DISK_FAILED;
 	if (serve->copied && serve->ring->unfinished)
-		return OP_STATUS_BUSY;
+		return OP_STATUS_BUSY_SLOTS_MOVING;
 	/* Older nodes know no scopes, and all their keys are in database 0. Otherwise the news is on its way. */
 	if (scope != SCOPE_ALL && !has_databases(serve)) {
 		if (scope != scope_of_database(0))
-			return OP_STATUS_BUSY;
+			return OP_STATUS_BUSY_NODE_BEHIND;
 		scope = SCOPE_ALL;
 	}
 	if (scope == SCOPE_ALL)
 		status = flush_all(serve, now, request->expiry_ms);
 	else
-		status = flush_database(serve, scope) ? OP_STATUS_OK : OP_STATUS_BUSY;
+		status = flush_database(serve, scope) ? OP_STATUS_OK : OP_STATUS_BUSY_WRITE_BACKLOG;
 	if (status == OP_STATUS_OK && serve->copied && epoch != 0 && epoch != serve->ring->snapshot.topology.epoch)
 		return OP_STATUS_PARTIAL;
 	return status;

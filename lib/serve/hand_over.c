@@ -38,7 +38,7 @@ refuse_request(const struct parcel *parcel, struct request *request, enum op_sta
 		request->op = OP_NONE;
 	} else if (parcel->frame->service == SERVICE_NATIVE) {
 		request->op = OP_NONE;
-		request->local = status == OP_STATUS_NOT_JOINED ? OP_STATUS_BUSY : (uint8_t)status;
+		request->local = status == OP_STATUS_NOT_JOINED ? OP_STATUS_BUSY_NO_TABLE : (uint8_t)status;
 	} else {
 		request->op = OP_ANSWERED;
 		respond(&parcel->burst->responses[request - parcel->burst->requests], status);
@@ -87,7 +87,7 @@ send_native(const struct parcel *parcel)
 	} else {
 		mail = take_mail(parcel->serve, frame->datagram);
 		if (!mail) {
-			refuse_remote(parcel, OP_STATUS_BUSY);
+			refuse_remote(parcel, OP_STATUS_BUSY_WORKER_QUEUE);
 			return;
 		}
 		mail->ops = parcel->away;
@@ -122,7 +122,7 @@ send_memcached(const struct parcel *parcel)
 	if (!datagram->mail)
 		datagram->mail = take_mail(parcel->serve, datagram);
 	if (!datagram->mail) {
-		refuse_remote(parcel, OP_STATUS_BUSY);
+		refuse_remote(parcel, OP_STATUS_BUSY_WORKER_QUEUE);
 		return;
 	}
 	datagram->mail->ops = parcel->away;
@@ -287,12 +287,12 @@ hand_over(struct serve *serve, struct hand_over *over, struct frame *frame, stru
 	bool native = frame->service == SERVICE_NATIVE;
 
 	if (frame->turn || frame->service == SERVICE_ASK)
-		return OP_STATUS_BUSY; /* it was routed earlier, as far as there was room (ask.h) */
+		return OP_STATUS_BUSY_NOT_RUN; /* it was routed earlier, as far as there was room (ask.h) */
 	if (native && frame->datagram->mail)
 		return OP_STATUS_WRONG_SLOT; /* the mail's sender does not know this node's workers */
 	if (!(native ? hand_over_native(serve, over, frame, request, to) :
 	    hand_over_memcached(serve, over, frame, request, to)))
-		return OP_STATUS_BUSY;
+		return OP_STATUS_BUSY_WORKER_QUEUE;
 	serve_count(serve, COUNTER_MAIL_SENT);
 	return OP_STATUS_OK;
 }

@@ -8,7 +8,7 @@ isolation_defer(struct serve *serve, struct frame *frame, struct request *reques
 {
 	frame->rereads = true;
 	request->flags |= REQUEST_FOREIGN;
-	respond(response, OP_STATUS_BUSY);
+	respond(response, OP_STATUS_BUSY_READ_IN_STEP);
 	serve_count(serve, COUNTER_READS_REPEATED);
 }
 

@@ -143,6 +143,6 @@ level_read_all(struct serve *serve, const struct now *now, const struct request 
 	*item = shard_find(serve->shard, now, request->key, request->digest);
 	if (shard_restage(serve->shard, now, request->key, request->digest))
 		return true;
-	respond(response, OP_STATUS_BUSY);
+	respond(response, OP_STATUS_BUSY_WRITE_BACKLOG);
 	return false;
 }

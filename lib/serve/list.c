@@ -253,7 +253,7 @@ answer_at_once(struct serve *serve, const struct now *now, const struct request 
 	if (request->op == OP_KEYS && request->length == 0)
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
 	else if (lacks_slots(serve, request))
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_SLOTS_MOVING);
 	else if (request->op != OP_EVICT && !(request->options & REQUEST_RANDOM) &&
 	    request->handle >= shard_positions(serve->shard)) {
 		answer(serve, response, 0, 0);
@@ -280,7 +280,7 @@ list_execute(struct serve *serve, const struct now *now, const struct request *r
 	if (answer_at_once(serve, now, request, response))
 		return;
 	else if (serve->list_left < LIST_POSITIONS || SCRATCH_SIZE - serve->scratch_used < page_size(request))
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_LISTINGS);
 	else {
 		serve->list_left -= LIST_POSITIONS;
 		if (request->op == OP_KEYS) {

@@ -20,7 +20,7 @@ begin(struct serve *serve, const struct now *now, const struct frame *frame,
 
 	if (!upload) {
 		if (serve->uploads.count == UPLOAD_MAX) {
-			respond(response, OP_STATUS_BUSY);
+			respond(response, OP_STATUS_BUSY_UPLOADS);
 			return;
 		}
 		item = write_take(serve, now, request->key, request->length, response);
@@ -249,7 +249,7 @@ replay(struct serve *serve, const struct now *now, const struct frame *frame, co
 static bool
 is_final(enum op_status status)
 {
-	return status != OP_STATUS_BUSY && status != OP_STATUS_UPLOAD_INCOMPLETE;
+	return !op_status_is_busy(status) && status != OP_STATUS_UPLOAD_INCOMPLETE;
 }
 
 /*
@@ -336,7 +336,7 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 	switch (verdict) {
 	case ONCE_RUN:
 		if (__builtin_expect(serve->commit_wait != NULL, 0) && !shard_can_write(serve->shard)) {
-			respond(response, OP_STATUS_BUSY); /* too many writes wait for a commit */
+			respond(response, OP_STATUS_BUSY_WRITE_BACKLOG);
 			break;
 		}
 		if (!(request->flags & REQUEST_ONCE))
@@ -354,7 +354,7 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 		answer_unknown(serve, response);
 		break;
 	case ONCE_FULL:
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_NEW_CLIENTS);
 		break;
 	}
 	give_item(serve, request);

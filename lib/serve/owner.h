@@ -18,7 +18,7 @@ void owner_execute(struct serve *serve, const struct now *now, const struct fram
 static inline bool
 owner_tells_of_key(const struct response *response)
 {
-	return response->status != OP_STATUS_BUSY && response->status != OP_STATUS_DISK_FAILED &&
+	return !op_status_is_busy(response->status) && response->status != OP_STATUS_DISK_FAILED &&
 	    !level_has_refused(response->status);
 }
 

@@ -150,7 +150,7 @@ route_node(const struct serve *serve, enum route_asker asker, struct request *re
 	if (!serve->ring)
 		return route_nobody(asker == ASKER_ROUTED ? OP_STATUS_STALE_EPOCH : OP_STATUS_NOT_JOINED);
 	if (keyed && asker == ASKER_AHEAD)
-		return route_nobody(OP_STATUS_BUSY);
+		return route_nobody(OP_STATUS_BUSY_NODE_BEHIND);
 	if (keyed)
 		route_find_slot(request);
 	return slot_set_has(&serve->ring->own, request->slot) ? (struct route){ .to = ROUTE_ANY } : route_away(serve, asker, request);

@@ -195,7 +195,7 @@ skip(struct run *run, struct request *request, struct response *response)
 	if (request->op == OP_ANSWERED)
 		return;
 	if (run->why == OP_STATUS_OK) {
-		respond(response, request->op == OP_NONE ? request->local : OP_STATUS_BUSY);
+		respond(response, request->op == OP_NONE ? request->local : OP_STATUS_BUSY_READ_IN_STEP);
 		request->flags |= request->op == OP_NONE ? 0 : REQUEST_FOREIGN;
 		return;
 	}
@@ -226,7 +226,8 @@ postpone_write(struct run *run, struct request *request, struct response *respon
 
 	/* Waiting writes leave some mails to other clients. */
 	if (mail ? mail->budget == MAIL_REFUSED : run->serve->budget.active && run->serve->mails.out >= MAILS_MAX / 2) {
-		respond(response, OP_STATUS_BUSY);
+		respond(response, run->serve->steps.is_running ? OP_STATUS_BUSY_LONG_STEP :
+		    mail ? OP_STATUS_BUSY_WRITE_BACKLOG : OP_STATUS_BUSY_WRITE_QUEUE);
 		return;
 	}
 	run_elsewhere(run, request, run->serve->config.worker, response);
@@ -381,7 +382,7 @@ run_delegated(struct run *run, struct request *request, uint32_t place, struct r
 	struct serve *serve = run->serve;
 
 	if (serve_owner(serve, request->slot) != serve->config.worker || place >= run->wait_from) {
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_NOT_RUN);
 		return;
 	}
 	if (__builtin_expect(run->watched, 0))

@@ -59,6 +59,15 @@ drops_group(const struct serve *serve, struct writer *out)
 }
 
 static void
+refusals_group(const struct serve *serve, struct writer *out)
+{
+	for (uint32_t i = 0; i < BUSY_CAUSE_COUNT; i++) {
+		writer_text(out, "refusal_");
+		line(out, busy_cause_name(i), counters_refusals(serve->config.all_counters, serve->config.worker_count, i));
+	}
+}
+
+static void
 store_group(const struct serve *serve, struct writer *out)
 {
 	struct shard_stats sum;
@@ -288,6 +297,8 @@ write_group(const struct serve *serve, const struct now *now, struct view name, 
 		writer_text(out, serve->config.socket_facts);
 	else if (view_equal(name, view_text("drops")))
 		drops_group(serve, out);
+	else if (view_equal(name, view_text("refusals")))
+		refusals_group(serve, out);
 	else if (view_equal(name, view_text("store")))
 		store_group(serve, out);
 	else if (view_equal(name, view_text("memcached")))
@@ -320,7 +331,7 @@ stats_execute(struct serve *serve, const struct now *now, const struct request *
 		return;
 	}
 	if (out.failed) {
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_REPLY_SPACE);
 		return;
 	}
 	text = view_of(start, (uint32_t)(out.at - start));
@@ -353,7 +364,7 @@ topology_of_one(struct serve *serve, const struct request *request, struct respo
 	topology_compose(&out, &topology);
 	topology_node_compose(&out, &node);
 	if (out.failed) {
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_REPLY_SPACE);
 		return;
 	}
 	serve->scratch_used += (uint32_t)(out.at - start);
@@ -366,7 +377,7 @@ stats_topology(struct serve *serve, const struct request *request, struct respon
 	if (serve->ring)
 		respond_topology(request, response, serve->ring->topology, serve->ring->topology_len);
 	else if (serve->config.ring)
-		respond(response, OP_STATUS_BUSY); /* joining: nobody knows yet */
+		respond(response, OP_STATUS_BUSY_NO_TABLE);
 	else
 		topology_of_one(serve, request, response);
 }

@@ -6,7 +6,7 @@
  *   moment older than its neighbour).
  * Groups, named by the request's key: "" everything summed; "workers" each
  *   worker's place and counters, names prefixed by its number; "sockets" what
- *   listens on the NIC; "drops"; "store"; "memcached" and "memcached settings", "slabs" and "sizes":
+ *   listens on the NIC; "drops"; "refusals"; "store"; "memcached" and "memcached settings", "slabs" and "sizes":
  *   the names memcached clients know.
  * Form: one "name value\n" a line; pages start at line `offset`.
  * Threads: the worker's lcore. Memory: the burst's scratch, SCRATCH_SIZE a burst;

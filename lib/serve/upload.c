@@ -109,7 +109,7 @@ upload_write(struct upload *upload, uint32_t offset, struct view chunk)
 	if (chunk.len == 0)
 		return OP_STATUS_OK;
 	if (!add_span(upload, offset, offset + chunk.len))
-		return OP_STATUS_BUSY;
+		return OP_STATUS_BUSY_UPLOAD_GAPS;
 	memcpy(item_value_room(item) + offset, chunk.data, chunk.len);
 	return OP_STATUS_OK;
 }

@@ -181,7 +181,7 @@ write_replicate_miss(struct serve *serve, const struct now *now, struct view key
 	if (shard_written(serve->shard) != written || shard_find(serve->shard, now, key, digest))
 		return;
 	if (!shard_remove_absent(serve->shard, key, digest))
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_WRITE_BACKLOG);
 }
 
 void

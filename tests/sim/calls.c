@@ -140,7 +140,7 @@ drop_answer_and_retry(struct calls *calls, struct call *call)
 bool
 calls_is_refusal(uint8_t status)
 {
-	return status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
+	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
 	       status == OP_STATUS_STALE_BOOT || status == OP_STATUS_NO_DURABILITY;
 }
 

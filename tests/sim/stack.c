@@ -741,7 +741,7 @@ copied_check(struct sim *sim, uint32_t number)
 		return;
 	if (op->status == OP_STATUS_OK && executed == 0)
 		sim_fail(sim, "operation %u was acknowledged and is lost", number);
-	if ((op->status == OP_STATUS_OWNER_DEAD || op->status == OP_STATUS_STALE_EPOCH || op->status == OP_STATUS_BUSY) && executed)
+	if ((op->status == OP_STATUS_OWNER_DEAD || op->status == OP_STATUS_STALE_EPOCH || op_status_is_busy(op->status)) && executed)
 		sim_fail(sim, "operation %u was answered %s and was executed", number, op_status_name(op->status));
 }
 
@@ -760,7 +760,7 @@ write_check(struct sim *sim, uint32_t number)
 		return;
 	if (op->status == OP_STATUS_OK && executed == 0)
 		sim_fail(sim, "operation %u was answered ok and is nowhere", number);
-	if ((op->status == OP_STATUS_OWNER_DEAD || op->status == OP_STATUS_STALE_EPOCH || op->status == OP_STATUS_BUSY) && executed)
+	if ((op->status == OP_STATUS_OWNER_DEAD || op->status == OP_STATUS_STALE_EPOCH || op_status_is_busy(op->status)) && executed)
 		sim_fail(sim, "operation %u was answered %s and was executed", number, op_status_name(op->status));
 }
 

@@ -136,7 +136,7 @@ status_of(uint64_t sequence)
 {
 	struct native_result result;
 
-	return rig_result(sequence, 0, &result) ? result.status : NO_ANSWER;
+	return rig_result(sequence, 0, &result) ? (int)native_result_status(&result) : NO_ANSWER;
 }
 
 /* Runs one operation until it is answered. */

@@ -67,7 +67,7 @@ execute(struct cache_op *op)
 
 	calls[member]++;
 	op->status = failing[member];
-	if (op->status == OP_STATUS_BUSY && calls[member] % 2 == 0)
+	if (op->status == OP_STATUS_BUSY_LISTINGS && calls[member] % 2 == 0)
 		op->status = OP_STATUS_OK; /* every second time it is not */
 	if (op->status != OP_STATUS_OK)
 		return;
@@ -196,7 +196,7 @@ a_busy_node_only_makes_pages_short(void **state)
 
 	(void)state;
 	before = list_all("", 100);
-	failing[2] = OP_STATUS_BUSY;
+	failing[2] = OP_STATUS_BUSY_LISTINGS;
 	listed = list_all("", 100);
 	assert_int_equal(listed.keys, before.keys);
 	assert_true(listed.pages > before.pages && !listed.absent[2]);
@@ -348,7 +348,7 @@ evict_takes_so_many_of_each_node_and_expire_what_is_due(void **state)
 
 	(void)state;
 	fixed_view.cluster.members[3].state = PEER_ALIVE;
-	failing[2] = OP_STATUS_BUSY;
+	failing[2] = OP_STATUS_BUSY_LISTINGS;
 	for (int i = 0; i < 4; i++)
 		before[i] = count_held(i);
 	body = post("/v1/cache/evict?count=31", "/v1/cache/evict", 200);

@@ -36,6 +36,27 @@ through(struct request request)
 	return read;
 }
 
+static void
+flags_keep_their_released_bits(void **state)
+{
+	static const struct { uint32_t op, flag, wire_flags, wire_options; } cases[] = {
+		{ OP_SET, REQUEST_REPLACE, 2, 0 }, { OP_HSET, REQUEST_REPLACE, 2, 0 }, { OP_GET, REQUEST_FLAT, 2, 0 },
+		{ OP_GAT, REQUEST_FLAT, 2, 0 }, { OP_META, REQUEST_FLAT, 2, 0 }, { OP_GET, REQUEST_RANGE, 16, 0 },
+		{ OP_GAT, REQUEST_DURABLE, 16, 0 }, { OP_DECR, REQUEST_KEEP_WIDTH, 512, 0 },
+		{ OP_TOUCH, REQUEST_MEMCACHED, 512, 0 }, { OP_APPEND, REQUEST_MAY_PAGE, 0, 1 << 21 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		const struct request read =
+		    through((struct request){ .op = cases[i].op, .flags = cases[i].flag, .key = view_text("k") });
+
+		assert_true(read.flags == cases[i].flag && read.options == 0);
+		assert_int_equal(load_le16(bytes + BATCH_HEAD_LEN + 6), cases[i].wire_flags);
+		assert_int_equal(load_le32(bytes + BATCH_HEAD_LEN + 12), cases[i].wire_options);
+	}
+}
+
 /* Numbers stand behind all requests, where earlier releases do not look. */
 static void
 a_write_takes_its_number_along(void **state)
@@ -257,6 +278,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_request_says_all_that_it_asks),
+		cmocka_unit_test(flags_keep_their_released_bits),
 		cmocka_unit_test(a_write_takes_its_number_along),
 		cmocka_unit_test(what_is_serves_own_does_not_travel),
 		cmocka_unit_test(points_in_time_move_with_the_clock),

@@ -312,7 +312,7 @@ waiting_writes_are_refused_when_nothing_is_committed(void **state)
 	assert_null(strstr(rig_read(first), "\r\n:"));
 	assert_int_equal(rig_read(second)[0], '-');
 	assert_true(rig_result(rig.header.sequence, COMMANDS - 1, &result));
-	assert_int_equal(result.status, OP_STATUS_BUSY);
+	assert_int_equal(native_result_status(&result), OP_STATUS_BUSY_WRITE_BACKLOG);
 	assert_int_equal(serve_of(owner())->mails.out, 0);
 }
 

@@ -94,6 +94,7 @@ puppet_answer(struct puppet *puppet, uint8_t op, uint8_t index, enum op_status s
 	bytes[NATIVE_HEADER_LEN] = op;
 	bytes[NATIVE_HEADER_LEN + 1] = (uint8_t)status;
 	bytes[NATIVE_HEADER_LEN + 2] = index;
+	bytes[NATIVE_HEADER_LEN + 8] = status == OP_STATUS_BUSY ? BUSY_LINK_FULL : 0;
 	puppet_say(puppet, bytes, sizeof bytes);
 }
 
@@ -410,6 +411,7 @@ busy_is_tried_again_and_told_when_it_lasts(void **state)
 		}
 	}
 	assert_int_equal(outcome, SLIPRING_BUSY); /* each send came back unexecuted: not unknown */
+	assert_non_null(strstr(slipring_error(cache), "(link_full)"));
 	assert_in_range(heard, 1, 9);
 	slipring_close(cache);
 	close(puppet.fd);

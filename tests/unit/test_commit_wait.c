@@ -65,7 +65,7 @@ status_of(uint64_t sequence, uint32_t index)
 {
 	struct native_result result;
 
-	return rig_result(sequence, index, &result) ? (enum op_status)result.status : OP_STATUS_NOT_JOINED;
+	return rig_result(sequence, index, &result) ? native_result_status(&result) : OP_STATUS_NOT_JOINED;
 }
 
 static void
@@ -210,7 +210,7 @@ an_answer_that_waits_too_long_times_out(void **state)
 	pass_time(1);
 	rig_poll(0);
 	assert_int_equal(status_of(set, 0), OP_STATUS_OWNER_TIMEOUT);
-	assert_int_equal(status_of(get, 0), OP_STATUS_BUSY);
+	assert_int_equal(status_of(get, 0), OP_STATUS_BUSY_NOT_CONFIRMED);
 	rig_clear();
 	rig.header.sequence = set;
 	rig_send_one(0, rig_set("key", "v"));

@@ -243,6 +243,42 @@ a_full_packet_has_the_highest_levels_that_fit(void **state)
 	}
 }
 
+static struct view
+save_votes(int node)
+{
+	static uint8_t bytes[CLUSTER_VOTES_LEN_MAX];
+	struct writer out = writer_of(bytes, sizeof bytes);
+	const struct cluster_event saved = { .kind = CLUSTER_SAVED, .id = cluster_votes_compose(&nodes[node], &out) };
+
+	cluster_step(&nodes[node], (struct now){ .mono_ns = now_ns }, &saved, &actions);
+	deliver(node, &actions);
+	return view_of(bytes, (uint32_t)(out.at - bytes));
+}
+
+static void
+the_disk_keeps_whole_levels(void **state)
+{
+	struct view votes;
+
+	teardown(state);
+	common.copies = true;
+	common.feature_level = 40;
+	for (int i = 0; i < count; i++) {
+		common.disk = (uint64_t)(count - i);
+		start(i, 500 + common.disk);
+	}
+	for (int ms = 0; ms < 3000; ms++, pass(1))
+		if (cluster_has_unsaved_votes(&nodes[ms % count]))
+			save_votes(ms % count);
+	cluster_require_level(&nodes[2], 30);
+	votes = save_votes(2);
+	cluster_deinit(&nodes[2]);
+	start(2, 600);
+	assert_true(cluster_votes_restore(&nodes[2], votes));
+	assert_int_equal(nodes[2].authority.levels.minimum, 30);
+	assert_int_equal(nodes[2].authority.levels.founder, 40);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int
@@ -261,6 +297,7 @@ main(void)
 		TEST(a_founder_of_the_last_release_allows_no_newer_data),
 		TEST(levels_beyond_the_header_spread_and_shut_out_lower_ones),
 		TEST(a_full_packet_has_the_highest_levels_that_fit),
+		TEST(the_disk_keeps_whole_levels),
 	};
 
 	assert_true(seal_start());

@@ -137,8 +137,8 @@ a_flush_is_not_acknowledged_or_listed_after_a_new_table(void **state)
 	poll_all(1);
 	publish(EPOCH + 1, true, slot_of_key(view_text(key)));
 	settle();
-	assert_int_equal(status_of(keys), OP_STATUS_BUSY);
-	assert_int_equal(status_of(read), OP_STATUS_BUSY);
+	assert_int_equal(status_of(keys), OP_STATUS_BUSY_NOT_CONFIRMED);
+	assert_int_equal(status_of(read), OP_STATUS_BUSY_NOT_CONFIRMED);
 	assert_string_equal(rig_read(s), "owner_timeout\n");
 }
 

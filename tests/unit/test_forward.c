@@ -607,7 +607,8 @@ a_value_without_room_is_busy_only_to_who_did_nothing_but_read(void **state)
 	for (uint32_t i = 0; i < FORWARD_LOANS; i++)
 		atomic_store(&fleet.forwards[0].lent[i], true);
 	snprintf(command, sizeof command, "get %s\r\ngat 30 %s\r\nmg %s t\r\n", key, key, key);
-	assert_string_equal(fleet_say(0, command), "SERVER_ERROR busy\r\n"
+	assert_string_equal(fleet_say(0, command),
+	    "SERVER_ERROR busy: there was no room for the reply of the key's owner (forwarded_reply)\r\n"
 	    "SERVER_ERROR owner_timeout: the key's owner did not answer in time; a write may have happened\r\nHD t30\r\n");
 }
 

@@ -291,7 +291,7 @@ missing_abilities_are_fetched_from_the_member(void **state)
 	member->record.abilities = 0;
 	pass(400);
 	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE |
-	    PEER_KNOWS_ELIGIBLE | PEER_KNOWS_RUNS);
+	    PEER_KNOWS_ELIGIBLE | PEER_KNOWS_RUNS | PEER_HAS_ALL_ABILITIES);
 	assert_int_equal(in_sync(0), 3 * SLOT_COUNT);
 }
 

@@ -376,7 +376,8 @@ a_read_is_forwarded_if_the_replica_can_no_longer_answer_it(void **state)
 	settle();
 	assert_int_equal(rig_counter(COUNTER_FORWARD_SENT), 1);
 	/* The leader is silent in this rig. */
-	assert_string_equal(rig_read(s), "+OK\r\n+OK\r\n-ERR unavailable: too many operations in flight\r\n");
+	assert_string_equal(rig_read(s),
+	    "+OK\r\n+OK\r\n-ERR unavailable: the request did not reach the worker that owns the key (not_run)\r\n");
 }
 
 /* --- reads of level all ------------------------------------------------------------------------------ */

@@ -128,7 +128,7 @@ a_datagram_waits_only_as_long_as_its_client(void **state)
 	pass_ms(COMMIT_WAIT_MS);
 	late = rig_send_one(1, rig_set("{b}late", "1"));
 	run_rounds(4);
-	assert_true(rig_result(early, 0, &result) && result.status == OP_STATUS_BUSY);
+	assert_true(rig_result(early, 0, &result) && native_result_status(&result) == OP_STATUS_BUSY_LONG_STEP);
 	assert_false(rig_result(late, 0, &result));
 	rig_settle();
 	assert_true(rig_result(late, 0, &result) && result.status == OP_STATUS_OK);

@@ -122,7 +122,8 @@ without_a_slot_memcached_hears_busy_in_its_place(void **state)
 	snprintf(text, sizeof text, "set %s 0 0 1\r\nx\r\ndelete %s\r\nget %s\r\n", a, b, a);
 	ask(0, text);
 	rig_settle();
-	snprintf(text, sizeof text, "STORED\r\nSERVER_ERROR busy\r\nVALUE %s 0 1\r\nx\r\nEND\r\n", a);
+	snprintf(text, sizeof text, "STORED\r\nSERVER_ERROR busy: %s\r\nVALUE %s 0 1\r\nx\r\nEND\r\n",
+	    op_status_text(OP_STATUS_BUSY_WORKER_QUEUE), a);
 	assert_answer(0, text);
 }
 

@@ -91,7 +91,7 @@ writes_and_deletes_are_busy_when_too_many_are_staged(void **state)
 	assert_int_equal(status_of(sequence), NO_ANSWER);
 	pass_time(ROOM_WAIT_MAX_MS);
 	poll_all(20);
-	assert_int_equal(status_of(sequence), OP_STATUS_BUSY);
+	assert_int_equal(status_of(sequence), OP_STATUS_BUSY_WRITE_BACKLOG);
 	settle();
 	assert_int_equal(run(0, rig_request(OP_DELETE, key)).status, OP_STATUS_NOT_FOUND);
 }
@@ -123,7 +123,7 @@ without_a_lease_no_key_is_served(void **state)
 	rig_poll(0);
 	pass_time(COMMIT_WAIT_MS);
 	rig_poll(0);
-	assert_int_equal(status_of(late), OP_STATUS_BUSY);
+	assert_int_equal(status_of(late), OP_STATUS_BUSY_NOT_CONFIRMED);
 }
 
 static void
@@ -200,7 +200,7 @@ waiting_answers_fail_at_once_when_their_slot_moves(void **state)
 	publish(EPOCH + 1, true, slot_of_key(view_text(lost)));
 	poll_all(1);
 	assert_int_equal(status_of(set), OP_STATUS_OWNER_TIMEOUT);
-	assert_int_equal(status_of(get), OP_STATUS_BUSY);
+	assert_int_equal(status_of(get), OP_STATUS_BUSY_NOT_CONFIRMED);
 	assert_int_equal(status_of(other), NO_ANSWER);
 	commit_staged();
 	poll_all(1);
@@ -265,7 +265,7 @@ a_table_published_during_a_burst_applies_to_it(void **state)
 	serve_compose(s->serve, &s->burst);
 	rig_collect(rig.workers[0], 0);
 	s->burst.datagram_count = 0;
-	assert_int_equal(status_of(get), OP_STATUS_BUSY);
+	assert_int_equal(status_of(get), OP_STATUS_BUSY_NOT_CONFIRMED);
 }
 
 /* --- connections ------------------------------------------------------------------------------- */

@@ -288,6 +288,7 @@ is_serving(struct api *api, struct http_reply *reply)
 	if (api_cluster_refusal(api->view))
 		api_view_take(api->view); /* the cause may be gone by now */
 	cause = api_cluster_refusal(api->view);
+	http_note_cause(reply, api_cluster_cause(api->view));
 	if (cause)
 		http_refuse(reply, REFUSAL_NO_TOPOLOGY, cause);
 	return !cause;

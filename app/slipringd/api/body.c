@@ -104,6 +104,8 @@ add_counters(struct counters *sum, const struct counters *one)
 		sum->values[i] += counter_read(one, i);
 	for (int i = 0; i < DROP_COUNT; i++)
 		sum->drops[i] += drop_read(one, i);
+	for (int i = 0; i < BUSY_CAUSE_COUNT; i++)
+		sum->refusals[i] += counters_refusals(&one, 1, i);
 }
 
 /* Without a control core its durations are those of nothing. */
@@ -143,6 +145,16 @@ drops_object(const struct counters *counters)
 }
 
 static json_t *
+refusals_object(const struct counters *sum)
+{
+	json_t *object = json_object();
+
+	for (int i = 0; i < BUSY_CAUSE_COUNT; i++)
+		json_object_set_new(object, busy_cause_name(i), json_integer((json_int_t)sum->refusals[i]));
+	return object;
+}
+
+static json_t *
 store_object(const struct node *node)
 {
 	json_t *object = json_object();
@@ -176,9 +188,11 @@ api_body_stats(const struct api_config *config)
 	}
 	if (node_core_counters(config->node))
 		add_counters(&sum, node_core_counters(config->node));
-	return json_pack("{s:s, s:s, s:I, s:o, s:o, s:o, s:o, s:o}", "node", config->config->node_id, "version", SLIPRING_VERSION,
+	return json_pack("{s:s, s:s, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "node", config->config->node_id,
+	    "version", SLIPRING_VERSION,
 	    "uptime_seconds", uptime_seconds(config), "counters", counters_object(&sum), "drops", drops_object(&sum),
-	    "store", store_object(config->node), "durations", durations_object(config), "workers", workers);
+	    "store", store_object(config->node), "durations", durations_object(config), "workers", workers,
+	    "refusals", refusals_object(&sum));
 }
 
 /* --- workers ----------------------------------------------------------------------- */

@@ -340,7 +340,10 @@ read_reply(const struct mail *mail, struct native_result *result, uint32_t *epoc
 		return false;
 	*epoch = header.epoch;
 	in = reader_of(frame.data + NATIVE_HEADER_LEN, frame.len - NATIVE_HEADER_LEN);
-	return native_result_parse(&in, result);
+	if (!native_result_parse(&in, result))
+		return false;
+	result->status = native_result_status(result);
+	return true;
 }
 
 static void
@@ -358,7 +361,7 @@ arrive(struct cache *cache, struct mail *mail)
 	struct flight *flight = &cache->flights[local_index(cache->local, mail)];
 	struct cache_job *job = flight->job;
 	struct cache_op *op = flight->op;
-	struct native_result result = { .status = OP_STATUS_BUSY }; /* the worker had no packet left */
+	struct native_result result = { .status = OP_STATUS_BUSY_REPLY_SPACE }; /* the worker had no packet left */
 	struct now now;
 
 	if (mail->ask) {

@@ -33,7 +33,7 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (!single)
 		return false;
 	single->ask = (struct ask){ .count = 1, .requests = &single->request, .responses = &single->response };
-	single->response = (struct response){ .status = OP_STATUS_BUSY }; /* stays if nobody executes the request */
+	single->response = (struct response){ .status = OP_STATUS_BUSY_NOT_RUN }; /* stays if nobody executes the request */
 	single->request = *request;
 	single->request.key = request->database == 0 ? copy_view(single->bytes, request->key) :
 	    key_in_database(single->bytes, request->database, request->key);
@@ -61,7 +61,7 @@ cache_ask_result(const struct mail *mail, const struct now *now)
 	const struct response *response = mail->ask->responses;
 	struct native_result result = {
 		.op = mail->ask->requests->op, .version = response->version, .value = response->value,
-		.status = response->status == OP_STATUS_NOT_JOINED ? OP_STATUS_BUSY : response->status,
+		.status = response->status == OP_STATUS_NOT_JOINED ? OP_STATUS_BUSY_NO_TABLE : response->status,
 		.client_flags = response->client_flags, .total_len = response->total_len, .number = response->number,
 		.ttl_ms = UINT64_MAX,
 	};

@@ -7,6 +7,7 @@
 
 #include "base/now.h"
 #include "control/base64.h"
+#include "proto/busy.h"
 #include "proto/level.h"
 #include "proto/refusal.h"
 #include "slipringd/api/access.h"
@@ -92,6 +93,7 @@ status_text(int status)
 void
 api_refuse_status(struct http_reply *reply, int status)
 {
+	http_note_cause(reply, busy_cause_of((uint32_t)status));
 	http_refuse(reply, refusal_find(api_status_name(status)), status_text(status));
 }
 
@@ -118,8 +120,9 @@ explain(const struct cache_op *op, char text[EXPLANATION_SIZE])
 }
 
 static void
-note_limit(struct http_reply *reply, const struct cache_op *op)
+note_refusal(struct http_reply *reply, const struct cache_op *op)
 {
+	http_note_cause(reply, busy_cause_of((uint32_t)op->status));
 	if (!op_asks_for_pages(op->op, (uint8_t)op->status))
 		http_note_refusal(reply, refusal_find(api_status_name(op->status)));
 }
@@ -132,7 +135,7 @@ refuse_op(struct http_reply *reply, const struct cache_op *op)
 	explain(op, text);
 	http_refuse(reply, refusal_find(api_status_name(op->status)), text);
 	reply->limit = REFUSAL_NONE;
-	note_limit(reply, op);
+	note_refusal(reply, op);
 }
 
 /* --- JSON of keys and values ---------------------------------------------------------------- */
@@ -170,7 +173,7 @@ submit(struct cache *cache, const struct api_view *view, struct errand *errand, 
 	http_later(request);
 	if (cache_submit(cache, &errand->job))
 		return;
-	api_refuse_status(reply, OP_STATUS_BUSY);
+	api_refuse_status(reply, OP_STATUS_BUSY_HTTP_QUEUE);
 	free_errand(errand);
 	http_ready(request);
 }
@@ -656,7 +659,7 @@ batch_done(struct cache_job *job)
 		} else {
 			json_array_append_new(list,
 			    item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
-			note_limit(errand->reply, &errand->ops[at]);
+			note_refusal(errand->reply, &errand->ops[at]);
 			at++;
 		}
 	}

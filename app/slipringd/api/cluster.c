@@ -78,20 +78,32 @@ api_cluster_unready(const struct api_view *view)
 	}
 }
 
+enum busy_cause
+api_cluster_cause(const struct api_view *view)
+{
+	if (!view->core)
+		return BUSY_CAUSE_COUNT;
+	if (view->now.phase == CORE_LEFT)
+		return BUSY_HAS_LEFT;
+	if (view->now.cluster.is_disputed)
+		return BUSY_DISPUTED;
+	if (!view->placed && view->now.phase == CORE_JOINING)
+		return BUSY_NOT_JOINED;
+	return view->placed && is_cut_off(view) ? BUSY_NO_MAJORITY : BUSY_CAUSE_COUNT;
+}
+
 const char *
 api_cluster_refusal(const struct api_view *view)
 {
-	if (!view->core)
-		return NULL;
-	if (view->now.phase == CORE_LEFT)
-		return "this node has left its cluster; ask another node";
-	if (view->now.cluster.is_disputed)
-		return "the nodes have two histories; see `slipring recover`";
-	if (!view->placed && view->now.phase == CORE_JOINING)
-		return "this node has not joined its cluster yet; see /readyz";
-	if (view->placed && is_cut_off(view))
-		return "this node cannot reach a majority of its cluster; see /cluster/status, or ask another node";
-	return NULL;
+	static const char *const texts[BUSY_CAUSE_COUNT + 1] = {
+		[BUSY_HAS_LEFT] = "this node has left its cluster; ask another node",
+		[BUSY_DISPUTED] = "the nodes have two histories; see `slipring recover`",
+		[BUSY_NOT_JOINED] = "this node has not joined its cluster yet; see /readyz",
+		[BUSY_NO_MAJORITY] =
+		    "this node cannot reach a majority of its cluster; see /cluster/status, or ask another node",
+	};
+
+	return texts[api_cluster_cause(view)];
 }
 
 static const char *

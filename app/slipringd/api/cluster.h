@@ -23,5 +23,7 @@ void api_cluster_command(struct api_view *view, const struct http_request *reque
 const char *api_cluster_unready(const struct api_view *view);
 /* Why this node refuses requests for keys, or NULL if it serves them. */
 const char *api_cluster_refusal(const struct api_view *view);
+/* The same for the counters; BUSY_CAUSE_COUNT if the node serves. */
+enum busy_cause api_cluster_cause(const struct api_view *view);
 
 #endif

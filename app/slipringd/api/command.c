@@ -147,7 +147,7 @@ api_cluster_command(struct api_view *view, const struct http_request *request, s
 	if (!read_command(view, request, reply, &command))
 		return;
 	if (!core_command(view->core, &command)) {
-		http_refuse(reply, REFUSAL_BUSY, "the control core's command queue is full; try again");
+		http_refuse(reply, REFUSAL_BUSY, "the control core's command queue is full; try again (http_queue)");
 		return;
 	}
 	log_info("%s requested by %s %s", routes[request->route].path, request->who.by, request->who.name);

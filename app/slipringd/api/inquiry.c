@@ -145,7 +145,7 @@ finish_inquiry(struct inquiry *inquiry)
 static void
 take_answer(struct inquiry *inquiry, struct question *question, const struct cache_op *op)
 {
-	if (op->status == OP_STATUS_BUSY && ++question->busy < BUSY_MAX)
+	if (op_status_is_busy(op->status) && ++question->busy < BUSY_MAX)
 		return;
 	if (op->status == OP_STATUS_BAD_REQUEST || op->status == OP_STATUS_UNKNOWN_OP)
 		question->failure = "older_release";
@@ -279,6 +279,6 @@ inquiry_start(const struct inquiry_kind *kind, struct api_view *view, struct cac
 		return;
 	}
 	free_inquiry(inquiry);
-	api_refuse_status(reply, OP_STATUS_BUSY);
+	api_refuse_status(reply, OP_STATUS_BUSY_HTTP_QUEUE);
 	http_ready(request);
 }

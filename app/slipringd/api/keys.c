@@ -197,7 +197,8 @@ called(struct cache_job *job)
 {
 	struct listing *listing = (struct listing *)job;
 
-	switch (is_of_other_leaders(listing) ? OP_STATUS_STALE_EPOCH : listing->op.status) {
+	switch (is_of_other_leaders(listing) ? OP_STATUS_STALE_EPOCH :
+	    op_status_is_busy(listing->op.status) ? OP_STATUS_BUSY : listing->op.status) {
 	case OP_STATUS_OK:
 		go_on(listing);
 		break;
@@ -316,7 +317,7 @@ api_keys_list(struct api_view *view, struct cache *cache, const struct http_requ
 	if (call(listing))
 		return;
 	if (listing->at < listing->part_count) {
-		http_refuse(reply, REFUSAL_BUSY, "too many cache requests are waiting; try again");
+		api_refuse_status(reply, OP_STATUS_BUSY_HTTP_QUEUE);
 		free_listing(listing);
 		http_ready(request);
 	} else {

@@ -91,6 +91,20 @@ put_drops(struct metrics *m)
 }
 
 static void
+put_refusals(struct metrics *m)
+{
+	exposition_family(&m->e, "slipring_refusals_total", "counter",
+	    "Errors that told clients to try again, by cause (doc/reference/REFUSALS.md explains each)");
+	for (int cause = 0; cause < BUSY_CAUSE_COUNT; cause++) {
+		uint64_t sum = 0;
+
+		for (uint32_t i = 0; i < m->workers; i++)
+			sum += counters_refusals((const struct counters *[]){ counters_of(m, i) }, 1, cause);
+		exposition_integer(&m->e, sum, (const char *const []){ "cause", busy_cause_name(cause), NULL });
+	}
+}
+
+static void
 put_busy(struct metrics *m)
 {
 	double hz = (double)io_cycles_hz();
@@ -280,6 +294,10 @@ put_http(struct metrics *m, const struct http_figures *http)
 	    "Idle HTTP connections closed to make room for new ones");
 	put_total(m, "slipring_http_limit_refusals_total", http->limit_refusals,
 	    "HTTP requests that were refused for a limit, wholly or in part; the log names them");
+	exposition_family(&m->e, "slipring_http_refusals_total", "counter",
+	    "HTTP requests that were told to try again, wholly or in part, by cause (doc/reference/REFUSALS.md)");
+	for (int i = 0; i < BUSY_CAUSE_COUNT; i++)
+		exposition_integer(&m->e, http->refusals[i], (const char *const []){ "cause", busy_cause_name(i), NULL });
 	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram",
 	    "Seconds that an HTTP request took, from its header to the last byte of the reply");
 	exposition_durations(&m->e, &http->durations, NULL);
@@ -448,6 +466,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_counters(&m);
 	put_core(&m);
 	put_drops(&m);
+	put_refusals(&m);
 	put_busy(&m);
 	put_clients(&m);
 	put_subscriptions(&m, node_config(config->node)->serve.relays);

@@ -177,7 +177,7 @@ take(const struct sweep *sweep, struct progress *progress, const struct cache_op
 	progress->status = op->status;
 	if (sweep->by_leaders && op->status == OP_STATUS_OK && op->epoch != sweep->epoch)
 		progress->status = OP_STATUS_STALE_EPOCH; /* it may have led other slots than we think */
-	if (op->status == OP_STATUS_BUSY && ++progress->busy < PASSES_BUSY)
+	if (op_status_is_busy(op->status) && ++progress->busy < PASSES_BUSY)
 		return;
 	if (op->status != OP_STATUS_OK || op->op == OP_FLUSH)
 		progress->through = true;
@@ -328,6 +328,6 @@ api_sweep(struct api_view *view, struct cache *cache, const struct http_request 
 		return;
 	}
 	free_sweep(sweep);
-	api_refuse_status(reply, OP_STATUS_BUSY);
+	api_refuse_status(reply, OP_STATUS_BUSY_HTTP_QUEUE);
 	http_ready(request);
 }

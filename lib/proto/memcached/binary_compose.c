@@ -37,13 +37,24 @@ put_header(struct memcached_stream *out, const struct head *head)
 }
 
 static void
-put_reply(struct memcached_stream *out, const struct request *request, enum binary_reply reply, uint64_t cas)
+put_explained(struct memcached_stream *out, const struct request *request, enum binary_reply reply, uint64_t cas,
+    const char *cause)
 {
 	struct view text = view_text(replies[reply].text);
 
-	put_header(out, &(struct head){ .status = replies[reply].status, .opcode = request->verb, .value_len = text.len,
-	    .opaque = request->length, .cas = cas });
+	put_header(out, &(struct head){ .status = replies[reply].status, .opcode = request->verb,
+	    .value_len = text.len + (*cause ? 2 + (uint32_t)strlen(cause) : 0), .opaque = request->length, .cas = cas });
 	memcached_stream_put(out, text);
+	if (*cause) {
+		memcached_stream_text(out, ": ");
+		memcached_stream_text(out, cause);
+	}
+}
+
+static void
+put_reply(struct memcached_stream *out, const struct request *request, enum binary_reply reply, uint64_t cas)
+{
+	put_explained(out, request, reply, cas, "");
 }
 
 static enum binary_reply
@@ -61,14 +72,22 @@ reply_of(uint8_t opcode, enum op_status status)
 	case OP_STATUS_TOO_LARGE: return extends ? BINARY_NOT_STORED : BINARY_TOO_LARGE;
 	case OP_STATUS_OUT_OF_MEMORY: return BINARY_NO_MEMORY;
 	case OP_STATUS_DENIED: return BINARY_DENIED;
-	case OP_STATUS_BUSY:
 	case OP_STATUS_DISPUTED:
 	case OP_STATUS_DORMANT:
 	case OP_STATUS_HAS_LEFT:
 	case OP_STATUS_NO_MAJORITY:
 	case OP_STATUS_NOT_JOINED: return BINARY_BUSY;
-	default: return BINARY_TEMPORARY;
+	default: return op_status_is_busy(status) ? BINARY_BUSY : BINARY_TEMPORARY;
 	}
+}
+
+static void
+put_failure(struct memcached_stream *out, const struct request *request, uint8_t opcode, enum op_status status)
+{
+	const enum binary_reply reply = reply_of(opcode, status);
+	const bool has_cause = reply == BINARY_BUSY || reply == BINARY_TEMPORARY;
+
+	put_explained(out, request, reply, 0, has_cause ? op_status_text_of_read(status) : "");
 }
 
 /* GET, GETK, GAT, GATK, TOUCH: a hit is told even by quiet ones, a miss is not. */
@@ -91,7 +110,7 @@ put_value(struct memcached_stream *out, const struct request *request, const str
 		return;
 	}
 	if (response->status != OP_STATUS_OK) {
-		put_reply(out, request, reply_of(opcode, response->status), 0);
+		put_failure(out, request, opcode, response->status);
 		return;
 	}
 	head.extras_len = sizeof flags;
@@ -167,7 +186,7 @@ memcached_binary_put_response(struct memcached_stream *out, const struct request
 		break;
 	}
 	if (response->status != OP_STATUS_OK)
-		put_reply(out, request, reply_of(opcode, response->status), 0);
+		put_failure(out, request, opcode, response->status);
 	else if (quiet)
 		return;
 	else if (opcode == BINARY_INCREMENT || opcode == BINARY_DECREMENT)

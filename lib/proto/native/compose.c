@@ -298,6 +298,10 @@ compose_all(struct composer *composer, const struct request *requests,
 		result = result_of(&requests[i], &responses[i]);
 		refusal_note_result(composer->context->refusals, result.op, &composer->frame->datagram->peer,
 		    result.status);
+		if (op_status_is_busy(result.status)) {
+			result.version = busy_cause_of(result.status);
+			result.status = OP_STATUS_BUSY;
+		}
 		if (!compose_result(composer, &result, &responses[i], now))
 			counters_bump(&counters->drops[DROP_NO_SPARE], 1);
 	}

@@ -46,6 +46,7 @@
 
 #include "base/now.h"
 #include "base/pkt.h"
+#include "proto/busy.h"
 #include "proto/refusal.h"
 #include "proto/request.h"
 
@@ -229,5 +230,12 @@ struct native_result {
  */
 struct reader;
 bool native_result_parse(struct reader *in, struct native_result *result);
+
+/* The result's status with its cause (proto/busy.h), which a BUSY has as its version. */
+static inline enum op_status
+native_result_status(const struct native_result *result)
+{
+	return result->status == OP_STATUS_BUSY ? busy_status_of(result->version) : (enum op_status)result->status;
+}
 
 #endif

@@ -1,5 +1,6 @@
 #include "proto/peer/batch.h"
 
+#include "proto/busy.h"
 #include "proto/large_string.h"
 
 /* The flags that one node sends to another with a request. The others are the sender's own. */
@@ -146,6 +147,10 @@ batch_response_compose(struct writer *out, uint32_t index, const struct response
 	store_le32(at + 36, response->total_len);
 	store_le32(at + 40, response->client_flags);
 	store_le32(at + 44, response->value.len);
+	if (op_status_is_busy(response->status)) {
+		at[5] = OP_STATUS_BUSY;
+		store_le32(at + 40, busy_cause_of(response->status));
+	}
 	writer_bytes(out, response->value.data, response->value.len);
 }
 
@@ -283,5 +288,9 @@ batch_response_next(struct batch_reader *batch, uint32_t *index, struct response
 		.version = load_le64(at + 8), .value = batch->value,
 		.expiry_ms = moved(batch, load_le64(at + 16)), .number = load_le64(at + 24),
 		.offset = load_le32(at + 32), .total_len = load_le32(at + 36), .client_flags = load_le32(at + 40) };
+	if (op_status_is_busy(response->status)) {
+		response->status = busy_status_of(response->client_flags);
+		response->client_flags = 0;
+	}
 	return true;
 }

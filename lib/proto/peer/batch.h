@@ -19,6 +19,7 @@
  *    0 u32 length of the record, these 48 bytes included
  *    4 u8 index  5 u8 status  6 u8 has_item  7 u8 state  8 u64 version  16 u64 expiry  24 u64 number
  *   32 u32 offset  36 u32 total length  40 u32 client flags  44 u32 value length  48 value
+ *   With the status BUSY, the client flags are its cause (proto/busy.h).
  *   With bit 1 of byte 6, the response has the value of the one before it, and none of its own. Only an asker that
  *   sets CALL_PACED gets such responses.
  * Time: points in time are dates by the sender's wall clock; readers move them by the difference of both clocks, so

@@ -1,6 +1,7 @@
 #include "proto/peer/call.h"
 
 #include "base/check.h"
+#include "proto/busy.h"
 #include "proto/native/native.h"
 
 /* What both kinds promise. */
@@ -35,6 +36,10 @@ read_record(struct view bytes, struct call_record *record)
 	*record = (struct call_record){ .kind = at[5], .flags = at[6], .hops = ask ? at[7] : 0,
 		.status = ask ? 0 : at[7], .call = load_le64(at + 8), .epoch = load_le64(at + 16), .ops = load_le64(at + 24),
 		.stale = load_le64(at + 32), .body = view_of(at + CALL_RECORD_LEN, bytes.len - CALL_RECORD_LEN) };
+	if (op_status_is_busy(record->status)) {
+		record->status = busy_status_of(record->flags);
+		record->flags = 0;
+	}
 }
 
 bool
@@ -65,6 +70,10 @@ call_record_compose(const struct call_record *record, uint8_t out[CALL_RECORD_LE
 	out[5] = record->kind;
 	out[6] = record->flags;
 	out[7] = record->kind == CALL_ASK || record->kind == CALL_BATCH ? record->hops : record->status;
+	if (op_status_is_busy(record->status)) {
+		out[6] = busy_cause_of(record->status);
+		out[7] = OP_STATUS_BUSY;
+	}
 	store_le64(out + 8, record->call);
 	store_le64(out + 16, record->epoch);
 	store_le64(out + 24, record->ops);
@@ -82,6 +91,10 @@ put_result(struct writer *out, uint8_t op, uint8_t status, uint8_t index)
 	at[0] = op;
 	at[1] = status;
 	at[2] = index;
+	if (op_status_is_busy(status)) {
+		at[1] = OP_STATUS_BUSY;
+		store_le64(at + 8, busy_cause_of(status));
+	}
 }
 
 void

@@ -5,7 +5,7 @@
  *   native request frame that a client sent, or a batch. Its answer has native response frames, or a batch.
  * Format, little-endian: records one behind the other, each
  *    0 u32 length of the record, these 40 bytes included
- *    4 u8 version (1)  5 u8 kind  6 u8 flags
+ *    4 u8 version (1)  5 u8 kind  6 u8 flags, or the cause of the status BUSY (proto/busy.h)
  *    7 u8 call: how often it was forwarded (1); answer: enum op_status of the whole
  *    8 u64 call    the asker's number, copied by the answer
  *   16 u64 epoch   of the sender's ring

@@ -198,7 +198,7 @@ resp_compose_client_list(struct resp_compose *c, const struct resp_run *run)
 	struct resp_args args;
 	struct resp_out text;
 
-	if (run->responses->status == OP_STATUS_BUSY)
+	if (op_status_is_busy(run->responses->status))
 		return; /* request the same page again */
 	resp_args_of(c, run, &args);
 	resp_out_begin(&text, c->reply->blocks, &memory->gathered);

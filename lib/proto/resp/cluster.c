@@ -347,6 +347,7 @@ refuse_map(struct resp_compose *c)
 	/* redis-py 4.3 strips the prefix, and then gives up unless it finds the same word in the rest. */
 	snprintf(error, sizeof error, "%s (no slot map during CLUSTERDOWN)",
 	    resp_reply_text(resp_condition_error(c->reply->facts)));
+	refusal_count(&c->reply->facts->refusals, resp_busy_cause(resp_condition_error(c->reply->facts)));
 	resp_error(c, error);
 	return true;
 }

@@ -349,6 +349,7 @@ reply_walk_error(struct resp_compose *c, const struct response *response)
 	snprintf(error, sizeof error, response->status == OP_STATUS_OWNER_DEAD ?
 	    "-CLUSTERDOWN %s is dead; its keys would be missing" :
 	    "-TRYAGAIN %s did not answer in time; its keys would be missing", facts->nodes[position].name);
+	refusal_count(&facts->refusals, BUSY_KEYS_MISSING);
 	resp_error(c, error);
 }
 

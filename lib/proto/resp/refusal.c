@@ -100,6 +100,8 @@ resp_note_error(struct resp_compose *c, enum resp_reply_code code)
 	limit = resp_limit_of(resp_reply_text(code));
 	if (limit != 0)
 		resp_note_limit(c, limit);
+	else if (c->reply->facts && !c->reply->facts->met_limit) /* a nested connection has no client */
+		refusal_count(&c->reply->facts->refusals, resp_busy_cause(code));
 }
 
 void

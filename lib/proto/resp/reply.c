@@ -397,6 +397,9 @@ resp_error_of(uint8_t status)
 		return RESP_REPLY_NO_MEMORY;
 	case OP_STATUS_BUSY:
 		return RESP_REPLY_BUSY;
+#define BUSY(suffix, ...) case OP_STATUS_BUSY_##suffix: return RESP_REPLY_BUSY_##suffix;
+#define UNAVAILABLE(...)
+#include "base/busy.def"
 	case OP_STATUS_NOT_JOINED:
 		return RESP_REPLY_NOT_JOINED;
 	case OP_STATUS_HAS_LEFT:

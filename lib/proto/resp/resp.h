@@ -696,6 +696,8 @@ bool resp_is_joined(const struct request *request);
 const char *resp_reply_text(enum resp_reply_code code);
 /* Writes "-PREFIX text", without a prefix that would make a client repeat other commands (retry.c). */
 void resp_error(struct resp_compose *c, const char *error);
+/* The cause for which such an error is counted; BUSY_CAUSE_COUNT for any other reply. */
+enum busy_cause resp_busy_cause(enum resp_reply_code code);
 /* Whether a timeout of this run leaves a write in doubt. */
 bool resp_may_write(const struct resp_run *run);
 /* As resp_failed, for a command with several keys. The error of a command in parts is composed with its last part. */

@@ -20,6 +20,30 @@ invites_retry(const char *error)
 	return false;
 }
 
+enum busy_cause
+resp_busy_cause(enum resp_reply_code code)
+{
+	switch (code) {
+	case RESP_REPLY_KEEPS_CHANGING: return BUSY_RENAME_CONTENDED;
+	case RESP_REPLY_SUBSCRIBERS_UNKNOWN: return BUSY_SUBSCRIBERS_UNKNOWN;
+	case RESP_REPLY_WALK_TIMEOUT: return BUSY_KEYS_MISSING;
+	case RESP_REPLY_BUSY: return BUSY_OTHER_RELEASE;
+	case RESP_REPLY_NOT_JOINED: return BUSY_NOT_JOINED;
+	case RESP_REPLY_HAS_LEFT: return BUSY_HAS_LEFT;
+	case RESP_REPLY_NO_MAJORITY: return BUSY_NO_MAJORITY;
+	case RESP_REPLY_DISPUTED: return BUSY_DISPUTED;
+	case RESP_REPLY_DORMANT: return BUSY_DORMANT;
+	case RESP_REPLY_OWNER_DEAD: return BUSY_OWNER_DEAD;
+	case RESP_REPLY_NO_QUORUM: return BUSY_NO_QUORUM;
+	case RESP_REPLY_NOT_ALL_IN_SYNC: return BUSY_NOT_ALL_IN_SYNC;
+	case RESP_REPLY_STALE: return BUSY_STALE_EPOCH;
+#define BUSY(suffix, ...) case RESP_REPLY_BUSY_##suffix: return BUSY_##suffix;
+#define UNAVAILABLE(...)
+#include "base/busy.def"
+	default: return BUSY_CAUSE_COUNT;
+	}
+}
+
 /* A pass that had to wait has its own copy of its bytes, and the turn has only those that follow. */
 static bool
 has_other_input(const struct stream_reply *reply)

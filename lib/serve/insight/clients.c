@@ -93,7 +93,7 @@ clients_execute(struct serve *serve, const struct now *now, const struct request
 	else if (request->client_flags == CLIENTS_UNBLOCK)
 		response->total_len = unblock(serve, now, request->version, request->length == 1);
 	else if (SCRATCH_SIZE - serve->scratch_used < KEYS_WIDE_MAX)
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_REPLY_SPACE);
 	else
 		take_page(serve, now, request, response);
 }

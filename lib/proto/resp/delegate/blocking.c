@@ -291,9 +291,9 @@ judge_failure(const struct waiter *waiter, const struct now *now, const struct r
 	const bool changes_nothing = try == TRY_LOOK || waiter_only_reads(waiter);
 
 	/* A waiter that was called must not sleep beside its element until the next poll. */
-	if (status == OP_STATUS_BUSY && (has_time ? try == TRY_AGAIN : now->mono_ns < due_ns + BUSY_PATIENCE_NS))
+	if (op_status_is_busy(status) && (has_time ? try == TRY_AGAIN : now->mono_ns < due_ns + BUSY_PATIENCE_NS))
 		return CHECK_BUSY;
-	if (has_time && (status == OP_STATUS_BUSY || status == OP_STATUS_OWNER_DEAD ||
+	if (has_time && (op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD ||
 	    status == OP_STATUS_STALE_EPOCH || (status == OP_STATUS_OWNER_TIMEOUT && changes_nothing)))
 		return CHECK_FAILED;
 	return CHECK_FINAL;

@@ -134,7 +134,7 @@ resp_compose_part(struct resp_compose *c)
 	const uint64_t began_ns = meter_clock(meter);
 
 	if (response->status != OP_STATUS_OK) {
-		if (response->status != OP_STATUS_BUSY || ++parts->refusals == REFUSALS_MAX)
+		if (!op_status_is_busy(response->status) || ++parts->refusals == REFUSALS_MAX)
 			resp_break_reply(c, resp_error_of(response->status));
 		return;
 	}

@@ -145,7 +145,7 @@ resp_compose_client_kill(struct resp_compose *c, const struct resp_run *run)
 	if (run->requests->op != OP_NONE) {
 		resp_piece_give(&memory->made, c->reply->blocks);
 		resp_postpone_reply(c);
-		if (run->responses->status == OP_STATUS_BUSY) /* the same page is asked for again */
+		if (op_status_is_busy(run->responses->status)) /* the same page is asked for again */
 			return;
 		memory->sum += run->responses->total_len;
 		memory->cursor = run->responses->number;

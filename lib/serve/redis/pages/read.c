@@ -118,7 +118,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 		    &(struct long_range){ head, type, { 0, count }, .is_flat = true, .date_ms = date_ms }))
 			long_reply_write_part(attempt, request, response);
 		else
-			respond(response, OP_STATUS_BUSY);
+			respond(response, OP_STATUS_BUSY_LONG_REPLIES);
 		attempt->lacks_page = response->status == OP_STATUS_NOT_FOUND && attempt->allowance.left >= 0;
 		return;
 	}

@@ -17,7 +17,7 @@ answer_missing(struct serve *serve, const struct now *now, const struct request 
 	if (request->op != OP_SET)
 		respond(response, OP_STATUS_NOT_FOUND);
 	else /* if the head has kept it from storing, it must run again */
-		respond(response, response->status == OP_STATUS_OK ? OP_STATUS_OK : OP_STATUS_BUSY);
+		respond(response, response->status == OP_STATUS_OK ? OP_STATUS_OK : OP_STATUS_BUSY_PAGE_MISSING);
 }
 
 /* Returns false if a page is missing. */
@@ -57,6 +57,6 @@ string_reply_begin(struct serve *serve, const struct now *now, const struct requ
 			answer_missing(serve, now, request, &head, response);
 	} else if (!long_reply_open(serve, now, &(struct long_range){ head, TYPE_STRING,
 	    .ranks = { range.from, range.from + range.len } }, request->op != OP_GET, response)) {
-		respond(response, request->op == OP_GET ? OP_STATUS_BUSY : OP_STATUS_OUTCOME_UNKNOWN);
+		respond(response, request->op == OP_GET ? OP_STATUS_BUSY_LONG_REPLIES : OP_STATUS_OUTCOME_UNKNOWN);
 	}
 }

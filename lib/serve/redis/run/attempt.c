@@ -28,7 +28,7 @@ enum op_status
 attempt_status_of(enum write_set_state state)
 {
 	static const uint8_t statuses[] = { [WRITE_SET_OK] = OP_STATUS_OK, [WRITE_SET_TOO_LARGE] = OP_STATUS_OVER_LIMIT,
-		[WRITE_SET_NO_MEMORY] = OP_STATUS_OUT_OF_MEMORY, [WRITE_SET_BUSY] = OP_STATUS_BUSY,
+		[WRITE_SET_NO_MEMORY] = OP_STATUS_OUT_OF_MEMORY, [WRITE_SET_BUSY] = OP_STATUS_BUSY_WRITE_BACKLOG,
 		[WRITE_SET_FULL] = OP_STATUS_OUT_OF_MEMORY };
 
 	return statuses[state];
@@ -230,12 +230,12 @@ judge_request(struct attempt *attempt, enum op_status status)
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
 
 	if (attempt->lacks_page)
-		return OP_STATUS_BUSY;
+		return OP_STATUS_BUSY_PAGE_MISSING;
 	if (!allowance_holds(&attempt->allowance) || attempt->lacks_memory)
 		return OP_STATUS_OVER_LIMIT;
 	if (usage->state != WRITE_SET_OK)
 		return attempt_status_of(usage->state);
-	if (status == OP_STATUS_OUT_OF_MEMORY || status == OP_STATUS_BUSY || level_has_refused(status))
+	if (status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status) || level_has_refused(status))
 		return status;
 	if ((status == OP_STATUS_TOO_LARGE || status == OP_STATUS_OVER_LIMIT) && limits_end_at_command(attempt))
 		return OP_STATUS_OVER_LIMIT;

@@ -84,7 +84,7 @@ place_reply(struct serve *serve, const struct now *now, struct view key, struct 
 	if (shard_retire(serve->shard, item))
 		return OP_STATUS_OK;
 	shard_give(serve->shard, item);
-	return OP_STATUS_BUSY;
+	return OP_STATUS_BUSY_WRITE_BACKLOG;
 }
 
 /* No reader can find these items, so they need no grace period. Waiting for one would make long reads evict keys. */
@@ -208,7 +208,7 @@ static ON_WORKER enum op_status
 judge_abort(struct attempt *attempt, enum op_status status)
 {
 	const enum op op = attempt->request->op;
-	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || status == OP_STATUS_BUSY;
+	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
 
 	if (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL)
 		attempt->wait = WAIT_NONE; /* no wait would help */
@@ -219,11 +219,11 @@ judge_abort(struct attempt *attempt, enum op_status status)
 	else if (tries_want_more(attempt))
 		status = OP_STATUS_OUT_OF_MEMORY;
 	else if (lacks_room && attempt->may_wait)
-		attempt->wait = status == OP_STATUS_BUSY ? WAIT_ENTRIES : WAIT_MEMORY;
-	if (attempt->wait != WAIT_NONE)
-		return OP_STATUS_BUSY;
-	if (lacks_room && (op == OP_GET || op == OP_PART))
-		return OP_STATUS_BUSY;
+		attempt->wait = op_status_is_busy(status) ? WAIT_ENTRIES : WAIT_MEMORY;
+	if (attempt->wait == WAIT_TURN || attempt->wait == WAIT_STEP)
+		return attempt->wait == WAIT_TURN ? OP_STATUS_BUSY_WRITE_QUEUE : OP_STATUS_BUSY_LONG_STEP;
+	if (attempt->wait != WAIT_NONE || (lacks_room && (op == OP_GET || op == OP_PART)))
+		return op_status_is_busy(status) ? status : OP_STATUS_BUSY_ITEM_MEMORY;
 	if (lacks_room && op == OP_QUERY) /* plain reads need none */
 		status = OP_STATUS_OVER_LIMIT;
 	if (status == OP_STATUS_OVER_LIMIT)
@@ -237,7 +237,7 @@ static ON_WORKER void
 respond_abort(struct attempt *attempt, enum op_status status, struct response *response)
 {
 	if (attempt->lacks_page) {
-		respond(response, attempt->request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY);
+		respond(response, attempt->request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY_PAGE_MISSING);
 		return;
 	}
 	respond(response, judge_abort(attempt, status));
@@ -294,7 +294,7 @@ execute_long(struct serve *serve, const struct now *now, const struct request *r
 	step = long_step_claim(serve, now, own->long_mail, request, &status, response);
 	if (!step) {
 		own->wait = own->has_turn ? WAIT_STEP : WAIT_TURN;
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_LONG_STEP);
 		return;
 	}
 	own->step_ns = now->mono_ns - step->began_ns;
@@ -304,7 +304,7 @@ execute_long(struct serve *serve, const struct now *now, const struct request *r
 	if (status == OP_STATUS_OK && (status = commit(step, now, response)) == OP_STATUS_OVER_LIMIT &&
 	    tries_go_on(step, status, 0)) {
 		step->wait = WAIT_STEP;
-		respond(response, OP_STATUS_BUSY);
+		respond(response, OP_STATUS_BUSY_LONG_STEP);
 	} else if (status != OP_STATUS_OK) {
 		respond_abort(step, status, response);
 	}
@@ -461,7 +461,7 @@ command_run(struct serve *serve, const struct now *now, struct frame *frame, con
 	attempt->work = attempt->step_ns = 0;
 	attempt->wait = WAIT_NONE;
 	attempt->read_staged = attempt->has_only_read = false;
-	respond(response, OP_STATUS_BUSY);
+	respond(response, OP_STATUS_BUSY_WRITE_QUEUE);
 	if (!admit(serve, now, mail, turn, is_query))
 		return false;
 	attempt->long_mail = find_long_mail(serve, mail, request);

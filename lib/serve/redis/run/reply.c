@@ -167,7 +167,7 @@ reply_leave_to_parts(struct call *call, const struct long_range *range)
 	if (call->direct) { /* only an attempt has parts */
 		workspace_fail(&call->space, FAULT_CALLER);
 	} else if (!long_reply_begin_range(attempt, range)) {
-		call->status = OP_STATUS_BUSY;
+		call->status = OP_STATUS_BUSY_LONG_REPLIES;
 		workspace_fail(&call->space, FAULT_CALLER);
 	}
 	return true;

@@ -96,7 +96,7 @@ finish(struct call *call, struct writer *out)
 		return call->status;
 	call->attempt->lacks_page = call->space.fault == FAULT_MISSING;
 	if (call->attempt->lacks_page)
-		return OP_STATUS_BUSY;
+		return OP_STATUS_BUSY_PAGE_MISSING;
 	if (write_set_usage(call->attempt->writes)->state != WRITE_SET_OK)
 		return attempt_status_of(write_set_usage(call->attempt->writes)->state);
 	call->attempt->lacks_memory = call->space.fault == FAULT_MEMORY;
