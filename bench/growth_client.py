@@ -17,6 +17,8 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from peers_client import command
+
 FACTORS = (1, 10, 100)
 # Typical sizes. LEFT is the number of keys that remain in a cache that was once larger.
 KEYS_PER_COMMAND, PIPELINE, STORED, LEFT = 100, 1000, 5000, 1000
@@ -54,10 +56,6 @@ class Connection:
     def ask(self, *words: bytes) -> Any:
         self.socket.sendall(command(*words))
         return self.reply()
-
-
-def command(*words: bytes) -> bytes:
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
 def in_batches(connection: Connection, commands: Iterable[bytes], each: int = 500) -> None:

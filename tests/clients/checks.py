@@ -23,6 +23,10 @@ if TLS:  # redis-py loads the system's authorities for each connection, which ta
     os.environ["SSL_CERT_FILE"] = f"{TLS}/ca.pem"
 
 
+def bulk(*words):
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
+
+
 @functools.cache
 def tls_context():
     if not TLS:

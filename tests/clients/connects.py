@@ -6,7 +6,7 @@ and `oracle` or `standalone` for a server that may refuse some commands."""
 import socket
 import sys
 
-from checks import Checks
+from checks import Checks, bulk
 
 host, port = sys.argv[1], int(sys.argv[2])
 password = next((a[9:] for a in sys.argv if a.startswith("password=")), None)
@@ -59,7 +59,7 @@ class Wire:
 
 def pack(command):
     words = [w.encode() if isinstance(w, str) else w for w in command]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
+    return bulk(*words)
 
 
 SETINFO = ["CLIENT SETINFO LIB-NAME x", "CLIENT SETINFO LIB-VER 1.2.3"]

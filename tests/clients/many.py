@@ -7,15 +7,11 @@ import struct
 import sys
 import time
 
-from checks import Checks, body
+from checks import Checks, body, bulk
 
 host, port, protocol = sys.argv[1], int(sys.argv[2]), sys.argv[3]
 COUNT, ROUNDS, AHEAD = int(sys.argv[4]) if len(sys.argv) > 4 else 200, 6, 5
 checks = Checks(f"sockets/{protocol}", sys.version.split()[0])
-
-
-def bulk(*words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
 
 
 class Resp:

@@ -23,7 +23,7 @@ import sys
 import time
 from urllib.parse import quote, unquote_to_bytes
 
-from checks import Checks
+from checks import Checks, bulk
 
 RECORDINGS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "recordings")
 PLACEHOLDER = re.compile(r"<([^<>]+)>")
@@ -51,7 +51,7 @@ def read_value(file, length):
 
 def pack_resp(text):
     words = [unescape(word) for word in text.split()]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
+    return bulk(*words)
 
 
 def read_resp(file):

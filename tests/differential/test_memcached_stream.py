@@ -14,6 +14,7 @@ import streams
 from comparison import both, difference, report
 from conversations import LETTERS, STORES, Command, Talker, int32
 from deviations import DEVIATIONS, STREAM_DEVIATIONS
+from test_memcached import memcached, node  # noqa: F401 (fixtures)
 
 
 def ends_among_lines(text):
@@ -84,16 +85,6 @@ class StreamTalker(Talker):
 
 
 pair, hasty = streams.fixtures(streams.TextEnd)
-
-
-@pytest.fixture
-def memcached(pair):
-    return pair.memcached
-
-
-@pytest.fixture
-def node(pair):
-    return pair.node
 
 
 def test_random_conversations(pair, request):

@@ -12,6 +12,7 @@ from collection_commands import ALL_KEYS, CollectionCommands
 from resp_replies import check
 from test_resp import KEYS, Commands, both_same, elements, fill, run_stream, scan
 from test_resp_collections import compare, compare_contents, is_queued, same
+from test_resp_pubsub import source_of
 from test_resp_wrapped import ENDS, open_pair, run_transaction
 
 USED = (0, 1, 2, 15)
@@ -36,10 +37,6 @@ def fresh(pair):
     pair.renew()
     pair.both("SELECT", 0)
     pair.both("FLUSHALL")
-
-
-def source_of(request):
-    return random.Random(f"{request.config.getoption('--seed')} {request.node.name}")
 
 
 class SwitchingCommands(Commands):

@@ -12,6 +12,7 @@ import pytest
 import resp_ends
 from lua_cases import GROUPS
 from resp_replies import check
+from test_resp_scripts import fresh  # noqa: F401
 from test_resp_wrapped import ENDS, TaggedCommands, open_pair, run_transaction
 
 ARGUMENTS = (2, "{t}a", "{t}b", "one", 2, "")
@@ -24,13 +25,6 @@ def pair(request):
     made.alone = made.nodes == 1 and (made.node_process or made.node.ask("EVAL", DBSIZE, 0).startswith(b":"))
     yield made
     made.close()
-
-
-@pytest.fixture(autouse=True)
-def fresh(pair):
-    pair.renew()
-    pair.both("FLUSHALL")
-    pair.both("SCRIPT", "FLUSH")
 
 
 @pytest.fixture

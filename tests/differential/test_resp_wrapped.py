@@ -17,6 +17,7 @@ from test_resp_hashes import (test_all_reads_over_resp3, test_ifeq_in_random_ord
                               test_many_fields_and_large_values, test_the_limit_is_exact_and_a_refusal_changes_nothing)
 from test_resp_scripts import (test_script_that_stores_an_entry_of_asp_net_core, test_scripts_of_counters,  # noqa: F401
                                test_scripts_of_locks, test_scripts_of_locks_on_many_keys, test_scripts_of_rate_limiters)
+from test_resp_scripts import fresh  # noqa: F401
 
 TWO_NODES = ("--workers", "2", "--nodes", "2")
 ENDS = {"alone": ("--workers", "2", "--one-writer"), "first_node": TWO_NODES, "second_node": TWO_NODES}
@@ -77,13 +78,6 @@ def pair(request):
     made = open_pair(request, WrappingPair)
     yield made
     made.close()
-
-
-@pytest.fixture(autouse=True)
-def fresh(pair):
-    pair.renew()
-    pair.both("FLUSHALL")
-    pair.both("SCRIPT", "FLUSH")
 
 
 class TaggedCommands(Commands):

@@ -15,6 +15,7 @@
 #include "base/prng.h"
 #include "base/roles.h"
 #include "io/io.h"
+#include "tests/support/measure.h"
 
 enum {
 	ROUND_TRIPS = 20000,
@@ -23,15 +24,6 @@ enum {
 	SLEEP_MS = 20000, LOST_MS = 10000,
 	ANSWER_CYCLES_MAX = 4000,
 };
-
-static uint64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 static struct mailbox *
 create(const char *name)

@@ -11,6 +11,7 @@ BUILD = os.path.join(ROOT, os.environ.get("SLIPRING_BUILD") or "build/release")
 # A sanitizer's library cannot be loaded into this Python: then another build's is named.
 os.environ.setdefault("SLIPRING_LIBRARY", os.path.join(BUILD, "libslipring.so.0"))
 sys.path.insert(0, os.path.join(ROOT, "lib/client/python"))
+sys.path.append(os.path.join(ROOT, "tests/system"))
 
 
 class Node:

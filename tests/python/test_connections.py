@@ -14,6 +14,7 @@ import time
 import pytest
 
 from conftest import BUILD
+from resp_wire import encode
 
 CLIENTS, PIPELINES, PATIENCE = 48, 4000, 60
 SIZES = (0, 1, 10, 100, 1023, 1024, 2047, 2048, 5000, 20000, 70000, 200000)
@@ -65,48 +66,44 @@ def bulk(value):
     return b"$-1\r\n" if value is None else b"$%d\r\n%s\r\n" % (len(value), value)
 
 
-def array(*words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
-
-
 class Resp(Speaker):
     def set(self):
         key, value = self.key(), self.value()
         self.held[key] = value
-        return array(b"SET", key, value), b"+OK\r\n"
+        return encode(b"SET", key, value), b"+OK\r\n"
 
     def get(self):
         key = self.key()
-        return array(b"GET", key), bulk(self.held.get(key))
+        return encode(b"GET", key), bulk(self.held.get(key))
 
     def mget(self):
         keys = [self.key() for _ in range(self.random.randint(2, 8))]
-        return array(b"MGET", *keys), b"*%d\r\n" % len(keys) + b"".join(bulk(self.held.get(key)) for key in keys)
+        return encode(b"MGET", *keys), b"*%d\r\n" % len(keys) + b"".join(bulk(self.held.get(key)) for key in keys)
 
     def append(self):
         key, value = self.key(), self.value()[:300]
         self.held[key] = self.held.get(key, b"") + value
-        return array(b"APPEND", key, value), b":%d\r\n" % len(self.held[key])
+        return encode(b"APPEND", key, value), b":%d\r\n" % len(self.held[key])
 
     def delete(self):
         keys = {self.key() for _ in range(self.random.randint(1, 4))}
         there = [key for key in keys if self.held.pop(key, None) is not None]
-        return array(b"DEL", *keys), b":%d\r\n" % len(there)
+        return encode(b"DEL", *keys), b":%d\r\n" % len(there)
 
     def count(self):
         key = b"%s-count" % self.name
         self.held[key] = b"%d" % (int(self.held.get(key, b"0")) + 3)
-        return array(b"INCRBY", key, b"3"), b":%s\r\n" % self.held[key]
+        return encode(b"INCRBY", key, b"3"), b":%s\r\n" % self.held[key]
 
     def transaction(self):
         tag = b"{%s}" % self.name
         value, former = self.value(), self.held.get(tag)
         self.held[tag] = value
-        return (b"MULTI\r\n" + array(b"GET", tag) + array(b"SET", tag, value) + array(b"STRLEN", tag) + b"EXEC\r\n",
+        return (b"MULTI\r\n" + encode(b"GET", tag) + encode(b"SET", tag, value) + encode(b"STRLEN", tag) + b"EXEC\r\n",
                 b"+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n" + bulk(former) + b"+OK\r\n:%d\r\n" % len(value))
 
     def wrong(self):
-        return b"PING\r\n" + array(b"GET"), b"+PONG\r\n-ERR wrong number of arguments for 'get' command\r\n"
+        return b"PING\r\n" + encode(b"GET"), b"+PONG\r\n-ERR wrong number of arguments for 'get' command\r\n"
     kinds = (set, set, set, get, get, mget, append, delete, count, transaction, wrong)
 
 

@@ -9,6 +9,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum {
 	BANKS = 3, ACCOUNTS = 4, TELLERS = 8, TRANSFERS_MAX = 9999, ENTRY_LEN = 5, TEXT_SIZE = 8192,
@@ -48,12 +49,6 @@ bank_open(const struct sim *sim)
 {
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed;
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */

@@ -28,15 +28,6 @@ grown(void *list, size_t count, size_t *size, size_t entry)
 
 /* --- one table an epoch ----------------------------------------------------------------- */
 
-static const struct sim_epoch *
-epoch_find(const struct sim *sim, uint64_t epoch)
-{
-	for (size_t i = sim->epoch_count; i-- > 0;)
-		if (sim->epochs[i].epoch == epoch)
-			return &sim->epochs[i];
-	return NULL;
-}
-
 /* The newest epoch below this one. */
 static const struct sim_epoch *
 epoch_before(const struct sim *sim, uint64_t epoch)

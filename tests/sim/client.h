@@ -174,4 +174,18 @@ bool stack_is_everywhere(const struct sim *sim, struct view key, uint64_t versio
 /* Whether one of the node's workers stood still for long, within so many nanoseconds or shortly before. */
 bool stack_stood(const struct sim *sim, uint16_t node, uint64_t ago_ns);
 
+static inline uint32_t
+line_len(struct view in)
+{
+	const uint8_t *end = in.len > 0 ? memchr(in.data, '\n', in.len) : NULL;
+
+	return end ? (uint32_t)(end - in.data) + 1 : 0;
+}
+
+static inline bool
+begins(struct view text, const char *with)
+{
+	return text.len >= strlen(with) && memcmp(text.data, with, strlen(with)) == 0;
+}
+
 #endif

@@ -8,6 +8,7 @@
 #include "tests/sim/caller.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, HOT_LIVE_MAX = 6, DOUBTS_MAX = 50 };
 
@@ -76,12 +77,6 @@ collections_resting_key(uint32_t index)
 	static const char *const names[COLLECTIONS_RESTING] = { "c0", "c1", "c2", "c3" };
 
 	return view_text(names[index]);
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 static void

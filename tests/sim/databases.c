@@ -6,6 +6,7 @@
 
 #include "tests/sim/caller.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum { USED = 4, KEYS = 4096, CALLERS = 6, BATCH_MAX = 24, STEP_MS = 10, PATIENCE_STEPS = 3000 };
 
@@ -52,12 +53,6 @@ databases_open(const struct sim *sim, bool shares_first)
 	state.prng.state = sim->seed ^ 0xdb;
 	state.shares_first = shares_first;
 	state.spared = shares_first ? 0 : (uint32_t)prng_below(&state.prng, USED);
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 static uint32_t

@@ -10,6 +10,7 @@
 #include "tests/sim/caller.h"
 #include "tests/sim/collections.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum { USERS = 6, KEYS = 2 * USERS, FIELDS = 64, BATCH_MAX = 8, LIFE_MS_MAX = 2500, SKEW_MS = 2000, PADDING = 60 };
 enum { THAW_MS = 500 }; /* a leader may learn so much later than others that it can write again */
@@ -45,12 +46,6 @@ static struct {
 	bool may_evict, has_equal_clocks;
 	uint32_t writes, reads, expiries;
 } state;
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
-}
 
 void
 dates_open(struct sim *sim, bool may_evict, bool has_equal_clocks)

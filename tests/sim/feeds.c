@@ -8,6 +8,7 @@
 #include "collection/xstream_id.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum {
 	FEEDS = 3, TRIMMED = FEEDS - 1, PRODUCERS = 3, READERS = 6, CONSUMERS = 4, ENTRIES_MAX = 4096, BATCH = 3,
@@ -42,12 +43,6 @@ feeds_open(const struct sim *sim)
 {
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed;
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 /* --- replies ---------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 
 #include "tests/sim/caller.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum { WRITE_GAP_STEPS = 15, COPIES_PER_SEC_MAX = 30, STEP_MS = 10, PATIENCE_STEPS = 3000 };
 
@@ -36,12 +37,6 @@ static struct {
 	struct prng prng;
 	struct group groups[GROUPS];
 } state;
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
-}
 
 void
 groups_open(const struct sim *sim)

@@ -535,20 +535,6 @@ judge_exec(struct sim *sim, struct client *client, const struct command *command
 
 /* --- memcached ------------------------------------------------------------------------------------ */
 
-static uint32_t
-line_len(struct view in)
-{
-	const uint8_t *end = in.len > 0 ? memchr(in.data, '\n', in.len) : NULL;
-
-	return end ? (uint32_t)(end - in.data) + 1 : 0;
-}
-
-static bool
-begins(struct view text, const char *with)
-{
-	return text.len >= strlen(with) && memcmp(text.data, with, strlen(with)) == 0;
-}
-
 /* A VALUE block: which of the command's keys it is, and its value. Its bytes; 0: not whole. */
 static uint32_t
 value_take(const struct command *command, struct view in, uint32_t *which, struct view *value)

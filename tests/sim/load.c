@@ -217,20 +217,6 @@ load_act(struct load *load)
 
 /* --- answers ----------------------------------------------------------------------------------------------- */
 
-static bool
-starts_with(struct view text, const char *with)
-{
-	return text.len >= strlen(with) && memcmp(text.data, with, strlen(with)) == 0;
-}
-
-static uint32_t
-line_len(struct view in)
-{
-	const uint8_t *end = in.len > 0 ? memchr(in.data, '\n', in.len) : NULL;
-
-	return end ? (uint32_t)(end - in.data) + 1 : 0;
-}
-
 /* Returns the length of the next answer, or 0 if it is incomplete. Sets *value to its last string. */
 static uint32_t
 parse_resp(struct view in, struct view *value)
@@ -261,7 +247,7 @@ parse_memcached(struct view in, struct view *value)
 	uint32_t len = line_len(in), end;
 	const char *space = len > 0 ? memrchr(in.data, ' ', len) : NULL;
 
-	if (!space || !starts_with(in, "VALUE "))
+	if (!space || !begins(in, "VALUE "))
 		return len;
 	*value = view_of(in.data + len, (uint32_t)strtoul(space, NULL, 10));
 	len += value->len + 2;
@@ -293,10 +279,10 @@ check_read(struct load *load, struct loader *loader, const struct load_command *
 static void
 check_write_answer(struct load *load, const struct load_command *command, struct view text)
 {
-	bool found = starts_with(text, "+OK") || starts_with(text, ":1") || starts_with(text, "STORED") ||
-		     starts_with(text, "DELETED") || starts_with(text, "TOUCHED");
-	bool missed = starts_with(text, "$-1") || starts_with(text, ":0") || starts_with(text, "NOT_STORED") ||
-	    starts_with(text, "NOT_FOUND");
+	bool found = begins(text, "+OK") || begins(text, ":1") || begins(text, "STORED") ||
+		     begins(text, "DELETED") || begins(text, "TOUCHED");
+	bool missed = begins(text, "$-1") || begins(text, ":0") || begins(text, "NOT_STORED") ||
+	    begins(text, "NOT_FOUND");
 	enum fate fate = judge_fate(text);
 
 	if (found || missed) {
@@ -305,7 +291,7 @@ check_write_answer(struct load *load, const struct load_command *command, struct
 		load->acknowledged++;
 	} else if (fate != SENT) {
 		ledger_settle(&load->ledger, command->number, fate, false);
-	} else if (starts_with(text, "-OOM") || starts_with(text, "SERVER_ERROR out of memory")) {
+	} else if (begins(text, "-OOM") || begins(text, "SERVER_ERROR out of memory")) {
 		ledger_settle(&load->ledger, command->number, REFUSED, false);
 	} else {
 		sim_fail(load->sim, "a write to load-%u got the unexpected answer %.*s", command->key,
@@ -337,7 +323,7 @@ check_answer(struct load *load, struct loader *loader, struct view text, struct 
 		    (double)load->sim->now_ns / 1e9, loader->socket.node + 1u, loader - load->at, command->kind,
 		    command->key, command->number, (int)line_len(text) - 2, text.data,
 		    value.len < 10 ? (int)value.len : 10, value.len ? value.data : text.data);
-	if (starts_with(text, ">")) {
+	if (begins(text, ">")) {
 		handle_invalidation(load, loader, text);
 		return;
 	}
@@ -349,7 +335,7 @@ check_answer(struct load *load, struct loader *loader, struct view text, struct 
 		check_read(load, loader, command, value);
 	else if (command->kind != LOAD_HELLO)
 		check_write_answer(load, command, text);
-	else if (starts_with(text, "-"))
+	else if (begins(text, "-"))
 		sim_fail(load->sim, "a client could not enable tracking: %.*s", (int)line_len(text), text.data);
 	loader->first = (loader->first + 1) % DEPTH_MAX;
 	loader->count--;

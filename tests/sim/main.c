@@ -12,17 +12,9 @@
 #include "base/mutation.h"
 #include "seal/seal.h"
 #include "tests/sim/sim.h"
+#include "tests/support/measure.h"
 
 static struct sim sim;
-
-static double
-seconds(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 typedef bool simulation(struct sim *, uint64_t seed, uint32_t mutation, bool verbose);
 
@@ -110,10 +102,10 @@ run_one(uint64_t seed, bool verbose, uint32_t mutation, simulation *run)
 static int
 run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t mutation)
 {
-	double begin = seconds(), simulated = 0, took;
+	double begin = now_seconds(), simulated = 0, took;
 	uint64_t done = 0, failed = 0;
 
-	for (; done < count && (limit <= 0 || seconds() < begin + limit); done++) {
+	for (; done < count && (limit <= 0 || now_seconds() < begin + limit); done++) {
 		uint64_t seed = first + done;
 		simulation *one = run ? run : mixed(done);
 		bool good = one(&sim, seed, mutation, false);
@@ -127,7 +119,7 @@ run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t
 		if (done % 1000 == 999 && done + 1 < count)
 			printf("  %" PRIu64 " seeds so far, %" PRIu64 " failed\n", done + 1, failed);
 	}
-	took = seconds() - begin;
+	took = now_seconds() - begin;
 	printf("%" PRIu64 " seeds from %" PRIu64 ", %" PRIu64 " failed; %.0f simulated s in %.1f s: %.0f times real time\n", done,
 	    first, failed, simulated, took, simulated / took);
 	return failed > 0;

@@ -10,6 +10,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum {
 	PUBLISHERS = 4, LISTENERS = 6, SESSIONS_MAX = 256, POSTS_MAX = 8192, PIPELINE_MAX = 5,
@@ -63,12 +64,6 @@ pubsub_clients_open(const struct sim *sim)
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed;
 	process_set_keyspace_events(KEYSPACE_BY_EVENT | KEYSPACE_STRING | KEYSPACE_EXPIRED);
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 /* --- connections ------------------------------------------------------------------------------ */

@@ -10,6 +10,7 @@
 #include "tests/sim/caller.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum {
 	QUEUES = 4, PRODUCERS = 2, CONSUMERS = 7, IDLERS = 6, ELEMENTS_MAX = 2048,
@@ -44,12 +45,6 @@ queues_open(const struct sim *sim)
 		state.hoard[key] = REFUSED;
 	for (uint16_t node = 0; node < sim->node_count; node++)
 		process_protect_keys(node, node == 0 ? SMALL_NODE_KEYS : LARGE_NODE_KEYS);
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 static enum fate

@@ -83,15 +83,6 @@ slot_at(unsigned i)
 
 /* --- tables ---------------------------------------------------------------------------------- */
 
-static const struct sim_epoch *
-epoch_of(const struct sim *sim, uint64_t epoch)
-{
-	for (size_t i = sim->epoch_count; i-- > 0;)
-		if (sim->epochs[i].epoch == epoch)
-			return &sim->epochs[i];
-	return NULL;
-}
-
 /* Returns the owner at a rank, or SIM_NOBODY if there is none or the table lists a process instance that has ended. */
 static uint16_t
 node_at(const struct sim *sim, const struct sim_epoch *table, uint16_t slot, unsigned rank)
@@ -293,13 +284,13 @@ replicas_adopt(struct sim *sim, uint16_t node)
 {
 	struct node_state *holder = &sim->replicas->holders[node];
 	const struct cluster *cluster = &sim->nodes[node].cluster;
-	const struct sim_epoch *table = epoch_of(sim, cluster_topology(cluster)->epoch);
+	const struct sim_epoch *table = epoch_find(sim, cluster_topology(cluster)->epoch);
 	const struct sim_epoch *before;
 	bool lost = false;
 
 	if (holder->boot != sim->nodes[node].config.boot)
 		*holder = (struct node_state){ .boot = sim->nodes[node].config.boot };
-	before = holder->epoch != 0 && cluster_follows(cluster, holder->epoch) ? epoch_of(sim, holder->epoch) : NULL;
+	before = holder->epoch != 0 && cluster_follows(cluster, holder->epoch) ? epoch_find(sim, holder->epoch) : NULL;
 	holder->epoch = table->epoch;
 	memset(holder->missed_ns, 0, sizeof holder->missed_ns);
 	memset(holder->resync_ns, 0, sizeof holder->resync_ns);
@@ -553,7 +544,7 @@ void
 replicas_run(struct sim *sim, uint16_t node)
 {
 	struct node_state *holder = &sim->replicas->holders[node];
-	const struct sim_epoch *table = epoch_of(sim, holder->epoch);
+	const struct sim_epoch *table = epoch_find(sim, holder->epoch);
 	bool changed = false;
 
 	if (holder->boot != sim->nodes[node].config.boot || !table || !table->table->copied ||
@@ -575,7 +566,7 @@ replicas_incomplete_reason(const struct sim *sim)
 
 	for (uint16_t node = 0; node < sim->node_count; node++) {
 		const struct node_state *holder = &sim->replicas->holders[node];
-		const struct sim_epoch *table = epoch_of(sim, holder->epoch);
+		const struct sim_epoch *table = epoch_find(sim, holder->epoch);
 
 		if (!sim->nodes[node].up || sim->nodes[node].cluster.left || !table || !table->table->copied)
 			continue;

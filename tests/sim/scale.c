@@ -5,16 +5,9 @@
 #include <stdlib.h>
 
 #include "tests/sim/scene.h"
+#include "tests/support/measure.h"
 
 enum { VICTIMS = 5 };
-
-static int
-by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
 
 static double
 ms_at(const uint64_t *sorted, size_t count, unsigned percent)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tests/sim/scene.h"
+#include "tests/support/measure.h"
 
 /* All members Alive in all views, whatever the topology. */
 static bool
@@ -30,14 +31,6 @@ alive_ms(uint64_t limit_ms)
 		waited += 10;
 	}
 	return waited;
-}
-
-static int
-by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
 }
 
 static int

@@ -138,4 +138,13 @@ bool drills_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 /* drill_replication.c: the same with copies. */
 bool drills_replication_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 
+static inline const struct sim_epoch *
+epoch_find(const struct sim *sim, uint64_t epoch)
+{
+	for (size_t i = sim->epoch_count; i-- > 0;)
+		if (sim->epochs[i].epoch == epoch)
+			return &sim->epochs[i];
+	return NULL;
+}
+
 #endif

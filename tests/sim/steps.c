@@ -9,6 +9,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/process.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum {
 	GROUPS = 3, RUNNERS = 3, APPENDERS = 3, FILLERS = 3, CALLERS = RUNNERS + APPENDERS + FILLERS,
@@ -60,12 +61,6 @@ steps_open(const struct sim *sim, enum steps_company company)
 	state.prng.state = sim->seed;
 	state.company = company;
 	state.count = 1;
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */

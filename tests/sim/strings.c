@@ -8,6 +8,7 @@
 #include "tests/sim/caller.h"
 #include "tests/sim/collections.h"
 #include "tests/sim/stack.h"
+#include "tests/sim/draw.h"
 
 enum { WRITERS = 3, READERS = 2, KEYS = 4 * WRITERS, VERSIONS_MAX = 1024 };
 enum {
@@ -77,12 +78,6 @@ uint64_t
 strings_packets_per_s(void)
 {
 	return state.is_open ? BYTES_PER_SEC_MAX / UDP_PAYLOAD_MAX : 0;
-}
-
-static uint32_t
-draw(uint32_t below)
-{
-	return (uint32_t)prng_below(&state.prng, below);
 }
 
 /* --- the model -------------------------------------------------------------------------------- */

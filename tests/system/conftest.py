@@ -3,7 +3,9 @@ import pytest
 
 import clients
 import leftovers
+import local
 import rack
+from authority import Authority
 from nodes import connect, netns, start  # noqa: F401 (fixtures)
 
 ECHO = 7
@@ -27,6 +29,20 @@ def lab(rack_session):
     if rack_session.is_impaired():
         rack_session("heal")
     assert rack_session.pid() == pid, "the node did not survive:\n" + rack_session.log()[-3000:]
+
+
+@pytest.fixture
+def machine():
+    """Starts nodes on the kernel's sockets, and ends them afterwards."""
+    with local.machine() as made:
+        yield made
+
+
+@pytest.fixture
+def authority(machine):
+    made = Authority(machine.dir)
+    made.issue("server", machine.address)
+    return made
 
 
 @pytest.fixture

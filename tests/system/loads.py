@@ -11,6 +11,7 @@ import struct
 import threading
 
 import native
+from resp_wire import encode
 
 KEYS = 2000
 SIZES = (0, 10, 100, 1000, 1300)
@@ -219,7 +220,7 @@ class RedisLoad(StreamLoad):
 
     def compose(self, what, key, value):
         words = {"get": [b"GET", key], "set": [b"SET", key, value], "delete": [b"DEL", key], "count": [b"INCR", key]}[what]
-        return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+        return encode(*words)
 
     def answer(self, what, key, value):
         line = self.line()

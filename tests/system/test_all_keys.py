@@ -7,6 +7,7 @@ import pytest
 
 import cluster
 from rack import wait_for
+from resp_wire import encode
 
 NODES = ("n1", "n2", "n3")
 KEYS = {f"key-{i}" for i in range(900)}
@@ -31,7 +32,7 @@ class Redis:
 
     def __call__(self, command):
         words = command.encode().split()
-        self.socket.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
+        self.socket.sendall(encode(*words))
         return self.read()
 
     def close(self):

@@ -5,7 +5,6 @@ import random
 
 import pytest
 
-import local
 import native
 import sealed
 from test_cluster_persistence import ALL, Cluster
@@ -26,12 +25,6 @@ COMMANDS = [
     ("EVAL", "return {cjson.encode({1.5, '\\200'}), 2^53, -7 % 3, bit.tohex(-1), struct.pack('b', -2), 1e300}", 0),
 ]
 KEYS = ("float", "{h}", b"\xff\x80", "z", "list", "stream", "pf", "geo", "bits", "key7")
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 @contextlib.contextmanager

@@ -8,6 +8,7 @@ import pytest
 
 import cluster
 from rack import wait_for
+from resp_wire import encode
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
@@ -32,7 +33,7 @@ def call(lab: cluster.Cluster, node: str, *words: bytes) -> bytes:
         connection.settimeout(30)
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
         connection.connect((lab.address(node), 6379))
-        connection.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
+        connection.sendall(encode(*words))
         reply = connection.makefile("rb")
         line: bytes = reply.readline()
         return bytes(reply.readline()) if line.startswith(b"$") and line != b"$-1\r\n" else line

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from clients import DJANGO_REDIS, have, runner
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
@@ -24,12 +23,6 @@ SET = {b"", b"7", b"text", "größe".encode(), b"\x00\xff\r\n", b"x" * 300}
 SORTED_SET = [(b"lowest", -math.inf), (b"negative", -2.5), (b"", 0), (b"tenth", 0.1), (b"a", 1), (b"aa", 1), (b"b", 1),
               (b"\x00\xff", 1700000000000), (b"highest", math.inf)]
 TAGS = [f"{{{i}}}" for i in range(6)]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def store_samples(client):

@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO
@@ -16,12 +15,6 @@ from test_large_collections import TYPES, contents, expected, find, grow, member
 from test_persistence import start
 
 MIB = 1 << 20
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def run_all(client, commands, transaction=True):

@@ -12,7 +12,6 @@ import pytest
 import redis
 
 import clients
-import local
 import native
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE
@@ -24,12 +23,6 @@ SAMPLES = f"{ROOT}/tests/released/databases-1"
 STRINGS = {0: {b"name": b"zero", b"only0": b"\x00\xff"}, 1: {b"name": b"one", b"\xff\x00": b"binary"},
            15: {b"name": b"fifteen", b"n" * 8192: b"x" * 3000}}
 PREFIX = b"\xff{ \xc1\x9d\xf7\x00\x01"  # of the keys of database 1
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def database(machine, number, node=1):

@@ -20,12 +20,6 @@ DURABLE, NO_DURABILITY = 128, 27
 LARGE, LONG_KEY = b"x" * 100000, "k" * 300
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def http(machine, method, path, body=None, durable="true"):
     """Returns the status, the header Slipring-Durable and the JSON of the reply."""
     with contextlib.closing(Asker(f"{machine.dir}/n1.sock", 60)) as ask:

@@ -5,7 +5,6 @@ import shutil
 
 import pytest
 
-import local
 from test_cluster_persistence import Cluster
 from test_collections import run
 from test_large_strings import SAMPLES as STRINGS
@@ -18,12 +17,6 @@ from test_stream_type import SAMPLES
 
 BEFORE = os.environ.get("SLIPRING_BEFORE")
 pytestmark = pytest.mark.skipif(not BEFORE, reason="needs the programs of an earlier release: make drill-upgrade")
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def test_a_log_with_streams_is_refused(machine, monkeypatch):

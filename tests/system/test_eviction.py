@@ -5,7 +5,6 @@ import json
 import pytest
 import redis
 
-import local
 import native
 from rack import wait_for
 from test_cluster_persistence import PATIENCE, Cluster
@@ -14,12 +13,6 @@ from test_persistence import launch, memcached, start, stop
 MIB = 1 << 20
 TWO = ("--workers=2", "--float-lcores")
 VALUE = bytes(1000)
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def is_full(reply):

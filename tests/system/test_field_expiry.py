@@ -6,7 +6,6 @@ import time
 
 import pytest
 
-import local
 from large_strings import Error, command
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
@@ -19,12 +18,6 @@ from test_persistence import data, memcached, start
 SAMPLES = f"{ROOT}/tests/released/field-expiry-1"
 FAR = 1 << 42
 FLAGS = 1213421617
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def names(numbers):

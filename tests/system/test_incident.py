@@ -5,20 +5,11 @@ import re
 import signal
 import subprocess
 
-import pytest
-
-import local
 from nodes import BUILD, ip
 from rack import wait_for
 from test_cluster_persistence import Cluster
 from test_collections import run
 from test_persistence import start as start_on_sockets
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def beside(node, *arguments):

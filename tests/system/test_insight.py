@@ -25,12 +25,6 @@ SPIN = "local x = 0 for i = 1, 6000000 do x = x + i end"
 HOSTILE = b"\x1b]0;title\x07\x1b[2J\n<img src=x>\xff"
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 @pytest.fixture(scope="module")
 def cluster():
     with local.machine() as made:

@@ -9,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE
 from test_collections import TWO, found_cluster, run
@@ -20,12 +19,6 @@ MIB = 1 << 20
 TYPES = ("hash", "set", "zset", "list")
 SAMPLES = f"{ROOT}/tests/released/collections-2"
 SAMPLE_COUNT = 700  # of the elements of each sample; it never changes
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def member(number, width):

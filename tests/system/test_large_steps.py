@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_persistence import connect, start
@@ -39,12 +38,6 @@ for i = ARGV[2], ARGV[2] + 999 do
     redis.call('hset', '{a}hash', 'field:' .. i, i)
     redis.call('rpush', '{a}list', 'element:' .. i % 2 * i)
 end"""
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 @contextlib.contextmanager

@@ -25,12 +25,6 @@ SAMPLES = f"{ROOT}/tests/released/strings-1"
 VALUE = noise(24 * MIB)
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def link_to(machine, node=1):
     return Link((machine.address, 6378 + node))
 

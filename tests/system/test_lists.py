@@ -7,7 +7,6 @@ import pytest
 import redis
 
 import clients
-import local
 from rack import ROOT, wait_for
 from test_cluster_persistence import PATIENCE
 from test_collections import TWO, found_cluster, run
@@ -17,12 +16,6 @@ from test_pubsub import Connection
 SAMPLES = f"{ROOT}/tests/released/lists-1"
 # What the samples contain. It never changes.
 LIST = [b"first", b"", b"7", b"7", "größe".encode(), b"\x00\xff\r\n", b"x" * 300]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def check_sample(client):

@@ -34,12 +34,6 @@ NEW = {"resp": "n" * 1024, "memcached": "next:" + "n" * 1019, "native": "cd" * 3
 SETTINGS = {"resp": "resp.password-file", "memcached": "memcached.password-file", "native": "native.shared-key-file"}
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def write_secrets(folder, *sets):
     return [f"--{setting}={secret(folder / name, chr(10).join(each[name] for each in sets))}"
             for name, setting in SETTINGS.items()]

@@ -4,23 +4,13 @@ import socket
 import pytest
 import redis
 
-import local
+from resp_wire import encode
 from test_cluster_persistence import Cluster
 from test_collections import TWO
 from test_large_collections import await_no_pages, expected, grow, member
 from test_persistence import connect, start
 
 MIB = 1 << 20
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
-def array(members):
-    return b"*%d\r\n" % len(members) + b"".join(b"$%d\r\n%s\r\n" % (len(each), each) for each in members)
 
 
 def slow_reader(machine, port=6379):
@@ -38,7 +28,7 @@ def test_replies_behind_long_ones_keep_their_order_up_to_the_end(machine, writer
     for key in "ab":
         grow(client, "list", key, 3000, 1000)
     commands = b"LRANGE a 0 -1\r\nRPOP a\r\nLRANGE b 1 -2\r\nPING\r\nLRANGE a 0 -1\r\nRPUSH a " + members[-1] + b"\r\n"
-    replies = (array(members) + array(members[-1:])[4:] + array(members[1:-1]) + b"+PONG\r\n" + array(members[:-1]) +
+    replies = (encode(*members) + encode(*members[-1:])[4:] + encode(*members[1:-1]) + b"+PONG\r\n" + encode(*members[:-1]) +
                b":3000\r\n")
     for ending in (b"QUIT\r\n", b"", b"QUIT\r\n"):
         with machine.connect() as sock, sock.makefile("rb") as stream:
@@ -57,7 +47,7 @@ def test_a_slow_reader_gets_one_moment_and_delays_no_writer(machine):
         for number in range(39000, 40000):
             client.zadd("board", {member(number, 1000): -1, f"new{number}": 1e9})
         assert client.zpopmin("board", 500) and client.delete("board")
-        reply = array(expected("list", 40000, 1000))
+        reply = encode(*expected("list", 40000, 1000))
         assert first + stream.read(len(reply) - MIB) == reply
     await_no_pages(machine)
 

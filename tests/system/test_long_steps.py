@@ -13,7 +13,6 @@ import pytest
 import redis
 
 import cluster
-import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_persistence import connect, memcached, start
@@ -31,12 +30,6 @@ BOMBS = [
     "local t = {} while true do t[#t + 1] = redis.call('lrange', KEYS[2], 0, -1) end",
     "return redis.call('srandmember', KEYS[3], -1e9)",
 ]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 @pytest.fixture

@@ -20,12 +20,6 @@ from test_large_strings import link_to
 from test_rdb import cluster_of, node_of, succeed
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 class Migration:
     def __init__(self, machine, *arguments):
         self.path = f"{machine.dir}/migration{len(machine.nodes)}"

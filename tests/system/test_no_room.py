@@ -3,19 +3,12 @@ import socket
 
 import pytest
 
-import local
 from rack import wait_for
 from test_cluster_persistence import PATIENCE
 from test_eviction import count_present, fill_up, found_cluster
 from test_readiness import notifications
 
 NO_ROOM = "has no room for the protected keys"
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def await_warning(cluster, node):

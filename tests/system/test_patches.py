@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-import local
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_large_collections import TYPES, contents
@@ -17,12 +16,6 @@ from test_pubsub import metrics_of
 SAMPLES = f"{ROOT}/tests/released/patches-1"
 PATCHES = ("--cluster.min-feature-level", 9)
 TWO = ("--workers", 2, "--float-lcores")
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 class Model:

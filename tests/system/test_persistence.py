@@ -15,17 +15,10 @@ import time
 import pytest
 import redis
 
-import local
 from rack import ROOT, need_root, wait_for
 
 MIB = 1 << 20
 EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def launch(machine, mode, *arguments):

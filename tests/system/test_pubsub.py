@@ -12,7 +12,6 @@ import pytest
 import redis
 
 import clients
-import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_persistence import fill, memcached, start
@@ -147,12 +146,6 @@ def test_the_largest_message_reaches_more_subscribers_than_copies_would_fit(node
 
 
 # --- one node -----------------------------------------------------------------------------------
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
 
 def connect(machine, node=1, port=6379, **how):
     return Connection((machine.address, port + node - 1), **how)

@@ -22,12 +22,6 @@ ROOMY = ("--memory", "512M")
 MODULE_VALUE = b"\x81" + bytes.fromhex("3016e5a289bef804") + b"\x02\x05\x03abcd\x04abcdefgh\x05\x02ab\x00"
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def node_of(machine, *options):
     machine.start(*ROOMY, *options).ready()
     return link_to(machine)

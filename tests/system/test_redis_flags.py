@@ -14,12 +14,6 @@ from rack import ROOT
 from test_sockets_start import as_user
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def slipringd(*arguments):
     return subprocess.run([f"{local.BUILD}/slipringd", *map(str, arguments)], capture_output=True, text=True,
                           timeout=60, env={"SLIPRING_CONFIG": "/dev/null"})

@@ -11,7 +11,6 @@ from types import SimpleNamespace
 import pytest
 import redis
 
-import local
 import native
 from rack import wait_for
 from test_api import Http
@@ -22,12 +21,6 @@ MIB = 1 << 20
 NO_SETTING = "no setting raises"
 UDP = ("--memcached.udp", "--memcached.allow", "127.0.0.0/8")
 TAGS = ["{a}", "{b}", "{c}", "{d}", "{e}", "{f}"]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 @contextlib.contextmanager

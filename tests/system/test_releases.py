@@ -18,12 +18,6 @@ SAMPLES = Path(ROOT, "tests/released")
 KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316, "b9634ef2": 321}
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def version_of(program):
     said = subprocess.run([f"{local.BUILD}/{program}", "--version"], text=True, capture_output=True, check=True).stdout
     return re.fullmatch(rf"{program} (\d+\.\d+\.\d+) \(([0-9a-f]{{8,}}(?:-modified)?|unknown)\)\n", said).groups()

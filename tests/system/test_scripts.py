@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from clients import PROGRAMS, have
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
@@ -27,12 +26,6 @@ EXCESSES = {
     "local t = {} for i = 1, 1e9 do t[i] = {} end": "resp.step_memory|resp.work_limit",
     "local function f() return 1 + f() end return f()": "depth limit",
 }
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def exceed_limits(client, key):

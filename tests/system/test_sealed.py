@@ -26,12 +26,6 @@ INCR = native.operation(native.INCR, b"n", extras=struct.pack("<QQQ", 1, 1, 0), 
 
 
 @pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
-@pytest.fixture
 def key_file(tmp_path):
     return secret(tmp_path / "native.key", KEY.hex())
 

@@ -13,19 +13,9 @@ import redis
 import local
 import native
 from rack import cpu_seconds, wait_for
+from resp_wire import encode
 
 MIB = 1 << 20
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
-def command(*words):
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
 def read(sock, count):
@@ -90,15 +80,15 @@ def test_connections_go_to_the_worker_that_has_fewest(machine):
 
 def test_transactions_of_a_pipeline_share_a_write_but_no_reply_waits_for_a_later_one(machine):
     machine.start("--workers", 1).ready()
-    sock, transaction = machine.connect(), command("MULTI") + command("SADD", "s", 1) + command("EXEC")
+    sock, transaction = machine.connect(), encode("MULTI") + encode("SADD", "s", 1) + encode("EXEC")
     replies = b"+OK\r\n+QUEUED\r\n*1\r\n:0\r\n"
-    sock.sendall(command("SADD", "s", 1))
+    sock.sendall(encode("SADD", "s", 1))
     assert read(sock, 4) == b":1\r\n"
     before = machine.counters()["socket_writes"]
     sock.sendall(transaction * 30)
     assert read(sock, 30 * len(replies)) == replies * 30
     assert machine.counters()["socket_writes"] - before < 15  # these count the answers about counters too
-    for rest in (command("BLPOP", "none", 0), b"*2\r\n$3\r\nGET"):
+    for rest in (encode("BLPOP", "none", 0), b"*2\r\n$3\r\nGET"):
         sock = machine.connect()
         sock.sendall(transaction * 2 + rest)
         assert read(sock, 2 * len(replies)) == replies * 2
@@ -107,7 +97,7 @@ def test_transactions_of_a_pipeline_share_a_write_but_no_reply_waits_for_a_later
 def test_a_client_may_write_its_whole_pipeline_before_it_reads(machine):
     machine.start("--workers", 2).ready()
     sock, value, count = machine.connect(), b"v" * 100, 400000
-    sock.sendall(command("SET", "k", value) + command("GET", "k") * count)
+    sock.sendall(encode("SET", "k", value) + encode("GET", "k") * count)
     expected = b"+OK\r\n" + b"$100\r\n%s\r\n" % value * count
     assert read(sock, len(expected)) == expected
 
@@ -155,9 +145,9 @@ def test_waiting_connections_cost_no_cpu(machine):
     node = machine.start().ready()
     redis.Redis(machine.address).set("big", b"x" * MIB)
     full, half, ended = machine.connect(), machine.connect(), machine.connect()
-    full.sendall(command("GET", "big") * 50)
+    full.sendall(encode("GET", "big") * 50)
     half.sendall(b"*2\r\n$3\r\nGET")
-    ended.sendall(command("GET", "big") * 50)
+    ended.sendall(encode("GET", "big") * 50)
     ended.shutdown(socket.SHUT_WR)
 
     def sleeps():
@@ -174,7 +164,7 @@ def test_timeouts_end_only_the_connections_that_they_are_for(machine):
     redis.Redis(machine.address).set("big", b"x" * MIB)
     quiet, half, full = machine.connect(), machine.connect(), machine.connect()
     half.sendall(b"*2\r\n$3\r\nGET")
-    full.sendall(command("GET", "big") * 100)
+    full.sendall(encode("GET", "big") * 100)
     wait_for(lambda: machine.counters()["tcp_limit"] == 2, 30, "both timeouts")
     assert is_ended(half) and is_ended(full) and pings(quiet)
     wait_for(lambda: (c := machine.counters())["tcp_memory_taken"] == c["tcp_memory_given"], 10, "free memory")

@@ -9,7 +9,6 @@ import pytest
 import redis
 
 import clients
-import local
 from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO, found_cluster, run
@@ -20,12 +19,6 @@ from test_persistence import data, memcached, start
 
 SAMPLES = f"{ROOT}/tests/released/streams-1"
 LARGE_COUNT = 3000  # of the sample `large`; the samples never change
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def raw(client):

@@ -7,7 +7,6 @@ import subprocess
 import pytest
 import redis
 
-import local
 import rack
 from authority import EC, Authority, Client
 from test_tls import RESP, VERSIONS
@@ -38,19 +37,6 @@ public class Leaver {
     }
 }
 """
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
-@pytest.fixture
-def authority(machine):
-    made = Authority(machine.dir)
-    made.issue("server", machine.address)
-    return made
 
 
 def control_flags(machine):

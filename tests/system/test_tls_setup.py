@@ -15,19 +15,6 @@ from test_cluster_persistence import ALL, Cluster
 from test_tls import MEMCACHED, RESP, VERSIONS
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
-@pytest.fixture
-def authority(machine):
-    made = Authority(machine.dir)
-    made.issue("server", machine.address)
-    return made
-
-
 def flags(settings):
     return [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
 

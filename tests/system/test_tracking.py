@@ -6,6 +6,7 @@ import pytest
 
 import clients
 import cluster as lab_cluster
+from resp_wire import encode
 
 KEYS = [f"cached-{i}" for i in range(40)]
 
@@ -33,8 +34,7 @@ class Client:
         return None if kind == "_" else rest
 
     def ask(self, *words):
-        self.socket.sendall(b"*%d\r\n" % len(words) +
-                            b"".join(b"$%d\r\n%b\r\n" % (len(word), word.encode()) for word in words))
+        self.socket.sendall(encode(*words))
         while self.file.peek(1)[:1] == b">":
             self.invalidations.append(self.element()[1])
         return self.element()

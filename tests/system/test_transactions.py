@@ -7,19 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_persistence import connect, fill, start
 
 TWO = ("--workers=2", "--float-lcores")
 COUNTED, STORED = [f"{{t}}counted:{i}" for i in range(5000)], [f"{{t}}stored:{i}" for i in range(1000)]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def execute(client, commands, watch=None):

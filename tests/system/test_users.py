@@ -25,12 +25,6 @@ OFF, TEAM = "user default off", "user team on >pw ~own:* &own:* +@all"
 DENIED, SHARED_KEY = 28, "ab" * 32
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def start(machine, *lines, options=()):
     """Returns the node, and a connection as admin."""
     node = machine.start(write_users(f"{machine.dir}/users", ADMIN, *lines), *TWO, *options).ready()

@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-import local
 from rack import ROOT, wait_for
 from users import ADMIN, Error, Link, pairs, samples, write_users
 
@@ -23,12 +22,6 @@ RULES = """on off nopass resetpass >pw >other #{hash} reset allkeys resetkeys ~*
     +config|get +geoadd -shutdown -cluster|reset +function|list sanitize-payload skip-sanitize-payload
     clearselectors""".format(hash="ab" * 32).split()
 DATABASE_RULES = ["alldbs", "resetdbs", "db=0", "db=1", "db=0,2", "db=1,15"]
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 @contextlib.contextmanager

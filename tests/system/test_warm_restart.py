@@ -19,12 +19,6 @@ HOT = [f"hot{i}" for i in range(2000)]
 VALUE = bytes(1000)
 
 
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
-
-
 def read_hot_and_write_cold(client, turn):
     client.mget(HOT)
     fill(client, 2000, VALUE, f"cold{turn}:")

@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import redis
 
-import local
 from cluster import UnixConnection
 from rack import wait_for
 from test_cluster_persistence import Cluster
@@ -15,12 +14,6 @@ from test_persistence import connect, fill, start
 TWO = ("--workers=2", "--float-lcores")
 APART, TAGGED = [f"account:{i}" for i in range(30)], [f"{{bank}}:{i}" for i in range(30)]
 CLIENTS, ROUNDS = 4, 100
-
-
-@pytest.fixture
-def machine():
-    with local.machine() as made:
-        yield made
 
 
 def count(client, keys, may_fail=False):

@@ -6,17 +6,9 @@
 #include <time.h>
 
 #include "tests/tcpsim/sim.h"
+#include "tests/support/measure.h"
 
 static struct sim sim;
-
-static double
-seconds(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 static int
 run_one(uint64_t seed, bool verbose)
@@ -49,10 +41,10 @@ run_both(uint64_t seed)
 static int
 run_many(uint64_t first, uint64_t count, double limit)
 {
-	double begin = seconds(), simulated = 0;
+	double begin = now_seconds(), simulated = 0;
 	uint64_t done = 0, failed = 0, packets = 0;
 
-	for (; done < count && (limit <= 0 || seconds() < begin + limit); done++) {
+	for (; done < count && (limit <= 0 || now_seconds() < begin + limit); done++) {
 		if (!run_both(first + done)) {
 			printf("  FAIL  seed %" PRIu64 ": %s\n        replay: make tcp-sim SEED=%" PRIu64 "\n", first + done, sim.failure,
 			    first + done);
@@ -62,7 +54,7 @@ run_many(uint64_t first, uint64_t count, double limit)
 		packets += sim.packets;
 	}
 	printf("%" PRIu64 " seeds from %" PRIu64 ", %" PRIu64 " failed; %" PRIu64 " packets, %.0f simulated s in %.1f s\n", done, first,
-	    failed, packets, simulated, seconds() - begin);
+	    failed, packets, simulated, now_seconds() - begin);
 	return failed > 0;
 }
 

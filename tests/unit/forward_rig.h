@@ -392,20 +392,6 @@ fleet_of_three(void **state)
 	return 0;
 }
 
-static inline void
-assert_status(struct native_result result, enum op_status status)
-{
-	assert_string_equal(op_status_name(result.status), op_status_name(status));
-}
-
-static inline void
-assert_value(struct native_result result, const char *text)
-{
-	assert_status(result, OP_STATUS_OK);
-	assert_int_equal(result.value.len, strlen(text));
-	assert_memory_equal(result.value.data, text, result.value.len);
-}
-
 /* A test of its own three nodes. */
 #define FLEET_TEST(test) cmocka_unit_test_setup_teardown(test, fleet_of_three, fleet_close)
 

@@ -32,13 +32,6 @@ configure_log(struct serve_config *config)
 	config->commit = node.commits;
 }
 
-static inline void
-pass_ms(uint64_t ms)
-{
-	rig.now.mono_ns += ms * NS_PER_MS;
-	rig.now.wall_ms += ms;
-}
-
 /* A fresh disk, for a node that has never run. */
 static inline void
 node_reset(uint64_t seed)
@@ -180,6 +173,24 @@ node_talk(const char *commands, const char *replies)
 	rig_write(&rig_streams[0], commands);
 	node_run(150);
 	assert_string_equal(rig_read(&rig_streams[0]), replies);
+}
+
+static inline int
+fresh_disk(void **state)
+{
+	(void)state;
+	node_reset(1);
+	return 0;
+}
+
+static inline int
+end_node(void **state)
+{
+	(void)state;
+	if (node.recorder)
+		node_kill();
+	disk_reset(&disk, 0);
+	return 0;
 }
 
 #endif

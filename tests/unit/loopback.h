@@ -22,20 +22,12 @@
 
 #include "base/check.h"
 #include "client/slipring.h"
+#include "tests/support/measure.h"
 
 struct loopback {
 	pid_t pid;
 	uint16_t port;
 };
-
-static inline uint64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 /* A program of this build: "tests/tools/loopback_node", "slipring". */
 static inline void
@@ -176,6 +168,16 @@ loopback_handle(uint16_t port, void (*change)(struct slipring_options *))
 	handle = slipring_open("127.0.0.1", &options);
 	CHECK(handle && slipring_ready(handle) == SLIPRING_OK);
 	return handle;
+}
+
+static inline void
+submit(struct slipring *cache, const struct slipring_request *request)
+{
+	enum slipring_status status;
+
+	while ((status = slipring_submit(cache, request)) == SLIPRING_WINDOW_FULL)
+		slipring_poll(cache, 1000);
+	assert_int_equal(status, SLIPRING_OK);
 }
 
 #endif

@@ -46,12 +46,6 @@ publish(uint64_t epoch, bool copied, uint32_t except_slot)
 	return ring;
 }
 
-static inline struct serve *
-serve_of(uint32_t worker)
-{
-	return rig.workers[worker]->s.serve;
-}
-
 static inline int
 start(void **state)
 {
@@ -157,13 +151,6 @@ set_all(const char *const *keys, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++)
 		assert_int_equal(run(0, rig_set(keys[i], "value")).status, OP_STATUS_OK);
-}
-
-static inline void
-pass_time(uint32_t ms)
-{
-	rig.now.mono_ns += ms * NS_PER_MS;
-	rig.now.wall_ms += ms;
 }
 
 /* --- jobs of the core --- */

@@ -7,17 +7,31 @@
 
 #include "tests/unit/stream_rig.h"
 
+/* Node 0 takes connections, with `memory` bytes for those of each worker. */
+static inline int
+resp_fleet_start_with(uint32_t memory)
+{
+	fleet_also = rig_stream_config;
+	fleet_start(3, 2);
+	for (uint32_t w = 0; w < 2; w++)
+		assert_true(blocks_init(&rig_blocks[w], memory));
+	rigs[0].before = rig_streams_before;
+	rigs[0].after = rig_streams_after;
+	return 0;
+}
+
 static inline int
 resp_fleet_start(void **state)
 {
 	(void)state;
-	fleet_also = rig_stream_config;
-	fleet_start(3, 2);
-	for (uint32_t w = 0; w < 2; w++)
-		assert_true(blocks_init(&rig_blocks[w], 64 << 20));
-	rigs[0].before = rig_streams_before;
-	rigs[0].after = rig_streams_after;
-	return 0;
+	return resp_fleet_start_with(64 << 20);
+}
+
+static inline int
+resp_fleet_start_small(void **state)
+{
+	(void)state;
+	return resp_fleet_start_with(16 << 20);
 }
 
 /* Also checks that no node has leaked jobs, mails or blocks. */

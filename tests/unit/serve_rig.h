@@ -432,4 +432,62 @@ rig_key_of(uint32_t worker, uint32_t number)
 	}
 }
 
+static inline int
+rig_teardown(void **state)
+{
+	(void)state;
+	rig_stop();
+	return 0;
+}
+
+static inline void
+pass_ms(uint64_t ms)
+{
+	rig.now.mono_ns += ms * NS_PER_MS;
+	rig.now.wall_ms += ms;
+}
+
+static inline struct serve *
+serve_of(uint32_t worker)
+{
+	return rig.workers[worker]->s.serve;
+}
+
+static inline void
+assert_status(struct native_result result, enum op_status status)
+{
+	assert_string_equal(op_status_name(result.status), op_status_name(status));
+}
+
+static inline void
+assert_value(struct native_result result, const char *text)
+{
+	assert_status(result, OP_STATUS_OK);
+	assert_int_equal(result.value.len, strlen(text));
+	assert_memory_equal(result.value.data, text, result.value.len);
+}
+
+static inline int
+start_grace(void **state)
+{
+	struct error error;
+
+	(void)state;
+	return reclaim_start(&error);
+}
+
+static inline int
+stop_grace(void **state)
+{
+	(void)state;
+	reclaim_stop();
+	return 0;
+}
+
+static inline void
+flush_all(void)
+{
+	store_flush(rig.store, &rig.now, 0);
+}
+
 #endif

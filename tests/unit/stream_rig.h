@@ -265,4 +265,28 @@ rig_streams_stop(void)
 	memset(rig_blocks, 0, sizeof rig_blocks);
 }
 
+static inline int
+start_one(void **state)
+{
+	(void)state;
+	rig_streams_start(1);
+	return 0;
+}
+
+static inline int
+start_four(void **state)
+{
+	(void)state;
+	rig_streams_start(4);
+	return 0;
+}
+
+static inline int
+stop_streams(void **state)
+{
+	(void)state;
+	rig_streams_stop();
+	return 0;
+}
+
 #endif

@@ -80,14 +80,6 @@ prefixes_compare_their_bits_only(void **state)
 }
 
 static int
-stop(void **state)
-{
-	(void)state;
-	rig_stop();
-	return 0;
-}
-
-static int
 one_worker(void **state)
 {
 	(void)state;
@@ -452,7 +444,7 @@ no_unproven_frame_gets_more_than_it_sent(void **state)
 int
 main(void)
 {
-#define RIG(test, setup) cmocka_unit_test_setup_teardown(test, setup, stop)
+#define RIG(test, setup) cmocka_unit_test_setup_teardown(test, setup, rig_teardown)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_cookie_proves_one_address_and_port),
 		cmocka_unit_test(a_cookie_lives_to_the_end_of_the_next_period),

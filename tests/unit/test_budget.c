@@ -306,7 +306,7 @@ waiting_writes_are_refused_when_nothing_is_committed(void **state)
 	rig_write(second, "APPEND {a}2 x\r\n");
 	send_native_appends(owner());
 	poll_all(5);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	poll_all(50);
 	assert_int_equal(written() - before, PER_SLICE);
 	assert_null(strstr(rig_read(first), "\r\n:"));

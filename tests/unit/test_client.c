@@ -217,16 +217,6 @@ tally_done(void *context, const struct slipring_result *result)
 }
 
 static void
-submit(struct slipring *cache, const struct slipring_request *request)
-{
-	enum slipring_status status;
-
-	while ((status = slipring_submit(cache, request)) == SLIPRING_WINDOW_FULL)
-		slipring_poll(cache, 1000);
-	assert_int_equal(status, SLIPRING_OK);
-}
-
-static void
 many_in_flight_complete_once_each(void **state)
 {
 	struct slipring *cache = ((struct fixture *)*state)->cache;

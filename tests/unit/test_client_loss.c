@@ -106,16 +106,6 @@ count_done(void *context, const struct slipring_result *result)
 	tally->failed += result->status != SLIPRING_OK;
 }
 
-static void
-submit(struct slipring *cache, const struct slipring_request *request)
-{
-	enum slipring_status status;
-
-	while ((status = slipring_submit(cache, request)) == SLIPRING_WINDOW_FULL)
-		slipring_poll(cache, 1000);
-	assert_int_equal(status, SLIPRING_OK);
-}
-
 /* APPEND is the write that shows both a lost and a doubled execution, as does INCR. */
 static void
 concurrent_writes_execute_once_each(void **state)

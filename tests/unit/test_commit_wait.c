@@ -31,12 +31,6 @@ start(uint32_t workers, void (*configure)(struct serve_config *))
 	rig_prove();
 }
 
-static struct serve *
-serve_of(uint32_t worker)
-{
-	return rig.workers[worker]->s.serve;
-}
-
 /* Also checks that waiting answers have leaked no blocks or mails. */
 static void
 stop(void)
@@ -66,13 +60,6 @@ status_of(uint64_t sequence, uint32_t index)
 	struct native_result result;
 
 	return rig_result(sequence, index, &result) ? native_result_status(&result) : OP_STATUS_NOT_JOINED;
-}
-
-static void
-pass_time(uint32_t ms)
-{
-	rig.now.mono_ns += ms * NS_PER_MS;
-	rig.now.wall_ms += ms;
 }
 
 static void
@@ -174,7 +161,7 @@ a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
 	incr.flags = REQUEST_CREATE;
 	sequence = rig_send_one(0, incr);
 	rig_poll(0);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	rig_poll(0);
 	assert_int_equal(status_of(sequence, 0), OP_STATUS_OWNER_TIMEOUT);
 	rig_clear();
@@ -184,7 +171,7 @@ a_repeated_write_is_replayed_while_no_more_can_be_staged(void **state)
 	rig.header.sequence = sequence;
 	rig_send_one(0, incr);
 	poll_all(3);
-	pass_time(ROOM_WAIT_MAX_MS);
+	pass_ms(ROOM_WAIT_MAX_MS);
 	poll_all(20);
 	assert_int_equal(rig.reply_count, 0);
 	rig_settle();
@@ -204,10 +191,10 @@ an_answer_that_waits_too_long_times_out(void **state)
 	set = rig_send_one(0, rig_set("key", "v"));
 	get = rig_send_one(0, rig_request(OP_GET, "key"));
 	rig_poll(0);
-	pass_time(COMMIT_WAIT_MS - 1);
+	pass_ms(COMMIT_WAIT_MS - 1);
 	rig_poll(0);
 	assert_int_equal(rig.reply_count, 0);
-	pass_time(1);
+	pass_ms(1);
 	rig_poll(0);
 	assert_int_equal(status_of(set, 0), OP_STATUS_OWNER_TIMEOUT);
 	assert_int_equal(status_of(get, 0), OP_STATUS_BUSY_NOT_CONFIRMED);

@@ -33,15 +33,6 @@ lose_power(enum persistence_mode mode, uint32_t workers)
 	start(mode, workers);
 }
 
-static int
-end_node(void **state)
-{
-	(void)state;
-	node_kill();
-	disk_reset(&disk, 0);
-	return 0;
-}
-
 static void
 a_flush_outlasts_power_losses_and_checkpoints(void **state)
 {

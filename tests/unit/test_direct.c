@@ -56,12 +56,6 @@ everyday_writes_are_direct_at_every_leader(void **state)
 }
 
 static void
-flush_all(void)
-{
-	store_flush(rig.store, &rig.now, 0);
-}
-
-static void
 flush_database_3(void)
 {
 	struct slot_set all;

@@ -14,24 +14,6 @@ start(enum persistence_mode mode)
 	rig_prove();
 }
 
-static int
-fresh_disk(void **state)
-{
-	(void)state;
-	node_reset(1);
-	return 0;
-}
-
-static int
-end_node(void **state)
-{
-	(void)state;
-	if (node.recorder)
-		node_kill();
-	disk_reset(&disk, 0);
-	return 0;
-}
-
 static void
 lose_power(void)
 {
@@ -85,7 +67,7 @@ retry(struct request request)
 }
 
 static void
-assert_value(const char *key, const char *value)
+assert_holds(const char *key, const char *value)
 {
 	const struct item *item = node_item(key);
 
@@ -138,7 +120,7 @@ a_durable_write_survives_a_power_loss_right_after_its_answer(void **state)
 		assert_int_equal(run(durable(write_of(i, key, &value))).status, OP_STATUS_OK);
 		assert_true(is_all_synced());
 		lose_power();
-		assert_value(key, value);
+		assert_holds(key, value);
 	}
 }
 
@@ -156,7 +138,7 @@ a_durable_write_that_changes_nothing_waits_for_the_value_that_it_saw(void **stat
 	assert_true(is_all_synced());
 	assert_int_equal(run(add).status, OP_STATUS_NOT_STORED); /* with nothing left to sync */
 	lose_power();
-	assert_value("a", "first");
+	assert_holds("a", "first");
 }
 
 static void
@@ -175,7 +157,7 @@ a_durable_retry_waits_for_the_sync_of_the_first_attempt(void **state)
 	assert_true(result.status == OP_STATUS_OK && result.number == 5 && is_all_synced());
 	assert_int_equal(rig_counter(COUNTER_ONCE_REPLAYED), 1);
 	lose_power();
-	assert_value("n", "5");
+	assert_holds("n", "5");
 }
 
 /* A new durable write arrives in every round, so the newest one is never synced. */
@@ -201,7 +183,7 @@ a_stream_of_durable_writes_is_answered_and_never_early(void **state)
 		lose_power();
 		while (answered-- > 0) {
 			snprintf(key, sizeof key, "{one}%u.%u", seed, answered);
-			assert_value(key, "v");
+			assert_holds(key, "v");
 		}
 	}
 }
@@ -228,7 +210,7 @@ mode_always_accepts_the_flag(void **state)
 	assert_int_equal(retry(durable(rig_set("a", "1"))).status, OP_STATUS_OK);
 	assert_int_equal(node.state.syncs, 1);
 	lose_power();
-	assert_value("a", "1");
+	assert_holds("a", "1");
 }
 
 static void
@@ -246,7 +228,7 @@ mode_snapshot_refuses_the_flag_and_executes_nothing(void **state)
 
 		assert_int_equal(run(request).status, OP_STATUS_NO_DURABILITY);
 		assert_int_equal(retry(request).status, OP_STATUS_NO_DURABILITY);
-		assert_value("a", "1");
+		assert_holds("a", "1");
 	}
 }
 

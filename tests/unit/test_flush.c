@@ -155,7 +155,7 @@ a_native_flush_waits_for_the_replicas_of_the_node_that_was_asked(void **state)
 	settle();
 	rig_send_one(0, flush_after(DELAY_MS));
 	poll_all(3);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	poll_all(1);
 	assert_true(rig.core_count == 1 && rig.core_mail[0]->flush_failed);
 	settle();
@@ -224,16 +224,16 @@ a_deadline_is_replicated_and_applies_before_any_later_request(void **state)
 	assert_int_equal(change.kind, CHANGE_FLUSH_LATER);
 	assert_int_equal(item_expiry_ms(change.item), rig.now.wall_ms + DELAY_MS);
 	settle();
-	pass_time(DELAY_MS - 1);
+	pass_ms(DELAY_MS - 1);
 	assert_int_equal(get(key), OP_STATUS_OK);
-	pass_time(1);
+	pass_ms(1);
 	read = rig_send_one(OWNER, rig_request(OP_GET, key));
 	rig_poll(OWNER); /* the first round of any worker since then */
 	settle();
 	assert_int_equal(status_of(read), OP_STATUS_NOT_FOUND);
 	key = stored_key();
 	publish(EPOCH + 1, true, SLOT_COUNT);
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_OK); /* it happens once */
 }
 
@@ -248,15 +248,15 @@ the_last_flush_command_counts(void **state)
 	rig_send_one(1, flush_after(0));
 	settle();
 	key = stored_key();
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_OK);
 	rig_send_one(1, flush_after(DELAY_MS));
 	settle();
 	rig_send_one(0, flush_after(DELAY_MS + 1));
 	settle();
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_OK);
-	pass_time(1);
+	pass_ms(1);
 	assert_int_equal(get(key), OP_STATUS_NOT_FOUND);
 }
 
@@ -270,9 +270,9 @@ a_new_leader_keeps_the_deadline(void **state)
 	set_all(&other, 1);
 	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
 	take_over();
-	pass_time(DELAY_MS - 1);
+	pass_ms(DELAY_MS - 1);
 	assert_int_equal(get(key), OP_STATUS_OK);
-	pass_time(1);
+	pass_ms(1);
 	assert_int_equal(get(key), OP_STATUS_NOT_FOUND);
 	assert_int_equal(get(other), OP_STATUS_OK);
 }
@@ -289,7 +289,7 @@ a_new_leader_flushes_an_overdue_slot_as_of_its_deadline(void **state)
 	(void)state;
 	snprintf(later, sizeof later, "{%s}later", key);
 	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	poll_all(1);
 	copy.key = view_text(later);
 	copy.digest = store_digest(rig.store, copy.key);
@@ -333,7 +333,7 @@ a_slot_without_a_deadline_follows_the_node(void **state)
 	settle();
 	take_over();
 	assert_int_equal(get(key), OP_STATUS_OK);
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_NOT_FOUND);
 }
 
@@ -347,11 +347,11 @@ a_slot_that_its_former_leader_has_flushed_is_not_flushed_again(void **state)
 	rig_send_one(0, flush_after(DELAY_MS));
 	settle();
 	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS - 100);
-	pass_time(DELAY_MS - 100);
+	pass_ms(DELAY_MS - 100);
 	receive(REPL_JOB_APPLY, CHANGE_FLUSH_SLOTS, key, version + 1, 0);
 	take_over();
 	key = stored_key();
-	pass_time(100);
+	pass_ms(100);
 	assert_int_equal(get(key), OP_STATUS_OK);
 }
 
@@ -411,7 +411,7 @@ a_resync_includes_the_deadline(void **state)
 	publish(EPOCH + 2, true, SLOT_COUNT);
 	poll_all(1);
 	assert_int_equal(resynced_deadline(key), rig.now.wall_ms + DELAY_MS);
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	poll_all(1);
 	assert_int_equal(resynced_deadline(key), 0);
 }
@@ -428,7 +428,7 @@ a_replica_forgets_its_deadline_before_a_resync(void **state)
 	do_job(OWNER, &(struct repl_job){ .kind = REPL_JOB_CLEAR, .slots = &slots, .epoch = EPOCH + 1 });
 	take_over();
 	key = stored_key();
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_OK);
 }
 
@@ -442,7 +442,7 @@ the_only_owner_keeps_the_deadline_of_a_slot_that_has_moved_to_it(void **state)
 	receive(REPL_JOB_APPLY, CHANGE_FLUSH_LATER, key, version, DELAY_MS);
 	publish(EPOCH + 2, false, SLOT_COUNT);
 	assert_int_equal(get(key), OP_STATUS_OK);
-	pass_time(DELAY_MS);
+	pass_ms(DELAY_MS);
 	assert_int_equal(get(key), OP_STATUS_NOT_FOUND);
 }
 

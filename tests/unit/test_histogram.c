@@ -10,19 +10,12 @@
 #include "base/durations.h"
 #include "base/histogram.h"
 #include "base/prng.h"
+#include "tests/support/measure.h"
 
 enum { SAMPLES = 200000 };
 
 static struct histogram histogram;
 static uint64_t samples[SAMPLES];
-
-static int
-by_value(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
 
 static void
 buckets_tile_the_values_without_gap_or_overlap(void **state)

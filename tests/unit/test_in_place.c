@@ -409,12 +409,6 @@ a_watcher_notices_a_change_in_place(void **state)
 /* --- the shard -------------------------------------------------------------------------------- */
 
 static void
-flush_all(void)
-{
-	store_flush(rig.store, &rig.now, 0);
-}
-
-static void
 flush_database(void)
 {
 	struct slot_set all;
@@ -476,23 +470,6 @@ spare_room_costs_less_than_a_tenth(void **state)
 		ask(client, "ZREM zset %014u\nMULTI\nZREM twin %014u\nEXEC\n", i, i);
 	assert_bytes_within(110);
 	stop();
-}
-
-static int
-start_grace(void **state)
-{
-	struct error error;
-
-	(void)state;
-	return reclaim_start(&error);
-}
-
-static int
-stop_grace(void **state)
-{
-	(void)state;
-	reclaim_stop();
-	return 0;
 }
 
 int

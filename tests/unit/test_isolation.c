@@ -52,14 +52,6 @@ finish_step(void)
 	rig_settle();
 }
 
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_streams_stop();
-	return 0;
-}
-
 static struct rig_stream *
 send_text(uint32_t k, enum service service, const char *text)
 {
@@ -146,8 +138,8 @@ a_close_and_a_large_value_wait_for_the_read(void **state)
 }
 
 /* With immediate commits, and with late ones. */
-#define TESTS(test) cmocka_unit_test_setup_teardown(test, stop_within_step, stop), \
-	cmocka_unit_test_prestate_setup_teardown(test, stop_within_step, stop, &commit_delay)
+#define TESTS(test) cmocka_unit_test_setup_teardown(test, stop_within_step, stop_streams), \
+	cmocka_unit_test_prestate_setup_teardown(test, stop_within_step, stop_streams, &commit_delay)
 
 int
 main(void)

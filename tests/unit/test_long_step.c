@@ -67,13 +67,6 @@ run_rounds(uint32_t count)
 		rig_poll(i % 2);
 }
 
-static void
-pass_ms(uint32_t ms)
-{
-	rig.now.mono_ns += ms * NS_PER_MS;
-	rig.now.wall_ms += ms;
-}
-
 static bool
 is_running(uint32_t worker)
 {
@@ -234,23 +227,6 @@ the_worker_runs_beside_a_script_until_it_is_killed(void **state)
 	assert_non_null(strstr(rig_read(first), "killed"));
 	rig_talk(third, "SCRIPT KILL\r\nEXISTS {b}set\r\n", "-NOTBUSY No scripts in execution right now.\r\n:0\r\n");
 	assert_int_equal(rig_counter(COUNTER_LONG_STEPS_CANCELLED), 0);
-}
-
-static int
-start_grace(void **state)
-{
-	struct error error;
-
-	(void)state;
-	return reclaim_start(&error);
-}
-
-static int
-stop_grace(void **state)
-{
-	(void)state;
-	reclaim_stop();
-	return 0;
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, start, stop)

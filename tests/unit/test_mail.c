@@ -21,14 +21,6 @@ three_workers(void **state)
 	return 0;
 }
 
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_stop();
-	return 0;
-}
-
 /* Sends memcached text to a worker. */
 static void
 ask(uint32_t worker, const char *text)
@@ -365,7 +357,7 @@ a_local_slot_brings_its_answers_home_and_none_to_the_network(void **state)
 int
 main(void)
 {
-#define THREE(test) cmocka_unit_test_setup_teardown(test, three_workers, stop)
+#define THREE(test) cmocka_unit_test_setup_teardown(test, three_workers, rig_teardown)
 	const struct CMUnitTest tests[] = {
 		THREE(a_datagram_visits_each_owner_in_turn),
 		THREE(the_last_owner_answers_in_order),

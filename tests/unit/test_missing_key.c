@@ -38,7 +38,7 @@ lose_key(enum absence absence)
 	assert_int_equal(run(owner()->config.worker, set).status, OP_STATUS_OK);
 	slot_set_add(&slots, set.slot);
 	if (absence == EXPIRED)
-		pass_time(1);
+		pass_ms(1);
 	else if (absence == FLUSHED)
 		store_fence(rig.store, &slots);
 	else

@@ -14,24 +14,6 @@ start(enum persistence_mode mode)
 		fail_msg("%s", node.error.text);
 }
 
-static int
-fresh_disk(void **state)
-{
-	(void)state;
-	node_reset(1);
-	return 0;
-}
-
-static int
-end_node(void **state)
-{
-	(void)state;
-	if (node.recorder)
-		node_kill();
-	disk_reset(&disk, 0);
-	return 0;
-}
-
 static void
 restart_after(int64_t downtime_ms)
 {

@@ -9,22 +9,6 @@
 
 #define MESSAGE(payload) "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n" payload "\r\n"
 
-static int
-start(void **state)
-{
-	(void)state;
-	rig_streams_start(4);
-	return 0;
-}
-
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_streams_stop();
-	return 0;
-}
-
 static struct rig_stream *
 connect_resp(uint32_t worker, uint32_t k, const char *commands)
 {
@@ -153,12 +137,12 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_subscription_that_was_counted_gets_the_message_before_it_ends, start,
+		cmocka_unit_test_setup_teardown(a_subscription_that_was_counted_gets_the_message_before_it_ends, start_four,
 		    stop),
-		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start, stop),
-		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start, stop),
-		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start, stop),
-		cmocka_unit_test_setup_teardown(a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long, start,
+		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long, start_four,
 		    stop),
 	};
 

@@ -89,7 +89,7 @@ writes_and_deletes_are_busy_when_too_many_are_staged(void **state)
 	sequence = rig_send_one(0, rig_request(OP_DELETE, key)); /* it waits for room at first */
 	poll_all(3);
 	assert_int_equal(status_of(sequence), NO_ANSWER);
-	pass_time(ROOM_WAIT_MAX_MS);
+	pass_ms(ROOM_WAIT_MAX_MS);
 	poll_all(20);
 	assert_int_equal(status_of(sequence), OP_STATUS_BUSY_WRITE_BACKLOG);
 	settle();
@@ -118,10 +118,10 @@ without_a_lease_no_key_is_served(void **state)
 	poll_all(1);
 	assert_int_equal(status_of(mine), OP_STATUS_OK);
 	assert_int_equal(status_of(theirs), OP_STATUS_OK);
-	pass_time(1);
+	pass_ms(1);
 	late = rig_send_one(0, rig_request(OP_GET, key));
 	rig_poll(0);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	rig_poll(0);
 	assert_int_equal(status_of(late), OP_STATUS_BUSY_NOT_CONFIRMED);
 }
@@ -136,7 +136,7 @@ a_leader_without_a_lease_does_not_blame_overload(void **state)
 	atomic_store(&lease_ns, rig.now.mono_ns);
 	rig_write(s, "GET k\r\n");
 	poll_all(3);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	poll_all(3);
 	assert_string_equal(rig_read(s), "-CLUSTERDOWN this node cannot reach a majority of its cluster\r\n");
 }
@@ -175,7 +175,7 @@ a_lease_that_ends_while_a_value_is_read_does_not_count(void **state)
 	rig_poll(0);
 	assert_int_equal(status_of(get), NO_ANSWER);
 	rig.workers[0]->s.run_ns = 0;
-	pass_time(20);
+	pass_ms(20);
 	rig_poll(0);
 	assert_int_equal(status_of(get), NO_ANSWER);
 	atomic_store(&lease_ns, rig.now.mono_ns + 1);
@@ -297,7 +297,7 @@ a_flush_of_a_connection_waits_for_the_replicas(void **state)
 	poll_all(2);
 	answer_core();
 	poll_all(2);
-	pass_time(COMMIT_WAIT_MS);
+	pass_ms(COMMIT_WAIT_MS);
 	poll_all(3);
 	assert_string_equal(rig_read(s), "owner_timeout\n");
 }
@@ -344,7 +344,7 @@ a_delayed_flush_clears_the_slots_led_when_it_is_due(void **state)
 	poll_all(2);
 	staged = store_submitted(rig.store, 0) + store_submitted(rig.store, 1);
 	assert_int_equal(run(0, rig_request(OP_GET, mine)).status, OP_STATUS_OK);
-	pass_time(600);
+	pass_ms(600);
 	poll_all(2);
 	/* One of the workers submits the flush. */
 	assert_int_equal(store_submitted(rig.store, 0) + store_submitted(rig.store, 1), staged + 1);
@@ -367,7 +367,7 @@ a_delayed_flush_survives_a_change_of_the_table(void **state)
 		publish(epoch, epoch % 2 == 0, SLOT_COUNT);
 		poll_all(2);
 		assert_int_equal(run(0, rig_request(OP_GET, key)).status, OP_STATUS_OK);
-		pass_time(600);
+		pass_ms(600);
 		poll_all(2);
 		assert_int_equal(run(0, rig_request(OP_GET, key)).status, OP_STATUS_NOT_FOUND);
 	}

@@ -16,14 +16,6 @@ result_text(struct native_result result, char *text, size_t size)
 }
 
 static int
-stop(void **state)
-{
-	(void)state;
-	rig_stop();
-	return 0;
-}
-
-static int
 one_worker(void **state)
 {
 	(void)state;
@@ -39,20 +31,6 @@ two_workers(void **state)
 	rig_start(2, NULL);
 	rig_prove();
 	return 0;
-}
-
-static void
-assert_status(struct native_result result, enum op_status status)
-{
-	assert_string_equal(op_status_name(result.status), op_status_name(status));
-}
-
-static void
-assert_value(struct native_result result, const char *text)
-{
-	assert_status(result, OP_STATUS_OK);
-	assert_int_equal(result.value.len, strlen(text));
-	assert_memory_equal(result.value.data, text, result.value.len);
 }
 
 static struct request
@@ -510,8 +488,8 @@ every_operation_has_code_that_runs_it(void **state)
 int
 main(void)
 {
-#define ONE(test) cmocka_unit_test_setup_teardown(test, one_worker, stop)
-#define TWO(test) cmocka_unit_test_setup_teardown(test, two_workers, stop)
+#define ONE(test) cmocka_unit_test_setup_teardown(test, one_worker, rig_teardown)
+#define TWO(test) cmocka_unit_test_setup_teardown(test, two_workers, rig_teardown)
 	const struct CMUnitTest tests[] = {
 		ONE(what_is_set_is_read_and_deleted),
 		ONE(a_ping_is_answered),

@@ -5,30 +5,6 @@
 #include "base/prng.h"
 #include "serve/stream.h"
 
-static int
-start_one(void **state)
-{
-	(void)state;
-	rig_streams_start(1);
-	return 0;
-}
-
-static int
-start_four(void **state)
-{
-	(void)state;
-	rig_streams_start(4);
-	return 0;
-}
-
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_streams_stop();
-	return 0;
-}
-
 static void
 commands_are_answered_in_order(void **state)
 {
@@ -836,7 +812,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, start_one, stop)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start_one, stop_streams)
 		TEST(commands_are_answered_in_order),
 		TEST(portions_make_no_difference),
 		TEST(a_command_of_many_operations_takes_several_passes),
@@ -850,7 +826,7 @@ main(void)
 		TEST(values_that_are_announced_and_do_not_come_evict_little),
 		TEST(a_large_value_that_is_stored_as_stale_takes_memory_once),
 		TEST(conversations_of_the_protocols),
-#define TEST4(f) cmocka_unit_test_setup_teardown(f, start_four, stop)
+#define TEST4(f) cmocka_unit_test_setup_teardown(f, start_four, stop_streams)
 		TEST4(writes_of_other_workers_keys_are_asked_for_and_answered_in_order),
 		TEST4(a_flush_is_between_what_is_before_and_behind_it),
 		TEST4(what_a_guard_guards_is_run_with_it_or_not_at_all),

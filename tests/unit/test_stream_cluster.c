@@ -1,22 +1,9 @@
 /* Connections to a node of a cluster: keys of other nodes, asked for in batches. */
 #include "tests/support/seed.h"
-#include "tests/unit/forward_rig.h"
+#include "tests/unit/resp_fleet_rig.h"
 
 #include "base/prng.h"
 #include "tests/unit/stream_rig.h"
-
-static int
-start(void **state)
-{
-	(void)state;
-	fleet_also = rig_stream_config;
-	fleet_start(3, 2);
-	for (uint32_t w = 0; w < 2; w++)
-		assert_true(blocks_init(&rig_blocks[w], 16 << 20));
-	rigs[0].before = rig_streams_before;
-	rigs[0].after = rig_streams_after;
-	return 0;
-}
 
 static int
 stop(void **state)
@@ -604,7 +591,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, start, stop)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, resp_fleet_start_small, stop)
 		TEST(keys_of_other_nodes_are_asked_for_and_answered_in_order),
 		TEST(large_values_go_to_other_nodes_and_come_from_them),
 		TEST(many_large_values_of_one_pass_come_in_several_messages),

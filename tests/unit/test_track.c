@@ -10,30 +10,6 @@
 #define INVALIDATE(len, key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$" #len "\r\n" key "\r\n"
 #define FORGET_ALL ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
-static int
-start_one(void **state)
-{
-	(void)state;
-	rig_streams_start(1);
-	return 0;
-}
-
-static int
-start_four(void **state)
-{
-	(void)state;
-	rig_streams_start(4);
-	return 0;
-}
-
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_streams_stop();
-	return 0;
-}
-
 static struct rig_stream *
 connect_resp(uint32_t worker, uint32_t k, const char *hello)
 {
@@ -399,14 +375,14 @@ client_caches_match_the_store(void **state)
 	assert_true(cached > STEPS / 100 * KEYS); /* they do cache */
 }
 
-#define WITH(test, start) cmocka_unit_test_setup_teardown(test, start, stop)
+#define WITH(test, start) cmocka_unit_test_setup_teardown(test, start, stop_streams)
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_one, stop),
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_four, stop),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_one, stop_streams),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_four, stop_streams),
 		WITH(tracking_begins_without_an_invalidation, start_one),
 		WITH(tracking_begins_without_an_invalidation, start_four),
 		WITH(the_first_read_waits_until_all_workers_report_changes, start_four),
@@ -419,12 +395,12 @@ main(void)
 		WITH(clients_that_do_not_read_share_about_half_of_the_memory, start_one),
 		WITH(after_lost_changes_keys_are_named_and_bcast_clients_are_closed, start_four),
 		WITH(lost_redirected_invalidations_close_only_their_receiver, start_four),
-		cmocka_unit_test_setup_teardown(invalidations_are_sent_only_between_replies, start_one, stop),
-		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_one, stop),
-		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_four, stop),
-		cmocka_unit_test_setup_teardown(invalidations_can_be_redirected_to_another_worker, start_four, stop),
-		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_one, stop),
-		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_four, stop),
+		cmocka_unit_test_setup_teardown(invalidations_are_sent_only_between_replies, start_one, stop_streams),
+		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_one, stop_streams),
+		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(invalidations_can_be_redirected_to_another_worker, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_one, stop_streams),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_four, stop_streams),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,23 +1,10 @@
 /* Clients that cache keys of other nodes. */
 #include "tests/support/seed.h"
-#include "tests/unit/forward_rig.h"
+#include "tests/unit/resp_fleet_rig.h"
 
 #include "tests/unit/cacher.h"
 
 #define FORGET_ALL ">2\r\n$10\r\ninvalidate\r\n_\r\n"
-
-static int
-start(void **state)
-{
-	(void)state;
-	fleet_also = rig_stream_config;
-	fleet_start(3, 2);
-	for (uint32_t w = 0; w < 2; w++)
-		assert_true(blocks_init(&rig_blocks[w], 16 << 20));
-	rigs[0].before = rig_streams_before;
-	rigs[0].after = rig_streams_after;
-	return 0;
-}
 
 static int
 stop(void **state)
@@ -263,14 +250,14 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(every_key_that_a_transaction_reads_there_is_tracked, start, stop),
-		cmocka_unit_test_setup_teardown(another_node_reports_changes_of_its_keys, start, stop),
-		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_node_is_unreachable, start, stop),
-		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_leader_may_have_changed, start, stop),
-		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, start, stop),
-		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation, start,
+		cmocka_unit_test_setup_teardown(every_key_that_a_transaction_reads_there_is_tracked, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(another_node_reports_changes_of_its_keys, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_node_is_unreachable, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_leader_may_have_changed, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation, resp_fleet_start_small,
 		    stop),
-		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start, stop),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, resp_fleet_start_small, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,14 +21,6 @@ two_workers(void **state)
 	return 0;
 }
 
-static int
-stop(void **state)
-{
-	(void)state;
-	rig_stop();
-	return 0;
-}
-
 static struct request
 begin(const char *key, uint32_t len)
 {
@@ -335,7 +327,7 @@ more_gaps_than_spans_answer_busy_until_some_close(void **state)
 int
 main(void)
 {
-#define TWO(test) cmocka_unit_test_setup_teardown(test, two_workers, stop)
+#define TWO(test) cmocka_unit_test_setup_teardown(test, two_workers, rig_teardown)
 	const struct CMUnitTest tests[] = {
 		TWO(the_largest_value_goes_in_and_comes_out),
 		TWO(chunks_come_in_any_order_and_twice),
