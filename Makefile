@@ -1,4 +1,4 @@
-# Slipring. `make help` lists what can be made.
+# Slipring. `make help` lists the everyday targets, and `make help-all` the others too.
 
 # What is installed or measured is tuned, which takes three passes of the compiler. Everything else takes one.
 TUNED_GOALS := install bench bench-cluster bench-programs test-long drills
@@ -113,10 +113,17 @@ ifeq ($(MAKELEVEL),0)
   $(if $(LACKS),$(error $(LACKS). This installs all that is missing (as root): scripts/deps $(GROUP)))
 endif
 
-help: ## list the targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' Makefile scripts/*.mk
+EVERYDAY := run cluster stop all client install deb image t check test test-long sim chaos bench fmt clean help-all
+describe = awk -F':.*$(HASHES) ' '/^($(1)):.*$(HASHES) /{printf "  %-14s %s\n", $$1, $$2}' Makefile scripts/*.mk
+HASHES := \#\#
+
+help:
+	@$(foreach target,$(EVERYDAY),$(call describe,$(target));)
 	@echo
-	@echo "  V=1 shows commands; FLAVOUR=tuned|dev|asan|tsan|fuzz|cover builds into build/FLAVOUR"
+	@echo "  V=1 shows commands; FLAVOUR=tuned|dev|asan|tsan builds into build/FLAVOUR"
+
+help-all: ## list all targets, also those of single suites and drills
+	@$(call describe,[a-z0-9-]+)
 
 # Only programs that have sources.
 PROGRAMS := $(foreach p,slipringd slipring,$(if $(wildcard app/$(p)/*.c),$(BUILD)/$(p)))
@@ -128,7 +135,7 @@ all: $(PROGRAMS) ## build the daemon and the CLI
 # Only root can make the lab. Other users get nodes on the kernel's sockets.
 NAME_BUILD := $(if $(filter-out build/release,$(BUILD)),echo "First: export SLIPRING_BUILD=$(SLIPRING_BUILD)")
 
-run: ## install what is missing, build, and start one node: on a virtual NIC as root, otherwise on loopback
+run: ## install what is missing, build, and start one node
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
@@ -147,7 +154,7 @@ else
 endif
 
 NODES ?= 5
-cluster: ## start a cluster of NODES (5) nodes with replication factor RF (3), with the data it had; LOG_LEVEL=debug logs more
+cluster: ## the same with NODES (5) nodes and RF (3) copies of each key
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
@@ -166,7 +173,7 @@ else
 	@echo "       make stop keeps the data, and scripts/lab down --wipe deletes it"
 endif
 
-stop: ## stop the nodes that `make run` or `make cluster` started; a cluster keeps its data
+stop: ## stop these nodes; a cluster keeps its data
 	@$(if $(ROOT),scripts/lab,scripts/local-nodes) down
 
 # --- tests --------------------------------------------------------------------------
@@ -184,7 +191,7 @@ PYTEST_JOBS ?= 3
 PYTEST_PARALLEL := $(PYTEST) -n $(PYTEST_JOBS) --dist loadfile
 
 # Its parts run side by side and print when they end. The purity check reads the objects of the chosen build.
-check: ## the fast checks, about a minute: source rules, unit tests, thread roles
+check: ## the fast checks: source rules, unit tests and thread roles
 	@$(MAKE) --no-print-directory -s -k -Orecurse FLAVOUR=dev check-unit check-roles check-rules check-checks
 
 reference: all ## write the generated pages of doc/reference again
@@ -337,9 +344,9 @@ profile: ## flame graph of a node under load: build/profile.svg
 	@$(MAKE) --no-print-directory -s FLAVOUR=profile all
 	@SLIPRING_BUILD=$(abspath $(OUT)/profile) scripts/profile
 
-drills: all ## real PCI drivers in an emulated machine, and every drill of a cluster; the result is kept in tests/results
+drills: all ## real PCI drivers in an emulated machine, and every drill of a cluster
 	@scripts/deps drills
-	@scripts/keep drills - scripts/run-all drills-pci drills-service drill
+	@scripts/run-all drills-pci drills-service drill
 
 drills-pci: all
 	@scripts/drills/pci
@@ -351,20 +358,20 @@ drills-service: all
 	@scripts/drills/service
 
 SOAK_SECONDS ?= 600
-soak: all ## a node under load and random faults for SOAK_SECONDS (600); prints its seed; kept in tests/results
-	@scripts/keep soak $(SOAK_SECONDS) scripts/soak $(SOAK_SECONDS)
+soak: all ## a node under load and random faults for SOAK_SECONDS (600); prints its seed
+	@scripts/soak $(SOAK_SECONDS)
 
 soak-slice: all
 	@scripts/soak 10
 
 CHAOS_SECONDS ?= 600
 CHAOS_JOBS ?= 1
-chaos: all client ## a cluster under random faults for CHAOS_SECONDS (600), CHAOS_JOBS (1) pieces at a time; result kept
-	@scripts/keep chaos $(CHAOS_SECONDS) scripts/chaos --seconds $(CHAOS_SECONDS) --jobs $(CHAOS_JOBS)
+chaos: all client ## a real cluster under random faults for CHAOS_SECONDS (600)
+	@scripts/chaos --seconds $(CHAOS_SECONDS) --jobs $(CHAOS_JOBS)
 
 CHAOS_OUTAGES_SECONDS ?= 160
 chaos-outages: all client ## the same in each persistence.mode, with outages of all nodes; CHAOS_OUTAGES_SECONDS (160)
-	@scripts/keep chaos-outages $(CHAOS_OUTAGES_SECONDS) scripts/chaos --seconds $(CHAOS_OUTAGES_SECONDS) --pieces 4 \
+	@scripts/chaos --seconds $(CHAOS_OUTAGES_SECONDS) --pieces 4 \
 	  --jobs $(CHAOS_JOBS) --persistence off snapshot batch always
 
 chaos-slice: all client
@@ -372,11 +379,11 @@ chaos-slice: all client
 
 # --- the rest -----------------------------------------------------------------------
 
-fmt: ## format the lines changed since the last commit (hand-aligned tables stay)
+fmt: ## format the lines that have changed since the last commit
 	$(Q)git clang-format --force --quiet --extensions c,h
 	$(Q)git diff --stat
 
-bench: ## all benchmarks; BENCH_SECONDS=0.5 shortens; keeps the results in bench/history (root)
+bench: ## all benchmarks, with their results in bench/history (root)
 	@scripts/deps test
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run

@@ -200,7 +200,7 @@ def machine():
 def software():
     return {
         "commit": output("git", "rev-parse", "HEAD"),
-        "changed": bool(output("git", "status", "--porcelain", "--untracked-files=no", "--", ".", ":!bench/history", ":!tests/results")),
+        "changed": bool(output("git", "status", "--porcelain", "--untracked-files=no", "--", ".", ":!bench/history")),
         "dpdk": output("pkg-config", "--modversion", "libdpdk"),
         "compiler": output("gcc", "--version").split("\n")[0],
         "memcached": output("memcached", "-V"),

@@ -5,14 +5,14 @@ ENGINE ?= $(firstword $(foreach engine,docker podman buildah,$(if $(shell comman
 # Podman and Buildah write OCI images by default, and that format has no health check.
 IMAGE_FORMAT = $(if $(filter docker,$(notdir $(ENGINE))),,--format docker)
 
-image: ## the container image, by docker, podman or buildah (ENGINE); BASE=a Debian 12 image, IMAGE=its name
+image: ## the container image; ENGINE, BASE and IMAGE are optional
 	$(if $(ENGINE),,$(error make image needs docker, podman or buildah, and none of them is installed))
 	$(ENGINE) build $(IMAGE_FORMAT) -f scripts/container/Dockerfile -t $(IMAGE):$(VERSION) -t $(IMAGE):latest \
 	  --build-arg COMMIT=$(COMMIT) $(if $(BASE),--build-arg BASE=$(BASE)) $(IMAGE_FLAGS) .
 
-containers: ## build the image, run Compose file and chart from it, validate both; result kept (root)
+containers: ## build the image, run Compose file and chart from it, validate both (root)
 	@scripts/deps containers
-	@scripts/keep containers - scripts/container/check $(PROGRAMS_FROM)
+	@scripts/container/check $(PROGRAMS_FROM)
 
 containers-slice: all
 	@$(PYTEST) tests/container/test_files.py

@@ -41,7 +41,7 @@ $(BUILD)/completion.%: $(BUILD)/slipring
 
 man: $(MAN)
 
-install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## install programs, library, man pages, profiles and the systemd unit
+install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## install programs, library, man pages and the systemd unit
 	$(Q)install -D -m 755 $(BUILD)/slipringd $(DESTDIR)$(PREFIX)/sbin/slipringd
 	$(Q)install -D -m 755 $(BUILD)/slipring $(DESTDIR)$(PREFIX)/bin/slipring
 	$(Q)install -D -m 644 $(LIBCLIENT) $(DESTDIR)$(LIBDIR)/libslipring.a
@@ -87,7 +87,7 @@ $(BUILD)/launcher: app/launcher/main.c $(BUILD)/prefix
 	$(call say,LD,$@)
 	$(Q)$(CC) $(CFLAGS) -march=x86-64 -DSLIPRING_PREFIX='"$(PREFIX)"' $(LDFLAGS) -o $@ $<
 
-deb: ## Debian packages of node, library and Python package, in build/deb
+deb: ## the Debian packages, in build/deb
 	@scripts/deps deb
 	@COMMIT=$(COMMIT) scripts/build-deb $(VERSION)
 

@@ -17,7 +17,7 @@ NEEDS_tests/system/test_packages.py := client $(NEEDS_tests/differential/)
 # $(call needs,FILE...). A test in C needs its own program.
 needs = $(patsubst %.c,$(BUILD)/%,$(filter %.c,$(1))) $(foreach f,$(1),$(NEEDS_$(dir $(f))) $(NEEDS_$(f)))
 
-t: ## build and run only the tests that match T=PATTERN, with the development build unless FLAVOUR is given
+t: ## build and run only the tests that match T=PATTERN
 	@FLAVOUR=$(if $(filter file,$(origin FLAVOUR)),dev,$(FLAVOUR)) scripts/run-matching "$$T"
 
 # scripts/run-matching sets MATCHING_FILES, and MATCHING_TESTS with one test on each line.

@@ -20,7 +20,7 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   users users_commands users_peers large_strings field_expiry rdb migrate redis_flags \
   sealed patches nic_server full_table incident)
 
-test: ## install what is missing, then run what CI runs, with fixed seeds; up to 20 minutes
+test: ## what CI runs, with fixed seeds; up to 25 minutes
 	@scripts/deps test
 	@TEST_TIMED=no TEST_LONG=no $(RUN_ALL) $(SUITES)
 
@@ -49,7 +49,7 @@ SYSTEM_2 := $(filter-out $(SYSTEM_SHORT) $(SYSTEM_0) $(SYSTEM_1) $(SYSTEM_3),$(S
 ALL_PARTS := 0 1 2 3
 PARTS := $(or $(PART),$(ALL_PARTS))
 
-test-long: ## the other tests, on the tuned build and with new seeds; PART=0, 1, 2 or 3 runs a quarter of them
+test-long: ## the other tests, with new seeds; PART=0 to 3 runs a quarter
 	$(if $(filter-out $(ALL_PARTS),$(PARTS)),$(error there is no PART '$(PART)'; use one of: $(ALL_PARTS)))
 	@scripts/deps test
 	@TEST_SEED=$${TEST_SEED:-$$(shuf -n 1 -i 1-999999999)} \

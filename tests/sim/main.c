@@ -18,22 +18,22 @@ static struct sim sim;
 
 typedef bool simulation(struct sim *, uint64_t seed, uint32_t mutation, bool verbose);
 
-/* The kinds of runs that a seed can have. The name is the mode on the command line, and a target of make. */
+/* The kinds of runs that a seed can have. The name is the mode on the command line, and KIND for make. */
 static const struct kind {
-	const char *name, *target;
+	const char *name;
 	simulation *run;
 } kinds[] = {
-	{ "copies", "sim-copies", swarm_copies }, { "witness", "sim-witness", swarm_witness },
-	{ "traffic", "sim-traffic", swarm_traffic }, { "streams", "sim-streams", swarm_streams },
-	{ "replicas", "sim-replicas", swarm_replicas }, { "stalls", "sim-stalls", promise_run },
-	{ "versions", "sim-versions", versions_run }, { "power", "sim-power", power_run },
-	{ "volumes", "sim-volumes", volumes_run }, { "transactions", "sim-transactions", promise_run_transactions },
-	{ "pubsub", "sim-pubsub", promise_run_pubsub }, { "queues", "sim-queues", promise_run_queues },
-	{ "databases", "sim-databases", promise_run_databases },
-	{ "collections", "sim-collections", promise_run_collections }, { "steps", "sim-steps", promise_run_steps },
-	{ "groups", "sim-groups", promise_run_groups }, { "feeds", "sim-feeds", promise_run_feeds },
-	{ "strings", "sim-strings", promise_run_strings }, { "dates", "sim-dates", promise_run_dates },
-	{ "patches", "sim-patches", promise_run_patches },
+	{ "copies", swarm_copies }, { "witness", swarm_witness },
+	{ "traffic", swarm_traffic }, { "streams", swarm_streams },
+	{ "replicas", swarm_replicas }, { "stalls", promise_run },
+	{ "versions", versions_run }, { "power", power_run },
+	{ "volumes", volumes_run }, { "transactions", promise_run_transactions },
+	{ "pubsub", promise_run_pubsub }, { "queues", promise_run_queues },
+	{ "databases", promise_run_databases },
+	{ "collections", promise_run_collections }, { "steps", promise_run_steps },
+	{ "groups", promise_run_groups }, { "feeds", promise_run_feeds },
+	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
+	{ "patches", promise_run_patches }, { "membership", swarm_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -52,12 +52,12 @@ mixed(uint64_t k)
 }
 
 static const char *
-target_of(simulation *run)
+kind_of(simulation *run)
 {
 	for (size_t i = 0; i < KINDS; i++)
 		if (kinds[i].run == run)
-			return kinds[i].target;
-	return "sim";
+			return kinds[i].name;
+	return "membership";
 }
 
 /* What a node believed at the end. */
@@ -112,7 +112,7 @@ run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t
 
 		simulated += (double)sim.now_ns / 1e9;
 		if (!good) {
-			printf("  FAIL  seed %" PRIu64 ": %s\n        replay: make %s SEED=%" PRIu64 "\n", seed, sim.failure, target_of(one), seed);
+			printf("  FAIL  seed %" PRIu64 ": %s\n        replay: make sim KIND=%s SEED=%" PRIu64 "\n", seed, sim.failure, kind_of(one), seed);
 			failed++;
 		}
 		sim_close(&sim);
@@ -159,7 +159,7 @@ seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
 {
 	alarm(300); /* one that never ends is found as well */
 	if (!run(&sim, seed, mutation, false)) {
-		printf("      %s SEED=%" PRIu64 ": %s\n", target_of(run), seed, sim.failure);
+		printf("      KIND=%s SEED=%" PRIu64 ": %s\n", kind_of(run), seed, sim.failure);
 		return true;
 	}
 	alarm(0);
@@ -342,7 +342,7 @@ main(int argc, char **argv)
 	fprintf(stderr, "sim KIND FIRST COUNT [BUG] | KIND N -v [BUG] | seed N [-v [BUG]] | many FIRST COUNT [BUG] |\n"
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
-	    "KIND: copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
+	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
 	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

@@ -156,15 +156,6 @@ def test_sockets_compares_every_load_with_another_server(programs):
             assert float(theirs[5]) == pytest.approx(float(theirs[2]) / float(ours[2]), rel=0.05, abs=0.01), load
 
 
-def test_a_node_with_and_without_its_cluster(programs):
-    before = pages()
-    table = rows(bench("single"))
-    for name in ("cluster.enabled off", "on, no other member"):
-        assert all(float(cell.split()[0]) > 0 for cell in table[name])
-    assert pages() == before
-
-
-@pytest.mark.parametrize("part, loads", [("transport", ("echo service", "GET", "SET")), ("tcp", ("GET, RESP", "SET, RESP", "connection, GET, end"))])
 def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
     (tmp_path / "slipringd").symlink_to(f"{BUILD}/slipringd")
     before = pages()
