@@ -9,9 +9,11 @@ system_files = $(patsubst %,tests/system/test_%.py,$(1))
 
 # --- make test ----------------------------------------------------------------------
 
+# If this takes too long, move other tests to `make test-long`. The suites essentials and asan-unit must stay.
 SUITES := programs \
-  system-short,differential,python,dpdk,containers-slice+sim-short+check-static+unit-programs \
-  unit
+  essentials,system-short,differential,python,dpdk,containers-slice+sim-short+check-static+unit-programs+asan-programs \
+  unit asan-unit
+ESSENTIALS := $(call system_files,essentials)
 SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
@@ -25,6 +27,10 @@ test: ## what CI runs, with fixed seeds; up to 25 minutes
 	@TEST_TIMED=no TEST_LONG=no $(RUN_ALL) $(SUITES)
 
 programs: $(call needs,$(SYSTEM_SHORT) tests/differential/ tests/python/)
+
+# No marker leaves one of these out.
+essentials: $(call needs,$(ESSENTIALS))
+	@TEST_TIMED= TEST_LONG= $(PYTEST) $(ESSENTIALS)
 
 system-short: $(call needs,$(SYSTEM_SHORT))
 	@status=0; $(PYTEST_PARALLEL) $(SYSTEM_SHORT) -m 'not timed and not alone' || status=1; \
