@@ -17,7 +17,7 @@
  *   places.
  * Threads: the control core's, which is a thread or worker 0 (host.h). Other threads use only `published` and `halt`.
  * Memory: node_logic_init() takes it all, NODE_TABLES tables of 400 KiB among it. The exception is the text that Redis
- *   clients get for a table, up to 3 MB each (proto/resp/ring_text.h). Pure.
+ *   clients get for a table, up to 3 MB each (proto/resp/commands/ring_text.h). Pure.
  * Invariants: 1. a table that workers may see is written again only after a grace period. 2. workers get a commit
  *   point or a lease only after the table under which it was reached (publish.c).
  * Bounds: mailboxes must have room for every mail that exists.

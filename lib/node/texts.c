@@ -1,9 +1,9 @@
 /*
- * The answers to CLUSTER SLOTS, SHARDS and NODES (proto/resp/ring_text.h). They are composed once for a table, and kept
+ * The answers to CLUSTER SLOTS, SHARDS and NODES (proto/resp/commands/ring_text.h). They are composed once for a table, and kept
  *   while a table refers to them or a connection sends them.
  */
 #include "node/state.h"
-#include "proto/resp/ring_text.h"
+#include "proto/resp/commands/ring_text.h"
 #include "store/reclaim.h"
 
 /* A replaced table counts as a reference until no worker reads it any more. */

@@ -1,7 +1,7 @@
 #include "serve/local.h"
 
 #include "base/check.h"
-#include "proto/resp/share.h"
+#include "proto/resp/commands/share.h"
 #include "serve/insight/report.h"
 #include "serve/log_wait.h"
 #include "serve/notify/notify.h"

@@ -17,7 +17,7 @@
 #include "base/check.h"
 #include "base/outq.h"
 #include "node/state.h"
-#include "proto/resp/ring_text.h"
+#include "proto/resp/commands/ring_text.h"
 #include "store/reclaim.h"
 
 enum { READERS = 3, EPOCHS = 150, MEMBERS = 6 };

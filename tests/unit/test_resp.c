@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "proto/resp/resp.h"
-#include "proto/resp/ring_text.h"
+#include "proto/resp/commands/ring_text.h"
 #include "ring/slot.h"
 #include "tests/support/numbered_ring.h"
 #include "tests/support/resp_end.h"

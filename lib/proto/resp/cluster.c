@@ -10,8 +10,8 @@
 #include "base/check.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/resp.h"
-#include "proto/resp/ring_text.h"
-#include "proto/resp/role.h"
+#include "proto/resp/commands/ring_text.h"
+#include "proto/resp/commands/role.h"
 #include "ring/in_sync.h"
 #include "ring/slot.h"
 

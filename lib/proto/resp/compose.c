@@ -10,7 +10,7 @@
 #include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/insight/account.h"
 #include "proto/resp/plain.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "ring/slot.h"
 
 void

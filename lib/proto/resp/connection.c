@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "proto/resp/access/permit.h"
-#include "proto/resp/pubsub.h"
-#include "proto/resp/role.h"
+#include "proto/resp/commands/pubsub.h"
+#include "proto/resp/commands/role.h"
 
 /* Answered by its composer alone. */
 void

@@ -15,7 +15,7 @@
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "proto/resp/plain.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "ring/slot.h"
 
 /* --- requests ----------------------------------------------------------------------- */

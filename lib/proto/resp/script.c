@@ -1,6 +1,6 @@
 /* script.c - executes known scripts of locks and counters without Lua, where that cannot run them (delegate/eval.h). */
 #include "proto/resp/atomic.h"
-#include "proto/resp/hash_operation.h"
+#include "proto/resp/commands/hash_operation.h"
 #include "proto/resp/resp.h"
 
 /* A time to live from an argument, as an expiry; SET refuses one that has passed. */

@@ -2,10 +2,10 @@
 #include <stdio.h>
 
 #include "acl/acl.h"
-#include "proto/resp/config.h"
+#include "proto/resp/commands/config.h"
 #include "proto/resp/insight/figures.h"
-#include "proto/resp/pubsub.h"
-#include "proto/resp/role.h"
+#include "proto/resp/commands/pubsub.h"
+#include "proto/resp/commands/role.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "serve/level.h"
 #include "serve/notify/key_events.h"
 #include "serve/route.h"

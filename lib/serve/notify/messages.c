@@ -1,6 +1,6 @@
 #include "serve/notify/messages.h"
 
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "serve/access.h"
 
 enum {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proto/resp/insight/monitor.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "serve/access.h"
 #include "serve/insight/clients.h"
 #include "serve/notify/blocked.h"

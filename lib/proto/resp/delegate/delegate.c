@@ -7,7 +7,7 @@
 #include "proto/resp/delegate/serve_first.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/rights.h"
 #include "ring/slot.h"
 

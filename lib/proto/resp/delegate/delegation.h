@@ -30,7 +30,7 @@ struct delegation {
 	uint64_t user;               /* the id of a restricted user whose commands have scripts; else 0 */
 	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
 	bool resp3;
-	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/pubsub.h) */
+	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/commands/pubsub.h) */
 	bool takes_parts;       /* the reply may come in parts (proto/part.h) */
 	bool is_one_command;    /* so a range of a collection can be the end of the reply */
 	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */

@@ -6,9 +6,9 @@
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/resp/script_cache.h"
-#include "proto/resp/share.h"
+#include "proto/resp/commands/share.h"
 #include "proto/resp/writing.h"
 
 enum { KEYS_ARG = 3 };

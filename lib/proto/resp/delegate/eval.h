@@ -4,7 +4,7 @@
  * How: a script is a delegated command (single.h), and so is SCRIPT LOAD, which only compiles. The owner may not have
  *   the script, so the argument that names it is *expanded* to its digest followed by its text. That of an unknown
  *   script becomes "?", or empty if it is no digest.
- *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/share.h).
+ *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/commands/share.h).
  *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
  *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
  *   resp.scripts off, for keys beyond the scope, for arguments that are too long, and in a transaction that must stay.

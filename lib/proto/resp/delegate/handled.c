@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/blocking.h"
-#include "proto/resp/hash_operation.h"
+#include "proto/resp/commands/hash_operation.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "proto/resp/refusal.h"

@@ -2,7 +2,7 @@
 
 #include "base/prng.h"
 #include "proto/flat.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "serve/floats.h"
 #include "serve/level.h"
 #include "serve/list.h"

@@ -78,7 +78,7 @@ struct attempt {
 	struct long_reply *long_reply; /* that it has begun, or reads a part of */
 	struct item *part_item; /* for the part of a string that it reads, which is then not copied again; or NULL */
 	struct view flat;       /* the last value that attempt_keep() has kept */
-	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/pubsub.h) */
+	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/commands/pubsub.h) */
 	struct writer collected;
 	struct read_tally tally;
 	struct counters *counters; /* what the writes have counted */

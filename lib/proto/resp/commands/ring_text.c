@@ -1,4 +1,4 @@
-#include "proto/resp/ring_text.h"
+#include "proto/resp/commands/ring_text.h"
 
 #include <stdlib.h>
 

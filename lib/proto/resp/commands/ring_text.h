@@ -7,8 +7,8 @@
  * Memory: one allocation, 3 MB for a cluster, and twice that with TLS. Its creator frees it when no table points to it
  *   and `pins` is 0.
  */
-#ifndef PROTO_RESP_RING_TEXT_H
-#define PROTO_RESP_RING_TEXT_H
+#ifndef PROTO_RESP_COMMANDS_RING_TEXT_H
+#define PROTO_RESP_COMMANDS_RING_TEXT_H
 
 #include <stdbool.h>
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "insight/client_line.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/rights.h"
 #include "proto/tracking.h"
 

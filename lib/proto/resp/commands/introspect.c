@@ -5,8 +5,8 @@
  * its clients take the cluster for one server, and socket.io learns from NUMSUB how many servers will answer it.
  * A cluster-aware client adds up all addresses of the slot map, so a node counts at only one of its two (cluster.c).
  */
-#include "proto/resp/members.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/members.h"
+#include "proto/resp/commands/pubsub.h"
 
 enum { WORK_PER_NAME = 128 };
 

@@ -3,8 +3,8 @@
  *
  * Threads: any worker. Memory: a constant table.
  */
-#ifndef PROTO_RESP_CONFIG_H
-#define PROTO_RESP_CONFIG_H
+#ifndef PROTO_RESP_COMMANDS_CONFIG_H
+#define PROTO_RESP_COMMANDS_CONFIG_H
 
 #include "proto/resp/resp.h"
 

@@ -11,7 +11,7 @@
 
 #include "proto/flat.h"
 #include "proto/resp/delegate/parts.h"
-#include "proto/resp/hash_operation.h"
+#include "proto/resp/commands/hash_operation.h"
 #include "proto/resp/length.h"
 
 /* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */

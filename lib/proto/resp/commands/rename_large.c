@@ -1,4 +1,4 @@
-#include "proto/resp/rename_large.h"
+#include "proto/resp/commands/rename_large.h"
 
 #include <stdio.h>
 

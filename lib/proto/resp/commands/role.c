@@ -1,4 +1,4 @@
-#include "proto/resp/role.h"
+#include "proto/resp/commands/role.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
-#include "proto/resp/config.h"
+#include "proto/resp/commands/config.h"
 
 #include <stdio.h>
 
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "pubsub/keyspace.h"
 
 static uint64_t maxclients(const struct stream_facts *facts) { return facts->clients_max; }

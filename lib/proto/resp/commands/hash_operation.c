@@ -1,4 +1,4 @@
-#include "proto/resp/hash_operation.h"
+#include "proto/resp/commands/hash_operation.h"
 
 #include "proto/peer/feature.h"
 

@@ -8,8 +8,8 @@
  * Request: `client_flags` is an enum shared, and `value` or `version` its content.
  * Threads: the connection's worker, and any worker of a member. Memory: as in members.h.
  */
-#ifndef PROTO_RESP_SHARE_H
-#define PROTO_RESP_SHARE_H
+#ifndef PROTO_RESP_COMMANDS_SHARE_H
+#define PROTO_RESP_COMMANDS_SHARE_H
 
 #include "proto/resp/resp.h"
 

@@ -11,8 +11,8 @@
  *   and would find each key at two masters.
  * Threads: the connection's worker. Memory: none.
  */
-#ifndef PROTO_RESP_ROLE_H
-#define PROTO_RESP_ROLE_H
+#ifndef PROTO_RESP_COMMANDS_ROLE_H
+#define PROTO_RESP_COMMANDS_ROLE_H
 
 #include "proto/resp/resp.h"
 

@@ -26,7 +26,7 @@
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/length.h"
-#include "proto/resp/rename_large.h"
+#include "proto/resp/commands/rename_large.h"
 #include "ring/slot.h"
 
 enum { READING, CLAIMING, FETCHING, STORING, DELETING, CONFIRMING_MISS, UNDOING };

@@ -11,8 +11,8 @@
  *   does not know whether to publish.
  * Threads: the connection's worker. Memory: pubsub/pubsub.h.
  */
-#ifndef PROTO_RESP_PUBSUB_H
-#define PROTO_RESP_PUBSUB_H
+#ifndef PROTO_RESP_COMMANDS_PUBSUB_H
+#define PROTO_RESP_COMMANDS_PUBSUB_H
 
 #include "proto/resp/resp.h"
 #include "pubsub/pubsub.h"

@@ -4,8 +4,8 @@
  * Each pass begins with a request of the command's own, and has no other command: an older node refuses a whole batch.
  * Threads: the connection's worker. Memory: `cursor`, `sum` and `failed` of the connection.
  */
-#ifndef PROTO_RESP_MEMBERS_H
-#define PROTO_RESP_MEMBERS_H
+#ifndef PROTO_RESP_COMMANDS_MEMBERS_H
+#define PROTO_RESP_COMMANDS_MEMBERS_H
 
 #include "proto/resp/resp.h"
 

@@ -6,8 +6,8 @@
  * Threads: the connection's worker. Memory: the connection's piece `made`, behind what it holds already.
  * Bounds: PAYLOAD_LEN_MAX.
  */
-#ifndef PROTO_RESP_RENAME_LARGE_H
-#define PROTO_RESP_RENAME_LARGE_H
+#ifndef PROTO_RESP_COMMANDS_RENAME_LARGE_H
+#define PROTO_RESP_COMMANDS_RENAME_LARGE_H
 
 #include "proto/resp/resp.h"
 

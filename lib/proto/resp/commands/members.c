@@ -1,4 +1,4 @@
-#include "proto/resp/members.h"
+#include "proto/resp/commands/members.h"
 
 /* A witness is a member that owns nothing and has no port. */
 static bool

@@ -4,7 +4,7 @@
  * It ends the scripts of this node, as in Redis Cluster. On a port that forwards it ends those of all nodes, because a
  * script runs at the owner of its keys, and such a client does not know that node.
  */
-#include "proto/resp/members.h"
+#include "proto/resp/commands/members.h"
 
 /* The `length` of a pass's first request, which is for this node. */
 enum kill_pass { KILL_HERE, KILL_GOES_ON, KILL_ENDS };

@@ -4,7 +4,7 @@
  * The composer changes the subscriptions, so a confirmation precedes the channel's messages. Each command ends its
  * pass, because the parser must know whether the connection is subscribed.
  */
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 
 static enum channel_kind
 kind_of(enum resp_verb verb)

@@ -1,6 +1,6 @@
 /* publish.c - PUBLISH and SPUBLISH, alone and in transactions and scripts (pubsub.h). */
 #include "proto/resp/delegate/accessed.h"
-#include "proto/resp/pubsub.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/resp/refusal.h"
 
 static enum resp_reply_code

@@ -6,8 +6,8 @@
  *   command's handler for them too (serve/redis/run/hash_operation.h).
  * Threads: the connection's worker. Memory: the input, or the connection's piece `made`.
  */
-#ifndef PROTO_RESP_HASH_OPERATION_H
-#define PROTO_RESP_HASH_OPERATION_H
+#ifndef PROTO_RESP_COMMANDS_HASH_OPERATION_H
+#define PROTO_RESP_COMMANDS_HASH_OPERATION_H
 
 #include "proto/resp/resp.h"
 

@@ -1,8 +1,8 @@
-#include "proto/resp/share.h"
+#include "proto/resp/commands/share.h"
 
 #include "proto/peer/feature.h"
 #include "proto/resp/delegate/eval.h"
-#include "proto/resp/members.h"
+#include "proto/resp/commands/members.h"
 #include "proto/resp/script_cache.h"
 #include "pubsub/pubsub.h"
 

@@ -5,9 +5,9 @@
  * changes for the whole cluster. Its letters are added to those of the node's own setting, on which other programs may
  * rely. Either all settings of a command change, or none.
  */
-#include "proto/resp/config.h"
-#include "proto/resp/pubsub.h"
-#include "proto/resp/share.h"
+#include "proto/resp/commands/config.h"
+#include "proto/resp/commands/pubsub.h"
+#include "proto/resp/commands/share.h"
 #include "pubsub/keyspace.h"
 
 enum { MEMORY_MIN = 16 << 20 }; /* that of the setting memory */
