@@ -3,7 +3,8 @@
 SIM := $(BUILD)/sim
 SIM_OBJ := $(patsubst %.c,$(BUILD)/obj-sim/%.o,$(wildcard $(patsubst %,lib/%/*.c,cluster replication link forward serve node) \
   lib/serve/*/*.c lib/serve/*/*/*.c lib/store/hold.c \
-  $(filter-out $(patsubst %,lib/log/%.c,aside directory files reserve),$(wildcard lib/log/*.c)) tests/sim/*.c))
+  $(filter-out $(patsubst %,lib/log/%.c,aside directory files reserve),$(wildcard lib/log/*.c)) \
+  tests/sim/*.c tests/sim/*/*.c))
 
 $(BUILD)/obj-sim/%.o: %.c
 	$(call say,CC,$<)
@@ -17,7 +18,7 @@ $(SIM): $(SIM_OBJ) $(LIBCORE) $(LIBMODEL)
 	  -o $@ $(SIM_OBJ) $(LIBCORE) $(LIBMODEL) $(LIBCORE) $(CORE_LIBS)
 
 # The unit test of what judges histories.
-$(BUILD)/tests/unit/test_linear: $(BUILD)/obj-sim/tests/sim/linear.o
+$(BUILD)/tests/unit/test_linear: $(BUILD)/obj-sim/tests/sim/checkers/linear.o
 
 SEED ?= $(shell date +%s)
 N ?= 1000

@@ -6,10 +6,10 @@
 
 #include "base/check.h"
 #include "cluster/authority_state.h"
-#include "tests/sim/replicas.h"
-#include "tests/sim/groups.h"
+#include "tests/sim/checkers/replicas.h"
+#include "tests/sim/workloads/groups.h"
 #include "tests/sim/stack.h"
-#include "tests/sim/strings.h"
+#include "tests/sim/workloads/strings.h"
 
 enum { TAKEN_SIZE = 1 << 16 };
 #define UNDISTURBED_NS (4 * NS_PER_SEC)

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "forward/forward.h"
 #include "serve/ask.h"
-#include "tests/sim/process.h"
+#include "tests/sim/nodes/process.h"
 #include "tests/sim/stack.h"
 
 /* A pass waits for other nodes no longer, and clocks go up to a fifth slow; the rest of a get that has failed is silent, a transaction

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "ring/slot.h"
-#include "tests/sim/process.h"
-#include "tests/sim/site.h"
+#include "tests/sim/nodes/process.h"
+#include "tests/sim/nodes/site.h"
 #include "tests/sim/stack.h"
 
 #define SLOW_NS (400 * NS_PER_MS) /* a sync that is slow, but costs no place in an in-sync set */

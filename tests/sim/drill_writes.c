@@ -4,8 +4,8 @@
  */
 #include "base/check.h"
 #include "tests/sim/client.h"
-#include "tests/sim/damage.h"
-#include "tests/sim/process.h"
+#include "tests/sim/nodes/damage.h"
+#include "tests/sim/nodes/process.h"
 #include "tests/sim/scene.h"
 #include "tests/sim/stack.h"
 

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "tests/sim/client.h"
-#include "tests/sim/equal.h"
-#include "tests/sim/process.h"
+#include "tests/sim/checkers/equal.h"
+#include "tests/sim/nodes/process.h"
 #include "tests/sim/scene.h"
 #include "tests/sim/stack.h"
 

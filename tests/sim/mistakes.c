@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "base/mutation.h"
-#include "tests/sim/equal.h"
-#include "tests/sim/heavy.h"
-#include "tests/sim/history.h"
+#include "tests/sim/checkers/equal.h"
+#include "tests/sim/workloads/heavy.h"
+#include "tests/sim/workloads/history.h"
 #include "tests/sim/scene.h"
 #include "tests/sim/stack.h"
 

@@ -1,12 +1,12 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
-#include "tests/sim/collections.h"
-#include "tests/sim/databases.h"
-#include "tests/sim/dates.h"
-#include "tests/sim/feeds.h"
-#include "tests/sim/groups.h"
-#include "tests/sim/site.h"
-#include "tests/sim/stalls.h"
-#include "tests/sim/strings.h"
+#include "tests/sim/workloads/collections.h"
+#include "tests/sim/workloads/databases.h"
+#include "tests/sim/workloads/dates.h"
+#include "tests/sim/workloads/feeds.h"
+#include "tests/sim/workloads/groups.h"
+#include "tests/sim/nodes/site.h"
+#include "tests/sim/nodes/stalls.h"
+#include "tests/sim/workloads/strings.h"
 
 struct plan {
 	struct site *site;

@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-#include "tests/sim/replicas.h"
+#include "tests/sim/checkers/replicas.h"
 #include "tests/sim/scene.h"
 
 static inline void

@@ -12,13 +12,13 @@
 #include "base/counters.h"
 #include "forward/forward.h"
 #include "ring/slot.h"
-#include "tests/sim/damage.h"
-#include "tests/sim/emptied.h"
-#include "tests/sim/equal.h"
-#include "tests/sim/filler.h"
-#include "tests/sim/history.h"
-#include "tests/sim/load.h"
-#include "tests/sim/process.h"
+#include "tests/sim/nodes/damage.h"
+#include "tests/sim/checkers/emptied.h"
+#include "tests/sim/checkers/equal.h"
+#include "tests/sim/workloads/filler.h"
+#include "tests/sim/workloads/history.h"
+#include "tests/sim/workloads/load.h"
+#include "tests/sim/nodes/process.h"
 
 enum { STACK_OPS_MAX = 1 << 16 };
 /* A mail has FORWARD_PATIENCE_NS; clocks and timers add a little. */

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/sim/replicas.h"
+#include "tests/sim/checkers/replicas.h"
 #include "tests/sim/stack.h"
-#include "tests/sim/stalls.h"
+#include "tests/sim/nodes/stalls.h"
 
 void
 swarm_config(struct cluster_config *config)

@@ -6,7 +6,7 @@
  */
 #include "tests/sim/sim.h"
 #include "tests/sim/stack.h"
-#include "tests/sim/stalls.h"
+#include "tests/sim/nodes/stalls.h"
 
 #define STEP_NS (20 * NS_PER_MS)
 #define LIMIT_NS (90 * NS_PER_SEC)

@@ -2,7 +2,7 @@
  * Random runs in which any nodes come back with an empty volume or an earlier one, and any others come late. So there
  * may be several histories at once, of which the operator keeps one in the end. custody.h does the checking.
  */
-#include "tests/sim/custody.h"
+#include "tests/sim/checkers/custody.h"
 
 static uint64_t
 draw(struct site *site, uint64_t below)

@@ -1,4 +1,4 @@
-/* Unit tests of tests/sim/linear: histories that are linearizable, and histories that are not. */
+/* Unit tests of tests/sim/checkers/linear: histories that are linearizable, and histories that are not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "tests/sim/linear.h"
+#include "tests/sim/checkers/linear.h"
 
 enum { NEVER = -1 };
 
