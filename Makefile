@@ -178,7 +178,7 @@ stop: ## stop these nodes; a cluster keeps its data
 
 # --- tests --------------------------------------------------------------------------
 
-SYSTEM := $(sort $(wildcard tests/system/test_*.py))
+SYSTEM := $(sort $(wildcard tests/system/test_*.py tests/system/*/test_*.py))
 include scripts/sim.mk
 include scripts/tcp.mk
 include scripts/container.mk
@@ -314,7 +314,7 @@ arm64: all $(CLIENT_SO) arm64-programs ## cross-build for arm64, and run its uni
 	@scripts/emulate-arm64 $(OUT)/arm64
 	@status=0; SUITE=arm64 TEST_TIMED=no TEST_LONG=no TEST_JOBS=2 TEST_TIMEOUT=1200 \
 	  scripts/run-tests $(UNIT:$(BUILD)/%=$(OUT)/arm64/emulated/%) || status=1; \
-	  SLIPRING_ARM64=$(abspath $(OUT))/arm64/emulated $(PYTEST) tests/system/test_arm64.py && exit $$status
+	  SLIPRING_ARM64=$(abspath $(OUT))/arm64/emulated $(PYTEST) tests/system/tools/test_arm64.py && exit $$status
 
 drill: all $(CLIENT_SO) ## fault drills on a cluster: kill, stop, partition, loss, attacks; NAME=kill runs one
 	@scripts/drill $(or $(NAME),all)
@@ -324,7 +324,7 @@ drill-slice: all $(CLIENT_SO)
 
 drill-upgrade: all $(CLIENT_SO) ## rolling upgrades and downgrades under load, with the latest release or RELEASE=commit
 	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade downgrade downgrade-new
-	@SLIPRING_BEFORE=$$(scripts/build-release 55b20bd) $(PYTEST) tests/system/test_earlier_release.py
+	@SLIPRING_BEFORE=$$(scripts/build-release 55b20bd) $(PYTEST) tests/system/cluster/test_earlier_release.py
 
 pure: $(call obj,$(pure_src))
 

@@ -5,7 +5,7 @@
 
 NEED_ROOT := soak-slice chaos-slice test-cluster drill-slice drill-upgrade drills-pci-slice
 RUN_ALL := NEED_ROOT='$(NEED_ROOT)' scripts/run-all
-system_files = $(patsubst %,tests/system/test_%.py,$(1))
+system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM)),tests/system/test_$(name).py))
 
 # --- make test ----------------------------------------------------------------------
 

@@ -53,8 +53,8 @@ def test_the_simulator_runs_by_its_present_and_former_targets(arguments, command
 def test_the_long_run_has_each_file_of_system_tests_once(tmp_path):
     targets = [suite for suite in suites("test-long") if re.fullmatch(r"system-(short|\d)", suite)]
     named = [name for target in targets
-             for name in set(re.findall(r"tests/system/(test_\w+\.py)", plan(f"OUT={tmp_path}", target)))]
-    present = [path.name for path in ROOT.glob("tests/system/test_*.py")]
+             for name in set(re.findall(r"tests/system/[\w/]+\.py", plan(f"OUT={tmp_path}", target)))]
+    present = [str(path.relative_to(ROOT)) for path in ROOT.glob("tests/system/**/test_*.py")]
     assert sorted(named) == sorted(present)
 
 
@@ -70,7 +70,7 @@ def test_only_what_is_installed_or_measured_is_tuned(tmp_path, goal, flavour):
     ("unit/test_wheel.c", {"test_wheel"}),
     ("differential/test_resp.py", {"resp_pipe", "memcached_pipe", "loopback_node"}),
     ("system/test_cli.py", {"slipringd", "slipring"}),
-    ("system/test_offload.py", {"slipringd", "slipring", "bench_tap"}),
+    ("system/card/test_offload.py", {"slipringd", "slipring", "bench_tap"}),
 ])
 def test_only_the_programs_of_a_test_are_linked(tmp_path, file, programs):
     commands = plan(f"OUT={tmp_path}", f"matching-{file.split('/')[0]}", MATCHING_FILES=f"tests/{file}")

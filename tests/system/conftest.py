@@ -1,4 +1,7 @@
 """Fixtures of the system tests: one lab for most."""
+import pathlib
+import sys
+
 import pytest
 
 import clients
@@ -9,6 +12,8 @@ from authority import Authority
 from nodes import connect, netns, start  # noqa: F401 (fixtures)
 
 ECHO = 7
+# A test may import from one of another subject, so the names of the files must differ.
+sys.path += sorted({str(path.parent) for path in pathlib.Path(__file__).parent.glob("*/test_*.py")})
 
 
 def pytest_configure(config):

@@ -8,7 +8,7 @@ import pytest
 from rack import wait_for
 
 NODES, LEVELS = ("n1", "n2", "n3"), ("one", "quorum", "all")
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 
 
 @pytest.fixture(scope="module")
