@@ -477,7 +477,8 @@ take_results(struct forward *forward, struct now now, struct forward_call *call,
 		return;
 	}
 	if ((ops & call->job->doubtful) && forward_has_level_refusal(now, call->job, record->body)) {
-		forward_results_lost(call->job, ops, OP_STATUS_BUSY_BEHIND_FAILURE); /* frames are passed on whole or not at all */
+		/* frames are passed on whole or not at all */
+		forward_results_lost(call->job, ops, OP_STATUS_BUSY_BEHIND_FAILURE);
 		return;
 	}
 	if (ops != 0)

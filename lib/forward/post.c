@@ -232,7 +232,8 @@ call_posted(struct forward *forward, struct now now, struct forward_call *call, 
 		forward_call_end(forward, call);
 		return;
 	}
-	forward_call_fail(forward, call, call->ops, result == FORWARD_BUSY ? OP_STATUS_BUSY_LINK_FULL : OP_STATUS_OWNER_DEAD);
+	forward_call_fail(forward, call, call->ops,
+	    result == FORWARD_BUSY ? OP_STATUS_BUSY_LINK_FULL : OP_STATUS_OWNER_DEAD);
 	forward_call_end(forward, call);
 	forward_finish_if_done(forward, now, job);
 }

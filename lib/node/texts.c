@@ -1,6 +1,6 @@
 /*
- * The answers to CLUSTER SLOTS, SHARDS and NODES (proto/resp/commands/ring_text.h). They are composed once for a table, and kept
- *   while a table refers to them or a connection sends them.
+ * The answers to CLUSTER SLOTS, SHARDS and NODES (proto/resp/commands/ring_text.h). They are composed once for a table,
+ *   and kept while a table refers to them or a connection sends them.
  */
 #include "node/state.h"
 #include "proto/resp/commands/ring_text.h"

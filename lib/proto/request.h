@@ -42,7 +42,7 @@ enum op_status {
 #define UNAVAILABLE(...)
 #include "base/busy.def"
 };
-_Static_assert(OP_STATUS_FIRST_CAUSE + BUSY_CAUSE_COUNT <= OP_STATUS_OVER_LIMIT, "the causes have statuses of their own");
+_Static_assert(OP_STATUS_FIRST_CAUSE + BUSY_CAUSE_COUNT <= OP_STATUS_OVER_LIMIT, "each cause has its own status");
 
 /* With or without a cause. */
 static inline bool

@@ -142,7 +142,7 @@ struct stream_facts {
 	struct long_texts *texts; /* likewise */
 	uint32_t text_len_max;    /* of a command or transaction that needs one */
 	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
-	struct writer *collected; /* on a nested connection: takes its messages (resp/commands/pubsub.h); NULL: nobody would */
+	struct writer *collected; /* on a nested connection: takes its messages (commands/pubsub.h); NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
 	/* Sets the store's budget (store_resize). NULL: that is not possible. */
 	bool (*resize)(const struct stream_facts *facts, uint64_t memory_bytes);

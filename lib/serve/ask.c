@@ -54,7 +54,7 @@ send_mail(struct serve *serve, struct burst *burst, struct ask *ask, uint64_t op
 	ask->out++;
 	ask->ops |= ops;
 	for (uint64_t left = ops; left != 0; left &= left - 1)
-		respond(&ask->responses[__builtin_ctzll(left)], OP_STATUS_BUSY_NOT_RUN); /* unless somebody says something else */
+		respond(&ask->responses[__builtin_ctzll(left)], OP_STATUS_BUSY_NOT_RUN); /* until it is answered */
 	counter_add(serve->config.counters, to == MAIL_CORE ? COUNTER_FORWARD_SENT : COUNTER_MAIL_SENT,
 	    (uint64_t)__builtin_popcountll(ops));
 	outbox_add(&burst->outbox, mail, to);
@@ -232,7 +232,8 @@ refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 		if (!(refused >> i & 1))
 			continue;
 		burst->requests[burst->request_count + i].op = OP_ANSWERED;
-		respond(&burst->responses[burst->request_count + i], plan->nobody >> i & 1 ? plan->status[i] : OP_STATUS_BUSY_CONNECTION_MEMORY);
+		respond(&burst->responses[burst->request_count + i],
+		    plan->nobody >> i & 1 ? plan->status[i] : OP_STATUS_BUSY_CONNECTION_MEMORY);
 	}
 }
 
@@ -442,7 +443,8 @@ wait_again(struct ask_line *line, struct ask *ask)
 static bool
 is_refusal(uint8_t status)
 {
-	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH || status == OP_STATUS_NOT_JOINED;
+	return op_status_is_busy(status) || status == OP_STATUS_OWNER_DEAD || status == OP_STATUS_STALE_EPOCH ||
+	    status == OP_STATUS_NOT_JOINED;
 }
 
 void
@@ -480,7 +482,8 @@ is_lost(const struct serve *serve, const struct ask *ask, uint32_t i)
 	uint8_t status = ask->responses[i].status;
 
 	if (is_reading(request))
-		return status == OP_STATUS_OWNER_TIMEOUT || (op_status_is_busy(status) && !route_is_ours(serve, request->slot));
+		return status == OP_STATUS_OWNER_TIMEOUT ||
+		    (op_status_is_busy(status) && !route_is_ours(serve, request->slot));
 	return (request->flags & REQUEST_ONCE) && !(request->options & REQUEST_ITEM) &&
 	    (status == OP_STATUS_OWNER_TIMEOUT || ((ask->unsure >> i & 1) && is_refusal(status)));
 }

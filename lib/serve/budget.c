@@ -210,7 +210,8 @@ refuse_rest(struct serve *serve, struct burst *burst, struct mail *mail)
 		bool numbered = mail->ask->requests[i].flags & REQUEST_ONCE;
 
 		if (place++ >= mail->first_op)
-			respond(&mail->ask->responses[i], numbered ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_BUSY_WRITE_BACKLOG);
+			respond(&mail->ask->responses[i],
+			    numbered ? OP_STATUS_OWNER_TIMEOUT : OP_STATUS_BUSY_WRITE_BACKLOG);
 	}
 	serve_send_home(serve, burst, mail);
 }

@@ -27,7 +27,8 @@ flush_all(struct serve *serve, const struct now *now, uint64_t when_ms)
 	struct store *store = serve->config.store;
 
 	if (serve->config.persistence && !serve->copied)
-		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK : OP_STATUS_BUSY_WRITE_BACKLOG;
+		return store_flush_staged(store, serve->config.worker, now, when_ms) ? OP_STATUS_OK :
+		    OP_STATUS_BUSY_WRITE_BACKLOG;
 	if (__builtin_expect(!serve->copied, 1)) {
 		store_flush(store, now, when_ms);
 		return OP_STATUS_OK;

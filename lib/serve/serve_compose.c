@@ -119,7 +119,8 @@ note_refusals(const struct serve *serve, const struct mail *mail, struct view fr
 	struct native_result result;
 
 	for (uint32_t count = frame.data[4]; count > 0 && native_result_parse(&in, &result); count--)
-		refusal_note_result(&serve->facts.facts.refusals, result.op, &mail->peer, native_result_status(&result));
+		refusal_note_result(&serve->facts.facts.refusals, result.op, &mail->peer,
+		    native_result_status(&result));
 }
 
 /* A response frame of another node becomes this node's: its cookie and epoch, and its tag. */

@@ -63,7 +63,8 @@ refusals_group(const struct serve *serve, struct writer *out)
 {
 	for (uint32_t i = 0; i < BUSY_CAUSE_COUNT; i++) {
 		writer_text(out, "refusal_");
-		line(out, busy_cause_name(i), counters_refusals(serve->config.all_counters, serve->config.worker_count, i));
+		line(out, busy_cause_name(i),
+		    counters_refusals(serve->config.all_counters, serve->config.worker_count, i));
 	}
 }
 

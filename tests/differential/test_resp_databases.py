@@ -2,7 +2,6 @@
 
 Tracking, blocking pops and notifications have such tests in their own files.
 """
-import random
 import re
 
 import pytest

@@ -156,6 +156,7 @@ def test_sockets_compares_every_load_with_another_server(programs):
             assert float(theirs[5]) == pytest.approx(float(theirs[2]) / float(ours[2]), rel=0.05, abs=0.01), load
 
 
+@pytest.mark.parametrize("part, loads", [("transport", ("echo service", "GET", "SET")), ("tcp", ("GET, RESP", "SET, RESP", "connection, GET, end"))])
 def test_two_builds_take_turns_in_slices(programs, tmp_path, part, loads):
     (tmp_path / "slipringd").symlink_to(f"{BUILD}/slipringd")
     before = pages()

@@ -28,7 +28,7 @@ resp_fleet_start(void **state)
 }
 
 static inline int
-resp_fleet_start_small(void **state)
+start_small(void **state)
 {
 	(void)state;
 	return resp_fleet_start_with(16 << 20);

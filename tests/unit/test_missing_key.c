@@ -174,7 +174,8 @@ a_write_without_memory_removes_the_key_or_is_busy(void **state)
 	assert_true(is_replicated(written));
 	written = shard_written(owner()->shard);
 	count = take_all(items, count, ITEMS_MAX, 0);
-	assert_int_equal(execute(append).status, OP_STATUS_BUSY_WRITE_BACKLOG); /* "not stored" would promise that the key is gone */
+	/* "not stored" would promise that the key is gone */
+	assert_int_equal(execute(append).status, OP_STATUS_BUSY_WRITE_BACKLOG);
 	assert_false(is_replicated(written));
 	while (count > 0)
 		shard_give(owner()->shard, items[--count]);

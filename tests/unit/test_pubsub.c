@@ -137,12 +137,17 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_subscription_that_was_counted_gets_the_message_before_it_ends, start_four,
+		cmocka_unit_test_setup_teardown(a_subscription_that_was_counted_gets_the_message_before_it_ends,
+		    start_four,
 		    stop_streams),
-		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start_four, stop_streams),
-		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start_four, stop_streams),
-		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start_four, stop_streams),
-		cmocka_unit_test_setup_teardown(a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long, start_four,
+		cmocka_unit_test_setup_teardown(a_script_publishes_although_its_client_has_gone, start_four,
+		    stop_streams),
+		cmocka_unit_test_setup_teardown(publishers_wait_for_a_stalled_worker_and_nothing_is_lost, start_four,
+		    stop_streams),
+		cmocka_unit_test_setup_teardown(an_operator_frees_no_expired_key_that_a_replica_keeps, start_four,
+		    stop_streams),
+		cmocka_unit_test_setup_teardown(a_push_waits_for_the_waiter_of_a_stalled_worker_but_not_for_long,
+		    start_four,
 		    stop_streams),
 	};
 

@@ -1,4 +1,4 @@
-/* What takes too long with real nodes (tests/system/security/test_sealed.py): held-back frames, and more senders than fit. */
+/* What takes too long with real nodes (test_sealed.py): held-back frames, and more senders than fit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -591,7 +591,7 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, resp_fleet_start_small, stop)
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start_small, stop)
 		TEST(keys_of_other_nodes_are_asked_for_and_answered_in_order),
 		TEST(large_values_go_to_other_nodes_and_come_from_them),
 		TEST(many_large_values_of_one_pass_come_in_several_messages),

@@ -381,8 +381,10 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_one, stop_streams),
-		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_one,
+		    stop_streams),
+		cmocka_unit_test_setup_teardown(a_key_that_was_read_and_changed_is_invalidated_once, start_four,
+		    stop_streams),
 		WITH(tracking_begins_without_an_invalidation, start_one),
 		WITH(tracking_begins_without_an_invalidation, start_four),
 		WITH(the_first_read_waits_until_all_workers_report_changes, start_four),
@@ -398,7 +400,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(invalidations_are_sent_only_between_replies, start_one, stop_streams),
 		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_one, stop_streams),
 		cmocka_unit_test_setup_teardown(a_connection_that_ends_is_forgotten, start_four, stop_streams),
-		cmocka_unit_test_setup_teardown(invalidations_can_be_redirected_to_another_worker, start_four, stop_streams),
+		cmocka_unit_test_setup_teardown(invalidations_can_be_redirected_to_another_worker, start_four,
+		    stop_streams),
 		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_one, stop_streams),
 		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_four, stop_streams),
 	};

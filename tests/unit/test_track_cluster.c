@@ -250,14 +250,16 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(every_key_that_a_transaction_reads_there_is_tracked, resp_fleet_start_small, stop),
-		cmocka_unit_test_setup_teardown(another_node_reports_changes_of_its_keys, resp_fleet_start_small, stop),
-		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_node_is_unreachable, resp_fleet_start_small, stop),
-		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_leader_may_have_changed, resp_fleet_start_small, stop),
-		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, resp_fleet_start_small, stop),
-		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation, resp_fleet_start_small,
+		cmocka_unit_test_setup_teardown(every_key_that_a_transaction_reads_there_is_tracked, start_small, stop),
+		cmocka_unit_test_setup_teardown(another_node_reports_changes_of_its_keys, start_small, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_node_is_unreachable, start_small, stop),
+		cmocka_unit_test_setup_teardown(keys_are_invalidated_when_their_leader_may_have_changed, start_small,
 		    stop),
-		cmocka_unit_test_setup_teardown(client_caches_match_the_store, resp_fleet_start_small, stop),
+		cmocka_unit_test_setup_teardown(a_flush_closes_nobody_and_forgets_no_key, start_small, stop),
+		cmocka_unit_test_setup_teardown(the_reply_to_a_forwarded_write_comes_before_its_invalidation,
+		    start_small,
+		    stop),
+		cmocka_unit_test_setup_teardown(client_caches_match_the_store, start_small, stop),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	if (!single)
 		return false;
 	single->ask = (struct ask){ .count = 1, .requests = &single->request, .responses = &single->response };
-	single->response = (struct response){ .status = OP_STATUS_BUSY_NOT_RUN }; /* stays if nobody executes the request */
+	single->response = (struct response){ .status = OP_STATUS_BUSY_NOT_RUN }; /* until a worker answers */
 	single->request = *request;
 	single->request.key = request->database == 0 ? copy_view(single->bytes, request->key) :
 	    key_in_database(single->bytes, request->database, request->key);

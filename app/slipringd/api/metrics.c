@@ -297,7 +297,8 @@ put_http(struct metrics *m, const struct http_figures *http)
 	exposition_family(&m->e, "slipring_http_refusals_total", "counter",
 	    "HTTP requests that were told to try again, wholly or in part, by cause (doc/reference/REFUSALS.md)");
 	for (int i = 0; i < BUSY_CAUSE_COUNT; i++)
-		exposition_integer(&m->e, http->refusals[i], (const char *const []){ "cause", busy_cause_name(i), NULL });
+		exposition_integer(&m->e, http->refusals[i],
+		    (const char *const []){ "cause", busy_cause_name(i), NULL });
 	exposition_family(&m->e, "slipring_http_request_duration_seconds", "histogram",
 	    "Seconds that an HTTP request took, from its header to the last byte of the reply");
 	exposition_durations(&m->e, &http->durations, NULL);

@@ -43,7 +43,8 @@ put_explained(struct memcached_stream *out, const struct request *request, enum 
 	struct view text = view_text(replies[reply].text);
 
 	put_header(out, &(struct head){ .status = replies[reply].status, .opcode = request->verb,
-	    .value_len = text.len + (*cause ? 2 + (uint32_t)strlen(cause) : 0), .opaque = request->length, .cas = cas });
+	    .value_len = text.len + (*cause ? 2 + (uint32_t)strlen(cause) : 0), .opaque = request->length,
+	    .cas = cas });
 	memcached_stream_put(out, text);
 	if (*cause) {
 		memcached_stream_text(out, ": ");

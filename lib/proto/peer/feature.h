@@ -13,7 +13,7 @@
 
 enum feature_level {
 	FEATURE_NONE = 0, /* the member announces no level. No release has had 1 to 5 */
-#define FEATURE(suffix, number) FEATURE_##suffix = number,
+#define FEATURE(suffix, number) FEATURE_##suffix = (number),
 #include "proto/peer/feature.def"
 #undef FEATURE
 	FEATURE_END,

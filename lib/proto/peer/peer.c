@@ -58,7 +58,8 @@ peer_levels_find(struct reader sections, struct peer_levels *levels)
 
 	while (peer_section_next(&sections, &section))
 		if (section.type == PEER_LEVELS && section.body.len >= LEVELS_LEN)
-			*levels = (struct peer_levels){ section.body.data[0], section.body.data[1], section.body.data[2] };
+			*levels =
+			    (struct peer_levels){ section.body.data[0], section.body.data[1], section.body.data[2] };
 }
 
 void

@@ -81,7 +81,7 @@ enum peer_section_type {
 	PEER_LEASE = 17,     /* struct peer_lease: a leader asks a voter; without a reply wanted, the voter grants */
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
 	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
-	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; left out if the header suffices, or the packet is full */
+	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; see peer_levels_compose() */
 };
 
 enum peer_flag {

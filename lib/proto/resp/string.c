@@ -196,7 +196,8 @@ resp_compose_value(struct resp_compose *c, const struct resp_run *run)
 void
 resp_compose_getex(struct resp_compose *c, const struct resp_run *run)
 {
-	struct request complaint = { .op = OP_NONE, .local = (uint16_t)run->requests->length, .text_at = run->requests->text_at };
+	struct request complaint =
+	    { .op = OP_NONE, .local = (uint16_t)run->requests->length, .text_at = run->requests->text_at };
 	struct resp_run alone = { .command = run->command, .requests = &complaint, .responses = run->responses, .count = 1 };
 
 	if (run->requests->length != 0 && run->responses->status == OP_STATUS_OK && !resp_is_collection(run->responses))

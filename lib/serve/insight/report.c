@@ -39,7 +39,8 @@ report_execute(struct serve *serve, const struct now *now, const struct request 
 		respond(response, OP_STATUS_BAD_REQUEST);
 		return;
 	}
-	respond(response, SCRATCH_SIZE - serve->scratch_used < KEYS_WIDE_MAX ? OP_STATUS_BUSY_REPLY_SPACE : OP_STATUS_OK);
+	respond(response,
+	    SCRATCH_SIZE - serve->scratch_used < KEYS_WIDE_MAX ? OP_STATUS_BUSY_REPLY_SPACE : OP_STATUS_OK);
 	if (response->status != OP_STATUS_OK)
 		return;
 	out = writer_of(page, KEYS_WIDE_MAX);

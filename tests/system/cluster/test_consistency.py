@@ -5,10 +5,9 @@ import socket
 
 import cluster
 import pytest
-from rack import wait_for
+from rack import ROOT, wait_for
 
 NODES, LEVELS = ("n1", "n2", "n3"), ("one", "quorum", "all")
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 
 
 @pytest.fixture(scope="module")

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+import local
 from test_cluster_persistence import Cluster
 from test_collections import run
 from test_large_strings import SAMPLES as STRINGS

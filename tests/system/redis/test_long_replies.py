@@ -28,8 +28,8 @@ def test_replies_behind_long_ones_keep_their_order_up_to_the_end(machine, writer
     for key in "ab":
         grow(client, "list", key, 3000, 1000)
     commands = b"LRANGE a 0 -1\r\nRPOP a\r\nLRANGE b 1 -2\r\nPING\r\nLRANGE a 0 -1\r\nRPUSH a " + members[-1] + b"\r\n"
-    replies = (encode(*members) + encode(*members[-1:])[4:] + encode(*members[1:-1]) + b"+PONG\r\n" + encode(*members[:-1]) +
-               b":3000\r\n")
+    replies = (encode(*members) + encode(*members[-1:])[4:] + encode(*members[1:-1]) + b"+PONG\r\n" +
+               encode(*members[:-1]) + b":3000\r\n")
     for ending in (b"QUIT\r\n", b"", b"QUIT\r\n"):
         with machine.connect() as sock, sock.makefile("rb") as stream:
             sock.sendall(commands + ending)

@@ -8,7 +8,7 @@ import pytest
 import redis
 
 import rack
-from authority import EC, Authority, Client
+from authority import EC, Client
 from test_tls import RESP, VERSIONS
 from test_tls_setup import check_config, flags, warnings
 

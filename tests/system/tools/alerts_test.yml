@@ -1,6 +1,6 @@
 # Cases for `promtool test rules`, with one sample every 30 s.
 # The instance "bad" has the fault. The others have similar but harmless symptoms.
-rule_files: [../../doc/examples/alerts.yml]
+rule_files: [../../../doc/examples/alerts.yml]
 evaluation_interval: 30s
 tests:
   - name: a node is down, another one restarts

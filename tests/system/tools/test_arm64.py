@@ -7,6 +7,7 @@ import pytest
 
 import native
 import sealed
+import local
 from test_cluster_persistence import ALL, Cluster
 from test_collections import TWO, run
 from test_passwords import secret

@@ -2,8 +2,8 @@
  * accessed.h - the keys that a step with scripts has read and written, for a client that caches.
  *
  * Purpose: only the owner knows which keys a script reads, and which of these it writes afterwards.
- * Format, in front of the reply and of its messages (proto/resp/commands/pubsub.h), little-endian: a byte 1, u32 length, and
- *   records in the order of the accesses. Each is a byte of enum access, u16 length, and the key's name.
+ * Format, in front of the reply and of its messages (proto/resp/commands/pubsub.h), little-endian: a byte 1, u32
+ *   length, and records in the order of the accesses. Each is a byte of enum access, u16 length, and the key's name.
  * Threads: any. Memory: the caller's.
  * Bounds: ACCESSED_LEN_MAX bytes. If that is too little, the only record is an ACCESS_UNKNOWN.
  */

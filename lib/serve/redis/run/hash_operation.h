@@ -1,5 +1,5 @@
 /*
- * hash_operation.h - runs OP_HSET, OP_HDEL and OP_HINCR (proto/resp/commands/hash_operation.h) as calls of their handlers.
+ * hash_operation.h - runs OP_HSET, OP_HDEL and OP_HINCR (proto/resp/commands/hash_operation.h) by their handlers.
  *
  * Threads: the owner. Memory: the attempt's workspace.
  */

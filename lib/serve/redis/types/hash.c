@@ -3,8 +3,8 @@
  *
  * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
  *   tree by name (collection/paged.h).
- * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/commands/hash.c). Only
- *   within a transaction or a script does a handler list a hash, if that exceeds one value.
+ * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/commands/hash.c).
+ *   Only within a transaction or a script does a handler list a hash, if that exceeds one value.
  */
 #include <math.h>
 
