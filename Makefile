@@ -325,6 +325,7 @@ drill-slice: all $(CLIENT_SO)
 drill-upgrade: all $(CLIENT_SO) ## rolling upgrades and downgrades under load, with the latest release or RELEASE=commit
 	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade downgrade downgrade-new
 	@SLIPRING_BEFORE=$$(scripts/build-release 55b20bd) $(PYTEST) tests/system/cluster/test_earlier_release.py
+	@SLIPRING_BEFORE=$$(scripts/build-release b9634ef2) $(PYTEST) tests/system/cluster/test_level_10.py
 
 pure: $(call obj,$(pure_src))
 

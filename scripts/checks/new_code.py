@@ -16,6 +16,17 @@ FIRST_RELEASE = os.environ.get("SLIPRING_LINT_SINCE") or "0d21145ecee1c1a5de289d
 PASSED = os.path.join(ROOT, "build/lint")
 
 
+def older_files() -> set[str]:
+    """Follows each move by itself. A single diff loses track of a moved file once half of its lines have changed."""
+    paths = set(run("git", "ls-tree", "-r", "--name-only", FIRST_RELEASE).stdout.splitlines())
+    moves = run("git", "log", "--reverse", "-M", "-l9999", "--diff-filter=R", "--name-status", "--format=",
+                f"{FIRST_RELEASE}..").stdout
+    for _, source, target in (line.split("\t") for line in moves.splitlines()):
+        if source in paths:
+            paths = paths - {source} | {target}
+    return paths
+
+
 def new_files() -> list[str]:
     if not os.path.exists(os.path.join(ROOT, ".git")):
         return []
@@ -25,7 +36,7 @@ def new_files() -> list[str]:
                "git fetch --unshallow")
         return []
     loose = run("git", "ls-files", "--others", "--exclude-standard").stdout
-    paths = sorted({*added.stdout.splitlines(), *loose.splitlines()})
+    paths = sorted({*added.stdout.splitlines(), *loose.splitlines()} - older_files())
     return [path for path in paths if os.path.isfile(os.path.join(ROOT, path))]
 
 

@@ -203,6 +203,17 @@ def test_lint_looks_at_new_files(released, path, text, expected):
     assert (status, said) == (0, "") if expected is None else status == 1 and expected in said and path in said, said
 
 
+def test_a_moved_file_stays_old_however_much_it_changes(released):
+    root, lint = released
+    git = ["git", "-c", "user.name=a", "-c", "user.email=a@example.org"]
+    subprocess.run([*git, "mv", "scripts/old.sh", "scripts/moved.sh"], cwd=root, check=True)
+    subprocess.run([*git, "commit", "-qm", "Move"], cwd=root, check=True)
+    (root / "scripts/moved.sh").write_text("#!/bin/sh\n" + "ls $2\n" * 20)
+    assert lint() == (0, "")
+    (root / "scripts/added.sh").write_text("#!/bin/sh\nls $2\n")
+    assert "added.sh" in lint()[1]
+
+
 def test_lint_looks_at_a_header_that_is_new_together_with_its_source(released):
     root, lint = released
     (root / "lib/base/new.h").write_text("#define TWICE(n) 2 * n\nint f(void);\n")

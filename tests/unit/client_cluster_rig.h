@@ -6,9 +6,15 @@
 #ifndef TESTS_UNIT_CLIENT_CLUSTER_RIG_H
 #define TESTS_UNIT_CLIENT_CLUSTER_RIG_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
 #include "tests/unit/loopback.h"
 
-#define KEY(text) text, sizeof text - 1
+#define KEY(text) text, sizeof(text) - 1
 
 enum { NODES = 3, WAIT_MS = 5000 };
 

@@ -2,11 +2,6 @@
  * libslipring and a cluster: several loopback nodes with the real lib/serve and forwarding
  * (tests/tools/loopback_node.c), told to fall silent, to restart and to change hands.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 #include <time.h>
 
 #include "base/prng.h"

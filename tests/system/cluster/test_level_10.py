@@ -1,0 +1,51 @@
+"""Feature level 10 beside the real release 0.3.0. `make drill-upgrade` builds that release, and runs these tests."""
+import pytest
+
+import local
+from rack import wait_for
+from test_cluster_persistence import ALL, PATIENCE, Cluster
+from test_earlier_release import BEFORE, pytestmark  # noqa: F401
+
+
+def start_earlier(cluster, *nodes):
+    with pytest.MonkeyPatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        cluster.start(*nodes)
+
+
+def levels(cluster):
+    status = cluster.status()
+    return status["feature_level"], status["min_feature_level"]
+
+
+def test_the_disks_of_a_new_cluster_go_to_the_earlier_release_and_back(machine):
+    cluster = Cluster(machine)
+    cluster.found()
+    cluster.ask("XADD", "stream", "1-1", "f", "v")
+    wait_for(lambda: levels(cluster) == (10, 9), PATIENCE, "the minimum for streams")
+    for start, level in (start_earlier, 9), (Cluster.start, 10):
+        cluster.stop()
+        start(cluster, *ALL)
+        cluster.settle()
+        cluster.check_items(2)
+        assert cluster.ask("XLEN", "stream") == 1 and levels(cluster) == (level, 9) and cluster.losses() == (0, 0)
+
+
+def test_the_minimum_waits_for_the_earlier_release_and_then_shuts_it_out(machine):
+    cluster = Cluster(machine)
+    cluster.start(1, 2)
+    start_earlier(cluster, 3)
+    cluster.settle()
+    cluster.terminate(2)
+    cluster.start(2, options=("--cluster.min-feature-level=10",))
+    cluster.settle()
+    assert levels(cluster) == (9, 0) and "for level 10, upgrade n3" in cluster.cli("status").stdout
+    cluster.terminate(3)
+    cluster.start(3)
+    cluster.settle()
+    wait_for(lambda: levels(cluster) == (10, 10), PATIENCE, "the minimum")
+    cluster.terminate(3)
+    start_earlier(cluster, 3)
+    wait_for(lambda: "minimum feature level" in cluster.nodes[1].log(), PATIENCE, "the warning")
+    assert cluster.ask("SET", "key", 1) and levels(cluster) == (10, 10)
+    cluster.await_error("CLUSTERDOWN", "GET", "key", node=3)
