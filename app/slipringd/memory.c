@@ -130,11 +130,12 @@ report_shortage(const struct config *config, const struct memory_supply *supply,
 }
 
 uint64_t
-memory_decide(const struct config *config, const struct memory_supply *supply, uint64_t bytes, const char *obstacle,
-    struct problems *problems)
+memory_decide(const struct config *config, const struct memory_supply *supply, uint64_t bytes, uint64_t budgeted,
+    const char *obstacle, struct problems *problems)
 {
 	const uint64_t page_kb = config->huge_pages == HUGE_PAGES_NO ? 0 : memory_page_kb(supply, bytes);
-	const uint64_t needed = config->memory + (page_kb ? 0 : bytes), available = supply->pages.available_bytes;
+	const uint64_t needed = config->memory - least(budgeted, config->memory) + (page_kb ? 0 : bytes);
+	const uint64_t available = supply->pages.available_bytes;
 
 	if (config->huge_pages == HUGE_PAGES_NO && obstacle)
 		problems_add(problems, false, "%s: remove `huge_pages: no`", obstacle);

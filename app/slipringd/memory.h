@@ -34,10 +34,10 @@ void memory_start_unlock(void);
 /*
  * Returns the size of the node's huge pages in KiB, or 0 if it must run without. `bytes` is what DPDK needs. A shortage
  * adds a problem with the command to run. That is an error with huge_pages: yes, or if `obstacle` says why the card
- * cannot work with small pages.
+ * cannot work with small pages. `budgeted` is the part of `bytes` that the setting `memory` includes.
  */
 uint64_t memory_decide(const struct config *config, const struct memory_supply *supply, uint64_t bytes,
-    const char *obstacle, struct problems *problems);
+    uint64_t budgeted, const char *obstacle, struct problems *problems);
 /* For a card under vfio, which locks all of DPDK's memory. */
 void memory_check_locked(uint64_t bytes, struct problems *problems);
 

@@ -29,7 +29,7 @@ decide(enum config_huge_pages wish, uint64_t need, uint64_t available)
 		.pools = { { .size_kb = 2048, .all = { 100, available / (2 * MIB) } } } } };
 	struct problems problems = { 0 };
 
-	no_huge = memory_decide(&config, &supply, need, obstacle, &problems) == 0;
+	no_huge = memory_decide(&config, &supply, need, 0, obstacle, &problems) == 0;
 	return preflight_verdict(&problems, &error);
 }
 
@@ -45,6 +45,21 @@ huge_pages_are_used_when_enough_are_free(void **state)
 	assert_false(no_huge);
 	assert_int_equal(decide(HUGE_PAGES_NO, 60 * MIB, 64 * MIB), STATUS_OK);
 	assert_true(no_huge);
+}
+
+static void
+the_warning_about_growth_counts_the_tables_once(void **state)
+{
+	const struct config config = { .huge_pages = HUGE_PAGES_NO, .memory = 1000 * MIB };
+
+	(void)state;
+	for (uint64_t lacking = 0; lacking < 2; lacking++) {
+		const struct memory_supply supply = { .pages.available_bytes = 1050 * MIB - lacking };
+		struct problems problems = { 0 };
+
+		memory_decide(&config, &supply, 250 * MIB, 200 * MIB, NULL, &problems);
+		assert_int_equal(problems.count, lacking);
+	}
 }
 
 static void
@@ -187,6 +202,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(huge_pages_are_used_when_enough_are_free),
+		cmocka_unit_test(the_warning_about_growth_counts_the_tables_once),
 		cmocka_unit_test(without_enough_it_goes_without_or_says_what_to_run),
 		cmocka_unit_test(a_card_that_needs_huge_pages_does_not_start_without),
 		cmocka_unit_test(pages_of_any_size_count_as_far_as_the_node_may_map_them),

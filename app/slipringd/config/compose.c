@@ -207,13 +207,16 @@ choose_memory(const struct config *config, pid_t replaced, struct store_config *
     struct problems *problems)
 {
 	struct memory_supply supply;
+	struct store_config for_keys;
 	struct error error;
 	uint64_t page_kb;
 
 	memory_read(replaced, &supply);
 	fill_store(config, store);
 	fit_table(config, &supply, store, io);
-	page_kb = memory_decide(config, &supply, (uint64_t)io->memory_mb << 20,
+	for_keys = *store;
+	for_keys.page_size = 0;
+	page_kb = memory_decide(config, &supply, (uint64_t)io->memory_mb << 20, store_table_bytes(&for_keys),
 	    io_check_small_pages(io, &error) == STATUS_OK ? NULL : error.text, problems);
 	io->no_huge = page_kb == 0;
 	io->giant_pages = page_kb > 2048;
