@@ -24,8 +24,7 @@ command_stats(struct cli *cli, int argc, char **argv)
 	if (!object && status == SLIPRING_NOT_FOUND && cli->control)
 		return cli_fail(cli, EXIT_NO,
 		    "%s has no statistics group \"%s\", only drops, refusals, store and workers; "
-		    "use -H HOST to get the other "
-		    "groups over the network", control_place(cli), group);
+		    "use -H HOST to get the other groups over the network", control_place(cli), group);
 	if (!object && status == SLIPRING_NOT_FOUND)
 		return cli_fail(cli, EXIT_NO, "the node has no statistics group \"%s\"", group);
 	if (!object)

@@ -206,11 +206,11 @@ def test_lint_looks_at_new_files(released, path, text, expected):
 def test_a_moved_file_stays_old_however_much_it_changes(released):
     root, lint = released
     git = ["git", "-c", "user.name=a", "-c", "user.email=a@example.org"]
-    subprocess.run([*git, "mv", "scripts/old.sh", "scripts/moved.sh"], cwd=root, check=True)
+    subprocess.run([*git, "mv", "lib/base/old.sh", "lib/base/moved.sh"], cwd=root, check=True)
     subprocess.run([*git, "commit", "-qm", "Move"], cwd=root, check=True)
-    (root / "scripts/moved.sh").write_text("#!/bin/sh\n" + "ls $2\n" * 20)
+    (root / "lib/base/moved.sh").write_text("#!/bin/sh\n" + "ls $2\n" * 20)
     assert lint() == (0, "")
-    (root / "scripts/added.sh").write_text("#!/bin/sh\nls $2\n")
+    (root / "lib/base/added.sh").write_text("#!/bin/sh\nls $2\n")
     assert "added.sh" in lint()[1]
 
 

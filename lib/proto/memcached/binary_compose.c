@@ -87,8 +87,10 @@ put_failure(struct memcached_stream *out, const struct request *request, uint8_t
 {
 	const enum binary_reply reply = reply_of(opcode, status);
 	const bool has_cause = reply == BINARY_BUSY || reply == BINARY_TEMPORARY;
+	const bool is_read = opcode == BINARY_GET || opcode == BINARY_GETK;
 
-	put_explained(out, request, reply, 0, has_cause ? op_status_text_of_read(status) : "");
+	put_explained(out, request, reply, 0,
+	    !has_cause ? "" : is_read ? op_status_text_of_read(status) : op_status_text(status));
 }
 
 /* GET, GETK, GAT, GATK, TOUCH: a hit is told even by quiet ones, a miss is not. */

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 import redis
 
-from rack import wait_for
+from rack import ROOT, wait_for
 from resp_wire import encode
 from test_cluster_persistence import PATIENCE
 from test_long_steps import ENDLESS, kill_script
@@ -59,3 +59,9 @@ def test_a_node_without_a_majority(machine):
     assert b"cannot reach a majority" in memcached(machine, b"delete key\r\n")
     assert refusals(machine, *control)["no_majority"] == before + 3
     assert 'slipring_http_refusals_total{cause="no_majority"} 1\n' in cluster.cli("metrics").stdout
+
+
+def test_the_code_that_refuses_never_uses_the_status_without_a_cause():
+    found = subprocess.run(["grep", "-rnw", "OP_STATUS_BUSY", "lib/serve", "lib/forward", "lib/node",
+                            "lib/replication"], cwd=ROOT, text=True, capture_output=True)
+    assert found.returncode == 1, f"use a cause of lib/base/busy.def, or op_status_is_busy():\n{found.stdout}"

@@ -354,7 +354,7 @@ describe_limit(uint64_t limit)
 
 	if (step_limit_is_bound(limit))
 		return resp_bound_reply(limit, false);
-	return limit > 0 && limit < sizeof replies ? replies[limit] : RESP_REPLY_FAILED;
+	return limit > 0 && limit < sizeof replies / sizeof *replies ? replies[limit] : RESP_REPLY_FAILED;
 }
 
 /* --- SCRIPT ----------------------------------------------------------------------------------- */
