@@ -21,6 +21,8 @@ command_stats(struct cli *cli, int argc, char **argv)
 	enum slipring_status status;
 	json_t *object = stats_object(cli, group, &status), *value;
 
+	if (!object && status == SLIPRING_NOT_FOUND && strcmp(group, "refusals") == 0)
+		return cli_fail(cli, EXIT_NO, "the node's release does not count refusals by cause; upgrade the node");
 	if (!object && status == SLIPRING_NOT_FOUND && cli->control)
 		return cli_fail(cli, EXIT_NO,
 		    "%s has no statistics group \"%s\", only drops, refusals, store and workers; "

@@ -91,6 +91,11 @@ stats_control_object(struct cli *cli, const char *group, enum slipring_status *s
 	stats = fetch(cli, "/stats", status);
 	if (!stats)
 		return NULL;
+	if (strcmp(group, "refusals") == 0 && !json_object_get(stats, "refusals")) {
+		json_decref(stats);
+		*status = SLIPRING_NOT_FOUND;
+		return NULL;
+	}
 	object = json_object();
 	if (all)
 		add_node(cli, object, stats);

@@ -49,3 +49,10 @@ def test_the_minimum_waits_for_the_earlier_release_and_then_shuts_it_out(machine
     wait_for(lambda: "minimum feature level" in cluster.nodes[1].log(), PATIENCE, "the warning")
     assert cluster.ask("SET", "key", 1) and levels(cluster) == (10, 10)
     cluster.await_error("CLUSTERDOWN", "GET", "key", node=3)
+
+
+def test_a_node_that_counts_no_refusals_is_not_shown_as_having_none(machine):
+    start_earlier(Cluster(machine), 1)
+    for way in ("-H", machine.address), ("--control", f"{machine.dir}/n1.sock"):
+        result = machine.cli(*way, "stats", "refusals")
+        assert result.returncode == 1 and "upgrade the node" in result.stderr, result
