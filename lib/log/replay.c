@@ -44,11 +44,26 @@ refuse_misfit(const struct log_replay *replay, const struct log_block *block, st
 	return LOG_READ_FAILED;
 }
 
+/* The kernel would end the process without a word. */
+static bool
+exceeds_machine(const struct log_replay *replay, struct error *error)
+{
+	struct shard_stats stats;
+
+	store_stats(replay->store, &stats);
+	if (replay->bytes_max == 0 || stats.protected_bytes + stats.table_bytes <= stats.budget_bytes ||
+	    stats.protected_bytes + stats.table_bytes <= replay->bytes_max)
+		return false;
+	error_set(error, STATUS_NO_MEMORY, "persistence: the data that `eviction` keeps during a start fits neither "
+	    "`memory` nor the memory of this machine or container; raise both. The data is unchanged");
+	return true;
+}
+
 static bool
 overflows(const struct log_replay *replay, struct error *error)
 {
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++) {
-		if (!shard_load_overflows(store_shard(replay->store, w)))
+		if (!shard_load_overflows(store_shard(replay->store, w), replay->startup->slots != NULL))
 			continue;
 		error_set(error, STATUS_NO_MEMORY, "persistence: the keys that `eviction` protects do not fit into "
 		    "this node; raise `memory` (and `items_max`, if it is set), or lower `expected_item_size`. "
@@ -90,7 +105,7 @@ log_replay_step(struct log_replay *replay, struct error *error)
 		if (overflows(replay, error))
 			return LOG_READ_FAILED;
 		if (replay->bytes >= until)
-			return found;
+			return exceeds_machine(replay, error) ? LOG_READ_FAILED : found;
 	}
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
 		shard_load_end(store_shard(replay->store, w), &replay->now);

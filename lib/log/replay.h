@@ -15,6 +15,7 @@ struct log_replay {
 	struct store *store;              /* empty */
 	struct serve *serves[WORKER_MAX]; /* of each shard */
 	struct now now;                   /* it stands still, so that no delayed flush takes effect halfway */
+	uint64_t bytes_max;               /* that the store can take before the process is killed; 0: unknown */
 	uint64_t bytes;                   /* read so far; 0 at first */
 };
 

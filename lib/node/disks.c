@@ -126,7 +126,8 @@ disks_on_action(struct node_logic *logic, const struct cluster_action *action)
 	struct reader in = reader_of(action->message.data, action->message.len);
 	struct repl_record record;
 
-	if (action->kind != CLUSTER_MESSAGE || repl_message_kind(action->message) < REPL_REPORT)
+	if (action->kind != CLUSTER_MESSAGE || repl_message_kind(action->message) < REPL_REPORT ||
+	    repl_message_kind(action->message) > REPL_SYNCED)
 		return false;
 	if (!repl_record_next(&in, &record))
 		return true;

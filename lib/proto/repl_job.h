@@ -15,6 +15,7 @@
 #ifndef PROTO_REPL_JOB_H
 #define PROTO_REPL_JOB_H
 
+#include "base/room_need.h"
 #include "base/view.h"
 #include "proto/slot_state.h"
 #include "ring/slot.h"
@@ -58,6 +59,8 @@ enum repl_job_kind {
 	REPL_JOB_BASELINE,
 	/* From the log: clears `slots`, if set, and loads `changes`. Void under a newer table than `epoch`. */
 	REPL_JOB_RELOAD,
+	/* Goes on with reservation number `cursor` for `need` (store/reservation.h), or ends it if that is NULL. */
+	REPL_JOB_RESERVE,
 };
 
 /* What the log must have done with a job before the core takes it back. */
@@ -87,6 +90,8 @@ struct repl_job {
 	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
+	uint8_t reserver;             /* RESERVE: enum reserver */
+	const struct room_need *need;
 	/* for the log */
 	uint8_t safety;               /* enum repl_job_safety */
 	uint8_t grade;                /* CLEAR: enum slot_grade of the slots afterwards */
@@ -100,6 +105,7 @@ struct repl_job {
 	struct slot_state *states;
 	/* results */
 	bool is_journaled;            /* the log has to see it, as job number `journaled` */
+	uint8_t verdict;              /* RESERVE: enum room_verdict */
 	bool is_void;                 /* RELOAD */
 	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
 	uint8_t misfits;              /* APPLY: the PATCH_RESULTS (proto/peer/change.h) of all patches together */

@@ -41,7 +41,7 @@ has_room(const struct replication *repl, const struct repl_peer *peer, const str
 static bool
 has_room_for_all(const struct replication *repl, const struct repl_batch *first, const struct repl_batch *last)
 {
-	for (uint32_t worker = 0; first != last && worker < repl->config.worker_count; worker++) {
+	for (uint32_t worker = 0; worker < repl->config.worker_count; worker++) {
 		uint64_t items = 0, bytes = 0;
 
 		for (const struct repl_batch *batch = first; batch != last->next; batch = batch->next) {

@@ -51,6 +51,9 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 		return true;
 	if (!repl->replicated || !repl->named)
 		return false;
+	if (worker == 0 && (reserve_post(repl, peer, post) || grants_post(repl, peer, post) ||
+	    nominations_post(repl, peer, post)))
+		return true;
 	if (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) ||
 	    repair_post(repl, now, peer, post) || compare_post(repl, peer, post)))
 		return true;
@@ -134,6 +137,10 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_HOT:
 	case REPL_HOT_ACK:
 	case REPL_HOT_MISSING:
+	case REPL_RESERVE:
+	case REPL_RESERVED:
+	case REPL_RELEASE:
+	case REPL_NOMINEES:
 		break;
 	case REPL_CLEARED:
 		peer->clear_run = 0;

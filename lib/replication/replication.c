@@ -153,6 +153,9 @@ repl_on_job_done(struct replication *repl, struct repl_mail *returned)
 	case REPL_JOB_HOT_READ:
 		hot_on_read(repl, returned);
 		break;
+	case REPL_JOB_RESERVE:
+		grants_on_job(repl, returned);
+		break;
 	case REPL_JOB_RELOAD:
 		CHECK(!"only the log sends this job");
 	}
@@ -196,6 +199,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	compare_forget(repl, peer);
 	repair_forget(repl, peer);
 	hot_forget(repl, peer);
+	grants_forget(repl, peer, true);
 	repl->sent_before_ready |= peer->sent_before_ready;
 	peer->sent_before_ready = false;
 	peer->boot = peer->busy_ns = peer->full_until_ns = 0;
@@ -449,6 +453,7 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 			    ring_find_id(&repl->ring->topology, peer->id));
 		}
 		compare_forget(repl, peer);
+		grants_forget(repl, peer, false);
 		resync_on_table(peer, follows);
 		for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 			send_restart_stream(repl, now, peer, w);
@@ -571,6 +576,10 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		hot_on_record(repl, peer, record); /* hints are valid in any epoch */
 		return;
 	}
+	if (record->kind == REPL_RESERVE || record->kind == REPL_RELEASE) { /* a staged write outlasts its epoch */
+		grants_on_record(repl, now, peer, record);
+		return;
+	}
 	if (record->epoch != repl->epoch || !repl->replicated || !repl->named) {
 		repl->counters.dropped++;
 		return; /* the sender repeats it once both nodes have the same table */
@@ -586,6 +595,12 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 	case REPL_HELD:
 	case REPL_DIFFERS:
 		compare_on_record(repl, peer, record);
+		break;
+	case REPL_RESERVED:
+		reserve_on_answer(repl, now, peer->id, record->stream, record->run, record->message == ROOM_GRANTED);
+		break;
+	case REPL_NOMINEES:
+		nominations_on_record(repl, peer, record);
 		break;
 	case REPL_WANT:
 	case REPL_FOUND:
@@ -673,6 +688,9 @@ replication_tick(struct replication *repl, struct now now)
 	if (repl->config.persistence)
 		durable_tick(repl);
 	fullness_tick(repl, now);
+	reserve_tick(repl, now);
+	grants_tick(repl, now);
+	nominations_tick(repl);
 	if (repl->replicated) {
 		takeover_tick(repl, now);
 		for (uint16_t i = 0; i < repl->peer_count; i++) {
@@ -728,7 +746,8 @@ has_replica_out_of_sync(const struct replication *repl)
 uint64_t
 replication_deadline(const struct replication *repl, struct now now)
 {
-	if (repl->config.persistence && durable_is_busy(repl))
+	if ((repl->config.persistence && durable_is_busy(repl)) || repl->room.tickets != 0 ||
+	    repl->room.grant_count > 0)
 		return now.mono_ns + TICK_NS;
 	if (!repl->replicated)
 		return UINT64_MAX;

@@ -30,6 +30,7 @@
  * Other parts:
  *   resync.h     brings an owner that is not in sync up to date, fully or from a backlog of written keys
  *   groups.c     replicas apply the writes of a transaction atomically
+ *   reserve.h    a large write gets room at all owners before it is staged
  *   eligible.c   frozen slots: no write is acknowledged while a slot has an eligible replica
  *   reads.c      replicas answer reads of level one if the value is known to be committed
  *   repair.c     read repair: a leader asks its replicas for a key that it may have evicted
@@ -48,7 +49,7 @@
  *   3. A replica applies the messages of a stream in order, and never goes back to an earlier state.
  * Bounds: a stream has at most REPL_WINDOW messages in flight, and as many bytes as pace.h allows. A replica buffers
  *   REPL_RECEIVE_BYTES and drops what does not fit, which the leader then sends again. So a slow replica slows writes
- *   down, and memory grows only by the large groups that its leaders have not committed. An owner that misses more than
+ *   down, and memory grows only by the large groups that it has granted room for. An owner that misses more than
  *   REPL_BACKLOG_BYTES of keys gets a full resync.
  */
 #ifndef REPLICATION_REPLICATION_H
@@ -264,6 +265,7 @@ struct replication {
 	uint64_t needed[WORKER_MAX];         /* the takeover waits until writes up to this number are committed */
 	struct repl_tail tail;
 	struct repl_fullness fullness;
+	struct repl_room room;
 	uint64_t progress, working_ns;       /* the node's own count at the last REPL_WORKING; none is due before */
 
 	uint64_t run;                  /* the last run number that was used */

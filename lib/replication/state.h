@@ -8,6 +8,8 @@
  *   groups.c                      changes that a replica applies atomically
  *   patches.c                     which replicas get patches, and those that do not fit
  *   working.c                     keeps a replica that works on a large group from being silent
+ *   reserve.c, grants.c           the two ends of a reservation for a large write (reserve.h)
+ *   fullness.c, nominations.c     replicas that are full of protected keys, or of pages
  *   takeover.c                    a new leader, and keys in doubt (takeover.h)
  *   orphans.c, flushes.c          keep the lists of keys and flushes in doubt short
  *   resync.c, partial_resync.c    owners that are not in sync (resync.h)
@@ -161,6 +163,36 @@ void patches_on_misfits(struct replication *repl, const struct repl_mail *mail);
 void working_tick(struct replication *repl, struct now now);
 /* As the leader: handles the flags of a REPL_APPLIED. */
 void working_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record);
+
+/* reserve.c */
+
+/* Follows the workers' tickets. */
+void reserve_tick(struct replication *repl, struct now now);
+void reserve_on_answer(struct replication *repl, struct now now, uint64_t owner, uint8_t worker, uint64_t run,
+    bool is_granted);
+bool reserve_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post);
+
+/* grants.c. The leader may be this node. */
+
+/* With `need` NULL, it only renews a grant. */
+void grants_ask(struct replication *repl, struct now now, uint64_t leader, uint8_t stream, uint64_t run,
+    const struct room_need *need);
+/* Ends the grants of a stream up to `run`. */
+void grants_release(struct replication *repl, uint64_t leader, uint8_t stream, uint64_t run);
+/* Ends a peer's grants in the slots that it no longer leads, or `all`. */
+void grants_forget(struct replication *repl, struct repl_peer *peer, bool all);
+/* Handles REPL_RESERVE and REPL_RELEASE. */
+void grants_on_record(struct replication *repl, struct now now, struct repl_peer *peer,
+    const struct repl_record *record);
+void grants_on_job(struct replication *repl, struct repl_mail *mail);
+void grants_tick(struct replication *repl, struct now now);
+bool grants_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post);
+
+/* nominations.c */
+
+void nominations_tick(struct replication *repl);
+bool nominations_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post);
+void nominations_on_record(struct replication *repl, const struct repl_peer *peer, const struct repl_record *record);
 
 /* receive.c */
 

@@ -12,9 +12,11 @@
 
 #include "base/mail.h"
 #include "base/now.h"
+#include "proto/peer/repl_record.h"
 #include "proto/repl_job.h"
 #include "replication/hot.h"
 #include "replication/pace.h"
+#include "replication/reserve.h"
 #include "ring/slot.h"
 
 enum {
@@ -41,6 +43,7 @@ enum {
 	REPL_CLAIMS_MAX = 512,
 	REPL_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
 	REPL_DISK_FACTOR = 2,          /* the same for a replica that has to write its log first */
+	REPL_NOMINEES_MAX = 64,        /* in one message */
 	REPL_REPAIRS_MAX = 64,         /* read repairs at the same time */
 };
 
@@ -331,6 +334,9 @@ struct repl_peer {
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
 	struct repl_compare compare;
 	struct hot_peer hot;
+	struct repl_peer_room room;
+	uint32_t nominees_len;
+	uint8_t nominees[REPL_NOMINEES_MAX * REPL_NOMINEE_LEN]; /* the body of its next REPL_NOMINEES */
 	struct mail_line found; /* answers to its REPL_WANT that wait to be sent */
 	struct repl_stream out[WORKER_MAX]; /* by this node's worker */
 	struct repl_inflow in[WORKER_MAX];  /* by the peer's worker */

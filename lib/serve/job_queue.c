@@ -2,6 +2,7 @@
 
 #include "serve/repl_job.h"
 #include "serve/state.h"
+#include "store/reservation.h"
 
 #define ROOM_WAIT_NS (40 * NS_PER_MS) /* well below the time after which a leader finds this node silent */
 
@@ -46,7 +47,7 @@ apply_slice(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	bool continues;
 
-	if (job->more && job->applied == 0 && awaits_room(serve, now, job))
+	if (job->more && job->applied == 0 && !shard_has_reserved(serve->shard) && awaits_room(serve, now, job))
 		return true;
 	continues = serve_apply_slice(serve, now, job);
 	if (continues || job->more)

@@ -20,6 +20,7 @@
 #include "store/evicted.h"
 #include "store/heat.h"
 #include "store/protection.h"
+#include "store/reservation.h"
 #include "store/wanted.h"
 
 enum {
@@ -540,6 +541,17 @@ clear_slots(struct serve *serve, struct repl_job *job)
 	job->cursor = job->has_cleared ? REPL_JOB_END : position;
 }
 
+/* --- RESERVE ---------------------------------------------------------------------------------- */
+
+static ON_WORKER void
+reserve_room(struct serve *serve, const struct now *now, struct repl_job *job)
+{
+	if (job->need)
+		job->verdict = (uint8_t)shard_reserve(serve->shard, now, (uint32_t)job->cursor, job->need, job->reserver);
+	else
+		shard_unreserve(serve->shard, (uint32_t)job->cursor);
+}
+
 /* --- with a log ------------------------------------------------------------------------------- */
 
 static ON_WORKER void
@@ -628,6 +640,9 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		break;
 	case REPL_JOB_RELOAD:
 		reload_page(serve, now, job);
+		break;
+	case REPL_JOB_RESERVE:
+		reserve_room(serve, now, job);
 		break;
 	case REPL_JOB_BASELINE:
 	case REPL_JOB_GRADE:

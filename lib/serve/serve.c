@@ -114,6 +114,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	admit_init(&serve->admit, config->cookie_secret, config->boot);
 	uploads_init(&serve->uploads, serve->shard, (uint8_t)config->worker, (uint32_t)seed_of(config, 2));
 	numbers_init(&serve->numbers, seed_of(config, 3));
+	sweep_see_slots(serve);
 	serve->tree_ids.state = seed_of(config, 4);
 	serve->sampler.prng.state = seed_of(config, 5);
 	return serve;
@@ -223,7 +224,7 @@ serve_news(struct serve *serve)
 
 	if (!serve->config.persistence || written > store_committed(serve->config.store, serve->config.worker))
 		serve->announced = written;
-	return serve->announced + serve->steps.installed + serve->log_tickets +
+	return serve->announced + serve->steps.installed + serve->log_tickets + serve->core_calls +
 	    evicted_mark(serve->shard) / EVICTED_BATCH_LEN;
 }
 

@@ -7,6 +7,7 @@
 #include "serve/flush.h"
 #include "serve/notify/notify.h"
 #include "serve/notify/track_keys.h"
+#include "serve/redis/pages/sweep.h"
 #include "serve/repair.h"
 #include "serve/state.h"
 #include "store/reap.h"
@@ -92,8 +93,10 @@ serve_see_table(struct serve *serve, const struct now *now)
 	const struct serve_ring *former = serve->ring;
 
 	serve->ring = atomic_load_explicit(serve->config.ring, memory_order_acquire);
-	if (__builtin_expect(serve->ring != former, 0)) /* a new leader purges fields before its first read */
-		reap_recall(serve->shard);
+	if (__builtin_expect(serve->ring != former, 0)) {
+		sweep_see_slots(serve);
+		reap_recall(serve->shard); /* a new leader purges fields before its first read */
+	}
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
 	serve->strict = (serve->config.persistence && see_disk(serve)) || (serve->ring && serve->ring->strict);
 	serve->refusal = (uint8_t)condition_refusal(serve);

@@ -91,6 +91,7 @@ struct serve {
 	bool log_failed;               /* in this burst, writes are refused because the log cannot be written */
 	bool ran_durable;              /* this burst has run a durable request (durable.h) */
 	bool awaits_log;               /* a request of this burst waits for its ticket (log_wait.h) */
+	uint64_t core_calls;           /* how often it has left a ticket or nominees in its shard for the core */
 	uint64_t log_tickets;          /* that this worker has ever taken, and its jobs in the journal */
 	uint64_t announced;            /* the last write that serve_news() has counted */
 	struct now now;                /* in a cluster: of this burst */
@@ -105,6 +106,7 @@ struct serve {
 	struct step_queue steps;
 	struct job_queue jobs;
 	struct prng tree_ids;    /* of new large collections, and of long replies */
+	uint32_t nominated;      /* how many of its nominees are counted in core_calls */
 	uint64_t recall_ns;      /* when the sweep next looks at what it has set aside (redis/pages/sweep.h) */
 	uint64_t purge_credit;   /* fields that have got dates lately (redis/pages/purge.h) */
 	struct gap_walk gaps;    /* of the collection whose pages are being fetched (redis/pages/fetch.h) */

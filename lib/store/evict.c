@@ -24,6 +24,7 @@ enum {
 	 * them below 1/16 of the positions.
 	 */
 	STALE_MAX = 32768,
+	HEAVY_PART = 32, /* a value is heavy beyond this part of the arena's limit */
 };
 
 void
@@ -90,12 +91,12 @@ is_held(const struct shard *shard, const struct item *item)
 }
 
 static bool
-spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item, uint64_t digest)
+spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item, uint64_t digest, bool must_stay)
 {
 	uint8_t freq = __atomic_load_n(&item->freq, __ATOMIC_RELAXED), count = freq & ITEM_FREQ_MASK;
 	uint8_t queue = item_queue(item);
 
-	if (is_staged(shard, entry->position) || is_held(shard, item))
+	if (must_stay)
 		count = S3FIFO_FREQ_MAX; /* it may not go: its turn comes again */
 	if (s3fifo_judge(&shard->queue, entry, digest, item_weight(item), &queue, &count))
 		return false;
@@ -161,34 +162,78 @@ evict_is_possible(const struct shard *shard)
 	return shard->queue.items > 0 || reap_can_evict(shard);
 }
 
+enum turn {
+	TURN_USUAL,
+	TURN_PASSES,    /* the item is judged by its reads, but is not the one to go if all are hot */
+	TURN_STAYS,     /* whatever its reads */
+	TURN_NOMINATED, /* it stays until its leader evicts it */
+	TURN_WAITS,     /* it keeps its place at the front, and nothing is evicted */
+};
+
+/* `more` is UINT64_MAX if an item must go, whatever room the shard has. */
+static enum turn __attribute__((noinline))
+turn_of_head(struct shard *shard, const struct item *head, uint64_t more)
+{
+	const struct tree_name name = item_head(head).name;
+	struct tree_record *record = nominees_cover(shard, &name) ? trees_find(&shard->trees, &name) : NULL;
+	const bool is_cold = (item_heat(head) & HEAT_COUNT) == 0;
+
+	if (record && record->is_leaving)
+		return TURN_STAYS;
+	if (more != UINT64_MAX && item_weight(head) > shard_arena_limit(shard) / HEAVY_PART &&
+	    shard_lacks_briefly(shard, more))
+		return is_cold ? TURN_WAITS : TURN_PASSES;
+	if (!record)
+		return TURN_USUAL;
+	return !is_cold ? TURN_PASSES : nominees_add(shard, record) ? TURN_NOMINATED : TURN_WAITS;
+}
+
 uint32_t
 evict(struct shard *shard, const struct now *now)
+{
+	return evict_for_bytes(shard, now, UINT64_MAX);
+}
+
+uint32_t
+evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 {
 	struct s3fifo_entry entry;
 	struct item *item, *last = NULL;
 	uint64_t digest, last_digest = 0;
 	uint32_t last_position = 0, looks = 0, stale = 0;
+	enum turn turn;
 
 	if (evict_expired(shard, now, 4) > 0 || (shard->trees.pages > 0 && reap_evict(shard, false)))
 		return 1;
 	while (may_look(shard, looks) && stale < STALE_MAX && s3fifo_next(&shard->queue, &entry)) {
 		item = resolve(shard, &entry);
 		if (!item) {
+			s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);
 			stale++;
 			continue;
 		}
 		looks++;
 		if (shard_gone(shard, item, now->wall_ms) && !is_held(shard, item)) {
+			s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);
 			evict_gone(shard, now, item, entry.position);
 			return 1 + looks / LOOKS_MAX;
 		}
+		turn = is_staged(shard, entry.position) || is_held(shard, item) ? TURN_STAYS :
+		    item_is_head(item) ? turn_of_head(shard, item, more) : TURN_USUAL;
+		if (turn == TURN_WAITS)
+			return 0;
+		s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);
 		digest = keymap_digest_of(shard->map, item);
-		if (!is_staged(shard, entry.position) && !is_held(shard, item)) {
+		/* A reader may have changed the count since, and an item that the queue lets go must be evicted. */
+		const bool stays = spared(shard, &entry, item, digest, turn >= TURN_STAYS);
+		if (turn == TURN_USUAL || !stays) {
 			last = item;
 			last_digest = digest;
 			last_position = entry.position;
 		}
-		if (!spared(shard, &entry, item, digest))
+		if (turn == TURN_NOMINATED)
+			return 1 + (looks - 1) / LOOKS_MAX;
+		if (!stays)
 			break;
 	}
 	if (!last)
@@ -212,7 +257,7 @@ evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version)
 		if (item && (item->freq & ITEM_FREQ_MASK) == 0)
 			return;
 		s3fifo_drop(&shard->queue, in_main);
-		CHECK(!item || spared(shard, &entry, item, 0));
+		CHECK(!item || spared(shard, &entry, item, 0, false));
 		looks += item != NULL;
 	}
 }

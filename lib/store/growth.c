@@ -1,5 +1,6 @@
 #include "store/growth.h"
 
+#include "store/hold.h"
 #include "store/hugemem.h"
 #include "store/staged.h"
 
@@ -11,6 +12,8 @@ enum {
 	HOLD_SECONDS = 5,
 	BUCKET_COST = KEYMAP_BUCKET_BYTES + 8 + 3 + 8, /* with expiry, bitmaps and the ghost queue's increase */
 	ITEM_COST = 23,          /* bytes of table, queues and bitmaps for each item of a full shard */
+	CHEAP_PART = 16,         /* of the budget */
+	ADVANCE_STEPS = 128,
 	PRIME_GAP_MAX = 256,     /* keymap_buckets() rounds up by less */
 };
 
@@ -99,13 +102,22 @@ buckets_before(const struct shard *shard, uint64_t last, uint64_t item_cost)
 	return must_not_evict(shard) && fitting < last * 2 / 3 ? fitting : last * 2 / 3;
 }
 
+/* The keys that the table has, has reserved room for, and is asked about. */
+static uint64_t
+expected_keys(const struct shard *shard, uint64_t more)
+{
+	return shard->items + shard->reservations.total.keys + more;
+}
+
 /* Divides the size for a full budget by 3/2 as often as possible. */
 static uint32_t
-choose_buckets(const struct shard *shard)
+choose_buckets(const struct shard *shard, uint64_t more)
 {
 	uint64_t item_cost = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
 	uint64_t last = buckets_for(full_bytes(shard), item_cost, SIZING_LOAD_PERCENT), next = last;
-	uint32_t least = least_next(shard), most = most_next(&shard->growth);
+	const uint64_t needed = buckets_for(expected_keys(shard, more), 1, SIZING_LOAD_PERCENT);
+	const uint64_t most = most_next(&shard->growth);
+	const uint64_t least = needed < least_next(shard) ? least_next(shard) : needed < most ? needed : most;
 
 	for (uint64_t smaller = buckets_before(shard, last, item_cost); smaller >= least; smaller = smaller * 2 / 3)
 		next = smaller;
@@ -113,6 +125,42 @@ choose_buckets(const struct shard *shard)
 		next = last;
 	next = next < least ? least : next > most ? most : next;
 	return keymap_buckets(next * KEYMAP_WAYS);
+}
+
+/* A level that is being prepared keeps its size if that is enough. */
+static uint32_t
+next_buckets(const struct shard *shard, uint64_t more)
+{
+	const uint32_t begun = shard->growth.stage == GROWTH_PREPARE ? shard->growth.next_buckets : 0;
+	uint32_t chosen;
+
+	if (begun > 0 && expected_keys(shard, more) < sizing_items(begun, SIZING_LOAD_MAX_PERCENT))
+		return begun;
+	chosen = choose_buckets(shard, more);
+	return chosen > begun ? chosen : begun;
+}
+
+static void
+begin_level(struct shard *shard)
+{
+	CHECK(shard->growth.stage <= GROWTH_PREPARE);
+	shard->growth.next_buckets = next_buckets(shard, 0);
+	shard->growth.stage = GROWTH_PREPARE;
+}
+
+uint64_t
+growth_cost(const struct shard *shard, uint64_t more)
+{
+	if (shard->growth.due_at == 0 || expected_keys(shard, more) <= shard->items_limit)
+		return 0;
+	return (uint64_t)next_buckets(shard, more) * BUCKET_COST - shard->growth.charged_bytes;
+}
+
+bool
+growth_is_cheap(const struct shard *shard)
+{
+	return shard->growth.due_at != 0 && growth_cost(shard, 1) <= shard->budget_bytes / CHEAP_PART &&
+	    !growth_is_blocked(shard);
 }
 
 static void
@@ -319,8 +367,7 @@ growth_on_insert(struct shard *shard, const struct now *now)
 	if (growth->stage == GROWTH_IDLE) {
 		if (keymap_used(shard->map) < growth->due_at)
 			return;
-		growth->next_buckets = choose_buckets(shard);
-		growth->stage = GROWTH_PREPARE;
+		begin_level(shard);
 	}
 	while (shard->is_loading && take_step(shard, now))
 		;
@@ -334,13 +381,30 @@ growth_force(struct shard *shard, const struct now *now)
 	struct growth *growth = &shard->growth;
 
 	while (growth->due_at != 0 && shard->items >= shard->items_limit) {
-		if (growth->stage == GROWTH_IDLE) {
-			growth->next_buckets = choose_buckets(shard);
-			growth->stage = GROWTH_PREPARE;
-		}
+		if (growth->stage == GROWTH_IDLE)
+			begin_level(shard);
 		growth->held_until_ns = 0;
 		CHECK(growth->stage == GROWTH_PREPARE ? prepare_level(shard, true) : take_step(shard, now));
 	}
+}
+
+bool
+growth_advance(struct shard *shard, const struct now *now)
+{
+	uint32_t steps = 0;
+
+	for (; steps < ADVANCE_STEPS && growth_cost(shard, 0) > 0; steps++) {
+		if (shard->growth.stage <= GROWTH_PREPARE) {
+			begin_level(shard);
+			steps += ADVANCE_STEPS / 16; /* touching pages takes longer than any other step */
+		} else if (shard->hold && shard->hold->has_listed) {
+			return false;
+		}
+		shard->growth.held_until_ns = 0;
+		if (!take_step(shard, now))
+			return false;
+	}
+	return steps > 0;
 }
 
 bool

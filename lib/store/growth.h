@@ -44,7 +44,13 @@ void growth_init(struct shard *shard, const struct sizing *size);
 void growth_on_insert(struct shard *shard, const struct now *now);
 /* Whether protected items leave no memory for the next level. */
 bool growth_is_blocked(const struct shard *shard);
-/* For a table at its limit whose keys may not be evicted. It grows at once if it can, even beyond the budget. */
+/* The bytes by which the table must grow before it has room for the reserved keys (reservation.h) and `more`. */
+uint64_t growth_cost(const struct shard *shard, uint64_t more);
+/* Does a part of that growth. Returns false if there is none, or if it must wait for evictions. */
+bool growth_advance(struct shard *shard, const struct now *now);
+/* Whether the table is so small beside its items that a key should rather not be evicted for its position. */
+bool growth_is_cheap(const struct shard *shard);
+/* For a table at its limit. It grows at once if it can, even beyond the budget. */
 void growth_force(struct shard *shard, const struct now *now);
 /* What the next level takes from the budget so far. */
 uint64_t growth_charge(const struct shard *shard);

@@ -89,9 +89,11 @@ shard_load_begin(struct shard *shard)
 void
 shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 {
-	const uint64_t limit = shard_arena_limit(shard);
-	uint64_t bytes = arena_cost(size);
+	uint64_t bytes = arena_cost(size), limit;
 
+	if (shard->eviction != EVICTION_ALL)
+		protection_follow_excess(shard);
+	limit = shard_arena_limit(shard);
 	/* No tick has set the clock yet, so loaded pages would seem to have lacked their heads for ever (reap.h). */
 	if (shard->trees.now_ms == 0)
 		shard->trees.now_ms = now->wall_ms;
@@ -99,7 +101,8 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 		free_retired(shard);
 	else if (shard->total_items % RETIRED_MAX == 0)
 		shard_count_tables(shard);
-	if (shard->items >= (shard->growth.due_at ? shard->growth.due_at : shard->items_limit))
+	if (shard->items >= (shard->growth.due_at ? shard->growth.due_at : shard->items_limit) ||
+	    shard->protection.excess > 0)
 		remove_flushed(shard, now);
 	if (shard->growth.stage == GROWTH_PREPARE)
 		bytes += limit / GROWTH_PART;
@@ -111,14 +114,14 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 		make_room(shard, now, bytes);
 }
 
+/* Neither the table nor the padding counts, because earlier releases have let them exceed the budget. */
 bool
-shard_load_overflows(const struct shard *shard)
+shard_load_overflows(const struct shard *shard, bool is_replica)
 {
-	const uint64_t limit = shard_arena_limit(shard);
+	const struct protection *protection = &shard->protection;
 
-	/* Earlier releases did not count the padding, and what they have stored must load. */
-	return shard->protection.has_lost ||
-	    shard->protection.bytes - shard->protection.padding > limit + (shard->is_loading ? limit / 4 : 0);
+	return protection->has_lost || (!is_replica && protection->bytes > protection->padding +
+	    shard->trees.passing.bytes + shard->budget_bytes + (shard->is_loading ? shard->budget_bytes / 4 : 0));
 }
 
 void
@@ -141,10 +144,12 @@ shard_load_end(struct shard *shard, const struct now *now)
 {
 	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
 	shard_forget_demand(shard);
-	shard->is_loading = false;
 	while (evict_is_possible(shard) && shard_is_overfull(shard)) {
 		evict(shard, now);
 		if (shard->retired.chain.count >= RETIRED_MAX || !shard_is_overfull(shard))
 			free_retired(shard);
 	}
+	if (shard->eviction != EVICTION_ALL)
+		protection_follow_excess(shard);
+	shard->is_loading = false;
 }

@@ -17,7 +17,10 @@ void shard_load_room(struct shard *shard, const struct now *now, uint64_t size) 
 void shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64_t digest) ON_WORKER;
 /* Leaves the reserve that a serving shard needs. */
 void shard_load_end(struct shard *shard, const struct now *now) ON_WORKER;
-/* Whether the protected items do not fit. Until the end they may exceed the budget: later records may delete some. */
-bool shard_load_overflows(const struct shard *shard);
+/*
+ * Whether the shard has more protected items than it can have acknowledged with these settings. Until the end it may
+ * have some more: later records may delete them. A replica can have taken any amount (protection.h).
+ */
+bool shard_load_overflows(const struct shard *shard, bool is_replica);
 
 #endif

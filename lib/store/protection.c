@@ -13,6 +13,7 @@ enum {
 	CHANGE_LEN_MIN = 32,          /* and an item takes less than twice the length of its change */
 	PAGE_BYTES_MIN = 256,         /* about the least that a page of a new collection takes */
 	WANTED_MS = 300,
+	EXCESS_PART = 16,             /* of the budget; an excess beyond that is not raised again */
 	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
 };
 
@@ -33,15 +34,30 @@ protection_bytes_max(uint64_t limit)
 	return limit - limit / RESERVE_PART - (limit / 4 < RESERVE_FOR_POPS ? limit / 4 : RESERVE_FOR_POPS);
 }
 
+static uint64_t
+positive(int64_t number)
+{
+	return number > 0 ? (uint64_t)number : 0;
+}
+
 /* A smaller budget holds at once, although the shard follows it only as evictions allow. */
+static int64_t
+stored_bytes_below(const struct shard *shard, enum mark mark)
+{
+	const uint64_t goal = figure_read(&shard->budget_goal);
+	const int64_t limit = (int64_t)goal - (int64_t)shard->table_bytes;
+	const uint64_t base = limit > (int64_t)goal / 4 ? (uint64_t)limit : goal / 4; /* after a forced growth */
+	const int64_t reserve = (int64_t)(base - protection_bytes_max(base));
+
+	return limit - reserve + reserve / 4 * mark - (int64_t)shard->protection.bytes;
+}
+
+/* Reservations are made for a leader's changes, so they must not hold those back. */
 static int64_t
 bytes_below(const struct shard *shard, enum mark mark)
 {
-	const uint64_t goal = figure_read(&shard->budget_goal);
-	const uint64_t limit = goal > shard->table_bytes ? goal - shard->table_bytes : 0;
-	const uint64_t most = protection_bytes_max(limit);
-
-	return (int64_t)most + (int64_t)(limit - most) / 4 * mark - (int64_t)shard->protection.bytes;
+	return stored_bytes_below(shard, mark) + (int64_t)(mark > MARK_FULL ? shard->protection.excess : 0) -
+	    (int64_t)(mark < MARK_CHANGES ? shard->reservations.total.protected_bytes : 0);
 }
 
 static int64_t
@@ -49,7 +65,8 @@ keys_in_table_below(const struct shard *shard, enum mark mark)
 {
 	const int64_t reserve = shard->items_limit / RESERVE_PART_OF_KEYS;
 
-	return shard->items_limit - reserve + reserve * mark / 4 - (int64_t)shard->protection.items;
+	return shard->items_limit - reserve + reserve * mark / 4 - (int64_t)shard->protection.items -
+	    (int64_t)(mark < MARK_CHANGES ? shard->reservations.total.protected_keys : 0);
 }
 
 static int64_t
@@ -116,25 +133,73 @@ bytes_of(const struct gain *gain)
 	return gain->bytes > gain->protected_bytes ? gain->bytes : gain->protected_bytes;
 }
 
+/* A single key needs no growth at once: keys_below() ends before the table does. */
+static int64_t
+growth_for(const struct shard *shard, int64_t keys)
+{
+	return keys > 1 ? (int64_t)growth_cost(shard, (uint64_t)keys) : 0;
+}
+
+static bool
+fits_below(const struct shard *shard, const struct gain *gain, enum mark mark)
+{
+	return bytes_of(gain) + growth_for(shard, gain->keys - (int64_t)shard->queue.items) <=
+	    bytes_below(shard, mark) && gain->keys <= keys_below(shard, mark);
+}
+
 bool
 protection_lends(const struct shard *shard, const struct gain *gain)
 {
-	return bytes_of(gain) <= bytes_below(shard, MARK_EXCHANGE) && gain->keys <= keys_below(shard, MARK_EXCHANGE);
+	return fits_below(shard, gain, MARK_EXCHANGE);
+}
+
+static enum room_kind
+kind_of(const struct gain *gain)
+{
+	if (gain->keys <= 0 && gain->data <= 0 && gain->protected_data <= 0)
+		return ROOM_REWRITES;
+	/* The sweep will free more than this adds. Until then both take room. */
+	return gain->abandoned_pages > 0 && bytes_of(gain) <= gain->abandoned_bytes &&
+	    gain->keys <= gain->abandoned_pages ? ROOM_EXCHANGES : ROOM_ADDS;
 }
 
 /* A full shard also refuses new items that it may evict, because it would do so at once. */
 bool
 protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot)
 {
-	const int64_t bytes = bytes_of(gain);
+	const enum room_kind kind = kind_of(gain);
 
-	if (gain->keys <= 0 && gain->data <= 0 && gain->protected_data <= 0)
+	if (kind == ROOM_REWRITES)
 		return gain->protected_bytes <= 0 || gain->protected_bytes <= bytes_below(shard, MARK_RESYNC);
-	/* The sweep will free more than this adds. Until then both take room. */
-	if (gain->abandoned_pages > 0 && bytes <= gain->abandoned_bytes && gain->keys <= gain->abandoned_pages)
+	if (kind == ROOM_EXCHANGES)
 		return protection_lends(shard, gain);
-	return bytes <= bytes_below(shard, MARK_FULL) && gain->keys <= keys_below(shard, MARK_FULL) &&
-	    !has_full_replica(&shard->protection, slot);
+	return fits_below(shard, gain, MARK_FULL) && !has_full_replica(&shard->protection, slot);
+}
+
+void
+gain_describe(const struct gain *gain, struct room_need *need)
+{
+	need->kind = (uint8_t)kind_of(gain);
+	need->gain_bytes = (uint32_t)positive(need->kind == ROOM_REWRITES ? gain->protected_bytes : bytes_of(gain));
+	need->gain_keys = (uint32_t)positive(gain->keys);
+}
+
+/* The overhead lasts only until the commit, so it may use the reserve. */
+struct page_count
+protection_lack(const struct shard *shard, const struct room_need *need, uint64_t overhead)
+{
+	static const enum mark marks[] = { [ROOM_ADDS] = MARK_FULL, [ROOM_EXCHANGES] = MARK_EXCHANGE,
+		[ROOM_REWRITES] = MARK_RESYNC };
+	const int64_t bytes = need->gain_bytes + growth_for(shard, need->gain_keys);
+	int64_t bytes_left = bytes > 0 ? bytes_below(shard, marks[need->kind]) - bytes : 0, keys_left = 0;
+
+	if (overhead > 0)
+		bytes_left = least(bytes_left, bytes_below(shard, MARK_RESYNC) - bytes - (int64_t)overhead);
+	if (need->gain_keys > 0 && shard->growth.due_at == 0)
+		keys_left = keys_in_table_below(shard, marks[need->kind]) - need->gain_keys;
+	if (shard->staging && !protection_admits_group(shard, need->stores))
+		keys_left = least(keys_left, keys_in_table_below(shard, MARK_EXCHANGE) - need->stores);
+	return (struct page_count){ positive(-keys_left), positive(-bytes_left) };
 }
 
 /* A table that could grow is full only for lack of memory. */
@@ -182,21 +247,47 @@ is_wanted(const struct shard *shard)
 	return shard->trees.now_ms < shard->protection.wanted_until_ms;
 }
 
+static void
+want(struct shard *shard, uint64_t bytes, uint64_t keys)
+{
+	if (shard->eviction != EVICTION_VOLATILE ||
+	    (is_wanted(shard) && bytes < shard->protection.wanted_bytes && keys <= shard->protection.wanted_keys))
+		return;
+	shard->protection.wanted_bytes = bytes;
+	shard->protection.wanted_keys = keys;
+	shard->protection.wanted_until_ms = shard->trees.now_ms + WANTED_MS;
+}
+
+/* Nothing is evicted for a write that would not fit anyway. */
 void
 protection_want(struct shard *shard, uint64_t bytes)
 {
-	if (shard->eviction != EVICTION_VOLATILE || (int64_t)bytes <= bytes_below(shard, MARK_FULL) ||
-	    (is_wanted(shard) && bytes < shard->protection.wanted_bytes))
-		return;
-	shard->protection.wanted_bytes = bytes;
-	shard->protection.wanted_until_ms = shard->trees.now_ms + WANTED_MS;
+	if (shard->eviction == EVICTION_VOLATILE && (int64_t)bytes > bytes_below(shard, MARK_FULL) &&
+	    (int64_t)bytes <= bytes_below(shard, MARK_EXCHANGE) + (int64_t)shard->trees.passing.bytes)
+		want(shard, bytes, 0);
+}
+
+void
+protection_want_freed(struct shard *shard, struct page_count lack)
+{
+	want(shard, lack.bytes > 0 ? positive(bytes_below(shard, MARK_FULL) + (int64_t)lack.bytes) : 0,
+	    lack.pages > 0 ? positive(keys_below(shard, MARK_FULL) + (int64_t)lack.pages) : 0);
+}
+
+static bool
+will_lack(const struct shard *shard, enum mark mark, uint64_t bytes, uint64_t keys)
+{
+	return (int64_t)bytes > bytes_below(shard, mark) + (int64_t)shard->trees.leaving.bytes ||
+	    (int64_t)keys > keys_below(shard, mark) + (int64_t)shard->trees.leaving.pages;
 }
 
 bool
 protection_lacks_room(const struct shard *shard)
 {
-	return protection_is_nearly_full(shard) ||
-	    (is_wanted(shard) && (int64_t)shard->protection.wanted_bytes > bytes_below(shard, MARK_FULL));
+	const struct protection *protection = &shard->protection;
+
+	return will_lack(shard, MARK_NEARLY, 0, 0) ||
+	    (is_wanted(shard) && will_lack(shard, MARK_FULL, protection->wanted_bytes, protection->wanted_keys));
 }
 
 bool
@@ -273,6 +364,25 @@ protection_replace(struct shard *shard, uint32_t position, const struct item *ol
 	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_weight(item)));
 }
 
+/*
+ * A load cannot evict pages, because a later record may protect them. They must not displace all other items either,
+ * so they have no share in the budget before the sweep runs.
+ */
+void
+protection_follow_excess(struct shard *shard)
+{
+	struct protection *protection = &shard->protection;
+	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
+	const uint64_t passing = shard->is_loading ? shard->trees.passing.bytes : 0;
+
+	shard->overdraft_bytes = over > passing ? over : passing;
+	if (shard->is_loading)
+		protection->loaded_excess = over;
+	if (over <= protection->excess || over <= protection->loaded_excess ||
+	    (bytes_below(shard, MARK_CHANGES) < 0 && protection->excess < shard->budget_bytes / EXCESS_PART))
+		protection->excess = over;
+}
+
 /* --- the control core ------------------------------------------------------------------------- */
 
 /* Removed items keep their memory and their places for a grace period. */
@@ -289,6 +399,8 @@ copy_room(const struct shard *shard, enum mark mark)
 	if (retired->chain.count > 0 && places < PROTECTION_SPARE_KEYS)
 		return -1;
 	places = least(keys_below(shard, mark), places > PROTECTION_SPARE_KEYS ? places - PROTECTION_SPARE_KEYS : 0);
+	if (places < 0 && mark == MARK_CHANGES) /* pops must go on; store_takes_group() guards the spare keys */
+		places = 0;
 	return least(least(bytes_below(shard, mark), unretired) >> 1, places * CHANGE_LEN_MIN);
 }
 
@@ -311,6 +423,7 @@ protection_publish(struct shard *shard, const struct now *now)
 
 	if (shard->eviction == EVICTION_ALL)
 		return;
+	protection_follow_excess(shard);
 	if (is_beyond(shard, MARK_NEARLY) && evict_has_swept(shard, now))
 		fullness = is_beyond(shard, MARK_RESYNC) ? FULLNESS_NO_RESYNC :
 		    is_beyond(shard, MARK_FULL) ? FULLNESS_FULL : FULLNESS_NEARLY;
@@ -353,7 +466,7 @@ store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t 
 {
 	const struct shard *own = store_shard(store, shard);
 
-	return (items <= PROTECTION_SPARE_KEYS || (int64_t)items <= own->protection.keys_room) &&
+	return (items == 0 || (int64_t)items <= own->protection.keys_room) &&
 	    (bytes <= 2 * WRITE_SET_BYTES_MAX || bytes <= shard_budget(own) / 2 ||
 	    (int64_t)bytes <= own->protection.room[0]);
 }

@@ -11,6 +11,8 @@
  *   The rest is for pops, which copy their item, and for replies.
  * Replicas: a protected copy is never refused, and may exceed the budget. Instead the control core holds changes back
  *   while store_copy_room() has no room for them (replication/fullness.c), so they are not acknowledged.
+ * Over the budget: a load, a takeover, or the writes of several leaders can exceed all these marks. The shard then has
+ *   its whole reserve on top of its protected items, so that pops and other removals go on. It stays full meanwhile.
  * Threads: the shard's owner, except where noted. Memory: part of the shard.
  * Invariants: 1. A table has room for PROTECTION_SPARE_KEYS more than its limit, or can grow. That is one group of
  *   changes; a larger one needs store_takes_group(). 2. If a protected copy still cannot be stored, the process ends; a
@@ -19,7 +21,8 @@
 #ifndef STORE_PROTECTION_H
 #define STORE_PROTECTION_H
 
-#include "store/store.h"
+#include "base/room_need.h"
+#include "store/trees.h"
 
 enum { PROTECTION_SPARE_KEYS = 20 << 10 };
 
@@ -28,8 +31,10 @@ enum fullness { FULLNESS_NONE, FULLNESS_NEARLY, FULLNESS_FULL, FULLNESS_NO_RESYN
 struct protection {
 	uint64_t items, bytes;         /* figures */
 	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
+	uint64_t excess;               /* bytes by which the marks within the reserve are raised */
+	uint64_t loaded_excess;        /* the same after the load; a resync may bring as much back */
 	uint64_t refused;              /* figure: writes */
-	uint64_t wanted_bytes, wanted_until_ms; /* see protection_want() */
+	uint64_t wanted_bytes, wanted_keys, wanted_until_ms; /* see protection_want() */
 	bool has_lost;                 /* a load could not store a protected item */
 	bool overdraws;                /* the item that is being taken may exceed the budget */
 	/* for the control core, as of protection_publish() */
@@ -51,6 +56,10 @@ struct gain {
 
 /* `sign` is 1 for a new item, and -1 for one that is replaced or removed. `item` may be NULL. */
 void gain_add(struct gain *gain, const struct shard *shard, const struct item *item, int sign);
+/* Fills in the kind and the gains of a need. */
+void gain_describe(const struct gain *gain, struct room_need *need);
+/* The bytes and the positions that must be freed before a large write is admitted. */
+struct page_count protection_lack(const struct shard *shard, const struct room_need *need, uint64_t overhead);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
 /* Counts writes that were not admitted, and whether only the table lacked room for them. */
 void protection_count_refusal(struct shard *shard, const struct gain *gain);
@@ -70,6 +79,7 @@ bool protection_is_nearly_full(const struct shard *shard);
  * full. For a moment after this call, protection_lacks_room() is true while it does.
  */
 void protection_want(struct shard *shard, uint64_t bytes);
+void protection_want_freed(struct shard *shard, struct page_count lack);
 bool protection_lacks_room(const struct shard *shard);
 /* False: a small write is surely admitted. */
 bool protection_may_refuse(const struct shard *shard);
@@ -83,6 +93,8 @@ void protection_add(struct shard *shard, const struct item *item, int sign);
 void protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item,
     uint64_t digest);
 void protection_publish(struct shard *shard, const struct now *now);
+/* Updates the excess, and the shard's overdraft. protection_publish() includes that. */
+void protection_follow_excess(struct shard *shard);
 
 /* --- any thread ------------------------------------------------------------------------------- */
 

@@ -10,6 +10,7 @@ enum {
 	/* A replica applies a step change by change, and a resync brings pages in any order. */
 	SUSPECT_GRACE_MS = 5000,
 	ABANDONED_MS = 10000,
+	LEAVING_MS = 1000, /* a replica counts on its leader's sweep for so long */
 	/* Other writes are committed behind the sweep's. It takes only a few steps while so many wait. */
 	STAGED_MAX = 1024, STEPS_BEHIND = 4,
 	PAGE_POSITION_BYTES = 16, /* about what a page takes of the table */
@@ -142,41 +143,92 @@ reap_next_is_wanted(const struct shard *shard)
 bool
 reap_will_free(const struct shard *shard)
 {
-	return next_record(shard) != NULL;
+	return next_record(shard) != NULL || shard->trees.leaving.pages > 0;
 }
 
-void
+/* Sets the next one aside, until it changes or is recalled. */
+static void
 reap_park(struct shard *shard)
 {
 	struct tree_record *record = next_record(shard);
 
-	trees_set_leaving(&shard->trees, record, false);
+	if (!nominees_cover(shard, &record->name))
+		trees_set_leaving(&shard->trees, record, false);
 	tree_link_move(&record->duty, &shard->trees.parked);
 }
 
+/* A nominee is parked again, behind the last one. */
 void
 reap_recall(struct shard *shard)
 {
-	while (!tree_link_is_alone(&shard->trees.parked))
-		trees_file(shard, TREE_OF(shard->trees.parked.next, struct tree_record, duty));
+	struct trees *trees = &shard->trees;
+	const struct tree_link *last = trees->parked.previous;
+
+	for (bool is_done = tree_link_is_alone(&trees->parked); !is_done;) {
+		struct tree_record *record = TREE_OF(trees->parked.next, struct tree_record, duty);
+
+		is_done = &record->duty == last;
+		if (trees->now_ms - record->leaving_ms > LEAVING_MS || !nominees_cover(shard, &record->name))
+			trees_set_leaving(trees, record, false);
+		trees_file(shard, record);
+	}
+}
+
+/* NULL: it must stay for now. Without a head it has two, which only a forged one can cause. */
+static struct item *
+evictable_head(const struct shard *shard, const struct tree_record *record)
+{
+	struct item *head = locate_head(shard, &record->name, key_of(record)).item;
+
+	return head && !(shard->hold && hold_needs(shard->hold, head)) ? head : NULL;
 }
 
 /* A whole collection that was used since its last turn gets another one. */
+static bool
+gets_another_turn(struct shard *shard, struct tree_record *record, struct item *head)
+{
+	if (!tree_is_whole(record) ||
+	    !(__atomic_fetch_and(&head->freq, (uint8_t)~ITEM_FREQ_MASK, __ATOMIC_RELAXED) & ITEM_FREQ_MASK))
+		return false;
+	trees_file(shard, record);
+	return true;
+}
+
 static ON_WORKER void
 reap_head(struct shard *shard, const struct now *now, struct tree_record *record)
 {
 	const struct tree_name name = record->name;
-	struct item *head = locate_head(shard, &name, key_of(record)).item;
+	struct item *head = evictable_head(shard, record);
 
-	/* Without a head it has two, which only a forged one can cause. */
-	if (!head || (shard->hold && hold_needs(shard->hold, head))) {
+	if (!head)
 		reap_park(shard);
-	} else if (tree_is_whole(record) && (__atomic_fetch_and(&head->freq, (uint8_t)~ITEM_FREQ_MASK,
-	    __ATOMIC_RELAXED) & ITEM_FREQ_MASK)) {
-		trees_file(shard, record);
-	} else {
+	else if (!gets_another_turn(shard, record, head))
 		shard_evict_tree(shard, now, &name, item_key(head));
-	}
+}
+
+/* At a replica in sync, a collection with a head lacks pages only while a write to it is being applied. */
+bool
+reap_nominate(struct shard *shard, bool is_in_sync)
+{
+	struct tree_record *record = next_record(shard);
+	const bool is_due = nominees_cover(shard, &record->name) && record->heads > 0 && record->is_passing &&
+	    !record->is_leaving && (tree_is_whole(record) || !is_in_sync) && protection_lacks_room(shard);
+	struct item *head = is_due ? evictable_head(shard, record) : NULL;
+
+	if (head)
+		return gets_another_turn(shard, record, head) || nominees_add(shard, record);
+	reap_park(shard);
+	return true;
+}
+
+void
+reap_nominee(struct shard *shard, const struct now *now, const struct tree_name *name)
+{
+	const struct tree_record *record = trees_find(&shard->trees, name);
+	const struct item *head = record ? evictable_head(shard, record) : NULL;
+
+	if (head && !shard_protects(shard, item_expiry_ms(head)))
+		shard_evict_tree(shard, now, name, item_key(head));
 }
 
 uint32_t
@@ -208,9 +260,11 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 	if (record->owes_removal) { /* first, so that no replica keeps a head without its pages */
 		const struct located key = locate(shard, key_of(record));
 
-		if (!key.item && !shard_remove_absent(shard, key_of(record), key.digest))
+		shard->protection.overdraws = true; /* the key's name must not wait for the memory of these pages */
+		record->owes_removal = !key.item && !shard_remove_absent(shard, key_of(record), key.digest);
+		shard->protection.overdraws = false;
+		if (record->owes_removal)
 			return 0;
-		record->owes_removal = false;
 	}
 	if (snapshots_read(shard, &record->name)) {
 		reap_park(shard);
@@ -260,6 +314,7 @@ evict_page(struct shard *shard, struct tree_record *record)
 	const struct located page = locate_any_page(shard, record);
 
 	record->is_doomed = true;
+	trees_set_dropped(&shard->trees, &record->name, true);
 	shard_unlink(shard, page.position, page.item, page.digest);
 	evicted_put(shard, page.item);
 }

@@ -39,9 +39,14 @@ uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) O
  * sends no deletes for them. Returns 0 if they must stay.
  */
 uint32_t reap_abandoned(struct shard *shard, uint32_t limit) ON_WORKER;
-/* Sets it aside instead, until it changes or is recalled. */
-void reap_park(struct shard *shard) ON_WORKER;
+/*
+ * Sets it aside instead, until it changes or is recalled, and nominates it if the shard needs its memory (nominees.h).
+ * Returns false if that must wait.
+ */
+bool reap_nominate(struct shard *shard, bool is_in_sync) ON_WORKER;
 void reap_recall(struct shard *shard) ON_WORKER;
+/* Evicts a collection that a replica has nominated, unless it is protected by now. */
+void reap_nominee(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;
 
 /* Whether a head names pages in a slot of another shard. That takes a RENAME on a node with one writer. */
 bool reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_count);

@@ -140,10 +140,7 @@ s3fifo_next(struct s3fifo *queue, struct s3fifo_entry *entry)
 
 	if ((in_main ? &queue->main : &queue->small)->count == 0)
 		in_main = !in_main;
-	if (!s3fifo_peek(queue, in_main, entry))
-		return false;
-	s3fifo_drop(queue, in_main);
-	return true;
+	return s3fifo_peek(queue, in_main, entry);
 }
 
 bool

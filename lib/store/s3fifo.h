@@ -67,7 +67,7 @@ void s3fifo_remove(struct s3fifo *queue, uint8_t mark, uint64_t bytes);
 /* An item was replaced in its place. */
 void s3fifo_resize(struct s3fifo *queue, uint8_t mark, uint64_t old_bytes, uint64_t new_bytes);
 
-/* Takes the entry whose turn it is out of its queue; false when there is none. */
+/* The entry whose turn it is; false when there is none. It stays in its queue until s3fifo_drop(). */
 bool s3fifo_next(struct s3fifo *queue, struct s3fifo_entry *entry);
 /* The first entry of one queue, which stays there until s3fifo_drop(); false when there is none. */
 bool s3fifo_peek(struct s3fifo *queue, bool in_main, struct s3fifo_entry *entry);

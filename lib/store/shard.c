@@ -88,8 +88,9 @@ static bool
 lacks_pages(const struct shard *shard, uint64_t more)
 {
 	uint64_t limit = shard_arena_limit(shard), active = arena_active(shard->arena);
-	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes + shard->trees.leaving_bytes;
+	uint64_t leaving = shard->retired.bytes + shard->superseded_bytes + shard->trees.leaving.bytes;
 
+	more += shard->reservations.total.free_bytes;
 	return (active > leaving ? active - leaving : 0) + more > limit - reserve_of(shard, limit);
 }
 
@@ -97,11 +98,26 @@ lacks_pages(const struct shard *shard, uint64_t more)
 static bool
 short_of(const struct shard *shard, uint64_t more)
 {
-	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes - shard->trees.leaving_bytes + more;
+	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes - shard->trees.leaving.bytes + more;
 
+	bytes += shard->reservations.total.free_bytes;
 	if (bytes + arena_overhead(shard->arena) + spare_blocks(shard, limit) > limit - reserve_of(shard, limit))
 		return true;
 	return bytes >= shard->defrag.floor_bytes && lacks_pages(shard, more);
+}
+
+bool
+shard_lacks_briefly(const struct shard *shard, uint64_t more)
+{
+	const uint64_t limit = shard_arena_limit(shard);
+	const uint64_t private_bytes = shard->hold ? write_set_bytes(shard->hold->set) : 0;
+
+	more += shard->reservations.total.free_bytes;
+	if (shard->item_bytes - shard->trees.leaving.bytes + private_bytes + more > limit - limit / 8)
+		return false;
+	return arena_active(shard->arena) + more <= limit - limit / 32 || shard->retired.bytes > 0 ||
+	    shard->trees.leaving.bytes > 0 || shard->defrag.stage != DEFRAG_IDLE ||
+	    (shard->staging && shard->staging->put != shard->staging->gone);
 }
 
 /* What is retired now is free two grace periods later at most: the reserve follows what was taken in that time. */
@@ -149,7 +165,7 @@ make_room(struct shard *shard, const struct now *now, uint64_t more, uint32_t li
 	if (__builtin_expect(shard->is_installing, 0))
 		return; /* its collections are not whole yet, and it refers to items of the table */
 	for (uint32_t work = 1, done = 0; work > 0 && done < limit && short_of(shard, more); done += work)
-		work = evict(shard, now);
+		work = evict_for_bytes(shard, now, more);
 }
 
 void
@@ -215,7 +231,7 @@ shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 bool
 shard_make_places(struct shard *shard, const struct now *now, uint32_t keys)
 {
-	if (keymap_room(shard->map) >= keys)
+	if (keymap_room(shard->map) >= keys || keys > shard->items_limit) /* no eviction would help then */
 		return true;
 	for (uint32_t done = 0; done < SHARD_EVICT_MAX && shard->items + keys > shard->items_limit; done++)
 		evict_for_table(shard, now);
@@ -497,7 +513,8 @@ make_place(struct shard *shard, const struct now *now)
 {
 	if (shard->growth.due_at != 0 || shard->growth.stage != GROWTH_IDLE)
 		growth_on_insert(shard, now);
-	if (shard->items >= shard->items_limit && !evict_for_table(shard, now) && shard->eviction != EVICTION_ALL)
+	if (shard->items >= shard->items_limit &&
+	    (growth_is_cheap(shard) || (!evict_for_table(shard, now) && shard->eviction != EVICTION_ALL)))
 		growth_force(shard, now);
 	if (s3fifo_sweep_due(&shard->queue))
 		evict_sweep_queue(shard);
@@ -526,7 +543,7 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 }
 
 static inline __attribute__((always_inline)) bool
-put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps)
+put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat)
 {
 	uint32_t position;
 	struct item *old = staged_find(shard, digest, item_key(item), &position);
@@ -534,7 +551,7 @@ put(struct shard *shard, const struct now *now, struct item *item, uint64_t dige
 
 	if (!old) {
 		make_place(shard, now);
-		done = insert(shard, item, digest, keeps, 0, &position);
+		done = insert(shard, item, digest, keeps, heat, &position);
 	} else if (retire_has_room(&shard->retired)) {
 		done = replace(shard, position, old, item, digest, keeps);
 	}
@@ -547,9 +564,9 @@ put(struct shard *shard, const struct now *now, struct item *item, uint64_t dige
 }
 
 bool
-shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps)
+shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps, uint8_t heat)
 {
-	return put(shard, now, item, digest, keeps);
+	return put(shard, now, item, digest, keeps, heat);
 }
 
 enum store_result
@@ -564,7 +581,7 @@ shard_publish(struct shard *shard, const struct now *now, struct item *item, uin
 		shard_give(shard, item);
 		return STORE_NO_MEMORY;
 	}
-	if (put(shard, now, item, digest, keeps))
+	if (put(shard, now, item, digest, keeps, 0))
 		return STORE_OK;
 	/* No room on the retire list. */
 	figure_add(&shard->refused_retired, 1);
@@ -581,7 +598,7 @@ shard_publish_successor(struct shard *shard, const struct now *now, struct item 
 	/* After the version is taken, so that a later flush hides what was computed from a flushed item. */
 	if ((!old || !shard_hides(shard, old, shard_flushed_below(shard, now->wall_ms))) &&
 	    (shard->eviction == EVICTION_ALL || protection_has_room_for(shard, item, digest)) &&
-	    shard_put(shard, now, item, digest, 0))
+	    shard_put(shard, now, item, digest, 0, 0))
 		return true;
 	shard_give(shard, item);
 	return false;
@@ -693,9 +710,11 @@ static ON_WORKER enum store_result
 take_for_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, uint32_t len,
     struct item **item)
 {
+	const size_t size = item_size(copy->key.len, len) - (copy->expiry_ms != 0 ? 0 : ITEM_OPTIONS_LEN);
+	const bool is_reserved = shard->reservations.held != 0 && reservation_use(shard, copy->slot, arena_cost(size));
 	enum store_result result;
 
-	shard->protection.overdraws = shard_protects(shard, copy->expiry_ms) ||
+	shard->protection.overdraws = is_reserved || shard_protects(shard, copy->expiry_ms) ||
 	    (arena_active(shard->arena) + 2 * (item_size(copy->key.len, len) + ITEM_EXTRA_SIZE) >
 	    shard_arena_limit(shard) && wanted_may_overdraw(shard, copy, len));
 	if (copy->cas != 0)
@@ -707,6 +726,8 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 	else
 		result = shard_take_plain(shard, now, copy->key, len, item);
 	shard->protection.overdraws = false;
+	if (is_reserved) /* the room was made before, so the copy says nothing about the reserve for other writes */
+		shard_forget_demand(shard);
 	return result;
 }
 

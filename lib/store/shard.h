@@ -6,7 +6,7 @@
  * Invariants: 1. every item in `map` came from `arena` and is in no other table.
  *   2. an item leaves `map` before it is retired, and `arena` gets it back only
  *   after a grace period with pins == 0. 3. arena_active + table_bytes <=
- *   budget_bytes, but for protected and wanted copies. 4. items <= items_limit.
+ *   budget_bytes, but for protected, reserved and wanted copies, and a forced growth. 4. items <= items_limit.
  *   5. items and retired items together are at most retired.capacity, but for what is staged.
  */
 #ifndef STORE_SHARD_H
@@ -21,8 +21,10 @@
 #include "store/fence.h"
 #include "store/growth.h"
 #include "store/keymap.h"
+#include "store/nominees.h"
 #include "store/protection.h"
 #include "store/queues.h"
+#include "store/reservation.h"
 #include "store/s3fifo.h"
 #include "store/sequence.h"
 #include "store/slots.h"
@@ -105,6 +107,7 @@ struct shard {
 	} demand;
 	uint64_t budget_bytes; /* atomic: what holds now */
 	uint64_t budget_goal;  /* atomic: what is to hold; any thread writes it (store_resize) */
+	uint64_t overdraft_bytes; /* that protected items take beyond their share, and so beyond the budget */
 	uint64_t wanted_bytes; /* a SET found no room for these; the tick makes it */
 	uint64_t wanted_until_ms;
 	uint64_t superseded_bytes; /* of staged items that a later staged write replaces: commits will free them */
@@ -141,6 +144,10 @@ struct shard {
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
 	struct protection protection;
 	struct queues queues;
+
+	/* owner, and partly the control core */
+	struct reservations reservations;
+	struct nominees nominees;
 } __attribute__((aligned(64)));
 
 enum status shard_init(struct shard *shard, const struct store_config *config, const struct flush *flush,
@@ -174,7 +181,8 @@ void shard_unlink(struct shard *shard, uint32_t position, struct item *item, uin
 
 /* The two halves of shard_publish(). If shard_put() fails, the item is still the caller's. */
 uint64_t shard_fresh_version(struct shard *shard, const struct now *now);
-bool shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps);
+bool shard_put(struct shard *shard, const struct now *now, struct item *item, uint64_t digest, uint8_t keeps,
+    uint8_t heat);
 /* shard_apply(). With a `base`, the copy's value is a patch that fits this item. */
 bool shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base) ON_WORKER;
 /* The version that a copy gets here. */
@@ -187,7 +195,11 @@ struct item *shard_take_name(struct shard *shard, struct view key);
 
 /* Evicts one item: first an expired one, or a page that is of no use. Returns the work done, in ordinary evictions; 0 if none may go. */
 uint32_t evict(struct shard *shard, const struct now *now);
-/* The same, because the table is full. Returns false if nothing could go. */
+/* The same, but it stops at a large value if the shard will have room for `more` bytes without that. */
+uint32_t evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more);
+/* Whether only a commit, a grace period, or the reserve for a burst of writes keeps `more` bytes from fitting. */
+bool shard_lacks_briefly(const struct shard *shard, uint64_t more);
+/* Like evict(), because the table is full. Returns false if nothing could go. */
 bool evict_for_table(struct shard *shard, const struct now *now);
 /* Evicts the item at a position. */
 void evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest);
@@ -265,7 +277,9 @@ void shard_count_tables(struct shard *shard);
 static inline uint64_t
 shard_arena_limit(const struct shard *shard)
 {
-	return shard->budget_bytes > shard->table_bytes ? shard->budget_bytes - shard->table_bytes : 0;
+	const uint64_t bytes = shard->budget_bytes + shard->overdraft_bytes;
+
+	return bytes > shard->table_bytes ? bytes - shard->table_bytes : 0;
 }
 
 /* As the arena counts it. */

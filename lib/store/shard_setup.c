@@ -77,6 +77,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->eviction = (uint8_t)config->eviction;
 	shard->step_keys_max = config->step_keys_max;
 	shard->step_slice = config->step_slice > 0 ? config->step_slice : STORE_STEP_SLICE;
+	shard->reservations.overhead_max = config->overhead_max > 0 ? config->overhead_max : UINT64_MAX;
 	shard->entries = size.positions;
 	shard->page_positions = size.page_room.positions;
 	shard->items_limit = size.items_limit;

@@ -48,6 +48,7 @@ struct store_config {
 	uint32_t staged_max;         /* writes of a shard that may be staged at once; 0: there are no replicas to wait for */
 	uint32_t step_keys_max;      /* of a large write set (write_set.h), at most STORE_STEP_KEYS; 0: none */
 	uint32_t step_slice;         /* for tests: its keys that one round handles; 0: STORE_STEP_SLICE */
+	uint64_t overhead_max;       /* bytes that large writes may take beside the budget (reservation.h); 0: any */
 	bool (*share)(void *memory, uint64_t len); /* makes items' pages known to devices (arena.h); NULL: none reads items */
 	void (*before_shard)(void *context, uint32_t shard); /* may choose the socket of its memory; or NULL */
 	void *context;

@@ -60,6 +60,7 @@ trees_deinit(struct trees *trees)
 			free(group);
 		}
 	free(trees->buckets);
+	free(trees->dropped);
 	free(trees->recent);
 	free(trees->calendar.entries);
 }
@@ -94,6 +95,7 @@ make_buckets(struct shard *shard)
 	while (count < shard->budget_max / BYTES_PER_BUCKET)
 		count *= 2;
 	trees->buckets = take_memory(trees, count * sizeof(struct tree_group *));
+	trees->dropped = take_memory(trees, count * sizeof *trees->dropped);
 	trees->mask = count - 1;
 	trees->recent = take_memory(trees, TREES_RECENT * sizeof *trees->recent);
 }
@@ -146,19 +148,59 @@ record_for(struct shard *shard, const struct tree_name *name)
 	return record;
 }
 
-void
-trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving)
+/* Ids are random, and a forged one only changes which incomplete collection goes first. */
+static uint32_t
+fingerprint_of(const struct tree_name *name)
 {
-	trees->leaving_bytes += (is_leaving ? record->bytes : 0) - (record->is_leaving ? record->bytes : 0);
-	record->is_leaving = is_leaving;
+	return (uint32_t)(name->id >> 32) | 1;
+}
+
+bool
+trees_is_dropped(const struct trees *trees, const struct tree_name *name)
+{
+	return trees->dropped[name->id & trees->mask] == fingerprint_of(name);
+}
+
+void
+trees_set_dropped(struct trees *trees, const struct tree_name *name, bool is_dropped)
+{
+	if (is_dropped || trees_is_dropped(trees, name))
+		trees->dropped[name->id & trees->mask] = is_dropped ? fingerprint_of(name) : 0;
 }
 
 static void
-count_bytes(struct trees *trees, struct tree_record *record, int64_t bytes)
+add_to_count(struct page_count *count, int64_t pages, int64_t bytes)
 {
+	count->pages += (uint64_t)pages;
+	count->bytes += (uint64_t)bytes;
+}
+
+static void
+set_counted(struct page_count *count, const struct tree_record *record, bool *is_counted, bool counts)
+{
+	const int64_t sign = (int64_t)counts - *is_counted;
+
+	if (sign != 0)
+		add_to_count(count, sign * record->pages, sign * (int64_t)record->bytes);
+	*is_counted = counts;
+}
+
+void
+trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving)
+{
+	set_counted(&trees->leaving, record, &record->is_leaving, is_leaving);
+	record->leaving_ms = trees->now_ms;
+}
+
+static void
+count_pages(struct trees *trees, struct tree_record *record, int64_t pages, int64_t bytes)
+{
+	record->pages += (uint32_t)pages;
 	record->bytes += (uint64_t)bytes;
 	if (record->is_leaving)
-		trees->leaving_bytes += (uint64_t)bytes;
+		add_to_count(&trees->leaving, pages, bytes);
+	if (record->is_passing)
+		add_to_count(&trees->passing, pages, bytes);
 }
 
 void
@@ -167,6 +209,8 @@ trees_file(struct shard *shard, struct tree_record *record)
 	struct trees *trees = &shard->trees;
 
 	CHECK((record->pages == 0) == (record->bytes == 0));
+	set_counted(&trees->passing, record, &record->is_passing,
+	    record->heads == 0 || !shard_protects(shard, record->expiry_ms));
 	record->is_wanted &= !tree_is_whole(record);
 	if (record->is_wanted)
 		tree_link_move(&record->victim, &trees->wanted);
@@ -184,15 +228,17 @@ trees_file(struct shard *shard, struct tree_record *record)
 	} else if (!tree_is_whole(record)) {
 		tree_link_move(&record->duty, &trees->suspects);
 	} else if (record->expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE) {
-		tree_link_move(&record->duty, &trees->expiring);
+		tree_link_move(&record->duty, record->is_leaving ? &trees->parked : &trees->expiring);
 	}
 }
 
-/* Whatever is added shows that somebody still wants the collection. */
+/* Whatever is added shows that somebody still wants the collection, unless eviction has given it up. */
 static void
 note_addition(struct shard *shard, struct tree_record *record)
 {
-	record->is_doomed = false;
+	if (record->is_doomed && tree_is_whole(record))
+		trees_set_dropped(&shard->trees, &record->name, false);
+	record->is_doomed = !tree_is_whole(record) && trees_is_dropped(&shard->trees, &record->name);
 	record->changed_ms = shard->trees.now_ms;
 	remove_link(&record->victim);
 	trees_file(shard, record);
@@ -331,9 +377,8 @@ add_page(struct shard *shard, const struct item *page)
 	if ((*link)->present == 0)
 		tree_link_move(&(*link)->link, &record->groups);
 	set_page(&shard->trees, *link, number, page);
-	record->pages++;
 	record->asked_ms = 0;
-	count_bytes(&shard->trees, record, (int64_t)item_bytes(page));
+	count_pages(&shard->trees, record, 1, (int64_t)item_bytes(page));
 	figure_add(&shard->trees.pages, 1);
 	if (!__atomic_load_n(&shard->fence->has_pages, __ATOMIC_RELAXED))
 		__atomic_store_n(&shard->fence->has_pages, true, __ATOMIC_RELEASE);
@@ -358,9 +403,9 @@ remove_page(struct shard *shard, const struct item *page)
 		*link = group->next;
 		give_memory(&shard->trees, group, sizeof *group);
 	}
-	record->pages--;
+	count_pages(&shard->trees, record, -1, -(int64_t)item_bytes(page));
 	record->is_wanted &= record->pages > 0 || record->heads > 0;
-	count_bytes(&shard->trees, record, -(int64_t)item_bytes(page));
+	record->leaving_ms = shard->trees.now_ms;
 	figure_add(&shard->trees.pages, (uint64_t)-1);
 	trees_file(shard, record);
 }
@@ -376,7 +421,7 @@ replace_page(struct shard *shard, const struct item *old, const struct item *pag
 	CHECK(place && page_of(*place) == old);
 	*place = page_word(page);
 	trees_recent(&shard->trees, name.id, number)->rest = 0;
-	count_bytes(&shard->trees, group->record, (int64_t)item_bytes(page) - (int64_t)item_bytes(old));
+	count_pages(&shard->trees, group->record, 0, (int64_t)item_bytes(page) - (int64_t)item_bytes(old));
 }
 
 /* --- heads ------------------------------------------------------------------------------------ */
@@ -477,5 +522,7 @@ trees_doom(struct shard *shard, const struct item *head)
 	struct tree_record *record = record_of_head(shard, head);
 
 	record->is_doomed = true;
+	if (!record->awaits_head)
+		trees_set_dropped(&shard->trees, &record->name, true);
 	record->owes_removal = !shard_hides(shard, head, figure_read(&shard->floor));
 }

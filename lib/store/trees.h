@@ -9,7 +9,9 @@
  *   resync may bring pages first, and a takeover may undo a DEL.
  * Eviction: pages are in no queue. The head has their weight (item_weight), and a collection leaves when its head does.
  *   With EVICTION_ALL a shard that is short of memory first takes the pages of suspects, also as a replica, but spares
- *   the popular ones (wanted.h). Under the other policies pages are protected.
+ *   the popular ones (wanted.h). Under the other policies pages are protected (nominees.h).
+ * Dropping: a load and a resync bring the pages of all collections mixed. So a shard remembers the collections that it
+ *   has begun to evict, and their later pages go first. Otherwise it would end with a part of each, and no whole one.
  * Threads: the shard's owner.
  * Memory: malloc, counted in the shard's tables; about 200 bytes for each collection, and 9 for each page.
  */
@@ -24,6 +26,10 @@ enum { TREE_GROUP_PAGES = 64, TREES_RECENT = 1024 };
 /* A circular list; a link that is in none points to itself. */
 struct tree_link {
 	struct tree_link *next, *previous;
+};
+
+struct page_count {
+	uint64_t pages, bytes;
 };
 
 /* The pages of one collection that have the same number / TREE_GROUP_PAGES. */
@@ -44,6 +50,7 @@ struct tree_record {
 	struct tree_link victim;  /* in `victims` or `wanted` */
 	uint64_t changed_ms;      /* when it last got a page or a head as a suspect */
 	uint64_t asked_ms;        /* since when other owners have been asked for its pages in vain; 0: they have not */
+	uint64_t leaving_ms;      /* when it last began to leave, or lost a page */
 	uint64_t bytes;           /* of its pages, as allocated */
 	uint64_t expiry_ms;       /* of the last head, like the next four */
 	uint64_t first_ms;        /* 0: none of its fields expires */
@@ -54,7 +61,7 @@ struct tree_record {
 	uint32_t calendar_place;  /* 0: none */
 	bool is_wanted;           /* wanted.h */
 	bool awaits_head;         /* it stays wanted, although a command has evicted its head for a missing page */
-	bool is_leaving;          /* it counts in `leaving_bytes` */
+	bool is_leaving, is_passing; /* it counts in `leaving`, and in `passing` */
 	bool is_doomed;           /* no head is expected any more */
 	bool owes_removal;        /* its head has left without a write, so replicas may still have it */
 };
@@ -69,6 +76,7 @@ struct recent_page {
 struct trees {
 	struct recent_page *recent;  /* TREES_RECENT, with the buckets */
 	struct tree_group **buckets; /* NULL before the first collection */
+	uint32_t *dropped;           /* a fingerprint for each bucket, or 0; a newer one replaces an older one */
 	uint32_t mask;
 	uint8_t secret[16];
 	struct tree_link suspects;
@@ -79,7 +87,8 @@ struct trees {
 	struct calendar calendar;
 	struct snapshot *snapshots; /* snapshot.h */
 	uint64_t kept_bytes;        /* by those */
-	uint64_t leaving_bytes;     /* with EVICTION_VOLATILE: of pages that the sweep is about to free */
+	struct page_count leaving;  /* with EVICTION_VOLATILE: what the sweep is about to free */
+	struct page_count passing;  /* what the sweep can free: it has no head, or one that is not protected */
 	uint64_t now_ms;           /* of the last tick */
 	uint64_t bytes;
 	uint64_t pages;            /* figure */
@@ -106,6 +115,9 @@ void trees_remove(struct shard *shard, const struct item *item);
 void trees_replace(struct shard *shard, const struct item *old, const struct item *item);
 /* A head is about to leave without a write. */
 void trees_doom(struct shard *shard, const struct item *head);
+/* Eviction has given a collection up, until it is whole or wanted again; and whether it has. */
+void trees_set_dropped(struct trees *trees, const struct tree_name *name, bool is_dropped);
+bool trees_is_dropped(const struct trees *trees, const struct tree_name *name);
 
 /* The slow path of trees_page(). */
 struct item *trees_load_page(const struct trees *trees, const struct tree_name *name, uint32_t number);
@@ -145,7 +157,7 @@ void trees_load_pages(const struct trees *trees, struct page_wish *wishes, uint3
 /* Of a record that has pages. */
 struct item *trees_any_page(const struct tree_record *record);
 struct tree_record *trees_find(const struct trees *trees, const struct tree_name *name);
-/* Adds a record's pages to `leaving_bytes`, or takes them out. */
+/* Adds a record's pages to `leaving`, or takes them out. */
 void trees_set_leaving(struct trees *trees, struct tree_record *record, bool is_leaving);
 /* Puts a record on the lists that its state asks for, and frees it if nothing is left. */
 void trees_file(struct shard *shard, struct tree_record *record);

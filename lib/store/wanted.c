@@ -48,6 +48,10 @@ wanted_add(struct shard *shard, const struct item *item)
 	if (shard->eviction != EVICTION_ALL || record->is_wanted || tree_is_whole(record) ||
 	    head.flat_len > shard_arena_limit(shard))
 		return;
+	/* Only the head, which comes once, takes a drop back. A load has nobody to fetch the dropped pages from. */
+	if (trees_is_dropped(&shard->trees, &head.name) && (item_is_page(item) || shard->is_loading))
+		return;
+	trees_set_dropped(&shard->trees, &head.name, false);
 	record->is_wanted = true;
 	record->asked_ms = 0;
 	trees_file(shard, record);

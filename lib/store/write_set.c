@@ -41,6 +41,12 @@ write_set_bound(struct write_set *set, bool is_long, bool is_large)
 	set->is_large = is_large;
 }
 
+void
+write_set_refuse_large(struct write_set *set)
+{
+	set->refuses_large = true;
+}
+
 /* Changes with every flush that may hide one of the set's keys, in whatever database. */
 static uint64_t
 flush_stamp(const struct write_set *set, const struct now *now)
@@ -58,9 +64,10 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->slot = slot;
 	set->mask = SMALL_INDEX_SIZE - 1;
 	set->usage = (struct write_set_usage){ 0 };
-	set->private_bytes = set->page_bits = 0;
+	set->private_bytes = set->stored_bytes = set->page_bits = 0;
+	set->verdict = ROOM_PENDING;
 	set->weight.count = 0;
-	set->may_borrow = false;
+	set->may_borrow = set->refuses_large = false;
 	set->flush_stamp = flush_stamp(set, now);
 	write_set_attach(set);
 }
@@ -104,6 +111,12 @@ write_set_count(const struct write_set *set)
 	return set->count;
 }
 
+uint64_t
+write_set_bytes(const struct write_set *set)
+{
+	return set->private_bytes;
+}
+
 /* --- recording -------------------------------------------------------------------------------- */
 
 static bool
@@ -118,21 +131,24 @@ keys_max(const struct write_set *set)
 	return is_large(set) ? set->shard->step_keys_max : WRITE_SET_KEYS_MAX;
 }
 
+/* With `more` bytes of new items. */
 static void
-check_bounds(struct write_set *set, uint64_t keys, uint64_t record_bytes, uint64_t private_bytes)
+check_bounds(struct write_set *set, uint64_t keys, uint64_t more)
 {
-	if (private_bytes > shard_arena_limit(set->shard) / MEMORY_PART)
+	if (set->private_bytes + more > shard_arena_limit(set->shard) / MEMORY_PART)
 		write_set_exceed(set, WRITE_BOUND_MEMORY);
 	else if (keys > keys_max(set))
 		write_set_exceed(set, is_large(set) ? WRITE_BOUND_KEYS : WRITE_BOUND_SMALL);
-	else if (record_bytes > (is_large(set) ? WRITE_SET_LARGE_BYTES_MAX : WRITE_SET_BYTES_MAX))
+	else if (set->usage.record_bytes + more > (is_large(set) ? WRITE_SET_LARGE_BYTES_MAX : WRITE_SET_BYTES_MAX))
 		write_set_exceed(set, is_large(set) ? WRITE_BOUND_BYTES : WRITE_BOUND_SMALL);
+	else if (set->refuses_large && set->stored_bytes + more > LARGE_WRITE_BYTES)
+		write_set_exceed(set, WRITE_BOUND_UNRESERVED);
 }
 
 bool
 write_set_expect(struct write_set *set, uint64_t bytes)
 {
-	check_bounds(set, 0, set->usage.record_bytes + bytes, set->private_bytes + bytes);
+	check_bounds(set, 0, bytes);
 	if (set->usage.state == WRITE_SET_OK)
 		protection_want(set->shard, set->private_bytes + bytes);
 	return set->usage.state == WRITE_SET_OK;
@@ -240,7 +256,7 @@ entry_for(struct write_set *set, struct item *item, uint64_t digest)
 	place = place_of(set, item_key(item), digest);
 	if (set->index[place] == 0) {
 		if (set->count == keys_max(set)) {
-			check_bounds(set, set->count + 1, 0, 0);
+			check_bounds(set, set->count + 1, 0);
 			return NULL;
 		}
 		set->entries[set->count] = (struct entry){ .item = item, .digest = digest, .place = place,
@@ -257,10 +273,12 @@ static void
 change_entry(struct write_set *set, struct entry *entry, struct item *item, enum action action, uint8_t keeps)
 {
 	set->usage.record_bytes -= record_len(entry);
+	set->stored_bytes -= entry->action == ACTION_STORE ? record_len(entry) : 0;
 	entry->item = item;
 	entry->action = (uint8_t)action;
 	entry->keeps &= keeps;
 	set->usage.record_bytes += record_len(entry);
+	set->stored_bytes += action == ACTION_STORE ? record_len(entry) : 0;
 }
 
 void
@@ -270,7 +288,7 @@ write_set_note_demand(struct write_set *set, uint64_t more)
 
 	if (bytes > set->usage.peak_bytes)
 		set->usage.peak_bytes = bytes;
-	check_bounds(set, 0, set->usage.record_bytes, set->private_bytes);
+	check_bounds(set, 0, 0);
 }
 
 /* The set takes an unpublished item, or gives it back and returns false. */

@@ -18,6 +18,7 @@
 #ifndef STORE_WRITE_SET_H
 #define STORE_WRITE_SET_H
 
+#include "base/room_need.h"
 #include "store/store.h"
 
 enum {
@@ -28,6 +29,7 @@ enum {
 
 enum write_set_bound {
 	WRITE_BOUND_SMALL,  /* WRITE_SET_KEYS_MAX or WRITE_SET_BYTES_MAX, of a set that may not be large */
+	WRITE_BOUND_UNRESERVED, /* LARGE_WRITE_BYTES, of a set that must leave large writes to a long step */
 	WRITE_BOUND_KEYS,   /* store_config.step_keys_max */
 	WRITE_BOUND_BYTES,  /* WRITE_SET_LARGE_BYTES_MAX */
 	WRITE_BOUND_MEMORY, /* a quarter of the shard's */
@@ -60,10 +62,14 @@ void write_set_destroy(struct write_set *set);
 void write_set_bound(struct write_set *set, bool is_long, bool is_large);
 /* In a cluster, all keys of the set belong to `slot`. */
 void write_set_open(struct write_set *set, struct shard *shard, const struct now *now, uint16_t slot) ON_WORKER;
+/* A large write (base/room_need.h) is too large for the open set, which could not wait for a reservation. */
+void write_set_refuse_large(struct write_set *set);
 /* Once the state is not OK, the set can only be aborted. */
 const struct write_set_usage *write_set_usage(const struct write_set *set);
 /* How many keys it has written. */
 uint32_t write_set_count(const struct write_set *set);
+/* The memory of its new items. */
+uint64_t write_set_bytes(const struct write_set *set);
 /* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */
 bool write_set_expect(struct write_set *set, uint64_t bytes);
 /* A full shard admits these writes into a part of its reserve (protection.h). */
@@ -72,10 +78,14 @@ void write_set_lend_reserve(struct write_set *set);
 void write_set_free_replaced(struct write_set *set) ON_WORKER;
 /* Whether it would be installed in slices. */
 bool write_set_needs_slices(const struct write_set *set);
-/* Does a slice of write_set_prepare()'s work on such a set. Returns whether more is left. No write may follow. */
+/* Does a slice of write_set_prepare()'s work for a long step. Returns whether more is left. No write may follow. */
 bool write_set_weigh(struct write_set *set, const struct now *now) ON_WORKER;
 /* About how many of the weighed keys the table lacks. */
 uint32_t write_set_new_keys(const struct write_set *set);
+/* Whether the weighed set is a large write. It is a removal if it leaves less than it has found. */
+bool write_set_need(const struct write_set *set, struct room_need *need, bool *is_removal);
+/* What its owners have said (reservation.h). Without a verdict, the shard admits the set like any other. */
+void write_set_note_verdict(struct write_set *set, enum room_verdict verdict);
 /* Checks that the set can be committed, with room for one more staged write. No write may follow. */
 enum write_set_state write_set_prepare(struct write_set *set, const struct now *now) ON_WORKER;
 /* That its items get, once it is prepared. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/table_size.h"
+#include "store/heat.h"
 #include "store/loan.h"
 #include "store/reap.h"
 #include "store/snapshot.h"
@@ -13,12 +14,19 @@ enum {
 	RETIRED_PER_WRITE = 5, /* an insertion into a full table also reclaims up to four expired items */
 	WEIGHED_PER_WRITE = 2, /* entries that cost as much as one write of a slice */
 	PREFETCH_AHEAD = 8,
+	MAIN_PART = 16,        /* of the eviction queues, and below the small queue's share */
 };
 
 bool
 write_set_needs_slices(const struct write_set *set)
 {
 	return set->is_long && set->count > 0 && set->count > set->shard->step_slice && set->shard->step_keys_max > 0;
+}
+
+static bool
+is_large_write(const struct write_set *set)
+{
+	return set->stored_bytes > LARGE_WRITE_BYTES;
 }
 
 static inline __attribute__((always_inline)) void
@@ -57,14 +65,14 @@ weigh_entries(struct write_set *set, const struct now *now, uint32_t end)
 	}
 }
 
-/* Only protection and a table of rte_hash depend on what the set replaces. */
+/* Only a reservation, protection and a table of rte_hash depend on what the set replaces. */
 bool
 write_set_weigh(struct write_set *set, const struct now *now)
 {
 	const uint32_t left = set->count - set->weight.count, most = WEIGHED_PER_WRITE * set->shard->step_slice;
 
-	if (!write_set_needs_slices(set) ||
-	    (set->shard->eviction == EVICTION_ALL && keymap_room(set->shard->map) == UINT32_MAX))
+	if (!is_large_write(set) && (!write_set_needs_slices(set) ||
+	    (set->shard->eviction == EVICTION_ALL && keymap_room(set->shard->map) == UINT32_MAX)))
 		return false;
 	weigh_entries(set, now, set->weight.count + (left < most ? left : most));
 	return left > most;
@@ -74,6 +82,31 @@ uint32_t
 write_set_new_keys(const struct write_set *set)
 {
 	return set->weight.count > 0 ? set->weight.new_keys : 0;
+}
+
+bool
+write_set_need(const struct write_set *set, struct room_need *need, bool *is_removal)
+{
+	const struct weight *weight = &set->weight;
+
+	if (!is_large_write(set) || set->usage.state != WRITE_SET_OK)
+		return false;
+	CHECK(weight->count == set->count && set->private_bytes <= UINT32_MAX);
+	*need = (struct room_need){ .item_bytes = (uint32_t)set->private_bytes, .slot = set->slot,
+		.record_bytes = (uint32_t)set->usage.record_bytes, .writes = set->count, .stores = weight->stores,
+		.new_keys = weight->new_keys };
+	gain_describe(&weight->gain, need);
+	*is_removal = need->kind == ROOM_REWRITES ? weight->gain.data < 0 :
+	    need->kind == ROOM_EXCHANGES && weight->gain.bytes < weight->gain.abandoned_bytes;
+	if (set->may_borrow && need->kind == ROOM_ADDS)
+		need->kind = ROOM_EXCHANGES;
+	return true;
+}
+
+void
+write_set_note_verdict(struct write_set *set, enum room_verdict verdict)
+{
+	set->verdict = (uint8_t)verdict;
 }
 
 /* `soon` is the room after all pending commits and grace periods. */
@@ -100,9 +133,10 @@ require_entries(struct write_set *set, const struct now *now)
 	require(set, set->count + 1, places - retiring, places, WRITE_BOUND_SMALL);
 	if (staged)
 		require(set, set->count + 1, ring - (int64_t)(staged->put - staged->gone), ring, WRITE_BOUND_SMALL);
-	if (set->count <= positions)
+	if (set->count <= positions && (set->count <= shard->items_limit || shard->growth.due_at != 0))
 		return;
 	weigh_entries(set, now, set->count);
+	require(set, set->weight.new_keys, shard->items_limit, shard->items_limit, WRITE_BOUND_TABLE);
 	require(set, set->weight.new_keys, positions,
 	    shard->items_limit - (int64_t)shard->items + TABLE_SPARE_MIN / 2 + shard->items_limit / 64,
 	    WRITE_BOUND_TABLE);
@@ -118,18 +152,19 @@ require_admission(struct write_set *set, const struct now *now)
 	const struct gain *gain = &set->weight.gain;
 
 	weigh_entries(set, now, set->count);
-	if (gain->protected_bytes > 0)
-		protection_want(shard, (uint64_t)gain->protected_bytes);
-	if (!protection_admits(shard, gain, set->slot) && !(set->may_borrow && protection_lends(shard, gain)))
+	if (set->verdict != ROOM_GRANTED && !protection_admits(shard, gain, set->slot) &&
+	    !(set->may_borrow && protection_lends(shard, gain))) {
+		if (gain->protected_bytes > 0 && set->verdict == ROOM_PENDING)
+			protection_want(shard, (uint64_t)gain->protected_bytes);
 		write_set_fail(set,
 		    evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);
-	else if (shard->staging && !protection_admits_group(shard, set->weight.stores))
+		return;
+	}
+	if (set->verdict != ROOM_GRANTED && shard->staging && !protection_admits_group(shard, set->weight.stores))
 		write_set_exceed(set, WRITE_BOUND_TABLE);
 	else if (shard->growth.due_at == 0 && gain->keys > 0 &&
 	    (int64_t)shard->items + gain->keys - evictable > shard->items_limit)
 		write_set_fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */
-	if (set->usage.state == WRITE_SET_FULL)
-		protection_count_refusal(shard, gain);
 }
 
 enum write_set_state
@@ -145,6 +180,10 @@ write_set_prepare(struct write_set *set, const struct now *now)
 			require_entries(set, now);
 		if (set->shard->eviction != EVICTION_ALL)
 			require_admission(set, now);
+		if (set->verdict == ROOM_REFUSED && set->usage.state != WRITE_SET_TOO_LARGE)
+			set->usage.state = WRITE_SET_FULL;
+		if (set->usage.state == WRITE_SET_FULL)
+			protection_count_refusal(set->shard, &set->weight.gain);
 		figure_add(&set->shard->refused_table_full,
 		    set->usage.state == WRITE_SET_TOO_LARGE && set->usage.bound == WRITE_BOUND_TABLE);
 		set->version = shard_fresh_version(set->shard, now);
@@ -182,8 +221,9 @@ commit_store(struct write_set *set, const struct now *now, const struct entry *e
 	if (shard->trees.snapshots && (old = staged_find(shard, entry->digest, item_key(entry->item), &position)))
 		snapshots_keep(shard, old);
 	entry->item->version = set->version;
-	shard_count_demand(shard, item_bytes(entry->item));
-	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps))
+	if (!is_large_write(set)) /* the next one waits for its own room, so it needs no reserve */
+		shard_count_demand(shard, item_bytes(entry->item));
+	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps, item_is_page(entry->item) ? 0 : set->heat))
 		return;
 	CHECK(!shard_protects(shard, item_expiry_ms(entry->item)));
 	/* The table is full and no other key can leave it, so the new one is evicted at once. */
@@ -288,12 +328,30 @@ begin_installing(struct write_set *set, const struct now *now)
 	CHECK(shard->is_installing);
 }
 
+/*
+ * The set's room is made, and must not be made again. Keys that would fill the small queue by themselves would be the
+ * next to go, so they begin in the main one. Replicas learn that from their heat.
+ */
+static void __attribute__((noinline))
+begin_large_write(struct write_set *set)
+{
+	struct shard *shard = set->shard;
+
+	shard->wanted_bytes = shard->protection.wanted_until_ms = 0;
+	if (set->verdict == ROOM_GRANTED)
+		reservation_use_all(shard);
+	if (set->private_bytes > (shard->queue.small_bytes + shard->queue.main_bytes) / MAIN_PART)
+		set->heat = HEAT_MAIN;
+}
+
 void
 write_set_commit(struct write_set *set, const struct now *now)
 {
 	CHECK(set->usage.state == WRITE_SET_OK && (set->count == 0 || !set->shard->is_installing));
 	write_set_detach(set);
-	set->cursor = 0;
+	set->cursor = set->heat = 0;
+	if (__builtin_expect(is_large_write(set), 0))
+		begin_large_write(set);
 	if (set->shard->staging && set->usage.record_bytes > STAGED_RUN_BYTES / 4)
 		staged_end_run(set->shard->staging);
 	if (set->count > 0) {

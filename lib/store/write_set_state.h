@@ -33,6 +33,7 @@ struct write_set {
 	struct shard *shard;
 	struct write_set_usage usage;
 	uint64_t private_bytes; /* without those of replaced items */
+	uint64_t stored_bytes;  /* the part of usage.record_bytes that is not of removals */
 	uint64_t flush_stamp;   /* when it was opened */
 	struct demand demand;   /* when it was attached */
 	uint64_t version;       /* of all its items, once it is prepared */
@@ -41,6 +42,9 @@ struct write_set {
 	uint32_t mask;          /* of the part of the index that is used */
 	uint16_t slot;
 	bool is_long, is_large; /* write_set_bound() */
+	bool refuses_large;     /* write_set_refuse_large() */
+	uint8_t verdict;        /* enum room_verdict */
+	uint8_t heat;           /* with which its new keys begin */
 	bool may_borrow;        /* write_set_lend_reserve() */
 	uint32_t *index;        /* linear probing; an entry's number plus 1 */
 	struct entry *entries;  /* own_entries, or memory that also has the index */

@@ -87,6 +87,7 @@ evicted(struct s3fifo *queue, uint8_t *marks, uint8_t *freqs)
 	struct s3fifo_entry entry;
 
 	while (s3fifo_next(queue, &entry)) {
+		s3fifo_drop(queue, entry.mark & S3FIFO_MARK_MAIN);
 		uint32_t at = entry.position;
 
 		if (marks[at] == entry.mark && s3fifo_judge(queue, &entry, at + 1, 100, &marks[at], &freqs[at])) {

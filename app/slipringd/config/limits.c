@@ -11,6 +11,7 @@ enum {
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
 	STEP_PART = 4, STEP_MIB = 64, STEP_MIB_MAX = 2048, /* the default of resp.step_memory */
 	STEP_MIB_MIN = 32,     /* the least that it is lowered to */
+	OVERHEAD_MIB = 8, OVERHEAD_PART = 32, /* of the above, for the buffers and entries of large writes */
 	HUGE_HEAP_MIB = 384,   /* a worker's sparse tables on huge pages */
 	HUGE_ALL_MIB = 1024,   /* with a smaller budget per worker, those tables are too large a share of it */
 	HUGE_ITEMS_MIB = 128,  /* with a smaller budget, partly used huge pages are too large a share of it */
@@ -155,6 +156,15 @@ limits_step_memory(const struct cgroup_limits *limits, const struct config *conf
 	if (config->resp_step_memory != 0)
 		return config->resp_step_memory;
 	return (limits->memory_bytes ? clamp(fitting_mib, STEP_MIB_MIN, wanted_mib) : wanted_mib) << 20;
+}
+
+/* Long commands and steps count on what the limit leaves too, so large writes get only a part of that. */
+uint64_t
+limits_write_overhead(const struct cgroup_limits *limits, const struct config *config)
+{
+	const uint64_t left_mib = spare_mib(limits, mib(config->memory) + loaded_mib(config));
+
+	return limits->memory_bytes ? (OVERHEAD_MIB + mib(config->memory) / OVERHEAD_PART + left_mib / 4) << 20 : 0;
 }
 
 /*

@@ -25,6 +25,9 @@ void limits_warn(const struct cgroup_limits *limits, const struct config *config
 /* The value of resp.step_memory, or its default. */
 uint64_t limits_step_memory(const struct cgroup_limits *limits, const struct config *config);
 
+/* The value of store_config.overhead_max. */
+uint64_t limits_write_overhead(const struct cgroup_limits *limits, const struct config *config);
+
 /* Chooses what the node puts on transparent huge pages, which are faster but take more memory. */
 enum arena_huge limits_huge_pages(const struct cgroup_limits *limits, const struct config *config);
 

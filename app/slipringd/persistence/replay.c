@@ -1,8 +1,10 @@
 #include "slipringd/persistence/replay.h"
 
 #include <time.h>
+#include <unistd.h>
 
 #include "log/replay.h"
+#include "machine/cgroup.h"
 #include "proto/persistence.h"
 #include "serve/state.h"
 #include "slipringd/clock.h"
@@ -10,7 +12,7 @@
 #include "slipringd/notify.h"
 #include "slipringd/startup.h"
 
-enum { PROGRESS_MS = 2000 };
+enum { PROGRESS_MS = 2000, LOADER_BYTES = 16 << 20 /* that the process needs beside its store */ };
 
 struct replay {
 	struct log_replay log;
@@ -57,6 +59,10 @@ report_result(const struct replay *replay, struct store *store)
 		log_warn("persistence: %llu items of the log did not fit into %.0f MB and were dropped; a higher "
 		    "`memory` keeps more", (unsigned long long)(stats.evictions + stats.refused_memory),
 		    (double)stats.budget_bytes / 1e6);
+	if (stats.protected_bytes + stats.table_bytes > stats.budget_bytes)
+		log_warn("persistence: the data takes %.0f MB, and `memory` is %.0f MB; writes that add data are "
+		    "refused until enough keys are removed or evicted",
+		    (double)(stats.protected_bytes + stats.table_bytes) / 1e6, (double)stats.budget_bytes / 1e6);
 	if (!(replay->log.startup->reader.manifest.flags & LOG_STOPPED))
 		warn_of_crash(&replay->log.startup->reader);
 }
@@ -68,6 +74,15 @@ replay_advise(const struct log_reader *reader, struct error *error)
 
 	error_set(error, cause.status, "%s. The node does not start, because old values could return. "
 	    "`slipring data repair %s` shows what can be kept", cause.text, reader->disk->path);
+}
+
+static uint64_t
+read_ram_bytes(void)
+{
+	const uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+	const uint64_t limit = cgroup_limits_read("").memory_bytes;
+
+	return limit != 0 && limit < bytes ? limit : bytes;
 }
 
 enum status
@@ -82,6 +97,7 @@ replay_log(struct log_startup *startup, struct store *store, struct worker *cons
 		return STATUS_OK;
 	if (log_size(reader->disk, &reader->manifest, &replay.total_bytes, error) != STATUS_OK)
 		return error->status;
+	replay.log.bytes_max = read_ram_bytes() - LOADER_BYTES;
 	role_worker_begin();
 	io_now(&replay.log.now);
 	for (uint32_t w = 0; w < store_shard_count(store); w++)

@@ -1,5 +1,7 @@
 #include "proto/peer/repl_record.h"
 
+#include "ring/slot.h"
+
 bool
 repl_is_message(struct view message)
 {
@@ -43,4 +45,52 @@ repl_record_compose(const struct repl_record *record, uint8_t out[REPL_HEAD_LEN]
 	store_le64(out + 32, record->upto);
 	store_le64(out + 40, record->committed);
 	store_le64(out + 48, record->wall_ms);
+}
+
+bool
+repl_need_parse(struct view body, struct room_need *need)
+{
+	struct reader in = reader_of(body.data, body.len);
+
+	need->item_bytes = reader_le32(&in);
+	need->gain_bytes = reader_le32(&in);
+	need->record_bytes = reader_le32(&in);
+	need->writes = reader_le32(&in);
+	need->stores = reader_le32(&in);
+	need->new_keys = reader_le32(&in);
+	need->gain_keys = reader_le32(&in);
+	need->slot = reader_le16(&in);
+	need->kind = reader_u8(&in);
+	return !in.failed && need->slot < SLOT_COUNT && need->kind < ROOM_KIND_END;
+}
+
+void
+repl_need_compose(struct writer *out, const struct room_need *need)
+{
+	writer_le32(out, need->item_bytes);
+	writer_le32(out, need->gain_bytes);
+	writer_le32(out, need->record_bytes);
+	writer_le32(out, need->writes);
+	writer_le32(out, need->stores);
+	writer_le32(out, need->new_keys);
+	writer_le32(out, need->gain_keys);
+	writer_le16(out, need->slot);
+	writer_u8(out, need->kind);
+}
+
+bool
+repl_nominee_next(struct reader *in, struct tree_name *name)
+{
+	name->id = reader_le64(in);
+	name->tag = reader_le16(in);
+	name->database = reader_u8(in);
+	return !in->failed;
+}
+
+void
+repl_nominee_compose(struct writer *out, const struct tree_name *name)
+{
+	writer_le64(out, name->id);
+	writer_le16(out, name->tag);
+	writer_u8(out, name->database);
 }

@@ -8,6 +8,8 @@
  *    8 u64 epoch of the sender's table   16 u64 run   24 u64 message   32 u64 upto   40 u64 committed
  *   48 u64 wall_ms of the sender
  *   56 body
+ *   A room need: u32 item_bytes, gain_bytes, record_bytes, writes, stores, new_keys and gain_keys; u16 slot; u8 kind.
+ *   A nominee: u64 id, u16 tag, u8 database.
  * Threads: any. Memory: borrowed; views die with the message. Pure.
  * Invariants: readers never touch a byte outside the message.
  */
@@ -16,8 +18,10 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "base/room_need.h"
+#include "base/tree_format.h"
 
-enum { REPL_VERSION = 1, REPL_HEAD_LEN = 56 };
+enum { REPL_VERSION = 1, REPL_HEAD_LEN = 56, REPL_NEED_LEN = 31, REPL_NOMINEE_LEN = 11 };
 
 enum repl_kind {
 	/*
@@ -56,6 +60,11 @@ enum repl_kind {
 	REPL_REPORT = 30,       /* member to voter, with enum repl_report_flag and slot states (slot_state.h) */
 	REPL_SYNC = 31,         /* member to member: sync the log. run numbers the request */
 	REPL_SYNCED = 32,       /* the answer */
+	/* From feature level 10 on. `run` numbers a reservation, which is for a large write of the leader's `stream`. */
+	REPL_RESERVE = 33,      /* leader to owner, repeated. The body is a room need; without one it is a renewal */
+	REPL_RESERVED = 34,     /* the answer. message: enum room_verdict */
+	REPL_RELEASE = 35,      /* leader to owner: the write is committed, or was given up */
+	REPL_NOMINEES = 36,     /* owner to leader: names of large values that it asks to have evicted */
 	REPL_KIND_END
 };
 
@@ -101,5 +110,11 @@ repl_message_kind(struct view message)
 bool repl_record_next(struct reader *in, struct repl_record *record);
 /* Writes the head of a record whose body of record->body.len bytes follows. */
 void repl_record_compose(const struct repl_record *record, uint8_t out[REPL_HEAD_LEN]);
+
+/* The parsers return false if the input is too short or invalid. */
+bool repl_need_parse(struct view body, struct room_need *need);
+void repl_need_compose(struct writer *out, const struct room_need *need);
+bool repl_nominee_next(struct reader *in, struct tree_name *name);
+void repl_nominee_compose(struct writer *out, const struct tree_name *name);
 
 #endif

@@ -1,8 +1,10 @@
 #include "serve/redis/pages/sweep.h"
 
 #include "base/mutation.h"
+#include "proto/peer/feature.h"
 #include "serve/level.h"
 #include "serve/route.h"
+#include "store/nominees.h"
 #include "store/reap.h"
 
 enum { STEPS_PER_TICK = 64, RECALL_MS = 250 };
@@ -33,18 +35,48 @@ awaits_pages(const struct serve *serve)
 static ON_WORKER uint32_t
 leave_to_leader(struct serve *serve, uint16_t slot, uint32_t limit)
 {
-	const uint32_t steps = serve->ring && level_is_replica(serve->ring, slot) ?
-	    reap_abandoned(serve->shard, limit) : 0;
+	const bool is_in_sync = serve->ring && level_is_replica(serve->ring, slot);
+	const uint32_t steps = is_in_sync ? reap_abandoned(serve->shard, limit) : 0;
 
-	if (steps == 0)
-		reap_park(serve->shard);
-	return steps > 0 ? steps : 1;
+	return steps > 0 ? steps : reap_nominate(serve->shard, is_in_sync);
+}
+
+/* Before its first table, a node of a cluster leads nothing. Leaders of earlier releases take no nominees. */
+void
+sweep_see_slots(struct serve *serve)
+{
+	const struct serve_ring *ring = serve->ring;
+	struct nominees *nominees = shard_nominees(serve->shard);
+
+	if (!nominees || !serve->config.ring)
+		return;
+	memset(&nominees->foreign, !ring || (ring->copied && ring->snapshot.feature_level >= FEATURE_RELEASE_0_4) ?
+	    0xff : 0, sizeof nominees->foreign);
+	if (ring)
+		slot_set_remove_all(&nominees->foreign, &ring->own);
+}
+
+/* Evicts what replicas have nominated. Returns whether the core must learn of this shard's own nominees. */
+static ON_WORKER bool
+exchange_nominees(struct serve *serve, const struct now *now)
+{
+	struct nominees *nominees = shard_nominees(serve->shard);
+	const struct tree_name *name;
+
+	for (; nominees && (name = nominee_peek(&nominees->in)) != NULL; nominee_drop(&nominees->in))
+		if (sweep_may_write(serve, slot_of_tag(name->tag)) && !MUTATED(&serve->config, NOMINEES_IGNORED))
+			reap_nominee(serve->shard, now, name);
+	if (!nominees || nominees->out.put == serve->nominated)
+		return false;
+	serve->nominated = nominees->out.put;
+	serve->core_calls++;
+	return true;
 }
 
 bool
 sweep_tick(struct serve *serve, const struct now *now)
 {
-	uint32_t steps = 0, taken = 1;
+	uint32_t steps = exchange_nominees(serve, now), taken = 1;
 	uint16_t slot;
 
 	if (now->mono_ns >= serve->recall_ns && !MUTATED(&serve->config, SUSPECTS_FORGOTTEN)) {

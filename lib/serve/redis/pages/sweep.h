@@ -12,6 +12,8 @@
 
 /* Whether this node may write in a slot without a request. */
 bool sweep_may_write(const struct serve *serve, uint16_t slot);
+/* Tells the shard in which slots it nominates large values (store/nominees.h). Call it for each new table. */
+void sweep_see_slots(struct serve *serve);
 /* Returns whether it has more to do at once. */
 bool sweep_tick(struct serve *serve, const struct now *now) ON_WORKER;
 

@@ -210,7 +210,8 @@ judge_abort(struct attempt *attempt, enum op_status status)
 	const enum op op = attempt->request->op;
 	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
 
-	if (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL)
+	if (status == OP_STATUS_BUSY_OWNER_ROOM ||
+	    (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL))
 		attempt->wait = WAIT_NONE; /* no wait would help */
 	else if ((attempt->allowance.left < 0 || attempt->limit == STEP_LIMIT_REPLY) && !attempt->has_turn)
 		attempt->wait = WAIT_TURN;

@@ -73,7 +73,7 @@ name_write_limit(const struct attempt *attempt)
 {
 	static const uint8_t limits[] = { [WRITE_BOUND_SMALL] = STEP_LIMIT_WRITES, [WRITE_BOUND_KEYS] = STEP_LIMIT_KEYS,
 		[WRITE_BOUND_BYTES] = STEP_LIMIT_BYTES, [WRITE_BOUND_MEMORY] = STEP_LIMIT_SHARE,
-		[WRITE_BOUND_TABLE] = STEP_LIMIT_TABLE };
+		[WRITE_BOUND_TABLE] = STEP_LIMIT_TABLE, [WRITE_BOUND_UNRESERVED] = STEP_LIMIT_WRITES };
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
 
 	return usage->state == WRITE_SET_TOO_LARGE && limits_allow_large_writes(attempt->serve) ? limits[usage->bound] :

@@ -8,6 +8,7 @@
 #include "proto/resp/delegate/single.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/step_board.h"
+#include "serve/redis/run/step_room.h"
 #include "serve/redis/run/step_thread.h"
 #include "serve/redis/run/tries.h"
 #include "serve/room.h"
@@ -25,7 +26,8 @@ enum {
 enum stage {
 	STAGE_WAITING,  /* for its memory */
 	STAGE_RUNNING,
-	STAGE_FINISHED, /* the thread's job has returned */
+	STAGE_RESERVING, /* the thread's job has returned with a large write */
+	STAGE_FINISHED,
 	STAGE_SENT,     /* its mail is on its way to claim it */
 	STAGE_CLAIMED,
 	STAGE_CLOSING,  /* its write set, in slices */
@@ -42,6 +44,7 @@ struct long_step {
 	uint32_t rounds, idle_rounds; /* since then */
 	uint64_t room_wanted;         /* before the next slice */
 	bool waits_for_room;          /* false once that was in vain */
+	struct step_room room;
 	enum keyspace_event named;    /* the step's serve->keyspace.named, between slices */
 	_Atomic bool is_cancelled;
 	/* whoever has the turn */
@@ -199,7 +202,7 @@ cancel_if_outdated(struct long_step *step, const struct now *now)
 	const bool is_lost =
 	    !route_is_ours(serve, step->request.slot) && !MUTATED(&serve->config, STEP_OUTLIVES_TAKEOVER);
 
-	if (is_lost || (step->stage != STAGE_WAITING &&
+	if (is_lost || step_room_is_void(&step->room, serve) || (step->stage != STAGE_WAITING &&
 	    (hold_is_broken(&step->hold, now) || step->conditions != read_conditions(serve))))
 		step->is_cancelled = true;
 }
@@ -221,25 +224,35 @@ suspend(struct long_step *step)
 	hold_pause(&step->hold);
 }
 
+static ON_WORKER void
+finish(struct long_step *step)
+{
+	step->stage = STAGE_FINISHED;
+	step->room_wanted = step->status == OP_STATUS_OK ? 2ull * tries_reply(step->attempt).len : 0;
+	/* At once, so that the burst in which the step is claimed has no frame that was admitted earlier. */
+	step->serve->steps.is_closed = step->status == OP_STATUS_OK && write_set_needs_slices(step->attempt->writes);
+	step->rounds = step->idle_rounds = 0;
+}
+
 /* Nothing is evicted during a slice, so the room for its writes is made before it, by what the last one has taken. */
 static ON_WORKER void
-run_slice(struct long_step *step)
+run_slice(struct long_step *step, const struct now *now)
 {
 	const struct write_set_usage *usage = write_set_usage(step->attempt->writes);
 	const uint64_t before = step->hold.set ? usage->peak_bytes : 0;
+	bool has_returned;
 
 	resume(step);
-	if (step_thread_run(step->thread))
-		step->stage = STAGE_FINISHED;
+	has_returned = step_thread_run(step->thread);
 	suspend(step);
 	step->room_wanted = step->hold.set && usage->peak_bytes > before ? 2 * (usage->peak_bytes - before) : 0;
-	if (step->stage == STAGE_FINISHED) {
-		step->room_wanted = step->status == OP_STATUS_OK ? 2ull * tries_reply(step->attempt).len : 0;
-		/* At once, so that the burst in which the step is claimed has no frame that was admitted earlier. */
-		step->serve->steps.is_closed =
-		    step->status == OP_STATUS_OK && write_set_needs_slices(step->attempt->writes);
-	}
 	step->rounds = step->idle_rounds = 0;
+	if (!has_returned)
+		return;
+	if (step->status == OP_STATUS_OK && !step->is_cancelled && step_room_begin(&step->room, step->attempt, now))
+		step->stage = STAGE_RESERVING;
+	else
+		finish(step);
 }
 
 static ON_WORKER bool
@@ -391,6 +404,7 @@ long_step_end(struct serve *serve, const struct now *now)
 		suspend(step);
 		hold_end(&step->hold);
 	}
+	step_room_end(&step->room, serve, step->stage == STAGE_CLAIMED);
 	if (step->long_text)
 		long_text_let_go(step->long_text);
 	step_board_give_memory(serve->config.steps, serve->config.worker);
@@ -471,7 +485,14 @@ long_step_tick(struct serve *serve, const struct now *now)
 	if (step->stage == STAGE_WAITING && !step->is_cancelled && !start_running(step, now))
 		return false;
 	if (step->stage == STAGE_RUNNING && is_slice_due(step, now))
-		run_slice(step);
+		run_slice(step, now);
+	if (step->stage == STAGE_RESERVING && !must_restart(step)) {
+		const enum step_room_state state = step_room_tick(&step->room, step->attempt, now);
+
+		if (state != STEP_ROOM_IS_OVER)
+			return state == STEP_ROOM_WORKS;
+		finish(step);
+	}
 	if (step->stage != STAGE_RUNNING && must_restart(step))
 		restart(step, now);
 	else if (step->stage == STAGE_SENT && now->mono_ns > step->since_ns + CLAIM_WAIT_MS * NS_PER_MS)
@@ -497,7 +518,9 @@ long_step_claim(struct serve *serve, const struct now *now, const struct mail *m
 	step->stage = STAGE_CLAIMED;
 	step->now = *now;
 	step->attempt->request = request;
-	*status = step->status;
+	if (step->room.is_late)
+		tries_abort(step->attempt);
+	*status = step->room.is_late ? OP_STATUS_BUSY_OWNER_ROOM : step->status;
 	*response = step->response;
 	return step->attempt;
 }
@@ -511,7 +534,7 @@ long_step_deinit(struct serve *serve)
 		return;
 	step->is_cancelled = true;
 	while (serve->steps.owner && step->stage == STAGE_RUNNING)
-		run_slice(step);
+		run_slice(step, &step->now);
 	if (serve->steps.owner)
 		long_step_end(serve, NULL);
 	while (write_set_is_closing(step->attempt->writes))

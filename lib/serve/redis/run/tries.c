@@ -37,6 +37,8 @@ tries_run(struct attempt *attempt, struct response *response)
 	enum op_status status;
 
 	write_set_open(attempt->writes, serve->shard, attempt->now, attempt->request->slot);
+	if (attempt->has_more_writes)
+		write_set_refuse_large(attempt->writes);
 	if (serve->keyspace.flags != 0)
 		keyspace_begin_step(serve);
 	if (op_is_delegated(attempt->request->op))
