@@ -82,6 +82,7 @@ struct forward_config {
 	uint64_t self; /* member id */
 	uint64_t boot; /* other than in this node's earlier lives: what is answered to those is not taken for an answer to this one */
 	uint32_t worker_count;
+	uint64_t texts_max; /* bytes of long values from other nodes, beside one more; 0 or too many: the default */
 	uint32_t mutation; /* enum mutation; 0 but in the simulator */
 };
 

@@ -9,6 +9,8 @@ forward_init(struct forward *forward, const struct forward_config *config)
 {
 	*forward = (struct forward){ .config = *config, .self = RING_NOBODY };
 	forward->texts = (struct long_texts){ &forward->text_pool, .limit = FORWARD_BLOCKS / 2 };
+	if (config->texts_max > 0 && config->texts_max < forward->texts.limit)
+		forward->texts.limit = config->texts_max;
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
 	forward->jobs = calloc(FORWARD_JOBS_MAX, sizeof *forward->jobs);
 	forward->calls = calloc(FORWARD_CALLS_MAX, sizeof *forward->calls);

@@ -20,7 +20,7 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 		.backlog = config->backlog_bytes, .persistence = config->persistence, .logged = config->logged,
 		.mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
-		.mutation = own->mutation };
+		.texts_max = store_overhead_max(config->store) / 4, .mutation = own->mutation };
 
 	memset(logic, 0, sizeof *logic);
 	logic->config = *config;

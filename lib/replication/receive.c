@@ -4,14 +4,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/hugemem.h"
+
 /* --- batches ---------------------------------------------------------------------------------- */
+
+/* Then the pages of a large group's buffers must not stay with the process, because items will take their place. */
+static bool
+has_memory_limit(const struct replication *repl)
+{
+	return store_overhead_max(repl->config.store) != UINT64_MAX;
+}
 
 /* A group or a report counts only as a whole, so it must not wait for blocks, or leave none to other streams. */
 static bool
 needs_own_memory(const struct replication *repl, const struct repl_record *record)
 {
 	return (record->kind == REPL_IN_DOUBT || (record->kind == REPL_CHANGES && (record->flags & REPL_MORE))) &&
-	    repl->blocks.used + BLOCK_MAX > repl->blocks.region_size / 4;
+	    repl->blocks.used + BLOCK_MAX > repl->blocks.region_size / (has_memory_limit(repl) ? 16 : 4);
 }
 
 struct repl_batch *
@@ -42,6 +51,8 @@ repl_batch_give(struct replication *repl, struct repl_batch *batch)
 	CHECK(batch->out == 0);
 	if (batch->flushed)
 		blocks_give(&repl->blocks, batch->flushed, sizeof *batch->flushed);
+	if (batch->is_apart && has_memory_limit(repl))
+		hugemem_release(batch->bytes, batch->size - sizeof *batch);
 	if (batch->is_apart)
 		free(batch);
 	else

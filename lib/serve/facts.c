@@ -7,6 +7,7 @@
 #include "serve/redis/run/step_board.h"
 #include "serve/state.h"
 #include "store/protection.h"
+#include "store/reservation.h"
 
 static bool
 resize_store(const struct stream_facts *facts, uint64_t memory_bytes)
@@ -16,7 +17,10 @@ resize_store(const struct stream_facts *facts, uint64_t memory_bytes)
 	return store_resize(serve->config.store, memory_bytes);
 }
 
-/* The pool has room for the longest text, so that one stalled upload cannot keep another from finishing. */
+/*
+ * The pool has room for the longest text, so that one stalled upload cannot keep another from finishing. A node of a
+ * cluster also holds the texts of other nodes, so a tight memory limit does not allow that.
+ */
 static void
 init_texts(struct facts *facts, const struct serve_config *config)
 {
@@ -25,6 +29,8 @@ init_texts(struct facts *facts, const struct serve_config *config)
 
 	facts->texts = (struct long_texts){ config->steps ? &config->steps->texts : &facts->own_pool,
 		.limit = memory / 2 > longest ? memory / 2 : longest };
+	if (config->ring && facts->texts.limit > store_overhead_max(config->store) / 2)
+		facts->texts.limit = store_overhead_max(config->store) / 2;
 	facts->facts.texts = &facts->texts;
 	facts->facts.text_len_max = longest;
 }

@@ -14,7 +14,7 @@
 
 #include "store/store.h"
 
-enum { HOLD_BITS = 1 << 18 };
+enum { HOLD_BITS = 4 * STORE_STEP_KEYS }; /* so that the largest step leaves most other keys to eviction */
 
 struct hold {
 	struct shard *shard;

@@ -69,6 +69,8 @@ shard_unreserve(struct shard *shard, uint32_t number)
 	struct reservations *all = &shard->reservations;
 
 	CHECK(number < RESERVATIONS_MAX);
+	if (all->at[number].is_leaders && all->at[number].overhead > 0) /* items will take the place of its entries */
+		arena_purge_own();
 	set_left(all, &all->at[number], (struct room_amount){ 0 });
 	all->at[number] = (struct reservation){ 0 };
 	all->held &= ~(1ull << number);
@@ -192,6 +194,12 @@ struct room_ticket *
 shard_ticket(struct shard *shard)
 {
 	return &shard->reservations.ticket;
+}
+
+uint64_t
+store_overhead_max(struct store *store)
+{
+	return store_shard(store, 0)->reservations.overhead_max;
 }
 
 uint64_t

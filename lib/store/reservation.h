@@ -72,6 +72,8 @@ void shard_unreserve(struct shard *shard, uint32_t number) ON_WORKER;
 bool shard_has_reserved(const struct shard *shard) ON_WORKER;
 /* Any thread. */
 struct room_ticket *shard_ticket(struct shard *shard);
+/* store_config.overhead_max, or UINT64_MAX. Any thread. */
+uint64_t store_overhead_max(struct store *store);
 /* The bytes of changes that a node may buffer for several large writes at once. Any thread. */
 uint64_t store_buffer_bytes(struct store *store);
 

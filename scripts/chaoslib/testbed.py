@@ -167,9 +167,10 @@ class Testbed:
         self.command("down", "--wipe", check=False)
         self.secrets.cleanup()
 
-    def start(self, *nodes: str) -> None:
+    def start(self, *nodes: str, settings: tuple[str, ...] = ()) -> None:
+        """Later starts keep these settings."""
         self.note(f"start {' '.join(nodes)}")
-        self.command("start", *nodes, "--no-wait")
+        self.command("start", *nodes, "--no-wait", *(f"--set={setting}" for setting in settings))
         for node in nodes:
             self.adopt(node)
 

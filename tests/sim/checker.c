@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cluster/authority_state.h"
 #include "tests/sim/checkers/replicas.h"
+#include "tests/sim/workloads/crowd.h"
 #include "tests/sim/workloads/groups.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/workloads/strings.h"
@@ -552,7 +553,7 @@ packets_per_s_max(const struct sim *sim)
 	uint64_t gossip = sim->node_count * (sim->node_count - 1u) * 100 + 1000;
 
 	return gossip * (stack_has_clients(sim) ? 8 : sim->nodes[0].config.copies ? 5 : 1) +
-	    stack_load_packets_per_s(sim) + groups_packets_per_s() + strings_packets_per_s();
+	    stack_load_packets_per_s(sim) + groups_packets_per_s() + strings_packets_per_s() + crowd_packets_per_s();
 }
 
 void

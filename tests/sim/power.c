@@ -1,5 +1,6 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
 #include "tests/sim/workloads/collections.h"
+#include "tests/sim/workloads/crowd.h"
 #include "tests/sim/workloads/databases.h"
 #include "tests/sim/workloads/dates.h"
 #include "tests/sim/workloads/feeds.h"
@@ -336,5 +337,37 @@ power_run_databases(struct sim *sim, uint64_t seed, uint32_t mutation, bool verb
 	site_run(site, 10 * SITE_STEP_NS);
 	site_compare_copies(site);
 	site_close(site);
+	return !sim->failure[0];
+}
+
+bool
+power_run_crowd(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const struct site_config config = { .nodes = 3 + (seed % 5 == 0), .replication = 3, .mode = PERSISTENCE_ALWAYS,
+		.has_connections = true, .mutation = mutation };
+	struct plan plan = { .prng = &sim->prng };
+	struct site *site;
+
+	sim->verbose = verbose;
+	crowd_open(seed);
+	plan.site = site = site_open(sim, seed, &config);
+	plan.cuts_links = chance(&plan, 2);
+	site->audit.is_paused = true;
+	crowd_begin(site);
+	site->on_step = crowd_step;
+	run_outages(&plan);
+	for (uint16_t i = 0; i < config.nodes; i++)
+		site_cut_power_within(site, i, 0);
+	site->on_step = crowd_step_back;
+	site_await_complete(site);
+	site->on_step = NULL;
+	crowd_probe(site);
+	crowd_verify(site);
+	for (uint16_t i = 0; i < config.nodes; i++)
+		site_kill(site, i);
+	site_await_complete(site);
+	crowd_verify(site);
+	site_close(site);
+	crowd_close();
 	return !sim->failure[0];
 }

@@ -116,7 +116,7 @@ figure(struct fixture *f, uint32_t node, const char *name)
 	at = memmem(r.value, r.value_len, name, strlen(name));
 	if (!at)
 		fail_msg("no figure %s", name);
-	value = strtoull(at + strlen(name), NULL, 10);
+	value = at ? strtoull(at + strlen(name), NULL, 10) : 0;
 	slipring_close(handle);
 	return value;
 }

@@ -22,6 +22,7 @@ static struct process *running;
 static uint32_t keyspace_events, page_size, attempt_work;
 static uint64_t store_bytes;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
+static struct process_shards given_shards[SIM_NODES_MAX];
 
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
 void __real_store_fence(struct store *store, const struct slot_set *slots);
@@ -51,6 +52,7 @@ static struct store *
 create_store(const struct process *process, bool copies)
 {
 	const struct process_config *config = &process->config;
+	const struct process_shards *given = &given_shards[process->node];
 	struct store_config items = { .shard_count = config->worker_count, .memory_bytes = 16ull << 20,
 		.items_max = 16384, .expected_item_size = 64, .node = process->node, .secret = "secret of stores",
 		.staged_max = copies ? STAGED_MAX : serving_staged_max(), .step_keys_max = STEP_KEYS_MAX,
@@ -70,6 +72,13 @@ create_store(const struct process *process, bool copies)
 	if (protected_keys_max[process->node] > 0) {
 		items.eviction = EVICTION_NONE;
 		items.items_max = config->worker_count * (uint64_t)protected_keys_max[process->node];
+	}
+	if (given->count > 0) {
+		items.memory_bytes = (uint64_t)given->count * given->bytes;
+		items.items_max = (uint64_t)given->count * given->items_max;
+		items.grows = given->items_max == 0;
+		items.eviction = given->eviction;
+		items.overhead_max = given->overhead_max;
 	}
 	store = store_create(&items, &error);
 	CHECK(store);
@@ -98,6 +107,9 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	if (attempt_work == 0 && prng_first(sim->seed) % 4 == 0) /* whatever needs its turn becomes a long step */
 		serve.attempt_work = WORK_LIGHT / 2;
 	process->config = *config;
+	if (given_shards[node].count > 0)
+		process->config.worker_count = given_shards[node].count;
+	config = &process->config;
 	process->sim = sim;
 	process->node = node;
 	cluster->config.workers = (uint8_t)config->worker_count;
@@ -151,6 +163,12 @@ void
 process_protect_keys(uint16_t node, uint32_t keys_max)
 {
 	protected_keys_max[node] = keys_max;
+}
+
+void
+process_set_shards(uint16_t node, struct process_shards shards)
+{
+	given_shards[node] = shards;
 }
 
 void

@@ -71,6 +71,16 @@ void process_set_attempt_work(uint32_t work);
 void process_set_store_bytes(uint64_t bytes);
 /* The node's next processes evict nothing, and are full at about so many keys for each worker. 0: as usual. */
 void process_protect_keys(uint16_t node, uint32_t keys_max);
+
+struct process_shards {
+	uint32_t count, bytes; /* count 0: as usual */
+	enum eviction_policy eviction;
+	uint32_t items_max;    /* of each; 0: the table grows */
+	uint32_t overhead_max;
+};
+
+/* The node's next processes all have these shards, whatever is set above. */
+void process_set_shards(uint16_t node, struct process_shards shards);
 void process_stop(struct process *process);
 /* Whether any thread has begun a round and not ended it. */
 bool process_is_in_round(const struct process *process);

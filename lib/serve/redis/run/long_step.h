@@ -9,7 +9,7 @@
  * Scope: the request's slot, or for delegated commands all slots if one worker has them. Writes in the scope wait as
  *   mails (step_queue.h), and so do other long steps. Reads see the state before the step. The store keeps what the
  *   step has used (store/hold.h).
- * Large writes are always long steps, because they wait for room at all owners before the claim (step_room.h).
+ * Large writes wait for room at all owners before the claim (step_room.h). So with replicas they are always long steps.
  * Many keys: such a write set is installed or discarded in slices too, after the claim (store/write_set.h). From the
  *   end of the step's work until then, the shard's writes and jobs (job_queue.h) wait, and so do reads in the scope.
  * Restarts: a flush, the loss of the slot, or a change of replication or of keyspace events *cancels* the step. It then

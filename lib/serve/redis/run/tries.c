@@ -37,7 +37,7 @@ tries_run(struct attempt *attempt, struct response *response)
 	enum op_status status;
 
 	write_set_open(attempt->writes, serve->shard, attempt->now, attempt->request->slot);
-	if (attempt->has_more_writes)
+	if (attempt->has_more_writes && serve->copied)
 		write_set_refuse_large(attempt->writes);
 	if (serve->keyspace.flags != 0)
 		keyspace_begin_step(serve);
