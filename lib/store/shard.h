@@ -187,6 +187,14 @@ bool shard_put(struct shard *shard, const struct now *now, struct item *item, ui
 bool shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base) ON_WORKER;
 /* The version that a copy gets here. */
 uint64_t shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy);
+/* Will too few pages be free for `more` bytes, even if retired items free all of theirs? */
+bool shard_lacks_pages(const struct shard *shard, uint64_t more);
+/* Evicts up to `limit` items until `more` bytes have room. */
+void shard_evict_for(struct shard *shard, const struct now *now, uint64_t more, uint32_t limit);
+/* An item of this size has found no room. */
+enum store_result shard_refuse(struct shard *shard, const struct now *now, uint64_t bytes);
+/* Once a tick: fits the reserve to what writes have taken. */
+void shard_follow_demand(struct shard *shard, const struct now *now);
 /* Evicts as one shard_take() would. */
 void shard_evict_ahead(struct shard *shard, const struct now *now);
 
