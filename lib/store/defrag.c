@@ -57,7 +57,7 @@ move_if_drained(struct shard *shard, uint32_t position)
 	uint8_t *memory;
 
 	if (!old || !arena_is_drained(shard->arena, item_memory(old)) || !shard_has_place(shard) ||
-	    (shard->staging && staged_has(shard->staging, position)) || (shard->hold && hold_covers(shard->hold, old)))
+	    (shard->staging && staged_has(shard->staging, position)) || (shard->hold && hold_pins(shard->hold, old)))
 		return;
 	memory = arena_take_free(shard->arena, item_taken(old));
 	if (!memory)
@@ -106,8 +106,8 @@ defrag_tick(struct shard *shard, uint32_t steps)
 		defrag->first_bytes -= defrag->floor_bytes - shard->item_bytes;
 		defrag->floor_bytes = shard->item_bytes;
 	}
-	if (defrag->stage == DEFRAG_MOVE) /* under a hold of all slots, the walk would be in vain */
-		return !(shard->hold && shard->hold->slot == SLOT_COUNT) && move_items(shard, steps);
+	if (defrag->stage == DEFRAG_MOVE) /* while a step holds all keys, the walk would be in vain */
+		return shard_is_defragmenting(shard) && move_items(shard, steps);
 	if (shard->retired.freed < defrag->retired)
 		return false;
 	if (arena_drain_end(shard->arena))

@@ -8,6 +8,7 @@
  *      there to free blocks elsewhere. A copy keeps the position and the version, so it is not a write.
  *   2. END: after the originals' grace period, the arena frees the drained slabs.
  *   Meanwhile eviction for free pages is paced by the walk. It takes a sixteenth of the arena, and what writes need.
+ *   Beside a long step or a reservation it pauses.
  * Threads: the owner, in shard_tick() or a load. Elsewhere a caller may hold an item and compare its address later.
  * Bounds: staged items, held ones (hold.h) and uploads are not moved, and pinned originals stay until they are sent.
  *   Free blocks that a pass could not release do not count towards the next one.

@@ -1,7 +1,7 @@
 #include "store/hold.h"
 
 #include "base/mutation.h"
-#include "store/shard.h"
+#include "store/staged.h"
 #include "store/write_set.h"
 
 void
@@ -18,6 +18,24 @@ hold_end(struct hold *hold)
 {
 	CHECK(!hold->shard->hold && !hold->shard->write_set);
 	hold->shard->retired.is_held = false;
+}
+
+/* A new key needs no bit, which would only pin other keys. */
+void
+hold_key(struct hold *hold, struct view key, uint64_t digest)
+{
+	uint32_t position;
+
+	if (staged_find(hold->shard, digest, key, &position))
+		hold->keys[digest % HOLD_BITS / 64] |= 1ull << digest % 64;
+}
+
+static bool
+has_key(const struct hold *hold, struct view key)
+{
+	const uint64_t digest = keymap_digest(hold->shard->trees.secret, key);
+
+	return hold->has_listed || (hold->keys[digest % HOLD_BITS / 64] >> digest % 64 & 1);
 }
 
 void
@@ -64,16 +82,25 @@ covers_key(const struct hold *hold, struct view key)
 }
 
 bool
-hold_covers(const struct hold *hold, const struct item *item)
+hold_pins(const struct hold *hold, const struct item *item)
 {
-	return covers_key(hold, item_key(item));
+	const struct tree_record *record;
+	struct tree_name name;
+
+	if (!covers_key(hold, item_key(item)))
+		return false;
+	if (!item_is_page(item))
+		return has_key(hold, item_key(item));
+	name = page_key_tree(item_key(item));
+	record = trees_find(&hold->shard->trees, &name);
+	return record->heads != 1 || has_key(hold, view_of(record->key, record->key_len));
 }
 
 /* A flush since the step began has broken the hold, so hidden items never count. */
 bool
 hold_sees(const struct hold *hold, const struct item *item)
 {
-	return hold_covers(hold, item) && !item_expired(item, hold->wall_ms) &&
+	return covers_key(hold, item_key(item)) && !item_expired(item, hold->wall_ms) &&
 	    !shard_hides(hold->shard, item, figure_read(&hold->shard->floor));
 }
 
@@ -81,12 +108,7 @@ hold_sees(const struct hold *hold, const struct item *item)
 static bool
 has_used(const struct hold *hold, const struct item *item)
 {
-	uint64_t digest;
-
-	if (item_is_page(item) || !hold_sees(hold, item))
-		return false;
-	digest = keymap_digest_of(hold->shard->map, item);
-	return hold->has_listed || (hold->keys[digest % HOLD_BITS / 64] >> digest % 64 & 1);
+	return !item_is_page(item) && hold_sees(hold, item) && has_key(hold, item_key(item));
 }
 
 bool

@@ -3,7 +3,7 @@
  *
  * Purpose: such a step refers to items across quiescent states, and takes effect only at its commit.
  * Scope: one slot, or all. The caller keeps clients' writes out of it. No key of the scope is reclaimed that was alive
- *   when the step began, and no item of it moves. Eviction spares the keys that the step has used, and so their pages.
+ *   when the step began. The keys that the step has used, and their pages, are neither evicted nor moved.
  *   They are noted by one bit for each digest, so a few others are spared too.
  * Breaking: a flush cannot wait, and neither can another leader's changes. They *break* the hold, and the step must
  *   then be aborted. Until it is, the shard frees nothing that it has retired since.
@@ -31,11 +31,8 @@ void hold_begin(struct hold *hold, struct shard *shard, const struct now *now, u
 /* While the hold is not paused, and its write set is closed. */
 void hold_end(struct hold *hold) ON_WORKER;
 
-static inline void
-hold_key(struct hold *hold, uint64_t digest)
-{
-	hold->keys[digest % HOLD_BITS / 64] |= 1ull << digest % 64;
-}
+/* The step is about to use a key. */
+void hold_key(struct hold *hold, struct view key, uint64_t digest) ON_WORKER;
 
 /* Takes the open write set, if there is one, from the shard, and gives it back. */
 void hold_pause(struct hold *hold) ON_WORKER;
@@ -45,7 +42,8 @@ bool hold_is_broken(struct hold *hold, const struct now *now);
 
 /* For lib/store, with shard->hold. */
 
-bool hold_covers(const struct hold *hold, const struct item *item);
+/* Whether an item must stay at its address. */
+bool hold_pins(const struct hold *hold, const struct item *item);
 /* Whether the step can see an item, and whether it may have used it. */
 bool hold_sees(const struct hold *hold, const struct item *item);
 bool hold_needs(const struct hold *hold, const struct item *item);

@@ -43,15 +43,25 @@ shard_lacks_pages(const struct shard *shard, uint64_t more)
 	return (active > leaving ? active - leaving : 0) + more > limit - reserve_of(shard, limit);
 }
 
+/* Of the items that stay, and of those that a paused step or a reservation will add. */
+static uint64_t
+live_bytes(const struct shard *shard)
+{
+	return shard->item_bytes - shard->trees.leaving.bytes + shard->reservations.total.free_bytes +
+	    (__builtin_expect(shard->hold != NULL, 0) ? write_set_bytes(shard->hold->set) : 0);
+}
+
 /* Must an item be evicted to make room for `more` bytes? */
 static bool
 short_of(const struct shard *shard, uint64_t more)
 {
-	uint64_t limit = shard_arena_limit(shard), bytes = shard->item_bytes - shard->trees.leaving.bytes + more;
+	uint64_t limit = shard_arena_limit(shard), bytes = live_bytes(shard) + more;
 
-	bytes += shard->reservations.total.free_bytes;
 	if (bytes + arena_overhead(shard->arena) + spare_blocks(shard, limit) > limit - reserve_of(shard, limit))
 		return true;
+	/* Scattered items free hardly any page, so a large write would cost most of them. It can wait for the pass. */
+	if (shard->defrag.stage != DEFRAG_IDLE && (shard->hold || shard->reservations.held != 0))
+		return false;
 	return bytes >= shard->defrag.floor_bytes && shard_lacks_pages(shard, more);
 }
 
@@ -59,11 +69,10 @@ bool
 shard_lacks_briefly(const struct shard *shard, uint64_t more)
 {
 	const uint64_t limit = shard_arena_limit(shard);
-	const uint64_t private_bytes = shard->hold ? write_set_bytes(shard->hold->set) : 0;
 
-	more += shard->reservations.total.free_bytes;
-	if (shard->item_bytes - shard->trees.leaving.bytes + private_bytes + more > limit - limit / 8)
+	if (live_bytes(shard) + more > limit - limit / 8)
 		return false;
+	more += shard->reservations.total.free_bytes;
 	return arena_active(shard->arena) + more <= limit - limit / 32 || shard->retired.bytes > 0 ||
 	    shard->trees.leaving.bytes > 0 || shard->defrag.stage != DEFRAG_IDLE ||
 	    (shard->staging && shard->staging->put != shard->staging->gone);
@@ -193,4 +202,10 @@ shard_may_gain_room(const struct shard *shard)
 	return shard->retired.chain.count > 0 || (shard->staging && shard->staging->put != shard->staging->gone) ||
 	    evict_is_possible(shard) || reap_will_free(shard) || shard->defrag.stage != DEFRAG_IDLE ||
 	    shard->sweep_position > 0;
+}
+
+bool
+shard_is_defragmenting(const struct shard *shard)
+{
+	return shard->defrag.stage != DEFRAG_IDLE && !(shard->hold && shard->hold->has_listed);
 }

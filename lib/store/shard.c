@@ -667,7 +667,7 @@ defragment(struct shard *shard, uint32_t steps)
 		defrag_consider(shard, shard_lacks_pages(shard, shard->wanted_bytes));
 	if (shard->defrag.stage == DEFRAG_IDLE)
 		return false;
-	if (shard->wanted_bytes > 0 || steps > DEFRAGS_MAX / DEFRAGS_PER_STEP)
+	if (shard->wanted_bytes > 0 || shard->reservations.held != 0 || steps > DEFRAGS_MAX / DEFRAGS_PER_STEP)
 		return defrag_tick(shard, DEFRAGS_MAX);
 	return defrag_tick(shard, DEFRAGS_PER_STEP * steps);
 }

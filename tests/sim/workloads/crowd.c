@@ -7,6 +7,7 @@
 #include "tests/sim/workloads/draw.h"
 
 enum { WRITERS = 3, VALUES_MAX = 1024, GAP_STEPS = 30, PATIENCE_STEPS = 4000, TRIES_MAX = 20 };
+enum { SLICE_WORK = 64 << 10 }; /* without a clock, only work ends a slice */
 enum { MIB = 1 << 20, SPARE_LOSS = 4 * MIB /* for the next slice, the table, and one whole value */ };
 
 enum form { SMALL_KEYS, STRING, LIST, LONG_STRING, FILLING };
@@ -60,6 +61,7 @@ crowd_open(uint64_t seed)
 	state.policy = policies[seed % 3];
 	state.workers = 1 + (draw(4) == 0);
 	state.is_unreserved = state.policy == EVICTION_NONE && seed / 3 % 3 == 2;
+	process_set_attempt_work(SLICE_WORK);
 	for (uint16_t node = 0, small = (uint16_t)draw(3); node < SITE_NODES_MAX; node++)
 		process_set_shards(node, (struct process_shards){ state.workers, (node == small ? 14 : 18) * MIB,
 		    state.policy, .items_max = draw(4) == 0 ? 65536 : 0, .overhead_max = draw(3) == 0 ? 2 * MIB : 0 });
@@ -70,6 +72,7 @@ crowd_close(void)
 {
 	for (uint16_t node = 0; node < SITE_NODES_MAX; node++)
 		process_set_shards(node, (struct process_shards){ 0 });
+	process_set_attempt_work(0);
 	state.workers = 0;
 }
 

@@ -100,11 +100,11 @@ admit_request(const struct attempt *attempt, struct request *request)
 	return admit_key(attempt, request->key, &request->digest);
 }
 
-static void
-hold_for_step(const struct attempt *attempt, uint64_t digest)
+static ON_WORKER void
+hold_for_step(const struct attempt *attempt, struct view key, uint64_t digest)
 {
 	if (__builtin_expect(attempt->hold != NULL, 0))
-		hold_key(attempt->hold, digest);
+		hold_key(attempt->hold, key, digest);
 }
 
 static ON_WORKER void
@@ -251,7 +251,7 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		return !allowance_holds(&attempt->allowance) || limits_end_at_refusal(attempt, request->local) ?
 		    OP_STATUS_OVER_LIMIT : OP_STATUS_OK;
 	}
-	hold_for_step(attempt, request->digest);
+	hold_for_step(attempt, request->key, request->digest);
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
 		execute_read(attempt, request, response);
@@ -283,7 +283,7 @@ attempt_find(struct attempt *attempt, struct view key, const struct item **item)
 	if (!admit_key(attempt, key, &digest))
 		return OP_STATUS_BAD_REQUEST;
 	attempt->allowance.left -= WORK_PER_REQUEST;
-	hold_for_step(attempt, digest);
+	hold_for_step(attempt, key, digest);
 	if (__builtin_expect(attempt->delegation.takes_accesses, 0) && attempt->only_reads)
 		note_access(attempt, ACCESS_READ, key);
 	attempt->read_staged |= shard_is_staged(serve->shard, digest) || reads_all_copies(attempt);

@@ -19,6 +19,7 @@ enum {
 	CHECK_WORK = 16 << 10,      /* between two looks at the clock */
 	CLOCK_MARGIN_NS = 250 * NS_PER_MS,
 	IDLE_ROUNDS = 4,            /* before a slice; a forwarded request takes several, and the core's between them */
+	SLICE_PART = 128,           /* of the budget; a slice ends when it has written so much */
 	KEPT_MEMORY_MAX = 4 << 20,  /* a step that has used more gives all its memory back */
 	CLAIM_WAIT_MS = ROOM_WAIT_MAX_MS + 2 * COMMIT_WAIT_MS, /* its mail was lost, or refused, if it takes longer */
 };
@@ -43,6 +44,7 @@ struct long_step {
 	uint64_t since_ns;            /* of the first round after the last slice, or after its mail was sent */
 	uint32_t rounds, idle_rounds; /* since then */
 	uint64_t room_wanted;         /* before the next slice */
+	uint64_t pass_ms;             /* of that wait, until defragmentation has ended */
 	bool waits_for_room;          /* false once that was in vain */
 	struct step_room room;
 	enum keyspace_event named;    /* the step's serve->keyspace.named, between slices */
@@ -55,6 +57,7 @@ struct long_step {
 	struct mail_step history;
 	bool has_memory;              /* resp.step_memory */
 	int64_t allowed, spent;
+	uint64_t paused_bytes;        /* the most that its write set had needed at the last pause */
 	struct hold hold;
 	struct long_text *long_text;  /* that has the request's value; NULL: `text` has it, behind the key */
 	uint8_t text[STORED_KEY_LEN_MAX + BLOCK_MAX];
@@ -97,14 +100,17 @@ static void
 check(struct allowance *allowance)
 {
 	struct long_step *step = step_of(allowance);
+	const uint64_t bytes = write_set_usage(step->attempt->writes)->peak_bytes;
 
-	if (step_thread_is_due(step->thread)) {
+	if (step_thread_is_due(step->thread) ||
+	    bytes > step->paused_bytes + shard_budget(step->serve->shard) / SLICE_PART) {
 		const int64_t left = step->allowed + CLOCK_MARGIN_NS - (int64_t)step_thread_spent_ns(step->thread);
 
 		if (allowance->left > left) {
 			step->attempt->clock_work += allowance->left - left;
 			allowance->left = left;
 		}
+		step->paused_bytes = bytes;
 		step->spent = step->allowed - allowance->left;
 		step_thread_pause(step->thread);
 	}
@@ -148,6 +154,7 @@ run_tries(struct long_step *step)
 	attempt->is_reluctant = step->history.is_reluctant;
 	do {
 		schedule_check(step);
+		step->paused_bytes = 0;
 		status = tries_run(attempt, &step->response);
 		discard_writes(step);
 	} while (status != OP_STATUS_OK && !step->is_cancelled && tries_go_on(attempt, status, step->allowed));
@@ -246,7 +253,7 @@ run_slice(struct long_step *step, const struct now *now)
 	has_returned = step_thread_run(step->thread);
 	suspend(step);
 	step->room_wanted = step->hold.set && usage->peak_bytes > before ? 2 * (usage->peak_bytes - before) : 0;
-	step->rounds = step->idle_rounds = 0;
+	step->pass_ms = step->rounds = step->idle_rounds = 0;
 	if (!has_returned)
 		return;
 	if (step->status == OP_STATUS_OK && !step->is_cancelled && step_room_begin(&step->room, step->attempt, now))
@@ -258,10 +265,14 @@ run_slice(struct long_step *step, const struct now *now)
 static ON_WORKER bool
 awaits_room(struct long_step *step, const struct now *now)
 {
+	const uint64_t waited_ms = now->mono_ns > step->since_ns ? (now->mono_ns - step->since_ns) / NS_PER_MS : 0;
+
 	if (step->room_wanted == 0 || !step->waits_for_room || room_has(step->serve, now, step->room_wanted))
 		return false;
+	if (shard_is_defragmenting(step->serve->shard) && waited_ms < STEP_ROOM_WAIT_MAX_MS)
+		step->pass_ms = waited_ms;
 	return step->waits_for_room =
-	    shard_may_gain_room(step->serve->shard) && now->mono_ns < step->since_ns + ROOM_WAIT_MS * NS_PER_MS;
+	    shard_may_gain_room(step->serve->shard) && waited_ms < step->pass_ms + ROOM_WAIT_MS;
 }
 
 /* A full rte_hash needs a grace period between evicting keys and reusing their positions. */
