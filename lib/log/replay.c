@@ -52,10 +52,11 @@ exceeds_machine(const struct log_replay *replay, struct error *error)
 
 	store_stats(replay->store, &stats);
 	if (replay->bytes_max == 0 || stats.protected_bytes + stats.table_bytes <= stats.budget_bytes ||
-	    stats.protected_bytes + stats.table_bytes <= replay->bytes_max)
+	    stats.active_bytes + stats.table_bytes <= replay->bytes_max)
 		return false;
-	error_set(error, STATUS_NO_MEMORY, "persistence: the data that `eviction` keeps during a start fits neither "
-	    "`memory` nor the memory of this machine or container; raise both. The data is unchanged");
+	error_set(error, STATUS_NO_MEMORY, "persistence: the protected keys and large values fit neither `memory` nor "
+	    "this machine or container. Start with the former sizes. To shrink the node, first lower `memory` with "
+	    "a reload, and send SAVE. The data is unchanged");
 	return true;
 }
 

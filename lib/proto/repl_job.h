@@ -59,7 +59,7 @@ enum repl_job_kind {
 	REPL_JOB_BASELINE,
 	/* From the log: clears `slots`, if set, and loads `changes`. Void under a newer table than `epoch`. */
 	REPL_JOB_RELOAD,
-	/* Goes on with reservation number `cursor` for `need` (store/reservation.h), or ends it if that is NULL. */
+	/* Goes on with a `reservation` for `need` (store/reservation.h), or ends it if that is NULL. */
 	REPL_JOB_RESERVE,
 };
 
@@ -90,7 +90,7 @@ struct repl_job {
 	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
-	uint8_t reserver;             /* RESERVE: enum reserver */
+	uint8_t reservation, reserver; /* RESERVE: its number; enum reserver */
 	const struct room_need *need;
 	/* for the log */
 	uint8_t safety;               /* enum repl_job_safety */

@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "proto/peer/feature.h"
 #include "store/protection.h"
 
 #define REPEAT_NS (100 * NS_PER_MS)
@@ -84,7 +85,10 @@ fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t strea
 uint8_t
 fullness_ack_flags(const struct replication *repl, const struct repl_inflow *inflow)
 {
-	return (uint8_t)((repl->fullness.is_full ? REPL_FULL : 0) |
+	const bool sweeps = repl->fullness.is_full && repl->ring->feature_level >= FEATURE_RELEASE_0_4 &&
+	    store_eviction(repl->config.store) == EVICTION_VOLATILE && !store_stays_full(repl->config.store);
+
+	return (uint8_t)((repl->fullness.is_full ? REPL_FULL : 0) | (sweeps ? REPL_SWEEPS : 0) |
 	    (inflow->run != 0 && inflow->refused_run == inflow->run ? REPL_NO_ROOM : 0));
 }
 
@@ -108,6 +112,7 @@ static void
 publish_full_slots(struct replication *repl, struct now now)
 {
 	struct slot_set slots = { { 0 } };
+	bool peers_sweep = true;
 
 	repl->fullness.has_full_peer = false;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
@@ -117,11 +122,13 @@ publish_full_slots(struct replication *repl, struct now now)
 			continue;
 		slot_set_add_all(&slots, &peer->synced_slots);
 		repl->fullness.has_full_peer = true;
+		peers_sweep &= peer->sweeps;
 	}
-	if (memcmp(&slots, &repl->fullness.slots, sizeof slots) == 0)
+	if (memcmp(&slots, &repl->fullness.slots, sizeof slots) == 0 && peers_sweep == repl->fullness.peers_sweep)
 		return;
 	repl->fullness.slots = slots;
-	store_set_full_slots(repl->config.store, &slots);
+	repl->fullness.peers_sweep = peers_sweep;
+	store_set_full_slots(repl->config.store, &slots, peers_sweep);
 }
 
 void
@@ -129,6 +136,7 @@ fullness_on_ack(struct replication *repl, struct now now, struct repl_peer *peer
 {
 	if ((record->flags & REPL_FULL) || peer->full_until_ns != 0) {
 		peer->full_until_ns = record->flags & REPL_FULL ? now.mono_ns + LAPSE_NS : 0;
+		peer->sweeps = record->flags & REPL_SWEEPS;
 		publish_full_slots(repl, now);
 	}
 	if (!(record->flags & REPL_NO_ROOM) || peer->resync != RESYNC_READING ||

@@ -102,7 +102,7 @@ send_job(struct replication *repl, struct now now, struct repl_grant *grant)
 
 	if (!mail)
 		return;
-	mail->job.cursor = (uint64_t)(grant - repl->room.grants);
+	mail->job.reservation = (uint8_t)(grant - repl->room.grants);
 	mail->job.need = grant->has_ended ? NULL : &grant->need;
 	mail->job.reserver = grant->leader == repl->config.self ? RESERVER_LEADER :
 	    grant->has_turn ? RESERVER_REPLICA : RESERVER_QUEUED;
@@ -114,7 +114,7 @@ send_job(struct replication *repl, struct now now, struct repl_grant *grant)
 void
 grants_on_job(struct replication *repl, struct repl_mail *mail)
 {
-	struct repl_grant *grant = &repl->room.grants[mail->job.cursor];
+	struct repl_grant *grant = &repl->room.grants[mail->job.reservation];
 
 	CHECK(grant->is_with_worker);
 	grant->is_with_worker = false;

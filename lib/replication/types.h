@@ -155,7 +155,7 @@ struct repl_fullness {
 	uint64_t applying[WORKER_MAX]; /* bytes of the batches that each worker has not returned */
 	uint64_t repeat_ns;
 	bool is_full, holds_changes;   /* this node */
-	bool has_full_peer;
+	bool has_full_peer, peers_sweep; /* peers_sweep: each such peer has said REPL_SWEEPS */
 	struct slot_set slots;         /* in which such a peer is in sync */
 };
 
@@ -281,6 +281,7 @@ struct repl_peer {
 	uint64_t busy_ns;       /* the link has refused a message, and is not tried again before this time */
 	uint64_t bulk_ns;       /* set by the caller: when the link last made progress with queued data of the peer */
 	uint64_t full_until_ns; /* it has said that it is full (fullness.c); 0: it has not */
+	bool sweeps;            /* REPL_SWEEPS */
 	bool synced;            /* it is in sync in some slots that this node leads */
 	bool leads;             /* it leads slots in which this node is complete or was the leader */
 	bool takes_large;       /* REPL_LARGE */

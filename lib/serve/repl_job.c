@@ -547,9 +547,9 @@ static ON_WORKER void
 reserve_room(struct serve *serve, const struct now *now, struct repl_job *job)
 {
 	if (job->need)
-		job->verdict = (uint8_t)shard_reserve(serve->shard, now, (uint32_t)job->cursor, job->need, job->reserver);
+		job->verdict = (uint8_t)shard_reserve(serve->shard, now, job->reservation, job->need, job->reserver);
 	else
-		shard_unreserve(serve->shard, (uint32_t)job->cursor);
+		shard_unreserve(serve->shard, job->reservation);
 }
 
 /* --- with a log ------------------------------------------------------------------------------- */

@@ -156,10 +156,25 @@ evict_item(struct shard *shard, const struct now *now, struct item *item, uint32
 	evicted_put(shard, item);
 }
 
+/* A load cannot evict protected pages, because a later record may PERSIST their key. Their heads wait for the sweep. */
+static bool
+keeps_heads(const struct shard *shard)
+{
+	return __builtin_expect(shard->is_loading, 0) && shard->eviction == EVICTION_VOLATILE &&
+	    shard->trees.queued_heads > 0;
+}
+
+/* Heads that are kept gather in the main queue, and their weight would never give the small one a turn. */
+static bool
+next_entry(struct shard *shard, struct s3fifo_entry *entry)
+{
+	return (keeps_heads(shard) && s3fifo_peek(&shard->queue, false, entry)) || s3fifo_next(&shard->queue, entry);
+}
+
 bool
 evict_is_possible(const struct shard *shard)
 {
-	return shard->queue.items > 0 || reap_can_evict(shard);
+	return shard->queue.items > (keeps_heads(shard) ? shard->trees.queued_heads : 0) || reap_can_evict(shard);
 }
 
 enum turn {
@@ -178,7 +193,7 @@ turn_of_head(struct shard *shard, const struct item *head, uint64_t more)
 	struct tree_record *record = nominees_cover(shard, &name) ? trees_find(&shard->trees, &name) : NULL;
 	const bool is_cold = (item_heat(head) & HEAT_COUNT) == 0;
 
-	if (record && record->is_leaving)
+	if (keeps_heads(shard) || (record && record->is_leaving))
 		return TURN_STAYS;
 	if (more != UINT64_MAX && item_weight(head) > shard_arena_limit(shard) / HEAVY_PART &&
 	    shard_lacks_briefly(shard, more))
@@ -205,7 +220,7 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 
 	if (evict_expired(shard, now, 4) > 0 || (shard->trees.pages > 0 && reap_evict(shard, false)))
 		return 1;
-	while (may_look(shard, looks) && stale < STALE_MAX && s3fifo_next(&shard->queue, &entry)) {
+	while (may_look(shard, looks) && stale < STALE_MAX && next_entry(shard, &entry)) {
 		item = resolve(shard, &entry);
 		if (!item) {
 			s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);

@@ -34,7 +34,7 @@ shard_nominees(struct shard *shard)
 bool
 nominees_cover(const struct shard *shard, const struct tree_name *name)
 {
-	return !shard->is_loading && slot_set_has(&shard->nominees.foreign, slot_of_tag(name->tag));
+	return slot_set_has(&shard->nominees.foreign, slot_of_tag(name->tag));
 }
 
 bool

@@ -163,6 +163,23 @@ kind_of(const struct gain *gain)
 	    gain->keys <= gain->abandoned_pages ? ROOM_EXCHANGES : ROOM_ADDS;
 }
 
+/* Whether evicting large values will bring the shard back below its mark, with so many more bytes. */
+static bool
+can_sweep(const struct shard *shard, int64_t bytes)
+{
+	const struct page_count *passing = &shard->trees.passing;
+
+	return shard->eviction == EVICTION_VOLATILE && passing->pages > 0 &&
+	    bytes <= bytes_below(shard, MARK_FULL) + (int64_t)passing->bytes &&
+	    0 < keys_below(shard, MARK_FULL) + (int64_t)passing->pages;
+}
+
+bool
+protection_awaits_replica(const struct shard *shard, uint16_t slot)
+{
+	return has_full_replica(&shard->protection, slot) && shard->protection.replicas_sweep;
+}
+
 /* A full shard also refuses new items that it may evict, because it would do so at once. */
 bool
 protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot)
@@ -173,6 +190,10 @@ protection_admits(const struct shard *shard, const struct gain *gain, uint16_t s
 		return gain->protected_bytes <= 0 || gain->protected_bytes <= bytes_below(shard, MARK_RESYNC);
 	if (kind == ROOM_EXCHANGES)
 		return protection_lends(shard, gain);
+	/* Pages that are about to be evicted must not refuse a small write, which cannot wait for the sweep. */
+	if (gain->keys <= 1 && can_sweep(shard, bytes_of(gain)))
+		return (gain->protected_data <= 0 || fits_below(shard, gain, MARK_CHANGES)) &&
+		    (!has_full_replica(&shard->protection, slot) || shard->protection.replicas_sweep);
 	return fits_below(shard, gain, MARK_FULL) && !has_full_replica(&shard->protection, slot);
 }
 
@@ -222,6 +243,13 @@ protection_admits_group(const struct shard *shard, uint32_t stores)
 {
 	return shard->growth.due_at != 0 || stores <= WRITE_SET_KEYS_MAX ||
 	    stores <= keys_in_table_below(shard, MARK_EXCHANGE);
+}
+
+bool
+protection_rules_out(const struct shard *shard, uint64_t bytes)
+{
+	return shard->eviction == EVICTION_VOLATILE &&
+	    shard->protection.bytes - shard->trees.passing.bytes + bytes > shard_arena_limit(shard);
 }
 
 uint64_t
@@ -364,18 +392,14 @@ protection_replace(struct shard *shard, uint32_t position, const struct item *ol
 	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_weight(item)));
 }
 
-/*
- * A load cannot evict pages, because a later record may protect them. They must not displace all other items either,
- * so they have no share in the budget before the sweep runs.
- */
 void
 protection_follow_excess(struct shard *shard)
 {
 	struct protection *protection = &shard->protection;
 	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
-	const uint64_t passing = shard->is_loading ? shard->trees.passing.bytes : 0;
 
-	shard->overdraft_bytes = over > passing ? over : passing;
+	shard->overdraft_bytes = over;
+	figure_set(&protection->evictable_bytes, shard->eviction == EVICTION_VOLATILE ? shard->trees.passing.bytes : 0);
 	if (shard->is_loading)
 		protection->loaded_excess = over;
 	if (over <= protection->excess || over <= protection->loaded_excess ||
@@ -427,6 +451,8 @@ protection_publish(struct shard *shard, const struct now *now)
 	if (is_beyond(shard, MARK_NEARLY) && evict_has_swept(shard, now))
 		fullness = is_beyond(shard, MARK_RESYNC) ? FULLNESS_NO_RESYNC :
 		    is_beyond(shard, MARK_FULL) ? FULLNESS_FULL : FULLNESS_NEARLY;
+	atomic_store_explicit(&protection->stays_full, fullness >= FULLNESS_FULL && !can_sweep(shard, 0),
+	    memory_order_relaxed);
 	atomic_store_explicit(&protection->fullness, (uint8_t)fullness, memory_order_relaxed);
 	atomic_store_explicit(&protection->fills_table, fullness != FULLNESS_NONE &&
 	    lacks_only_table(shard, &(struct gain){ 0 }, MARK_NEARLY), memory_order_relaxed);
@@ -454,6 +480,15 @@ store_fullness(struct store *store)
 	return (enum fullness)most;
 }
 
+bool
+store_stays_full(struct store *store)
+{
+	for (uint32_t i = 0; i < store_writer_count(store); i++)
+		if (store_shard(store, i)->protection.stays_full)
+			return true;
+	return false;
+}
+
 int64_t
 store_copy_room(struct store *store, uint32_t shard, bool is_resync)
 {
@@ -472,11 +507,12 @@ store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t 
 }
 
 void
-store_set_full_slots(struct store *store, const struct slot_set *slots)
+store_set_full_slots(struct store *store, const struct slot_set *slots, bool replicas_sweep)
 {
 	for (uint32_t i = 0; i < store_writer_count(store); i++) {
 		struct protection *protection = &store_shard(store, i)->protection;
 
+		protection->replicas_sweep = replicas_sweep;
 		for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 			__atomic_store_n(&protection->full_slots.bits[word], slots->bits[word], __ATOMIC_RELAXED);
 		protection->has_full_slots = slot_set_any(slots);

@@ -30,6 +30,7 @@ enum fullness { FULLNESS_NONE, FULLNESS_NEARLY, FULLNESS_FULL, FULLNESS_NO_RESYN
 
 struct protection {
 	uint64_t items, bytes;         /* figures */
+	uint64_t evictable_bytes;      /* figure: the part of `bytes` that is pages of keys with an expiry */
 	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
 	uint64_t excess;               /* bytes by which the marks within the reserve are raised */
 	uint64_t loaded_excess;        /* the same after the load; a resync may bring as much back */
@@ -42,7 +43,9 @@ struct protection {
 	_Atomic int64_t keys_room;     /* for the items of one group */
 	_Atomic uint8_t fullness;
 	_Atomic bool fills_table;      /* the table causes that fullness, and not memory */
+	_Atomic bool stays_full;       /* no eviction of large values would end that */
 	/* from it */
+	_Atomic bool replicas_sweep;   /* no replica stays full */
 	_Atomic bool has_full_slots;
 	struct slot_set full_slots;    /* atomic words */
 };
@@ -60,6 +63,8 @@ void gain_add(struct gain *gain, const struct shard *shard, const struct item *i
 void gain_describe(const struct gain *gain, struct room_need *need);
 /* The bytes and the positions that must be freed before a large write is admitted. */
 struct page_count protection_lack(const struct shard *shard, const struct room_need *need, uint64_t overhead);
+/* Whether a replica of the slot is full, but only until its nominees are evicted (nominees.h). */
+bool protection_awaits_replica(const struct shard *shard, uint16_t slot);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
 /* Counts writes that were not admitted, and whether only the table lacked room for them. */
 void protection_count_refusal(struct shard *shard, const struct gain *gain);
@@ -71,6 +76,8 @@ bool protection_admits_group(const struct shard *shard, uint32_t stores);
 bool protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest);
 /* Likewise, but it may first reclaim what was flushed, and counts a refusal. */
 bool protection_admits_item(struct shard *shard, const struct now *now, const struct item *item, uint64_t digest);
+/* Whether evictions would be in vain, because so many bytes do not fit beside the protected keys. */
+bool protection_rules_out(const struct shard *shard, uint64_t bytes);
 /* The most bytes that a step may put in the place of a large collection. */
 uint64_t protection_exchange_room(const struct shard *shard);
 bool protection_is_nearly_full(const struct shard *shard);
@@ -101,11 +108,13 @@ void protection_follow_excess(struct shard *shard);
 enum eviction_policy store_eviction(struct store *store);
 /* Of the fullest shard. One that is still reclaiming flushed items does not count. */
 enum fullness store_fullness(struct store *store);
+/* Whether a shard is full even without the large values that may be evicted. */
+bool store_stays_full(struct store *store);
 /* How many bytes of changes may be on their way to a shard when it gets one more group. Negative: it takes none. */
 int64_t store_copy_room(struct store *store, uint32_t shard, bool is_resync);
 /* Whether that group may store so many items and bytes. Any of its items may be new. */
 bool store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t bytes);
 /* One thread. The slots that have a full replica; writes that add data to them are refused. */
-void store_set_full_slots(struct store *store, const struct slot_set *slots);
+void store_set_full_slots(struct store *store, const struct slot_set *slots, bool replicas_sweep);
 
 #endif

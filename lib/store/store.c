@@ -537,7 +537,8 @@ is_valid_budget(const struct shard *shard, uint64_t bytes)
 	if (bytes > shard->budget_max || bytes / 2 < figure_read(&shard->map_bytes))
 		return false;
 	return bytes >= figure_read(&shard->budget_goal) || (tables <= bytes - bytes / 4 &&
-	    figure_read(&shard->protection.bytes) <= protection_bytes_max(bytes - tables));
+	    figure_read(&shard->protection.bytes) <=
+	    protection_bytes_max(bytes - tables) + figure_read(&shard->protection.evictable_bytes));
 }
 
 bool

@@ -482,6 +482,7 @@ remove_head(struct shard *shard, const struct item *item)
 void
 trees_add(struct shard *shard, const struct item *item, bool is_popular)
 {
+	shard->trees.queued_heads += shard_queues(shard, item);
 	if (item_is_page(item))
 		add_page(shard, item);
 	else
@@ -494,6 +495,7 @@ void
 trees_remove(struct shard *shard, const struct item *item)
 {
 	snapshots_keep(shard, item);
+	shard->trees.queued_heads -= shard_queues(shard, item);
 	if (item_is_page(item))
 		remove_page(shard, item);
 	else
@@ -507,6 +509,8 @@ trees_replace(struct shard *shard, const struct item *old, const struct item *it
 	const bool stays = was_head && is_head && item_head(old).name.id == item_head(item).name.id &&
 	    item_head(old).name.tag == item_head(item).name.tag;
 
+	shard->trees.queued_heads += is_head && shard_queues(shard, item);
+	shard->trees.queued_heads -= was_head && shard_queues(shard, old);
 	if (item_is_page(item))
 		replace_page(shard, old, item);
 	if (was_head && !stays)

@@ -89,6 +89,7 @@ struct trees {
 	uint64_t kept_bytes;        /* by those */
 	struct page_count leaving;  /* with EVICTION_VOLATILE: what the sweep is about to free */
 	struct page_count passing;  /* what the sweep can free: it has no head, or one that is not protected */
+	uint64_t queued_heads;      /* in the eviction queues */
 	uint64_t now_ms;           /* of the last tick */
 	uint64_t bytes;
 	uint64_t pages;            /* figure */

@@ -146,9 +146,14 @@ check_bounds(struct write_set *set, uint64_t keys, uint64_t more)
 }
 
 bool
-write_set_expect(struct write_set *set, uint64_t bytes)
+write_set_expect(struct write_set *set, const struct now *now, uint64_t bytes)
 {
 	check_bounds(set, 0, bytes);
+	if (set->usage.state == WRITE_SET_OK && protection_rules_out(set->shard, set->private_bytes + bytes) &&
+	    evict_has_swept(set->shard, now)) {
+		write_set_fail(set, WRITE_SET_FULL);
+		protection_count_refusal(set->shard, &(struct gain){ .bytes = (int64_t)bytes });
+	}
 	if (set->usage.state == WRITE_SET_OK)
 		protection_want(set->shard, set->private_bytes + bytes);
 	return set->usage.state == WRITE_SET_OK;

@@ -71,7 +71,7 @@ uint32_t write_set_count(const struct write_set *set);
 /* The memory of its new items. */
 uint64_t write_set_bytes(const struct write_set *set);
 /* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */
-bool write_set_expect(struct write_set *set, uint64_t bytes);
+bool write_set_expect(struct write_set *set, const struct now *now, uint64_t bytes);
 /* A full shard admits these writes into a part of its reserve (protection.h). */
 void write_set_lend_reserve(struct write_set *set);
 /* Responses may refer to private items that were replaced since. Call this after FRAME_OPS_MAX writes at most. */

@@ -142,7 +142,10 @@ require_entries(struct write_set *set, const struct now *now)
 	    WRITE_BOUND_TABLE);
 }
 
-/* While flushed items or pages without a key still take room, the set waits for the sweep. */
+/*
+ * While flushed items or pages without a key still take room, the set waits for the sweep.
+ * It also waits for a full replica that may have large values evicted (nominees.h).
+ */
 static void
 require_admission(struct write_set *set, const struct now *now)
 {
@@ -156,8 +159,8 @@ require_admission(struct write_set *set, const struct now *now)
 	    !(set->may_borrow && protection_lends(shard, gain))) {
 		if (gain->protected_bytes > 0 && set->verdict == ROOM_PENDING)
 			protection_want(shard, (uint64_t)gain->protected_bytes);
-		write_set_fail(set,
-		    evict_has_swept(shard, now) && !reap_will_free(shard) ? WRITE_SET_FULL : WRITE_SET_BUSY);
+		write_set_fail(set, !evict_has_swept(shard, now) || reap_will_free(shard) ? WRITE_SET_BUSY :
+		    protection_awaits_replica(shard, set->slot) ? WRITE_SET_NO_MEMORY : WRITE_SET_FULL);
 		return;
 	}
 	if (set->verdict != ROOM_GRANTED && shard->staging && !protection_admits_group(shard, set->weight.stores))

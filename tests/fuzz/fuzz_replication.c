@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "replication/replication.h"
+#include "store/protection.h"
 #include "store/store.h"
 #include "tests/fuzz/rewind.h"
 #include "tests/support/numbered_ring.h"
@@ -66,6 +67,7 @@ run_node(void)
 		mail->job->cursor = REPL_JOB_END;
 		mail->job->out_len = mail->job->kind == REPL_JOB_HOT_MARK ? mail->job->changes.len : 0;
 		mail->job->keys = 1;
+		mail->job->verdict = mail->job->need ? mail->job->need->writes % (ROOM_REFUSED + 1) : ROOM_PENDING;
 		mail->done = true;
 		replication_on_mail(&repl, mail);
 	}
@@ -100,8 +102,11 @@ set_up(void)
 	rewind_include(&repl, sizeof repl);
 	rewind_include(rings, sizeof rings);
 	config.store = store_create(&(struct store_config){ .memory_bytes = 16 << 20, .items_max = 4096,
-	    .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64, .secret = "copies" }, &error);
+	    .expected_item_size = 64, .shard_count = WORKERS, .staged_max = 64, .secret = "copies",
+	    .eviction = EVICTION_VOLATILE }, &error);
 	CHECK(config.store && replication_init(&repl, &config));
+	for (uint32_t worker = 0; worker < WORKERS; worker++) /* tells the core that the shard has room */
+		protection_publish(store_shard(config.store, worker), &(struct now){ 0 });
 	publish_table(64);
 	rewind_mark();
 }

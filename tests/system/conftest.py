@@ -1,4 +1,5 @@
 """Fixtures of the system tests: one lab for most."""
+import os
 import pathlib
 import sys
 
@@ -41,6 +42,23 @@ def machine():
     """Starts nodes on the kernel's sockets, and ends them afterwards."""
     with local.machine() as made:
         yield made
+
+
+@pytest.fixture
+def limited(tmp_path):
+    """limited(memory_mib, cpu_max) returns a command prefix that applies these limits."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root for a mount namespace")
+
+    def make(memory_mib, cpu_max="max 100000"):
+        (tmp_path / "tree/node").mkdir(parents=True, exist_ok=True)
+        (tmp_path / "tree/memory.max").write_text(f"{memory_mib << 20}\n")
+        (tmp_path / "tree/node/cpu.max").write_text(cpu_max + "\n")
+        (tmp_path / "cgroup").write_text("0::/node\n")
+        (tmp_path / "mountinfo").write_text(f"29 23 0:26 / {tmp_path}/tree rw - cgroup2 cgroup2 rw\n")
+        script = 'for f in cgroup mountinfo; do mount --bind "$0/$f" /proc/$$/$f || exit; done; exec "$@"'
+        return "unshare", "--mount", "sh", "-c", script, str(tmp_path)
+    return make
 
 
 @pytest.fixture

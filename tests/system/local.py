@@ -29,7 +29,7 @@ class Node:
         environment = {k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")}
         environment.update(how.pop("variables", {}))
         with open(self.log_path, "w") as log:
-            self.process = subprocess.Popen(self.command, stderr=log, env=environment, **how)
+            self.process = subprocess.Popen([*how.pop("wrap", ()), *self.command], stderr=log, env=environment, **how)
         self.pid = self.process.pid
 
     def log(self):

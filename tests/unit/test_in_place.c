@@ -333,7 +333,7 @@ a_step_that_is_aborted_at_any_point_leaves_the_collection_unchanged(void **state
 		assert_int_equal(shard()->item_bytes + shard()->queue.small_bytes + shard()->queue.main_bytes, 0);
 		assert_int_equal(shard()->trees.bytes, TREES_RECENT * sizeof(struct recent_page) +
 		    (shard()->trees.mask + 1ull) * (sizeof(void *) + sizeof(uint32_t)));
-		assert_int_equal(shard()->trees.passing.bytes + shard()->trees.passing.pages, 0);
+		assert_int_equal(shard()->trees.passing.bytes + shard()->trees.queued_heads, 0);
 		stop();
 	}
 }

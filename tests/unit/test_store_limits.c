@@ -323,11 +323,53 @@ a_plain_item_is_smaller_and_keys_of_any_length_are_found(void **state)
 	store_destroy(store);
 }
 
+static void
+apply_copy(struct store *store, struct view key, struct view value, uint32_t client_flags)
+{
+	const struct now now = at_ms(0);
+
+	assert_true(shard_apply(store_shard(store, 0), &now, &(struct store_copy){ .key = key, .value = value,
+	    .version = 1, .client_flags = client_flags, .digest = store_digest(store, key) }));
+}
+
+/* No grace period ends while the pages are rewritten, so the reserve for writes grows to its most. */
+static void
+a_stall_evicts_no_large_value_that_fits(void **state)
+{
+	enum { PAGE_LEN = 8000, PAGES = 1490, REWRITTEN = 450 };
+	static const uint8_t page[PAGE_LEN];
+	const struct tree_head head = { .name.id = 7, .flat_len = (uint64_t)PAGES * PAGE_LEN, .count = PAGE_LEN,
+		.pages = PAGES };
+	struct store *store = new_store(one_shard);
+	struct shard *shard = store_shard(store, 0);
+	const struct now now = at_ms(0);
+	uint8_t room[TREE_HEAD_LEN_MAX];
+	char key[16];
+
+	(void)state;
+	apply_copy(store, view_text("large"), tree_head_write(room, &head), STRING_HEAD_FLAGS);
+	for (uint32_t i = 0; i < PAGES + REWRITTEN; i++) {
+		apply_copy(store, page_key(room, &head.name, 1 + i % PAGES), view_of(page, PAGE_LEN), 0);
+		shard_tick(shard, &now, 4);
+	}
+	assert_true(shard_is_overfull(shard));
+	assert_int_equal(shard->evictions, 0);
+	for (uint32_t i = 0; shard->evictions == 0; i++) { /* but it keeps its turn */
+		reclaim_quiescent();
+		shard_tick(shard, &now, 64);
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(set(store, now, key, view_of(page, PAGE_LEN), 0), STORE_OK);
+	}
+	assert_null(get(store, now, "large"));
+	store_destroy(store);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_plain_item_is_smaller_and_keys_of_any_length_are_found),
+		cmocka_unit_test(a_stall_evicts_no_large_value_that_fits),
 		cmocka_unit_test(the_budget_changes_while_writes_go_on),
 		cmocka_unit_test(the_budget_stays_above_the_protected_items),
 		cmocka_unit_test(large_protected_items_leave_the_reserve_free),

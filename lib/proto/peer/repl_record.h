@@ -80,6 +80,7 @@ enum repl_flag {
 	REPL_WORKING = 16, /* APPLIED: a large group delays the replica's acknowledgements, and makes progress */
 	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
 	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
+	REPL_SWEEPS = 128, /* APPLIED: it is FULL only until its nominees are evicted */
 	REPL_NO_BASE = 1,  /* DIFFERS: patches of these keys did not fit */
 };
 

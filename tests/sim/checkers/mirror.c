@@ -51,7 +51,7 @@ record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots 
 		struct mirror_item *copy = &mirror->items[mirror->count];
 
 		*copy = (struct mirror_item){ .digest = digest_of(item), .expiry_ms = item_expiry_ms(item),
-			.key_len = (uint8_t)item_key_len(item) };
+			.key_len = (uint8_t)item_key_len(item), .len = (uint32_t)item_len(item) };
 		CHECK(item_key_len(item) <= sizeof copy->key);
 		memcpy(copy->key, item->bytes, item_key_len(item));
 		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE &&
@@ -83,6 +83,7 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 	const struct process *process = stack_process(sim, node);
 	const struct storage *storage = process->config.storage;
 	struct shard_stats stats;
+	uint64_t bytes = 0, missing_bytes = 0; /* beside large values, many small keys are little memory */
 	uint32_t missing = 0;
 
 	if (!storage || storage->process.startup.damaged || storage->process.startup.downtime_unknown)
@@ -95,11 +96,15 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 		if (item && digest_of(item) != copy->digest)
 			sim_fail(sim, "n%u has loaded another item for %.*s than it had", node + 1u, (int)name.len,
 			    name.data);
+		bytes += copy->len;
 		if (key_is_page(key) && stats.evictions > 0) /* one eviction takes all pages of a collection */
 			continue;
-		missing += !item && (copy->expiry_ms == 0 || copy->expiry_ms > sim_now(sim, node).wall_ms + SKEW_MS);
+		if (item || (copy->expiry_ms != 0 && copy->expiry_ms <= sim_now(sim, node).wall_ms + SKEW_MS))
+			continue;
+		missing++;
+		missing_bytes += copy->len;
 	}
-	if (missing > stats.evictions ||
-	    (process->workers.count == mirror->worker_count && missing > 4 + mirror->count / 16))
+	if (missing > stats.evictions || (process->workers.count == mirror->worker_count &&
+	    missing > 4 + mirror->count / 16 && missing_bytes > bytes / 32))
 		sim_fail(sim, "n%u has not loaded %u of the %u items that it had", node + 1u, missing, mirror->count);
 }

@@ -15,6 +15,7 @@ enum { MIRROR_ITEMS = 4096 };
 struct mirror {
 	struct mirror_item {
 		uint8_t key[31], key_len;
+		uint32_t len;
 		uint64_t digest, expiry_ms;
 	} items[MIRROR_ITEMS];
 	uint32_t count;        /* set it to 0 when something happens to the disk */

@@ -5,6 +5,7 @@ import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_earlier_release import BEFORE, pytestmark  # noqa: F401
+from test_large_in_full_cluster import leave_room, led_keys, make_cluster, set_at_once
 
 
 def start_earlier(cluster, *nodes):
@@ -56,3 +57,33 @@ def test_a_node_that_counts_no_refusals_is_not_shown_as_having_none(machine):
     for way in ("-H", machine.address), ("--control", f"{machine.dir}/n1.sock"):
         result = machine.cli(*way, "stats", "refusals")
         assert result.returncode == 1 and "upgrade the node" in result.stderr, result
+
+
+def test_nodes_that_the_earlier_release_has_overfilled_start_and_take_pops(machine):
+    cluster, size = make_cluster(machine, "none", "batch"), 8_000_000
+    start_earlier(cluster, *ALL)
+    cluster.settle()
+    leave_room(cluster, size + (1 << 20))
+    keys = led_keys(cluster)
+
+    def overfill():
+        for key in keys.values():
+            cluster.ask("DEL", key)
+        replies = set_at_once(cluster, keys.items(), size)
+        return replies.count(True) > 1 and replies
+    replies = wait_for(overfill, PATIENCE, "writes at several leaders at once")
+    cluster.kill()
+    cluster.start(*ALL)
+    assert all(cluster.ask("STRLEN", key) == size for key, reply in zip(keys.values(), replies) if reply is True)
+    assert [cluster.ask("LPOP", "jobs") for _ in range(2)] == [b"0", b"1"]
+    cluster.await_error("maxmemory", "SET", "new", 1)
+
+
+def test_large_writes_need_no_answer_from_the_earlier_release(machine):
+    cluster = make_cluster(machine, "volatile")
+    cluster.start(1, 2)
+    start_earlier(cluster, 3)
+    cluster.settle()
+    for i in range(20):
+        assert cluster.ask("SET", i, bytes(4 << 20), "EX", 999, node=1 + i % 3)
+    assert cluster.ask("STRLEN", 19) == 4 << 20 and cluster.ask("DBSIZE") < 20

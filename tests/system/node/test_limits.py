@@ -10,20 +10,6 @@ from nodes import DAEMON
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a mount namespace")
 
 
-@pytest.fixture
-def limited(tmp_path):
-    """limited(memory_mib, cpu_max) returns a command prefix that applies these limits."""
-    def make(memory_mib, cpu_max="max 100000"):
-        (tmp_path / "tree/node").mkdir(parents=True, exist_ok=True)
-        (tmp_path / "tree/memory.max").write_text(f"{memory_mib << 20}\n")
-        (tmp_path / "tree/node/cpu.max").write_text(cpu_max + "\n")
-        (tmp_path / "cgroup").write_text("0::/node\n")
-        (tmp_path / "mountinfo").write_text(f"29 23 0:26 / {tmp_path}/tree rw - cgroup2 cgroup2 rw\n")
-        script = 'for f in cgroup mountinfo; do mount --bind "$0/$f" /proc/$$/$f || exit; done; exec "$@"'
-        return "unshare", "--mount", "sh", "-c", script, str(tmp_path)
-    return make
-
-
 def print_config(wrap, *arguments):
     return subprocess.run([*wrap, DAEMON, "--print-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *arguments],
                           env={"PATH": os.environ["PATH"]}, text=True, capture_output=True, timeout=20)

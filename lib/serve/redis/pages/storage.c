@@ -49,7 +49,9 @@ find_bytes(struct page_source *source, const struct tree_name *name, uint32_t nu
 static bool
 expect_pages(struct page_source *source, uint64_t bytes)
 {
-	return write_set_expect(((struct storage *)(void *)source)->writes, bytes);
+	const struct storage *storage = (struct storage *)(void *)source;
+
+	return write_set_expect(storage->writes, storage->now, bytes);
 }
 
 /* The workspace's seed shows in the replies of commands such as SRANDMEMBER. */
@@ -197,7 +199,7 @@ storage_admits_string(struct workspace *space, uint64_t bytes)
 
 	if (!serve_may_store_streams(storage->serve))
 		workspace_fail(space, FAULT_TOO_LARGE);
-	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, bytes))
+	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, storage->now, bytes))
 		workspace_fail(space, FAULT_CALLER);
 	return space->fault == FAULT_NONE;
 }
