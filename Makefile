@@ -375,7 +375,11 @@ chaos-outages: all client ## the same in each persistence.mode, with outages of 
 	@scripts/chaos --seconds $(CHAOS_OUTAGES_SECONDS) --pieces 4 \
 	  --jobs $(CHAOS_JOBS) --persistence off snapshot batch always
 
+chaos-large: all client ## large writes in full nodes of unequal size, under each policy; CHAOS_SECONDS (600)
+	@scripts/chaos --large-writes --seconds $(CHAOS_SECONDS) --pieces 6 --jobs $(CHAOS_JOBS)
+
 chaos-slice: all client
+	@scripts/chaos --large-writes --seconds 45 --pieces 3
 	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch --eviction all none
 
 # --- the rest -----------------------------------------------------------------------

@@ -93,6 +93,6 @@ room_waits(const struct serve *serve, const struct now *now, struct mail *mail)
 	if (waited_ns < ROOM_WAIT_MS * NS_PER_MS)
 		return true;
 	/* A shard with nothing to free asks for no grace periods. A forwarded pop would run after its timeout then. */
-	return shard_may_gain_room(serve->shard) && period < mail->room_since_period + ROOM_WAIT_PERIODS &&
-	    waited_ns < ROOM_WAIT_MAX_MS * NS_PER_MS;
+	return shard_may_gain_room(serve->shard) && waited_ns < ROOM_WAIT_MAX_MS * NS_PER_MS &&
+	    (period < mail->room_since_period + ROOM_WAIT_PERIODS || shard_is_freeing(serve->shard, now));
 }

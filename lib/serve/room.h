@@ -7,9 +7,9 @@
  *   waits for it.
  * Threads: the worker's lcore.
  * Bounds: a wait ends after ROOM_WAIT_MS. While the shard has something to free, the wait also lasts for
- *   ROOM_WAIT_PERIODS grace periods, which are long on an overloaded machine, but at most for ROOM_WAIT_MAX_MS. A write
- *   that still has no memory is then refused: slow readers or uploads hold the memory. Without a free mail, nothing
- *   waits.
+ *   ROOM_WAIT_PERIODS grace periods, which are long on an overloaded machine, and while shard_is_freeing(), but at most
+ *   for ROOM_WAIT_MAX_MS. A write that still has no memory is then refused: slow readers or uploads hold the memory.
+ *   Without a free mail, nothing waits.
  */
 #ifndef SERVE_ROOM_H
 #define SERVE_ROOM_H

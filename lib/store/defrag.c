@@ -107,7 +107,7 @@ defrag_tick(struct shard *shard, uint32_t steps)
 		defrag->floor_bytes = shard->item_bytes;
 	}
 	if (defrag->stage == DEFRAG_MOVE) /* while a step holds all keys, the walk would be in vain */
-		return shard_is_defragmenting(shard) && move_items(shard, steps);
+		return !(shard->hold && shard->hold->has_listed) && move_items(shard, steps);
 	if (shard->retired.freed < defrag->retired)
 		return false;
 	if (arena_drain_end(shard->arena))

@@ -114,14 +114,14 @@ shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 		make_room(shard, now, bytes);
 }
 
-/* Neither the table nor the padding counts, because earlier releases have let them exceed the budget. */
+/* Neither the tables' growth nor the padding counts, because earlier releases have let them exceed the budget. */
 bool
 shard_load_overflows(const struct shard *shard, bool is_replica)
 {
 	const struct protection *protection = &shard->protection;
 
 	return protection->has_lost || (!is_replica && protection->bytes > protection->padding +
-	    shard->trees.passing.bytes + shard->budget_bytes + (shard->is_loading ? shard->budget_bytes / 4 : 0));
+	    shard->trees.passing.bytes + protection->empty_limit + (shard->is_loading ? shard->budget_bytes / 4 : 0));
 }
 
 void

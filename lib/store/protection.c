@@ -13,6 +13,7 @@ enum {
 	CHANGE_LEN_MIN = 32,          /* and an item takes less than twice the length of its change */
 	PAGE_BYTES_MIN = 256,         /* about the least that a page of a new collection takes */
 	WANTED_MS = 300,
+	SHRINKING_PART = 36,          /* of the active pages; a little less than eviction keeps free */
 	EXCESS_PART = 16,             /* of the budget; an excess beyond that is not raised again */
 	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
 };
@@ -392,13 +393,27 @@ protection_replace(struct shard *shard, uint32_t position, const struct item *ol
 	item_set_queue(item, s3fifo_insert(&shard->queue, position, digest, item_weight(item)));
 }
 
+/*
+ * Removed items free their pages only after defragmentation. Until then the limit stays so little above those pages
+ * that the shard is short of them, and small writes still find room.
+ */
+static void
+follow_overdraft(struct shard *shard, uint64_t over)
+{
+	const uint64_t active = arena_active(shard->arena);
+	const int64_t in_use = (int64_t)(active + active / SHRINKING_PART + shard->table_bytes - shard->budget_bytes);
+	const uint64_t kept = positive(least(in_use, (int64_t)shard->overdraft_bytes));
+
+	shard->overdraft_bytes = over > kept ? over : kept;
+}
+
 void
 protection_follow_excess(struct shard *shard)
 {
 	struct protection *protection = &shard->protection;
 	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
 
-	shard->overdraft_bytes = over;
+	follow_overdraft(shard, over);
 	figure_set(&protection->evictable_bytes, shard->eviction == EVICTION_VOLATILE ? shard->trees.passing.bytes : 0);
 	if (shard->is_loading)
 		protection->loaded_excess = over;

@@ -32,6 +32,7 @@ struct protection {
 	uint64_t items, bytes;         /* figures */
 	uint64_t evictable_bytes;      /* figure: the part of `bytes` that is pages of keys with an expiry */
 	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
+	uint64_t empty_limit;          /* of the arena, before the tables had grown */
 	uint64_t excess;               /* bytes by which the marks within the reserve are raised */
 	uint64_t loaded_excess;        /* the same after the load; a resync may bring as much back */
 	uint64_t refused;              /* figure: writes */

@@ -6,7 +6,7 @@ enum {
 	ENTRY_BYTES = 32, STAGED_ENTRY_BYTES = 160, /* what a leader needs for each write (write_set.h, loan.h) */
 	BUFFER_BYTES_MIN = 16 << 20, BUFFER_PART = 16,
 	EVICTION_ROUNDS = 16,                       /* of SHARD_EVICT_MAX, in one call */
-	EVICTION_PATIENCE_MS = 300, DEFRAG_PATIENCE_MS = 3000,
+	EVICTION_PATIENCE_MS = 300, FREEING_PATIENCE_MS = 3000,
 	SWEEP_PATIENCE_MS = 1500,                   /* the sweep may be another node's */
 };
 
@@ -155,12 +155,9 @@ make_room(struct shard *shard, const struct now *now, struct reservation *one)
 	if (growth_advance(shard, now))
 		one->progress_ns = 0;
 	lack = reserved->free_bytes - least(reserved->free_bytes, shard_room(shard)) + growth_cost(shard, 0);
-	if (one->awaits_pass != shard_is_defragmenting(shard))
-		one->progress_ns = 0;
-	one->awaits_pass = shard_is_defragmenting(shard);
 	/* Evicted small items free no page at first, so they count by themselves. */
 	return (lack == 0 && has_places) || !shard_may_gain_room(shard) || !is_getting_on(one, now,
-	    lack + shard->item_bytes, one->awaits_pass ? DEFRAG_PATIENCE_MS : EVICTION_PATIENCE_MS);
+	    lack + shard->item_bytes, shard_is_freeing(shard, now) ? FREEING_PATIENCE_MS : EVICTION_PATIENCE_MS);
 }
 
 enum room_verdict

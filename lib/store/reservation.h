@@ -31,7 +31,6 @@ struct reservation {
 	uint64_t least_lack, progress_ns; /* while it waits; progress_ns 0: it has not waited yet */
 	uint16_t slot;
 	bool is_leaders;
-	bool awaits_pass; /* of defragmentation */
 };
 
 /*

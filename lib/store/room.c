@@ -7,6 +7,8 @@
 
 /* The reserve for SETs falls by an eighth so often: to half in 1.3 s. */
 #define RESERVE_EASE_NS (250 * NS_PER_MS)
+/* A sweep and the passes that follow it have pauses, for a commit or a grace period. */
+#define FREEING_NS (300 * NS_PER_MS)
 
 /*
  * Bytes of active pages that are kept free of live items. New items take these blocks while evicted ones wait for their
@@ -205,7 +207,7 @@ shard_may_gain_room(const struct shard *shard)
 }
 
 bool
-shard_is_defragmenting(const struct shard *shard)
+shard_is_freeing(const struct shard *shard, const struct now *now)
 {
-	return shard->defrag.stage != DEFRAG_IDLE && !(shard->hold && shard->hold->has_listed);
+	return shard->freeing_ns != 0 && now->mono_ns < shard->freeing_ns + FREEING_NS;
 }

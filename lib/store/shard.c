@@ -708,6 +708,8 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	if (now->wall_ms > shard->wanted_until_ms)
 		shard->wanted_bytes = 0;
 	moves = defragment(shard, steps);
+	if (moves || shard->trees.leaving.pages > 0)
+		shard->freeing_ns = now->mono_ns;
 	shard_evict_for(shard, now, shard->wanted_bytes, steps);
 	due = s3fifo_sweep_due(&shard->queue);
 	for (uint32_t chunks = 0; due && chunks <= steps / 16; chunks++)

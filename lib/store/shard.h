@@ -110,6 +110,7 @@ struct shard {
 	uint64_t overdraft_bytes; /* that protected items take beyond their share, and so beyond the budget */
 	uint64_t wanted_bytes; /* a SET found no room for these; the tick makes it */
 	uint64_t wanted_until_ms;
+	uint64_t freeing_ns;   /* shard_is_freeing() */
 	uint64_t superseded_bytes; /* of staged items that a later staged write replaces: commits will free them */
 	uint64_t stale_floor;  /* items below this version were flushed, and are not in `shown` */
 	struct swept {

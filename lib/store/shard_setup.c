@@ -90,6 +90,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	if (!shard->events)
 		return error_set(error, STATUS_NO_MEMORY, "store: no memory for tracking key changes");
 	shard_count_tables(shard);
+	shard->protection.empty_limit = shard_arena_limit(shard);
 	shard->map = create_map(config, &size, error);
 	if (!shard->map)
 		return error->status;

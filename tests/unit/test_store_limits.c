@@ -281,7 +281,7 @@ the_padding_of_large_items_does_not_fail_a_load(void **state)
 	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 << 20,
 	    .items_max = 4000, .eviction = EVICTION_NONE });
 	struct shard *shard = store_shard(store, 0);
-	const uint32_t fitting = (uint32_t)(shard_budget(shard) / ARENA_LARGE_MIN);
+	const uint32_t fitting = (uint32_t)(shard_arena_limit(shard) / ARENA_LARGE_MIN);
 	const struct now now = at_ms(0);
 	static uint8_t value[16000];
 	char key[16];

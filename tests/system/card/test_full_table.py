@@ -71,7 +71,7 @@ def test_a_full_table_names_its_setting(serve, setting, remedy, policy):
 def test_a_collection_that_exceeds_an_empty_table_is_reported(serve):
     node, client = serve("--items-max=1000", "--eviction=none")
     with pytest.raises(redis.ResponseError):
-        client.rpush("list", *[b"x" * 400] * 2000)
+        client.rpush("list", *[b"x" * 400] * 3000)
     wait_for(lambda: "Raise items_max" in warnings_of(node), 30, "the warning")
 
 

@@ -20,6 +20,7 @@ enum {
 	CLOCK_MARGIN_NS = 250 * NS_PER_MS,
 	IDLE_ROUNDS = 4,            /* before a slice; a forwarded request takes several, and the core's between them */
 	SLICE_PART = 128,           /* of the budget; a slice ends when it has written so much */
+	FREEING_WAIT_MS = 10000,    /* defragmentation walks the whole table */
 	KEPT_MEMORY_MAX = 4 << 20,  /* a step that has used more gives all its memory back */
 	CLAIM_WAIT_MS = ROOM_WAIT_MAX_MS + 2 * COMMIT_WAIT_MS, /* its mail was lost, or refused, if it takes longer */
 };
@@ -44,7 +45,6 @@ struct long_step {
 	uint64_t since_ns;            /* of the first round after the last slice, or after its mail was sent */
 	uint32_t rounds, idle_rounds; /* since then */
 	uint64_t room_wanted;         /* before the next slice */
-	uint64_t pass_ms;             /* of that wait, until defragmentation has ended */
 	bool waits_for_room;          /* false once that was in vain */
 	struct step_room room;
 	enum keyspace_event named;    /* the step's serve->keyspace.named, between slices */
@@ -253,7 +253,7 @@ run_slice(struct long_step *step, const struct now *now)
 	has_returned = step_thread_run(step->thread);
 	suspend(step);
 	step->room_wanted = step->hold.set && usage->peak_bytes > before ? 2 * (usage->peak_bytes - before) : 0;
-	step->pass_ms = step->rounds = step->idle_rounds = 0;
+	step->rounds = step->idle_rounds = 0;
 	if (!has_returned)
 		return;
 	if (step->status == OP_STATUS_OK && !step->is_cancelled && step_room_begin(&step->room, step->attempt, now))
@@ -265,14 +265,12 @@ run_slice(struct long_step *step, const struct now *now)
 static ON_WORKER bool
 awaits_room(struct long_step *step, const struct now *now)
 {
-	const uint64_t waited_ms = now->mono_ns > step->since_ns ? (now->mono_ns - step->since_ns) / NS_PER_MS : 0;
+	const uint64_t wait_ms = shard_is_freeing(step->serve->shard, now) ? FREEING_WAIT_MS : ROOM_WAIT_MS;
 
 	if (step->room_wanted == 0 || !step->waits_for_room || room_has(step->serve, now, step->room_wanted))
 		return false;
-	if (shard_is_defragmenting(step->serve->shard) && waited_ms < STEP_ROOM_WAIT_MAX_MS)
-		step->pass_ms = waited_ms;
 	return step->waits_for_room =
-	    shard_may_gain_room(step->serve->shard) && waited_ms < step->pass_ms + ROOM_WAIT_MS;
+	    shard_may_gain_room(step->serve->shard) && now->mono_ns < step->since_ns + wait_ms * NS_PER_MS;
 }
 
 /* A full rte_hash needs a grace period between evicting keys and reusing their positions. */
