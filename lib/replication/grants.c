@@ -5,9 +5,12 @@
 #define POLL_NS (200 * NS_PER_US)
 #define QUEUED_POLL_NS (10 * NS_PER_MS)
 
-#define FOR_EACH_GRANT(repl, grant) \
-	for (struct repl_grant *grant = (repl)->room.grants; \
-	    (repl)->room.grant_count > 0 && grant < (repl)->room.grants + RESERVATION_OWN; grant++)
+/* Entries are taken from the front, so the loops over them are short. */
+static struct repl_grant *
+end_of(struct replication *repl)
+{
+	return repl->room.grants + repl->room.grant_count;
+}
 
 static bool
 is_open(const struct repl_grant *grant)
@@ -20,7 +23,7 @@ is_open(const struct repl_grant *grant)
 void
 grants_release(struct replication *repl, uint64_t leader, uint8_t stream, uint64_t run)
 {
-	FOR_EACH_GRANT(repl, grant)
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++)
 		grant->has_ended |= grant->leader == leader && grant->stream == stream && grant->run <= run;
 }
 
@@ -31,20 +34,20 @@ grants_ask(struct replication *repl, struct now now, uint64_t leader, uint8_t st
 {
 	struct repl_grant *unused = repl->room.grants;
 
-	FOR_EACH_GRANT(repl, grant) {
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++) {
 		if (!is_open(grant) || grant->leader != leader || grant->run != run)
 			continue;
 		grant->lapse_ns = now.mono_ns + LAPSE_NS;
 		grant->is_answer_due = need && grant->verdict != ROOM_PENDING;
 		return;
 	}
-	if (!need || repl->room.grant_count == RESERVATION_OWN)
-		return;
-	while (unused->leader != 0)
+	while (unused < end_of(repl) && unused->leader != 0)
 		unused++;
+	if (!need || unused == repl->room.grants + RESERVATION_OWN)
+		return;
 	*unused = (struct repl_grant){ .need = *need, .leader = leader, .run = run, .stream = stream,
 		.order = ++repl->room.arrivals, .lapse_ns = now.mono_ns + LAPSE_NS };
-	repl->room.grant_count++;
+	repl->room.grant_count += unused == end_of(repl);
 }
 
 /* A worker has one reservation at a time, so each request also ends those before it. */
@@ -66,7 +69,7 @@ grants_on_record(struct replication *repl, struct now now, struct repl_peer *pee
 void
 grants_forget(struct replication *repl, struct repl_peer *peer, bool all)
 {
-	FOR_EACH_GRANT(repl, grant)
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++)
 		grant->has_ended |= grant->leader == peer->id && (all || !slot_set_has(&peer->led, grant->need.slot));
 	if (all)
 		peer->room = (struct repl_peer_room){ 0 };
@@ -81,7 +84,7 @@ give_turn(struct replication *repl)
 	struct repl_grant *oldest = NULL;
 	uint64_t bytes = 0;
 
-	FOR_EACH_GRANT(repl, grant) {
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++) {
 		if (!is_open(grant) || grant->leader == repl->config.self || grant->verdict == ROOM_REFUSED)
 			continue;
 		if (grant->has_turn)
@@ -120,10 +123,10 @@ grants_on_job(struct replication *repl, struct repl_mail *mail)
 	grant->is_with_worker = false;
 	grant->verdict = mail->job.verdict;
 	grant->is_answer_due = grant->verdict != ROOM_PENDING;
-	if (!mail->job.need) {
+	if (!mail->job.need)
 		*grant = (struct repl_grant){ 0 };
+	while (repl->room.grant_count > 0 && end_of(repl)[-1].leader == 0)
 		repl->room.grant_count--;
-	}
 	repl_mail_give(repl, mail);
 }
 
@@ -131,7 +134,7 @@ grants_on_job(struct replication *repl, struct repl_mail *mail)
 void
 grants_tick(struct replication *repl, struct now now)
 {
-	FOR_EACH_GRANT(repl, grant) {
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++) {
 		if (is_open(grant) && grant->is_answer_due && grant->leader == repl->config.self) {
 			grant->is_answer_due = false;
 			reserve_on_answer(repl, now, grant->leader, grant->stream, grant->run,
@@ -143,7 +146,7 @@ grants_tick(struct replication *repl, struct now now)
 	}
 	while (give_turn(repl))
 		continue;
-	FOR_EACH_GRANT(repl, grant)
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++)
 		if (is_open(grant) && grant->verdict == ROOM_PENDING && !grant->is_with_worker &&
 		    now.mono_ns >= grant->poll_ns)
 			send_job(repl, now, grant);
@@ -152,7 +155,7 @@ grants_tick(struct replication *repl, struct now now)
 bool
 grants_post(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
 {
-	FOR_EACH_GRANT(repl, grant) {
+	for (struct repl_grant *grant = repl->room.grants; grant < end_of(repl); grant++) {
 		if (!is_open(grant) || !grant->is_answer_due || grant->leader != peer->id)
 			continue;
 		grant->is_answer_due = false;

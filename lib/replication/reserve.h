@@ -52,7 +52,7 @@ struct repl_room {
 	struct repl_reserve reserves[WORKER_MAX];
 	struct repl_grant grants[RESERVATION_OWN];
 	uint64_t arrivals;
-	uint32_t grant_count;
+	uint32_t grant_count; /* the entries from this index on are free */
 	uint32_t tickets;     /* bit w: the ticket of worker w is not released */
 };
 

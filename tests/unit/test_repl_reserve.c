@@ -44,7 +44,8 @@ receivers_of(uint8_t kind)
 static struct room_need
 need_at(uint64_t leader, uint32_t record_bytes)
 {
-	return (struct room_need){ .item_bytes = 2 * MIB, .record_bytes = record_bytes, .slot = change_at(leader).slot };
+	return (struct room_need){ .item_bytes = 2 * MIB, .record_bytes = record_bytes,
+		.slot = change_at(leader).slot };
 }
 
 static void

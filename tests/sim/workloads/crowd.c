@@ -62,7 +62,7 @@ crowd_open(uint64_t seed)
 	state.workers = 1 + (draw(4) == 0);
 	state.is_unreserved = state.policy == EVICTION_NONE && seed / 3 % 3 == 2;
 	process_set_attempt_work(SLICE_WORK);
-	for (uint16_t node = 0, small = (uint16_t)draw(3); node < SITE_NODES_MAX; node++)
+	for (uint32_t node = 0, small = draw(3); node < SITE_NODES_MAX; node++)
 		process_set_shards(node, (struct process_shards){ state.workers, (node == small ? 14 : 18) * MIB,
 		    state.policy, .items_max = draw(4) == 0 ? 65536 : 0, .overhead_max = draw(3) == 0 ? 2 * MIB : 0 });
 }
@@ -70,7 +70,7 @@ crowd_open(uint64_t seed)
 void
 crowd_close(void)
 {
-	for (uint16_t node = 0; node < SITE_NODES_MAX; node++)
+	for (uint32_t node = 0; node < SITE_NODES_MAX; node++)
 		process_set_shards(node, (struct process_shards){ 0 });
 	process_set_attempt_work(0);
 	state.workers = 0;
@@ -228,7 +228,8 @@ insist(struct site *site, enum task request, struct value *value)
 {
 	for (uint32_t tries = 0; !try_request(site, request, value); tries++) {
 		if (tries == TRIES_MAX || (request == TASK_STORE && state.writers->fate != REFUSED))
-			sim_fail(site->sim, "without faults, request %u gets %.80s", request, state.writers->caller.text);
+			sim_fail(site->sim, "without faults, request %u gets %.80s", request,
+			    state.writers->caller.text);
 		site_run(site, 20 * SITE_STEP_NS);
 	}
 	return state.writers->reply;
@@ -272,7 +273,8 @@ probe_eviction(struct site *site, enum form kind)
 			before[i / shards] = before[i % shards];
 	insist(site, TASK_STORE, value);
 	if (insist(site, TASK_COUNT, value) != shapes[kind].count)
-		sim_fail(site->sim, "%ld of %u elements exist after their write", state.writers->reply, shapes[kind].count);
+		sim_fail(site->sim, "%ld of %u elements exist after their write", state.writers->reply,
+		    shapes[kind].count);
 	check_copies(site, value);
 	for (uint32_t i = 0; i < shards; i++)
 		if (shard_of(site, i)->item_bytes + SPARE_LOSS < before[i])

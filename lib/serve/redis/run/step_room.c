@@ -65,12 +65,13 @@ static bool
 may_wait(struct step_room *room, const struct serve *serve, const struct now *now)
 {
 	const uint64_t progress = store_progress(serve->config.store)->any;
+	const uint64_t most_ms = room->is_removal ? STEP_ROOM_REMOVAL_MS : STEP_ROOM_WAIT_MAX_MS;
 
 	if (progress != room->progress)
 		room->progress_ns = now->mono_ns;
 	room->progress = progress;
 	return now->mono_ns < room->progress_ns + STEP_ROOM_WAIT_MS * NS_PER_MS &&
-	    now->mono_ns < room->begun_ns + (room->is_removal ? STEP_ROOM_REMOVAL_MS : STEP_ROOM_WAIT_MAX_MS) * NS_PER_MS;
+	    now->mono_ns < room->begun_ns + most_ms * NS_PER_MS;
 }
 
 enum step_room_state
