@@ -362,11 +362,7 @@ power_run_crowd(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	site_await_complete(site);
 	site->on_step = NULL;
 	crowd_probe(site);
-	crowd_verify(site);
-	for (uint16_t i = 0; i < config.nodes; i++)
-		site_kill(site, i);
-	site_await_complete(site);
-	crowd_verify(site);
+	crowd_restart(site);
 	site_close(site);
 	crowd_close();
 	return !sim->failure[0];

@@ -282,26 +282,44 @@ probe_eviction(struct site *site, enum form kind)
 			    (unsigned long long)shard_of(site, i)->item_bytes, (unsigned long long)before[i]);
 }
 
-/* Writes at once until the nodes are full. */
+static struct value *
+add_value_led_by(const struct site *site, uint16_t node)
+{
+	for (uint32_t tries = 0;; tries++) {
+		struct value *value = add_value(LONG_STRING, true);
+		char tag[24];
+
+		snprintf(tag, sizeof tag, "%td", value - state.values);
+		if (tries == TRIES_MAX || stack_leader(site->sim, slot_of_key(view_text(tag))) == node)
+			return value;
+	}
+}
+
+/* Writes at different leaders at once, until the nodes are full. */
 static void
 race(struct site *site)
 {
 	for (uint32_t round = 0; round < 2 * state.workers && !site->sim->failure[0]; round++) {
 		for (uint32_t i = 0; i < WRITERS; i++)
-			send_request(site->sim, &state.writers[i], TASK_STORE, add_value(LONG_STRING, true));
+			send_request(site->sim, &state.writers[i], TASK_STORE, add_value_led_by(site, (uint16_t)i));
 		await_writers(site);
 	}
 }
 
-static void
-check_budgets(struct site *site)
+/* For protected items, in the fullest shard. */
+static int64_t
+least_room(const struct site *site)
 {
-	for (uint32_t i = 0; i < site->config.nodes * state.workers && !state.is_unreserved; i++) {
-		const struct shard *shard = shard_of(site, i);
+	int64_t least = INT64_MAX;
 
-		if (shard->protection.bytes > protection_bytes_max(shard->budget_bytes - shard->table_bytes) + MIB / 8)
-			sim_fail(site->sim, "large writes have overfilled n%u", i / state.workers + 1);
+	for (uint32_t i = 0; i < site->config.nodes * state.workers; i++) {
+		const struct shard *shard = shard_of(site, i);
+		const uint64_t most = protection_bytes_max(shard->budget_bytes - shard->table_bytes);
+
+		if ((int64_t)(most - shard->protection.bytes) < least)
+			least = (int64_t)(most - shard->protection.bytes);
 	}
+	return least;
 }
 
 void
@@ -317,6 +335,8 @@ crowd_probe(struct site *site)
 void
 crowd_begin(struct site *site)
 {
+	const int64_t room = state.is_unreserved ? 900000 : (1 + draw(5)) * (int64_t)MIB;
+
 	if (state.is_unreserved) {
 		site_kill(site, 0);
 		site->sim->nodes[0].config.feature_level = FEATURE_RELEASE_0_3;
@@ -324,14 +344,17 @@ crowd_begin(struct site *site)
 	}
 	await_writers(site);
 	insist(site, TASK_STORE, add_value(LIST, false));
-	for (uint32_t n = (state.policy == EVICTION_NONE ? 1 + draw(3) : 18) * state.workers; n > 0; n--)
+	for (uint32_t n = 18 * state.workers; n > 0 && (state.policy != EVICTION_NONE || least_room(site) > room); n--)
 		try_request(site, TASK_STORE, add_value(FILLING, true));
 	crowd_probe(site);
-	check_budgets(site);
+	if (state.is_unreserved)
+		crowd_restart(site);
+	else if (least_room(site) < -MIB / 8)
+		sim_fail(site->sim, "large writes have overfilled a node by %lld bytes", (long long)-least_room(site));
 }
 
-void
-crowd_verify(struct site *site)
+static void
+verify(struct site *site)
 {
 	await_writers(site);
 	if (insist(site, TASK_POP, state.values) != 1 && is_protected(state.values))
@@ -349,4 +372,14 @@ crowd_verify(struct site *site)
 	for (uint32_t i = 0; i < site->config.nodes * state.workers && !site->sim->failure[0]; i++)
 		if (shard_of(site, i)->reservations.held != 0)
 			sim_fail(site->sim, "n%u keeps room for a write that has ended", i / state.workers + 1);
+}
+
+void
+crowd_restart(struct site *site)
+{
+	verify(site);
+	for (uint16_t node = 0; node < site->config.nodes; node++)
+		site_kill(site, node);
+	site_await_complete(site);
+	verify(site);
 }

@@ -24,6 +24,7 @@ void crowd_step_back(struct sim *sim);
 /* These need a healthy cluster. The first two leave it full. */
 void crowd_begin(struct site *site);
 void crowd_probe(struct site *site);
-void crowd_verify(struct site *site);
+/* Checks all values before and after a restart of all nodes. */
+void crowd_restart(struct site *site);
 
 #endif
