@@ -90,6 +90,7 @@ struct repl_job {
 	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
+	bool is_in_resync;            /* APPLY: the leader may go on although this node is full */
 	uint8_t reservation, reserver; /* RESERVE: its number; enum reserver */
 	const struct room_need *need;
 	/* for the log */

@@ -164,6 +164,7 @@ receive_start_batch(struct replication *repl, struct repl_batch *batch, enum rep
 		if (!batch->page)
 			mail->job.position = batch->log_position;
 		mail->job.is_takeover = batch->is_takeover;
+		mail->job.is_in_resync = batch->is_in_resync;
 		mail->job.more = later >> __builtin_ctz(batch->workers) & 1;
 		batch->out++;
 		repl->fullness.applying[__builtin_ctz(batch->workers)] += kind == REPL_JOB_APPLY ? batch->weight : 0;
@@ -325,6 +326,7 @@ enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_infl
 		/* The sync covers what other workers have got of the stream before. */
 		batch->workers |= batch->durable && !batch->more ? (1u << repl->config.worker_count) - 1 : 0;
 	}
+	batch->is_in_resync = peer->resyncs_us;
 	if (batch->page && peer->resyncs_us) {
 		repl->counters.resync_pages_in++;
 		repl->counters.resync_bytes_in += batch->len;

@@ -132,6 +132,7 @@ struct repl_batch {
 	uint32_t staging;         /* keys to be staged again: bit w, worker w has not finished them */
 	bool more, page;          /* REPL_MORE, REPL_PAGE */
 	bool durable;             /* REPL_DURABLE */
+	bool is_in_resync;        /* its leader was resyncing this node */
 	bool is_takeover;         /* no REPL_READY */
 	struct slot_position log_position;
 	bool doubted;             /* takeover_doubt_outcomes() */

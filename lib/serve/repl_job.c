@@ -604,6 +604,8 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 	switch ((enum repl_job_kind)job->kind) {
 	case REPL_JOB_APPLY:
 		apply_changes(serve, now, job, UINT32_MAX);
+		if (job->more && !job->is_in_resync)
+			protection_follow_group(serve->shard);
 		job->applied = 0;
 		job->cursor = REPL_JOB_END;
 		break;

@@ -14,7 +14,7 @@ enum {
 	PAGE_BYTES_MIN = 256,         /* about the least that a page of a new collection takes */
 	WANTED_MS = 300,
 	SHRINKING_PART = 36,          /* of the active pages; a little less than eviction keeps free */
-	EXCESS_PART = 16,             /* of the budget; an excess beyond that is not raised again */
+	EXCESS_PART = 16,             /* of the budget; only a large group raises an excess beyond that */
 	SWEEP_STEP = 256, SWEEP_MAX = 1 << 16,
 };
 
@@ -413,13 +413,21 @@ protection_follow_excess(struct shard *shard)
 	struct protection *protection = &shard->protection;
 	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
 
-	follow_overdraft(shard, over);
+	follow_overdraft(shard, over + over / RESERVE_PART);
 	figure_set(&protection->evictable_bytes, shard->eviction == EVICTION_VOLATILE ? shard->trees.passing.bytes : 0);
 	if (shard->is_loading)
 		protection->loaded_excess = over;
 	if (over <= protection->excess || over <= protection->loaded_excess ||
 	    (bytes_below(shard, MARK_CHANGES) < 0 && protection->excess < shard->budget_bytes / EXCESS_PART))
 		protection->excess = over;
+}
+
+/* The group's last message must still find the mark for changes above it. */
+void
+protection_follow_group(struct shard *shard)
+{
+	if (shard->eviction != EVICTION_ALL && bytes_below(shard, MARK_RESYNC) < 0)
+		shard->protection.excess = positive(-stored_bytes_below(shard, MARK_FULL));
 }
 
 /* --- the control core ------------------------------------------------------------------------- */

@@ -103,6 +103,8 @@ void protection_replace(struct shard *shard, uint32_t position, const struct ite
 void protection_publish(struct shard *shard, const struct now *now);
 /* Updates the excess, and the shard's overdraft. protection_publish() includes that. */
 void protection_follow_excess(struct shard *shard);
+/* A replica in sync has applied a part of a large group. Its leaders stage no further one once it is full. */
+void protection_follow_group(struct shard *shard);
 
 /* --- any thread ------------------------------------------------------------------------------- */
 

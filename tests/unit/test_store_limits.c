@@ -364,12 +364,42 @@ a_stall_evicts_no_large_value_that_fits(void **state)
 	store_destroy(store);
 }
 
+/* Ordinary changes are held back soon, because a leader may have staged any number of them. */
+static void
+a_replica_that_a_group_has_overfilled_takes_further_changes(void **state)
+{
+	static const uint8_t value[8000];
+	const struct now now = at_ms(0);
+	char key[16];
+
+	(void)state;
+	for (int is_group = 0; is_group < 2; is_group++) {
+		struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 16 << 20,
+		    .items_max = 13000, .eviction = EVICTION_NONE });
+		struct shard *shard = store_shard(store, 0);
+
+		for (uint32_t i = 0; i < 3000; i++) {
+			snprintf(key, sizeof key, "k%u", i);
+			apply_copy(store, view_text(key), view_of(value, sizeof value), 0);
+			if (is_group)
+				protection_follow_group(shard);
+			protection_publish(shard, &now);
+		}
+		assert_int_equal(store_copy_room(store, 0, false) >= 0, is_group);
+		assert_true(store_fullness(store) >= FULLNESS_FULL);
+		assert_int_equal(set(store, now, "new", view_text("v"), 0), STORE_NO_MEMORY);
+		assert_int_equal(set(store, now, "k0", view_text("shorter"), 0), STORE_OK);
+		store_destroy(store);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_plain_item_is_smaller_and_keys_of_any_length_are_found),
 		cmocka_unit_test(a_stall_evicts_no_large_value_that_fits),
+		cmocka_unit_test(a_replica_that_a_group_has_overfilled_takes_further_changes),
 		cmocka_unit_test(the_budget_changes_while_writes_go_on),
 		cmocka_unit_test(the_budget_stays_above_the_protected_items),
 		cmocka_unit_test(large_protected_items_leave_the_reserve_free),
