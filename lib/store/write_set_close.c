@@ -218,6 +218,7 @@ static ON_WORKER void
 commit_store(struct write_set *set, const struct now *now, const struct entry *entry)
 {
 	struct shard *shard = set->shard;
+	const uint8_t heat = set->heat != 0 && !item_is_page(entry->item) ? set->heat : 0;
 	const struct item *old;
 	uint32_t position;
 
@@ -226,7 +227,8 @@ commit_store(struct write_set *set, const struct now *now, const struct entry *e
 	entry->item->version = set->version;
 	if (!is_large_write(set)) /* the next one waits for its own room, so it needs no reserve */
 		shard_count_demand(shard, item_bytes(entry->item));
-	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps, item_is_page(entry->item) ? 0 : set->heat))
+	entry->item->freq |= heat & HEAT_COUNT;
+	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps, heat))
 		return;
 	CHECK(!shard_protects(shard, item_expiry_ms(entry->item)));
 	/* The table is full and no other key can leave it, so the new one is evicted at once. */
@@ -344,7 +346,7 @@ begin_large_write(struct write_set *set)
 	if (set->verdict == ROOM_GRANTED)
 		reservation_use_all(shard);
 	if (set->private_bytes > (shard->queue.small_bytes + shard->queue.main_bytes) / MAIN_PART)
-		set->heat = HEAT_MAIN;
+		set->heat = HEAT_MAIN | 1; /* a stale entry may give a key an early turn (s3fifo.h) */
 }
 
 void
