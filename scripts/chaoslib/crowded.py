@@ -128,8 +128,10 @@ class CrowdedRun(Run):
     def probe(self) -> None:
         filling = self.fill()
         if self.policy != "none":
+            if self.bed.shape.transport == "sockets":  # first, while the table is small
+                self.bed.wait_until(lambda: self.probe_eviction("tiny keys", 2 * PROBE_SIZE))
             for kind in KINDS:
-                self.bed.wait_until(lambda: self.probe_eviction(kind))
+                self.bed.wait_until(lambda: self.probe_eviction(kind, PROBE_SIZE))
             return
         for write in filling[:(RACE_SIZE // MIB + 2) * self.bed.shape.workers]:
             self.remove(write)
@@ -137,12 +139,12 @@ class CrowdedRun(Run):
             thread.join()
         self.insist(("LPOP", "jobs"))
 
-    def probe_eviction(self, kind: str) -> str | None:
+    def probe_eviction(self, kind: str, size: int) -> str | None:
         """Returns why the probe must be repeated. A node that falls behind is cleared, which is no eviction."""
         if obstacle := self.bed.why_not_all_in_sync():
             return obstacle
         epoch, before = self.bed.highest_epoch(), self.read_stores("item_bytes")
-        write = self.write(kind, PROBE_SIZE)
+        write = self.write(kind, size)
         if self.writes[write] is not Outcome.DONE:
             return f"{write} ends as {self.writes[write].name}"
         kept, after = self.insist(write.measure()), self.read_stores("item_bytes")
