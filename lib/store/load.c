@@ -142,12 +142,9 @@ shard_load_eviction(struct shard *shard, const struct eviction *eviction, uint64
 void
 shard_load_end(struct shard *shard, const struct now *now)
 {
-	/* Only the serving shard can evict protected pages, so here the other items would pay for the reserve. */
-	const bool makes_reserve = shard->eviction != EVICTION_VOLATILE || shard->trees.passing.pages == 0;
-
-	make_room(shard, now, makes_reserve ? shard_arena_limit(shard) / RESERVE_PART + 1 : 1);
+	make_room(shard, now, shard_arena_limit(shard) / RESERVE_PART + 1);
 	shard_forget_demand(shard);
-	while (makes_reserve && evict_is_possible(shard) && shard_is_overfull(shard)) {
+	while (evict_is_possible(shard) && shard_is_overfull(shard)) {
 		evict(shard, now);
 		if (shard->retired.chain.count >= RETIRED_MAX || !shard_is_overfull(shard))
 			free_retired(shard);

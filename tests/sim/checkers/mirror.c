@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "serve/state.h"
 #include "store/evicted.h"
 #include "store/reap.h"
 #include "tests/sim/nodes/process.h"
@@ -27,6 +28,16 @@ has_logged_all(const struct recorder *recorder)
 		    recorder->shards[w].logged.job != recorder->config.state->journal->shards[w].count)
 			return false;
 	return true;
+}
+
+/* The log leaves out a group of which a worker has applied only a part. Nobody has acknowledged that group. */
+static bool
+is_within_group(const struct process *process)
+{
+	for (uint32_t w = 0; w < process->workers.count; w++)
+		if (process->workers.at[w]->s.serve->jobs.mails.first)
+			return true;
+	return false;
 }
 
 /* The page of a deleted key, which the sweep has yet to free. A load need not keep it. */
@@ -67,7 +78,7 @@ mirror_record(struct sim *sim, uint16_t node, struct mirror *mirror)
 	bool has_evictions;
 
 	mirror->count = 0;
-	if (!recorder || !has_logged_all(recorder))
+	if (!recorder || !has_logged_all(recorder) || is_within_group(stack_process(sim, node)))
 		return;
 	has_evictions = recorder->load_evictions == 0 && recorder->phase == RECORDER_IDLE;
 	for (uint32_t w = 0; w < recorder->worker_count; w++) {
