@@ -153,8 +153,7 @@ def contents(*links, counts=True, times=True):
     """All keys of these servers. Redis 6.2 has no `counts` of streams, and tells expiries only roughly. No version
     replicates the `times` at which consumers were seen, nor one that has read nothing."""
     reads = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"],
-             "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XLEN"],
-             "none": ["GET"]}  # a key may vanish after the listing
+             "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XLEN"]}
     found = {}
     for link in links:
         has_dates = knows(link, "hpexpiretime")

@@ -167,6 +167,10 @@ def test_flushes_and_swaps_are_followed(machine):
     migration = Migration(machine, source.url)
     migration.await_text("Safe to switch")
     run_all(source.link, [["SELECT", 3], ["FLUSHDB"], ["SET", "after", 1], ["SELECT", 0], ["SWAPDB", 0, 15]])
+
+    def names(link):  # a value cannot be read while its key may vanish
+        return [link.ask("SELECT", database) and sorted(link.ask("KEYS", "*")) for database in (15, 3, 0)]
+    wait_for(lambda: names(target) == names(source.link), PATIENCE, "the keys after the swap")
     wait_for(lambda: contents(target) == contents(source.link), PATIENCE, "the swap")
     run_all(source.link, [["FLUSHALL"], ["SET", "last", 1]])
     migration.finish()
