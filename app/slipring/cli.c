@@ -35,6 +35,13 @@ cli_free(struct cli *cli)
 	}
 }
 
+void
+cli_flush(const struct cli *cli)
+{
+	if (cli->cache)
+		slipring_flush(cli->cache);
+}
+
 /* A terminal's line may have a progress bar. */
 static void
 print_complaint(const char *text)
@@ -128,6 +135,12 @@ hint_for(const struct cli *cli, enum slipring_status status)
 	return cli->key_file ?
 	    "If the node runs, check that -K has a key of its native.shared_key_file or native.user_keys_file" :
 	    "If the node has native.require_auth or auth.required, give its key with -K FILE";
+}
+
+bool
+cli_is_denial(const struct cli *cli, enum slipring_status status)
+{
+	return status == SLIPRING_DENIED || (status == SLIPRING_TIMEOUT && !has_answered(cli));
 }
 
 const char *

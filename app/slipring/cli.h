@@ -91,6 +91,8 @@ struct cli {
 	bool rdb, dry_run, skip_unsupported, mirror, finish, verify;
 	uint32_t rdb_version; /* 0: the oldest that has the data */
 	uint32_t database;    /* keys, export */
+	bool lacks_native;    /* a transfer cannot reach the native port, so `cache` stays NULL */
+	bool was_denied;      /* a request has failed for lack of rights, so a repetition would fail too */
 	bool node_knows_databases; /* its control plane has said so */
 	/* nic */
 	const char *profile;
@@ -155,9 +157,14 @@ void cli_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 const char *cli_why(const struct cli *cli, enum slipring_status status);
 /* The same for the native protocol, also while the control plane is open. Valid until the next call. */
 const char *cli_why_native(const struct cli *cli, enum slipring_status status);
+/* Whether a native operation lacked rights. A node denies a client without the right key by never answering. */
+bool cli_is_denial(const struct cli *cli, enum slipring_status status);
 /* Says why an operation failed and returns the exit code for it. */
 int cli_fail_status(const struct cli *cli, enum slipring_status status);
 int exit_code_of(enum slipring_status status);
+
+/* Waits for the native operations in flight, which would time out during other work. */
+void cli_flush(const struct cli *cli);
 
 /* Zeroed memory that lives until cli_free(), when the command has ended; without memory the program ends. */
 void *cli_alloc(struct cli *cli, size_t size);

@@ -63,7 +63,7 @@ const struct command commands[] = {
 	  "Clients are served meanwhile. The archive has every key that exists during the whole backup,\n"
 	  "each as it was at some moment of it. If leaders change, the backup starts again; if the\n"
 	  "cluster loses keys, it fails. FILE is replaced only by a complete archive.\n"
-	  "It needs the node's native protocol and its control plane." },
+	  "It needs the node's control plane, and from another machine also its native protocol." },
 	{ "restore", command_restore, 1, 1, WAY_BOTH, "a5w", "FILE", "Store the items of an archive",
 	  "The target may have any size. Nothing is stored unless the whole archive is intact and the\n"
 	  "target is empty. With --add or --overwrite the target may have keys: --add keeps their values,\n"

@@ -332,6 +332,7 @@ control_send(struct cli *cli, const struct control_request *request, struct cont
 		return control_unreached(cli);
 	}
 	curl_easy_getinfo(cli->control->curl, CURLINFO_RESPONSE_CODE, &answer->status);
+	cli->was_denied = answer->status == 401 || answer->status == 403;
 	if (answer->text)
 		answer->json = json_loadb(answer->text, answer->len, JSON_ALLOW_NUL, NULL);
 	return EXIT_OK;

@@ -32,7 +32,7 @@ begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was
 	char number[4];
 	int code;
 
-	slipring_flush(cli->cache); /* operations in flight would time out while we wait */
+	cli_flush(cli);
 	if (!cli->complaint)
 		cli->complaint = cli_alloc(cli, sizeof *cli->complaint);
 	*was_held = cli->complaint->hold;
@@ -96,7 +96,7 @@ static int
 finish_request(struct cli *cli, const struct record *record, bool was_held, int code, char why[EXPLAIN_SIZE])
 {
 	cli->complaint->hold = was_held;
-	if (code != EXIT_OK && code != EXIT_NO && cli->command->way == WAY_BOTH)
+	if (code != EXIT_OK && code != EXIT_NO && (cli->command->way == WAY_BOTH || cli->lacks_native))
 		snprintf(why, EXPLAIN_SIZE, "%.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && record->database != 0)
 		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
@@ -106,8 +106,9 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		snprintf(why, EXPLAIN_SIZE, "a hash with fields that expire needs the control plane (--control "
 		    "SOCKET|URL), and an upgraded cluster must set cluster.min_feature_level to 9: %.400s",
 		    cli->complaint->text);
-	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(record))
-		snprintf(why, EXPLAIN_SIZE, "a large value: %.500s", cli->complaint->text);
+	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(cli, record))
+		snprintf(why, EXPLAIN_SIZE, "a value that keeps changing needs the control plane (--control "
+		    "SOCKET|URL): %.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO)
 		snprintf(why, EXPLAIN_SIZE, "a key of %zu bytes needs the control plane (--control SOCKET|URL): %.500s",
 		    record->key_len, cli->complaint->text);

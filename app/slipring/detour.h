@@ -2,7 +2,7 @@
  * detour.h - reads and stores the records that the native protocol cannot name, through the node's control plane.
  *
  * Purpose: only Redis clients have keys of more than SLIPRING_KEY_MAX bytes, databases other than 0, and collections
- *   of more than one value.
+ *   of more than one value. All records go this way if the node of this machine has no native port in reach.
  * How: one request at a time, for one record or for a batch of one database. A batch only says what has succeeded. The
  *   caller repeats the rest record by record, which tells the reasons. The control plane is opened for the first.
  * Threads: one. Memory: a request and its answer.
@@ -15,16 +15,16 @@
 enum { DETOUR_BATCH_MAX = 256, DETOUR_BATCH_BYTES = 1 << 20 }; /* the limits of the batch routes */
 
 static inline bool
-detour_is_needed(const struct record *record)
+detour_is_needed(const struct cli *cli, const struct record *record)
 {
-	return record->key_len > SLIPRING_KEY_MAX || record->database != 0;
+	return cli->lacks_native || record->key_len > SLIPRING_KEY_MAX || record->database != 0;
 }
 
 /* The native protocol can read a hash with fields that expire, but not store it. */
 static inline bool
-detour_is_needed_to_store(const struct record *record)
+detour_is_needed_to_store(const struct cli *cli, const struct record *record)
 {
-	return detour_is_needed(record) || record_is_dated_hash(record);
+	return detour_is_needed(cli, record) || record_is_dated_hash(record);
 }
 
 /* At least the bytes that a record adds to a batch of writes. */

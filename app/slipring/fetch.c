@@ -85,7 +85,7 @@ fetch_submit(struct fetch *fetch)
 
 	place->cli = fetch->cli;
 	place->is_asked = false;
-	if (!detour_is_needed(&place->record))
+	if (!detour_is_needed(fetch->cli, &place->record))
 		ask_both(place);
 }
 
@@ -137,10 +137,10 @@ ask_batch(struct fetch *fetch)
 	for (uint64_t at = fetch->first; at < fetch->next; at++) {
 		places[count] = &fetch->places[at % FETCH_WINDOW];
 		records[count] = &places[count]->record;
-		count += detour_is_needed(records[count]) && records[count]->database == database &&
+		count += detour_is_needed(fetch->cli, records[count]) && records[count]->database == database &&
 		    !places[count]->is_asked;
 	}
-	slipring_flush(fetch->cli->cache);
+	cli_flush(fetch->cli);
 	asked_ms = clock_date_ms();
 	detour_get_batch(fetch->cli, records, count, codes);
 	for (uint32_t i = 0; i < count; i++) {
@@ -151,15 +151,32 @@ ask_batch(struct fetch *fetch)
 }
 
 static int
+ask_control(struct fetch *fetch, struct fetch_place *place)
+{
+	cli_flush(fetch->cli);
+	place->asked_ms = clock_date_ms();
+	return detour_get(fetch->cli, &place->record, place->why);
+}
+
+/* The control plane reads a value and its TTL in one step, however often they change. */
+static int
+await_native(struct fetch *fetch, struct fetch_place *place)
+{
+	const int code = await_short_key(place);
+
+	place->record.is_too_large = place->status == SLIPRING_TOO_LARGE;
+	fetch->cli->was_denied = cli_is_denial(fetch->cli, place->status);
+	return place->status == SLIPRING_CHANGED ? ask_control(fetch, place) : code;
+}
+
+static int
 await_detour(struct fetch *fetch, struct fetch_place *place)
 {
 	if (!place->is_asked)
 		ask_batch(fetch);
 	if (place->batch_code == EXIT_OK || place->batch_code == EXIT_NO)
 		return place->batch_code;
-	slipring_flush(place->cli->cache);
-	place->asked_ms = clock_date_ms();
-	return detour_get(fetch->cli, &place->record, place->why);
+	return ask_control(fetch, place);
 }
 
 int
@@ -170,8 +187,7 @@ fetch_await(struct fetch *fetch)
 
 	CHECK(place);
 	place->record.is_too_large = false;
-	code = detour_is_needed(&place->record) ? await_detour(fetch, place) : await_short_key(place);
-	place->record.is_too_large |= !detour_is_needed(&place->record) && place->status == SLIPRING_TOO_LARGE;
+	code = detour_is_needed(fetch->cli, &place->record) ? await_detour(fetch, place) : await_native(fetch, place);
 	if (place->record.is_too_large)
 		snprintf(place->why, sizeof place->why, "the value has more than 1 MiB, which only "
 		    "`slipring backup` can save");
@@ -191,7 +207,7 @@ fetch_release(struct fetch *fetch)
 void
 fetch_clear(struct fetch *fetch)
 {
-	slipring_flush(fetch->cli->cache);
+	cli_flush(fetch->cli);
 	while (fetch_first(fetch))
 		fetch_release(fetch);
 }

@@ -5,6 +5,7 @@
  *   written in between and is asked for again. Results come out in the order of the keys: an early answer waits in
  *   its place of a ring. A key that the native protocol cannot name (detour.h) is read when it is first in the
  *   ring, together with those like it that follow.
+ *   A value that changes during each try is read through the control plane too.
  *   The date of an expiry is counted from the time of the request, so it is never too late.
  * Threads: one. Memory: FETCH_WINDOW values of up to 1 MiB.
  */

@@ -22,7 +22,7 @@ open_cache(struct cli *cli)
 	if (code != EXIT_OK)
 		return code;
 	slipring_options_init(&options);
-	if (!cli_split_port(cli))
+	if (cli->host && !cli_split_port(cli))
 		return EXIT_USAGE;
 	options.port = cli->port ? cli->port : SLIPRING_PORT;
 	options.deadline_us = 1000 * (cli->timeout_ms ? cli->timeout_ms : TIMEOUT_MS);
@@ -37,6 +37,8 @@ open_cache(struct cli *cli)
 	if (cli->key_file && !key_file_apply(cli, &options))
 		return EXIT_USAGE;
 	cli->options = options;
+	if (cli->lacks_native)
+		return EXIT_OK;
 	cli->cache = slipring_open(cli->host, &options);
 	if (!cli->cache)
 		return cli_fail(cli, EXIT_USAGE, "out of memory");

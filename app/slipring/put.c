@@ -134,7 +134,7 @@ store_batch(struct put *put)
 static bool
 fits_batch(const struct put *put, const struct record *record)
 {
-	return detour_is_needed_to_store(record) && put->batch_count < DETOUR_BATCH_MAX &&
+	return detour_is_needed_to_store(put->cli, record) && put->batch_count < DETOUR_BATCH_MAX &&
 	    put->batch_len + detour_batch_len(record) <= DETOUR_BATCH_BYTES &&
 	    (put->batch_count == 0 || put->batch[0]->record.database == record->database);
 }
@@ -193,7 +193,7 @@ put_submit(struct put *put, uint64_t line)
 	}
 	if (!apply_date(put, entry))
 		return;
-	if (detour_is_needed_to_store(&entry->record))
+	if (detour_is_needed_to_store(put->cli, &entry->record))
 		add_to_batch(put, entry);
 	else
 		store_short_key(put, entry);
@@ -203,7 +203,7 @@ void
 put_flush(struct put *put)
 {
 	store_batch(put);
-	slipring_flush(put->cli->cache);
+	cli_flush(put->cli);
 }
 
 void

@@ -158,10 +158,18 @@ ask_for_host(const struct cli *cli)
 	    "Inside the lab the node is n1: scripts/lab exec slipring %s ...", cli->command->name);
 }
 
+/* These commands can move any record through the control plane (detour.h). */
+static bool
+transfers(const struct cli *cli)
+{
+	return cli->command->way == WAY_BOTH || cli->command->run == command_export ||
+	    cli->command->run == command_import;
+}
+
 /*
  * Nodes of this machine have no host names, and may have shifted ports. So the node's control socket is asked for its
  * address. If that fails, nothing changes, and the caller reports the name. False: the node's native port is closed.
- * If only a card has that port, *on_card becomes its address.
+ * If only a card has that port, *on_card becomes its address. A transfer does without the port in both cases.
  */
 static bool
 find_local_node(struct cli *cli, const char **on_card)
@@ -178,7 +186,11 @@ find_local_node(struct cli *cli, const char **on_card)
 	address = service_address(cli, sockets, "native", true);
 	*on_card = address ? NULL : service_address(cli, sockets, "native", false);
 	is_closed = !cli->host && json_is_array(sockets) && !has_native_port(sockets);
+	/* In the lab, the name n1 leads to the card. */
+	cli->lacks_native = transfers(cli) && json_is_array(sockets) && !address && !(*on_card && resolves("n1"));
 	json_decref(sockets);
+	if (cli->lacks_native)
+		return true;
 	if (address)
 		cli->host = address;
 	else
@@ -214,10 +226,8 @@ find_host_of_control(struct cli *cli)
 	where = cli->control_at;
 	if (!find_local_node(cli, &on_card))
 		return EXIT_UNREACHABLE;
-	if (!where || cli->host)
+	if (!where || cli->host || cli->lacks_native)
 		return EXIT_OK;
-	if (on_card)
-		return explain_card(cli, on_card);
 	return cli_fail(cli, EXIT_USAGE, "%s does not say where its node is; name the node with -H HOST, too", where);
 }
 
@@ -226,9 +236,8 @@ static bool
 asks_control_first(const struct cli *cli)
 {
 	const char *where = getenv("SLIPRING_CONTROL");
-	const bool transfers = cli->command->run == command_export || cli->command->run == command_import;
 
-	return cli->command->way == WAY_BOTH || (transfers && !cli->control_at && !(where && where[0]));
+	return cli->command->way == WAY_BOTH || (transfers(cli) && !cli->control_at && !(where && where[0]));
 }
 
 int
@@ -237,11 +246,13 @@ target_find_host(struct cli *cli)
 	const int code = asks_control_first(cli) ? find_host_of_control(cli) : EXIT_OK;
 	const char *on_card = NULL;
 
-	if (code != EXIT_OK)
+	if (code != EXIT_OK || cli->lacks_native)
 		return code;
 	find_host(cli);
 	if (!find_local_node(cli, &on_card))
 		return EXIT_UNREACHABLE;
+	if (cli->lacks_native)
+		return EXIT_OK;
 	if (on_card)
 		return explain_card(cli, on_card);
 	return cli->host ? EXIT_OK : ask_for_host(cli);

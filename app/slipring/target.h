@@ -10,7 +10,7 @@
 
 /* If the default node is down, another one of this machine stands in, provided that all are of one cluster. */
 void target_choose_stand_in(struct cli *cli);
-/* Sets cli->host for the native protocol. Returns EXIT_OK, or the exit code after complaining. */
+/* Sets cli->host for the native protocol, or cli->lacks_native. Returns EXIT_OK, or the exit code after complaining. */
 int target_find_host(struct cli *cli);
 /* The node's port for Redis clients, as a URL. Returns NULL after complaining. */
 const char *target_find_resp(struct cli *cli);

@@ -22,7 +22,7 @@ send_report(struct task *task, double fraction, uint64_t items, bool ended)
 	request.body_len = (size_t)snprintf(body, sizeof body,
 	    "{\"id\":%llu,\"task\":\"%s\",\"fraction\":%.4f,\"items\":%llu,\"ended\":%s}", (unsigned long long)task->id,
 	    task->name, fraction, (unsigned long long)items, ended ? "true" : "false");
-	slipring_flush(task->cli->cache); /* operations in flight would time out while we wait */
+	cli_flush(task->cli);
 	task->cli->complaint = &ignored;
 	if (control_send(task->cli, &request, &answer) == EXIT_OK)
 		task->is_refused = answer.status / 100 == 4;

@@ -55,7 +55,8 @@ read_bytes(struct lines *lines)
 	if (poll(&input, 1, 0) == 0) {
 		if (ahead > 0)
 			return (ssize_t)ahead;
-		slipring_flush(lines->cache);
+		if (lines->cache)
+			slipring_flush(lines->cache);
 		if (lines->before_wait)
 			lines->before_wait(lines->context);
 	}

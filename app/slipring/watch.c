@@ -70,6 +70,14 @@ watch_is_replicated(const struct watch *watch)
 	return strcmp(json_text(json_object_get(watch->status, "copies"), "state"), "kept") == 0;
 }
 
+uint64_t
+watch_count_copies(const struct watch *watch)
+{
+	const uint64_t factor = number_of(watch->status, "replication_factor");
+
+	return factor > 0 ? factor : 1;
+}
+
 static bool
 has_other_boot(const struct watch *before, const json_t *member)
 {
@@ -136,12 +144,13 @@ compare_watches(struct cli *cli, const struct watch *before, const struct watch 
 int
 watch_check(struct cli *cli, struct watch *watch, enum watch_change *change)
 {
-	struct slipring_cluster known;
+	struct slipring_cluster known = { 0 };
 	struct watch now;
 	int code = watch_begin(cli, &now);
 
 	*change = WATCH_NONE;
-	slipring_cluster(cli->cache, &known);
+	if (cli->cache)
+		slipring_cluster(cli->cache, &known);
 	if (code == EXIT_OK)
 		code = compare_watches(cli, watch, &now, change);
 	/* Other nodes may have answered by a table in which slots were lost. */
@@ -177,8 +186,8 @@ add_figures(const struct cli *cli, const struct slipring_node *node, struct watc
 	slipring_close(one.cache);
 }
 
-void
-watch_take_totals(const struct cli *cli, struct watch_totals *totals)
+static void
+take_native_totals(const struct cli *cli, struct watch_totals *totals)
 {
 	struct slipring_topology topology;
 	struct slipring_cluster cluster;
@@ -200,4 +209,31 @@ watch_take_totals(const struct cli *cli, struct watch_totals *totals)
 			add_figures(cli, &nodes[i], totals);
 	}
 	free(nodes);
+}
+
+static void
+take_control_totals(struct cli *cli, struct watch_totals *totals)
+{
+	json_t *answer, *node;
+	size_t index;
+
+	*totals = (struct watch_totals){ .is_partial = get_json(cli, "/cluster/stats", &answer) != EXIT_OK };
+	json_array_foreach(json_object_get(answer, "nodes"), index, node) {
+		const json_t *stats = json_object_get(node, "stats");
+
+		totals->is_partial |= !json_object_get(stats, "evictions") &&
+		    strcmp(json_text(node, "status"), "Dead") != 0;
+		totals->items += number_of(stats, "items");
+		totals->evictions += number_of(stats, "evictions");
+	}
+	json_decref(answer);
+}
+
+void
+watch_take_totals(struct cli *cli, struct watch_totals *totals)
+{
+	if (cli->cache)
+		take_native_totals(cli, totals);
+	else
+		take_control_totals(cli, totals);
 }

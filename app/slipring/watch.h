@@ -28,13 +28,15 @@ int watch_begin(struct cli *cli, struct watch *watch);
 int watch_check(struct cli *cli, struct watch *watch, enum watch_change *change);
 void watch_end(struct watch *watch);
 bool watch_is_replicated(const struct watch *watch);
+/* The replication factor. */
+uint64_t watch_count_copies(const struct watch *watch);
 
-/* The sum of all nodes' figures, from the native protocol. */
+/* The sum of all nodes' figures. */
 struct watch_totals {
 	uint64_t items, evictions; /* with replicas */
 	bool is_partial;           /* a node that is not known to be dead has not answered */
 };
 
-void watch_take_totals(const struct cli *cli, struct watch_totals *totals);
+void watch_take_totals(struct cli *cli, struct watch_totals *totals);
 
 #endif

@@ -76,7 +76,9 @@ Operations in flight together may be executed in any order.
 ## Large values
 
 A value larger than one frame (about 1400 bytes) is read in ranges of the same version. If it
-changes meanwhile, it is read again, at most three times; then SLIPRING_CHANGED is returned. It is
+changes meanwhile, it is read again, and the node then keeps that version until the read has ended.
+SLIPRING_CHANGED means that four tries have failed, because the node had no room for the version, or
+is older than 0.4.0. A large value is
 written in chunks and committed in a last step, so readers never see a partial value. At most
 SLIPRING_LARGE_MAX such transfers are in progress at once; others are queued. *slipring_submit*
 borrows a large value until its completion.

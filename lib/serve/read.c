@@ -33,6 +33,37 @@ get_range(struct read_tally *tally, const struct request *request, const struct 
 	}
 }
 
+bool
+read_kept_version(struct serve *serve, const struct now *now, const struct request *request, const struct item *item,
+    struct response *response)
+{
+	const struct response *kept;
+
+	if (!item)
+		return false;
+	if (!(request->flags & REQUEST_RANGE)) {
+		respond_item(response, item);
+		response->value = item_value(item);
+		if (!item_is_head(item)) /* paged_get() keeps the flat value of a head */
+			versions_keep(&serve->versions, now, request->digest, response);
+		return false;
+	}
+	kept = versions_find(&serve->versions, now, request);
+	if (!kept)
+		return false;
+	*response = *kept;
+	response->key = item_key(item);
+	read_cut_range(request, response);
+	return true;
+}
+
+void
+read_note_busy(struct serve *serve, const struct now *now, const struct request *request)
+{
+	versions_note_busy(&serve->versions, now, request->digest,
+	    shard_budget(store_shard(serve->config.store, serve_owner(serve, request->slot))));
+}
+
 uint32_t
 read_flat_flags(const struct item *head)
 {

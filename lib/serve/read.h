@@ -50,6 +50,12 @@ read_get(struct read_tally *tally, const struct item *item, struct response *res
  */
 void read_state(const struct request *request, const struct item *item, struct response *response) ON_WORKER;
 
+/* For a native GET while a key is busy (versions.h). Returns whether it has answered a range of a kept version. */
+bool read_kept_version(struct serve *serve, const struct now *now, const struct request *request,
+    const struct item *item, struct response *response) ON_WORKER;
+/* A range has been answered with CHANGED. */
+void read_note_busy(struct serve *serve, const struct now *now, const struct request *request);
+
 uint32_t read_flat_flags(const struct item *head);
 /* For a response without the value: a head is described as its flat value (proto/flat.h). */
 void read_describe_head(const struct item *item, struct response *response);

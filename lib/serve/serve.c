@@ -150,6 +150,7 @@ serve_destroy(struct serve *serve)
 	blocked_deinit(serve);
 	streams_deinit(serve);
 	long_replies_tick(&serve->long_replies, NULL);
+	versions_tick(&serve->versions, NULL);
 	command_deinit(serve);
 	notify_deinit(serve);
 	facts_deinit(&serve->facts);
@@ -260,6 +261,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	uploads_tick(&serve->uploads, now);
 	if (serve->sessions)
 		sessions_tick(serve->sessions, now);
+	if (__builtin_expect(serve->versions.count > 0, 0))
+		versions_tick(&serve->versions, now);
 	if (__builtin_expect(serve->lent_replies > 0, 0))
 		command_tick(serve);
 	if (__builtin_expect(serve->flat_cache.count > 0, 0))

@@ -48,7 +48,7 @@ struct run {
 	bool rare;            /* tight, watched, copied or beside a long step: see begin_rare_frame() */
 	bool in_step;         /* between shard_begin_step() and shard_end_step() */
 	uint32_t overlapped;  /* shards whose lookups have overlapped a step; their reads go to the owner */
-	uint64_t careful;     /* not 0: all reads take read_again(), for `overlapped`, staged writes or noted reads */
+	uint64_t careful;     /* not 0: all reads take read_again(), as for `overlapped` or staged writes */
 	uint32_t wait_from;   /* writes from this request on wait for room or budget, in a mail to this worker itself */
 	uint32_t planned_end; /* the budget was planned for the requests before this one */
 	uint32_t barred;      /* requests before this one are not run: their guard has failed, */
@@ -615,7 +615,8 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 	}
 	if (run->serve->config.notes_reads && *item && is_plain_get(request) && !(request->flags & REQUEST_NO_BUMP))
 		read_note(run->now, *item);
-	return true;
+	return run->serve->versions.count == 0 || run->frame->service != SERVICE_NATIVE || request->op != OP_GET ||
+	    !read_kept_version(run->serve, run->now, request, *item, response);
 }
 
 static ON_WORKER void
@@ -632,6 +633,8 @@ run_read(struct run *run, struct request *request, uint32_t place, const struct 
 		return;
 	}
 	read_other(&run->tally, run->now, request, item, response);
+	if (response->status == OP_STATUS_CHANGED)
+		read_note_busy(run->serve, run->now, request);
 	if (request_wants_frequency(request))
 		response->number += hot_key_frequency(run->serve->insight->hot, run->serve->config.worker_count,
 		    run->now->mono_ns, request->key);
@@ -784,6 +787,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 
 	run->written = 0;
 	run->careful = run->overlapped | run->serve->config.notes_reads | run->serve->steps.is_closed |
+	    run->serve->versions.count |
 	    (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {

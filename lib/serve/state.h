@@ -35,6 +35,7 @@
 #include "serve/stream.h"
 #include "serve/timing.h"
 #include "serve/upload.h"
+#include "serve/versions.h"
 #include "store/calendar.h"
 
 /* Text of one burst's STATS: several pages of everything, or one of 16 workers' counters. */
@@ -113,6 +114,7 @@ struct serve {
 	struct tree_hints tree_hints; /* redis/pages/ahead.h */
 	struct long_replies long_replies;
 	struct flat_cache flat_cache;
+	struct versions versions;
 	struct keyspace keyspace;
 	struct pubsub pubsub;
 	struct waiters waiters;

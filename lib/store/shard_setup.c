@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "store/loan.h"
+#include "store/snapshot.h"
 #include "store/staged.h"
 
 /*
@@ -20,7 +21,8 @@ shard_count_tables(struct shard *shard)
 	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->page_positions; /* a byte for each position */
 
 	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
-	    s3fifo_bytes(&shard->queue) + expiry + chain_pool_bytes(&shard->retired.pool) + shard->trees.bytes);
+	    s3fifo_bytes(&shard->queue) + expiry + chain_pool_bytes(&shard->retired.pool) + shard->trees.bytes +
+	    snapshots_borrowed(shard));
 }
 
 /* Everything that is indexed by position is allocated for the largest table. Untouched pages cost nothing. */

@@ -4,7 +4,7 @@
 
 #include "store/staged.h"
 
-enum { BUCKETS = 4096, SHARD_PART = 8 };
+enum { BUCKETS = 4096, SHARD_PART = 8, BORROWER_PART = 2 };
 
 struct kept_page {
 	struct kept_page *next;
@@ -17,17 +17,18 @@ struct snapshot {
 	struct tree_name name;
 	uint64_t version;           /* above that of all its pages */
 	struct kept_page **buckets; /* NULL before the first copy */
-	bool is_lost;
+	bool is_lost, may_borrow;
 };
 
 struct snapshot *
-snapshot_open(struct shard *shard, const struct now *now, const struct tree_name *name)
+snapshot_open(struct shard *shard, const struct now *now, const struct tree_name *name, bool may_borrow)
 {
 	struct snapshot *snapshot = malloc(sizeof *snapshot);
 
 	if (!snapshot)
 		return NULL;
-	*snapshot = (struct snapshot){ shard->trees.snapshots, *name, .version = shard_fresh_version(shard, now) };
+	*snapshot = (struct snapshot){ shard->trees.snapshots, *name, .version = shard_fresh_version(shard, now),
+		.may_borrow = may_borrow };
 	return shard->trees.snapshots = snapshot;
 }
 
@@ -86,11 +87,12 @@ static void
 keep_page(struct shard *shard, struct snapshot *snapshot, uint32_t number, struct view bytes)
 {
 	const size_t size = sizeof(struct kept_page) + bytes.len;
+	const uint64_t bytes_max = shard->budget_bytes / (snapshot->may_borrow ? BORROWER_PART : SHARD_PART);
 	struct kept_page *page = NULL;
 
 	if (!snapshot->buckets)
 		snapshot->buckets = calloc(BUCKETS, sizeof(struct kept_page *));
-	if (snapshot->buckets && shard->trees.kept_bytes + size <= shard->budget_bytes / SHARD_PART)
+	if (snapshot->buckets && shard->trees.kept_bytes + size <= bytes_max)
 		page = malloc(size);
 	if (!page) {
 		drop_pages(shard, snapshot);
@@ -123,4 +125,12 @@ snapshots_read(const struct shard *shard, const struct tree_name *name)
 	while (snapshot && (snapshot->name.id != name->id || snapshot->is_lost))
 		snapshot = snapshot->next;
 	return snapshot != NULL;
+}
+
+uint64_t
+snapshots_borrowed(const struct shard *shard)
+{
+	const uint64_t free_bytes = shard->budget_bytes / SHARD_PART;
+
+	return shard->trees.kept_bytes > free_bytes ? shard->trees.kept_bytes - free_bytes : 0;
 }

@@ -20,7 +20,7 @@
 enum {
 	PASSES_MAX = 10,
 	PASS_PAUSE_MS = 50,    /* doubles with each pass, since slots often move in several steps */
-	RETRY_PAUSE_MS = 100,  /* after no answer; a tenth of it after a refusal, such as a value that keeps changing */
+	RETRY_PAUSE_MS = 100,  /* after no answer; a tenth of it after a refusal */
 	RETRY_TIMEOUTS = 15,   /* a failed request is repeated for this many times --timeout */
 	MISSING_SUSPECT = 16,  /* listed keys that are missing, if none is found: the clusters may differ */
 	READ_AGAIN = -1,       /* beside the exit codes: this pass is void */
@@ -35,6 +35,7 @@ struct backup {
 	uint64_t missing;         /* listed in this pass, but gone when they were read */
 	uint64_t give_up_ns;      /* of the request that is being repeated; 0: none has failed */
 	uint32_t passes;
+	bool has_lost_part;       /* that has ended the last pass */
 	char cursor[DETOUR_CURSOR_SIZE]; /* of the next part of the first place's key; empty: it has no more */
 	struct backup_file file;
 	struct fetch fetch;
@@ -76,9 +77,11 @@ handle_failure(struct backup *backup, int code)
 	enum watch_change change;
 	int checked;
 
-	slipring_flush(backup->cli->cache);
+	cli_flush(backup->cli);
 	if (interrupted())
 		return fail_interrupted(backup);
+	if (backup->cli->was_denied)
+		return code;
 	if (backup->give_up_ns == 0) {
 		backup->give_up_ns = clock_ns() + RETRY_TIMEOUTS * timeout_ns;
 		return EXIT_OK; /* many requests fail together, and most of them succeed at the second try */
@@ -129,7 +132,8 @@ fetch_part(struct backup *backup, struct fetch_place *place)
 		place->record.expires_at_ms = place->record.ttl_ms ? asked_ms + place->record.ttl_ms : 0;
 	if (code == EXIT_NO)
 		backup->cursor[0] = '\0';
-	return code == EXIT_NO && !is_first ? READ_AGAIN : code;
+	backup->has_lost_part = code == EXIT_NO && !is_first;
+	return backup->has_lost_part ? READ_AGAIN : code;
 }
 
 /* A key that is missing leaves its record without a value. */
@@ -227,6 +231,7 @@ run_pass(struct backup *backup)
 		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	backup->passes++;
 	backup->missing = 0;
+	backup->has_lost_part = false;
 	backup->cursor[0] = '\0';
 	backup->listing = (struct listing){ .cli = cli, .goes_on = true, .is_impatient = true };
 	task_step(&backup->task, "backup", "saved");
@@ -244,19 +249,18 @@ static int
 prepare_backup(struct backup *backup)
 {
 	struct cli *cli = backup->cli;
-	struct slipring_cluster cluster;
 	struct watch_totals totals;
 	int code = watch_begin(cli, &backup->watch);
 
 	if (code != EXIT_OK)
 		return code;
 	watch_take_totals(cli, &totals);
-	slipring_cluster(cli->cache, &cluster);
 	backup->expected = totals.items;
 	if (watch_is_replicated(&backup->watch)) {
-		backup->expected /= cluster.owner_count ? cluster.owner_count : 1;
+		backup->expected /= watch_count_copies(&backup->watch);
 		cli->level = SLIPRING_LEVEL_QUORUM; /* a replica may lag behind */
-		slipring_levels(cli->cache, cli->level, cli->level);
+		if (cli->cache)
+			slipring_levels(cli->cache, cli->level, cli->level);
 	}
 	return EXIT_OK;
 }
@@ -269,16 +273,21 @@ run_passes(struct backup *backup)
 	int code;
 
 	while ((code = run_pass(backup)) == READ_AGAIN) {
+		if (backup->passes == PASSES_MAX && backup->has_lost_part)
+			return cli_fail(cli, EXIT_REFUSED, "a node could not keep a large value while it was read; "
+			    "raise the node's `memory`, or pause that value's writers");
 		if (backup->passes == PASSES_MAX)
 			return cli_fail(cli, EXIT_REFUSED, "leaders have changed during each of %d attempts; try again "
 			    "after `slipring status --wait`", PASSES_MAX);
 		progress_clear(&backup->task.bar);
-		fprintf(stderr, "slipring: leaders have changed or a node has restarted; the backup starts again\n");
+		fprintf(stderr, "slipring: %s; the backup starts again\n", backup->has_lost_part ?
+		    "a node has dropped a large value while it was read" :
+		    "leaders have changed or a node has restarted");
 		pause_for(backup, (uint64_t)PASS_PAUSE_MS << backup->passes);
 	}
 	if (code != EXIT_OK)
 		return code;
-	if (backup->archive.items == 0 && backup->missing >= MISSING_SUSPECT)
+	if (backup->archive.items == 0 && backup->missing >= MISSING_SUSPECT && cli->cache)
 		return cli_fail(cli, EXIT_REFUSED, "%s has none of the keys that %s lists: they were flushed, or "
 		    "these are different clusters", cli->host, control_place(cli));
 	if (archive_end(&backup->archive, clock_date_ms(), &error) != STATUS_OK)

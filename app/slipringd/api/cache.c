@@ -23,9 +23,8 @@ enum {
 
 /*
  * Steps of an operation; the frames of one are home before the next begins.
- *   GET: the value's first frame; the rest of it by ranges; how long it has left. When it moved meanwhile, once more.
  *   SET of what does not fit a frame: the upload's begin; its chunks; commit, or abort.
- *   All others: one frame.
+ *   All others: one frame, or one ask.
  */
 enum step { STEP_NEW, STEP_FIRST, STEP_BYTES, STEP_LAST, STEP_OVER };
 
@@ -33,7 +32,6 @@ enum step { STEP_NEW, STEP_FIRST, STEP_BYTES, STEP_LAST, STEP_OVER };
 struct flight {
 	struct cache_op *op; /* NULL: nobody waits for it any more */
 	struct cache_job *job;
-	uint32_t offset, length;
 	uint64_t sent_ns;
 };
 
@@ -62,8 +60,8 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 static bool
 needs_ask(const struct cache_op *op)
 {
-	return op->op == OP_KEYS || op->op == OP_COMMAND || op_is_for_member(op->op) || op->in_parts ||
-	    op->key.len > KEY_LEN_MAX || op->database != 0 ||
+	return op->op == OP_GET || op->op == OP_KEYS || op->op == OP_COMMAND || op_is_for_member(op->op) ||
+	    op->in_parts || op->key.len > KEY_LEN_MAX || op->database != 0 ||
 	    (op->op == OP_SET && value_is_dated_hash(op->client_flags, op->value));
 }
 
@@ -79,7 +77,7 @@ is_upload(const struct cache_op *op)
 static uint32_t
 bytes_left(const struct cache_op *op)
 {
-	return (op->op == OP_GET ? op->total_len : op->value.len) - op->way.at;
+	return op->value.len - op->way.at;
 }
 
 static bool
@@ -90,28 +88,13 @@ wants_more(const struct cache_op *op)
 	return op->way.step != STEP_OVER && !op->way.asked;
 }
 
-/*
- * The level of what follows an operation's first frame. All parts of a value are of one version, so level all has done its work with the first one. What a
- * replica has answered it is asked for again, as the leader may have another version.
- */
-static uint32_t
-level_of_rest(const struct cache_op *op)
-{
-	return (op->flags & REQUEST_LEVEL) == level_flags(LEVEL_ONE) ? level_flags(LEVEL_ONE) : 0;
-}
-
 static struct request
 bytes_request(const struct cache_op *op)
 {
-	uint32_t max = op->op == OP_GET ? NATIVE_GET_VALUE_MAX : NATIVE_CHUNK_MAX, left = bytes_left(op);
-	struct request request = { .op = OP_GET, .flags = REQUEST_RANGE | level_of_rest(op), .key = op->key, .slot = op->slot,
-		.version = op->version, .offset = op->way.at, .length = left < max ? left : max,
-		.database = op->database };
+	const uint32_t len = bytes_left(op) < NATIVE_CHUNK_MAX ? bytes_left(op) : NATIVE_CHUNK_MAX;
 
-	if (op->op == OP_GET)
-		return request;
-	return (struct request){ .op = OP_UPLOAD_CHUNK, .slot = op->slot, .handle = op->way.handle, .offset = request.offset,
-		.length = request.length, .value = view_of(op->value.data + request.offset, request.length) };
+	return (struct request){ .op = OP_UPLOAD_CHUNK, .slot = op->slot, .handle = op->way.handle,
+		.offset = op->way.at, .length = len, .value = view_of(op->value.data + op->way.at, len) };
 }
 
 static struct request
@@ -124,9 +107,6 @@ next_request(const struct cache_op *op)
 
 	if (op->way.step == STEP_BYTES)
 		return bytes_request(op);
-	if (op->way.step == STEP_LAST && op->op == OP_GET)
-		return (struct request){ .op = OP_META, .flags = level_of_rest(op), .key = op->key, .slot = op->slot,
-			.database = op->database };
 	if (op->way.step == STEP_LAST)
 		return (struct request){ .op = good ? OP_UPLOAD_COMMIT : OP_UPLOAD_ABORT, .slot = op->slot,
 			.handle = op->way.handle, .flags = good ? op->flags : 0, .version = op->version };
@@ -144,29 +124,19 @@ next_request(const struct cache_op *op)
 /* --- what it is answered ------------------------------------------------------------------ */
 
 static void
-drop_value(struct cache_job *job, struct cache_op *op)
-{
-	if (op->data)
-		job->room += op->total_len;
-	free(op->data);
-	op->data = NULL;
-}
-
-static void
 end(struct cache_job *job, struct cache_op *op)
 {
-	if (op->status != OP_STATUS_OK)
-		drop_value(job, op);
 	if (op->status == OP_STATUS_UPLOAD_UNKNOWN) /* the caller knows no uploads: the key's leader changed */
 		op->status = OP_STATUS_STALE_EPOCH;
 	op->way.step = STEP_OVER;
 	job->left--;
 }
 
-/* Room for a value of which `part` has come; *op's status says when there is none. */
+/* Copies a value; *op's status says when there is no room. */
 static void
-keep_value(struct cache_job *job, struct cache_op *op, struct view part)
+keep_value(struct cache_job *job, struct cache_op *op, struct view value)
 {
+	op->total_len = value.len;
 	if (op->total_len > job->room) {
 		op->status = OP_STATUS_TOO_LARGE;
 		return;
@@ -177,9 +147,8 @@ keep_value(struct cache_job *job, struct cache_op *op, struct view part)
 		return;
 	}
 	job->room -= op->total_len;
-	if (part.len > 0)
-		memcpy(op->data, part.data, part.len);
-	op->way.at = part.len;
+	if (value.len > 0)
+		memcpy(op->data, value.data, value.len);
 }
 
 static void
@@ -219,17 +188,6 @@ take_first(struct cache_job *job, struct cache_op *op, const struct native_resul
 }
 
 static void
-take_last(struct cache_op *op, const struct native_result *result)
-{
-	if (op->op == OP_SET)
-		op->version = result->version;
-	else if (op->version == result->version)
-		op->ttl_ms = result->ttl_ms;
-	else
-		op->status = OP_STATUS_CHANGED;
-}
-
-static void
 take(const struct flight *flight, const struct native_result *result)
 {
 	struct cache_op *op = flight->op;
@@ -239,36 +197,27 @@ take(const struct flight *flight, const struct native_result *result)
 	op->status = result->status;
 	if (level_has_refused(result->status))
 		snprintf(op->missing, sizeof op->missing, "%.*s", (int)result->value.len, (const char *)result->value.data);
-	if (op->way.step == STEP_LAST && op->op == OP_GET && op->status == OP_STATUS_NOT_FOUND)
-		op->status = OP_STATUS_CHANGED; /* it was there a moment ago */
 	if (op->status != OP_STATUS_OK)
 		return;
-	if (op->way.step == STEP_FIRST) {
+	if (op->way.step == STEP_FIRST)
 		take_first(flight->job, op, result);
-	} else if (op->way.step == STEP_LAST) {
-		take_last(op, result);
-	} else if (op->op == OP_GET) {
-		CHECK(result->value.len == flight->length);
-		memcpy(op->data + flight->offset, result->value.data, flight->length);
-	}
+	else if (op->way.step == STEP_LAST)
+		op->version = result->version;
 }
 
 /* All frames of a step are home. */
 static void
 next_step(struct cache_job *job, struct cache_op *op)
 {
-	bool good = op->status == OP_STATUS_OK, upload = is_upload(op);
-
 	op->way.asked = false;
-	if (op->status == (upload ? OP_STATUS_UPLOAD_UNKNOWN : OP_STATUS_CHANGED) && op->way.tries < CACHE_RESTARTS) {
-		drop_value(job, op);
+	if (op->status == OP_STATUS_UPLOAD_UNKNOWN && op->way.tries < CACHE_RESTARTS) {
 		op->status = OP_STATUS_OK;
 		op->way.at = 0;
 		op->way.tries++;
 		op->way.step = STEP_FIRST;
-	} else if (op->way.step == STEP_FIRST && good && (upload || (op->op == OP_GET && !op->in_parts))) {
-		op->way.step = bytes_left(op) > 0 ? STEP_BYTES : STEP_LAST;
-	} else if (op->way.step == STEP_BYTES && (upload || good)) {
+	} else if (op->way.step == STEP_FIRST && op->status == OP_STATUS_OK && is_upload(op)) {
+		op->way.step = STEP_BYTES;
+	} else if (op->way.step == STEP_BYTES) {
 		op->way.step = STEP_LAST;
 	} else {
 		end(job, op);
@@ -315,8 +264,7 @@ depart(struct cache *cache, struct cache_job *job, struct cache_op *op, const st
 		end(job, op);
 		return;
 	}
-	cache->flights[local_index(cache->local, mail)] =
-	    (struct flight){ op, job, request.offset, request.length, now->mono_ns };
+	cache->flights[local_index(cache->local, mail)] = (struct flight){ op, job, now->mono_ns };
 	cache->out++;
 	job->out++;
 	op->way.out++;

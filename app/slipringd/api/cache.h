@@ -3,8 +3,8 @@
  *
  * Purpose: gets, stores, deletes and flushes for HTTP, values up to VALUE_LEN_MAX. The
  *   thread of this module asks the owner of each key by slots (local.h), one frame each;
- *   large values go in many: ranges of one version down, an upload up. A transfer starts again, at most
- *   CACHE_RESTARTS times, if the value changes during a read or the key's leader changes during an upload.
+ *   a large value is uploaded in many. An upload starts again, at most CACHE_RESTARTS times, if the key's leader
+ *   changes. A get is one ask (cache_ask.h), so it has the value and the TTL of one version.
  * How: all jobs are under way at once, and so are the operations of each, up to CACHE_WINDOW frames:
  *   an owner that is silent costs only those who ask for its keys, and these its silence once and not once a key. Writes
  *   of one key are done in the job's order.
@@ -62,7 +62,7 @@ struct cache_op {
 	struct {
 		uint8_t step, tries;
 		bool asked;        /* the step's frame is out, or was */
-		uint32_t out, at;  /* frames that are not home; bytes of the value asked for or sent */
+		uint32_t out, at;  /* frames that are not home; bytes of the value that were sent */
 		uint64_t handle;   /* of the upload */
 	} way;
 };

@@ -2,8 +2,8 @@
  * cache_ask.h - operations of the control plane that do not fit a native frame; private to cache.c.
  *
  * Purpose: a native frame cannot carry a key of more than KEY_LEN_MAX bytes, which Redis clients may store. Operations
- *   on such keys, and listings, therefore travel as an ask of one request (proto/ask.h), like those of a connection.
- *   Workers and other nodes need no code of their own for that.
+ *   on such keys, listings and whole values therefore travel as an ask of one request (proto/ask.h), like those of a
+ *   connection. Workers and other nodes need no code of their own for that.
  * Threads: the cache's thread. Memory: an ask has copies of key and value, because it may outlive its operation.
  */
 #ifndef SLIPRINGD_API_CACHE_ASK_H

@@ -136,7 +136,7 @@ def test_open_ports_are_named_until_they_are_closed(machine, tmp_path):
     listening = json.loads(machine.cli("sockets", "--json").stdout)
     assert {port["local"] for port in listening} == {f"{tmp_path}/m", f"{machine.address}:6379",
                                                      f"{machine.dir}/n1.sock"}
-    assert "native.require_auth" in machine.cli("backup", tmp_path / "archive").stderr
+    assert "native.require_auth" in machine.cli("get", "key").stderr
 
 
 @pytest.mark.parametrize("flags, message", (

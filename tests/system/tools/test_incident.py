@@ -49,9 +49,12 @@ def test_status_says_that_the_link_is_down(start, netns):
 def test_a_command_on_the_machine_of_a_card_says_how_to_reach_the_node(start, netns, tmp_path):
     node = start("--interfaces", "e0").ready()
     backup = ("backup", tmp_path / "archive")
-    for command in backup, ("get", "key"), ("-H", "n1", *backup), (*backup, "--control", tmp_path / "n1.sock"):
-        done = beside(node, *command)
-        assert done.returncode != 0 and "sockets.bind: [127.0.0.1]" in done.stderr and "-H 10.9.0.1" in done.stderr
+    (tmp_path / "items").write_text('{"key":"key","value":"1"}\n')
+    assert beside(node, "import", tmp_path / "items").returncode == 0
+    for command in backup, ("-H", "n1", *backup), (*backup, "--control", tmp_path / "n1.sock"):
+        assert beside(node, *command).stdout.startswith("1 items saved")
+    done = beside(node, "get", "key")
+    assert done.returncode != 0 and "sockets.bind: [127.0.0.1]" in done.stderr and "-H 10.9.0.1" in done.stderr
     node.stop()
     assert "start slipringd" in beside(node, "get", "key").stderr
     ip("-n", netns, "link", "set", "lo", "up")

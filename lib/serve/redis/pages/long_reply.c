@@ -117,7 +117,7 @@ open_range(struct long_reply *reply, const struct now *now, const struct long_ra
 	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
 	reply->last.dump = reply->coming.dump = range->dump;
 	reply->source.date_ms = range->date_ms;
-	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name);
+	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name, range->is_backup || range->is_dump);
 	return reply->snapshot != NULL;
 }
 

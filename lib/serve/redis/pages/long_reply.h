@@ -24,6 +24,7 @@ struct long_range {
 	enum value_type type;
 	struct ranks ranks; /* of a string, its bytes */
 	bool backwards;
+	bool is_backup; /* the snapshot may borrow memory, as that of a DUMP may */
 	bool is_flat;  /* each part is a flat value. Otherwise it is RESP, */
 	bool resp3;
 	uint8_t form;  /* and this is its enum reply_form */

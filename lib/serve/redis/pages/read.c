@@ -115,7 +115,8 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 		const uint32_t count = type == TYPE_STRING ? string_of_head(&space, &head).len : paged_count(paged);
 
 		if (long_reply_begin_range(attempt,
-		    &(struct long_range){ head, type, { 0, count }, .is_flat = true, .date_ms = date_ms }))
+		    &(struct long_range){ head, type, { 0, count }, .is_flat = true, .date_ms = date_ms,
+		    .is_backup = wish == FLAT_IN_PARTS }))
 			long_reply_write_part(attempt, request, response);
 		else
 			respond(response, OP_STATUS_BUSY_LONG_REPLIES);

@@ -46,6 +46,12 @@ paged_get(struct serve *serve, const struct now *now, struct frame *frame, const
 		return command_run(serve, now, frame, request, turn, response);
 	whole = want_whole(request);
 	frame->uncommitted |= shard_is_staged(serve->shard, request->digest);
+	head = shard_find(serve->shard, now, request->key, request->digest);
+	if (head && (request->flags & REQUEST_RANGE) && request->version != 0 && request->version != head->version) {
+		read_note_busy(serve, now, request);
+		respond(response, OP_STATUS_CHANGED);
+		return true;
+	}
 	if (!answer_from_cache(serve, now, request, response)) {
 		if (!command_run(serve, now, frame, &whole, turn, response))
 			return false;
@@ -56,6 +62,8 @@ paged_get(struct serve *serve, const struct now *now, struct frame *frame, const
 	}
 	if (response->status == OP_STATUS_OK && (request->flags & REQUEST_RANGE))
 		read_cut_range(request, response);
+	else if (response->status == OP_STATUS_OK)
+		versions_keep(&serve->versions, now, request->digest, response);
 	return true;
 }
 
