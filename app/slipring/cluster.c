@@ -97,6 +97,7 @@ print_copies(const json_t *copies)
 	if (!copies)
 		return;
 	printf("copies             %s%s\n", text_of(copies, "state"), !kept ? "" : number_of(copies, "slots_short") > 0 ? ", some are missing" :
+	    json_is_true(json_object_get(copies, "reconciling")) ? ", some may be missing" :
 	    number_of(copies, "slots_moving") > 0 ? ", some are moving" : ", complete");
 	if (advice)
 		printf("                   %s\n", advice);

@@ -73,7 +73,7 @@ groups:
           runbook: "doc/operate/RUNBOOK.md, row SlipringUnknownClusterKey"
 
       - alert: SlipringReplicasMissing
-        expr: max by (job, cluster) (slipring_copies_short_slots) > 0
+        expr: max by (job, cluster) (slipring_copies_short_slots > 0 or slipring_copies_reconciling > 0)
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -6,7 +6,15 @@
 #ifndef BASE_EVICTION_POLICY_H
 #define BASE_EVICTION_POLICY_H
 
-/* In the order of the setting `eviction`. */
+#include <stdbool.h>
+
+/* In the order of the setting `eviction`. Each protects more than the one before it. */
 enum eviction_policy { EVICTION_ALL = 0, EVICTION_VOLATILE, EVICTION_NONE };
+
+static inline bool
+eviction_protects(enum eviction_policy policy, bool has_expiry)
+{
+	return __builtin_expect(policy != EVICTION_ALL, 0) && (policy == EVICTION_NONE || !has_expiry);
+}
 
 #endif

@@ -61,6 +61,10 @@ enum repl_job_kind {
 	REPL_JOB_RELOAD,
 	/* Goes on with a `reservation` for `need` (store/reservation.h), or ends it if that is NULL. */
 	REPL_JOB_RESERVE,
+	/* Lists the keys of `slots` that `policy` protects in `out`: those among `changes`, or else the next ones. */
+	REPL_JOB_PROTECTED,
+	/* Removes the keys that this worker has from such a list in `out`. `keys` counts the rest. */
+	REPL_JOB_LACKING,
 };
 
 /* What the log must have done with a job before the core takes it back. */
@@ -76,6 +80,7 @@ enum repl_job_safety {
 
 struct repl_job {
 	uint8_t kind;                 /* enum repl_job_kind */
+	uint8_t policy;               /* APPLY, COMPARE: no key that this enum eviction_policy protects was evicted */
 	uint64_t epoch;               /* RESTAGE is void under a newer table, which may have declared the slots empty */
 	struct view changes;          /* READ_KEYS: the version of each record is the cursor that leads to it */
 	uint64_t leader_ms;           /* APPLY: the leader's wall_ms at sending, to correct expiries for clock skew */

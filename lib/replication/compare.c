@@ -4,7 +4,7 @@
  * The leader sends digests of values in the stream of changes, so the replica compares them at the same point of the
  *   history. The leader goes through its own keys in turn. It also takes keys that the replica lists (REPL_HELD),
  *   because the replica may hold a key that was deleted. The replica reports the keys that differ (REPL_DIFFERS), and
- *   the leader restages them for all replicas. An item that a full node has evicted does not count as a difference.
+ *   the leader restages them for all replicas. An item that a node may have evicted does not count as a difference.
  *
  * Rejected: digests of whole slots. Nodes evict different items, and a slot that is written all the time is never the
  *   same on both sides.
@@ -171,7 +171,10 @@ compare_on_record(struct replication *repl, struct repl_peer *peer, const struct
 
 	if (count == 0)
 		return;
-	if (record->kind == REPL_DIFFERS && (record->flags & REPL_NO_BASE)) {
+	if (record->kind == REPL_DIFFERS && (record->flags & REPL_RECONCILES)) {
+		if (!repl->fullness.has_full_peer) /* a full replica would hold the keys back, and become silent */
+			takeover_queue_restage(repl, record);
+	} else if (record->kind == REPL_DIFFERS && (record->flags & REPL_NO_BASE)) {
 		repl->counters.misfits_resent += count;
 		takeover_queue_restage(repl, record);
 	} else if (record->kind == REPL_DIFFERS) {

@@ -109,6 +109,9 @@ durable_before_table(struct replication *repl, uint16_t self, const struct slot_
 			slot_set_add(&woken, slot);
 		slot_set_put(&durable->offered, slot, ring_is_dormant(table, slot));
 	}
+	/* A log does not say under which policy its evictions happened. */
+	if (slot_set_any(&woken) && !MUTATED(&repl->config, WAKES_COMPLETE))
+		reconcile_doubt(repl, EVICTION_ALL);
 	slot_set_add_all(&repl->complete, &woken);
 	slot_set_add_all(&durable->ungraded, &woken);
 }

@@ -15,6 +15,13 @@ post_record(struct replication *repl, struct repl_peer *peer, const struct repl_
 		.body = record->body };
 }
 
+/* A patch of a protected key that this node lacks would cost it its place in the in-sync set. */
+static bool
+takes_patches(const struct replication *repl)
+{
+	return repl->takes_patches && !reconcile_is_incomplete(repl);
+}
+
 /* Puts all acknowledgements for a peer into one message. */
 static bool
 post_acks(struct replication *repl, struct repl_peer *peer, struct replication_post *post)
@@ -31,7 +38,7 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 		CHECK(inflow->applied < inflow->next);
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
 			.flags = (inflow->behind ? REPL_BEHIND : 0) | (peer->is_working_due ? REPL_WORKING : 0) |
-			    REPL_LARGE | (repl->takes_patches ? REPL_PATCHES : 0) | fullness_ack_flags(repl, inflow),
+			    REPL_LARGE | (takes_patches(repl) ? REPL_PATCHES : 0) | fullness_ack_flags(repl, inflow),
 			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied,
 			.upto = inflow->next - 1 }, at);
 	}
@@ -55,7 +62,8 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 	    nominations_post(repl, peer, post)))
 		return true;
 	if (worker == 0 && (resync_post(repl, now, peer, post) || takeover_post_report(repl, now, peer, post) ||
-	    repair_post(repl, now, peer, post) || compare_post(repl, peer, post)))
+	    repair_post(repl, now, peer, post) || compare_post(repl, peer, post) ||
+	    reconcile_post(repl, now, peer, post)))
 		return true;
 	return send_post_changes(repl, now, peer, worker, post) || (worker == 0 && hot_post(repl, now, peer, post));
 }
@@ -134,6 +142,11 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_FOUND:
 		repair_on_posted(repl, now, peer);
 		break;
+	case REPL_LISTED:
+		reconcile_on_answer_posted(repl, peer);
+		break;
+	case REPL_PROTECTION:
+	case REPL_LIST:
 	case REPL_HOT:
 	case REPL_HOT_ACK:
 	case REPL_HOT_MISSING:

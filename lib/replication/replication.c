@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/state.h"
+#include "store/protection.h"
 
 /* --- setup ----------------------------------------------------------------------------------- */
 
@@ -13,6 +14,7 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	*repl = (struct replication){ .config = *config };
 	memset(&repl->blank, 0xff, sizeof repl->blank);
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX && config->peers_max > 0);
+	repl->reconcile.complete_under = (uint8_t)store_eviction(config->store);
 	repl->peers = calloc(config->peers_max, sizeof *repl->peers);
 	repl->by_position = calloc(RING_MEMBERS_MAX, sizeof *repl->by_position);
 	repl->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *repl->readable.committed);
@@ -79,7 +81,8 @@ repl_mail_take(struct replication *repl, enum repl_job_kind kind)
 
 	if (!mail)
 		return NULL;
-	mail->job = (struct repl_job){ .kind = (uint8_t)kind, .epoch = repl->epoch };
+	mail->job = (struct repl_job){ .kind = (uint8_t)kind, .epoch = repl->epoch,
+		.policy = repl->reconcile.complete_under };
 	mail->mail.job = &mail->job;
 	mail->mail.service = SERVICE_COPY;
 	mail->batch = NULL;
@@ -156,6 +159,12 @@ repl_on_job_done(struct replication *repl, struct repl_mail *returned)
 	case REPL_JOB_RESERVE:
 		grants_on_job(repl, returned);
 		break;
+	case REPL_JOB_PROTECTED:
+		reconcile_on_listed(repl, returned);
+		break;
+	case REPL_JOB_LACKING:
+		reconcile_on_filtered(repl, returned);
+		break;
 	case REPL_JOB_RELOAD:
 		CHECK(!"only the log sends this job");
 	}
@@ -197,6 +206,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	}
 	reads_forget(repl, peer);
 	compare_forget(repl, peer);
+	reconcile_forget(repl, peer);
 	repair_forget(repl, peer);
 	hot_forget(repl, peer);
 	grants_forget(repl, peer, true);
@@ -514,6 +524,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
+	reconcile_on_table(repl);
 	flushes_on_table(repl);
 	repl->cleared = !slot_set_any(&repl->vacated);
 	repl->clears_due = repl->replicated;
@@ -601,6 +612,11 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		break;
 	case REPL_NOMINEES:
 		nominations_on_record(repl, peer, record);
+		break;
+	case REPL_PROTECTION:
+	case REPL_LIST:
+	case REPL_LISTED:
+		reconcile_on_record(repl, now, peer, record);
 		break;
 	case REPL_WANT:
 	case REPL_FOUND:
@@ -703,6 +719,7 @@ replication_tick(struct replication *repl, struct now now)
 			receive_resume(repl, peer);
 			compare_tick(repl, now, peer);
 		}
+		reconcile_tick(repl);
 		working_tick(repl, now);
 		hot_tick(repl, now);
 		repair_tick(repl, now);
@@ -758,9 +775,9 @@ replication_deadline(const struct replication *repl, struct now now)
 				return now.mono_ns;
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;
-	return hot_deadline(repl, now, has_replica_out_of_sync(repl) || repl->fullness.is_full ||
-	    repl->fullness.has_full_peer || repl->mails.out > 0 ? now.mono_ns + RESYNC_TICK_NS :
-	    compare_deadline(repl));
+	return hot_deadline(repl, now, reconcile_deadline(repl, has_replica_out_of_sync(repl) ||
+	    repl->fullness.is_full || repl->fullness.has_full_peer || repl->mails.out > 0 ?
+	    now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl)));
 }
 
 bool

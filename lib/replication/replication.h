@@ -35,6 +35,7 @@
  *   reads.c      replicas answer reads of level one if the value is known to be committed
  *   repair.c     read repair: a leader asks its replicas for a key that it may have evicted
  *   compare.c    anti-entropy: leader and replicas keep comparing their items, a few at a time
+ *   reconcile.h  after a change of `eviction`, owners make sure that they all have the protected keys
  *   durable.c    with a log: changes are acknowledged when they are on disk, and a node reports what its disk has
  *   hot.h        owners report to each other which keys their clients read, so that all of them keep these keys
  *
@@ -191,6 +192,16 @@ bool replication_next_repaired(struct replication *repl, uint64_t *tag);
 
 /* Whether this node leads no slot, and no new leader waits for its report of keys in doubt. */
 bool replication_is_idle(const struct replication *repl);
+
+/* A node in sync that is not known to have all protected keys (reconcile.h). */
+struct replication_doubt {
+	uint64_t id;         /* 0: there is none among this node and its peers */
+	uint64_t checked;    /* keys so far */
+	bool is_reconciling; /* otherwise it has not answered yet */
+	bool lacks_room;     /* an owner is full, so missing keys are not sent */
+};
+
+struct replication_doubt replication_find_doubt(const struct replication *repl);
 /* Checks the invariants. */
 void replication_check(const struct replication *repl);
 
@@ -290,6 +301,7 @@ struct replication {
 	struct repl_repair repairs[REPL_REPAIRS_MAX];
 	uint32_t repair_count;
 	uint64_t question;             /* number of the last REPL_WANT */
+	struct repl_reconcile reconcile;
 	struct hot_node hot;
 	struct repl_durable durable;
 

@@ -325,6 +325,8 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 		return; /* a late request of an earlier resync would remove the items of this one */
 	peer->resyncs_us = record->kind != REPL_COMPLETE;
 	if (record->kind == REPL_COMPLETE) {
+		if (!MUTATED(&repl->config, RESYNC_TRUSTS_EVICTOR))
+			reconcile_doubt(repl, record->committed);
 		end_resync(repl, peer, record->run);
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
@@ -438,6 +440,7 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
 		record.run = peer->resync_run;
 		record.upto = peer->aborted_run;
+		record.committed = repl->reconcile.complete_under;
 		record.flags = peer->resync == RESYNC_CLEARING && peer->partial ? REPL_KEEP : 0;
 		record.message = record.flags ? peer->absence.epoch : 0;
 	} else {

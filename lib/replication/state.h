@@ -17,6 +17,7 @@
  *   claims.c                      what this node reports to the cluster
  *   reads.c                       which slots a replica may answer reads in
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
+ *   reconcile.c, reconcile_peers.c  keys that a change of `eviction` protects (reconcile.h)
  *   durable.c, baseline.c         everything that depends on a log
  *   lineage.c                     the leaders whose write outcomes this node remembers
  *   view.c                        a snapshot for status and metrics
@@ -279,6 +280,40 @@ bool compare_post(struct replication *repl, struct repl_peer *peer, struct repli
 void compare_on_posted(struct replication *repl, struct repl_peer *peer, enum repl_kind kind);
 /* Drops the comparisons in progress, after a new table or a restart of the peer. */
 void compare_forget(struct replication *repl, struct repl_peer *peer);
+
+/* reconcile.c */
+
+/* This node has got items from a source that is complete only under this enum eviction_policy. */
+void reconcile_doubt(struct replication *repl, uint64_t source_complete_under);
+/* Whether this node may lack keys that its own policy protects. */
+bool reconcile_is_incomplete(const struct replication *repl);
+/* Gives up the walk. The next tick begins another one, if that is needed. */
+void reconcile_restart(struct replication *repl);
+void reconcile_tick(struct replication *repl);
+bool reconcile_post_question(struct replication *repl, struct now now, struct repl_peer *peer,
+    struct replication_post *post);
+/* Handles REPL_LISTED. */
+void reconcile_on_names(struct replication *repl, struct now now, const struct repl_peer *peer,
+    const struct repl_record *record);
+/* A LACKING job has returned. */
+void reconcile_on_filtered(struct replication *repl, struct repl_mail *mail);
+
+/* reconcile_peers.c */
+
+/* Needs the peers' `synced_slots`. */
+void reconcile_on_table(struct replication *repl);
+void reconcile_forget(struct replication *repl, struct repl_peer *peer);
+/* Returns false if a peer has not told its policy yet, so that the goal may be lower. */
+bool reconcile_find_goal(const struct replication *repl, uint8_t *goal);
+/* The earlier of `deadline` and the time at which a message is due. */
+uint64_t reconcile_deadline(const struct replication *repl, uint64_t deadline);
+/* Handles REPL_PROTECTION, REPL_LIST and REPL_LISTED. */
+void reconcile_on_record(struct replication *repl, struct now now, struct repl_peer *peer,
+    const struct repl_record *record);
+/* A PROTECTED job has returned. */
+void reconcile_on_listed(struct replication *repl, struct repl_mail *mail);
+bool reconcile_post(struct replication *repl, struct now now, struct repl_peer *peer, struct replication_post *post);
+void reconcile_on_answer_posted(struct replication *repl, struct repl_peer *peer);
 
 /* repair.c */
 

@@ -16,6 +16,7 @@
 #include "proto/repl_job.h"
 #include "replication/hot.h"
 #include "replication/pace.h"
+#include "replication/reconcile.h"
 #include "replication/reserve.h"
 #include "ring/slot.h"
 
@@ -335,6 +336,7 @@ struct repl_peer {
 	bool is_working_due;    /* the next acknowledgement has REPL_WORKING */
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
 	struct repl_compare compare;
+	struct reconcile_peer reconcile;
 	struct hot_peer hot;
 	struct repl_peer_room room;
 	uint32_t nominees_len;
@@ -348,14 +350,14 @@ struct repl_peer {
 struct repl_mail {
 	struct mail mail;               /* must be first: a returning mail is cast to this struct */
 	struct repl_job job;
-	struct repl_batch *batch;       /* APPLY, RESTAGE, COMPARE */
+	struct repl_batch *batch;       /* APPLY, RESTAGE, COMPARE, LACKING */
 	uint64_t cursor;                /* RESTAGE: the job's cursor when it was sent */
 	struct repl_clearing *clearing; /* CLEAR, FORGET, GRADE */
 	struct repl_stream *stream;     /* jobs that read a page; NULL: the page is no longer needed */
 	struct repl_compare *compare;   /* COMPARE at a replica; NULL: the result is no longer needed */
 	struct repl_repair *repair;     /* REPAIR */
-	uint64_t asker;                 /* READ_KEYS for a read repair, HOT_READ: the peer's id. Otherwise 0 */
-	uint64_t question;              /* READ_KEYS for a read repair: the number of its REPL_WANT */
+	uint64_t asker;                 /* READ_KEYS for a repair, HOT_READ, PROTECTED: the peer's id. Otherwise 0 */
+	uint64_t question;              /* the number of the asker's REPL_WANT or REPL_LIST */
 	struct slot_set slots;          /* job.slots of jobs that read */
 	struct slot_set outcome_slots;  /* READ */
 	uint8_t buffer;                 /* index of the read buffer of jobs that read */

@@ -106,6 +106,8 @@ replication_view(const struct replication *repl, struct now now, struct replicat
 	view->paused = repl->paused;
 	view->own = slot_set_count(&repl->own);
 	view->pending = slot_set_count(&repl->pending);
+	view->doubt = replication_find_doubt(repl);
+	view->reconciled = repl->reconcile.mended;
 	view->counters = repl->counters;
 	view->count = 0;
 	for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++) {

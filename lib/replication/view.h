@@ -29,6 +29,8 @@ struct replication_replica {
 struct replication_view {
 	bool paused;              /* this node's resyncs send no items for now */
 	uint32_t own, pending;    /* slots that this node executes; slots that it is taking over */
+	struct replication_doubt doubt;
+	uint64_t reconciled;      /* keys that this node has lacked, and has got or had deleted (reconcile.h) */
 	struct replication_counters counters;
 	uint16_t count;
 	struct replication_replica replicas[RING_MEMBERS_MAX];

@@ -50,4 +50,11 @@ bool apply_clear(struct serve *serve, const struct slot_set *slots, uint32_t *po
 struct store_copy apply_copy_of(const struct now *now, const struct repl_job *job, const struct change *change,
     uint64_t digest);
 
+/* The live item of a key in this worker's shard, or NULL. */
+static inline ON_WORKER const struct item *
+apply_find(struct serve *serve, const struct now *now, struct view key)
+{
+	return shard_now(serve->shard, now, key, store_digest(serve->config.store, key));
+}
+
 #endif

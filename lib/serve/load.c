@@ -20,6 +20,8 @@ prepare_change(struct serve *serve, const struct now *now, const struct serve_lo
 {
 	uint64_t bytes = item_size(change->key.len, change_stored_len(change)) + ITEM_EXTRA_SIZE;
 
+	if (change_is_eviction(change)) /* a crash may have cut off the record that says so for the whole log */
+		shard_inherit_evictions(serve->shard);
 	if (change_is_store(change->kind) && is_gone(serve, now, load, change))
 		change->kind = CHANGE_DELETE;
 	else if (!load->is_serving && change_is_eviction(change))

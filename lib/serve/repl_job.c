@@ -8,8 +8,8 @@
 #include "proto/level.h"
 #include "proto/peer/change.h"
 #include "proto/peer/hot_key.h"
-#include "seal/digest.h"
 #include "serve/apply.h"
+#include "serve/compare.h"
 #include "serve/hot_keys.h"
 #include "serve/load.h"
 #include "serve/redis/run/long_step.h"
@@ -23,12 +23,7 @@
 #include "store/reservation.h"
 #include "store/wanted.h"
 
-enum {
-	OUTCOME_STEPS = ONCE_RESULTS / 8, /* entries of the deduplication table per job */
-	COMPARE_STEPS = 1024,             /* items per job */
-	COMPARE_LEFT_MS = 5000,
-	COMPARE_BYTES = 256 << 10, /* bytes of values read per job */
-};
+enum { OUTCOME_STEPS = ONCE_RESULTS / 8 }; /* entries of the deduplication table per job */
 
 static ON_WORKER struct change
 change_of(const struct serve *serve, const struct item *item, uint16_t slot)
@@ -39,117 +34,6 @@ change_of(const struct serve *serve, const struct item *item, uint16_t slot)
 	return (struct change){ .kind = CHANGE_SET, .slot = slot, .key = item_key(item), .value = item_value(item),
 		.version = item->version, .expiry_ms = item_expiry_ms(item), .client_flags = item_client_flags(item),
 		.state = item_state(item), .cas = item_own_cas(item), .heat = heat };
-}
-
-static ON_WORKER const struct item *
-find_item(struct serve *serve, const struct now *now, struct view key)
-{
-	return shard_now(serve->shard, now, key, store_digest(serve->config.store, key));
-}
-
-/* --- COMPARE (anti-entropy) ------------------------------------------------------------------- */
-
-/*
- * Hashes the value and the flags; never returns 0. It leaves out the version, which a replica may have to raise, and
- * the expiry, because clocks differ.
- */
-static uint64_t
-digest_of(const struct item *item)
-{
-	static const uint8_t secret[16] = "same everywhere";
-	struct view value = item_value(item);
-
-	return (digest_siphash13(secret, value.data, value.len) ^ item_client_flags(item)) | 1;
-}
-
-/* An item that is about to expire may exist on only one of two nodes, so it is not compared. */
-static bool
-is_lasting(const struct now *now, const struct item *item)
-{
-	return item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + COMPARE_LEFT_MS;
-}
-
-/*
- * Marks a key whose value on this replica differs from the leader's. An evicted key is not a difference. Neither is a
- * key that only one side has flushed: another worker of the leader sends that flush, slightly earlier or later.
- */
-static ON_WORKER void
-compare_key(struct serve *serve, const struct now *now, struct repl_job *job, const struct change *change)
-{
-	const struct item *item = find_item(serve, now, change->key);
-	bool same;
-
-	if (change->version == 0)
-		same = !item || item->version < change->expiry_ms || !is_lasting(now, item);
-	else if (!item)
-		same = change->expiry_ms < apply_hidden_below(serve, now, change) ||
-		    shard_has_lost(serve->shard);
-	else
-		same = digest_of(item) == change->version;
-	if (same)
-		return;
-	change_set_state(change, 1);
-	job->keys++;
-}
-
-static ON_WORKER void
-compose_digest(struct repl_job *job, struct writer *out, uint16_t slot, struct view key, const struct item *item,
-    uint64_t hidden)
-{
-	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = key,
-	    .version = item ? digest_of(item) : 0, .expiry_ms = item ? item->version : hidden });
-	job->keys += !out->failed;
-}
-
-static ON_WORKER void
-digest_named(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
-{
-	struct reader in = reader_of(job->changes.data, job->changes.len);
-	struct change name;
-	uint32_t bytes = 0;
-
-	while (bytes < COMPARE_BYTES && change_next(&in, &name)) {
-		bool ours = apply_is_own(serve, &name) && slot_set_has(job->slots, name.slot);
-		const struct item *item = ours ? find_item(serve, now, name.key) : NULL;
-
-		if (!ours || !(item ? is_lasting(now, item) : !shard_has_lost(serve->shard)))
-			continue;
-		compose_digest(job, out, name.slot, name.key, item, apply_hidden_below(serve, now, &name));
-		bytes += item ? item->value_len : 0;
-	}
-}
-
-/* This walk never pauses for long, so it must not hold positions. A key that moves is just compared twice. */
-static ON_WORKER void
-digest_next(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
-{
-	uint32_t position = (uint32_t)job->cursor, steps = COMPARE_STEPS, bytes = 0;
-	const struct item *item;
-
-	while (bytes < COMPARE_BYTES && job->out_size - writer_left(out) < job->out_want &&
-	    (item = shard_walk(serve->shard, now, &position, &steps))) {
-		uint16_t slot = slot_of_key(item_key(item));
-
-		if (!slot_set_has(job->slots, slot) || !is_lasting(now, item))
-			continue;
-		compose_digest(job, out, slot, item_key(item), item, 0);
-		bytes += item->value_len;
-	}
-	position = shard_walk_from(serve->shard, position);
-	job->cursor = position < shard_positions(serve->shard) ? position : REPL_JOB_END;
-}
-
-static ON_WORKER void
-compose_digests(struct serve *serve, const struct now *now, struct repl_job *job)
-{
-	struct writer out = writer_of(job->out, job->out_size);
-
-	job->keys = 0;
-	if (job->changes.len > 0)
-		digest_named(serve, now, job, &out);
-	else
-		digest_next(serve, now, job, &out);
-	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 }
 
 /* --- APPLY ------------------------------------------------------------------------------------ */
@@ -166,7 +50,7 @@ keep_previous(struct serve *serve, const struct now *now, const struct outcome *
 	if (outcome->version == 0 || outcome->version == change->version || change_is_flush(change->kind) ||
 	    !apply_is_own(serve, change))
 		return;
-	item = find_item(serve, now, change->key);
+	item = apply_find(serve, now, change->key);
 	if (item && item->version == outcome->version)
 		previous_put(&serve->previous, outcome->client, outcome->sequence, outcome->version,
 		    MUTATED(&serve->config, OLD_VALUES_NEW) ? change->value : item_value(item));
@@ -381,7 +265,7 @@ read_named(struct serve *serve, const struct now *now, struct repl_job *job)
 
 		if (!apply_is_own(serve, &name))
 			continue;
-		item = !job->with_unreported ? find_item(serve, now, name.key) :
+		item = !job->with_unreported ? apply_find(serve, now, name.key) :
 		    shard_now_unreported(serve->shard, now, name.key, store_digest(serve->config.store, name.key));
 		if (item)
 			change = change_of(serve, item, name.slot);
@@ -404,7 +288,7 @@ read_hot_items(struct serve *serve, const struct now *now, struct repl_job *job)
 	struct hot_key hot;
 
 	while (job->out_size - writer_left(&out) < job->out_want && hot_key_next(&in, &hot)) {
-		const struct item *item = slot_set_has(job->slots, hot.slot) ? find_item(serve, now, hot.key) : NULL;
+		const struct item *item = slot_set_has(job->slots, hot.slot) ? apply_find(serve, now, hot.key) : NULL;
 
 		if (item && slot_of_key(hot.key) == hot.slot) {
 			struct change change = change_of(serve, item, hot.slot);
@@ -592,15 +476,9 @@ note_in_journal(struct serve *serve, const struct now *now, struct repl_job *job
 	serve->log_tickets++;
 }
 
-void
-serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
+static ON_WORKER void
+run_job(struct serve *serve, const struct now *now, struct repl_job *job)
 {
-	struct repl_job *job = mail->job;
-	const bool is_first_part = job->cursor == 0;
-
-	long_step_finish_installing(serve, now);
-	if (serve->config.ring)
-		serve_see_table(serve, now);
 	switch ((enum repl_job_kind)job->kind) {
 	case REPL_JOB_APPLY:
 		apply_changes(serve, now, job, UINT32_MAX);
@@ -622,7 +500,13 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		read_named(serve, now, job);
 		break;
 	case REPL_JOB_COMPARE:
-		compose_digests(serve, now, job);
+		compare_digests(serve, now, job);
+		break;
+	case REPL_JOB_PROTECTED:
+		compare_list_protected(serve, now, job);
+		break;
+	case REPL_JOB_LACKING:
+		compare_keep_lacking(serve, now, job);
 		break;
 	case REPL_JOB_REPAIR:
 		repair_key(serve, now, job);
@@ -651,6 +535,18 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 		job->cursor = REPL_JOB_END;
 		break;
 	}
+}
+
+void
+serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
+{
+	struct repl_job *job = mail->job;
+	const bool is_first_part = job->cursor == 0;
+
+	long_step_finish_installing(serve, now);
+	if (serve->config.ring)
+		serve_see_table(serve, now);
+	run_job(serve, now, job);
 	protection_publish(serve->shard, now);
 	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);

@@ -359,8 +359,7 @@ shard_has_place(const struct shard *shard)
 static inline bool
 shard_protects(const struct shard *shard, uint64_t expiry_ms)
 {
-	return __builtin_expect(shard->eviction != EVICTION_ALL, 0) &&
-	    (shard->eviction == EVICTION_NONE || expiry_ms == 0);
+	return eviction_protects(shard->eviction, expiry_ms != 0);
 }
 
 /* Whether an item is in an eviction queue. */

@@ -266,7 +266,7 @@ joiner(struct site *site)
 	site->audit.durable_percent = 100;
 	site_kill(site, 2);
 	write_for(site, 300);
-	site_slow_disk(site, 2, SLOW_NS / 4); /* with slower syncs it may never catch up with durable writes */
+	site_slow_disk(site, 2, SLOW_NS / 2);
 	site->machines[2].storage->disk.keeps_nothing = true;
 	site_await_complete(site);
 	for_all(site, site_cut_power);

@@ -33,7 +33,8 @@ static const struct kind {
 	{ "collections", promise_run_collections }, { "steps", promise_run_steps },
 	{ "groups", promise_run_groups }, { "feeds", promise_run_feeds },
 	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
-	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "membership", swarm_run },
+	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "policies", power_run_policies },
+	{ "membership", swarm_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -343,7 +344,8 @@ main(int argc, char **argv)
 	    "    DRILLS FIRST [COUNT [BUG]] | for FIRST SECONDS | twice N | promises N [long] | scale N [NODES] |\n"
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
-	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd\n"
+	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd,\n"
+	    "      policies\n"
 	    "      or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

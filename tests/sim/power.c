@@ -5,6 +5,7 @@
 #include "tests/sim/workloads/dates.h"
 #include "tests/sim/workloads/feeds.h"
 #include "tests/sim/workloads/groups.h"
+#include "tests/sim/workloads/policies.h"
 #include "tests/sim/nodes/site.h"
 #include "tests/sim/nodes/stalls.h"
 #include "tests/sim/workloads/strings.h"
@@ -365,5 +366,57 @@ power_run_crowd(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	crowd_restart(site);
 	site_close(site);
 	crowd_close();
+	return !sim->failure[0];
+}
+
+/* Restarts the nodes that still have the former policy, one at a time or all together. */
+static void
+change_policy(const struct plan *plan)
+{
+	struct site *site = plan->site;
+	const bool is_rolling = chance(plan, 2);
+
+	for (uint16_t node = 0; node < site->config.nodes; node++) {
+		if (!policies_is_outdated(site->sim, node))
+			continue;
+		take_down(plan, node, is_rolling && chance(plan, 2) ? OUTAGE_STOP : OUTAGE_KILL);
+		for (uint32_t steps = 0; steps < 500 && site->sim->nodes[node].up; steps++)
+			site_run(site, SITE_STEP_NS);
+		site_kill(site, node);
+		if (is_rolling)
+			site_await_complete(site);
+	}
+	site_await_complete(site);
+}
+
+bool
+power_run_policies(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const struct site_config config = { .nodes = 3 + (seed % 3 == 0), .replication = 3, .has_connections = true,
+		.mode = seed % 2 ? PERSISTENCE_ALWAYS : PERSISTENCE_BATCH, .mutation = mutation,
+		.checkpoint_bytes = seed / 2 % 2 << 16 };
+	struct plan plan = { .prng = &sim->prng, .cuts_links = true };
+
+	sim->verbose = verbose;
+	policies_open(seed);
+	plan.site = site_open(sim, seed, &config);
+	plan.site->audit.is_paused = true;
+	plan.site->on_step = policies_step;
+	for (uint32_t round = 0; round < 2 && !sim->failure[0]; round++) {
+		policies_begin_round(plan.site);
+		if (chance(&plan, 3))
+			run_outages(&plan);
+		for (uint16_t i = 0; i < config.nodes; i++)
+			site_cut_power_within(plan.site, i, 0);
+		change_policy(&plan);
+		if (chance(&plan, 2)) { /* in the middle of the reconciliation */
+			isolate(sim, draw_node(&plan));
+			wait_up_to(&plan, 2500);
+			isolate(sim, SIM_NOBODY);
+		}
+		policies_end_round(plan.site);
+	}
+	site_close(plan.site);
+	policies_close();
 	return !sim->failure[0];
 }

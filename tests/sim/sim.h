@@ -104,6 +104,8 @@ void power_run_collections(struct sim *sim, uint64_t seed, uint32_t mutation, bo
     void (*step)(struct sim *sim));
 void power_run_feeds(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_groups(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* With changes of `eviction` across restarts (policies.h). */
+bool power_run_policies(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* With the full nodes and large writes of crowd.h, and a restart of all nodes at the end. */
 bool power_run_crowd(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

@@ -108,7 +108,7 @@ copies_are_told_as_they_stand(void **state)
 	json_object_del(copies, "advice");
 	expect_json(copies, "{\"state\": \"kept\", \"slots_short\": 100, \"slots_moving\": 7, \"slots_emptied\": 2, \"paused\": false, \"lease_held\": true, \"leases_expired\": 1,"
 	    " \"slots_led\": 5020, \"slots_taking_over\": 20, \"writes_short\": 12, \"takeovers\": 4,"
-	    " \"table_changing\": false, \"replicas\": ["
+	    " \"table_changing\": false, \"reconciling\": false, \"replicas\": ["
 	    "{\"node_id\": \"n2\", \"slots_in_sync\": 300, \"slots_missing\": 0, \"lag_records\": 3, \"lag_ms\": 7, \"filling\": null,"
 	    " \"filled\": {\"slots\": 300, \"bytes\": 5000000, \"duration_ms\": 2000}},"
 	    "{\"node_id\": \"n3\", \"slots_in_sync\": 5, \"slots_missing\": 100, \"lag_records\": 0, \"lag_ms\": 0,"

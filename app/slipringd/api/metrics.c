@@ -414,6 +414,8 @@ put_copies(struct metrics *m, const struct api_view *view)
 		    (const char *const []){ "state", replication_status_name((enum replication_status)state), NULL });
 	put_gauge(m, "slipring_copies_short_slots", view->now.census.under_replicated,
 	    "Under-replicated hash slots: they have fewer complete copies than cluster.replication_factor");
+	put_gauge(m, "slipring_copies_reconciling", view->now.copies.doubt.is_reconciling,
+	    "1 while a node may lack protected keys that were evicted under another policy, otherwise 0");
 	put_gauge(m, "slipring_copies_led_slots", view->now.copies.own, "Hash slots that this node leads");
 	put_gauge(m, "slipring_copies_takeover_slots", view->now.copies.pending,
 	    "Hash slots that this node is taking over as leader and does not serve yet");

@@ -78,10 +78,17 @@ api_replication_status(const struct api_view *view)
 {
 	const struct cluster_view *cluster = &view->now.cluster;
 	const struct replication_view *copies = &view->now.copies;
+	const bool is_in_doubt = copies->doubt.id != 0 && replication_status_of(cluster) == REPLICATION_STATUS_KEPT;
 	char advice[ADVICE_TEXT_SIZE];
 	json_t *replicas = json_array(), *status;
 
 	replication_status_advice(cluster, &view->now.census, advice);
+	if (!advice[0] && is_in_doubt) {
+		char name[PEER_ID_MAX + 1];
+
+		api_replication_node_name(view, copies->doubt.id, name);
+		replication_status_doubt(&copies->doubt, name, advice);
+	}
 	for (uint16_t i = 0; i < copies->count; i++)
 		json_array_append_new(replicas, replica_object(view, &copies->replicas[i]));
 	status = json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:o}",
@@ -99,5 +106,6 @@ api_replication_status(const struct api_view *view)
 	    "takeovers", (json_int_t)copies->counters.takeovers,
 	    "replicas", replicas);
 	json_object_set_new(status, "table_changing", json_boolean(cluster->changes_version));
+	json_object_set_new(status, "reconciling", json_boolean(is_in_doubt));
 	return status;
 }

@@ -174,6 +174,18 @@ replication_status_advice(const struct cluster_view *cluster, const struct censu
 	       (census->under_replicated > 0 ? advise_kept(cluster, census, text) : advise_witness(cluster, text));
 }
 
+void
+replication_status_doubt(const struct replication_doubt *doubt, const char *name, char text[ADVICE_TEXT_SIZE])
+{
+	if (!doubt->is_reconciling)
+		snprintf(text, ADVICE_TEXT_SIZE, "%s has not confirmed yet that it has all protected keys", name);
+	else
+		snprintf(text, ADVICE_TEXT_SIZE, "%s may lack protected keys that were evicted under another "
+		    "`eviction`, and is comparing its keys with the other owners; %llu so far%s", name,
+		    (unsigned long long)doubt->checked, !doubt->lacks_room ? "" :
+		    ". A node is full, so missing copies cannot be made: delete keys, or raise the memory setting");
+}
+
 bool
 replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE])
 {

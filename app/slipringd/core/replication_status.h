@@ -12,6 +12,7 @@
 #include "cluster/cluster.h"
 #include "replication/census.h"
 #include "replication/readiness.h"
+#include "replication/replication.h"
 
 enum replication_status {
 	REPLICATION_STATUS_NONE = 0, /* the replication factor is 1 */
@@ -37,6 +38,9 @@ bool replication_status_awaits_disks(const struct cluster_view *cluster, const s
  */
 bool replication_status_advice(
     const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE]);
+
+/* The advice while all owners are in sync, but the one of this name may lack protected keys. */
+void replication_status_doubt(const struct replication_doubt *doubt, const char *name, char text[ADVICE_TEXT_SIZE]);
 
 /* Returns true if the node has not been in sync since it started. `text` is then the reason for /readyz. */
 bool replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE]);

@@ -74,6 +74,8 @@ log_state(struct core *core, const struct cluster_view *cluster)
 		logged->since_ns = now_ns;
 		return;
 	}
+	if (state == CORE_REPLICATION_COMPLETE && core->window.view.copies.doubt.id != 0)
+		return;
 	if ((state == CORE_REPLICATION_WAITING && now_ns < logged->since_ns + WAITING_GRACE_NS) ||
 	    !take_log_token(logged, now_ns))
 		return;
@@ -143,6 +145,24 @@ name_of(const struct core *core, uint64_t id)
 	const struct member *member = members_find(&core->cluster.members, id);
 
 	return member ? member->record.id : "a node that is gone";
+}
+
+static void
+log_reconciliation(struct core *core, const struct replication_view *copies)
+{
+	const bool is_reconciling = copies->doubt.id == core->cluster.self->id && copies->doubt.checked > 0;
+	bool *was_reconciling = &core->replication_logged.is_reconciling;
+
+	if (is_reconciling && !*was_reconciling) {
+		log_info("replication: comparing the protected keys with the other owners, after earlier evictions");
+		*was_reconciling = true;
+	} else if (copies->doubt.id != core->cluster.self->id) {
+		if (copies->reconciled > core->replication_logged.reconciled)
+			log_info("replication: this node lacked %llu protected keys, which now are as on their leaders",
+			    (unsigned long long)(copies->reconciled - core->replication_logged.reconciled));
+		core->replication_logged.reconciled = copies->reconciled;
+		*was_reconciling = false;
+	}
 }
 
 static void
@@ -281,6 +301,7 @@ core_replication_log(struct core *core)
 	log_emptied(core, &view->cluster);
 	log_restored(core);
 	log_without_data(core, &view->copies);
+	log_reconciliation(core, &view->copies);
 	log_differences(core, &view->copies);
 	log_resyncs(core, &view->copies);
 	log_no_room(core, &view->copies);

@@ -45,6 +45,8 @@ enum core_replication_state {
 	CORE_REPLICATION_COMPLETE
 };
 struct core_replication_logged {
+	uint64_t reconciled;
+	bool is_reconciling;
 	enum core_replication_state state;
 	uint64_t since_ns; /* when `state` last matched the cluster */
 	uint64_t due_ns;   /* rate limit: the lines so far have used the budget up to this time */

@@ -100,7 +100,7 @@ function* ofPersistence({ metrics, warnings, persistence: { advice, disputed, sl
 function* ofReplication({ name, copies, persistence, ring }) {
   if (persistence.slots_dormant) return;
   if (!ring.owners) return; // a node that has not joined knows nothing about replication
-  const missing = copies.slots_short > 0 || copies.state === "waiting";
+  const missing = copies.slots_short > 0 || copies.reconciling || copies.state === "waiting";
   if (copies.advice) yield warn(missing ? "Replicas are missing" : "No further node may fail", sentence(copies.advice));
   else if (copies.slots_moving)
     yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);

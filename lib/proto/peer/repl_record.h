@@ -47,7 +47,8 @@ enum repl_kind {
 	 */
 	REPL_CLEAR = 19,
 	REPL_CLEARED = 20,      /* the answer. With REPL_KEEP: the items are kept; the body has the keys in doubt */
-	REPL_COMPLETE = 21,     /* leader to owner: the resync has delivered everything */
+	/* Leader to owner: the resync has delivered everything. committed: the leader is complete under this policy. */
+	REPL_COMPLETE = 21,
 	REPL_COMPLETE_ACK = 22, /* the answer */
 	REPL_HELD = 23,         /* replica to leader: some of its keys, as COMPARE records, for the leader to compare */
 	REPL_DIFFERS = 24,      /* replica to leader: keys that differ and must be sent again, as DELETE records */
@@ -65,6 +66,18 @@ enum repl_kind {
 	REPL_RESERVED = 34,     /* the answer. message: enum room_verdict */
 	REPL_RELEASE = 35,      /* leader to owner: the write is committed, or was given up */
 	REPL_NOMINEES = 36,     /* owner to leader: names of large values that it asks to have evicted */
+	/* Likewise, between any two owners (replication/reconcile.h). A policy is an enum eviction_policy. */
+	REPL_PROTECTION = 37,   /* message: the sender's policy. upto: the keys that it has checked */
+	/*
+	 * Asks for the keys that policy `upto` protects, at worker `stream` from cursor `message` on. The body is a
+	 * bitmap of slots. run numbers the question.
+	 */
+	REPL_LIST = 38,
+	/*
+	 * The answer has DELETE records, whose client flags are the lengths of the values. message: the next cursor, or
+	 * all ones. upto: the sender's workers.
+	 */
+	REPL_LISTED = 39,
 	REPL_KIND_END
 };
 
@@ -82,6 +95,9 @@ enum repl_flag {
 	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
 	REPL_SWEEPS = 128, /* APPLIED: it is FULL only until its nominees are evicted */
 	REPL_NO_BASE = 1,  /* DIFFERS: patches of these keys did not fit */
+	REPL_RECONCILES = 2, /* DIFFERS, PROTECTION: the sender may lack keys that were evicted under another policy */
+	REPL_ASKS = 1,     /* PROTECTION: the sender wants such a record in return */
+	REPL_NAMED = 1,    /* LIST: the body has records of a REPL_LISTED instead, and only these keys count */
 };
 
 enum repl_report_flag {

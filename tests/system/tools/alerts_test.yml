@@ -117,11 +117,14 @@ tests:
       - {series: 'slipring_copies_short_slots{instance="a", cluster="bad"}', values: 900x22}
       - {series: 'slipring_copies_short_slots{instance="b", cluster="bad"}', values: 900x22}
       - {series: 'slipring_copies_short_slots{instance="c", cluster="fills"}', values: 900x16 0x5}
+      - {series: 'slipring_copies_short_slots{instance="d", cluster="full"}', values: 0x22}
+      - {series: 'slipring_copies_reconciling{instance="d", cluster="full"}', values: 1x22}
     promql_expr_test:
       - {expr: *firing, eval_time: 8m, exp_samples: []}
       - expr: *firing
         eval_time: 10m
-        exp_samples: [{labels: '{alertname="SlipringReplicasMissing", cluster="bad"}', value: 1}]
+        exp_samples: [{labels: '{alertname="SlipringReplicasMissing", cluster="bad"}', value: 1},
+                      {labels: '{alertname="SlipringReplicasMissing", cluster="full"}', value: 1}]
 
   - name: replication is configured but not active
     interval: 30s
