@@ -57,4 +57,12 @@ enum status log_size(struct log_disk *disk, const struct log_manifest *manifest,
 /* Whether a log that had this size is certain to lack files or their ends. */
 bool log_has_lost_files(struct log_disk *disk, uint64_t first_segment, uint64_t last_segment, uint64_t bytes);
 
+/* What the operator can do about a log that lacks the base of a protected key's patch. */
+static inline const char *
+log_misfit_advice(bool of_cluster)
+{
+	return of_cluster ? "Move the data directory away, so that the node is resynced" :
+	    "Restore a backup. Or give up such keys: start once with `eviction: all`, and send SAVE";
+}
+
 #endif

@@ -2,7 +2,6 @@
 
 #include "serve/load.h"
 #include "store/load.h"
-#include "store/reap.h"
 
 enum { STEP_BYTES = 64 << 10 };
 
@@ -21,6 +20,7 @@ load_block(struct log_replay *replay, const struct log_block *block)
 	const struct log_startup *startup = replay->startup;
 	bool lacks_base = false;
 
+	log_strays_route(&replay->strays, block->body);
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++) {
 		struct serve_load load = { .changes = block->body,
 			.cleared = startup->has_cleared ? &startup->cleared : NULL,
@@ -39,8 +39,7 @@ refuse_misfit(const struct log_replay *replay, const struct log_block *block, st
 {
 	error_set(error, STATUS_INVALID, "persistence: the log is damaged: block %llu updates a protected key whose "
 	    "previous value is not in it. %s. The data is unchanged", (unsigned long long)block->number,
-	    replay->startup->slots ? "Move the data directory away, so that the node is resynced" :
-	    "Restore a backup. Or give up such keys: start once with `eviction: all`, and send SAVE");
+	    log_misfit_advice(replay->startup->slots != NULL));
 	return LOG_READ_FAILED;
 }
 
@@ -74,30 +73,32 @@ overflows(const struct log_replay *replay, struct error *error)
 	return false;
 }
 
-/* The sweep would take the key for one that has lost its pages. */
-static bool
-has_strays(const struct log_replay *replay, struct error *error)
+/* Reads a block of the pass before the load. Damage is left for the load to report. */
+static enum log_read
+survey_step(struct log_replay *replay, struct error *error)
 {
-	for (uint32_t w = 0; w < store_writer_count(replay->store); w++) {
-		if (!reap_has_strays(store_shard(replay->store, w), w, store_writer_count(replay->store)))
-			continue;
-		error_set(error, STATUS_INVALID, "persistence: a collection of more than 1 MiB was renamed into "
-		    "another slot, so this log needs `writers: one`. To change that setting, move the data with a "
-		    "backup. The data is unchanged");
-		return true;
+	struct log_reader *reader = &replay->startup->reader;
+	struct log_block block;
+	const enum log_read found = log_next(reader, &block, error);
+
+	if (found == LOG_READ_BLOCK && !log_strays_note(&replay->strays, block.body)) {
+		error_set(error, STATUS_NO_MEMORY, "persistence: no memory to read the log");
+		return LOG_READ_FAILED;
 	}
-	return false;
+	if (found == LOG_READ_END || found == LOG_READ_BAD) {
+		reader->at = reader->manifest.first;
+		replay->is_surveyed = true;
+	}
+	return found == LOG_READ_FAILED ? found : LOG_READ_BLOCK;
 }
 
-enum log_read
-log_replay_step(struct log_replay *replay, struct error *error)
+static ON_WORKER enum log_read
+load_step(struct log_replay *replay, struct error *error)
 {
 	const uint64_t until = replay->bytes + STEP_BYTES;
 	struct log_block block;
 	enum log_read found;
 
-	if (replay->startup->reader.manifest.first.segment == 0)
-		return LOG_READ_END;
 	if (replay->bytes == 0)
 		begin(replay);
 	while ((found = log_startup_next(replay->startup, &block, error)) == LOG_READ_BLOCK) {
@@ -110,7 +111,20 @@ log_replay_step(struct log_replay *replay, struct error *error)
 	}
 	for (uint32_t w = 0; w < store_shard_count(replay->store); w++)
 		shard_load_end(store_shard(replay->store, w), &replay->now);
-	if (found == LOG_READ_END && (overflows(replay, error) || has_strays(replay, error)))
+	if (found == LOG_READ_END && overflows(replay, error))
 		return LOG_READ_FAILED;
+	return found;
+}
+
+enum log_read
+log_replay_step(struct log_replay *replay, struct error *error)
+{
+	const bool may_have_strays = !replay->startup->slots && store_writer_count(replay->store) > 1;
+	enum log_read found = LOG_READ_END;
+
+	if (replay->startup->reader.manifest.first.segment != 0)
+		found = may_have_strays && !replay->is_surveyed ? survey_step(replay, error) : load_step(replay, error);
+	if (found != LOG_READ_BLOCK)
+		log_strays_free(&replay->strays);
 	return found;
 }

@@ -8,6 +8,7 @@
 #define LOG_REPLAY_H
 
 #include "log/startup.h"
+#include "log/strays.h"
 #include "serve/serve.h"
 
 struct log_replay {
@@ -17,6 +18,8 @@ struct log_replay {
 	struct now now;                   /* it stands still, so that no delayed flush takes effect halfway */
 	uint64_t bytes_max;               /* that the store can take before the process is killed; 0: unknown */
 	uint64_t bytes;                   /* read so far; 0 at first */
+	struct log_strays strays;         /* likewise */
+	bool is_surveyed;                 /* `strays` is complete */
 };
 
 /* Loads the next 64 KiB or so. Any other result than LOG_READ_BLOCK is that of log_startup_next(), and the end. */

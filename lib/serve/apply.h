@@ -18,12 +18,16 @@ struct apply_batch {
 	uint32_t count;
 };
 
-/* Whether this worker owns the change's slot. A faulty node may send a key with the wrong slot; that is skipped. */
+/*
+ * Whether this worker owns the change's slot. A faulty node may send a key with the wrong slot; that is skipped. A
+ * single node loads a page under the slot of its head (log/strays.h).
+ */
 static inline bool
 apply_is_own(const struct serve *serve, const struct change *change)
 {
 	return serve_owner(serve, change->slot) == serve->config.worker &&
-	    (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot);
+	    (change->kind == CHANGE_OUTCOME || slot_of_key(change->key) == change->slot ||
+	    (!serve->config.ring && key_is_page(change->key)));
 }
 
 /* Versions below this are flushed in the slot and database of a change with a key. */

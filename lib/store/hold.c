@@ -86,14 +86,15 @@ hold_pins(const struct hold *hold, const struct item *item)
 {
 	const struct tree_record *record;
 	struct tree_name name;
+	struct view key;
 
-	if (!covers_key(hold, item_key(item)))
-		return false;
 	if (!item_is_page(item))
-		return has_key(hold, item_key(item));
+		return covers_key(hold, item_key(item)) && has_key(hold, item_key(item));
 	name = page_key_tree(item_key(item));
 	record = trees_find(&hold->shard->trees, &name);
-	return record->heads != 1 || has_key(hold, view_of(record->key, record->key_len));
+	key = view_of(record->key, record->key_len);
+	/* After a RENAME, the pages may be in another slot than their key. */
+	return covers_key(hold, record->key ? key : item_key(item)) && (record->heads != 1 || has_key(hold, key));
 }
 
 /* A flush since the step began has broken the hold, so hidden items never count. */

@@ -115,6 +115,13 @@ change_set_version(const struct change *change, uint64_t version)
 	store_le64((uint8_t *)(uintptr_t)change->key.data + 8 - CHANGE_HEADER_LEN, version);
 }
 
+/* Replaces the slot of a record with a key, likewise. */
+static inline void
+change_set_slot(const struct change *change, uint16_t slot)
+{
+	store_le16((uint8_t *)(uintptr_t)change->key.data + 6 - CHANGE_HEADER_LEN, slot);
+}
+
 /* Convert an outcome to a record and back. */
 void change_outcome_compose(struct writer *out, uint16_t slot, const struct outcome *outcome);
 struct outcome change_outcome(const struct change *change);

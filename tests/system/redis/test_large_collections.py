@@ -187,6 +187,34 @@ def test_other_protocols_and_exports_get_one_value_while_it_fits(machine):
     assert has_all(client, 4000)
 
 
+@pytest.mark.parametrize("mode, policy", [("batch", "none"), ("snapshot", "all")])
+def test_renamed_values_keep_their_pages_under_other_writers(machine, mode, policy):
+    """All pages are in the slot of one name, and together they fit no single shard of three."""
+    def restart(*options):
+        client.close()
+        stop(node)
+        return start(machine, mode, *common, *options)
+
+    common, strings = (f"--eviction={policy}", "--memory=128M", "--float-lcores"), [f"s{i}" for i in range(24)]
+    node, client = start(machine, mode, *common)
+    for key in strings * 2:  # the second value replaces one that was renamed too
+        assert client.set("temporary", b"a" * 2_000_000) and client.rename("temporary", key)
+    for kind in "zset", "hash":
+        grow(client, kind, "temporary", 30000)
+        assert client.rename("temporary", "between") and client.rename("between", kind)
+    for turn, (workers, writers) in enumerate([(3, "all"), (2, "all"), (2, "one"), (3, "all")]):
+        node, client = restart(f"--workers={workers}", f"--writers={writers}")
+        for key in strings:
+            assert client.get(key) == (b"b" * turn).ljust(2_000_000, b"a") and client.setrange(key, turn, "b")
+        for kind in "zset", "hash":
+            assert contents(client, kind, kind) == expected(kind, 30000 + 50 * turn)
+            grow(client, kind, kind, 30050 + 50 * turn, first=30000 + 50 * turn)
+        if turn == 1:
+            client.save()
+    client.delete(*client.keys())
+    await_no_pages(machine)
+
+
 @pytest.mark.parametrize("writers", ["one", "all"])
 def test_rename_and_copy(machine, writers):
     node, client = start(machine, "batch", *TWO, f"--writers={writers}")
@@ -197,10 +225,6 @@ def test_rename_and_copy(machine, writers):
     for name in ("b", "c", "d", "medium"):
         assert client.rename("medium", name) and client.rename(name, "medium")
     assert client.rename("{a}renamed", "elsewhere")
-    if writers == "one":  # its pages have stayed in the old slot
-        stop(node)
-        assert "writers" in launch(machine, "batch", *TWO, "--writers=all").refused()
-        node, client = start(machine, "batch", *TWO, "--writers=one")
     assert client.rename("elsewhere", "{a}renamed")
     node.kill()
     start(machine, "batch", *TWO, "--writers=all")

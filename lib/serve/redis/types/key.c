@@ -93,7 +93,7 @@ handle_renamenx(struct call *call)
 
 	if (!source.exists)
 		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
-	/* Pages in another slot tie the log to one writer (store/reap.h), so a copy is better while it is cheap. */
+	/* Earlier releases need one writer for pages in another slot, so a copy is better while it is cheap. */
 	is_stored = store_copy(call, &source, call->database, false,
 	    slot_of_key(call->args[1]) == slot_of_key(call->args[2]) || !flatten_fits(source.type, &source.head));
 	if (is_stored)
