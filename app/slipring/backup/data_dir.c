@@ -9,10 +9,12 @@
 #include "log/files.h"
 #include "log/repair.h"
 #include "slipring/backup/data_cluster.h"
+#include "slipring/backup/data_patches.h"
 
 struct survey {
 	struct log_slots *slots; /* NULL, or gets their states */
 	const struct cli *dump;  /* NULL, or prints every record */
+	struct data_patches *patches; /* NULL, or notes their keys */
 	uint64_t blocks, sets, deletes;
 	enum log_read result;
 	struct error error;
@@ -131,6 +133,8 @@ survey_block(const struct log_reader *reader, const struct log_block *block, str
 			return;
 		survey->sets += change_is_store(change.kind);
 		survey->deletes += change.kind == CHANGE_DELETE;
+		if (survey->patches)
+			data_patches_note(survey->patches, &change);
 		if (survey->dump)
 			print_change(survey->dump, reader, block, &change);
 	}
@@ -219,15 +223,51 @@ inspect(struct cli *cli, struct log_reader *reader)
 }
 
 static int
+report_misfit(const struct cli *cli, const struct log_reader *reader, uint64_t block, struct view key)
+{
+	char page[PAGE_NAME_SIZE];
+	const struct view name = name_of(key, page);
+	char *shown = text_shown(name.data, name.len, "");
+
+	cli_fail(cli, EXIT_NO, "block %llu updates the protected key %.200s, whose previous value is not in the log. "
+	    "%s", (unsigned long long)block, shown, log_misfit_advice(reader->manifest.of_cluster));
+	free(shown);
+	return EXIT_NO;
+}
+
+/* Reads the log once more. */
+static int
+check_patches(const struct cli *cli, struct log_reader *reader, struct survey *survey)
+{
+	struct data_patches *patches = survey->patches;
+	struct log_block block;
+	struct change change;
+
+	reader->at = reader->manifest.first;
+	while (patches->root && (survey->result = log_next(reader, &block, &survey->error)) == LOG_READ_BLOCK)
+		for (struct reader in = reader_of(block.body.data, block.body.len); change_next(&in, &change);)
+			if (!data_patches_follow(patches, &change) && !is_flushed(reader, &change) &&
+			    !patches->lacks_memory)
+				return report_misfit(cli, reader, block.number, change.key);
+	if (patches->lacks_memory)
+		return cli_fail(cli, EXIT_REFUSED, "not enough memory for the values that the log's patches change");
+	return survey->result == LOG_READ_END ? EXIT_OK : report_damage(cli, reader, survey);
+}
+
+static int
 verify(struct cli *cli, struct log_reader *reader)
 {
-	struct survey survey = { 0 };
+	struct data_patches patches = { 0 };
+	struct survey survey = { .patches = &patches };
 	int code = EXIT_OK;
 
 	survey_log(reader, &survey);
 	if (survey.result != LOG_READ_END)
-		return report_damage(cli, reader, &survey);
-	if (reader->manifest.of_cluster) {
+		code = report_damage(cli, reader, &survey);
+	else if (!(reader->manifest.flags & LOG_LACKS_BASES))
+		code = check_patches(cli, reader, &survey);
+	data_patches_free(&patches);
+	if (code == EXIT_OK && reader->manifest.of_cluster) {
 		json_t *table = json_object();
 
 		code = data_add_votes(cli, table, reader->disk, reader->manifest.disk_id);
