@@ -77,7 +77,8 @@ def test_random_pipelines(pair, request, proto):
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
         untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
     untested -= {"SLIPRING_XLOAD", "SLIPRING_HLOAD", "HGETDEL", "HGETEX", "HSETEX"}  # test_resp_field_expiry.py
-    untested -= {"DUMP", "RESTORE", "RESTORE_ASKING", "SLIPRING_DUMP", "SLIPRING_LOAD"}  # see test_rdb.py
+    untested -= {"DUMP", "RESTORE", "RESTORE_ASKING", "SLIPRING_DUMP", "SLIPRING_EXPORT",
+                 "SLIPRING_LOAD"}  # see test_rdb.py
     assert len(untested) >= 130
     wanted = request.config.getoption("--conversations")
     for done in range(wanted + 300):

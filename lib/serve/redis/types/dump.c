@@ -1,6 +1,7 @@
 /* dump.c - DUMP, which gives a value of any type in Redis' format (serve/redis/pages/dump.h). */
 #include "proto/resp/writing.h"
 #include "serve/redis/pages/long_reply.h"
+#include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
 
 struct extent {
@@ -30,6 +31,7 @@ measure(struct dump_source *source, struct dump_cursor *start, uint8_t *room)
 static ON_WORKER void
 dump(struct call *call, uint32_t version)
 {
+	const bool has_date = call->verb == RESP_SLIPRING_EXPORT;
 	const struct found found = call_find(call, 1);
 	const struct tree_head *head = found.is_paged ? &found.head : NULL;
 	uint8_t *room = found.exists ? workspace_take(&call->space, DUMP_ROOM, 1) : NULL;
@@ -46,7 +48,9 @@ dump(struct call *call, uint32_t version)
 	extent = measure(&source, &cursor, room);
 	if (call_has_failed(call))
 		return;
-	resp_write_head(&call->out, '$', (int64_t)extent.len);
+	resp_write_head(&call->out, '$', (int64_t)(extent.len + (has_date ? sizeof found.expiry_ms : 0)));
+	if (has_date)
+		writer_le64(&call->out, found.expiry_ms ? now_date_of(call->attempt->now, found.expiry_ms) : 0);
 	if (head && extent.len > VALUE_LEN_MAX && extent.longest <= VALUE_LEN_MAX - 2 &&
 	    reply_leave_to_parts(call, &(struct long_range){ *head, found.type, { 0, extent.parts },
 	    .date_ms = call->space.source->date_ms, .is_dump = true, .dump = cursor }))
@@ -67,7 +71,7 @@ handle_dump(struct call *call)
 	dump(call, RDB_VERSION_REDIS_7_4);
 }
 
-/* SLIPRING.DUMP key version */
+/* SLIPRING.DUMP, SLIPRING.EXPORT key version */
 void
 handle_dump_for(struct call *call)
 {
