@@ -15,6 +15,7 @@
 #include "nic.h"
 #include "notify.h"
 #include "insight/record.h"
+#include "store/calendar.h"
 #include "store/queues.h"
 #include "watchdog.h"
 
@@ -177,6 +178,25 @@ report_evicted_queue(const struct node *node)
 	return true;
 }
 
+/* A worker notes such a hash again and again, until it is deleted. */
+static void
+report_damaged_hashes(const struct node *node)
+{
+	static struct log_limit limit = LOG_LIMIT(600000);
+	uint8_t name[CALENDAR_NAME_MAX], quoted[4 * CALENDAR_NAME_MAX + 2], database;
+
+	for (uint32_t i = 0; i < store_shard_count(node_store(node)); i++) {
+		const uint32_t len = calendar_take_damage(store_shard(node_store(node), i), name, &database);
+		struct writer out = writer_of(quoted, sizeof quoted);
+
+		if (len == 0)
+			continue;
+		record_quote(&out, view_of(name, len));
+		log_limited(&limit, LOG_LEVEL_ERROR, "the expired fields of a damaged hash cannot be removed; delete "
+		    "the key %.*s of database %u", (int)(out.at - quoted), (const char *)quoted, database);
+	}
+}
+
 static ON_MAIN void
 tell_links(struct node *node, uint32_t *told)
 {
@@ -289,6 +309,7 @@ supervise_run(const struct supervision *supervision)
 			find_busy(&busy, node, supervision->condition);
 			tell_duplicates(node, &duplicates);
 			has_lost_queue = has_lost_queue || report_evicted_queue(node);
+			report_damaged_hashes(node);
 			trim_shards(node_store(node));
 			node_note_usage(node);
 			if (supervision->step)

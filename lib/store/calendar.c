@@ -91,3 +91,31 @@ calendar_park_first(struct shard *shard)
 	calendar_set(shard, record, 0);
 	tree_link_move(&record->duty, &shard->trees.parked);
 }
+
+void
+calendar_note_damage(struct shard *shard, struct view key)
+{
+	struct calendar *calendar = &shard->trees.calendar;
+	const struct view name = key_name(key);
+	const uint32_t len = name.len < CALENDAR_NAME_MAX ? name.len : CALENDAR_NAME_MAX;
+
+	if (__atomic_load_n(&calendar->damaged_len, __ATOMIC_ACQUIRE) != 0)
+		return;
+	memcpy(calendar->damaged_name, name.data, len);
+	calendar->damaged_database = key_database(key);
+	__atomic_store_n(&calendar->damaged_len, len, __ATOMIC_RELEASE);
+}
+
+uint32_t
+calendar_take_damage(struct shard *shard, uint8_t name[CALENDAR_NAME_MAX], uint8_t *database)
+{
+	struct calendar *calendar = &shard->trees.calendar;
+	const uint32_t len = __atomic_load_n(&calendar->damaged_len, __ATOMIC_ACQUIRE);
+
+	if (len == 0)
+		return 0;
+	memcpy(name, calendar->damaged_name, len);
+	*database = calendar->damaged_database;
+	__atomic_store_n(&calendar->damaged_len, 0, __ATOMIC_RELEASE);
+	return len;
+}

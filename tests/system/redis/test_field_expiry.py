@@ -317,3 +317,18 @@ def test_an_upgraded_cluster_lets_fields_expire_only_with_its_minimum_level(mach
     cluster.terminate(1)
     cluster.start(1, options=("--cluster.min-feature-level=9",))
     assert cluster.ask("HEXPIRE", "dated", 900, "FIELDS", 1, "f", node=2) == [1]
+
+
+def test_a_damaged_hash_that_cannot_be_purged_is_named(machine):
+    """A copy of the log's head, with a root that does not exist, stands for the damage."""
+    node, client = start(machine, "batch")
+    client.hset("broken", mapping={"a": 1, "b": 2})
+    client.execute_command("HEXPIRE", "broken", 9999, "FIELDS", 1, "a")
+    node.kill()
+    records = map(json.loads, data(machine, "dump", "--json").stdout.splitlines())
+    head = bytearray.fromhex([record for record in records if record.get("key") == "broken"][-1]["value_hex"])
+    head[40:44], head[48:56] = (99).to_bytes(4, "little"), (1).to_bytes(8, "little")
+    node, client = start(machine, "batch")
+    assert memcached(machine, b"set broken %d 0 64\r\n%s\r\n" % (0x48534832, head)) == b"STORED\r\n"
+    wait_for(lambda: 'delete the key "broken" of database 0' in node.log(), 30, "the message")
+    assert client.delete("broken") == 1

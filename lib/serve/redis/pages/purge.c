@@ -60,10 +60,13 @@ remove_fields(struct purge *purge, uint32_t most)
 	storage_begin(&attempt->storage, purge->serve, purge->now, attempt->writes);
 	space = storage_workspace(&attempt->storage, writer_of(attempt->workspace, ATTEMPT_MEMORY), &allowance);
 	hash = paged_open(&space, TYPE_HASH, &head);
-	if (!hash)
+	if (hash)
+		purge->fields = field_expiry_purge(hash, now_date(purge->now), most);
+	if (space.fault == FAULT_DAMAGED || space.fault == FAULT_MISSING) /* the calendar has only whole hashes */
+		calendar_note_damage(shard, purge->key);
+	if (!hash || space.fault != FAULT_NONE)
 		return false;
-	purge->fields = field_expiry_purge(hash, now_date(purge->now), most);
-	if (space.fault == FAULT_NONE && paged_count(hash) == 0) /* only a forged head hides that it is spent */
+	if (paged_count(hash) == 0) /* only a forged head hides that it is spent */
 		return remove_key(purge);
 	value = storage_write(hash, purge->key, room);
 	if (space.fault != FAULT_NONE || shard_take(shard, purge->now, purge->key, value.len, &item) != STORE_OK)
