@@ -26,20 +26,44 @@ reload_init(struct reload *reload, const struct config *config, struct node *nod
 	live_publish(node, config);
 }
 
-void
-reload_config(struct reload *reload, struct config *config)
-{
-	pthread_mutex_lock(&reload->mutex);
-	live_adopt(reload->node, &reload->config);
-	*config = reload->config;
-	pthread_mutex_unlock(&reload->mutex);
-}
-
 /* Returns NULL without a users file. */
 static struct acl *
 acl_of(const struct reload *reload)
 {
 	return reload->node ? node_config(reload->node)->serve.acl : NULL;
+}
+
+static void
+tell_core(struct reload *reload, const struct config *config)
+{
+	struct core_settings *core = &reload->core;
+
+	core->write_level = (enum level)config->cluster_write_consistency;
+	core->memory_mib = (uint32_t)(config->memory >> 20);
+	core->min_feature_level = (uint8_t)config->cluster_min_feature_level;
+	core->compared = compared_settings(config, users_digest(acl_of(reload)));
+	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
+		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
+}
+
+/* The other nodes learn this node's `memory` from its heartbeats. */
+static void
+adopt_client_changes(struct reload *reload)
+{
+	const uint64_t memory = reload->config.memory;
+
+	live_adopt(reload->node, &reload->config);
+	if (reload->config.memory != memory)
+		tell_core(reload, &reload->config);
+}
+
+void
+reload_config(struct reload *reload, struct config *config)
+{
+	pthread_mutex_lock(&reload->mutex);
+	adopt_client_changes(reload);
+	*config = reload->config;
+	pthread_mutex_unlock(&reload->mutex);
 }
 
 /* --- steps that may fail ------------------------------------------------------------------- */
@@ -143,19 +167,6 @@ read_secrets(const struct reload *reload, const struct config *next, struct core
 /* --- steps that cannot fail ---------------------------------------------------------------- */
 
 static void
-tell_core(struct reload *reload, const struct config *config)
-{
-	struct core_settings *core = &reload->core;
-
-	core->write_level = (enum level)config->cluster_write_consistency;
-	core->memory_mib = (uint32_t)(config->memory >> 20);
-	core->min_feature_level = (uint8_t)config->cluster_min_feature_level;
-	core->compared = compared_settings(config, users_digest(acl_of(reload)));
-	if (node_core(reload->node) && !core_set(node_core(reload->node), core))
-		log_error("reload: no memory for the cluster's keys and level; the former ones stay in use");
-}
-
-static void
 apply_to_node(struct reload *reload, struct config *next, struct core_settings *core,
     struct config_changes *changes)
 {
@@ -164,7 +175,8 @@ apply_to_node(struct reload *reload, struct config *next, struct core_settings *
 		config_defer(changes, CONFIG_memory);
 	}
 	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic, config_keyspace_events(next));
-	store_make_patches(node_store(reload->node), compose_makes_patches(next));
+	store_make_patches(node_store(reload->node),
+	    compose_makes_patches(next, node_config(reload->node)->serve.persistence));
 	reload->core = *core;
 	tell_core(reload, next);
 }
@@ -248,7 +260,7 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	*problems = (struct problems){ .count = 0 };
 	*changes = (struct config_changes){ .live.count = 0 };
 	pthread_mutex_lock(&reload->mutex);
-	live_adopt(reload->node, &reload->config);
+	adopt_client_changes(reload);
 	good = read_and_apply(reload, changes, problems);
 	log_result(reload, good, changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
@@ -321,7 +333,7 @@ reload_watch(struct reload *reload, uint64_t now_ms)
 		return;
 	reload->watch_due_ms = now_ms + WATCH_PERIOD_MS;
 	pthread_mutex_lock(&reload->mutex);
-	live_adopt(reload->node, &reload->config);
+	adopt_client_changes(reload);
 	if (reload->handshakers && reload->config.tls_watch) {
 		const uint64_t stamp = client_tls_stamp(&reload->config);
 

@@ -304,7 +304,6 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.resp_scripts_off = !config->resp_scripts;
 	node->serve.resp_database = config->resp_database;
 	node->serve.keyspace_events = config_keyspace_events(config);
-	node->store_makes_patches = compose_makes_patches(config);
 	node->serve.resp_non_atomic = (uint8_t)config->resp_non_atomic;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
 	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;
@@ -458,6 +457,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	persistence_path(config, node->data_dir);
 	node->persistence = persistence;
 	node->serve.persistence = persistence ? persistence_state(persistence) : NULL;
+	node->store_makes_patches = compose_makes_patches(config, node->serve.persistence);
 	node->cluster = config->cluster_enabled;
 	if (node->cluster && (compose_cluster(config, &node->core, error) != STATUS_OK ||
 	    compose_floor(config, &node->core, error) != STATUS_OK))

@@ -38,6 +38,7 @@ struct persistence {
 	struct mailbox *mailbox;
 	struct recorder *recorder;
 	struct log_hang hang;
+	bool is_new;            /* the directory has no manifest */
 	bool was_full;          /* as last reported */
 	/* in a cluster */
 	struct votes_writer votes;
@@ -122,6 +123,16 @@ has_lost_cluster_manifest(const struct persistence *persistence)
 	    !log_file_is_missing(persistence->disk, LOG_VOTES_NAME);
 }
 
+/* No earlier release has used a new directory, so its log may have patches. Without the mark it only grows faster. */
+static void
+mark_for_patches(struct log_disk *disk)
+{
+	struct error error;
+
+	if (log_small_file_replace(disk, LOG_PATCHES_NAME, view_text("\n"), &error) != STATUS_OK)
+		log_warn("persistence: %s; the log gets whole values instead of patches", error.text);
+}
+
 static enum status
 open_directory(struct persistence *persistence, const struct config *config, const char *path, struct error *error)
 {
@@ -145,6 +156,7 @@ open_directory(struct persistence *persistence, const struct config *config, con
 	} else if (log_file_is_missing(persistence->disk, LOG_MANIFEST_NAME)) {
 		log_info("persistence: %s has no data yet", path);
 		unused_warn_of_other_places(config, path);
+		persistence->is_new = true;
 	}
 	return STATUS_OK;
 }
@@ -213,8 +225,14 @@ persistence_open(const struct config *config, struct persistence **result, struc
 		.sync_changes = config->persistence_sync_changes, .sync_ns = config->persistence_sync_interval,
 		.snapshot_ns = config->persistence_snapshot_interval,
 		.checkpoint_bytes = config->persistence_checkpoint_size, .page_bytes = PAGE_BYTES };
-	return config->cluster_enabled ? open_in_cluster(persistence, config, path, error) :
-	    open_log(persistence, config, path, error);
+	if (config->cluster_enabled)
+		return open_in_cluster(persistence, config, path, error);
+	if (open_log(persistence, config, path, error) != STATUS_OK)
+		return error->status;
+	if (persistence->is_new)
+		mark_for_patches(persistence->disk);
+	persistence->state.takes_patches = !log_file_is_missing(persistence->disk, LOG_PATCHES_NAME);
+	return STATUS_OK;
 }
 
 static void

@@ -161,7 +161,9 @@ def test_a_replica_that_has_evicted_a_key_gets_it_again(machine):
 
 
 @pytest.mark.parametrize("mode", ["batch", "snapshot"])
-def test_a_single_node_logs_patches_only_with_the_minimum_level(machine, mode):
+def test_an_earlier_directory_gets_patches_only_with_the_minimum_level(machine, mode):
+    shutil.copytree(f"{ROOT}/tests/released/log-1/n1.data", f"{machine.dir}/n1.data")
+    stop(launch(machine, mode).ready())
     node, client = start(machine, mode)
     Model(client).update(100)
     stop(node)
@@ -175,6 +177,19 @@ def test_a_single_node_logs_patches_only_with_the_minimum_level(machine, mode):
     model.check(client)
     stop(node)
     assert mode == "snapshot" or kinds(machine)["patch"] > 100
+    assert data(machine, "verify").returncode == 0
+
+
+def test_a_new_directory_gets_patches_at_every_start(machine):
+    for reloads in False, False, True:
+        node, client = start(machine, "batch")
+        assert not reloads or machine.cli("reload").returncode == 0
+        client.hset("hash", mapping={f"field{i}": "v" * 24 for i in range(100)})
+        for i in range(100):
+            client.hset("hash", "field5", i)
+        client.close()
+        stop(node)
+    assert kinds(machine)["patch"] >= 300 and kinds(machine)["set"] <= 3
 
 
 def test_an_update_does_not_depend_on_a_value_that_expires_or_is_flushed(machine):
@@ -219,11 +234,14 @@ def test_a_repair_drops_the_keys_whose_bases_it_cuts_off(machine):
 
 def test_a_log_that_lacks_a_base_is_refused_while_the_key_is_protected(machine):
     shutil.copytree(f"{SAMPLES}/without-base.data", f"{machine.dir}/n1.data")
+    verified = data(machine, "verify")
+    assert verified.returncode == 1 and "previous value is not in the log" in verified.stderr
     message = launch(machine, "batch", "--eviction", "none").refused()
     assert "the log is damaged" in message and "eviction: all" in message
     node, client = start(machine, "batch")
     assert client.keys() == [b"last"] and client.save()
     stop(node)
+    assert data(machine, "verify").returncode == 0
     start(machine, "batch", "--eviction", "none")
 
 
