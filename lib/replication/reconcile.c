@@ -150,8 +150,6 @@ reconcile_on_filtered(struct replication *repl, struct repl_mail *mail)
 	walk->due_ns += walk->pause_ns;
 	walk->lacking = lacking;
 	mend(repl);
-	if (MUTATED(&repl->config, MENDING_UNCHECKED))
-		next_page(repl);
 }
 
 /* Returns false unless all records are names in the slots of the turn. */

@@ -98,8 +98,6 @@ shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_n
 		evict_gone(shard, now, head.item, head.position);
 		return true;
 	}
-	if (record)
-		record->awaits_head = record->is_wanted;
 	evict_item(shard, now, head.item, head.position, head.digest);
 	return true;
 }
@@ -282,20 +280,6 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 			shard_remove(shard, page.item, page.digest);
 	}
 	return steps;
-}
-
-bool
-reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_count)
-{
-	const struct tree_link *all = &shard->trees.suspects;
-
-	for (const struct tree_link *link = all->next; link != all; link = link->next) {
-		const struct tree_record *record = TREE_OF(link, struct tree_record, duty);
-
-		if (slot_worker(slot_of_tag(record->name.tag), writer_count) != index)
-			return true;
-	}
-	return false;
 }
 
 /* --- eviction --------------------------------------------------------------------------------- */

@@ -15,10 +15,7 @@ bool shard_has_whole(const struct shard *shard, const struct tree_name *name) ON
 uint32_t shard_tree_pages(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /* The memory that a collection takes beside its head, without what an open write set changes. */
 uint64_t shard_tree_bytes(const struct shard *shard, const struct tree_name *name) ON_WORKER;
-/*
- * Evicts the head of a collection that lacks a page, at `key` or at its last known key. False: there is none.
- * A wanted collection (wanted.h) stays wanted, and gets its head back last.
- */
+/* Evicts the head of a collection that lacks a page, at `key` or at its last known key. False: there is none. */
 bool shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_name *name,
     struct view key) ON_WORKER;
 
@@ -47,9 +44,6 @@ bool reap_nominate(struct shard *shard, bool is_in_sync) ON_WORKER;
 void reap_recall(struct shard *shard) ON_WORKER;
 /* Evicts a collection that a replica has nominated, unless it is protected by now. */
 void reap_nominee(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;
-
-/* Whether a head names pages in a slot of another shard. That takes a RENAME on a node with one writer. */
-bool reap_has_strays(const struct shard *shard, uint32_t index, uint32_t writer_count);
 
 /* For lib/store. */
 

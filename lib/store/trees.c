@@ -457,7 +457,7 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	record->expiry_ms = item_expiry_ms(item);
 	record->first_ms = head.first_ms;
 	memcpy(record->roots, head.roots, sizeof record->roots);
-	record->owes_removal = record->awaits_head = false;
+	record->owes_removal = false;
 	trees_set_leaving(&shard->trees, record, false);
 	is_whole = tree_is_whole(record);
 	note_addition(shard, record);
@@ -471,7 +471,7 @@ remove_head(struct shard *shard, const struct item *item)
 
 	record->heads--;
 	record->changed_ms = shard->trees.now_ms; /* a RENAME may be about to store it again */
-	if (record->is_wanted && !record->awaits_head) {
+	if (record->is_wanted) {
 		record->is_wanted = false;
 		remove_link(&record->victim);
 	}
@@ -526,7 +526,6 @@ trees_doom(struct shard *shard, const struct item *head)
 	struct tree_record *record = record_of_head(shard, head);
 
 	record->is_doomed = true;
-	if (!record->awaits_head)
-		trees_set_dropped(&shard->trees, &record->name, true);
+	trees_set_dropped(&shard->trees, &record->name, true);
 	record->owes_removal = !shard_hides(shard, head, figure_read(&shard->floor));
 }

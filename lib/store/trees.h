@@ -60,7 +60,6 @@ struct tree_record {
 	uint32_t heads, pages, named_pages;
 	uint32_t calendar_place;  /* 0: none */
 	bool is_wanted;           /* wanted.h */
-	bool awaits_head;         /* it stays wanted, although a command has evicted its head for a missing page */
 	bool is_leaving, is_passing; /* it counts in `leaving`, and in `passing` */
 	bool is_doomed;           /* no head is expected any more */
 	bool owes_removal;        /* its head has left without a write, so replicas may still have it */

@@ -61,7 +61,7 @@ void
 wanted_drop(struct shard *shard, struct tree_record *record)
 {
 	CHECK(record->is_wanted);
-	record->is_wanted = record->awaits_head = false;
+	record->is_wanted = false;
 	record->is_doomed = true;
 	trees_file(shard, record);
 }
@@ -69,12 +69,9 @@ wanted_drop(struct shard *shard, struct tree_record *record)
 static struct wanted
 describe(const struct tree_record *record)
 {
-	const bool lacks_only_head = record->awaits_head && record->pages == record->named_pages;
-
 	return (struct wanted){ .name = record->name, .roots = { record->roots[0], record->roots[1] },
 		.pages = record->named_pages,
 		.page_len = record->pages > 0 ? (uint32_t)(record->bytes / record->pages) : 0,
-		.head_key = lacks_only_head ? key_of(record) : view_of(NULL, 0), .expiry_ms = record->expiry_ms,
 		.is_empty = record->heads == 0 && record->pages == 0 };
 }
 
@@ -122,4 +119,18 @@ wanted_note_asked(struct shard *shard, const struct now *now, const struct tree_
 		record->asked_ms = now_ms;
 	else if (now_ms > record->asked_ms + WANTED_PATIENCE_MS)
 		wanted_drop(shard, record);
+}
+
+bool
+wanted_await(struct shard *shard, const struct now *now, const struct tree_name *name)
+{
+	struct tree_record *record = trees_find(&shard->trees, name);
+	struct tree_link *first = shard->trees.wanted.next;
+
+	if (!record || !record->is_wanted || record->heads == 0)
+		return false;
+	if (record->asked_ms == 0 && first != &record->victim)
+		tree_link_move(&record->victim, first);
+	wanted_note_asked(shard, now, name); /* so that the wait ends even if the node can ask nobody */
+	return record->is_wanted;
 }

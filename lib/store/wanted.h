@@ -25,8 +25,6 @@ struct wanted {
 	uint32_t roots[2];    /* 0 if the shard has not seen a head */
 	uint32_t pages;       /* that the head names */
 	uint32_t page_len;    /* the mean of those that it has; 0: it has none */
-	struct view head_key; /* empty unless only the head is missing; it lasts until the shard's next write */
-	uint64_t expiry_ms;
 	bool is_empty;        /* the shard has neither its head nor a page */
 };
 
@@ -41,6 +39,8 @@ bool wanted_next(struct shard *shard, struct wanted *wanted) ON_WORKER;
 bool wanted_find(const struct shard *shard, const struct tree_name *name, struct wanted *wanted) ON_WORKER;
 /* Other owners have been asked for all that it lacks. Gives it up if that has long been in vain. */
 void wanted_note_asked(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;
+/* A request needs this collection, which gets the next turn. Returns false if its pages are not expected. */
+bool wanted_await(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;
 
 /* For lib/store. */
 

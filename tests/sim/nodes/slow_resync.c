@@ -153,13 +153,12 @@ slow_resync_run(struct sim *sim)
 	if (sim->verbose && loses_pages)
 		printf("resyncing nodes lose pages\n");
 	run_ms(sim, 3000);
-	collections_rest(loses_pages);
+	collections_rest();
 	for (uint32_t i = 0; i < RESTARTS && !sim->failure[0]; i++) {
 		restart_slowly(sim, (uint16_t)prng_below(&state.prng, sim->node_count), loses_pages);
 		for (uint32_t key = 0; key < COLLECTIONS_RESTING && !sim->failure[0]; key++)
 			check_owners(sim, collections_resting_key(key));
 	}
-	collections_rest(false);
 	if (caller_pipe(sim, &state.cold))
 		caller_pipe(sim, &state.cold)->dead = true;
 }

@@ -64,11 +64,11 @@ collections_pipeline(void)
 }
 
 void
-collections_rest(bool may_miss)
+collections_rest(void)
 {
 	state.resting = COLLECTIONS_RESTING;
 	for (uint32_t i = 0; i < state.resting; i++)
-		state.keys[i].may_vanish = may_miss;
+		state.keys[i].may_vanish = false;
 }
 
 struct view

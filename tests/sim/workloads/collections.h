@@ -23,8 +23,8 @@ enum collections_cache {
 void collections_open(const struct sim *sim, enum collections_cache cache);
 /* From now on, many writes have two more behind them in their pipeline, which add an element and remove it. */
 void collections_pipeline(void);
-/* From now on, one key of each type is only read. `may_miss` says whether reads of these may find nothing. */
-void collections_rest(bool may_miss);
+/* From now on, one key of each type is only read, and every read must find it. */
+void collections_rest(void);
 struct view collections_resting_key(uint32_t index);
 void collections_step(struct sim *sim);
 /* Check 4, also for other workloads. */

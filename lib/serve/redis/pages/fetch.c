@@ -56,11 +56,8 @@ list_gaps(struct listing *listing, const struct wanted *wanted)
 			list_key(listing, page_key(room, &wanted->name, number),
 			    wanted->page_len > 0 ? wanted->page_len : source->page_size);
 	}
-	if (!gaps_have_ended(&serve->gaps))
-		return;
-	if (wanted->head_key.len > 0 && heat_may_fetch(wanted->expiry_ms, now->wall_ms))
-		list_key(listing, wanted->head_key, TREE_HEAD_LEN);
-	wanted_note_asked(serve->shard, now, &wanted->name);
+	if (gaps_have_ended(&serve->gaps))
+		wanted_note_asked(serve->shard, now, &wanted->name);
 }
 
 bool
@@ -87,4 +84,11 @@ fetch_list(struct serve *serve, const struct now *now, struct writer *out, uint3
 		has_walked = true;
 	}
 	return has_walked;
+}
+
+bool
+fetch_is_awaited(struct serve *serve, const struct now *now, const struct tree_name *name)
+{
+	return serve->copied && route_is_ours(serve, slot_of_tag(name->tag)) && !shard_is_installing(serve->shard) &&
+	    !MUTATED(&serve->config, FETCH_NOT_AWAITED) && wanted_await(serve->shard, now, name);
 }

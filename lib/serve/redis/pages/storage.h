@@ -3,7 +3,7 @@
  *
  * Purpose: reads their pages, and writes the changed ones into the open write set, or back to their own items.
  * A collection that lacks a page counts as evicted. The command that finds this gets FAULT_MISSING, and is aborted.
- *   storage_evict_missing() then removes the head, and the command runs again.
+ *   storage_evict_missing() then removes the head, and the command runs again. fetch.h has the exception.
  * Threads: the owner. Memory: part of the attempt.
  */
 #ifndef SERVE_REDIS_PAGES_STORAGE_H

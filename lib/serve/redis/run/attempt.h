@@ -62,6 +62,7 @@ struct attempt {
 	bool is_long;           /* an earlier one has exceeded `reply` */
 	bool is_reluctant;      /* an earlier one was too large with new pages */
 	/* results */
+	bool awaits_pages;      /* with lacks_page: they are being fetched (serve/redis/pages/fetch.h) */
 	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
 	bool lacks_memory;      /* likewise, for `memory` */
 	bool read_staged;       /* it may have seen an uncommitted write */

@@ -237,6 +237,11 @@ judge_abort(struct attempt *attempt, enum op_status status)
 static ON_WORKER void
 respond_abort(struct attempt *attempt, enum op_status status, struct response *response)
 {
+	if (attempt->lacks_page && attempt->awaits_pages) {
+		attempt->wait = WAIT_TURN;
+		respond(response, OP_STATUS_BUSY_FETCHING_PAGES);
+		return;
+	}
 	if (attempt->lacks_page) {
 		respond(response, attempt->request->op == OP_GET ? OP_STATUS_NOT_FOUND : OP_STATUS_BUSY_PAGE_MISSING);
 		return;

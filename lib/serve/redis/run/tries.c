@@ -1,6 +1,7 @@
 #include "serve/redis/run/tries.h"
 
 #include "base/mutation.h"
+#include "serve/redis/pages/fetch.h"
 
 /* The size of an ordinary request bounds its work. */
 int64_t
@@ -21,6 +22,7 @@ tries_begin(struct attempt *attempt, int64_t allowed)
 	attempt->limit = STEP_WITHIN_LIMITS;
 	attempt->data_lead = 0;
 	attempt->work = 0;
+	attempt->awaits_pages = false;
 	attempt->is_long = attempt->is_reluctant = attempt->lacks_memory = attempt->lacks_page = false;
 	attempt->allowance.left = allowed - (int64_t)keys * WORK_PER_REQUEST - (len > ATTEMPT_WORK ? len : 0);
 	if (attempt->allowance.left < 0 ||
@@ -77,8 +79,10 @@ tries_go_on(struct attempt *attempt, enum op_status status, int64_t allowed)
 {
 	const enum step_limit limit = attempt->limit;
 
-	if (attempt->lacks_page)
-		return storage_evict_missing(&attempt->storage);
+	if (attempt->lacks_page) {
+		attempt->awaits_pages = fetch_is_awaited(attempt->serve, attempt->now, &attempt->storage.name);
+		return !attempt->awaits_pages && storage_evict_missing(&attempt->storage);
+	}
 	if (status != OP_STATUS_OVER_LIMIT || !attempt->has_turn || tries_want_more(attempt))
 		return false;
 	if (limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && !attempt->is_long)
