@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/endpoint.h"
+#include "client/handle.h"
 #include "client/refresh.h"
 #include "proto/native/native.h"
 #include "proto/native/topology.h"
@@ -248,11 +249,42 @@ a_thousand_members_are_asked_each_for_its_own(void **state)
 	free(nodes);
 }
 
+/* A step whose time is long past stands for a table that took so long to compute. */
+static void
+the_pause_between_topologies_begins_after_the_table(void **state)
+{
+	static struct child answer;
+	const pid_t child = start(&answer.port);
+	struct slipring_options options;
+	struct slipring *cache;
+	uint64_t computed_ns;
+
+	(void)state;
+	slipring_options_init(&options);
+	options.port = answer.port;
+	options.deadline_us = 30000000;
+	cache = slipring_open("127.1.1.1", &options);
+	assert_int_equal(slipring_topology(cache, &(struct slipring_topology){ 0 }), SLIPRING_OK);
+	refresh_step(cache, cache->refresh.next_ns);
+	compose_topology(&answer);
+	cache->refresh.bytes = memcpy(malloc(answer.topology_len), answer.topology, answer.topology_len);
+	cache->refresh.total = answer.topology_len;
+	cache->refresh.complete = true;
+	computed_ns = handle_now_ns();
+	refresh_step(cache, computed_ns - REFRESH_GAP_MS_MAX * NS_PER_MS);
+	assert_true(cache->refresh.wanted);
+	assert_true(cache->refresh.next_ns >= computed_ns + REFRESH_GAP_MS_MAX * NS_PER_MS);
+	slipring_close(cache);
+	kill(child, SIGKILL);
+	waitpid(child, NULL, 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_thousand_members_are_asked_each_for_its_own),
+		cmocka_unit_test(the_pause_between_topologies_begins_after_the_table),
 	};
 
 	return cmocka_run_group_tests_name("client and many nodes", tests, NULL, NULL);
