@@ -211,13 +211,14 @@ Invalid keys, values and times are refused before anything is sent.
 	is stored unless the whole archive is intact and the target is empty; see *--add* and
 	*--overwrite*. Expired items are skipped. Exit status 1: the target has evicted or refused items.
 
-	*backup* and *restore* need both the native protocol and the control plane of a node. *status*
-	shows their progress on that node.
+	*backup* and *restore* need the control plane of a node, and from another machine also the
+	native protocol. *status* shows their progress on that node.
 
 *data* *inspect*|*verify*|*dump*|*repair* _DIRECTORY_|_FILE_
 	Reads the files of a stopped node with _persistence.mode_, in _state_dir_/_node_id_.data.
 	*inspect* shows their size and whether the node stopped cleanly. *verify* checks every block,
-	and exits with 1 if there is damage. *dump* prints all records in the order of the log, and
+	and that each patch of a protected key fits the value before. It exits with 1 if there is damage.
+	*dump* prints all records in the order of the log, and
 	with *--json* also their values; a patch of a collection has only its result's length.
 	*repair* shows what can be kept of a damaged log, and with
 	*--yes* gives up the rest. It keeps what follows the last damage, so that no old value
