@@ -35,7 +35,22 @@ durable_holds(struct replication *repl, struct repl_mail *mail)
 	if (!mail->job.is_journaled || (!held->first && is_safe(repl, &mail->mail)))
 		return false;
 	mail_line_add(held, &mail->mail);
+	mail->held_ns = repl->durable.tick_ns;
+	if (mail->job.kind == REPL_JOB_APPLY)
+		mail->batch->held++;
 	return true;
+}
+
+static void
+release_mail(struct replication *repl, struct repl_mail *mail)
+{
+	const uint64_t waited_ns = repl->durable.tick_ns - mail->held_ns;
+
+	if (mail->job.kind == REPL_JOB_APPLY) {
+		mail->batch->held--;
+		mail->batch->disk_ns = waited_ns > mail->batch->disk_ns ? waited_ns : mail->batch->disk_ns;
+	}
+	repl_on_job_done(repl, mail);
 }
 
 static void
@@ -43,7 +58,7 @@ release_mails(struct replication *repl)
 {
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		while (repl->durable.held[w].first && is_safe(repl, repl->durable.held[w].first))
-			repl_on_job_done(repl, (struct repl_mail *)mail_line_take(&repl->durable.held[w]));
+			release_mail(repl, (struct repl_mail *)mail_line_take(&repl->durable.held[w]));
 }
 
 /* --- streams ---------------------------------------------------------------------------------- */
@@ -230,7 +245,7 @@ durable_is_busy(const struct replication *repl)
 }
 
 void
-durable_tick(struct replication *repl)
+durable_tick(struct replication *repl, struct now now)
 {
 	const struct persistence_state *state = repl->config.persistence;
 	const bool failed = (state->failed && !MUTATED(&repl->config, FAILED_DISK_ACKS)) ||
@@ -241,6 +256,7 @@ durable_tick(struct replication *repl)
 	repl->reports_due |= withdraws != repl->withdraws;
 	repl->log_failed = failed;
 	repl->withdraws = withdraws;
+	repl->durable.tick_ns = now.mono_ns;
 	release_mails(repl);
 	if (!durable_is_busy(repl) || !repl->settled)
 		return;

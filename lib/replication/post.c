@@ -37,10 +37,11 @@ post_acks(struct replication *repl, struct repl_peer *peer, struct replication_p
 
 		CHECK(inflow->applied < inflow->next);
 		repl_record_compose(&(struct repl_record){ .kind = REPL_APPLIED, .stream = (uint8_t)stream,
-			.flags = (inflow->behind ? REPL_BEHIND : 0) | (peer->is_working_due ? REPL_WORKING : 0) |
-			    REPL_LARGE | (takes_patches(repl) ? REPL_PATCHES : 0) | fullness_ack_flags(repl, inflow),
+			.flags = (inflow->behind ? REPL_BEHIND : 0) | REPL_LARGE |
+			    (peer->working_due >> stream & 1 ? REPL_WORKING : 0) |
+			    (takes_patches(repl) ? REPL_PATCHES : 0) | fullness_ack_flags(repl, inflow),
 			.epoch = repl->epoch, .run = inflow->run, .message = inflow->applied,
-			.upto = inflow->next - 1 }, at);
+			.upto = inflow->next - 1, .committed = inflow->disk_ns }, at);
 	}
 	*post = (struct replication_post){ .member = peer->id,
 		.head = view_of(repl->scratch, (uint32_t)(at - repl->scratch)) };
@@ -126,7 +127,7 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 		break;
 	case REPL_APPLIED:
 		peer->acks_due &= ~posting->acks;
-		peer->is_working_due = false;
+		peer->working_due = 0;
 		break;
 	case REPL_IN_DOUBT:
 		peer->part = posting->last ? 0 : peer->part + 1;

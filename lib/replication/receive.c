@@ -187,6 +187,8 @@ acknowledge_applied(struct replication *repl, struct repl_peer *peer, uint32_t s
 	while (inflow->line.first && inflow->line.first->workers == 0 && inflow->line.first->out == 0) {
 		struct repl_batch *batch = repl_list_take(&inflow->line);
 
+		if (!(peer->acks_due >> stream & 1) || batch->disk_ns > inflow->disk_ns)
+			inflow->disk_ns = batch->disk_ns;
 		inflow->applied = batch->message;
 		peer->acks_due |= 1u << stream;
 		if (batch->misfits & PATCH_WANTED)

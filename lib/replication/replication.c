@@ -702,7 +702,7 @@ replication_tick(struct replication *repl, struct now now)
 	if (!repl->ring)
 		return;
 	if (repl->config.persistence)
-		durable_tick(repl);
+		durable_tick(repl, now);
 	fullness_tick(repl, now);
 	reserve_tick(repl, now);
 	grants_tick(repl, now);

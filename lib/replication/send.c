@@ -37,22 +37,27 @@ send_restart_stream(struct replication *repl, struct now now, struct repl_peer *
 	repl->counters.runs++;
 }
 
-/* Accounts for an acknowledged message. The retransmission timeout becomes twice its round-trip time. */
+/*
+ * Accounts for an acknowledged message. The retransmission timeout becomes twice its round-trip time. `disk_ns` of that
+ * time do not count for the windows.
+ */
 static void
-acknowledge_message(struct repl_stream *stream, struct now now, const struct repl_sent *sent)
+acknowledge_message(struct repl_stream *stream, struct now now, const struct repl_sent *sent, uint64_t disk_ns)
 {
-	uint64_t took_ns = now.mono_ns - sent->at_ns;
+	const uint64_t took_ns = now.mono_ns - sent->at_ns;
+	const uint64_t least_ns = stream->pace.fastest_ns > 0 ? now_earlier(stream->pace.fastest_ns, took_ns) : took_ns;
+	const uint64_t link_ns = took_ns - now_earlier(disk_ns, took_ns - least_ns);
 
 	CHECK(stream->bytes_out >= sent->bytes && stream->pages_out >= sent->page);
 	CHECK(sent->upto >= stream->safe); /* a commit may already rely on `safe` */
 	if (!sent->more) /* a group has a window of its own */
-		pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, took_ns);
+		pace_on_ack(&stream->pace, sent->bytes, sent->bytes_out, link_ns);
 	stream->retry_ns = 2 * took_ns < REPL_RETRY_NS ? REPL_RETRY_NS :
 	    2 * took_ns < REPL_RETRY_MAX_NS ? 2 * took_ns : REPL_RETRY_MAX_NS;
 	stream->bytes_out -= sent->bytes;
 	stream->pages_out -= sent->page;
 	if (sent->page)
-		page_pace_on_ack(&stream->page_pace, sent->bytes, took_ns, stream->pace.fastest_ns);
+		page_pace_on_ack(&stream->page_pace, sent->bytes, link_ns, stream->pace.fastest_ns);
 	stream->safe = sent->more ? stream->safe : sent->upto; /* never commit half a group */
 	stream->safe_cursor = sent->cursor;
 }
@@ -123,7 +128,8 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		if (sent->more)
 			progress_note_replica(store_progress(repl->config.store));
 		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING && !peer->has_no_room;
-		acknowledge_message(stream, now, sent);
+		/* A sync is no queue, and the smallest window for each sync would never end a resync. */
+		acknowledge_message(stream, now, sent, peer->resync == RESYNC_READING ? record->committed : 0);
 	}
 	stream->acked = done;
 	stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
@@ -407,6 +413,14 @@ next_changes(struct replication *repl, const struct repl_peer *peer, uint32_t wo
 	return view_of(encoded->bytes, encoded->len);
 }
 
+/* The barrier at the end of a resync covers all messages before the stream's last page, since it follows that page. */
+static bool
+must_sync(const struct replication *repl, const struct repl_peer *peer, const struct repl_stream *stream)
+{
+	return peer->synced || ((peer->resync != RESYNC_READING || stream->cursor == REPL_JOB_END) &&
+	    !MUTATED(&repl->config, JOINER_NOT_AWAITED));
+}
+
 bool
 send_post_changes(struct replication *repl, struct now now, struct repl_peer *peer, uint32_t worker,
     struct replication_post *post)
@@ -423,8 +437,7 @@ send_post_changes(struct replication *repl, struct now now, struct repl_peer *pe
 		/* A durable write also depends on earlier ones, so it needs a message even if it has no change. */
 		if (changes.len > 0 || (is_wanted && next > stream->next)) {
 			posting->numbered = true;
-			posting->durable = (is_wanted || durable_is_always(repl)) &&
-			    (peer->synced || !MUTATED(&repl->config, JOINER_NOT_AWAITED));
+			posting->durable = (is_wanted || durable_is_always(repl)) && must_sync(repl, peer, stream);
 			post_message(repl, now, peer, worker, changes, post);
 			return true;
 		}

@@ -373,7 +373,7 @@ void durable_seal_resync(struct replication *repl, struct repl_peer *peer, struc
 void durable_before_table(struct replication *repl, uint16_t self, const struct slot_set *emptied);
 void durable_after_table(struct replication *repl);
 void durable_on_jobs_done(struct replication *repl, const struct repl_clearing *clearing);
-void durable_tick(struct replication *repl);
+void durable_tick(struct replication *repl, struct now now);
 /* Whether it has jobs to start. */
 bool durable_is_busy(const struct replication *repl);
 

@@ -130,6 +130,9 @@ struct repl_batch {
 	uint64_t position;        /* replica_position() of its changes; 0: it is not from a leader's stream */
 	uint32_t workers;         /* bit w: it has changes for worker w, which has not got its job yet */
 	uint32_t out;             /* jobs that are with workers */
+	uint32_t held;            /* those of `out` that have returned, and wait for the log */
+	uint32_t syncs;           /* of the log, that have ended meanwhile */
+	uint64_t disk_ns;         /* the longest such wait */
 	uint32_t staging;         /* keys to be staged again: bit w, worker w has not finished them */
 	bool more, page;          /* REPL_MORE, REPL_PAGE */
 	bool durable;             /* REPL_DURABLE */
@@ -166,6 +169,7 @@ struct repl_inflow {
 	uint64_t refused_run; /* its resync has found no room here */
 	uint64_t run, next;        /* next: number of the message that is expected next */
 	uint64_t applied;          /* messages of `run` up to this one have been applied; below `next` */
+	uint64_t disk_ns;          /* for the next acknowledgement: the longest of its batches */
 	uint64_t reached;          /* workers have got the changes up to this one, in any run */
 	struct repl_list line;     /* received in order, and with workers or waiting for mails */
 	struct repl_batch *early;  /* received out of order; sorted by number */
@@ -235,6 +239,8 @@ struct repl_baseline {
 
 struct repl_durable {
 	struct repl_baseline baseline;
+	uint64_t syncs, synced_ns;         /* the log's count as working.c has seen it, and when it last rose */
+	uint64_t tick_ns;                  /* of the last tick */
 	uint64_t reloaded_epoch;           /* under which the log was last asked for former states */
 	struct mail_line held[WORKER_MAX]; /* returned mails whose jobs are not safe yet */
 	struct slot_set offered;           /* dormant under the last table that named this process */
@@ -333,7 +339,7 @@ struct repl_peer {
 
 	uint16_t baseline_taken; /* 1 plus the generation of its baseline under this table, or 0 */
 	bool baseline_sent;      /* this node's */
-	bool is_working_due;    /* the next acknowledgement has REPL_WORKING */
+	uint32_t working_due;   /* bit s: the next acknowledgement of stream s has REPL_WORKING */
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
 	struct repl_compare compare;
 	struct reconcile_peer reconcile;
@@ -356,6 +362,7 @@ struct repl_mail {
 	struct repl_stream *stream;     /* jobs that read a page; NULL: the page is no longer needed */
 	struct repl_compare *compare;   /* COMPARE at a replica; NULL: the result is no longer needed */
 	struct repl_repair *repair;     /* REPAIR */
+	uint64_t held_ns;               /* about when it began to wait for the log */
 	uint64_t asker;                 /* READ_KEYS for a repair, HOT_READ, PROTECTED: the peer's id. Otherwise 0 */
 	uint64_t question;              /* the number of the asker's REPL_WANT or REPL_LIST */
 	struct slot_set slots;          /* job.slots of jobs that read */

@@ -548,14 +548,6 @@ read_at_owner(struct run *run, struct request *request, struct response *respons
 	}
 }
 
-static ON_WORKER bool
-awaits_pages(const struct run *run, const struct item *item)
-{
-	const struct tree_head head = item_head(item);
-
-	return fetch_is_awaited(run->serve, run->now, &head.name);
-}
-
 /* Returns false if the item is no head, or the head is all that the read wants. */
 static ON_WORKER bool __attribute__((noinline))
 read_pages(struct run *run, struct request *request, uint32_t place, const struct item *item, struct response *response)
@@ -571,7 +563,7 @@ read_pages(struct run *run, struct request *request, uint32_t place, const struc
 		read_at_owner(run, request, response); /* of a spent key, so that the answer waits for its purge */
 	} else if (is_spent) {
 		read_other(&run->tally, run->now, request, NULL, response);
-	} else if (wants_string && awaits_pages(run, item)) {
+	} else if (wants_string && fetch_is_awaited_by(serve, run->now, item)) {
 		respond(response, OP_STATUS_BUSY_FETCHING_PAGES);
 		if (may_defer(run, place))
 			end_attempt(run, false, request, place, response);

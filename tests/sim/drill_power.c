@@ -275,6 +275,20 @@ joiner(struct site *site)
 	site_slow_disk(site, 2, 0);
 }
 
+/* A replica whose syncs are slow keeps its place, although each durable write waits for two of them. */
+static void
+slow_replica(struct site *site)
+{
+	const uint64_t epoch = site->epoch;
+
+	site->audit.durable_percent = 100;
+	site_slow_disk(site, 2, SLOW_NS / 2);
+	run_ms(site, 4000);
+	if (site->epoch != epoch)
+		sim_fail(&sim, "a replica has left the in-sync sets because of a slow disk");
+	site_slow_disk(site, 2, 0);
+}
+
 static void
 save(struct site *site, uint16_t node)
 {
@@ -660,6 +674,7 @@ static const struct {
 	{ "latecomer", latecomer, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "unsealed-resync", unsealed_resync, { SITE(3, 3, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "joiner", joiner, { SITE(3, 3, BATCH) } },
+	{ "slow-replica", slow_replica, { SITE(3, 3, BATCH) } },
 	{ "old-snapshot", old_snapshot,
 		{ SITE(3, 3, SNAPSHOT), .recovery_wait_ns = NS_PER_SEC, .snapshot_ns = 60 * NS_PER_SEC } },
 	{ "emptied-disk", emptied_disk,

@@ -31,7 +31,7 @@ enum repl_kind {
 	REPL_CHANGES = 16,
 	/*
 	 * The acknowledgement: all messages of the run up to `message` are applied. Those up to `upto` have arrived,
-	 * and may wait for the rest of their group.
+	 * and may wait for the rest of their group. committed: the nanoseconds that they have waited for the log, or 0.
 	 */
 	REPL_APPLIED = 17,
 	/*
@@ -90,7 +90,7 @@ enum repl_flag {
 	REPL_NO_ROOM = 8, /* APPLIED: so full that it takes no more pages of this run's resync */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
-	REPL_WORKING = 16, /* APPLIED: a large group delays the replica's acknowledgements, and makes progress */
+	REPL_WORKING = 16, /* APPLIED: a large group or the disk delays the acknowledgements, and makes progress */
 	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
 	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
 	REPL_SWEEPS = 128, /* APPLIED: it is FULL only until its nominees are evicted */

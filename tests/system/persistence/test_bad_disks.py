@@ -5,6 +5,8 @@ import glob
 import os
 import shutil
 import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -125,6 +127,32 @@ def test_a_leader_with_a_hung_disk_hands_its_slots_over(machine, tmp_path):
     assert status["copies"]["slots_led"] == 0 and "does not answer" in status["warnings"][0]
     hang.unlink()
     cluster.settle()
+    assert cluster.cli("get", "--local", "key7", node=3).stdout == "7" and cluster.losses() == (0, 0)
+
+
+@pytest.mark.long
+def test_a_replica_with_slow_syncs_catches_up_with_durable_writes(machine, tmp_path):
+    cluster = Cluster(machine)
+    cluster.settings.update({"persistence.mode": "always", "memory": "256M", "tcp.stop-timeout": "0s"})
+    cluster.found()
+    cluster.retry(lambda client: fill(client, 100_000, bytes(1000), "filler"))
+    cluster.terminate(3)
+    is_done = threading.Event()
+
+    def write(index):
+        count = 0
+        while not is_done.is_set():
+            count += cluster.ask("SET", f"busy{index}:{count % 50}", count)
+        return count
+
+    with ThreadPoolExecutor(4) as pool:
+        counts = pool.map(write, range(4))
+        try:
+            cluster.start(3, variables=local.preloading("slow_syncs", tmp_path))
+            cluster.settle()
+        finally:
+            is_done.set()
+        assert all(counts)
     assert cluster.cli("get", "--local", "key7", node=3).stdout == "7" and cluster.losses() == (0, 0)
 
 

@@ -128,8 +128,10 @@ def check_plain_reads(machine, count):
             assert json.loads(run(machine, "-H", machine.address, "get", "--json", kind))["status"] == "ok"
 
 
-@pytest.mark.parametrize("layout", ["node", "cluster", pytest.param("two writers", marks=pytest.mark.long)])
-def test_every_type_is_saved_in_one_version_while_it_is_written(machine, tmp_path, layout):
+@pytest.mark.parametrize("size", [10_000, 500_000, pytest.param(5_000_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("layout", ["node", pytest.param("cluster", marks=pytest.mark.long),
+                                    pytest.param("two writers", marks=pytest.mark.long)])
+def test_every_type_is_saved_in_one_version_while_it_is_written(machine, tmp_path, layout, size):
     if layout == "cluster":
         cluster = make_cluster(machine, "none")
         cluster.settings["memory"] = "512M"
@@ -139,20 +141,19 @@ def test_every_type_is_saved_in_one_version_while_it_is_written(machine, tmp_pat
     else:
         workers = () if layout == "node" else (*TWO, "--writers=all")
         machine.start("--memory=512M", *http_options(machine), *workers).ready()
+    count, is_flat = size // WIDTH, size < 1 << 20
+    with writers(machine.address, count):
+        run(machine, "backup", tmp_path / "archive")
+        run(machine, "export", "--rdb", tmp_path / "dump.rdb")
+        if is_flat:
+            lines = machine.cli("export", "-", input="\n".join(STEPS)).stdout
+            check_plain_reads(machine, count)
     with local.machine() as target:
         target.start("--memory=512M").ready()
-        for size in 10_000, 500_000, 5_000_000:
-            count, is_flat = size // WIDTH, size < 1 << 20
-            with writers(machine.address, count):
-                run(machine, "backup", tmp_path / "archive")
-                run(machine, "export", "--rdb", tmp_path / "dump.rdb")
-                if is_flat:
-                    lines = machine.cli("export", "-", input="\n".join(STEPS)).stdout
-                    check_plain_reads(machine, count)
-            check_copy(target, count, "restore", tmp_path / "archive")
-            check_copy(target, count, "import", tmp_path / "dump.rdb")
-            if is_flat:
-                check_copy(target, count, "import", "-", input=lines)
+        check_copy(target, count, "restore", tmp_path / "archive")
+        check_copy(target, count, "import", tmp_path / "dump.rdb")
+        if is_flat:
+            check_copy(target, count, "import", "-", input=lines)
 
 
 @pytest.mark.parametrize("policy", ["all", "volatile", "none"])

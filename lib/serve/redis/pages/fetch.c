@@ -92,3 +92,11 @@ fetch_is_awaited(struct serve *serve, const struct now *now, const struct tree_n
 	return serve->copied && route_is_ours(serve, slot_of_tag(name->tag)) && !shard_is_installing(serve->shard) &&
 	    !MUTATED(&serve->config, FETCH_NOT_AWAITED) && wanted_await(serve->shard, now, name);
 }
+
+bool
+fetch_is_awaited_by(struct serve *serve, const struct now *now, const struct item *item)
+{
+	const struct tree_head head = item_head(item);
+
+	return fetch_is_awaited(serve, now, &head.name);
+}

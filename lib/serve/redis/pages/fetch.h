@@ -24,5 +24,7 @@ bool fetch_list(struct serve *serve, const struct now *now, struct writer *out, 
  * counted as evicted, a write would replace the collection at the owners that have all of it.
  */
 bool fetch_is_awaited(struct serve *serve, const struct now *now, const struct tree_name *name) ON_WORKER;
+/* The same for the value whose head is `item`. */
+bool fetch_is_awaited_by(struct serve *serve, const struct now *now, const struct item *item) ON_WORKER;
 
 #endif
