@@ -91,7 +91,7 @@ replication_post(struct replication *repl, struct now now, struct replication_po
 	uint32_t workers = repl->config.worker_count, all = repl->peer_count * workers;
 
 	repl->posting.peer = NULL;
-	if (post_encoded(repl, now, post))
+	if (post_encoded(repl, now, post) || reconcile_news_post(repl, now, post))
 		return true;
 	for (uint32_t n = 0; n < all; n++, repl->turn++) {
 		struct repl_peer *peer;
@@ -112,6 +112,8 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	const struct repl_posting *posting = &repl->posting;
 	struct repl_peer *peer = posting->peer;
 
+	if (posting->kind == REPL_PROTECTION) /* questions are repeated until they are answered */
+		return;
 	CHECK(peer);
 	if (!taken) {
 		peer->busy_ns = now.mono_ns + BUSY_NS;
@@ -146,7 +148,6 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_LISTED:
 		reconcile_on_answer_posted(repl, peer);
 		break;
-	case REPL_PROTECTION:
 	case REPL_LIST:
 	case REPL_HOT:
 	case REPL_HOT_ACK:

@@ -4,7 +4,7 @@
  * Purpose: each owner evicts by itself, so owners in sync hold different keys. When a restart protects these keys, some
  *   of them have too few copies. No position of a log or a stream shows that.
  * Terms: a node is *complete under* a policy if no other owner has a key that the policy protects and the node lacks.
- *   Its *goal* is the weakest policy among itself and its peers in sync, because only that one holds for the cluster.
+ *   Its *goal* is the weakest policy among itself and the nodes in sync, because only that one holds for the cluster.
  * When: a process begins complete under its own policy. If its items have been through evictions (shard_has_lost), it
  *   is only as complete as the source of a resync, and not complete at all when its disk wakes a slot.
  * How: a node below its goal asks each peer for the names of its protected keys, page by page. For those that it lacks,
@@ -12,7 +12,7 @@
  *   until it has each key, or the peer has not. So lost messages and concurrent writes need no rules of their own.
  *   It begins with the slots that it leads, because their deletes make room. Nothing is sent to a full owner.
  * The end: the node reaches its goal by a whole walk under one table, in which all its slots have all their owners.
- *   Peers learn of that by asking (reconcile_peers.c), so no status says "complete" for lack of news.
+ *   All members learn of that by asking (reconcile_news.c), so no status says "complete" for lack of news.
  * Rejected: a full resync, which would leave one copy of every key meanwhile, and refuse writes.
  * Threads: the control core's. Memory: one page of names, and a read buffer for each answer.
  * Bounds: a round of a walk has a worker look at REPL_JOB_STEPS items, and replicates about RECONCILE_FETCH_BYTES.
@@ -20,7 +20,7 @@
 #ifndef REPLICATION_RECONCILE_H
 #define REPLICATION_RECONCILE_H
 
-#include "ring/slot.h"
+#include "ring/table.h"
 
 enum { RECONCILE_PAGE_LEN = 48 << 10, RECONCILE_FETCH_BYTES = 256 << 10 };
 
@@ -44,14 +44,22 @@ struct repl_reconcile {
 	uint64_t due_ns, pause_ns;
 };
 
-struct reconcile_peer {
-	bool counts;              /* the current table has it in sync */
-	bool is_heard;            /* it has told the next three under this table */
-	bool is_reconciling;
-	uint8_t policy;           /* enum eviction_policy */
+struct reconcile_member {
+	bool counts;    /* the current table has it in sync */
+	bool has_asked; /* it waits for this node's state */
+	bool is_heard;  /* it has told the next four under this table */
+	bool is_reconciling, lacks_room;
+	uint8_t policy; /* enum eviction_policy */
 	uint64_t checked;
-	uint64_t ask_ns;          /* when to ask it again */
-	bool has_asked;           /* it waits for this node's state */
+	uint64_t ask_ns; /* when to ask it again */
+};
+
+struct reconcile_news {
+	uint64_t due_ns; /* nothing is to be sent earlier */
+	struct reconcile_member members[RING_MEMBERS_MAX]; /* by position */
+};
+
+struct reconcile_peer {
 	struct repl_mail *answer; /* the job for its REPL_LIST, or NULL */
 	bool is_answer_done;
 };

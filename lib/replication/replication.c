@@ -524,7 +524,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
-	reconcile_on_table(repl);
+	reconcile_on_table(repl, self);
 	flushes_on_table(repl);
 	repl->cleared = !slot_set_any(&repl->vacated);
 	repl->clears_due = repl->replicated;
@@ -613,7 +613,6 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 	case REPL_NOMINEES:
 		nominations_on_record(repl, peer, record);
 		break;
-	case REPL_PROTECTION:
 	case REPL_LIST:
 	case REPL_LISTED:
 		reconcile_on_record(repl, now, peer, record);
@@ -632,6 +631,7 @@ static void
 peer_on_restart(struct replication *repl, struct now now, struct repl_peer *peer)
 {
 	peer_reset(repl, peer);
+	reconcile_news_forget(repl, peer->id);
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		send_restart_stream(repl, now, peer, w);
 }
@@ -643,15 +643,17 @@ replication_on_message(struct replication *repl, struct now now, uint64_t from, 
 	struct reader in = reader_of(message.data, message.len);
 	struct repl_record record;
 
-	if (!peer) {
-		repl->counters.dropped++;
-		return;
-	}
-	if (peer->boot != 0 && peer->boot != boot)
+	if (peer && peer->boot != 0 && peer->boot != boot)
 		peer_on_restart(repl, now, peer);
-	peer->boot = boot;
+	if (peer)
+		peer->boot = boot;
 	while (repl_record_next(&in, &record))
-		dispatch_record(repl, now, peer, &record);
+		if (record.kind == REPL_PROTECTION)
+			reconcile_news_on_record(repl, from, &record);
+		else if (peer)
+			dispatch_record(repl, now, peer, &record);
+		else
+			repl->counters.dropped++;
 	repl->counters.malformed += in.failed;
 }
 
@@ -662,6 +664,8 @@ replication_on_restart(struct replication *repl, struct now now, uint64_t member
 
 	if (peer)
 		peer_on_restart(repl, now, peer);
+	else
+		reconcile_news_forget(repl, member);
 }
 
 /* --- time ------------------------------------------------------------------------------------- */

@@ -302,6 +302,7 @@ struct replication {
 	uint32_t repair_count;
 	uint64_t question;             /* number of the last REPL_WANT */
 	struct repl_reconcile reconcile;
+	struct reconcile_news reconcile_news;
 	struct hot_node hot;
 	struct repl_durable durable;
 

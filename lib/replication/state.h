@@ -17,7 +17,7 @@
  *   claims.c                      what this node reports to the cluster
  *   reads.c                       which slots a replica may answer reads in
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
- *   reconcile.c, reconcile_peers.c  keys that a change of `eviction` protects (reconcile.h)
+ *   reconcile*.c                  keys that a change of `eviction` protects (reconcile.h)
  *   durable.c, baseline.c         everything that depends on a log
  *   lineage.c                     the leaders whose write outcomes this node remembers
  *   view.c                        a snapshot for status and metrics
@@ -298,16 +298,22 @@ void reconcile_on_names(struct replication *repl, struct now now, const struct r
 /* A LACKING job has returned. */
 void reconcile_on_filtered(struct replication *repl, struct repl_mail *mail);
 
+/* reconcile_news.c */
+
+void reconcile_news_on_table(struct replication *repl, uint16_t self);
+void reconcile_news_forget(struct replication *repl, uint64_t id);
+void reconcile_news_on_record(struct replication *repl, uint64_t from, const struct repl_record *record);
+bool reconcile_news_post(struct replication *repl, struct now now, struct replication_post *post);
+/* Returns false if a member has not told its policy yet, so that the goal may be lower. */
+bool reconcile_find_goal(const struct replication *repl, uint8_t *goal);
+
 /* reconcile_peers.c */
 
-/* Needs the peers' `synced_slots`. */
-void reconcile_on_table(struct replication *repl);
+void reconcile_on_table(struct replication *repl, uint16_t self);
 void reconcile_forget(struct replication *repl, struct repl_peer *peer);
-/* Returns false if a peer has not told its policy yet, so that the goal may be lower. */
-bool reconcile_find_goal(const struct replication *repl, uint8_t *goal);
 /* The earlier of `deadline` and the time at which a message is due. */
 uint64_t reconcile_deadline(const struct replication *repl, uint64_t deadline);
-/* Handles REPL_PROTECTION, REPL_LIST and REPL_LISTED. */
+/* Handles REPL_LIST and REPL_LISTED. */
 void reconcile_on_record(struct replication *repl, struct now now, struct repl_peer *peer,
     const struct repl_record *record);
 /* A PROTECTED job has returned. */

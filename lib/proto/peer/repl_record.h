@@ -66,7 +66,7 @@ enum repl_kind {
 	REPL_RESERVED = 34,     /* the answer. message: enum room_verdict */
 	REPL_RELEASE = 35,      /* leader to owner: the write is committed, or was given up */
 	REPL_NOMINEES = 36,     /* owner to leader: names of large values that it asks to have evicted */
-	/* Likewise, between any two owners (replication/reconcile.h). A policy is an enum eviction_policy. */
+	/* Likewise, between any two members (replication/reconcile.h). A policy is an enum eviction_policy. */
 	REPL_PROTECTION = 37,   /* message: the sender's policy. upto: the keys that it has checked */
 	/*
 	 * Asks for the keys that policy `upto` protects, at worker `stream` from cursor `message` on. The body is a
@@ -86,7 +86,7 @@ enum repl_flag {
 	REPL_KEEP = 1,   /* CLEAR, CLEARED: the resync is partial */
 	REPL_BEHIND = 2, /* APPLIED: the replica does not have this epoch yet; retransmit soon */
 	REPL_MORE = 4,   /* CHANGES: the group continues, so wait for the next message. Earlier releases do not wait */
-	REPL_FULL = 4,   /* APPLIED: the replica is full of protected keys (store/protection.h) */
+	REPL_FULL = 4,   /* APPLIED: the replica is full of protected keys (store/protection.h). Also in PROTECTION */
 	REPL_NO_ROOM = 8, /* APPLIED: so full that it takes no more pages of this run's resync */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */

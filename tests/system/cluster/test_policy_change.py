@@ -8,7 +8,7 @@ import pytest
 
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE
-from test_large_in_full_cluster import figure, make_cluster
+from test_large_in_full_cluster import make_cluster
 
 KEYS = [f"k{i}" for i in range(3000)]
 VALUE = b"v" * 10_000
@@ -54,7 +54,7 @@ def count_copies(cluster):
 def check_copies(cluster):
     copies = count_copies(cluster)
     assert len(copies) > 300 and Counter(copies.values()).keys() == {3}
-    assert not any(figure(cluster, node, "copies_differences") for node in ALL)
+    assert all("slipring_copies_differences_total 0" in cluster.cli("metrics", node=node).stdout for node in ALL)
     cluster.nodes[3].kill()
     assert cluster.ask("EXISTS", *KEYS) == len(copies)
 
@@ -98,7 +98,9 @@ def test_a_full_cluster_says_that_copies_are_missing_until_there_is_room(machine
     cluster.stop()
     cluster.settings.update(eviction="none")
     cluster.start(*ALL)
-    for node in ALL:
+    cluster.start(4)
+    wait_for(lambda: cluster.cli("drain", node=4).returncode == 0, PATIENCE, "a member without slots")
+    for node in cluster.nodes:
         wait_for(lambda n=node: "A node is full" in (cluster.status(n)["copies"]["advice"] or ""), PATIENCE, "advice")
         assert cluster.cli("status", "--wait", "--timeout=1s", node=node).returncode == 1
         assert "some may be missing" in cluster.cli("status", node=node).stdout
@@ -106,6 +108,7 @@ def test_a_full_cluster_says_that_copies_are_missing_until_there_is_room(machine
         assert "replication: complete" not in cluster.nodes[node].log()
     cluster.ask("DEL", *KEYS[::2])
     await_status(cluster, 1)
+    wait_for(lambda: not cluster.status(4)["copies"]["reconciling"], PATIENCE, "the news at n4")
     check_copies(cluster)
 
 
