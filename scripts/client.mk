@@ -58,3 +58,5 @@ client: $(LIBCLIENT) $(CLIENT_SO) $(BUILD)/slipring.pc $(EXAMPLES) ## the client
 # Tests of the client start these.
 CLIENT_TESTS := $(patsubst tests/unit/%.c,$(BUILD)/tests/unit/%,$(wildcard tests/unit/test_client*.c tests/unit/test_cli*.c))
 $(CLIENT_TESTS): | $(LOOPBACK_NODE) $(CLIENT_SO) $(EXAMPLES) $(BUILD)/slipring
+# This test also calls functions that the static library hides.
+$(BUILD)/tests/unit/test_client_many: $(call obj,$(wildcard lib/client/*.c))

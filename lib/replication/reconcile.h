@@ -20,6 +20,7 @@
 #ifndef REPLICATION_RECONCILE_H
 #define REPLICATION_RECONCILE_H
 
+#include "ring/slot.h"
 #include "ring/table.h"
 
 enum { RECONCILE_PAGE_LEN = 48 << 10, RECONCILE_FETCH_BYTES = 256 << 10 };

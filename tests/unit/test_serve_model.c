@@ -8,7 +8,7 @@
 #include "tests/support/seed.h"
 #include "tests/unit/serve_rig.h"
 
-enum { KEYS = 12, FRAMES = 40000, OPS_MAX = 6, LEN_MAX = 1300 };
+enum { KEYS = 12, FRAMES = 40000, OPS_MAX = 6, LEN_MAX = 1300, FORMER_MAX = 256 };
 
 struct entry {
 	bool present;
@@ -18,6 +18,8 @@ struct entry {
 };
 
 static struct entry dictionary[KEYS];
+static struct entry former[KEYS][FORMER_MAX]; /* the last versions of each key, in a ring */
+static uint32_t former_count[KEYS];
 static char names[KEYS][16];
 static struct prng prng;
 
@@ -211,17 +213,34 @@ model_read(const struct entry *entry, const struct request *request)
 	return OP_STATUS_OK;
 }
 
+/* A range that names a former version may get exactly that one (serve/versions.h). */
+static struct entry *
+source_of(uint32_t key, const struct request *request, const struct native_result *result)
+{
+	struct entry *entry = live(key);
+
+	if (op_is_write(request->op) || !(request->flags & REQUEST_RANGE) || request->version == 0 ||
+	    result->status == model_read(entry, request))
+		return entry;
+	for (uint32_t i = 0; i < FORMER_MAX; i++)
+		if (former[key][i].version == request->version)
+			return &former[key][i];
+	return entry;
+}
+
 /* What an operation must have answered; changes the dictionary. */
 static void
 check_first(uint32_t i)
 {
-	struct entry *entry = live(ops[i].key);
+	struct entry *entry = source_of(ops[i].key, &ops[i].request, &ops[i].first);
 	const struct request *request = &ops[i].request;
 	const struct native_result *result = &ops[i].first;
 	bool write = op_is_write(request->op);
 	enum op_status expected = write ? model_write(entry, request, result) : model_read(entry, request);
 
 	assert_string_equal(op_status_name(result->status), op_status_name(expected));
+	if (write && entry->present)
+		former[ops[i].key][former_count[ops[i].key]++ % FORMER_MAX] = *entry;
 	if (!write || request->op == OP_GAT)
 		assert_reads(entry, request, result);
 }
@@ -230,7 +249,7 @@ check_first(uint32_t i)
 static void
 check_again(uint32_t i, const struct native_result *result)
 {
-	struct entry *entry = live(ops[i].key);
+	struct entry *entry = source_of(ops[i].key, &ops[i].request, result);
 
 	if (ops[i].request.op == OP_GAT) {
 		enum op_status expected = ops[i].first.status == OP_STATUS_OK && !entry->present ?

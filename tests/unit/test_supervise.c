@@ -5,6 +5,7 @@
 
 #include "api_rig.h"
 #include "app/slipringd/supervise.h"
+#include "store/calendar.h"
 #include "store/queues.h"
 
 static int steps, reloads;
@@ -22,6 +23,14 @@ shard_first_evicted_queue(const struct shard *shard)
 {
 	(void)shard;
 	return view_text("");
+}
+
+uint32_t
+calendar_take_damage(struct shard *shard, uint8_t name[CALENDAR_NAME_MAX], uint8_t *database)
+{
+	(void)shard;
+	name[0] = *database = 0;
+	return 0;
 }
 
 void

@@ -94,7 +94,8 @@ check_reports(struct sim *sim)
 		const uint32_t copies = eviction_protects(weakest, i % 2) ? count_copies(sim, name_string(i, name)) : 0;
 
 		if (copies != 0 && copies != stack_ring(sim)->snapshot.table.owner_count)
-			sim_fail(sim, "%u nodes report all copies, but the protected key %s has %u", reports, name, copies);
+			sim_fail(sim, "%u nodes report all copies, but the protected key %s has %u", reports,
+			    name, copies);
 	}
 	return reports;
 }
@@ -126,7 +127,8 @@ change_busy_key(struct sim *sim)
 	const uint32_t key = draw(BUSY_KEYS), choice = draw(8);
 
 	if (choice < 3)
-		caller_say(&state.caller, choice == 0 ? "DEL b%u" : choice == 1 ? "PERSIST b%u" : "EXPIRE b%u 9999", key);
+		caller_say(&state.caller, choice == 0 ? "DEL b%u" : choice == 1 ? "PERSIST b%u" : "EXPIRE b%u 9999",
+		    key);
 	else
 		caller_say(&state.caller, "HSET b%u", key);
 	for (uint32_t fields = choice < 3 ? 0 : 1 + key % 2 * draw(40); fields > 0; fields--)

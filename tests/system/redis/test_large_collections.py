@@ -13,7 +13,7 @@ from rack import ROOT, wait_for
 from test_cluster_persistence import ALL, PATIENCE
 from test_collections import TWO, found_cluster, run
 from test_eviction import fill_up, is_full, refused, store
-from test_persistence import connect, data, fill, launch, memcached, start, stop
+from test_persistence import connect, data, fill, memcached, start, stop
 
 MIB = 1 << 20
 TYPES = ("hash", "set", "zset", "list")
