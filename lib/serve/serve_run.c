@@ -479,6 +479,10 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		run->frame->uncommitted = true;
 		request->options |= is_of_this_node(run) ? REQUEST_HELD : 0;
 		list_execute(serve, run->now, request, response);
+	} else if (__builtin_expect(string_is_wanted(run->frame, request), 0) && may_defer(run, place) &&
+	    fetch_awaits_string(serve, run->now, request)) {
+		respond(response, OP_STATUS_BUSY_FETCHING_PAGES);
+		end_attempt(run, false, request, place, response);
 	} else if (op_writes_hash(request->op) || ((request->op == OP_SET ?
 	    request->value.len > VALUE_LEN_MAX || request->client_flags == DATED_HASH_FLAGS :
 	    request->op == OP_APPEND || request->op == OP_SETRANGE) && writes_pages(run, request))) {
@@ -563,7 +567,7 @@ read_pages(struct run *run, struct request *request, uint32_t place, const struc
 		read_at_owner(run, request, response); /* of a spent key, so that the answer waits for its purge */
 	} else if (is_spent) {
 		read_other(&run->tally, run->now, request, NULL, response);
-	} else if (wants_string && fetch_is_awaited_by(serve, run->now, item)) {
+	} else if (wants_string && fetch_awaits_string(serve, run->now, request)) {
 		respond(response, OP_STATUS_BUSY_FETCHING_PAGES);
 		if (may_defer(run, place))
 			end_attempt(run, false, request, place, response);

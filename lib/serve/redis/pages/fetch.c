@@ -94,9 +94,14 @@ fetch_is_awaited(struct serve *serve, const struct now *now, const struct tree_n
 }
 
 bool
-fetch_is_awaited_by(struct serve *serve, const struct now *now, const struct item *item)
+fetch_awaits_string(struct serve *serve, const struct now *now, const struct request *request)
 {
-	const struct tree_head head = item_head(item);
+	const struct item *item =
+	    wanted_count(serve->shard, 1) > 0 ? shard_find(serve->shard, now, request->key, request->digest) : NULL;
+	struct tree_head head;
 
+	if (!item || !item_is_string_head(item))
+		return false;
+	head = item_head(item);
 	return fetch_is_awaited(serve, now, &head.name);
 }

@@ -24,7 +24,7 @@ bool fetch_list(struct serve *serve, const struct now *now, struct writer *out, 
  * counted as evicted, a write would replace the collection at the owners that have all of it.
  */
 bool fetch_is_awaited(struct serve *serve, const struct now *now, const struct tree_name *name) ON_WORKER;
-/* The same for the value whose head is `item`. */
-bool fetch_is_awaited_by(struct serve *serve, const struct now *now, const struct item *item) ON_WORKER;
+/* The same before a request that returns the large string at its key, if there is one. */
+bool fetch_awaits_string(struct serve *serve, const struct now *now, const struct request *request) ON_WORKER;
 
 #endif
