@@ -35,8 +35,10 @@ is_awaited(const struct reconcile_member *member)
 static bool
 must_ask(const struct replication *repl, uint16_t self)
 {
-	return is_possible(repl) && self != RING_NOBODY && repl->ring->topology.members[self].state != RING_LEFT &&
-	    (store_eviction(repl->config.store) != EVICTION_ALL || !slot_set_any(&repl->synced));
+	const bool is_member = self != RING_NOBODY && repl->ring->topology.members[self].state != RING_LEFT;
+
+	return is_possible(repl) &&
+	    (store_eviction(repl->config.store) != EVICTION_ALL || (is_member && !slot_set_any(&repl->synced)));
 }
 
 void
@@ -52,8 +54,7 @@ reconcile_news_on_table(struct replication *repl, uint16_t self)
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(table, slot); n++)
 			if (ring_is_synced(table, slot, n))
-				news->members[ring_owner(table, slot, n)].counts = true;
-	news->members[self].counts = false;
+				news->members[ring_owner(table, slot, n)].counts = ring_owner(table, slot, n) != self;
 	news->due_ns = 0;
 }
 
