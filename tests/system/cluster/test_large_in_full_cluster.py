@@ -95,7 +95,7 @@ def test_nodes_over_their_budget_start_and_take_reads_and_removals(machine):
     assert cluster.ask("SET", "new", bytes(2 * MIB)) and cluster.losses() == (0, 0)
 
 
-@pytest.mark.parametrize("policy", ["all", "volatile"])
+@pytest.mark.parametrize("policy", [pytest.param("all", marks=pytest.mark.long), "volatile"])
 def test_a_node_that_returns_smaller_keeps_large_values_and_the_cluster_takes_more(machine, policy):
     cluster = make_cluster(machine, policy)
     cluster.found()
@@ -117,6 +117,7 @@ def test_a_node_that_returns_smaller_keeps_large_values_and_the_cluster_takes_mo
     assert figure(cluster, 3, "item_bytes") > 20 * MIB and figure(cluster, 3, "items") >= write.count
 
 
+@pytest.mark.long
 def test_large_values_with_an_expiry_refuse_no_small_write(machine):
     cluster = make_cluster(machine, "volatile")
     cluster.start(1, 2)

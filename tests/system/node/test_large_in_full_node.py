@@ -78,7 +78,7 @@ def test_a_write_that_cannot_fit_evicts_no_large_value(machine):
     assert client.exists("small", "large") == 1
 
 
-@pytest.mark.parametrize("policy", ["all", "volatile"])
+@pytest.mark.parametrize("policy", ["all", pytest.param("volatile", marks=pytest.mark.long)])
 def test_a_start_with_half_the_memory_keeps_the_large_values_that_fit(machine, policy):
     node, client = start(machine, "batch", QUICK, "--memory=128M", f"--eviction={policy}")
     writes = [LargeWrite(kind, f"{{{i}}}", 2 * MIB) for i, kind in enumerate(["string", "list", "hash"] * 15)]

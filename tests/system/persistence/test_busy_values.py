@@ -195,6 +195,7 @@ def test_a_node_with_a_password_is_saved_from_its_machine(machine, tmp_path, lay
     assert client.delete(b"\xff9") and machine.cli("import", "-", input=line).returncode == 0 and client.get(b"\xff9")
 
 
+@pytest.mark.long
 def test_a_restore_without_the_native_port_notices_evictions(machine, tmp_path):
     node = machine.start("--memory=256M").ready()
     redis.Redis(machine.address).eval("for i = 1, 300 do redis.call('set', i, string.rep('x', 9e4)) end", 0)
