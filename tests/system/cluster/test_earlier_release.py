@@ -106,7 +106,10 @@ def test_its_library_signs_and_todays_command_line_seals_where_it_can(machine, m
     assert cluster.cli("-K", key, "get", "k").stdout == "v"
 
 
-def test_a_log_with_patches_is_refused_and_a_single_node_writes_none_by_default(machine, monkeypatch):
+def test_a_log_with_patches_is_refused_and_a_directory_of_that_release_gets_none(machine, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        stop(launch(machine, "batch").ready())
     node, client = start(machine, "batch")
     model = Model(client).update(300)
     stop(node)

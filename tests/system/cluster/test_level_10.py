@@ -6,6 +6,8 @@ from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_earlier_release import BEFORE, pytestmark  # noqa: F401
 from test_large_in_full_cluster import leave_room, led_keys, make_cluster, set_at_once
+from test_patches import Model, kinds
+from test_persistence import start, stop
 
 
 def start_earlier(cluster, *nodes):
@@ -24,9 +26,9 @@ def test_the_disks_of_a_new_cluster_go_to_the_earlier_release_and_back(machine):
     cluster.found()
     cluster.ask("XADD", "stream", "1-1", "f", "v")
     wait_for(lambda: levels(cluster) == (10, 9), PATIENCE, "the minimum for streams")
-    for start, level in (start_earlier, 9), (Cluster.start, 10):
+    for start_nodes, level in (start_earlier, 9), (Cluster.start, 10):
         cluster.stop()
-        start(cluster, *ALL)
+        start_nodes(cluster, *ALL)
         cluster.settle()
         cluster.check_items(2)
         assert cluster.ask("XLEN", "stream") == 1 and levels(cluster) == (level, 9) and cluster.losses() == (0, 0)
@@ -87,3 +89,12 @@ def test_large_writes_need_no_answer_from_the_earlier_release(machine):
     for i in range(20):
         assert cluster.ask("SET", i, bytes(4 << 20), "EX", 999, node=1 + i % 3)
     assert cluster.ask("STRLEN", 19) == 4 << 20 and cluster.ask("DBSIZE") < 20
+
+
+def test_that_release_reads_a_new_directory_with_patches(machine, monkeypatch):
+    node, client = start(machine, "batch")
+    model = Model(client).update(300)
+    stop(node)
+    assert kinds(machine)["patch"] > 0
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    model.check(start(machine, "batch")[1])
