@@ -133,6 +133,18 @@ mark_for_patches(struct log_disk *disk)
 		log_warn("persistence: %s; the log gets whole values instead of patches", error.text);
 }
 
+/* An error must not count as the mark, because patches would shut out the release that has created the directory. */
+static bool
+is_marked_for_patches(struct log_disk *disk)
+{
+	struct log_file file;
+	struct error error;
+	const enum status status = disk->open(disk, LOG_PATCHES_NAME, LOG_OPEN_READ, &file, &error);
+
+	disk->close(disk, &file);
+	return status == STATUS_OK;
+}
+
 static enum status
 open_directory(struct persistence *persistence, const struct config *config, const char *path, struct error *error)
 {
@@ -231,7 +243,7 @@ persistence_open(const struct config *config, struct persistence **result, struc
 		return error->status;
 	if (persistence->is_new)
 		mark_for_patches(persistence->disk);
-	persistence->state.takes_patches = !log_file_is_missing(persistence->disk, LOG_PATCHES_NAME);
+	persistence->state.takes_patches = is_marked_for_patches(persistence->disk);
 	return STATUS_OK;
 }
 
