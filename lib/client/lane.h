@@ -83,6 +83,7 @@ struct pending {
 	bool turned;          /* due because its path changed, not because nobody answered */
 	bool strayed;         /* an unanswered send may still wait at another node than the one that answers now */
 	bool hedged;          /* a read that was asked of a second node as well */
+	bool shared;          /* the frame of the last send had other operations too */
 	bool alone;           /* it gets a frame of its own, because a frame with others was denied */
 };
 

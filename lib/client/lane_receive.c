@@ -165,25 +165,6 @@ pending_of_frame(struct lane *lane, const struct native_header *header, const st
 	    (arrival->counter == 0 || arrival->counter == pending->counter) ? pending : NULL;
 }
 
-/* One denied operation refuses its whole frame. Returns whether there were others, which then are all sent apart. */
-static bool
-split_denied(struct lane *lane, const struct native_header *header, const struct arrival *arrival, uint64_t now_ns)
-{
-	uint32_t count = 0;
-
-	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX; s++)
-		count += pending_of_frame(lane, header, arrival, s) != NULL;
-	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX && count > 1; s++) {
-		struct pending *pending = pending_of_frame(lane, header, arrival, s);
-
-		if (!pending)
-			continue;
-		pending->alone = pending->turned = true;
-		lane->retry_ns = pending->due_ns = now_ns;
-	}
-	return count > 1;
-}
-
 /*
  * A frame was refused as a whole: nothing of it was executed. A challenge is
  * answered by sending it again; what may have run under an earlier boot is not
@@ -193,19 +174,24 @@ static void
 on_refusal(struct path *path, const struct native_header *header, const struct arrival *arrival, uint64_t now_ns)
 {
 	bool challenge = header->error == OP_STATUS_UNPROVEN || header->error == OP_STATUS_STALE_BOOT;
+	/* Only a sealed refusal names its attempt. Another might seem to be for an operation that was sent apart. */
+	bool splits = header->error == OP_STATUS_DENIED && path->session;
 	struct lane *lane = path->lane;
 
 	lane->handle->counters.challenges += challenge;
 	if (header->sequence == 0 && !challenge)
 		refuse_waiting(path, (enum slipring_status)header->error);
-	/* Only a sealed refusal names its attempt. Another might seem to be for an operation that was sent apart. */
-	if (header->error == OP_STATUS_DENIED && path->session && split_denied(lane, header, arrival, now_ns))
-		return;
 	for (uint64_t s = header->sequence; s < header->sequence + FRAME_OPS_MAX; s++) {
 		struct pending *pending = pending_of_frame(lane, header, arrival, s);
 
 		if (!pending)
 			continue;
+		/* One denied operation refuses its whole frame, so each operation of the frame is sent apart. */
+		if (splits && pending->shared) {
+			pending->alone = pending->turned = true;
+			lane->retry_ns = pending->due_ns = now_ns;
+			continue;
+		}
 		if (!challenge) {
 			lane_settle(lane, pending, (enum slipring_status)header->error, NULL, NULL);
 			continue;

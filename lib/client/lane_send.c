@@ -113,10 +113,12 @@ send_frame(struct lane *lane, uint64_t first, uint32_t most, uint64_t now_ns)
 		}
 		writer_bytes(&out, pending_wire(lane, pending), pending->wire_len);
 		slot_sent(lane, pending, first, wanted, now_ns);
+		pending->shared = true;
 		count++;
 	}
 	if (count == 0)
 		return 0;
+	pending_at(lane, first)->shared = count > 1;
 	seal_frame(lane->path, frame, first, count, boot, (uint32_t)(out.at - frame), now_ns);
 	return count;
 }

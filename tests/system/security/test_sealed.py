@@ -247,6 +247,23 @@ def test_a_forged_refusal_does_not_make_the_command_line_send_clear_text(relayed
     assert not any(b"CONFIDENTIAL" in packet for packet in relayed.requests)
 
 
+def test_a_late_denial_of_a_frame_spares_the_permitted_key(machine, tmp_path):
+    """The denial arrives when one of two operations has been sent again, which in half the rounds is the denied one."""
+    def replace_second_answer_by_first(packet):
+        answers = relay.responses[before:]
+        return {1: None, 2: answers[0]}.get(len(answers), packet)
+    machine.start(*users_options(machine, secret(tmp_path / "keys", f"shop {SHOP_KEY.hex()}"))).ready()
+    with sealed.relay((machine.address, native.PORT), (local.own_address(), native.PORT)) as relay, \
+            cache_of(relay.host, SHOP_KEY) as cache:
+        relay.pass_down = lambda packet: time.sleep(0.02) or packet  # a long round trip moves the retries apart
+        cache["shop:1"] = b"v"
+        for _ in range(12):
+            before, relay.pass_down = len(relay.responses), replace_second_answer_by_first
+            with pytest.raises(slipring.SomeFailed) as failed:
+                cache.mset({"shop:1": b"v", "other:1": b"v"})
+            assert set(failed.value.errors) == {"other:1"}
+
+
 def test_a_child_has_senders_of_its_own(relayed):
     with cache_of(relayed.host) as cache:
         cache.incr("n", initial=1)
