@@ -157,8 +157,10 @@ log_reconciliation(struct core *core, const struct replication_view *copies)
 		log_info("replication: comparing the protected keys with the other owners, after earlier evictions");
 		*was_reconciling = true;
 	} else if (copies->doubt.id != core->cluster.self->id) {
+		/* The count lacks the keys that arrived because another replica had asked for them first. */
 		if (copies->reconciled > core->replication_logged.reconciled)
-			log_info("replication: this node lacked %llu protected keys, which now are as on their leaders",
+			log_info("replication: this node lacked at least %llu protected keys, "
+			    "which now are as on their leaders",
 			    (unsigned long long)(copies->reconciled - core->replication_logged.reconciled));
 		core->replication_logged.reconciled = copies->reconciled;
 		*was_reconciling = false;
