@@ -1,6 +1,7 @@
 """Updates of collections that are replicated and logged as patches, on real nodes."""
 import collections
 import json
+import os
 import random
 import shutil
 import time
@@ -190,6 +191,16 @@ def test_a_new_directory_gets_patches_at_every_start(machine):
         client.close()
         stop(node)
     assert kinds(machine)["patch"] >= 300 and kinds(machine)["set"] <= 3
+
+
+def test_a_mark_that_cannot_be_opened_permits_no_patches(machine):
+    shutil.copytree(f"{ROOT}/tests/released/log-1/n1.data", f"{machine.dir}/n1.data")
+    os.symlink("patches", f"{machine.dir}/n1.data/patches")
+    node, client = start(machine, "batch")
+    Model(client).update(100)
+    client.close()
+    stop(node)
+    assert kinds(machine)["patch"] == 0
 
 
 def test_an_update_does_not_depend_on_a_value_that_expires_or_is_flushed(machine):
