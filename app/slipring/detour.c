@@ -213,16 +213,34 @@ detour_set(struct cli *cli, const struct record *record, bool *has_no_room, char
 
 /* --- batches ---------------------------------------------------------------------------------- */
 
+/* Only text without escapes goes as text, because detour_batch_len() counts on the length of base64. */
+static void
+set_bytes(json_t *item, const char *name, const char *encoding_name, const uint8_t *data, size_t len)
+{
+	bool is_plain = len > 0;
+
+	for (size_t i = 0; is_plain && i < len; i++)
+		is_plain = data[i] >= ' ' && data[i] <= '~' && data[i] != '"' && data[i] != '\\';
+	json_object_set_new(item, name,
+	    is_plain ? json_stringn_nocheck((const char *)data, len) : base64_json(data, len));
+	if (!is_plain)
+		json_object_set_new(item, encoding_name, json_string("base64"));
+}
+
+/* Most of a batch's time goes into JSON, so an item omits the fields that have their default. */
 static json_t *
 item_of(const struct record *record, bool with_value)
 {
-	json_t *item =
-	    json_pack("{s:o, s:s}", "key", base64_json(record->key, record->key_len), "key_encoding", "base64");
+	json_t *item = json_object();
 
-	if (with_value)
-		json_object_update_new(item, json_pack("{s:o, s:s, s:I, s:I}", "value",
-		    base64_json(record->value, record->value_len), "encoding", "base64", "ttl_ms",
-		    (json_int_t)record->ttl_ms, "flags", (json_int_t)record->flags));
+	set_bytes(item, "key", "key_encoding", record->key, record->key_len);
+	if (!with_value)
+		return item;
+	set_bytes(item, "value", "encoding", record->value, record->value_len);
+	if (record->ttl_ms != 0)
+		json_set_number(item, "ttl_ms", record->ttl_ms);
+	if (record->flags != 0)
+		json_set_number(item, "flags", record->flags);
 	return item;
 }
 
@@ -244,7 +262,8 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 	int code;
 
 	CHECK(count >= 1 && count <= DETOUR_BATCH_MAX);
-	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true", writes ? "put" : "get");
+	/* An earlier release ignores `brief`, and its answer has the same fields among others. */
+	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true&brief=true", writes ? "put" : "get");
 	if (!writes)
 		add_read_level(cli, path);
 	for (uint32_t i = 0; i < count; i++) {

@@ -27,6 +27,7 @@ struct errand {
 	const struct http_request *request;
 	struct http_reply *reply;
 	bool envelope;  /* GET: JSON is wanted */
+	bool brief;     /* batch: the answer has no keys, versions or replicas */
 	bool *refused;  /* batch, by item: it was malformed, and is not among job.ops */
 	uint32_t items; /* batch */
 	json_t *body;   /* batch: keys and values point into it */
@@ -148,10 +149,11 @@ version_json(uint64_t version)
 }
 
 static void
-set_item(json_t *object, const struct cache_op *op)
+set_item(json_t *object, const struct cache_op *op, bool brief)
 {
 	api_set_bytes(object, "value", "encoding", view_of(op->data, op->total_len));
-	json_object_set_new(object, "version", version_json(op->version));
+	if (!brief)
+		json_object_set_new(object, "version", version_json(op->version));
 	json_object_set_new(object, "flags", json_integer(op->client_flags));
 	json_object_set_new(object, "ttl_ms", op->ttl_ms == UINT64_MAX ?
 	    json_null() : json_integer((json_int_t)op->ttl_ms));
@@ -166,7 +168,7 @@ submit(struct cache *cache, const struct api_view *view, struct errand *errand, 
 	const struct http_request *request = errand->request;
 	struct http_reply *reply = errand->reply;
 
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count && !errand->brief; i++)
 		errand->replicas[i] = api_replicas_of(view, errand->ops[i].key);
 	errand->job.count = count;
 	errand->job.done = done;
@@ -228,25 +230,17 @@ api_read_durable(const struct http_request *request, struct http_reply *reply, u
 	return true;
 }
 
-/* ?local=true: the copy that this very node has, whoever leads the key's slot. */
+/* Reads a query parameter that is false by default. control/fields.def describes these parameters. */
 static bool
-read_local(const struct http_request *request, struct http_reply *reply, bool *here)
+read_flag(const struct http_request *request, struct http_reply *reply, const char *name, bool *flag)
 {
-	*here = false;
-	if (http_query_flag(request, "local", here))
-		return true;
-	http_refuse(reply, REFUSAL_BAD_REQUEST, "local must be true or false");
-	return false;
-}
+	char text[EXPLANATION_SIZE];
 
-/* ?long_keys=true: keys may be as long as those of Redis clients, although other protocols cannot name them. */
-static bool
-read_long_keys(const struct http_request *request, struct http_reply *reply, bool *long_keys)
-{
-	*long_keys = false;
-	if (http_query_flag(request, "long_keys", long_keys))
+	*flag = false;
+	if (http_query_flag(request, name, flag))
 		return true;
-	http_refuse(reply, REFUSAL_BAD_REQUEST, "long_keys must be true or false");
+	snprintf(text, sizeof text, "%s must be true or false", name);
+	http_refuse(reply, REFUSAL_BAD_REQUEST, text);
 	return false;
 }
 
@@ -260,7 +254,7 @@ errand_of_key(const struct api_view *view, const struct http_request *request, s
 	uint8_t database;
 	bool long_key;
 
-	if (!read_consistency(request, reply, &flags) || !read_long_keys(request, reply, &long_key) ||
+	if (!read_consistency(request, reply, &flags) || !read_flag(request, reply, "long_keys", &long_key) ||
 	    !api_read_database(request, reply, &database) ||
 	    !api_require_database(view, database, op == OP_SET, reply) ||
 	    (op_is_write(op) && !api_read_durable(request, reply, &flags)))
@@ -332,7 +326,7 @@ got(struct cache_job *job)
 		tell_item(reply, op);
 		reply->json = json_object();
 		api_set_bytes(reply->json, "key", "key_encoding", op->key);
-		set_item(reply->json, op);
+		set_item(reply->json, op, false);
 		api_replicas_add_json(reply->json, &errand->replicas[0]);
 	} else {
 		tell_item(reply, op);
@@ -360,7 +354,7 @@ api_cache_get(struct cache *cache, const struct api_view *view, const struct htt
 	struct errand *errand;
 	bool here;
 
-	if (!read_local(request, reply, &here))
+	if (!read_flag(request, reply, "local", &here))
 		return;
 	errand = errand_of_key(view, request, reply, request->head ? OP_META : OP_GET);
 	if (!errand)
@@ -624,21 +618,26 @@ read_item(struct errand *errand, const json_t *item, struct cache_op *op, uint8_
 
 /* One item's answer: its status always, the error's text or the item with it. */
 static json_t *
-item_json(enum route_id route, const struct cache_op *op, const struct api_replicas *replicas)
+item_json(const struct errand *errand, uint32_t at)
 {
+	const enum route_id route = errand->request->route;
+	const struct cache_op *op = &errand->ops[at];
 	json_t *object = json_object();
 	char text[EXPLANATION_SIZE];
 
-	api_set_bytes(object, "key", "key_encoding", op->key);
+	if (!errand->brief)
+		api_set_bytes(object, "key", "key_encoding", op->key);
 	json_object_set_new(object, "status", json_string(api_status_name(op->status)));
-	api_replicas_add_json(object, replicas);
-	explain(op, text);
-	if (op->status != OP_STATUS_OK)
+	if (!errand->brief)
+		api_replicas_add_json(object, &errand->replicas[at]);
+	if (op->status != OP_STATUS_OK) {
+		explain(op, text);
 		json_object_set_new(object, "error", json_string(text));
-	else if (route == ROUTE_BATCH_GET)
-		set_item(object, op);
-	else if (route == ROUTE_BATCH_PUT)
+	} else if (route == ROUTE_BATCH_GET) {
+		set_item(object, op, errand->brief);
+	} else if (route == ROUTE_BATCH_PUT && !errand->brief) {
 		json_object_set_new(object, "version", version_json(op->version));
+	}
 	return object;
 }
 
@@ -657,8 +656,7 @@ batch_done(struct cache_job *job)
 			    "bad_request", "error",
 			    "the item lacks a field, or a field has the wrong type or is out of range"));
 		} else {
-			json_array_append_new(list,
-			    item_json(errand->request->route, &errand->ops[at], &errand->replicas[at]));
+			json_array_append_new(list, item_json(errand, at));
 			note_refusal(errand->reply, &errand->ops[at]);
 			at++;
 		}
@@ -681,14 +679,14 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	json_t *body, *items;
 	uint32_t ops = 0;
 	size_t count;
-	bool here = false, long_keys;
+	bool here = false, long_keys, brief;
 	uint8_t database;
 	uint32_t flags;
 
-	if (!read_consistency(request, reply, &flags) ||
-	    (request->route == ROUTE_BATCH_GET && !read_local(request, reply, &here)))
+	if (!read_consistency(request, reply, &flags) || !read_flag(request, reply, "brief", &brief) ||
+	    (request->route == ROUTE_BATCH_GET && !read_flag(request, reply, "local", &here)))
 		return;
-	if (!read_long_keys(request, reply, &long_keys) || !api_read_database(request, reply, &database) ||
+	if (!read_flag(request, reply, "long_keys", &long_keys) || !api_read_database(request, reply, &database) ||
 	    !api_require_database(view, database, request->route == ROUTE_BATCH_PUT, reply) ||
 	    (request->route != ROUTE_BATCH_GET && !api_read_durable(request, reply, &flags)))
 		return;
@@ -708,6 +706,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 		return;
 	}
 	errand->body = body;
+	errand->brief = brief;
 	errand->items = (uint32_t)count;
 	uint8_t *room = errand->values;
 	for (uint32_t i = 0; i < count; i++) {

@@ -88,3 +88,27 @@ def test_http_takes_long_keys_only_when_asked_to(lab):
     assert (status, headers["Slipring-Flags"], body) == (200, "7", b"v")
     assert lab.http("n2", "GET", path)[0] == 400
     assert [lab.http("n3", "DELETE", path + "?long_keys=true")[0] for _ in range(2)] == [200, 404]
+
+
+def test_brief_batches_answer_without_keys_versions_and_replicas(lab):
+    def post(verb, *items):
+        return lab.post("n1", f"/v1/cache/batch/{verb}?brief=true", {"items": items})["items"]
+    assert post("put", {"key": "brief", "value": "v", "flags": 7}) == [{"status": "ok"}]
+    found, missing = post("get", {"key": "brief"}, {"key": "missing"})
+    assert found == {"status": "ok", "value": "v", "encoding": "utf-8", "flags": 7, "ttl_ms": None}
+    assert missing["status"] == "not_found" and set(missing) == {"status", "error"}
+    assert post("delete", {"key": "brief"}) == [{"status": "ok"}]
+    status, _, body = lab.http("n1", "POST", "/v1/cache/batch/get?brief=perhaps", '{"items": [{"key": "k"}]}')
+    assert status == 400 and b"brief must be true or false" in body
+
+
+def test_batches_keep_every_byte_of_keys_and_values(lab):
+    """The command line sends some records as text, and others in base64."""
+    def decoded(line, name):
+        return line[name].encode() if name in line else base64.b64decode(line[f"{name}_base64"])
+    items = {b"bytes:".ljust(300, bytes([i])): (bytes([255 - i]) * i, i << 8) for i in range(256)}
+    lab.cli("-H", "n1", "import", "-", input="\n".join(json.dumps({
+        "key_base64": base64.b64encode(key).decode(), "value_base64": base64.b64encode(value).decode(), "flags": flags,
+    }) for key, (value, flags) in items.items()))
+    lines = map(json.loads, backup(lab, "bytes:").splitlines())
+    assert {decoded(line, "key"): (decoded(line, "value"), line.get("flags", 0)) for line in lines} == items
