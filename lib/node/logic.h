@@ -143,7 +143,7 @@ struct cluster_sync {
 	} members[RING_MEMBERS_MAX];
 };
 
-struct node_logic {
+struct node_logic { // NOLINT(clang-analyzer-optin.performance.Padding): one per node, in cache lines
 	/* shared with other threads */
 	struct node_published published;
 	_Alignas(64) _Atomic uint8_t halt; /* enum node_halt */
