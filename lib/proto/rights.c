@@ -121,12 +121,21 @@ become(const struct stream_facts *facts, uint64_t id)
 	login->rights_digest = login_user(facts->acl, login)->rights_digest;
 }
 
+const struct acl_user *
+stream_user_of_login(const struct stream_facts *facts, enum login_protocol protocol, struct view name,
+    struct view password)
+{
+	const bool has_passed = passes_setting(facts, protocol, name, password);
+
+	if (facts->acl)
+		return find_user(acl_users(facts->acl), name, password, has_passed);
+	return has_passed ? &acl_everybody : &acl_nobody;
+}
+
 bool
 stream_log_in(const struct stream_facts *facts, enum login_protocol protocol, struct view name, struct view password)
 {
-	const bool has_passed = passes_setting(facts, protocol, name, password);
-	const struct acl_user *user = facts->acl ? find_user(acl_users(facts->acl), name, password, has_passed) :
-	    has_passed ? &acl_everybody : &acl_nobody;
+	const struct acl_user *user = stream_user_of_login(facts, protocol, name, password);
 
 	if (!user->is_on)
 		stream_login_failed(facts, protocol);

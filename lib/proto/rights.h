@@ -46,6 +46,9 @@ struct view stream_user_name(const struct stream_facts *facts, const struct stre
 
 /* Whether a client without a certificate must log in. */
 bool stream_needs_password(const struct stream_facts *facts);
+/* Whom a login would make the connection's user. That user is not on if the login would fail. */
+const struct acl_user *stream_user_of_login(const struct stream_facts *facts, enum login_protocol protocol,
+    struct view name, struct view password);
 /* Makes the connection that of the user, or else counts and reports the failure. */
 bool stream_log_in(const struct stream_facts *facts, enum login_protocol protocol, struct view name,
     struct view password);

@@ -87,6 +87,7 @@ struct stream_reply {
 	/* out: for a client that caches (proto/tracking.h) */
 	uint64_t cached;             /* bit i: it may keep what request i has read */
 	bool tracks;                 /* it has changed what it wants to be told, its subscriptions, or MONITOR */
+	bool has_untracked_reads;    /* with `tracks`: later replies have values that were read before this change */
 };
 
 /* Whether a reply needs led_keys of the facts. A parser says so in the last request of its pass. */

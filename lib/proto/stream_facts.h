@@ -134,7 +134,7 @@ struct stream_facts {
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct acl *acl;              /* of the node; NULL: it has no users file */
-	uint64_t script_user;         /* on a script's connection: the id of its user; 0: it may do everything */
+	uint64_t script_user;         /* on a nested connection: the id of its user; 0: it may do everything */
 	struct script_cache *scripts; /* of the node */
 	bool scripts_off;       /* no Lua runs here */
 	struct pubsub *pubsub;  /* of this worker; NULL: there is none */

@@ -8,6 +8,7 @@
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/serve_first.h"
+#include "proto/resp/delegate/splice.h"
 #include "proto/resp/insight/account.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/commands/pubsub.h"
@@ -144,7 +145,7 @@ compose_and_account(struct resp_compose *c, struct resp_run *run)
 	compose_run(c, run);
 	if (is_void)
 		return;
-	if (run->command && response_has_parts(run->responses))
+	if (run->command && response_has_parts(run->responses) && !resp_is_splicing(c->state))
 		open = resp_note_parts(c, run);
 	if (is_measured)
 		resp_account_end(c, run, &account, open);
@@ -190,7 +191,10 @@ resp_compose_pass(struct stream_reply *reply)
 		if (__builtin_expect(resp_may_publish(&run), 0) && (must_hold(reply, &run) || !resp_publish(&c, &run)))
 			break;
 		c.run = &run;
-		compose_and_account(&c, &run);
+		if (__builtin_expect(run.requests->local == RESP_REPLY_SPLICED, 0))
+			resp_splice_compose(&c, &run);
+		else
+			compose_and_account(&c, &run);
 		i += run.count;
 	}
 	reply->unfinished = reply->count - i;

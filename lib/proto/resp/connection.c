@@ -159,13 +159,12 @@ name_objection(struct view name, enum resp_reply_code bad)
 	return name.len > RESP_NAME_MAX ? RESP_REPLY_NAME_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
-void
-resp_parse_hello(struct resp_parse *p)
+/* Logs in unless `p` is NULL. *bad becomes the number of an unknown option. */
+static enum resp_reply_code
+read_hello(struct resp_parse *p, const struct stream_facts *facts, const struct resp_args *args, uint32_t *bad)
 {
-	const struct resp_args *args = &p->args;
 	enum resp_reply_code code = RESP_REPLY_COMPOSED;
 	int64_t version = 2;
-	uint32_t bad = 0;
 
 	if (args->count >= 2 && !resp_number(args->at[1], &version))
 		code = RESP_REPLY_NOT_PROTO;
@@ -175,16 +174,37 @@ resp_parse_hello(struct resp_parse *p)
 		uint32_t left = args->held - 1 - i;
 
 		if (resp_is(args->at[i], "auth") && left >= 2) {
-			if (!authenticate(p, args->at[i + 1], args->at[i + 2]))
+			if (p ? !authenticate(p, args->at[i + 1], args->at[i + 2]) :
+			    !stream_user_of_login(facts, LOGIN_RESP, args->at[i + 1], args->at[i + 2])->is_on)
 				code = RESP_REPLY_WRONG_PASS;
 			i += 2;
 		} else if (resp_is(args->at[i], "setname") && left >= 1) {
 			code = name_objection(args->at[++i], RESP_REPLY_BAD_NAME);
 		} else {
 			code = RESP_REPLY_BAD_HELLO;
-			bad = i;
+			*bad = i;
 		}
 	}
+	return code;
+}
+
+int64_t
+resp_hello_version(const struct stream_facts *facts, const struct resp_args *args)
+{
+	int64_t version = 0;
+	uint32_t bad;
+
+	if (args->count >= 2 && read_hello(NULL, facts, args, &bad) == RESP_REPLY_COMPOSED)
+		resp_number(args->at[1], &version);
+	return version;
+}
+
+void
+resp_parse_hello(struct resp_parse *p)
+{
+	uint32_t bad = 0;
+	enum resp_reply_code code = read_hello(p, p->pass->facts, &p->args, &bad);
+
 	if (code == RESP_REPLY_COMPOSED && !(p->state->mode & RESP_MODE_KNOWN))
 		code = RESP_REPLY_NO_AUTH_HELLO;
 	if (!p->replayed) /* later parsers need the version: to delegate, and to refuse while subscribed */

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "proto/resp/delegate/splice.h"
 #include "proto/rights.h"
 
 /* --- what is known of a key --------------------------------------------------------- */
@@ -404,6 +405,7 @@ take_page(struct resp_compose *c, enum walk_step step, const struct response *re
 	if (out.failed || effort.too_much) {
 		outq_clear(c->reply->blocks, &memory->gathered);
 		resp_reply(c, out.failed ? RESP_REPLY_TOO_MANY_KEYS : RESP_REPLY_PATTERN_TOO_SLOW);
+		c->out.failed |= out.failed && (c->state->mode & RESP_MODE_NESTED); /* a limit ends the whole step */
 		memory->finished = true;
 		return false;
 	}
@@ -438,13 +440,15 @@ void
 resp_compose_dbsize(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
+	int64_t count;
 
 	if (!accept_page(c, judge_page(c, run->responses), run->responses))
 		return;
 	memory->sum += run->responses->total_len;
 	memory->finished = !move_on(c, run->responses);
+	count = (int64_t)memory->sum + resp_splice_correction(c->state);
 	if (memory->finished)
-		resp_integer(&c->out, (int64_t)memory->sum);
+		resp_integer(&c->out, count > 0 ? count : 0); /* others may have deleted the transaction's new keys */
 }
 
 void
@@ -582,7 +586,7 @@ scan_goes_on(const struct resp_compose *c, const struct resp_scan *scan)
 {
 	const struct resp_memory *memory = c->state->memory;
 
-	if (memory->gathered_count == 0 && !(c->state->mode & RESP_MODE_SCRIPT)) /* a script's time stands still */
+	if (memory->gathered_count == 0 && !(c->state->mode & RESP_MODE_NESTED)) /* a step's time stands still */
 		return c->reply->now->mono_ns - memory->sum < SCAN_EMPTY_NS;
 	return memory->gathered_count < (uint64_t)scan->count && memory->next < SCAN_ROUNDS;
 }

@@ -1,6 +1,7 @@
 /* memory.c - the blocks that a connection keeps between passes (struct resp_memory). */
 #include "base/long_text.h"
 #include "proto/resp/delegate/parts.h"
+#include "proto/resp/delegate/splice.h"
 #include "proto/resp/resp.h"
 
 struct resp_memory *
@@ -113,6 +114,7 @@ resp_forget_text(struct resp_memory *memory, struct blocks *blocks)
 {
 	resp_piece_give(&memory->text, blocks);
 	resp_piece_give(&memory->spent, blocks);
+	resp_forget_splice(memory, blocks);
 	memory->text_at = memory->text_count = 0;
 	memory->text_exec = memory->text_is_queue = false;
 	memory->going = RESP_NONE;

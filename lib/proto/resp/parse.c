@@ -10,6 +10,8 @@
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/single.h"
+#include "proto/resp/delegate/splice.h"
+#include "proto/resp/delegate/step_text.h"
 #include "proto/resp/gather.h"
 #include "proto/resp/insight/pause.h"
 #include "proto/resp/keys.h"
@@ -191,7 +193,7 @@ queue_command(struct resp_parse *p)
 	if (p->state->memory && p->pass->facts->acl)
 		resp_note_queued(p);
 	if (p->state->memory)
-		resp_survey_command(&p->state->memory->survey, p);
+		resp_survey_queued(&p->state->memory->survey, p);
 }
 
 static bool
@@ -267,7 +269,9 @@ find_objection(struct resp_parse *p, bool is_whole)
 		if (refusal != RESP_REPLY_COMPOSED)
 			return refusal;
 	}
-	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(is_whole ? resp_permits(p) : resp_permits_head(p)))
+	/* The sender of a delegated command has judged it. */
+	if (__builtin_expect(p->pass->facts->acl != NULL, 0) && !(p->state->mode & RESP_MODE_NESTED) &&
+	    !(is_whole ? resp_permits(p) : resp_permits_head(p)))
 		return RESP_REPLY_DENIED;
 	if (p->command->flags & RESP_FLAG_HANDLED) {
 		enum resp_reply_code refusal = resp_handler_refusal(p->command, p->pass->facts->ring);
@@ -358,11 +362,8 @@ static void
 run_nested(struct resp_parse *p, enum resp_found found)
 {
 	if (found != RESP_WHOLE || p->args.is_inline || p->args.count == 0 ||
-	    resp_objection(p) != RESP_REPLY_COMPOSED ||
-	    (!resp_may_delegate(p->command) && p->command->verb != RESP_SCRIPT_LOAD))
+	    resp_objection(p) != RESP_REPLY_COMPOSED || !resp_nested_parse_command(p))
 		p->pass->close = p->retry = true;
-	else
-		p->command->parse(p);
 }
 
 static void
@@ -403,7 +404,8 @@ resp_parse_text(struct resp_parse *p)
 			break;
 		p->text_at = RESP_IN_TEXT | memory->text_at;
 		p->retry = p->stay = false;
-		replay_command(p);
+		if (!memory->splice || memory->going != RESP_NONE || !resp_splice_parse(p))
+			replay_command(p);
 		if (p->retry)
 			break;
 	}

@@ -206,7 +206,18 @@ struct resp_survey {
 	bool crosses_slots : 1; /* the keys are beyond the node's scope */
 	bool has_scripts : 1;
 	bool selects : 1;
-	bool must_stay : 1;     /* one of the commands may not be delegated */
+	bool publishes : 1;
+	/* of a transaction (delegate/step_text.h) */
+	bool must_stay : 1;     /* it may not be delegated */
+	bool lists : 1;         /* its step has a listing */
+	bool flushes : 1;
+	bool splices : 1;       /* the connection runs some of its commands, among them: */
+	bool subscribes : 1;    /* SUBSCRIBE or its kin */
+	bool caches : 1;        /* CLIENT CACHING */
+	bool changes_user : 1;  /* a login as a user who may have fewer rights */
+	bool has_listed : 1;    /* a listing that returns keys */
+	bool has_counted : 1;   /* DBSIZE */
+	bool corrects_counts : 1; /* DBSIZE before a write */
 };
 
 struct resp_memory {
@@ -265,6 +276,7 @@ struct resp_memory {
 	struct resp_piece replaced; /* what RENAME has overwritten */
 	struct resp_rename rename;
 	struct resp_parts *parts;   /* long replies that are still to be fetched (delegate/parts.h) */
+	struct resp_splice *splice; /* the text's step has run (delegate/splice.h) */
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };
@@ -431,6 +443,20 @@ resp_has_one_key(const struct resp_command *command)
 	    !(command->flags & (RESP_FLAGS_MOVABLE | RESP_FLAG_SHARDED));
 }
 
+static inline bool
+resp_is_listing(const struct resp_command *command)
+{
+	const enum resp_verb verb = command->verb;
+
+	return verb == RESP_SCAN || verb == RESP_KEYS || verb == RESP_DBSIZE || verb == RESP_RANDOMKEY;
+}
+
+static inline bool
+resp_is_flush(const struct resp_command *command)
+{
+	return command->verb == RESP_FLUSHDB || command->verb == RESP_FLUSHALL;
+}
+
 /* An array of what COMMAND DOCS says of a command's arguments. */
 void resp_put_syntax(struct resp_compose *c, const struct resp_command *command);
 
@@ -532,6 +558,10 @@ void resp_stop_refused(struct resp_parse *p, const struct resp_hole *hole);
 void resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole);
 /* Commands of the connection's text, as many as have room. */
 void resp_parse_text(struct resp_parse *p);
+/* Takes the next command from a transaction's text. Returns NULL at the end. */
+const struct resp_command *resp_next_queued(struct view *text, struct resp_args *args);
+/* The version that a HELLO of a client who has logged in will choose; 0 if it names none, or will fail. */
+int64_t resp_hello_version(const struct stream_facts *facts, const struct resp_args *args);
 /* Ends MULTI, WATCH: their blocks go back. */
 void resp_forget_transaction(struct resp_state *state, struct blocks *blocks);
 void resp_forget_watched(struct resp_state *state, struct blocks *blocks);
@@ -754,6 +784,12 @@ static inline bool
 resp_is_read_only_script(const struct resp_command *command)
 {
 	return command->verb == RESP_EVAL_RO || command->verb == RESP_EVALSHA_RO;
+}
+
+static inline bool
+resp_command_writes(const struct resp_command *command)
+{
+	return (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) && !resp_is_read_only_script(command);
 }
 
 /* What the executor does for a known script. Its arguments 1 and 2 are mostly a value and a time to live. */

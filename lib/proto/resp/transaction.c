@@ -9,7 +9,7 @@
  * them or, when a guard fails, none.
  */
 #include "proto/resp/atomic.h"
-#include "proto/resp/delegate/eval.h"
+#include "proto/resp/delegate/step_text.h"
 
 void
 resp_parse_multi(struct resp_parse *p)
@@ -32,6 +32,18 @@ resp_parse_discard(struct resp_parse *p)
 	resp_refuse(p, multi ? RESP_REPLY_OK : RESP_REPLY_DISCARD_ALONE);
 	if (multi)
 		resp_forget_transaction(p->state, p->pass->blocks);
+}
+
+const struct resp_command *
+resp_next_queued(struct view *text, struct resp_args *args)
+{
+	const struct resp_command *container;
+	struct resp_hole hole;
+
+	if (text->len == 0 || resp_read(*text, NULL, args, &hole) != RESP_WHOLE)
+		return NULL;
+	*text = view_after(*text, args->text.len);
+	return resp_command_find(args->at, args->held, &container);
 }
 
 /* --- EXEC --------------------------------------------------------------------------- */
@@ -278,8 +290,8 @@ resp_parse_exec(struct resp_parse *p)
 	delegates = memory && prepare_delegation(p, &survey);
 	if (delegates && !resp_delegation_has_room(p))
 		return;
-	if (delegates && survey.has_scripts)
-		delegates = resp_expand_scripts(p, view_of(memory->queue.bytes, memory->queue.len),
+	if (delegates && resp_needs_step_text(&survey))
+		delegates = resp_make_step_text(p, view_of(memory->queue.bytes, memory->queue.len),
 		    memory->watched.len);
 	/* Otherwise a pass of its own, so that as much as possible is in one. */
 	if (!delegates && p->pass->count > 0) {

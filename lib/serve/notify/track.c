@@ -616,6 +616,8 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 	if (!reply->tracks)
 		return;
 	update_tracker(serve, tracker);
+	if (reply->has_untracked_reads && tracker->at)
+		track_notice_send(serve, tracker, (struct stream_notice){ .kind = NOTICE_FLUSH });
 	/* A BCAST client expects every change from the moment that it has this reply. */
 	if (tracks->count > 0 && !tracks->watching)
 		set_watching(serve, reply->now, true);

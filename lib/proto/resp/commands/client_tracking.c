@@ -3,6 +3,7 @@
  * messages (proto/tracking.h).
  */
 #include "proto/resp/resp.h"
+#include "proto/resp/delegate/splice.h"
 #include "proto/tracking.h"
 
 #define CHANNEL "__redis__:invalidate"
@@ -200,6 +201,7 @@ resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
 			switch_on(c, tracking, &options);
 		else
 			resp_reply(c, RESP_REPLY_NO_TRACKING);
+		c->reply->has_untracked_reads |= resp_splice_is_ahead(c->state);
 	} else if (resp_is(args.at[2], "off")) {
 		if (tracking)
 			switch_off(c, tracking);
@@ -333,6 +335,9 @@ resp_note_cached(struct resp_compose *c, const struct resp_run *run)
 		return;
 	spend_caching(c, run, tracking);
 	caching = tracking->mode & TRACKING_CACHING;
+	/* The transaction's CLIENT CACHING YES runs after its step. Tracking more keys than it asks for is harmless. */
+	if (run->requests->verb == RESP_EXEC && run->requests->local == RESP_REPLY_DELEGATED)
+		caching |= c->state->memory->survey.caches && (tracking->mode & TRACKING_OPTIN);
 	if (op_is_delegated(run->requests->op) && run->responses->status != OP_STATUS_OK)
 		return;
 	if (!run->command || !((run->command->flags & RESP_FLAG_READ) || op_is_delegated(run->requests->op)) ||

@@ -94,22 +94,28 @@ messages_of(const struct response *response)
 	return !in.failed && message_records_are_valid(records) ? records : view_of(NULL, 0);
 }
 
+struct view
+resp_take_delegated(struct resp_compose *c, const struct response *response)
+{
+	const struct view records = messages_of(response);
+	struct view reply = response->value;
+
+	resp_note_owners_limit(c, response);
+	if (reply.len > 0 && reply.data[0] == ACCESSED_MARK)
+		accessed_take(&reply);
+	return records.len > 0 ? view_after(reply, RESP_MESSAGES_HEAD_LEN + records.len) : reply;
+}
+
 void
 resp_put_delegated(struct resp_compose *c, const struct response *response)
 {
-	const struct view records = messages_of(response);
 	struct response reply = *response;
 
-	if (reply.value.len > 0 && reply.value.data[0] == ACCESSED_MARK)
-		accessed_take(&reply.value);
-	if (records.len > 0)
-		reply.value = view_after(reply.value, RESP_MESSAGES_HEAD_LEN + records.len);
-	if (reply.value.len > 0 && reply.value.data[0] <= ACCESSED_MARK) {
+	reply.value = resp_take_delegated(c, response);
+	if (reply.value.len > 0 && reply.value.data[0] <= ACCESSED_MARK)
 		resp_reply(c, RESP_REPLY_FAILED);
-		return;
-	}
-	resp_note_owners_limit(c, response);
-	resp_put_value(&c->out, &reply);
+	else
+		resp_put_value(&c->out, &reply);
 }
 
 /* The writes are committed, so messages that cannot wait for room are lost. Returns false if they must wait. */

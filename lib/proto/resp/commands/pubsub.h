@@ -35,7 +35,9 @@ void resp_abandon(const struct stream_reply *reply);
 
 /* At the owner: puts records in front of the reply that begins at `reply` and ends at out->at. */
 void resp_prepend_messages(struct writer *out, uint8_t *reply, struct view records);
-/* Appends the reply of a delegated request that has succeeded, without its messages. */
+/* The reply of a delegated request that has succeeded, without its messages. Notes a limit that it has met. */
+struct view resp_take_delegated(struct resp_compose *c, const struct response *response);
+/* Appends that reply. */
 void resp_put_delegated(struct resp_compose *c, const struct response *response);
 
 /* The enum keyspace_flag that the node's setting or a client has turned on. */

@@ -5,6 +5,8 @@
 #include "proto/resp/database.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/delegate/serve_first.h"
+#include "proto/resp/delegate/splice.h"
+#include "proto/resp/delegate/step_text.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "proto/resp/commands/pubsub.h"
@@ -50,10 +52,9 @@ void
 resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 {
 	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
-	survey->writes |= (p->command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT)) &&
-	    !resp_is_read_only_script(p->command);
+	survey->writes |= resp_command_writes(p->command);
 	survey->selects |= p->command->verb == RESP_SELECT;
-	survey->must_stay |= !resp_may_delegate(p->command);
+	survey->publishes |= (p->command->flags & RESP_FLAG_PUBLISH) != 0;
 	if (!resp_has_one_key(p->command))
 		survey_keys(survey, p);
 	else if (!survey->crosses_slots && resp_is_key(p->args.at[1]))
@@ -68,7 +69,8 @@ resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, 
 	/* A node that has no table yet delegates too, so that it refuses the transaction as a whole. */
 	if (ring && ring->feature_level < FEATURE_DELEGATION)
 		return false;
-	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) : survey->keys == 0)
+	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) :
+	    survey->keys == 0 && !survey->lists && !survey->flushes)
 		return false;
 	return !survey->crosses_slots && !survey->must_stay && len <= resp_delegation_len_max(p->pass->facts);
 }
@@ -110,7 +112,7 @@ struct request *
 resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key, struct delegation delegation)
 {
 	/* With several writers, a script without keys may touch none. */
-	bool writes = survey->writes && (survey->keys > 0 || p->pass->facts->one_writer);
+	bool writes = survey->writes && (survey->keys > 0 || survey->flushes || p->pass->facts->one_writer);
 	struct request *request = resp_request(p, writes ? OP_COMMAND : OP_QUERY);
 
 	request->local = RESP_REPLY_DELEGATED;
@@ -124,7 +126,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	if (delegation.takes_accesses && p->pass->facts->ring &&
 	    p->pass->facts->ring->feature_level >= FEATURE_RELEASE_0_3)
 		delegation.author = stream_client_token(p->pass->facts, p->pass->facts->client->id);
-	if (survey->has_scripts)
+	if (survey->has_scripts || survey->lists)
 		delegation.user = stream_script_user(p->pass->facts);
 	delegation.feeds_waiters = writes && resp_feeds_waiters(p, delegation.commands);
 	p->stop |= delegation.feeds_waiters;
@@ -135,7 +137,8 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 void
 resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched)
 {
-	const struct resp_piece *text = survey->has_scripts ? &p->state->memory->expanded : &p->state->memory->text;
+	const struct resp_memory *memory = p->state->memory;
+	const struct resp_piece *text = resp_needs_step_text(survey) ? &memory->expanded : &memory->text;
 	struct view commands = view_of(text->bytes, text->len), key = view_of(NULL, 0);
 	struct reader in = reader_of(text->bytes + text->len, watched.len);
 	struct resp_text_keys keys;
@@ -185,14 +188,22 @@ resp_falls_back(struct resp_memory *memory, const struct resp_run *run)
 	return response->status == OP_STATUS_OVER_LIMIT || response->status == OP_STATUS_BAD_REQUEST;
 }
 
-/* The owner has run them on a connection of its own. */
 static void
-follow_selects(struct resp_compose *c, const struct request *request)
+compose_transaction(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct delegation sent = delegation_of(request);
+	const struct resp_memory *memory = c->state->memory;
 
-	if (c->state->memory->survey.selects)
+	resp_array(&c->out, memory->text_count);
+	if (memory->survey.splices) {
+		resp_splice_begin(c, run, resp_take_delegated(c, run->responses));
+		return;
+	}
+	if (memory->survey.selects) { /* the owner has run the SELECTs on a connection of its own */
+		const struct delegation sent = delegation_of(run->requests);
+
 		c->state->database = resp_database_after(&sent.rules, sent.commands, c->state->database);
+	}
+	resp_put_delegated(c, run->responses);
 }
 
 void
@@ -207,10 +218,9 @@ resp_compose_delegated(struct resp_compose *c, const struct resp_run *run)
 	} else if (is_killed(response)) {
 		resp_reply(c, RESP_REPLY_EXEC_KILLED);
 	} else if (!resp_failed(c, response)) {
-		if (run->command->verb == RESP_EXEC) {
-			resp_array(&c->out, memory->text_count);
-			follow_selects(c, run->requests);
-		}
-		resp_put_delegated(c, response);
+		if (run->command->verb == RESP_EXEC)
+			compose_transaction(c, run);
+		else
+			resp_put_delegated(c, response);
 	}
 }

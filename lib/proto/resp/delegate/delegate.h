@@ -67,7 +67,7 @@ bool resp_delegation_has_room(struct resp_parse *p);
 /* Makes the request. `key` is one of the commands' keys, if they have any. Adds what the connection knows. */
 struct request *resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key,
     struct delegation delegation);
-/* Delegates the connection's text, expanded if it has scripts, and ends the pass. The piece has room for `watched`. */
+/* Delegates the connection's text, or that of step_text.h, and ends the pass. The piece has room for `watched`. */
 void resp_delegate_text(struct resp_parse *p, const struct resp_survey *survey, struct view watched);
 /* Delegates the command at hand, now or in the next pass. Returns false if that is not possible. */
 bool resp_delegate_command(struct resp_parse *p);

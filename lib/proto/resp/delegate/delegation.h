@@ -27,7 +27,7 @@ struct delegation {
 	uint32_t key_count;          /* that the commands name */
 	struct database_rules rules; /* of the sender */
 	uint64_t author;             /* with takes_accesses: stream_client_token() of the connection; else 0 */
-	uint64_t user;               /* the id of a restricted user whose commands have scripts; else 0 */
+	uint64_t user;               /* the id of a restricted user whose commands have scripts or listings; else 0 */
 	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
 	bool resp3;
 	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/commands/pubsub.h) */

@@ -92,9 +92,9 @@ remember(const struct stream_facts *facts, const struct source *source)
 
 /* At least the length of the expanded command. */
 static uint64_t
-expanded_len(const struct resp_args *args, const struct source *source)
+expanded_len(const struct resp_command *command, const struct resp_args *args, const struct source *source)
 {
-	return resp_single_len(args) + RESP_DIGEST_LEN + (source && !source->text ? source->script.len : 0);
+	return resp_single_len(args) + RESP_DIGEST_LEN + (source && is_by_digest(command) ? source->script.len : 0);
 }
 
 /* Returns false, and writes nothing, if the cache has just lost the script. */
@@ -140,47 +140,76 @@ expand(struct resp_piece *piece, const struct stream_facts *facts, const struct 
 	piece->len = (uint32_t)(out.at - piece->bytes);
 }
 
+/* --- in a transaction ------------------------------------------------------------------------- */
+
 static bool
-expand_queued(struct resp_parse *p, const struct resp_args *args)
+is_valid_flush(const struct resp_args *args)
 {
-	const struct resp_command *container, *command = resp_command_find(args->at, args->held, &container);
+	return args->count == 2 ||
+	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
+}
+
+/* Further scripts enter the cache now, although the transaction may not run. */
+static void
+note_loaded(const struct stream_facts *facts, struct resp_queued_scripts *scripts, struct view text)
+{
+	struct source source;
+
+	describe_text(facts, text, &source);
+	if (scripts->count == QUEUED_SCRIPTS_MAX) {
+		remember(facts, &source);
+		scripts->is_flushed = false;
+		return;
+	}
+	resp_digest_text(source.script.sha1, scripts->loaded[scripts->count].digest);
+	scripts->loaded[scripts->count++].text = text;
+}
+
+void
+resp_anticipate_scripts(const struct stream_facts *facts, struct resp_queued_scripts *scripts,
+    const struct resp_command *command, const struct resp_args *args)
+{
+	if (command->verb == RESP_SCRIPT_LOAD && args->at[2].len <= VALUE_LEN_MAX)
+		note_loaded(facts, scripts, args->at[2]);
+	else if (command->verb == RESP_SCRIPT_FLUSH && is_valid_flush(args))
+		*scripts = (struct resp_queued_scripts){ .is_flushed = true };
+}
+
+static bool
+find_queued_source(const struct stream_facts *facts, struct resp_queued_scripts *scripts,
+    const struct resp_command *command, struct view script, struct source *source)
+{
+	if (!is_by_digest(command)) {
+		describe_text(facts, script, source);
+		remember(facts, source);
+		if (scripts->is_flushed)
+			note_loaded(facts, scripts, script);
+		return true;
+	}
+	for (uint32_t i = 0; i < scripts->count; i++) {
+		if (resp_is(script, scripts->loaded[i].digest)) {
+			describe_text(facts, scripts->loaded[i].text, source);
+			return true;
+		}
+	}
+	return !scripts->is_flushed && find_by_digest(facts, script, source);
+}
+
+bool
+resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *scripts, const struct resp_command *command,
+    const struct resp_args *args)
+{
 	struct resp_piece *piece = &p->state->memory->expanded;
 	struct source source;
 	bool found;
 
-	if (!(command->flags & RESP_FLAG_SCRIPT))
-		return resp_piece_demand(piece, p->pass, (uint64_t)piece->len + args->text.len) &&
-		    resp_piece_add(piece, p->pass->blocks, args->text.data, args->text.len);
 	if (args->at[1].len > VALUE_LEN_MAX)
 		return false;
-	found = find_source(p->pass->facts, command, args, &source);
-	if (!resp_piece_demand(piece, p->pass, piece->len + expanded_len(args, found ? &source : NULL)))
+	found = find_queued_source(p->pass->facts, scripts, command, args->at[1], &source);
+	if (!resp_piece_demand(piece, p->pass, piece->len + expanded_len(command, args, found ? &source : NULL)))
 		return false;
-	if (found)
-		remember(p->pass->facts, &source);
 	expand(piece, p->pass->facts, command, args, found ? &source : NULL);
 	return true;
-}
-
-bool
-resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len)
-{
-	struct resp_piece *piece = &p->state->memory->expanded;
-	bool fits = true;
-	struct resp_hole hole;
-	struct resp_args args;
-
-	CHECK(piece->len == 0);
-	for (uint32_t at = 0; fits && at < commands.len; at += args.text.len) {
-		struct view rest = view_of(commands.data + at, commands.len - at);
-
-		CHECK(resp_read(rest, NULL, &args, &hole) == RESP_WHOLE);
-		fits = expand_queued(p, &args) && piece->len + more_len <= resp_delegation_len_max(p->pass->facts);
-	}
-	if (fits && resp_piece_demand(piece, p->pass, piece->len + more_len))
-		return true;
-	resp_piece_give(piece, p->pass->blocks);
-	return false;
 }
 
 /* --- delegating ------------------------------------------------------------------------------- */
@@ -203,8 +232,8 @@ find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, cons
 		return facts->scripts_off ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_SCRIPTS_LATER;
 	if (survey->crosses_slots)
 		return facts->clustered ? RESP_REPLY_SCRIPT_CROSS_SLOT : RESP_REPLY_SCRIPT_CROSS_SHARD;
-	return expanded_len(&p->args, source) > resp_delegation_len_max(facts) ? RESP_REPLY_SCRIPT_TOO_LONG :
-	    RESP_REPLY_COMPOSED;
+	return expanded_len(p->command, &p->args, source) > resp_delegation_len_max(facts) ?
+	    RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
 /* Interpreters know their compiled scripts by digests in lower case. A replayed SCRIPT FLUSH may share the pass. */
@@ -227,7 +256,7 @@ delegate_script(struct resp_parse *p, const struct resp_survey *survey, const st
 	const bool expands = needs_expansion(p, source);
 	struct view text = p->args.text;
 
-	if (!resp_single_admit(p, expands ? expanded_len(&p->args, source) : 0))
+	if (!resp_single_admit(p, expands ? expanded_len(p->command, &p->args, source) : 0))
 		return;
 	if (expands) {
 		struct resp_piece *piece = &p->state->memory->expanded;
@@ -309,7 +338,7 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 
 	resp_survey_command(&survey, p);
 	obstacle = find_obstacle(p, &survey, source);
-	/* A transaction with a command like INFO is one step only if no script ends its pass. */
+	/* A transaction with a flush before its last key is one step only if no script ends its pass. */
 	if (source->script.known != 0 && !resp_is_long(&p->args) && p->replayed && p->state->memory->survey.must_stay)
 		obstacle = RESP_REPLY_NOT_ATOMIC;
 	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
@@ -481,9 +510,7 @@ resp_compose_script_exists(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_script_flush(struct resp_parse *p)
 {
-	const struct resp_args *args = &p->args;
-	bool good = args->count == 2 ||
-	    (args->count == 3 && (resp_is(args->at[2], "sync") || resp_is(args->at[2], "async")));
+	const bool good = is_valid_flush(&p->args);
 
 	if (resp_goes_on(p)) {
 		resp_share(p, SHARED_SCRIPT_FLUSH, view_of(NULL, 0), 0);

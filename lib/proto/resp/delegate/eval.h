@@ -17,7 +17,17 @@
 
 #include "proto/resp/delegate/delegate.h"
 
-enum { RESP_DIGEST_LEN = 2 * RESP_SHA1_LEN };
+enum { RESP_DIGEST_LEN = 2 * RESP_SHA1_LEN, QUEUED_SCRIPTS_MAX = 16 };
+
+/* What a transaction's SCRIPT LOAD and SCRIPT FLUSH will do. They run after its scripts (step_text.h). */
+struct resp_queued_scripts {
+	bool is_flushed;
+	uint32_t count;
+	struct {
+		char digest[RESP_DIGEST_LEN + 1];
+		struct view text;
+	} loaded[QUEUED_SCRIPTS_MAX];
+};
 
 /* An expanded command. */
 struct resp_eval {
@@ -33,8 +43,12 @@ void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST
 
 /* Whether this node may delegate scripts now. */
 bool resp_runs_lua(const struct stream_facts *facts);
-/* Expands the scripts among consecutive commands into the connection's piece. False: no memory, or too long. */
-bool resp_expand_scripts(struct resp_parse *p, struct view commands, uint32_t more_len);
+/* Appends a transaction's script, expanded, to the connection's piece. False: no memory, or too long. */
+bool resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *scripts, const struct resp_command *command,
+    const struct resp_args *args);
+/* Notes any other command of that transaction. */
+void resp_anticipate_scripts(const struct stream_facts *facts, struct resp_queued_scripts *scripts,
+    const struct resp_command *command, const struct resp_args *args);
 void resp_remember_script(const struct stream_facts *facts, struct view text);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 

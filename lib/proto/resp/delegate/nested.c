@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
 #include "ring/slot.h"
@@ -10,6 +11,7 @@
 void
 resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, struct blocks *blocks)
 {
+	nested->node = node;
 	nested->blocks = blocks;
 	nested->facts = (struct stream_facts){ .worker_count = 1, .one_writer = true, .non_atomic = NON_ATOMIC_ALL,
 		.scripts_off = node->scripts_off, .pubsub = node->pubsub, .gaps = &nested->gaps };
@@ -24,6 +26,8 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t data
 
 	nested->now = now;
 	nested->facts.databases = delegation->rules;
+	nested->facts.acl = delegation->user != 0 ? nested->node->acl : NULL;
+	nested->facts.script_user = delegation->user;
 	*state = (struct resp_state){ .opened = true, .mode = RESP_MODE_KNOWN | RESP_MODE_NESTED,
 		.shown = delegation->resp3 ? RESP_SHOWN_3 : 0, .database = database };
 	CHECK(resp_memory(state, nested->blocks));
@@ -31,20 +35,46 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t data
 }
 
 void
-resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller, const struct stream_facts *node,
-    uint64_t user)
+resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller)
 {
-	nested->facts.acl = user != 0 ? node->acl : NULL;
-	nested->facts.script_user = user;
 	resp_nested_open(nested, caller->now, resp_state(&caller->state)->database,
-	    &(struct delegation){ .rules = caller->facts.databases });
+	    &(struct delegation){ .rules = caller->facts.databases, .user = caller->facts.script_user });
 	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
 }
 
-static bool
-is_listing(enum resp_verb verb)
+static const struct resp_nested *
+nested_of(const struct resp_parse *p)
 {
-	return verb == RESP_SCAN || verb == RESP_KEYS || verb == RESP_DBSIZE || verb == RESP_RANDOMKEY;
+	return (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
+}
+
+/* The replies of earlier commands must be composed in the former version. */
+static bool
+switch_version(struct resp_parse *p)
+{
+	if (p->args.count == 2 && resp_room(p, FRAME_OPS_MAX))
+		p->state->shown = resp_is(p->args.at[1], "3") ? RESP_SHOWN_3 : 0;
+	return p->args.count == 2;
+}
+
+static bool
+may_run(const struct resp_command *command, const struct stream_facts *node)
+{
+	if (resp_is_listing(command))
+		return node->one_writer;
+	return resp_is_flush(command) ? !node->clustered : command->verb == RESP_SCRIPT_LOAD;
+}
+
+bool
+resp_nested_parse_command(struct resp_parse *p)
+{
+	if (resp_may_delegate(p->command) || may_run(p->command, nested_of(p)->node))
+		p->command->parse(p);
+	else if (p->command->verb == RESP_DBSIZE)
+		resp_parse_nested_single(p);
+	else
+		return p->command->verb == RESP_HELLO && switch_version(p);
+	return true;
 }
 
 /* All keys are checked first, so that no command is executed in part. */
@@ -61,7 +91,7 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 		return RESP_REPLY_CALL_UNKNOWN;
 	if (!resp_command_arity(command, p->args.count))
 		return RESP_REPLY_CALL_ARITY;
-	if (!is_listing(command->verb) &&
+	if (!resp_is_listing(command) &&
 	    (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) || command->verb == RESP_UNWATCH))
 		return RESP_REPLY_CALL_FORBIDDEN;
 	if (resp_is_long(&p->args) && (refusal = resp_length_refusal(p->pass->facts, command, p->args.longest)) !=
@@ -69,7 +99,7 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 		return refusal;
 	if (p->pass->facts->script_user != 0 && !resp_permits(p))
 		return RESP_REPLY_DENIED;
-	if (is_listing(command->verb))
+	if (resp_is_listing(command))
 		return rules->all_keys ? RESP_REPLY_COMPOSED : RESP_REPLY_CALL_LISTING;
 	if (rules->read_only && (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_PUBLISH)))
 		return RESP_REPLY_SCRIPT_READONLY;
@@ -95,8 +125,7 @@ resp_nested_call(struct resp_nested *nested, struct view text, const struct resp
 void
 resp_nested_parse_call(struct resp_parse *p)
 {
-	const struct resp_nested *nested = (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
-	enum resp_reply_code refusal = find_refusal(p, &nested->rules);
+	enum resp_reply_code refusal = find_refusal(p, &nested_of(p)->rules);
 
 	if (refusal == RESP_REPLY_COMPOSED) {
 		p->command->parse(p);

@@ -27,6 +27,7 @@ struct resp_gaps {
 };
 
 struct resp_nested {
+	const struct stream_facts *node;
 	struct stream_facts facts;
 	struct stream_state state;
 	struct blocks *blocks;
@@ -44,14 +45,15 @@ void resp_nested_init(struct resp_nested *nested, const struct stream_facts *nod
 void resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t database,
     const struct delegation *delegation);
 /* Opens it in the caller's database, without commands. resp_nested_call() gives it one at a time. */
-void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller, const struct stream_facts *node,
-    uint64_t user);
+void resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller);
 /* Whether the script's user may run a command that this node knows. */
 bool resp_nested_permits(struct resp_nested *nested, struct view text);
 /* Makes a script's command the text. If the rules forbid it, its reply is an error. */
 void resp_nested_call(struct resp_nested *nested, struct view text, const struct resp_call_rules *rules);
 /* For resp_parse_text(), which has read that command. */
 void resp_nested_parse_call(struct resp_parse *p);
+/* Likewise, for a delegated command (step_text.h). Returns false if no step may have the command. */
+bool resp_nested_parse_command(struct resp_parse *p);
 /* Sets `requests` and `count`. Returns false if the text is malformed, or has a command that may not be delegated. */
 bool resp_nested_parse(struct resp_nested *nested);
 /* Whether a pass can be composed up to this request, without it. */

@@ -10,10 +10,8 @@ struct resp_parts {
 	struct resp_parts *next;
 	struct outq behind;
 	struct resp_open_account account;
-	uint64_t handle;
-	uint32_t left, key_len;
-	uint16_t verb;    /* of a read of a hash, whose parts are flat values; else RESP_NONE */
-	uint8_t refusals; /* in a row */
+	struct resp_rest rest;
+	uint16_t verb; /* of a read of a hash, whose parts are flat values; else RESP_NONE */
 	uint8_t key[];
 };
 
@@ -25,7 +23,7 @@ drop_first(struct resp_memory *memory, struct blocks *blocks)
 	memory->parts = parts->next;
 	outq_clear(blocks, &parts->behind);
 	resp_piece_give(&parts->account.record, blocks);
-	blocks_give(blocks, parts, (uint32_t)sizeof *parts + parts->key_len);
+	blocks_give(blocks, parts, (uint32_t)sizeof *parts + parts->rest.key.len);
 }
 
 void
@@ -70,8 +68,7 @@ add_parts(struct resp_compose *c, struct view key, const struct response *respon
 	c->out.failed |= !parts;
 	if (!parts)
 		return NULL;
-	*parts = (struct resp_parts){ .handle = response->number, .left = response->offset, .key_len = key.len,
-		.verb = verb };
+	*parts = (struct resp_parts){ .rest = resp_rest_of(response, view_of(parts->key, key.len)), .verb = verb };
 	memcpy(parts->key, key.data, key.len);
 	for (end = &c->state->memory->parts; *end;)
 		end = &(*end)->next;
@@ -105,17 +102,35 @@ resp_put_large_string(struct resp_compose *c, const struct response *response)
 }
 
 void
-resp_ask_for_part(struct resp_parse *p)
+resp_ask_for_rest(struct resp_parse *p, const struct resp_rest *rest, enum resp_reply_code local)
 {
-	const struct resp_parts *parts = p->state->memory->parts;
 	struct request *request = resp_request(p, OP_PART);
 
-	request->local = RESP_REPLY_PART;
-	request->key = view_of(parts->key, parts->key_len);
+	request->local = (uint16_t)local;
+	request->key = rest->key;
 	request->database = 0; /* the key has its prefix */
-	request->handle = parts->handle;
-	request->offset = parts->left;
+	request->handle = rest->handle;
+	request->offset = rest->left;
 	p->pass->settle = p->pass->more = true;
+}
+
+bool
+resp_rest_advance(struct resp_compose *c, struct resp_rest *rest, const struct response *response)
+{
+	if (response->status != OP_STATUS_OK) {
+		if (!op_status_is_busy(response->status) || ++rest->refusals == REFUSALS_MAX)
+			resp_break_reply(c, resp_error_of(response->status));
+		return false;
+	}
+	rest->refusals = 0;
+	rest->left = response->offset;
+	return true;
+}
+
+void
+resp_ask_for_part(struct resp_parse *p)
+{
+	resp_ask_for_rest(p, &p->state->memory->parts->rest, RESP_REPLY_PART);
 }
 
 bool
@@ -133,19 +148,14 @@ resp_compose_part(struct resp_compose *c)
 	const struct insight_meter *meter = &c->reply->facts->meter;
 	const uint64_t began_ns = meter_clock(meter);
 
-	if (response->status != OP_STATUS_OK) {
-		if (!op_status_is_busy(response->status) || ++parts->refusals == REFUSALS_MAX)
-			resp_break_reply(c, resp_error_of(response->status));
+	if (!resp_rest_advance(c, &parts->rest, response))
 		return;
-	}
 	if (parts->verb == RESP_NONE)
 		resp_put_value(&c->out, response);
 	else
 		resp_put_fields(c, parts->verb, response);
-	parts->refusals = 0;
-	parts->left = response->offset;
 	parts->account.ns += response->version + meter_since(meter, began_ns);
-	if (parts->left > 0)
+	if (parts->rest.left > 0)
 		return;
 	if (meter->stats && parts->account.verb != RESP_NONE) /* a command with strings was counted at once */
 		resp_account_close(c, &parts->account);

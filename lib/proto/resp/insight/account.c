@@ -1,6 +1,7 @@
 #include "proto/resp/insight/account.h"
 
 #include "base/check.h"
+#include "proto/resp/delegate/step_text.h"
 #include "proto/resp/keys.h"
 
 /* An error that fits into this room is still in the output's buffer when its composer returns. */
@@ -100,19 +101,6 @@ is_executed_transaction(const struct resp_run *run)
 	    run->responses->status == OP_STATUS_OK;
 }
 
-/* Takes the next command from a transaction's text. Returns NULL at the end. */
-static const struct resp_command *
-next_queued(struct view *text, struct resp_args *args)
-{
-	const struct resp_command *container;
-	struct resp_hole hole;
-
-	if (text->len == 0 || resp_read(*text, NULL, args, &hole) != RESP_WHOLE)
-		return NULL;
-	*text = view_after(*text, args->text.len);
-	return resp_command_find(args->at, args->held, &container);
-}
-
 static void
 count_queued(struct resp_compose *c, const struct resp_memory *memory, uint64_t ns)
 {
@@ -121,7 +109,9 @@ count_queued(struct resp_compose *c, const struct resp_memory *memory, uint64_t 
 	struct command_record record;
 	struct resp_args args;
 
-	for (const struct resp_command *command; (command = next_queued(&text, &args)) != NULL;) {
+	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL;) {
+		if (memory->splice && !resp_is_in_step(&memory->survey, facts, command)) /* it counts when it runs */
+			continue;
 		resp_count_call(c, command->verb, ns / memory->text_count);
 		if (facts->meter.notable_ns > 0) /* the node has no monitor */
 			continue;
@@ -139,7 +129,7 @@ add_queued(struct command_record *record, const struct resp_memory *memory)
 	uint32_t left = memory->text_count;
 	struct resp_args args;
 
-	for (const struct resp_command *command; (command = next_queued(&text, &args)) != NULL; left--) {
+	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL; left--) {
 		const struct view key = resp_any_key(command, &args);
 		uint8_t room[RESP_VERB_NAME_SIZE + RESP_KEY_LEN_MAX];
 		struct writer out = writer_of(room, sizeof room);
@@ -240,7 +230,7 @@ is_complete(const struct resp_compose *c, const struct resp_run *run, const stru
 	if (!memory || c->out.queue->len != account->queued || c->out.used != account->used)
 		return true;
 	if (run->requests->local == RESP_REPLY_DELEGATED)
-		return memory->text_at == memory->text.len; /* otherwise it has fallen back */
+		return memory->splice || !resp_text_left(memory); /* otherwise it has fallen back */
 	return memory->going != run->command->verb || memory->finished;
 }
 

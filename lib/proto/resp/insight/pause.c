@@ -7,7 +7,7 @@ may_write(const struct resp_parse *p, const struct resp_command *command)
 {
 	if (command->verb == RESP_EXEC)
 		return (p->state->mode & RESP_MODE_MULTI) && p->state->memory &&
-		    (p->state->memory->survey.writes || p->state->memory->survey.must_stay);
+		    (p->state->memory->survey.writes || p->state->memory->survey.publishes);
 	return (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT | RESP_FLAG_PUBLISH)) &&
 	    !resp_is_read_only_script(command);
 }

@@ -9,6 +9,7 @@
 #include "serve/notify/track_keys.h"
 #include "serve/redis/pages/read.h"
 #include "serve/redis/run/hash_operation.h"
+#include "serve/redis/run/key_count.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
 #include "serve/redis/run/run_script.h"
@@ -16,10 +17,7 @@
 #include "serve/write.h"
 #include "store/departures.h"
 
-enum {
-	REPLACED_BYTES_MAX = 256 << 10, /* with more, replies are composed before the pass ends */
-	WORK_PER_LISTED = 32,           /* for each item that a listing looks at */
-};
+enum { REPLACED_BYTES_MAX = 256 << 10 }; /* with more, replies are composed before the pass ends */
 
 /* The counters that write_execute() uses. */
 enum { COUNTED_FIRST = COUNTER_CMD_SET, COUNTED_END = COUNTER_NO_MEMORY };
@@ -208,18 +206,37 @@ attempt_write(struct attempt *attempt, const struct request *request, struct res
 		attempt->allowance.left -= float_work(response->value);
 }
 
-/* Only scripts list keys, and only on a node with one writer. */
+/* The flush takes effect with the commit. Only listings may follow it (proto/resp/delegate/step_text.h). */
+static void
+note_flush(struct attempt *attempt, const struct request *request, struct response *response)
+{
+	CHECK(!attempt->flushes && attempt->request->op == OP_COMMAND);
+	attempt->flushes = true;
+	attempt->flush_scope = (uint8_t)request->client_flags;
+	respond(response, OP_STATUS_OK);
+}
+
+static bool
+has_flushed(const struct attempt *attempt, uint8_t database)
+{
+	return attempt->flushes &&
+	    (attempt->flush_scope == SCOPE_ALL || attempt->flush_scope == scope_of_database(database));
+}
+
+/* A step lists keys only on a node with one writer. */
 static ON_WORKER void
 execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
 {
 	struct serve *serve = attempt->serve;
 	uint32_t items = list_page(serve, attempt->now, request, attempt->page, response);
 
+	if (has_flushed(attempt, key_database(request->key)))
+		response->number = response->total_len = response->value.len = 0; /* an empty last page */
 	if (attempt->hold)
 		attempt->hold->has_listed = true;
 	if (request->options & (REQUEST_TALLY | REQUEST_RANDOM))
 		items += write_set_count(attempt->writes);
-	attempt->allowance.left -= (int64_t)items * WORK_PER_LISTED;
+	attempt->allowance.left -= (int64_t)items * WORK_PER_WALKED;
 	attempt->read_staged |= serve->commit_wait != NULL;
 }
 
@@ -259,6 +276,8 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		long_reply_write_part(attempt, request, response);
 	else if (request->op == OP_KEYS)
 		execute_listing(attempt, request, response);
+	else if (request->op == OP_FLUSH)
+		note_flush(attempt, request, response);
 	else if (hash_operation_loads(request))
 		hash_operation_load(attempt, request, response);
 	else if (!string_operation_write(attempt, request, response))
@@ -353,7 +372,7 @@ admit_pass(struct attempt *attempt, struct resp_nested *nested)
 		for (; i < nested->count && n < LOOKUP_BATCH_MAX; i++) {
 			struct request *request = &nested->requests[i];
 
-			if (request->op == OP_NONE || request->op == OP_KEYS)
+			if (request->op == OP_NONE || request->op == OP_KEYS || request->op == OP_FLUSH)
 				continue;
 			if (!admit_request(attempt, request))
 				return false;
@@ -457,6 +476,8 @@ execute_single(struct attempt *attempt, struct resp_nested *nested, struct write
 	if (nested->parse.command->flags & RESP_FLAG_HANDLED)
 		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
 	CHECK(nested == &attempt->nested); /* a script cannot run another */
+	if (nested->parse.command->verb == RESP_DBSIZE)
+		return key_count_mark(attempt, state->database);
 	return run_script(attempt);
 }
 
@@ -502,8 +523,8 @@ begin(struct attempt *attempt)
 {
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
-	attempt->scripts = attempt->kept = attempt->span_count = attempt->met_limit = 0;
-	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = false;
+	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_count = attempt->met_limit = 0;
+	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->flushes = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, attempt->writes);
@@ -546,6 +567,8 @@ attempt_run(struct attempt *attempt)
 		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
 	CHECK(attempt->blocks.used == 0);
+	if (status == OP_STATUS_OK && attempt->last_count != 0)
+		key_count_finish(attempt);
 	return status == OP_STATUS_OK ? add_notes(attempt) : status;
 }
 
@@ -558,5 +581,6 @@ attempt_count(const struct attempt *attempt)
 	for (uint32_t counter = COUNTED_FIRST; attempt->has_counted && counter < COUNTED_END; counter++)
 		counter_add(counters, (enum counter)counter, attempt->counters->values[counter]);
 	counter_add(counters, COUNTER_DELEGATED_RUN, op_is_delegated(attempt->request->op));
+	counter_add(counters, COUNTER_CMD_FLUSH, attempt->flushes);
 	counter_add(counters, COUNTER_SCRIPTS_RUN, attempt->scripts);
 }

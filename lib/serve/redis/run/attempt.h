@@ -19,6 +19,7 @@
 #include "store/write_set.h"
 
 enum { WORK_PER_REQUEST = 512, LENT_REPLIES_MAX = 32, KEPT_LEN_MAX = 4 << 20, WORK_LIMIT_DEFAULT_S = 30 };
+enum { WORK_PER_WALKED = 32 }; /* for each item that a listing looks at */
 /* A step that needs more is a long one (long_step.h). Any command on a flat collection needs less memory. */
 enum { ATTEMPT_WORK = 2 * WORK_SLICE, ATTEMPT_MEMORY = 16 << 20 };
 
@@ -72,6 +73,9 @@ struct attempt {
 	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */
 	uint8_t met_limit;      /* that has failed one of its commands (proto/resp/refusal.h) */
 	bool has_counted;       /* one of its writes has used `counters` */
+	bool flushes;           /* its commit must flush `flush_scope` */
+	uint8_t flush_scope;
+	uint32_t last_count;    /* where the last mark of key_count.h ends in the reply; 0: there is none */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
@@ -136,6 +140,10 @@ void attempt_destroy(struct attempt *attempt);
 /* Between steps: reserves addresses for a step_memory of so many bytes; frees them, and the interpreter. */
 bool attempt_reserve(struct attempt *attempt, uint64_t bytes);
 void attempt_release(struct attempt *attempt);
+/* Between tries: makes `blocks` hold the longest reply, if it was too small. False: it has not changed. */
+bool attempt_widen_blocks(struct attempt *attempt);
+/* Between steps: takes that back. */
+void attempt_narrow_blocks(struct attempt *attempt);
 
 /* Runs its delegated request. Returns OK, CHANGED if a watched key has changed, or the reason to abort. */
 enum op_status attempt_run(struct attempt *attempt) ON_WORKER;

@@ -70,3 +70,28 @@ attempt_release(struct attempt *attempt)
 	attempt->workspace = NULL;
 	attempt->reserved = 0;
 }
+
+static void
+resize_blocks(struct attempt *attempt, uint64_t bytes)
+{
+	CHECK(attempt->blocks.used == 0);
+	blocks_deinit(&attempt->blocks);
+	CHECK(blocks_init(&attempt->blocks, bytes) || blocks_init(&attempt->blocks, BLOCKS_BYTES));
+}
+
+/* Only KEYS gathers so much before it replies. */
+bool
+attempt_widen_blocks(struct attempt *attempt)
+{
+	if (attempt->blocks.region_size > BLOCKS_BYTES || attempt->blocks.peak < BLOCKS_BYTES - BLOCK_MAX)
+		return false;
+	resize_blocks(attempt, BLOCKS_BYTES + LONG_REPLY_LEN_MAX);
+	return attempt->blocks.region_size > BLOCKS_BYTES;
+}
+
+void
+attempt_narrow_blocks(struct attempt *attempt)
+{
+	if (attempt->blocks.region_size > BLOCKS_BYTES)
+		resize_blocks(attempt, BLOCKS_BYTES);
+}

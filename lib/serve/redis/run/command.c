@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "proto/resp/delegate/single.h"
+#include "serve/flush.h"
 #include "serve/owner.h"
 #include "serve/redis/run/direct.h"
 #include "serve/redis/run/limits.h"
@@ -172,6 +173,17 @@ prepare(struct attempt *attempt, const struct now *now)
 	return status;
 }
 
+/*
+ * The prepared writes have their version, so the flush hides those in its scope although they are published later.
+ * Neither a reader nor the log ever has them without the flush.
+ */
+static ON_WORKER enum op_status __attribute__((noinline))
+flush_before_commit(struct attempt *attempt, const struct now *now)
+{
+	CHECK(!attempt->serve->config.ring);
+	return flush_execute(attempt->serve, now, &(struct request){ .client_flags = attempt->flush_scope }, 0);
+}
+
 /* Commits the attempt and puts its reply into the response. Otherwise aborts it, and returns the reason. */
 static ON_WORKER enum op_status
 commit(struct attempt *attempt, const struct now *now, struct response *response)
@@ -187,6 +199,8 @@ commit(struct attempt *attempt, const struct now *now, struct response *response
 	}
 	if (status == OP_STATUS_OK)
 		status = take_reply(serve, now, reply, response, &for_replicas);
+	if (__builtin_expect(attempt->flushes, 0) && status == OP_STATUS_OK)
+		status = flush_before_commit(attempt, now);
 	if (status != OP_STATUS_OK) {
 		tries_abort(attempt);
 		return status;

@@ -169,6 +169,7 @@ give_memory_back(struct long_step *step)
 {
 	step_thread_set_apart(step->thread, true);
 	attempt_release(step->attempt);
+	attempt_narrow_blocks(step->attempt);
 	arena_purge_own();
 	step_thread_set_apart(step->thread, false);
 }
@@ -186,7 +187,8 @@ run_job(void *context)
 		bytes = config->resp_step_memory;
 	attempt->memory = (struct step_memory){ .left = bytes };
 	step->status = attempt_reserve(attempt, bytes) ? run_tries(step) : OP_STATUS_OUT_OF_MEMORY;
-	if (bytes - attempt->memory.left > KEPT_MEMORY_MAX || attempt->lacks_memory)
+	if (bytes - attempt->memory.left > KEPT_MEMORY_MAX || attempt->lacks_memory ||
+	    attempt->blocks.region_size > LONG_REPLY_LEN_MAX)
 		give_memory_back(step);
 }
 

@@ -87,7 +87,7 @@ run_script(struct attempt *attempt)
 	const struct serve_config *config = &attempt->serve->config;
 	const struct resp_parse *parsed = &attempt->nested.parse;
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
-	struct script_run run = { .resp3 = attempt->delegation.resp3, .clustered = config->ring != NULL,
+	struct script_run run = { .resp3 = parsed->state->shown & RESP_SHOWN_3, .clustered = config->ring != NULL,
 		.timed = config->times_scripts, .allowance = &attempt->allowance, .memory = &attempt->memory,
 		.reply = &attempt->out, .execute = execute_call, .permits = permits_call, .fetch_text = fetch_text,
 		.context = &host };
@@ -97,8 +97,7 @@ run_script(struct attempt *attempt)
 		return OP_STATUS_OUT_OF_MEMORY;
 	resp_eval_read(&attempt->serve->facts.facts, parsed->command, &parsed->args, &run.eval);
 	run.seed = attempt_draw_seed(attempt);
-	resp_nested_open_script(&attempt->calls, &attempt->nested, &attempt->serve->facts.facts,
-	    attempt->delegation.user);
+	resp_nested_open_script(&attempt->calls, &attempt->nested);
 	attempt->is_in_script = true;
 	limit = attempt->hold ? run_apart(attempt, &run) : script_run(attempt->vm, &run);
 	attempt->is_in_script = false;

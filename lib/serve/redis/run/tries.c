@@ -89,7 +89,7 @@ tries_go_on(struct attempt *attempt, enum op_status status, int64_t allowed)
 		attempt->is_long = true;
 	else if (limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->is_reluctant)
 		attempt->is_reluctant = true; /* a flat value takes less work, and one key */
-	else
+	else if (limit != STEP_LIMIT_REPLY || !attempt->hold || !attempt_widen_blocks(attempt))
 		return false;
 	attempt->work += attempt_spent(attempt, allowed);
 	attempt->allowance.left = allowed;
