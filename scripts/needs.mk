@@ -1,7 +1,7 @@
 # The programs that each test file needs, and `make t`, which builds only those.
 
 # By folder, and in addition by file.
-NEEDS_tests/differential/ := $(DIFFERENTIAL) $(LOOPBACK_NODE)
+NEEDS_tests/differential/ := all $(DIFFERENTIAL) $(LOOPBACK_NODE)
 NEEDS_tests/python/ := $(BUILD)/slipring $(CLIENT_SO) $(LOOPBACK_NODE)
 NEEDS_tests/system/ := all $(CLIENT_SO)
 NEEDS_tests/system/test_bench.py := bench-programs

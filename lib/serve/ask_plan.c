@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "proto/step.h"
+#include "serve/level.h"
 #include "serve/repair.h"
 #include "serve/route.h"
 
@@ -90,6 +91,10 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 			guarded = i + 1 + request->length;
 		if (all || route.to != ROUTE_WORKER || route.worker != serve->config.worker)
 			plan_add(plan, i, route);
+	}
+	if (plan->core != 0) {
+		plan->core |= level_reads_in_order(serve, requests, plan->reads, plan->core);
+		plan->reads &= ~plan->core;
 	}
 	if (all || (plan->workers != 0 && !MUTATED(&serve->config, READS_OVERTAKEN)))
 		add_reads(serve, plan, requests, all);

@@ -6,6 +6,7 @@
  * Order: the requests of one shard are executed in order. So a read, which any worker could execute, goes to its
  *   shard's worker if another request of the pass goes there. An OP_GUARD and the requests that it guards all go to the
  *   guard's destination. Requests that the parser has answered (OP_NONE) are not sent anywhere.
+ *   A read that this replica could answer follows the other requests of its slot to the leader (level.h).
  * Threads: the worker's lcore. Memory: the caller's.
  */
 #ifndef SERVE_ASK_PLAN_H

@@ -2,6 +2,7 @@
 
 #include "proto/answers.h"
 #include "serve/condition.h"
+#include "serve/level.h"
 #include "serve/read.h"
 #include "serve/repair.h"
 #include "serve/route.h"
@@ -189,16 +190,21 @@ look_for_misses(const struct serve *serve, const struct frame *frame, struct req
 static ON_WORKER void __attribute__((noinline))
 split_frame(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
 {
+	uint64_t forwarded = 0; /* as `away`, but by the place in the frame */
+
 	for (uint32_t i = first; i < parcel->frame->count; i++) {
 		struct request *request = &parcel->requests[i];
 		struct route route = route_node(parcel->serve, asker, request);
 
-		if (route.to == ROUTE_ANY && !(missing >> i & 1))
+		if (route.to == ROUTE_ANY && !(missing >> i & 1) &&
+		    (!op_is_read(request->op) || asker >= ASKER_OF_MEMBER ||
+		    level_reads_in_order(parcel->serve, parcel->requests, 1ull << i, forwarded) == 0))
 			continue;
 		if (route.to == ROUTE_NOBODY) {
 			refuse_request(parcel, request, route.status);
 			continue;
 		}
+		forwarded |= 1ull << i;
 		parcel->away |= 1ull << request->index;
 		parcel->here |= (uint64_t)(route.to == ROUTE_ALL) << request->index;
 	}

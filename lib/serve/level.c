@@ -6,6 +6,7 @@
 #include "proto/replica.h"
 #include "ring/in_sync.h"
 #include "serve/durable.h"
+#include "serve/route.h"
 
 /* --- refusals ------------------------------------------------------------------------------------ */
 
@@ -125,8 +126,22 @@ level_reads_here(const struct serve *serve, struct request *request)
 	if ((request->flags & REQUEST_RANGE) && request->version != 0 && request->version != item->version)
 		return false;
 	request->item = (struct item *)(uintptr_t)item;
-	counter_add(serve->config.counters, COUNTER_REPLICA_READS, 1);
 	return true;
+}
+
+uint64_t
+level_reads_in_order(const struct serve *serve, const struct request *requests, uint64_t reads, uint64_t forwarded)
+{
+	uint64_t following = 0;
+
+	for (; reads != 0; reads &= reads - 1) {
+		const uint16_t slot = requests[__builtin_ctzll(reads)].slot;
+
+		for (uint64_t left = route_is_ours(serve, slot) ? 0 : forwarded; left != 0; left &= left - 1)
+			if (requests[__builtin_ctzll(left)].slot == slot)
+				following |= reads & -reads;
+	}
+	return following;
 }
 
 bool

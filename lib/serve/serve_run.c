@@ -597,6 +597,7 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 
 	if (level == LEVEL_ONE && !route_is_ours(run->serve, request->slot)) {
 		*item = request->item; /* found when this replica was chosen to answer */
+		serve_count(run->serve, COUNTER_REPLICA_READS);
 		return true;
 	}
 	if (level == LEVEL_ALL &&

@@ -32,6 +32,10 @@ has_room(const struct resp_parse *p, uint64_t len)
 	/* A transaction that was not delegated would count as one step if all of it fitted into EXEC's pass. */
 	if (p->replayed && p->pass->count > 0 && p->pass->requests->verb == RESP_EXEC)
 		return false;
+	/* The request names the version of its reply, which a queued HELLO changes only when it is composed. */
+	for (uint32_t i = 0; p->replayed && p->state->memory->survey.splices && i < p->pass->count; i++)
+		if (p->pass->requests[i].verb == RESP_HELLO)
+			return false;
 	/* The piece must not move under the pass's earlier commands. */
 	if (piece && piece->len > 0 && len > piece->size - piece->len)
 		return false;

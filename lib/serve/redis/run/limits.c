@@ -58,9 +58,10 @@ limits_weigh_pass(struct attempt *attempt, const struct limits_mark *mark)
 	/* A reply that did not fit was neither written nor charged. */
 	const int64_t refused = attempt->limit == STEP_LIMIT_REPLY ? (int64_t)writer_left(&mark->out) : 0;
 	const int64_t work = mark->work_left - limits_estimate_left(attempt) + refused;
+	const bool is_listing = count == 1 && attempt->nested.requests->op == OP_KEYS;
 	int64_t ordinary = count * ORDINARY_WORK + text_len * ORDINARY_WORK_PER_BYTE;
 
-	if (attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len)
+	if (attempt->out.at - mark->out.at + refused > count * ORDINARY_REPLY_LEN + text_len || is_listing)
 		ordinary = count * (WORK_PER_REQUEST + ORDINARY_REPLY_LEN) + text_len;
 	else if (work > ordinary)
 		ordinary += count_rewrites(&attempt->nested) * WORK_PER_REWRITE;

@@ -1,0 +1,118 @@
+"""A transaction within the scope is one step, whatever commands without keys it has."""
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from test_cluster_persistence import ALL, Cluster
+from test_persistence import fill, start
+from users import ADMIN, KEY, Link, write_users
+
+TWO = ("--workers=2", "--float-lcores")
+STRICT = "--resp.non-atomic=none"  # so whatever runs is atomic
+ANYWHERE = [["DBSIZE"], ["INFO"], ["CLIENT", "ID"], ["CLIENT", "LIST"], ["CONFIG", "GET", "maxmemory"], ["HELLO", 2],
+            ["WAIT", 0, 0], ["SCRIPT", "LOAD", "return 1"], ["COMMAND", "COUNT"], ["LASTSAVE"], ["AUTH", "default", ""]]
+LISTINGS = [["KEYS", "*"], ["SCAN", 0], ["RANDOMKEY"]]
+
+
+def run(link, *commands, watch="l"):
+    return link.ask_all([["WATCH", watch], ["MULTI"], *commands, ["EXEC"]])[-1]
+
+
+def observe(address, command, writer):
+    """Returns the replies that a reader gets while the writer runs."""
+    reader, seen = Link(address), set()
+    with ThreadPoolExecutor(1) as pool:
+        job = pool.submit(writer)
+        while not seen or not job.done():
+            seen.add(reader.ask(*command))
+        job.result()
+    return seen
+
+
+def check_one_step(address, scope_is_all):
+    link = Link(address)
+    link.ask_all([["FLUSHALL"], ["SET", "other", 1], ["RPUSH", "l", 1, 2]])
+
+    def refill():
+        for inner in 5 * (ANYWHERE + LISTINGS * scope_is_all):
+            replies = run(link, inner, ["DEL", "l"], ["DBSIZE"], inner, ["RPUSH", "l", 1, 2], ["DBSIZE"], *LISTINGS)
+            assert replies[1:3] + replies[4:6] == [1, 1, 2, 2], replies
+            assert sorted(replies[6]) == ["l", "other"]
+    assert observe(address, ["LLEN", "l"], refill) == {2}
+    if not scope_is_all:
+        assert "put flushes and listings of keys last" in run(link, ["KEYS", "*"], ["DEL", "l"])
+        assert link.ask("LLEN", "l") == 2
+
+
+@pytest.mark.parametrize("writers", ["one", "all"])
+def test_on_a_node(machine, writers):
+    start(machine, "off", *TWO, STRICT, f"--writers={writers}")
+    check_one_step((machine.address, 6379), writers == "one")
+
+
+def test_through_every_node_of_a_cluster(machine):
+    cluster = Cluster(machine)
+    cluster.settings.update({"persistence.mode": "off", "cluster.lease-time": "500ms"})
+    cluster.start(*ALL, options=(STRICT,))
+    cluster.settle()
+    for node in ALL:
+        check_one_step((machine.address, 6378 + node), False)
+    assert "a cluster cannot flush atomically" in run(Link((machine.address, 6379)), ["DEL", "l"], ["FLUSHDB"])
+
+
+@pytest.mark.parametrize("mode, writers, flush", [("off", "one", "FLUSHALL"), ("off", "all", "FLUSHDB"),
+                                                  ("batch", "one", "FLUSHDB"), ("batch", "all", "FLUSHALL")])
+def test_a_final_flush_is_part_of_the_step(machine, mode, writers, flush):
+    node, client = start(machine, mode, *TWO, STRICT, f"--writers={writers}")
+    address, kept = (machine.address, 6379), int(flush == "FLUSHDB")
+    link = Link(address)
+    client.set("other", 1)
+
+    def write_and_flush():
+        for count in [1] * 100 + [20000]:  # the last one is a long step, which is installed in slices
+            replies = run(link, ["SELECT", 1], ["SET", "l", 1], ["SELECT", 0], ["RPUSH", "l", *range(count)],
+                          ["MSET", *(f"{{l}}{i // 2}" for i in range(2 * count))], [flush], ["DBSIZE"])
+            assert replies[3:] == [count, "OK", "OK", 0], replies
+            assert link.ask_all([["DBSIZE"], ["KEYS", "*"]]) == [0, []]
+    assert observe(address, ["EXISTS", "l", "{l}0"], write_and_flush) == {0}
+    link.ask("SET", "later", 1)
+    if mode != "off":
+        node.kill()
+        start(machine, mode)
+    assert Link(address).ask_all([["KEYS", "*"], ["DBSIZE"], ["SELECT", 1], ["DBSIZE"]]) == [["later"], 1, "OK", kept]
+
+
+@pytest.mark.parametrize("eviction", ["all", "volatile", "none"])
+def test_a_full_cache_is_listed_and_flushed(machine, eviction):
+    start(machine, "batch", "--memory=32M", STRICT, f"--eviction={eviction}")
+    link = Link((machine.address, 6379))
+    for part in range(10):
+        link.ask_all([["SET", f"{part}:{i}", bytes(8000)] for i in range(500)])
+    count, keys, *rest = run(link, ["DBSIZE"], ["KEYS", "*"], ["LLEN", "l"], ["FLUSHDB"], ["DBSIZE"])
+    assert 1000 < count == len(keys) < 5000 and rest == [0, "OK", 0]
+
+
+@pytest.mark.parametrize("memory, fits", [("256M", True), ("64M", False)])
+def test_keys_of_many_megabytes_are_returned_or_kept(machine, memory, fits):
+    _, client = start(machine, "off", f"--memory={memory}")
+    fill(client, 12000, prefix="k" * 1000)
+    reply = Link((machine.address, 6379)).ask_all([["MULTI"], ["KEYS", "*"], ["FLUSHDB"], ["EXEC"]])[-1]
+    assert len(set(reply[0])) == 12000 if fits else reply[:9] == "EXECABORT"
+    assert client.dbsize() == (0 if fits else 12000)
+    assert machine.counters()["exec_non_atomic"] == 0
+
+
+def test_rights_hold_within_the_transaction(machine):
+    start(machine, "off", write_users(f"{machine.dir}/users", ADMIN, "user app on >pw ~app:* +@all"))
+    admin, app = (Link((machine.address, 6379), name) for name in ("admin", "app"))
+    admin.ask("SET", "secret", 1)
+    assert run(app, ["SADD", "app:s", 1], ["KEYS", "*"], ["SCAN", 0], watch="app:s") == [1, ["app:s"], ["0", ["app:s"]]]
+    assert run(admin, ["HELLO", 3, "AUTH", "admin", "wrong"], ["ZINCRBY", "z", 1, "m"])[1] == "1"
+    assert run(admin, ["AUTH", "app", "pw"], ["GET", "secret"]) == ["OK", KEY]
+
+
+def test_each_command_counts_once(machine):
+    _, client = start(machine, "off")
+    run(Link((machine.address, 6379)), ["INCR", "l"], ["LASTSAVE"], ["INCR", "l"], ["DBSIZE"])
+    stats = client.info("commandstats")
+    assert [stats[f"cmdstat_{name}"]["calls"] for name in ("incr", "lastsave", "dbsize", "exec")] == [2, 1, 1, 1]
