@@ -66,11 +66,19 @@ struct acl_users *
 users_read_again(const struct acl *acl, const struct config *config, struct problems *problems)
 {
 	struct acl_users *users = users_file_read(config, problems);
+	const char *path = config->auth_users_file;
+	struct error typo;
 
-	if (!users || !would_free_default(acl_users(acl), users))
+	if (!users)
+		return NULL;
+	/* A typo that the start has accepted must not keep a password from being changed. */
+	if (acl_users_find_typo(users, acl_users(acl), &typo))
+		problems_add(problems, false, "auth.users_file %s: %s", path, typo.text);
+	else if (would_free_default(acl_users(acl), users))
+		problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so that "
+		    "user would get all rights. If that is meant, add: user default on nopass ~* &* +@all", path);
+	else
 		return users;
-	problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so that user "
-	    "would get all rights. If that is meant, add: user default on nopass ~* &* +@all", config->auth_users_file);
 	acl_users_free(users);
 	return NULL;
 }

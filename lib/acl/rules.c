@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "acl/typos.h"
 #include "base/bytes.h"
 #include "base/check.h"
 
@@ -205,7 +206,62 @@ reset_commands(struct acl_draft *draft, bool allows_all)
 	return NULL;
 }
 
-/* Keeps a rule for the user's line, in place of those that it overrides. */
+static void
+set_named(struct acl_draft *draft, struct view name, bool is_allowed)
+{
+	for (uint16_t i = 0; i < ACL_COMMANDS_MAX; i++)
+		if (draft->catalogue->commands[i].name && is_within(view_text(draft->catalogue->commands[i].name), name))
+			set_command(&draft->user, i, is_allowed);
+}
+
+/* `categories` has a bit for each. */
+static void
+set_categories(struct acl_draft *draft, uint32_t categories, bool is_allowed)
+{
+	for (uint16_t i = 0; i < ACL_COMMANDS_MAX; i++)
+		if (draft->catalogue->commands[i].categories & categories)
+			set_command(&draft->user, i, is_allowed);
+}
+
+static const struct acl_command *
+find_command(const struct acl_catalogue *catalogue, struct view name)
+{
+	for (uint32_t i = 0; i < ACL_COMMANDS_MAX; i++)
+		if (catalogue->commands[i].name && is(name, catalogue->commands[i].name))
+			return &catalogue->commands[i];
+	return NULL;
+}
+
+/* For a rule that begins with + or -, and is not refused. */
+static bool
+has_typo(const struct acl_catalogue *catalogue, struct view rule)
+{
+	struct view name = view_after(rule, 1);
+
+	if (rule.data[0] == '+')
+		return !typo_is_one_name(name) && typo_next_denial(&(struct typo_walk){ .rest = name }, &name);
+	if (!typo_is_one_name(name))
+		return true;
+	return name.data[0] != '@' && !find_command(catalogue, name) && !typo_is_module_command(name) &&
+	    !(catalogue->is_missing && catalogue->is_missing(name));
+}
+
+static void
+apply_evident_denials(struct acl_draft *draft, struct view rule)
+{
+	struct view name;
+
+	for (struct typo_walk walk = { .rest = rule }; typo_next_denial(&walk, &name);) {
+		const struct view category = view_after(name, name.data[0] == '@');
+
+		if (find_command(draft->catalogue, name))
+			set_named(draft, name, false);
+		else
+			set_categories(draft, is(category, "all") ? UINT32_MAX : 1u << acl_category_find(category), false);
+	}
+}
+
+/* Keeps a rule for the user's line, in place of those that it overrides. A typo may deny more than its name says. */
 static const char *
 keep_command_rule(struct acl_draft *draft, struct view rule)
 {
@@ -215,7 +271,7 @@ keep_command_rule(struct acl_draft *draft, struct view rule)
 	if (!list)
 		return no_memory;
 	for (uint32_t i = 0; i < draft->command_rule_count; i++)
-		if (!is_within(view_after(list[i], 1), view_after(rule, 1)))
+		if (!is_within(view_after(list[i], 1), view_after(rule, 1)) || has_typo(draft->catalogue, list[i]))
 			list[kept++] = list[i];
 	list[kept] = rule;
 	draft->command_rules = list;
@@ -243,19 +299,8 @@ apply_category(struct acl_draft *draft, struct view rule)
 
 	if (category == ACL_CATEGORY_COUNT && !is_foreign_category(view_after(rule, 2)))
 		return "there is no such category; ACL CAT lists them";
-	for (uint32_t command = 0; command < ACL_COMMANDS_MAX; command++)
-		if (draft->catalogue->commands[command].categories >> category & 1)
-			set_command(&draft->user, (uint16_t)command, rule.data[0] == '+');
+	set_categories(draft, 1u << category, rule.data[0] == '+');
 	return keep_command_rule(draft, rule);
-}
-
-static const struct acl_command *
-find_command(const struct acl_catalogue *catalogue, struct view name)
-{
-	for (uint32_t i = 0; i < ACL_COMMANDS_MAX; i++)
-		if (catalogue->commands[i].name && is(name, catalogue->commands[i].name))
-			return &catalogue->commands[i];
-	return NULL;
 }
 
 static const char *
@@ -289,18 +334,35 @@ apply_command(struct acl_draft *draft, struct view rule)
 		return "a command, or a command with one subcommand or first argument behind |, must follow the sign";
 	if (bar && command && !command->is_container)
 		return add_exception(draft, rule, command, tail);
-	draft->lacking = name;
-	for (uint16_t i = 0; command && i < ACL_COMMANDS_MAX; i++) {
-		if (draft->catalogue->commands[i].name &&
-		    is_within(view_text(draft->catalogue->commands[i].name), name)) {
-			set_command(&draft->user, i, rule.data[0] == '+');
-			draft->lacking.len = 0;
-		}
-	}
+	if (command)
+		set_named(draft, name, rule.data[0] == '+');
 	return keep_command_rule(draft, rule);
 }
 
 /* --- one rule --------------------------------------------------------------------------------- */
+
+static const char *
+apply_signed(struct acl_draft *draft, struct view rule)
+{
+	const char *reason = (rule.len > 1 && rule.data[1] == '@' ? apply_category : apply_command)(draft, rule);
+
+	draft->has_typo = !reason && has_typo(draft->catalogue, rule);
+	if (draft->has_typo)
+		apply_evident_denials(draft, rule);
+	return reason;
+}
+
+static const char *
+apply_pattern(struct acl_draft *draft, struct view rule)
+{
+	const struct view denial = typo_behind_pattern(rule);
+
+	if (denial.len > 0) {
+		apply_signed(draft, denial); /* the file must load even if this part would be refused */
+		draft->has_typo = true;
+	}
+	return (rule.data[0] == '&' ? apply_channels : apply_keys)(draft, rule);
+}
 
 static const char *
 reset_passwords(struct acl_user *user, bool needs_none)
@@ -349,7 +411,7 @@ const char *
 acl_draft_apply(struct acl_draft *draft, struct view rule)
 {
 	CHECK(rule.len > 0);
-	draft->lacking.len = 0;
+	draft->has_typo = false;
 	if (++draft->rule_count > ACL_RULES_MAX)
 		return "a user can have at most 2048 rules";
 	if (is(rule, "~*") || is(rule, "allkeys") || is(rule, "resetkeys"))
@@ -361,12 +423,10 @@ acl_draft_apply(struct acl_draft *draft, struct view rule)
 	switch (rule.data[0]) {
 	case '>': case '<': case '#': case '!':
 		return apply_password(&draft->user, rule);
-	case '~': case '%':
-		return apply_keys(draft, rule);
-	case '&':
-		return apply_channels(draft, rule);
+	case '~': case '%': case '&':
+		return apply_pattern(draft, rule);
 	case '+': case '-':
-		return rule.len > 1 && rule.data[1] == '@' ? apply_category(draft, rule) : apply_command(draft, rule);
+		return apply_signed(draft, rule);
 	case '(':
 		return "selectors are not supported; give each set of rules a user of its own";
 	default:

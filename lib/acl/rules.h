@@ -2,7 +2,7 @@
  * rules.h - builds a user from the words of its line, in Redis' syntax with Valkey's rules for databases.
  *
  * Purpose: a rule is either enforced or refused. A command that this node lacks cannot be run, so any rule about one is
- *   enforced already.
+ *   enforced already. A denial of a name that no server knows is a typo (typos.h).
  * Threads: any. Memory: malloc; a user also refers to the words, except to passwords.
  * Bounds: ACL_RULES_MAX rules for a user.
  */
@@ -21,6 +21,7 @@ struct acl_catalogue {
 		bool is_container;
 	} commands[ACL_COMMANDS_MAX];
 	uint32_t database_alias;     /* clients know database 0 by this number too */
+	bool (*is_missing)(struct view name); /* whether other servers have a command of this name; may be NULL */
 };
 
 /* A user while its rules are applied. */
@@ -32,7 +33,7 @@ struct acl_draft {
 	struct view *command_rules;
 	uint32_t command_rule_count, rule_count;
 	struct view database_rule;           /* empty: all databases */
-	struct view lacking;                 /* the unknown command that the last rule has named, if any */
+	bool has_typo;                       /* in the last rule */
 };
 
 void acl_draft_begin(struct acl_draft *draft, const struct acl_catalogue *catalogue, struct view name);

@@ -14,6 +14,13 @@
 
 enum { ACL_USERS_MAX = 10000, ACL_DEFAULT_ID = 0, ACL_NOBODY_ID = 2 };
 
+/* A rule that denies an unknown name (typos.h). */
+struct acl_typo {
+	uint64_t digest;  /* of the rule and its user */
+	struct view rule; /* empty if the word may be a part of a password */
+	uint32_t line, position;
+};
+
 struct acl_users {
 	struct acl_user *list; /* sorted by name */
 	uint32_t count;
@@ -22,7 +29,8 @@ struct acl_users {
 	uint32_t slot_mask;
 	uint32_t digest;                 /* equal for files that define the same users; never 0 */
 	bool had_clear_passwords, had_default;
-	char lacking[200];               /* some of the commands that rules name and this node lacks, for a warning */
+	struct acl_typo *typos;          /* sorted by digest */
+	uint32_t typo_count;
 	char *text;                      /* what names and patterns refer to */
 };
 
@@ -32,6 +40,8 @@ struct acl_users {
  */
 struct acl_users *acl_users_parse(const char *text, const struct acl_catalogue *catalogue, bool default_has_password,
     struct error *error) MUST_USE;
+/* Describes the file's first typo that `former` does not have. Returns false if there is none. `former` may be NULL. */
+bool acl_users_find_typo(const struct acl_users *users, const struct acl_users *former, struct error *error);
 /* Does nothing for NULL. */
 void acl_users_free(struct acl_users *users);
 

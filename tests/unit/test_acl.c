@@ -56,7 +56,8 @@ later_rules_about_commands_win(void **state)
 			allowed[command] = acl_allows_command(user, (uint16_t)command) ? '+' : '.';
 		assert_string_equal(allowed, cases[i][1]);
 	}
-	assert_non_null(strstr(users->lacking, "lacking"));
+	assert_true(acl_users_find_typo(users, NULL, &error));
+	assert_non_null(strstr(error.text, "line 3, word 3 ('-lacking')"));
 	assert_true(acl_has_exception(user_with("+select|1"), SELECT, view_text("1")));
 	assert_false(acl_has_exception(user_with("+select|1"), SELECT, view_text("2")));
 	assert_false(acl_has_exception(user_with("+select|1 -select"), SELECT, view_text("1")));

@@ -92,10 +92,15 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 }
 
 static void
-warn_of_default_user(const struct acl *acl, json_t *warnings)
+warn_of_users_file(const struct acl *acl, json_t *warnings)
 {
-	const char *text = users_file_openness(users_lock(acl));
+	const struct acl_users *users = users_lock(acl);
+	const char *text = users_file_openness(users);
+	struct error typo;
 
+	if (acl_users_find_typo(users, NULL, &typo))
+		json_array_append_new(warnings, json_sprintf("In auth.users_file, %s. What was meant may still be "
+		    "allowed until you correct the file and reload.", typo.text));
 	users_unlock();
 	if (text)
 		json_array_append_new(warnings, json_string(text));
@@ -191,7 +196,7 @@ api_warnings(const struct api_view *view)
 	warn_of_tls(view, warnings);
 	warn_of_doors(view->config->config, warnings);
 	if (node_config(view->config->node)->serve.acl)
-		warn_of_default_user(node_config(view->config->node)->serve.acl, warnings);
+		warn_of_users_file(node_config(view->config->node)->serve.acl, warnings);
 	for (uint16_t i = 0; i < view->now.cluster.count; i++) {
 		if (!view->now.cluster.members[i].self)
 			continue;

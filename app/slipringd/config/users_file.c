@@ -50,6 +50,7 @@ check_users(const struct config *config, const struct acl_users *users, bool is_
 {
 	const char *path = config->auth_users_file, *need = find_need_of_password(config);
 	const uint32_t errors = problems->errors;
+	struct error typo;
 
 	if (is_exposed)
 		problems_add(problems, !users->had_clear_passwords,
@@ -60,9 +61,8 @@ check_users(const struct config *config, const struct acl_users *users, bool is_
 		    "or make its line: user default off", setting, path, need);
 	else if (users_file_openness(users))
 		problems_add(problems, true, "%s", users_file_openness(users));
-	if (*users->lacking)
-		problems_add(problems, true, "%s %s forbids%s which this node does not have. If one is misspelled, the "
-		    "command that was meant is not forbidden", setting, path, users->lacking);
+	if (acl_users_find_typo(users, NULL, &typo))
+		problems_add(problems, true, "%s %s: %s", setting, path, typo.text);
 	return problems->errors == errors;
 }
 

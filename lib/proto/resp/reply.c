@@ -6,6 +6,7 @@
 #include "proto/resp/access/permit.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/keys.h"
+#include "proto/resp/commands/missing.h"
 #include "proto/resp/refusal.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
@@ -218,6 +219,17 @@ resp_sent(struct resp_out *out, struct view text, uint32_t most)
 	resp_put(out, clean, len);
 }
 
+/* Ends the error for a command that the node lacks on purpose. Returns false for any other command. */
+static bool
+put_advice(struct resp_out *out, const struct resp_args *args)
+{
+	const char *advice = resp_advice_for(args->at[0], args->held > 1 ? args->at[1] : view_text(""));
+
+	if (advice)
+		resp_format(out, "'; %s\r\n", advice);
+	return advice != NULL;
+}
+
 static void
 unknown_command(struct resp_out *out, const struct resp_args *args)
 {
@@ -225,6 +237,8 @@ unknown_command(struct resp_out *out, const struct resp_args *args)
 
 	resp_text(out, "-ERR unknown command '");
 	resp_sent(out, args->at[0], 128);
+	if (put_advice(out, args))
+		return;
 	resp_text(out, "', with args beginning with: ");
 	for (uint32_t i = 1; i < args->held && len < 128; i++) {
 		uint32_t most = 128 - len;
@@ -289,6 +303,8 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 		resp_text(out, code == RESP_REPLY_UNKNOWN_SUB ? "-ERR unknown subcommand '" :
 		    "-ERR unknown subcommand or wrong number of arguments for '");
 		resp_sent(out, args.at[1], 128);
+		if (put_advice(out, &args))
+			break;
 		resp_text(out, "'. Try ");
 		resp_upper(out, run->command->name);
 		resp_text(out, " HELP.\r\n");

@@ -1,6 +1,7 @@
 #include "proto/resp/access/categories.h"
 
 #include "base/check.h"
+#include "proto/resp/commands/missing.h"
 
 #define OF(suffix) (1u << ACL_CATEGORY_##suffix)
 
@@ -61,10 +62,19 @@ resp_categories(const struct resp_command *command)
 	    (flags & RESP_FLAG_BLOCKING ? OF(BLOCKING) : 0) | (flags & RESP_FLAG_ADMIN ? OF(ADMIN) | OF(DANGEROUS) : 0);
 }
 
+static bool
+is_missing(struct view name)
+{
+	const uint8_t *bar = memchr(name.data, '|', name.len);
+	const uint32_t len = bar ? (uint32_t)(bar - name.data) : name.len;
+
+	return resp_advice_for(view_of(name.data, len), view_after(name, len + (bar != NULL))) != NULL;
+}
+
 void
 resp_fill_catalogue(struct acl_catalogue *catalogue, uint32_t database_alias)
 {
-	*catalogue = (struct acl_catalogue){ .database_alias = database_alias };
+	*catalogue = (struct acl_catalogue){ .database_alias = database_alias, .is_missing = is_missing };
 	for (enum resp_verb verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
 		const struct resp_command *command = resp_command(verb);
 

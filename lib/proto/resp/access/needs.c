@@ -84,7 +84,7 @@ judge_databases(const struct resp_question *q)
 	const enum resp_verb verb = q->command->verb;
 	const struct view name = view_text(q->command->name);
 
-	if (verb == RESP_FLUSHALL || verb == RESP_MONITOR || verb == RESP_SLOWLOG_GET ||
+	if (verb == RESP_FLUSHALL || verb == RESP_MONITOR ||
 	    (verb == RESP_CLIENT_TRACKING && has_word(q->args, 3, "bcast", "bcast")) ||
 	    (uses_database(q->command) && !acl_allows_database(q->user, q->database)))
 		return (struct acl_denial){ ACL_DATABASE, name };
@@ -180,7 +180,7 @@ judge_keys(const struct resp_question *q)
 	switch (q->command->verb) {
 	case RESP_FLUSHALL: case RESP_FLUSHDB:
 		return deny_unless(acl_allows_all_keys(q->user, ACL_WRITE), ACL_KEY, view_text("*"));
-	case RESP_MONITOR: case RESP_SLOWLOG_GET: case RESP_RANDOMKEY: case RESP_CLUSTER_GETKEYSINSLOT:
+	case RESP_MONITOR: case RESP_RANDOMKEY: case RESP_CLUSTER_GETKEYSINSLOT:
 		return deny_unless(acl_allows_all_keys(q->user, ACL_READ), ACL_KEY, view_text("*"));
 	case RESP_CLIENT_TRACKING:
 		return judge_tracking(q);

@@ -2,7 +2,8 @@
  * needs.h - whether a user has the rights that a command needs: for itself, its database, its keys and its channels.
  *
  * Purpose: the rights are those that Redis 7.4 and Valkey ask for. Commands that would show or remove other users' keys
- *   need more: all keys, and all databases unless they concern only one. KEYS and SCAN leave such keys out instead.
+ *   need more: all keys, and all databases unless they concern only one. KEYS and SCAN leave such keys out instead,
+ *   and SLOWLOG GET all arguments.
  * Threads: any. Memory: a denial refers to the command's arguments.
  */
 #ifndef PROTO_RESP_ACCESS_NEEDS_H

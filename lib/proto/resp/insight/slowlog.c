@@ -1,5 +1,6 @@
 /* slowlog.c - the subcommands of SLOWLOG. They show the commands that clients have sent to this node. */
-#include "proto/resp/resp.h"
+#include "proto/resp/access/needs.h"
+#include "proto/rights.h"
 
 enum { ENTRIES_BY_DEFAULT = 10, WORK_PER_ENTRY = 1024 };
 
@@ -12,8 +13,10 @@ resp_parse_slowlog(struct resp_parse *p)
 		resp_refuse(p, RESP_REPLY_SUB_ARITY);
 	else if (p->args.count == 3 && !resp_number(p->args.at[2], &count))
 		resp_refuse(p, RESP_REPLY_SLOWLOG_COUNT);
+	else if (count < -1)
+		resp_refuse(p, RESP_REPLY_SLOWLOG_COUNT);
 	else
-		resp_refuse(p, count < -1 ? RESP_REPLY_SLOWLOG_COUNT : RESP_REPLY_COMPOSED);
+		resp_parse_alone(p); /* the composer looks at the user, whom a later AUTH would change */
 }
 
 static void
@@ -35,6 +38,7 @@ put_entry(struct resp_out *out, const struct command_record *record)
 void
 resp_compose_slowlog_get(struct resp_compose *c, const struct resp_run *run)
 {
+	const bool shows_arguments = acl_reads_everything(stream_user(c->reply->facts));
 	uint64_t position = SLOW_LOG_NEWEST, count = 0;
 	int64_t wanted = ENTRIES_BY_DEFAULT;
 	struct command_record record;
@@ -47,8 +51,11 @@ resp_compose_slowlog_get(struct resp_compose *c, const struct resp_run *run)
 		resp_number(args.at[2], &wanted);
 	resp_out_begin(&entries, c->reply->blocks, &queue);
 	for (; count < (uint64_t)wanted && slow_log_previous(c->reply->facts->meter.node->slow_log, &position, &record);
-	    count++)
+	    count++) {
+		if (!shows_arguments && record.count > 1)
+			record.count = 1;
 		put_entry(&entries, &record);
+	}
 	c->reply->work += count * WORK_PER_ENTRY + queue.len;
 	resp_put_gathered(c, &entries, count);
 }
