@@ -26,14 +26,20 @@ durations_bound_ns(uint32_t index)
 }
 
 static inline void
-durations_add(struct durations *durations, uint64_t ns)
+durations_add_many(struct durations *durations, uint64_t ns, uint64_t count)
 {
 	uint64_t below = (ns - (ns > 0)) >> DURATIONS_FIRST_BITS; /* a bound itself is not exceeded */
 	uint32_t index = below ? 64 - (uint32_t)__builtin_clzll(below) : 0;
 	uint64_t *bucket = &durations->buckets[index < DURATIONS_BOUNDS ? index : DURATIONS_BOUNDS];
 
-	__atomic_store_n(bucket, *bucket + 1, __ATOMIC_RELAXED);
-	__atomic_store_n(&durations->sum_ns, durations->sum_ns + ns, __ATOMIC_RELAXED);
+	__atomic_store_n(bucket, *bucket + count, __ATOMIC_RELAXED);
+	__atomic_store_n(&durations->sum_ns, durations->sum_ns + count * ns, __ATOMIC_RELAXED);
+}
+
+static inline void
+durations_add(struct durations *durations, uint64_t ns)
+{
+	durations_add_many(durations, ns, 1);
 }
 
 /* Adds one that another thread may be writing to a sum of the caller's own. */

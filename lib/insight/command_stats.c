@@ -77,6 +77,16 @@ command_stats_sum(const struct command_stats *workers, uint32_t count, uint32_t 
 }
 
 uint64_t
+command_stats_watching(const struct command_stats *workers, uint32_t count)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		sum += read_figure(&workers[i].watching);
+	return sum;
+}
+
+uint64_t
 command_stats_error_replies(const struct command_stats *workers, uint32_t count)
 {
 	uint64_t sum = 0;

@@ -20,6 +20,7 @@ struct command_figures {
 };
 
 struct command_stats {
+	uint64_t watching; /* connections that watch keys now */
 	uint64_t error_replies;
 	_Atomic uint32_t error_count;
 	struct error_figure {
@@ -34,6 +35,7 @@ void command_stats_add_error(struct command_stats *stats, struct view error);
 
 /* Sums over `count` workers. */
 struct command_figures command_stats_sum(const struct command_stats *workers, uint32_t count, uint32_t verb);
+uint64_t command_stats_watching(const struct command_stats *workers, uint32_t count);
 uint64_t command_stats_error_replies(const struct command_stats *workers, uint32_t count);
 /* Returns how many errors have a name. */
 uint32_t command_stats_errors(const struct command_stats *workers, uint32_t count,

@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 
 #include "base/event_ring.h"
-#include "insight/command_stats.h"
+#include "insight/baseline.h"
 #include "insight/hot.h"
 #include "insight/slow_log.h"
 #include "insight/spikes.h"
@@ -41,6 +41,7 @@ struct insight {
 	_Atomic int64_t settings[LIVE_SETTINGS];
 	_Atomic uint32_t set_by_client;              /* a bit for each setting that the daemon has yet to copy */
 	_Atomic uint32_t monitors;                   /* connections that have sent MONITOR */
+	_Atomic uint32_t paused;                     /* connections that wait for the end of a pause */
 	_Atomic uint64_t paused_until_ns[PAUSE_MODES];
 	/* by worker */
 	struct hot *hot;
@@ -49,6 +50,7 @@ struct insight {
 	/* under their own locks */
 	struct slow_log *slow_log;
 	struct spikes spikes;
+	struct baseline baseline;
 };
 
 /* A worker's view of the node's insight, renewed for each burst with connections. All zero: nothing is measured. */
@@ -79,6 +81,12 @@ meter_clock(const struct insight_meter *meter)
 	return meter->read_clock ? meter->read_clock() : 0;
 }
 
+static inline bool
+meter_has_monitors(const struct insight_meter *meter)
+{
+	return meter->notable_ns == 0 && meter->node && meter->node->monitors > 0;
+}
+
 /* The clock may be corrected by a little at any time. */
 static inline uint64_t
 meter_since(const struct insight_meter *meter, uint64_t began_ns)
@@ -94,6 +102,13 @@ enum pause_mode insight_pause(const struct insight *insight, uint64_t now_ns);
 /* As in Redis, a pause is never shortened by another one. */
 void insight_pause_until(struct insight *insight, enum pause_mode mode, uint64_t until_ns);
 void insight_unpause(struct insight *insight);
+
+/* Of all workers, since the last CONFIG RESETSTAT. */
+static inline struct command_figures
+insight_command(struct insight *insight, uint32_t verb)
+{
+	return baseline_command(&insight->baseline, verb, command_stats_sum(insight->stats, insight->worker_count, verb));
+}
 
 /* Records an event if it was long enough. */
 void insight_note_spike(struct insight *insight, const struct now *now, enum spike_event event, uint64_t ns);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "script/shebang.h"
+#include "proto/resp/delegate/shebang.h"
 
 #define CHUNK_NAME "@user_script"
 

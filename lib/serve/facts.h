@@ -24,6 +24,7 @@ struct facts_client {
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, tls;
 	bool is_held;    /* by CLIENT PAUSE, or for memory (insight/clients.h) */
+	bool is_paused;  /* by the former, so insight.paused counts it */
 	bool is_monitor;
 	struct traffic sampled; /* its totals when they were last added to the sketches (insight/sample.h) */
 	uint64_t unsampled;     /* their growth since then, in bytes, with HOT_BYTES_LIKE_A_REQUEST for each command */

@@ -65,6 +65,7 @@ end(struct serve *serve, struct stream *stream)
 	sample_connection(serve, serve->streams.now_ns, (uint32_t)(stream - serve->streams.table));
 	if (serve->notifies)
 		notify_close(serve, (uint32_t)(stream - serve->streams.table));
+	clients_note_paused(serve, (uint32_t)(stream - serve->streams.table), false);
 	facts_close(serve, (uint32_t)(stream - serve->streams.table));
 	if (ask) {
 		ask->abandoned = true;

@@ -18,7 +18,6 @@ REDIS = {
         "no tips and key specifications": "command-tips",
         "`maxmemory` cannot be 0": "maxmemory-0",
         "the error says which setting to change": "config-set",
-        "`RESETSTAT` are refused": "resetstat",
         "answers as a cluster of one": "cluster-of-one readonly",
         "`DEBUG` cannot be enabled": "debug",
         "`PFCOUNT` stores no count": "hyperloglog-bytes",

@@ -51,7 +51,6 @@ DEVIATIONS = [
     Deviation("command-tips", ("COMMAND", "INFO", "get"), rb".*begin_search.*", rb"\*1\r\n\*10\r\n.*(\*0\r\n){3}"),
     Deviation("maxmemory-0", ("CONFIG", "SET", "maxmemory", "0"), rb"\+OK\r\n", rb"-ERR .* at least 16mb.*"),
     Deviation("config-set", ("CONFIG", "SET", "tcp-keepalive", "299"), rb"\+OK\r\n", rb"-ERR .* setting tcp.keepalive.*"),
-    Deviation("resetstat", ("CONFIG", "RESETSTAT"), rb"\+OK\r\n", rb"-ERR counters are never reset\r\n"),
     Deviation("name-of-128", ("CLIENT", "SETNAME", "n" * 129), rb"\+OK\r\n", rb"-ERR name is longer than 128 bytes\r\n"),
     Deviation("cluster-of-one", ("CLUSTER", "MYID"), rb"-ERR This instance has cluster support disabled\r\n", rb"\$40\r\n[0-9a-f]{40}\r\n"),
     Deviation("readonly", ("READONLY",), rb"-ERR This instance has cluster support disabled\r\n", rb"\+OK\r\n"),

@@ -89,6 +89,8 @@ def sample_of(name, arity, flags, first, last, step):
     if "STREAMS" in flags:
         words = [name, *["group", "g", "c"] * ("WRITE" in flags), "streams", "", "", "0", "0"]
         places = [len(words) - 4, len(words) - 3]
+    elif name == "msetex":
+        words, places = [name, "2", "", "1", "", "1"], [2, 4]
     elif numkeys:
         words[numkeys:numkeys + 2] = ["2", "", ""]
         places = [*[first] * (first > 0), numkeys + 1, numkeys + 2]

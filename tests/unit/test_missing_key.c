@@ -217,6 +217,7 @@ static const char *const redis_writes[] = {
 	"hexpire " KEY " 9 fields 1 f", "hpexpire " KEY " 9 fields 1 f", "hexpireat " KEY " 9 fields 1 f",
 	"hpexpireat " KEY " 9 fields 1 f", "hpersist " KEY " fields 1 f", "hgetdel " KEY " fields 1 f",
 	"hgetex " KEY " persist fields 1 f", "hsetex " KEY " fxx fields 1 f v", "slipring.hload " KEY " part",
+	"msetex 1 " KEY " v xx", "delex " KEY " ifeq v",
 	"pfadd " KEY, "pfmerge {a}new " KEY, "geoadd " KEY " xx 1 1 m", "georadius " KEY " 1 1 1 m store {a}new",
 	"georadiusbymember " KEY " m 1 m", "geosearchstore {a}new " KEY " frommember m byradius 1 m",
 	"sort " KEY " store {a}new", "restore " KEY " 0 payload", "restore-asking " KEY " 0 payload",

@@ -2,7 +2,6 @@
 #include <ctype.h>
 
 #include "proto/resp/access/categories.h"
-#include "proto/resp/keys.h"
 #include "pubsub/keyspace.h"
 
 enum {
@@ -229,13 +228,15 @@ put_flags(struct resp_compose *c, const struct resp_command *command)
 		{ RESP_FLAG_NO_AUTH, "no_auth" }, { RESP_FLAG_IN_MULTI, "allow_busy" },
 		{ RESP_FLAGS_MOVABLE, "movablekeys" },
 	};
+	/* The patterns of SORT_RO name keys too, although no argument does. */
+	const uint32_t flags = command->flags | (command->verb == RESP_SORT_RO ? RESP_FLAGS_MOVABLE : 0);
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
-		count += (command->flags & names[i].flag) != 0;
+		count += (flags & names[i].flag) != 0;
 	resp_set(c, count);
 	for (uint32_t i = 0; i < sizeof names / sizeof names[0]; i++)
-		if (command->flags & names[i].flag)
+		if (flags & names[i].flag)
 			resp_simple(&c->out, names[i].name);
 }
 
@@ -411,52 +412,15 @@ resp_compose_command_list(struct resp_compose *c, const struct resp_run *run)
 
 	resp_args_of(c, run, &args);
 	for (uint32_t i = RESP_NONE + 1; i < RESP_VERB_COUNT; i++)
-		count += (args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args, &counting);
+		count += listed(&commands[i], &args, &counting);
 	if (counting.too_much) {
 		resp_reply(c, RESP_REPLY_PATTERN_TOO_SLOW);
 		return;
 	}
-	if (args.count > 2)
-		resp_array(&c->out, count);
-	else
-		resp_set(c, count);
-	for (uint32_t i = RESP_NONE + 1; i < RESP_VERB_COUNT; i++)
-		if ((args.count > 2 || !is_subcommand(&commands[i])) && listed(&commands[i], &args, &writing))
-			resp_bulk_text(&c->out, commands[i].name);
-}
-
-void
-resp_compose_command_getkeys(struct resp_compose *c, const struct resp_run *run)
-{
-	const struct resp_command *command, *container;
-	struct resp_args args;
-	struct resp_walk walk;
-	struct view arg;
-	struct resp_key_places places;
-	uint32_t count = 0;
-
-	resp_args_of(c, run, &args);
-	command = resp_command_find(args.at + 2, args.held - 2, &container);
-	if (!command) {
-		resp_reply(c, RESP_REPLY_BAD_COMMAND);
-		return;
-	}
-	if (!resp_command_arity(command, args.count - 2)) {
-		resp_reply(c, RESP_REPLY_BAD_ARGUMENTS);
-		return;
-	}
-	places = resp_key_places(command, &args, 2);
-	for (uint32_t i = places.first; i < places.end; i += places.step)
-		count += i != places.numkeys;
-	if (count == 0) {
-		resp_reply(c, places.is_malformed ? RESP_REPLY_BAD_KEY_COUNT : RESP_REPLY_NO_KEYS);
-		return;
-	}
 	resp_array(&c->out, count);
-	walk = resp_walk_from(&args, 2);
-	for (uint32_t i = 0; i < places.end && resp_walk_next(&walk, &arg); i++)
-		if (i >= places.first && i != places.numkeys && (i - places.first) % places.step == 0)
-			resp_bulk(&c->out, arg);
+	for (uint32_t i = RESP_NONE + 1; i < RESP_VERB_COUNT; i++)
+		if (listed(&commands[i], &args, &writing))
+			resp_bulk_text(&c->out, commands[i].name);
 }
 
 /* HELP of a container: its subcommands and what they do. */

@@ -65,6 +65,7 @@ resp_key_places(const struct resp_command *command, const struct resp_args *all,
 	const struct view *args = all->at + skipped;
 	const uint32_t count = all->count - skipped;
 	const uint32_t first = (uint32_t)command->first, numkeys = resp_numkeys_at(command);
+	const uint32_t step = command->verb == RESP_MSETEX ? 2 : 1; /* of the keys behind their number */
 	int64_t keys;
 
 	if (command->flags & RESP_FLAG_SHARDED) /* every node has all messages, so nothing is routed by them */
@@ -73,17 +74,18 @@ resp_key_places(const struct resp_command *command, const struct resp_args *all,
 		const struct resp_read_options options = resp_read_options(args, count);
 
 		return (struct resp_key_places){ .first = options.end + 1, .end = options.end + 1 + options.keys,
-			.step = 1, .is_malformed = options.keys == 0 };
+			.step = 1 };
 	}
 	if (command->flags & RESP_FLAG_STORE_OPTION)
 		return places_with_store(command, all, skipped);
 	if (numkeys == 0)
 		return (struct resp_key_places){ .first = first, .step = (uint32_t)command->step,
 			.end = first == 0 ? 0 : (uint32_t)command->last + 1 + (command->last < 0 ? count : 0) };
-	if (numkeys >= count || !resp_number(args[numkeys], &keys) || keys < 0 || keys >= count - numkeys)
-		return (struct resp_key_places){ .is_malformed = true };
-	return (struct resp_key_places){ .first = first > 0 ? first : numkeys + 1, .step = 1,
-		.end = numkeys + 1 + (uint32_t)keys, .numkeys = numkeys };
+	if (numkeys >= count || !resp_number(args[numkeys], &keys) || keys < 0 ||
+	    keys > (count - numkeys - 1) / step)
+		return (struct resp_key_places){ 0 };
+	return (struct resp_key_places){ .first = first > 0 ? first : numkeys + 1, .step = step,
+		.end = numkeys + 1 + step * (uint32_t)keys, .numkeys = numkeys };
 }
 
 uint32_t

@@ -11,7 +11,6 @@
 /* The numbers of the arguments that are keys: from `first` up to, but without, `end`, except `numkeys`. */
 struct resp_key_places {
 	uint32_t first, end, step, numkeys;
-	bool is_malformed; /* the number of keys is wrong, so there are none */
 };
 
 /* The options of XREAD and XREADGROUP, which begin with argument 1. Each has all its values. */

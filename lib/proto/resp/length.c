@@ -10,7 +10,7 @@ stores_strings(enum resp_verb verb)
 {
 	return verb == RESP_SET || verb == RESP_SETNX || verb == RESP_SETEX || verb == RESP_PSETEX ||
 	    verb == RESP_GETSET || verb == RESP_APPEND || verb == RESP_SETRANGE || verb == RESP_MSET ||
-	    verb == RESP_MSETNX;
+	    verb == RESP_MSETNX || verb == RESP_MSETEX;
 }
 
 enum resp_reply_code
@@ -18,8 +18,8 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 {
 	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
 	    command->verb == RESP_SLIPRING_LOAD;
-	const bool takes_strings = restores ||
-	    stores_strings(command->verb) || command->verb == RESP_DELIFEQ || (command->flags & RESP_FLAG_SCRIPT);
+	const bool takes_strings = restores || stores_strings(command->verb) || command->verb == RESP_DELIFEQ ||
+	    command->verb == RESP_DELEX || (command->flags & RESP_FLAG_SCRIPT);
 
 	if (argument_len <= VALUE_LEN_MAX)
 		return takes_strings || command->parse == resp_parse_each ||

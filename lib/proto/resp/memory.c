@@ -88,8 +88,14 @@ resp_piece_give(struct resp_piece *piece, struct blocks *blocks)
 void
 resp_forget_watched(struct resp_state *state, struct blocks *blocks)
 {
-	if (state->memory)
-		resp_piece_give(&state->memory->watched, blocks);
+	struct resp_memory *memory = state->memory;
+
+	if (!memory)
+		return;
+	resp_piece_give(&memory->watched, blocks);
+	if (memory->watchers)
+		counters_bump(memory->watchers, UINT64_MAX);
+	memory->watchers = NULL;
 }
 
 void

@@ -206,7 +206,6 @@ struct resp_survey {
 	bool crosses_slots : 1; /* the keys are beyond the node's scope */
 	bool has_scripts : 1;
 	bool selects : 1;
-	bool publishes : 1;
 	/* of a transaction (delegate/step_text.h) */
 	bool must_stay : 1;     /* it may not be delegated */
 	bool lists : 1;         /* its step has a listing */
@@ -259,6 +258,7 @@ struct resp_memory {
 	struct resp_piece queue;
 	uint32_t queue_count;
 	struct resp_piece watched;    /* of each key: version, length in four bytes, key */
+	uint64_t *watchers;           /* the figure that counts the connection while it has such keys, or NULL */
 	struct resp_survey survey;    /* of the queue */
 	/* a command that is taken as it comes (long.c): items still to come */
 	uint32_t long_left;
@@ -435,6 +435,12 @@ resp_has_movable_keys(const struct resp_command *command)
 	return command->flags & RESP_FLAGS_MOVABLE;
 }
 
+static inline bool
+resp_has_keys(const struct resp_command *command)
+{
+	return (command->first > 0 || resp_has_movable_keys(command)) && !(command->flags & RESP_FLAG_SHARDED);
+}
+
 /* Whether the first argument is the command's only key. */
 static inline bool
 resp_has_one_key(const struct resp_command *command)
@@ -587,6 +593,9 @@ struct resp_set_options {
 	struct view equal; /* IFEQ; data NULL: it was not given */
 };
 bool resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
+    struct resp_set_options *options);
+/* The same for a handler. Returns the error, or COMPOSED. */
+enum resp_reply_code resp_read_set_options(const struct now *now, const struct view *args, uint32_t count, bool getex,
     struct resp_set_options *options);
 /* The options behind a value that is too large have been read. */
 void resp_oversized_end(struct resp_parse *p, const struct resp_set_options *options);

@@ -181,3 +181,21 @@ script_cache_read(struct script_cache *cache, const struct cached_script *script
 		script_cache_put(cache, script, text);
 	return true;
 }
+
+uint32_t
+script_cache_count(struct script_cache *cache)
+{
+	const uint64_t cleared = cache ? cache->cleared : 0;
+	uint32_t count = 0;
+
+	if (!cache || cache->last == cleared)
+		return 0;
+	for (uint32_t set = 0; set < SCRIPT_CACHE_SETS; set++) {
+		for (uint32_t way = 0; way < SCRIPT_CACHE_WAYS; way++) {
+			const uint64_t position = atomic_load_explicit(&cache->index[set][way], memory_order_relaxed);
+
+			count += position > cleared && age_of(cache, position) < RING_WORDS;
+		}
+	}
+	return count;
+}

@@ -35,6 +35,7 @@ bool script_cache_is_plain_and_young(struct script_cache *cache, const struct ca
 /* Copies the text of a script that was found. Returns false if it has been overwritten since. */
 bool script_cache_read(struct script_cache *cache, const struct cached_script *script, uint8_t *text);
 void script_cache_put(struct script_cache *cache, const struct cached_script *script, const uint8_t *text);
+uint32_t script_cache_count(struct script_cache *cache);
 void script_cache_clear(struct script_cache *cache);
 
 #endif

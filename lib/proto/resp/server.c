@@ -6,6 +6,7 @@
 #include "proto/resp/insight/figures.h"
 #include "proto/resp/commands/pubsub.h"
 #include "proto/resp/commands/role.h"
+#include "proto/resp/script_cache.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
 
@@ -13,6 +14,8 @@ struct info {
 	struct resp_out out;
 	const struct stream_facts *facts;
 	const struct now *now;
+	uint32_t totals; /* lines of total() so far */
+	bool resets;     /* these become the baseline */
 };
 
 static uint64_t
@@ -25,6 +28,19 @@ static void
 line(struct info *info, const char *name, uint64_t number)
 {
 	resp_format(&info->out, "%s:%llu\r\n", name, (unsigned long long)number);
+}
+
+/* A line that CONFIG RESETSTAT sets to 0. Only stats() has such lines, and always the same ones. */
+static void
+total(struct info *info, const char *name, uint64_t number)
+{
+	_Atomic uint64_t *at_reset;
+
+	CHECK(info->totals < BASELINE_TOTALS_MAX);
+	at_reset = &info->facts->meter.node->baseline.totals[info->totals++];
+	if (info->resets)
+		*at_reset = number;
+	line(info, name, baseline_since(number, *at_reset));
 }
 
 /* Two lines; the second one as people read bytes: 1.50M. */
@@ -94,10 +110,15 @@ server(struct info *info)
 static void
 clients(struct info *info)
 {
+	const struct broker *broker = info->facts->pubsub ? info->facts->pubsub->broker : NULL;
+	const struct insight *insight = info->facts->meter.node;
+
 	line(info, "connected_clients", info->facts->connections);
 	line(info, "maxclients", info->facts->clients_max);
-	line(info, "blocked_clients", info->facts->pubsub ? info->facts->pubsub->broker->blocked : 0);
+	line(info, "blocked_clients", (broker ? broker->blocked : 0) + insight->paused);
 	line(info, "tracking_clients", info->facts->tracking_clients);
+	line(info, "pubsub_clients", broker ? broker->subscribers : 0);
+	line(info, "watching_clients", command_stats_watching(insight->stats, insight->worker_count));
 }
 
 static const struct stream_usage *
@@ -122,6 +143,7 @@ memory(struct info *info)
 	line(info, "used_memory_overhead", store->table_bytes);
 	line_bytes(info, "total_system_memory", usage_of(info)->machine_bytes);
 	line_bytes(info, "used_memory_lua", 0);
+	line(info, "number_of_cached_scripts", script_cache_count(info->facts->scripts));
 	line_bytes(info, "maxmemory", resp_maxmemory(info->facts));
 	line_text(info, "maxmemory_policy", resp_maxmemory_policy(info->facts));
 	/* Of the allocator's pages. The process also has packet buffers, which are no waste. */
@@ -142,6 +164,12 @@ cpu(struct info *info)
 	line_text(info, "used_cpu_user_children", "0.000000");
 }
 
+static uint64_t
+count_changes(const struct stream_facts *facts)
+{
+	return facts->store.total_items + sum(facts, COUNTER_DELETE_HITS) + sum(facts, COUNTER_CMD_FLUSH);
+}
+
 /* A checkpoint is both of Redis' background jobs: a save, and with a log also its rewrite. */
 static void
 persistence(struct info *info)
@@ -159,9 +187,9 @@ persistence(struct info *info)
 	line(info, "rdb_bgsave_in_progress", running);
 	line(info, "aof_enabled", logs);
 	line(info, "aof_rewrite_in_progress", logs && running);
+	line(info, "rdb_changes_since_last_save", state != &off ? state->unsaved : count_changes(info->facts));
 	if (state == &off)
 		return;
-	line(info, "rdb_changes_since_last_save", state->unsaved);
 	line(info, "rdb_last_save_time", resp_last_save_s(info->facts, info->now));
 	line_text(info, "rdb_last_bgsave_status", checkpoint_status);
 	line(info, "rdb_saves", state->checkpoints);
@@ -186,14 +214,14 @@ failed_logins(struct info *info)
 
 	for (uint32_t i = 0; i < facts->worker_count; i++)
 		native += drop_read(facts->counters[i], DROP_NATIVE_AUTH);
-	line(info, "acl_access_denied_auth", sum(facts, COUNTER_RESP_LOGINS_FAILED));
-	line(info, "acl_access_denied_cmd", facts->acl ? facts->acl->log.totals[ACL_COMMAND] : 0);
-	line(info, "acl_access_denied_key", facts->acl ? facts->acl->log.totals[ACL_KEY] : 0);
-	line(info, "acl_access_denied_channel", facts->acl ? facts->acl->log.totals[ACL_CHANNEL] : 0);
-	line(info, "acl_access_denied_db", facts->acl ? facts->acl->log.totals[ACL_DATABASE] : 0);
-	line(info, "failed_logins_memcached", sum(facts, COUNTER_MEMCACHED_LOGINS_FAILED));
-	line(info, "failed_logins_native", native);
-	line(info, "failed_logins_http", facts->usage ? facts->usage->http_logins_failed : 0);
+	total(info, "acl_access_denied_auth", sum(facts, COUNTER_RESP_LOGINS_FAILED));
+	total(info, "acl_access_denied_cmd", facts->acl ? facts->acl->log.totals[ACL_COMMAND] : 0);
+	total(info, "acl_access_denied_key", facts->acl ? facts->acl->log.totals[ACL_KEY] : 0);
+	total(info, "acl_access_denied_channel", facts->acl ? facts->acl->log.totals[ACL_CHANNEL] : 0);
+	total(info, "acl_access_denied_db", facts->acl ? facts->acl->log.totals[ACL_DATABASE] : 0);
+	total(info, "failed_logins_memcached", sum(facts, COUNTER_MEMCACHED_LOGINS_FAILED));
+	total(info, "failed_logins_native", native);
+	total(info, "failed_logins_http", facts->usage ? facts->usage->http_logins_failed : 0);
 }
 
 static void
@@ -201,22 +229,22 @@ stats(struct info *info)
 {
 	const struct stream_facts *facts = info->facts;
 
-	line(info, "total_connections_received", facts->connections_total);
-	line(info, "total_commands_processed", sum(facts, COUNTER_COMMANDS));
+	total(info, "total_connections_received", facts->connections_total);
+	total(info, "total_commands_processed", sum(facts, COUNTER_COMMANDS));
 	line(info, "instantaneous_ops_per_sec", facts->operations_per_second);
-	line(info, "total_net_input_bytes", sum(facts, COUNTER_RX_BYTES));
-	line(info, "total_net_output_bytes", sum(facts, COUNTER_TX_BYTES));
-	line(info, "rejected_connections", counters_rejected(facts->counters, facts->worker_count));
-	line(info, "expired_subkeys", sum(facts, COUNTER_FIELDS_EXPIRED));
-	line(info, "expired_keys", facts->store.expired_reclaimed);
-	line(info, "evicted_keys", facts->store.evictions);
-	line(info, "keyspace_hits", sum(facts, COUNTER_GET_HITS));
-	line(info, "keyspace_misses", sum(facts, COUNTER_GET_MISSES));
+	total(info, "total_net_input_bytes", sum(facts, COUNTER_RX_BYTES));
+	total(info, "total_net_output_bytes", sum(facts, COUNTER_TX_BYTES));
+	total(info, "rejected_connections", counters_rejected(facts->counters, facts->worker_count));
+	total(info, "expired_subkeys", sum(facts, COUNTER_FIELDS_EXPIRED));
+	total(info, "expired_keys", facts->store.expired_reclaimed);
+	total(info, "evicted_keys", facts->store.evictions);
+	total(info, "keyspace_hits", sum(facts, COUNTER_GET_HITS));
+	total(info, "keyspace_misses", sum(facts, COUNTER_GET_MISSES));
 	line(info, "pubsub_channels", subscribed_names(facts, CHANNEL_PLAIN));
 	line(info, "pubsub_patterns", subscribed_names(facts, CHANNEL_PATTERN));
 	line(info, "pubsubshard_channels", subscribed_names(facts, CHANNEL_SHARDED));
 	line(info, "latest_fork_usec", 0);
-	line(info, "total_error_replies", command_stats_error_replies(facts->meter.node->stats, facts->worker_count));
+	total(info, "total_error_replies", command_stats_error_replies(facts->meter.node->stats, facts->worker_count));
 	failed_logins(info);
 }
 
@@ -318,6 +346,18 @@ resp_compose_info(struct resp_compose *c, const struct resp_run *run)
 		begun = true;
 	}
 	resp_verbatim(c, &info.out);
+}
+
+void
+resp_compose_config_resetstat(struct resp_compose *c, const struct resp_run *run)
+{
+	struct info info = { .facts = c->reply->facts, .now = c->reply->now, .resets = true, .out.muted = true };
+	struct insight *insight = info.facts->meter.node;
+
+	(void)run;
+	stats(&info);
+	baseline_reset(&insight->baseline, insight->stats, insight->worker_count);
+	resp_reply(c, RESP_REPLY_OK);
 }
 
 /* --- the rest ----------------------------------------------------------------------- */

@@ -13,23 +13,33 @@ resp_expiry_at(const struct resp_parse *p, int64_t ms)
 	return ms <= (int64_t)p->pass->now->wall_ms ? 1 : expiry_at(ms);
 }
 
-bool
-resp_expiry(struct resp_parse *p, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms)
+static enum resp_reply_code
+read_expiry(const struct now *now, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms)
 {
 	int64_t number;
 
-	if (!resp_number(arg, &number)) {
-		resp_refuse(p, RESP_REPLY_NOT_INTEGER);
-		return false;
-	}
+	if (!resp_number(arg, &number))
+		return RESP_REPLY_NOT_INTEGER;
 	if (number <= 0 || (seconds && number > INT64_MAX / 1000) ||
 	    (seconds && (number *= 1000, false)) ||
-	    (!absolute && __builtin_add_overflow(number, (int64_t)p->pass->now->wall_ms, &number))) {
-		resp_refuse(p, RESP_REPLY_BAD_EXPIRY);
-		return false;
-	}
-	*expiry_ms = expiry_at(absolute ? now_of_date(p->pass->now, number) : number);
-	return true;
+	    (!absolute && __builtin_add_overflow(number, (int64_t)now->wall_ms, &number)))
+		return RESP_REPLY_BAD_EXPIRY;
+	*expiry_ms = expiry_at(absolute ? now_of_date(now, number) : number);
+	return RESP_REPLY_COMPOSED;
+}
+
+static bool
+is_accepted(struct resp_parse *p, enum resp_reply_code refusal)
+{
+	if (refusal != RESP_REPLY_COMPOSED)
+		resp_refuse(p, refusal);
+	return refusal == RESP_REPLY_COMPOSED;
+}
+
+bool
+resp_expiry(struct resp_parse *p, struct view arg, bool seconds, bool absolute, uint64_t *expiry_ms)
+{
+	return is_accepted(p, read_expiry(p->pass->now, arg, seconds, absolute, expiry_ms));
 }
 
 /* One of EX PX EXAT PXAT, with what it says of the number behind it. */
@@ -41,8 +51,8 @@ is_expiry_word(struct view word, bool *seconds, bool *absolute)
 	return *seconds || *absolute || resp_is(word, "px");
 }
 
-bool
-resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
+enum resp_reply_code
+resp_read_set_options(const struct now *now, const struct view *args, uint32_t count, bool getex,
     struct resp_set_options *options)
 {
 	bool seconds = false, absolute = false, was_seconds = false, was_absolute = false;
@@ -69,12 +79,19 @@ resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, 
 			was_seconds = seconds;
 			was_absolute = absolute;
 		} else {
-			resp_refuse(p, RESP_REPLY_SYNTAX);
-			return false;
+			return RESP_REPLY_SYNTAX;
 		}
 	}
 	options->has_expiry = expiry.data != NULL;
-	return !options->has_expiry || resp_expiry(p, expiry, was_seconds, was_absolute, &options->expiry_ms);
+	return options->has_expiry ? read_expiry(now, expiry, was_seconds, was_absolute, &options->expiry_ms) :
+	    RESP_REPLY_COMPOSED;
+}
+
+bool
+resp_set_options(struct resp_parse *p, const struct view *args, uint32_t count, bool getex,
+    struct resp_set_options *options)
+{
+	return is_accepted(p, resp_read_set_options(p->pass->now, args, count, getex, options));
 }
 
 /* --- one value ---------------------------------------------------------------------- */

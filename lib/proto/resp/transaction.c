@@ -310,6 +310,7 @@ resp_parse_exec(struct resp_parse *p)
 	memory->text_at = 0;
 	memory->spent = memory->watched;
 	memory->watched = (struct resp_piece){ 0 };
+	resp_forget_watched(p->state, p->pass->blocks);
 	memory->queue_count = 0;
 	memory->text_exec = delegates;
 	memory->text_limit = STEP_WITHIN_LIMITS;

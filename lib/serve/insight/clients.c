@@ -101,6 +101,16 @@ clients_execute(struct serve *serve, const struct now *now, const struct request
 /* --- held connections ------------------------------------------------------------------------- */
 
 void
+clients_note_paused(struct serve *serve, uint32_t connection, bool is_paused)
+{
+	struct facts_client *entry = &serve->facts.table[connection];
+
+	if (entry->is_paused != is_paused)
+		serve->insight->paused += is_paused ? 1 : UINT32_MAX;
+	entry->is_paused = is_paused;
+}
+
+void
 clients_hold(struct serve *serve, struct turn *turn, bool lacks_memory)
 {
 	CHECK(serve->config.relays);
@@ -109,6 +119,7 @@ clients_hold(struct serve *serve, struct turn *turn, bool lacks_memory)
 	serve->facts.table[turn->id.index].is_held = serve->notifies = true;
 	if (serve->facts.facts.meter.pause > serve->facts.held_under)
 		serve->facts.held_under = serve->facts.facts.meter.pause;
+	clients_note_paused(serve, turn->id.index, !lacks_memory);
 	turn->pause = true;
 	turn->again = false;
 }
@@ -127,6 +138,7 @@ clients_round(struct serve *serve, const struct now *now)
 		if (!facts->table[i].is_held || !clients_is_open(serve, i))
 			continue;
 		facts->table[i].is_held = false;
+		clients_note_paused(serve, i, false);
 		serve->notices.queues[i].is_paused = true;
 		notices_schedule(&serve->notices, &serve->notices.queues[i]);
 	}

@@ -26,5 +26,7 @@ void clients_execute(struct serve *serve, const struct now *now, const struct re
 void clients_hold(struct serve *serve, struct turn *turn, bool lacks_memory) ON_WORKER;
 /* Once a burst: gives those connections a turn again when that is over. */
 void clients_round(struct serve *serve, const struct now *now) ON_WORKER;
+/* For the count of paused connections, which one that ends must leave. */
+void clients_note_paused(struct serve *serve, uint32_t connection, bool is_paused);
 
 #endif

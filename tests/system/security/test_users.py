@@ -330,9 +330,52 @@ def test_files_that_would_leave_keys_open(machine):
                                         ([OFF, TEAM], 0o644, False, "chmod 600"), ([OFF, hashed], 0o644, True,
                                                                                    "chmod 600"),
                                         ([OFF, hashed], 0o666, False, "may write"),
-                                        ([OFF, TEAM + " -flushal"], 0o600, True, "forbids flushal,")):
+                                        ([OFF, TEAM + " -flushal"], 0o600, True, "('-flushal') denies")):
         is_valid, said = check(*lines, mode=mode)
         assert is_valid == expected and text in said, said
+
+
+EVIDENT = ["-flushall,flushdb", "-flushall, -flushdb", "-flushdb\u00a0-flushall", "-flushall\u00a0", "-dangerous", "-all",
+           "+get,-flushall", "-json.set,flushall", "-FLUSHALL.", "-get;@dangerous", "resetchannels &c\u00a0-flushall"]
+
+
+def test_a_reload_refuses_a_new_denial_of_an_unknown_name(machine):
+    _, admin = start(machine, OFF)
+    for rules in *EVIDENT, "-flushal", "-config|sett", ">my -secret":
+        write_users(f"{machine.dir}/users", ADMIN, OFF, f"user app on >pw ~* +@all {rules}")
+        assert re.search(r"line 3, word \d .*denies an unknown command", said := admin.ask("ACL", "LOAD")), rules
+    done = machine.cli("reload")
+    assert done.returncode != 0 and "line 3" in done.stderr and "secret" not in said + done.stderr
+    assert admin.ask("ACL", "USERS") == ["admin", "default"]
+    reload(machine, OFF, "user app on >pw ~* +@all -SHUTDOWN -function|flush -cluster|meet -json.set -@json +nosuch")
+    assert "unknown command" not in machine.cli("status", "--json").stdout
+
+
+def test_a_start_enforces_evident_denials_and_warns(machine):
+    lines = [f"user u{i} on >pw ~* +@all {rules}" for i, rules in enumerate(EVIDENT)]
+    _, admin = start(machine, OFF, *lines, "user few on >pw ~* -set,+get")
+    for i, rules in enumerate(EVIDENT):
+        flushed, pinged = link(machine, f"u{i}").ask_all([["FLUSHALL"], ["PING"]])
+        assert flushed.startswith("NOPERM") and (pinged == "PONG") == (rules != "-all"), rules
+    assert link(machine, "few").ask("GET", "own:1").startswith("NOPERM")
+    assert "line 3, word 7 ('-flushall,flushdb')" in machine.cli("status", "--json").stdout
+    reload(machine, OFF, TEAM, lines[3])
+    assert r"line 4, word 7 ('-flushall\\xc2\\xa0')" in machine.cli("status", "--json").stdout
+    write_users(f"{machine.dir}/users", ADMIN, OFF, f"{TEAM} {EVIDENT[3]}", lines[3])
+    assert "line 3" in admin.ask("ACL", "LOAD")
+    reload(machine, OFF)
+    assert "unknown command" not in machine.cli("status", "--json").stdout
+
+
+def test_the_slow_log_shows_arguments_only_to_a_user_who_reads_all_keys(machine):
+    _, admin = start(machine, OFF, TEAM, "user monitor on >pw +slowlog", "user one on >pw ~* db=1 +@all")
+    admin.ask("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    admin.ask("SET", "other:1", "secret")
+    for user in "monitor", "team", "one":
+        before, _, after = link(machine, user).ask_all([["SLOWLOG", "GET", -1], ["AUTH", "admin", "pw"],
+                                                        ["SLOWLOG", "GET", -1]])
+        assert ["SET"] in [entry[3] for entry in before] and {len(entry[3]) for entry in before} == {1}
+        assert ["SET", "other:1", "secret"] in [entry[3] for entry in after]
 
 
 # --- a cluster -----------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ USERS = [ADMIN, "user default off", "user team on >pw ~own:* &own:* +@all", "use
          *(f"user no-{it.name} on >pw ~* &* +@all -{it.name}" for it in SAMPLES)]
 KEPT = {f"{team}:{{t}}{i}": "kept" for team in ("own", "other") for i in range(1, 9)}
 # These would show or remove keys that they do not name.
-NEED_ALL = [("FLUSHALL",), ("FLUSHDB",), ("MONITOR",), ("SLOWLOG", "GET"), ("RANDOMKEY",),
+NEED_ALL = [("FLUSHALL",), ("FLUSHDB",), ("MONITOR",), ("RANDOMKEY",),
             ("CLUSTER", "GETKEYSINSLOT", 1, 1), ("CLIENT", "TRACKING", "ON", "BCAST"),
             ("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "own:", "PREFIX", "ow")]
 
@@ -103,7 +103,7 @@ def test_a_user_who_lacks_the_database(connect):
     assert link.ask_all([("MULTI",), ("SELECT", 99), ("GET", "own:{t}1"), ("EXEC",)])[2:] == [DATABASE, ABORTED]
     assert link.ask_all([("MULTI",), ("SELECT", 1), ("GET", "own:{t}1"), ("EXEC",)])[3] == ["OK", None]
     for words in (("SELECT", 0), ("MOVE", "own:{t}1", 0), ("COPY", "own:{t}1", "own:{t}2", "REPLACE", "DB", 0),
-                  ("FLUSHALL",), ("MONITOR",), ("SLOWLOG", "GET"), ("CLIENT", "TRACKING", "ON", "BCAST")):
+                  ("FLUSHALL",), ("MONITOR",), ("CLIENT", "TRACKING", "ON", "BCAST")):
         check_denied(link, words, DATABASE)
     assert link.ask_all([("FLUSHDB",), ("KEYS", "*")]) == ["OK", []]
 

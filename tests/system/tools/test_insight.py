@@ -363,3 +363,12 @@ def test_the_others_answer_while_nodes_are_down(machine):
     assert b"name=survivor" in link.ask("CLIENT", "LIST")
     done = cluster.cli("clients", "kill", "name=survivor")
     assert "n2 is missing here" in done.stderr and is_closed(link)
+
+
+def test_resetstat_leaves_the_counters_of_prometheus(machine):
+    _, client = start(machine, "off", *TWO)
+    client.mget("a", "b", "c")
+    assert client.config_resetstat() and client.get("a") is None
+    assert client.info("stats")["keyspace_misses"] == 1
+    misses = re.findall(r"^slipring_\S*get_misses\S* (\d+)$", machine.cli("metrics").stdout, re.M)
+    assert sum(map(int, misses)) == 4

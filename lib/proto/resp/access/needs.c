@@ -98,16 +98,16 @@ judge_databases(const struct resp_question *q)
 /* --- keys ------------------------------------------------------------------------------------- */
 
 /* A write needs both rights, unless its entry in command.def says that it reveals nothing. */
-static enum acl_access
-access_of(const struct resp_question *q, bool is_first)
+enum acl_access
+resp_key_access(const struct resp_command *command, const struct resp_args *args, uint32_t skipped, bool is_first)
 {
-	const uint32_t flags = q->command->flags;
+	const uint32_t flags = command->flags;
 
-	switch (q->command->verb) {
+	switch (command->verb) {
 	case RESP_SET:
-		return has_word(q->args, 3, "get", "ifeq") ? ACL_READ_WRITE : ACL_WRITE;
+		return has_word(args, skipped + 3, "get", "ifeq") ? ACL_READ_WRITE : ACL_WRITE;
 	case RESP_BITFIELD:
-		return has_word(q->args, 2, "set", "incrby") ? ACL_READ_WRITE : ACL_READ;
+		return has_word(args, skipped + 2, "set", "incrby") ? ACL_READ_WRITE : ACL_READ;
 	case RESP_XREADGROUP: /* although it changes the group */
 		return ACL_READ;
 	case RESP_COPY:
@@ -121,7 +121,7 @@ access_of(const struct resp_question *q, bool is_first)
 		return is_first ? ACL_READ : ACL_WRITE;
 	if (flags & RESP_FLAG_METADATA)
 		return ACL_ANY;
-	if ((flags & RESP_FLAG_READ) || resp_is_read_only_script(q->command))
+	if ((flags & RESP_FLAG_READ) || resp_is_read_only_script(command))
 		return ACL_READ;
 	if (flags & RESP_FLAG_STORES)
 		return is_first ? ACL_WRITE : ACL_READ;
@@ -138,7 +138,7 @@ judge_named_keys(const struct resp_question *q)
 
 	for (uint32_t i = places->first; i < places->end && resp_walk_next(&keys.walk, &key); i++)
 		if (i != places->numkeys && (i - places->first) % places->step == 0 &&
-		    !acl_allows_key(q->user, key, access_of(q, i == places->first)))
+		    !acl_allows_key(q->user, key, resp_key_access(q->command, q->args, 0, i == places->first)))
 			return (struct acl_denial){ ACL_KEY, key };
 	return allowed;
 }
@@ -192,8 +192,8 @@ judge_keys(const struct resp_question *q)
 		break;
 	}
 	if (resp_has_one_key(q->command) && q->args->count > 1)
-		return deny_unless(acl_allows_key(q->user, q->args->at[1], access_of(q, true)), ACL_KEY,
-		    q->args->at[1]);
+		return deny_unless(acl_allows_key(q->user, q->args->at[1],
+		    resp_key_access(q->command, q->args, 0, true)), ACL_KEY, q->args->at[1]);
 	return judge_named_keys(q);
 }
 

@@ -22,6 +22,9 @@ struct resp_question {
 };
 
 struct acl_denial resp_judge(const struct resp_question *question);
+/* The rights that a key needs. The command begins at argument `skipped`. */
+enum acl_access resp_key_access(const struct resp_command *command, const struct resp_args *args, uint32_t skipped,
+    bool is_first);
 /* The database that a SELECT would choose, or else the present one. */
 uint8_t resp_database_behind(const struct resp_question *question);
 

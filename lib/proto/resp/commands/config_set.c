@@ -236,6 +236,5 @@ resp_compose_config_set(struct resp_compose *c, const struct resp_run *run)
 void
 resp_parse_config_refused(struct resp_parse *p)
 {
-	resp_refuse(p,
-	    p->command->verb == RESP_CONFIG_RESETSTAT ? RESP_REPLY_RESET_REFUSED : RESP_REPLY_REWRITE_REFUSED);
+	resp_refuse(p, RESP_REPLY_REWRITE_REFUSED);
 }

@@ -1,6 +1,7 @@
 /* publish.c - PUBLISH and SPUBLISH, alone and in transactions and scripts (pubsub.h). */
 #include "proto/resp/delegate/accessed.h"
 #include "proto/resp/commands/pubsub.h"
+#include "proto/resp/insight/script_calls.h"
 #include "proto/resp/refusal.h"
 
 static enum resp_reply_code
@@ -94,16 +95,33 @@ messages_of(const struct response *response)
 	return !in.failed && message_records_are_valid(records) ? records : view_of(NULL, 0);
 }
 
-struct view
-resp_take_delegated(struct resp_compose *c, const struct response *response)
+static struct view
+behind_messages(const struct response *response)
 {
 	const struct view records = messages_of(response);
 	struct view reply = response->value;
 
-	resp_note_owners_limit(c, response);
 	if (reply.len > 0 && reply.data[0] == ACCESSED_MARK)
 		accessed_take(&reply);
 	return records.len > 0 ? view_after(reply, RESP_MESSAGES_HEAD_LEN + records.len) : reply;
+}
+
+struct view
+resp_calls_of(const struct response *response)
+{
+	struct view reply = behind_messages(response);
+
+	return script_calls_take(&reply);
+}
+
+struct view
+resp_take_delegated(struct resp_compose *c, const struct response *response)
+{
+	struct view reply = behind_messages(response);
+
+	resp_note_owners_limit(c, response);
+	script_calls_take(&reply);
+	return reply;
 }
 
 void

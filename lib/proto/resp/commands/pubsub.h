@@ -37,7 +37,9 @@ void resp_abandon(const struct stream_reply *reply);
 void resp_prepend_messages(struct writer *out, uint8_t *reply, struct view records);
 /* The reply of a delegated request that has succeeded, without its messages. Notes a limit that it has met. */
 struct view resp_take_delegated(struct resp_compose *c, const struct response *response);
-/* Appends that reply. */
+/* What its scripts have called (proto/resp/insight/script_calls.h). */
+struct view resp_calls_of(const struct response *response);
+/* Appends its reply. */
 void resp_put_delegated(struct resp_compose *c, const struct response *response);
 
 /* The enum keyspace_flag that the node's setting or a client has turned on. */

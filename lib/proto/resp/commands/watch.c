@@ -116,6 +116,10 @@ watch_all(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = resp_memory(c->state, c->reply->blocks);
 
+	if (memory && !memory->watchers && c->reply->facts->meter.stats) {
+		memory->watchers = &c->reply->facts->meter.stats->watching;
+		counters_bump(memory->watchers, 1);
+	}
 	for (uint32_t i = 0; memory && i < run->count; i++) {
 		const struct response *response = &run->responses[i];
 		const struct view key = run->requests[i].key;

@@ -54,7 +54,6 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 	survey->has_scripts |= (p->command->flags & RESP_FLAG_SCRIPT) != 0;
 	survey->writes |= resp_command_writes(p->command);
 	survey->selects |= p->command->verb == RESP_SELECT;
-	survey->publishes |= (p->command->flags & RESP_FLAG_PUBLISH) != 0;
 	if (!resp_has_one_key(p->command))
 		survey_keys(survey, p);
 	else if (!survey->crosses_slots && resp_is_key(p->args.at[1]))
@@ -122,6 +121,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
 	delegation.takes_messages = p->pass->facts->pubsub != NULL;
 	delegation.takes_accesses = survey->has_scripts && (p->state->shown & RESP_SHOWN_TRACKS);
+	delegation.takes_calls = survey->has_scripts && meter_has_monitors(&p->pass->facts->meter);
 	/* Older nodes would take a report with an author for a key (serve/notify/track.c). */
 	if (delegation.takes_accesses && p->pass->facts->ring &&
 	    p->pass->facts->ring->feature_level >= FEATURE_RELEASE_0_3)

@@ -35,13 +35,14 @@ struct delegation {
 	bool is_one_command;    /* so a range of a collection can be the end of the reply */
 	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */
 	bool takes_accesses;    /* the response is to name the keys that were read and written (accessed.h) */
+	bool takes_calls;       /* the response is to show what scripts have called (insight/script_calls.h) */
 	bool takes_version;     /* the reply is followed by the u64 version of the step's writes (rename_large.h) */
 	bool feeds_waiters;     /* only for the sender (serve_first.h) */
 };
 
 enum delegation_bit {
 	DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
-	DELEGATION_ACCESSES, DELEGATION_VERSION, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
+	DELEGATION_ACCESSES, DELEGATION_VERSION, DELEGATION_CALLS, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
 };
 
 /*
@@ -63,7 +64,8 @@ delegation_of(const struct request *request)
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
 		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR,
-		.takes_version = bits >> DELEGATION_VERSION & 1, .user = request->initial };
+		.takes_version = bits >> DELEGATION_VERSION & 1, .takes_calls = bits >> DELEGATION_CALLS & 1,
+		.user = request->initial };
 }
 
 static inline void
@@ -83,6 +85,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT |
 	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
 	    (uint32_t)delegation->takes_version << DELEGATION_VERSION |
+	    (uint32_t)delegation->takes_calls << DELEGATION_CALLS |
 	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES | delegation->author << DELEGATION_AUTHOR;
 	request->version = delegation->try;
 	request->initial = delegation->user;

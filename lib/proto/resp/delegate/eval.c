@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "proto/peer/feature.h"
 #include "proto/resp/access/permit.h"
+#include "proto/resp/delegate/shebang.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/length.h"
@@ -86,6 +87,23 @@ remember(const struct stream_facts *facts, const struct source *source)
 {
 	if (source->text && source->script.len <= VALUE_LEN_MAX)
 		script_cache_put(facts->scripts, &source->script, source->text);
+}
+
+bool
+resp_declares_no_writes(const struct stream_pass *pass, const struct resp_command *command, struct view script)
+{
+	struct resp_piece text = { 0 };
+	struct source source;
+	bool declares;
+
+	if (!is_by_digest(command))
+		return shebang_parse(script).no_writes;
+	declares = find_by_digest(pass->facts, script, &source) &&
+	    resp_piece_reserve(&text, pass->blocks, source.script.len + 1) &&
+	    script_cache_read(pass->facts->scripts, &source.script, text.bytes) &&
+	    shebang_parse(view_of(text.bytes, source.script.len)).no_writes;
+	resp_piece_give(&text, pass->blocks);
+	return declares;
 }
 
 /* --- expanding -------------------------------------------------------------------------------- */

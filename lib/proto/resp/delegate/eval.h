@@ -49,6 +49,8 @@ bool resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *script
 /* Notes any other command of that transaction. */
 void resp_anticipate_scripts(const struct stream_facts *facts, struct resp_queued_scripts *scripts,
     const struct resp_command *command, const struct resp_args *args);
+/* Whether the script that a command names has the flag no-writes. */
+bool resp_declares_no_writes(const struct stream_pass *pass, const struct resp_command *command, struct view script);
 void resp_remember_script(const struct stream_facts *facts, struct view text);
 void resp_compose_script(struct resp_compose *c, const struct resp_run *run);
 

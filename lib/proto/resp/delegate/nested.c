@@ -74,6 +74,7 @@ resp_nested_parse_command(struct resp_parse *p)
 		resp_parse_nested_single(p);
 	else
 		return p->command->verb == RESP_HELLO && switch_version(p);
+	nested_of(p)->calls->script += (p->command->flags & RESP_FLAG_SCRIPT) && !p->retry;
 	return true;
 }
 
@@ -129,6 +130,7 @@ resp_nested_parse_call(struct resp_parse *p)
 
 	if (refusal == RESP_REPLY_COMPOSED) {
 		p->command->parse(p);
+		script_calls_add(nested_of(p)->calls, p);
 		return;
 	}
 	if (refusal == RESP_REPLY_DENIED) {

@@ -10,6 +10,7 @@
 #define PROTO_RESP_DELEGATE_NESTED_H
 
 #include "proto/resp/delegate/delegate.h"
+#include "proto/resp/insight/script_calls.h"
 
 /* What a script may do. */
 struct resp_call_rules {
@@ -33,6 +34,7 @@ struct resp_nested {
 	struct blocks *blocks;
 	const struct now *now;
 	struct resp_call_rules rules; /* on a script's connection */
+	struct script_calls *calls;   /* of the step */
 	struct outq out; /* the replies */
 	struct request requests[FRAME_OPS_MAX];
 	struct response responses[FRAME_OPS_MAX];

@@ -6,16 +6,10 @@
 
 /* --- which commands --------------------------------------------------------------------------- */
 
-static bool
-has_keys(const struct resp_command *command)
-{
-	return (command->first > 0 || resp_has_movable_keys(command)) && !(command->flags & RESP_FLAG_SHARDED);
-}
-
 bool
 resp_is_in_step(const struct resp_survey *survey, const struct stream_facts *facts, const struct resp_command *command)
 {
-	if (has_keys(command) || resp_is_flush(command) || command->verb == RESP_SELECT)
+	if (resp_has_keys(command) || resp_is_flush(command) || command->verb == RESP_SELECT)
 		return true;
 	if (resp_is_listing(command))
 		return facts->one_writer;
@@ -62,7 +56,7 @@ resp_survey_queued(struct resp_survey *survey, const struct resp_parse *p)
 		survey_spliced(survey, p);
 		return;
 	}
-	survey->must_stay |= survey->changes_user || (survey->flushes && has_keys(command));
+	survey->must_stay |= survey->changes_user || (survey->flushes && resp_has_keys(command));
 	if (resp_command_writes(command)) {
 		survey->must_stay |= survey->has_listed;
 		survey->corrects_counts |= survey->has_counted;

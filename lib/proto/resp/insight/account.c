@@ -1,7 +1,9 @@
 #include "proto/resp/insight/account.h"
 
 #include "base/check.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/resp/delegate/step_text.h"
+#include "proto/resp/insight/script_calls.h"
 #include "proto/resp/keys.h"
 
 /* An error that fits into this room is still in the output's buffer when its composer returns. */
@@ -102,22 +104,25 @@ is_executed_transaction(const struct resp_run *run)
 }
 
 static void
-count_queued(struct resp_compose *c, const struct resp_memory *memory, uint64_t ns)
+count_queued(struct resp_compose *c, const struct resp_memory *memory, struct view calls, uint64_t ns)
 {
 	const struct stream_facts *facts = c->reply->facts;
 	struct view text = view_of(memory->text.bytes, memory->text.len);
 	struct command_record record;
 	struct resp_args args;
+	uint32_t scripts = 0;
 
 	for (const struct resp_command *command; (command = resp_next_queued(&text, &args)) != NULL;) {
 		if (memory->splice && !resp_is_in_step(&memory->survey, facts, command)) /* it counts when it runs */
 			continue;
 		resp_count_call(c, command->verb, ns / memory->text_count);
-		if (facts->meter.notable_ns > 0) /* the node has no monitor */
+		if (!meter_has_monitors(&facts->meter))
 			continue;
 		begin_record(c, &record);
 		add_arguments(&record, command, &args);
 		insight_show(facts->meter.node, facts->worker, &record);
+		if (command->flags & RESP_FLAG_SCRIPT)
+			script_calls_show(c->reply, &calls, ++scripts);
 	}
 }
 
@@ -155,10 +160,28 @@ note_record(struct resp_compose *c, const struct resp_command *command, struct c
 	insight_note_slow(facts->meter.node, record);
 	insight_note_spike(facts->meter.node, c->reply->now,
 	    command->flags & RESP_FLAG_FAST ? SPIKE_FAST_COMMAND : SPIKE_COMMAND, ns);
-	if (command->verb == RESP_EXEC) /* monitors have seen its commands */
-		record->count = 1;
-	if (!(command->flags & RESP_FLAG_ADMIN))
-		insight_show(facts->meter.node, facts->worker, record);
+}
+
+static void __attribute__((noinline))
+show_command(struct resp_compose *c, const struct resp_run *run)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	const uint32_t flags = run->command->flags;
+	struct command_record record;
+
+	/* A blocking command is shown when it arrives. Its further tries come from the connection's text. */
+	if ((flags & RESP_FLAG_ADMIN) || ((flags & RESP_FLAG_BLOCKING) && (run->requests->text_at & RESP_IN_TEXT) &&
+	    !c->state->memory->text_is_queue))
+		return;
+	make_record(c, run, &record);
+	if (run->command->verb == RESP_EXEC) /* a record that is made of requests would have the watched keys */
+		record.count = 1;
+	insight_show(facts->meter.node, facts->worker, &record);
+	if ((flags & RESP_FLAG_SCRIPT) && run->requests->local == RESP_REPLY_SINGLE) {
+		struct view calls = resp_calls_of(run->responses);
+
+		script_calls_show(c->reply, &calls, 1);
+	}
 }
 
 static void __attribute__((noinline))
@@ -268,6 +291,8 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 	if (!open && !is_complete(c, run, account)) {
 		if (memory && !(run->command->flags & RESP_FLAG_BLOCKING)) /* hours of polls would add up */
 			memory->spent_ns = ns;
+		if ((run->command->flags & RESP_FLAG_BLOCKING) && meter_has_monitors(meter))
+			show_command(c, run);
 		return;
 	}
 	if (memory)
@@ -276,8 +301,10 @@ resp_account_end(struct resp_compose *c, const struct resp_run *run, const struc
 		counters_bump(&meter->stats->commands[run->command->verb].failed, 1);
 	if (is_executed_transaction(run)) {
 		CHECK(memory); /* it has the transaction's text */
-		count_queued(c, memory, ns);
+		count_queued(c, memory, resp_calls_of(run->responses), ns);
 	}
+	if (meter_has_monitors(meter))
+		show_command(c, run);
 	if (!open)
 		resp_count_call(c, run->command->verb, ns);
 	if (open || ns >= meter->notable_ns)

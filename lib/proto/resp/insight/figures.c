@@ -1,10 +1,10 @@
 #include "proto/resp/insight/figures.h"
 
 void
-resp_put_command_stats(struct resp_out *out, const struct insight *insight)
+resp_put_command_stats(struct resp_out *out, struct insight *insight)
 {
 	for (uint32_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
-		const struct command_figures figures = command_stats_sum(insight->stats, insight->worker_count, verb);
+		const struct command_figures figures = insight_command(insight, verb);
 		const unsigned long long calls = durations_count(&figures.durations);
 		const double us = (double)figures.durations.sum_ns / NS_PER_US;
 
@@ -18,13 +18,17 @@ resp_put_command_stats(struct resp_out *out, const struct insight *insight)
 }
 
 void
-resp_put_error_stats(struct resp_out *out, const struct insight *insight)
+resp_put_error_stats(struct resp_out *out, struct insight *insight)
 {
 	struct error_figure errors[ERROR_NAMES_MAX];
 	const uint32_t count = command_stats_errors(insight->stats, insight->worker_count, errors);
 
-	for (uint32_t i = 0; i < count; i++)
-		resp_format(out, "errorstat_%s:count=%llu\r\n", errors[i].name, (unsigned long long)errors[i].count);
+	for (uint32_t i = 0; i < count; i++) {
+		const unsigned long long replies = baseline_error(&insight->baseline, &errors[i]);
+
+		if (replies > 0)
+			resp_format(out, "errorstat_%s:count=%llu\r\n", errors[i].name, replies);
+	}
 }
 
 static double
@@ -34,10 +38,10 @@ percentile_us(const struct command_figures *figures, double percent)
 }
 
 void
-resp_put_latency_stats(struct resp_out *out, const struct insight *insight)
+resp_put_latency_stats(struct resp_out *out, struct insight *insight)
 {
 	for (uint32_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
-		const struct command_figures figures = command_stats_sum(insight->stats, insight->worker_count, verb);
+		const struct command_figures figures = insight_command(insight, verb);
 
 		if (durations_count(&figures.durations) > 0)
 			resp_format(out, "latency_percentiles_usec_%s:p50=%.3f,p99=%.3f,p99.9=%.3f\r\n",

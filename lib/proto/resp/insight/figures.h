@@ -8,8 +8,8 @@
 
 #include "proto/resp/resp.h"
 
-void resp_put_command_stats(struct resp_out *out, const struct insight *insight);
-void resp_put_error_stats(struct resp_out *out, const struct insight *insight);
-void resp_put_latency_stats(struct resp_out *out, const struct insight *insight);
+void resp_put_command_stats(struct resp_out *out, struct insight *insight);
+void resp_put_error_stats(struct resp_out *out, struct insight *insight);
+void resp_put_latency_stats(struct resp_out *out, struct insight *insight);
 
 #endif

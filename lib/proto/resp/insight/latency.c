@@ -144,7 +144,7 @@ put_histogram(struct resp_compose *c, const struct durations *durations)
 void
 resp_compose_latency_histogram(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct insight *insight = c->reply->facts->meter.node;
+	struct insight *insight = c->reply->facts->meter.node;
 	uint16_t verbs[RESP_VERB_COUNT];
 	struct command_figures figures;
 	struct resp_args args;
@@ -154,13 +154,13 @@ resp_compose_latency_histogram(struct resp_compose *c, const struct resp_run *ru
 	for (uint32_t verb = RESP_NONE + 1; verb < RESP_VERB_COUNT; verb++) {
 		if (!is_command_named(&args, resp_command(verb)->name))
 			continue;
-		figures = command_stats_sum(insight->stats, insight->worker_count, verb);
+		figures = insight_command(insight, verb);
 		if (durations_count(&figures.durations) > 0)
 			verbs[count++] = (uint16_t)verb;
 	}
 	resp_map(c, count);
 	for (uint32_t i = 0; i < count; i++) {
-		figures = command_stats_sum(insight->stats, insight->worker_count, verbs[i]);
+		figures = insight_command(insight, verbs[i]);
 		resp_bulk_text(&c->out, resp_command(verbs[i])->name);
 		put_histogram(c, &figures.durations);
 	}

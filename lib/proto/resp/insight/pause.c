@@ -1,15 +1,32 @@
 #include "proto/resp/insight/pause.h"
 
+#include "proto/resp/delegate/eval.h"
+
 #define PAUSE_MS_MAX (366 * 86400 * (int64_t)MS_PER_SEC) /* a longer one is cut, so that no sum overflows */
+
+static bool
+command_may_write(const struct resp_parse *p, const struct resp_command *command, const struct resp_args *args)
+{
+	if (!resp_command_writes(command))
+		return command->flags & RESP_FLAG_PUBLISH;
+	/* A script that has not arrived yet is judged in a later pass, or refused for its length. */
+	return !(command->flags & RESP_FLAG_SCRIPT) ||
+	    (args->held > 1 && !resp_declares_no_writes(p->pass, command, args->at[1]));
+}
 
 static bool
 may_write(const struct resp_parse *p, const struct resp_command *command)
 {
-	if (command->verb == RESP_EXEC)
-		return (p->state->mode & RESP_MODE_MULTI) && p->state->memory &&
-		    (p->state->memory->survey.writes || p->state->memory->survey.publishes);
-	return (command->flags & (RESP_FLAG_WRITE | RESP_FLAG_SCRIPT | RESP_FLAG_PUBLISH)) &&
-	    !resp_is_read_only_script(command);
+	const struct resp_memory *memory = p->state->memory;
+	struct resp_args args;
+	struct view queue;
+
+	if (command->verb != RESP_EXEC || !memory)
+		return command_may_write(p, command, &p->args);
+	for (queue = view_of(memory->queue.bytes, memory->queue.len); (command = resp_next_queued(&queue, &args));)
+		if (command_may_write(p, command, &args))
+			return true;
+	return false;
 }
 
 bool

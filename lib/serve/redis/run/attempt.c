@@ -503,12 +503,26 @@ attempt_execute(struct attempt *attempt, struct resp_nested *nested, struct writ
 	return status;
 }
 
+/* A monitor must not make a reply too long for its buffer, or too long to be kept for a retry. */
+static void __attribute__((noinline))
+add_calls(struct attempt *attempt, uint32_t other_notes_len)
+{
+	const uint32_t len = attempt_reply(attempt).len;
+	int64_t room = writer_left(&attempt->out) < VALUE_LEN_MAX ? (int64_t)writer_left(&attempt->out) : VALUE_LEN_MAX;
+
+	if ((attempt->request->flags & REQUEST_ONCE) && len <= REPLY_LEN_MAX)
+		room = REPLY_LEN_MAX - len;
+	script_calls_prepend(&attempt->called, &attempt->out, attempt->out_start, room - other_notes_len);
+}
+
 static enum op_status
 add_notes(struct attempt *attempt)
 {
 	const struct view messages = view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages));
 	uint32_t len = RESP_MESSAGES_HEAD_LEN + messages.len;
 
+	if (attempt->called.len > 0)
+		add_calls(attempt, len + RESP_MESSAGES_HEAD_LEN + attempt->accessed.len);
 	resp_prepend_messages(&attempt->out, attempt->out_start, messages);
 	if (attempt->delegation.takes_accesses)
 		len += accessed_prepend(&attempt->accessed, &attempt->out, attempt->out_start);
@@ -558,6 +572,7 @@ attempt_run(struct attempt *attempt)
 	if (attempt->is_single)
 		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
 	accessed_clear(&attempt->accessed);
+	script_calls_begin(&attempt->called, delegation->takes_calls);
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
 	    delegation->takes_messages ? &attempt->collected : NULL;

@@ -54,6 +54,7 @@ struct attempt {
 	uint64_t work;          /* that it has done */
 	uint64_t step_ns;       /* that it has taken as a long step, with the rounds between its slices */
 	uint64_t began_ns;      /* of such a step's first slice, in the attempt that runs it */
+	const struct script_calls *committed_calls; /* of the attempt that has run its scripts, or NULL */
 	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
 	bool has_turn;          /* it may be heavy */
 	bool may_wait;          /* for memory or entries */
@@ -106,6 +107,7 @@ struct attempt {
 	uint32_t span_count;
 	struct string_span spans[FRAME_OPS_MAX];
 	struct accessed accessed;    /* if the delegation takes them */
+	struct script_calls called;
 	struct known_count counts[KNOWN_COUNTS];
 };
 

@@ -24,6 +24,7 @@ attempt_create(struct serve *serve)
 	resp_nested_init(&attempt->nested, &serve->facts.facts, &attempt->blocks);
 	resp_nested_init(&attempt->calls, &serve->facts.facts, &attempt->blocks);
 	attempt->nested.facts.met_limit = attempt->calls.facts.met_limit = &attempt->met_limit;
+	attempt->nested.calls = attempt->calls.calls = &attempt->called;
 	if (attempt->writes && attempt->reply && attempt->messages && attempt->counters &&
 	    attempt_reserve(attempt, ATTEMPT_MEMORY) && blocks_init(&attempt->blocks, BLOCKS_BYTES))
 		return attempt;

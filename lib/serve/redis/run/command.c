@@ -212,6 +212,8 @@ commit(struct attempt *attempt, const struct now *now, struct response *response
 	if (__builtin_expect(attempt->met_limit != 0, 0) && op_is_delegated(attempt->request->op))
 		response->state = attempt->met_limit;
 	attempt_count(attempt);
+	if (attempt->scripts > 0)
+		serve->attempt->committed_calls = &attempt->called;
 	budget_charge_staged(serve, now, write_set_usage(attempt->writes)->record_bytes);
 	tries_end(attempt, response);
 	return OP_STATUS_OK;
@@ -467,6 +469,10 @@ note_duration(struct serve *serve, uint64_t began_ns, struct response *response)
 
 	serve->timed_ns += ns;
 	response->version = ns + serve->attempt->step_ns;
+	if (!serve->attempt->committed_calls)
+		return;
+	script_calls_count(serve->attempt->committed_calls, serve->facts.facts.meter.stats, response->version);
+	serve->attempt->committed_calls = NULL;
 }
 
 bool

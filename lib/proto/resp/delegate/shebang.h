@@ -3,8 +3,8 @@
  *
  * Threads: any. Memory: views into the script. Pure.
  */
-#ifndef SCRIPT_SHEBANG_H
-#define SCRIPT_SHEBANG_H
+#ifndef PROTO_RESP_DELEGATE_SHEBANG_H
+#define PROTO_RESP_DELEGATE_SHEBANG_H
 
 #include "base/view.h"
 

@@ -1,4 +1,4 @@
-#include "script/shebang.h"
+#include "proto/resp/delegate/shebang.h"
 
 /* Takes the text up to the next separator from *rest, and skips that separator. */
 static struct view
