@@ -75,8 +75,9 @@ users_read_again(const struct acl *acl, const struct config *config, struct prob
 	if (acl_users_find_typo(users, acl_users(acl), &typo))
 		problems_add(problems, false, "auth.users_file %s: %s", path, typo.text);
 	else if (would_free_default(acl_users(acl), users))
-		problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so that "
-		    "user would get all rights. If that is meant, add: user default on nopass ~* &* +@all", path);
+		problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, "
+		    "so that user would get all rights. If that is meant, add: user default on nopass ~* &* +@all",
+		    path);
 	else
 		return users;
 	acl_users_free(users);

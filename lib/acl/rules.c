@@ -209,18 +209,20 @@ reset_commands(struct acl_draft *draft, bool allows_all)
 static void
 set_named(struct acl_draft *draft, struct view name, bool is_allowed)
 {
-	for (uint16_t i = 0; i < ACL_COMMANDS_MAX; i++)
-		if (draft->catalogue->commands[i].name && is_within(view_text(draft->catalogue->commands[i].name), name))
-			set_command(&draft->user, i, is_allowed);
+	const struct acl_command *commands = draft->catalogue->commands;
+
+	for (uint32_t i = 0; i < ACL_COMMANDS_MAX; i++)
+		if (commands[i].name && is_within(view_text(commands[i].name), name))
+			set_command(&draft->user, (uint16_t)i, is_allowed);
 }
 
 /* `categories` has a bit for each. */
 static void
 set_categories(struct acl_draft *draft, uint32_t categories, bool is_allowed)
 {
-	for (uint16_t i = 0; i < ACL_COMMANDS_MAX; i++)
+	for (uint32_t i = 0; i < ACL_COMMANDS_MAX; i++)
 		if (draft->catalogue->commands[i].categories & categories)
-			set_command(&draft->user, i, is_allowed);
+			set_command(&draft->user, (uint16_t)i, is_allowed);
 }
 
 static const struct acl_command *
@@ -256,8 +258,10 @@ apply_evident_denials(struct acl_draft *draft, struct view rule)
 
 		if (find_command(draft->catalogue, name))
 			set_named(draft, name, false);
+		else if (is(category, "all"))
+			set_categories(draft, UINT32_MAX, false);
 		else
-			set_categories(draft, is(category, "all") ? UINT32_MAX : 1u << acl_category_find(category), false);
+			set_categories(draft, 1u << acl_category_find(category), false);
 	}
 }
 

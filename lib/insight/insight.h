@@ -107,7 +107,8 @@ void insight_unpause(struct insight *insight);
 static inline struct command_figures
 insight_command(struct insight *insight, uint32_t verb)
 {
-	return baseline_command(&insight->baseline, verb, command_stats_sum(insight->stats, insight->worker_count, verb));
+	return baseline_command(&insight->baseline, verb,
+	    command_stats_sum(insight->stats, insight->worker_count, verb));
 }
 
 /* Records an event if it was long enough. */

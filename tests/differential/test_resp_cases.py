@@ -185,8 +185,6 @@ def test_command_tells_what_redis_tells(pair):
         names.add(ours[0])
         if theirs is None or ours[0] in ("eval_ro", "evalsha_ro", "readonly", "readwrite", "asking"):
             continue  # came later, or refuses, or is no cluster's business there
-        if ours[0] == "sort_ro":  # its patterns are no keys that a client could route by
-            theirs[2].remove("movablekeys")
         assert (ours[1], set(ours[2]) & kept, ours[3:6]) == (theirs[1], set(theirs[2]) & kept, theirs[3:6]), ours[0]
         assert set(ours[6]) == set(theirs[6]), ours[0]
     assert len(names) > 100

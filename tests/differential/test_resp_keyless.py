@@ -14,7 +14,7 @@ DIGEST = hashlib.sha1(SCRIPT.encode()).hexdigest()
 ANYWHERE = [
     ["DBSIZE"], ["DBSIZE"], ["INFO", "nosuch"], ["CLIENT", "GETNAME"], ["CLIENT", "SETNAME", "me"], ["WAIT", 0, 0],
     ["CLIENT", "SETNAME", "a b"], ["CONFIG", "GET", "databases"], ["PING"], ["ACL", "WHOAMI"], ["AUTH", "default", "x"],
-    ["SELECT", 0], ["SELECT", 1], ["SELECT", 99], ["HELLO", 2], ["HELLO", 3], ["HELLO", 3, "nosuch"], ["SLOWLOG", "LEN"],
+    ["SELECT", 0], ["SELECT", 1], ["SELECT", 99], ["HELLO", 2], ["HELLO", 3], ["HELLO", 3, "x"], ["SLOWLOG", "LEN"],
     ["PUBLISH", "c", "m"], ["PUBSUB", "NUMPAT"], ["COMMAND", "GETKEYS", "GET", "k"], ["SCRIPT", "LOAD", SCRIPT],
     ["SCRIPT", "FLUSH"], ["SCRIPT", "EXISTS", DIGEST], ["EVALSHA", DIGEST, 1, "{tag}a"], ["SADD", "{tag}set", 1],
     ["RPUSH", "{tag}list", "-1\r\n"], ["LPOP", "{tag}list", 2], ["MOVE", "{tag}list", 1]]

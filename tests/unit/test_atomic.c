@@ -187,7 +187,9 @@ what_exceeds_a_step_is_refused(void **state)
 		bool is_conditional = i % 2;
 		const char *error = forbids(s, settings[i / 2], is_conditional) ? TOO_LONG : NULL;
 
-		send_transaction(s, is_conditional, "DBSIZE", 1);
+		send_transaction(s, is_conditional, "DBSIZE", 70);
+		expect_outcome(s, NULL);
+		send_transaction(s, is_conditional, "FLUSHDB", 70);
 		expect_outcome(s, error);
 	}
 	rig_streams_stop();

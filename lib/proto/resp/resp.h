@@ -213,10 +213,10 @@ struct resp_survey {
 	bool splices : 1;       /* the connection runs some of its commands, among them: */
 	bool subscribes : 1;    /* SUBSCRIBE or its kin */
 	bool caches : 1;        /* CLIENT CACHING */
-	bool changes_user : 1;  /* a login as a user who may have fewer rights */
 	bool has_listed : 1;    /* a listing that returns keys */
 	bool has_counted : 1;   /* DBSIZE */
 	bool corrects_counts : 1; /* DBSIZE before a write */
+	uint64_t next_user;     /* the id of another restricted user whom a login names; else 0 */
 };
 
 struct resp_memory {
@@ -492,6 +492,14 @@ resp_parse_begin(struct resp_parse *p, struct stream_pass *pass)
 	memset(p, 0, offsetof(struct resp_parse, args.at)); /* that array is a kilobyte, and args.held bounds it */
 	p->pass = pass;
 	p->state = resp_state(pass->state);
+}
+
+/* Whether the command at hand is queued in a transaction that may run as one joined pass (transaction.c). */
+static inline bool
+resp_may_be_joined(const struct resp_parse *p)
+{
+	return p->replayed && p->pass->count > 0 && p->pass->requests->verb == RESP_EXEC &&
+	    !p->state->memory->survey.crosses_slots;
 }
 
 /* The connection's memory, taken if there is none; NULL: no block. */

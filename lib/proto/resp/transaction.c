@@ -3,10 +3,11 @@
  *
  * MULTI queues commands as they came, in one piece; EXEC makes them the connection's text and runs it. It asks by
  * guards whether the watched keys (watch.c) still have their versions.
- * EXEC delegates the transaction to the owner of its keys if it can (delegate/). Otherwise it is one step only if it
- * fits into one pass (atomic.h). Any other is refused, or if resp.non_atomic allows it, runs in several passes, the
- * guards in passes of their own, and others' commands may come between. Commands are always run in order, and all of
- * them or, when a guard fails, none.
+ * EXEC makes the transaction one step at the owner of its keys if it can (delegate/step_text.h). Otherwise it runs in
+ * passes. A single pass within the scope is joined (atomic.h), and so still atomic: older members and a flush before
+ * the last key need that. Any other transaction is refused, or if resp.non_atomic allows it, has its guards in passes
+ * of their own, and others' commands may come between. Commands are always run in order, and all of them or, when a
+ * guard fails, none.
  */
 #include "proto/resp/atomic.h"
 #include "proto/resp/delegate/step_text.h"
@@ -136,6 +137,8 @@ parse_queue(struct resp_parse *p)
 	p->text_at = text_at;
 	p->command = exec;
 	p->retry = p->stay = false;
+	if (p->state->memory->survey.crosses_slots)
+		return SPAN_WORKERS;
 	return resp_span_max(resp_span_of_pass(p), resp_text_left(p->state->memory) ? SPAN_PASSES : SPAN_ATOMIC);
 }
 

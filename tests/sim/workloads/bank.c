@@ -79,6 +79,8 @@ compose_transfer(struct teller *teller)
 	say(teller, "APPEND {@}journal %0*u,", ENTRY_LEN - 1, teller->transfer);
 	for (uint32_t i = 0; i < moves; i++)
 		say(teller, "DECRBY {@}%u %u", draw(ACCOUNTS), amount);
+	if (!teller->in_script && teller->transfer % 3 == 0) /* the step's replies are spliced around this one */
+		say(teller, "CLIENT SETNAME teller");
 	if (teller->task == TASK_OVERSIZED || draw(16) == 0)
 		say(teller, "SETRANGE {@}padding %u x", PADDING_LEN);
 	/* A long reply may take an eighth of a shard, which is less than this here. */

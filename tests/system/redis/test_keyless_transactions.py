@@ -109,6 +109,8 @@ def test_rights_hold_within_the_transaction(machine):
     assert run(app, ["SADD", "app:s", 1], ["KEYS", "*"], ["SCAN", 0], watch="app:s") == [1, ["app:s"], ["0", ["app:s"]]]
     assert run(admin, ["HELLO", 3, "AUTH", "admin", "wrong"], ["ZINCRBY", "z", 1, "m"])[1] == "1"
     assert run(admin, ["AUTH", "app", "pw"], ["GET", "secret"]) == ["OK", KEY]
+    admin.ask("AUTH", "admin", "pw")
+    assert run(admin, ["AUTH", "app", "pw"], ["SCARD", "app:s"], ["ACL", "WHOAMI"]) == ["OK", 1, "app"]
 
 
 def test_each_command_counts_once(machine):

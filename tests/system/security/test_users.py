@@ -335,8 +335,9 @@ def test_files_that_would_leave_keys_open(machine):
         assert is_valid == expected and text in said, said
 
 
-EVIDENT = ["-flushall,flushdb", "-flushall, -flushdb", "-flushdb\u00a0-flushall", "-flushall\u00a0", "-dangerous", "-all",
-           "+get,-flushall", "-json.set,flushall", "-FLUSHALL.", "-get;@dangerous", "resetchannels &c\u00a0-flushall"]
+EVIDENT = ["-flushall,flushdb", "-flushall, -flushdb", "-flushdb\u00a0-flushall", "-flushall\u00a0", "-dangerous",
+           "+get,-flushall", "-json.set,flushall", "-FLUSHALL.", "-get;@dangerous", "-all",
+           "resetchannels &c\u00a0-flushall"]
 
 
 def test_a_reload_refuses_a_new_denial_of_an_unknown_name(machine):

@@ -67,7 +67,8 @@ resp_needs_hash_operation(const struct resp_parse *p)
 	const struct ring_snapshot *ring = p->pass->facts->ring;
 
 	return (p->command->flags & RESP_FLAG_HASH_WRITE) &&
-	    ((ring && ring->feature_level < FEATURE_RELEASE_0_3) || (p->replayed && p->args.text.len <= VALUE_LEN_MAX));
+	    ((ring && ring->feature_level < FEATURE_RELEASE_0_3) ||
+	    (resp_may_be_joined(p) && p->args.text.len <= VALUE_LEN_MAX));
 }
 
 void

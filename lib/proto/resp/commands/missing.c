@@ -6,10 +6,11 @@ static const struct {
 	const char *container; /* NULL: the names are those of commands */
 	const char *names, *advice;
 } missing[] = {
-	{ NULL, "shutdown", "stop the node with SIGTERM or its service manager, or all nodes with: slipring cluster stop" },
+	{ NULL, "shutdown",
+	    "stop the node with SIGTERM or its service manager, or all nodes with: slipring cluster stop" },
 	{ NULL, "sync psync replconf", "to save the keys as an RDB file, run: slipring export --rdb FILE" },
-	{ NULL, "replicaof slaveof", "for replicas, set cluster.replication_factor and add nodes with: slipring join. To "
-	    "copy a running Redis, run: slipring migrate" },
+	{ NULL, "replicaof slaveof", "for replicas, set cluster.replication_factor and add nodes with: slipring join. "
+	    "To copy a running Redis, run: slipring migrate" },
 	{ NULL, "failover", "failover is automatic; to move the keys off a node, run: slipring drain" },
 	{ NULL, "sentinel", "connect to any node of the cluster, which fails over by itself" },
 	{ NULL, "migrate", "use DUMP and RESTORE, or run: slipring export --rdb FILE" },
@@ -27,8 +28,8 @@ static const struct {
 	{ NULL, "xackdel xdelex", "use XACK and XDEL in a transaction" },
 	{ NULL, "xnack", "use XCLAIM with IDLE" },
 	{ NULL, "xcfgset xidmprecord", "to add an entry only once, use SET NX and XADD in a script" },
-	{ NULL, "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext "
-	    "arop arring arscan arseek arset", "Slipring has no arrays; use a list or a hash" },
+	{ NULL, "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset "
+	    "arnext arop arring arscan arseek arset", "Slipring has no arrays; use a list or a hash" },
 	{ NULL, "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
 	    "Slipring has no vector sets; keep them in Redis" },
 	{ "client", "import-source", "to copy a running Redis or Valkey, run: slipring migrate" },
@@ -62,8 +63,8 @@ const char *
 resp_advice_for(struct view name, struct view subcommand)
 {
 	for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
-		if (missing[i].container ? is_among(name, missing[i].container) && is_among(subcommand, missing[i].names) :
-		    is_among(name, missing[i].names))
+		if (!missing[i].container ? is_among(name, missing[i].names) :
+		    is_among(name, missing[i].container) && is_among(subcommand, missing[i].names))
 			return missing[i].advice;
 	return NULL;
 }

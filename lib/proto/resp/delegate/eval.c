@@ -357,7 +357,8 @@ send_script(struct resp_parse *p, const struct source *source, uint32_t keys)
 	resp_survey_command(&survey, p);
 	obstacle = find_obstacle(p, &survey, source);
 	/* A transaction with a flush before its last key is one step only if no script ends its pass. */
-	if (source->script.known != 0 && !resp_is_long(&p->args) && p->replayed && p->state->memory->survey.must_stay)
+	if (source->script.known != 0 && !resp_is_long(&p->args) && resp_may_be_joined(p) &&
+	    p->state->memory->survey.must_stay)
 		obstacle = RESP_REPLY_NOT_ATOMIC;
 	if (obstacle == RESP_REPLY_COMPOSED || source->script.known != 0)
 		remember(p->pass->facts, source);

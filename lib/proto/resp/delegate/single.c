@@ -30,7 +30,7 @@ has_room(const struct resp_parse *p, uint64_t len)
 	const struct resp_piece *piece = p->state->memory ? &p->state->memory->expanded : NULL;
 
 	/* A transaction that was not delegated would count as one step if all of it fitted into EXEC's pass. */
-	if (p->replayed && p->pass->count > 0 && p->pass->requests->verb == RESP_EXEC)
+	if (resp_may_be_joined(p))
 		return false;
 	/* The request names the version of its reply, which a queued HELLO changes only when it is composed. */
 	for (uint32_t i = 0; p->replayed && p->state->memory->survey.splices && i < p->pass->count; i++)

@@ -1,5 +1,6 @@
 #include "proto/resp/delegate/step_text.h"
 
+#include "proto/resp/access/needs.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/length.h"
 #include "proto/rights.h"
@@ -18,12 +19,25 @@ resp_is_in_step(const struct resp_survey *survey, const struct stream_facts *fac
 }
 
 /* Only the name counts, because EXEC must not tell whether a password is right before the login is counted. */
-static bool
-may_lose_rights(const struct resp_parse *p, struct view name)
+static void
+note_login(struct resp_survey *survey, const struct stream_facts *facts, struct view name)
 {
-	const struct acl_user *user = stream_find_user(p->pass->facts, name);
+	const struct acl_user *user = stream_find_user(facts, name);
 
-	return user && !user->is_unrestricted && user != stream_user(p->pass->facts);
+	if (user && !user->is_unrestricted && user != stream_user(facts))
+		survey->next_user = survey->next_user == 0 ? user->id : ACL_NOBODY_ID; /* either login may fail */
+}
+
+/* The step has the rights of the former user, by which it also judges scripts' calls and lists keys. */
+static bool
+depends_on_login(const struct resp_survey *survey, const struct resp_parse *p)
+{
+	const struct stream_facts *facts = p->pass->facts;
+	const struct resp_question question = { acl_active_user(facts->acl, survey->next_user), &facts->databases,
+		p->command, &p->args, survey->database };
+
+	return (p->command->flags & RESP_FLAG_SCRIPT) || resp_is_listing(p->command) ||
+	    resp_judge(&question).reason != ACL_ALLOWED;
 }
 
 static void
@@ -40,9 +54,10 @@ survey_spliced(struct resp_survey *survey, const struct resp_parse *p)
 	else if (resp_is_listing(command) || command->parse == resp_parse_cluster_slot_keys)
 		survey->has_listed = true;
 	else if (command->verb == RESP_AUTH)
-		survey->changes_user |= may_lose_rights(p, args->count == 3 ? args->at[1] : view_text("default"));
+		note_login(survey, p->pass->facts, args->count == 3 ? args->at[1] : view_text("default"));
 	for (uint32_t i = 3; command->verb == RESP_HELLO && i < args->held; i++)
-		survey->changes_user |= resp_is(args->at[i - 1], "auth") && may_lose_rights(p, args->at[i]);
+		if (resp_is(args->at[i - 1], "auth"))
+			note_login(survey, p->pass->facts, args->at[i]);
 }
 
 void
@@ -56,7 +71,8 @@ resp_survey_queued(struct resp_survey *survey, const struct resp_parse *p)
 		survey_spliced(survey, p);
 		return;
 	}
-	survey->must_stay |= survey->changes_user || (survey->flushes && resp_has_keys(command));
+	survey->must_stay |= survey->flushes && resp_has_keys(command);
+	survey->must_stay |= survey->next_user != 0 && depends_on_login(survey, p);
 	if (resp_command_writes(command)) {
 		survey->must_stay |= survey->has_listed;
 		survey->corrects_counts |= survey->has_counted;

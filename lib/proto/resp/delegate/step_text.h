@@ -8,7 +8,7 @@
  * No step: a transaction `must_stay` in passes (proto/resp/transaction.c) if a step would give a wrong result. It has
  *   - any other flush;
  *   - a listing of keys beyond the scope, and a write behind that listing;
- *   - or a login as another restricted user, whose rights may deny a later command with keys.
+ *   - or a login as another restricted user, whose rights may deny a later command of the step.
  * Threads: the connection's worker. Memory: the connection's piece `expanded`, until the pass is answered.
  */
 #ifndef PROTO_RESP_DELEGATE_STEP_TEXT_H

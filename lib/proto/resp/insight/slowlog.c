@@ -11,9 +11,7 @@ resp_parse_slowlog(struct resp_parse *p)
 
 	if (p->args.count > 3)
 		resp_refuse(p, RESP_REPLY_SUB_ARITY);
-	else if (p->args.count == 3 && !resp_number(p->args.at[2], &count))
-		resp_refuse(p, RESP_REPLY_SLOWLOG_COUNT);
-	else if (count < -1)
+	else if (p->args.count == 3 && (!resp_number(p->args.at[2], &count) || count < -1))
 		resp_refuse(p, RESP_REPLY_SLOWLOG_COUNT);
 	else
 		resp_parse_alone(p); /* the composer looks at the user, whom a later AUTH would change */
