@@ -674,7 +674,7 @@ choose_shard(struct resp_compose *c, const struct response *response)
 		return;
 	}
 	memory->phase = ANYWHERE;
-	memory->sum = prng_first(c->reply->now->mono_ns);
+	memory->sum = prng_first(prng_first(c->reply->now->mono_ns) + memory->draws++); /* a step's time stands still */
 	memory->walk = memory->chosen;
 }
 

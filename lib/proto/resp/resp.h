@@ -252,6 +252,7 @@ struct resp_memory {
 	uint32_t moved_below;         /* KEYS: response.offset of the last page */
 	struct walk walk;             /* where a walk through all keys is */
 	struct walk chosen;           /* RANDOMKEY: the shard to take a key from */
+	uint32_t draws;               /* ... and how often the connection has taken one */
 	uint64_t gathered_count;
 	struct outq gathered;         /* elements of a reply whose number is not known yet */
 	/* a transaction: its commands, which EXEC makes the text */

@@ -1,4 +1,5 @@
 """A transaction within the scope is one step, whatever commands without keys it has."""
+import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -18,9 +19,9 @@ def run(link, *commands, watch="l"):
     return link.ask_all([["WATCH", watch], ["MULTI"], *commands, ["EXEC"]])[-1]
 
 
-def observe(address, command, writer):
+def observe(reader, command, writer):
     """Returns the replies that a reader gets while the writer runs."""
-    reader, seen = Link(address), set()
+    seen = set()
     with ThreadPoolExecutor(1) as pool:
         job = pool.submit(writer)
         while not seen or not job.done():
@@ -29,8 +30,8 @@ def observe(address, command, writer):
     return seen
 
 
-def check_one_step(address, scope_is_all):
-    link = Link(address)
+def check_one_step(connect, scope_is_all):
+    link = connect()
     link.ask_all([["FLUSHALL"], ["SET", "other", 1], ["RPUSH", "l", 1, 2]])
 
     def refill():
@@ -38,7 +39,7 @@ def check_one_step(address, scope_is_all):
             replies = run(link, inner, ["DEL", "l"], ["DBSIZE"], inner, ["RPUSH", "l", 1, 2], ["DBSIZE"], *LISTINGS)
             assert replies[1:3] + replies[4:6] == [1, 1, 2, 2], replies
             assert sorted(replies[6]) == ["l", "other"]
-    assert observe(address, ["LLEN", "l"], refill) == {2}
+    assert observe(connect(), ["LLEN", "l"], refill) == {2}
     if not scope_is_all:
         assert "put flushes and listings of keys last" in run(link, ["KEYS", "*"], ["DEL", "l"])
         assert link.ask("LLEN", "l") == 2
@@ -47,7 +48,7 @@ def check_one_step(address, scope_is_all):
 @pytest.mark.parametrize("writers", ["one", "all"])
 def test_on_a_node(machine, writers):
     start(machine, "off", *TWO, STRICT, f"--writers={writers}")
-    check_one_step((machine.address, 6379), writers == "one")
+    check_one_step(lambda: Link((machine.address, 6379)), writers == "one")
 
 
 def test_through_every_node_of_a_cluster(machine):
@@ -56,7 +57,7 @@ def test_through_every_node_of_a_cluster(machine):
     cluster.start(*ALL, options=(STRICT,))
     cluster.settle()
     for node in ALL:
-        check_one_step((machine.address, 6378 + node), False)
+        check_one_step(lambda: Link((machine.address, 6378 + node)), False)
     assert "a cluster cannot flush atomically" in run(Link((machine.address, 6379)), ["DEL", "l"], ["FLUSHDB"])
 
 
@@ -74,7 +75,7 @@ def test_a_final_flush_is_part_of_the_step(machine, mode, writers, flush):
                           ["MSET", *(f"{{l}}{i // 2}" for i in range(2 * count))], [flush], ["DBSIZE"])
             assert replies[3:] == [count, "OK", "OK", 0], replies
             assert link.ask_all([["DBSIZE"], ["KEYS", "*"]]) == [0, []]
-    assert observe(address, ["EXISTS", "l", "{l}0"], write_and_flush) == {0}
+    assert observe(Link(address), ["EXISTS", "l", "{l}0"], write_and_flush) == {0}
     link.ask("SET", "later", 1)
     if mode != "off":
         node.kill()
@@ -118,3 +119,20 @@ def test_each_command_counts_once(machine):
     run(Link((machine.address, 6379)), ["INCR", "l"], ["LASTSAVE"], ["INCR", "l"], ["DBSIZE"])
     stats = client.info("commandstats")
     assert [stats[f"cmdstat_{name}"]["calls"] for name in ("incr", "lastsave", "dbsize", "exec")] == [2, 1, 1, 1]
+
+
+def test_random_keys_of_one_step_differ(machine):
+    fill(start(machine, "off")[1], 1000)
+    script = "local keys = {} for i = 1, 50 do keys[i] = redis.call('randomkey') end return keys"
+    *keys, of_script = run(Link((machine.address, 6379)), *[["RANDOMKEY"]] * 50, ["EVAL", script, 0])
+    assert len(set(keys)) > 25 and len(set(of_script)) > 25
+
+
+@pytest.mark.long
+def test_on_a_card(lab):
+    def connect():
+        plain = lab.socket(kind=socket.SOCK_STREAM)
+        plain.settimeout(60)
+        plain.connect((lab.address("n1"), 6379))
+        return Link(None, plain=plain)
+    check_one_step(connect, True)
