@@ -11,8 +11,8 @@ system_files = $(foreach name,$(1),$(or $(filter %/test_$(name).py,$(SYSTEM)),te
 
 # If this takes too long, move other tests to `make test-long`. The suites essentials and asan-unit must stay.
 SUITES := programs \
-  essentials,system-short,differential,python,dpdk,containers-slice+sim-short+check-static+unit-programs+asan-programs \
-  unit asan-unit
+  essentials,system-short,differential,python,dpdk,containers-slice+sim-short+check-static+asan-programs \
+  asan-unit
 ESSENTIALS := $(call system_files,essentials)
 SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
   config consistency data_path durable footprint full_cache hashes library memcached \
@@ -44,7 +44,7 @@ SUITES_0 := system-0+analyze-0 soak-slice test-cluster chaos-slice drill-slice+d
 SUITES_1 := system-1+sim-long+tcp-sim-test+analyze-1 system-short
 SUITES_2 := system-2+fuzz-programs+race-programs+analyze-2 fuzz-slice race tiny-pages long-steps
 SUITES_3 := system-3+dev-programs+asan-programs+asan-dpdk-programs+analyze-3 system-timed new-seeds \
-  late-commits asan-unit asan-dpdk-cli arm64
+  late-commits release-unit asan-unit asan-dpdk-cli arm64
 
 SYSTEM_0 := $(call system_files,install packages)
 SYSTEM_1 := $(call system_files,bench bench_guard bench_peers chaos clients_cluster clients_memcached clients_tcp \
@@ -81,6 +81,9 @@ system-timed: $(call needs,$(SYSTEM_SHORT))
 new-seeds:
 	@status=0; for suite in unit python differential; do \
 	  SUITE=$$suite $(MAKE) --no-print-directory FLAVOUR=dev $$suite || status=1; done; exit $$status
+
+release-unit:
+	@$(MAKE) --no-print-directory FLAVOUR=release unit
 
 dev-programs:
 	@$(MAKE) --no-print-directory FLAVOUR=dev all unit-programs
