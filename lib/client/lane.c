@@ -118,6 +118,7 @@ lane_check(const struct lane *lane)
 	CHECK(lane->next - lane->floor <= lane->size && lane->size <= lane->most);
 	for (uint64_t s = lane->floor; s < lane->unsent; s++)
 		in_flight += pending_live(lane, s) != NULL;
+	CHECK(in_flight == 0 || lane->retry_ns != UINT64_MAX);
 	CHECK(in_flight == lane->in_flight);
 }
 

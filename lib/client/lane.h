@@ -18,7 +18,7 @@
  *   its place. 3. in_flight counts the entries in [floor, unsent) not settled.
  *   4. Operations are sent only with a cookie (a probe fetches the first), and each write
  *   names the boot of its owner, the only one that may run it; another one only when
- *   every sending came back unexecuted.
+ *   every sending came back unexecuted. 5. While an operation is in flight, retry_ns is set.
  */
 #ifndef CLIENT_LANE_H
 #define CLIENT_LANE_H

@@ -213,7 +213,7 @@ take_cookie(struct path *path, const struct native_header *header, uint64_t now_
 
 	if (header->cookie == 0)
 		return;
-	/* What the earlier boot may have executed ends now; what waited for a cookie goes. */
+	/* What the earlier boot may have executed ends now. */
 	if (path->boot != boot && path == lane->path && lane->in_flight > 0)
 		lane->retry_ns = now_ns;
 	if (path == &lane->direct && path->boot != boot)

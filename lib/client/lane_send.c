@@ -215,7 +215,7 @@ repeat(struct lane *lane, uint64_t now_ns)
 			if (!pending->refused && !pending->turned)
 				back_off(lane, now_ns);
 			count = send_frame(lane, s, (uint32_t)(lane->unsent - s), now_ns);
-		} else if (pending && pending->due_ns > now_ns && pending->due_ns < lane->retry_ns) {
+		} else if (pending && pending->due_ns < lane->retry_ns) {
 			lane->retry_ns = pending->due_ns;
 		}
 		s += count > 0 ? count : 1;
@@ -335,7 +335,8 @@ timer_ns(const struct lane *lane)
 
 	if (lane->early_ns < deadline)
 		deadline = lane->early_ns;
-	return deadline < lane->retry_ns ? deadline : lane->retry_ns;
+	/* Retries wait for a cookie. They stay due, because the lane may also turn to a path that has one. */
+	return deadline < lane->retry_ns || lane->path->cookie == 0 ? deadline : lane->retry_ns;
 }
 
 void

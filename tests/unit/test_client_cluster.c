@@ -428,6 +428,31 @@ late_answers_about_the_boot_leave_no_outcome_unknown(void **state)
 	assert_int_equal(counted(f, 0), 2);
 }
 
+/* The write is overdue while its detour waits for a cookie, which never comes. */
+static void
+a_write_is_retried_when_its_owner_is_back_before_a_detour_works(void **state)
+{
+	struct fixture *f = *state;
+	struct tally tallies[COUNTED_KEYS] = { 0 };
+	const uint32_t owner = owner_of(f, KEY("n0"));
+	struct slipring_node node;
+
+	assert_int_equal(counted(f, 0), 0);
+	for (uint32_t i = 0; i < NODES; i++)
+		loopback_order(&f->nodes, "cut %u", i + 1);
+	increment(f, tallies, 0);
+	do {
+		slipring_poll(f->cache, 500);
+		assert_int_equal(slipring_owner(f->cache, KEY("n0"), 0, &node), SLIPRING_OK);
+	} while (node.failures == 0);
+	slipring_poll(f->cache, 0);
+	loopback_order(&f->nodes, "mend %u", owner + 1);
+	usleep(300 * 1000); /* until the library asks whether the owner is up */
+	slipring_flush(f->cache);
+	assert_int_equal(tallies[0].ok, 1);
+	assert_int_equal(counted(f, 0), 1);
+}
+
 /* Adds to `exposed` the writes that are in flight while the handle and the nodes go by different tables. */
 static void
 change_table(struct fixture *f, struct tally *tallies, struct prng *prng, uint32_t epoch, unsigned *exposed)
@@ -798,6 +823,7 @@ main(void)
 		{ "increments_execute_once_whatever_way_they_go, on a bad link", increments_execute_once_whatever_way_they_go,
 			setup_lossy, teardown, NULL },
 		CLUSTER(late_answers_about_the_boot_leave_no_outcome_unknown, setup),
+		CLUSTER(a_write_is_retried_when_its_owner_is_back_before_a_detour_works, setup),
 		CLUSTER(increments_execute_once_while_slots_change_hands, setup),
 		{ "increments_execute_once_while_slots_change_hands, on a bad link",
 			increments_execute_once_while_slots_change_hands, setup_lossy, teardown, NULL },
