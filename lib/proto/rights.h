@@ -32,11 +32,15 @@ stream_user(const struct stream_facts *facts)
 
 /* What a script's owner is told of the user. The id of a user who has just been removed allows nothing there. */
 static inline uint64_t
+delegated_user_id(const struct acl_user *user)
+{
+	return user->is_unrestricted ? 0 : user->is_on ? user->id : ACL_NOBODY_ID;
+}
+
+static inline uint64_t
 stream_script_user(const struct stream_facts *facts)
 {
-	const struct acl_user *user = stream_user(facts);
-
-	return user->is_unrestricted ? 0 : user->is_on ? user->id : ACL_NOBODY_ID;
+	return delegated_user_id(stream_user(facts));
 }
 
 /* Returns NULL if the node has no user of this name. */

@@ -407,6 +407,25 @@ write_set_added(const struct write_set *set, uint32_t index)
 	return entry->action == ACTION_STORE && !is_listed(set, entry) ? entry->item : NULL;
 }
 
+struct written_key
+write_set_written(const struct write_set *set, const struct now *now, uint32_t index)
+{
+	const struct entry *entry = &set->entries[index];
+	struct written_key written = { item_key(entry->item), NULL, NULL };
+	const struct item *old;
+	uint32_t position;
+
+	CHECK(index < set->count);
+	if (item_is_page(entry->item))
+		return written;
+	old = staged_find(set->shard, entry->digest, written.key, &position);
+	if (old && !shard_gone(set->shard, old, now->wall_ms))
+		written.before = old;
+	if (entry->action != ACTION_REMOVE && !shard_gone(set->shard, entry->item, now->wall_ms))
+		written.after = entry->item;
+	return written;
+}
+
 int64_t
 write_set_growth(const struct write_set *set, const struct now *now, uint8_t database)
 {

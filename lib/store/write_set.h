@@ -52,6 +52,12 @@ struct write_set_usage {
 	enum write_set_bound bound; /* that makes it TOO_LARGE */
 };
 
+/* An item is NULL if the key is missing then. For a page, both are. */
+struct written_key {
+	struct view key;
+	const struct item *before, *after;
+};
+
 struct write_set;
 
 /* Returns NULL if memory is short. */
@@ -68,6 +74,8 @@ void write_set_refuse_large(struct write_set *set);
 const struct write_set_usage *write_set_usage(const struct write_set *set);
 /* How many keys it has written. */
 uint32_t write_set_count(const struct write_set *set);
+/* The key that was first written as number `index`. */
+struct written_key write_set_written(const struct write_set *set, const struct now *now, uint32_t index);
 /* The memory of its new items. */
 uint64_t write_set_bytes(const struct write_set *set);
 /* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */

@@ -18,7 +18,8 @@ ANYWHERE = [
     ["PUBLISH", "c", "m"], ["PUBSUB", "NUMPAT"], ["COMMAND", "GETKEYS", "GET", "k"], ["SCRIPT", "LOAD", SCRIPT],
     ["SCRIPT", "FLUSH"], ["SCRIPT", "EXISTS", DIGEST], ["EVALSHA", DIGEST, 1, "{tag}a"], ["SADD", "{tag}set", 1],
     ["RPUSH", "{tag}list", "-1\r\n"], ["LPOP", "{tag}list", 2], ["MOVE", "{tag}list", 1]]
-LISTINGS = [["KEYS", "*"], ["KEYS", "{tag}?"]]
+LISTINGS = [["KEYS", "*"], ["KEYS", "{tag}?"], ["SCAN", 0, "COUNT", 9999],
+            ["SCAN", 0, "COUNT", 9999, "TYPE", "string", "MATCH", "{*"]]
 FLUSHES = [["FLUSHDB"], ["FLUSHALL"], ["FLUSHDB", "ASYNC"], ["FLUSHDB", "nosuch"]]
 
 
@@ -43,7 +44,9 @@ def compare(pair, commands):
     for i, (args, theirs, ours) in enumerate(replies):
         if args[0] == "HELLO":
             theirs, ours = theirs[:4], ours[:4]
-        elif args[0] == "KEYS":
+        if args[0] == "SCAN":
+            theirs, ours = (split_array(reply)[1][1] for reply in (theirs, ours))
+        if args[0] in ("KEYS", "SCAN"):
             theirs, ours = (b"".join(sorted(split_array(reply)[1])) for reply in (theirs, ours))
         check(args, theirs, ours, commands[:i])
 
@@ -82,7 +85,8 @@ def test_replies_in_several_parts(pair):
     b"MULTI\r\nINCR a\r\nSUBSCRIBE c d\r\nPING\r\nINCR a\r\nUNSUBSCRIBE c d\r\nPING\r\nEXEC",
     b"SET a 1\r\nMULTI\r\nRANDOMKEY\r\nSCAN 0\r\nDEL a\r\nRANDOMKEY\r\nSCAN 0\r\nEXEC",
     b"MULTI\r\nSET a 1\r\nFLUSHDB\r\nRANDOMKEY\r\nSCAN 0\r\nEXEC",
-], ids=["muted", "subscriptions", "listings", "listings after a flush"])
+    b"MULTI\r\nRANDOMKEY\r\nSCAN 0\r\nSET a 1\r\nRANDOMKEY\r\nRENAME a {a}b\r\nEXEC",
+], ids=["muted", "subscriptions", "listings", "listings after a flush", "listings of new keys"])
 def test_conversations(pair, text):
     assert pair.node.talk(text) == pair.redis.talk(text)
 

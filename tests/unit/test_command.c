@@ -203,10 +203,11 @@ in_a_cluster_a_script_has_the_slot_of_its_keys(void **state)
 	expect_part(s, "EVAL \"return redis.call('get', '0')\" 0\n", "do not hash to the same slot");
 	expect_part(s, "EVAL \"#!lua flags=no-cluster\\nreturn 1\" 0\n", "'no-cluster' flag is set");
 	expect_part(s, "EVAL \"return 1\" 0\nDBSIZE\n", ":1\r\n:1\r\n");
-	/* A listing before a write keeps these transactions from being delegated. */
-	expect_part(s, "WATCH n\nMULTI\nSCAN x\nEVAL \"return 1\" 1 n\nEXEC\n", "cannot be atomic");
-	expect_part(s, "WATCH n\nMULTI\nSCAN x\nEVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 7\nEXEC\n",
-	    "*2\r\n-ERR invalid cursor\r\n:7\r\n");
+	/* A flush, even a malformed one, keeps these transactions from being delegated. */
+	expect_part(s, "WATCH n\nMULTI\nFLUSHDB x\nEVAL \"return 1\" 1 n\nEXEC\n", "cannot be atomic");
+	expect_part(s,
+	    "WATCH n\nMULTI\nFLUSHDB x\nEVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 7\nEXEC\n",
+	    "*2\r\n-ERR syntax error\r\n:7\r\n");
 }
 
 static void

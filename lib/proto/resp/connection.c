@@ -123,10 +123,21 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 
 /* --- AUTH, HELLO -------------------------------------------------------------------- */
 
+/* EXEC counts its failing logins before its step (delegate/step_text.c). */
+static bool
+is_counted_failure(struct resp_parse *p, struct view user, struct view given)
+{
+	if (!p->replayed || p->state->memory->survey.counted_logins == 0 ||
+	    stream_user_of_login(p->pass->facts, LOGIN_RESP, user, given)->is_on)
+		return false;
+	p->state->memory->survey.counted_logins--;
+	return true;
+}
+
 static bool
 authenticate(struct resp_parse *p, struct view user, struct view given)
 {
-	if (!stream_log_in(p->pass->facts, LOGIN_RESP, user, given)) {
+	if (is_counted_failure(p, user, given) || !stream_log_in(p->pass->facts, LOGIN_RESP, user, given)) {
 		resp_note_failed_login(p, user);
 		return false;
 	}
@@ -134,19 +145,42 @@ authenticate(struct resp_parse *p, struct view user, struct view given)
 	return true;
 }
 
+/* A greeting is either run, or only foreseen. */
+struct greeter {
+	const struct stream_facts *facts;
+	struct resp_parse *p;
+	struct resp_greeting *foreseen;
+};
+
+static bool
+try_login(const struct greeter *greeter, struct view name, struct view password)
+{
+	const struct acl_user *user;
+
+	if (!greeter->foreseen)
+		return authenticate(greeter->p, name, password);
+	user = stream_user_of_login(greeter->facts, LOGIN_RESP, name, password);
+	if (user->is_on)
+		greeter->foreseen->user = user;
+	greeter->foreseen->has_wrong_password = !user->is_on;
+	return user->is_on;
+}
+
+static enum resp_reply_code
+read_auth(const struct greeter *greeter, const struct resp_args *args)
+{
+	if (args->count > 3)
+		return RESP_REPLY_SYNTAX;
+	if (args->count == 2 && !stream_needs_password(greeter->facts))
+		return RESP_REPLY_NO_PASSWORD;
+	return try_login(greeter, args->count == 3 ? args->at[1] : view_text("default"), args->at[args->count - 1]) ?
+	    RESP_REPLY_OK : RESP_REPLY_WRONG_PASS;
+}
+
 void
 resp_parse_auth(struct resp_parse *p)
 {
-	const struct resp_args *args = &p->args;
-
-	if (args->count > 3)
-		resp_refuse(p, RESP_REPLY_SYNTAX);
-	else if (args->count == 2 && !stream_needs_password(p->pass->facts))
-		resp_refuse(p, RESP_REPLY_NO_PASSWORD);
-	else if (authenticate(p, args->count == 3 ? args->at[1] : view_text("default"), args->at[args->count - 1]))
-		resp_refuse(p, RESP_REPLY_OK);
-	else
-		resp_refuse(p, RESP_REPLY_WRONG_PASS);
+	resp_refuse(p, read_auth(&(struct greeter){ p->pass->facts, .p = p }, &p->args));
 }
 
 /* Why a text is no name, or COMPOSED. */
@@ -159,9 +193,9 @@ name_objection(struct view name, enum resp_reply_code bad)
 	return name.len > RESP_NAME_MAX ? RESP_REPLY_NAME_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
-/* Logs in unless `p` is NULL. *bad becomes the number of an unknown option. */
+/* *bad becomes the number of an unknown option. */
 static enum resp_reply_code
-read_hello(struct resp_parse *p, const struct stream_facts *facts, const struct resp_args *args, uint32_t *bad)
+read_hello(const struct greeter *greeter, const struct resp_args *args, uint32_t *bad)
 {
 	enum resp_reply_code code = RESP_REPLY_COMPOSED;
 	int64_t version = 2;
@@ -174,8 +208,7 @@ read_hello(struct resp_parse *p, const struct stream_facts *facts, const struct 
 		uint32_t left = args->held - 1 - i;
 
 		if (resp_is(args->at[i], "auth") && left >= 2) {
-			if (p ? !authenticate(p, args->at[i + 1], args->at[i + 2]) :
-			    !stream_user_of_login(facts, LOGIN_RESP, args->at[i + 1], args->at[i + 2])->is_on)
+			if (!try_login(greeter, args->at[i + 1], args->at[i + 2]))
 				code = RESP_REPLY_WRONG_PASS;
 			i += 2;
 		} else if (resp_is(args->at[i], "setname") && left >= 1) {
@@ -188,22 +221,26 @@ read_hello(struct resp_parse *p, const struct stream_facts *facts, const struct 
 	return code;
 }
 
-int64_t
-resp_hello_version(const struct stream_facts *facts, const struct resp_args *args)
+struct resp_greeting
+resp_foresee_greeting(const struct stream_facts *facts, const struct resp_command *command,
+    const struct resp_args *args)
 {
-	int64_t version = 0;
+	struct resp_greeting greeting = { 0 };
+	const struct greeter greeter = { facts, .foreseen = &greeting };
 	uint32_t bad;
 
-	if (args->count >= 2 && read_hello(NULL, facts, args, &bad) == RESP_REPLY_COMPOSED)
-		resp_number(args->at[1], &version);
-	return version;
+	if (command->verb == RESP_AUTH)
+		read_auth(&greeter, args);
+	else if (args->count >= 2 && read_hello(&greeter, args, &bad) == RESP_REPLY_COMPOSED)
+		resp_number(args->at[1], &greeting.version);
+	return greeting;
 }
 
 void
 resp_parse_hello(struct resp_parse *p)
 {
 	uint32_t bad = 0;
-	enum resp_reply_code code = read_hello(p, p->pass->facts, &p->args, &bad);
+	enum resp_reply_code code = read_hello(&(struct greeter){ p->pass->facts, .p = p }, &p->args, &bad);
 
 	if (code == RESP_REPLY_COMPOSED && !(p->state->mode & RESP_MODE_KNOWN))
 		code = RESP_REPLY_NO_AUTH_HELLO;

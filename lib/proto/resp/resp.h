@@ -216,7 +216,9 @@ struct resp_survey {
 	bool has_listed : 1;    /* a listing that returns keys */
 	bool has_counted : 1;   /* DBSIZE */
 	bool corrects_counts : 1; /* DBSIZE before a write */
-	uint64_t next_user;     /* the id of another restricted user whom a login names; else 0 */
+	bool corrects_keys : 1; /* another listing before a write */
+	bool changes_user : 1;  /* a login gives the step other rights */
+	uint32_t counted_logins; /* that will fail, and were counted before the step */
 };
 
 struct resp_memory {
@@ -575,8 +577,16 @@ void resp_stop_broken(struct resp_parse *p, const struct resp_hole *hole);
 void resp_parse_text(struct resp_parse *p);
 /* Takes the next command from a transaction's text. Returns NULL at the end. */
 const struct resp_command *resp_next_queued(struct view *text, struct resp_args *args);
-/* The version that a HELLO of a client who has logged in will choose; 0 if it names none, or will fail. */
-int64_t resp_hello_version(const struct stream_facts *facts, const struct resp_args *args);
+
+/* What an AUTH or a HELLO of a client who has logged in will do. */
+struct resp_greeting {
+	const struct acl_user *user; /* NULL: the user stays */
+	int64_t version;             /* 0: the version stays */
+	bool has_wrong_password;
+};
+
+struct resp_greeting resp_foresee_greeting(const struct stream_facts *facts, const struct resp_command *command,
+    const struct resp_args *args);
 /* Ends MULTI, WATCH: their blocks go back. */
 void resp_forget_transaction(struct resp_state *state, struct blocks *blocks);
 void resp_forget_watched(struct resp_state *state, struct blocks *blocks);

@@ -30,25 +30,24 @@ def observe(reader, command, writer):
     return seen
 
 
-def check_one_step(connect, scope_is_all):
+def check_one_step(connect):
     link = connect()
     link.ask_all([["FLUSHALL"], ["SET", "other", 1], ["RPUSH", "l", 1, 2]])
 
     def refill():
-        for inner in 5 * (ANYWHERE + LISTINGS * scope_is_all):
+        for inner in 5 * (ANYWHERE + LISTINGS):
             replies = run(link, inner, ["DEL", "l"], ["DBSIZE"], inner, ["RPUSH", "l", 1, 2], ["DBSIZE"], *LISTINGS)
             assert replies[1:3] + replies[4:6] == [1, 1, 2, 2], replies
             assert sorted(replies[6]) == ["l", "other"]
+            if inner in LISTINGS:
+                assert replies[3] == [["other"], ["0", ["other"]], "other"][LISTINGS.index(inner)]
     assert observe(connect(), ["LLEN", "l"], refill) == {2}
-    if not scope_is_all:
-        assert "put flushes and listings of keys last" in run(link, ["KEYS", "*"], ["DEL", "l"])
-        assert link.ask("LLEN", "l") == 2
 
 
 @pytest.mark.parametrize("writers", ["one", "all"])
 def test_on_a_node(machine, writers):
     start(machine, "off", *TWO, STRICT, f"--writers={writers}")
-    check_one_step(lambda: Link((machine.address, 6379)), writers == "one")
+    check_one_step(lambda: Link((machine.address, 6379)))
 
 
 def test_through_every_node_of_a_cluster(machine):
@@ -57,7 +56,7 @@ def test_through_every_node_of_a_cluster(machine):
     cluster.start(*ALL, options=(STRICT,))
     cluster.settle()
     for node in ALL:
-        check_one_step(lambda: Link((machine.address, 6378 + node)), False)
+        check_one_step(lambda: Link((machine.address, 6378 + node)))
     assert "a cluster cannot flush atomically" in run(Link((machine.address, 6379)), ["DEL", "l"], ["FLUSHDB"])
 
 
@@ -114,6 +113,87 @@ def test_rights_hold_within_the_transaction(machine):
     assert run(admin, ["AUTH", "app", "pw"], ["SCARD", "app:s"], ["ACL", "WHOAMI"]) == ["OK", 1, "app"]
 
 
+@pytest.mark.parametrize("writers", ["one", "all"])
+def test_a_login_gives_the_rest_of_the_step_its_rights(machine, writers):
+    users = write_users(f"{machine.dir}/users", ADMIN, "user app on >pw ~{l}app +@all -select -flushdb")
+    start(machine, "off", *TWO, STRICT, f"--writers={writers}", users)
+    link = Link((machine.address, 6379), "admin")
+    script = ["EVAL", "return redis.call('scard', 'l')", 1, "{l}app"]
+    replies = run(link, ["SADD", "l", 1], ["AUTH", "app", "wrong"], script, ["AUTH", "app", "pw"], ["SADD", "l", 2],
+                  ["SELECT", 1], script, ["KEYS", "*"], ["SADD", "{l}app", 1], ["KEYS", "*"])
+    assert [replies[i] for i in (0, 2, 3, 4, 7, 8, 9)] == [1, 1, "OK", KEY, [], 1, ["{l}app"]]
+    assert "WRONGPASS" in replies[1] and "NOPERM" in replies[5] and "ACL failure" in replies[6]
+    assert link.ask("SCARD", "{l}app") == 1
+    assert run(link, ["HELLO", 2, "AUTH", "admin", "pw"], script, watch="{l}app")[1] == 1
+    assert "NOPERM" in run(link, ["AUTH", "app", "pw"], ["FLUSHDB"])[1] and link.ask("DBSIZE") == 2
+    assert machine.counters()["resp_logins_failed"] == 1
+
+
+def test_a_wrong_password_is_counted_although_the_step_fails(machine):
+    start(machine, "off", write_users(f"{machine.dir}/users", ADMIN))
+    link = Link((machine.address, 6379), "admin")
+    link.ask_all([["WATCH", "l"], ["SET", "l", 1]])
+    assert run(link, ["AUTH", "admin", "wrong"], ["GET", "l"]) is None
+    link.ask("AUTH", "admin", "wrong")
+    assert machine.counters()["resp_logins_failed"] == 2
+
+
+def test_a_random_key_is_not_one_that_is_added_later(machine):
+    start(machine, "off", *TWO, "--writers=all", STRICT)
+    link = Link((machine.address, 6379))
+    writes = [["SET", f"{{l}}{i}", 1] for i in range(20)]
+    for key in "abcdefgh":  # in either shard
+        link.ask_all([["FLUSHALL"], ["SET", key, 1]])
+        assert run(link, *[["RANDOMKEY"]] * 5, *writes)[:5] == [key] * 5
+    assert len(set(run(link, *[["RANDOMKEY"]] * 100, *(["DEL", key] for _, key, _ in writes))[:100])) > 10
+
+
+@pytest.mark.parametrize("writers", ["one", "all"])
+def test_the_keys_of_a_slot_before_a_write(machine, writers):
+    start(machine, "off", *TWO, STRICT, f"--writers={writers}", "--resp.cluster=redirect")
+    link = Link((machine.address, 6379))
+    slot = link.ask_all([["MSET", "{l}kept", 1, "{l}gone", 1], ["CLUSTER", "KEYSLOT", "l"]])[1]
+    asks = [["CLUSTER", "COUNTKEYSINSLOT", slot], ["CLUSTER", "COUNTKEYSINSLOT", slot + 1],
+            *(["CLUSTER", "GETKEYSINSLOT", slot, most] for most in (9, 1))]
+    replies = run(link, *asks, ["DEL", "{l}gone"], *asks, *(["SET", f"{{l}}{i}", 1] for i in range(9)))
+    assert replies[:2] + [sorted(replies[2]), len(replies[3])] == [2, 0, ["{l}gone", "{l}kept"], 1]
+    assert replies[5:9] == [1, 0, ["{l}kept"], ["{l}kept"]]
+
+
+@pytest.mark.parametrize("eviction", ["all", "volatile", "none"])
+def test_a_full_cache_is_listed_before_a_write(machine, eviction):
+    start(machine, "batch", *TWO, "--writers=all", "--memory=64M", STRICT, f"--eviction={eviction}")
+    link = Link((machine.address, 6379))
+    for part in range(10):
+        link.ask_all([["SET", f"{{l}}{part}:{i}", bytes(8000)] for i in range(500)])
+    keys, count = run(link, ["KEYS", "*"], ["DEL", *link.ask("KEYS", "*")])
+    assert 1000 < count == len(set(keys)) == len(keys) < 5000
+
+
+def test_a_listing_before_many_writes(machine):
+    start(machine, "batch", *TWO, "--writers=all")
+    link = Link((machine.address, 6379))
+    keys = [f"{{l}}{i:012}" for i in range(70000)]
+    write = ["MSET", *(word for key in keys[:40000] for word in (key, 1))]
+    none, _, listed, count = run(link, ["KEYS", "*"], write, ["KEYS", "*"], ["DEL", *keys[:30000]])
+    assert (none, sorted(listed), count) == ([], keys[:40000], 30000)
+    write = ["MSET", *(word for key in keys for word in (key, 1))]
+    assert "cannot be atomic" in run(link, ["RANDOMKEY"], write) and link.ask("DBSIZE") == 10000
+    assert link.ask_all([["MULTI"], ["KEYS", keys[0]], write, ["EXEC"]])[-1] == [[], "OK"]
+
+
+def test_an_iteration_finds_keys_whose_types_change(machine):
+    start(machine, "off", *TWO, "--writers=all", STRICT)
+    link = Link((machine.address, 6379))
+    link.ask_all([["SET", key, 1] for key in ["l", *range(200)]])
+    cursor, seen, writes = 0, [], ["RPUSH", "SET"]
+    while cursor != "0":
+        (cursor, keys), *_ = run(link, ["SCAN", cursor], ["DEL", "l"], [writes[0], "l", 1])
+        seen += keys
+        writes.reverse()
+    assert len(set(seen)) == 201
+
+
 def test_each_command_counts_once(machine):
     _, client = start(machine, "off")
     run(Link((machine.address, 6379)), ["INCR", "l"], ["LASTSAVE"], ["INCR", "l"], ["DBSIZE"])
@@ -135,4 +215,4 @@ def test_on_a_card(lab):
         plain.settimeout(60)
         plain.connect((lab.address("n1"), 6379))
         return Link(None, plain=plain)
-    check_one_step(connect, True)
+    check_one_step(connect)

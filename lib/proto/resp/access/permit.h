@@ -3,7 +3,8 @@
  *
  * Purpose: the node that a client talks to judges each command (needs.h) before it is queued or run. So owners need
  *   not judge delegated commands again. Only a script's commands are not known before; its request names the user
- *   (delegate/delegation.h), and the owner judges them by its own users file.
+ *   (delegate/delegation.h), and the owner judges them by its own users file. The same holds for the commands behind a
+ *   login within a transaction (delegate/step_text.h).
  * Threads: the connection's worker, or the owner. Memory: none.
  */
 #ifndef PROTO_RESP_ACCESS_PERMIT_H

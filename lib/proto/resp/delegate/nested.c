@@ -17,6 +17,13 @@ resp_nested_init(struct resp_nested *nested, const struct stream_facts *node, st
 		.scripts_off = node->scripts_off, .pubsub = node->pubsub, .gaps = &nested->gaps };
 }
 
+static void
+set_user(struct resp_nested *nested, uint64_t id)
+{
+	nested->facts.acl = id != 0 ? nested->node->acl : NULL;
+	nested->facts.script_user = id;
+}
+
 void
 resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t database,
     const struct delegation *delegation)
@@ -26,8 +33,8 @@ resp_nested_open(struct resp_nested *nested, const struct now *now, uint8_t data
 
 	nested->now = now;
 	nested->facts.databases = delegation->rules;
-	nested->facts.acl = delegation->user != 0 ? nested->node->acl : NULL;
-	nested->facts.script_user = delegation->user;
+	nested->judges = false;
+	set_user(nested, delegation->user);
 	*state = (struct resp_state){ .opened = true, .mode = RESP_MODE_KNOWN | RESP_MODE_NESTED,
 		.shown = delegation->resp3 ? RESP_SHOWN_3 : 0, .database = database };
 	CHECK(resp_memory(state, nested->blocks));
@@ -42,10 +49,10 @@ resp_nested_open_script(struct resp_nested *nested, struct resp_nested *caller)
 	resp_state(&nested->state)->mode |= RESP_MODE_SCRIPT;
 }
 
-static const struct resp_nested *
+static struct resp_nested *
 nested_of(const struct resp_parse *p)
 {
-	return (const void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
+	return (void *)((char *)p->pass->state - offsetof(struct resp_nested, state));
 }
 
 /* The replies of earlier commands must be composed in the former version. */
@@ -55,6 +62,37 @@ switch_version(struct resp_parse *p)
 	if (p->args.count == 2 && resp_room(p, FRAME_OPS_MAX))
 		p->state->shown = resp_is(p->args.at[1], "3") ? RESP_SHOWN_3 : 0;
 	return p->args.count == 2;
+}
+
+/* The listings of earlier commands must be composed for the former user. */
+static bool
+switch_user(struct resp_parse *p)
+{
+	if (p->args.count != 2 || p->args.at[1].len != sizeof(uint64_t))
+		return false;
+	if (resp_room(p, FRAME_OPS_MAX)) {
+		set_user(nested_of(p), load_le64(p->args.at[1].data));
+		nested_of(p)->judges = true;
+	}
+	return true;
+}
+
+/* For the commands that step_text.h gives meanings of their own. Returns false for any other. */
+static bool
+parse_instruction(struct resp_parse *p)
+{
+	switch (p->command->verb) {
+	case RESP_HELLO:
+		return switch_version(p);
+	case RESP_AUTH:
+		return switch_user(p);
+	case RESP_DBSIZE:
+	case RESP_CLUSTER_GETKEYSINSLOT:
+		resp_parse_nested_single(p);
+		return true;
+	default:
+		return false;
+	}
 }
 
 static bool
@@ -68,12 +106,12 @@ may_run(const struct resp_command *command, const struct stream_facts *node)
 bool
 resp_nested_parse_command(struct resp_parse *p)
 {
-	if (resp_may_delegate(p->command) || may_run(p->command, nested_of(p)->node))
-		p->command->parse(p);
-	else if (p->command->verb == RESP_DBSIZE)
-		resp_parse_nested_single(p);
+	if (!resp_may_delegate(p->command) && !may_run(p->command, nested_of(p)->node))
+		return parse_instruction(p);
+	if (nested_of(p)->judges && !resp_permits(p))
+		resp_deny(p);
 	else
-		return p->command->verb == RESP_HELLO && switch_version(p);
+		p->command->parse(p);
 	nested_of(p)->calls->script += (p->command->flags & RESP_FLAG_SCRIPT) && !p->retry;
 	return true;
 }

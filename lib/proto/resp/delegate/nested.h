@@ -34,6 +34,7 @@ struct resp_nested {
 	struct blocks *blocks;
 	const struct now *now;
 	struct resp_call_rules rules; /* on a script's connection */
+	bool judges;                  /* the text has changed the user, so the sender has not judged its commands */
 	struct script_calls *calls;   /* of the step */
 	struct outq out; /* the replies */
 	struct request requests[FRAME_OPS_MAX];

@@ -1,5 +1,6 @@
 #include "proto/resp/delegate/splice.h"
 
+#include "proto/resp/access/permit.h"
 #include "proto/resp/database.h"
 #include "proto/resp/delegate/parts.h"
 #include "proto/resp/delegate/reply_scan.h"
@@ -13,9 +14,11 @@ struct resp_splice {
 	struct reply_scan scan;
 	uint32_t due;           /* replies to take before the text goes on, */
 	uint32_t text_end;      /* which it does here */
-	bool takes_correction;  /* the reply that is due, or was taken last, is not for the client */
-	bool counts_step_slot;  /* DBSIZE includes the step's keys */
-	int64_t correction;
+	enum resp_correction correction; /* what the reply is that is due, or was taken last */
+	bool leads_step_slot;
+	bool lists_step_slot;   /* the corrected listing includes the step's keys */
+	int64_t count_change;
+	struct changed_keys changed;
 	struct resp_rest rest;
 	uint8_t key[];
 };
@@ -39,7 +42,7 @@ resp_splice_begin(struct resp_compose *c, const struct resp_run *run, struct vie
 	c->out.failed |= !splice;
 	if (!splice)
 		return;
-	*splice = (struct resp_splice){ .counts_step_slot = !facts->ring || !facts->redirect ||
+	*splice = (struct resp_splice){ .leads_step_slot = !facts->ring ||
 		ring_executor(&facts->ring->table, slot_of_key(key)) == facts->self };
 	splice->rest = resp_rest_of(run->responses, view_of(memcpy(splice->key, key.data, key.len), key.len));
 	keep_part(c, splice, replies);
@@ -57,6 +60,7 @@ resp_forget_splice(struct resp_memory *memory, struct blocks *blocks)
 	if (!splice)
 		return;
 	resp_piece_give(&splice->part, blocks);
+	changed_keys_clear(&splice->changed, blocks);
 	blocks_give(blocks, splice, (uint32_t)sizeof *splice + splice->rest.key.len);
 	memory->splice = NULL;
 }
@@ -74,10 +78,29 @@ resp_splice_correction(const struct resp_state *state)
 {
 	const struct resp_splice *splice = state->memory->splice;
 
-	return splice && splice->counts_step_slot ? splice->correction : 0;
+	return splice && splice->lists_step_slot ? splice->count_change : 0;
+}
+
+const struct changed_keys *
+resp_splice_changed_keys(const struct resp_state *state)
+{
+	static const struct changed_keys none;
+	const struct resp_splice *splice = state->memory->splice;
+
+	return splice && splice->lists_step_slot ? &splice->changed : &none;
 }
 
 /* --- parsing ---------------------------------------------------------------------------------- */
+
+/* The owner has judged the commands behind a login. */
+static bool
+was_denied(const struct resp_parse *p, const struct resp_command *command, const struct resp_args *args)
+{
+	const struct stream_facts *facts = p->pass->facts;
+	const struct resp_question q = { stream_user(facts), &facts->databases, command, args, p->state->database };
+
+	return p->state->memory->survey.changes_user && resp_judge(&q).reason != ACL_ALLOWED;
+}
 
 /* Counts the replies that the step has for the text's next commands. */
 static void
@@ -93,13 +116,17 @@ find_due(struct resp_parse *p, struct resp_splice *splice)
 	while ((command = resp_next_queued(&text, &args)) != NULL && resp_is_in_step(&memory->survey, facts, command)) {
 		splice->due++;
 		splice->text_end += args.text.len;
-		if (command->verb == RESP_SELECT)
+		if (command->verb == RESP_SELECT && !was_denied(p, command, &args))
 			p->state->database = resp_database_after(&facts->databases, args.text, p->state->database);
 	}
-	/* A DBSIZE comes here twice: for its correction, and then to run. */
-	splice->takes_correction =
-	    splice->due == 0 && !splice->takes_correction && command && resp_is_corrected(&memory->survey, command);
-	splice->due += splice->takes_correction;
+	/* A listing comes here twice: for its correction, and then to run. */
+	splice->correction = splice->due == 0 && splice->correction == CORRECTION_NONE && command ?
+	    resp_correction_of(&memory->survey, command) : CORRECTION_NONE;
+	if (splice->correction == CORRECTION_NONE)
+		return;
+	splice->due++;
+	splice->lists_step_slot = splice->leads_step_slot || (resp_is_listing(command) && !facts->redirect);
+	changed_keys_clear(&splice->changed, p->pass->blocks);
 }
 
 bool
@@ -130,18 +157,22 @@ take_reply(struct resp_compose *c, struct resp_splice *splice)
 	const uint32_t len = reply_scan_take(&splice->scan, bytes);
 	struct resp_state *state = c->state;
 
-	c->out.muted = splice->takes_correction || (state->shown & (RESP_SHOWN_MUTE | RESP_SHOWN_SKIP));
+	c->out.muted = splice->correction != CORRECTION_NONE || (state->shown & (RESP_SHOWN_MUTE | RESP_SHOWN_SKIP));
 	resp_put(&c->out, bytes.data, len);
+	if (splice->correction == CORRECTION_KEYS)
+		c->out.failed |= !resp_piece_add(&splice->changed.reply, c->reply->blocks, bytes.data, len);
 	splice->at += len;
 	if (!reply_scan_is_complete(&splice->scan))
 		return;
 	splice->due--;
-	if (splice->takes_correction) {
-		splice->correction = reply_scan_integer(&splice->scan);
-		return;
+	if (splice->correction == CORRECTION_COUNT) {
+		splice->count_change = reply_scan_integer(&splice->scan);
+	} else if (splice->correction == CORRECTION_KEYS) {
+		c->out.failed |= !changed_keys_read(&splice->changed, c->reply->blocks);
+	} else {
+		state->shown &= (uint16_t)~RESP_SHOWN_SKIP;
+		state->memory->owed -= state->memory->owed > 0;
 	}
-	state->shown &= (uint16_t)~RESP_SHOWN_SKIP;
-	state->memory->owed -= state->memory->owed > 0;
 }
 
 void

@@ -9,7 +9,7 @@
 #ifndef PROTO_RESP_DELEGATE_SPLICE_H
 #define PROTO_RESP_DELEGATE_SPLICE_H
 
-#include "proto/resp/resp.h"
+#include "proto/resp/delegate/changed_keys.h"
 
 static inline bool
 resp_is_splicing(const struct resp_state *state)
@@ -26,6 +26,8 @@ void resp_splice_compose(struct resp_compose *c, const struct resp_run *run);
 bool resp_splice_is_ahead(const struct resp_state *state);
 /* What the DBSIZE at hand must add to its count, because of such commands. */
 int64_t resp_splice_correction(const struct resp_state *state);
+/* The keys that such commands have changed, for any other listing at hand. Never NULL. */
+const struct changed_keys *resp_splice_changed_keys(const struct resp_state *state);
 void resp_forget_splice(struct resp_memory *memory, struct blocks *blocks);
 
 #endif

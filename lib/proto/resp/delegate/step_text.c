@@ -1,6 +1,5 @@
 #include "proto/resp/delegate/step_text.h"
 
-#include "proto/resp/access/needs.h"
 #include "proto/resp/delegate/eval.h"
 #include "proto/resp/length.h"
 #include "proto/rights.h"
@@ -18,46 +17,30 @@ resp_is_in_step(const struct resp_survey *survey, const struct stream_facts *fac
 	return resp_may_delegate(command) && !survey->subscribes;
 }
 
-/* Only the name counts, because EXEC must not tell whether a password is right before the login is counted. */
-static void
-note_login(struct resp_survey *survey, const struct stream_facts *facts, struct view name)
-{
-	const struct acl_user *user = stream_find_user(facts, name);
-
-	if (user && !user->is_unrestricted && user != stream_user(facts))
-		survey->next_user = survey->next_user == 0 ? user->id : ACL_NOBODY_ID; /* either login may fail */
-}
-
-/* The step has the rights of the former user, by which it also judges scripts' calls and lists keys. */
 static bool
-depends_on_login(const struct resp_survey *survey, const struct resp_parse *p)
+needs_changed_keys(const struct resp_command *command)
 {
-	const struct stream_facts *facts = p->pass->facts;
-	const struct resp_question question = { acl_active_user(facts->acl, survey->next_user), &facts->databases,
-		p->command, &p->args, survey->database };
+	return resp_is_listing(command) || command->parse == resp_parse_cluster_slot_keys;
+}
 
-	return (p->command->flags & RESP_FLAG_SCRIPT) || resp_is_listing(p->command) ||
-	    resp_judge(&question).reason != ACL_ALLOWED;
+enum resp_correction
+resp_correction_of(const struct resp_survey *survey, const struct resp_command *command)
+{
+	if (command->verb == RESP_DBSIZE)
+		return survey->corrects_counts ? CORRECTION_COUNT : CORRECTION_NONE;
+	return survey->corrects_keys && needs_changed_keys(command) ? CORRECTION_KEYS : CORRECTION_NONE;
 }
 
 static void
-survey_spliced(struct resp_survey *survey, const struct resp_parse *p)
+survey_spliced(struct resp_survey *survey, const struct resp_command *command)
 {
-	const struct resp_command *command = p->command;
-	const struct resp_args *args = &p->args;
-
 	survey->splices = true;
 	survey->subscribes |= command->parse == resp_parse_subscribe;
 	survey->caches |= command->verb == RESP_CLIENT_CACHING;
 	if (command->verb == RESP_DBSIZE)
 		survey->has_counted = true;
-	else if (resp_is_listing(command) || command->parse == resp_parse_cluster_slot_keys)
+	else if (needs_changed_keys(command))
 		survey->has_listed = true;
-	else if (command->verb == RESP_AUTH)
-		note_login(survey, p->pass->facts, args->count == 3 ? args->at[1] : view_text("default"));
-	for (uint32_t i = 3; command->verb == RESP_HELLO && i < args->held; i++)
-		if (resp_is(args->at[i - 1], "auth"))
-			note_login(survey, p->pass->facts, args->at[i]);
 }
 
 void
@@ -68,17 +51,16 @@ resp_survey_queued(struct resp_survey *survey, const struct resp_parse *p)
 
 	resp_survey_command(survey, p);
 	if (!resp_is_in_step(survey, facts, command)) {
-		survey_spliced(survey, p);
+		survey_spliced(survey, command);
 		return;
 	}
 	survey->must_stay |= survey->flushes && resp_has_keys(command);
-	survey->must_stay |= survey->next_user != 0 && depends_on_login(survey, p);
 	if (resp_command_writes(command)) {
-		survey->must_stay |= survey->has_listed;
+		survey->corrects_keys |= survey->has_listed;
 		survey->corrects_counts |= survey->has_counted;
 	}
 	if (resp_is_flush(command)) {
-		survey->must_stay |= facts->clustered || survey->flushes || survey->has_counted;
+		survey->must_stay |= facts->clustered || survey->flushes || survey->has_counted || survey->has_listed;
 		survey->flushes = true;
 	}
 	survey->lists |= resp_is_listing(command);
@@ -95,12 +77,39 @@ append(struct resp_parse *p, struct view command)
 	    resp_piece_add(piece, p->pass->blocks, command.data, command.len);
 }
 
-/* The step does not answer this HELLO. A version of 0 stands for no change. */
+/* A version of 0 stands for no change. */
 static bool
 append_hello(struct resp_parse *p, int64_t version)
 {
 	return version == 0 || append(p, view_text(version == 3 ? "*2\r\n$5\r\nHELLO\r\n$1\r\n3\r\n" :
 	    "*2\r\n$5\r\nHELLO\r\n$1\r\n2\r\n"));
+}
+
+static bool
+append_login(struct resp_parse *p, const struct acl_user *user)
+{
+	uint8_t id[8];
+
+	store_le64(id, delegated_user_id(user));
+	return append(p, view_text("*2\r\n$4\r\nAUTH\r\n$8\r\n")) && append(p, view_of(id, sizeof id)) &&
+	    append(p, view_text("\r\n"));
+}
+
+static bool
+add_greeting(struct resp_parse *p, const struct resp_command *command, const struct resp_args *args)
+{
+	const struct stream_facts *facts = p->pass->facts;
+	const struct resp_greeting greeting = resp_foresee_greeting(facts, command, args);
+	struct resp_survey *survey = &p->state->memory->survey;
+
+	/* The step can reveal that a password is wrong, and then fail before the connection runs the login. */
+	if (greeting.has_wrong_password) {
+		stream_login_failed(facts, LOGIN_RESP);
+		survey->counted_logins++;
+	}
+	survey->changes_user |= greeting.user && delegated_user_id(greeting.user) != stream_script_user(facts);
+	return (!greeting.user || !survey->changes_user || append_login(p, greeting.user)) &&
+	    append_hello(p, greeting.version);
 }
 
 static bool
@@ -112,11 +121,13 @@ add_command(struct resp_parse *p, struct resp_queued_scripts *scripts, const str
 
 	if (command->flags & RESP_FLAG_SCRIPT)
 		return resp_expand_queued(p, scripts, command, args);
-	if (resp_is_in_step(survey, facts, command) || resp_is_corrected(survey, command))
+	if (resp_is_in_step(survey, facts, command) || resp_correction_of(survey, command) == CORRECTION_COUNT)
 		return append(p, args->text);
+	if (resp_correction_of(survey, command) == CORRECTION_KEYS)
+		return append(p, view_text("*4\r\n$7\r\nCLUSTER\r\n$13\r\nGETKEYSINSLOT\r\n$1\r\n0\r\n$1\r\n0\r\n"));
 	if (survey->has_scripts)
 		resp_anticipate_scripts(facts, scripts, command, args);
-	return command->verb != RESP_HELLO || append_hello(p, resp_hello_version(facts, args));
+	return (command->verb != RESP_HELLO && command->verb != RESP_AUTH) || add_greeting(p, command, args);
 }
 
 bool

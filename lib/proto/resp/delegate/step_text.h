@@ -4,11 +4,14 @@
  * In the step: commands with keys, scripts, and those that need nothing of the connection. Also listings if the scope
  *   is all keys, and on a single node one flush behind the last key.
  * At the connection: all other commands, such as INFO and CLIENT. They run after the step (splice.h). If such a command
- *   changes what later ones do, the text anticipates that: the version of HELLO, SCRIPT LOAD and SCRIPT FLUSH.
- * No step: a transaction `must_stay` in passes (proto/resp/transaction.c) if a step would give a wrong result. It has
- *   - any other flush;
- *   - a listing of keys beyond the scope, and a write behind that listing;
- *   - or a login as another restricted user, whose rights may deny a later command of the step.
+ *   changes what later ones do, the text anticipates that: a login, the version of HELLO, SCRIPT LOAD and SCRIPT FLUSH.
+ * No step: a transaction `must_stay` in passes (proto/resp/transaction.c) if it has any other flush, or a flush behind
+ *   a listing that the connection runs.
+ * Format: these commands have meanings of their own in the text (nested.c).
+ *   HELLO version              the version of later replies; no reply
+ *   AUTH id                    later commands are judged for this user, as in delegation.h; le64; no reply
+ *   DBSIZE                     unless the scope is all keys, the reply is CORRECTION_COUNT
+ *   CLUSTER GETKEYSINSLOT 0 0  the reply is CORRECTION_KEYS
  * Threads: the connection's worker. Memory: the connection's piece `expanded`, until the pass is answered.
  */
 #ifndef PROTO_RESP_DELEGATE_STEP_TEXT_H
@@ -22,12 +25,10 @@ void resp_survey_queued(struct resp_survey *survey, const struct resp_parse *p);
 bool resp_is_in_step(const struct resp_survey *survey, const struct stream_facts *facts,
     const struct resp_command *command);
 
-/* Whether the connection runs this command, and the step has a correction for it (serve/redis/run/key_count.h). */
-static inline bool
-resp_is_corrected(const struct resp_survey *survey, const struct resp_command *command)
-{
-	return survey->corrects_counts && command->verb == RESP_DBSIZE;
-}
+enum resp_correction { CORRECTION_NONE, CORRECTION_COUNT, CORRECTION_KEYS };
+
+/* What the step has for a command that the connection runs (serve/redis/run/correction.h). */
+enum resp_correction resp_correction_of(const struct resp_survey *survey, const struct resp_command *command);
 
 /* Whether the step's text differs from the queue. */
 static inline bool

@@ -8,8 +8,8 @@
 #include "serve/list.h"
 #include "serve/notify/track_keys.h"
 #include "serve/redis/pages/read.h"
+#include "serve/redis/run/correction.h"
 #include "serve/redis/run/hash_operation.h"
-#include "serve/redis/run/key_count.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
 #include "serve/redis/run/run_script.h"
@@ -477,7 +477,9 @@ execute_single(struct attempt *attempt, struct resp_nested *nested, struct write
 		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
 	CHECK(nested == &attempt->nested); /* a script cannot run another */
 	if (nested->parse.command->verb == RESP_DBSIZE)
-		return key_count_mark(attempt, state->database);
+		return correction_mark_count(attempt, state->database);
+	if (nested->parse.command->verb == RESP_CLUSTER_GETKEYSINSLOT)
+		return correction_mark_keys(attempt, state->database);
 	return run_script(attempt);
 }
 
@@ -537,7 +539,7 @@ begin(struct attempt *attempt)
 {
 	attempt->out = writer_of(attempt->reply, VALUE_LEN_MAX);
 	attempt->out_start = attempt->reply;
-	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_count = attempt->met_limit = 0;
+	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_mark = attempt->met_limit = 0;
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->flushes = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
@@ -582,8 +584,8 @@ attempt_run(struct attempt *attempt)
 		status = attempt_execute(attempt, nested, &attempt->out);
 	resp_nested_close(nested);
 	CHECK(attempt->blocks.used == 0);
-	if (status == OP_STATUS_OK && attempt->last_count != 0)
-		key_count_finish(attempt);
+	if (status == OP_STATUS_OK && attempt->last_mark != 0)
+		status = correction_finish(attempt);
 	return status == OP_STATUS_OK ? add_notes(attempt) : status;
 }
 

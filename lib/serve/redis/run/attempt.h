@@ -76,7 +76,7 @@ struct attempt {
 	bool has_counted;       /* one of its writes has used `counters` */
 	bool flushes;           /* its commit must flush `flush_scope` */
 	uint8_t flush_scope;
-	uint32_t last_count;    /* where the last mark of key_count.h ends in the reply; 0: there is none */
+	uint32_t last_mark;     /* where the last mark of correction.h ends in the reply; 0: there is none */
 	uint32_t scripts;       /* that it has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
