@@ -58,7 +58,7 @@ def test_random_transactions(pair, request):
         commands = [source.pick(keyless) if source.random.random() < 0.4 else source.pick(source.makers)()
                     for _ in range(source.pick((1, 2, 5, 20, 90)))]
         # A key that is stored with a past date counts until the node has removed it.
-        commands = [args for args in commands if not (args[0] == "SET" and {"EXAT", "PXAT"} & set(args))]
+        commands = [args[:3] if args[0] == "SET" and {"EXAT", "PXAT"} & set(args) else args for args in commands]
         pair.both("SET", f"elsewhere:{number}", 1)
         if number % 2:
             pair.both("WATCH", "{tag}watched")
