@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { HOST_SIZE = 64, BACKLOG = 64 };
+enum { HOST_SIZE = 64, BACKLOG = 256 };
 
 static bool
 parse_port(const char *text, uint16_t *port)

@@ -2,6 +2,8 @@
  * The control plane with more connections than its limit: which wait, which are closed, and that health checks are
  * always answered.
  */
+#include <netinet/tcp.h>
+
 #include "api_rig.h"
 #include "control/http.h"
 #include "tests/support/timed.h"
@@ -106,6 +108,24 @@ a_rush_of_short_requests_is_served(void **state)
 	}
 }
 
+/* The kernel drops a connection beyond the queue, and a health check that tries again has lost a second. */
+static void
+a_rush_fits_into_the_listen_queue(void **state)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof info;
+	int fds[SILENT_MAX];
+
+	(void)state;
+	for (int i = 0; i < SILENT_MAX; i++)
+		fds[i] = open_tcp();
+	for (int i = 0; i < SILENT_MAX; i++) {
+		assert_int_equal(getsockopt(fds[i], IPPROTO_TCP, TCP_INFO, &info, &len), 0);
+		assert_int_equal(info.tcpi_total_retrans, 0);
+		close(fds[i]);
+	}
+}
+
 int
 main(void)
 {
@@ -114,6 +134,7 @@ main(void)
 		cmocka_unit_test(connections_stalled_within_a_header_are_evicted),
 		cmocka_unit_test(requests_in_progress_are_not_evicted),
 		cmocka_unit_test(a_rush_of_short_requests_is_served),
+		cmocka_unit_test(a_rush_fits_into_the_listen_queue),
 	};
 
 	return cmocka_run_group_tests(tests, start, stop);
