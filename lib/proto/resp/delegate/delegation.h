@@ -68,6 +68,12 @@ delegation_of(const struct request *request)
 		.user = request->initial };
 }
 
+static inline uint32_t
+delegation_flag(bool is_set, enum delegation_bit bit)
+{
+	return is_set ? 1u << bit : 0;
+}
+
 static inline void
 delegation_store(struct request *request, const struct delegation *delegation)
 {
@@ -79,14 +85,15 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	request->length = delegation->key_count;
 	request->client_flags = delegation->resp3 ? 3 : 2;
 	request->delta = delegation->takes_messages;
-	request->handle = delegation->rules.alias | (uint32_t)delegation->rules.are_withheld << DELEGATION_WITHHELD |
-	    (uint32_t)delegation->takes_parts << DELEGATION_PARTS |
-	    (uint32_t)delegation->is_one_command << DELEGATION_ONE |
-	    (uint32_t)delegation->has_no_work_limit << DELEGATION_NO_LIMIT |
-	    (uint32_t)delegation->feeds_waiters << DELEGATION_FEEDS |
-	    (uint32_t)delegation->takes_version << DELEGATION_VERSION |
-	    (uint32_t)delegation->takes_calls << DELEGATION_CALLS |
-	    (uint32_t)delegation->takes_accesses << DELEGATION_ACCESSES | delegation->author << DELEGATION_AUTHOR;
+	request->handle = delegation->rules.alias | delegation->author << DELEGATION_AUTHOR |
+	    delegation_flag(delegation->rules.are_withheld, DELEGATION_WITHHELD) |
+	    delegation_flag(delegation->takes_parts, DELEGATION_PARTS) |
+	    delegation_flag(delegation->is_one_command, DELEGATION_ONE) |
+	    delegation_flag(delegation->has_no_work_limit, DELEGATION_NO_LIMIT) |
+	    delegation_flag(delegation->feeds_waiters, DELEGATION_FEEDS) |
+	    delegation_flag(delegation->takes_version, DELEGATION_VERSION) |
+	    delegation_flag(delegation->takes_calls, DELEGATION_CALLS) |
+	    delegation_flag(delegation->takes_accesses, DELEGATION_ACCESSES);
 	request->version = delegation->try;
 	request->initial = delegation->user;
 }

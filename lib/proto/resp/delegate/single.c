@@ -29,6 +29,7 @@ has_room(const struct resp_parse *p, uint64_t len)
 {
 	const struct resp_piece *piece = p->state->memory ? &p->state->memory->expanded : NULL;
 
+	CHECK(!p->replayed || p->state->memory);
 	/* A transaction that was not delegated would count as one step if all of it fitted into EXEC's pass. */
 	if (resp_may_be_joined(p))
 		return false;

@@ -169,6 +169,7 @@ show_command(struct resp_compose *c, const struct resp_run *run)
 	const uint32_t flags = run->command->flags;
 	struct command_record record;
 
+	CHECK(!(run->requests->text_at & RESP_IN_TEXT) || c->state->memory);
 	/* A blocking command is shown when it arrives. Its further tries come from the connection's text. */
 	if ((flags & RESP_FLAG_ADMIN) || ((flags & RESP_FLAG_BLOCKING) && (run->requests->text_at & RESP_IN_TEXT) &&
 	    !c->state->memory->text_is_queue))
