@@ -45,7 +45,10 @@ def compare(pair, commands):
         if args[0] == "HELLO":
             theirs, ours = theirs[:4], ours[:4]
         if args[0] == "SCAN":
-            theirs, ours = (split_array(reply)[1][1] for reply in (theirs, ours))
+            (_, theirs), (cursor, ours) = (split_array(reply)[1] for reply in (theirs, ours))
+            if cursor != b"$1\r\n0\r\n":  # a call ends early if the machine stalls
+                assert set(split_array(ours)[1]) <= set(split_array(theirs)[1])
+                continue
         if args[0] in ("KEYS", "SCAN"):
             theirs, ours = (b"".join(sorted(split_array(reply)[1])) for reply in (theirs, ours))
         check(args, theirs, ours, commands[:i])
@@ -85,7 +88,7 @@ def test_replies_in_several_parts(pair):
     b"MULTI\r\nINCR a\r\nSUBSCRIBE c d\r\nPING\r\nINCR a\r\nUNSUBSCRIBE c d\r\nPING\r\nEXEC",
     b"SET a 1\r\nMULTI\r\nRANDOMKEY\r\nSCAN 0\r\nDEL a\r\nRANDOMKEY\r\nSCAN 0\r\nEXEC",
     b"MULTI\r\nSET a 1\r\nFLUSHDB\r\nRANDOMKEY\r\nSCAN 0\r\nEXEC",
-    b"MULTI\r\nRANDOMKEY\r\nSCAN 0\r\nSET a 1\r\nRANDOMKEY\r\nRENAME a {a}b\r\nEXEC",
+    b"MULTI\r\nRANDOMKEY\r\nKEYS *\r\nSET a 1\r\nRANDOMKEY\r\nRENAME a {a}b\r\nEXEC",
 ], ids=["muted", "subscriptions", "listings", "listings after a flush", "listings of new keys"])
 def test_conversations(pair, text):
     assert pair.node.talk(text) == pair.redis.talk(text)

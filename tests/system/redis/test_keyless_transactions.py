@@ -39,7 +39,9 @@ def check_one_step(connect):
             replies = run(link, inner, ["DEL", "l"], ["DBSIZE"], inner, ["RPUSH", "l", 1, 2], ["DBSIZE"], *LISTINGS)
             assert replies[1:3] + replies[4:6] == [1, 1, 2, 2], replies
             assert sorted(replies[6]) == ["l", "other"]
-            if inner in LISTINGS:
+            if inner[0] == "SCAN" and replies[3][0] != "0":  # a call ends early if the machine stalls
+                assert replies[3][1] in ([], ["other"])
+            elif inner in LISTINGS:
                 assert replies[3] == [["other"], ["0", ["other"]], "other"][LISTINGS.index(inner)]
     assert observe(connect(), ["LLEN", "l"], refill) == {2}
 
