@@ -535,6 +535,11 @@ keys_of_an_absent_node_are_not_left_out_in_silence(void **state)
 	while (cursor != 0);
 	assert_int_equal(told[1], KEYS_A_NODE);
 	assert_int_equal(told[2], KEYS_A_NODE);
+	talk(s, "FLUSHALL\r\n", "+OK\r\n");
+	fleet.dead[1] = true;
+	talk(s, "RANDOMKEY\r\n", "-CLUSTERDOWN n2 is dead; its keys would be missing\r\n");
+	fleet.dead[1] = false;
+	talk(s, "RANDOMKEY\r\n", "$-1\r\n");
 }
 
 static void

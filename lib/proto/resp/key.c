@@ -1,6 +1,4 @@
 /* key.c - commands on keys whatever their values, and flushes. */
-#include <stdio.h>
-
 #include "proto/resp/resp.h"
 
 #include "base/bytes.h"

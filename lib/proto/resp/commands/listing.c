@@ -475,6 +475,14 @@ resp_parse_randomkey(struct resp_parse *p)
 	}
 }
 
+/* This walk ends with an error at a node that does not answer. */
+static void
+search_all_shards(struct resp_memory *memory)
+{
+	memory->phase = IN_ALL_SHARDS;
+	memory->walk = (struct walk){ 0 };
+}
+
 /* Answers with the gathered key, or else with one that the transaction changes later, or else with nil. */
 static void
 put_random_key(struct resp_compose *c)
@@ -507,6 +515,7 @@ choose_shard(struct resp_compose *c, const struct response *response)
 
 	if (!(step == WALK_FAILED && is_unanswered(response)) && !accept_page(c, step, response))
 		return;
+	memory->failed |= step == WALK_FAILED;
 	memory->sum += keys;
 	if (keys > 0 && prng_first(c->reply->now->mono_ns ^ memory->sum) % memory->sum < keys)
 		memory->chosen = memory->walk;
@@ -516,7 +525,9 @@ choose_shard(struct resp_compose *c, const struct response *response)
 	memory->phase = ANYWHERE;
 	memory->sum = prng_first(prng_first(c->reply->now->mono_ns) + memory->draws++); /* a step's time stands still */
 	memory->walk = memory->chosen;
-	if (count == 0 || memory->sum % count < count_before_changes(c, 0, SLOT_COUNT))
+	if (count == 0 && memory->failed) /* nil would say that the absent node has no keys either */
+		search_all_shards(memory);
+	else if (count == 0 || memory->sum % count < count_before_changes(c, 0, SLOT_COUNT))
 		put_random_key(c);
 }
 
@@ -539,8 +550,7 @@ resp_compose_randomkey(struct resp_compose *c, const struct resp_run *run)
 	} else if (++memory->ends < 2) {
 		memory->walk.position = 0; /* once more from the start of this shard */
 	} else { /* its keys have expired, or are added later by the transaction */
-		memory->phase = IN_ALL_SHARDS;
-		memory->walk = (struct walk){ 0 };
+		search_all_shards(memory);
 	}
 }
 
