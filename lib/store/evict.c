@@ -9,7 +9,7 @@
 
 enum {
 	/*
-	 * Items one eviction looks at. When all of so many were read lately, the last
+	 * Items one eviction looks at. When all of so many were read lately, the least read
 	 * goes all the same: no SET may walk a whole queue of hot items.
 	 */
 	LOOKS_MAX = 128,
@@ -215,7 +215,7 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 	struct s3fifo_entry entry;
 	struct item *item, *last = NULL;
 	uint64_t digest, last_digest = 0;
-	uint32_t last_position = 0, looks = 0, stale = 0;
+	uint32_t last_position = 0, looks = 0, stale = 0, last_reads = S3FIFO_FREQ_MAX;
 	enum turn turn;
 
 	if (evict_expired(shard, now, 4) > 0 || (shard->trees.pages > 0 && reap_evict(shard, false)))
@@ -239,10 +239,12 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 			return 0;
 		s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);
 		digest = keymap_digest_of(shard->map, item);
+		const uint32_t reads = item_heat(item) & HEAT_COUNT;
 		/* A reader may have changed the count since, and an item that the queue lets go must be evicted. */
 		const bool stays = spared(shard, &entry, item, digest, turn >= TURN_STAYS);
-		if (turn == TURN_USUAL || !stays) {
+		if ((turn == TURN_USUAL && reads <= last_reads) || !stays) {
 			last = item;
+			last_reads = reads;
 			last_digest = digest;
 			last_position = entry.position;
 		}
@@ -268,7 +270,7 @@ evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version)
 		struct item *item = resolve(shard, &entry);
 
 		if (item && item->version < version)
-			item->freq |= S3FIFO_FREQ_MAX;
+			item->freq |= in_main ? S3FIFO_FREQ_MAX : S3FIFO_PROMOTE_FREQ;
 		if (item && (item->freq & ITEM_FREQ_MASK) == 0)
 			return;
 		s3fifo_drop(&shard->queue, in_main);

@@ -154,8 +154,11 @@ s3fifo_judge(struct s3fifo *queue, const struct s3fifo_entry *entry, uint64_t di
 			ghost_put(&queue->ghost, digest, bytes);
 		return true;
 	}
-	/* A round in main costs one count; promotion clears what was earned in small. */
-	*freq = in_main ? *freq - 1 : 0;
+	/*
+	 * A round in main costs one count. Promotion clears what was earned in small, but the busiest items keep one
+	 * round: while main is short, their turn may come within the same eviction, before any reader.
+	 */
+	*freq = in_main ? *freq - 1 : *freq == S3FIFO_FREQ_MAX;
 	*mark = entry->mark | S3FIFO_MARK_MAIN;
 	weigh(queue, in_main, -1, -(int64_t)bytes);
 	weigh(queue, true, 1, (int64_t)bytes);

@@ -182,6 +182,53 @@ a_long_run_of_hot_items_survives(void **state)
 	store_destroy(store);
 }
 
+/* When a cache fills with keys that were all used, one eviction may promote a key and reach it in the main queue. */
+static void
+the_busiest_keys_outlast_those_that_were_used_once(void **state)
+{
+	enum { KEYS = 20000, BUSY = 100, APART = 5 };
+	struct now now = at_ms(0);
+	char key[16];
+
+	(void)state;
+	for (uint32_t items = 1000; items <= 8000; items *= 2) {
+		struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 64 << 20,
+		    .items_max = items });
+
+		for (uint32_t i = 0; i < KEYS; i++) {
+			snprintf(key, sizeof key, "%u", i);
+			assert_int_equal(set(store, now, key, view_text("v"), 0), STORE_OK);
+			item_read(get(store, now, key));
+			snprintf(key, sizeof key, "%u", i < BUSY * APART ? i / APART * APART : i % BUSY * APART);
+			assert_non_null(get(store, now, key));
+			item_read(get(store, now, key));
+			reclaim_quiescent();
+		}
+		assert_true(store_evictions(store, 0) > KEYS / 4);
+		store_destroy(store);
+	}
+}
+
+static void
+an_eviction_that_finds_only_hot_items_takes_the_least_read(void **state)
+{
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 64 << 20,
+	    .items_max = 13000 });
+	struct now now = at_ms(0);
+	char key[16];
+
+	(void)state;
+	for (uint32_t i = 0; store_evictions(store, 0) == 0; i++) {
+		snprintf(key, sizeof key, "%u", i);
+		assert_int_equal(set(store, now, key, view_text("v"), 0), STORE_OK);
+		for (uint32_t reads = i == 77 ? 1 : 2; reads > 0; reads--)
+			item_read(get(store, now, key));
+		reclaim_quiescent();
+	}
+	assert_null(get(store, now, "77"));
+	store_destroy(store);
+}
+
 int
 main(void)
 {
@@ -190,6 +237,8 @@ main(void)
 		cmocka_unit_test(a_removed_items_entry_is_skipped),
 		cmocka_unit_test(the_ghost_is_as_long_as_its_window_in_bytes),
 		cmocka_unit_test(a_long_run_of_hot_items_survives),
+		cmocka_unit_test(the_busiest_keys_outlast_those_that_were_used_once),
+		cmocka_unit_test(an_eviction_that_finds_only_hot_items_takes_the_least_read),
 		cmocka_unit_test(on_a_zipf_trace_it_misses_like_the_reference),
 		cmocka_unit_test(on_a_trace_with_scans_it_misses_like_the_reference),
 	};
