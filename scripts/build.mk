@@ -273,7 +273,7 @@ endif
 $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lgnutls -lzstd -ljansson $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lgnutls -lzstd -lz -ljansson $(CORE_LIBS)
 
 .PRECIOUS: $(BUILD)/%.o $(BUILD)/%.a
 .SECONDARY:

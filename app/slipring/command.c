@@ -33,7 +33,7 @@ const struct command commands[] = {
 	  "For each key found: the key, a space, the length of the value, a newline, the\n"
 	  "value's bytes and a newline. Keys not found are named on standard error, and the\n"
 	  "exit status is then 1." },
-	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY@0!", "FILE|-",
+	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY@%0!", "FILE|-",
 	  "Store many keys from JSON lines, or from Redis' dump.rdb",
 	  "An RDB file of Redis or Valkey goes to the node's Redis port; a password for that comes from\n"
 	  "--node or $SLIPRING_PASSWORD. A regular file is checked first, so nothing is stored if it is\n"

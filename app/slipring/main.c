@@ -61,9 +61,9 @@ run(struct cli *cli, int argc, char **argv)
 		return cli_fail(cli, EXIT_USAGE, "%s takes %s%s; see slipring %s --help", command->name,
 		    command->synopsis[0] ? command->synopsis : "no arguments", argc > command->arguments_max ? " and no more" : "",
 		    command->name);
-	if (command->run == command_import && import_is_rdb(cli, argv[0]))
-		cli->rdb = true;
-	else if (!cli->rdb && command->run != command_migrate &&
+	if (command->run == command_import)
+		cli->rdb = import_is_rdb(cli, argv[0]);
+	if (!cli->rdb && command->run != command_migrate &&
 	    (cli->node_url || cli->dry_run || cli->skip_unsupported || cli->rdb_version))
 		return cli_fail(cli, EXIT_USAGE, "--node, --dry-run, --skip-unsupported and --rdb-version are for RDB files%s",
 		    command->run == command_export ? "; add --rdb" : cli->input.is_open ? ", and this is none" :

@@ -67,7 +67,7 @@ static const struct option_spec specs[] = {
 	{ 'O', 'O', "once", NULL, "print one table and exit" },
 	{ '5', 'O', "overwrite", NULL, "store into a target that has keys, and replace their values" },
 	{ '@', 'N', "node", "URL", "the node's Redis port, as redis://USER:PASSWORD@HOST:PORT; default: by --host" },
-	{ '%', 'R', "rdb", NULL, "write all keys as an RDB file, which Redis and Valkey load" },
+	{ '%', 'R', "rdb", NULL, "the file is an RDB file, as Redis and Valkey save and load it" },
 	{ '8', 'V', "rdb-version", "N", "10, 11 or 12 for Redis 7.0, 7.2 or 7.4, or 80 for Valkey 9; default: the oldest" },
 	{ '0', 'n', "dry-run", NULL, "store nothing; list what cannot be stored, and the memory needed" },
 	{ '!', 'S', "skip-unsupported", NULL, "leave out what cannot be stored, instead of stopping" },

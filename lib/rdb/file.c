@@ -22,7 +22,7 @@ rdb_file_open(struct rdb_file *file, struct rdb_input *input)
 	file->version = rdb_header_version(rdb_read_fixed(input, RDB_HEADER_LEN));
 	if (file->version == 0)
 		rdb_malformed(input, "it does not begin like an RDB file");
-	else if (!rdb_version_is_known(file->version))
+	else if (file->version < RDB_VERSION_FIRST)
 		rdb_fail(input, RDB_UNKNOWN);
 	return rdb_is_sound(input);
 }
@@ -56,6 +56,21 @@ library_name(struct view source)
 }
 
 static void
+read_property(struct rdb_file *file)
+{
+	const bool is_about_aof = view_equal(rdb_read_string(file->input, &file->buffer), view_text("aof-base"));
+
+	if (view_equal(rdb_read_string(file->input, &file->buffer), view_text("1")) && is_about_aof)
+		file->is_aof_base = true;
+}
+
+static bool
+is_enterprise_opcode(uint32_t opcode)
+{
+	return opcode == RDB_OPCODE_ENTERPRISE_IDLE || opcode == RDB_OPCODE_ENTERPRISE_SLOT;
+}
+
+static void
 read_opcode(struct rdb_file *file)
 {
 	struct rdb_input *input = file->input;
@@ -70,10 +85,11 @@ read_opcode(struct rdb_file *file)
 	} else if (opcode == RDB_OPCODE_FREQUENCY) {
 		rdb_read_fixed(input, 1);
 	} else if (opcode == RDB_OPCODE_PROPERTY) {
-		rdb_read_string(input, &file->buffer);
-		rdb_read_string(input, &file->buffer);
-	} else if (opcode == RDB_OPCODE_IDLE || opcode == RDB_OPCODE_TABLE_SIZES || opcode == RDB_OPCODE_SLOT_INFO) {
-		for (uint32_t i = opcode == RDB_OPCODE_IDLE ? 1 : opcode == RDB_OPCODE_TABLE_SIZES ? 2 : 3; i > 0; i--)
+		read_property(file);
+	} else if (opcode == RDB_OPCODE_IDLE || is_enterprise_opcode(opcode)) {
+		rdb_read_length(input);
+	} else if (opcode == RDB_OPCODE_TABLE_SIZES || opcode == RDB_OPCODE_SLOT_INFO) {
+		for (uint32_t i = opcode == RDB_OPCODE_TABLE_SIZES ? 2 : 3; i > 0; i--)
 			rdb_read_length(input);
 	} else {
 		rdb_fail(input, RDB_UNKNOWN);
@@ -88,8 +104,10 @@ read_record(struct rdb_file *file)
 	while (rdb_is_sound(input)) {
 		file->form = *rdb_read_fixed(input, 1);
 		input->passed_len = 0;
-		if (file->form < RDB_OPCODE_FIRST) {
+		if (file->form < RDB_OPCODE_FIRST && !is_enterprise_opcode(file->form)) {
 			file->name = rdb_read_string(input, &file->buffer);
+			if (!rdb_is_sound(input) && !rdb_form_is_known(file->form, file->version))
+				input->fault = RDB_UNKNOWN; /* the number may be an opcode, which no name follows */
 			return RDB_KEY;
 		}
 		switch (file->form) {

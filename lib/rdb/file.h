@@ -18,6 +18,7 @@ enum rdb_record {
 struct rdb_file {
 	struct rdb_input *input;
 	uint32_t version;
+	bool is_aof_base;  /* a property has said that an append-only log continues this file */
 	/* of the last record */
 	uint32_t form;     /* or the opcode that was unknown */
 	struct view name;  /* of the key, the library or the module's type */

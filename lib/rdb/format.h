@@ -5,6 +5,7 @@
  *   record is an opcode with its data, or else a key: the number of its form, its name and its value.
  * A payload is the number of a form, a value, the version in 16 bits, and a CRC.
  * Redis and Valkey share the versions up to 11 and the forms up to 21. Valkey's next version is 80.
+ * A new version adds forms and opcodes, and keeps the meaning of the others. So a reader stops only at an unknown one.
  * Threads: any. Memory: none.
  */
 #ifndef RDB_FORMAT_H
@@ -21,6 +22,7 @@ enum {
 	RDB_VERSION_REDIS_7_4 = 12,
 	RDB_VERSION_REDIS_8_6 = 13,
 	RDB_VERSION_VALKEY_9 = 80,
+	RDB_VERSION_VALKEY_LAST = 999,
 };
 
 enum { RDB_HEADER_LEN = 9, RDB_CRC_LEN = 8, RDB_FOOTER_LEN = 2 + RDB_CRC_LEN /* of a payload */ };
@@ -51,10 +53,14 @@ enum rdb_form {
 	RDB_FORM_DATED_HASH = 24,
 	RDB_FORM_DATED_HASH_LISTPACK = 25,
 	RDB_FORM_STREAM_4 = 26, /* adds the ids by which XADD recognizes repeated entries */
+	RDB_FORM_STREAM_5 = 27, /* adds the pending entries that XNACK has released */
+	RDB_FORM_ARRAY = 28,
 };
 
 enum rdb_opcode {
-	RDB_OPCODE_FIRST = 240, /* no form has such a number */
+	RDB_OPCODE_ENTERPRISE_IDLE = 107,
+	RDB_OPCODE_ENTERPRISE_SLOT = 121,
+	RDB_OPCODE_FIRST = 240, /* of the others; no form has such a number */
 	RDB_OPCODE_SLOT_INFO = 244,
 	RDB_OPCODE_FUNCTIONS = 245,
 	RDB_OPCODE_MODULE_DATA = 247,
@@ -81,6 +87,13 @@ enum {
 /* Flags of a stream's entry. */
 enum { RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_NAMES = 2 };
 
+static inline bool
+rdb_version_is_valkeys(uint32_t version)
+{
+	return version >= RDB_VERSION_VALKEY_9 && version <= RDB_VERSION_VALKEY_LAST;
+}
+
+/* The versions that may be written. Every release of a node reads them. */
 static inline bool
 rdb_version_is_known(uint32_t version)
 {

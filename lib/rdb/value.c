@@ -6,6 +6,7 @@
 enum { SCORE_TEXT_SIZE = 256, SCORE_NAN = 253, SCORE_INFINITE = 254, SCORE_MINUS_INFINITE = 255 };
 enum { NODE_PLAIN = 1, NODE_PACKED = 2 }; /* of a list */
 enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
+enum { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING };
 
 static const struct form {
 	enum value_type type;
@@ -36,17 +37,19 @@ static const struct form {
 	[RDB_FORM_DATED_HASH] = { TYPE_HASH, RDB_NO_CONTAINER, true, true },
 	[RDB_FORM_DATED_HASH_LISTPACK] = { TYPE_HASH, RDB_LISTPACK, true, false },
 	[RDB_FORM_STREAM_4] = { TYPE_STREAM, RDB_LISTPACK, true, true },
+	[RDB_FORM_STREAM_5] = { TYPE_STREAM, RDB_LISTPACK, true, true },
+	[RDB_FORM_ARRAY] = { TYPE_ANY, RDB_NO_CONTAINER, true, true },
 };
 
-static bool
-is_known(uint32_t form, uint32_t version)
+bool
+rdb_form_is_known(uint32_t form, uint32_t version)
 {
 	if (form >= sizeof forms / sizeof *forms || !forms[form].is_known)
 		return false;
 	/* Previews of Redis 7.4 had another 22. Some tools give all their payloads an old version. */
 	if (form == RDB_FORM_VALKEY_DATED_HASH)
-		return version < RDB_VERSION_REDIS_7_4 || version == RDB_VERSION_VALKEY_9;
-	return form <= RDB_FORM_STREAM_3 || version != RDB_VERSION_VALKEY_9;
+		return version < RDB_VERSION_REDIS_7_4 || rdb_version_is_valkeys(version);
+	return form <= RDB_FORM_STREAM_3 || !rdb_version_is_valkeys(version);
 }
 
 /* The id is the name in 9 letters of 6 bits, and then 10 bits of the module's own version. */
@@ -73,6 +76,28 @@ rdb_pass_module(struct rdb_input *input, struct rdb_buffer *buffer, char name[RD
 	}
 }
 
+/* An array has its count, an optional position for ARINSERT, and then an index, a kind and a value for each element. */
+static void
+pass_array(struct rdb_input *input, struct rdb_buffer *buffer)
+{
+	uint64_t left = rdb_read_length(input);
+
+	if (rdb_read_length(input) != 0)
+		rdb_read_length(input);
+	for (uint64_t kind; left > 0 && rdb_is_sound(input); left--) {
+		rdb_read_length(input);
+		kind = rdb_read_length(input);
+		if (kind == ARRAY_INTEGER || kind == ARRAY_DOUBLE)
+			rdb_read_fixed(input, 8);
+		else if (kind == ARRAY_STRING || kind == ARRAY_SHORT_STRING)
+			rdb_read_string(input, buffer);
+		else
+			rdb_malformed(input, "an array has an unknown kind of element");
+		if (input->space && !workspace_charge(input->space, WORK_PER_SEARCH))
+			rdb_fail(input, RDB_STOPPED);
+	}
+}
+
 bool
 rdb_value_open(struct rdb_value *value, struct rdb_input *input, uint32_t form, uint32_t version)
 {
@@ -80,7 +105,7 @@ rdb_value_open(struct rdb_value *value, struct rdb_input *input, uint32_t form, 
 	value->form = form;
 	value->left = 0;
 	value->container = (struct rdb_container){ 0 };
-	if (!is_known(form, version))
+	if (!rdb_form_is_known(form, version))
 		return rdb_fail(input, RDB_UNKNOWN);
 	value->type = forms[form].type;
 	value->has_dates = value->type == TYPE_HASH && form >= RDB_FORM_VALKEY_DATED_HASH;
@@ -91,6 +116,8 @@ rdb_value_open(struct rdb_value *value, struct rdb_input *input, uint32_t form, 
 		value->first_date_ms = load_le64(rdb_read_fixed(input, 8));
 	if (form == RDB_FORM_MODULE)
 		rdb_pass_module(input, value->buffers, value->module);
+	else if (form == RDB_FORM_ARRAY)
+		pass_array(input, value->buffers);
 	else
 		value->left = forms[form].is_counted ? rdb_read_length(input) : 1;
 	return rdb_is_sound(input);

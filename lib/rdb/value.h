@@ -2,7 +2,8 @@
  * value.h - reads one value of the RDB format, in any of its forms, element by element.
  *
  * A string is one element. A stream gives its entries, its state, and then each group. A group is followed by its
- *   consumers, and each consumer by its pending entries.
+ *   consumers, and each consumer by its pending entries. Entries that XNACK has released belong to a last consumer
+ *   with an empty name, as XPENDING shows them.
  * Threads: one. Memory: that of the input. It holds one element or container, and the pending entries of one group,
  *   because the format names their consumers only behind all of them.
  */
@@ -46,7 +47,7 @@ enum { RDB_MODULE_NAME_SIZE = 10 };
 struct rdb_value {
 	struct rdb_input *input;
 	enum rdb_form form;
-	enum value_type type; /* TYPE_ANY: it is a module's, has no elements, and was read to its end */
+	enum value_type type; /* TYPE_ANY: a module's value or an array, which was read to its end */
 	char module[RDB_MODULE_NAME_SIZE];
 	bool has_dates;       /* its fields may expire */
 	/* private to this folder */
@@ -57,13 +58,15 @@ struct rdb_value {
 	uint8_t decimals[2][RDB_DECIMAL_SIZE];
 	struct rdb_stream_reader {
 		enum rdb_part next;
-		struct xid base, last_id;
+		struct xid base, first_id, last_id;
+		bool expects_released; /* behind the group's consumers */
 		struct rdb_container names; /* that the entries of a container may share */
 		uint64_t name_count, entries, groups_left, consumers_left, owned_left, pending_count, unowned;
 		struct rdb_buffer fields, pending;
 	} stream;
 };
 
+bool rdb_form_is_known(uint32_t form, uint32_t version);
 /* Begins to read a value. Returns false after a fault. */
 bool rdb_value_open(struct rdb_value *value, struct rdb_input *input, uint32_t form, uint32_t version);
 /* Returns false at the end, and after a fault. */

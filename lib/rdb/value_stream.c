@@ -5,7 +5,8 @@
  *     live entries, deleted entries, n, n shared names, 0
  *     for each entry: flags, its id as two differences from the base, its fields, the number of these items
  *   The fields are n values with RDB_ENTRY_SAME_NAMES, and otherwise a count and so many names and values.
- *   A group has all its pending entries with their times, and then its consumers, each with the ids that it owns.
+ *   A group has all its pending entries with their times, and then its consumers, each with the ids that it owns. From
+ *   RDB_FORM_STREAM_5 on, the ids without an owner follow.
  */
 #include "rdb/value.h"
 
@@ -118,7 +119,8 @@ read_entry(struct rdb_value *value, struct rdb_element *element)
 	if (!xid_is_below(stream->last_id, element->id))
 		rdb_malformed(input, "the ids of a stream do not ascend");
 	stream->last_id = element->id;
-	stream->entries++;
+	if (stream->entries++ == 0)
+		stream->first_id = element->id;
 	return true;
 }
 
@@ -152,7 +154,7 @@ read_state(struct rdb_value *value, struct rdb_element *element)
 
 	if (state.added < value->stream.entries)
 		rdb_malformed(input, "a stream has more entries than it claims");
-	state.last_id = xid_later(read_id(input), value->stream.last_id);
+	state.last_id = value->stream.last_id = xid_later(read_id(input), value->stream.last_id);
 	if (value->form >= RDB_FORM_STREAM_2) {
 		read_id(input); /* of the first entry */
 		state.max_deleted = read_id(input);
@@ -190,15 +192,25 @@ read_pending_entries(struct rdb_input *input, struct rdb_stream_reader *stream)
 	stream->unowned = count;
 }
 
+/* The first form lacks this count. Only the ends of a stream tell it, and they move with the next entry. */
+static int64_t
+count_entries_up_to(const struct rdb_stream_reader *stream, struct xid id)
+{
+	if (stream->entries == 0 || xid_equal(id, stream->last_id))
+		return (int64_t)stream->entries;
+	return xid_is_below(stream->first_id, id) ? XGROUP_UNKNOWN : xid_equal(id, stream->first_id);
+}
+
 static void
 read_group(struct rdb_value *value, struct rdb_element *element)
 {
 	struct rdb_input *input = value->input;
-	struct xgroup group = { .name = rdb_read_string(input, &value->buffers[0]), .entries_read = XGROUP_UNKNOWN };
+	struct xgroup group = { .name = rdb_read_string(input, &value->buffers[0]) };
 
 	group.last_id = read_id(input);
-	if (value->form >= RDB_FORM_STREAM_2)
-		group.entries_read = (int64_t)rdb_read_length(input);
+	group.entries_read = value->form >= RDB_FORM_STREAM_2 ? (int64_t)rdb_read_length(input) :
+	    count_entries_up_to(&value->stream, group.last_id);
+	value->stream.expects_released = value->form >= RDB_FORM_STREAM_5;
 	read_pending_entries(input, &value->stream);
 	value->stream.consumers_left = rdb_read_length(input);
 	*element = (struct rdb_element){ RDB_GROUP, group.name.len, .group = group };
@@ -271,6 +283,14 @@ next_of_groups(struct rdb_value *value, struct rdb_element *element)
 		read_consumer(value, element);
 		return true;
 	}
+	if (stream->expects_released) {
+		stream->expects_released = false;
+		stream->owned_left = rdb_read_length(value->input);
+		*element = (struct rdb_element){ RDB_CONSUMER,
+			.consumer = { .name = view_text(""), .active_ms = XCONSUMER_NEVER } };
+		if (stream->owned_left > 0)
+			return true;
+	}
 	if (stream->unowned > 0)
 		return rdb_malformed(value->input, "a pending entry has no consumer");
 	if (stream->groups_left > 0) {
@@ -278,7 +298,7 @@ next_of_groups(struct rdb_value *value, struct rdb_element *element)
 		read_group(value, element);
 		return true;
 	}
-	if (value->form == RDB_FORM_STREAM_4)
+	if (value->form >= RDB_FORM_STREAM_4)
 		pass_producers(value);
 	stream->next = RDB_MEMBER;
 	return false;

@@ -15,7 +15,7 @@ from rack import ROOT, wait_for
 CLIENTS = f"{ROOT}/build/clients"
 PROGRAMS = {"6.2": f"{CLIENTS}/redis-6.2/bin/redis-server", "7.0": "/usr/bin/redis-server",
             "7.4": f"{CLIENTS}/redis-7.4/bin/redis-server", "8.6": f"{CLIENTS}/redis-8.6/bin/redis-server",
-            "valkey": f"{CLIENTS}/valkey-9.1/bin/valkey-server"}
+            "8.8": f"{CLIENTS}/redis-8.8/bin/redis-server", "valkey": f"{CLIENTS}/valkey-9.1/bin/valkey-server"}
 FAR = 1 << 42
 NUMBERS = [0, 12, 13, 127, 128, -1, -128, 4095, -4096, 4096, 32767, -32768, 1 << 16, (1 << 23) - 1, -1 << 23, 1 << 24,
            (1 << 31) - 1, -1 << 31, 1 << 32, (1 << 63) - 1, -1 << 63]

@@ -52,7 +52,9 @@ void
 judge_value(struct judgement *judgement, const struct rdb_value *value)
 {
 	judgement->type = value->type;
-	if (value->type == TYPE_ANY)
+	if (value->form == RDB_FORM_ARRAY)
+		object(judgement, "it is an array, and a node lacks that type");
+	else if (value->type == TYPE_ANY)
 		object(judgement, "it has a module's type, %s", value->module);
 }
 

@@ -45,6 +45,37 @@ loader_refuse(struct loader *loader, const char *what, const char *obstacle)
 	return EXIT_OK;
 }
 
+int
+loader_report(const struct loader *loader, uint64_t began_ns)
+{
+	const bool is_dry = loader->cli->dry_run;
+	const int code = is_dry && loader->unsupported > 0 && !loader->cli->skip_unsupported ? EXIT_NO : EXIT_OK;
+	json_t *object;
+
+	if (loader->cli->json) {
+		object = json_object();
+		json_set_number(object, is_dry ? "storable" : "stored", loader->stored);
+		json_set_number(object, is_dry ? "memory_bytes" : "skipped", is_dry ? loader->memory : loader->existed);
+		json_set_number(object, "expired", loader->expired);
+		json_set_number(object, "unsupported", loader->unsupported);
+		json_object_set_new(object, "seconds", json_real((double)(clock_ns() - began_ns) / NS_PER_SEC));
+		json_print(object);
+		return code;
+	}
+	printf("%llu %s", (unsigned long long)loader->stored, is_dry ? "can be stored" : "stored");
+	if (loader->cli->add && !is_dry)
+		printf(", %llu already existed", (unsigned long long)loader->existed);
+	if (loader->expired > 0)
+		printf(", %llu had expired", (unsigned long long)loader->expired);
+	if (loader->unsupported > 0)
+		printf(", %llu %s", (unsigned long long)loader->unsupported, is_dry ? "cannot" : "left out");
+	if (is_dry)
+		printf("\nEach copy takes about %llu MiB of the setting memory",
+		    (unsigned long long)(loader->memory >> 20) + 1);
+	putchar('\n');
+	return code;
+}
+
 /* --- batches ---------------------------------------------------------------------------------- */
 
 static int
@@ -150,7 +181,8 @@ submit_whole(struct loader *loader, const struct loaded_key *key, struct view by
 
 	writer_u8(&out, (uint8_t)key->form);
 	writer_bytes(&out, bytes.data, bytes.len);
-	rdb_write_footer(&out, payload, 0, rdb_version_is_known(key->version) ? key->version : RDB_VERSION_REDIS_7_4);
+	rdb_write_footer(&out, payload, 0, rdb_version_is_known(key->version) ? key->version :
+	    rdb_version_is_valkeys(key->version) ? RDB_VERSION_VALKEY_9 : RDB_VERSION_REDIS_7_4);
 	return submit(loader, key->database, args,
 	    list_restore(loader, key, view_of(payload, (uint32_t)len), args, date));
 }

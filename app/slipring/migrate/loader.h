@@ -50,5 +50,7 @@ void loader_free(struct loader *loader);
 
 /* Reports something that a node cannot store. It fails unless the options say to go on. */
 int loader_refuse(struct loader *loader, const char *what, const char *obstacle);
+/* Prints the counts of an import or a dry run, and returns what to exit with. */
+int loader_report(const struct loader *loader, uint64_t began_ns);
 
 #endif

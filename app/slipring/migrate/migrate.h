@@ -9,8 +9,8 @@
 #include "slipring/migrate/server.h"
 
 /*
- * Opens the input of `slipring import` as cli->input, and returns whether it is an RDB file. If the input cannot be
- * opened, the ordinary import says why.
+ * Opens the input of `slipring import` as cli->input, and returns whether it is meant as a file of Redis. If the input
+ * cannot be opened, the ordinary import says why.
  */
 bool import_is_rdb(struct cli *cli, const char *name);
 int import_rdb(struct cli *cli, const char *name);

@@ -115,7 +115,9 @@ pieces_add(struct pieces *pieces, const struct rdb_element *element)
 		pieces->has_consumer = true;
 		break;
 	case RDB_PENDING:
-		if (pieces->pending_count == PIECE_PENDING_MAX)
+		/* The ids of a group must ascend, but released entries come in the order of XNACK. */
+		if (pieces->pending_count == PIECE_PENDING_MAX || (pieces->pending_count > 0 &&
+		    xid_is_below(element->pending.id, pieces->pending[pieces->pending_count - 1].id)))
 			write_consumer(pieces);
 		pieces->pending[pieces->pending_count++] = element->pending;
 		pieces->has_consumer = true;

@@ -100,8 +100,8 @@ summarize(void *context, const struct dumped *dumped)
 		summary->exists = true;
 		if (element.part == RDB_CONSUMER)
 			consumer = digest_element(0, &element);
-		else if (element.part == RDB_PENDING)
-			summary->digest = digest_element(summary->digest + consumer, &element);
+		else if (element.part == RDB_PENDING) /* in any order within the group */
+			summary->digest += digest_element(consumer, &element);
 		else if (type_has(value->type, TRAIT_MEMBERS)) /* in any order */
 			summary->digest += digest_element(value->type, &element);
 		else

@@ -97,15 +97,25 @@ foreign_flag_take(struct redis_settings *settings, int argc, char *const *argv, 
 	return (argv[0][1] == '-' ? take_redis_flag : take_memcached_flag)(settings, argc, argv, problems);
 }
 
-static void
-warn_of_dump(const char *dir, struct problems *problems)
+static bool
+has_file(const char *dir, const char *name)
 {
 	char path[VALUE_TEXT_SIZE + 16];
 
-	snprintf(path, sizeof path, "%s/dump.rdb", dir);
-	if (access(path, F_OK) == 0)
+	snprintf(path, sizeof path, "%s/%s", dir, name);
+	return access(path, F_OK) == 0;
+}
+
+/* A dump.rdb beside an append-only log is older than the log. */
+static void
+warn_of_redis_files(const char *dir, struct problems *problems)
+{
+	if (has_file(dir, "appendonlydir") || has_file(dir, "appendonly.aof"))
+		problems_add(problems, true, "a node does not load Redis' append-only files in %s. To get those keys, "
+		    "start Redis there on another port, and run: slipring migrate --finish localhost:PORT", dir);
+	else if (has_file(dir, "dump.rdb"))
 		problems_add(problems, true, "a node does not load Redis' files by itself. To get those keys, run: "
-		    "slipring import %s", path);
+		    "slipring import %s/dump.rdb", dir);
 }
 
 void
@@ -126,7 +136,7 @@ foreign_flags_apply(struct redis_settings *settings, const struct schema *schema
 		redis_settings_set(settings, CONFIG_resp_password_file, "");
 	}
 	if (settings->is_set[CONFIG_state_dir])
-		warn_of_dump(settings->values[CONFIG_state_dir], problems);
+		warn_of_redis_files(settings->values[CONFIG_state_dir], problems);
 	for (uint32_t key = 0; key < CONFIG_KEY_COUNT; key++) {
 		if (!settings->is_set[key] || config->origins[key].source == SOURCE_FLAG)
 			continue;

@@ -2,6 +2,7 @@
 import gzip
 import json
 import os
+import pathlib
 import random
 import re
 import resource
@@ -16,6 +17,7 @@ from redis_peers import FAR, PROGRAMS, Peer, assert_equal, collections, contents
 from test_cluster_persistence import ALL, Cluster
 from test_collections import TWO
 from test_large_strings import link_to
+from test_redis_flags import slipringd
 
 ROOMY = ("--memory", "512M")
 # A bloom filter of a module, with a number, a float, a double and a string.
@@ -175,10 +177,76 @@ def test_a_damaged_file_is_refused_before_anything_is_stored(machine):
     for at in len(whole) - 1, *chance.sample(range(9, len(whole)), 40):
         assert re.search("is damaged|is cut off", refusal(whole[:at] + bytes([whole[at] ^ 4]) + whole[at + 1:]))
     assert "append-only file" in refusal(whole + command("SET", "a", "b"))
-    assert "RDB version 14 is unknown" in refusal(b"REDIS0014" + whole[9:])
-    assert "gzip" in refusal(gzip.compress(whole))
+    assert "RDB version 4 is too old" in refusal(b"REDIS0004" + whole[9:])
+    packed = gzip.compress(whole)
+    for at in 2, 12, len(packed) // 2, len(packed) - 1:
+        assert "the gzip file is cut off" in refusal(packed[:at])
+    assert "the gzip file is damaged" in refusal(packed[:-8] + bytes(8))
+    assert "the RDB file is cut off" in refusal(gzip.compress(whole[:-1]))
+    assert "the input is empty" in refusal(b"") and "the input is empty" in refusal(gzip.compress(b""))
+    assert piped(machine, b"", "import", "--rdb", "-")[0] == 2 and "is empty" in piped(machine, b"", "import", "-")[2]
     code, _, said = piped(machine, whole[:-1] + bytes([whole[-1] ^ 1]), "import", "-")
     assert code == 2 and "its checksum is wrong" in said and "keys were stored" in said
+
+
+def test_a_later_version_is_read_up_to_an_unknown_form(machine):
+    link, dated = node_of(machine), b"\x16\x01h\x01\x01f\x01v" + FAR.to_bytes(8, "little")
+    enterprise = b"\xfc" + FAR.to_bytes(8, "little") + b"\x6b\x32\x79\x40\x43"
+    succeed(machine.cli("import", write_file(machine, enterprise, b"\x02\x01s\x01\x01m", header=b"REDIS0017")))
+    succeed(machine.cli("import", write_file(machine, dated, header=b"VALKEY081")))
+    assert link.ask_all([["PEXPIRETIME", "s"], ["HPEXPIRETIME", "h", "FIELDS", 1, "f"]]) == [FAR, [FAR]]
+    for record, message in (b"\x3c\x01k\0", 'unknown type 60 at byte 12, in key "k"'), (b"\x66\x3f", "opcode 102"):
+        result = machine.cli("import", write_file(machine, record, header=b"REDIS0017"))
+        assert result.returncode == 2 and message in result.stderr and "version 17" in result.stderr
+    assert link.ask("RESTORE", "k", 0, sealed(b"\0\x01v", 17)) == "OK"
+    assert link.ask("RESTORE", "u", 0, sealed(b"\x3c\x01v", 17)) == "ERR Bad data format"
+
+
+def test_released_entries_of_redis_8_8_can_be_claimed_and_its_arrays_are_named(machine):
+    source, link = Peer(machine, "8.8"), node_of(machine)
+    for key, count in ("small", 5), ("large", 9000):
+        run_all(source.link, [*(["XADD", key, i, "a", noise(100, i)] for i in range(1, count)),
+                              *(["XGROUP", "CREATE", key, group, 0] for group in "gh"),
+                              ["XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">"],
+                              ["XNACK", key, "g", "FAIL", "IDS", 2, 3, 1]])
+    run_all(source.link, [["ARSET", "sparse", 999, "a", 1, 3.5, "b" * 99], ["ARINSERT", "ring", "a", -5]])
+    assert "is an array" in link.ask("RESTORE", "ring", 0, source.link.ask("DUMP", "ring"))
+    result = machine.cli("import", "--skip-unsupported", source.save())
+    assert succeed(result) == "2 stored, 2 left out\n" and '"sparse" is left out: it is an array' in result.stderr
+    source.link.ask("DEL", "sparse", "ring")
+    assert "all equal" in succeed(machine.cli("migrate", "--verify", source.url))
+    for key in "small", "large":
+        claim = [["XCLAIM", key, "g", "next", 3600000, 1, 2, 3, 4, "JUSTID"], ["XPENDING", key, "g"]]
+        replies = link.ask_all(claim)
+        assert replies == source.link.ask_all(claim) and replies[0] == [b"1-0", b"3-0"]
+
+
+def test_a_gzip_file_may_have_several_members_and_come_from_a_pipe(machine):
+    source, link = Peer(machine, "8.8"), node_of(machine)
+    fill(source.link, 12000)
+    whole, expected = pathlib.Path(source.save()).read_bytes(), contents(source.link)
+    packed = b"".join(gzip.compress(part, 1) for part in (whole[:3], b"", whole[3:])) + bytes(512)
+    pathlib.Path(source.dump).write_bytes(packed)
+    for path in source.dump, "-":
+        assert link.ask("FLUSHALL") == "OK" and piped(machine, packed, "import", path, **capped(32))[0] == 0
+        assert_equal(contents(link), expected)
+
+
+@pytest.mark.parametrize("name", ["7.0", "valkey"])
+def test_no_file_of_an_append_only_folder_is_taken_for_all_keys(machine, name):
+    source = Peer(machine, name, "--appendonly", "yes", "--appendfsync", "always")
+    folder = pathlib.Path(source.dir, "appendonlydir")
+    run_all(source.link, [["SET", "old", 1], ["BGREWRITEAOF"], ["SET", "new", 1]])
+    wait_for(lambda: not list(folder.glob("*.1.*")), 20, "the rewrite")
+    link, base = node_of(machine), folder / "appendonly.aof.2.base.rdb"
+    for path in folder, *folder.iterdir(), "-":
+        code, _, said = piped(machine, base.read_bytes(), "import", path)
+        assert code == 2 and "start Redis on these files" in said and link.ask("DBSIZE") == 0, path
+    result = machine.cli("import", "--skip-unsupported", base)
+    assert succeed(result) == "1 stored\n" and "since its rewrite are left out" in result.stderr
+    assert succeed(machine.cli("import", source.save())) == "2 stored\n"
+    said = slipringd("--print-config", "--appendonly", "yes", "--dir", source.dir).stderr
+    assert "does not load Redis' append-only files" in said and "dump.rdb" not in said
 
 
 def capped(mib):
@@ -283,7 +351,7 @@ def test_restore_answers_like_redis(machine):
     peer, link, good = Peer(machine, "7.4"), node_of(machine), sealed(b"\0\x01v")
     options = [[], ["REPLACE"], ["replace", "ABSTTL"], ["IDLETIME", 5], ["IDLETIME", -1], ["IDLETIME"], ["FREQ", 256],
                ["FREQ", "x"], ["FREQ", 3, "REPLACE"], ["FREQ", 1, "IDLETIME", 1], ["NOPE"]]
-    payloads = [good, good[:-1] + b"!", b"", sealed(b"\0\x01v", 99), sealed(b"\x01\0"), sealed(b"\x63\0"),
+    payloads = [good, good[:-1] + b"!", b"", sealed(b"\x01\0"), sealed(b"\x63\0"),
                 sealed(b"\x01\x02\x01a"), sealed(b"\x05\x01\x01m" + b"\xff" * 8), sealed(b"\x02\x01\x01m")]
     commands = [it for before in (["DEL", "k"], ["LPUSH", "k", 1]) for ttl in (0, 90000, -1, "x")
                 for payload in payloads for option in options
@@ -293,6 +361,18 @@ def test_restore_answers_like_redis(machine):
     for it, ours, theirs in zip(commands, link.ask_all(commands), peer.link.ask_all(commands)):
         assert ours == theirs, it
     assert "module's type, MBbloom--" in link.ask("RESTORE", "m", 0, sealed(b"\x07" + MODULE_VALUE))
+
+
+@pytest.mark.parametrize("count", [0, 10, 9000])
+def test_groups_of_redis_6_get_the_lag_that_valkey_gives_them(machine, count):
+    old, valkey, link = Peer(machine, "6.2"), Peer(machine, "valkey", port=7001).link, node_of(machine)
+    run_all(old.link, [*(["XADD", "jobs", 2 + i, "a", noise(100, i)] for i in range(count)),
+                       *(["XGROUP", "CREATE", "jobs", at, at, "MKSTREAM"] for at in ("$", 0, 1, 2, 5))])
+    restore = ["RESTORE", "jobs", 0, old.link.ask("DUMP", "jobs"), "REPLACE"]
+    later = [["XADD", "jobs", "*", "a", 1]] * 3 + [["XINFO", "GROUPS", "jobs"]]
+    expected = run_all(valkey, [restore, *later])[-1]
+    succeed(machine.cli("import", old.save()))
+    assert run_all(link, later)[-1] == run_all(link, [restore, *later])[-1] == expected and expected[0][-1] == 3
 
 
 def test_restore_wakes_waiters_and_reports_an_event(machine):

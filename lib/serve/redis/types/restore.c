@@ -53,7 +53,7 @@ open_payload(struct loading *loading, struct call *call, struct view payload)
 	    load_le16(payload.data + payload.len - RDB_FOOTER_LEN) : 0;
 
 	*loading = (struct loading){ call, payload, .input = { .space = &call->space } };
-	if (!rdb_version_is_known(version) || !has_right_crc(call, payload))
+	if (version < RDB_VERSION_FIRST || !has_right_crc(call, payload))
 		call_fail(call, bad_payload);
 	if (call_has_failed(call))
 		return false;
@@ -61,6 +61,8 @@ open_payload(struct loading *loading, struct call *call, struct view payload)
 	loading->input.end = payload.data + payload.len - RDB_FOOTER_LEN;
 	if (!rdb_value_open(&loading->value, &loading->input, *rdb_read_fixed(&loading->input, 1), version))
 		call_fail(call, bad_format);
+	else if (loading->value.form == RDB_FORM_ARRAY)
+		call_fail(call, "-ERR Bad data format: the value is an array, and a node lacks that type");
 	else if (loading->value.type == TYPE_ANY)
 		call_fail_naming(call, "-ERR Bad data format: the value has a module's type, %, and a node has no "
 		    "modules", view_text(loading->value.module), view_text(""));
