@@ -88,9 +88,11 @@ struct cli {
 	struct cli_input input;
 	/* the commands of migrate/migrate.h */
 	const char *node_url;
-	bool rdb, dry_run, skip_unsupported, mirror, finish, verify;
+	bool rdb, dry_run, skip_unsupported, mirror, finish, verify, insecure;
+	const char *sni, *sentinel_master;
+	bool has_one_database; /* migrate keeps to `database` */
 	uint32_t rdb_version; /* 0: the oldest that has the data */
-	uint32_t database;    /* keys, export */
+	uint32_t database;    /* keys, export, migrate */
 	bool lacks_native;    /* a transfer cannot reach the native port, so `cache` stays NULL */
 	bool was_denied;      /* a request has failed for lack of rights, so a repetition would fail too */
 	bool node_knows_databases; /* its control plane has said so */

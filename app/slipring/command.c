@@ -52,11 +52,11 @@ const struct command commands[] = {
 	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
 	  "250 bytes, and those outside database 0, go through the node's control plane." },
-	{ "migrate", command_migrate, 1, 1, WAY_NOBODY, "HUkAEY@5=.?!", "redis://HOST[:PORT]",
+	{ "migrate", command_migrate, 1, 1, WAY_NOBODY, "HUkAEY@5=.?!0#&^~", "redis://HOST[:PORT]",
 	  "Copy a running Redis or Valkey, and follow its changes",
-	  "The source may be any node of a Redis Cluster. The address may have USER:PASSWORD@ before\n"
-	  "the host, and rediss:// for TLS. Passwords can also come from $REDISCLI_AUTH for the source,\n"
-	  "and $SLIPRING_PASSWORD for the target. Nothing is written to the source.\n"
+	  "The source may be a Sentinel, or any node of a Redis Cluster. The address may have USER:PASSWORD@\n"
+	  "before the host, and rediss:// for TLS. Passwords can also come from $REDISCLI_AUTH for the\n"
+	  "source, and $SLIPRING_PASSWORD for the target. Nothing is written to the source.\n"
 	  "When all keys are copied, stop the source's writers, wait for \"Safe to switch\", end this\n"
 	  "command with Ctrl-C, and start the writers on the target." },
 	{ "backup", command_backup, 1, 1, WAY_BOTH, "", "FILE", "Save all items of a node or cluster in an archive",

@@ -68,12 +68,16 @@ static const struct option_spec specs[] = {
 	{ '5', 'O', "overwrite", NULL, "store into a target that has keys, and replace their values" },
 	{ '@', 'N', "node", "URL", "the node's Redis port, as redis://USER:PASSWORD@HOST:PORT; default: by --host" },
 	{ '%', 'R', "rdb", NULL, "the file is an RDB file, as Redis and Valkey save and load it" },
-	{ '8', 'V', "rdb-version", "N", "10, 11 or 12 for Redis 7.0, 7.2 or 7.4, or 80 for Valkey 9; default: the oldest" },
+	{ '8', 'V', "rdb-version", "N", "10, 11, 12, 14 for Redis 7.0, 7.2, 7.4, 8.8; 80 for Valkey 9; default: the oldest" },
 	{ '0', 'n', "dry-run", NULL, "store nothing; list what cannot be stored, and the memory needed" },
 	{ '!', 'S', "skip-unsupported", NULL, "leave out what cannot be stored, instead of stopping" },
 	{ '=', 'M', "mirror", NULL, "like --overwrite, and delete the keys that the source lacks" },
 	{ '.', 'F', "finish", NULL, "exit as soon as it is safe to switch" },
 	{ '?', 'v', "verify", NULL, "change nothing, and compare all keys of both sides" },
+	{ '#', 'd', "database", "N", "keep to this database on both sides, 0 to 15; default: all" },
+	{ '&', 'm', "sentinel-master", "NAME", "the primary to copy, if the source is a Sentinel that watches several" },
+	{ '^', 'T', "sni", "NAME", "the source's name for TLS, which its certificate may have instead of the host" },
+	{ '~', 'I', "insecure", NULL, "do not verify the source's certificate" },
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
@@ -292,10 +296,14 @@ take_redis(struct cli *cli, int letter, const char *text)
 	case '=': return cli->mirror = true;
 	case '.': return cli->finish = true;
 	case '?': return cli->verify = true;
+	case '#': return cli->has_one_database = take_u32(cli, "database", text, 0, DATABASE_COUNT - 1, &cli->database);
+	case '&': cli->sentinel_master = text; return true;
+	case '^': cli->sni = text; return true;
+	case '~': return cli->insecure = true;
 	case '8':
 		cli->rdb_version = (uint32_t)atoi(text);
-		return (strlen(text) == 2 && ((cli->rdb_version >= 10 && cli->rdb_version <= 12) || cli->rdb_version == 80)) ||
-		    complain(cli, "rdb-version", text, "not 10, 11, 12 or 80");
+		return (strlen(text) == 2 && ((cli->rdb_version >= 10 && cli->rdb_version <= 14) || cli->rdb_version == 80)) ||
+		    complain(cli, "rdb-version", text, "not 10 to 14, or 80");
 	default: return take_bench(cli, letter, text);
 	}
 }
@@ -416,6 +424,18 @@ spec_of_flag(const struct cli *cli, int flag)
 	return found;
 }
 
+/* Likewise for the long name of an option. */
+static int
+spec_of_name(const struct cli *cli, const char *name)
+{
+	int found = UNKNOWN;
+
+	for (int i = 0; i < SPEC_COUNT; i++)
+		if (strcmp(specs[i].name, name) == 0 && (found == UNKNOWN || accepted(cli, specs[i].letter)))
+			found = i;
+	return found;
+}
+
 /*
  * getopt's tables, made of ours. `+` ends the general options at the command's
  * name; behind it options and arguments may mix. `:` leaves complaints to us.
@@ -430,7 +450,7 @@ fill_getopt(const struct cli *cli, struct option *longs, char *shorts)
 		for (int k = 0; k < i; k++)
 			CHECK(specs[k].letter != specs[i].letter); /* or one option would act as the other */
 		longs[i] = (struct option){ specs[i].name, specs[i].argument ? required_argument : no_argument, NULL,
-			LONG + i };
+			LONG + spec_of_name(cli, specs[i].name) };
 		if (spec_of_flag(cli, specs[i].flag) != i)
 			continue;
 		*shorts++ = specs[i].flag;

@@ -400,14 +400,14 @@ scheme explicitly, for example for a node with _control.insecure_.
 	and one that *--host* names is expected at 6379.
 
 *-R*, *--rdb*
-	*export*: writes an RDB file.
+	*export*: writes an RDB file. *import*: fails unless the input is one, also if it is empty.
 
 *-V*, *--rdb-version* _N_
-	*export*: 10, 11 or 12 for Redis 7.0, 7.2 or 7.4, or 80 for Valkey 9.
+	*export*: 10, 11, 12 or 14 for Redis 7.0, 7.2, 7.4 or 8.8, or 80 for Valkey 9.
 
 *-n*, *--dry-run*
-	*import*: needs no node, and stores nothing. Lists what cannot be stored, and then exits with 1.
-	Estimates the _memory_ that one copy of the keys takes.
+	*import*, *migrate*: needs no node, and stores nothing. Lists what cannot be stored, and then
+	exits with 1. Estimates the _memory_ that one copy of the keys takes.
 
 *-S*, *--skip-unsupported*
 	*import*, *migrate*: names what cannot be stored, and goes on.
@@ -421,6 +421,19 @@ scheme explicitly, for example for a node with _control.insecure_.
 *-v*, *--verify*
 	*migrate*: changes nothing, and compares the values and expiries of all keys. Exits with 1 if
 	some still differ after three tries. With *--overwrite*, the target may have further keys.
+
+*-d*, *--database* _N_
+	*migrate*: keeps to this database on both sides. The others are not copied, deleted or compared,
+	and their writers may go on.
+
+*-m*, *--sentinel-master* _NAME_
+	*migrate*: the primary to copy, if the source is a Sentinel that watches several.
+
+*-T*, *--sni* _NAME_
+	*migrate*: sends this name to the source in the TLS handshake, and accepts a certificate for it.
+
+*-I*, *--insecure*
+	*migrate*: does not verify the source's certificate. The target's is always verified.
 
 # IMPORT AND EXPORT
 
@@ -472,43 +485,62 @@ _expired_ and _seconds_, and after a failure also _line_, _error_ and _exit_.
 
 These commands talk to the node as a Redis client. A _URL_ is
 *redis://*[[_USER_]*:*_PASSWORD_*@*]_HOST_[*:*_PORT_], or *rediss://* for TLS, which takes *--ca*,
-*--cert* and *--key*. Further hosts may follow behind commas, for a cluster with _resp.cluster_ off.
-Passwords are better given as *REDISCLI_AUTH* for the source, and *SLIPRING_PASSWORD* for the node.
+*--cert* and *--key*. Further hosts may follow behind commas, for several Sentinels, or for a cluster
+with _resp.cluster_ off. Passwords are better given as *REDISCLI_AUTH* for the source, and
+*SLIPRING_PASSWORD* for the node.
 
 A user needs *INFO* on either side, and all databases where keys are listed. *migrate* refuses
 a node with _resp.database_, and *export* writes that database as number 0.
 
-A node cannot store a module's type, a library of functions, a database above 15, or what exceeds the
-limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
+A node cannot store a module's type, an array, a library of functions, a database above 15, or what
+exceeds the limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
 grow. If a node evicts keys meanwhile, the command fails. With _resp.cluster_ off, only the node that is
 asked counts; _eviction_ none refuses at every node.
 
-*import* reads RDB versions 5 to 13, and Valkey's 80. It reads a regular file twice, and stores nothing
+*import* reads RDB versions from 5 on, with or without gzip, and stops only at a type that it does not
+know. It knows those of Redis 8.8 and Valkey 9.1. Entries that *XNACK* has released go to a consumer with
+an empty name, from which others can claim them. It reads a regular file twice, and stores nothing
 unless all is intact. From a pipe, damage is noticed only when it is reached, and a wrong checksum at
 the end. Its memory depends on the longest string, and on the pending entries of a stream's largest
 group.
 
 *export* *--rdb* shows each key as it was at some moment of the export, without memcached's flags. It
 writes the oldest version that has all types. Only fields that expire need 12, which Valkey refuses.
-Version 10 lacks the time at which a stream's consumer was last active. Valkey 9.1 also needs version 80
-if a stream has a field of exactly 16378 bytes, and the command warns of that. An export needs memory for
-the largest value, and up to 64 bytes per key.
+Version 10 lacks the time at which a stream's consumer was last active. If a stream has a field of exactly
+16378 bytes, Valkey 9.1 needs version 80 and Redis 8.8 needs 14, and the command warns of that. An export
+needs memory for the largest value, and up to 64 bytes per key.
 
 *migrate* becomes a replica of each primary of the source, which forks once for that. It then scans the
 keys, and reads each by *DUMP*. Of replicated commands it takes only the names of keys, and reads those
-again, each at most once a second, and a large one less often. It names keys that never settle. A user on
-the source needs *+@read +info +select +psync +replconf +command|getkeys*, and in a cluster
-*+cluster|slots +asking*.
+again, each at most once a second, and a large one less often while the source is written. It names keys
+that never settle. It changes no setting of the source, but counts as a replica for
+_min-replicas-to-write_ and *WAIT*. Before Redis 7.2, its reads also count as uses for eviction.
+
+A user on the source needs *+@read +info +select +psync +replconf +command|getkeys*, and in a cluster
+*+cluster|slots +asking*. With *+client|no-touch* the order of eviction is kept, and with
+*+function|list* libraries are named. Each check that is denied is named.
 
 It waits for either side as long as that is down. All keys are copied again after a failover of the
 source, a gap in its replication backlog, or a change of the target's nodes. A flush of the source
 deletes the target's keys in that primary's slots. With *--overwrite* these cannot be told from the
 target's own keys, so the command fails instead. It also fails if a primary of the source restarts,
-because the target may then have the only copy.
+because the target may then have the only copy. If the source replicates scripts as text, as Redis 4
+does, all keys are copied again after its writers have stopped.
 
-It is *safe to switch* when the source has had no write for two seconds, and all is copied. Deletions do
-not count as writes, because expiries cause them. Ctrl-C waits some seconds for that state, and exits
+It is *safe to switch* when all of the following hold. Ctrl-C waits some seconds for that state, and exits
 with 0 only in it.
+
+- The source has had no write for two seconds, and all is copied. Expiries are no writes. From a replica,
+  or with *--database*, deletions cannot be told from expiries, and do not count either.
+- A source that is a replica has heard from its primary since then, which takes up to 10 seconds.
+- No replica that has left the source may have been promoted. Such a replica is asked for its role,
+  without a password. If it cannot be reached, the command only warns.
+- A Sentinel that is given as the source has its quorum, and sees no trouble. Otherwise, Sentinels that
+  watch the source still greet it as the primary. An address in a greeting is never contacted.
+- The source has no functions, unless they are skipped.
+- Up to 1000 values of each database and primary are equal on both sides, and the numbers of keys agree.
+  Values of 1 MiB or more are not sampled. If expiry, skipped keys and *--overwrite* do not explain the
+  numbers, all names are compared. A difference that lasts ends the command.
 
 # REHEARSALS
 
@@ -756,6 +788,9 @@ _failures_ are operations without a successful answer.
 
 *SLIPRING_PASSWORD*, *REDISCLI_AUTH*
 	The passwords of the node's Redis port, and of the source of *migrate*.
+
+*SLIPRING_SENTINEL_PASSWORD*
+	The password of a Sentinel that refuses the source's login.
 
 *SLIPRING_RUN_DIR*
 	Where the sockets of control planes are; _/run/slipring_ by default.

@@ -66,8 +66,8 @@ listpack_back_len(uint64_t len)
 }
 
 /*
- * Whether Redis up to 8.6 begins that field with a zero byte. Valkey 9.1 does not, and each misreads the other's
- * listpack, although the RDB version may be the same.
+ * Whether Redis up to 8.6 begins that field with a zero byte. Redis 8.8 and Valkey 9.1 do not, and each side misreads
+ * the other's listpack, although the RDB version may be the same.
  */
 static inline bool
 listpack_may_pad(uint64_t len)

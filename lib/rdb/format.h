@@ -20,7 +20,7 @@ enum {
 	RDB_VERSION_REDIS_7_0 = 10,
 	RDB_VERSION_REDIS_7_2 = 11,
 	RDB_VERSION_REDIS_7_4 = 12,
-	RDB_VERSION_REDIS_8_6 = 13,
+	RDB_VERSION_REDIS_8_8 = 14,
 	RDB_VERSION_VALKEY_9 = 80,
 	RDB_VERSION_VALKEY_LAST = 999,
 };
@@ -93,11 +93,11 @@ rdb_version_is_valkeys(uint32_t version)
 	return version >= RDB_VERSION_VALKEY_9 && version <= RDB_VERSION_VALKEY_LAST;
 }
 
-/* The versions that may be written. Every release of a node reads them. */
+/* The versions that may be written. */
 static inline bool
 rdb_version_is_known(uint32_t version)
 {
-	return (version >= RDB_VERSION_FIRST && version <= RDB_VERSION_REDIS_8_6) || version == RDB_VERSION_VALKEY_9;
+	return (version >= RDB_VERSION_FIRST && version <= RDB_VERSION_REDIS_8_8) || version == RDB_VERSION_VALKEY_9;
 }
 
 #endif

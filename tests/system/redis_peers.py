@@ -23,13 +23,17 @@ TEXTS = [b"", b"007", b"-0", b"1.5", b"\0\r\n\xff", b"x" * 63]
 
 
 class Peer:
-    def __init__(self, machine, name, *flags, port=7000, folder=None):
+    def __init__(self, machine, name, *flags, port=7000, folder=None, config=None):
         if not os.path.exists(PROGRAMS[name]):
             pytest.skip(f"needs {PROGRAMS[name]}, which scripts/deps test installs")
         self.address, self.dir = (machine.address, port), folder or tempfile.mkdtemp(dir=machine.dir)
         self.url, self.dump = f"redis://{machine.address}:{port}", f"{self.dir}/dump.rdb"
         self.command = [PROGRAMS[name], "--bind", machine.address, "--port", str(port), "--save", "", "--dir", self.dir,
                         "--protected-mode", "no", "--repl-diskless-sync-delay", "0", *map(str, flags)]
+        if config:
+            with open(f"{self.dir}/conf", "w") as file:
+                file.write(config)
+            self.command.insert(1, file.name)
         self.start()
         machine.nodes.append(self)
 

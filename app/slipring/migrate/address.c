@@ -5,9 +5,37 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/resp/resp.h"
 #include "slipring/target.h"
 
 enum { REDIS_PORT = 6379 };
+
+bool
+place_set(struct place *place, struct view host, struct view port)
+{
+	int64_t number;
+
+	if (host.len == 0 || host.len >= HOST_SIZE || !resp_number(port, &number) || number < 1 || number > UINT16_MAX)
+		return false;
+	snprintf(place->host, HOST_SIZE, "%.*s", (int)host.len, (const char *)host.data);
+	place->port = (uint16_t)number;
+	return true;
+}
+
+bool
+place_equal(const struct place *a, const struct place *b)
+{
+	return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+const char *
+place_shown(const struct place *place)
+{
+	static char text[PLACE_TEXT_SIZE];
+
+	cli_print_place(text, sizeof text, place->host, place->port);
+	return text;
+}
 
 /* A % that no two digits follow stands for itself. */
 static const char *
@@ -70,7 +98,7 @@ parse_places(const char *text, struct address *address)
 	if (!text || (*text && *text != '/'))
 		return "a host, or a port from 1 to 65535, is missing or malformed";
 	if (*text && strcmp(text, "/") != 0 && strcmp(text, "/0") != 0)
-		return "all databases are copied, so nothing may follow the port";
+		return "nothing may follow the port; all databases are copied, unless migrate has --database";
 	return NULL;
 }
 

@@ -8,9 +8,10 @@
 #ifndef SLIPRING_MIGRATE_ADDRESS_H
 #define SLIPRING_MIGRATE_ADDRESS_H
 
+#include "base/bytes.h"
 #include "slipring/cli.h"
 
-enum { HOST_SIZE = 256, SEEDS_MAX = 16 };
+enum { HOST_SIZE = 256, PLACE_TEXT_SIZE = HOST_SIZE + 16, SEEDS_MAX = 16 };
 
 struct place {
 	char host[HOST_SIZE];
@@ -24,7 +25,15 @@ struct address {
 	bool uses_tls;
 	const char *user, *password; /* NULL: none */
 	const char *ca_file, *cert_file, *key_file;
+	const char *tls_name; /* that is sent instead of the host's, and that the certificate may have; or NULL */
+	bool is_source, trusts_anyone;
 };
+
+/* Returns false if the host is too long, or the port is none. */
+bool place_set(struct place *place, struct view host, struct view port);
+bool place_equal(const struct place *a, const struct place *b);
+/* As HOST:PORT. Valid until the next call. */
+const char *place_shown(const struct place *place);
 
 /* These return false after complaining. No complaint shows a password. */
 

@@ -57,6 +57,25 @@ grow(struct backlog *backlog)
 		add_to_bucket(backlog, key);
 }
 
+static struct backlog_key *
+find(const struct backlog *backlog, uint64_t digest, uint64_t database, struct view name)
+{
+	for (struct backlog_key *key = *bucket_of(backlog, digest); key; key = key->next_in_bucket)
+		if (key->digest == digest && key->database == database &&
+		    view_equal(view_of(key->name, key->len), name))
+			return key;
+	return NULL;
+}
+
+bool
+backlog_is_changing(const struct backlog *backlog, uint64_t database, struct view name, uint64_t since_ns)
+{
+	const struct backlog_key *key = backlog->bucket_count == 0 ? NULL :
+	    find(backlog, XXH3_64bits_withSeed(name.data, name.len, database), database, name);
+
+	return key && key->last_marked_ns >= since_ns;
+}
+
 void
 backlog_mark(struct backlog *backlog, uint64_t database, struct view name, uint64_t now_ns)
 {
@@ -65,10 +84,7 @@ backlog_mark(struct backlog *backlog, uint64_t database, struct view name, uint6
 
 	if (backlog->ready.count + backlog->resting.count >= backlog->bucket_count)
 		grow(backlog);
-	for (key = *bucket_of(backlog, digest); key; key = key->next_in_bucket)
-		if (key->digest == digest && key->database == database &&
-		    view_equal(view_of(key->name, key->len), name))
-			break;
+	key = find(backlog, digest, database, name);
 	if (!key) {
 		key = must_allocate(1, sizeof *key + name.len);
 		*key = (struct backlog_key){ .digest = digest, .database = database, .len = name.len };
@@ -76,6 +92,7 @@ backlog_mark(struct backlog *backlog, uint64_t database, struct view name, uint6
 		add_to_bucket(backlog, key);
 		push(&backlog->ready, key);
 	}
+	key->last_marked_ns = now_ns;
 	if (key->marked_ns == 0) {
 		key->marked_ns = now_ns;
 		backlog->marked++;
@@ -113,6 +130,16 @@ backlog_tick(struct backlog *backlog, uint64_t now_ns)
 			push(&backlog->ready, key);
 		else
 			forget(backlog, key);
+	}
+}
+
+void
+backlog_wake(struct backlog *backlog)
+{
+	for (uint64_t left = backlog->resting.count; left > 0; left--) {
+		struct backlog_key *key = pop(&backlog->resting);
+
+		push(key->marked_ns != 0 ? &backlog->ready : &backlog->resting, key);
 	}
 }
 

@@ -14,7 +14,7 @@ struct backlog_key {
 	struct backlog_key *next_in_bucket, *next;
 	uint64_t digest, database;
 	uint64_t marked_ns;     /* first since it was taken; 0: it is not marked */
-	uint64_t rests_until_ns;
+	uint64_t last_marked_ns, rests_until_ns;
 	uint64_t round_ns;      /* when it has to be looked at, while it rests */
 	uint32_t reads;         /* in a row, without a quiet rest */
 	uint32_t len;
@@ -35,6 +35,10 @@ struct backlog {
 };
 
 void backlog_mark(struct backlog *backlog, uint64_t database, struct view name, uint64_t now_ns);
+/* Whether the key was marked since then, and is not forgotten yet. */
+bool backlog_is_changing(const struct backlog *backlog, uint64_t database, struct view name, uint64_t since_ns);
+/* Ends the rests of the marked keys. It takes time for each resting key. */
+void backlog_wake(struct backlog *backlog);
 /* Ends the rests that are over. Only this function frees keys. */
 void backlog_tick(struct backlog *backlog, uint64_t now_ns);
 /* Sorts the first ready keys by database, because a batch has only one. */

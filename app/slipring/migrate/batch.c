@@ -84,6 +84,10 @@ key_shown(uint64_t database, struct view key)
 int
 batch_fail(const struct batch *batch, const struct outcome_of_job *outcome)
 {
+	if (batch->server->may_deny && token_is_denial(&outcome->reply)) {
+		cli_warn("%s says: %.*s", batch->server->role, TOKEN_TEXT(&outcome->reply));
+		return BATCH_DENIED;
+	}
 	return cli_fail(batch->server->cli, EXIT_REFUSED, "%s: %s says: %.*s", key_shown(batch->database, outcome->key),
 	    batch->server->role, TOKEN_TEXT(&outcome->reply));
 }

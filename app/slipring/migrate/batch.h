@@ -27,7 +27,7 @@ struct outcome_of_job {
 	bool was_in_doubt;   /* an earlier try may have been executed */
 };
 
-enum { BATCH_AGAIN = -1 };
+enum { BATCH_AGAIN = -1, BATCH_DENIED = -2 };
 
 /* Returns EXIT_OK, BATCH_AGAIN to repeat the job, or what ends the batch. It must not use the batch's server. */
 typedef int batch_handler(void *context, const struct outcome_of_job *outcome);
@@ -42,7 +42,7 @@ int batch_send(struct batch *batch);
 int batch_run(struct batch *batch, batch_handler *handle, void *context);
 void batch_free(struct batch *batch);
 
-/* Complains of an error that a job has got. */
+/* Complains of an error that a job has got. Returns BATCH_DENIED for a denial by a server that may deny. */
 int batch_fail(const struct batch *batch, const struct outcome_of_job *outcome);
 
 /* A key for people, as in: key "name" of database 3. Valid until the next call. */

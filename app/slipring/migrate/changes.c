@@ -13,6 +13,7 @@ struct replicated {
 	struct server_node *primary;
 	const struct resp_args *args;
 	uint64_t database, now_ns;
+	bool is_write;
 };
 
 void
@@ -21,6 +22,8 @@ changes_want_all(struct changes_to_copy *changes, const char *removal)
 	changes->wanted = (struct wanted_scan){ true, ALL_DATABASES, changes->wanted.slots };
 	memset(&changes->wanted.slots, 0xff, sizeof changes->wanted.slots);
 	changes->removal = removal;
+	changes->written_ns = clock_ns();
+	changes->has_script = false;
 }
 
 static bool
@@ -36,6 +39,11 @@ note_flush(const struct replicated *command, uint32_t databases)
 {
 	struct wanted_scan *wanted = &command->changes->wanted;
 
+	if (command->source->cli->has_one_database)
+		databases &= 1u << command->source->cli->database;
+	if (databases == 0)
+		return;
+	command->changes->written_ns = command->now_ns;
 	wanted->target_databases |= databases;
 	for (uint16_t slot = 0; slot < (uint16_t)SLOT_COUNT; slot++)
 		if (!command->source->is_cluster || command->source->of_slot[slot] == command->primary)
@@ -44,12 +52,24 @@ note_flush(const struct replicated *command, uint32_t databases)
 }
 
 static void
+mark(const struct replicated *command, uint64_t database, struct view key)
+{
+	if (!server_covers(command->source, database))
+		return;
+	backlog_mark(&command->changes->backlog, database, key, command->now_ns);
+	if (command->is_write)
+		command->changes->written_ns = command->now_ns;
+	else
+		command->changes->deleted_ns = command->now_ns;
+}
+
+static void
 mark_in(const struct replicated *command, struct view number, struct view key)
 {
 	int64_t database;
 
 	if (resp_number(number, &database) && database >= 0)
-		backlog_mark(&command->changes->backlog, (uint64_t)database, key, command->now_ns);
+		mark(command, (uint64_t)database, key);
 }
 
 /* Unlike resp_keys_next(), this also takes names that a node cannot have. */
@@ -63,7 +83,7 @@ mark_known_keys(const struct replicated *command, const struct resp_command *kno
 
 	for (uint32_t i = places->first; i < places->end && resp_walk_next(&keys.walk, &key); i++)
 		if (i != places->numkeys && (i - places->first) % places->step == 0)
-			backlog_mark(&command->changes->backlog, command->database, key, command->now_ns);
+			mark(command, command->database, key);
 	if (known->verb == RESP_MOVE)
 		mark_in(command, args->at[2], args->at[1]);
 	for (uint32_t i = 3; known->verb == RESP_COPY && i + 1 < args->held; i++)
@@ -94,7 +114,7 @@ ask_for_keys(const struct replicated *command)
 	for (; reply.kind == '*' && reply.number > 0; reply.number--) {
 		if (!conn_next(conn, &key))
 			return false;
-		backlog_mark(&command->changes->backlog, command->database, token_view(&key), command->now_ns);
+		mark(command, command->database, token_view(&key));
 	}
 	return true;
 }
@@ -104,20 +124,31 @@ changes_note(struct changes_to_copy *changes, struct server *source, struct serv
     const struct resp_args *args, uint64_t *database, bool may_ask)
 {
 	static const char *const harmless[] = { "ping", "replconf", "multi", "exec", "publish", "spublish", "script",
-		"function", NULL };
+		NULL };
 	static const char *const removals[] = { "del", "unlink", "hdel", NULL }; /* expiry causes these */
-	const struct replicated command = { changes, source, primary, args, *database, clock_ns() };
+	struct replicated command = { changes, source, primary, args, *database, clock_ns(), true };
 	const struct resp_command *known, *container;
 	int64_t number;
 
+	if (args->count == 3 && resp_is(args->at[0], "publish") &&
+	    view_equal(args->at[1], view_text("__sentinel__:hello")))
+		greetings_note(&changes->greetings, args->at[2], command.now_ns);
 	if (args->count == 0 || args->is_inline || is_one_of(args->at[0], harmless))
 		return true;
 	if (resp_is(args->at[0], "select") && args->count == 2 && resp_number(args->at[1], &number)) {
 		*database = (uint64_t)number;
 		return true;
 	}
-	if (!is_one_of(args->at[0], removals))
+	if (resp_is(args->at[0], "function")) { /* the libraries are checked after each write */
 		changes->written_ns = command.now_ns;
+		return true;
+	}
+	if (resp_is(args->at[0], "eval") || resp_is(args->at[0], "evalsha")) { /* it may use any key of any database */
+		changes->written_ns = command.now_ns;
+		changes->has_script = true;
+		return true;
+	}
+	command.is_write = !is_one_of(args->at[0], removals);
 	known = resp_command_find(args->at, args->held, &container);
 	if (known && (known->verb == RESP_FLUSHALL || known->verb == RESP_FLUSHDB))
 		note_flush(&command,

@@ -11,7 +11,7 @@
 #include "proto/resp/resp.h"
 #include "ring/slot.h"
 #include "slipring/migrate/backlog.h"
-#include "slipring/migrate/server.h"
+#include "slipring/migrate/greetings.h"
 
 /* Keys that a scan has to find. */
 struct wanted_scan {
@@ -24,7 +24,10 @@ struct changes_to_copy {
 	struct backlog backlog;
 	struct wanted_scan wanted;
 	const char *removal;    /* why keys that only the target has may have to go */
-	uint64_t written_ns;    /* when the last command came that does more than delete */
+	uint64_t written_ns;    /* when the last command came that does more than delete, or may have been missed */
+	uint64_t deleted_ns;    /* when the last one came that only deletes, as expiry does */
+	bool has_script;        /* that was replicated as text, since the last scan was wanted */
+	struct greetings greetings;
 };
 
 /* After a gap in what is known of the source. */

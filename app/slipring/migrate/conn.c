@@ -49,8 +49,9 @@ conn_fail(struct conn *conn, const char *format, ...)
 /* --- bytes ------------------------------------------------------------------------------------ */
 
 static bool
-await(struct conn *conn, short events, uint32_t seconds)
+await(struct conn *conn, short events, uint32_t usual_s)
 {
+	const uint32_t seconds = conn->patience_s > 0 ? conn->patience_s : usual_s;
 	const uint64_t end_ns = clock_ns() + seconds * NS_PER_SEC;
 
 	while (poll(&(struct pollfd){ conn->fd, events, 0 }, 1, CHORE_MS) <= 0) {
@@ -238,6 +239,18 @@ connect_by_name(struct conn *conn, const struct place *place)
 		where = where->ai_next;
 	freeaddrinfo(found);
 	return conn->is_open;
+}
+
+bool
+conn_find_peer(const struct conn *conn, struct place *place)
+{
+	struct sockaddr_storage peer;
+	socklen_t size = sizeof peer;
+	char host[HOST_SIZE], port[8];
+
+	return getpeername(conn->fd, (struct sockaddr *)&peer, &size) == 0 &&
+	    getnameinfo((struct sockaddr *)&peer, size, host, sizeof host, port, sizeof port,
+	    NI_NUMERICHOST | NI_NUMERICSERV) == 0 && place_set(place, view_text(host), view_text(port));
 }
 
 static bool

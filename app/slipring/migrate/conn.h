@@ -23,6 +23,7 @@ struct conn {
 	bool is_open;
 	bool is_refused; /* the last problem would only recur: a certificate, the login, or a restart (server.h) */
 	int fd;
+	uint32_t patience_s; /* unless 0: a shorter limit for each wait */
 	struct conn_tls *tls;
 	const struct chore *chore;
 	struct buffer out, in;
@@ -51,6 +52,9 @@ bool conn_skip(struct conn *conn, const struct token *token);
 /* Sends a command whose words are separated by blanks, and reads the first token of its reply. */
 bool conn_ask(struct conn *conn, struct token *token, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+/* The numeric address of an open connection's server. Returns false without closing. */
+bool conn_find_peer(const struct conn *conn, struct place *place);
+
 /* Appends to `in` what has arrived, without waiting. *len is how much. */
 bool conn_receive(struct conn *conn, size_t *len);
 
@@ -65,6 +69,13 @@ static inline bool
 token_is_error(const struct token *token, const char *prefix)
 {
 	return token->kind == '-' && view_begins_with(token_view(token), view_text(prefix));
+}
+
+/* Whether the server lacks the command, or does not allow it. */
+static inline bool
+token_is_denial(const struct token *token)
+{
+	return token_is_error(token, "NOPERM") || token_is_error(token, "ERR unknown");
 }
 
 /* For "%.*s". */

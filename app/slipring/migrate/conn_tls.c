@@ -55,6 +55,8 @@ conn_tls_open(struct conn *conn, const struct address *address, const char *host
 		return conn_fail(conn, "cannot set TLS up");
 	if (!load_files(conn, address))
 		return false;
+	if (address->tls_name)
+		host = address->tls_name;
 	if (!is_address(host))
 		gnutls_server_name_set(tls->session, GNUTLS_NAME_DNS, host, strlen(host));
 	gnutls_credentials_set(tls->session, GNUTLS_CRD_CERTIFICATE, tls->credentials);
@@ -66,16 +68,18 @@ conn_tls_open(struct conn *conn, const struct address *address, const char *host
 static bool
 verify(struct conn *conn, const struct address *address, const char *host)
 {
-	gnutls_session_t session = conn->tls->session;
+	const char *const names[] = { host, address->seeds->host, address->tls_name, NULL };
 	gnutls_datum_t text = { 0 };
 	unsigned status = GNUTLS_CERT_INVALID;
 
-	if ((gnutls_certificate_verify_peers3(session, host, &status) == 0 && status == 0) ||
-	    (gnutls_certificate_verify_peers3(session, address->seeds->host, &status) == 0 && status == 0))
-		return true;
+	for (const char *const *name = names; *name; name++)
+		if (gnutls_certificate_verify_peers3(conn->tls->session, *name, &status) == 0 && status == 0)
+			return true;
 	gnutls_certificate_verification_status_print(status, GNUTLS_CRT_X509, &text, 0);
 	conn_fail(conn, "%s%s", text.data ? (char *)text.data : "its certificate is not trusted. ",
-	    status & GNUTLS_CERT_SIGNER_NOT_FOUND ? "Name its authority with --ca FILE" : "");
+	    status & GNUTLS_CERT_SIGNER_NOT_FOUND ? "Name its authority with --ca FILE" :
+	    status & GNUTLS_CERT_UNEXPECTED_OWNER && address->is_source ?
+	    "Give the certificate's name with --sni, or skip the check with --insecure" : "");
 	gnutls_free(text.data);
 	conn->is_refused = true;
 	return false;
@@ -88,7 +92,7 @@ conn_tls_shake(struct conn *conn, const struct address *address, const char *hos
 
 	*events = 0;
 	if (result == 0)
-		return verify(conn, address, host);
+		return address->trusts_anyone || verify(conn, address, host);
 	if (gnutls_error_is_fatal(result))
 		return conn_fail(conn, "the TLS handshake failed: %s If the port has no TLS, use redis://",
 		    gnutls_strerror(result));

@@ -15,7 +15,7 @@ dumps_init(struct dumps *dumps, struct server *server)
 
 	*dumps = (struct dumps){ .batch.server = server, .wanted = 1 };
 	dumps->knows_dates = server_connect(server, node) && conn_ask(&node->conn, &reply, "PEXPIRETIME key") &&
-	    !token_is_error(&reply, "ERR unknown") && !token_is_error(&reply, "NOPERM");
+	    !token_is_denial(&reply);
 }
 
 /* Below feature level 10, the expiry takes a command of its own, and may be that of an earlier version. */

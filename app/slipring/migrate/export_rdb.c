@@ -49,9 +49,9 @@ warn_of_padding(struct rdb_export *export, const struct dumped *dumped)
 		return;
 	export->has_warned = true;
 	cli_warn("%s has a field of %d bytes, which servers encode in two ways. %s",
-	    key_shown(dumped->database, dumped->key), RDB_PADDED_TEXT_LEN, export->version == RDB_VERSION_VALKEY_9 ?
-	    "This file suits Valkey 9.1; for older servers, leave out --rdb-version" :
-	    "This file suits Redis up to 8.6; Valkey 9.1 needs --rdb-version 80");
+	    key_shown(dumped->database, dumped->key), RDB_PADDED_TEXT_LEN, export->version >= RDB_VERSION_REDIS_8_8 ?
+	    "This file has the way of Redis 8.8 and Valkey 9.1; for older servers, leave out --rdb-version" :
+	    "This file suits Redis up to 8.6; Redis 8.8 needs --rdb-version 14, and Valkey 9.1 needs 80");
 }
 
 static int
@@ -168,6 +168,7 @@ report(const struct rdb_export *export)
 	if (!export->cli->json) {
 		printf("%llu exported, as RDB version %u for %s\n", (unsigned long long)export->exported, version,
 		    version == RDB_VERSION_VALKEY_9 ? "Valkey 9 and later" :
+		    version == RDB_VERSION_REDIS_8_8 ? "Redis 8.8 and later" :
 		    version == RDB_VERSION_REDIS_7_4 ? "Redis 7.4 and later. Valkey needs --rdb-version 80" :
 		    version == RDB_VERSION_REDIS_7_2 ? "Redis 7.2 and later, and Valkey" :
 		    version == RDB_VERSION_REDIS_7_0 ? "Redis 7.0 and later, and Valkey" :

@@ -97,6 +97,7 @@ take_answer(struct follower *follower, const char *line)
 	const char *id = strchr(line, ' ');
 
 	if (strncmp(line, "+FULLRESYNC ", 12) == 0 && strlen(id) > 1 + REPLICATION_ID_LEN) {
+		follower->has_new_history |= follower->id[0] && memcmp(follower->id, id + 1, REPLICATION_ID_LEN) != 0;
 		memcpy(follower->id, id + 1, REPLICATION_ID_LEN);
 		follower->offset = strtoull(id + 1 + REPLICATION_ID_LEN, NULL, 10);
 		follower->copied_offset = follower->database = 0;
@@ -110,6 +111,8 @@ take_answer(struct follower *follower, const char *line)
 	} else if (line[0] == '-' && !server_asks_to_wait(&reply)) {
 		forbid(follower, token_view(&reply));
 	} else {
+		if (line[0] == '-') /* a request to wait is no sign that PSYNC is forbidden */
+			follower->failures = 0;
 		conn_fail(&follower->conn, "%.200s", line);
 	}
 }
@@ -144,6 +147,7 @@ drop_snapshot(struct follower *follower)
 	follower->conn.read_at += len;
 	if (follower->end_mark[0] ? !mark : follower->snapshot_left > 0)
 		return;
+	follower->changes->greetings.listening_ns = clock_ns();
 	changes_want_all(follower->changes, follower->has_followed ?
 	    "the source no longer has the changes since the connection broke" : "the source has a new primary");
 	begin_following(follower);

@@ -10,8 +10,6 @@
 
 #include "slipring/migrate/changes.h"
 
-enum { REPLICATION_ID_LEN = 40 };
-
 enum follower_state { FOLLOWER_APART, FOLLOWER_ASKING, FOLLOWER_AWAITS_SNAPSHOT, FOLLOWER_IN_SNAPSHOT, FOLLOWER_FOLLOWS,
 	FOLLOWER_FORBIDDEN };
 
@@ -24,8 +22,9 @@ struct follower {
 	struct conn conn;       /* its `problem` also says why it is forbidden */
 	uint64_t offset;        /* of the commands that were noted */
 	uint64_t copied_offset; /* the caller has copied their keys. Only this is acknowledged, so WAIT stays true */
-	/* private */
 	char id[REPLICATION_ID_LEN + 1]; /* "": it cannot go on from its offset */
+	bool has_new_history;   /* the primary's data may no longer descend from what was followed */
+	/* private */
 	char end_mark[REPLICATION_ID_LEN + 1];
 	bool has_followed;
 	uint32_t failures;      /* before it has followed */

@@ -94,7 +94,8 @@ check_for_log(struct rdb_import *import)
 		return fail_input(import, "this is the base of an appendonlydir, and lacks all changes since the last "
 		    "rewrite. " APPEND_ONLY_ADVICE ". --skip-unsupported imports the old state");
 	if (import->loader.batch.server || import->cli->dry_run)
-		cli_warn("%s is the base of an appendonlydir; the changes since its rewrite are left out", import->name);
+		cli_warn("%s is the base of an appendonlydir; the changes since its rewrite are left out",
+		    import->name);
 	return EXIT_OK;
 }
 
@@ -113,7 +114,7 @@ take_record(struct rdb_import *import, enum rdb_record record)
 	snprintf(what, sizeof what, "%s \"%.*s\"", record == RDB_FUNCTIONS ? "the library" : "data of the module type",
 	    file->name.len < 100 ? (int)file->name.len : 100, (const char *)file->name.data);
 	if (record == RDB_FUNCTIONS)
-		return loader_refuse(&import->loader, what, "a node has no FCALL, only EVAL");
+		return loader_refuse_functions(&import->loader, what);
 	if (import->loader.batch.server || import->cli->dry_run)
 		cli_warn("%s is left out; it belongs to no key", what);
 	return EXIT_OK;
@@ -168,6 +169,7 @@ run_pass(struct rdb_import *import, struct server *target)
 	loader->batch.server = target;
 	loader->chore = (struct chore){ show_progress, import };
 	loader->stored = loader->expired = loader->unsupported = 0;
+	key_set_free(&loader->libraries);
 	progress_start(&import->progress, target ? "stored" : "checked", !import->cli->json);
 	if (target && import->input.size > 0)
 		import_input_rewind(&import->input);

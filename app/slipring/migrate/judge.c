@@ -32,6 +32,12 @@ object(struct judgement *judgement, const char *format, ...)
 	va_end(arguments);
 }
 
+bool
+node_can_have(uint64_t database, struct view key)
+{
+	return database < DATABASE_COUNT && key_name_is_valid(key, RESP_KEY_LEN_MAX);
+}
+
 void
 judge_key(struct judgement *judgement, uint64_t database, struct view name, uint64_t len)
 {

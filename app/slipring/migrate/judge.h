@@ -15,6 +15,9 @@ struct judgement {
 	uint64_t key_len, count, bytes;
 };
 
+/* Whether a node accepts the key in a command. */
+bool node_can_have(uint64_t database, struct view key);
+
 /* Call these in this order, the last for each element. `len` is that of a name that may have been passed over. */
 void judge_key(struct judgement *judgement, uint64_t database, struct view name, uint64_t len);
 void judge_value(struct judgement *judgement, const struct rdb_value *value);

@@ -32,11 +32,24 @@ grow(struct key_set *set)
 	free(old.digests);
 }
 
+static struct key_digest
+digest_of(uint64_t database, struct view key)
+{
+	const XXH128_hash_t hash = XXH3_128bits_withSeed(key.data, key.len, database);
+
+	return (struct key_digest){ hash.low64, hash.high64 | 1 };
+}
+
+bool
+key_set_has(const struct key_set *set, uint64_t database, struct view key)
+{
+	return set->count > 0 && place_of(set, digest_of(database, key))->high != 0;
+}
+
 bool
 key_set_add(struct key_set *set, uint64_t database, struct view key)
 {
-	const XXH128_hash_t hash = XXH3_128bits_withSeed(key.data, key.len, database);
-	const struct key_digest digest = { hash.low64, hash.high64 | 1 };
+	const struct key_digest digest = digest_of(database, key);
 	struct key_digest *place;
 
 	if (set->count >= set->places / 4 * 3)

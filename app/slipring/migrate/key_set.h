@@ -16,6 +16,7 @@ struct key_set {
 
 /* Returns whether the key is new. */
 bool key_set_add(struct key_set *set, uint64_t database, struct view key);
+bool key_set_has(const struct key_set *set, uint64_t database, struct view key);
 void key_set_free(struct key_set *set);
 
 #endif

@@ -29,20 +29,43 @@ number_text(uint64_t number, char room[NUMBER_SIZE])
 	return rdb_decimal(number < INT64_MAX ? (int64_t)number : INT64_MAX, (uint8_t *)room);
 }
 
-int
-loader_refuse(struct loader *loader, const char *what, const char *obstacle)
+const char *
+loader_option_to_repeat(const struct cli *cli)
+{
+	return cli->overwrite ? "--overwrite" : "--mirror";
+}
+
+static int
+refuse(struct loader *loader, const char *what, const char *obstacle)
 {
 	const struct cli *cli = loader->cli;
 
 	if (!cli->skip_unsupported && !cli->dry_run)
-		return cli_fail(cli, EXIT_REFUSED, "%s cannot be stored: %s. --skip-unsupported leaves out what "
-		    "cannot%s", what, obstacle, loader->follows ? "" : ", and --dry-run lists it");
-	if (loader->follows && !key_set_add(&loader->named, 0, view_text(what)))
-		return EXIT_OK;
+		return cli_fail(cli, EXIT_REFUSED, "%s cannot be stored: %s. --dry-run lists all that cannot. To leave "
+		    "that out, repeat with --skip-unsupported%s%s", what, obstacle, loader->follows ? " " : "",
+		    loader->follows ? loader_option_to_repeat(cli) : "");
 	loader->unsupported++;
 	if (cli->dry_run || loader->batch.server)
 		cli_warn("%s %s: %s", what, cli->dry_run ? "cannot be stored" : "is left out", obstacle);
 	return EXIT_OK;
+}
+
+static int
+refuse_key(struct loader *loader, uint64_t database, struct view key, const char *obstacle)
+{
+	const int code = !loader->follows || key_set_add(&loader->left_out, database, key) ?
+	    refuse(loader, key_shown(database, key), obstacle) : EXIT_OK;
+
+	return code == EXIT_OK && loader->follows ? loader_delete(loader, database, key) : code;
+}
+
+int
+loader_refuse_functions(void *context, const char *what)
+{
+	struct loader *loader = context;
+
+	return key_set_add(&loader->libraries, 0, view_text(what)) ?
+	    refuse(loader, what, "a node has no FCALL, only EVAL") : EXIT_OK;
 }
 
 int
@@ -135,7 +158,7 @@ submit(struct loader *loader, uint64_t database, const struct view *args, uint32
 int
 loader_delete(struct loader *loader, uint64_t database, struct view key)
 {
-	if (database >= DATABASE_COUNT || !key_name_is_valid(key, RESP_KEY_LEN_MAX))
+	if (!node_can_have(database, key))
 		return EXIT_OK;
 	return submit(loader, database, (struct view[]){ view_text("DEL"), key }, 2);
 }
@@ -181,7 +204,8 @@ submit_whole(struct loader *loader, const struct loaded_key *key, struct view by
 
 	writer_u8(&out, (uint8_t)key->form);
 	writer_bytes(&out, bytes.data, bytes.len);
-	rdb_write_footer(&out, payload, 0, rdb_version_is_known(key->version) ? key->version :
+	/* An older node refuses a version that it does not know. */
+	rdb_write_footer(&out, payload, 0, key->version <= RDB_VERSION_REDIS_7_4 ? key->version :
 	    rdb_version_is_valkeys(key->version) ? RDB_VERSION_VALKEY_9 : RDB_VERSION_REDIS_7_4);
 	return submit(loader, key->database, args,
 	    list_restore(loader, key, view_of(payload, (uint32_t)len), args, date));
@@ -377,14 +401,24 @@ loader_store(struct loader *loader, const struct loaded_key *key, struct rdb_inp
 	if (has_expired) {
 		loader->expired++;
 	} else if (obstacle[0]) {
-		code = loader_refuse(loader, key_shown(key->database, key->name), obstacle);
-		if (code == EXIT_OK && loader->follows)
-			code = loader_delete(loader, key->database, key->name);
+		code = refuse_key(loader, key->database, key->name, obstacle);
 	} else if (!loader->batch.server) {
 		loader->stored++;
 		loader->memory += judge_memory(&loader->judgement);
 	}
 	return code;
+}
+
+int
+loader_store_dumped(struct loader *loader, const struct dumped *dumped)
+{
+	struct rdb_input input = dumped_input(dumped);
+	const int code = loader_store(loader, &(struct loaded_key){ dumped->database, dumped->key, dumped->key.len,
+	    dumped->expiry_ms, dumped->form, dumped->version }, &input);
+
+	loader_leave_input(loader);
+	return code != EXIT_OK || rdb_is_sound(&input) ? code : refuse_key(loader, dumped->database, dumped->key,
+	    input.fault == RDB_UNKNOWN ? "its type is unknown to this release" : "its payload cannot be read");
 }
 
 void
@@ -400,6 +434,7 @@ loader_free(struct loader *loader)
 	batch_free(&loader->batch);
 	batch_free(&loader->sent);
 	pieces_free(&loader->pieces);
-	key_set_free(&loader->named);
+	key_set_free(&loader->left_out);
+	key_set_free(&loader->libraries);
 	buffer_free(&loader->payload);
 }

@@ -9,7 +9,7 @@
 #ifndef SLIPRING_MIGRATE_LOADER_H
 #define SLIPRING_MIGRATE_LOADER_H
 
-#include "slipring/migrate/batch.h"
+#include "slipring/migrate/dumps.h"
 #include "slipring/migrate/judge.h"
 #include "slipring/migrate/key_set.h"
 #include "slipring/migrate/pieces.h"
@@ -30,17 +30,19 @@ struct loader {
 	bool follows;         /* the target follows a source, so a key that is not stored is deleted */
 	uint64_t stored, existed, expired, unsupported;
 	uint64_t memory;      /* that the counted keys would take */
+	struct key_set left_out, libraries; /* that were named as unsupported; keys only if the target follows */
 	/* private */
 	struct batch sent;    /* the target works on it while the next batch is filled */
 	struct rdb_value value;
 	struct judgement judgement;
 	struct pieces pieces;
-	struct key_set named; /* as unsupported */
 	struct buffer payload;
 };
 
 /* Reads the key's value to its end, unless that fails. */
 int loader_store(struct loader *loader, const struct loaded_key *key, struct rdb_input *input);
+/* For a key that exists. A payload that cannot be read counts as unsupported. */
+int loader_store_dumped(struct loader *loader, const struct dumped *dumped);
 int loader_delete(struct loader *loader, uint64_t database, struct view key);
 /* Returns when all is stored. */
 int loader_flush(struct loader *loader);
@@ -48,8 +50,10 @@ int loader_flush(struct loader *loader);
 void loader_leave_input(struct loader *loader);
 void loader_free(struct loader *loader);
 
-/* Reports something that a node cannot store. It fails unless the options say to go on. */
-int loader_refuse(struct loader *loader, const char *what, const char *obstacle);
+/* Reports a library of functions to the loader in `context`, once. It fails unless the options say to go on. */
+int loader_refuse_functions(void *context, const char *what);
+/* With which a migration accepts the target that it has partly filled. */
+const char *loader_option_to_repeat(const struct cli *cli);
 /* Prints the counts of an import or a dry run, and returns what to exit with. */
 int loader_report(const struct loader *loader, uint64_t began_ns);
 

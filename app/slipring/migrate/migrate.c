@@ -6,8 +6,10 @@
 
 #include "slipring/clock.h"
 #include "slipring/migrate/migration.h"
+#include "slipring/migrate/source.h"
 
 #define STOCK_NS (500 * NS_PER_MS)
+#define HURRIED_STOCK_NS (50 * NS_PER_MS)
 #define LAST_WAIT_NS (5 * NS_PER_SEC) /* after Ctrl-C, for the source to be quiet */
 
 enum {
@@ -62,6 +64,46 @@ stop_following(struct migration *migration, const struct follower *follower)
 	changes_want_all(&migration->changes, NULL);
 	for (uint32_t i = 0; i < migration->source.node_count; i++)
 		drop_follower(migration, i);
+	return source_require_current(&migration->source, true);
+}
+
+/* A replica copies whatever its primary has, also after that has restarted empty. */
+static int
+check_histories(struct migration *migration)
+{
+	struct server *source = &migration->source;
+
+	for (uint32_t i = 0; !source->is_cluster && !source->sentinel && i < source->node_count; i++) {
+		struct followed *followed = migration->followed[i];
+
+		if (!followed || !followed->follower.has_new_history)
+			continue;
+		followed->follower.has_new_history = false;
+		if (!standing_update(&followed->standing, source, source->nodes[i]))
+			standing_update(&followed->standing, source, source->nodes[i]); /* on a new connection */
+		if (followed->standing.is_replica)
+			return cli_fail(migration->cli, EXIT_REFUSED, "the source has replaced its data with that of "
+			    "its primary, %s, which may have lost keys. The target keeps them; begin again from that "
+			    "primary with %s", place_shown(&followed->standing.primary),
+			    loader_option_to_repeat(migration->cli));
+	}
+	return EXIT_OK;
+}
+
+/* The user learns of the second copy while the clients still run. */
+static int
+name_scripts(struct migration *migration)
+{
+	static const char problem[] = "the source replicates scripts as text, which hides the keys that they change";
+	static const char advice[] = "To avoid that, set lua-replicate-commands to yes, which needs Redis 5";
+
+	if (!migration->changes.has_script || migration->has_named_scripts)
+		return EXIT_OK;
+	migration->has_named_scripts = true;
+	if (migration->cli->overwrite)
+		return cli_fail(migration->cli, EXIT_REFUSED, "%s. So the target must be empty, or needs --mirror. %s",
+		    problem, advice);
+	cli_warn("%s. So all keys will be copied again after the writers have stopped. %s", problem, advice);
 	return EXIT_OK;
 }
 
@@ -174,23 +216,17 @@ store_dumped(void *context, const struct dumped *dumped)
 {
 	struct migration *migration = context;
 	const uint64_t began_ns = clock_ns();
-	struct rdb_input input;
 	int code;
 
 	migration->read++;
 	if (!dumped->exists)
 		return loader_delete(&migration->loader, dumped->database, dumped->key);
-	input = dumped_input(dumped);
-	code = loader_store(&migration->loader, &(struct loaded_key){ dumped->database, dumped->key, dumped->key.len,
-	    dumped->expiry_ms, dumped->form, dumped->version }, &input);
-	loader_leave_input(&migration->loader);
-	if (dumped->value_len >= REST_LEN_MIN)
+	code = loader_store_dumped(&migration->loader, dumped);
+	if (dumped->value_len >= REST_LEN_MIN) {
 		migration->reading[dumped->index]->rests_until_ns = began_ns + REST_FACTOR * (clock_ns() - began_ns);
-	if (code != EXIT_OK || rdb_is_sound(&input))
-		return code;
-	code = loader_refuse(&migration->loader, key_shown(dumped->database, dumped->key),
-	    input.fault == RDB_UNKNOWN ? "its type is unknown to this release" : "its payload cannot be read");
-	return code == EXIT_OK ? loader_delete(&migration->loader, dumped->database, dumped->key) : code;
+		key_set_add(&migration->audit.large, dumped->database, dumped->key);
+	}
+	return code;
 }
 
 /* The loader is flushed each time, because a batch must not have a key twice. */
@@ -220,6 +256,8 @@ work(struct migration *migration)
 	const bool has_news = poll_followers(migration, true);
 	const uint64_t now_ns = clock_ns();
 
+	if (code == EXIT_OK && (code = check_histories(migration)) == EXIT_OK)
+		code = name_scripts(migration);
 	note_target_upsets(migration);
 	backlog_tick(backlog, now_ns);
 	if (code == EXIT_OK && !migration->is_scanning && follows_all(migration))
@@ -240,29 +278,57 @@ work(struct migration *migration)
 
 /* Deletions may still be on their way when it is safe to switch. Those before the end was wanted must be copied. */
 struct ending {
+	uint64_t interrupted_ns;
 	uint64_t wanted_ns, noted_ns; /* the latter: when those were all in the backlog */
 };
 
 static bool
-may_end(const struct migration *migration, struct ending *ending, uint64_t stock_ns)
+may_end(struct migration *migration, struct ending *ending, uint64_t stock_ns)
 {
-	if (migration->stage != STAGE_SAFE || (!migration->cli->finish && !interrupted() && migration->follows)) {
-		*ending = (struct ending){ 0 };
+	if (migration->stage != STAGE_SAFE || (!migration->cli->finish && !interrupted() && migration->follows) ||
+	    migration->current_ns < ending->interrupted_ns) {
+		ending->wanted_ns = ending->noted_ns = 0;
 		return false;
 	}
 	if (ending->wanted_ns == 0)
 		ending->wanted_ns = stock_ns;
-	if (ending->noted_ns == 0 && migration->noted_ns >= ending->wanted_ns)
+	if (ending->noted_ns == 0 && migration->noted_ns >= ending->wanted_ns) {
 		ending->noted_ns = clock_ns();
+		backlog_wake(&migration->changes.backlog);
+	}
 	return ending->noted_ns != 0 && migration->oldest_ns > ending->noted_ns;
+}
+
+/* Ctrl-C waits for the checks of a quiet source. */
+static int
+heed_interruption(const struct migration *migration, uint64_t interrupted_ns)
+{
+	const char *state = NULL;
+
+	if (migration->doubt[0])
+		state = "while it is not safe to switch";
+	else if (migration->stage < STAGE_FOLLOWING)
+		state = "before all keys were copied";
+	else if (migration->stage == STAGE_FOLLOWING && clock_ns() > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
+		state = "while the source is still written, so the target lacks the last changes";
+	return state ? cli_fail(migration->cli, EXIT_INTERRUPTED, "interrupted %s. %s begins again", state,
+	    loader_option_to_repeat(migration->cli)) : EXIT_OK;
+}
+
+/* The clients are down from the start of the quiet time, so stock is taken more often then. */
+static uint64_t
+stock_interval_ns(const struct migration *migration, const struct ending *ending)
+{
+	return migration->stage == STAGE_CHECKING || ending->wanted_ns != 0 ||
+	    (migration->stage == STAGE_FOLLOWING && clock_ns() >= migration->changes.written_ns + QUIET_NS) ?
+	    HURRIED_STOCK_NS : STOCK_NS;
 }
 
 static int
 run(struct migration *migration)
 {
-	const struct cli *cli = migration->cli;
-	uint64_t stock_ns = 0, interrupted_ns = 0;
 	struct ending ending = { 0 };
+	uint64_t stock_ns = 0;
 
 	for (;;) {
 		int code = work(migration);
@@ -270,22 +336,16 @@ run(struct migration *migration)
 
 		if (code != EXIT_OK)
 			return code;
-		if (interrupted() && interrupted_ns == 0)
-			interrupted_ns = now_ns;
-		else if (now_ns < stock_ns + STOCK_NS)
+		if (interrupted() && ending.interrupted_ns == 0)
+			ending.interrupted_ns = now_ns;
+		else if (now_ns < stock_ns + stock_interval_ns(migration, &ending))
 			continue;
-		server_refresh(&migration->source);
 		code = migration_take_stock(migration);
+		if (code == EXIT_OK && ending.interrupted_ns != 0)
+			code = heed_interruption(migration, ending.interrupted_ns);
 		if (code != EXIT_OK || may_end(migration, &ending, now_ns))
 			return code;
 		stock_ns = clock_ns();
-		if (interrupted_ns != 0 && migration->stage < STAGE_FOLLOWING)
-			return cli_fail(cli, EXIT_INTERRUPTED,
-			    "interrupted before all keys were copied. --mirror begins again");
-		if (interrupted_ns != 0 && migration->stage != STAGE_SAFE &&
-		    now_ns > interrupted_ns + LAST_WAIT_NS + migration->lag_ns)
-			return cli_fail(cli, EXIT_INTERRUPTED, "interrupted while the source is still written, so the "
-			    "target lacks the last changes. --mirror begins again");
 	}
 }
 
@@ -338,9 +398,31 @@ migrate(struct migration *migration)
 	migration->loader.chore = migration->source.chore = migration->target.chore =
 	    (struct chore){ keep_following, migration };
 	dumps_init(&migration->dumps, &migration->source);
-	code = run(migration);
+	migration->audit.source = &migration->source;
+	migration->audit.target = &migration->target;
+	migration->audit.backlog = &migration->changes.backlog;
+	migration->audit.left_out = &migration->loader.left_out;
+	code = source_list_libraries(&migration->source, loader_refuse_functions, &migration->loader);
+	if (code == EXIT_OK)
+		code = run(migration);
+	if (code == EXIT_OK && !migration->follows)
+		code = source_require_current(&migration->source, false);
 	if (code == EXIT_OK)
 		migration_report(migration);
+	return code;
+}
+
+static int
+open_target(struct migration *migration)
+{
+	struct cli *cli = migration->cli;
+	const int code = open_own_server(cli, &migration->target, "the target");
+
+	if (code == EXIT_OK && shares_a_node(&migration->source, &migration->target))
+		return cli_fail(cli, EXIT_USAGE, "the source and the target are the same; name the target with --node");
+	if (code == EXIT_OK && migration->target.alias != 0) /* a key that one of the two lacks would be deleted */
+		return cli_fail(cli, EXIT_REFUSED, "the target's setting resp.database joins the databases 0 and %llu, "
+		    "which are two on the source; remove that setting", (unsigned long long)migration->target.alias);
 	return code;
 }
 
@@ -348,31 +430,29 @@ int
 command_migrate(struct cli *cli, int argc, char **argv)
 {
 	struct migration *migration = cli_alloc(cli, sizeof *migration);
-	struct address address;
 	int code;
 
 	(void)argc;
 	migration->cli = cli;
 	if (cli->overwrite && cli->mirror)
 		return cli_fail(cli, EXIT_USAGE, "--overwrite keeps the keys that --mirror deletes; give only one");
-	if (!address_parse(cli, argv[0], "REDISCLI_AUTH", &address))
-		return EXIT_USAGE;
-	code = server_open(&migration->source, cli, "the source", &address);
-	if (code == EXIT_OK)
-		code = open_own_server(cli, &migration->target, "the target");
-	if (code == EXIT_OK && shares_a_node(&migration->source, &migration->target))
-		code = cli_fail(cli, EXIT_USAGE, "the source and the target are the same; name the target with --node");
-	if (code == EXIT_OK && migration->target.alias != 0) /* a key that one of the two lacks would be deleted */
-		code = cli_fail(cli, EXIT_REFUSED, "the target's setting resp.database joins the databases 0 and %llu, "
-		    "which are two on the source; remove that setting", (unsigned long long)migration->target.alias);
+	if (cli->dry_run && cli->verify)
+		return cli_fail(cli, EXIT_USAGE, "--dry-run asks no target, and --verify needs one; give only one");
+	code = source_open(&migration->source, cli, argv[0]);
+	if (code == EXIT_OK && !cli->dry_run)
+		code = open_target(migration);
 	interrupt_catch();
-	if (code == EXIT_OK)
-		code = cli->verify ? verify_servers(cli, &migration->source, &migration->target) : migrate(migration);
+	if (code == EXIT_OK) {
+		source_warn(&migration->source);
+		code = cli->dry_run ? dry_run_migration(cli, &migration->source) :
+		    cli->verify ? verify_servers(cli, &migration->source, &migration->target) : migrate(migration);
+	}
 	for (uint32_t i = 0; i < migration->source.node_count; i++)
 		drop_follower(migration, i);
 	server_close(&migration->source);
 	server_close(&migration->target);
 	backlog_free(&migration->changes.backlog);
+	audit_free(&migration->audit);
 	scan_free(&migration->scan);
 	dumps_free(&migration->dumps);
 	loader_free(&migration->loader);

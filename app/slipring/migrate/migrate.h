@@ -17,6 +17,7 @@ int import_rdb(struct cli *cli, const char *name);
 int export_rdb(struct cli *cli, const char *path);
 /* Compares all keys of two open servers. */
 int verify_servers(struct cli *cli, struct server *source, struct server *target);
+int dry_run_migration(struct cli *cli, struct server *source);
 
 /* Opens the node that the options name. Fails unless it is a Slipring that has these commands. */
 int open_own_server(struct cli *cli, struct server *server, const char *role);

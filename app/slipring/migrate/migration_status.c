@@ -1,11 +1,10 @@
-/* migration_status.c - how far slipring migrate is, and whether it is safe to switch. */
+/* migration_status.c - tells the user how far slipring migrate is. */
 #include <stdio.h>
 #include <unistd.h>
 
 #include "slipring/clock.h"
 #include "slipring/migrate/migration.h"
 
-#define QUIET_NS (2 * NS_PER_SEC)
 #define LINE_NS (10 * NS_PER_SEC) /* between lines that go into a log */
 
 enum { RESTLESS_READS = 5, RESTLESS_NAMED_MAX = 20 };
@@ -20,57 +19,6 @@ migration_name_restless(struct migration *migration, const struct backlog_key *k
 		cli_warn("%s never settles, so its copy is behind until its writers stop%s",
 		    key_shown(key->database, name),
 		    migration->restless.count == RESTLESS_NAMED_MAX ? ". Further such keys are not named" : "");
-}
-
-static void
-advance_goal(struct migration *migration, struct followed *followed)
-{
-	struct follower *follower = &followed->follower;
-	const uint64_t now_ns = clock_ns();
-	struct token info;
-
-	if (follower->state != FOLLOWER_FOLLOWS) {
-		followed->goal = followed->goal_ns = 0;
-		return;
-	}
-	if (follower->offset < followed->goal)
-		return;
-	followed->reached_ns = followed->goal_ns > followed->reached_ns ? followed->goal_ns : followed->reached_ns;
-	if (!server_connect(&migration->source, follower->primary) ||
-	    !conn_ask(&follower->primary->conn, &info, "INFO replication") || info.kind == '-')
-		return;
-	followed->goal = info_number(token_view(&info), "master_repl_offset");
-	followed->goal_ns = now_ns;
-	if (follower->offset >= followed->goal)
-		followed->reached_ns = now_ns;
-}
-
-/* The time before which all changes are noted, or 0 if a primary is not followed. */
-static uint64_t
-noted_until(struct migration *migration)
-{
-	uint64_t until_ns = clock_ns();
-
-	for (uint32_t i = 0; migration->follows && i < migration->source.node_count; i++) {
-		struct followed *followed = migration->followed[i];
-
-		if (followed)
-			advance_goal(migration, followed);
-		if (followed && followed->follower.state == FOLLOWER_FOLLOWS)
-			until_ns = now_earlier(until_ns, followed->reached_ns);
-		else if (migration->source.nodes[i]->is_primary)
-			until_ns = 0;
-	}
-	return until_ns;
-}
-
-static bool
-has_scans_left(const struct migration *migration)
-{
-	const struct wanted_scan *wanted = &migration->changes.wanted;
-
-	return migration->is_scanning || migration->scanned_ns == 0 || wanted->of_source ||
-	    wanted->target_databases != 0 || migration->target_upsets != migration->target.upsets;
 }
 
 static void
@@ -99,28 +47,57 @@ describe(const struct migration *migration, char *text, size_t size)
 	else if (migration->stage == STAGE_COPYING)
 		snprintf(text, size, "copying: %llu keys read, %llu waiting", read, waiting);
 	else
-		snprintf(text, size, "following: lag %.1f s, %llu keys read, %llu waiting",
-		    (double)migration->lag_ns / NS_PER_SEC, read, waiting);
+		snprintf(text, size, "following: lag %.1f s, %llu keys read, %llu waiting%s",
+		    (double)migration->lag_ns / NS_PER_SEC, read, waiting,
+		    migration->stage == STAGE_CHECKING ? "; the source is quiet, checking" : "");
 }
 
 static void
-show(struct migration *migration, enum migration_stage former)
+announce_safety(const struct migration *migration, FILE *news)
 {
-	const bool is_terminal = isatty(STDERR_FILENO), is_news = migration->stage != former;
-	FILE *const news = migration->cli->json ? stderr : stdout;
+	const struct cli *cli = migration->cli;
+	char part[32] = "";
+
+	if (cli->has_one_database)
+		snprintf(part, sizeof part, "database %u of ", cli->database);
+	fprintf(news, "Safe to switch: nobody writes to %sthe source, and the target has all its keys%s.%s%s\n", part,
+	    migration->loader.unsupported > 0 ? ", except for what was left out" : "",
+	    migration->audit.was_denied ? " A check was denied; see above." : "",
+	    cli->finish || interrupted() ? "" : " End this with Ctrl-C, and then start the clients.");
+}
+
+static void
+announce(struct migration *migration, FILE *news)
+{
+	const enum migration_stage stage = migration->stage, former = migration->shown_stage;
+
+	if (migration->doubt[0] && strcmp(migration->doubt, migration->shown_doubt) != 0)
+		fprintf(news, "Not safe to switch: %s.\n", migration->doubt);
+	else if (former == STAGE_SAFE && stage < STAGE_FOLLOWING)
+		fprintf(news, "Not safe to switch: %s.\n",
+		    stage == STAGE_COPYING ? "keys are copied again" : "a connection is broken");
+	else if (former == STAGE_SAFE && stage != STAGE_SAFE)
+		fputs("Not safe to switch: the source was written again. To switch, stop the source's writers.\n",
+		    news);
+	else if (former < STAGE_FOLLOWING && stage >= STAGE_FOLLOWING)
+		fputs("All keys are copied. To switch, stop the source's writers.\n", news);
+	if (former != STAGE_SAFE && stage == STAGE_SAFE)
+		announce_safety(migration, news);
+	memcpy(migration->shown_doubt, migration->doubt, DOUBT_SIZE);
+	fflush(news);
+}
+
+void
+migration_show(struct migration *migration)
+{
+	const bool is_terminal = isatty(STDERR_FILENO), is_news = migration->stage != migration->shown_stage;
 	char text[200];
 
 	if (is_terminal)
 		fprintf(stderr, "\r\033[K");
-	if (is_news && migration->stage == STAGE_SAFE && migration->follows)
-		fprintf(news, "Safe to switch: nobody writes to the source, and the target has all its keys.%s\n",
-		    migration->cli->finish || interrupted() ? "" :
-		    " End this with Ctrl-C, and then start the clients.");
-	else if (is_news && migration->stage == STAGE_FOLLOWING && migration->follows)
-		fprintf(news, "%s To switch, stop the source's writers.\n",
-		    former == STAGE_SAFE ? "Not safe to switch: the source was written again." :
-		    "All keys are copied.");
-	fflush(news);
+	if (migration->follows)
+		announce(migration, migration->cli->json ? stderr : stdout);
+	migration->shown_stage = migration->stage;
 	describe(migration, text, sizeof text);
 	if (is_terminal) {
 		fputs(text, stderr);
@@ -128,37 +105,6 @@ show(struct migration *migration, enum migration_stage former)
 		fprintf(stderr, "%s\n", text);
 		migration->shown_ns = clock_ns();
 	}
-}
-
-/* Deletions do not count as writes, because the expiry of keys causes them for ever. */
-int
-migration_take_stock(struct migration *migration)
-{
-	const enum migration_stage former = migration->stage;
-	const bool has_target = server_refresh(&migration->target);
-	const uint64_t noted_ns = noted_until(migration), oldest_ns = backlog_oldest_ns(&migration->changes.backlog);
-	const uint64_t copied_ns = now_earlier(noted_ns, oldest_ns), written_ns = migration->changes.written_ns;
-
-	if (noted_ns == 0 || !has_target)
-		migration->stage = STAGE_CONNECTING;
-	else if (has_scans_left(migration) || oldest_ns <= migration->scanned_ns)
-		migration->stage = STAGE_COPYING;
-	else if (!migration->follows || (copied_ns > written_ns && noted_ns >= written_ns + QUIET_NS))
-		migration->stage = STAGE_SAFE;
-	else
-		migration->stage = STAGE_FOLLOWING;
-	if (has_target && server_evictions(&migration->target, migration->stage == STAGE_SAFE && former != STAGE_SAFE) >
-	    migration->evicted)
-		return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its "
-		    "setting memory, and begin again with --mirror");
-	migration->noted_ns = noted_ns;
-	migration->oldest_ns = oldest_ns;
-	migration->lag_ns = noted_ns == 0 ? 0 : clock_ns() - copied_ns;
-	for (uint32_t i = 0; migration->stage >= STAGE_FOLLOWING && i < migration->source.node_count; i++)
-		if (migration->followed[i] && migration->changes.backlog.marked == 0)
-			migration->followed[i]->follower.copied_offset = migration->followed[i]->follower.offset;
-	show(migration, former);
-	return EXIT_OK;
 }
 
 void
@@ -174,6 +120,7 @@ migration_report(const struct migration *migration)
 		json_set_number(object, "read", migration->read);
 		json_set_number(object, "stored", loader->stored);
 		json_set_number(object, "unsupported", loader->unsupported);
+		json_set_number(object, "sampled", migration->audit.sampled);
 		json_object_set_new(object, "followed", json_boolean(migration->follows));
 		json_object_set_new(object, "seconds",
 		    json_real((double)(clock_ns() - migration->began_ns) / NS_PER_SEC));
@@ -181,7 +128,9 @@ migration_report(const struct migration *migration)
 		return;
 	}
 	printf("%llu stored, counting each time that a key has changed", (unsigned long long)loader->stored);
-	if (loader->unsupported > 0)
-		printf(", %llu keys left out", (unsigned long long)loader->unsupported);
+	if (loader->left_out.count > 0)
+		printf(", %zu keys left out", loader->left_out.count);
+	if (loader->libraries.count > 0)
+		printf(", functions left out");
 	puts(migration->follows ? "" : ". This was one copy by SCAN: what was written meanwhile may be missing");
 }

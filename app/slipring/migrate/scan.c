@@ -1,7 +1,6 @@
 #include "slipring/migrate/scan.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { PAGE_KEYS = 1000, RETRY = -1 };
 
@@ -18,37 +17,68 @@ scan_free(struct scan *scan)
 	buffer_free(&scan->page);
 }
 
-/* Takes the next line like "db3:keys=5,expires=0" from INFO. */
+/* INFO of a Slipring counts only the keys that the node leads. */
 static bool
-next_database(struct view *info, uint64_t *database, uint64_t *keys)
+count_by_dbsize(struct server *server, struct server_node *node, struct key_counts *counts)
 {
-	for (const uint8_t *at; (at = memmem(info->data, info->len, "\ndb", 3)) != NULL;) {
-		char line[64], *end;
+	struct token reply;
 
-		*info = view_after(*info, (uint32_t)(at - info->data) + 3);
-		snprintf(line, sizeof line, "%.*s", info->len < sizeof line ? (int)info->len : (int)sizeof line - 1,
-		    (const char *)info->data);
-		*database = strtoull(line, &end, 10);
-		if (strncmp(end, ":keys=", 6) == 0) {
-			*keys = strtoull(end + 6, NULL, 10);
-			return true;
-		}
+	for (uint32_t database = 0; database < DATABASE_COUNT; database++) {
+		if (!server_covers(server, database) || (database != 0 && database == server->alias))
+			continue;
+		if (!server_select(server, node, database, &reply))
+			return false;
+		if (token_is_error(&reply, "ERR DB index"))
+			continue;
+		if (reply.kind == '-' || !conn_ask(&node->conn, &reply, "DBSIZE") || reply.kind != ':')
+			return false;
+		counts->of_database[database] = (uint64_t)reply.number;
+		counts->total += (uint64_t)reply.number;
 	}
-	return false;
+	return true;
+}
+
+static bool
+count_by_info(struct server *server, struct server_node *node, struct key_counts *counts)
+{
+	uint64_t database, stale_percent;
+	struct view info, row;
+
+	if (!server_info(server, node, "stats", &info))
+		return false;
+	stale_percent = 1 + 2 * info_number(info, "expired_stale_perc"); /* that figure is a moving average */
+	if (!server_info(server, node, "keyspace", &info))
+		return false;
+	while (info_next_row(&info, "db", &database, &row)) {
+		if (!server_covers(server, database))
+			continue;
+		counts->of_database[database < DATABASE_COUNT ? database : DATABASE_COUNT] += row_number(row, "keys");
+		counts->total += row_number(row, "keys");
+		counts->stale_max += row_number(row, "expires") * stale_percent / 100;
+	}
+	return true;
+}
+
+bool
+scan_count(struct server *server, struct key_counts *counts)
+{
+	bool is_whole = true;
+
+	*counts = (struct key_counts){ 0 };
+	if (server->is_slipring && !server->is_cluster)
+		return count_by_dbsize(server, server->of_slot[0], counts);
+	for (uint32_t i = 0; i < server->node_count; i++)
+		is_whole &= !server->nodes[i]->is_primary || count_by_info(server, server->nodes[i], counts);
+	return is_whole;
 }
 
 uint64_t
 scan_estimate(struct server *server)
 {
-	uint64_t sum = 0, database, keys;
-	struct token reply;
+	struct key_counts counts;
 
-	for (uint32_t i = 0; i < server->node_count; i++)
-		if (server->nodes[i]->is_primary && server_connect(server, server->nodes[i]) &&
-		    conn_ask(&server->nodes[i]->conn, &reply, "INFO keyspace"))
-			for (struct view info = token_view(&reply); next_database(&info, &database, &keys);)
-				sum += keys;
-	return sum;
+	scan_count(server, &counts);
+	return counts.total;
 }
 
 /*
@@ -59,15 +89,13 @@ static bool
 choose_database(struct scan *scan, struct server_node *node)
 {
 	uint64_t next = scan->server->is_slipring && scan->database + 1 < DATABASE_COUNT ? scan->database + 1 : 0;
-	uint64_t database, keys;
-	struct token reply;
+	struct view info, row;
+	uint64_t database;
 
 	if (scan->has_begun_node && next == 0) {
-		if (!server_connect(scan->server, node) || !conn_ask(&node->conn, &reply, "INFO keyspace"))
+		if (!server_info(scan->server, node, "keyspace", &info))
 			return false;
-		if (reply.kind == '-')
-			return conn_fail(&node->conn, "%.*s", TOKEN_TEXT(&reply));
-		for (struct view info = token_view(&reply); next_database(&info, &database, &keys);)
+		while (info_next_row(&info, "db", &database, &row))
 			if (database > scan->database && (next == 0 || database < next))
 				next = database;
 	}
@@ -78,7 +106,8 @@ choose_database(struct scan *scan, struct server_node *node)
 	}
 	scan->database = scan->has_begun_node ? next : 0;
 	scan->has_begun_node = true;
-	strcpy(scan->cursor, "0");
+	if (server_covers(scan->server, scan->database))
+		strcpy(scan->cursor, "0");
 	return true;
 }
 
@@ -152,7 +181,7 @@ scan_next_page(struct scan *scan)
 		scan->node++;
 	if (scan->node == server->node_count) {
 		if (!server_refresh(server))
-			return server_recover(server, server->nodes[0], server->nodes[0]->conn.problem);
+			return server_recover(server, server->guide, server->guide->conn.problem);
 		scan->has_ended = true;
 		if (is_outdated(scan))
 			scan_begin(scan, server);
@@ -169,6 +198,12 @@ scan_next_page(struct scan *scan)
 	if (is_outdated(scan))
 		scan_begin(scan, server);
 	return code;
+}
+
+void
+scan_leave_database(struct scan *scan)
+{
+	scan->cursor[0] = '\0';
 }
 
 bool

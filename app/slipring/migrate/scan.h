@@ -1,5 +1,5 @@
 /*
- * scan.h - lists all keys of a server (server.h), in all databases and on all primaries.
+ * scan.h - lists all keys of a server (server.h), in the chosen databases and on all primaries.
  *
  * A key that exists throughout is listed at least once. So the scan begins again if slots have moved or a node has
  *   restarted meanwhile.
@@ -28,9 +28,19 @@ void scan_begin(struct scan *scan, struct server *server);
 /* Asks for the next page, which may be empty. Returns EXIT_OK, or what to exit with after complaining. */
 int scan_next_page(struct scan *scan);
 bool scan_next_key(struct scan *scan, struct view *key);
+/* Omits the further pages of this database on this node. */
+void scan_leave_database(struct scan *scan);
 void scan_free(struct scan *scan);
 
-/* The keys of all databases, by INFO; for showing progress. */
+struct key_counts {
+	uint64_t of_database[DATABASE_COUNT + 1]; /* the last is the sum of all higher databases */
+	uint64_t total;
+	uint64_t stale_max; /* so many may have expired, and are still counted */
+};
+
+/* Returns false unless all primaries have answered. */
+bool scan_count(struct server *server, struct key_counts *counts);
+/* The total, for showing progress. */
 uint64_t scan_estimate(struct server *server);
 
 #endif

@@ -10,45 +10,28 @@
 enum { PATIENCE_S = 60, COMPLAINT_S = 2, PAUSE_MS = 100 };
 enum { FIGURES_MS = 120 }; /* a node renews those of INFO every 100 ms */
 
-/* --- INFO ------------------------------------------------------------------------------------- */
-
-struct view
-info_value(struct view info, const char *name)
+bool
+server_info(struct server *server, struct server_node *node, const char *section, struct view *info)
 {
-	char start[64];
-	const uint32_t len = (uint32_t)snprintf(start, sizeof start, "\n%s:", name);
-	const uint8_t *at = memmem(info.data, info.len, start, len), *end;
+	struct token reply;
 
-	if (!at)
-		return view_of(NULL, 0);
-	info = view_after(info, (uint32_t)(at - info.data) + len);
-	end = memchr(info.data, '\r', info.len);
-	return view_of(info.data, end ? (uint32_t)(end - info.data) : info.len);
-}
-
-uint64_t
-info_number(struct view info, const char *name)
-{
-	const struct view text = info_value(info, name);
-	uint64_t number = 0;
-
-	for (uint32_t i = 0; i < text.len && text.data[i] >= '0' && text.data[i] <= '9'; i++)
-		number = 10 * number + (text.data[i] - '0');
-	return number;
+	if (!server_connect(server, node) || !conn_ask(&node->conn, &reply, "INFO %s", section))
+		return false;
+	*info = token_view(&reply);
+	return reply.kind == '$' || conn_fail(&node->conn, "%.*s", TOKEN_TEXT(&reply));
 }
 
 uint64_t
 server_evictions(struct server *server, bool waits)
 {
-	struct token info;
+	struct view info;
 	uint64_t sum = 0;
 
 	if (waits)
 		poll(NULL, 0, FIGURES_MS);
 	for (uint32_t i = 0; i < server->node_count; i++)
-		if (server->nodes[i]->is_primary && server_connect(server, server->nodes[i]) &&
-		    conn_ask(&server->nodes[i]->conn, &info, "INFO stats"))
-			sum += info_number(token_view(&info), "evicted_keys");
+		if (server->nodes[i]->is_primary && server_info(server, server->nodes[i], "stats", &info))
+			sum += info_number(info, "evicted_keys");
 	return sum;
 }
 
@@ -83,6 +66,7 @@ server_connect(struct server *server, struct server_node *node)
 		return true;
 	node->database = 0;
 	if (!conn_open(&node->conn, &server->address, &node->place, &server->chore) ||
+	    (server->address.is_source && !conn_ask(&node->conn, &info, "CLIENT NO-TOUCH ON")) ||
 	    !conn_ask(&node->conn, &info, "INFO server"))
 		return false;
 	id = info_value(token_view(&info), "run_id");
@@ -189,6 +173,8 @@ ask_guide(struct server *server)
 		return false;
 	if (reply.kind == '-')
 		return fail_question(conn, "INFO", &reply);
+	if (info_value(token_view(&reply), "sentinel_masters").data)
+		return conn_fail(conn, "it is a Sentinel, which has no keys");
 	server->is_cluster = info_number(token_view(&reply), "cluster_enabled") == 1;
 	server->is_slipring = info_value(token_view(&reply), "slipring_version").data;
 	server->alias = info_number(token_view(&reply), "slipring_database_alias");
@@ -205,11 +191,25 @@ ask_guide(struct server *server)
 	return true;
 }
 
+static bool
+ask_sentinels_primary(struct server *server)
+{
+	const struct place *primary = &server->sentinel->primary;
+
+	sentinel_ask(server->sentinel, &server->chore);
+	if (!server->guide || !place_equal(&server->guide->place, primary))
+		cli_warn("the Sentinel names %s as the primary", place_shown(primary));
+	server->guide = server_node_at(server, view_text(primary->host), primary->port);
+	return ask_guide(server);
+}
+
 bool
 server_refresh(struct server *server)
 {
 	struct server_node *former = server->guide;
 
+	if (server->sentinel)
+		return ask_sentinels_primary(server);
 	if (ask_guide(server))
 		return true;
 	for (uint32_t i = 0; i < server->node_count; i++) {
@@ -227,7 +227,7 @@ server_open(struct server *server, struct cli *cli, const char *role, const stru
 	server->cli = cli;
 	server->role = role;
 	server->address = *address;
-	for (uint32_t i = 0; i < address->seed_count; i++)
+	for (uint32_t i = 0; !server->sentinel && i < address->seed_count; i++)
 		server_node_at(server, view_text(address->seeds[i].host), address->seeds[i].port);
 	server->guide = server->nodes[0];
 	if (!server_refresh(server))
@@ -245,6 +245,8 @@ server_close(struct server *server)
 		free(server->nodes[i]);
 	}
 	server->node_count = 0;
+	if (server->sentinel)
+		conn_close(&server->sentinel->conn);
 }
 
 /* --- failures --------------------------------------------------------------------------------- */

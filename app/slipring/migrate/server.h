@@ -8,9 +8,10 @@
 #define SLIPRING_MIGRATE_SERVER_H
 
 #include "base/limits.h"
-#include "slipring/migrate/conn.h"
+#include "slipring/migrate/info.h"
+#include "slipring/migrate/sentinel.h"
 
-enum { SERVER_NODES_MAX = 4096, RUN_ID_SIZE = 48, PLACE_TEXT_SIZE = HOST_SIZE + 16 };
+enum { SERVER_NODES_MAX = 4096, RUN_ID_SIZE = 48 };
 
 struct server_node {
 	struct place place;
@@ -26,7 +27,9 @@ struct server {
 	const char *role; /* "the source" */
 	struct address address;
 	struct chore chore;
+	struct sentinel *sentinel; /* unless NULL: it names the only node to ask, instead of the address */
 	bool waits_for_ever;
+	bool may_deny;    /* a denied command only ends a check (batch.h) */
 	const char *restart_problem; /* unless NULL: a primary that has restarted is refused with this text */
 	bool is_cluster;  /* otherwise one node answers for all keys */
 	bool is_slipring;
@@ -42,6 +45,13 @@ struct server {
 	uint64_t failing_since_ns; /* 0: it works */
 	bool has_complained;
 };
+
+/* Whether the options have chosen this database. */
+static inline bool
+server_covers(const struct server *server, uint64_t database)
+{
+	return !server->cli->has_one_database || database == server->cli->database;
+}
 
 /* Does not wait: a server that is down at the start is an error. */
 int server_open(struct server *server, struct cli *cli, const char *role, const struct address *address);
@@ -62,9 +72,8 @@ int server_recover(struct server *server, const struct server_node *node, const 
 /* Ends a series of failures. */
 void server_works(struct server *server);
 
-/* The value of a line of INFO, or a view without data. */
-struct view info_value(struct view info, const char *name);
-uint64_t info_number(struct view info, const char *name);
+/* Asks for a section of INFO. After a failure, the node's connection has the problem. */
+bool server_info(struct server *server, struct server_node *node, const char *section, struct view *info);
 /* The keys that the answering primaries have evicted. To count the last moments too, it has to wait a little. */
 uint64_t server_evictions(struct server *server, bool waits);
 

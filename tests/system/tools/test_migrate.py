@@ -19,6 +19,8 @@ from test_collections import TWO
 from test_large_strings import link_to
 from test_rdb import cluster_of, node_of, succeed
 
+LIBRARY = "#!lua name=billing\nredis.register_function('charge', function() return 1 end)"
+
 
 class Migration:
     def __init__(self, machine, *arguments):
@@ -180,7 +182,7 @@ def test_flushes_and_swaps_are_followed(machine):
 def test_the_last_deletion_is_copied_before_the_end(machine):
     source, target = Peer(machine, "7.4"), node_of(machine)
     source.link.ask("HSET", "h", 1, 1, 2, 2, 3, 3)
-    migration = Migration(machine, source.url)
+    migration = Migration(machine, "--database=0", source.url)  # where a deletion is no write
     migration.await_text("Safe to switch")
     source.link.ask("HDEL", "h", 1)
     wait_for(lambda: target.ask("HLEN", "h") == 2, PATIENCE)
@@ -201,7 +203,7 @@ def test_a_hot_key_is_named_and_read_once_a_second_and_the_source_is_only_read(m
     wait_for(lambda: source.link.ask("INCR", "hot") and migration.process.poll() is not None, PATIENCE)
     assert migration.process.returncode == 130 and "still written" in migration.log() and target.ask("GET", "hot")
     assert {it.split("|")[0] for it in calls(source.link)} <= {
-        "incr", "ping", "info", "cluster", "replconf", "psync", "scan", "dump", "pexpiretime"}
+        "incr", "client", "ping", "info", "cluster", "replconf", "psync", "scan", "dump", "pexpiretime"}
 
 
 def member(machine, number):
@@ -289,6 +291,64 @@ def test_tls_and_users_on_both_sides(machine):
     assert_equal(contents(target), contents(source.link))
 
 
+@pytest.mark.long
+def test_a_certificate_without_the_hosts_name_needs_an_option_that_spares_the_target(machine):
+    authority = Authority(machine.dir)
+    authority.issue("server", "cache.test")
+    source = Peer(machine, "7.4", "--tls-port", 7443, "--tls-cert-file", f"{machine.dir}/server.pem", "--tls-key-file",
+                  f"{machine.dir}/server.key", "--tls-auth-clients", "no")
+    target = node_of(machine, *(f"--{k}={v}" for k, v in authority.settings().items()))
+    url, ca, sni = f"rediss://{machine.address}:7443", ("--ca", authority.pem), ("--sni", "cache.test")
+    for options, advice in (ca, "with --sni"), (sni, "--ca FILE"), ((*ca, "--sni", "other.test"), "does not match"):
+        result = machine.cli("migrate", *options, url)
+        assert result.returncode == 4 and advice in result.stderr
+    for options in (*sni, *ca), ("--insecure",):
+        source.link.ask("SET", "by", options[0])
+        result = machine.cli("migrate", "--finish", "--mirror", *options, url)
+        assert succeed(result) and f"{options[0]}: " in result.stderr and target.ask("GET", "by") == options[0].encode()
+        result = machine.cli("migrate", "--verify", *options, "--node", f"rediss://{machine.address}:6579", url)
+        assert result.returncode == 4 and "the target, " in result.stderr and "NOT trusted" in result.stderr
+    assert "rediss://" in machine.cli("migrate", "--insecure", source.url).stderr
+
+
+def test_the_source_keeps_its_idle_times_and_settings_and_its_user_is_warned(machine):
+    source, target = Peer(machine, "8.8", "--maxmemory-policy", "allkeys-lfu"), node_of(machine)
+    fill(source.link, 100)
+    run_all(source.link, [["CONFIG", "SET", "min-replicas-to-write", 1, "lfu-log-factor", 0, "lfu-decay-time", 0]])
+    before = source.link.ask("OBJECT", "FREQ", "sketch")
+    result = machine.cli("migrate", "--finish", source.url)
+    assert succeed(result) and "min-replicas-to-write" in result.stderr and "NO-TOUCH" not in result.stderr
+    assert source.link.ask("OBJECT", "FREQ", "sketch") == before and calls(source.link)["config|set"] == 1
+    assert_copied(machine, source.url, [source], target)
+    old = Peer(machine, "7.0", "--maxmemory-policy", "allkeys-lru", port=7001)
+    said = machine.cli("migrate", "--dry-run", old.url).stderr
+    assert "may evict hot keys" in said and "min-replicas" not in said and "PSYNC" not in said
+
+
+def test_a_dry_run_needs_no_node_and_says_what_that_of_the_file_says(machine):
+    source = Peer(machine, "8.8", "--rename-command", "PSYNC", "")
+    fill(source.link, 2000)
+    run_all(source.link, [["ARSET", "array", 0, "a"], ["FUNCTION", "LOAD", LIBRARY]])
+    live, saved = machine.cli("migrate", "-n", source.url), machine.cli("import", "-n", source.save())
+    assert (live.returncode, live.stdout) == (1, saved.stdout) and ", 2 cannot" in live.stdout
+    assert live.stderr.endswith(saved.stderr) and "does not allow PSYNC" in live.stderr
+    assert succeed(machine.cli("migrate", "-n", "-S", "-d", 3, source.url)).startswith("2 can be stored")
+
+
+def test_one_database_is_mirrored_while_the_others_are_in_use(machine):
+    source, target = Peer(machine, "7.4"), node_of(machine)
+    run_all(source.link, [["SELECT", 3], ["SET", "flushed", 1], ["SELECT", 0]])
+    run_all(target, [["SET", "own", 1], ["SELECT", 3], ["SET", "stale", 1]])
+    migration = Migration(machine, "--mirror", "--database", "3", source.url)
+    wait_for(lambda: target.ask("KEYS", "*") == [b"flushed"], PATIENCE)
+    run_all(source.link, [["FLUSHALL"], ["SET", "moved", 1], ["MOVE", "moved", 3]])
+    with random_writes(source):
+        migration.finish()
+        assert "nobody writes to database 3 of the source" in migration.log()
+        assert succeed(machine.cli("migrate", "--verify", "--database", 3, source.url)) == "1 compared, all equal\n"
+    assert sorted(contents(target)) == [(0, b"own"), (3, b"moved")]
+
+
 @pytest.mark.parametrize("name, flags", [("7.4", ("--rename-command", "PSYNC", "")), ("6.2", ()),
                                          ("7.0", ("--user", "default", "on", "nopass", "~*", "+@all", "-@admin"))])
 def test_a_source_without_psync_is_copied_once_and_an_old_one_is_followed(machine, name, flags):
@@ -349,7 +409,9 @@ def test_an_unsupported_key_stops_it_and_so_does_a_full_target(machine):
     run_all(source.link, [["SELECT", 17], ["SET", "far", 1], ["SELECT", 0], ["MSET", "", 1, "near", 1]])
     result = machine.cli("migrate", source.url)
     assert result.returncode == 4 and "cannot be stored" in result.stderr
-    result = machine.cli("migrate", "--mirror", "--skip-unsupported", "--finish", source.url)
+    target.ask("MSET", "near", "copied", "deleted since", 1)
+    result = machine.cli("migrate", *result.stderr.split("repeat with")[1].split(), "--finish", source.url)
+    assert "all its keys, except for what was left out" in result.stdout
     assert "2 keys left out" in succeed(result) and 'key "far" of database 17 is left out' in result.stderr
     assert target.ask("KEYS", "*") == [b"near"]
     run_all(source.link, [["SET", i, bytes(1000)] for i in range(30000)])

@@ -81,9 +81,9 @@ def test_a_file_goes_in_and_comes_out_with_every_key(machine, name):
     expected, path = contents(source.link, counts=counts), f"{machine.dir}/out.rdb"
     assert succeed(machine.cli("import", source.save())) == f"{len(expected)} stored\n"
     assert_equal(contents(link, counts=counts), expected)
-    result = machine.cli("export", "--rdb", path, *["--rdb-version", 80] * (name == "valkey"))
+    version = {"6.2": 10, "7.0": 10, "8.8": 14, "valkey": 80}.get(name, 12)
+    result = machine.cli("export", "--rdb", path, *["--rdb-version", version] * (version > 12))
     assert 'key "edges:stream" has a field of 16378 bytes' in result.stderr and result.stderr.count("\n") == 1
-    version = {"6.2": 10, "7.0": 10, "valkey": 80}.get(name, 12)
     assert succeed(result).startswith(f"{len(expected)} exported, as RDB version {version}")
     assert_equal(contents(loading(machine, max(name, "7.0"), path).link, counts=counts), expected)
 

@@ -36,7 +36,7 @@ dump(struct call *call, uint32_t version)
 	const struct tree_head *head = found.is_paged ? &found.head : NULL;
 	uint8_t *room = found.exists ? workspace_take(&call->space, DUMP_ROOM, 1) : NULL;
 	struct dump_cursor cursor = { .form = rdb_form_for(found.type, head && head->expiring > 0, version),
-		.pads = version != RDB_VERSION_VALKEY_9 };
+		.pads = version < RDB_VERSION_REDIS_8_8 };
 	struct dump_source source;
 	struct extent extent;
 
@@ -78,6 +78,6 @@ handle_dump_for(struct call *call)
 	const int64_t version = call_integer(call, 2);
 
 	if (version < RDB_VERSION_REDIS_7_0 || version > UINT16_MAX || !rdb_version_is_known((uint32_t)version))
-		call_fail(call, "-ERR the RDB version must be 10 to 13, or 80");
+		call_fail(call, "-ERR the RDB version must be 10 to 14, or 80");
 	dump(call, (uint32_t)version);
 }
