@@ -36,8 +36,8 @@ def test_in_random_order(pair, newer, request):  # noqa: F811
 
 @redis_8
 def test_large_strings(pair, newer):  # noqa: F811
-    a, b, large = *KEYS[:2], bytes(range(251)) * 5000
-    same(pair, ["MSETEX", 2, a, large, b, large + b"x", "NX", "EXAT", 4000000000], ["EXPIRETIME", b], ["DIGEST", a],
+    a, b, large = *KEYS[:2], "".join(map(chr, range(127))) * 10000
+    same(pair, ["MSETEX", 2, a, large, b, large + "x", "NX", "EXAT", 4000000000], ["EXPIRETIME", b], ["DIGEST", a],
          ["DELEX", b, "IFEQ", large], ["DELEX", a, "IFEQ", large], ["SETRANGE", b, 3000000, "x"], ["DIGEST", b])
 
 
