@@ -539,8 +539,8 @@ with 0 only in it.
   watch the source still greet it as the primary. An address in a greeting is never contacted.
 - The source has no functions, unless they are skipped.
 - Up to 1000 values of each database and primary are equal on both sides, and the numbers of keys agree.
-  Values of 1 MiB or more are not sampled. If expiry, skipped keys and *--overwrite* do not explain the
-  numbers, all names are compared. A difference that lasts ends the command.
+  Values of 1 MiB or more are not sampled. All names are compared if there are at most 100,000, or if
+  expiry, skipped keys and *--overwrite* do not explain the numbers. A difference that lasts ends the command.
 
 # REHEARSALS
 

@@ -12,7 +12,7 @@ enum {
 	TRIES = 3,
 	SAMPLE_MAX = 1000,  /* keys of each database on each primary */
 	SAMPLE_MIN = 16,
-	SMALL_MAX = 200000, /* so many names are compared quickly, so the numbers get no allowance */
+	SMALL_MAX = 100000, /* so many names take so little time that they are always compared */
 	CLOCK_SLACK_MS = 60000,
 };
 
@@ -40,8 +40,7 @@ compare_counts(struct audit *audit)
 		else
 			extra += target.of_database[i] - source.of_database[i];
 	if (source.total <= SMALL_MAX)
-		return (struct gaps){ missing + extra > 0 || has_own_keys, missing + extra > 0 && !has_own_keys,
-			source.total };
+		return (struct gaps){ true, !has_own_keys, source.total };
 	return (struct gaps){ missing > source.stale_max + audit->left_out->count,
 		extra > source.stale_max && !has_own_keys, source.total };
 }
@@ -186,7 +185,7 @@ audit_step(struct audit *audit)
 		begin_comparison(audit);
 		code = run_check(audit, compare_sample, "a sample of the values");
 		if (code == EXIT_OK)
-			code = run_check(audit, compare_counts_and_names, "why the numbers of keys differ");
+			code = run_check(audit, compare_counts_and_names, "the names of the keys");
 	} else if (audit->tries == 1 || clock_ns() >= audit->tried_ns + PAUSE_NS) {
 		/* Here a denial is an error, because there is evidence of a difference. */
 		code = comparison_repeat(&audit->comparison);

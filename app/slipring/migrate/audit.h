@@ -2,7 +2,7 @@
  * audit.h - compares the target with a quiet source before a migration is called safe, to find what following missed.
  *
  * How: the clients are down meanwhile, so the audit compares only the numbers of keys and a sample of values. If expiry
- *   and the keys that were left out do not explain the numbers, it compares all names.
+ *   and the keys that were left out do not explain the numbers, or the source is small, it compares all names.
  *   Deletions go on in a quiet source. So a key must differ several times, while no command names it.
  * Threads: one. Memory: that of a comparison.
  */

@@ -199,6 +199,18 @@ check(struct migration *migration)
 	return code;
 }
 
+/* WAIT on the source must not count a write that the target lacks, such as one to another database. */
+static void
+acknowledge_copied(struct migration *migration)
+{
+	if (migration->stage <= STAGE_COPYING || migration->changes.backlog.marked > 0 ||
+	    migration->changes.has_script || migration->cli->has_one_database)
+		return;
+	for (uint32_t i = 0; i < migration->source.node_count; i++)
+		if (migration->followed[i])
+			migration->followed[i]->follower.copied_offset = migration->followed[i]->follower.offset;
+}
+
 /* The source is asked last, because the wait for the target may be long. */
 int
 migration_take_stock(struct migration *migration)
@@ -218,9 +230,7 @@ migration_take_stock(struct migration *migration)
 	migration->lag_ns =
 	    migration->noted_ns == 0 ? 0 : clock_ns() - now_earlier(migration->noted_ns, migration->oldest_ns);
 	migration->stage = find_stage(migration, has_target);
-	for (uint32_t i = 0; migration->stage > STAGE_COPYING && i < migration->source.node_count; i++)
-		if (migration->followed[i] && backlog->marked == 0 && !migration->changes.has_script)
-			migration->followed[i]->follower.copied_offset = migration->followed[i]->follower.offset;
+	acknowledge_copied(migration);
 	if (migration->stage == STAGE_CHECKING)
 		code = check(migration);
 	if (migration->stage != STAGE_SAFE && migration->noted_ns >= quiet_at_ns(migration) &&

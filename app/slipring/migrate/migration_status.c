@@ -46,6 +46,8 @@ describe(const struct migration *migration, char *text, size_t size)
 		    (unsigned long long)migration->total);
 	else if (migration->stage == STAGE_COPYING)
 		snprintf(text, size, "copying: %llu keys read, %llu waiting", read, waiting);
+	else if (!migration->follows)
+		snprintf(text, size, "checking: %llu keys read", read);
 	else
 		snprintf(text, size, "following: lag %.1f s, %llu keys read, %llu waiting%s",
 		    (double)migration->lag_ns / NS_PER_SEC, read, waiting,

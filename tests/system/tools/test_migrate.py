@@ -342,6 +342,7 @@ def test_one_database_is_mirrored_while_the_others_are_in_use(machine):
     migration = Migration(machine, "--mirror", "--database", "3", source.url)
     wait_for(lambda: target.ask("KEYS", "*") == [b"flushed"], PATIENCE)
     run_all(source.link, [["FLUSHALL"], ["SET", "moved", 1], ["MOVE", "moved", 3]])
+    assert source.link.ask_all([["SET", "not copied", 1], ["WAIT", 1, 1500]]) == ["OK", 0]
     with random_writes(source):
         migration.finish()
         assert "nobody writes to database 3 of the source" in migration.log()

@@ -353,9 +353,9 @@ def test_functions_stop_it_also_if_they_come_later_or_cannot_be_listed(machine):
 @pytest.mark.parametrize("count, damage, options, finding", [
     (20000, ["DEL", "key7"], (), '"key7" is missing on the target'),
     *(pytest.param(*it, marks=pytest.mark.long) for it in [
-        (250000, ["DEL", "key7"], (), '"key7" is missing on the target'),
-        (250000, ["SET", "more", 1], (), '"more" is only on the target'),
-        (20000, ["MOVE", "key7", 1], (), '"key7" of database 1 is only on the target'),
+        (120000, ["DEL", "key7"], (), '"key7" is missing on the target'),
+        (120000, ["SET", "more", 1], (), '"more" is only on the target'),
+        (20000, ["RENAME", "key7", "other"], (), '"other" is only on the target'),
         (20000, ["RENAME", "key7", "own"], ("--overwrite",), '"key7" is missing on the target'),
         (500, ["APPEND", "key7", 1], (), '"key7" has another value'),
         (500, ["PEXPIREAT", "key7", FAR], (), '"key7" has another expiry')])])
@@ -373,10 +373,10 @@ def test_a_large_cache_with_expiry_and_skipped_keys_needs_only_counts_and_a_samp
     source, _ = server(machine, 7000), cluster_of(machine, **{"resp.cluster": mode, "workers": 2})
     fill(source.link, 100)
     run_all(source.link, [["SET", "", 1], ["SELECT", 3], ["SET", "distant", 1, "PXAT", 1 << 62], ["SELECT", 0],
-                          *(["SET", i, i, "PX", 1 + 50 * i] for i in range(250000))])
-    result = machine.cli("-H", "n2", "migrate", "--finish", "--skip-unsupported", "--json", source.url)
+                          *(["SET", i, i, "PX", 1 + 50 * i] for i in range(120000))])
+    result = machine.cli("-H", "n2", "migrate", "--finish", "--skip-unsupported", "--json", source.url, timeout=300)
     assert 500 < json.loads(succeed(result))["sampled"] < 1100 and "numbers of keys" not in result.stderr
-    assert sum(link_to(machine, n).ask("GET", 249999) == b"249999" for n in (1, 2, 3)) > 0
+    assert sum(link_to(machine, n).ask("GET", 119999) == b"119999" for n in (1, 2, 3)) > 0
 
 
 @pytest.mark.long
