@@ -78,9 +78,10 @@ ask_for_quorum(struct sentinel *sentinel)
 void
 sentinel_ask(struct sentinel *sentinel, const struct chore *chore)
 {
+	const uint32_t count = sentinel->address.seed_count;
 	bool is_named = false;
 
-	for (uint32_t i = 0; i < sentinel->address.seed_count; i++) {
+	for (uint32_t i = 0; i < count; i++) {
 		struct place primary = { 0 };
 		const bool answers = connect_to_seed(sentinel, chore) && ask_for_primary(sentinel, &primary);
 
@@ -95,7 +96,7 @@ sentinel_ask(struct sentinel *sentinel, const struct chore *chore)
 		if (answers && !is_named)
 			sentinel->primary = primary;
 		is_named |= answers;
-		sentinel->seed = (sentinel->seed + 1) % sentinel->address.seed_count;
+		sentinel->seed = (sentinel->seed + 1) % count;
 	}
 }
 

@@ -33,14 +33,14 @@ take_replica(struct standing *standing, const struct server_node *node, struct v
 static void
 note_present(struct standing *standing, const struct place *place)
 {
-	struct known_replica *entry = NULL;
+	uint32_t found = STANDING_REPLICAS_MAX;
 
-	for (struct known_replica *known = standing->replicas; known < standing->replicas + STANDING_REPLICAS_MAX;
-	    known++)
-		if (place_equal(&known->place, place) || (!entry && known->place.port == 0))
-			entry = known;
-	if (entry)
-		*entry = (struct known_replica){ *place, .is_present = true };
+	for (uint32_t i = 0; i < STANDING_REPLICAS_MAX; i++)
+		if (place_equal(&standing->replicas[i].place, place) ||
+		    (found == STANDING_REPLICAS_MAX && standing->replicas[i].place.port == 0))
+			found = i;
+	if (found < STANDING_REPLICAS_MAX)
+		standing->replicas[found] = (struct known_replica){ *place, .is_present = true };
 }
 
 /* A migration is listed too, with port 0. */

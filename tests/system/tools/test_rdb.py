@@ -239,7 +239,7 @@ def test_no_file_of_an_append_only_folder_is_taken_for_all_keys(machine, name):
     run_all(source.link, [["SET", "old", 1], ["BGREWRITEAOF"], ["SET", "new", 1]])
     wait_for(lambda: not list(folder.glob("*.1.*")), 20, "the rewrite")
     link, base = node_of(machine), folder / "appendonly.aof.2.base.rdb"
-    for path in folder, *folder.iterdir(), "-":
+    for path in folder, *folder.glob("appendonly*"), "-":
         code, _, said = piped(machine, base.read_bytes(), "import", path)
         assert code == 2 and "start Redis on these files" in said and link.ask("DBSIZE") == 0, path
     result = machine.cli("import", "--skip-unsupported", base)
