@@ -1,7 +1,8 @@
 #include "rdb/file.h"
 
-uint32_t
-rdb_header_version(const uint8_t *bytes)
+/* The version that the first RDB_HEADER_LEN bytes name, or 0 if they are no header. */
+static uint32_t
+header_version(const uint8_t *bytes)
 {
 	const uint32_t name_len = memcmp(bytes, "REDIS", 5) == 0 ? 5 : memcmp(bytes, "VALKEY", 6) == 0 ? 6 : 0;
 	uint32_t version = 0;
@@ -19,7 +20,7 @@ rdb_file_open(struct rdb_file *file, struct rdb_input *input)
 {
 	*file = (struct rdb_file){ .input = input, .name = view_text("") };
 	rdb_input_crc(input); /* it begins here */
-	file->version = rdb_header_version(rdb_read_fixed(input, RDB_HEADER_LEN));
+	file->version = header_version(rdb_read_fixed(input, RDB_HEADER_LEN));
 	if (file->version == 0)
 		rdb_malformed(input, "it does not begin like an RDB file");
 	else if (file->version < RDB_VERSION_FIRST)

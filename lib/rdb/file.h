@@ -31,9 +31,6 @@ struct rdb_file {
 	char module[RDB_MODULE_NAME_SIZE];
 };
 
-/* The version that the first RDB_HEADER_LEN bytes name, or 0 if they are no header. */
-uint32_t rdb_header_version(const uint8_t *bytes);
-
 /* Reads the header. Returns false after a fault. */
 bool rdb_file_open(struct rdb_file *file, struct rdb_input *input);
 enum rdb_record rdb_file_next(struct rdb_file *file);

@@ -48,13 +48,14 @@ import_is_rdb(struct cli *cli, const char *name)
 {
 	struct cli_input *file = &cli->input;
 	enum kind kind = KIND_UNDECIDED;
+	ssize_t got = 0;
 
 	file->fd = strcmp(name, "-") == 0 ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
 	file->is_open = file->fd >= 0;
 	if (!file->is_open)
 		return false;
 	while (kind == KIND_UNDECIDED && file->first_len < sizeof file->first &&
-	    read(file->fd, file->first + file->first_len, 1) == 1)
+	    (got = read(file->fd, file->first + file->first_len, 1)) == 1)
 		kind = kind_of(view_of(file->first, ++file->first_len));
 	if (file->first_len > 0)
 		return cli->rdb || kind < KIND_OTHER;
@@ -62,7 +63,8 @@ import_is_rdb(struct cli *cli, const char *name)
 	if (cli->rdb || cli->node_url || cli->dry_run || cli->skip_unsupported || is_folder(file->fd) ||
 	    fnmatch("*.@(rdb|aof|gz)", name, FNM_EXTMATCH | FNM_CASEFOLD) == 0)
 		return true;
-	cli_warn("the input is empty. If it should be an RDB file, --rdb makes that an error");
+	if (got == 0)
+		cli_warn("the input is empty. If it should be an RDB file, --rdb makes that an error");
 	return false;
 }
 
@@ -74,7 +76,7 @@ read_stored(struct import_input *input, uint8_t *room, size_t size)
 {
 	ssize_t got;
 
-	if (input->read_len == 0) {
+	if (input->read_len < input->file->first_len) {
 		memcpy(room, input->file->first, input->file->first_len);
 		return input->read_len = input->file->first_len;
 	}

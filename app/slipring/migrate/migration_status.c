@@ -55,11 +55,24 @@ describe(const struct migration *migration, char *text, size_t size)
 }
 
 static void
+warn_of_deletions(const struct migration *migration)
+{
+	bool is_blind = migration->cli->has_one_database;
+
+	for (uint32_t i = 0; i < migration->source.node_count; i++)
+		is_blind |= migration->followed[i] && migration->followed[i]->standing.is_replica;
+	if (is_blind && migration->changes.deleted_ns > migration->changes.written_ns)
+		cli_warn("keys were deleted after the last write. From a replica, or with --database, that is taken "
+		    "for expiry, so make sure that no client still deletes keys");
+}
+
+static void
 announce_safety(const struct migration *migration, FILE *news)
 {
 	const struct cli *cli = migration->cli;
 	char part[32] = "";
 
+	warn_of_deletions(migration);
 	if (cli->has_one_database)
 		snprintf(part, sizeof part, "database %u of ", cli->database);
 	fprintf(news, "Safe to switch: nobody writes to %sthe source, and the target has all its keys%s.%s%s\n", part,

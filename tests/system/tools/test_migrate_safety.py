@@ -134,7 +134,8 @@ def test_a_clients_deletions_are_writes_and_expiries_are_not(machine):
         migration = Migration(machine, "--finish", source.url)
         assert_withheld(migration, "All keys are copied")
     assert migration.process.wait(PATIENCE) == 0 and source.link.ask("EXISTS", "s19999"), migration.log()
-    assert target.ask("EXISTS", *range(20000)) == len(list(keys))
+    assert target.ask("EXISTS", *range(20000)) == len(list(keys)) and "taken for expiry" not in migration.log()
+    assert "taken for expiry" in machine.cli("migrate", "--finish", "--mirror", "--database=0", source.url).stderr
 
 
 @pytest.mark.long

@@ -189,6 +189,11 @@ def test_a_damaged_file_is_refused_before_anything_is_stored(machine):
     assert code == 2 and "its checksum is wrong" in said and "keys were stored" in said
 
 
+def test_a_read_error_is_not_taken_for_empty_input(machine):
+    with open(f"{machine.dir}/unreadable", "wb") as file:
+        assert "Bad file descriptor" in machine.cli("import", "--dry-run", "-", stdin=file).stderr
+
+
 def test_a_later_version_is_read_up_to_an_unknown_form(machine):
     link, dated = node_of(machine), b"\x16\x01h\x01\x01f\x01v" + FAR.to_bytes(8, "little")
     enterprise = b"\xfc" + FAR.to_bytes(8, "little") + b"\x6b\x32\x79\x40\x43"
