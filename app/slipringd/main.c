@@ -6,12 +6,14 @@
 #include "base/release.h"
 #include "control/openapi.h"
 #include "io/io.h"
+#include "ring/mapping.h"
 #include "slipringd/api/api.h"
 #include "slipringd/api/telemetry.h"
 #include "slipringd/clock.h"
 #include "slipringd/clock_file.h"
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose.h"
+#include "slipringd/config/compose_cluster.h"
 #include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/config.h"
 #include "slipringd/config/doors.h"
@@ -124,6 +126,7 @@ start(struct daemon *d, struct error *error)
 	late_network_await(&d->config, &d->profile);
 	run_as_user(&d->config);
 	if (user_files_prepare(&d->config, error) != STATUS_OK ||
+	    compose_check_floor(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    users_open(&d->config, &d->acl, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
@@ -448,6 +451,7 @@ main(int argc, char **argv)
 		check_machine(&daemon);
 	if (problems.errors)
 		return EXIT_BAD_CONFIG;
+	mapping_set_one_slot(config_has_one_slot(&daemon.config));
 	if (action == CONFIG_PRINT)
 		config_print(&daemon.config, stdout);
 	else if (daemon.config.cluster_witness && (action == CONFIG_PLAN || action == CONFIG_MACHINE))

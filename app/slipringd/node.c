@@ -61,7 +61,7 @@ struct node {
 static uint16_t
 boot_id(const struct node_config *config)
 {
-	uint16_t place = (uint16_t)(4 * slot_of_key(view_text(config->name)));
+	uint16_t place = (uint16_t)(4 * slot_crc16(config->name, (uint32_t)strlen(config->name)));
 
 	if ((uint64_t)time(NULL) * MS_PER_SEC < VERSION_EPOCH_MS)
 		seal_random(&place, sizeof place);

@@ -50,17 +50,46 @@ read_members(const struct topology *topology, struct draft *draft)
 	return ring_topology_check(ring) == RING_OK;
 }
 
-/* The owners of each slot; none when no member owns any. False: no memory. */
+/* Gives every slot the owners that the entries name by their places. False: they name none. */
 static bool
-draw_owners(struct draft *draft)
+place_owners(struct draft *draft)
 {
-	size_t row = SLOT_COUNT * sizeof *draft->owners;
+	struct ring_table *table = &draft->ring.table;
+
+	for (table->owner_count = 0; table->owner_count < RING_OWNERS_MAX; table->owner_count++) {
+		uint16_t position = 0;
+
+		while (position < draft->count && draft->entries[position].place != table->owner_count + 1)
+			position++;
+		if (position == draft->count)
+			break;
+		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+			table->owners[table->owner_count][slot] = position;
+	}
+	return table->owner_count > 0;
+}
+
+/* False: no memory. */
+static bool
+compute_owners(struct draft *draft)
+{
 	void *scratch = aligned_alloc(64, (ring_scratch_size() + 63) / 64 * 64);
 
 	if (!scratch)
 		return false;
 	ring_build(&draft->ring.topology, scratch, &draft->ring.table);
 	free(scratch);
+	return true;
+}
+
+/* The owners of each slot; none when no member owns any. False: no memory. */
+static bool
+draw_owners(struct draft *draft)
+{
+	size_t row = SLOT_COUNT * sizeof *draft->owners;
+
+	if (!place_owners(draft) && !compute_owners(draft))
+		return false;
 	draft->rank_count = draft->ring.table.owner_count;
 	if (draft->rank_count == 0)
 		return true;

@@ -46,6 +46,8 @@ envelope_init(struct envelope *envelope, const struct envelope_config *config, u
 	envelope->table_mask = buckets - 1;
 	envelope->name_len = (uint32_t)strnlen(config->name, ENVELOPE_NAME_MAX);
 	memcpy(envelope->ad + ENVELOPE_HEADER_LEN, config->name, envelope->name_len);
+	if (config->has_one_slot && !MUTATED(config, MAPPING_NOT_SENT))
+		envelope->ad[ENVELOPE_HEADER_LEN + envelope->name_len++] = ' ';
 	if (!config->insecure)
 		use_keys(envelope);
 	envelope->lives = aligned_alloc(64, (config->lives_max * sizeof *envelope->lives + 63) / 64 * 64);
@@ -103,7 +105,7 @@ clear_sum(const struct envelope *envelope, const uint8_t *packet, size_t len)
 {
 	uint8_t secret[16] = { 0 };
 
-	store_le64(secret, digest_siphash13(secret, envelope->config.name, envelope->name_len));
+	store_le64(secret, digest_siphash13(secret, envelope->ad + ENVELOPE_HEADER_LEN, envelope->name_len));
 	return digest_siphash13(secret, packet, len);
 }
 
@@ -125,7 +127,8 @@ static inline void
 seal_numbered(struct envelope *envelope, uint8_t *packet, size_t len, enum envelope_class class, uint64_t counter)
 {
 	uint64_t kind = ENVELOPE_VERSION | (uint32_t)envelope->sealing.algorithm << 8 |
-	    (uint32_t)envelope->key_tags[0] << 16 | (uint32_t)class << 24;
+	    (uint32_t)envelope->key_tags[0] << 16 | (uint32_t)class << 24 |
+	    (uint64_t)envelope->config.has_one_slot << 32;
 
 	put_header(packet, kind, envelope->boot, counter);
 	if (envelope->config.insecure) {
@@ -247,6 +250,8 @@ header_verdict(const struct envelope *envelope, const uint8_t *packet, size_t le
 		return ENVELOPE_MALFORMED;
 	if ((packet[1] == AEAD_NONE) != envelope->config.insecure)
 		return ENVELOPE_CLEAR;
+	if (packet[4] != envelope->config.has_one_slot && !MUTATED(&envelope->config, MAPPING_NOT_SENT))
+		return ENVELOPE_MAPPING;
 	return packet[1] == AEAD_NONE || aead_supported(packet[1]) ? ENVELOPE_OK : ENVELOPE_MALFORMED;
 }
 
@@ -314,7 +319,7 @@ const char *
 envelope_verdict_name(enum envelope_verdict verdict)
 {
 	static const char *const names[ENVELOPE_VERDICT_COUNT] = { "ok", "malformed", "clear", "key_unknown", "forged",
-		"replayed" };
+		"replayed", "mapping" };
 
 	return verdict < ENVELOPE_VERDICT_COUNT ? names[verdict] : "unknown";
 }

@@ -4,11 +4,13 @@
  * Purpose: proves that a packet was made by a holder of the cluster key, in this
  *   cluster, by one life of one sender, and is taken once.
  * Format: 0 u8 version (1)  1 u8 algorithm  2 u8 key tag  3 u8 class
- *   4 u32 reserved 0  8 u64 boot nonce of the sender  16 u64 counter, from 1
+ *   4 u32 mapping  8 u64 boot nonce of the sender  16 u64 counter, from 1
  *   24 ciphertext, then 16 bytes of tag. Associated data: these 24 bytes and the
  *   cluster's name. Clear text (algorithm 0, only when `insecure`): 8 bytes of
  *   SipHash under the cluster's name stand for the tag; they catch bit errors and
  *   strangers, not attackers.
+ * Mapping: 1 if all keys have one slot (ring/mapping.h), else 0. Earlier releases ignore the field, so with 1 the name
+ *   also gets a suffix that no cluster.name can have.
  * Class: whether a packet is of the cluster's own affairs or carries data, in the clear and
  *   authenticated, so that whoever takes packets in can let the former pass the latter.
  * Replay: a window of 1024 counters per sender's life; what is older or was seen is refused.
@@ -40,6 +42,7 @@ enum {
 	ENVELOPE_WINDOW = REPLAY_WINDOW, /* counters */
 	ENVELOPE_KEYS_MAX = 2,
 	ENVELOPE_NAME_MAX = 63,
+	ENVELOPE_SUFFIX_LEN = 1,
 };
 
 enum envelope_class {
@@ -56,6 +59,7 @@ enum envelope_verdict {
 	ENVELOPE_KEY_UNKNOWN, /* no key with this tag */
 	ENVELOPE_FORGED,      /* the tag is wrong: other key, other cluster, or bits changed */
 	ENVELOPE_REPLAYED,    /* seen before, or older than the window */
+	ENVELOPE_MAPPING,     /* the sender maps keys to slots in the other way */
 	ENVELOPE_VERDICT_COUNT
 };
 
@@ -65,6 +69,7 @@ struct envelope_config {
 	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
 	uint8_t key_count; /* 0 only when insecure */
 	bool insecure;
+	bool has_one_slot;
 	uint8_t algorithm; /* enum aead_algorithm to seal with; AEAD_NONE: the best one */
 	char name[ENVELOPE_NAME_MAX + 1]; /* of the cluster */
 	uint32_t lives_max;
@@ -77,8 +82,8 @@ struct envelope {
 	uint64_t boot;    /* of this life */
 	uint64_t counter; /* of the last packet sealed */
 	uint8_t key_tags[ENVELOPE_KEYS_MAX];
-	uint8_t ad[ENVELOPE_HEADER_LEN + ENVELOPE_NAME_MAX];
-	uint32_t name_len;
+	uint8_t ad[ENVELOPE_HEADER_LEN + ENVELOPE_NAME_MAX + ENVELOPE_SUFFIX_LEN];
+	uint32_t name_len; /* with the suffix */
 	struct aead_key sealing;
 	struct envelope_life *lives;
 	uint32_t *table; /* open hash over lives: index + 1 */

@@ -163,6 +163,9 @@ log_block_parse(struct view bytes, uint64_t disk_id, struct log_block *block)
 
 /* --- the manifest ----------------------------------------------------------------------------- */
 
+/* A flag on the disk, but a field in memory: the other flags are reset in many places, and this one never changes. */
+enum { MANIFEST_ONE_SLOT = 8 };
+
 static uint32_t
 manifest_len(const struct log_manifest *manifest)
 {
@@ -176,7 +179,7 @@ log_manifest_compose(const struct log_manifest *manifest, uint8_t bytes[LOG_MANI
 
 	writer_le32(&out, MANIFEST_MAGIC);
 	writer_le16(&out, manifest->of_cluster ? LOG_VERSION_CLUSTER : LOG_VERSION);
-	writer_le16(&out, manifest->flags);
+	writer_le16(&out, manifest->flags | (manifest->has_one_slot ? MANIFEST_ONE_SLOT : 0));
 	writer_le64(&out, manifest->disk_id);
 	writer_le64(&out, manifest->first.segment);
 	writer_le64(&out, manifest->first.offset);
@@ -202,6 +205,9 @@ log_manifest_parse(struct view bytes, struct log_manifest *manifest)
 	*manifest = (struct log_manifest){ .flags = reader_le16(&in), .of_cluster = version == LOG_VERSION_CLUSTER };
 	if (in.failed || magic != MANIFEST_MAGIC || checksum != checksum_of(bytes.data, bytes.len, 0))
 		return LOG_GARBLED;
+	manifest->has_one_slot = manifest->of_cluster && (manifest->flags & MANIFEST_ONE_SLOT);
+	if (manifest->has_one_slot)
+		manifest->flags &= (uint16_t)~MANIFEST_ONE_SLOT;
 	if ((version != LOG_VERSION && !manifest->of_cluster) || bytes.len != manifest_len(manifest) ||
 	    manifest->flags > (LOG_STOPPED | LOG_OUTDATED | LOG_LACKS_BASES))
 		return LOG_UNKNOWN;

@@ -81,6 +81,7 @@ struct log_manifest {
 	struct log_stamp stamp;
 	uint16_t flags;         /* enum log_manifest_flag */
 	bool of_cluster;        /* the node is a member of one */
+	bool has_one_slot;      /* then: all keys have slot 0 (ring/mapping.h) */
 	struct slot_set cancelled; /* then: these slots of a snapshot are unusable, whatever it says */
 };
 

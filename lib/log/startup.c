@@ -44,10 +44,19 @@ refuse_other_kind(const struct log_disk *disk, bool of_cluster, struct error *er
 	    of_cluster ? "a cluster node, but cluster.enabled is off" : "a single node, which cannot join a cluster");
 }
 
+static enum status
+refuse_other_mapping(const struct log_disk *disk, bool has_one_slot, struct error *error)
+{
+	return error_set(error, STATUS_INVALID, "%s has the data of a cluster %s. Use the former setting, or remove the "
+	    "directory on all nodes and move the data with `slipring backup` and `slipring restore`", disk->path,
+	    has_one_slot ? "with writers: one, which this node lacks" : "without writers: one, which this node has");
+}
+
 enum status
 log_startup_open(struct log_startup *startup, struct log_disk *disk, uint64_t date_ms, uint64_t disk_id,
-    struct log_slots *slots, struct error *error)
+    struct log_slots *slots, uint32_t mutation, struct error *error)
 {
+	const struct { uint32_t mutation; } config = { mutation };
 	struct log_reader *reader = &startup->reader;
 	enum log_read found;
 	enum status status;
@@ -59,13 +68,18 @@ log_startup_open(struct log_startup *startup, struct log_disk *disk, uint64_t da
 	startup->was_outdated = reader->manifest.flags & LOG_OUTDATED;
 	if (!startup->was_outdated && reader->manifest.first.segment != 0 && reader->manifest.of_cluster != !!slots)
 		return refuse_other_kind(disk, reader->manifest.of_cluster, error);
+	/* Also without a log: the votes have a table that would name this disk as in sync. */
+	if (!startup->was_outdated && reader->manifest.of_cluster && slots &&
+	    reader->manifest.has_one_slot != mapping_has_one_slot() && !MUTATED(&config, MAPPING_NOT_LOGGED))
+		return refuse_other_mapping(disk, reader->manifest.has_one_slot, error);
 	if (!startup->was_outdated && reader->manifest.first.segment == 0 && reader->manifest.of_cluster && slots) {
 		reader->end = reader->manifest.first; /* there is no snapshot, but the disk has votes */
 		return STATUS_OK;
 	}
 	if (startup->was_outdated || reader->manifest.first.segment == 0) {
 		/* Blocks of the former log, whose numbers are used again, fail their checksums under a new id. */
-		reader->manifest = (struct log_manifest){ .disk_id = disk_id, .of_cluster = slots != NULL };
+		reader->manifest = (struct log_manifest){ .disk_id = disk_id, .of_cluster = slots != NULL,
+			.has_one_slot = mapping_has_one_slot() };
 		reader->at = reader->end = reader->manifest.first;
 		reader->stamp = reader->manifest.stamp;
 		return STATUS_OK;

@@ -4,7 +4,8 @@
  * Time: expiries and versions in the log are by the clock that never steps (base/now.h). So the new process continues
  *   that clock: it starts no earlier than the log's newest stamp plus the downtime. The downtime is the difference of
  *   two dates. If the date has gone back, or forward by over a year, it is unknown, and all expiries count as passed.
- * In a cluster: damage does not stop the start. The node begins a new log, and is resynced.
+ * In a cluster: damage does not stop the start. The node begins a new log, and is resynced. A directory of the other
+ *   mapping (ring/mapping.h) does stop it, because the load would skip all its keys.
  * Use: log_startup_open(), the replay (replay.h), and in a cluster log_startup_grade().
  * Threads: the disk's user. Memory: the reader's. Pure.
  */
@@ -30,7 +31,7 @@ struct log_startup {
  * nothing. The reader must be closed in any case.
  */
 enum status log_startup_open(struct log_startup *startup, struct log_disk *disk, uint64_t date_ms, uint64_t disk_id,
-    struct log_slots *slots, struct error *error) MUST_USE;
+    struct log_slots *slots, uint32_t mutation, struct error *error) MUST_USE;
 /* Like log_next(). In a cluster, damage ends the log with `damaged` set. */
 enum log_read log_startup_next(struct log_startup *startup, struct log_block *block, struct error *error) MUST_USE;
 /* In a cluster: treats the log as damaged. The caller may set its files aside until the recorder is created. */

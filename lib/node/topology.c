@@ -35,8 +35,9 @@ is_reachable(const struct peer_record *record)
 
 static void
 member_compose(const struct cluster *cluster, struct writer *out, const struct topology *header,
-    const struct ring_member *member)
+    const struct ring_snapshot *ring, uint16_t position)
 {
+	const struct ring_member *member = &ring->topology.members[position];
 	const struct member *known = members_find(&cluster->members, member->id);
 	/* A member whose address is unknown gets this node's own, which forwards. */
 	struct topology_node node = { .index = member->index, .first_port = cluster->config.api.port,
@@ -48,15 +49,18 @@ member_compose(const struct cluster *cluster, struct writer *out, const struct t
 		node.first_port = known->record.api.port;
 		node.worker_count = known->record.workers;
 	}
+	if (header->has_places && ring_owns(&ring->table, 0, position))
+		node.place = (uint8_t)(ring_rank(&ring->table, 0, position) + 1);
 	topology_member_compose(out, header, &node);
 }
 
 static uint32_t
-topology_bytes(const struct cluster *cluster, const struct ring_topology *topology, uint8_t bytes[TOPOLOGY_SIZE_MAX])
+topology_bytes(const struct cluster *cluster, const struct ring_snapshot *ring, uint8_t bytes[TOPOLOGY_SIZE_MAX])
 {
+	const struct ring_topology *topology = &ring->topology;
 	struct topology header = { .epoch = (uint32_t)topology->epoch, .rule = TOPOLOGY_RENDEZVOUS,
 		.slot_count = SLOT_COUNT, .node_count = topology->count, .replication = topology->replication,
-		.table_version = ring_version(topology) };
+		.table_version = ring_version(topology), .has_places = mapping_has_one_slot() };
 	struct writer out = writer_of(bytes, TOPOLOGY_SIZE_MAX);
 	uint16_t by_index[RING_MEMBERS_MAX];
 
@@ -66,7 +70,7 @@ topology_bytes(const struct cluster *cluster, const struct ring_topology *topolo
 	topology_compose(&out, &header);
 	for (uint32_t index = 0; index < RING_MEMBERS_MAX; index++)
 		if (by_index[index] != RING_NOBODY)
-			member_compose(cluster, &out, &header, &topology->members[by_index[index]]);
+			member_compose(cluster, &out, &header, ring, by_index[index]);
 	CHECK(!out.failed);
 	return (uint32_t)(out.at - bytes);
 }
@@ -138,7 +142,7 @@ topology_describe(const struct node_logic *logic, struct serve_ring *ring)
 {
 	const struct ring_topology *topology = &ring->snapshot.topology;
 
-	ring->topology_len = topology_bytes(logic->config.cluster, topology, ring->topology);
+	ring->topology_len = topology_bytes(logic->config.cluster, &ring->snapshot, ring->topology);
 	for (uint16_t i = 0; i < topology->count; i++)
 		name_node(logic, ring, i);
 }

@@ -106,6 +106,12 @@ database_number(const struct database_rules *rules, uint8_t database)
 	return database == 0 ? rules->alias : database;
 }
 
+/* The table under which a node of a cluster runs a step, as far as a cursor shows it (walk.h). Zero on a single node. */
+struct stream_leading {
+	uint64_t epoch, leaders_epoch; /* as in ring_snapshot */
+	uint16_t member;               /* the node's index */
+};
+
 struct stream_facts {
 	/* the node; set once */
 	const char *version;    /* of the release */
@@ -144,6 +150,7 @@ struct stream_facts {
 	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
 	struct writer *collected; /* on a nested connection: takes its messages (commands/pubsub.h); NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
+	struct stream_leading leading; /* on a nested connection */
 	/* Sets the store's budget (store_resize). NULL: that is not possible. */
 	bool (*resize)(const struct stream_facts *facts, uint64_t memory_bytes);
 	uint32_t idle_timeout_s;  /* of connections; 0: none */

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -13,7 +14,7 @@ backlog_init(struct backlog *backlog, uint32_t size)
 {
 	CHECK(size > 0 && (size & (size - 1)) == 0);
 	*backlog = (struct backlog){ .bytes = calloc(1, size), .size = size,
-		.seen = calloc(BACKLOG_SEEN, sizeof *backlog->seen) };
+		.seen = calloc(BACKLOG_BUCKETS, sizeof *backlog->seen) };
 	if (backlog->bytes && backlog->seen)
 		return true;
 	backlog_deinit(backlog);
@@ -63,23 +64,40 @@ make_room(struct backlog *backlog, uint32_t len)
 }
 
 static bool
-is_duplicate(const struct backlog *backlog, uint16_t slot, struct view key)
+has_key_at(const struct backlog *backlog, uint64_t position, struct view key)
 {
-	uint64_t position = backlog->seen[slot % BACKLOG_SEEN];
 	const uint8_t *entry = entry_at(backlog, position);
 
 	return position >= backlog->fresh && position >= backlog->first && position < backlog->end &&
 	    load_le16(entry) == key.len && memcmp(entry + HEAD_LEN, key.data, key.len) == 0;
 }
 
+/* Returns the way that has this tag, or else the one with the oldest entry. */
+static uint32_t
+find_way(const struct backlog_bucket *bucket, uint32_t tag)
+{
+	uint32_t oldest = 0;
+
+	for (uint32_t way = 0; way < BACKLOG_WAYS; way++) {
+		if (bucket->tags[way] == tag)
+			return way;
+		if (bucket->positions[way] < bucket->positions[oldest])
+			oldest = way;
+	}
+	return oldest;
+}
+
 void
 backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
 {
 	uint32_t len = entry_size(key.len), left = left_until_wrap(backlog, backlog->end);
+	const uint64_t hash = XXH3_64bits(key.data, key.len);
+	struct backlog_bucket *bucket = &backlog->seen[hash % BACKLOG_BUCKETS];
+	const uint32_t tag = (uint32_t)(hash >> 32), way = find_way(bucket, tag);
 	uint8_t *entry;
 
 	CHECK(key.len < GAP && len <= backlog->size / 2);
-	if (is_duplicate(backlog, slot, key))
+	if (bucket->tags[way] == tag && has_key_at(backlog, bucket->positions[way], key))
 		return;
 	if (len > left) {
 		make_room(backlog, left);
@@ -91,7 +109,8 @@ backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
 	store_le16(entry, (uint16_t)key.len);
 	store_le16(entry + 2, slot);
 	memcpy(entry + HEAD_LEN, key.data, key.len);
-	backlog->seen[slot % BACKLOG_SEEN] = backlog->end;
+	bucket->tags[way] = tag;
+	bucket->positions[way] = backlog->end;
 	backlog->end += len;
 }
 

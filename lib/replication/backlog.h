@@ -4,8 +4,8 @@
  * Purpose: an owner that returns soon gets only the current state of these keys (partial_resync.c). Unlike the
  *   replication backlog of Redis, this one has no values.
  * How: a ring buffer of entries: u16 key length, u16 slot and the key, padded to four bytes. A position counts the
- *   bytes since the start, so a reader can see whether its entries were overwritten. A key is not added again if it is
- *   still the last one added in its slot.
+ *   bytes since the start, so a reader can see whether its entries were overwritten. A key is not added again while a
+ *   set-associative cache remembers its entry. That cache goes by a hash of the key, since one slot may have all keys.
  * Threads: the control core's. Memory: one region, whose pages are mapped on first use. Pure.
  * Invariants: first <= end, and all entries between them can be read.
  * Bounds: the region's size. New keys overwrite the oldest ones.
@@ -18,14 +18,20 @@
 
 #include "base/view.h"
 
-enum { BACKLOG_SEEN = 1 << 14 };
+enum { BACKLOG_BUCKETS = 1 << 14, BACKLOG_WAYS = 5 };
+
+/* The latest entries of the keys whose hashes select this bucket. */
+struct backlog_bucket {
+	uint64_t positions[BACKLOG_WAYS];
+	uint32_t tags[BACKLOG_WAYS]; /* the upper half of the hash */
+};
 
 struct backlog {
 	uint8_t *bytes;
 	uint32_t size;       /* a power of two */
 	uint64_t first, end; /* positions */
 	uint64_t fresh;      /* only entries from this position on count as duplicates */
-	uint64_t *seen;      /* by slot: the position of its last entry */
+	struct backlog_bucket *seen;
 };
 
 /* `size` is a power of two, and at least twice the longest entry. Returns false if there is no memory. */

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "ring/mapping.h"
 #include "ring/runs.h"
 #include "ring/score.h"
 #include "ring/share.h"
@@ -380,7 +381,7 @@ build_version(struct scratch *s, bool runs, struct ring_table *table)
 	make_groups(s);
 	place_members(s);
 	set_capacities(s);
-	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint32_t slot = 0; slot < mapping_slot_count(); slot++) {
 		s->remaining = SLOT_COUNT - slot;
 		draw_keys(s, runs ? slot / RING_RUN_SLOTS : slot);
 		choose(s);
@@ -392,6 +393,16 @@ build_version(struct scratch *s, bool runs, struct ring_table *table)
 		runs_balance(&s->share, topology, table);
 }
 
+/* Always version 1: the balancing of version 2 would move the leader for the sake of slots that have no keys. */
+static void
+build_one_slot(struct scratch *s, struct ring_table *table)
+{
+	build_version(s, false, table);
+	for (unsigned n = 0; n < table->owner_count; n++)
+		for (uint32_t slot = 1; slot < SLOT_COUNT; slot++)
+			table->owners[n][slot] = table->owners[n][0];
+}
+
 void
 ring_build(const struct ring_topology *topology, void *scratch, struct ring_table *table)
 {
@@ -400,6 +411,10 @@ ring_build(const struct ring_topology *topology, void *scratch, struct ring_tabl
 	CHECK(ring_topology_check(topology) == RING_OK);
 	CHECK((uintptr_t)scratch % 64 == 0);
 	s->topology = topology;
+	if (mapping_has_one_slot()) {
+		build_one_slot(s, table);
+		return;
+	}
 	build_version(s, topology->stage == RING_STAGE_LAST, table);
 	if (topology->stage == 0 || topology->stage == RING_STAGE_LAST)
 		return;

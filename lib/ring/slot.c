@@ -104,7 +104,10 @@ slot_hashed_part(struct view key)
 uint16_t
 slot_of_key(struct view key)
 {
-	struct view part = slot_hashed_part(key);
+	struct view part;
 
+	if (mapping_has_one_slot())
+		return 0;
+	part = slot_hashed_part(key);
 	return slot_crc16(part.data, part.len) & (SLOT_COUNT - 1);
 }

@@ -4,7 +4,8 @@
  * Purpose: slot = CRC-16/XMODEM of the hashed part of the key, mod 16384. The hashed
  *   part is what stands between the first '{' and the first '}' after it, when
  *   that is not empty; otherwise the whole key. Cluster-aware clients agree.
- *   The prefix of a database (base/database.h) is left out.
+ *   The prefix of a database (base/database.h) is left out. With `writers: one`, all keys of a cluster have slot 0
+ *   instead (mapping.h).
  * How: eight bytes a step by eight tables of 256 entries (4 KiB, read-only).
  * Threads: any. Memory: borrowed. Pure.
  * Source: Redis Cluster specification, "Hash tags"; CRC-16/XMODEM: polynomial
@@ -18,6 +19,7 @@
 
 #include "base/limits.h"
 #include "base/view.h"
+#include "ring/mapping.h"
 
 /* CRC-16/XMODEM of len bytes. */
 uint16_t slot_crc16(const void *data, uint32_t len);
@@ -34,7 +36,7 @@ uint16_t slot_tag(uint16_t slot);
 static inline uint16_t
 slot_of_tag(uint16_t tag)
 {
-	return slot_crc16((const uint8_t[]){ (uint8_t)tag, (uint8_t)(tag >> 8) }, 2) & (SLOT_COUNT - 1);
+	return slot_crc16((const uint8_t[]){ (uint8_t)tag, (uint8_t)(tag >> 8) }, 2) & (mapping_slot_count() - 1);
 }
 
 /* Which of a node's workers owns a slot. Clients and nodes count alike: worker i listens on the first native port + i. */

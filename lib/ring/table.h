@@ -7,13 +7,14 @@
  *   doc/reference/RING.md specifies it to the bit; tests/vectors/ring.json holds examples.
  * Versions: version 1 draws owners for each slot, version 2 for each run of slots. A topology's stage says which one
  *   applies. The stages in between mix the two: from one to the next a slot changes at most one owner.
+ * One slot: if all keys have slot 0 (mapping.h), every slot has the owners that version 1 gives to slot 0.
  * Threads: none of its own. A snapshot is written before it is published and never
  *   after; workers read it under RCU through one pointer.
  * Memory: everything is the caller's; nothing is allocated. A snapshot has 232 KiB.
  * Invariants: 1. members ascend by id, strictly; indexes are distinct.
  *   2. the owners of a slot are distinct members that own (ring_state_owns).
  *   3. ranks past ring_places() hold RING_NOBODY. 4. a member owns at most its capacity,
- *   except at the stages between the versions.
+ *   except at the stages between the versions, and with one slot.
  * Bounds: RING_MEMBERS_MAX members, RING_OWNERS_MAX owners a slot.
  */
 #ifndef RING_TABLE_H

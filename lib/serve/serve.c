@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mutation.h"
 #include "proto/native/native.h"
 #include "seal/digest.h"
 #include "serve/notify/blocked.h"
@@ -22,8 +23,8 @@ check_config(const struct serve_config *config)
 	CHECK(config->worker_count >= 1 && config->worker_count <= WORKER_MAX);
 	CHECK(config->worker < config->worker_count);
 	CHECK(store_shard_count(config->store) == config->worker_count);
-	/* Replication and forwarding map slots to workers by worker_count. */
-	CHECK(!config->ring || store_writer_count(config->store) == config->worker_count);
+	/* Replication and forwarding map slots to workers by worker_count. Slot 0 is worker 0's for any count. */
+	CHECK(!config->ring || store_writer_count(config->store) == (mapping_has_one_slot() ? 1 : config->worker_count));
 	CHECK(config->boot != 0 && config->boot != NATIVE_BOOT_NOBODY);
 	CHECK(config->memcached_allow_count <= SERVE_PREFIXES_MAX);
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)
@@ -105,7 +106,7 @@ serve_create(const struct serve_config *config, struct error *error)
 	serve->writer_count = store_writer_count(config->store);
 	serve->first_slot = store_first_slot(config->store, config->worker);
 	serve->reads_others = serve->writer_count > 1 || config->worker > 0;
-	serve->facts.facts.one_writer = serve_has_one_writer(serve);
+	serve->facts.facts.one_writer = serve_has_all_keys(serve) && !MUTATED(config, KEYLESS_UNNUMBERED);
 	serve_reload(serve, config->read_level, config->resp_non_atomic);
 	serve_reload_keyspace(serve, config->keyspace_events);
 	if (serve->commit_wait)

@@ -134,11 +134,18 @@ serve_owner(const struct serve *serve, uint16_t slot)
 	return slot_worker(slot, serve->writer_count);
 }
 
-/* Whether one worker owns all keys that exist. */
+/* Whether one worker of a single node owns all keys, whatever their slots. */
 static inline bool
 serve_has_one_writer(const struct serve *serve)
 {
 	return serve->writer_count == 1 && !serve->config.ring;
+}
+
+/* Whether a step may use any key. In a cluster that is so if all keys have one slot. */
+static inline bool
+serve_has_all_keys(const struct serve *serve)
+{
+	return serve_has_one_writer(serve) || mapping_has_one_slot();
 }
 
 /* Whether another thread reads this worker's staged writes: for replicas, or for a log. */

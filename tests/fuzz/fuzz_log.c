@@ -62,7 +62,7 @@ read_all(struct log_slots *slots)
 	struct error error;
 	enum log_read found = LOG_READ_BLOCK;
 
-	if (log_startup_open(&startup, &disk.ops, 1, DISK_ID, slots, &error) != STATUS_OK)
+	if (log_startup_open(&startup, &disk.ops, 1, DISK_ID, slots, 0, &error) != STATUS_OK)
 		found = startup.damaged ? LOG_READ_BAD : LOG_READ_FAILED;
 	while (found == LOG_READ_BLOCK)
 		found = log_startup_next(&startup, &block, &error);

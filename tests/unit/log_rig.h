@@ -84,7 +84,7 @@ node_start(enum persistence_mode mode, uint32_t workers, uint64_t snapshot_ms)
 		.sync_ns = 20 * NS_PER_MS, .snapshot_ns = snapshot_ms * NS_PER_MS, .checkpoint_bytes = 64 << 10,
 		.page_bytes = 200 };
 	struct log_reader *reader = &node.startup.reader;
-	bool loaded = log_startup_open(&node.startup, &disk.ops, node.date_ms, prng_next(&disk.prng), NULL,
+	bool loaded = log_startup_open(&node.startup, &disk.ops, node.date_ms, prng_next(&disk.prng), NULL, 0,
 	    &node.error) == STATUS_OK;
 
 	memset(&node.state, 0, sizeof node.state);

@@ -187,6 +187,7 @@ inspect_cluster(struct cli *cli, struct log_reader *reader, json_t *facts)
 	if (survey.result != LOG_READ_END)
 		return report_damage(cli, reader, &survey);
 	log_slots_end_load(survey.slots, &reader->manifest, true);
+	json_set_text(facts, "writers", "%s", reader->manifest.has_one_slot ? "one" : "all");
 	data_add_grades(facts, survey.slots);
 	return data_add_votes(cli, facts, reader->disk, reader->manifest.disk_id);
 }

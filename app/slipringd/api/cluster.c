@@ -31,9 +31,9 @@ is_cut_off(const struct api_view *view)
 	return heard <= silent;
 }
 
-/* Nodes with another name or key cannot read each other's packets, and so look like nodes that are down. */
+/* Nodes with another name, key or mapping cannot read each other's packets, and so look like nodes that are down. */
 #define NOBODY_ANSWERS \
-	". No other node has answered; if they run, compare cluster.name, cluster.key_file and cluster.insecure"
+	". No other node has answered; if they run, compare cluster.name, cluster.key_file, cluster.insecure and writers"
 
 static bool
 has_heard_nobody(const struct api_view *view)

@@ -511,7 +511,8 @@ compose_look(const struct config *config, const struct io_profile *profile, pid_
 	if (!config->cluster_enabled)
 		return;
 	memset(&core, 0, sizeof core);
-	if (compose_addresses(config, &core, problems, &error) != STATUS_OK ||
+	if (compose_check_floor(config, &error) != STATUS_OK ||
+	    compose_addresses(config, &core, problems, &error) != STATUS_OK ||
 	    fill_threads(config, &io, &core.threads, &error) != STATUS_OK)
 		problems_add(problems, false, "%s", error.text);
 }

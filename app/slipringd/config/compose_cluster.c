@@ -9,13 +9,31 @@
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose_addresses.h"
 #include "slipringd/config/secrets.h"
+#include "slipringd/core/floor.h"
+
+static void
+name_floor(const struct config *config, char *path, size_t size)
+{
+	snprintf(path, size, "%s/%s.epoch", config->state_dir, config->node_id);
+}
+
+enum status
+compose_check_floor(const struct config *config, struct error *error)
+{
+	char path[VALUE_TEXT_SIZE + VALUE_NAME_SIZE + 8];
+	uint64_t epoch;
+
+	name_floor(config, path, sizeof path);
+	/* A state_dir that cannot be used is reported elsewhere, with its own advice. */
+	return config->cluster_enabled && floor_read(path, &epoch, error) == STATUS_INVALID ? STATUS_INVALID : STATUS_OK;
+}
 
 enum status
 compose_floor(const struct config *config, struct core_config *core, struct error *error)
 {
 	if (mkdir(config->state_dir, 0700) != 0 && errno != EEXIST)
 		return error_set(error, STATUS_IO, "state_dir: %s: %s", config->state_dir, strerror(errno));
-	snprintf(core->floor_file, sizeof core->floor_file, "%s/%s.epoch", config->state_dir, config->node_id);
+	name_floor(config, core->floor_file, sizeof core->floor_file);
 	return STATUS_OK;
 }
 

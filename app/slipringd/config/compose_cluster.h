@@ -12,6 +12,8 @@
 
 /* Requires cluster.enabled. Errors name the key to change. */
 enum status compose_cluster(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
+/* Fails if the epoch file forbids a start with these settings. Changes nothing. */
+enum status compose_check_floor(const struct config *config, struct error *error) MUST_USE;
 /* Creates state_dir and sets the path of the epoch file in it. */
 enum status compose_floor(const struct config *config, struct core_config *core, struct error *error) MUST_USE;
 

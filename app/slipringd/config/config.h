@@ -120,6 +120,12 @@ void config_load(struct config *config, int argc, char *const *argv, char *const
 
 /* Whether the node takes a network card. A witness has none. */
 bool config_has_card(const struct config *config);
+/* Whether all keys have slot 0 (ring/mapping.h). A single node keeps its slots, so its log suits either setting. */
+static inline bool
+config_has_one_slot(const struct config *config)
+{
+	return config->cluster_enabled && config->writers == WRITERS_ONE;
+}
 /* Whether the node keeps files in state_dir. */
 static inline bool
 config_has_state(const struct config *config)

@@ -181,6 +181,8 @@ config_derive(struct config *config, struct problems *problems)
 {
 	config->cluster_enabled |= config->cluster_witness;
 	config->native_require_auth |= config->auth_required || config->native_require_sealed;
+	if (is_default(config, CONFIG_resp_cluster) && config_has_one_slot(config))
+		config->resp_cluster = RESP_OFF;
 	shift_ports(config, problems);
 	if (config->cluster_witness && config->ipv4.len > 0) {
 		uint8_t ip[16];

@@ -150,8 +150,8 @@ event_log_joining(
 		return;
 	*due_ns = cluster->now_ns + 2 * JOINING_LOG_NS;
 	silent_text(cluster, hosts, silent, sizeof silent);
-	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key?); a "
-		 "new cluster needs %u of %u founders, which are the seeds and this node",
+	log_warn("cluster %s: not let in yet; of %u seeds %s did not answer (their address, cluster.name, the key, "
+		 "writers?); a new cluster needs %u of %u founders, which are the seeds and this node",
 	    config->name, config->seed_count, *silent ? silent : "none", founders / 2u + 1u, founders);
 	if (*silent && sock_ip_is_loopback(config->address.ip))
 		log_warn("cluster %s: a node that was started without cluster settings does not listen for others; "
@@ -193,6 +193,12 @@ event_log_unreadable(const struct cluster_config *config, enum envelope_verdict 
 	else if (verdict == ENVELOPE_CLEAR)
 		why = "are clear text where this node has a key, or the other way round: compare cluster.key_file and "
 		      "cluster.insecure of both";
+	else if (verdict == ENVELOPE_MAPPING && mapping_has_one_slot())
+		why = "are refused, because this node has writers: one and their sender has not. Give all nodes and "
+		      "witnesses the same setting, and a release that allows it in a cluster";
+	else if (verdict == ENVELOPE_MAPPING)
+		why = "are refused, because their sender has writers: one and this node has not. Give all nodes and "
+		      "witnesses the same setting";
 	if (!why || !is_due(now_ns, from->ip))
 		return;
 	peer_text_print(from, address);

@@ -9,13 +9,26 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PATH_SIZE = 256, TEXT_SIZE = 32 };
+#include "ring/mapping.h"
+
+enum { PATH_SIZE = 256, TEXT_SIZE = 48 };
+
+#define ONE_SLOT_MARK " writers=one"
+
+static enum status
+refuse_other_mapping(const char *path, bool had_one_slot, struct error *error)
+{
+	return error_set(error, STATUS_INVALID, "this node belongs to a cluster %s writers: one; use the former "
+	    "setting. To change it, run `slipring backup`, stop all nodes, remove NODE_ID.epoch and NODE_ID.data from "
+	    "state_dir on each, start them and run `slipring restore` (here: %s)", had_one_slot ? "with" : "without", path);
+}
 
 enum status
 floor_read(const char *path, uint64_t *epoch, struct error *error)
 {
 	char text[TEXT_SIZE] = "", *end;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	bool had_one_slot;
 	ssize_t len;
 
 	*epoch = 0;
@@ -25,10 +38,15 @@ floor_read(const char *path, uint64_t *epoch, struct error *error)
 	close(fd);
 	errno = 0;
 	*epoch = strtoull(text, &end, 10);
+	had_one_slot = strncmp(end, ONE_SLOT_MARK, strlen(ONE_SLOT_MARK)) == 0;
+	end += had_one_slot ? strlen(ONE_SLOT_MARK) : 0;
 	if (len <= 0 || text[0] < '0' || text[0] > '9' || *end != '\n' || errno != 0)
 		return error_set(error, STATUS_INVALID,
 		    "state_dir: %s does not contain an epoch number; remove it if no other node of the cluster is "
 		    "older than this one", path);
+	/* A node that knows no epoch has not joined, as when it was started with the wrong setting. */
+	if (*epoch != 0 && had_one_slot != mapping_has_one_slot())
+		return refuse_other_mapping(path, had_one_slot, error);
 	return STATUS_OK;
 }
 
@@ -65,7 +83,7 @@ floor_write(const char *path, uint64_t epoch, struct error *error)
 	int fd;
 
 	snprintf(fresh, sizeof fresh, "%s.new", path);
-	snprintf(text, sizeof text, "%" PRIu64 "\n", epoch);
+	snprintf(text, sizeof text, "%" PRIu64 "%s\n", epoch, mapping_has_one_slot() ? ONE_SLOT_MARK : "");
 	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	good = fd >= 0 && write_all(fd, text);
 	if (fd >= 0)

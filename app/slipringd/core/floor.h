@@ -4,6 +4,9 @@
  * Purpose: a cluster that was wholly down must not give an epoch's number twice. One small
  *   file a node, replaced as a whole: after kill -9 or a power cut it holds the former
  *   number or the new one.
+ * Mapping: the number is followed by " writers=one" if all keys have one slot (ring/mapping.h). Otherwise a majority of
+ *   the seeds that restarts with the other setting would found an empty cluster beside the one that has the keys.
+ *   Earlier releases refuse such a file too.
  * Threads: main thread at start, then the control core. Memory: none.
  */
 #ifndef SLIPRINGD_CORE_FLOOR_H
@@ -13,7 +16,8 @@
 
 #include "base/status.h"
 
-/* 0 when there is no file yet. An error when what is there cannot be read or is no number. */
+/* 0 when there is no file yet. An error when what is there cannot be read, is no number, or has the
+ * other mapping. */
 enum status floor_read(const char *path, uint64_t *epoch, struct error *error) MUST_USE;
 /* On disk when it returns STATUS_OK. */
 enum status floor_write(const char *path, uint64_t epoch, struct error *error) MUST_USE;

@@ -183,7 +183,7 @@ open_log(struct persistence *persistence, const struct config *config, const cha
 		return error->status;
 	CHECK(getrandom(&disk_id, sizeof disk_id, 0) == (ssize_t)sizeof disk_id);
 	if (log_startup_open(startup, persistence->disk, clock_now_ms(CLOCK_REALTIME), disk_id,
-	    persistence->config.slots, error) != STATUS_OK) {
+	    persistence->config.slots, MUTATION_NONE, error) != STATUS_OK) {
 		if (startup->damaged)
 			replay_advise(&startup->reader, error);
 		return error->status;

@@ -10,6 +10,7 @@
 #include "base/database.h"
 #include "proto/level.h"
 #include "proto/native/rule.h"
+#include "ring/mapping.h"
 
 _Static_assert(KEY_LEN_MAX < 256, "a key_len with extras_len 0 is below 256 as one number");
 
@@ -59,7 +60,7 @@ static inline void
 read_plain_get(const uint8_t *op, uint32_t index, struct request *request)
 {
 	request->key = view_of(op + NATIVE_REQUEST_OP_LEN, load_le16(op + 4));
-	request->slot = load_le16(op + 2);
+	request->slot = mapping_slot(load_le16(op + 2));
 	request->flags = REQUEST_TRUST_SLOT;
 	request->op = request->verb = OP_GET;
 	request->index = (uint8_t)index;
@@ -233,7 +234,8 @@ read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t f
 	request->op = op[0];
 	request->key = view_of(key, load_le16(op + 4));
 	request->value = view_of(key + request->key.len, load_le32(op + 8));
-	request->slot = load_le16(op + 2);
+	/* The slot of a shard's job only names a worker. */
+	request->slot = op_is_shard_job(op[0]) ? load_le16(op + 2) : mapping_slot(load_le16(op + 2));
 	request->flags = flags | execution_flags(op, frame->client);
 	request->client = frame->client;
 	request->sequence = frame->sequence + index;
@@ -310,7 +312,7 @@ read_plain_set(const struct frame *frame, const uint8_t *payload, const struct n
 	*request = (struct request){
 		.key = view_of(extras + SET_EXTRAS_LEN, load_le16(op + 4)),
 		.value = view_of(extras + SET_EXTRAS_LEN + load_le16(op + 4), load_le32(op + 8)),
-		.slot = load_le16(op + 2),
+		.slot = mapping_slot(load_le16(op + 2)),
 		.flags = frame->client != 0 ? REQUEST_TRUST_SLOT | REQUEST_ONCE : REQUEST_TRUST_SLOT,
 		.op = OP_SET, .verb = OP_SET,
 		.expiry_ms = expiry_of(load_le64(extras + 4), now),

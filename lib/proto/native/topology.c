@@ -5,7 +5,7 @@ entry_len(const struct topology *topology)
 {
 	if (topology->rule != TOPOLOGY_RENDEZVOUS)
 		return TOPOLOGY_NODE_LEN;
-	return topology->table_version > 1 ? TOPOLOGY_VERSIONED_LEN : TOPOLOGY_MEMBER_LEN;
+	return topology->table_version > 1 || topology->has_places ? TOPOLOGY_VERSIONED_LEN : TOPOLOGY_MEMBER_LEN;
 }
 
 void
@@ -40,8 +40,8 @@ topology_member_compose(struct writer *out, const struct topology *topology, con
 	writer_le32(out, node->rack);
 	writer_le16(out, node->weight);
 	writer_le16(out, 0);
-	if (topology->table_version > 1)
-		writer_le32(out, topology->table_version);
+	if (entry_len(topology) == TOPOLOGY_VERSIONED_LEN)
+		writer_le32(out, topology->table_version | (uint32_t)node->place << 8);
 }
 
 static bool
@@ -123,9 +123,11 @@ topology_node(const struct topology *topology, uint32_t i, struct topology_node 
 	node->weight = 0;
 	node->rack = 0;
 	node->id = 0;
+	node->place = 0;
 	if (topology->rule == TOPOLOGY_RENDEZVOUS) {
 		node->id = load_le64(entry + 24);
 		node->rack = load_le32(entry + 32);
 		node->weight = load_le16(entry + 36);
+		node->place = topology->node_len >= TOPOLOGY_VERSIONED_LEN ? entry[TOPOLOGY_MEMBER_LEN + 1] : 0;
 	}
 }

@@ -8,8 +8,10 @@
  *    0 ip[16]  16 u16 index  18 u16 first_port  20 u8 worker_count  21 u8 state  22 u16 reserved 0
  *  and, with rule 2,
  *    24 u64 id  32 u32 rack  36 u16 weight  38 u16 reserved 0
- *  and, unless the table is of version 1,
- *    40 u8 table version, the same in all entries  41 three bytes that are ignored
+ *  and, unless the table is of version 1 and no member has a place,
+ *    40 u8 table version, the same in all entries  41 u8 place  42 two bytes that are ignored
+ *  If all keys have one slot (ring/mapping.h), its owners have places: 1 for the leader, and the next ones for the
+ *  others. These replace the table. Earlier clients compute one nevertheless, and their requests are forwarded.
  *  A later server may send longer entries: what is behind the known fields is skipped.
  *  The table version is no new rule, because earlier clients would then send everything to one node. This way they
  *  compute version 1, still know all nodes, and their requests are forwarded.
@@ -66,6 +68,7 @@ struct topology_node {
 	uint16_t weight;
 	uint32_t rack; /* 0: none */
 	uint64_t id;
+	uint8_t place; /* among the owners of all keys, from 1; 0: it has none */
 };
 
 struct topology {
@@ -73,6 +76,7 @@ struct topology {
 	uint16_t rule, slot_count, node_count;
 	uint8_t replication;     /* rule 2: 1..TOPOLOGY_REPLICATION_MAX; else 0 */
 	uint8_t table_version;   /* rule 2: of doc/reference/RING.md; 0 means 1 */
+	bool has_places;         /* rule 2; only for composing */
 	uint16_t node_len;       /* set by parse */
 	const uint8_t *entries;  /* set by parse; dies with the value parsed */
 };

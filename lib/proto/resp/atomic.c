@@ -36,16 +36,10 @@ resp_span_of_keys(const struct resp_parse *p, uint32_t first, uint32_t stride, u
 	return span;
 }
 
-static enum resp_reply_code
-cross_slot_error(const struct stream_facts *facts)
-{
-	return facts->clustered ? RESP_REPLY_CROSS_SLOT : RESP_REPLY_CROSS_SHARD;
-}
-
 static enum resp_span
 span_of_request(const struct stream_facts *facts, uint16_t *first_slot, const struct request *request)
 {
-	if (request->op == OP_NONE && request->local == cross_slot_error(facts))
+	if (request->op == OP_NONE && request->local == RESP_REPLY_CROSS_SLOT)
 		return SPAN_WORKERS;
 	if (request->op == OP_NONE)
 		return request->local == RESP_REPLY_NOT_ATOMIC ? SPAN_PASSES : SPAN_ATOMIC;
@@ -80,7 +74,7 @@ resp_span_refusal(const struct resp_parse *p, enum resp_span span, enum resp_kin
 
 	if (span == SPAN_ATOMIC || allowed == NON_ATOMIC_ALL || (allowed == NON_ATOMIC_PLAIN && kind == KIND_PLAIN))
 		return RESP_REPLY_COMPOSED;
-	return span == SPAN_PASSES ? RESP_REPLY_NOT_ATOMIC : cross_slot_error(p->pass->facts);
+	return span == SPAN_PASSES ? RESP_REPLY_NOT_ATOMIC : RESP_REPLY_CROSS_SLOT;
 }
 
 bool

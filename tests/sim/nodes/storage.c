@@ -126,7 +126,7 @@ storage_open(struct storage *storage, uint64_t date_ms, struct cluster_config *c
 	memset(journal, 0, sizeof *journal);
 	*process = (struct storage_process){ .state = { .mode = storage->mode, .journal = journal } };
 	CHECK(log_startup_open(&process->startup, &storage->disk.ops, date_ms, prng_next(&storage->disk.prng),
-	    storage->config.slots, &error) == STATUS_OK);
+	    storage->config.slots, cluster->mutation, &error) == STATUS_OK);
 	log_id = process->startup.reader.manifest.disk_id;
 	if (storage->tail_id != log_id)
 		storage->written = UINT64_MAX;

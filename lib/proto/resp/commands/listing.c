@@ -388,7 +388,7 @@ resp_parse_scan(struct resp_parse *p)
 	if (!resp_goes_on(p)) {
 		if (!resp_go_on(p))
 			return;
-		p->state->memory->walk = walk_of_cursor(scan.cursor);
+		p->state->memory->walk = walk_of_cursor(scan.cursor, &p->pass->facts->leading);
 		return;
 	}
 	if (memory->sum == 0) /* the first page, or the first one after a restart */

@@ -100,7 +100,7 @@ make_up_key(const struct stream_facts *facts)
 	static const char letters[] = "0123456789abcdefghijklmnopqrstuvwxyz";
 	const uint32_t count = sizeof letters - 1;
 
-	for (uint32_t len = 1; facts->ring && len <= count; len++)
+	for (uint32_t len = 1; facts->ring && !facts->one_writer && len <= count; len++)
 		for (uint32_t at = 0; at + len <= count; at++)
 			if (ring_executor(&facts->ring->table, slot_of_key(view_of(letters + at, len))) == facts->self)
 				return view_of(letters + at, len);

@@ -249,7 +249,7 @@ find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, cons
 	if (!resp_runs_lua(facts))
 		return facts->scripts_off ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_SCRIPTS_LATER;
 	if (survey->crosses_slots)
-		return facts->clustered ? RESP_REPLY_SCRIPT_CROSS_SLOT : RESP_REPLY_SCRIPT_CROSS_SHARD;
+		return RESP_REPLY_SCRIPT_CROSS_SLOT;
 	return expanded_len(p->command, &p->args, source) > resp_delegation_len_max(facts) ?
 	    RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
 }

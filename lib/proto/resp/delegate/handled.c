@@ -47,8 +47,7 @@ resp_delegate_handled(struct resp_parse *p)
 	else
 		resp_survey_command(&survey, p);
 	if (survey.crosses_slots) {
-		resp_refuse(p,
-		    p->pass->facts->clustered ? RESP_REPLY_HANDLED_CROSS_SLOT : RESP_REPLY_HANDLED_CROSS_SHARD);
+		resp_refuse(p, RESP_REPLY_HANDLED_CROSS_SLOT);
 	} else if (p->args.text.len > resp_delegation_len_max(p->pass->facts)) {
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {

@@ -223,7 +223,7 @@ has_flushed(const struct attempt *attempt, uint8_t database)
 	    (attempt->flush_scope == SCOPE_ALL || attempt->flush_scope == scope_of_database(database));
 }
 
-/* A step lists keys only on a node with one writer. */
+/* A step lists keys only if its scope is all keys. */
 static ON_WORKER void
 execute_listing(struct attempt *attempt, const struct request *request, struct response *response)
 {
@@ -556,6 +556,15 @@ attempt_run_one(struct attempt *attempt, struct response *response)
 	return execute_request(attempt, attempt->request, response);
 }
 
+static struct stream_leading
+leading_of(const struct serve_ring *ring)
+{
+	if (!ring || ring->self == RING_NOBODY)
+		return (struct stream_leading){ 0 };
+	return (struct stream_leading){ ring->snapshot.topology.epoch, ring->snapshot.leaders_epoch,
+		ring->snapshot.topology.members[ring->self].index };
+}
+
 enum op_status
 attempt_run(struct attempt *attempt)
 {
@@ -578,6 +587,7 @@ attempt_run(struct attempt *attempt)
 	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
 	    delegation->takes_messages ? &attempt->collected : NULL;
+	nested->facts.leading = attempt->calls.facts.leading = leading_of(attempt->serve->ring);
 	resp_nested_open(nested, attempt->now, database, delegation);
 	status = delegation->watched.len > 0 ? check_watched(attempt) : OP_STATUS_OK;
 	if (status == OP_STATUS_OK)

@@ -37,7 +37,7 @@ execute_call(void *context, struct script_call *call)
 	struct attempt *attempt = host->attempt;
 	const struct request *delegated = attempt->request;
 	const struct resp_call_rules rules = { .resp3 = call->resp3, .read_only = call->read_only,
-		.all_keys = serve_has_one_writer(attempt->serve),
+		.all_keys = serve_has_all_keys(attempt->serve),
 		.slot = attempt->delegation.key_count > 0 ? delegated->slot : SLOT_COUNT };
 
 	allowance_set_apart(&attempt->allowance, false);
@@ -87,7 +87,8 @@ run_script(struct attempt *attempt)
 	const struct serve_config *config = &attempt->serve->config;
 	const struct resp_parse *parsed = &attempt->nested.parse;
 	struct script_host host = { .attempt = attempt, .status = OP_STATUS_OK };
-	struct script_run run = { .resp3 = parsed->state->shown & RESP_SHOWN_3, .clustered = config->ring != NULL,
+	struct script_run run = { .resp3 = parsed->state->shown & RESP_SHOWN_3,
+		.clustered = config->ring && !mapping_has_one_slot(),
 		.timed = config->times_scripts, .allowance = &attempt->allowance, .memory = &attempt->memory,
 		.reply = &attempt->out, .execute = execute_call, .permits = permits_call, .fetch_text = fetch_text,
 		.context = &host };

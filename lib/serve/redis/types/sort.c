@@ -33,7 +33,7 @@ struct sorted {
 static bool
 stays_in_scope(const struct call *call, struct view front)
 {
-	return serve_has_one_writer(call->attempt->serve) ||
+	return serve_has_all_keys(call->attempt->serve) ||
 	    (slot_hashed_part(front).len < front.len && slot_of_key(front) == slot_of_key(call->args[1]));
 }
 
@@ -58,8 +58,8 @@ parse_pattern(struct call *call, uint32_t arg, const char *option)
 	if (!stays_in_scope(call, pattern.front))
 		call_fail_naming(call,
 		    "-ERR % option of SORT denied: its keys may be in other slots; begin the pattern with "
-		    "the hash tag of the sorted key, as in {user1}:weight:*%", view_text(option),
-		    view_text(call->attempt->serve->config.ring ? "" : ", or start the node with writers: one"));
+		    "the hash tag of the sorted key, as in {user1}:weight:*, or use the setting writers: one",
+		    view_text(option), view_text(""));
 	return pattern;
 }
 
