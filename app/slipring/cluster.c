@@ -50,6 +50,48 @@ witness_mark(const json_t *member)
 	return json_is_true(json_object_get(member, "witness")) ? "  (witness)" : "";
 }
 
+/* --- the roles of a cluster with writers: one ------------------------------------------- */
+
+static bool
+has_roles(const json_t *answer)
+{
+	return json_is_array(json_object_get(answer, "roles"));
+}
+
+/* "replicas           n1 (in sync), n3 (Dead)". Prints `otherwise` if no member has the role, unless that is NULL. */
+static void
+print_role(const json_t *answer, const char *label, const char *role, const char *otherwise)
+{
+	uint32_t count = 0;
+	json_t *member;
+	size_t index;
+
+	json_array_foreach(json_object_get(answer, "roles"), index, member) {
+		const bool is_in_sync = json_is_true(json_object_get(member, "in_sync"));
+
+		if (strcmp(text_of(member, "role"), role) != 0)
+			continue;
+		printf(count++ == 0 ? "%-18s " : ", ", label);
+		printf("%s", text_of(member, "node_id"));
+		if (strcmp(text_of(member, "status"), "Alive") != 0)
+			printf(" (%s)", text_of(member, "status"));
+		else if (strcmp(role, "replica") == 0 || (strcmp(role, "leader") == 0 && !is_in_sync))
+			printf(" (%sin sync)", is_in_sync ? "" : "not ");
+	}
+	if (count > 0)
+		putchar('\n');
+	else if (otherwise)
+		printf("%-18s %s\n", label, otherwise);
+}
+
+static void
+print_roles(const json_t *answer)
+{
+	print_role(answer, "leader", "leader", "none");
+	print_role(answer, "replicas", "replica", "none");
+	print_role(answer, "spares", "spare", NULL);
+}
+
 /* --- status and members ----------------------------------------------------------------- */
 
 /* "24 %, 3.1 s left" */
@@ -77,11 +119,18 @@ print_replicas(const json_t *status, const json_t *copies)
 
 	if (json_array_size(replicas) == 0)
 		return;
-	printf("\nReplicas of the %lld slots that %s leads:\n%-16s %8s %8s %11s %7s  %s\n", number_of(copies, "slots_led"),
-	    text_of(status, "node_id"), "REPLICA", "IN SYNC", "MISSING", "LAG WRITES", "LAG MS", "STATE");
+	if (has_roles(status)) {
+		printf("\n%-16s %11s %7s  %s\n", "REPLICA", "LAG WRITES", "LAG MS", "STATE");
+	} else {
+		printf("\nReplicas of the %lld slots that %s leads:\n%-16s %8s %8s %11s %7s  %s\n",
+		    number_of(copies, "slots_led"), text_of(status, "node_id"), "REPLICA", "IN SYNC", "MISSING",
+		    "LAG WRITES", "LAG MS", "STATE");
+	}
 	json_array_foreach(replicas, index, replica) {
-		printf("%-16s %8lld %8lld %11lld %7lld  ", text_of(replica, "node_id"), number_of(replica, "slots_in_sync"),
-		    number_of(replica, "slots_missing"), number_of(replica, "lag_records"), number_of(replica, "lag_ms"));
+		printf("%-16s ", text_of(replica, "node_id"));
+		if (!has_roles(status))
+			printf("%8lld %8lld ", number_of(replica, "slots_in_sync"), number_of(replica, "slots_missing"));
+		printf("%11lld %7lld  ", number_of(replica, "lag_records"), number_of(replica, "lag_ms"));
 		print_fill(replica);
 		putchar('\n');
 	}
@@ -89,7 +138,7 @@ print_replicas(const json_t *status, const json_t *copies)
 
 /* Nodes of older releases say nothing of copies. */
 static void
-print_copies(const json_t *copies)
+print_copies(const json_t *copies, bool has_one_slot)
 {
 	const char *advice = json_string_value(json_object_get(copies, "advice"));
 	bool kept = strcmp(text_of(copies, "state"), "kept") == 0;
@@ -105,7 +154,9 @@ print_copies(const json_t *copies)
 		printf("lease              %s, expired %lld times\n",
 		    json_is_true(json_object_get(copies, "lease_held")) ? "held" : "not held",
 		    number_of(copies, "leases_expired"));
-	if (number_of(copies, "slots_moving") > 0)
+	if (number_of(copies, "slots_moving") > 0 && has_one_slot)
+		printf("moving             all keys, which stay with their former owners until the new ones have them\n");
+	else if (number_of(copies, "slots_moving") > 0)
 		printf("moving             %lld slots, which stay with their former owners until the new ones have all keys\n", number_of(copies, "slots_moving"));
 	if (json_is_true(json_object_get(copies, "table_changing")))
 		printf("table              moving to another version; each step needs all members to be up\n");
@@ -113,13 +164,15 @@ print_copies(const json_t *copies)
 		printf("paused             this node does not resync replicas; continue with slipring resume\n");
 	if (number_of(copies, "writes_short") > 0)
 		printf("under-replicated   %lld writes\n", number_of(copies, "writes_short"));
-	if (number_of(copies, "slots_emptied") > 0)
+	if (number_of(copies, "slots_emptied") > 0 && has_one_slot)
+		printf("emptied            all keys were lost since this node started\n");
+	else if (number_of(copies, "slots_emptied") > 0)
 		printf("emptied            %lld slots, whose keys are lost\n", number_of(copies, "slots_emptied"));
 }
 
 /* Nothing is printed without persistence. */
 static void
-print_persistence(const json_t *disks)
+print_persistence(const json_t *disks, bool has_one_slot)
 {
 	bool is_in_effect = json_is_true(json_object_get(disks, "in_effect"));
 
@@ -129,7 +182,9 @@ print_persistence(const json_t *disks)
 	    json_is_true(json_object_get(disks, "stopped")) ? ", the cluster was stopped" : "");
 	if (json_is_string(json_object_get(disks, "advice")))
 		printf("                   %s\n", text_of(disks, "advice"));
-	if (number_of(disks, "slots_rolled_back") > 0)
+	if (number_of(disks, "slots_rolled_back") > 0 && has_one_slot)
+		printf("rolled back        all keys, at least once\n");
+	else if (number_of(disks, "slots_rolled_back") > 0)
 		printf("rolled back        %lld slots so far\n", number_of(disks, "slots_rolled_back"));
 }
 
@@ -191,8 +246,10 @@ print_status(const json_t *status)
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),
 	    json_is_true(json_object_get(status, "read_repair_enabled")) ? "on" : "off");
 	print_feature_level(status);
-	print_copies(json_object_get(status, "copies"));
-	print_persistence(json_object_get(status, "persistence"));
+	if (has_roles(status))
+		print_roles(status);
+	print_copies(json_object_get(status, "copies"), has_roles(status));
+	print_persistence(json_object_get(status, "persistence"), has_roles(status));
 	print_progress(status);
 	json_array_foreach(json_object_get(status, "warnings"), index, warning)
 		if (json_is_string(warning))
@@ -335,7 +392,13 @@ command_ring(struct cli *cli, int argc, char **argv)
 	(void)argv;
 	if (code != EXIT_OK || cli->json)
 		return code;
-	print_ring(answer.json);
+	if (has_roles(answer.json)) {
+		printf("epoch %lld, topology %s; with writers: one, the leader and each replica have all keys\n\n",
+		    number_of(answer.json, "epoch"), text_of(answer.json, "digest"));
+		print_roles(answer.json);
+	} else {
+		print_ring(answer.json);
+	}
 	control_free(&answer);
 	return EXIT_OK;
 }

@@ -179,7 +179,7 @@ struct stream_facts {
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */
 	struct tracking *tracking;           /* as in client */
-	/* in the slots that this node leads; counted only for INFO */
+	/* in the slots that this node leads, or with one slot all that it has; counted only for INFO */
 	uint64_t led_keys[DATABASE_COUNT], led_keys_expiring[DATABASE_COUNT];
 };
 

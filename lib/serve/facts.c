@@ -148,7 +148,8 @@ facts_refresh(struct serve *serve, const struct now *now)
 void
 facts_count_keys(struct serve *serve, const struct now *now)
 {
-	const struct slot_set *led = serve->ring ? &serve->ring->own : NULL;
+	/* With one slot a replica counts its copies, as in Redis. Otherwise the counts of all nodes add up. */
+	const struct slot_set *led = serve->ring && !mapping_has_one_slot() ? &serve->ring->own : NULL;
 
 	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
 		struct store_keys count = { 0, 0 };

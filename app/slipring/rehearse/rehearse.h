@@ -9,11 +9,13 @@
  *   Messages between leaders and replicas take no time.
  * Threads: one, and a process for each run. Memory: static, or allocated once and kept until the process ends.
  * Invariants: a run is fully determined by the facts and the seed.
- * Bounds: REHEARSE_NODES_MAX nodes. Only a sample of REHEARSE_SLOTS slots is modelled.
+ * Bounds: REHEARSE_NODES_MAX nodes. Only a sample of REHEARSE_SLOTS slots is modelled. With `writers: one` all slots
+ *   have the same owners (ring/mapping.h), so the model may spread the keys over them as usual.
  */
 #ifndef SLIPRING_REHEARSE_H
 #define SLIPRING_REHEARSE_H
 
+#include "ring/mapping.h"
 #include "slipring/cli.h"
 #include "sim/sim.h"
 

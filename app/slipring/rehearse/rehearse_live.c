@@ -251,6 +251,8 @@ read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 
 	for (i = 0; i < facts->node_count; i++)
 		senders += !facts->nodes[i].witness;
+	if (mapping_has_one_slot())
+		senders = 1;
 	facts->resync_rate = LINK_RATE;
 	json_array_foreach(json_object_get(json_object_get(json_object_get(live, "status"), "copies"), "replicas"),
 	    i, replica) {
@@ -306,6 +308,20 @@ check_facts(struct cli *cli, const struct rehearse_facts *facts, double replicat
 	return facts->node_count > 0 ? EXIT_OK : cli_fail(cli, EXIT_USAGE, "%s: the ring has no members", from);
 }
 
+/* With `writers: one`, only the leader knows the rates of writes and resyncs, and a spare does not even have keys. */
+static int
+check_asked(struct cli *cli, const json_t *roles, const struct rehearse_facts *facts)
+{
+	const json_t *first = json_array_get(roles, 0);
+
+	if (strcmp(json_text(first, "role"), "leader") != 0)
+		return cli_fail(cli, EXIT_USAGE, "the cluster has no leader at the moment; see `slipring status`");
+	if (strcmp(json_text(first, "node_id"), facts->asked) != 0)
+		return cli_fail(cli, EXIT_USAGE, "with writers: one, a rehearsal needs the figures of the leader. Run it "
+		    "on %s, not on %s", json_text(first, "node_id"), facts->asked);
+	return EXIT_OK;
+}
+
 static int
 read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 {
@@ -324,7 +340,10 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 		    facts->asked);
 	facts->copied = json_is_true(json_object_get(ring, "copied"));
 	read_settings(live, facts);
-	code = read_nodes(cli, live, facts, numbers);
+	mapping_set_one_slot(json_is_array(json_object_get(ring, "roles")));
+	code = mapping_has_one_slot() ? check_asked(cli, json_object_get(ring, "roles"), facts) : EXIT_OK;
+	if (code == EXIT_OK)
+		code = read_nodes(cli, live, facts, numbers);
 	if (code == EXIT_OK)
 		code = check_facts(cli, facts, number_of(ring, "replication_factor"));
 	if (code != EXIT_OK)

@@ -168,7 +168,9 @@ acknowledge(struct rehearse_model *model, unsigned i, uint64_t number)
 	uint64_t gap_ns = model->sim->now_ns - model->written_ns[i];
 
 	if (model->measuring && gap_ns > model->gap_ns) {
-		if (gap_ns > model->gap_ns + TRACE_GAP_NS)
+		if (gap_ns > model->gap_ns + TRACE_GAP_NS && mapping_has_one_slot())
+			rehearse_model_trace(model, "writes are accepted again after %.2f s", (double)gap_ns / 1e9);
+		else if (gap_ns > model->gap_ns + TRACE_GAP_NS)
 			rehearse_model_trace(
 			    model, "slot %u accepts writes again after %.2f s", rehearse_slot(i), (double)gap_ns / 1e9);
 		model->gap_ns = gap_ns;

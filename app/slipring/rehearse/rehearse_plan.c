@@ -88,9 +88,24 @@ note_losses(struct rehearse_model *model, const struct plan *plan, const struct 
 			model->emptied[i] = plan->epoch;
 			model->acknowledged[i] = 0;
 		}
-	if (rehearse_model_lost(model) > before)
+	if (rehearse_model_lost(model) > before && mapping_has_one_slot())
+		rehearse_model_trace(model, "KEYS ARE LOST: no replica is left");
+	else if (rehearse_model_lost(model) > before)
 		rehearse_model_trace(model, "KEYS ARE LOST: %.0f %% of the slots have no replica left",
 		    100.0 * rehearse_model_lost(model) / SLOTS);
+}
+
+static void
+trace_roles(const struct rehearse_model *model, const struct plan *plan)
+{
+	char text[400] = "";
+	size_t used = 0;
+
+	for (unsigned rank = 0; rank < plan->places[0] && used < sizeof text; rank++)
+		used += (size_t)snprintf(text + used, sizeof text - used, "%s %s %s", used ? "," : "",
+		    model->facts->nodes[plan->owners[0][rank]].id, plan->copied && !(plan->synced[0] >> rank & 1) ?
+		    "is out of sync" : rank == 0 ? "leads" : "is in sync");
+	rehearse_model_trace(model, "epoch %" PRIu64 ":%s", plan->epoch, text);
 }
 
 /* Prints which nodes are out of sync in a new topology. */
@@ -144,7 +159,7 @@ rehearse_plan_of(struct rehearse_model *model, const struct cluster *cluster)
 	if (!model->newest || model->newest->epoch < plan->epoch) {
 		note_losses(model, plan, model->newest);
 		model->newest = plan;
-		trace_plan(model, plan);
+		(mapping_has_one_slot() ? trace_roles : trace_plan)(model, plan);
 	}
 	return plan;
 }

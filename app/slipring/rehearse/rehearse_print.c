@@ -97,6 +97,25 @@ seconds(uint64_t ns)
 
 /* --- text --------------------------------------------------------------------------------------- */
 
+/* Every node that has no place among the owners is a spare, unless it is a witness or takes no keys. */
+static void
+print_roles(const struct rehearse_facts *facts)
+{
+	const uint16_t *owners = facts->owners[0];
+
+	for (unsigned rank = 0; rank < RING_OWNERS_MAX && owners[rank] != SIM_NOBODY; rank++)
+		printf(rank == 0 ? "  roles      %s leads all keys" : ", %s is a replica", facts->nodes[owners[rank]].id);
+	for (uint16_t node = 0; node < facts->node_count; node++) {
+		bool is_spare = !facts->nodes[node].witness && facts->nodes[node].state == REHEARSE_UP;
+
+		for (unsigned rank = 0; rank < RING_OWNERS_MAX; rank++)
+			is_spare &= owners[rank] != node;
+		if (is_spare)
+			printf(", %s is a spare", facts->nodes[node].id);
+	}
+	putchar('\n');
+}
+
 static void
 print_basis(const struct rehearsal *rehearsal)
 {
@@ -109,13 +128,17 @@ print_basis(const struct rehearsal *rehearsal)
 	printf("  simulated  %u nodes that agree on members, owners and leaders as real ones do%s\n", facts->node_count,
 	    facts->settings_known ? ", with the settings of the cluster"
 				  : "; the node does not report all settings, so some are defaults");
-	if (facts->owners_known && differ > 0)
+	if (mapping_has_one_slot())
+		print_roles(facts);
+	if (facts->owners_known && differ > 0 && mapping_has_one_slot())
+		printf("             the simulated cluster has other replicas or another leader\n");
+	else if (facts->owners_known && differ > 0)
 		printf("             of %d sampled slots, %u have different owners or a different leader in the live "
 		       "cluster\n",
 		    REHEARSE_SLOTS, differ);
-	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, if all nodes are "
-	       "like %s\n",
-	    facts->slot_items * SLOT_COUNT, facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes, facts->asked);
+	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, %s %s\n",
+	    facts->slot_items * SLOT_COUNT, facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes,
+	    mapping_has_one_slot() ? "at" : "if all nodes are like", facts->asked);
 	if (facts->copied)
 		printf("  %s   a node resyncs at %.3g MB a second%s\n",
 		    facts->resync_measured ? "measured" : "assumed ", facts->resync_rate / 1e6,
@@ -123,8 +146,8 @@ print_basis(const struct rehearsal *rehearsal)
 	printf("  assumed    packets take 0.1 to 0.5 ms%s\n",
 	    rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
 	if (facts->left_out_ns > 0)
-		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its slots that much longer\n",
-		    seconds(facts->left_out_ns));
+		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its %s that much longer\n",
+		    seconds(facts->left_out_ns), mapping_has_one_slot() ? "place" : "slots");
 	if (facts->unstable)
 		printf("The live cluster is not stable: its epoch changed or a lease expired within a second. Nodes "
 		       "short of CPU, or a bad network, make everything below\n"
@@ -154,6 +177,12 @@ summary_of(const struct rehearse_outcome *baseline)
 		baseline->ended, baseline->took_ns, baseline->took_ns, baseline->gap_ns, baseline->gap_ns };
 }
 
+static const char *
+written_name(void)
+{
+	return mapping_has_one_slot() ? "the keys" : "some slot";
+}
+
 static void
 print_table(const struct rehearsal *rehearsal)
 {
@@ -170,10 +199,10 @@ print_table(const struct rehearsal *rehearsal)
 	}
 	summary = summarize(rehearsal, FAULT_COUNT);
 	print_row("all with a failure", &summary);
-	printf("\n\"No writes\" is the longest time in which some slot could not be written.\n");
+	printf("\n\"No writes\" is the longest time in which %s could not be written.\n", written_name());
 	if (rehearsal->baseline->dead_keeps_slots && !rehearsal->baseline->lost)
-		printf("Too few nodes are left to take a dead node's slots: they are under-replicated until it is "
-		       "back.\n");
+		printf("Too few nodes are left to take a dead node's %s: they are under-replicated until it is "
+		       "back.\n", mapping_has_one_slot() ? "keys" : "slots");
 	if (summary.broken > 0)
 		printf(
 		    "In %u runs the simulated nodes became inconsistent. This should not happen: please report it.\n",
@@ -204,8 +233,10 @@ rehearse_print_one(const struct rehearse_facts *facts, const struct rehearse_out
 	printf(outcome->ended ? "; recovered after %.1f s" : "; timed out after %.1f s", seconds(outcome->took_ns));
 	if (!outcome->ended)
 		printf(": %s", outcome->pending);
-	printf("; some slot could not be written for %.2f s; ", seconds(outcome->gap_ns));
-	if (outcome->lost > 0)
+	printf("; %s could not be written for %.2f s; ", written_name(), seconds(outcome->gap_ns));
+	if (outcome->lost > 0 && mapping_has_one_slot())
+		printf("all keys were lost\n");
+	else if (outcome->lost > 0)
 		printf("%.0f %% of the slots lost their keys\n", 100.0 * outcome->lost / REHEARSE_SLOTS);
 	else
 		printf("no acknowledged write was lost\n");

@@ -105,7 +105,7 @@ describe_pending(const struct rehearse_model *model, uint16_t node, const char *
 	static char text[120];
 	int used = snprintf(text, sizeof text, "%s %s", model->facts->nodes[node].id, what);
 
-	if (slots > 0)
+	if (slots > 0 && !mapping_has_one_slot())
 		snprintf(text + used, sizeof text - (size_t)used, " in %u slots", slots);
 	return text;
 }
@@ -139,7 +139,7 @@ rehearse_model_pending(struct rehearse_model *model)
 		return "there is no topology yet";
 	for (unsigned i = 0; i < SLOTS; i++)
 		if (model->sim->now_ns - model->written_ns[i] > STALE_NS)
-			return "some slots cannot be written";
+			return mapping_has_one_slot() ? "the keys cannot be written" : "some slots cannot be written";
 	for (uint16_t node = 0; node < model->sim->node_count; node++) {
 		const char *pending = node_pending(model, node);
 

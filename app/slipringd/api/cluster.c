@@ -8,6 +8,7 @@
 #include "slipringd/api/disks.h"
 #include "slipringd/api/replication.h"
 #include "slipringd/api/json.h"
+#include "slipringd/api/roles.h"
 #include "slipringd/api/warnings.h"
 
 /* It has no lease and hears half of the members at most, so it refuses every key. A lease that is only late makes no node unready. */
@@ -163,7 +164,7 @@ api_cluster_status(struct api_view *view)
 		if (member->state == PEER_DEAD)
 			json_array_append_new(dead, json_string(member->id));
 	}
-	return json_pack("{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:o, s:o, s:o}",
+	return json_pack("{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
 	    "node_id", view->config->config->node_id, "version", SLIPRING_VERSION, "commit", view->config->commit,
 	    "node_count", count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
@@ -171,7 +172,7 @@ api_cluster_status(struct api_view *view)
 	    "feature_level", view->placed ? view->snapshot.feature_level : FEATURE_NONE,
 	    "node_feature_level", FEATURE_LATEST, "min_feature_level", cluster->min_feature_level,
 	    "databases", view->placed && view->snapshot.has_databases ? DATABASE_COUNT : 1,
-	    "streams", view->placed && view->snapshot.has_streams, "copies",
+	    "streams", view->placed && view->snapshot.has_streams, "roles", api_roles(view), "copies",
 	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view));
 }
 
@@ -393,6 +394,7 @@ api_cluster_ring(struct api_view *view, const struct http_request *request, stru
 	    (int)SLOT_COUNT, "ring_size", (int)(view->placed ? ring_size(&ring->topology) : 0), "members",
 	    places_list(view), "slots", whole ? slots_list(view) : json_null(), "copied", view->placed && ring->table.copied, "in_sync",
 	    whole ? synced_list(view) : json_null());
+	json_object_set_new(reply->json, "roles", api_roles(view));
 }
 
 /* --- owners ---------------------------------------------------------------------------- */

@@ -1,7 +1,9 @@
 #include "slipringd/api/warnings.h"
 
+#include <stdio.h>
 #include <time.h>
 
+#include "ring/mapping.h"
 #include "slipringd/api/replication.h"
 #include "slipringd/client_tls.h"
 #include "slipringd/config/compared.h"
@@ -212,13 +214,18 @@ api_warnings(const struct api_view *view)
 		uint16_t larger = find_larger_peer(view, slots, i);
 		const struct cluster_member_view *member = api_view_member(view, i), *peer;
 		bool weight_helps = owners > view->snapshot.table.owner_count;
+		char sizes[96];
 
 		if (larger == RING_NOBODY)
 			continue;
 		peer = api_view_member(view, larger);
-		json_array_append_new(warnings, json_sprintf("%s has less memory than %s (%u MiB for %u slots, against "
-		    "%u MiB for %u), so it %s earlier. Raise its memory setting%s.", member->id, peer->id,
-		    member->memory_mib, slots[i], peer->memory_mib, slots[larger],
+		if (mapping_has_one_slot())
+			snprintf(sizes, sizeof sizes, "%u MiB against %u", member->memory_mib, peer->memory_mib);
+		else
+			snprintf(sizes, sizeof sizes, "%u MiB for %u slots, against %u MiB for %u", member->memory_mib,
+			    slots[i], peer->memory_mib, slots[larger]);
+		json_array_append_new(warnings, json_sprintf("%s has less memory than %s (%s), so it %s earlier. Raise "
+		    "its memory setting%s.", member->id, peer->id, sizes,
 		    store_eviction(store) == EVICTION_ALL ? "evicts keys" : "is full",
 		    weight_helps ? ", or lower its cluster.virtual_nodes" : ""));
 	}

@@ -3,6 +3,17 @@
 #include <stdio.h>
 
 #include "cluster/sync.h"
+#include "ring/mapping.h"
+
+struct slots_name
+replication_status_slots(uint64_t count)
+{
+	struct slots_name name = { "all keys" };
+
+	if (!mapping_has_one_slot())
+		snprintf(name.text, sizeof name.text, "%llu slots", (unsigned long long)count);
+	return name;
+}
 
 enum replication_status
 replication_status_of(const struct cluster_view *cluster)
@@ -122,29 +133,30 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 {
 	const struct cluster_member_view *dead = find_node(cluster, PEER_DEAD);
 	const struct cluster_member_view *suspected = find_node(cluster, PEER_SUSPECTED);
+	const struct slots_name lacking = replication_status_slots(census->under_replicated);
 	unsigned wanted = cluster->replication_factor;
 	uint32_t owners;
 
 	find_unable(cluster, &owners);
 	if (replication_status_awaits_disks(cluster, census))
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u running copies, and wait for disks",
-		    census->under_replicated, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u running copies, and wait for disks",
+		    lacking.text, wanted);
 	else if (owners < wanted)
 		snprintf(text, ADVICE_TEXT_SIZE,
-		    "%u slots have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, "
+		    "%s have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, "
 		    "or add nodes",
-		    census->under_replicated, wanted, owners, owners == 1 ? "is" : "are");
+		    lacking.text, wanted, owners, owners == 1 ? "is" : "are");
 	else if (dead)
 		snprintf(text, ADVICE_TEXT_SIZE,
-		    "%u slots have fewer than %u copies, as %s is %s. They are resynced when it comes back, or on "
+		    "%s have fewer than %u copies, as %s is %s. They are resynced when it comes back, or on "
 		    "other nodes after cluster.dead_delay",
-		    census->under_replicated, wanted, dead->id, describe_death(dead));
+		    lacking.text, wanted, dead->id, describe_death(dead));
 	else if (suspected)
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and %s does not answer",
-		    census->under_replicated, wanted, suspected->id);
+		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u copies, and %s does not answer",
+		    lacking.text, wanted, suspected->id);
 	else
-		snprintf(text, ADVICE_TEXT_SIZE, "%u slots have fewer than %u copies, and are being resynced",
-		    census->under_replicated, wanted);
+		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u copies, and are being resynced",
+		    lacking.text, wanted);
 	return owners < wanted;
 }
 
@@ -186,6 +198,18 @@ replication_status_doubt(const struct replication_doubt *doubt, const char *name
 		    ". A node is full, so missing copies cannot be made: delete keys, or raise the memory setting");
 }
 
+static void
+describe_resync(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE])
+{
+	char lacking[48] = "this replica is";
+
+	if (!mapping_has_one_slot())
+		snprintf(lacking, sizeof lacking, "%u of %u slots are", report->lacking, report->places);
+	snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %s not in sync yet, %.1f MB received%s", lacking,
+	    (double)report->bytes / 1e6, !report->had_no_room ? "" :
+	    ". Protected keys have found no room on this node: delete keys, or raise its memory setting");
+}
+
 bool
 replication_status_unready(const struct readiness_report *report, char text[ADVICE_TEXT_SIZE])
 {
@@ -197,11 +221,9 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 	else if (report->readiness == READINESS_JOINING)
 		snprintf(text, ADVICE_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
 	else if (report->readiness == READINESS_RESYNCING && report->dormant > 0)
-		snprintf(text, ADVICE_TEXT_SIZE, "dormant: %u slots wait for a disk; see slipring recover",
-		    report->dormant);
+		snprintf(text, ADVICE_TEXT_SIZE, "dormant: %s wait for a disk; see slipring recover",
+		    replication_status_slots(report->dormant).text);
 	else if (report->readiness == READINESS_RESYNCING)
-		snprintf(text, ADVICE_TEXT_SIZE, "resyncing: %u of %u slots are not in sync yet, %.1f MB received%s",
-		    report->lacking, report->places, (double)report->bytes / 1e6, !report->had_no_room ? "" :
-		    ". Protected keys have found no room on this node: delete keys, or raise its memory setting");
+		describe_resync(report, text);
 	return report->readiness != READINESS_READY || report->is_disputed || report->is_lease_refused;
 }

@@ -26,6 +26,13 @@ enum { ADVICE_TEXT_SIZE = 384 };
 #define REPLICATION_STATUS_NO_ROOM \
 	"%s has no room for the protected keys that this node must send it. Delete keys, or raise its memory setting."
 
+/* Names some slots in a sentence: "12 slots", or "all keys" if one slot has them all. */
+struct slots_name {
+	char text[32];
+};
+
+struct slots_name replication_status_slots(uint64_t count);
+
 enum replication_status replication_status_of(const struct cluster_view *cluster);
 const char *replication_status_name(enum replication_status status); /* "none", "kept", "waiting" */
 

@@ -93,9 +93,9 @@ log_moves(struct core *core)
 		return;
 	core->replication_logged.moving = moving > 0;
 	if (moving > 0)
-		log_info("cluster: %u slots are moving to other nodes. Their former owners keep them until the new "
+		log_info("cluster: %s are moving to other nodes. Their former owners keep them until the new "
 			 "ones have all keys",
-		    moving);
+		    replication_status_slots(moving).text);
 	else
 		log_info("cluster: all slots are with their new owners");
 }
@@ -193,8 +193,9 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 		if (replica->last.number > 0 &&
 		    replica->last.begun_ns + replica->last.took_ns > core->replication_logged.resyncs_ns)
 			log_limited(&limit, LOG_LEVEL_INFO,
-			    "replication: %s finished a %s resync of %u slots from this node: %.1f MB in %.2f s",
-			    name_of(core, replica->id), replica->last.partial ? "partial" : "full", replica->last.slots,
+			    "replication: %s finished a %s resync of %s from this node: %.1f MB in %.2f s",
+			    name_of(core, replica->id), replica->last.partial ? "partial" : "full",
+			    replication_status_slots(replica->last.slots).text,
 			    (double)replica->last.bytes / 1e6, (double)replica->last.took_ns / NS_PER_SEC);
 	}
 	core->replication_logged.resyncs = copies->counters.resyncs_done;
@@ -274,8 +275,8 @@ log_refused_writes(struct core *core)
 	}
 	name_missing(ring, missing, sizeof missing);
 	log_warn(
-	    "replication: writes to %u slots are refused, as level %s needs %u of %u replicas in sync. Missing: %s",
-	    slot_set_count(&ring->scant), level_name((enum level)ring->write_level),
+	    "replication: writes to %s are refused, as level %s needs %u of %u replicas in sync. Missing: %s",
+	    replication_status_slots(slot_set_count(&ring->scant)).text, level_name((enum level)ring->write_level),
 	    level_wants((enum level)ring->write_level, ring->snapshot.topology.replication),
 	    ring->snapshot.topology.replication, missing);
 }

@@ -1,6 +1,6 @@
 // Finds problems. A finding is { level, title, detail }: "bad" needs action now, "warn" is worth a look.
 
-import { age, count, counted, namesAre, sentence } from "./format.js";
+import { age, count, namesAre, sentence, slotsOf } from "./format.js";
 
 const bad = (title, detail) => ({ level: "bad", title, detail });
 const warn = (title, detail) => ({ level: "warn", title, detail });
@@ -81,13 +81,14 @@ function* ofMembers({ members, ring }) {
   const dead = having("Dead");
   if (dead.some(ownsSlots))
     yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
-  else if (dead.length) yield warn(`${namesAre(dead)} dead`, "The other nodes own all slots.");
+  else if (dead.length) yield warn(`${namesAre(dead)} dead`, `The other nodes own all ${ring.roles ? "keys" : "slots"}.`);
   if (having("Stopped").length)
     yield warn(`${namesAre(having("Stopped"))} stopped`, "This was planned. Stop no other node until all are back.");
   if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");
   for (const status of ["Joining", "Leaving"]) {
     const others = having(status).filter((member) => !member.self);
-    if (others.length) yield warn(`${namesAre(others)} ${status.toLowerCase()}`, "Slots are changing owners.");
+    const detail = ring.roles ? "The leader or a replica may change." : "Slots are changing owners.";
+    if (others.length) yield warn(`${namesAre(others)} ${status.toLowerCase()}`, detail);
   }
 }
 
@@ -103,7 +104,8 @@ function* ofReplication({ name, copies, persistence, ring }) {
   const missing = copies.slots_short > 0 || copies.reconciling || copies.state === "waiting";
   if (copies.advice) yield warn(missing ? "Replicas are missing" : "No further node may fail", sentence(copies.advice));
   else if (copies.slots_moving)
-    yield warn("Slots are moving", `${counted(copies.slots_moving, "slot")} must still be copied to new owners.`);
+    yield warn(`${ring.roles ? "Keys" : "Slots"} are moving`,
+      sentence(`${slotsOf(ring, copies.slots_moving)} must still be copied to new owners`));
   if (copies.paused) yield warn("Resync is paused", `${name} resyncs no other nodes until POST /cluster/resume.`);
 }
 
@@ -116,10 +118,12 @@ function allWell({ name, clustered, members, copies, ring }) {
   const alive = members.filter((member) => member.status === "Alive").length;
   const kept = copies.state === "kept" ? `${ring.owners} copies` : "one copy";
   const cluster = `${count(alive)} ${alive === 1 ? "node is" : "nodes are"} alive, and each key has ${kept}.`;
+  const leader = ring.roles?.find((member) => member.role === "leader");
+  const leads = leader ? ` ${leader.node_id} leads all keys.` : "";
   return {
     level: "ok",
     title: "All is well",
-    detail: `${name} is ready. ${clustered ? cluster : "It runs by itself, without a cluster."}`
+    detail: `${name} is ready. ${clustered ? cluster + leads : "It runs by itself, without a cluster."}`
   };
 }
 

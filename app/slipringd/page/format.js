@@ -41,3 +41,6 @@ export function namesAre(members) {
   const more = members.length > 3 ? ` and ${members.length - 3} more` : "";
   return `${first}${more} ${members.length === 1 ? "is" : "are"}`;
 }
+
+// With writers: one, a single slot has all keys, so a number of slots would say nothing.
+export const slotsOf = (ring, number) => (ring.roles ? "all keys" : counted(number, "slot"));

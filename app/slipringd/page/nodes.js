@@ -19,18 +19,27 @@ function phiCell(peer) {
   return peer.phi > 99 ? "> 99" : peer.phi.toFixed(1);
 }
 
+function shareCells(member, place, copied) {
+  const held = copied ? place?.slots : place?.first_slots;
+  return [
+    held ? percent(place.share) : UNKNOWN,
+    held && !["Dead", "Stopped"].includes(member.status)
+      ? `${Math.min(100, Math.floor((100 * place.slots_in_sync) / held))}%` : UNKNOWN,
+  ];
+}
+
+function roleCells({ role = UNKNOWN, in_sync: inSync } = {}) {
+  return [role, ["leader", "replica"].includes(role) ? (inSync ? "yes" : "no") : UNKNOWN];
+}
+
 function cells(member, { ring, heartbeat }) {
   const same = (other) => other.node_id === member.node_id;
-  const place = ring.members.find(same);
-  const held = ring.copied ? place?.slots : place?.first_slots;
   return [
     nameCell(member),
     member.api_addr ?? member.address,
     html("span", { class: LEVELS[member.status] }, member.status),
     phiCell(heartbeat.peers.find(same)),
-    held ? percent(place.share) : UNKNOWN,
-    held && !["Dead", "Stopped"].includes(member.status)
-      ? `${Math.min(100, Math.floor((100 * place.slots_in_sync) / held))}%` : UNKNOWN,
+    ...(ring.roles ? roleCells(ring.roles.find(same)) : shareCells(member, ring.members.find(same), ring.copied)),
   ];
 }
 
@@ -45,10 +54,13 @@ export function showNodes(state) {
   show(byId("nodes-count"), tally(state.members));
   const rows = state.members.map((member) => ({ rank: ORDER.indexOf(member.status), cells: cells(member, state) }));
   rows.sort((a, b) => a.rank - b.rank);
-  show(byId("nodes"), table(["Node", "Address", "State", "Phi", "Leads", "In sync"], rows.map((row) => row.cells)));
+  const headings = ["Node", "Address", "State", "Phi", state.ring.roles ? "Role" : "Leads", "In sync"];
+  show(byId("nodes"), table(headings, rows.map((row) => row.cells)));
   const legend = `Phi grows while a node is silent; above ${state.heartbeat.phi_threshold} it is suspected. ` +
     `A dash: ${state.name} does not watch it. ` +
-    "Leads: its share of all slots. In sync: the share of its own slots of which it has every key.";
+    (state.ring.roles
+      ? "The leader and each replica have all keys. A spare forwards requests, and replaces a node that stays dead."
+      : "Leads: its share of all slots. In sync: the share of its own slots of which it has every key.");
   show(byId("nodes-note"),
     state.clustered ? legend : "This node runs by itself. cluster.enabled makes it one of several.");
 }

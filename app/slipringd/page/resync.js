@@ -2,29 +2,33 @@
 // A node knows only the progress of the resyncs that it sends.
 
 import { bar, byId, html, note, show } from "./dom.js";
-import { age, bytes, compareNames, count, counted, duration, percent } from "./format.js";
+import { age, bytes, compareNames, count, duration, percent, slotsOf } from "./format.js";
 
 function* ofCluster({ copies, persistence, ring }) {
   const complete = ring.slot_count - copies.slots_short;
   if (!ring.owners) yield html("p", {}, "Not known until this node has joined.");
-  else if (copies.state === "kept")
+  else if (copies.state === "kept" && ring.roles) {
+    const whole = ring.roles.filter((member) => member.in_sync).length;
+    yield bar("Copies of all keys", `${whole} of ${ring.replication_factor}`,
+      Math.min(1, whole / ring.replication_factor));
+  } else if (copies.state === "kept")
     yield bar(`Slots with ${ring.replication_factor} copies`,
       `${count(complete)} of ${count(ring.slot_count)}`, complete / ring.slot_count);
   else yield html("p", {}, "Each key has one copy, so there are no replicas to resync.");
-  if (copies.slots_moving) yield html("p", {}, `Moving to new owners: ${counted(copies.slots_moving, "slot")}`);
+  if (copies.slots_moving) yield html("p", {}, `Moving to new owners: ${slotsOf(ring, copies.slots_moving)}`);
   if (persistence.slots_dormant)
-    yield html("p", { class: "warn" }, `Dormant, waiting for a disk: ${counted(persistence.slots_dormant, "slot")}`);
+    yield html("p", { class: "warn" }, `Dormant, waiting for a disk: ${slotsOf(ring, persistence.slots_dormant)}`);
   if (persistence.slots_rolled_back)
-    yield html("p", {}, `Rolled back so far: ${counted(persistence.slots_rolled_back, "slot")}`);
+    yield html("p", {}, `Rolled back so far: ${slotsOf(ring, persistence.slots_rolled_back)}`);
   if (copies.slots_emptied)
-    yield html("p", { class: "warn" }, `Keys lost since this node started: ${counted(copies.slots_emptied, "slot")}`);
+    yield html("p", { class: "warn" }, `Keys lost since this node started: ${slotsOf(ring, copies.slots_emptied)}`);
 }
 
-function resyncBar({ name, copies }, { node_id: replica, filling, slots_missing: missing }) {
+function resyncBar({ name, copies, ring }, { node_id: replica, filling, slots_missing: missing }) {
   const progress = filling?.progress ?? 0;
   const left = filling?.remaining_ms ? `, ${age(Math.ceil(filling.remaining_ms / 1000))} left` : "";
   const text = copies.paused ? "paused" : filling ? percent(progress) + left : "waiting";
-  return bar(`${name} → ${replica}, ${counted(missing, "slot")}`, text, progress);
+  return bar(`${name} → ${replica}, ${slotsOf(ring, missing)}`, text, progress);
 }
 
 function* ofThisNode(state) {

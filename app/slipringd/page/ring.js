@@ -64,7 +64,8 @@ function legend(ring) {
     ? "Outer band: the leader. Inner bands: its replicas. A thin line is a missing replica."
     : "There are no replicas.";
   const pending = loaded.epoch >= ring.epoch ? "" : ` Loading epoch ${ring.epoch}…`;
-  return `${count(ring.slot_count)} slots, sorted by owner. ${bands}${pending}`;
+  const whole = ring.roles ? "One node leads all keys." : `${count(ring.slot_count)} slots, sorted by owner.`;
+  return `${whole} ${bands}${pending}`;
 }
 
 function update({ ring, members }) {

@@ -120,12 +120,13 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 	} else {
 		name_awaited(view, topology, names);
 		if (names[0])
-			snprintf(text, ADVICE_TEXT_SIZE, "%u slots are dormant and wait for the disk of %s. Start what "
-			    "is missing, or give up its writes with `slipring recover --accept-loss`", dormant, names);
+			snprintf(text, ADVICE_TEXT_SIZE, "%s are dormant and wait for the disk of %s. Start what "
+			    "is missing, or give up its writes with `slipring recover --accept-loss`",
+			    replication_status_slots(dormant).text, names);
 		else
-			snprintf(text, ADVICE_TEXT_SIZE, "%u slots are dormant while the nodes compare their disks. "
+			snprintf(text, ADVICE_TEXT_SIZE, "%s are dormant while the nodes compare their disks. "
 			    "If this lasts, no disk is known to have their last writes, and only `slipring recover "
-			    "--accept-loss` wakes them at once", dormant);
+			    "--accept-loss` wakes them at once", replication_status_slots(dormant).text);
 	}
 	len = strlen(text);
 	hash = XXH3_64bits(text, len);

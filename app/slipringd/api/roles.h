@@ -1,0 +1,14 @@
+/*
+ * roles.h - the leader, replicas and spares of a cluster with `writers: one`; private to the control plane.
+ *
+ * Threads: the HTTP thread. Memory: the caller owns the result. Call api_view_take() first.
+ */
+#ifndef SLIPRINGD_API_ROLES_H
+#define SLIPRINGD_API_ROLES_H
+
+#include "slipringd/api/view.h"
+
+/* The member `roles` of /cluster/status and /cluster/ring. It is null unless all keys have one slot. */
+json_t *api_roles(const struct api_view *view);
+
+#endif
