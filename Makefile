@@ -154,13 +154,14 @@ else
 endif
 
 NODES ?= 5
-cluster: ## the same with NODES (5) nodes and RF (3) copies of each key
+cluster: ## the same with NODES (5) nodes and RF (3) copies of each key; WRITERS=one needs no hash tags
+	$(if $(filter-out one all,$(WRITERS)),$(error WRITERS is '$(WRITERS)'; use one or all))
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all
 ifeq ($(ROOT),)
-	@scripts/local-nodes up $(NODES) $(or $(RF),3)
+	@scripts/local-nodes up $(NODES) $(or $(RF),3) $(WRITERS)
 else
-	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3) --persistence batch
+	@scripts/lab up --cluster --nodes $(NODES) --rf $(or $(RF),3) --persistence batch $(WRITERS:%=--writers %)
 	@echo
 	@$(NAME_BUILD)
 	@echo "Try:   TOKEN=dev-token"
@@ -380,7 +381,9 @@ chaos-large: all client ## large writes in full nodes of unequal size, under eac
 
 chaos-slice: all client
 	@scripts/chaos --large-writes --seconds 45 --pieces 3
-	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch --eviction all none
+	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch --eviction all none \
+	  --writers all
+	@scripts/chaos --seconds 30 --writers one
 
 # --- the rest -----------------------------------------------------------------------
 

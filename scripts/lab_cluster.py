@@ -20,9 +20,9 @@ def cluster_make(count, replication):
     return {"seeds": [f"n{i}@{NET}.0.{i}:{PORT}" for i in range(1, min(count, SEEDS_MAX) + 1)], "rf": replication}
 
 
-def data_folder(count, replication):
-    """A cluster cannot start without most of its members, so each size has its own data."""
-    return f"{DATA}/{count}-nodes-rf{replication}"
+def data_folder(count, replication, writers):
+    """A cluster cannot start without most of its members, or with other writers. So each kind has its own data."""
+    return f"{DATA}/{count}-nodes-rf{replication}" + "-one-writer" * (writers == "one")
 
 
 def added_nodes(state):
@@ -51,9 +51,10 @@ def cluster_settings():
     if not state:
         return {}
     on_disk = {"state_dir": state["data"], "persistence.mode": state["mode"]} if "data" in state else {}
+    writers = {"writers": "one"} if state.get("writers") == "one" else {}
     return {"state_dir": f"{RUN}/state", "cluster.enabled": "true", "cluster.name": LAB, "cluster.key_file": key_file(),
             "cluster.seed_nodes": "[" + ", ".join(f'"{seed}"' for seed in state["seeds"]) + "]",
-            "cluster.replication_factor": state["rf"], **on_disk,
+            "cluster.replication_factor": state["rf"], **on_disk, **writers,
             "cluster.lease_time": "200ms"}  # its nodes share their cores, and so they hear of each other later
 
 

@@ -28,6 +28,8 @@ x-settings: &settings
   SLIPRING_CLUSTER__KEY_FILE: /etc/slipring/secrets/cluster.key
   SLIPRING_CLUSTER__SEED_NODES: n1,n2,n3,n4,n5
   SLIPRING_CLUSTER__REPLICATION_FACTOR: "3"
+  # With WRITERS=one, one node leads all keys, and clients need no hash tags. A change needs `down -v` first.
+  SLIPRING_WRITERS: ${WRITERS-all}
   # The nodes share the cores of one machine, so their heartbeats can be late.
   SLIPRING_CLUSTER__LEASE_TIME: 200ms
   # Cluster-aware Redis clients connect to this host and to the port that a node listens on. So each node has Redis

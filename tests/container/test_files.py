@@ -71,6 +71,15 @@ def test_compose_publishes_the_ports_that_its_nodes_listen_on(settings_of):
             f"{resp['cluster_port']}:{resp['cluster_port']}", f"1121{i}:{settings['memcached']['port']}")]
 
 
+def test_one_variable_gives_compose_one_leader(settings_of):
+    for name, service in yaml.safe_load((FILES / "compose.yaml").read_text())["services"].items():
+        if name != "setup":
+            environment = {key: re.sub(r"\$\{(\w+)-(.*)\}", lambda found: {"WRITERS": "one"}.get(*found.groups()), value)
+                           for key, value in service["environment"].items()}
+            settings = settings_of("slipring-entrypoint", **environment)
+            assert (settings["writers"], settings["resp"]["cluster"]) == ("one", "off")
+
+
 def test_compose_accepts_the_file_from_the_top_of_the_checkout():
     services = compose_services()
     assert sorted(services) == ["n1", "n2", "n3", "n4", "n5", "setup"]
@@ -100,6 +109,8 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
                    "PCIDEVICE_EXAMPLE_ORG_SRIOV_VFIO": "0000:03:02.1"}
     settings = settings_of(*pod_spec(objects)["containers"][0]["command"], **environment)
     assert settings["node_id"] == name and settings["sockets"]["bind"] == ["192.0.2.7", "127.0.0.1"]
+    assert (settings["writers"], settings["resp"]["cluster"]) == (
+        ("one", "off") if variant == "one_leader" else ("auto", "forward"))
     assert settings["persistence"]["mode"] == ("batch" if variant == "durable" else "off")
     assert pod_spec(objects)["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "10"]
     if variant == "tls":

@@ -22,6 +22,7 @@ VARIANTS = {
     "single": {"replicas": 1, "replicationFactor": 1, "config": {"resp": {"port": 6000}}},
     "users": {"auth": {"usersSecret": "teams"}},
     "sriov": SRIOV,
+    "one_leader": {"writers": "one"},
     "durable": {"persistence": {"mode": "batch", "size": "2Gi"}},
 }
 

@@ -10,6 +10,9 @@ imagePullSecrets: []
 replicas: 3
 # Copies of each key. More than one needs at least three replicas.
 replicationFactor: 3
+# all: the nodes share the keys by slot, like Redis Cluster. one: one node leads all keys, like Redis with replicas, so
+# transactions and scripts need no hash tags. An upgrade cannot change it: doc/operate/CLUSTER.md, "One leader".
+writers: all
 workers: 1
 # Memory for items on each node. Buffers come on top: doc/operate/NODE.md, "Memory", has the limit to set.
 memory: 256M

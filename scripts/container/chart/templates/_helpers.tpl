@@ -58,6 +58,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "slipring.derivedConfig" -}}
 {{- $name := include "slipring.name" . -}}
 workers: {{ .Values.workers }}
+{{- if eq (.Values.writers | default "all") "one" }}
+writers: one
+{{- end }}
 memory: {{ .Values.memory | quote }}
 {{- if ne (.Values.persistence.mode | default "off") "off" }}
 persistence: {mode: {{ .Values.persistence.mode }}}
