@@ -21,7 +21,11 @@ workers: 1
 # Memory for items, without packet buffers: a size, or a share of the RAM (50%).
 memory: 256M
 
-# Redis clients see a standalone server. In a cluster, change this to forward,
-# so that cluster-aware clients can connect too.
+# In a cluster, this gives all keys one leader, so that transactions and scripts
+# need no hash tags. Choose it before the cluster's first start.
+#writers: one
+
+# Redis clients see a standalone server. In a cluster without the setting above,
+# change this to forward, so that cluster-aware clients can connect too.
 resp:
   cluster: off

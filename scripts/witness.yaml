@@ -7,6 +7,9 @@ ipv4: 192.0.2.9/24
 # The witness's name, unique in the cluster.
 node_id: w1
 
+# Needed if the nodes have this setting.
+#writers: one
+
 # Give it the nodes' name, key, seeds, gossip_interval and dead_delay.
 cluster:
   witness: true

@@ -93,7 +93,7 @@ Invalid keys, values and times are refused before anything is sent.
 	status and phi. With replication it also shows whether all copies are complete, what to do
 	if they are not, and the lag or resync progress of each replica of the node's slots. It
 	warns about a node that has over 10 % less _memory_ than a peer, both in total and for each
-	slot that it owns.
+	slot that it owns. With _writers: one_ it names the leader, its replicas and the spares.
 
 	With *-w*, *--wait* it first waits until the next node can be restarted: this node is
 	ready, every key has as many copies as _cluster.replication_factor_ says, no slots are
@@ -108,7 +108,8 @@ Invalid keys, values and times are refused before anything is sent.
 	Lists all nodes with the addresses of gossip and of the native protocol.
 
 *ring*
-	Shows each node's share of the keys, as bars and in slots.
+	Shows each node's share of the keys, as bars and in slots. With _writers: one_ it names the
+	leader, its replicas and the spares instead.
 
 *owners* _KEY_
 	Lists the owners of a key in rank order. The key does not have to exist. With replication it
@@ -545,7 +546,8 @@ with 0 only in it.
 # REHEARSALS
 
 *slipring rehearse* predicts what an operation will do to the cluster. It reads members, owners,
-settings, sizes and rates from one node's control plane, and changes nothing there. Then it runs the
+settings, sizes and rates from one node's control plane, and changes nothing there. With
+_writers: one_, that node must be the leader. Then it runs the
 operation 1000 times in simulated copies of the cluster:
 
 [[ *drain* _NODE_

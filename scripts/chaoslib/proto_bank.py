@@ -3,6 +3,7 @@ import random
 
 from history import BadReply, Kind, Op
 from proto_resp import Resp, encode, record_error
+from testbed import Testbed
 
 ACCOUNTS = 10
 MOVES = (1, 1, 5, 50, 300)
@@ -14,10 +15,14 @@ class Teller(Resp):
     name = "resp-transaction"
     kinds = frozenset({Kind.INCR, Kind.COUNT})
 
+    def __init__(self, bed: Testbed, node: str) -> None:
+        super().__init__(bed, node)
+        self.account = b"{%s}%d" if bed.shape.writers == "all" else b"%s:account:%d"
+
     def compose(self, op: Op) -> bytes:
         if op.kind is Kind.RESET:
             return super().compose(op)
-        rng, accounts = random.Random(op.serial), [b"{%s}%d" % (op.key, i) for i in range(ACCOUNTS)]
+        rng, accounts = random.Random(op.serial), [self.account % (op.key, i) for i in range(ACCOUNTS)]
         amounts = [b"%d" % rng.randint(1, 1000) for _ in range(rng.choice(MOVES))]
         transfer = [encode(command, rng.choice(accounts), amount)
                     for command in (b"DECRBY", b"INCRBY") for amount in amounts]

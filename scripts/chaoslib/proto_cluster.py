@@ -136,9 +136,19 @@ class NodeScan(Routing):
             stamp_end(op)
 
 
+def why_step_lists_otherwise(bed: Testbed) -> str | None:
+    """With one leader there are no cluster clients, but a script lists all keys."""
+    with closing(Resp(bed, bed.nodes[0])) as scripting, closing(Resp(bed, bed.nodes[-1])) as plain:
+        counts = (len(set(plain.scan(b"*"))), plain.call(b"DBSIZE"),
+                  *scripting.call(b"EVAL", b"return {#redis.call('keys', '*'), redis.call('dbsize')}", b"0"))
+    return f"SCAN, DBSIZE and a script count {counts} keys" if len(set(counts)) > 1 else None
+
+
 def why_listings_differ(bed: Testbed) -> str | None:
     """Without writes, a cluster client and a plain client see the same keys, and DBSIZE counts each of them once."""
     try:
+        if bed.shape.writers == "one":
+            return why_step_lists_otherwise(bed)
         with closing(NodeScan(bed, bed.nodes[0])) as client, closing(Resp(bed, bed.nodes[-1])) as plain:
             listings, expected = client.list_by_node(b"*"), set(plain.scan(b"*"))
             for node, connection, keys in [("all nodes", plain, expected),

@@ -18,7 +18,7 @@ from client import Client
 from history import READS, REMOVALS, Kind, Op, Outcome, Violation, by_key
 from nemesis import Nemesis
 from outages import OUTAGES, Outage
-from proto_cluster import why_listings_differ
+from proto_cluster import Routing, why_listings_differ
 from proto_pubsub import Subscribing
 from proto_resp import Resp
 from proto_tracking import Tracking
@@ -106,7 +106,8 @@ class Run:
             (client.execute_once if load.may_be_refused else client.execute_with_retries)(
                 load.prepare(random.Random(seed)))
         clients = [Client(bed, load, protocols, f"{seed} {load.name} {index}")
-                   for load in self.loads for index, protocols in enumerate(load.clients)]
+                   for load in self.loads for index, protocols in enumerate(load.clients)
+                   if bed.shape.writers == "all" or not issubclass(protocols[0], Routing)]
         self.disturb(clients, seed, seconds)
         bed.wait_until(bed.why_not_all_in_sync)
         bed.note("all nodes are in sync")

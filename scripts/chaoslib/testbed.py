@@ -45,6 +45,7 @@ class Shape:
     persistence: str = "none"  # a persistence.mode asks for outages of all nodes
     eviction: str = "all"
     has_users: bool = False
+    writers: str = "all"
 
     @staticmethod
     def draw(seed: int) -> "Shape":
@@ -52,7 +53,8 @@ class Shape:
         rng = random.Random(seed)
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
         return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3],
-                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0], has_users=seed % 5 > 0)
+                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0], has_users=seed % 5 > 0,
+                     writers=rng.choices(("all", "one"), (3, 1))[0])
 
     def socket_nodes(self) -> list[str]:
         """In a mixed cluster every second node uses kernel sockets."""
@@ -62,7 +64,7 @@ class Shape:
     def __str__(self) -> str:
         return (f"{self.nodes} nodes, workers {self.workers}, cluster.core {self.core}, "
                 f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}, "
-                f"eviction {self.eviction}" + ", users" * self.has_users
+                f"writers {self.writers}, eviction {self.eviction}" + ", users" * self.has_users
                 + f", persistence {self.persistence}" * (self.persistence != "none"))
 
 
@@ -155,7 +157,8 @@ class Testbed:
         mode = [f"--persistence={self.shape.persistence}"] if self.shape.persistence not in ("none", "off") else []
         settings += [f"persistence.checkpoint_size={CHECKPOINT_SIZE}"] if mode else []
         self.command("up", "--cluster", "--no-huge", *mode, "--nodes", self.shape.nodes, "--rf", COPIES, "--workers",
-                     self.shape.workers, *sockets, *(f"--set={setting}" for setting in settings + self.settings))
+                     self.shape.workers, "--writers", self.shape.writers, *sockets,
+                     *(f"--set={setting}" for setting in settings + self.settings))
         for node in self.nodes:
             self.adopt(node)
 
@@ -262,6 +265,9 @@ class Testbed:
         status = ring and self.ask(node, "/cluster/status")
         if not status or ring["epoch"] < epoch_min or status["epoch"] != ring["epoch"]:
             return f"{node} has no topology that includes its current process"
+        if any((role["node_id"], role["role"]) == (node, "spare") for role in ring["roles"] or ()):
+            has_all = all(role["in_sync"] for role in ring["roles"] if role["role"] != "spare")
+            return None if has_all else f"{node} is a spare, and an owner is not in sync"
         own = [member for member in ring["members"] if member["node_id"] == node]
         if not own or not 0 < own[0]["slots"] <= own[0]["slots_in_sync"] or status["copies"]["slots_moving"]:
             return f"{node} is not in sync in all of its slots"

@@ -1,10 +1,11 @@
 <?php
-// Laravel's Redis::throttle() and Redis::funnel() on php-redis: laravel_limiters.php HOST PORT
+// Laravel's Redis::throttle() and Redis::funnel() on php-redis: laravel_limiters.php HOST PORT [untagged]
 require 'Illuminate/Redis/autoload.php';
 require __DIR__ . '/checks.php';
 
 [, $host, $port] = $argv;
-$name = '{laravel-' . getmypid() . '}';
+// A funnel has a key for each place. Where the scope is one slot, its name needs a hash tag.
+$name = sprintf(in_array('untagged', $argv) ? 'laravel-%d' : '{laravel-%d}', getmypid());
 $redis = (new Illuminate\Redis\Connectors\PhpRedisConnector)->connect(['host' => $host, 'port' => (int)$port], []);
 
 $throttled = fn () =>

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "ring/mapping.h"
 #include "tests/sim/scene.h"
 
 /* --- one fault, one outcome ---------------------------------------------------------------- */
@@ -331,6 +332,32 @@ drill_wrong_key(uint64_t seed, uint32_t mutation)
 		sim_fail(&sim, "packets under another key were not counted");
 }
 
+/* A member restarts with the other mapping of keys to slots. Nobody takes it in again, and it finds no cluster. */
+static void
+drill_other_mapping(uint64_t seed, uint32_t mutation)
+{
+	const bool has_one_slot = seed % 2;
+
+	mapping_set_one_slot(has_one_slot);
+	swarm_start(&sim, seed, 5, mutation);
+	run_ms(4000);
+	sim_crash(&sim, 4);
+	mapping_set_one_slot(!has_one_slot); /* a node without a store looks at the mapping only when it starts */
+	sim_start(&sim, 4);
+	mapping_set_one_slot(false);
+	run_ms(4000);
+	for (uint16_t i = 0; i < 4; i++) {
+		const struct member *member = members_find(&sim.nodes[i].cluster.members, sim_id(&sim, 4));
+
+		if (member && member->record.boot == sim.nodes[4].cluster.config.boot)
+			sim_fail(&sim, "n%u took in a node with the other mapping", i + 1u);
+	}
+	if (cluster_topology(&sim.nodes[4].cluster)->epoch != 0)
+		sim_fail(&sim, "a node with the other mapping has a table");
+	if (sim.nodes[0].cluster.counters.refused[ENVELOPE_MAPPING] == 0)
+		sim_fail(&sim, "packets of the other mapping were not counted");
+}
+
 /* No room for a fifth: it is refused and told so, and comes in when one of the four is gone. */
 static void
 drill_full(uint64_t seed, uint32_t mutation)
@@ -610,7 +637,7 @@ drills_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
 	static void (*const drills[])(uint64_t, uint32_t) = { drill_link, drill_stopped, drill_hearsay, drill_hearsay_unwatched,
 		drill_halves, drill_switch, drill_successor, drill_duplicate, drill_late_seeds, drill_slow_heartbeats, drill_ordered_probe, drill_refuted_and_dead,
-		drill_wrong_key, drill_full, drill_key_rotation,
+		drill_wrong_key, drill_other_mapping, drill_full, drill_key_rotation,
 		drill_second_death, drill_refounding, drill_refutation, drill_stale, drill_false_accuser, drill_replication, drill_star, drill_crossing_rounds };
 
 	return run_drills(drills, sizeof drills / sizeof drills[0], seed, mutation, NULL, failure, size);

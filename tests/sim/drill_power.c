@@ -657,6 +657,28 @@ lost_source_and_read_error(struct site *site)
 	lose_source_of_resync(site, fail_reload);
 }
 
+/* A node starts with the other mapping, under which it would skip every key of its log. */
+static void
+other_mapping(struct site *site)
+{
+	struct log_slots *slots = calloc(1, sizeof *slots);
+	struct storage *storage = site->machines[0].storage;
+	struct log_startup startup;
+	struct error error;
+
+	CHECK(slots);
+	stop_cluster(site);
+	storage->disk.dead = false;
+	mapping_set_one_slot(!mapping_has_one_slot());
+	if (log_startup_open(&startup, &storage->disk.ops, sim_now(&sim, 0).wall_ms, 1, slots, site->config.mutation,
+	    &error) != STATUS_INVALID)
+		sim_fail(&sim, "n1 starts with a disk of the other mapping");
+	mapping_set_one_slot(!mapping_has_one_slot());
+	log_reader_close(&startup.reader);
+	free(slots);
+	expect_no_loss(site);
+}
+
 static const struct {
 	const char *name;
 	void (*run)(struct site *site);
@@ -697,6 +719,7 @@ static const struct {
 	{ "equal-logs-5", equal_logs, { SITE(5, 3, ALWAYS) } },
 	{ "unequal-evictions", unequal_evictions, { SITE(3, 3, SNAPSHOT) } },
 	{ "warm-restarts", warm_restarts, { SITE(2, 1, BATCH), .is_full = true } },
+	{ "other-mapping", other_mapping, { SITE(3, 3, BATCH) } },
 	{ "missed-flush", missed_flush, { SITE(3, 3, BATCH) } },
 	{ "lost-source", lost_source, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "lost-source-error", lost_source_and_read_error, { SITE(3, 2, BATCH), .recovery_wait_ns = NS_PER_SEC } },

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "base/mutation.h"
+#include "ring/mapping.h"
 #include "seal/seal.h"
 #include "tests/sim/sim.h"
 #include "tests/support/measure.h"
@@ -61,6 +62,19 @@ kind_of(simulation *run)
 	return "membership";
 }
 
+/* A quarter of the seeds have all keys in one slot, unless WRITERS is `one` or `all`. That table has no versions. */
+static bool
+run_seed(simulation *run, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const char *writers = getenv("WRITERS");
+	const bool has_one_slot = writers ? strcmp(writers, "one") == 0 : prng_first(seed ^ 0x736c6f74) % 4 == 0;
+
+	mapping_set_one_slot(has_one_slot && run != versions_run);
+	if (verbose && mapping_has_one_slot())
+		printf("all keys have one slot\n");
+	return run(&sim, seed, mutation, verbose);
+}
+
 /* What a node believed at the end. */
 static void
 node_print(uint16_t node)
@@ -89,7 +103,7 @@ node_print(uint16_t node)
 static int
 run_one(uint64_t seed, bool verbose, uint32_t mutation, simulation *run)
 {
-	bool good = run(&sim, seed, mutation, verbose);
+	bool good = run_seed(run, seed, mutation, verbose);
 
 	printf("seed %" PRIu64 ": %s, %u nodes, %.1f simulated s, %" PRIu64 " packets, %zu epochs, trace %016" PRIx64 "\n", seed,
 	    good ? "ok" : sim.failure, sim.node_count, (double)sim.now_ns / 1e9, sim.delivered, sim.epoch_count, sim.trace);
@@ -109,7 +123,7 @@ run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t
 	for (; done < count && (limit <= 0 || now_seconds() < begin + limit); done++) {
 		uint64_t seed = first + done;
 		simulation *one = run ? run : mixed(done);
-		bool good = one(&sim, seed, mutation, false);
+		bool good = run_seed(one, seed, mutation, false);
 
 		simulated += (double)sim.now_ns / 1e9;
 		if (!good) {
@@ -159,12 +173,13 @@ static bool
 seed_shows(simulation *run, uint64_t seed, uint32_t mutation)
 {
 	alarm(300); /* one that never ends is found as well */
-	if (!run(&sim, seed, mutation, false)) {
+	if (!run_seed(run, seed, mutation, false)) {
 		printf("      KIND=%s SEED=%" PRIu64 ": %s\n", kind_of(run), seed, sim.failure);
 		return true;
 	}
 	alarm(0);
 	sim_close(&sim);
+	mapping_set_one_slot(false); /* for the drills */
 	return false;
 }
 

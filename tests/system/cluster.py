@@ -74,6 +74,8 @@ def is_final(ring, members, alive):
     places, left = ring["members"], {m["node_id"] for m in members if m["status"] == "Left"}
     if ring.get("copied") and any(m["slots_in_sync"] < m["slots"] for m in places if m["node_id"] in alive):
         return False
+    if ring.get("roles") is not None:  # with writers: one, only one of them leads
+        return {m["node_id"] for m in ring["roles"]} == alive and ring["roles"][0]["role"] == "leader"
     return ({m["node_id"] for m in places if m["first_slots"]} == alive and
             all(m["status"] == "Left" for m in places if m["node_id"] in left))
 

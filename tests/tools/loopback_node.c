@@ -522,6 +522,7 @@ parse_arguments(int argc, char **argv)
 		}
 	}
 	portion_prng.state = settings.seed;
+	mapping_set_one_slot(settings.one_writer && settings.nodes > 1);
 	CHECK(settings.workers >= 1 && settings.workers <= WORKER_MAX);
 	CHECK(settings.nodes >= 1 && settings.nodes <= NODES_MAX);
 }

@@ -57,7 +57,7 @@ expect_outcome(struct rig_stream *s, const char *error)
 		fail_msg("expected %s, but got %s", error ? error : "success", reply);
 	if (strstr(reply, CROSS_SLOT)) {
 		assert_non_null(strstr(reply, "hash tag"));
-		assert_int_equal(strstr(reply, "writers: one") == NULL, is_clustered);
+		assert_non_null(strstr(reply, "writers: one"));
 	}
 	rig_write(s, error ? "DBSIZE\nMULTI\nEXEC\n" : "FLUSHALL\n");
 	assert_string_equal(replies(s), error ? ":0\r\n+OK\r\n*0\r\n" : "+OK\r\n");

@@ -98,12 +98,27 @@ repeated_writes_of_a_key_take_one_entry(void **state)
 	backlog_deinit(&backlog);
 }
 
+static void
+keys_of_one_slot_that_are_written_in_turn_take_one_entry_each(void **state)
+{
+	enum { HOT = 5000 };
+	struct backlog backlog;
+
+	(void)state;
+	assert_true(backlog_init(&backlog, 1 << 20));
+	for (uint32_t i = 0; i < 10 * HOT; i++)
+		backlog_add(&backlog, 0, view_of(&(uint32_t){ i % HOT }, sizeof i));
+	assert_int_equal(backlog.end, HOT * 8); /* a head and a key of four bytes each */
+	backlog_deinit(&backlog);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_reader_finds_every_key_written_since_its_position),
 		cmocka_unit_test(repeated_writes_of_a_key_take_one_entry),
+		cmocka_unit_test(keys_of_one_slot_that_are_written_in_turn_take_one_entry_each),
 	};
 
 	return cmocka_run_group_tests_name("backlog", tests, NULL, NULL);

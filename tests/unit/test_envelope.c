@@ -244,11 +244,39 @@ another_envelope_can_encrypt_numbered_data(void **state)
 	envelope_deinit(&to);
 }
 
+static void
+the_other_mapping_is_refused_also_by_a_release_that_ignores_the_field(void **state)
+{
+	(void)state;
+	for (int insecure = 0; insecure < 2; insecure++) {
+		struct envelope_config slots = config_of(1, "a"), one;
+		struct envelope with, peer, without;
+		uint8_t packet[256];
+		size_t len;
+
+		slots.insecure = insecure;
+		one = slots;
+		one.has_one_slot = true;
+		assert_true(envelope_init(&with, &one, 1) && envelope_init(&peer, &one, 2));
+		assert_true(envelope_init(&without, &slots, 3));
+		assert_int_equal(open_copy(&with, packet, seal_text(&without, packet, "x")), ENVELOPE_MAPPING);
+		len = seal_text(&with, packet, "x");
+		assert_int_equal(open_copy(&without, packet, len), ENVELOPE_MAPPING);
+		assert_int_equal(open_copy(&peer, packet, len), ENVELOPE_OK);
+		without.config.has_one_slot = true; /* its name stays without the suffix */
+		assert_int_equal(open_copy(&without, packet, len), ENVELOPE_FORGED);
+		envelope_deinit(&with);
+		envelope_deinit(&peer);
+		envelope_deinit(&without);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_is_sealed_is_opened_by_both_algorithms),
+		cmocka_unit_test(the_other_mapping_is_refused_also_by_a_release_that_ignores_the_field),
 		cmocka_unit_test(every_changed_bit_is_noticed),
 		cmocka_unit_test(another_key_another_cluster_and_clear_text_are_refused),
 		cmocka_unit_test(a_packet_is_taken_once_in_any_order_within_the_window),

@@ -80,9 +80,10 @@ create_store(const struct process *process, bool copies)
 		items.eviction = given->eviction;
 		items.overhead_max = given->overhead_max;
 	}
+	items.one_writer = mapping_has_one_slot();
 	store = store_create(&items, &error);
 	CHECK(store);
-	for (uint32_t i = 0; config->shard_bytes > 0 && i < config->worker_count; i++)
+	for (uint32_t i = 0; config->shard_bytes > 0 && i < store_writer_count(store); i++)
 		limit_room(store_shard(store, i), sim_now(process->sim, process->node), config->shard_bytes);
 	return store;
 }

@@ -53,6 +53,25 @@ bank_open(const struct sim *sim)
 
 /* --- commands --------------------------------------------------------------------------------- */
 
+/* Keys have their bank as a hash tag. If all keys have one slot, they need none. */
+static void
+remove_tags(char *text)
+{
+	while (mapping_has_one_slot() && (text = strstr(text, "{@}")) != NULL)
+		memcpy(text, "<@>", 3);
+}
+
+static const struct item *
+find_copy(struct sim *sim, uint16_t node, uint32_t bank, const char *name)
+{
+	char key[32];
+
+	snprintf(key, sizeof key, "{@}%.16s", name);
+	remove_tags(key);
+	key[1] = (char)('0' + bank);
+	return stack_copy(sim, node, key);
+}
+
 /* Appends a line, in which @ stands for the teller's bank. */
 static void __attribute__((format(printf, 2, 3)))
 say(struct teller *teller, const char *format, ...)
@@ -64,6 +83,7 @@ say(struct teller *teller, const char *format, ...)
 	teller->len += (uint32_t)vsnprintf(line, TEXT_SIZE - teller->len, format, args);
 	va_end(args);
 	CHECK(teller->len < TEXT_SIZE);
+	remove_tags(line);
 	while ((line = strchr(line, '@')) != NULL)
 		*line = (char)('0' + teller->bank);
 	teller->text[teller->len++] = teller->in_script ? ';' : '\n';
@@ -96,7 +116,8 @@ compose_transaction(struct teller *teller, bool as_script)
 {
 	teller->in_script = as_script;
 	if (as_script)
-		say(teller, "%s \"%s\" 1 {@}journal \"", teller->task == TASK_AUDIT ? "EVAL_RO" : "EVAL", RUN_EACH);
+		say(teller, "%s \"%s\" %s \"", teller->task == TASK_AUDIT ? "EVAL_RO" : "EVAL", RUN_EACH,
+		    mapping_has_one_slot() && draw(2) ? "0" : "1 {@}journal");
 	else
 		say(teller, "MULTI");
 	if (teller->task != TASK_AUDIT)
@@ -115,7 +136,8 @@ static void
 begin_task(struct sim *sim, struct teller *teller)
 {
 	static const enum task tasks[] = { TASK_WATCH, TASK_AUDIT, TASK_TRANSFER, TASK_TRANSFER };
-	bool as_script = sim->seed % 4 == 3 && !teller->watches && draw(4) != 0;
+	const bool has_scripts = sim->seed % 4 == 3 || mapping_has_one_slot();
+	bool as_script = has_scripts && !teller->watches && draw(4) != 0;
 
 	teller->task = !teller->watches ? tasks[draw(4)] : draw(3) ? TASK_TRANSFER : TASK_OVERSIZED;
 	if (as_script && teller->task == TASK_TRANSFER && draw(8) == 0)
@@ -208,8 +230,8 @@ check_copy(struct sim *sim, uint16_t node, uint32_t bank)
 		const struct item *item;
 		char text[32];
 
-		snprintf(text, sizeof text, "{%u}%u", bank, account);
-		item = stack_copy(sim, node, text);
+		snprintf(text, sizeof text, "%u", account);
+		item = find_copy(sim, node, bank, text);
 		if (!item)
 			continue;
 		snprintf(text, sizeof text, "%.*s", (int)item->value_len, item_value(item).data);
@@ -240,11 +262,9 @@ static void
 read_journal(struct sim *sim, uint32_t bank)
 {
 	const struct item *journal = NULL;
-	char key[32];
 
-	snprintf(key, sizeof key, "{%u}journal", bank);
 	for (uint16_t node = 0; node < sim->node_count && !journal; node++)
-		journal = stack_copy(sim, node, key);
+		journal = find_copy(sim, node, bank, "journal");
 	for (uint32_t at = 0; journal && at < journal->value_len; at += ENTRY_LEN) {
 		unsigned long number = strtoul((const char *)item_value(journal).data + at, NULL, 10);
 

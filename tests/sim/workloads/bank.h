@@ -1,7 +1,8 @@
 /*
  * bank.h - Redis clients that move amounts between accounts in transactions, through any node.
  *
- * With every fourth seed, most transactions are scripts.
+ * With every fourth seed, most transactions are scripts. So they are if all keys have one slot; then the keys have no
+ * hash tags, and half of the scripts name none of them.
  * Each transfer also appends its number to a journal, so the journal's end state tells which transfers ran, and when.
  * Checked:
  *   1. One step: the accounts add up to 0 in every transaction, and at all times on every owner in sync.

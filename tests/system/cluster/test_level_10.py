@@ -1,4 +1,6 @@
 """Feature level 10 beside the real release 0.3.0. `make drill-upgrade` builds that release, and runs these tests."""
+import shutil
+
 import pytest
 
 import local
@@ -6,6 +8,7 @@ from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_earlier_release import BEFORE, pytestmark  # noqa: F401
 from test_large_in_full_cluster import leave_room, led_keys, make_cluster, set_at_once
+from test_one_leader import OneLeader
 from test_patches import Model, kinds
 from test_persistence import start, stop
 
@@ -52,6 +55,30 @@ def test_the_minimum_waits_for_the_earlier_release_and_then_shuts_it_out(machine
     wait_for(lambda: "minimum feature level" in cluster.nodes[1].log(), PATIENCE, "the warning")
     assert cluster.ask("SET", "key", 1) and levels(cluster) == (10, 10)
     cluster.await_error("CLUSTERDOWN", "GET", "key", node=3)
+
+
+def test_the_earlier_release_stays_out_of_a_cluster_with_one_leader_but_its_library_works(machine):
+    cluster = OneLeader(machine)
+    cluster.found()
+    with pytest.MonkeyPatch.context() as earlier:
+        earlier.setattr(local, "BUILD", BEFORE)
+        for i, size in enumerate((10, 10, 10, 10, 20000, 20000)):
+            assert machine.cli("-H", machine.address, "set", f"earlier{i}", "x" * size).returncode == 0
+            assert machine.cli("-H", machine.address, "get", f"key{i}").stdout == str(i)
+            assert cluster.ask("STRLEN", f"earlier{i}") == size
+    cluster.terminate(3)
+    del cluster.settings["writers"]
+    for remove, complaint in (None, "a later release"), (shutil.rmtree, "does not contain an epoch number"):
+        if remove:
+            remove(f"{machine.dir}/n3.data")
+        with pytest.raises(AssertionError, match=complaint):
+            start_earlier(cluster, 3)
+    cluster.replace_disk(3)
+    start_earlier(cluster, 3)
+    wait_for(lambda: "a release that allows it in a cluster" in cluster.nodes[1].log(), PATIENCE, "the warning")
+    wait_for(lambda: "cannot be decrypted" in cluster.nodes[3].log(), PATIENCE, "the earlier release's warning")
+    cluster.await_error("CLUSTERDOWN", "GET", "key1", node=3)
+    cluster.check_items(1)
 
 
 def test_a_node_that_counts_no_refusals_is_not_shown_as_having_none(machine):

@@ -299,6 +299,26 @@ def test_a_token_for_metrics_shows_the_ports_without_a_secret(tmp_path):
 
 
 @needs_chromium
+def test_one_leader_with_its_replicas_and_a_spare(tmp_path):
+    with lab_with_ports("page1", "--cluster", "--nodes=4", "--rf=3", "--writers=one",
+                        "--set=cluster.dead_delay=10m") as lab, chromium(f"{lab.name}-n1", tmp_path) as tab:
+        lab.await_settled(90)
+        *owners, spare = (member["node_id"] for member in lab.status("n1")["roles"])
+        tab.open(URL)
+        log_in(tab)
+        tab.sees("#verdict", f"All is well.*{owners[0]} leads all keys")
+        for node, cells in zip([*owners, spare], ("leader yes", "replica yes", "replica yes", "spare –")):
+            tab.sees("#nodes", rf"{node} (this node )?\S+ Alive \S+ {cells}")
+        tab.sees("#resync", "Copies of all keys 3 of 3")
+        tab.screenshot("one-leader")
+        victim = next(node for node in owners if node != "n1")
+        lab("kill", victim, "-9")
+        tab.sees("#nodes", rf"{victim} \S+ Dead \S+( \d+)? replica no")
+        tab.sees("#resync", "Copies of all keys 2 of 3")
+        assert "slot" not in tab.text("#verdict, #nodes, #nodes-note, #ring-note, #resync") and not tab.errors()
+
+
+@needs_chromium
 def test_five_nodes_of_which_one_is_killed(tmp_path):
     missing = "document.querySelectorAll('#ring .missing').length"
     # The dead node keeps its slots and the resync is paused, so each state lasts until the browser has seen it.
