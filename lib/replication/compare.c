@@ -27,7 +27,7 @@ start_leader_read(struct replication *repl, struct repl_peer *peer, struct repl_
 {
 	struct repl_compare *compare = &peer->compare;
 	uint32_t worker =
-	    held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % repl->config.worker_count;
+	    held ? (uint32_t)__builtin_ctz(compare->held_left) : compare->turn % store_writer_count(repl->config.store);
 	struct repl_stream *stream = &peer->out[worker];
 	struct repl_mail *mail = stream->read ? NULL : repl_read_take(repl, REPL_JOB_COMPARE);
 
@@ -97,7 +97,7 @@ finish_replica_read(struct replication *repl, struct repl_mail *mail)
 		return;
 	}
 	if (mail->job.cursor == REPL_JOB_END)
-		compare->worker = (compare->worker + 1) % repl->config.worker_count;
+		compare->worker = (compare->worker + 1) % store_writer_count(repl->config.store);
 	compare->cursor = mail->job.cursor == REPL_JOB_END ? 0 : mail->job.cursor;
 	compare->read_done = mail->job.out_len > 0;
 	if (compare->read_done)
@@ -183,7 +183,7 @@ compare_on_record(struct replication *repl, struct repl_peer *peer, const struct
 		takeover_queue_restage(repl, record);
 	} else if (!compare->held) {
 		compare->held = repl_batch_take(repl, record);
-		compare->held_left = compare->held ? (1u << repl->config.worker_count) - 1 : 0;
+		compare->held_left = compare->held ? (1u << store_writer_count(repl->config.store)) - 1 : 0;
 		compare->held_ns = 0;
 	}
 }

@@ -25,10 +25,13 @@ protects(const struct replication *repl)
 
 /* --- the replica ------------------------------------------------------------------------------ */
 
+/* A batch with a flush or a durable write goes to all workers, but only writers store items and report their room. */
 static bool
 has_room(const struct replication *repl, const struct repl_peer *peer, const struct repl_batch *batch)
 {
-	for (uint32_t left = batch->items > 0 ? batch->workers : 0; left != 0; left &= left - 1) {
+	const uint32_t writers = (1u << store_writer_count(repl->config.store)) - 1;
+
+	for (uint32_t left = batch->items > 0 ? batch->workers & writers : 0; left != 0; left &= left - 1) {
 		const uint32_t worker = (uint32_t)__builtin_ctz(left);
 
 		if ((int64_t)repl->fullness.applying[worker] >
@@ -42,7 +45,7 @@ has_room(const struct replication *repl, const struct repl_peer *peer, const str
 static bool
 has_room_for_all(const struct replication *repl, const struct repl_batch *first, const struct repl_batch *last)
 {
-	for (uint32_t worker = 0; worker < repl->config.worker_count; worker++) {
+	for (uint32_t worker = 0; worker < store_writer_count(repl->config.store); worker++) {
 		uint64_t items = 0, bytes = 0;
 
 		for (const struct repl_batch *batch = first; batch != last->next; batch = batch->next) {

@@ -50,7 +50,7 @@ show_lag(const struct replication *repl, struct now now, const struct repl_peer 
 static uint32_t
 progress_of(const struct replication *repl, const struct repl_peer *peer)
 {
-	uint32_t workers = repl->config.worker_count;
+	uint32_t workers = store_writer_count(repl->config.store); /* the others have nothing to send */
 	uint64_t sum = 0;
 
 	CHECK(workers > 0);

@@ -515,6 +515,7 @@ store_stays_full(struct store *store)
 int64_t
 store_copy_room(struct store *store, uint32_t shard, bool is_resync)
 {
+	CHECK(shard < store_writer_count(store));
 	return store_shard(store, shard)->protection.room[is_resync];
 }
 
@@ -524,6 +525,7 @@ store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t 
 {
 	const struct shard *own = store_shard(store, shard);
 
+	CHECK(own->has_slots);
 	return (items == 0 || (int64_t)items <= own->protection.keys_room) &&
 	    (bytes <= 2 * WRITE_SET_BYTES_MAX || bytes <= shard_budget(own) / 2 ||
 	    (int64_t)bytes <= own->protection.room[0]);

@@ -196,9 +196,13 @@ def transfers(cluster):
     assert sum(int(balance or 0) for balance in cluster.ask("MGET", *ACCOUNTS, node=node)) == 0
 
 
-def test_no_script_is_lost_when_the_leader_or_all_nodes_are_killed(machine):
-    cluster = OneLeader(machine)
+@pytest.mark.parametrize("mode", ("batch", "always"))
+def test_no_script_is_lost_when_the_leader_or_all_nodes_are_killed(machine, mode):
+    """Durable writes, and the resyncs after a flush, also reach the workers that store no keys and have no room."""
+    cluster = OneLeader(machine, eviction="none", **{"persistence.mode": mode})
     cluster.found()
+    cluster.ask("FLUSHALL")
+    cluster.ask("MSET", *(word for item in ITEMS.items() for word in item))
     leader, replica, _ = cluster.owners()
     cursor, first_keys = scan_in_script(cluster, 0, replica)
     with transfers(cluster) as await_progress:
