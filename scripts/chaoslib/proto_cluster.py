@@ -12,6 +12,9 @@ from testbed import Testbed
 
 SLOTS = 16384
 MOVED = re.compile(rb"-MOVED (\d+) (\S+)")
+COUNT_KEYS = (b"local cursor, seen, count = '0', {}, 0 repeat local page = redis.call('scan', cursor) "
+              b"for _, key in ipairs(page[2]) do count, seen[key] = count + (seen[key] and 0 or 1), true end "
+              b"cursor = page[1] until cursor == '0' return {count, redis.call('dbsize')}")
 
 
 def slot_of(key: bytes) -> int:
@@ -140,7 +143,7 @@ def why_step_lists_otherwise(bed: Testbed) -> str | None:
     """With one leader there are no cluster clients, but a script lists all keys."""
     with closing(Resp(bed, bed.nodes[0])) as scripting, closing(Resp(bed, bed.nodes[-1])) as plain:
         counts = (len(set(plain.scan(b"*"))), plain.call(b"DBSIZE"),
-                  *scripting.call(b"EVAL", b"return {#redis.call('keys', '*'), redis.call('dbsize')}", b"0"))
+                  *scripting.call(b"EVAL", COUNT_KEYS, b"0"))
     return f"SCAN, DBSIZE and a script count {counts} keys" if len(set(counts)) > 1 else None
 
 
