@@ -65,7 +65,9 @@ tally(struct serve *serve, const struct now *now, const struct request *request)
 		    shard_live_in(serve->shard, now, database, request->slot);
 	if (!has_copies(serve, request))
 		return shard_live(serve->shard, now, database);
-	for (uint32_t slot = serve->first_slot; slot < mapping_slot_count(); slot += serve->writer_count)
+	if (mapping_has_one_slot()) /* only this count includes the writes of a step that is running */
+		return slot_set_has(&serve->ring->own, 0) ? shard_live(serve->shard, now, database) : 0;
+	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(&serve->ring->own, (uint16_t)slot))
 			count += shard_live_in(serve->shard, now, database, (uint16_t)slot);
 	return count;

@@ -12,6 +12,8 @@ def pytest_addoption(parser):
     group.addoption("--target", metavar="HOST", help="a node that runs already, with the usual ports and "
                     "resp.non_atomic: all; default: the programs of this folder, "
                     "with one worker, with several, and two or three nodes")
+    group.addoption("--replicas", type=int, default=0, help="the target belongs to a cluster with one leader and this "
+                    "many replicas, and does not lead")
     group.addoption("--seed", type=int, default=os.environ["TEST_SEED"], help="seed of the random conversations")
     group.addoption("--conversations", type=int, default=12 if os.environ.get("TEST_LONG") == "no" else 80,
                     help="random conversations (about 100 commands each)")
@@ -36,6 +38,7 @@ def pytest_runtest_setup(item):
 
 
 def pytest_configure(config):
+    resp_ends.replicas = config.getoption("--replicas")
     config.addinivalue_line("markers", "of_a_node: not for a cluster")
     config.addinivalue_line("markers", "redis_7_4: Redis 7.0 answers otherwise")
     config.addinivalue_line("markers", "flat: not with SLIPRING_TEST_PAGE_SIZE")

@@ -13,6 +13,7 @@ HERE = "127.0.0.1"
 # Every collection has pages then, so that small ones have no order and no compact encoding.
 TINY_PAGES = int(os.environ.get("SLIPRING_TEST_PAGE_SIZE", "256")) < 256
 database = 0  # that every new connection selects; conftest.py sets it
+replicas = 0  # --replicas, likewise
 
 
 def command(*args):

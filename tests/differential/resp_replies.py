@@ -32,6 +32,8 @@ def same_in_pages(name, theirs, ours):
 def same(args, theirs, ours, queued=()):
     """`queued`: the commands that an EXEC runs."""
     name = args[0].upper()
+    if name == "WAIT" and theirs == b":0\r\n":  # this Redis has no replicas
+        return ours in (theirs, b":%d\r\n" % resp_ends.replicas)
     if theirs == ours:
         return True
     if name in MS_PER_UNIT:

@@ -121,7 +121,7 @@ def test_the_reference_answers(memcached, node):
         both(memcached, node, text)
 
 
-def test_stats_are_names_and_values(node):
+def test_stats_are_names_and_values(node, request):
     known = node.ask(b"stats\r\n").decode().splitlines()
     assert known[-1] == "END"
     assert all(re.fullmatch(r"STAT [a-z_]+ \S+", line) for line in known[:-1]), known
@@ -132,6 +132,8 @@ def test_stats_are_names_and_values(node):
     settings = node.ask(b"stats settings\r\n").decode().splitlines()
     assert settings[-1] == "END" and len(settings) > 3
     assert all(re.fullmatch(r"STAT [a-z_]+ \S+", line) for line in settings[:-1])
+    if request.config.getoption("--replicas"):
+        return  # the leader counts the hits
     hits = "get_hits"
     count = [int(line.split()[2]) for line in known if line.startswith(f"STAT {hits} ")][0]
     node.ask(b"set counted 0 0 1\r\nx\r\nget counted\r\nget counted\r\n")

@@ -517,7 +517,8 @@ def test_deviations_are_what_the_table_says(pair, deviation):
     else:
         theirs, ours = pair.both(*deviation.args)
     assert re.fullmatch(deviation.redis, theirs, re.S), theirs
-    assert re.fullmatch(deviation.slipring, ours, re.S), ours
+    is_as_redis = resp_ends.replicas and deviation.name in ("cluster-of-one", "readonly")  # resp.cluster is off
+    assert re.fullmatch(deviation.redis if is_as_redis else deviation.slipring, ours, re.S), ours
 
 
 def test_the_document_lists_the_same_deviations():

@@ -46,10 +46,17 @@ class Server:
             ["LRANGE", key, 0, -1], ["ZRANGE", key, 0, -1, "WITHSCORES"])])
 
 
+def open_pair(request):
+    """A cluster with one leader takes the place of the node with one writer."""
+    target = request.config.getoption("--target") if resp_ends.replicas and request.param == "one_writer" else None
+    made = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers, target=target)
+    made.nodes, made.workers = 1 + (request.param == "two_nodes"), int(ENDS[request.param][1])
+    return made
+
+
 @pytest.fixture(scope="module", params=ENDS)
 def pair(request):
-    made = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers)
-    made.nodes, made.workers = 1 + (request.param == "two_nodes"), int(ENDS[request.param][1])
+    made = open_pair(request)
     yield made
     made.close()
 
@@ -245,7 +252,7 @@ def test_consumers_share_all_elements(pair, request):
                                       "RPUSH c x y z; RENAME c a", "RPUSH c x; BLMOVE c a LEFT LEFT 0; RPUSH a y z",
                                       "EVAL redis.call('RPUSH',KEYS[1],'x','y','z') 1 a"))
 def test_on_a_single_node_waiters_are_served_before_the_writer_goes_on(compare, pair, creation):
-    if pair.nodes > 1:
+    if pair.nodes > 1 or not pair.node_process:
         pytest.skip("a cluster has no order between its nodes")
 
     def scenario(server):

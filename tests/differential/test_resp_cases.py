@@ -137,8 +137,9 @@ def hold(pair, script, proto):
     pair.both("FLUSHALL")
     if proto == "3":
         pair.both("HELLO", "3")
-    for args in script:
-        check(args, *pair.both(*args), script)
+    for i, args in enumerate(script):
+        has_wait = args == ["EXEC"] and ["WAIT", "0", "0"] in script[:i]  # whose reply depends on the replicas
+        check(args, *pair.both(*args), script, script[1:i] if has_wait else ())
 
 
 @pytest.mark.parametrize("proto", ("2", "3"))

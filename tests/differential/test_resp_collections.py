@@ -288,7 +288,7 @@ def test_other_limits_are_named(pair):
 
 
 def test_keys_of_several_slots(pair, request):
-    if request.config.getoption("--target"):
+    if request.config.getoption("--target") and not resp_ends.replicas:
         pytest.skip("the target may have one writer or several")
     commands = [["SUNION", "a", "b"], ["ZUNIONSTORE", "a", 1, "b"], ["ZMPOP", 2, "a", "b", "MIN"], ["COPY", "a", "b"],
                 ["SMOVE", "a", "b", "m"], ["BITOP", "NOT", "a", "b"], ["RENAMENX", "a", "b"],

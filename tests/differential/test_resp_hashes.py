@@ -38,9 +38,12 @@ def test_many_fields_and_large_values(pair):
     for args in (["HSET", "h", *[part for name in names + names[:70] for part in (name, name * 2)]],
                  ["HMGET", "h", *names[::-3], "none"], ["HSET", "h", "field:7", large], ["HGET", "h", "field:7"],
                  ["HDEL", "h", *names[::2] * 2],
-                 ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"],
-                 ["HSCAN", "g", "0", "MATCH", "*1299", "COUNT", "9999"], ["HDEL", "g", *names], ["EXISTS", "g"]):
+                 ["EXPIRE", "h", "900"], ["RENAME", "h", "g"], ["TTL", "g"], ["HGETALL", "g"]):
         both_same(pair, *args)
+    if not resp_ends.replicas:  # a forwarded call looks at less, and leaves the rest to the next cursor
+        both_same(pair, "HSCAN", "g", "0", "MATCH", "*1299", "COUNT", "9999")
+    both_same(pair, "HDEL", "g", *names)
+    both_same(pair, "EXISTS", "g")
 
 
 def test_the_limit_is_exact_and_a_refusal_changes_nothing(pair):
@@ -110,4 +113,6 @@ def test_ifeq_in_random_order(pair):
 
 
 def test_a_node_is_its_own_shard(pair):
+    if resp_ends.replicas:
+        pytest.skip("one leader answers CLUSTER as a standalone Redis does")
     assert re.fullmatch(rb"\$40\r\n[0-9a-f]{40}\r\n", pair.node.ask("CLUSTER", "MYSHARDID"))

@@ -7,7 +7,7 @@ import pytest
 import resp_ends
 from collection_commands import CollectionCommands, comparable
 from resp_ends import tree
-from test_resp_blocking import Server, tagged
+from test_resp_blocking import Server, open_pair, tagged
 from test_resp_pubsub import ENDS
 
 pytestmark = pytest.mark.redis_7_4
@@ -15,8 +15,7 @@ pytestmark = pytest.mark.redis_7_4
 
 @pytest.fixture(scope="module", params=ENDS)
 def pair(request):
-    made = resp_ends.Pair(node_options=ENDS[request.param], start=resp_ends.start_workers)
-    made.nodes = 1 + (request.param == "two_nodes")
+    made = open_pair(request)
     yield made
     made.close()
 

@@ -9,11 +9,11 @@ import rack
 AS_REDIS = {"resp.non_atomic": "all"}  # Redis refuses no transaction for its keys or size
 
 
-def compare(lab, node="n1"):
+def compare(lab, *options, node="n1"):
     """Runs the differential tests where the lab's clients are."""
     done = lab.exec("env", f"SLIPRING_BUILD={local.BUILD}", "/usr/bin/python3", "-B", "-m", "pytest", "-q", "-p",
                     "no:cacheprovider", "tests/differential", f"--target={lab.address(node)}", "--conversations=30",
-                    cwd=rack.ROOT, timeout=900, check=False)
+                    *options, cwd=rack.ROOT, timeout=900, check=False)
     assert done.returncode == 0, done.stdout[max(0, done.stdout.find("====")):][:8000]
 
 
@@ -35,4 +35,4 @@ def test_a_replica_of_one_leader_answers_as_memcached_and_redis():
     arguments = ["--rf=3", "--writers=one", "--workers=2", "--sockets=n3"]
     with cluster.cluster("one", nodes=3, settings=settings, arguments=arguments) as lab:
         replicas = [member["node_id"] for member in lab.status("n1")["roles"] if member["role"] == "replica"]
-        compare(lab, min(replicas))
+        compare(lab, "--replicas=2", node=min(replicas))

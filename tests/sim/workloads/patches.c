@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/peer/feature.h"
+#include "ring/mapping.h"
 #include "tests/sim/workloads/collections.h"
 #include "tests/sim/client.h"
 #include "tests/sim/nodes/process.h"
@@ -38,6 +39,8 @@ patches_begin(uint64_t seed)
 void
 patches_add_earlier_member(struct sim *sim)
 {
+	if (mapping_has_one_slot())
+		return; /* such a cluster admits no earlier release */
 	sim->nodes[prng_below(&state.prng, sim->node_count)].config.feature_level = FEATURE_PAGES;
 }
 

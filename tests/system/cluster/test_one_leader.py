@@ -97,6 +97,18 @@ def test_commands_transactions_and_scripts_need_no_hash_tags(three, replica):
     wait_for(lambda: [three.ask("INFO", node=n)["db0"]["keys"] for n in ALL] == [5] * 3, PATIENCE, "equal counts")
 
 
+def test_a_step_counts_and_finds_its_own_keys(three, replica):
+    script = """redis.call('set', 'first', 1)
+        local found, count = redis.call('randomkey'), redis.call('dbsize')
+        redis.call('del', 'first')
+        return {found, count, redis.call('dbsize')}"""
+
+    def use(client):
+        client.flushall()
+        return client.eval(script, 0), client.pipeline().dbsize().set("a", 1).set("b", 1).dbsize().execute()
+    assert three.retry(use, replica) == ([b"first", 1, 0], [0, True, True, 2])
+
+
 def scan_in_script(cluster, cursor, node):
     return cluster.ask("EVAL", "return redis.call('scan', ARGV[1], 'count', 20)", 0, cursor, node=node)
 
