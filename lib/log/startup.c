@@ -47,8 +47,8 @@ refuse_other_kind(const struct log_disk *disk, bool of_cluster, struct error *er
 static enum status
 refuse_other_mapping(const struct log_disk *disk, bool has_one_slot, struct error *error)
 {
-	return error_set(error, STATUS_INVALID, "%s has the data of a cluster %s. Use the former setting, or remove the "
-	    "directory on all nodes and move the data with `slipring backup` and `slipring restore`", disk->path,
+	return error_set(error, STATUS_INVALID, "%s has the data of a cluster %s. Use the former setting, or remove "
+	    "the directory on all nodes and move the data with `slipring backup` and `slipring restore`", disk->path,
 	    has_one_slot ? "with writers: one, which this node lacks" : "without writers: one, which this node has");
 }
 

@@ -46,8 +46,8 @@ enum walk_step {
 };
 
 /*
- * Cursor 0 is the start. Any other number is accepted, too. A step has no ring, but its cursors must suit a SCAN outside
- * it, and must not continue at a position of another leader's table. So `leading` takes the ring's place there.
+ * Cursor 0 is the start. Any other number is accepted, too. A step has no ring, but its cursors must suit a SCAN
+ * outside it, and must not continue at a position of another leader's table. So `leading` takes the ring's place there.
  */
 struct walk walk_of_cursor(uint64_t cursor, const struct stream_leading *leading);
 uint64_t walk_cursor(const struct walk *walk);

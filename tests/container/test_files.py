@@ -74,7 +74,8 @@ def test_compose_publishes_the_ports_that_its_nodes_listen_on(settings_of):
 def test_one_variable_gives_compose_one_leader(settings_of):
     for name, service in yaml.safe_load((FILES / "compose.yaml").read_text())["services"].items():
         if name != "setup":
-            environment = {key: re.sub(r"\$\{(\w+)-(.*)\}", lambda found: {"WRITERS": "one"}.get(*found.groups()), value)
+            given = {"WRITERS": "one"}
+            environment = {key: re.sub(r"\$\{(\w+)-(.*)\}", lambda found: given.get(*found.groups()), value)
                            for key, value in service["environment"].items()}
             settings = settings_of("slipring-entrypoint", **environment)
             assert (settings["writers"], settings["resp"]["cluster"]) == ("one", "off")

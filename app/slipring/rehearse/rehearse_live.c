@@ -317,8 +317,8 @@ check_asked(struct cli *cli, const json_t *roles, const struct rehearse_facts *f
 	if (strcmp(json_text(first, "role"), "leader") != 0)
 		return cli_fail(cli, EXIT_USAGE, "the cluster has no leader at the moment; see `slipring status`");
 	if (strcmp(json_text(first, "node_id"), facts->asked) != 0)
-		return cli_fail(cli, EXIT_USAGE, "with writers: one, a rehearsal needs the figures of the leader. Run it "
-		    "on %s, not on %s", json_text(first, "node_id"), facts->asked);
+		return cli_fail(cli, EXIT_USAGE, "with writers: one, a rehearsal needs the figures of the leader. "
+		    "Run it on %s, not on %s", json_text(first, "node_id"), facts->asked);
 	return EXIT_OK;
 }
 

@@ -104,7 +104,8 @@ print_roles(const struct rehearse_facts *facts)
 	const uint16_t *owners = facts->owners[0];
 
 	for (unsigned rank = 0; rank < RING_OWNERS_MAX && owners[rank] != SIM_NOBODY; rank++)
-		printf(rank == 0 ? "  roles      %s leads all keys" : ", %s is a replica", facts->nodes[owners[rank]].id);
+		printf(rank == 0 ? "  roles      %s leads all keys" : ", %s is a replica",
+		    facts->nodes[owners[rank]].id);
 	for (uint16_t node = 0; node < facts->node_count; node++) {
 		bool is_spare = !facts->nodes[node].witness && facts->nodes[node].state == REHEARSE_UP;
 

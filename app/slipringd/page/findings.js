@@ -81,7 +81,8 @@ function* ofMembers({ members, ring }) {
   const dead = having("Dead");
   if (dead.some(ownsSlots))
     yield bad(`${namesAre(dead)} dead`, "Check the machine, its network and the slipring service.");
-  else if (dead.length) yield warn(`${namesAre(dead)} dead`, `The other nodes own all ${ring.roles ? "keys" : "slots"}.`);
+  else if (dead.length)
+    yield warn(`${namesAre(dead)} dead`, `The other nodes own all ${ring.roles ? "keys" : "slots"}.`);
   if (having("Stopped").length)
     yield warn(`${namesAre(having("Stopped"))} stopped`, "This was planned. Stop no other node until all are back.");
   if (having("Suspected").length) yield warn(`${namesAre(having("Suspected"))} suspected`, "Heartbeats are overdue.");

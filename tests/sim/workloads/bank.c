@@ -57,8 +57,10 @@ bank_open(const struct sim *sim)
 static void
 remove_tags(char *text)
 {
-	while (mapping_has_one_slot() && (text = strstr(text, "{@}")) != NULL)
-		memcpy(text, "<@>", 3);
+	while (mapping_has_one_slot() && (text = strstr(text, "{@}")) != NULL) {
+		text[0] = '<';
+		text[2] = '>';
+	}
 }
 
 static const struct item *

@@ -140,7 +140,8 @@ def test_all_protocols_share_the_keys(three, replica):
         client = three.machine.client(native.PORT + i)
         client.set(b"frame%d" % i, b"f")
         assert client.call(native.GET, b"native%d" % i).value == b"n"
-    assert memcached(three.machine, b"set text 0 0 1\r\nt\r\nget frame5\r\n", 3) == b"STORED\r\nVALUE frame5 0 1\r\nf\r\n"
+    replies = memcached(three.machine, b"set text 0 0 1\r\nt\r\nget frame5\r\n", 3)
+    assert replies == b"STORED\r\nVALUE frame5 0 1\r\nf\r\n"
     with contextlib.closing(Asker(f"{three.machine.dir}/n{replica}.sock", PATIENCE)) as ask:
         assert ask("PUT", "/v1/cache/http", "h")[0] < 300 and ask("GET", "/v1/cache/text")[2] == b"t"
     assert len(three.cli("keys", node=replica).stdout.split()) == three.ask("DBSIZE") == 59
@@ -250,7 +251,8 @@ def test_the_library_goes_straight_to_the_leader_also_while_the_former_one_lacks
         cluster.nodes[former].kill()
         leader = cluster.await_new_leader(former)
         cluster.start(former)
-        wait_for(lambda: f"n{former} (not in sync)" in cluster.cli("status", node=leader).stdout, PATIENCE, "its return")
+        wait_for(lambda: f"n{former} (not in sync)" in cluster.cli("status", node=leader).stdout, PATIENCE,
+                 "its return")
         wait_for(lambda: is_direct(leader), PATIENCE, "direct requests")
         result = cluster.cli("status", "--wait", "--timeout=1s", node=leader)
         assert result.returncode != 0 and "all keys have fewer than 3 copies" in result.stderr
