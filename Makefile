@@ -381,8 +381,8 @@ chaos-large: all client ## large writes in full nodes of unequal size, under eac
 
 chaos-slice: all client
 	@scripts/chaos --large-writes --seconds 45 --pieces 3
-	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch --eviction all none \
-	  --writers all
+	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch \
+	  --eviction all none --writers all
 	@scripts/chaos --seconds 30 --writers one
 
 # --- the rest -----------------------------------------------------------------------

@@ -129,7 +129,8 @@ print_replicas(const json_t *status, const json_t *copies)
 	json_array_foreach(replicas, index, replica) {
 		printf("%-16s ", text_of(replica, "node_id"));
 		if (!has_roles(status))
-			printf("%8lld %8lld ", number_of(replica, "slots_in_sync"), number_of(replica, "slots_missing"));
+			printf("%8lld %8lld ", number_of(replica, "slots_in_sync"),
+			    number_of(replica, "slots_missing"));
 		printf("%11lld %7lld  ", number_of(replica, "lag_records"), number_of(replica, "lag_ms"));
 		print_fill(replica);
 		putchar('\n');
@@ -155,7 +156,7 @@ print_copies(const json_t *copies, bool has_one_slot)
 		    json_is_true(json_object_get(copies, "lease_held")) ? "held" : "not held",
 		    number_of(copies, "leases_expired"));
 	if (number_of(copies, "slots_moving") > 0 && has_one_slot)
-		printf("moving             all keys, which stay with their former owners until the new ones have them\n");
+		printf("moving             all keys, which stay with their former owners until new ones have them\n");
 	else if (number_of(copies, "slots_moving") > 0)
 		printf("moving             %lld slots, which stay with their former owners until the new ones have all keys\n", number_of(copies, "slots_moving"));
 	if (json_is_true(json_object_get(copies, "table_changing")))

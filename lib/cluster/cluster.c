@@ -143,7 +143,8 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 {
 	struct envelope_config envelope = { .key_count = config->key_count, .insecure = config->insecure,
 		.algorithm = config->algorithm, .lives_max = config->members_max * 2u,
-		.packet_max = config->packet_max, .has_one_slot = mapping_has_one_slot(), .mutation = config->mutation };
+		.packet_max = config->packet_max, .has_one_slot = mapping_has_one_slot(),
+		.mutation = config->mutation };
 	struct authority_config authority;
 	struct peer_record record;
 

@@ -106,7 +106,7 @@ database_number(const struct database_rules *rules, uint8_t database)
 	return database == 0 ? rules->alias : database;
 }
 
-/* The table under which a node of a cluster runs a step, as far as a cursor shows it (walk.h). Zero on a single node. */
+/* The table under which a node of a cluster runs a step, as a cursor shows it (walk.h). Zero on a single node. */
 struct stream_leading {
 	uint64_t epoch, leaders_epoch; /* as in ring_snapshot */
 	uint16_t member;               /* the node's index */

@@ -24,7 +24,8 @@ check_config(const struct serve_config *config)
 	CHECK(config->worker < config->worker_count);
 	CHECK(store_shard_count(config->store) == config->worker_count);
 	/* Replication and forwarding map slots to workers by worker_count. Slot 0 is worker 0's for any count. */
-	CHECK(!config->ring || store_writer_count(config->store) == (mapping_has_one_slot() ? 1 : config->worker_count));
+	CHECK(!config->ring ||
+	    store_writer_count(config->store) == (mapping_has_one_slot() ? 1 : config->worker_count));
 	CHECK(config->boot != 0 && config->boot != NATIVE_BOOT_NOBODY);
 	CHECK(config->memcached_allow_count <= SERVE_PREFIXES_MAX);
 	for (uint32_t i = 0; i < config->memcached_allow_count; i++)

@@ -34,7 +34,8 @@ is_cut_off(const struct api_view *view)
 
 /* Nodes with another name, key or mapping cannot read each other's packets, and so look like nodes that are down. */
 #define NOBODY_ANSWERS \
-	". No other node has answered; if they run, compare cluster.name, cluster.key_file, cluster.insecure and writers"
+	". No other node has answered; if they run, compare cluster.name, cluster.key_file, cluster.insecure " \
+	"and writers"
 
 static bool
 has_heard_nobody(const struct api_view *view)
@@ -164,7 +165,8 @@ api_cluster_status(struct api_view *view)
 		if (member->state == PEER_DEAD)
 			json_array_append_new(dead, json_string(member->id));
 	}
-	return json_pack("{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
+	return json_pack(
+	    "{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
 	    "node_id", view->config->config->node_id, "version", SLIPRING_VERSION, "commit", view->config->commit,
 	    "node_count", count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",

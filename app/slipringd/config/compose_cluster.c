@@ -24,8 +24,9 @@ compose_check_floor(const struct config *config, struct error *error)
 	uint64_t epoch;
 
 	name_floor(config, path, sizeof path);
-	/* A state_dir that cannot be used is reported elsewhere, with its own advice. */
-	return config->cluster_enabled && floor_read(path, &epoch, error) == STATUS_INVALID ? STATUS_INVALID : STATUS_OK;
+	if (config->cluster_enabled && floor_read(path, &epoch, error) == STATUS_INVALID)
+		return STATUS_INVALID;
+	return STATUS_OK; /* a state_dir that cannot be used is reported elsewhere, with its own advice */
 }
 
 enum status

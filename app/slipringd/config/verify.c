@@ -504,8 +504,8 @@ verify_cluster(const struct verify *verify)
 	if (!config->cluster_enabled)
 		return;
 	if (config_has_one_slot(config) && config->resp_cluster != RESP_OFF)
-		complain(verify, CONFIG_resp_cluster, "a cluster with writers: one has no slots to show to Redis clients; "
-		    "set this to off, and use clients without cluster support");
+		complain(verify, CONFIG_resp_cluster, "a cluster with writers: one has no slots to show to Redis "
+		    "clients; set this to off, and use clients without cluster support");
 	if (!*config->cluster_key_file && !config->cluster_insecure)
 		complain(verify, CONFIG_cluster_enabled,
 		    "cluster.key_file is empty, so anybody could join; make a key: "

@@ -20,7 +20,8 @@ refuse_other_mapping(const char *path, bool had_one_slot, struct error *error)
 {
 	return error_set(error, STATUS_INVALID, "this node belongs to a cluster %s writers: one; use the former "
 	    "setting. To change it, run `slipring backup`, stop all nodes, remove NODE_ID.epoch and NODE_ID.data from "
-	    "state_dir on each, start them and run `slipring restore` (here: %s)", had_one_slot ? "with" : "without", path);
+	    "state_dir on each, start them and run `slipring restore` (here: %s)",
+	    had_one_slot ? "with" : "without", path);
 }
 
 enum status

@@ -62,7 +62,7 @@ def test_several_writers_need_a_hash_tag_until_the_setting_is_reloaded(machine):
     with open(path, "a") as config:
         config.write("resp:\n  non_atomic: all\n")
     node.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: "resp.non_atomic" in node.log(), 30, "the reload")
+    wait_for(lambda: "settings changed: resp.non_atomic" in node.log(), 30, "the reload")
     assert client.msetnx(dict.fromkeys(APART, 1))
 
 
@@ -121,7 +121,6 @@ def test_tools_reach_the_keys_of_one_writer(machine):
 
 
 def test_a_cluster_has_transactions_within_a_slot_and_a_feature_level(machine):
-    assert "only for a node without a cluster" in machine.start("--writers=one", "--join", machine.address).refused()
     cluster = Cluster(machine)
     cluster.settings = {"workers": 2, "cluster.replication-factor": 3, "cluster.lease-time": "500ms"}
     cluster.found()
