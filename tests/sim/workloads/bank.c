@@ -30,6 +30,7 @@ struct teller {
 	enum task task;
 	uint32_t bank, transfer, len;
 	bool watches;
+	bool names_no_key; /* in its script */
 	bool in_script; /* its commands are being written as the argument of a script */
 	char text[TEXT_SIZE]; /* the commands, and then the replies */
 };
@@ -42,6 +43,7 @@ static struct {
 		long told, found; /* the journal's length after it: by its reply, and in the end */
 	} transfers[TRANSFERS_MAX];
 	uint32_t count;
+	bool has_keyless_write; /* that was acknowledged */
 } state;
 
 void
@@ -117,9 +119,10 @@ static void
 compose_transaction(struct teller *teller, bool as_script)
 {
 	teller->in_script = as_script;
+	teller->names_no_key = as_script && mapping_has_one_slot() && draw(2);
 	if (as_script)
 		say(teller, "%s \"%s\" %s \"", teller->task == TASK_AUDIT ? "EVAL_RO" : "EVAL", RUN_EACH,
-		    mapping_has_one_slot() && draw(2) ? "0" : "1 {@}journal");
+		    teller->names_no_key ? "0" : "1 {@}journal");
 	else
 		say(teller, "MULTI");
 	if (teller->task != TASK_AUDIT)
@@ -194,8 +197,10 @@ check_reply(struct sim *sim, const struct teller *teller)
 		transfer.fate = judge_fate(view_text(reply));
 	if (transfer.fate == SENT)
 		sim_fail(sim, "unexpected reply to a transaction: %.80s", reply);
-	if (teller->task != TASK_AUDIT)
-		state.transfers[teller->transfer] = transfer;
+	if (teller->task == TASK_AUDIT)
+		return;
+	state.transfers[teller->transfer] = transfer;
+	state.has_keyless_write |= teller->names_no_key && transfer.fate == DONE;
 }
 
 static void
@@ -276,11 +281,25 @@ read_journal(struct sim *sim, uint32_t bank)
 	}
 }
 
+/* An owner refuses the writes of a query as it would during a failover, so only their absence shows that fault. */
+static void
+await_keyless_write(struct sim *sim)
+{
+	for (uint32_t step = 0; !state.has_keyless_write && step < DRAIN_STEPS && !sim->failure[0]; step++) {
+		bank_step(sim);
+		sim_run(sim, sim->now_ns + 20 * NS_PER_MS);
+	}
+	if (!state.has_keyless_write)
+		sim_fail(sim, "no script without keys could write");
+}
+
 void
 bank_close(struct sim *sim)
 {
 	uint32_t fates[UNKNOWN + 1] = { 0 };
 
+	if (mapping_has_one_slot())
+		await_keyless_write(sim);
 	for (struct teller *teller = state.tellers; teller < state.tellers + TELLERS; teller++) {
 		read_replies(sim, teller);
 		for (uint32_t step = 0; teller->task != TASK_IDLE && step < DRAIN_STEPS; step++) {

@@ -8,6 +8,7 @@
  *   1. One step: the accounts add up to 0 in every transaction, and at all times on every owner in sync.
  *   2. An abort leaves nothing: a transfer that was refused, or whose watched key had changed, is not in the journal.
  *   3. Retries: no transfer is there twice, and every reply is that of the transfer's place in the journal.
+ *   4. With one slot, a script without keys can write.
  * Threads: none. Memory: static.
  */
 #ifndef TESTS_SIM_WORKLOADS_BANK_H
