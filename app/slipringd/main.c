@@ -434,6 +434,7 @@ main(int argc, char **argv)
 	daemon.reload.argc = argc;
 	daemon.reload.argv = argv;
 	config_load(&daemon.config, argc, argv, environ, &action, &problems);
+	mapping_set_one_slot(config_has_one_slot(&daemon.config)); /* check_machine() needs it despite errors */
 	if (informed(action))
 		return EXIT_STOPPED;
 	if (action == CONFIG_CONVERT && !problems.errors)
@@ -451,7 +452,6 @@ main(int argc, char **argv)
 		check_machine(&daemon);
 	if (problems.errors)
 		return EXIT_BAD_CONFIG;
-	mapping_set_one_slot(config_has_one_slot(&daemon.config));
 	if (action == CONFIG_PRINT)
 		config_print(&daemon.config, stdout);
 	else if (daemon.config.cluster_witness && (action == CONFIG_PLAN || action == CONFIG_MACHINE))

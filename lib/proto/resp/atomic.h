@@ -2,7 +2,8 @@
  * atomic.h - whether a command with several keys, or a transaction, can be atomic, and whether it may run if not.
  *
  * Purpose: a command is atomic if its requests fit into one pass and its keys are within the *scope*: the whole node if
- *   that has one writer and no cluster, and otherwise one slot. Its requests are then joined (proto/step.h).
+ *   that has one writer and no cluster, and otherwise one slot, which may have all keys (ring/mapping.h). Its requests
+ *   are then joined (proto/step.h).
  *   Larger commands within the scope, and transactions, come here only if they cannot be delegated (delegate/).
  *   Keys of different slots that happen to have the same worker are beyond the scope, so that a program is refused
  *   for all such keys and not for a random part of them.

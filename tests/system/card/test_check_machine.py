@@ -50,6 +50,15 @@ def test_all_problems_are_reported_at_once(check, netns):
     assert len(problems) == len(wanted)
 
 
+@pytest.mark.parametrize("writers", ["one", "all"])
+def test_the_recorded_writers_are_judged_despite_another_error(check, tmp_path, writers):
+    (tmp_path / "n1.epoch").write_text("3 writers=one\n")
+    _, problems, _ = check("--interfaces", "e0", "--join", "10.9.0.1", "--state-dir", str(tmp_path), "--writers",
+                           writers, "--cluster.key-file", str(tmp_path / "missing"))
+    assert "missing" in problems[0]
+    assert any("belongs to a cluster" in problem for problem in problems) == (writers == "all"), problems
+
+
 def test_a_running_node_does_not_conflict_with_itself(check, start):
     node = start("--interfaces", "e0").ready()
     runs = f"node n1 is running here as process {node.process.pid}"
