@@ -110,7 +110,7 @@ struct lane {
 	uint32_t grown;       /* answers counted towards the next step past threshold */
 	uint32_t queued_bytes;
 	uint32_t pins;        /* uploads under way */
-	uint16_t boot;        /* of the owner, as its own answers last had it; 0 unknown */
+	uint16_t boot;        /* of the owner, as its cookie or its refusal last had it; 0 unknown */
 	bool active;          /* in the handle's list of lanes to look at */
 	bool restless;        /* its path was found dead: another is to be had at once */
 	bool own;             /* the refresh's: not the application's */

@@ -54,6 +54,13 @@ on_stale_boot(struct lane *lane, struct pending *pending, const struct native_re
 	 */
 	if (pending->boot == result->version)
 		return;
+	/*
+	 * A detour's cookie does not tell the owner's boot. If the lane kept the refused one, each later write would go to
+	 * that boot first, and have an unknown outcome whenever it is sent twice. Under another epoch, the answer may be
+	 * that of another owner.
+	 */
+	if (lane->boot == 0 || (lane->boot == pending->boot && from->epoch == lane->handle->epoch))
+		lane->boot = (uint16_t)result->version;
 	pending->refused = true;
 	if (!pending->clean || pending->told) {
 		lane_settle(lane, pending, SLIPRING_OUTCOME_UNKNOWN, NULL, from);
@@ -61,8 +68,6 @@ on_stale_boot(struct lane *lane, struct pending *pending, const struct native_re
 	}
 	pending->boot = (uint16_t)result->version;
 	pending->told = true;
-	if (lane->boot == 0)
-		lane->boot = pending->boot;
 	lane->retry_ns = pending->due_ns = now_ns;
 }
 

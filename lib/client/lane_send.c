@@ -171,13 +171,16 @@ is_too_old(const struct lane *lane, const struct pending *pending, uint64_t now_
 }
 
 /*
- * The owner was started again, and the first boot may have run it. Where other nodes have copies they know what it did, and are asked under that boot's id.
+ * The owner has restarted, and its earlier boot may have executed the write. A write that was sent once waits until
+ * it is due, for a refusal that proves the opposite. Nodes with copies know what the earlier boot did, and are asked
+ * under that boot's id.
  */
 static bool
-is_lost(const struct lane *lane, const struct pending *pending)
+is_lost(const struct lane *lane, const struct pending *pending, uint64_t now_ns)
 {
-	return lane->handle->rank_count < 2 && pending_perhaps_executed(pending) && op_is_once((enum op)pending->op) && !pending->told && pending->boot != 0 &&
-	    pending->boot != lane->boot;
+	return lane->handle->rank_count < 2 && pending_perhaps_executed(pending) && op_is_once((enum op)pending->op) &&
+	    !pending->told && pending->boot != 0 && pending->boot != lane->boot &&
+	    (!pending->clean || pending->due_ns <= now_ns);
 }
 
 /* Settles what is past its deadline; a write sent under an earlier boot is never sent to the new one. */
@@ -192,7 +195,7 @@ give_up(struct lane *lane, uint64_t now_ns)
 			continue;
 		if (pending->deadline_ns <= now_ns)
 			lane_settle(lane, pending, given_up(lane, pending), NULL, NULL);
-		else if (is_lost(lane, pending) || is_too_old(lane, pending, now_ns))
+		else if (is_lost(lane, pending, now_ns) || is_too_old(lane, pending, now_ns))
 			lane_settle(lane, pending, SLIPRING_OUTCOME_UNKNOWN, NULL, NULL);
 		else if (pending->deadline_ns < lane->early_ns)
 			lane->early_ns = pending->deadline_ns;

@@ -550,6 +550,26 @@ set_after_restart(struct fixture *f, const char *key, const char *value)
 	assert_int_equal(status, SLIPRING_OK);
 }
 
+/* The owner is cut off, so only the refusals that another node relays tell of its restart. */
+static void
+a_restart_is_learnt_by_way_of_another_node(void **state)
+{
+	struct fixture *f = *state;
+	const uint32_t owner = owner_of(f, KEY("n0"));
+	struct slipring_result r;
+
+	set_after_restart(f, "n0", "0");
+	loopback_order(&f->nodes, "kill %u", owner + 1);
+	loopback_order(&f->nodes, "start %u", owner + 1);
+	loopback_order(&f->nodes, "cut %u", owner + 1);
+	set_after_restart(f, "n0", "10");
+	/* The next write is sent twice, which leaves its outcome unknown if it still names the earlier boot. */
+	for (uint32_t node = 0; node < NODES; node++)
+		loopback_order(&f->nodes, "slow %u 60", node + 1);
+	assert_int_equal(slipring_incr(f->cache, KEY("n0"), 1, &r), SLIPRING_OK);
+	assert_int_equal(r.number, 11);
+}
+
 /* An owner is killed amid writes, cut off from the client or not, and starts again. */
 static void
 a_restart_amid_writes_lets_none_run_twice(void **state)
@@ -818,6 +838,7 @@ main(void)
 		CLUSTER(a_multi_get_asks_all_owners_at_once, setup),
 		CLUSTER(large_values_go_to_their_owner_and_start_again_when_it_changes, setup),
 		CLUSTER(a_late_read_is_asked_of_a_second_node, setup),
+		CLUSTER(a_restart_is_learnt_by_way_of_another_node, setup),
 		CLUSTER(a_restart_amid_writes_lets_none_run_twice, setup),
 		CLUSTER(increments_execute_once_whatever_way_they_go, setup),
 		{ "increments_execute_once_whatever_way_they_go, on a bad link", increments_execute_once_whatever_way_they_go,
