@@ -182,6 +182,8 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 		config.idle_polls = SHARED_POLLS;
 	config.serve.worker = i;
 	config.serve.node_name = node->config.name;
+	config.serve.sentinel_name = *node->config.sentinel_name ? node->config.sentinel_name : NULL;
+	config.serve.client_host = *node->config.client_host ? node->config.client_host : NULL;
 	memcpy(config.serve.ip, node->config.address, sizeof config.serve.ip);
 	config.sockets = node->sockets;
 	config.peer_payload_max = node->core ? node->config.core.cluster.packet_max : 0;
@@ -328,6 +330,7 @@ create_core(struct node *node, struct error *error)
 	config->cluster.clients.resp_tls_port = node->config.serve.resp_tls_port;
 	config->cluster.clients.resp_tls_cluster_port = node->config.serve.resp_tls_cluster_port;
 	config->cluster.clients.resp_redirects = node->config.serve.resp_redirect;
+	config->cluster.clients.has_sentinel = *node->config.sentinel_name != 0;
 	config->cards_know_items = node->config.store.share != NULL;
 	config->net.vlan = node->config.vlan;
 	config->on_sockets = !io_has_card(&node->config.io);

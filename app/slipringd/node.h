@@ -30,6 +30,8 @@ struct node_tls {
 
 struct node_config {
 	char name[SERVE_NAME_SIZE]; /* node id */
+	char sentinel_name[SENTINEL_NAME_MAX + 1]; /* "": the node has no Sentinel */
+	char client_host[STREAM_HOST_SIZE];        /* of a single node with Sentinel; "": its address */
 	uint64_t started_ms;        /* clock_ms() */
 	char clock_file[224];       /* with a cluster or persistence (clock_file.h), else empty */
 	char connection_file[224];  /* path (connection_file.h); empty: none is kept */

@@ -104,6 +104,8 @@ publish_step(struct node_logic *logic, struct node_action *action)
 	publish_commits(logic, action);
 	publish_lease(logic, action);
 	publish_condition(logic, action);
+	if (action->new_table && logic->config.cluster->config.clients.has_sentinel) /* serve/notify/sentinel.h */
+		action->wake = (1u << logic->config.cluster->config.workers) - 1;
 	action->wake |= logic->broadcast.wake;
 	logic->broadcast.wake = 0;
 	if (!action->new_table && action->wake == 0)

@@ -216,6 +216,7 @@ tables_prepare(struct node_logic *logic)
 		replication_on_table_moved(&logic->replication, &before->snapshot);
 		return NULL;
 	}
+	table->ring->serial = before ? before->serial + 1 : 1;
 	texts_give(logic, before, table->ring);
 	if (moved)
 		fence_moved_slots(logic, before, table->ring, &complete);

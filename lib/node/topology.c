@@ -109,6 +109,13 @@ name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t posi
 	clients = &known->record.clients;
 	if (*clients->host)
 		node->host = memcpy(ring->hosts[position], clients->host, sizeof ring->hosts[position]);
+	if (clients->has_sentinel) {
+		node->port = clients->resp_port;
+		node->tls_port = clients->resp_tls_port;
+		node->sentinel_port = clients->resp_cluster_port;
+		node->tls_sentinel_port = clients->resp_tls_cluster_port;
+		return;
+	}
 	name_ports(clients->resp_redirects, clients->resp_tls_port, clients->resp_tls_cluster_port, &node->tls_port,
 	    &node->tls_replica_port);
 	if (!clients->known)
@@ -122,7 +129,8 @@ static bool
 is_same_node(const struct stream_node *a, const struct stream_node *b)
 {
 	return a->port == b->port && a->replica_port == b->replica_port && a->tls_port == b->tls_port &&
-	    a->tls_replica_port == b->tls_replica_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
+	    a->tls_replica_port == b->tls_replica_port && a->sentinel_port == b->sentinel_port &&
+	    a->tls_sentinel_port == b->tls_sentinel_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
 	    strcmp(a->name, b->name) == 0 && strcmp(a->host ? a->host : "", b->host ? b->host : "") == 0;
 }
 

@@ -63,7 +63,7 @@ struct stream_client {
 	bool is_killed;                   /* it ends in the next round */
 };
 
-enum { STREAM_HOST_SIZE = 128 };
+enum { STREAM_HOST_SIZE = 128, SENTINEL_NAME_MAX = 63 };
 
 /* How clients reach a member of the ring over RESP. */
 struct stream_node {
@@ -73,6 +73,7 @@ struct stream_node {
 	uint16_t port;    /* 0: it does not serve RESP, or that is not known */
 	uint16_t replica_port; /* where it is listed as a replica (proto/resp/cluster.c); 0: it is not listed as one */
 	uint16_t tls_port, tls_replica_port; /* the same for clients that use TLS */
+	uint16_t sentinel_port, tls_sentinel_port; /* 0: it has none */
 };
 
 /* Figures of all shards together (store/figure.def). */
@@ -137,6 +138,9 @@ struct stream_facts {
 	const struct persistence_state *persistence; /* NULL: it is off */
 	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */
 	bool first_port_redirects; /* resp.cluster is `redirect` */
+	const char *sentinel_name; /* resp.sentinel_name; NULL unless resp.cluster is `sentinel` */
+	bool sentinel_needs_login;
+	const char *client_host; /* by which Sentinel names a single node; NULL: its address */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
 	struct acl *acl;              /* of the node; NULL: it has no users file */
@@ -175,6 +179,7 @@ struct stream_facts {
 	const char *password; /* the lines (proto/login.h) that AUTH and SASL accept; NULL: no login is needed */
 	bool redirect;    /* another node's key is answered with MOVED, and listings cover only this node's slots */
 	bool is_second_port; /* if it redirects, it does so for a key of which this node is a replica too */
+	bool is_sentinel; /* it has come to the Sentinel port */
 	bool tls;         /* a Redis client that uses TLS, and so is directed to TLS ports */
 	const struct stream_client *client;
 	const struct stream_client *clients; /* list of this worker's */

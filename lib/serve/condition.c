@@ -27,15 +27,19 @@ needs_cluster(enum op op)
 	return op_has_key(op) || op_is_write(op) || op == OP_FLUSH || op == OP_KEYS;
 }
 
-void
+bool
 condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count)
 {
+	bool has_refused = false;
+
 	for (uint32_t i = 0; i < count; i++) {
 		if (!needs_cluster(requests[i].op))
 			continue;
 		requests[i].op = OP_ANSWERED;
 		respond(&responses[i], serve->refusal);
+		has_refused = true;
 	}
+	return has_refused;
 }
 
 /* A leader's lease ends before the failure detector says that the majority is gone. */

@@ -15,8 +15,8 @@
 /* The status that data commands get in this burst, or OP_STATUS_OK if they are served. */
 enum op_status condition_refusal(const struct serve *serve);
 
-/* Answers the data commands among `count` requests with serve->refusal. None of them has been routed yet. */
-void condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count);
+/* Answers the data commands among `count` unrouted requests with serve->refusal. Returns whether there were any. */
+bool condition_refuse(const struct serve *serve, struct request *requests, struct response *responses, uint32_t count);
 
 /* Names the cause in refusals of requests that have waited, such as a lost majority or a dormant slot. */
 void condition_explain(const struct serve *serve, const struct request *requests, struct response *responses,

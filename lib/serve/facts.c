@@ -55,6 +55,9 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 	f->memcached_port = config->memcached_port;
 	f->standalone = config->resp_standalone;
 	f->first_port_redirects = config->resp_redirect;
+	f->sentinel_name = config->sentinel_name;
+	f->sentinel_needs_login = config->sentinel_needs_login;
+	f->client_host = config->client_host;
 	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
 	f->eviction = store_eviction(config->store);
@@ -192,6 +195,8 @@ note_port(const struct serve_config *config, const struct turn *turn, struct fac
 	bool second = port != 0 && (port == config->resp_cluster_port || port == config->resp_tls_cluster_port);
 
 	entry->tls = port != 0 && (port == config->resp_tls_port || port == config->resp_tls_cluster_port);
+	entry->is_sentinel = second && config->sentinel_name;
+	second &= !entry->is_sentinel;
 	entry->redirect = config->resp_redirect != second; /* one port redirects, and the other one forwards */
 	if (config->sockets_forward && turn->peer.socket != ENDPOINT_CARD)
 		entry->redirect = false;
@@ -259,6 +264,7 @@ facts_visit(struct serve *serve, const struct turn *turn, const struct now *now)
 	f->client = client;
 	f->redirect = entry->redirect;
 	f->is_second_port = entry->is_second_port;
+	f->is_sentinel = entry->is_sentinel;
 	f->tls = entry->tls;
 	f->tracking = tracking_of(serve, turn->id.index);
 	if (turn->input.len > 0)

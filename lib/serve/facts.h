@@ -22,7 +22,8 @@ struct facts_client {
 	struct facts_client *before;
 	struct stream_login login;
 	/* as in stream_facts; these depend on the port that it came to */
-	bool redirect, is_second_port, tls;
+	bool redirect, is_second_port, is_sentinel, tls;
+	bool must_leave; /* it is closed after its current pass (notify/detached.h) */
 	bool is_held;    /* by CLIENT PAUSE, or for memory (insight/clients.h) */
 	bool is_paused;  /* by the former, so insight.paused counts it */
 	bool is_monitor;

@@ -46,6 +46,7 @@ struct serve_ring {
 	struct ring_snapshot snapshot;
 	uint16_t self;  /* this node's position in snapshot.topology.members; RING_NOBODY: it is not there */
 	uint32_t epoch; /* what native frames carry: low 32 bits of the topology's */
+	uint64_t serial; /* counts the tables that this node has published, from 1 */
 	bool copied;    /* as in snapshot.table */
 	bool unfinished; /* this node leads slots, too, that are not in `own` yet */
 	bool dormant;   /* some slots are (ring/in_sync.h) */
@@ -103,7 +104,10 @@ struct serve_config {
 	uint16_t resp_port, memcached_port;           /* 0: not served */
 	bool resp_redirect;                           /* another node's key is answered with MOVED */
 	bool sockets_forward;                         /* clients of sockets beside a card get no MOVED */
-	bool resp_standalone;                         /* resp.cluster: off */
+	bool resp_standalone;                         /* resp.cluster: off or sentinel */
+	const char *sentinel_name;                    /* not NULL: the second ports are Sentinel's */
+	bool sentinel_needs_login;
+	const char *client_host;                      /* by which Sentinel names a single node; NULL: its address */
 	uint8_t resp_non_atomic;                      /* enum non_atomic */
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
 	uint16_t resp_tls_port, resp_tls_cluster_port; /* the same two for TLS; 0: none */

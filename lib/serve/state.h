@@ -24,6 +24,7 @@
 #include "serve/notify/keyspace.h"
 #include "serve/notify/messages.h"
 #include "serve/notify/notices.h"
+#include "serve/notify/sentinel.h"
 #include "serve/notify/track.h"
 #include "serve/number.h"
 #include "serve/once.h"
@@ -121,6 +122,7 @@ struct serve {
 	struct notices notices;
 	struct messages messages;
 	struct monitors monitors;
+	struct sentinel sentinel;
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
 	struct previous_cache previous;

@@ -9,6 +9,7 @@
 #include "serve/insight/clients.h"
 #include "serve/isolation.h"
 #include "serve/notify/blocked.h"
+#include "serve/notify/detached.h"
 #include "serve/notify/notify.h"
 
 /* A turn at work. */
@@ -154,9 +155,9 @@ go(struct visit *v, struct view input, uint32_t count)
 		add_frame(v, input, count, stamp);
 		return;
 	}
-	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0))
-		condition_refuse(v->serve, burst->requests + burst->request_count,
-		    burst->responses + burst->request_count, count);
+	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0) &&
+	    condition_refuse(v->serve, requests, burst->responses + burst->request_count, count))
+		detached_send_away(v->serve, v->turn->id.index);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
 	if (__builtin_expect(v->serve->steps.is_running, 0) && step_queue_delays(v->serve, requests, count))
@@ -378,6 +379,8 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		begin(&v);
 	if (v.stream->service == 0 || v.stream->generation != turn->id.generation)
 		return; /* it ended before it had a turn */
+	if (__builtin_expect(serve->facts.table[turn->id.index].is_sentinel, 0))
+		serve->notifies = true; /* until the next round */
 	if (__builtin_expect(serve->notifies, 0) && !turn->closed && !notify_begin_turn(serve, turn, v.stream))
 		return;
 	if (turn->closed)

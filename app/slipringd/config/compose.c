@@ -8,6 +8,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/release.h"
 #include "base/table_size.h"
 #include "slipringd/clock.h"
@@ -18,6 +19,7 @@
 #include "slipringd/config/compose_tls.h"
 #include "slipringd/config/limits.h"
 #include "slipringd/config/ports.h"
+#include "slipringd/core/peer_text.h"
 #include "slipringd/log.h"
 #include "slipringd/logins.h"
 #include "slipringd/refusals.h"
@@ -251,6 +253,19 @@ listen_on_card(struct tcp_config *tcp, struct client_ports ports, bool tls)
 }
 
 static void
+compose_sentinel(const struct config *config, struct node_config *node)
+{
+	struct why why;
+
+	if (config->resp_cluster != RESP_SENTINEL)
+		return;
+	snprintf(node->sentinel_name, sizeof node->sentinel_name, "%.*s", SENTINEL_NAME_MAX, config->resp_sentinel_name);
+	node->serve.sentinel_needs_login = config->auth_required;
+	if (!config->cluster_enabled && *config->cluster_client_host) /* members learn their hosts by gossip */
+		CHECK(peer_text_bare_host(config->cluster_client_host, node->client_host, &why));
+}
+
+static void
 fill_tcp(const struct config *config, struct tcp_config *tcp)
 {
 	tcp_defaults(tcp);
@@ -306,7 +321,8 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.keyspace_events = config_keyspace_events(config);
 	node->serve.resp_non_atomic = (uint8_t)config->resp_non_atomic;
 	node->serve.resp_redirect = config->resp_cluster == RESP_REDIRECT;
-	node->serve.resp_standalone = config->resp_cluster == RESP_OFF;
+	node->serve.resp_standalone = config_looks_standalone(config);
+	compose_sentinel(config, node);
 	node->serve.resp_cluster_port = plain.resp_cluster;
 	node->serve.resp_tls_cluster_port = tls.resp_cluster;
 	node->serve.read_repair = config->cluster_read_repair_enabled;

@@ -43,7 +43,7 @@ enum config_key {
 enum config_log_format { LOG_FORMAT_TEXT = 0, LOG_FORMAT_JSON };
 enum config_idle { IDLE_BUSY = 0, IDLE_ADAPTIVE };
 enum config_core { CORE_AUTO = 0, CORE_THREAD, CORE_WORKER };
-enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT, RESP_OFF };
+enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT, RESP_OFF, RESP_SENTINEL };
 enum config_writers { WRITERS_AUTO = 0, WRITERS_ONE, WRITERS_ALL };
 enum config_table { TABLE_AUTO = 0, TABLE_RTE_HASH, TABLE_COMPACT };
 enum config_on_rollback { ROLLBACK_KEEP = 0, ROLLBACK_EMPTY };
@@ -125,6 +125,12 @@ static inline bool
 config_has_one_slot(const struct config *config)
 {
 	return config->cluster_enabled && config->writers == WRITERS_ONE;
+}
+/* Whether Redis clients meet a Redis without cluster support. */
+static inline bool
+config_looks_standalone(const struct config *config)
+{
+	return config->resp_cluster == RESP_OFF || config->resp_cluster == RESP_SENTINEL;
 }
 /* Whether the node keeps files in state_dir. */
 static inline bool

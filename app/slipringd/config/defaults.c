@@ -12,6 +12,7 @@
 enum {
 	SOCKET_IDLE_POLLS = 16,        /* each is a system call, and the CPU is shared with the clients */
 	CLUSTER_PORT_DISTANCE = 1000,  /* resp.port + 1 belongs to the next node of the machine */
+	SENTINEL_PORT_DISTANCE = 20000,
 };
 
 static bool
@@ -113,6 +114,21 @@ shift_ports(struct config *config, struct problems *problems)
 	shift_control_listen(config, problems);
 }
 
+static uint32_t
+second_port(uint32_t first, uint32_t distance)
+{
+	return first + distance <= UINT16_MAX ? first + distance : first - distance;
+}
+
+static void
+derive_second_ports(struct config *config, uint32_t distance)
+{
+	if (config->resp_cluster_port == 0)
+		config->resp_cluster_port = second_port(config->resp_port, distance);
+	if (config->resp_tls_cluster_port == 0 && config->resp_tls_port != 0)
+		config->resp_tls_cluster_port = second_port(config->resp_tls_port, distance);
+}
+
 /* --- a node without a card --------------------------------------------------------------------- */
 
 /* Root uses the system directories. So do other users if a service manager or an image has made them writable. */
@@ -133,20 +149,10 @@ derive_directories(struct config *config)
 	}
 }
 
-static uint32_t
-second_port(uint32_t first)
-{
-	return first + CLUSTER_PORT_DISTANCE <= UINT16_MAX ? first + CLUSTER_PORT_DISTANCE :
-	    first - CLUSTER_PORT_DISTANCE;
-}
-
 static void
 derive_cluster(struct config *config)
 {
-	if (config->resp_cluster_port == 0)
-		config->resp_cluster_port = second_port(config->resp_port);
-	if (config->resp_tls_cluster_port == 0 && config->resp_tls_port != 0)
-		config->resp_tls_cluster_port = second_port(config->resp_tls_port);
+	derive_second_ports(config, CLUSTER_PORT_DISTANCE);
 	if (!*config->cluster_key_file && !config->cluster_insecure && config_is_loopback(config)) {
 		snprintf(config->cluster_key_file, sizeof config->cluster_key_file, "%.80s/cluster.key",
 		    config->state_dir);
@@ -184,6 +190,8 @@ config_derive(struct config *config, struct problems *problems)
 	if (is_default(config, CONFIG_resp_cluster) && config_has_one_slot(config))
 		config->resp_cluster = RESP_OFF;
 	shift_ports(config, problems);
+	if (config->resp_cluster == RESP_SENTINEL)
+		derive_second_ports(config, SENTINEL_PORT_DISTANCE);
 	if (config->cluster_witness && config->ipv4.len > 0) {
 		uint8_t ip[16];
 

@@ -11,6 +11,8 @@ struct door {
 	const char *remedy;
 };
 
+static const char for_sentinel[] = "Set auth.required: true, and give clients their login for Sentinel too";
+
 static bool
 has_client_secret(const struct config *config)
 {
@@ -28,10 +30,11 @@ warn_of(const struct config *config, const struct sock_listeners *listeners, con
 		return;
 	reach = config_has_card(config) ? REACH_NETWORK : compose_sockets_reach(listeners, door->kind, door->port);
 	if (reach != REACH_NOBODY)
-		problems_add(problems, true, "%s (%s %u) asks for no secret, so %s can read and change all keys. %s.",
+		problems_add(problems, true, "%s (%s %u) asks for no secret, so %s can %s. %s.",
 		    door->setting, door->kind == SOCK_KIND_UDP ? "UDP" : "TCP", door->port,
 		    reach == REACH_LOOPBACK ? "any user of this machine" : "anyone who reaches that port",
-		    door->remedy);
+		    door->remedy == for_sentinel ? "ask Sentinel for the nodes' addresses, but for no key" :
+		    "read and change all keys", door->remedy);
 }
 
 void
@@ -43,11 +46,14 @@ doors_warn(const struct config *config, struct problems *problems)
 	const bool resp = config_guards_resp(config), memcached = config_guards_memcached(config);
 	const bool certified = *config->tls_client_ca;
 	const bool has_users = *config->auth_users_file; /* users_file.h warns of a default user that is open */
+	const bool is_sentinel = config->resp_cluster == RESP_SENTINEL;
+	const bool second = resp && (!is_sentinel || config->auth_required);
+	const char *const for_second = is_sentinel ? for_sentinel : for_resp;
 	const struct door doors[] = {
 		{ "resp.port", SOCK_KIND_TCP, plain.resp, resp, for_resp },
-		{ "resp.cluster_port", SOCK_KIND_TCP, plain.resp_cluster, resp, for_resp },
+		{ "resp.cluster_port", SOCK_KIND_TCP, plain.resp_cluster, second, for_second },
 		{ "resp.tls_port", SOCK_KIND_TCP, tls.resp, resp || certified, for_resp },
-		{ "resp.tls_cluster_port", SOCK_KIND_TCP, tls.resp_cluster, resp || certified, for_resp },
+		{ "resp.tls_cluster_port", SOCK_KIND_TCP, tls.resp_cluster, second || certified, for_second },
 		{ "memcached.port", SOCK_KIND_TCP, plain.memcached, memcached, for_memcached },
 		{ "memcached.tls_port", SOCK_KIND_TCP, tls.memcached, memcached || certified, for_memcached },
 		{ "memcached.port", SOCK_KIND_UDP, config->memcached_udp ? config->memcached_port : 0, has_users,

@@ -11,8 +11,8 @@ ports_of(const struct config *config, bool certified, uint32_t resp, uint32_t re
 		.memcached = serves_memcached ? (uint16_t)memcached : 0 };
 	uint32_t second = resp_cluster ? resp_cluster : resp + 1;
 
-	if (config->cluster_enabled && ports.resp != 0 && config->resp_cluster != RESP_OFF && second != resp &&
-	    second <= UINT16_MAX && second != ports.memcached)
+	if ((config->resp_cluster == RESP_SENTINEL || (config->cluster_enabled && config->resp_cluster != RESP_OFF)) &&
+	    ports.resp != 0 && second != resp && second <= UINT16_MAX && second != ports.memcached)
 		ports.resp_cluster = (uint16_t)second;
 	return ports;
 }

@@ -461,6 +461,39 @@ verify_told(const struct verify *verify, enum config_key key, const char *text)
 		verify_family(verify, key, peer.host);
 }
 
+/* Events are split at blanks, and INFO's line at commas. */
+static bool
+is_sentinel_name(const char *name)
+{
+	for (const char *at = name; *at; at++)
+		if (*at < '!' || *at > '~' || *at == ',')
+			return false;
+	return *name != 0;
+}
+
+static void
+verify_sentinel(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
+
+	if (!is_sentinel_name(config->resp_sentinel_name))
+		complain(verify, CONFIG_resp_sentinel_name, "use ASCII without blanks and commas, such as mymaster");
+	if (config->resp_cluster != RESP_SENTINEL)
+		return;
+	if (config->cluster_enabled && !config_has_one_slot(config))
+		complain(verify, CONFIG_resp_cluster, "Sentinel names one master for all keys, but this cluster has slots; "
+		    "set writers: one on every node of a new cluster, or use clients with cluster support");
+	if (plain.resp != 0 && plain.resp_cluster == 0)
+		complain(verify, CONFIG_resp_cluster_port, "%u is taken by resp.port or memcached.port; Sentinel needs "
+		    "a TCP port of its own", config->resp_cluster_port);
+	if (tls.resp != 0 && tls.resp_cluster == 0)
+		complain(verify, CONFIG_resp_tls_cluster_port, "%u is taken by resp.tls_port or memcached.tls_port; "
+		    "Sentinel needs a TCP port of its own", config->resp_tls_cluster_port);
+	if (!config->cluster_enabled)
+		verify_told(verify, CONFIG_cluster_client_host, config->cluster_client_host);
+}
+
 static void
 verify_seeds(const struct verify *verify)
 {
@@ -503,9 +536,9 @@ verify_cluster(const struct verify *verify)
 		    "this false");
 	if (!config->cluster_enabled)
 		return;
-	if (config_has_one_slot(config) && config->resp_cluster != RESP_OFF)
+	if (config_has_one_slot(config) && !config_looks_standalone(config))
 		complain(verify, CONFIG_resp_cluster, "a cluster with writers: one has no slots to show to Redis "
-		    "clients; set this to off, and use clients without cluster support");
+		    "clients; set this to off or sentinel, and use clients without cluster support");
 	if (!*config->cluster_key_file && !config->cluster_insecure)
 		complain(verify, CONFIG_cluster_enabled,
 		    "cluster.key_file is empty, so anybody could join; make a key: "
@@ -580,6 +613,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_tcp(&verify);
 	verify_ports(&verify);
 	verify_tls(&verify);
+	verify_sentinel(&verify);
 	verify_cluster(&verify);
 	verify_persistence(&verify);
 }

@@ -207,11 +207,14 @@ static bool
 clients_parse(struct reader *in, struct peer_clients *clients)
 {
 	struct view host;
+	uint8_t flags;
 
 	*clients = (struct peer_clients){ .known = reader_left(in) >= PEER_CLIENTS_LEN_MIN };
 	if (!clients->known)
 		return true;
-	clients->resp_redirects = reader_u8(in) & PEER_RESP_REDIRECTS;
+	flags = reader_u8(in);
+	clients->resp_redirects = flags & PEER_RESP_REDIRECTS;
+	clients->has_sentinel = flags & PEER_RESP_SENTINEL;
 	clients->resp_port = reader_le16(in);
 	clients->resp_cluster_port = reader_le16(in);
 	host = reader_view(in, reader_u8(in));
@@ -226,7 +229,8 @@ clients_compose(struct writer *out, const struct peer_clients *clients)
 {
 	size_t host_len = strlen(clients->host);
 
-	writer_u8(out, clients->resp_redirects ? PEER_RESP_REDIRECTS : 0);
+	writer_u8(out,
+	    (clients->resp_redirects ? PEER_RESP_REDIRECTS : 0) | (clients->has_sentinel ? PEER_RESP_SENTINEL : 0));
 	writer_le16(out, clients->resp_port);
 	writer_le16(out, clients->resp_cluster_port);
 	writer_u8(out, (uint8_t)host_len);

@@ -160,7 +160,7 @@ struct peer_section {
 	struct view body;
 };
 
-enum peer_clients_flag { PEER_RESP_REDIRECTS = 1 };
+enum peer_clients_flag { PEER_RESP_REDIRECTS = 1, PEER_RESP_SENTINEL = 2 };
 
 /*
  * How Redis clients reach a member. It is constant for one boot of the member.
@@ -169,6 +169,7 @@ enum peer_clients_flag { PEER_RESP_REDIRECTS = 1 };
 struct peer_clients {
 	bool known;                 /* false: the member, or a node that passed its record on, is of an older release */
 	bool resp_redirects;        /* resp_port answers MOVED, and resp_cluster_port forwards; false: the reverse */
+	bool has_sentinel;          /* resp_port forwards, and resp_cluster_port is the Sentinel port */
 	uint16_t resp_port;         /* 0: it does not serve RESP */
 	uint16_t resp_cluster_port; /* 0: it has none */
 	char host[PEER_HOST_MAX + 1]; /* a name or an address; "": clients use the address of `api` */

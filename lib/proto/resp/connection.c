@@ -4,6 +4,7 @@
 #include "proto/resp/access/permit.h"
 #include "proto/resp/commands/pubsub.h"
 #include "proto/resp/commands/role.h"
+#include "proto/resp/sentinel/port.h"
 
 /* Answered by its composer alone. */
 void
@@ -141,7 +142,7 @@ authenticate(struct resp_parse *p, struct view user, struct view given)
 		resp_note_failed_login(p, user);
 		return false;
 	}
-	p->state->mode |= RESP_MODE_KNOWN;
+	p->state->mode |= resp_login_mode(p->pass->facts);
 	return true;
 }
 
@@ -157,6 +158,8 @@ try_login(const struct greeter *greeter, struct view name, struct view password)
 {
 	const struct acl_user *user;
 
+	if (sentinel_is_open(greeter->facts))
+		return true;
 	if (!greeter->foreseen)
 		return authenticate(greeter->p, name, password);
 	user = stream_user_of_login(greeter->facts, LOGIN_RESP, name, password);
@@ -171,7 +174,7 @@ read_auth(const struct greeter *greeter, const struct resp_args *args)
 {
 	if (args->count > 3)
 		return RESP_REPLY_SYNTAX;
-	if (args->count == 2 && !stream_needs_password(greeter->facts))
+	if (args->count == 2 && !stream_needs_password(greeter->facts) && !sentinel_is_open(greeter->facts))
 		return RESP_REPLY_NO_PASSWORD;
 	return try_login(greeter, args->count == 3 ? args->at[1] : view_text("default"), args->at[args->count - 1]) ?
 	    RESP_REPLY_OK : RESP_REPLY_WRONG_PASS;
@@ -242,7 +245,7 @@ resp_parse_hello(struct resp_parse *p)
 	uint32_t bad = 0;
 	enum resp_reply_code code = read_hello(&(struct greeter){ p->pass->facts, .p = p }, &p->args, &bad);
 
-	if (code == RESP_REPLY_COMPOSED && !(p->state->mode & RESP_MODE_KNOWN))
+	if (code == RESP_REPLY_COMPOSED && !(p->state->mode & resp_login_mode(p->pass->facts)))
 		code = RESP_REPLY_NO_AUTH_HELLO;
 	if (!p->replayed) /* later parsers need the version: to delegate, and to refuse while subscribed */
 		p->stop = p->pass->settle = true;
@@ -291,7 +294,7 @@ resp_compose_hello(struct resp_compose *c, const struct resp_run *run)
 		c->resp3 = version == 3;
 		c->state->shown = (uint16_t)((c->state->shown & ~RESP_SHOWN_3) | (c->resp3 ? RESP_SHOWN_3 : 0));
 	}
-	resp_map(c, 7);
+	resp_map(c, facts->is_sentinel ? 6 : 7);
 	resp_bulk_text(&c->out, "server");
 	resp_bulk_text(&c->out, "redis");
 	resp_bulk_text(&c->out, "version");
@@ -301,9 +304,11 @@ resp_compose_hello(struct resp_compose *c, const struct resp_run *run)
 	resp_bulk_text(&c->out, "id");
 	resp_integer(&c->out, (int64_t)facts->client->id);
 	resp_bulk_text(&c->out, "mode");
-	resp_bulk_text(&c->out, resp_is_cluster(facts) ? "cluster" : "standalone");
-	resp_bulk_text(&c->out, "role");
-	resp_bulk_text(&c->out, resp_role(facts) == ROLE_MASTER ? "master" : "replica");
+	resp_bulk_text(&c->out, facts->is_sentinel ? "sentinel" : resp_is_cluster(facts) ? "cluster" : "standalone");
+	if (!facts->is_sentinel) {
+		resp_bulk_text(&c->out, "role");
+		resp_bulk_text(&c->out, resp_role(facts) == ROLE_MASTER ? "master" : "replica");
+	}
 	resp_bulk_text(&c->out, "modules");
 	resp_array(&c->out, 0);
 }

@@ -144,6 +144,7 @@ resp_release(struct stream_state *stream_state, struct blocks *blocks)
 		resp_piece_give(&state->memory->words, blocks);
 		resp_piece_give(&state->memory->made, blocks);
 		resp_piece_give(&state->memory->replaced, blocks);
+		resp_piece_give(&state->memory->sentinel_names, blocks);
 		blocks_give(blocks, state->memory, sizeof *state->memory);
 	}
 	memset(stream_state, 0, sizeof *stream_state);

@@ -18,6 +18,7 @@
 #include "proto/resp/length.h"
 #include "proto/resp/plain.h"
 #include "proto/resp/commands/pubsub.h"
+#include "proto/resp/sentinel/port.h"
 #include "ring/slot.h"
 
 /* --- requests ----------------------------------------------------------------------- */
@@ -235,13 +236,12 @@ is_elsewhere(const struct resp_parse *p)
 	return first > 0 && resp_elsewhere(facts, slot_of_key(p->args.at[first]), replica_answers(p));
 }
 
-/* Over RESP2, what a subscribed connection receives could not be told from replies. */
 static bool
 is_silent(const struct resp_parse *p)
 {
 	enum resp_verb verb = p->command->verb;
 
-	if (!(p->state->mode & RESP_MODE_SUBSCRIBED) || (p->state->shown & RESP_SHOWN_3) || p->replayed)
+	if (!resp_hears_only_messages(p->state) || p->replayed)
 		return false;
 	return verb != RESP_PING && verb != RESP_QUIT && verb != RESP_RESET && p->command->parse != resp_parse_subscribe;
 }
@@ -252,6 +252,8 @@ find_objection(struct resp_parse *p, bool is_whole)
 	const struct resp_command *container;
 
 	p->command = resp_command_find(p->args.at, p->args.held, &container);
+	if (__builtin_expect(p->pass->facts->is_sentinel, 0))
+		return sentinel_objection(p);
 	if (!p->command) {
 		p->command = container;
 		return container ? RESP_REPLY_UNKNOWN_SUB : RESP_REPLY_UNKNOWN;
@@ -324,7 +326,7 @@ resp_run_command(struct resp_parse *p)
 	enum resp_reply_code code = resp_objection(p);
 	bool queues = (p->state->mode & RESP_MODE_MULTI) && !p->replayed;
 
-	if (code == RESP_REPLY_UNKNOWN && is_http(p)) {
+	if ((code == RESP_REPLY_UNKNOWN || code == RESP_REPLY_SENTINEL_ONLY) && is_http(p)) {
 		p->pass->close = true;
 		p->stop = true;
 	} else if (code == RESP_REPLY_DENIED) {
@@ -628,7 +630,8 @@ parse_one(struct resp_parse *p)
 {
 	struct stream_pass *pass = p->pass;
 	struct view rest = view_of(pass->input.data + p->at, pass->input.len - p->at);
-	const enum resp_source source = p->state->mode & RESP_MODE_KNOWN ? RESP_FROM_CLIENT : RESP_FROM_STRANGER;
+	const enum resp_source source = p->state->mode & RESP_MODE_KNOWN ? RESP_FROM_CLIENT :
+	    p->state->mode & RESP_MODE_ADMITTED ? RESP_FROM_SENTINEL : RESP_FROM_STRANGER;
 	struct resp_hole hole = { 0 };
 	enum resp_found found = resp_read_on(rest, source, NULL, &p->args, &hole, &p->state->mark);
 
@@ -723,8 +726,8 @@ static void
 open_connection(struct resp_state *state, const struct stream_facts *facts)
 {
 	state->opened = true;
-	if (facts->acl ? stream_user(facts)->is_on : !facts->password)
-		state->mode |= RESP_MODE_KNOWN;
+	if (sentinel_is_open(facts) || (facts->acl ? stream_user(facts)->is_on : !facts->password))
+		state->mode |= resp_login_mode(facts);
 }
 
 static void

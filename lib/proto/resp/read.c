@@ -3,6 +3,11 @@
 
 #include "proto/resp/resp.h"
 
+/* The first are those of Redis. A client of the Sentinel port may subscribe to many events in one command. */
+static const struct {
+	int64_t count, len;
+} stranger_limits[RESP_FROM_CLIENT] = { [RESP_FROM_STRANGER] = { 10, 16384 }, [RESP_FROM_SENTINEL] = { 64, 2048 } };
+
 bool
 resp_number(struct view text, int64_t *number)
 {
@@ -223,7 +228,7 @@ resp_read_length(struct view bytes, uint32_t *at, enum resp_source source, struc
 	found = read_length(bytes, at, &len, RESP_REPLY_BROKEN_BULK_COUNT, RESP_REPLY_BROKEN_BULK, hole);
 	if (found != RESP_WHOLE)
 		return found;
-	if (len < 0 || len > RESP_BULK_MAX || (source == RESP_FROM_STRANGER && len > 16384)) {
+	if (len < 0 || len > RESP_BULK_MAX || (source < RESP_FROM_CLIENT && len > stranger_limits[source].len)) {
 		hole->error = len >= 0 && len <= RESP_BULK_MAX ? RESP_REPLY_BROKEN_STRANGER_BULK : RESP_REPLY_BROKEN_BULK;
 		return RESP_BROKEN;
 	}
@@ -314,7 +319,7 @@ resp_read_on(struct view bytes, enum resp_source source, struct resp_piece *word
 	found = read_length(bytes, &at, &count, RESP_REPLY_BROKEN_COUNT, RESP_REPLY_BROKEN_MULTIBULK, hole);
 	if (found != RESP_WHOLE)
 		return found;
-	if (count > INT32_MAX || (source == RESP_FROM_STRANGER && count > 10)) {
+	if (count > INT32_MAX || (source < RESP_FROM_CLIENT && count > stranger_limits[source].count)) {
 		hole->error = count > INT32_MAX ? RESP_REPLY_BROKEN_MULTIBULK : RESP_REPLY_BROKEN_STRANGER;
 		return RESP_BROKEN;
 	}

@@ -8,6 +8,7 @@
 #include "proto/resp/keys.h"
 #include "proto/resp/commands/missing.h"
 #include "proto/resp/refusal.h"
+#include "proto/resp/sentinel/port.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
 
@@ -104,6 +105,15 @@ void
 resp_bulk_text(struct resp_out *out, const char *text)
 {
 	resp_bulk(out, view_text(text));
+}
+
+void
+resp_bulk_number(struct resp_out *out, uint64_t number)
+{
+	char text[24];
+
+	snprintf(text, sizeof text, "%llu", (unsigned long long)number);
+	resp_bulk_text(out, text);
 }
 
 void
@@ -318,6 +328,9 @@ named(struct resp_compose *c, const struct resp_run *run, enum resp_reply_code c
 	case RESP_REPLY_SILENT:
 		resp_format(out, "-ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context\r\n",
 		    run->command->name);
+		break;
+	case RESP_REPLY_SENTINEL:
+		sentinel_compose(c, &args);
 		break;
 	case RESP_REPLY_MOVED:
 		moved(c, &args, run->command);

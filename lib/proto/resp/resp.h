@@ -115,6 +115,7 @@ enum resp_mode {
 	RESP_MODE_SUBSCRIBED = 32, /* over RESP2, little else can be asked then */
 	RESP_MODE_NESTED = 64,   /* the connection of delegate/nested.h */
 	RESP_MODE_SCRIPT = 128,  /* ... on which a script runs its commands */
+	RESP_MODE_ADMITTED = 256, /* stands for RESP_MODE_KNOWN at the Sentinel port (sentinel/port.h) */
 };
 
 /* The composer's. */
@@ -155,6 +156,34 @@ static inline struct resp_state *
 resp_state(struct stream_state *state)
 {
 	return (struct resp_state *)state->bytes;
+}
+
+static inline const struct resp_state *
+resp_state_of(const struct stream_state *state)
+{
+	return (const struct resp_state *)state->bytes;
+}
+
+/* What a login gives to this pass's connection. */
+static inline enum resp_mode
+resp_login_mode(const struct stream_facts *facts)
+{
+	return facts->is_sentinel ? RESP_MODE_ADMITTED : RESP_MODE_KNOWN;
+}
+
+/* For a composer that has changed the subscriptions, in a pass that settles. */
+static inline void
+resp_note_listening(struct resp_state *state, bool listens)
+{
+	state->mode = (uint16_t)((state->mode & ~RESP_MODE_SUBSCRIBED) | (listens ? RESP_MODE_SUBSCRIBED : 0));
+	state->shown = (uint16_t)((state->shown & ~RESP_SHOWN_LISTENS) | (listens ? RESP_SHOWN_LISTENS : 0));
+}
+
+/* Over RESP2, what a subscribed connection receives could not be told from replies. */
+static inline bool
+resp_hears_only_messages(const struct resp_state *state)
+{
+	return (state->mode & RESP_MODE_SUBSCRIBED) && !(state->shown & RESP_SHOWN_3);
 }
 
 /* A block or a long text that bytes are appended to. */
@@ -280,6 +309,7 @@ struct resp_memory {
 	struct resp_rename rename;
 	struct resp_parts *parts;   /* long replies that are still to be fetched (delegate/parts.h) */
 	struct resp_splice *splice; /* the text's step has run (delegate/splice.h) */
+	struct resp_piece sentinel_names; /* that it subscribes to at the Sentinel port (sentinel/events.h) */
 	/* CLIENT SETNAME, SETINFO */
 	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
 };
@@ -317,6 +347,7 @@ struct resp_hole {
 /* It decides on the limits. */
 enum resp_source {
 	RESP_FROM_STRANGER, /* the input of a client that has not logged in */
+	RESP_FROM_SENTINEL, /* that of an admitted client of the Sentinel port */
 	RESP_FROM_CLIENT,
 	RESP_FROM_TEXT,     /* commands that are whole in memory, so there are none */
 };
@@ -691,6 +722,7 @@ void resp_simple(struct resp_out *out, const char *text);  /* +text */
 void resp_upper(struct resp_out *out, const char *name);
 void resp_bulk(struct resp_out *out, struct view bytes);
 void resp_bulk_text(struct resp_out *out, const char *text);
+void resp_bulk_number(struct resp_out *out, uint64_t number);
 void resp_array(struct resp_out *out, uint64_t count);
 /* Begins a push message of `count` elements with its kind. RESP2 has no push type and uses an array. */
 void resp_push(struct resp_out *out, bool resp3, uint32_t count, const char *kind);

@@ -4,6 +4,7 @@
 
 #include "proto/resp/insight/monitor.h"
 #include "proto/resp/commands/pubsub.h"
+#include "proto/resp/sentinel/events.h"
 #include "serve/access.h"
 #include "serve/insight/clients.h"
 #include "serve/notify/blocked.h"
@@ -59,6 +60,8 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	if (serve->config.acl)
 		access_round(serve);
 	detached_round(serve);
+	if (serve->config.sentinel_name)
+		sentinel_round(serve, &burst->now);
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);
 	messages_sweep(serve, false);
@@ -74,18 +77,25 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 static bool
 listens(const struct serve *serve, const struct turn *turn)
 {
-	return subscriber_listens(&serve->pubsub.subscribers[turn->id.index]) ||
-	    serve->facts.table[turn->id.index].is_monitor;
+	const struct facts_client *entry = &serve->facts.table[turn->id.index];
+
+	if (entry->is_sentinel)
+		return sentinel_listens(entry->client.state);
+	return subscriber_listens(&serve->pubsub.subscribers[turn->id.index]) || entry->is_monitor;
 }
 
 bool
 notify_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream)
 {
+	const bool is_sentinel = serve->facts.table[turn->id.index].is_sentinel;
+
+	if (serve->config.sentinel_name)
+		detached_check(serve, turn);
 	notices_deliver(serve, turn, stream);
 	turn->listens = listens(serve, turn);
-	if (turn->abort)
+	if (turn->abort || turn->close)
 		return false;
-	if (stream->ask)
+	if (stream->ask || is_sentinel)
 		return true;
 	if (!blocked_may_go_on(serve, turn))
 		return false;
@@ -113,7 +123,7 @@ notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *str
 		blocked_may_go_on(serve, turn);
 	blocked_schedule(serve);
 	if (serve->config.ring)
-		detached_check(serve, turn->id.index);
+		detached_check(serve, turn);
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */

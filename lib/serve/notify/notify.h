@@ -3,7 +3,7 @@
  *
  * Parts: track.h finds invalidations, messages.h published messages, and notices.h queues both. keyspace.h publishes
  *   the events of this worker's keys, and blocked.h wakes the connections that wait for an element.
- *   detached.h closes them all if the node gets no news from its cluster.
+ *   sentinel.h announces a new leader. detached.h closes them all if the node gets no news from its cluster.
  * Cost: while serve->notifies is false, which notify_is_due() checks in each round, no other function needs a call.
  * Threads: the worker's lcore. Memory: allocated at creation, and mapped on first use.
  */
@@ -18,6 +18,13 @@ bool notify_init(struct serve *serve, const struct serve_config *config, uint64_
 /* After all connections have ended. */
 void notify_deinit(struct serve *serve) ON_WORKER;
 
+static inline bool
+notify_has_sentinel_news(const struct serve *serve)
+{
+	return serve->config.sentinel_name && (serve_condition(serve) != serve->sentinel.condition ||
+	    (serve->ring && serve->ring->serial != serve->sentinel.serial));
+}
+
 /* Whether a connection of this worker, of another one or of another node is to be told something. */
 static inline bool
 notify_is_due(const struct serve *serve)
@@ -26,7 +33,7 @@ notify_is_due(const struct serve *serve)
 	    atomic_load_explicit(&serve->facts.facts.keyspace_events, memory_order_relaxed) != 0 ||
 	    (serve->pubsub.broker && broker_client_events(serve->pubsub.broker) != 0) ||
 	    (serve->config.acl && serve->config.acl->generation != serve->facts.users_generation) ||
-	    (serve->config.ring && track_remote_watch_changed(&serve->tracks));
+	    (serve->config.ring && (track_remote_watch_changed(&serve->tracks) || notify_has_sentinel_news(serve)));
 }
 
 /* Before a burst's turns, if notify_is_due(). */

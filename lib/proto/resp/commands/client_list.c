@@ -44,7 +44,7 @@ client_flags(const struct resp_state *state, const struct tracking *tracking, ch
 struct view
 resp_client_name(const struct stream_state *state)
 {
-	const struct resp_memory *memory = ((const struct resp_state *)state->bytes)->memory;
+	const struct resp_memory *memory = resp_state_of(state)->memory;
 
 	return view_text(memory ? memory->name : "");
 }
@@ -60,7 +60,7 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	static const struct resp_memory nothing;
 	static const struct subscriber nobody;
 	const struct subscriber *subscriber = client->subscriber ? client->subscriber : &nobody;
-	const struct resp_state *state = (const struct resp_state *)client->state->bytes;
+	const struct resp_state *state = resp_state_of(client->state);
 	const struct resp_memory *memory = state->memory ? state->memory : &nothing;
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
 	const struct view user = stream_user_name(facts, client);

@@ -367,7 +367,7 @@ bool
 resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks,
     struct outq *queue)
 {
-	const struct resp_state *state = (const struct resp_state *)stream_state->bytes;
+	const struct resp_state *state = resp_state_of(stream_state);
 	bool resp3 = state->shown & RESP_SHOWN_3;
 	struct resp_out out;
 
@@ -395,7 +395,7 @@ resp_notify(const struct stream_state *stream_state, const struct stream_notice 
 bool
 resp_is_between(const struct stream_state *stream_state)
 {
-	const struct resp_memory *memory = ((const struct resp_state *)stream_state->bytes)->memory;
+	const struct resp_memory *memory = resp_state_of(stream_state)->memory;
 
 	if (!memory)
 		return true;

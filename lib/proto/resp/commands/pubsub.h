@@ -54,7 +54,7 @@ void resp_message_write(struct writer *out, const struct channel *to, const stru
 static inline uint8_t
 resp_message_first_byte(const struct stream_state *state)
 {
-	return ((const struct resp_state *)state->bytes)->shown & RESP_SHOWN_3 ? '>' : '*';
+	return resp_state_of(state)->shown & RESP_SHOWN_3 ? '>' : '*';
 }
 
 #endif

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "proto/resp/sentinel/view.h"
+
 static bool
 has_both_roles(const struct stream_facts *facts, uint16_t position)
 {
@@ -40,10 +42,61 @@ resp_replica_of(const struct stream_facts *facts, uint16_t position)
 	return find_neighbour(facts, position, true);
 }
 
+static void
+name_neighbour(const struct stream_node *member, uint16_t port, struct sentinel_node *node)
+{
+	char host[RESP_HOST_SIZE];
+
+	*node = (struct sentinel_node){ .port = port };
+	snprintf(node->host, sizeof node->host, "%s", resp_endpoint(member, host));
+}
+
+/* The master and the replicas of the address to which the client has connected. */
+static void
+find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
+{
+	const uint16_t master = facts->is_second_port ? resp_master_of(facts, facts->self) : RING_NOBODY;
+	const uint16_t replica = resp_replica_of(facts, facts->self);
+
+	view->master.is_self = true;
+	view->replica_count = 0;
+	if (facts->sentinel_name) {
+		sentinel_view_of(facts, facts->tls, view);
+	} else if (master != RING_NOBODY) {
+		name_neighbour(&facts->nodes[master], stream_port(facts, &facts->nodes[master]), &view->master);
+	} else if (replica != RING_NOBODY) {
+		name_neighbour(&facts->nodes[replica], stream_replica_port(facts, &facts->nodes[replica]),
+		    &view->replicas[view->replica_count++]);
+	}
+}
+
+static uint32_t
+count_online(const struct sentinel_view *view)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < view->replica_count; i++)
+		count += !view->replicas[i].is_down;
+	return count;
+}
+
+/* A replica that is still in its resync must not look ready. A spare has no copy to wait for. */
+static bool
+is_linked(const struct stream_facts *facts, const struct sentinel_view *view)
+{
+	for (uint32_t i = 0; i < view->replica_count; i++)
+		if (view->replicas[i].is_self && view->replicas[i].is_down)
+			return false;
+	return facts->condition == NODE_SERVING;
+}
+
 enum role
 resp_role(const struct stream_facts *facts)
 {
-	return facts->is_second_port && resp_master_of(facts, facts->self) != RING_NOBODY ? ROLE_REPLICA : ROLE_MASTER;
+	struct sentinel_view view;
+
+	find_relatives(facts, &view);
+	return view.master.is_self ? ROLE_MASTER : ROLE_REPLICA;
 }
 
 /* No node id has a blank. */
@@ -67,33 +120,22 @@ void
 resp_put_replication(struct resp_out *out, const struct stream_facts *facts)
 {
 	const unsigned long long offset = resp_replication_offset(facts);
-	const uint16_t replica = resp_replica_of(facts, facts->self);
-	char host[RESP_HOST_SIZE];
+	struct sentinel_view view;
 
-	if (resp_role(facts) == ROLE_REPLICA) {
-		const struct stream_node *master = &facts->nodes[resp_master_of(facts, facts->self)];
-
-		resp_format(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", resp_endpoint(master, host),
-		    stream_port(facts, master));
-		resp_format(out, "master_link_status:%s\r\nslave_repl_offset:%llu\r\nslave_read_only:0\r\n"
-		    "connected_slaves:0\r\n", facts->condition == NODE_SERVING ? "up" : "down", offset);
+	find_relatives(facts, &view);
+	if (view.master.is_self) {
+		resp_format(out, "role:master\r\nconnected_slaves:%u\r\n", count_online(&view));
+		for (uint32_t i = 0, number = 0; i < view.replica_count; i++)
+			if (!view.replicas[i].is_down)
+				resp_format(out, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=0\r\n", number++,
+				    view.replicas[i].host, view.replicas[i].port, offset);
 	} else {
-		resp_format(out, "role:master\r\nconnected_slaves:%d\r\n", replica != RING_NOBODY);
-		if (replica != RING_NOBODY)
-			resp_format(out, "slave0:ip=%s,port=%u,state=online,offset=%llu,lag=0\r\n",
-			    resp_endpoint(&facts->nodes[replica], host),
-			    stream_replica_port(facts, &facts->nodes[replica]), offset);
+		resp_format(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", view.master.host,
+		    view.master.port);
+		resp_format(out, "master_link_status:%s\r\nslave_repl_offset:%llu\r\nslave_read_only:0\r\n"
+		    "connected_slaves:0\r\n", is_linked(facts, &view) ? "up" : "down", offset);
 	}
 	resp_format(out, "master_repl_offset:%llu\r\n", offset);
-}
-
-static void
-put_digits(struct resp_out *out, uint64_t number)
-{
-	char text[24];
-
-	snprintf(text, sizeof text, "%llu", (unsigned long long)number);
-	resp_bulk_text(out, text);
 }
 
 void
@@ -101,29 +143,29 @@ resp_compose_role(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct stream_facts *facts = c->reply->facts;
 	const uint64_t offset = resp_replication_offset(facts);
-	const uint16_t replica = resp_replica_of(facts, facts->self);
-	char host[RESP_HOST_SIZE];
+	struct sentinel_view view;
 
 	(void)run;
-	if (resp_role(facts) == ROLE_REPLICA) {
-		const struct stream_node *master = &facts->nodes[resp_master_of(facts, facts->self)];
-
+	find_relatives(facts, &view);
+	if (!view.master.is_self) {
 		resp_array(&c->out, 5);
 		resp_bulk_text(&c->out, "slave");
-		resp_bulk_text(&c->out, resp_endpoint(master, host));
-		resp_integer(&c->out, stream_port(facts, master));
-		resp_bulk_text(&c->out, facts->condition == NODE_SERVING ? "connected" : "connect");
+		resp_bulk_text(&c->out, view.master.host);
+		resp_integer(&c->out, view.master.port);
+		resp_bulk_text(&c->out, is_linked(facts, &view) ? "connected" : "connect");
 		resp_integer(&c->out, (int64_t)offset);
 		return;
 	}
 	resp_array(&c->out, 3);
 	resp_bulk_text(&c->out, "master");
 	resp_integer(&c->out, (int64_t)offset);
-	resp_array(&c->out, replica != RING_NOBODY);
-	if (replica == RING_NOBODY)
-		return;
-	resp_array(&c->out, 3);
-	resp_bulk_text(&c->out, resp_endpoint(&facts->nodes[replica], host));
-	put_digits(&c->out, stream_replica_port(facts, &facts->nodes[replica]));
-	put_digits(&c->out, offset);
+	resp_array(&c->out, count_online(&view));
+	for (uint32_t i = 0; i < view.replica_count; i++) {
+		if (view.replicas[i].is_down)
+			continue;
+		resp_array(&c->out, 3);
+		resp_bulk_text(&c->out, view.replicas[i].host);
+		resp_bulk_number(&c->out, view.replicas[i].port);
+		resp_bulk_number(&c->out, offset);
+	}
 }

@@ -6,6 +6,8 @@
  * With `resp.cluster: redirect`, the second port is a replica everywhere, with an id of its own. Where one master must
  *   be named, that is the member before it, in a circle. So each master has one replica, which answers any read: from
  *   its copy, or by forwarding.
+ * With `resp.cluster: sentinel`, the leader is the master and all other nodes are its replicas (sentinel/view.h). They
+ *   still forward writes.
  * Otherwise the port that forwards is that of plain clients, and some of these write only to a master. So it is a
  *   replica only in CLUSTER SLOTS and SHARDS. CLUSTER NODES leaves it out, because its readers ask INFO for the role,
  *   and would find each key at two masters.

@@ -61,13 +61,10 @@ confirm(struct resp_compose *c, const struct view *name, uint32_t leaving)
 static void
 note_mode(struct resp_compose *c)
 {
-	c->state->mode &= (uint16_t)~RESP_MODE_SUBSCRIBED;
-	c->state->shown &= (uint16_t)~RESP_SHOWN_LISTENS;
-	if (!subscriber_listens(c->reply->facts->client->subscriber))
-		return;
-	c->state->mode |= RESP_MODE_SUBSCRIBED;
-	c->state->shown |= RESP_SHOWN_LISTENS;
-	c->reply->tracks = true;
+	const bool listens = subscriber_listens(c->reply->facts->client->subscriber);
+
+	resp_note_listening(c->state, listens);
+	c->reply->tracks |= listens;
 }
 
 void

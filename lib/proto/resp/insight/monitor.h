@@ -13,7 +13,7 @@ enum { RESP_MONITOR_LINE_SIZE = RECORD_QUOTED_SIZE + 128 };
 static inline bool
 resp_is_monitor(const struct stream_state *state)
 {
-	return ((const struct resp_state *)state->bytes)->shown & RESP_SHOWN_MONITORS;
+	return resp_state_of(state)->shown & RESP_SHOWN_MONITORS;
 }
 
 /* A simple string with its line end. */

@@ -1,0 +1,211 @@
+#include "proto/resp/sentinel/answers.h"
+
+#include "proto/resp/commands/role.h"
+#include "proto/resp/sentinel/view.h"
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+static void
+put_field(struct resp_compose *c, const char *name, const char *value)
+{
+	resp_bulk_text(&c->out, name);
+	resp_bulk_text(&c->out, value);
+}
+
+static void
+put_number(struct resp_compose *c, const char *name, uint64_t value)
+{
+	resp_bulk_text(&c->out, name);
+	resp_bulk_number(&c->out, value);
+}
+
+/* Begins an entry that has `more` fields behind the common ones. */
+static void
+begin_entry(struct resp_compose *c, const char *name, const struct sentinel_node *node, const char *flags,
+    uint32_t more)
+{
+	resp_map(c, 5 + more);
+	put_field(c, "name", name);
+	put_field(c, "ip", node->host);
+	put_number(c, "port", node->port);
+	put_field(c, "runid", node->run_id);
+	put_field(c, "flags", flags);
+}
+
+static void
+put_master(struct resp_compose *c, const struct sentinel_view *view)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	const uint32_t others = sentinel_count_others(facts);
+
+	begin_entry(c, facts->sentinel_name, &view->master, "master", 5);
+	put_field(c, "role-reported", "master");
+	put_number(c, "config-epoch", facts->ring ? facts->ring->leaders_epoch : 0);
+	put_number(c, "num-slaves", view->replica_count);
+	put_number(c, "num-other-sentinels", others);
+	put_number(c, "quorum", (others + 1) / 2 + 1);
+}
+
+static void
+put_masters(struct resp_compose *c, const struct sentinel_view *view)
+{
+	resp_array(&c->out, 1);
+	put_master(c, view);
+}
+
+static void
+put_address(struct resp_compose *c, const struct sentinel_view *view)
+{
+	resp_array(&c->out, 2);
+	resp_bulk_text(&c->out, view->master.host);
+	resp_bulk_number(&c->out, view->master.port);
+}
+
+/* Some clients skip a replica for the flag s_down, and others only for the flag disconnected. */
+static void
+put_replicas(struct resp_compose *c, const struct sentinel_view *view)
+{
+	char name[SENTINEL_ADDRESS_SIZE];
+
+	resp_array(&c->out, view->replica_count);
+	for (const struct sentinel_node *node = view->replicas; node < view->replicas + view->replica_count; node++) {
+		begin_entry(c, sentinel_address_text(node, name), node,
+		    node->is_down ? "s_down,slave,disconnected" : "slave", 6);
+		put_field(c, "role-reported", "slave");
+		put_field(c, "master-link-status", node->is_down ? "err" : "ok");
+		put_field(c, "master-host", view->master.host);
+		put_number(c, "master-port", view->master.port);
+		put_number(c, "slave-priority", 100);
+		put_number(c, "slave-repl-offset", node->is_down ? 0 : resp_replication_offset(c->reply->facts));
+	}
+}
+
+static void
+put_sentinels(struct resp_compose *c, const struct sentinel_view *view)
+{
+	struct sentinel_node other;
+
+	(void)view;
+	resp_array(&c->out, sentinel_count_others(c->reply->facts));
+	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, &at, &other);)
+		begin_entry(c, other.run_id, &other, other.is_down ? "s_down,sentinel,disconnected" : "sentinel", 0);
+}
+
+static void
+put_id(struct resp_compose *c, const struct sentinel_view *view)
+{
+	char id[RESP_ID_SIZE];
+
+	(void)view;
+	resp_id_of(c->reply->facts->node_name, id);
+	resp_bulk_text(&c->out, id);
+}
+
+/* --- SENTINEL --------------------------------------------------------------------------------- */
+
+static void put_help(struct resp_compose *c, const struct sentinel_view *view);
+
+static const struct subcommand {
+	const char *name;
+	bool takes_name; /* of the service */
+	void (*put)(struct resp_compose *c, const struct sentinel_view *view);
+	const char *summary; /* NULL: it is another name of the subcommand before it */
+} subcommands[] = {
+	{ "get-master-addr-by-name", true, put_address, "The leader's host and port" },
+	{ "get-primary-addr-by-name", true, put_address, NULL },
+	{ "help", false, put_help, "List these subcommands" },
+	{ "master", true, put_master, "The leader, with the numbers of replicas and Sentinels" },
+	{ "primary", true, put_master, NULL },
+	{ "masters", false, put_masters, "The same in a list, without a name" },
+	{ "primaries", false, put_masters, NULL },
+	{ "myid", false, put_id, "The id under which the other nodes list this one" },
+	{ "replicas", true, put_replicas, "The other nodes with copies; s_down marks one that is not in sync" },
+	{ "slaves", true, put_replicas, NULL },
+	{ "sentinels", true, put_sentinels, "The Sentinel ports of the other nodes" },
+};
+enum { SUBCOMMAND_COUNT = sizeof subcommands / sizeof *subcommands };
+
+static void
+put_help(struct resp_compose *c, const struct sentinel_view *view)
+{
+	uint32_t count = 1;
+
+	(void)view;
+	for (uint32_t i = 0; i < SUBCOMMAND_COUNT; i++)
+		count += subcommands[i].summary ? 2 : 0;
+	resp_array(&c->out, count);
+	resp_simple(&c->out, "SENTINEL <subcommand>, which is one of these:");
+	for (const struct subcommand *at = subcommands; at < subcommands + SUBCOMMAND_COUNT; at++) {
+		if (!at->summary)
+			continue;
+		resp_text(&c->out, "+");
+		resp_upper(&c->out, at->name);
+		resp_format(&c->out, "%s\r\n+    %s.\r\n", at->takes_name ? " <name>" : "", at->summary);
+	}
+}
+
+static const struct subcommand *
+find_subcommand(struct view name)
+{
+	for (uint32_t i = 0; i < SUBCOMMAND_COUNT; i++)
+		if (resp_is(name, subcommands[i].name))
+			return &subcommands[i];
+	return NULL;
+}
+
+void
+sentinel_answer(struct resp_compose *c, const struct resp_args *args)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	const struct subcommand *subcommand = args->count > 1 ? find_subcommand(args->at[1]) : NULL;
+	struct sentinel_view view;
+
+	if (!subcommand && args->count > 1) {
+		resp_text(&c->out, "-ERR unknown subcommand '");
+		resp_sent(&c->out, args->at[1], 128);
+		resp_text(&c->out, "'; failover is automatic, and slipring status shows the cluster. Try SENTINEL HELP.\r\n");
+	} else if (!subcommand || args->count != 2u + subcommand->takes_name) {
+		resp_format(&c->out, "-ERR wrong number of arguments for 'sentinel%s%s' command\r\n",
+		    subcommand ? "|" : "", subcommand ? subcommand->name : "");
+	} else if (!subcommand->takes_name || view_equal(args->at[2], view_text(facts->sentinel_name))) {
+		sentinel_view_of(facts, facts->tls, &view);
+		subcommand->put(c, &view);
+	} else if (subcommand->put == put_address) {
+		resp_null_array(c);
+	} else {
+		resp_format(&c->out, "-ERR No such master with that name; resp.sentinel_name is %s\r\n",
+		    facts->sentinel_name);
+	}
+}
+
+/* --- ROLE and INFO ---------------------------------------------------------------------------- */
+
+void
+sentinel_put_role(struct resp_compose *c)
+{
+	resp_array(&c->out, 2);
+	resp_bulk_text(&c->out, "sentinel");
+	resp_array(&c->out, 1);
+	resp_bulk_text(&c->out, c->reply->facts->sentinel_name);
+}
+
+/* Clients and exporters tell a Sentinel by redis_mode. The text has nothing that SENTINEL does not show. */
+void
+sentinel_put_info(struct resp_compose *c)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	char address[SENTINEL_ADDRESS_SIZE];
+	struct sentinel_view view;
+	struct outq queue = { 0 };
+	struct resp_out text;
+
+	sentinel_view_of(facts, facts->tls, &view);
+	resp_out_begin(&text, c->reply->blocks, &queue);
+	resp_format(&text, "# Server\r\nredis_version:%s\r\nredis_mode:sentinel\r\ntcp_port:%u\r\n\r\n",
+	    RESP_REDIS_VERSION, facts->client->peer.local_port);
+	resp_format(&text, "# Sentinel\r\nsentinel_masters:1\r\nsentinel_tilt:0\r\nmaster0:name=%s,status=ok,",
+	    facts->sentinel_name);
+	resp_format(&text, "address=%s,slaves=%u,sentinels=%u\r\n", sentinel_address_text(&view.master, address),
+	    view.replica_count, sentinel_count_others(facts) + 1);
+	resp_verbatim(c, &text);
+}
