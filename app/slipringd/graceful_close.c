@@ -112,6 +112,7 @@ graceful_close_run(const struct graceful_close_config *config)
 {
 	const struct timespec step = { 0, STEP_MS * 1000 * 1000 };
 	struct progress progress = { .how = TCP_SERVING };
+	const uint64_t halfway_ms = clock_ms() + config->timeout_ms / 2;
 	struct graceful_close state;
 	uint32_t left;
 
@@ -120,6 +121,8 @@ graceful_close_run(const struct graceful_close_config *config)
 		bool known = poll_workers(config, state.how, &left);
 		uint64_t now_ms = clock_ms();
 
+		if (now_ms >= halfway_ms)
+			node_send_clients_away(config->node);
 		if (known && left > 0)
 			log_progress(&progress, &state, now_ms, left);
 		if (!graceful_close_step(&state, now_ms, left, atomic_load(config->hurry)))

@@ -3,7 +3,7 @@
  *
  * Purpose: decides how long connections are served, and how they end. There are three stages.
  * 1. The node serves existing connections until none is left or the timeout expires. It refuses new ones, so that those
- *   clients go to another node.
+ *   clients go to another node. With Sentinel, Redis clients are sent away halfway (serve/notify/send_away.h).
  * 2. Each connection gets its outstanding replies and a FIN. Clients have GRACEFUL_CLOSE_END_MS to read them.
  * 3. The remaining connections are reset, so that their clients at least know that replies are missing.
  * Why wait at all: many clients soon disconnect by themselves, such as scripts, benchmarks, and pools that renew their

@@ -611,6 +611,13 @@ node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 }
 
 void
+node_send_clients_away(struct node *node)
+{
+	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
+		serve_send_clients_away(node->workers[i]->serve);
+}
+
+void
 node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic, uint32_t keyspace_events)
 {
 	for (uint32_t i = 0; i < node->config.io.worker_count; i++) {

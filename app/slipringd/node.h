@@ -103,6 +103,8 @@ void node_hand_over(struct node *node, const atomic_bool *hurry) ON_MAIN;
 void node_leave(struct node *node, const atomic_bool *hurry) ON_MAIN;
 /* worker_close() for all workers: how many connections are left. False: not all have looked yet. */
 bool node_close(struct node *node, enum tcp_stopping how, uint32_t *left) ON_MAIN;
+/* With Sentinel, makes Redis clients ask for the master again. The workers act when node_close() next wakes them. */
+void node_send_clients_away(struct node *node) ON_MAIN;
 /* serve_reload() for all workers. Any thread. */
 void node_reload(struct node *node, enum level read_level, enum non_atomic non_atomic, uint32_t keyspace_events);
 /* Mails a mail that local_take gave to a worker. Any thread. */

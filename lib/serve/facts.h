@@ -23,7 +23,7 @@ struct facts_client {
 	struct stream_login login;
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, is_sentinel, tls;
-	bool must_leave; /* it is closed after its current pass (notify/detached.h) */
+	bool must_leave; /* it ends between two commands (notify/send_away.h) */
 	bool is_held;    /* by CLIENT PAUSE, or for memory (insight/clients.h) */
 	bool is_paused;  /* by the former, so insight.paused counts it */
 	bool is_monitor;

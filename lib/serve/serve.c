@@ -196,6 +196,12 @@ serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_ato
 }
 
 void
+serve_send_clients_away(struct serve *serve)
+{
+	atomic_store_explicit(&serve->sentinel.is_stopping, true, memory_order_relaxed);
+}
+
+void
 serve_reload_secrets(struct serve *serve, const struct serve_secrets *secrets)
 {
 	static const struct serve_secrets none;

@@ -150,6 +150,9 @@ void serve_destroy(struct serve *serve) ON_MAIN;
 /* Any thread. The former secrets are read until a grace period has passed. */
 void serve_reload_secrets(struct serve *serve, const struct serve_secrets *secrets);
 
+/* Any thread, once the node stops: with Sentinel, clients are to move to another node now (notify/send_away.h). */
+void serve_send_clients_away(struct serve *serve);
+
 /* Passes of connections in a burst; twice the turns of a round, as a turn may have more than one. */
 enum { BURST_PASSES_MAX = 2 * BURST_MAX };
 

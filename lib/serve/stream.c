@@ -9,8 +9,8 @@
 #include "serve/insight/clients.h"
 #include "serve/isolation.h"
 #include "serve/notify/blocked.h"
-#include "serve/notify/detached.h"
 #include "serve/notify/notify.h"
+#include "serve/notify/send_away.h"
 
 /* A turn at work. */
 struct visit {
@@ -157,7 +157,7 @@ go(struct visit *v, struct view input, uint32_t count)
 	}
 	if (__builtin_expect(v->serve->refusal != OP_STATUS_OK, 0) &&
 	    condition_refuse(v->serve, requests, burst->responses + burst->request_count, count))
-		detached_send_away(v->serve, v->turn->id.index);
+		send_away(v->serve, v->turn->id.index);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
 	if (__builtin_expect(v->serve->steps.is_running, 0) && step_queue_delays(v->serve, requests, count))
@@ -369,6 +369,7 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 {
 	struct visit v = { serve, burst, turn, &serve->streams.table[turn->id.index],
 		protocol_of(serve, turn->service) };
+	const struct facts_client *entry = &serve->facts.table[turn->id.index];
 
 	CHECK(turn->id.index < serve->streams.size);
 	if (!v.protocol) {
@@ -379,7 +380,7 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		begin(&v);
 	if (v.stream->service == 0 || v.stream->generation != turn->id.generation)
 		return; /* it ended before it had a turn */
-	if (__builtin_expect(serve->facts.table[turn->id.index].is_sentinel, 0))
+	if (__builtin_expect(entry->is_sentinel | entry->must_leave, 0))
 		serve->notifies = true; /* until the next round */
 	if (__builtin_expect(serve->notifies, 0) && !turn->closed && !notify_begin_turn(serve, turn, v.stream))
 		return;

@@ -52,6 +52,6 @@ RUN slipringd --version && slipring --version
 USER 10001:10001
 ENV SLIPRING_RUN_DIR=/run/slipring SLIPRING_STATE_DIR=/var/lib/slipring
 # Redis, Redis for cluster clients, memcached, HTTP, the native protocol, and traffic between nodes.
-EXPOSE 6379 7379 11211 7480 7411/udp 7946/udp
+EXPOSE 6379 7379 26379 11211 7480 7411/udp 7946/udp
 HEALTHCHECK --interval=5s --timeout=5s --start-period=1m CMD ["slipring-health", "readyz"]
 ENTRYPOINT ["slipring-entrypoint"]

@@ -1,4 +1,4 @@
-"""Celery or RQ with default settings: job_queue.py HOST PORT celery|rq FILE [FIRST END]
+"""Celery or RQ with default settings: job_queue.py HOST PORT celery|celery-sentinel|rq FILE [FIRST END]
 
 With two numbers it queues these jobs, and prints each one that was acknowledged. Otherwise it is a worker. A job
 appends its number to FILE. While FILE.hold exists, a job writes to that file and waits.
@@ -22,6 +22,8 @@ def record(path, number):
 def use_celery(url):
     import celery
     app = celery.Celery("jobs", broker=url)
+    if url.startswith("sentinel:"):
+        app.conf.broker_transport_options = {"master_name": "mymaster"}
     return app.task(name="record")(record).delay, lambda: app.worker_main(["worker"])
 
 
@@ -33,13 +35,19 @@ def use_rq(url):
 
 
 def main(host, port, software, path, *numbers):
-    enqueue, work = {"celery": use_celery, "rq": use_rq}[software](f"redis://{host}:{port}/0")
+    url = f"redis://{host}:{port}/0"
+    if software == "celery-sentinel":  # the Sentinel ports of three nodes on one address
+        url = ";".join(f"sentinel://{host}:{26379 + i}/0" for i in range(3))
+    enqueue, work = (use_rq if software == "rq" else use_celery)(url)
     if not numbers:
         work()
         return
     for number in range(*map(int, numbers)):
-        enqueue(path, number)
-        print(number, flush=True)
+        try:
+            enqueue(path, number)
+            print(number, flush=True)
+        except Exception as error:  # as a web server does, which fails one request and serves the next
+            print(f"job {number} was not queued: {error}", file=sys.stderr)
         time.sleep(0.01)
 
 

@@ -6,7 +6,8 @@ import subprocess
 import pytest
 import yaml
 
-from validators import CHART, FILES, ROOT, SRIOV, VARIANTS, compose_services, helm, pod_environment, pod_spec, render
+from validators import (CHART, FILES, ROOT, SRIOV, VARIANTS, WITH_SENTINEL, compose_services, helm, pod_environment,
+                        pod_spec, render)
 
 DAEMON = ROOT / os.environ.get("SLIPRING_BUILD", "build/release") / "slipringd"
 
@@ -81,6 +82,16 @@ def test_one_variable_gives_compose_one_leader(settings_of):
             assert (settings["writers"], settings["resp"]["cluster"]) == ("one", "off")
 
 
+def test_compose_publishes_the_addresses_that_sentinel_names(settings_of):
+    for name, service in compose_services(*WITH_SENTINEL).items():
+        if name != "setup":
+            settings = settings_of("slipring-entrypoint", **service["environment"])
+            resp, host = settings["resp"], settings["cluster"]["client_host"]
+            published = {(port["host_ip"], port["published"], str(port["target"])) for port in service["ports"]}
+            assert (settings["writers"], resp["cluster"]) == ("one", "sentinel")
+            assert {(host, port, port) for port in (resp["port"], resp["cluster_port"])} <= published
+
+
 def test_compose_accepts_the_file_from_the_top_of_the_checkout():
     services = compose_services()
     assert sorted(services) == ["n1", "n2", "n3", "n4", "n5", "setup"]
@@ -110,8 +121,12 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
                    "PCIDEVICE_EXAMPLE_ORG_SRIOV_VFIO": "0000:03:02.1"}
     settings = settings_of(*pod_spec(objects)["containers"][0]["command"], **environment)
     assert settings["node_id"] == name and settings["sockets"]["bind"] == ["192.0.2.7", "127.0.0.1"]
-    assert (settings["writers"], settings["resp"]["cluster"]) == (
-        ("one", "off") if variant == "one_leader" else ("auto", "forward"))
+    assert (settings["writers"], settings["resp"]["cluster"]) == {
+        "one_leader": ("one", "off"), "sentinel": ("one", "sentinel")}.get(variant, ("auto", "forward"))
+    if variant == "sentinel":
+        ports = {port["name"]: str(port["containerPort"]) for port in pod_spec(objects)["containers"][0]["ports"]}
+        assert [ports["sentinel"], ports["sentinel-tls"], "jobs"] == [
+            settings["resp"][key] for key in ("cluster_port", "tls_cluster_port", "sentinel_name")]
     assert settings["persistence"]["mode"] == ("batch" if variant == "durable" else "off")
     assert pod_spec(objects)["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "10"]
     if variant == "tls":
@@ -130,6 +145,7 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
 
 @pytest.mark.parametrize("values, message", [
     ({"replicas": 2, "replicationFactor": 2}, "needs at least 3 replicas"),
+    ({"sentinel": {"enabled": True}}, "needs writers=one"),
     ({"http": {"enabled": True}}, "http.enabled needs http.tlsSecret"),
     ({"tls": {"clientCertificates": True}}, "needs tls.secret"),
     ({"auth": {"password": "a", "existingSecret": "b"}}, "set only one"),

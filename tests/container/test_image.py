@@ -10,7 +10,7 @@ import pytest
 import redis
 
 from sandbox import ROOT, image_config, wait_for
-from validators import compose_services
+from validators import WITH_SENTINEL, compose_services
 
 
 def start_single(sandbox, **spec):
@@ -54,7 +54,7 @@ def test_the_daemon_has_no_privileges(sandbox):
         assert line in status
 
 
-def start_compose(sandbox):
+def start_compose(sandbox, *options):
     """Like `docker compose up -d --wait`."""
     def create(name, number, service):
         volumes = [sandbox.volume(it["source"], it["target"]) + ":ro" * it.get("read_only", False)
@@ -62,7 +62,7 @@ def start_compose(sandbox):
         return sandbox.container(name, number, command=service["command"] or (), entrypoint=service["entrypoint"],
                                  environment=service.get("environment"), volumes=volumes)
 
-    services = compose_services()
+    services = compose_services(*options)
     setup = create("setup", 100, services.pop("setup"))
     done = setup.execute(*setup.spec["command"], network=False)
     assert done.returncode == 0, done.stdout
@@ -83,6 +83,17 @@ def test_the_compose_cluster_passes_the_scripts_of_test_cluster(sandbox):
         print(f"\n== {script}", flush=True)
         subprocess.run([ROOT / "scripts/tests" / script], env={**environment, "COMPOSE": compose},
                        check=True, timeout=300)
+
+
+def test_a_client_on_the_host_follows_the_sentinels_of_compose(sandbox):
+    nodes = start_compose(sandbox, *WITH_SENTINEL)
+    sentinels = redis.Sentinel([("127.0.0.1", 26379 + i) for i in range(5)], socket_timeout=2)
+    master = sentinels.master_for("mymaster")
+    assert master.set("key", "kept")
+    former = sentinels.discover_master("mymaster")
+    nodes[former[1] - 6379].stop(signal.SIGKILL)
+    wait_for(lambda: sentinels.discover_master("mymaster") != former, "a failover", 30)
+    assert sentinels.master_for("mymaster").get("key") == b"kept"
 
 
 def test_clients_on_the_host_reach_the_compose_cluster(sandbox):

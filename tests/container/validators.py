@@ -14,6 +14,7 @@ FILES = ROOT / "scripts/container"
 CHART = FILES / "chart"
 SRIOV = {"sriov": {"enabled": True, "network": "fast", "resource": "example.org/sriov_vfio",
                    "addresses": ["10.56.0.1/24", "10.56.0.2/24", "10.56.0.3/24"]}}
+WITH_SENTINEL = ("-f", "scripts/container/compose.yaml", "-f", "scripts/container/compose.sentinel.yaml")
 VARIANTS = {
     "default": {},
     "open": {"auth": {"enabled": False}, "http": {"enabled": True, "insecure": True}},
@@ -23,6 +24,8 @@ VARIANTS = {
     "users": {"auth": {"usersSecret": "teams"}},
     "sriov": SRIOV,
     "one_leader": {"writers": "one"},
+    "sentinel": {"writers": "one", "sentinel": {"enabled": True, "name": "jobs"},
+                 "tls": {"secret": "for-clients", "only": False}},
     "durable": {"persistence": {"mode": "batch", "size": "2Gi"}},
 }
 
@@ -43,11 +46,11 @@ def tool(name, *arguments, kubeconfig=os.devnull, stdin=None, check=True):
     return done
 
 
-def compose_services():
+def compose_services(*options):
     """The services as Compose finds them from the top of the checkout."""
     if tool("docker-compose", "version", "--short").stdout.startswith("1."):
         pytest.skip("docker-compose 1 is too old: scripts/deps containers")
-    done = tool("docker-compose", "config", "--format", "json")
+    done = tool("docker-compose", *options, "config", "--format", "json")
     assert not done.stderr
     return json.loads(done.stdout)["services"]
 

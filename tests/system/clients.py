@@ -22,6 +22,7 @@ DJANGO_REDIS = os.path.join(BUILT, "django-redis")  # likewise, with its Django
 RQ = os.path.join(BUILT, "rq")  # likewise
 GOPATH = "/usr/share/gocode"
 GOMEMCACHE, REDIGO = (f"{GOPATH}/src/github.com/{name}" for name in ("bradfitz/gomemcache", "gomodule/redigo"))
+GO_REDIS = f"{GOPATH}/src/gopkg.in/redis.v5"
 SPYMEMCACHED = "/usr/share/java/spymemcached.jar"
 SETTINGS = {"memory": "128M", "idle_polls": 16}  # a worker that polls longer would keep the clients from its CPU
 TRANSPORTS = ("card", "sockets")

@@ -114,6 +114,15 @@ def test_blocking_measures_a_node_and_a_cluster(programs):
     assert all(float(time) > 0 for time in table["us from a push to its waiter"])
 
 
+def test_sentinel_measures_a_failover_beside_a_peer(programs):
+    if not shutil.which("redis-server"):
+        pytest.skip("needs redis-server")
+    table = rows(bench("sentinel", "--repeat", "1"))
+    peer, = (row for label, row in table.items() if label.endswith("down-after 1000"))
+    assert float(peer[0]) > 1 and float(table["kill -9: three nodes"][0]) > 0.05
+    assert table["kill -9: three nodes"][-1] == table["SIGTERM: three nodes"][-1] == "0"
+
+
 def test_tls_measures_requests_and_handshakes(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")

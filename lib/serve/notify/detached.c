@@ -1,7 +1,6 @@
 #include "serve/notify/detached.h"
 
 #include "base/mutation.h"
-#include "serve/insight/clients.h"
 
 static bool
 is_detached(const struct serve *serve)
@@ -27,55 +26,19 @@ close_if_waiting(struct serve *serve, uint32_t connection)
 }
 
 void
-detached_send_away(struct serve *serve, uint32_t connection)
-{
-	struct facts_client *entry = &serve->facts.table[connection];
-
-	if (serve->config.sentinel_name && entry->client.service == SERVICE_RESP)
-		entry->must_leave = serve->notifies = true;
-}
-
-static ON_WORKER void
-close_for_sentinel(struct serve *serve, uint32_t connection)
-{
-	struct notice_queue *queue = &serve->notices.queues[connection];
-
-	if (!serve->config.sentinel_name || !clients_is_open(serve, connection) || queue->is_lost)
-		return;
-	detached_send_away(serve, connection);
-	queue->is_paused = true; /* an idle connection needs a turn to be closed in */
-	notices_schedule(&serve->notices, queue);
-}
-
-void
 detached_round(struct serve *serve)
 {
 	const bool was_detached = serve->notices.is_detached;
 
 	serve->notices.is_detached = is_detached(serve);
-	for (uint32_t i = 0; serve->notices.is_detached && !was_detached && i < serve->facts.index_end; i++) {
+	for (uint32_t i = 0; serve->notices.is_detached && !was_detached && i < serve->facts.index_end; i++)
 		close_if_waiting(serve, i);
-		close_for_sentinel(serve, i);
-	}
 }
 
 /* The condition may have changed since the round began. */
 void
-detached_check(struct serve *serve, struct turn *turn)
+detached_check(struct serve *serve, uint32_t connection)
 {
-	struct facts_client *entry = &serve->facts.table[turn->id.index];
-
-	if (!is_detached(serve)) {
-		entry->must_leave = false;
-		return;
-	}
-	close_if_waiting(serve, turn->id.index);
-	if (entry->is_sentinel) {
-		turn->abort = true;
-	} else if (entry->must_leave && !serve->streams.table[turn->id.index].ask && !turn->close) {
-		turn->close = true;
-		turn->again = false;
-		facts_hang_up(serve, turn->id.index);
-		serve_count(serve, COUNTER_SENTINEL_CLOSED);
-	}
+	if (is_detached(serve))
+		close_if_waiting(serve, connection);
 }

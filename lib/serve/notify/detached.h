@@ -4,9 +4,6 @@
  * Purpose: subscribers, clients that cache and blocked clients send nothing, so no error can reach them. After a reset
  *   they connect again, and behind one address they get to a node that serves.
  * A check that may have taken an element is left to end, as is a write of a client that caches.
- * With Sentinel: several clients ask for the master again only after a disconnect. So each Redis connection ends, but
- *   after the reply to its current command. A later one ends when a command of it was refused, so INFO still works.
- *   The Sentinel port answers nobody, because a leader that is cut off would name itself for ever.
  * Threads: the worker's lcore. Memory: none.
  */
 #ifndef SERVE_NOTIFY_DETACHED_H
@@ -16,9 +13,7 @@
 
 /* Once a burst, before its turns. */
 void detached_round(struct serve *serve) ON_WORKER;
-/* After a pass, with which the connection may have begun to wait. With Sentinel, also before each turn. */
-void detached_check(struct serve *serve, struct turn *turn) ON_WORKER;
-/* The connection's pass has a command that the node's condition refuses. */
-void detached_send_away(struct serve *serve, uint32_t connection) ON_WORKER;
+/* After a pass, with which the connection may have begun to wait. */
+void detached_check(struct serve *serve, uint32_t connection) ON_WORKER;
 
 #endif

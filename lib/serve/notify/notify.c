@@ -9,6 +9,7 @@
 #include "serve/insight/clients.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/detached.h"
+#include "serve/notify/send_away.h"
 
 bool
 notify_init(struct serve *serve, const struct serve_config *config, uint64_t seed)
@@ -60,8 +61,10 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	if (serve->config.acl)
 		access_round(serve);
 	detached_round(serve);
-	if (serve->config.sentinel_name)
+	if (serve->config.sentinel_name) {
 		sentinel_round(serve, &burst->now);
+		send_away_round(serve);
+	}
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);
 	messages_sweep(serve, false);
@@ -87,15 +90,13 @@ listens(const struct serve *serve, const struct turn *turn)
 bool
 notify_begin_turn(struct serve *serve, struct turn *turn, const struct stream *stream)
 {
-	const bool is_sentinel = serve->facts.table[turn->id.index].is_sentinel;
-
-	if (serve->config.sentinel_name)
-		detached_check(serve, turn);
+	if (serve->config.sentinel_name && !send_away_begin_turn(serve, turn))
+		return false;
 	notices_deliver(serve, turn, stream);
 	turn->listens = listens(serve, turn);
-	if (turn->abort || turn->close)
+	if (turn->abort)
 		return false;
-	if (stream->ask || is_sentinel)
+	if (stream->ask || serve->facts.table[turn->id.index].is_sentinel)
 		return true;
 	if (!blocked_may_go_on(serve, turn))
 		return false;
@@ -123,7 +124,9 @@ notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *str
 		blocked_may_go_on(serve, turn);
 	blocked_schedule(serve);
 	if (serve->config.ring)
-		detached_check(serve, turn);
+		detached_check(serve, turn->id.index);
+	if (!stream->ask && !turn->close)
+		send_away_end_pass(serve, turn->id.index);
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */

@@ -3,7 +3,8 @@
  *
  * Parts: track.h finds invalidations, messages.h published messages, and notices.h queues both. keyspace.h publishes
  *   the events of this worker's keys, and blocked.h wakes the connections that wait for an element.
- *   sentinel.h announces a new leader. detached.h closes them all if the node gets no news from its cluster.
+ *   detached.h closes them all if the node gets no news from its cluster. For clients of Sentinel, sentinel.h announces
+ *   a new leader, and send_away.h ends the connections that should not stay.
  * Cost: while serve->notifies is false, which notify_is_due() checks in each round, no other function needs a call.
  * Threads: the worker's lcore. Memory: allocated at creation, and mapped on first use.
  */
@@ -21,8 +22,11 @@ void notify_deinit(struct serve *serve) ON_WORKER;
 static inline bool
 notify_has_sentinel_news(const struct serve *serve)
 {
-	return serve->config.sentinel_name && (serve_condition(serve) != serve->sentinel.condition ||
-	    (serve->ring && serve->ring->serial != serve->sentinel.serial));
+	const struct sentinel *sentinel = &serve->sentinel;
+
+	return serve->config.sentinel_name && (serve_condition(serve) != sentinel->condition ||
+	    (serve->ring && serve->ring->serial != sentinel->serial) ||
+	    atomic_load_explicit(&sentinel->is_stopping, memory_order_relaxed) != sentinel->was_stopping);
 }
 
 /* Whether a connection of this worker, of another one or of another node is to be told something. */

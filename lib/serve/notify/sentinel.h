@@ -16,6 +16,9 @@ struct sentinel {
 	uint64_t serial;               /* of the table that the views are from; 0: there was none yet */
 	enum node_condition condition; /* in the last round */
 	struct sentinel_view views[2]; /* for clients without TLS, and with */
+	/* for send_away.h */
+	_Atomic bool is_stopping;      /* set by the main thread */
+	bool was_stopping, was_detached; /* in the last round */
 };
 
 /* Once a burst, before its turns. */

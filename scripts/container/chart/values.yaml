@@ -13,6 +13,10 @@ replicationFactor: 3
 # all: the nodes share the keys by slot, like Redis Cluster. one: one node leads all keys, like Redis with replicas, so
 # transactions and scripts need no hash tags. An upgrade cannot change it: doc/operate/CLUSTER.md, "One leader".
 writers: all
+# The pods also answer as Redis Sentinel, on port 26379 of the Service. This needs writers: one.
+sentinel:
+  enabled: false
+  name: mymaster  # by which clients ask for the master
 workers: 1
 # Memory for items on each node. Buffers come on top: doc/operate/NODE.md, "Memory", has the limit to set.
 memory: 256M
@@ -40,8 +44,8 @@ auth:
 
 # TLS for Redis and memcached clients: doc/operate/SECURITY.md. A renewed Secret takes effect without a restart.
 tls:
-  # A Secret of type kubernetes.io/tls. Its certificate needs the Service's name, and for cluster-aware clients also
-  # *.NAME-nodes.NAMESPACE.svc. Empty: no TLS.
+  # A Secret of type kubernetes.io/tls. Its certificate needs the Service's name, and for clients of a cluster or
+  # of Sentinel also *.NAME-nodes.NAMESPACE.svc. Empty: no TLS.
   secret: ""
   clientCertificates: false  # demand them; the Secret's key ca.crt has their authorities
   only: true  # close the clear-text ports. With false, clients can move to TLS one after another

@@ -15,7 +15,7 @@ from test_cluster_persistence import PATIENCE
 from test_one_leader import OneLeader
 
 SOFTWARE = {"celery": ("job_queue.py", "py:celery"), "rq": ("job_queue.py", f"{clients.RQ}/rq"),
-            "bullmq": ("job_queue.js", "npm:bullmq")}
+            "bullmq": ("job_queue.js", "npm:bullmq"), "celery-sentinel": ("job_queue.py", "py:celery")}
 BATCH = 150
 LOST_POP = re.compile(r"a write may have happened|Connection (closed|reset)|ECONNRESET")
 
@@ -72,10 +72,15 @@ def acknowledged(producer):
     return set(map(int, producer.communicate(timeout=PATIENCE)[0].split()))
 
 
+def unacknowledged(cluster, node):
+    """A Celery worker forgets its prefetched jobs when its connection breaks. They run after the visibility timeout."""
+    return {int(re.search(rb'"argsrepr": "[^"]*, (\d+)\)"', job)[1]) for job in cluster.ask("HVALS", "unacked", node=node)}
+
+
 @pytest.mark.parametrize("software", SOFTWARE)
 def test_every_job_runs_while_a_worker_restarts_and_the_leader_is_killed(machine, software):
     clients.have(SOFTWARE[software][1])
-    cluster = OneLeader(machine, eviction="none")
+    cluster = OneLeader(machine, eviction="none", **{"resp.cluster": "sentinel" if "sentinel" in software else "off"})
     cluster.found()
     leader, first, second = cluster.owners()
     with contextlib.closing(Queue(machine, software)) as queue:
@@ -84,7 +89,7 @@ def test_every_job_runs_while_a_worker_restarts_and_the_leader_is_killed(machine
         worker = queue.start(first)
         queue.await_progress()
         queue.stop_while_busy(worker)  # Celery puts its prefetched jobs back, with WATCH and keys of several slots
-        assert software != "celery" or re.search(r"Restoring \d+ unacknowledged", queue.messages())
+        assert "celery" not in software or re.search(r"Restoring \d+ unacknowledged", queue.messages())
         assert len(queue.done()) < BATCH
         workers = {node: queue.start(node) for node in (first, second)}
         producer = queue.produce(second, BATCH)
@@ -97,11 +102,17 @@ def test_every_job_runs_while_a_worker_restarts_and_the_leader_is_killed(machine
         def is_drained():
             for node, process in workers.items():  # as a service manager does
                 workers[node] = process if process.poll() is None else queue.start(node)
-            return len(jobs - set(queue.done())) <= len(LOST_POP.findall(queue.messages()))
+            if software == "celery-sentinel":  # its workers were at the leader, so each may have lost one pop
+                return cluster.ask("LLEN", "celery", node=first) == 0 and len(missing()) <= len(workers)
+            return len(missing()) <= len(LOST_POP.findall(queue.messages()))
+
+        def missing():
+            return jobs - set(queue.done()) - (unacknowledged(cluster, first) if "sentinel" in software else set())
         try:
             wait_for(is_drained, PATIENCE, "the last jobs")
         except AssertionError:
-            pytest.fail(f"{sorted(jobs - set(queue.done()))} have not run:\n{queue.messages()[-5000:]}")
+            pytest.fail(f"{sorted(missing())} have not run:\n{queue.messages()[-5000:]}")
+        time.sleep(2)  # for the jobs that are still running
         done = queue.done()
-        print(f"{software}: {len(jobs)} jobs acknowledged, {len(jobs - set(done))} excused, "
-              f"{len(done) - len(set(done))} run twice, {len(queue.processes) - 5} workers crashed")
+        print(f"{software}: {len(jobs)} jobs acknowledged, {len(missing())} excused, "
+              f"{len(jobs - set(done) - missing())} not yet run, {len(done) - len(set(done))} run twice, {len(queue.processes) - 5} workers crashed")

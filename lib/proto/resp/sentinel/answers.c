@@ -80,15 +80,18 @@ put_replicas(struct resp_compose *c, const struct sentinel_view *view)
 	}
 }
 
+/* Older versions of go-redis connect to an entry's name. */
 static void
 put_sentinels(struct resp_compose *c, const struct sentinel_view *view)
 {
+	char name[SENTINEL_ADDRESS_SIZE];
 	struct sentinel_node other;
 
 	(void)view;
 	resp_array(&c->out, sentinel_count_others(c->reply->facts));
 	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, &at, &other);)
-		begin_entry(c, other.run_id, &other, other.is_down ? "s_down,sentinel,disconnected" : "sentinel", 0);
+		begin_entry(c, sentinel_address_text(&other, name), &other,
+		    other.is_down ? "s_down,sentinel,disconnected" : "sentinel", 0);
 }
 
 static void

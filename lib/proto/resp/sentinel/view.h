@@ -43,7 +43,7 @@ sentinel_is_same_address(const struct sentinel_node *a, const struct sentinel_no
 
 enum { SENTINEL_ADDRESS_SIZE = STREAM_HOST_SIZE + sizeof "[]:65535" };
 
-/* Prints the host and the port, which are also a replica's name. Returns `text`. */
+/* Prints the host and the port, which are also the name of a replica or a Sentinel. Returns `text`. */
 const char *sentinel_address_text(const struct sentinel_node *node, char text[SENTINEL_ADDRESS_SIZE]);
 
 #endif

@@ -34,6 +34,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if and (gt $copies 1) (lt $replicas (max 3 $copies)) -}}
 {{- fail (printf "replicationFactor %d needs at least %d replicas" $copies (max 3 $copies)) -}}
 {{- end -}}
+{{- if and (dig "enabled" false (.Values.sentinel | default dict)) (ne (.Values.writers | default "all") "one") -}}
+{{- fail "sentinel.enabled needs writers=one, which can be chosen only for a new installation" -}}
+{{- end -}}
 {{- if and .Values.auth.password .Values.auth.existingSecret -}}
 {{- fail "auth.password has no effect with auth.existingSecret: set only one of them" -}}
 {{- end -}}
@@ -78,8 +81,18 @@ cluster:
     - {{ $name }}-{{ $i }}.{{ $name }}-nodes
   {{- end }}
   {{- end }}
+{{- $sentinel := .Values.sentinel | default dict }}
+{{- if or .Values.auth.enabled $sentinel.enabled }}
+resp:
+  {{- if .Values.auth.enabled }}
+  password_file: /etc/slipring/secrets/redis-password
+  {{- end }}
+  {{- if $sentinel.enabled }}
+  cluster: sentinel
+  sentinel_name: {{ $sentinel.name | default "mymaster" | quote }}
+  {{- end }}
+{{- end }}
 {{- if .Values.auth.enabled }}
-resp: {password_file: /etc/slipring/secrets/redis-password}
 memcached: {password_file: /etc/slipring/secrets/memcached-password}
 native: {shared_key_file: /etc/slipring/secrets/native.key, require_auth: true}
 {{- else }}
@@ -122,16 +135,23 @@ huge_pages: "yes"
 {{ mergeOverwrite (include "slipring.derivedConfig" . | fromYaml) .Values.config | toYaml }}
 {{- end -}}
 
-{{/* The TCP ports of clients, by name. */}}
+{{/* The TCP ports of clients, by name. With SR-IOV only the card has the Sentinel port. */}}
 {{- define "slipring.ports" -}}
 {{- $config := include "slipring.config" . | fromYaml -}}
+{{- $sentinel := and (eq (dig "resp" "cluster" "" $config | toString) "sentinel") (not .Values.sriov.enabled) -}}
 {{- if not (dig "tls" "only" false $config) }}
 redis: {{ dig "resp" "port" 6379 $config }}
+{{- if $sentinel }}
+sentinel: {{ dig "resp" "cluster_port" 0 $config | default (add 20000 (dig "resp" "port" 6379 $config)) }}
+{{- end }}
 memcached: {{ dig "memcached" "port" 11211 $config }}
 {{- end }}
 {{- if dig "tls" "cert" "" $config }}
 {{- with dig "resp" "tls_port" 6579 $config }}
 redis-tls: {{ . }}
+{{- if $sentinel }}
+sentinel-tls: {{ dig "resp" "tls_cluster_port" 0 $config | default (add 20000 .) }}
+{{- end }}
 {{- end }}
 {{- with dig "memcached" "tls_port" 11311 $config }}
 memcached-tls: {{ . }}

@@ -80,7 +80,7 @@ spec:
               export SLIPRING_IPV4="$1" SLIPRING_INTERFACES="$PCIDEVICE_{{ $variable }}"
               {{- end }}
               {{- if and $tls.secret (not $sriov.enabled) (not (dig "cluster" "client_host" "" .Values.config)) }}
-              # No certificate can name a pod's address, so the slot map has the pods' names.
+              # No certificate can name a pod's address, so the slot map and Sentinel give the pods' names.
               export SLIPRING_CLUSTER__CLIENT_HOST="$SLIPRING_NODE_ID.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"
               {{- end }}
               exec slipringd --bind "$POD_IP,127.0.0.1"
