@@ -127,7 +127,8 @@ def part_sentinel(args: Namespace) -> dict[str, Any]:
     libraries = {f"redis-py {redis.__version__}": list[str]()}
     for name in os.listdir(CURRENT_REDIS_PY) if os.path.isdir(CURRENT_REDIS_PY) else ():
         if name.endswith(".dist-info"):
-            libraries["redis-py " + name.removeprefix("redis-").removesuffix(".dist-info")] = [CURRENT_REDIS_PY]
+            version = name.removeprefix("redis-").removesuffix(".dist-info")
+            libraries |= {f"redis-py {version}": [CURRENT_REDIS_PY], "without retries": [CURRENT_REDIS_PY, "no-retry"]}
     nodes, hasty = partial(start_nodes, builds(args)[0]), f"{peer}, down-after 1000"
     rows: dict[str, tuple[Setup, signal.Signals]] = {
         f"kill -9: {NODES}": (nodes, signal.SIGKILL),
@@ -142,8 +143,8 @@ def part_sentinel(args: Namespace) -> dict[str, Any]:
             runs[label].append(fail_over(setup, libraries, how))
     pauses = {label: {name: [run[name][0] for run in done] for name in libraries} for label, done in runs.items()}
     lost = {label: sum(count for run in done for _, count in run.values()) for label, done in runs.items()}
-    table([["longest pause, s", *(f"{name}, {kind}" for name in libraries for kind in ("median", "worst")), "lost"],
-           *([label, *(f"{pick(pauses[label][name]):.2f}" for name in libraries for pick in (median, max)), lost[label]]
+    table([["longest pause in s: median, worst", *libraries, "lost writes"],
+           *([label, *(f"{median(times):.2f} {max(times):.2f}" for times in pauses[label].values()), lost[label]]
              for label in rows)])
     first = next(iter(libraries))
     headline(f"pause after kill -9, relative to {hasty}",

@@ -1,16 +1,20 @@
-"""redis-py, set up for Sentinel with default settings: sentinel_counter.py HOSTS KEY PASSWORD [FOLDER]
+"""redis-py, set up for Sentinel with default settings: sentinel_counter.py HOSTS KEY PASSWORD [FOLDER [no-retry]]
 
 HOSTS are separated by commas. It increments KEY until it is killed, and prints each acknowledged value, or "error" and
-the reason. FOLDER has another version of redis-py.
+the reason. FOLDER has another version of redis-py. With no-retry, it goes to the next Sentinel at the first failure.
 """
 import sys
 import time
 
 
-def main(hosts, key, password, folder=None):
+def main(hosts, key, password, folder=None, *options):
     sys.path[:0] = [folder] if folder else []
     import redis
-    master = redis.Sentinel([(host, 26379) for host in hosts.split(",")]).master_for("mymaster", password=password)
+    import redis.backoff
+    import redis.retry
+    how = {"retry": redis.retry.Retry(redis.backoff.NoBackoff(), 0)} if "no-retry" in options else None
+    sentinels = redis.Sentinel([(host, 26379) for host in hosts.split(",")], sentinel_kwargs=how)
+    master = sentinels.master_for("mymaster", password=password)
     while True:
         try:
             print(master.incr(key), flush=True)

@@ -30,7 +30,7 @@ static const struct kind {
 	{ "versions", versions_run }, { "power", power_run },
 	{ "volumes", volumes_run }, { "transactions", promise_run_transactions },
 	{ "pubsub", promise_run_pubsub }, { "queues", promise_run_queues },
-	{ "databases", promise_run_databases },
+	{ "databases", promise_run_databases }, { "sentinel", promise_run_sentinel },
 	{ "collections", promise_run_collections }, { "steps", promise_run_steps },
 	{ "groups", promise_run_groups }, { "feeds", promise_run_feeds },
 	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
@@ -69,7 +69,7 @@ run_seed(simulation *run, uint64_t seed, uint32_t mutation, bool verbose)
 	const char *writers = getenv("WRITERS");
 	const bool has_one_slot = writers ? strcmp(writers, "one") == 0 : prng_first(seed ^ 0x736c6f74) % 4 == 0;
 
-	mapping_set_one_slot(has_one_slot && run != versions_run);
+	mapping_set_one_slot((has_one_slot && run != versions_run) || run == promise_run_sentinel);
 	if (verbose && mapping_has_one_slot())
 		printf("all keys have one slot\n");
 	return run(&sim, seed, mutation, verbose);

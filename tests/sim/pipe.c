@@ -73,7 +73,7 @@ static struct turn
 turn_of(struct pipes *pipes, struct pipe *pipe)
 {
 	struct turn turn = { .id = pipe->id, .service = pipe->service, .opened = !pipe->opened, .finished = pipe->finished,
-		.has_fin = pipe->finished,
+		.has_fin = pipe->finished, .peer.local_port = pipe->local_port,
 		.closed = pipe->dead, .input = view_of(pipe->input, pipe->input_len), .filled = pipe->room_used, .out = &pipe->out,
 		.blocks = &pipes->blocks, .opened_ns = pipe->opened_ns };
 

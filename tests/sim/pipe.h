@@ -16,6 +16,7 @@ enum { PIPES_MAX = 16, PIPE_INPUT_MAX = 512 << 10, PIPE_MEMORY = 16 << 20 };
 struct pipe {
 	struct connection id;
 	uint8_t service;
+	uint16_t local_port; /* 0, unless its client sets one before the first turn */
 	bool open, opened, finished, told, paused, listens, again, closing, dead;
 	bool aborted; /* the node sent RST */
 	uint8_t *input; /* from the first unread byte on */

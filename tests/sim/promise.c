@@ -20,6 +20,7 @@
 #include "tests/sim/nodes/slow_resync.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/nodes/stalls.h"
+#include "tests/sim/workloads/sentinels.h"
 #include "tests/sim/workloads/steps.h"
 #include "tests/sim/workloads/strings.h"
 #include "tests/sim/nodes/succession.h"
@@ -336,6 +337,26 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	if (!sim->failure[0])
 		stack_verify(sim);
 	process_set_keyspace_events(0);
+	return !sim->failure[0];
+}
+
+bool
+promise_run_sentinel(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open_clients(sim);
+	stack_quiet(sim);
+	sentinels_open(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	run_faults(sim, sentinels_step);
+	await_complete(sim);
+	detach_node(sim, sentinels_step, sentinels_wait_at, sentinels_check_detached);
+	if (!sim->failure[0])
+		sentinels_close(sim);
+	if (!sim->failure[0])
+		stack_verify(sim);
 	return !sim->failure[0];
 }
 

@@ -1,5 +1,6 @@
 #include "serve/notify/send_away.h"
 
+#include "base/mutation.h"
 #include "serve/insight/clients.h"
 
 /* An idle connection needs a turn to end in. */
@@ -46,7 +47,8 @@ send_away_begin_turn(struct serve *serve, struct turn *turn)
 {
 	const struct facts_client *entry = &serve->facts.table[turn->id.index];
 
-	if (entry->is_sentinel && (entry->must_leave || serve->notices.is_detached)) {
+	if (entry->is_sentinel && (entry->must_leave ||
+	    (serve->notices.is_detached && !MUTATED(&serve->config, DETACHED_SENTINEL_ANSWERS)))) {
 		/* A reset may reach a client that still connects, and redis-rb then raises instead of trying another node. */
 		turn->close = true;
 		return false;

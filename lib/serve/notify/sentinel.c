@@ -1,5 +1,6 @@
 #include "serve/notify/sentinel.h"
 
+#include "base/mutation.h"
 #include "proto/resp/sentinel/events.h"
 #include "serve/insight/clients.h"
 #include "serve/state.h"
@@ -34,7 +35,7 @@ sentinel_round(struct serve *serve, const struct now *now)
 	facts_refresh(serve, now);
 	for (uint32_t tls = 0; tls < 2; tls++) {
 		sentinel_view_of(&serve->facts.facts, tls, &view);
-		if (sentinel->serial != 0) {
+		if (sentinel->serial != 0 && !(view.master.is_self && MUTATED(&serve->config, SWITCH_UNTOLD))) {
 			sentinel_find_events(serve->config.sentinel_name, &sentinel->views[tls], &view, &events);
 			tell_subscribers(serve, tls, &events);
 		}

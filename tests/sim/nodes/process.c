@@ -102,6 +102,11 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 		.protocols = { [SERVICE_RESP] = &resp_stream_protocol,
 			[SERVICE_MEMCACHED_STREAM] = &memcached_stream_protocol } };
 
+	if (cluster->config.clients.has_sentinel) {
+		serve.sentinel_name = "mymaster";
+		serve.resp_port = cluster->config.clients.resp_port;
+		serve.resp_cluster_port = cluster->config.clients.resp_cluster_port;
+	}
 	process->steps = (struct step_board){ 0 };
 	serve.steps = &process->steps;
 	serve.attempt_work = attempt_work;
