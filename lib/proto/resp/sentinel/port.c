@@ -1,6 +1,6 @@
 #include "proto/resp/sentinel/port.h"
 
-#include "proto/resp/sentinel/answers.h"
+#include "proto/resp/commands/sentinel.h"
 #include "proto/resp/sentinel/events.h"
 
 static bool

@@ -5,7 +5,8 @@
  *   is set, and must lead to no key and to no message of an application.
  * How: such a connection never has RESP_MODE_KNOWN, not even after a login. So every path that refuses a stranger
  *   refuses this connection too. A few commands about the connection itself run as on the other ports. SENTINEL, ROLE,
- *   INFO and the subscriptions have their own answers (answers.h, events.h), and are not in the table of commands.
+ *   INFO and the subscriptions have their own answers (commands/sentinel.h, events.h). SENTINEL is not in the table of
+ *   commands, so the other ports do not know it.
  * Threads: the connection's worker. Memory: none.
  */
 #ifndef PROTO_RESP_SENTINEL_PORT_H

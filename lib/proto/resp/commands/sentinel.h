@@ -1,11 +1,11 @@
 /*
- * answers.h - the replies of the Sentinel port to SENTINEL, ROLE and INFO.
+ * sentinel.h - the replies of the Sentinel port to SENTINEL, ROLE and INFO.
  *
  * Entries have the fields that clients read. Each value is a string, as in Redis Sentinel.
  * Threads: the connection's worker. Memory: none.
  */
-#ifndef PROTO_RESP_SENTINEL_ANSWERS_H
-#define PROTO_RESP_SENTINEL_ANSWERS_H
+#ifndef PROTO_RESP_COMMANDS_SENTINEL_H
+#define PROTO_RESP_COMMANDS_SENTINEL_H
 
 #include "proto/resp/resp.h"
 

@@ -1,4 +1,4 @@
-#include "proto/resp/sentinel/answers.h"
+#include "proto/resp/commands/sentinel.h"
 
 #include "proto/resp/commands/role.h"
 #include "proto/resp/sentinel/view.h"
