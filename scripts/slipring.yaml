@@ -27,5 +27,6 @@ memory: 256M
 
 # Redis clients see a standalone server. In a cluster without the setting above,
 # change this to forward, so that cluster-aware clients can connect too.
+# With sentinel, the node also answers as Redis Sentinel on port 26379.
 resp:
   cluster: off

@@ -2,10 +2,13 @@
  * Any bytes on a connection of RESP: whatever portions they come in, the replies are the same, nothing is read past the
  * input, and every block comes back.
  *
- * The first byte is the seed of the portions; 0: one byte each.
+ * The first byte is the seed of the portions; 0: one byte each. From SENTINEL_SEED on, the connection is to the Sentinel
+ * port, and must never count as logged in.
  */
 #include "base/prng.h"
 #include "tests/support/resp_end.h"
+
+enum { SENTINEL_SEED = 0xf0 };
 
 static struct resp_node *whole, *parts;
 static struct counters no_counters; /* INFO may tell of requests behind it, as far as they came with it */
@@ -55,6 +58,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	begin(parts);
 	whole->facts.non_atomic = parts->facts.non_atomic = data[0] % 3;
 	whole->facts.one_writer = parts->facts.one_writer = data[0] % 2 == 0;
+	whole->facts.is_sentinel = parts->facts.is_sentinel = data[0] >= SENTINEL_SEED;
+	whole->facts.sentinel_name = parts->facts.sentinel_name = data[0] >= SENTINEL_SEED ? "m" : NULL;
 	random = (struct prng){ data[0] };
 	resp_conn_feed(whole, &whole->conns[0], data + 1, (uint32_t)size - 1);
 	for (size_t at = 1, part; at < size; at += part) {
@@ -65,6 +70,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	whole_reply = answer(whole, &whole_len);
 	parts_reply = answer(parts, &parts_len);
+	CHECK(!whole->facts.is_sentinel || !(resp_state(&whole->conns[0].state)->mode & RESP_MODE_KNOWN));
 	CHECK(whole->conns[0].closed == parts->conns[0].closed);
 	CHECK(whole_len == parts_len && memcmp(whole_reply, parts_reply, whole_len) == 0);
 	free(whole_reply);

@@ -208,6 +208,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			if (seed_shows(promise_run, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_transactions, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_sentinel, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_steps, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_groups, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation) ||
@@ -360,7 +361,7 @@ main(int argc, char **argv)
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
 	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd,\n"
-	    "      policies\n"
+	    "      policies, sentinel\n"
 	    "      or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

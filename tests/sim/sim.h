@@ -79,7 +79,7 @@ bool promise_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose
 bool promise_run_transactions(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... and with those of pubsub.h. */
 bool promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
-/* The same faults with subscribers at the Sentinel ports. Such a run always has one slot. */
+/* ... and with those of sentinels.h. Such a run always has one slot. */
 bool promise_run_sentinel(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* ... and with those of queues.h. */
 bool promise_run_queues(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

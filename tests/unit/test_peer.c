@@ -121,13 +121,17 @@ client_ports_and_host_follow_the_abilities(void **state)
 	struct reader in = reader_of(bytes, sizeof bytes);
 
 	(void)state;
-	record.clients = (struct peer_clients){ true, true, 6379, 7379, "c2", 0, 0 };
+	record.clients = (struct peer_clients){ true, true, false, 6379, 7379, "c2", 0, 0 };
 	peer_record_compose(&out, &record);
 	assert_int_equal(out.at - bytes, old_len + sizeof tail);
 	assert_int_equal(peer_record_len(&record), old_len + sizeof tail);
 	assert_memory_equal(bytes + old_len, tail, sizeof tail);
 	assert_true(peer_record_parse(&in, &read));
 	assert_memory_equal(&read.clients, &record.clients, sizeof read.clients);
+
+	bytes[old_len + 1] = PEER_RESP_SENTINEL;
+	in = reader_of(bytes, sizeof bytes);
+	assert_true(peer_record_parse(&in, &read) && read.clients.has_sentinel && !read.clients.resp_redirects);
 
 	bytes[old_len + sizeof tail - 1] = '\n';
 	in = reader_of(bytes, sizeof bytes);

@@ -235,7 +235,8 @@ def test_a_leader_that_stops_serves_its_clients_and_then_sends_them_to_its_succe
     cluster = Sentinels(machine, **{"tcp.stop-timeout": "10s"})
     cluster.found()
     leader = cluster.owners()[0]
-    busy, blocked, asking, listening = *(cluster.link(leader, port) for port in (DATA, DATA, SENTINEL)), cluster.listen(leader)
+    busy, blocked, asking = (cluster.link(leader, port) for port in (DATA, DATA, SENTINEL))
+    listening = cluster.listen(leader)
     blocked.send(["BLPOP", "nothing", 0])
     cluster.nodes[leader].process.terminate()
     successor = int(await_event(listening, "+switch-master").split()[-1]) - DATA + 1
@@ -263,6 +264,19 @@ def test_a_node_that_has_not_joined_answers_no_sentinel_client(machine):
     cluster = Sentinels(machine)
     cluster.start(2)
     assert is_closed_without_a_reply(cluster.link(2))
+
+
+@pytest.mark.long
+def test_a_rolling_restart_turns_sentinel_on(machine):
+    cluster = Sentinels(machine, **{"resp.cluster": "off"})
+    cluster.found()
+    cluster.settings["resp.cluster"] = "sentinel"
+    for n in ALL:
+        cluster.terminate(n)
+        cluster.start(n)
+        cluster.settle()
+        wait_for(lambda: cluster.flags(1, "sentinels") == dict.fromkeys(ALL[1:n], "sentinel"), PATIENCE, "the others")
+        cluster.check_items(cluster.master(n))
 
 
 @pytest.mark.long

@@ -6,6 +6,7 @@ import pytest
 
 import clients
 import cluster
+from authority import Authority
 from rack import wait_for
 from test_cluster_persistence import PATIENCE
 from test_logins import secret
@@ -21,6 +22,10 @@ CLIENTS = {"redis-py-4": ("py", [], "py:redis"),
 # The others wait for a silent server without a limit, also with Redis.
 WITH_TIMEOUTS = ("redis-rb", "go-redis")
 REFUSALS = ("may have happened", "TRYAGAIN", "CLUSTERDOWN", "majority")  # unlike lost connections
+TLS_CLIENT = """import sys, redis
+how = {"ssl": True, "ssl_ca_certs": sys.argv[1], "ssl_check_hostname": True, "password": "pw", "socket_timeout": 5}
+sentinels = redis.Sentinel([(host, 26579) for host in sys.argv[2:]], sentinel_kwargs=how)
+print(sentinels.master_for("mymaster", **how).incr("counter"))"""
 
 
 class Counters:
@@ -81,14 +86,20 @@ def await_failover(lab, former):
     wait_for(lambda: all(leader(lab, node) != former for node in others(former)), PATIENCE, "a failover")
 
 
-@pytest.fixture(scope="module", params=("cards", "sockets"))
-def lab(request, tmp_path_factory):
+@contextlib.contextmanager
+def sentinels(transport, folder, **more):
     settings = {"resp.cluster": "sentinel", "cluster.lease_time": "500ms", "cluster.gossip_interval": "300ms",
                 "idle_polls": 16, "tcp.stop_timeout": "2s", "eviction": "none",
-                "resp.password_file": secret(tmp_path_factory.mktemp("sentinel") / "resp", "pw")}
-    arguments = ["--rf=3", "--writers=one", "--workers=2", *["--sockets"] * (request.param == "sockets")]
+                "resp.password_file": secret(folder / "resp", "pw"), **more}
+    arguments = ["--rf=3", "--writers=one", "--workers=2", *["--sockets"] * (transport == "sockets")]
     with cluster.cluster("sen", nodes=3, settings=settings, arguments=arguments) as made:
-        made.transport = request.param
+        made.transport = transport
+        yield made
+
+
+@pytest.fixture(scope="module", params=("cards", "sockets"))
+def lab(request, tmp_path_factory):
+    with sentinels(request.param, tmp_path_factory.mktemp("sentinel")) as made:
         yield made
 
 
@@ -135,6 +146,20 @@ def test_the_link_of_the_leader_is_cut(lab, counters):
     lab("partition", former, ",".join([*others(former), "client"]))
     await_failover(lab, former)
     counters.await_progress(WITH_TIMEOUTS)
+
+
+def test_a_client_with_tls_follows_a_failover(tmp_path):
+    authority = Authority(tmp_path)
+    authority.issue("server", *(f"{cluster.Cluster('').net}.0.{n}" for n in (1, 2, 3)))
+    closed = {"tls.only": "true", "auth.required": "true", "memcached.udp": "false"}
+    with sentinels("cards", tmp_path, **authority.settings(**closed)) as lab:
+        def increment():
+            return lab.exec("/usr/bin/python3", "-c", TLS_CLIENT, authority.pem, *map(lab.address, NODES)).stdout
+        assert increment() == "1\n"
+        former = leader(lab)
+        lab.kill(former)
+        await_failover(lab, former)
+        assert increment() == "2\n"
 
 
 def test_a_rolling_restart_refuses_no_command(lab, counters):
