@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-import redis
+import redis  # type: ignore[import]
 
 from beside import builds
 from harness import BenchError, end, headline, median, output, program, start, table, wait_for

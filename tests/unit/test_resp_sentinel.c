@@ -105,7 +105,7 @@ a_dead_leader_is_named_without_a_flag(void **state)
 }
 
 static void
-a_node_stands_in_for_a_leader_that_its_client_cannot_reach(void **state)
+a_node_stands_in_for_a_leader_without_tls(void **state)
 {
 	(void)state;
 	nodes[1].tls_port = 6579;
@@ -164,7 +164,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_replica_looks_ready_only_while_it_is_in_sync, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_dead_leader_is_named_without_a_flag, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_node_stands_in_for_a_leader_that_its_client_cannot_reach, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_node_stands_in_for_a_leader_without_tls, setup, teardown),
 		cmocka_unit_test_setup_teardown(members_are_named_by_their_hosts, setup, teardown),
 		cmocka_unit_test_setup_teardown(each_change_has_its_events, setup, teardown),
 	};

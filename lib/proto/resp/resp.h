@@ -164,28 +164,6 @@ resp_state_of(const struct stream_state *state)
 	return (const struct resp_state *)state->bytes;
 }
 
-/* What a login gives to this pass's connection. */
-static inline enum resp_mode
-resp_login_mode(const struct stream_facts *facts)
-{
-	return facts->is_sentinel ? RESP_MODE_ADMITTED : RESP_MODE_KNOWN;
-}
-
-/* For a composer that has changed the subscriptions, in a pass that settles. */
-static inline void
-resp_note_listening(struct resp_state *state, bool listens)
-{
-	state->mode = (uint16_t)((state->mode & ~RESP_MODE_SUBSCRIBED) | (listens ? RESP_MODE_SUBSCRIBED : 0));
-	state->shown = (uint16_t)((state->shown & ~RESP_SHOWN_LISTENS) | (listens ? RESP_SHOWN_LISTENS : 0));
-}
-
-/* Over RESP2, what a subscribed connection receives could not be told from replies. */
-static inline bool
-resp_hears_only_messages(const struct resp_state *state)
-{
-	return (state->mode & RESP_MODE_SUBSCRIBED) && !(state->shown & RESP_SHOWN_3);
-}
-
 /* A block or a long text that bytes are appended to. */
 struct resp_piece {
 	uint8_t *bytes;

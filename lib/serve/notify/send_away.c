@@ -49,7 +49,7 @@ send_away_begin_turn(struct serve *serve, struct turn *turn)
 
 	if (entry->is_sentinel && (entry->must_leave ||
 	    (serve->notices.is_detached && !MUTATED(&serve->config, DETACHED_SENTINEL_ANSWERS)))) {
-		/* A reset may reach a client that still connects, and redis-rb then raises instead of trying another node. */
+		/* A reset may reach a client that still connects. redis-rb then raises, and tries no other node. */
 		turn->close = true;
 		return false;
 	}

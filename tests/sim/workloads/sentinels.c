@@ -75,8 +75,8 @@ read_lines(struct sim *sim, struct follower *follower, char *text)
 
 		if (sscanf(line, "mymaster %*s %u %*s %u", &before, &after) == 2) {
 			if (before != follower->master || after == before)
-				sim_fail(sim, "n%u announces a switch from port %u to %u, but had named %u", node + 1u, before,
-				    after, follower->master);
+				sim_fail(sim, "n%u announces a switch from port %u to %u, but had named %u",
+				    node + 1u, before, after, follower->master);
 			follower->master = after;
 			state.switches++;
 		} else if (follower->master == 0 && port - DATA_PORT < sim->node_count) {
@@ -133,7 +133,8 @@ sentinels_check_detached(struct sim *sim, uint16_t node)
 	if (idle)
 		idle->dead = true;
 	settle(sim);
-	if (state.answers[node] != answers || (pipe_of(sim, &state.followers[node]) && state.followers[node].master != 0))
+	if (state.answers[node] != answers ||
+	    (pipe_of(sim, &state.followers[node]) && state.followers[node].master != 0))
 		sim_fail(sim, "n%u is detached, and still names a master", node + 1u);
 }
 

@@ -251,7 +251,9 @@ def test_a_leader_that_stops_serves_its_clients_and_then_sends_them_to_its_succe
 
 @pytest.mark.long
 def test_a_single_node_that_stops_serves_its_clients_to_the_end(machine):
-    node = machine.start("--resp.cluster=sentinel", "--tcp.stop-timeout=6s", "--resp.notify-keyspace-events=KEA").ready()
+    # With keyspace events a worker looks for news in every round, as it does in a cluster.
+    node = machine.start("--resp.cluster=sentinel", "--tcp.stop-timeout=6s", "--resp.notify-keyspace-events=KEA")
+    node.ready()
     link = Link((machine.address, DATA))
     assert link.ask("PING") == "PONG"
     node.process.terminate()

@@ -74,7 +74,8 @@ def acknowledged(producer):
 
 def unacknowledged(cluster, node):
     """A Celery worker forgets its prefetched jobs when its connection breaks. They run after the visibility timeout."""
-    return {int(re.search(rb'"argsrepr": "[^"]*, (\d+)\)"', job)[1]) for job in cluster.ask("HVALS", "unacked", node=node)}
+    jobs = cluster.ask("HVALS", "unacked", node=node)
+    return {int(re.search(rb'"argsrepr": "[^"]*, (\d+)\)"', job)[1]) for job in jobs}
 
 
 @pytest.mark.parametrize("software", SOFTWARE)
@@ -115,4 +116,5 @@ def test_every_job_runs_while_a_worker_restarts_and_the_leader_is_killed(machine
         time.sleep(2)  # for the jobs that are still running
         done = queue.done()
         print(f"{software}: {len(jobs)} jobs acknowledged, {len(missing())} excused, "
-              f"{len(jobs - set(done) - missing())} not yet run, {len(done) - len(set(done))} run twice, {len(queue.processes) - 5} workers crashed")
+              f"{len(jobs - set(done) - missing())} not yet run, {len(done) - len(set(done))} run twice, "
+              f"{len(queue.processes) - 5} workers crashed")

@@ -12,7 +12,7 @@ static const struct {
 	{ NULL, "replicaof slaveof", "for replicas, set cluster.replication_factor and add nodes with: slipring join. "
 	    "To copy a running Redis, run: slipring migrate" },
 	{ NULL, "failover", "failover is automatic; to move the keys off a node, run: slipring drain" },
-	{ NULL, "sentinel", "set resp.cluster: sentinel, and send it to the Sentinel port, which is resp.cluster_port" },
+	{ NULL, "sentinel", "set resp.cluster: sentinel, and ask the Sentinel port, which is resp.cluster_port" },
 	{ NULL, "migrate", "use DUMP and RESTORE, or run: slipring export --rdb FILE" },
 	{ NULL, "function fcall fcall_ro", "send the code as a script, with EVAL or EVALSHA" },
 	{ NULL, "module", "Slipring loads no modules; use a script with EVAL" },

@@ -22,6 +22,21 @@ enum {
 	RESP_MESSAGE_SIZE = MESSAGE_RECORD_MAX + CHANNEL_LEN_MAX + 64, /* with a pattern */
 };
 
+/* For a composer that has changed the subscriptions, in a pass that settles. */
+static inline void
+resp_note_listening(struct resp_state *state, bool listens)
+{
+	state->mode = (uint16_t)((state->mode & ~RESP_MODE_SUBSCRIBED) | (listens ? RESP_MODE_SUBSCRIBED : 0));
+	state->shown = (uint16_t)((state->shown & ~RESP_SHOWN_LISTENS) | (listens ? RESP_SHOWN_LISTENS : 0));
+}
+
+/* Over RESP2, what a subscribed connection receives could not be told from replies. */
+static inline bool
+resp_hears_only_messages(const struct resp_state *state)
+{
+	return (state->mode & RESP_MODE_SUBSCRIBED) && !(state->shown & RESP_SHOWN_3);
+}
+
 static inline bool
 resp_may_publish(const struct resp_run *run)
 {

@@ -166,7 +166,8 @@ sentinel_answer(struct resp_compose *c, const struct resp_args *args)
 	if (!subcommand && args->count > 1) {
 		resp_text(&c->out, "-ERR unknown subcommand '");
 		resp_sent(&c->out, args->at[1], 128);
-		resp_text(&c->out, "'; failover is automatic, and slipring status shows the cluster. Try SENTINEL HELP.\r\n");
+		resp_text(&c->out, "'; failover is automatic, and slipring status shows the cluster. "
+		    "Try SENTINEL HELP.\r\n");
 	} else if (!subcommand || args->count != 2u + subcommand->takes_name) {
 		resp_format(&c->out, "-ERR wrong number of arguments for 'sentinel%s%s' command\r\n",
 		    subcommand ? "|" : "", subcommand ? subcommand->name : "");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "proto/resp/commands/pubsub.h"
 
 /* --- subscriptions ---------------------------------------------------------------------------- */
 
@@ -181,17 +182,19 @@ sentinel_find_events(const char *service, const struct sentinel_view *before, co
 	for (uint32_t i = 0; i < after->replica_count; i++) {
 		const struct sentinel_node *replica = &after->replicas[i], *former = find_replica(before, replica);
 
-		/* node-redis hears a switch only by this event, because its pattern for +switch-master lacks the sign. */
+		/* node-redis hears a switch only by this event, because it subscribes to `switch-master`. */
 		if (has_switched || !former)
 			add_replica_event(events, "+slave", service, &after->master, replica);
 		if (replica->is_down != (former && former->is_down))
-			add_replica_event(events, replica->is_down ? "+sdown" : "-sdown", service, &after->master, replica);
+			add_replica_event(events, replica->is_down ? "+sdown" : "-sdown", service, &after->master,
+			    replica);
 	}
 	/* A replica that is no owner any more leaves the list, and clients that read from it must look again. */
 	for (uint32_t i = 0; i < before->replica_count; i++) {
 		const struct sentinel_node *former = &before->replicas[i];
 
-		if (!former->is_down && !find_replica(after, former) && !sentinel_is_same_address(former, &after->master))
+		if (!former->is_down && !find_replica(after, former) &&
+		    !sentinel_is_same_address(former, &after->master))
 			add_replica_event(events, "+sdown", service, &after->master, former);
 	}
 }
@@ -215,7 +218,9 @@ sentinel_tell(const struct stream_state *state, const struct sentinel_events *ev
 	CHECK(sentinel_listens(state));
 	resp_out_begin(&out, blocks, queue);
 	for (const struct sentinel_event *event = events->list; event < events->list + events->count; event++) {
-		for (struct reader in = resp_piece_reader(&connection->memory->sentinel_names); read_name(&in, &name);) {
+		struct reader in = resp_piece_reader(&connection->memory->sentinel_names);
+
+		while (read_name(&in, &name)) {
 			if (!hears(&name, view_text(event->channel)))
 				continue;
 			resp_push(&out, connection->shown & RESP_SHOWN_3, name.is_pattern ? 4 : 3,

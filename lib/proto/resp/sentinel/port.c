@@ -1,5 +1,6 @@
 #include "proto/resp/sentinel/port.h"
 
+#include "proto/resp/commands/pubsub.h"
 #include "proto/resp/commands/sentinel.h"
 #include "proto/resp/sentinel/events.h"
 

@@ -14,6 +14,13 @@
 
 #include "proto/resp/resp.h"
 
+/* What a login gives to this pass's connection. */
+static inline enum resp_mode
+resp_login_mode(const struct stream_facts *facts)
+{
+	return facts->is_sentinel ? RESP_MODE_ADMITTED : RESP_MODE_KNOWN;
+}
+
 /* Whether this pass's connection is to a Sentinel port that takes any login, since it has nothing to guard. */
 static inline bool
 sentinel_is_open(const struct stream_facts *facts)
