@@ -105,6 +105,16 @@ a_dead_leader_is_named_without_a_flag(void **state)
 }
 
 static void
+the_quorum_is_confirmed_only_with_a_majority(void **state)
+{
+	(void)state;
+	ring.topology.members[2].state = RING_DEAD;
+	expect_part(true, "SENTINEL ckquorum m\r\n", "+OK 3 usable");
+	node->facts.condition = NODE_NO_MAJORITY;
+	expect_part(true, "SENTINEL ckquorum m\r\n", "-NOQUORUM");
+}
+
+static void
 a_node_stands_in_for_a_leader_without_tls(void **state)
 {
 	(void)state;
@@ -164,6 +174,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_replica_looks_ready_only_while_it_is_in_sync, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_dead_leader_is_named_without_a_flag, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_quorum_is_confirmed_only_with_a_majority, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_node_stands_in_for_a_leader_without_tls, setup, teardown),
 		cmocka_unit_test_setup_teardown(members_are_named_by_their_hosts, setup, teardown),
 		cmocka_unit_test_setup_teardown(each_change_has_its_events, setup, teardown),

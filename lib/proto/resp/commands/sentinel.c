@@ -94,6 +94,22 @@ put_sentinels(struct resp_compose *c, const struct sentinel_view *view)
 		    other.is_down ? "s_down,sentinel,disconnected" : "sentinel", 0);
 }
 
+/* Exporters ask this. A witness votes without being a Sentinel, so the node's condition decides, and not the count. */
+static void
+put_quorum(struct resp_compose *c, const struct sentinel_view *view)
+{
+	struct sentinel_node other;
+	uint32_t usable = 1;
+
+	(void)view;
+	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, &at, &other);)
+		usable += !other.is_down;
+	if (c->reply->facts->condition == NODE_SERVING)
+		resp_format(&c->out, "+OK %u usable Sentinels. This node reaches a majority\r\n", usable);
+	else
+		resp_format(&c->out, "-NOQUORUM %u usable Sentinels. This node reaches no majority\r\n", usable);
+}
+
 static void
 put_id(struct resp_compose *c, const struct sentinel_view *view)
 {
@@ -114,6 +130,7 @@ static const struct subcommand {
 	void (*put)(struct resp_compose *c, const struct sentinel_view *view);
 	const char *summary; /* NULL: it is another name of the subcommand before it */
 } subcommands[] = {
+	{ "ckquorum", true, put_quorum, "OK if this node reaches a majority of its cluster" },
 	{ "get-master-addr-by-name", true, put_address, "The leader's host and port" },
 	{ "get-primary-addr-by-name", true, put_address, NULL },
 	{ "help", false, put_help, "List these subcommands" },
