@@ -200,11 +200,10 @@ sentinel_find_events(const char *service, const struct sentinel_view *before, co
 }
 
 static bool
-hears(const struct name *name, struct view channel)
+hears(const struct name *name, struct view channel, struct glob_effort *effort)
 {
-	struct glob_effort effort = { 0 };
-
-	return name->is_pattern ? glob_matches(name->text, channel, false, &effort) : view_equal(name->text, channel);
+	glob_recover(effort); /* a costly pattern must not silence the next one */
+	return name->is_pattern ? glob_matches(name->text, channel, false, effort) : view_equal(name->text, channel);
 }
 
 bool
@@ -212,6 +211,7 @@ sentinel_tell(const struct stream_state *state, const struct sentinel_events *ev
     struct outq *queue)
 {
 	const struct resp_state *connection = resp_state_of(state);
+	struct glob_effort effort = { 0 };
 	struct resp_out out;
 	struct name name;
 
@@ -221,7 +221,7 @@ sentinel_tell(const struct stream_state *state, const struct sentinel_events *ev
 		struct reader in = resp_piece_reader(&connection->memory->sentinel_names);
 
 		while (read_name(&in, &name)) {
-			if (!hears(&name, view_text(event->channel)))
+			if (!hears(&name, view_text(event->channel), &effort))
 				continue;
 			resp_push(&out, connection->shown & RESP_SHOWN_3, name.is_pattern ? 4 : 3,
 			    name.is_pattern ? "pmessage" : "message");
