@@ -40,6 +40,19 @@ grow(struct lane *lane)
 	}
 }
 
+/* Whether the lane's node has answered as the owner. A write stays in its lane when its slot moves to another node. */
+static bool
+is_from_own_node(const struct lane *lane, const struct pending *pending, const struct completion *from)
+{
+	const struct slipring *handle = lane->handle;
+	const uint32_t slot = pending_slot(lane, pending);
+
+	if (!handle->owners) /* no table tells of another owner */
+		return lane->boot == 0;
+	return pending->epoch == handle->epoch && from->epoch == handle->epoch && slot < SLOT_COUNT &&
+	    handle->nodes[handle->owners[slot]] == lane->node;
+}
+
 /*
  * The owner is not of the boot that this write may go to, and did not execute it. If
  * nobody did, it goes to the boot that was told.
@@ -56,10 +69,10 @@ on_stale_boot(struct lane *lane, struct pending *pending, const struct native_re
 		return;
 	/*
 	 * A detour's cookie does not tell the owner's boot. If the lane kept the refused one, each later write would go to
-	 * that boot first, and have an unknown outcome whenever it is sent twice. Under another epoch, the answer may be
-	 * that of another owner.
+	 * that boot first, and have an unknown outcome whenever it is sent twice. The boot of another node would
+	 * have the same effect.
 	 */
-	if (lane->boot == 0 || (lane->boot == pending->boot && from->epoch == lane->handle->epoch))
+	if (lane->boot == pending->boot && is_from_own_node(lane, pending, from))
 		lane->boot = (uint16_t)result->version;
 	pending->refused = true;
 	if (!pending->clean || pending->told) {
