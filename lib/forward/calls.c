@@ -57,7 +57,7 @@ forward_call_take(struct forward *forward, struct forward_job *job, uint64_t mem
 	call->ops = ops;
 	call->flow = (struct flow_call){ 0 };
 	call->parts_len = call->parts_taken = 0;
-	call->is_announced = false;
+	call->has_results = call->is_announced = false;
 	call->before = NULL;
 	call->after = job->calls;
 	if (job->calls)

@@ -516,6 +516,7 @@ forward_answer(struct forward *forward, struct now now, uint64_t from, const str
 		take_results(forward, now, call, ops & ~stale, record);
 	}
 	call->ops &= ~ops;
+	call->has_results |= (ops & ~stale) != 0;
 	if (stale != 0)
 		on_stale(forward, now, call, stale);
 	if (call->ops == 0)
@@ -534,6 +535,12 @@ find_repeatable(struct forward *forward, struct now now, const struct forward_ca
 	uint32_t count;
 
 	if (job->mail->target)
+		return 0;
+	/*
+	 * The owner has executed the whole batch, and held only its large values (flow.h). Asked again, these reads would
+	 * see the batch's later writes. A connection's worker knows which of them it may repeat (serve/ask.h).
+	 */
+	if (call->has_results && forward_uses_batches(job))
 		return 0;
 	count = parse(forward, now, job);
 	if (forward->ring && forward->ring->exact && !job->ask && (call->ops & job->flushes) == 0 && forward_is_numbered(forward, count, call->ops)) {

@@ -97,6 +97,7 @@ struct forward_call {
 	uint64_t ops;                          /* of the job, not answered yet */
 	uint8_t state;                         /* enum forward_call_state */
 	uint8_t why;                           /* waiting: status if nothing comes of it */
+	bool has_results;                      /* some of its operations have been answered */
 	bool is_announced;                     /* the owner has room for its long values (parts.c), */
 	uint32_t parts_len, parts_taken;       /* of which it has so many bytes */
 	struct flow_call flow;

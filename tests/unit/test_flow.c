@@ -199,6 +199,32 @@ a_held_value_is_not_changed_by_later_writes(void **state)
 	assert_memory_equal(rig_read(&rig_streams[1]), "$100001\r\n", 9);
 }
 
+/* The first answer has one of the two values and the write's result. The second value is lost with the call. */
+static void
+a_held_value_is_not_read_again_behind_a_later_write(void **state)
+{
+	enum { LEN = 400000 };
+	struct rig_stream *s = resp_connect(0);
+	char keys[2][64];
+
+	(void)state;
+	for (uint32_t i = 0; i < 2; i++) {
+		snprintf(keys[i], sizeof keys[i], "%s", fleet_key_of(1, i));
+		resp_expect(s, "+OK\r\n", "SET %s #%u", keys[i], LEN);
+	}
+	resp_send(s, "GET %s", keys[0]);
+	resp_send(s, "GET %s", keys[1]);
+	resp_send(s, "SET %s later", keys[1]);
+	fleet_work();
+	fleet_deliver_oldest();
+	fleet_deliver_oldest();
+	assert_non_null(fleet.forwards[1].asks_held.first);
+	fleet_forget_messages();
+	forward_gone(&fleet.forwards[0], rig.now, fleet.forwards[1].config.self);
+	fleet_settle();
+	assert_string_equal(rig_read(s) + reply_len(LEN), TIMED_OUT "\r\n+OK\r\n");
+}
+
 static void
 all_transfers_of_a_silent_node_fail_after_one_timeout(void **state)
 {
@@ -335,6 +361,7 @@ main(void)
 		RESP_FLEET_TEST(a_batch_that_takes_turns_at_its_owner_does_not_time_out),
 		RESP_FLEET_TEST(a_full_link_delays_a_connection),
 		RESP_FLEET_TEST(a_held_value_is_not_changed_by_later_writes),
+		RESP_FLEET_TEST(a_held_value_is_not_read_again_behind_a_later_write),
 		RESP_FLEET_TEST(all_transfers_of_a_silent_node_fail_after_one_timeout),
 		RESP_FLEET_TEST(answers_to_later_calls_do_not_keep_a_lost_one_waiting),
 		RESP_FLEET_TEST(writes_that_wait_for_their_turn_follow_a_new_table),
