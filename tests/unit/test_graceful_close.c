@@ -13,6 +13,7 @@
 static uint32_t connections; /* as reported by the workers */
 static int polls[TCP_RESETTING + 1], steps;
 static int polls_until_end;  /* after this many polls no connection is left */
+static bool is_sending_away;
 
 bool
 node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
@@ -26,6 +27,13 @@ node_close(struct node *node, enum tcp_stopping how, uint32_t *left)
 	if (how == TCP_ENDING)
 		connections = 0;
 	return true;
+}
+
+void
+node_send_clients_away(struct node *node)
+{
+	(void)node;
+	is_sending_away = true;
 }
 
 static void
@@ -42,6 +50,7 @@ start(void **state)
 	for (int i = 0; i <= TCP_RESETTING; i++)
 		polls[i] = 0;
 	steps = 0;
+	is_sending_away = false;
 	return 0;
 }
 
@@ -137,6 +146,7 @@ clients_that_disconnect_are_not_closed(void **state)
 	assert_int_equal(polls[TCP_REFUSING], 5);
 	assert_int_equal(polls[TCP_ENDING], 0);
 	assert_int_equal(steps, 1);
+	assert_false(is_sending_away);
 }
 
 /* A count that workers reported before they saw the command to end connections is ignored. */
@@ -150,6 +160,7 @@ clients_that_stay_are_closed(void **state)
 	assert_true(polls[TCP_REFUSING] > 1);
 	assert_int_equal(polls[TCP_ENDING], 3);
 	assert_int_equal(polls[TCP_RESETTING], 0);
+	assert_true(is_sending_away);
 }
 
 int

@@ -127,7 +127,10 @@ client_ports_and_host_follow_the_abilities(void **state)
 	assert_int_equal(peer_record_len(&record), old_len + sizeof tail);
 	assert_memory_equal(bytes + old_len, tail, sizeof tail);
 	assert_true(peer_record_parse(&in, &read));
-	assert_memory_equal(&read.clients, &record.clients, sizeof read.clients);
+	assert_true(read.clients.known && read.clients.resp_redirects && !read.clients.has_sentinel);
+	assert_true(read.clients.resp_port == 6379 && read.clients.resp_cluster_port == 7379);
+	assert_true(read.clients.resp_tls_port == 0 && read.clients.resp_tls_cluster_port == 0);
+	assert_string_equal(read.clients.host, "c2");
 
 	bytes[old_len + 1] = PEER_RESP_SENTINEL;
 	in = reader_of(bytes, sizeof bytes);

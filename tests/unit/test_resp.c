@@ -403,9 +403,9 @@ test_connections_are_apart(void **state)
 
 static struct ring_snapshot ring;
 static const struct stream_node ring_nodes[3] = {
-	{ "n1", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 1 }, 6379, 0, 0, 0 },
-	{ "n2", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 2 }, 6380, 0, 0, 0 },
-	{ "n3", NULL, { 0xfd, [15] = 3 }, 6379, 0, 0, 0 },
+	{ "n1", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 1 }, .port = 6379 },
+	{ "n2", NULL, { [10] = 0xff, 0xff, 10, 0, 0, 2 }, .port = 6380 },
+	{ "n3", NULL, { 0xfd, [15] = 3 }, .port = 6379 },
 };
 
 /* Three members with one owner a slot; this node is the first. */
