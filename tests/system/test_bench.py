@@ -119,7 +119,7 @@ def test_sentinel_measures_a_failover_beside_a_peer(programs):
         pytest.skip("needs redis-server")
     table = rows(bench("sentinel", "--repeat", "1"))
     peer, = (row for label, row in table.items() if label.endswith("down-after 1000"))
-    assert float(peer[0]) > 1 and float(table["kill -9: three nodes"][0]) > 0.05
+    assert float(peer[0].split()[0]) > 1 and float(table["kill -9: three nodes"][0].split()[0]) > 0.05
     assert table["kill -9: three nodes"][-1] == table["SIGTERM: three nodes"][-1] == "0"
 
 
