@@ -104,7 +104,9 @@ def fail_over(setup: Setup, libraries: dict[str, list[str]], how: signal.Signals
             stack.callback(end, process, signal.SIGKILL)
         wait_for(lambda: ready_master(hosts), PATIENCE_S, "three Sentinels and two replicas", 0.2)
         time.sleep(3)  # the preferred node may still take over
-        master = str(ready_master(hosts) or hosts[0])
+        master = ready_master(hosts)
+        if master is None:
+            raise BenchError("the Sentinels no longer agree on a master, so the node to stop is unknown; run again")
         ordered = sorted(hosts, key=lambda host: host != master)
         seen = {name: stack.enter_context(counting(ordered, library)) for name, library in libraries.items()}
         wait_for(lambda: min(map(len, seen.values())) > 100, PATIENCE_S, "the first increments")

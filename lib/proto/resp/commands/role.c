@@ -42,15 +42,6 @@ resp_replica_of(const struct stream_facts *facts, uint16_t position)
 	return find_neighbour(facts, position, true);
 }
 
-static void
-name_neighbour(const struct stream_node *member, uint16_t port, struct sentinel_node *node)
-{
-	char host[RESP_HOST_SIZE];
-
-	*node = (struct sentinel_node){ .port = port };
-	snprintf(node->host, sizeof node->host, "%s", resp_endpoint(member, host));
-}
-
 /* The master and the replicas of the address to which the client has connected. */
 static void
 find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
@@ -63,9 +54,9 @@ find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
 	if (facts->sentinel_name) {
 		sentinel_view_of(facts, facts->tls, view);
 	} else if (master != RING_NOBODY) {
-		name_neighbour(&facts->nodes[master], stream_port(facts, &facts->nodes[master]), &view->master);
+		sentinel_describe(&facts->nodes[master], stream_port(facts, &facts->nodes[master]), &view->master);
 	} else if (replica != RING_NOBODY) {
-		name_neighbour(&facts->nodes[replica], stream_replica_port(facts, &facts->nodes[replica]),
+		sentinel_describe(&facts->nodes[replica], stream_replica_port(facts, &facts->nodes[replica]),
 		    &view->replicas[view->replica_count++]);
 	}
 }

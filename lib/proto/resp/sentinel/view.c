@@ -10,8 +10,8 @@ data_port(const struct stream_node *member, bool tls)
 	return tls ? member->tls_port : member->port;
 }
 
-static void
-describe(const struct stream_node *member, uint16_t port, struct sentinel_node *node)
+void
+sentinel_describe(const struct stream_node *member, uint16_t port, struct sentinel_node *node)
 {
 	char host[RESP_HOST_SIZE];
 
@@ -30,7 +30,7 @@ describe_self(const struct stream_facts *facts, bool tls, struct sentinel_node *
 		self = facts->nodes[facts->self];
 	else
 		memcpy(self.ip, facts->client && !facts->ring ? facts->client->ip : facts->ip, sizeof self.ip);
-	describe(&self, data_port(&self, tls), node);
+	sentinel_describe(&self, data_port(&self, tls), node);
 	node->is_self = true;
 }
 
@@ -58,7 +58,7 @@ sentinel_view_of(const struct stream_facts *facts, bool tls, struct sentinel_vie
 		if (port == 0 || (position == facts->self && view->master.is_self))
 			continue;
 		node = rank == 0 ? &view->master : &view->replicas[view->replica_count++];
-		describe(&facts->nodes[position], port, node);
+		sentinel_describe(&facts->nodes[position], port, node);
 		node->is_self = position == facts->self;
 		node->is_down = rank > 0 && !(is_running(ring, position) && ring_has_all(&ring->table, 0, rank));
 	}
@@ -82,7 +82,7 @@ sentinel_next_other(const struct stream_facts *facts, uint32_t *at, struct senti
 
 		if (port == 0)
 			continue;
-		describe(&facts->nodes[position], port, other);
+		sentinel_describe(&facts->nodes[position], port, other);
 		other->is_down = !is_running(facts->ring, position);
 		return true;
 	}

@@ -25,6 +25,8 @@ struct sentinel_view {
 	uint32_t replica_count;
 };
 
+void sentinel_describe(const struct stream_node *member, uint16_t port, struct sentinel_node *node);
+
 /* The view for clients with TLS, or without. A node without a table names the address that its client has used. */
 void sentinel_view_of(const struct stream_facts *facts, bool tls, struct sentinel_view *view);
 
