@@ -169,9 +169,7 @@ DIFFERENTIAL := $(patsubst tests/differential/%.c,$(BUILD)/tests/differential/%,
 FUZZERS := $(patsubst tests/fuzz/%.c,$(BUILD)/tests/fuzz/%,$(wildcard tests/fuzz/fuzz_*.c))
 BENCHES := $(patsubst bench/%.c,$(BUILD)/bench/%,$(wildcard bench/bench_*.c))
 
-# What clients share with nodes; nothing of the cluster's packets, and nothing that needs libm.
-CLIENT_PURE := $(filter-out lib/seal/aead_start.c lib/seal/gcm% lib/collection/geo.c lib/collection/hyperloglog.c, \
-  $(foreach l,proto pubsub insight acl collection ring seal base,$(call in,lib/$(l))))
+CLIENT_PURE := $(shell grep '^lib/' lib/client/SHARED)
 LIBCLIENT := $(BUILD)/libslipring.a
 $(LIBCLIENT): $(call obj,$(wildcard lib/client/*.c)) $(call obj,$(CLIENT_PURE))
 

@@ -27,7 +27,7 @@ $(BUILD)/pic/%.o: %.c
 $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-soname,libslipring.so.0 -Wl,--version-script=lib/client/slipring.map \
-	  -o $@ $(CLIENT_PIC) -lsodium -lxxhash
+	  $(if $(SAN),,-z defs) -o $@ $(CLIENT_PIC) -lsodium
 	$(Q)ln -sf libslipring.so.0 $(BUILD)/libslipring.so
 
 $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix
@@ -58,5 +58,5 @@ client: $(LIBCLIENT) $(CLIENT_SO) $(BUILD)/slipring.pc $(EXAMPLES) ## the client
 # Tests of the client start these.
 CLIENT_TESTS := $(patsubst tests/unit/%.c,$(BUILD)/tests/unit/%,$(wildcard tests/unit/test_client*.c tests/unit/test_cli*.c))
 $(CLIENT_TESTS): | $(LOOPBACK_NODE) $(CLIENT_SO) $(EXAMPLES) $(BUILD)/slipring
-# This test also calls functions that the static library hides.
-$(BUILD)/tests/unit/test_client_many: $(call obj,$(wildcard lib/client/*.c))
+# These tests also call functions that the static library hides.
+$(BUILD)/tests/unit/test_client_many $(BUILD)/tests/unit/test_client_copies: $(call obj,$(wildcard lib/client/*.c))

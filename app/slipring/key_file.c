@@ -20,33 +20,18 @@ read_key(struct cli *cli, struct slipring_options *options)
 	return good;
 }
 
-/* Anybody could have sent this answer, so it only says whether the second question is worth asking. */
-static bool
-seems_unable_to_seal(const char *host, struct slipring_options options)
-{
-	struct slipring *cache;
-	bool is_unable;
-
-	if (options.deadline_us > QUESTION_US)
-		options.deadline_us = QUESTION_US;
-	cache = slipring_open(host, &options);
-	is_unable = cache && slipring_ping(cache, 0) == SLIPRING_UNSUPPORTED_VERSION;
-	slipring_close(cache);
-	return is_unable;
-}
-
 static bool
 is_earlier_release(const char *host, struct slipring_options options)
 {
-	static const char counter[] = "\nsealed_frames ";
-	struct slipring_result stats;
 	struct slipring *cache;
 	bool is_earlier;
 
-	options.sealed = false;
+	if (options.deadline_us > QUESTION_US)
+		options.deadline_us = QUESTION_US;
+	options.may_sign = true;
 	cache = slipring_open(host, &options);
-	is_earlier = cache && slipring_stats(cache, NULL, &stats) == SLIPRING_OK &&
-	    !memmem(stats.value, stats.value_len, counter, sizeof counter - 1);
+	is_earlier = cache && slipring_ping(cache, 0) == SLIPRING_OK &&
+	    slipring_protection(cache) == SLIPRING_PROTECTION_SIGNED;
 	slipring_close(cache);
 	return is_earlier;
 }
@@ -56,7 +41,7 @@ key_file_apply(struct cli *cli, struct slipring_options *options)
 {
 	if (!read_key(cli, options))
 		return false;
-	if (seems_unable_to_seal(cli->host, *options) && is_earlier_release(cli->host, *options)) {
+	if (is_earlier_release(cli->host, *options)) {
 		fprintf(stderr, "slipring: %s is of an earlier release, so frames are signed, but not encrypted\n",
 		    cli->host);
 		options->sealed = false;

@@ -30,11 +30,13 @@ static enum slipring_status
 run_on(struct slipring *handle, struct lane *lane, const struct request *request, struct slipring_result *result)
 {
 	struct wait wait;
+	const struct lane_order order = { .done = wait_done, .context = &wait,
+		.deadline_ns = handle_deadline_ns(handle, handle_now_ns()) };
 	enum slipring_status status;
 
 	wait.handle = handle;
 	wait.done = handle->answered = false;
-	while ((status = handle_queue(handle, lane, request, wait_done, &wait)) == SLIPRING_WINDOW_FULL) {
+	while ((status = handle_queue(handle, lane, request, order)) == SLIPRING_WINDOW_FULL) {
 		lane->pins++; /* it must not go while it is waited for */
 		handle_round(handle, UINT64_MAX);
 		lane->pins--;
@@ -66,7 +68,8 @@ run(struct slipring *handle, const struct slipring_request *from, struct sliprin
 		result = &unwanted;
 	if (status == SLIPRING_OK) {
 		handle_enter(handle);
-		status = request_check(handle, from, &request);
+		pause_check(handle);
+		status = request_check(handle, &handle->guarantees, from, &request);
 	}
 	if (status == SLIPRING_OK) {
 		lane = handle_lane(handle, request.slot);
@@ -197,6 +200,7 @@ run_on_worker(struct slipring *handle, unsigned worker, const struct request *re
 	if (result->status != SLIPRING_OK)
 		return result->status;
 	handle_enter(handle);
+	pause_check(handle);
 	node = handle_home(handle);
 	lane = handle_worker_lane(handle, node, worker % node->worker_count);
 	result->status = lane ? SLIPRING_OK : SLIPRING_UNREACHABLE;

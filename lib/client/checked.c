@@ -76,15 +76,15 @@ check_rest(struct slipring *handle, const struct slipring_request *from)
 	return SLIPRING_OK;
 }
 
-/* The flags for the handle's level and durability, for what has them. */
+/* The flags for level and durability, for what has them. */
 static uint32_t
-handle_flags(const struct slipring *handle, enum op op)
+guarantee_flags(const struct guarantees *guarantees, enum op op)
 {
-	if (!handle || !op_has_key(op))
+	if (!op_has_key(op))
 		return 0;
 	if (op_is_read(op))
-		return level_flags((enum level)handle->read_level);
-	return level_flags((enum level)handle->write_level) | (handle->durable ? REQUEST_DURABLE : 0);
+		return level_flags((enum level)guarantees->read_level);
+	return level_flags((enum level)guarantees->write_level) | (guarantees->durable ? REQUEST_DURABLE : 0);
 }
 
 enum slipring_status
@@ -92,20 +92,21 @@ slipring_levels(struct slipring *handle, enum slipring_level reads, enum sliprin
 {
 	if ((unsigned)reads > SLIPRING_LEVEL_ALL || (unsigned)writes > SLIPRING_LEVEL_ALL)
 		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "levels %d and %d; the highest is %d", (int)reads, (int)writes, (int)SLIPRING_LEVEL_ALL);
-	handle->read_level = (uint8_t)reads;
-	handle->write_level = (uint8_t)writes;
+	handle->guarantees.read_level = (uint8_t)reads;
+	handle->guarantees.write_level = (uint8_t)writes;
 	return SLIPRING_OK;
 }
 
 enum slipring_status
 slipring_durable(struct slipring *handle, bool durable)
 {
-	handle->durable = durable;
+	handle->guarantees.durable = durable;
 	return SLIPRING_OK;
 }
 
 enum slipring_status
-request_check(struct slipring *handle, const struct slipring_request *from, struct request *to)
+request_check(struct slipring *handle, const struct guarantees *guarantees, const struct slipring_request *from,
+    struct request *to)
 {
 	enum slipring_status status = check_rest(handle, from);
 
@@ -116,7 +117,7 @@ request_check(struct slipring *handle, const struct slipring_request *from, stru
 	if (status != SLIPRING_OK)
 		return status;
 	*to = (struct request){ .op = (uint8_t)from->op,
-		.flags = (uint32_t)((unsigned)from->mode | handle_flags(handle, (enum op)from->op)),
+		.flags = (uint32_t)((unsigned)from->mode | guarantee_flags(guarantees, (enum op)from->op)),
 		.version = from->version, .expiry_ms = from->ttl_ms, .delta = from->delta,
 		.initial = from->initial, .client_flags = from->flags };
 	if (op_has_key(to->op)) {

@@ -4,24 +4,44 @@
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/now.h"
 #include "ring/slot.h"
 
-uint32_t handle_forks;
+static _Atomic uint32_t unwiped_process;
+_Atomic uint32_t *handle_process = &unwiped_process;
 
 static void
-count_fork(void)
+forget_process(void)
 {
-	handle_forks++;
+	atomic_store(handle_process, 0);
 }
 
+/* clone(2) and _Fork() run no handlers, but wipe the page. Emulators and old kernels wipe nothing, but run handlers. */
 static void __attribute__((constructor))
 watch_forks(void)
 {
-	pthread_atfork(NULL, NULL, count_fork);
+	void *page = mmap(NULL, sizeof *handle_process, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+	if (page != MAP_FAILED) {
+		(void)madvise(page, sizeof *handle_process, MADV_WIPEONFORK);
+		handle_process = page;
+	}
+	pthread_atfork(NULL, NULL, forget_process);
+}
+
+void
+handle_claim(struct slipring *handle)
+{
+	static _Atomic uint32_t last; /* a child inherits it, and so goes on above its ancestors' numbers */
+	uint32_t none = 0;
+
+	if (atomic_load(handle_process) == 0)
+		atomic_compare_exchange_strong(handle_process, &none, atomic_fetch_add(&last, 1) + 1);
+	handle->process = atomic_load(handle_process);
 }
 
 uint64_t
@@ -83,6 +103,14 @@ slipring_error(const struct slipring *handle)
 {
 	return handle_is_ours(handle) ? handle->error :
 	    "the handle was opened before fork(); a child process must open its own";
+}
+
+enum slipring_protection
+slipring_protection(const struct slipring *handle)
+{
+	if (handle->options.sealed)
+		return handle->options.may_sign ? SLIPRING_PROTECTION_UNDECIDED : SLIPRING_PROTECTION_SEALED;
+	return handle->options.authenticate ? SLIPRING_PROTECTION_SIGNED : SLIPRING_PROTECTION_NONE;
 }
 
 unsigned

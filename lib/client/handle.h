@@ -3,13 +3,17 @@
  *
  * Who calls whom: a file calls only files of its own line and of the lines below it (scripts/checks/layers looks).
  *
- *   open  calls  members                        functions of slipring.h
+ *   open  members  prefix                       functions of slipring.h
+ *   calls  many                                 synchronous calls; batches and the multi-get
  *   batch                                       submits operations; a round sends, waits and receives
+ *   backlog                                     operations of batches that wait for a window
+ *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
- *   refresh  seed                               HANDLE: asks for the topology; looks up the hosts given at open
+ *   refresh  seed  downgrade  pause             HANDLE: the topology, the hosts, earlier releases, new identities
  *   adopt  lookup                               takes over a new topology
  *   route                                       ROUTE: the lane that an operation takes
  *   lane  lane_send  lane_receive  hedge        LANE: operations in flight at one worker of a node
+ *   restart                                     writes that a restarted node cannot have executed
  *   path  socket                                SOCKET: one way to a worker, and its datagrams
  *   session                                     encrypts the frames of a path
  *   node                                        NODE: where a node is, and whether it answers
@@ -29,14 +33,19 @@
 
 #include <netinet/in.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 
+#include "base/now.h"
 #include "base/prng.h"
+#include "client/backlog.h"
+#include "client/downgrade.h"
 #include "client/hedge.h"
 #include "client/lane.h"
 #include "client/large.h"
 #include "client/lookup.h"
 #include "client/node.h"
+#include "client/pause.h"
 #include "client/refresh.h"
 #include "client/session.h"
 #include "seal/seal.h"
@@ -48,6 +57,7 @@ enum {
 	RECEIVE_TIMEOUT_US = 4000,
 	LANES_KEPT = 128,  /* idle lanes beyond it are closed */
 	LANES_MAX = 512,   /* beyond it operations share the lanes there are: any node takes any */
+	LANES_OWN = 2,     /* beside these: the refresh's and the downgrade's */
 };
 
 /* A host as it was given at open. */
@@ -60,15 +70,18 @@ struct seed {
 struct slipring {
 	struct slipring_options options;
 	enum slipring_status ready;
-	uint32_t forks;          /* handle_forks when it was opened */
+	uint32_t process;        /* *handle_process when it was opened */
 	struct prng prng;
-	struct seal_key tag_key; /* with options.authenticate, unless it is sealed */
+	struct seal_key tag_key; /* with options.authenticate */
 	uint8_t sealing_key[AEAD_KEY_LEN]; /* with options.sealed */
 	struct slipring_counters counters;
 	uint64_t failovers, hedges, hedge_wins;
 	char error[512];
-	uint8_t read_level, write_level; /* enum slipring_level */
-	bool durable;                    /* of writes */
+	struct guarantees guarantees; /* of the operations to come */
+	struct downgrade downgrade;
+	struct pause pause;
+	uint64_t heard_ns;       /* when a node last answered; 0: never */
+	bool refused;            /* the network has refused for a whole timeout, so operations fail at its next refusal */
 
 	/* the hosts given at open, for when nobody answers any more (seed.c) */
 	struct seed seeds[SEEDS_MAX];
@@ -91,20 +104,26 @@ struct slipring {
 	bool incomplete;         /* of some member the topology does not say where it is */
 	bool crowded;            /* too many lanes are open, or some of nodes that are gone */
 
-	struct lane **lanes;     /* all that are open but the refresh's */
+	struct lane **lanes;     /* all that are open but the handle's own */
 	uint32_t lane_count, lane_size;
-	struct lane **active;    /* those that a round looks at; lane_size + 1 */
+	struct lane **active;    /* those that a round looks at; lane_size + LANES_OWN */
 	uint32_t active_count;
+	uint32_t lanes_opened;
 	uint64_t ticks;          /* operations queued */
 	uint32_t hedge_credit;
 	size_t pending;      /* the application's operations not completed */
 	struct large large;
 	uint64_t completed;  /* and those that were */
+	uint64_t settled;    /* operations of all lanes that have ended */
 	bool inside;         /* running completions: no nested waiting */
+	struct backlog backlog;
+	struct batch_state *finished, *finished_last; /* batches for slipring_batch_next */
 
-	/* what a round waits for; 2 * (lane_size + 1) */
+	/* what a round waits for; 2 * (lane_size + LANES_OWN) */
 	struct pollfd *polls;
 	struct path **polled;
+	int epoll_fd;        /* watches all sockets for an event loop; -1: nobody has asked for it */
+	uint64_t due_ns;     /* when the event loop must poll again */
 
 	/* datagrams on their way out */
 	uint8_t out[CLIENT_BATCH][UDP_PAYLOAD_MAX];
@@ -119,20 +138,22 @@ struct slipring {
 };
 
 /*
- * Forks between the process that loaded the library and this one. It costs no system call to ask,
- * as getpid(2) would, and is the one thing that handles have in common.
+ * A number that no ancestor of this process had, or 0 until the process opens a handle. The kernel clears it in a
+ * child. It costs no system call to ask, as getpid(2) would, and is the one thing that handles have in common.
  */
-extern uint32_t handle_forks;
+extern _Atomic uint32_t *handle_process;
 
 /* False in a child of fork(): sockets, client ids and sequence numbers are its parent's. */
 static inline bool
 handle_is_ours(const struct slipring *handle)
 {
-	return handle->forks == handle_forks;
+	return handle->process == atomic_load_explicit(handle_process, memory_order_relaxed);
 }
 
 /* handle.c */
 uint64_t handle_now_ns(void);
+/* Makes a new handle this process's. */
+void handle_claim(struct slipring *handle);
 /* Sets slipring_error's text, if there is a handle, and returns status. */
 enum slipring_status handle_fail(struct slipring *handle, enum slipring_status status, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
@@ -174,6 +195,11 @@ void seed_close(struct slipring *handle);
 /* socket.c */
 void socket_init(struct slipring *handle);
 int socket_open(struct slipring *handle, const struct node *node, uint16_t port);
+/* Adds the path's socket to the event loop's descriptor, if there is one. False with the handle's error set. */
+bool socket_watch(struct path *path);
+void socket_close(struct path *path);
+/* Drops the report of an earlier datagram's fate, which would be taken for that of the next. */
+void socket_forget_error(struct path *path);
 /* A system call on this path's socket failed. The network reports errors of earlier datagrams this way. */
 void socket_failed(struct path *path, int error);
 /* Room for the next frame to go this way; sends a full batch, or another path's, first. */
@@ -189,15 +215,21 @@ void wait_drain(struct lane *lane);
  * worst, timer_ns (the lanes'); feeds what came to the lanes.
  */
 void wait_for_answers(struct slipring *handle, uint64_t timer_ns, uint64_t until_ns);
+/* Feeds the lanes what has come to any socket of epoll_fd, without waiting. */
+void wait_take_ready(struct slipring *handle);
 
 /* batch.c */
 /* One round: send, wait until something comes or until_ns, take it in. */
 void handle_round(struct slipring *handle, uint64_t until_ns);
 /* Every public call that may wait starts here: the last call's result and error end. */
 void handle_enter(struct slipring *handle);
-/* Queues an application's operation: slipring_submit without the public checks. */
+
+/* queue.c */
+/* Queues an application's operation: slipring_submit without the public checks. order->run is not used. */
 enum slipring_status handle_queue(struct slipring *handle, struct lane *lane, const struct request *request,
-    slipring_done done, void *context);
+    struct lane_order order);
+/* order->tag of an operation whose NOT_FOUND needs no sentence. */
+enum { QUEUE_QUIET_MISS = 1 };
 
 /* calls.c */
 /* Asks TOPOLOGY now and waits until it has taken effect, or why not. */
@@ -205,8 +237,15 @@ enum slipring_status handle_learn(struct slipring *handle);
 
 /* checked.c */
 /* A request in the protocol's terms, checked; sets the handle's error. */
-enum slipring_status request_check(struct slipring *handle, const struct slipring_request *from,
-    struct request *to);
+enum slipring_status request_check(struct slipring *handle, const struct guarantees *guarantees,
+    const struct slipring_request *from, struct request *to);
+
+/* When an operation gives up that has seen no progress since this time. */
+static inline uint64_t
+handle_deadline_ns(const struct slipring *handle, uint64_t since_ns)
+{
+	return since_ns + handle->options.deadline_us * NS_PER_US;
+}
 
 /* Bytes at the end of every frame that are the tag's: 0, or NATIVE_TAG_LEN. */
 static inline uint32_t

@@ -1,6 +1,7 @@
 /* One worker's lane: its life, its operations, and their moving to another. */
 #include "client/lane.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@ lane_create(struct slipring *handle, struct node *node, uint32_t worker, uint32_
 	if (!lane)
 		goto no_memory;
 	*lane = (struct lane){ .handle = handle, .node = node, .worker = worker, .most = most,
+		.number = handle->lanes_opened++,
 		.floor = 1, .unsent = 1, .next = 1, .retry_ns = UINT64_MAX, .early_ns = UINT64_MAX,
 		.hedge_ns = UINT64_MAX, .congestion = CONGESTION_FIRST, .threshold = most,
 		.size = most < LANE_SLOTS_FIRST ? most : LANE_SLOTS_FIRST, .path = &lane->direct,
@@ -56,6 +58,24 @@ name_way(const struct lane *lane, char *text, size_t size)
 		    node_print(detour->node, detour->port, where));
 }
 
+/* A node drops frames whose key it does not know, so a wrong key looks like silence. */
+static const char *
+advice_on_key(const struct slipring *handle)
+{
+	if (!handle->options.authenticate)
+		return "";
+	return handle->options.sealed ? "; if the node runs, it does not know this key" :
+	    "; if the node runs, this is not its shared key (a user's key needs sealed frames)";
+}
+
+enum slipring_status
+lane_silence(const struct lane *lane)
+{
+	if (lane->path->network_error == EPROTONOSUPPORT)
+		return SLIPRING_UNSUPPORTED_VERSION;
+	return lane->path->network_error ? SLIPRING_UNREACHABLE : SLIPRING_TIMEOUT;
+}
+
 enum slipring_status
 lane_explain(const struct lane *lane, enum slipring_status status)
 {
@@ -64,12 +84,13 @@ lane_explain(const struct lane *lane, enum slipring_status status)
 	    slipring_status_text(status);
 	char way[400];
 
+	if (status == SLIPRING_OK)
+		return status;
 	name_way(lane, way, sizeof way);
 	switch (status) {
-	case SLIPRING_OK:
-		return status;
 	case SLIPRING_TIMEOUT:
-		return handle_fail(handle, status, "no answer from %s within %u ms", way, handle->options.deadline_us / 1000);
+		return handle_fail(handle, status, "no answer from %s within %u ms%s", way,
+		    handle->options.deadline_us / 1000, advice_on_key(handle));
 	case SLIPRING_UNREACHABLE:
 		return handle_fail(handle, status, "%s: %s", way, strerror(lane->path->network_error));
 	case SLIPRING_OWNER_TIMEOUT:
@@ -90,7 +111,7 @@ lane_activate(struct lane *lane)
 {
 	struct slipring *handle = lane->handle;
 
-	CHECK(handle->active_count <= handle->lane_size);
+	CHECK(handle->active_count < handle->lane_size + LANES_OWN);
 	handle->active[handle->active_count++] = lane;
 	lane->active = true;
 }
@@ -157,6 +178,7 @@ lane_settle(struct lane *lane, struct pending *pending, enum slipring_status sta
 	}
 	leave(lane, pending);
 	handle->counters.operations += !lane->own;
+	handle->settled++;
 	run(handle, &completion);
 }
 
@@ -171,6 +193,12 @@ lane_destroy(struct lane *lane)
 	free(lane->pending);
 	free(lane->wires);
 	free(lane);
+}
+
+bool
+lane_renew(struct lane *lane)
+{
+	return path_renew(&lane->direct) && (!path_is_open(&lane->detour) || path_renew(&lane->detour));
 }
 
 /* Twice the entries; each operation finds its place by its number again. */
@@ -231,6 +259,13 @@ lane_value_max(const struct lane *lane, const struct request *request)
 static void
 enter(struct lane *lane, const struct pending *pending)
 {
+	/* A probe goes first, so that a write which the network refuses has certainly not been executed. */
+	if (lane->handle->refused && !lane_busy(lane))
+		path_start_over(lane->path);
+	if (pending->deadline_ns < lane->latest_ns && pending->deadline_ns < lane->early_ns)
+		lane->early_ns = pending->deadline_ns;
+	if (pending->deadline_ns > lane->latest_ns)
+		lane->latest_ns = pending->deadline_ns;
 	lane->next++;
 	lane->queued_bytes += pending->wire_len;
 	lane->used = ++lane->handle->ticks;
@@ -252,7 +287,7 @@ lane_queue(struct lane *lane, const struct request *request, const struct lane_o
 		return false;
 	*pending = (struct pending){ .sequence = sequence, .run = order->run, .context = order->context,
 		.done = order->done, .tag = order->tag, .op = request->op,
-		.deadline_ns = now_ns + lane->handle->options.deadline_us * NS_PER_US };
+		.deadline_ns = order->deadline_ns ? order->deadline_ns : handle_deadline_ns(lane->handle, now_ns) };
 	pending->wire_len = (uint16_t)(lane_wire_room(lane) - writer_left(&wire));
 	before_value = pending->wire_len - request->value.len;
 	pending->key_len = (uint16_t)request->key.len;
@@ -278,8 +313,6 @@ lane_move(struct lane *from, struct pending *pending, struct lane *to)
 		.tag = pending->tag, .op = pending->op, .deadline_ns = pending->deadline_ns, .wire_len = pending->wire_len,
 		.key_len = pending->key_len, .key_at = pending->key_at };
 	memcpy(to->wires[to->next & to->mask], pending_wire(from, pending), pending->wire_len);
-	if (pending->deadline_ns < to->early_ns)
-		to->early_ns = pending->deadline_ns;
 	enter(to, place);
 	if (pending->tries > 0)
 		to->handle->counters.retries++;

@@ -62,6 +62,7 @@ struct pending {
 	uint64_t deadline_ns;
 	uint64_t due_ns;      /* when to send it (again) */
 	uint64_t sent_ns;     /* last time */
+	uint64_t exposed_ns;  /* the first send that may have been executed */
 	uint64_t frame;       /* sequence of operation 0 of the frame it last went in */
 	uint64_t counter;     /* of that frame */
 	const struct node *via; /* the node that the last send went to; only compared */
@@ -76,6 +77,7 @@ struct pending {
 	uint8_t op;           /* enum op */
 	uint8_t tries;        /* times sent */
 	uint16_t boot;        /* of the owner when it was sent; 0 not sent, or not known */
+	uint16_t cookie_boot; /* of the cookie of all sends since exposed_ns; 0: they differ, or took a detour */
 	uint8_t said;         /* enum op_status that asks for the operation again: BUSY and the like; 0 none */
 	bool clean;           /* every send but the last came back unexecuted */
 	bool refused;         /* so did the last */
@@ -91,6 +93,7 @@ struct lane {
 	struct slipring *handle;
 	struct node *node;    /* whose worker it leads to */
 	uint32_t worker;
+	uint32_t number;      /* counts the handle's lanes */
 	struct path direct, detour; /* the second is closed unless in use */
 	struct path *path;    /* the one in use */
 	uint64_t client;
@@ -98,6 +101,7 @@ struct lane {
 	uint64_t counter;     /* frames sent by either path; the nonce of the last, if it was sealed */
 	uint64_t retry_ns;    /* no sent operation is due before */
 	uint64_t early_ns;    /* a deadline before that of the oldest; UINT64_MAX none */
+	uint64_t latest_ns;   /* the latest deadline so far */
 	uint64_t hedge_ns;    /* when a read may be due for a hedge; UINT64_MAX never */
 	uint64_t backed_off_ns; /* congestion was last halved */
 	uint64_t quantile_ns; /* 95 % of reads were answered sooner; 0 not known; with hedging only */
@@ -113,7 +117,9 @@ struct lane {
 	uint16_t boot;        /* of the owner, as its cookie or its refusal last had it; 0 unknown */
 	bool active;          /* in the handle's list of lanes to look at */
 	bool restless;        /* its path was found dead: another is to be had at once */
-	bool own;             /* the refresh's: not the application's */
+	bool own;             /* the refresh's or the downgrade's: not the application's */
+	bool retired;         /* it gets no new operations, and is closed when idle (pause.h) */
+	uint8_t expired;      /* how the last operation ended that reached its deadline, as a read; 0: answered since */
 	uint8_t last_busy; /* the last BUSY with its cause (proto/busy.h), for the message; 0: none */
 	struct pending *pending;
 	uint8_t (*wires)[WIRE_MAX];
@@ -125,12 +131,16 @@ struct lane_order {
 	void *context;
 	slipring_done done;
 	uint32_t tag;
+	uint64_t deadline_ns; /* 0: deadline_us from now */
 };
 
 /* NULL with the handle's error set. */
 struct lane *lane_create(struct slipring *handle, struct node *node, uint32_t worker, uint32_t window);
 /* Settles everything as CANCELLED, then closes and frees. */
 void lane_destroy(struct lane *lane);
+
+/* As path_renew() for its open paths. */
+bool lane_renew(struct lane *lane);
 
 /* Whether one more operation finds an entry; makes room if need be. */
 bool lane_ready(struct lane *lane);
@@ -147,6 +157,9 @@ lane_busy(const struct lane *lane)
 {
 	return lane->next > lane->floor;
 }
+
+/* The status of an operation that reaches its deadline here without having been sent. */
+enum slipring_status lane_silence(const struct lane *lane);
 
 /* Queues one operation; lane_ready said yes. False: it does not fit a frame. */
 bool lane_queue(struct lane *lane, const struct request *request, const struct lane_order *order,

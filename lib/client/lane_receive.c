@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "client/pending.h"
+#include "client/restart.h"
 #include "proto/level.h"
 
 /* Where a response comes from. */
@@ -155,6 +156,7 @@ on_result(struct path *path, uint64_t sequence, const struct native_result *resu
 	    may_outlive_refusal(pending, from))
 		status = SLIPRING_OUTCOME_UNKNOWN;
 	grow(lane);
+	lane->expired = 0;
 	lane_settle(lane, pending, status, result, from);
 }
 
@@ -222,15 +224,16 @@ on_refusal(struct path *path, const struct native_header *header, const struct a
 	}
 }
 
-/* Every response brings a fresh cookie; the boot in it tells a restart of the node. */
-static void
+/* Every response brings a fresh cookie; the boot in it tells a restart of the node. Returns whether there was one. */
+static bool
 take_cookie(struct path *path, const struct native_header *header, uint64_t now_ns)
 {
 	uint16_t boot = native_cookie_boot(header->cookie);
 	struct lane *lane = path->lane;
+	bool has_restarted = path->boot != 0 && path->boot != boot;
 
 	if (header->cookie == 0)
-		return;
+		return false;
 	/* What the earlier boot may have executed ends now. */
 	if (path->boot != boot && path == lane->path && lane->in_flight > 0)
 		lane->retry_ns = now_ns;
@@ -238,7 +241,9 @@ take_cookie(struct path *path, const struct native_header *header, uint64_t now_
 		lane->boot = boot;
 	path->cookie = header->cookie;
 	path->boot = boot;
-	path->probes = 0;
+	if (!path->asks_uptime)
+		path->probes = 0;
+	return has_restarted;
 }
 
 static bool
@@ -260,12 +265,17 @@ static bool
 open_sealed(struct path *path, uint8_t *payload, uint32_t *len, struct native_header *header, struct arrival *arrival,
     uint64_t now_ns)
 {
+	struct slipring *handle = path->lane->handle;
+
 	if (session_is_unsupported(path->session, view_of(payload, *len))) {
 		socket_failed(path, EPROTONOSUPPORT); /* no more than a hint, like an ICMP error */
+		if (handle->options.may_sign)
+			handle->downgrade.wanted = handle->chores = true;
 		return false;
 	}
 	if (!session_open(path->session, path->lane->client, payload, *len, header, &arrival->counter))
 		return false;
+	handle->options.may_sign = false; /* a node can seal, so no later answer is a reason for clear text */
 	if (header->flags & NATIVE_FLAG_CHALLENGE)
 		arrival->safe_ns = session_take_challenge(path->session, payload, arrival->counter, now_ns, header);
 	*len -= NATIVE_TAG_LEN;
@@ -292,6 +302,18 @@ take_results(struct path *path, const struct native_header *header, const uint8_
 	path->lane->handle->counters.bad_frames += in.failed;
 }
 
+/* The version in the answer to a probe is the uptime in ms. Earlier releases give 0, which proves nothing. */
+static void
+take_uptime(struct lane *lane, const uint8_t *payload, uint32_t len, uint64_t now_ns)
+{
+	struct reader in = reader_of(payload + NATIVE_HEADER_LEN, len - NATIVE_HEADER_LEN);
+	struct native_result result;
+	bool is_known = native_result_parse(&in, &result) && result.op == OP_PING && result.status == OP_STATUS_OK &&
+	    result.version < now_ns / NS_PER_MS;
+
+	restart_learn(lane, is_known ? now_ns - result.version * NS_PER_MS : UINT64_MAX, now_ns);
+}
+
 /* A reply has another epoch than ours. An older one counts only when nobody has confirmed ours for a while. */
 static void
 on_epoch(struct slipring *handle, uint32_t epoch, struct node *by, uint64_t now_ns)
@@ -311,6 +333,8 @@ lane_receive(struct path *path, uint8_t *payload, uint32_t len, uint64_t now_ns)
 	struct slipring *handle = lane->handle;
 	struct arrival arrival = { .from.by = path->node };
 	struct native_header header;
+	uint64_t heard_ns = path->heard_ns;
+	bool has_restarted;
 
 	handle->counters.frames_received++;
 	if (path->session ? !open_sealed(path, payload, &len, &header, &arrival, now_ns) :
@@ -322,21 +346,24 @@ lane_receive(struct path *path, uint8_t *payload, uint32_t len, uint64_t now_ns)
 		handle->counters.strays++;
 		return;
 	}
-	path_heard(path);
+	path_heard(path, now_ns);
 	arrival.from.epoch = header.epoch;
 	if (header.version != NATIVE_VERSION) {
 		header.error = OP_STATUS_UNSUPPORTED_VERSION;
 		on_refusal(path, &header, &arrival, now_ns);
 		return;
 	}
-	take_cookie(path, &header, now_ns);
+	has_restarted = take_cookie(path, &header, now_ns);
 	if (header.epoch != handle->epoch)
 		on_epoch(handle, header.epoch, path->node, now_ns);
 	else
 		handle->refresh.confirmed_ns = now_ns;
 	if (header.error != 0)
 		on_refusal(path, &header, &arrival, now_ns);
-	/* The cookie is all that a probe asks for. */
 	if (header.error == 0 && header.sequence != 0)
 		take_results(path, &header, payload, len, &arrival, now_ns);
+	if (has_restarted && path == &lane->direct)
+		restart_notice(lane, heard_ns, arrival.safe_ns, now_ns);
+	else if (path->asks_uptime && header.sequence == 0 && !(header.flags & NATIVE_FLAG_CHALLENGE))
+		take_uptime(lane, payload, len, now_ns);
 }

@@ -1,8 +1,7 @@
 /* One worker's lane, the way out: frames, repeats, probes, and which path they take. */
-#include <errno.h>
-
 #include "base/check.h"
 #include "client/pending.h"
+#include "client/restart.h"
 #include "proto/native/topology.h"
 
 /*
@@ -30,6 +29,7 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 	pending->clean = pending->tries == 0 || (pending->clean && pending->refused);
 	pending->strayed |= !pending->clean && pending->via != lane->path->node;
 	pending->via = lane->path->node;
+	restart_note_send(lane, pending, now_ns);
 	if (pending->clean)
 		pending->epoch = handle->epoch;
 	/* Nobody executes for a boot that nobody has. */
@@ -147,17 +147,32 @@ back_off(struct lane *lane, uint64_t now_ns)
 		lane->backed_off_ns = 0;
 }
 
-/* What an operation comes to whose deadline has passed. */
-static enum slipring_status
-given_up(const struct lane *lane, const struct pending *pending)
+/* Ends an operation for which nobody will wait any longer. */
+static void
+expire(struct lane *lane, struct pending *pending)
 {
-	if (pending_perhaps_executed(pending) && op_is_once((enum op)pending->op))
-		return SLIPRING_OUTCOME_UNKNOWN;
-	if (pending->said)
-		return (enum slipring_status)pending->said;
-	if (lane->path->network_error == EPROTONOSUPPORT)
-		return SLIPRING_UNSUPPORTED_VERSION;
-	return lane->path->network_error ? SLIPRING_UNREACHABLE : SLIPRING_TIMEOUT;
+	const bool is_in_doubt = pending_perhaps_executed(pending) && op_is_once((enum op)pending->op);
+
+	lane->expired = pending->said ? pending->said : (uint8_t)lane_silence(lane);
+	lane_settle(lane, pending, is_in_doubt ? SLIPRING_OUTCOME_UNKNOWN : (enum slipring_status)lane->expired, NULL,
+	    NULL);
+}
+
+/* Whether the network refuses this lane's datagrams, and no other node could take them. */
+static bool
+is_cut_off(const struct lane *lane)
+{
+	return lane->path->refused && !lane->own && (lane->handle->node_count == 1 || !node_any_up(lane->handle));
+}
+
+/* After a whole timeout of refusals, a node is stopped and not just restarting. Its operations end at the next one. */
+static void
+fail_refused(struct lane *lane)
+{
+	path_start_over(lane->path);
+	for (uint64_t s = lane->floor, end = lane->next; s < end; s++)
+		if (pending_live(lane, s))
+			expire(lane, pending_at(lane, s));
 }
 
 /* An intruder could hold a later retry back until the owner has forgotten the write. */
@@ -179,7 +194,7 @@ static bool
 is_lost(const struct lane *lane, const struct pending *pending, uint64_t now_ns)
 {
 	return lane->handle->rank_count < 2 && pending_perhaps_executed(pending) && op_is_once((enum op)pending->op) &&
-	    !pending->told && pending->boot != 0 && pending->boot != lane->boot &&
+	    !pending->told && pending->boot != 0 && pending->boot != lane->boot && !lane->path->asks_uptime &&
 	    (!pending->clean || pending->due_ns <= now_ns);
 }
 
@@ -187,18 +202,23 @@ is_lost(const struct lane *lane, const struct pending *pending, uint64_t now_ns)
 static void
 give_up(struct lane *lane, uint64_t now_ns)
 {
+	struct slipring *handle = lane->handle;
+
 	lane->early_ns = UINT64_MAX;
 	for (uint64_t s = lane->floor; s < lane->next; s++) {
 		struct pending *pending = pending_live(lane, s);
 
 		if (!pending)
 			continue;
-		if (pending->deadline_ns <= now_ns)
-			lane_settle(lane, pending, given_up(lane, pending), NULL, NULL);
-		else if (is_lost(lane, pending, now_ns) || is_too_old(lane, pending, now_ns))
+		if (pending->deadline_ns <= now_ns) {
+			if (is_cut_off(lane) && handle_deadline_ns(handle, handle->heard_ns) <= pending->deadline_ns)
+				handle->refused = true;
+			expire(lane, pending);
+		} else if (is_lost(lane, pending, now_ns) || is_too_old(lane, pending, now_ns)) {
 			lane_settle(lane, pending, SLIPRING_OUTCOME_UNKNOWN, NULL, NULL);
-		else if (pending->deadline_ns < lane->early_ns)
+		} else if (pending->deadline_ns < lane->early_ns) {
 			lane->early_ns = pending->deadline_ns;
+		}
 	}
 }
 
@@ -214,7 +234,7 @@ repeat(struct lane *lane, uint64_t now_ns)
 		struct pending *pending = pending_live(lane, s);
 		uint32_t count = 0;
 
-		if (pending && pending->due_ns <= now_ns && lane->path->cookie != 0) {
+		if (pending && pending->due_ns <= now_ns && path_is_ready(lane->path)) {
 			if (!pending->refused && !pending->turned)
 				back_off(lane, now_ns);
 			count = send_frame(lane, s, (uint32_t)(lane->unsent - s), now_ns);
@@ -246,8 +266,12 @@ probe(struct path *path, uint64_t now_ns)
 void
 lane_probe(struct path *path, uint64_t now_ns)
 {
-	if (path->cookie != 0 || now_ns < path->probe_ns)
+	if (path_is_ready(path) || now_ns < path->probe_ns)
 		return;
+	if (path->asks_uptime && path->probes == RESTART_PROBES_MAX) {
+		restart_learn(path->lane, UINT64_MAX, now_ns);
+		return;
+	}
 	if (path->probes > 0)
 		path_waited(path->lane->handle, path, now_ns);
 	probe(path, now_ns);
@@ -339,13 +363,13 @@ timer_ns(const struct lane *lane)
 	if (lane->early_ns < deadline)
 		deadline = lane->early_ns;
 	/* Retries wait for a cookie. They stay due, because the lane may also turn to a path that has one. */
-	return deadline < lane->retry_ns || lane->path->cookie == 0 ? deadline : lane->retry_ns;
+	return deadline < lane->retry_ns || !path_is_ready(lane->path) ? deadline : lane->retry_ns;
 }
 
 void
 lane_push(struct lane *lane, uint64_t now_ns)
 {
-	while (lane->path->cookie != 0 && lane->unsent < lane->next && lane->in_flight < lane->congestion &&
+	while (path_is_ready(lane->path) && lane->unsent < lane->next && lane->in_flight < lane->congestion &&
 	    (!lane->handle->held || lane->own))
 		if (!pending_live(lane, lane->unsent))
 			lane->unsent++;
@@ -360,6 +384,8 @@ lane_send(struct lane *lane, uint64_t now_ns)
 {
 	if (lane->handle->node_count > 1)
 		steer(lane, now_ns);
+	if (lane->handle->refused && is_cut_off(lane))
+		fail_refused(lane);
 	if (now_ns >= lane->hedge_ns)
 		hedge_reads(lane, now_ns);
 	if (now_ns >= timer_ns(lane))
@@ -375,13 +401,13 @@ lane_deadline(const struct lane *lane)
 	const struct path *path = lane->path;
 	uint64_t timer = timer_ns(lane);
 
-	if (lane->restless)
+	if (lane->restless || (lane->handle->refused && is_cut_off(lane)))
 		return 0;
 	if (lane->hedge_ns < timer)
 		timer = lane->hedge_ns;
 	if (!lane_busy(lane))
 		return timer;
-	if (path->cookie == 0 && path->probe_ns < timer)
+	if (!path_is_ready(path) && path->probe_ns < timer)
 		timer = path->probe_ns;
 	if (path == &lane->detour && lane->node->retry_ns < timer)
 		timer = lane->node->retry_ns;

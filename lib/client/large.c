@@ -72,11 +72,13 @@ large_pull(struct slipring *handle, const struct completion *completion)
 	transfer->request.flags = level_flags((enum level)completion->level); /* if it is read again from the start */
 	transfer->request.slot = slipring_slot(completion->key.data, completion->key.len) & (SLOT_COUNT - 1);
 	take_first(transfer, &completion->result);
+	transfer->queued_ns = handle->heard_ns;
 	line_up(&handle->large, transfer);
 }
 
 bool
-large_push(struct slipring *handle, const struct request *request, slipring_done done, void *context)
+large_push(struct slipring *handle, const struct request *request, slipring_done done, void *context,
+    uint64_t queued_ns)
 {
 	struct transfer *transfer = transfer_create(handle, done, context, request->key);
 	struct view key;
@@ -87,6 +89,7 @@ large_push(struct slipring *handle, const struct request *request, slipring_done
 	transfer->request = *request;
 	transfer->request.key = key;
 	transfer->upload = true;
+	transfer->queued_ns = queued_ns;
 	transfer->total_len = request->value.len;
 	line_up(&handle->large, transfer);
 	return true;
@@ -108,6 +111,7 @@ static bool
 answered(struct transfer *transfer, const struct completion *completion)
 {
 	transfer->in_flight--;
+	transfer->queued_ns = 0;
 	if (completion->status != SLIPRING_OK)
 		fail(transfer, completion->status);
 	return completion->status == SLIPRING_OK;
@@ -140,11 +144,27 @@ lane_of(struct transfer *transfer)
 	return lane && lane_room(lane) > 0 ? lane : NULL;
 }
 
+/*
+ * The time in line counts towards the deadline while the lane, or all nodes, have been silent. Otherwise a hundred
+ * transfers to a stopped node would take 25 timeouts.
+ */
+static uint64_t
+deadline_of(const struct transfer *transfer, const struct lane *lane)
+{
+	const struct slipring *handle = transfer->handle;
+
+	if (transfer->queued_ns == 0)
+		return 0;
+	return handle_deadline_ns(handle,
+	    lane->expired || handle->heard_ns < transfer->queued_ns ? transfer->queued_ns : handle->heard_ns);
+}
+
 /* Queues one of the transfer's operations. */
 static bool
 queue(struct transfer *transfer, struct lane *lane, const struct request *request, lane_run run, uint32_t tag)
 {
-	const struct lane_order order = { .run = run, .context = transfer, .tag = tag };
+	const struct lane_order order = { .run = run, .context = transfer, .tag = tag,
+		.deadline_ns = deadline_of(transfer, lane) };
 
 	if (!lane_queue(lane, request, &order, handle_now_ns())) {
 		fail(transfer, SLIPRING_BAD_REQUEST);
@@ -416,14 +436,29 @@ end(struct slipring *handle, struct transfer *transfer, enum slipring_status sta
 	}
 	if (status != SLIPRING_CANCELLED && lane)
 		lane_explain(lane, status);
-	if (status != SLIPRING_CANCELLED) /* else the lanes are gone already */
+	if (handle->ready != SLIPRING_CANCELLED) /* else the lanes are gone already */
 		let_go(transfer);
 	handle_finish(handle, transfer->done, transfer->context, &result);
 }
 
-static void
-start_waiting(struct large *large)
+/* An upload stays with its first lane. If that is not its owner's, one lost datagram puts the outcome in doubt. */
+uint64_t
+large_held_until(const struct slipring *handle)
 {
+	const struct transfer *first = handle->large.waiting;
+
+	return handle->held && first && first->failed == SLIPRING_OK && !handle->large.active ?
+	    handle_deadline_ns(handle, first->queued_ns) : UINT64_MAX;
+}
+
+static void
+start_waiting(struct slipring *handle)
+{
+	const uint64_t held_ns = large_held_until(handle);
+	struct large *large = &handle->large;
+
+	if (held_ns != UINT64_MAX && handle_now_ns() < held_ns)
+		return;
 	while (large->waiting && large->active_count < SLIPRING_LARGE_MAX) {
 		struct transfer *transfer = large->waiting;
 
@@ -446,7 +481,7 @@ large_step(struct slipring *handle)
 	struct transfer **at;
 
 again:
-	start_waiting(large);
+	start_waiting(handle);
 	for (at = &large->active; *at; at = &(*at)->next) {
 		struct transfer *transfer = *at;
 
@@ -457,6 +492,26 @@ again:
 		end(handle, transfer, transfer->failed);
 		goto again; /* the application may have submitted more */
 	}
+}
+
+void
+large_cancel(struct slipring *handle, bool (*is_chosen)(slipring_done done, const void *context))
+{
+	struct transfer *const lists[] = { handle->large.active, handle->large.waiting };
+
+	for (int i = 0; i < 2; i++)
+		for (struct transfer *transfer = lists[i]; transfer; transfer = transfer->next)
+			if (is_chosen(transfer->done, transfer->context))
+				fail(transfer, SLIPRING_CANCELLED);
+}
+
+bool
+large_has_cancelled(const struct slipring *handle, const void *context)
+{
+	for (const struct transfer *transfer = handle->large.active; transfer; transfer = transfer->next)
+		if (transfer == context)
+			return transfer->failed == SLIPRING_CANCELLED;
+	return false;
 }
 
 void

@@ -41,6 +41,7 @@ struct transfer {
 	bool restart;                /* the failure allows another try */
 	uint8_t restarts;
 	uint32_t in_flight;
+	uint64_t queued_ns;          /* when it began to wait in line; 0: it has had an answer since */
 	uint32_t offset;             /* next byte to ask for or to send */
 	uint32_t total_len, chunk_len;
 	uint64_t version;            /* read: of the ranges; write: as committed */
@@ -66,9 +67,15 @@ struct large {
 void large_pull(struct slipring *handle, const struct completion *completion);
 /* A SET too large for a frame. False: no memory. */
 bool large_push(struct slipring *handle, const struct request *request,
-    slipring_done done, void *context);
+    slipring_done done, void *context, uint64_t queued_ns);
 /* Queues what the windows allow. */
 void large_step(struct slipring *handle);
+/* Transfers wait for the first topology, at most until this time; UINT64_MAX: none does. */
+uint64_t large_held_until(const struct slipring *handle);
+/* Makes the chosen transfers fail as CANCELLED. Each ends when it has no operation in flight. */
+void large_cancel(struct slipring *handle, bool (*is_chosen)(slipring_done done, const void *context));
+/* Whether the operation with this context belongs to such a transfer. */
+bool large_has_cancelled(const struct slipring *handle, const void *context);
 /* Frees what completed in the round before. */
 void large_tidy(struct slipring *handle);
 /* Ends every transfer as CANCELLED; lanes are closed already. */

@@ -1,6 +1,7 @@
 /* Opening and closing a handle. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/now.h"
@@ -75,7 +76,7 @@ take_options(struct slipring *handle, const struct slipring_options *options)
 	handle->options.authenticate |= handle->options.sealed;
 	if (handle->options.sealed)
 		memcpy(handle->sealing_key, handle->options.shared_key, sizeof handle->sealing_key);
-	else if (handle->options.authenticate)
+	if (handle->options.authenticate)
 		seal_tag_key(&handle->tag_key, handle->options.shared_key);
 	memset(handle->options.shared_key, 0, sizeof handle->options.shared_key);
 }
@@ -87,13 +88,15 @@ slipring_open(const char *hosts, const struct slipring_options *options)
 
 	if (!handle)
 		return NULL;
-	handle->forks = handle_forks;
+	handle_claim(handle);
+	handle->epoll_fd = -1;
 	if (!seal_start()) {
 		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system provides no random bytes");
 		return handle;
 	}
 	take_options(handle, options);
 	socket_init(handle);
+	pause_init(&handle->pause);
 	handle->topology.worker_count = 1;
 	handle->topology.ports[0] = handle->options.port;
 	handle->ready = check_options(handle);
@@ -115,7 +118,9 @@ slipring_close(struct slipring *handle)
 		return;
 	CHECK(!handle->inside);
 	handle->ready = SLIPRING_CANCELLED; /* completions that submit again get this */
+	backlog_close(handle);
 	refresh_close(handle);
+	downgrade_close(handle);
 	seed_close(handle);
 	for (uint32_t i = 0; i < handle->lane_count; i++)
 		lane_destroy(handle->lanes[i]);
@@ -130,6 +135,8 @@ slipring_close(struct slipring *handle)
 	free(handle->active);
 	free(handle->polls);
 	free(handle->polled);
+	if (handle->epoll_fd >= 0)
+		close(handle->epoll_fd);
 	seal_wipe(handle->sealing_key, sizeof handle->sealing_key);
 	free(handle);
 }

@@ -1,7 +1,5 @@
 #include "client/path.h"
 
-#include <unistd.h>
-
 #include "base/now.h"
 #include "client/handle.h"
 
@@ -10,19 +8,43 @@ path_open(struct path *path, struct lane *lane, struct node *node, uint32_t work
 {
 	*path = (struct path){ .lane = lane, .node = node, .port = (uint16_t)(node->first_port + worker) };
 	path->fd = socket_open(lane->handle, node, path->port);
-	if (path->fd >= 0 && lane->handle->options.sealed &&
-	    !(path->session = session_create(lane->handle->sealing_key)))
-		handle_fail(lane->handle, SLIPRING_NO_MEMORY, "no memory for a key");
-	if (path->fd < 0 || (lane->handle->options.sealed && !path->session))
+	if (path->fd < 0 || !path_renew(path) || !socket_watch(path))
 		path_close(path);
 	return path->fd >= 0;
+}
+
+void
+path_start_over(struct path *path)
+{
+	if (path->network_error != 0)
+		socket_forget_error(path);
+	path->cookie = 0;
+	path->probe_ns = 0;
+	path->probes = 0;
+	path->refused = path->asks_uptime = false;
+}
+
+bool
+path_renew(struct path *path)
+{
+	struct slipring *handle = path->lane->handle;
+	struct session *session = handle->options.sealed ? session_create(handle->sealing_key) : NULL;
+
+	if (handle->options.sealed && !session) {
+		handle_fail(handle, SLIPRING_NO_MEMORY, "no memory for a key");
+		return false;
+	}
+	session_destroy(path->session);
+	path->session = session;
+	path_start_over(path);
+	return true;
 }
 
 void
 path_close(struct path *path)
 {
 	if (path->fd >= 0)
-		close(path->fd);
+		socket_close(path);
 	session_destroy(path->session);
 	path->session = NULL;
 	path->fd = -1;
@@ -85,8 +107,12 @@ path_waited(struct slipring *handle, struct path *path, uint64_t now_ns)
 }
 
 void
-path_heard(struct path *path)
+path_heard(struct path *path, uint64_t now_ns)
 {
+	struct slipring *handle = path->lane->handle;
+
+	path->heard_ns = handle->heard_ns = now_ns;
+	path->refused = handle->refused = false;
 	path->waits = 0;
 	path->network_error = 0;
 	node_heard(path->node);

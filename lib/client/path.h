@@ -32,6 +32,8 @@ struct path {
 	struct session *session; /* NULL: closed, or frames are not sealed */
 	int fd;                /* connected; -1 closed */
 	int network_error;     /* last errno of the socket, 0 none since the last answer */
+	bool refused;          /* the network has reported an error since the last answer or path_start_over() */
+	bool asks_uptime;      /* only probes are sent, until the restarted node has answered one (restart.h) */
 	uint16_t port;
 	uint16_t boot;         /* of the cookie */
 	uint64_t cookie;       /* 0 none: only a probe may be sent */
@@ -39,6 +41,8 @@ struct path {
 	uint32_t probes;       /* since the last cookie */
 	uint32_t waits;        /* that ended without an answer, in a row */
 	uint64_t waiting_ns;   /* since when */
+	uint64_t heard_ns;     /* when the last answer came */
+	uint64_t earlier_boot_ns; /* the same for the boot before that of the cookie */
 	uint64_t srtt_ns, rttvar_ns;
 };
 
@@ -52,6 +56,18 @@ path_is_open(const struct path *path)
 	return path->fd >= 0;
 }
 
+/* Whether operations may be sent, and not only probes. */
+static inline bool
+path_is_ready(const struct path *path)
+{
+	return path->cookie != 0 && !path->asks_uptime;
+}
+
+/* Drops the cookie, so that the next operation begins with a probe. */
+void path_start_over(struct path *path);
+/* Gives an open path a new session, or none if the handle no longer seals. False: no memory; nothing has changed. */
+bool path_renew(struct path *path);
+
 uint64_t path_rto_ns(const struct slipring *handle, const struct path *path);
 /* When to repeat after `tries` sends: doubles each time, 3/4 to 5/4 of that at random. */
 uint64_t path_repeat_ns(struct slipring *handle, const struct path *path, uint32_t tries);
@@ -60,6 +76,6 @@ void path_measured(struct path *path, uint64_t rtt_ns);
 /* A wait for an answer ended without one: the node may be down. Returns whether it now is. */
 bool path_waited(struct slipring *handle, struct path *path, uint64_t now_ns);
 /* Something came: the node is up. */
-void path_heard(struct path *path);
+void path_heard(struct path *path, uint64_t now_ns);
 
 #endif

@@ -25,9 +25,9 @@ handle_lists_ready(struct slipring *handle, uint32_t more)
 		return true;
 	size = size ? size * 2 : 8;
 	if (!resize(&handle->lanes, size, sizeof(struct lane *)) ||
-	    !resize(&handle->active, size + 1, sizeof(struct lane *)) ||
-	    !resize(&handle->polls, 2 * (size + 1), sizeof *handle->polls) ||
-	    !resize(&handle->polled, 2 * (size + 1), sizeof(struct path *)))
+	    !resize(&handle->active, size + LANES_OWN, sizeof(struct lane *)) ||
+	    !resize(&handle->polls, 2 * (size + LANES_OWN), sizeof *handle->polls) ||
+	    !resize(&handle->polled, 2 * (size + LANES_OWN), sizeof(struct path *)))
 		return false;
 	handle->lane_size = size;
 	return true;
@@ -108,6 +108,12 @@ route_again(struct lane *lane)
 }
 
 static bool
+is_obsolete(const struct lane *lane)
+{
+	return lane->retired || !lane->node->known;
+}
+
+static bool
 may_close(const struct lane *lane)
 {
 	return !lane_busy(lane) && lane->pins == 0;
@@ -120,7 +126,8 @@ close_lane(struct slipring *handle, uint32_t i)
 
 	lane_deactivate(lane);
 	handle->lanes[i] = handle->lanes[--handle->lane_count];
-	lane->node->lanes[lane->worker] = NULL;
+	if (!lane->retired)
+		lane->node->lanes[lane->worker] = NULL;
 	lane->node->lane_count--;
 	lane_destroy(lane);
 }
@@ -138,7 +145,7 @@ oldest_idle(const struct slipring *handle)
 	return oldest;
 }
 
-/* Lanes of nodes that are gone, and idle ones that are too many. */
+/* Lanes that are retired or of nodes that are gone, and idle ones that are too many. */
 void
 route_close_lanes(struct slipring *handle)
 {
@@ -150,10 +157,10 @@ route_close_lanes(struct slipring *handle)
 
 		if (lane->detour.node && !lane->detour.node->known && (lane->path == &lane->direct || !lane_busy(lane)))
 			lane_detour_close(lane);
-		if (!lane->node->known && may_close(lane))
+		if (is_obsolete(lane) && may_close(lane))
 			close_lane(handle, i);
 		else
-			handle->crowded |= !handle->lanes[i++]->node->known;
+			handle->crowded |= is_obsolete(handle->lanes[i++]);
 	}
 	while (handle->lane_count > LANES_KEPT && (i = oldest_idle(handle)) != UINT32_MAX)
 		close_lane(handle, i);

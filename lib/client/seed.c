@@ -113,7 +113,8 @@ seed_close(struct slipring *handle)
 	struct node_address address;
 	char why[HOST_SIZE];
 
-	for (uint32_t i = 0; i < handle->seed_count; i++)
+	/* In a child of fork(), the parent's resolver thread may hold a lookup's lock for ever. */
+	for (uint32_t i = 0; i < handle->seed_count && handle_is_ours(handle); i++)
 		if (handle->seeds[i].lookup)
 			lookup_finish(handle->seeds[i].lookup, &address, why);
 }

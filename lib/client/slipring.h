@@ -6,9 +6,9 @@
  *   each operation goes to the node that owns its key, or round that one when it is silent.
  * Threads: one handle a thread. A handle may move to another thread, but two
  *   threads never use one at the same time. The library keeps no global state but a
- *   count of forks, so any number of handles may live side by side. It starts no threads, but for
+ *   mark of its process, so any number of handles may live side by side. It starts no threads, but for
  *   one that looks a host's name up again while no node answers.
- * Processes: a child of fork() opens its own handles. In one that its parent opened every
+ * Processes: a child of fork() or clone() opens its own handles. In one that its parent opened every
  *   operation is refused as SLIPRING_BAD_ARGUMENT, and what is in flight completes in the
  *   parent only. The child may close it, unless another thread was in a call on it at the fork.
  * Memory: a handle takes 30 KiB per worker that it talks to, growing with the operations
@@ -99,7 +99,7 @@ enum slipring_status {
 	SLIPRING_WINDOW_FULL = 67,     /* submit: too many in flight; poll first */
 	SLIPRING_NO_HOST = 68,         /* the host name does not resolve */
 	SLIPRING_NO_MEMORY = 69,       /* this process has none */
-	SLIPRING_CANCELLED = 70,       /* the handle is being closed */
+	SLIPRING_CANCELLED = 70,       /* the handle is being closed, or the batch was cancelled */
 	SLIPRING_BAD_REPLY = 71        /* the node answered something this library cannot read */
 };
 
@@ -120,6 +120,8 @@ struct slipring_options {
 	bool authenticate;         /* default false: sign frames with shared_key, and demand it back */
 	uint8_t shared_key[SLIPRING_SHARED_KEY_LEN];
 	bool sealed;               /* set by slipring_options_seal */
+	bool may_sign;             /* default false: a sealing handle signs instead, in clear text, once a signed answer
+	                              has proved that its node is of release 0.2 or earlier (slipring_protection) */
 	uint64_t seed;             /* of retry jitter; default 0: random */
 	uint32_t hedge_percent;    /* 0..50, default 0: at most so many reads in a hundred are asked of a second
 	                              node as well, when the first is late; the first answer counts */
@@ -130,8 +132,8 @@ struct slipring_options {
 void slipring_options_init(struct slipring_options *options);
 /*
  * Makes the handle encrypt all frames. `key` has SLIPRING_SHARED_KEY_LEN bytes, and is the shared key or a user's.
- * The handle never falls back to clear text: a node without keys, or of release 0.2 or earlier, gives
- * SLIPRING_UNSUPPORTED_VERSION.
+ * Without may_sign, the handle never falls back to clear text: a node without keys, or of release 0.2 or earlier,
+ * gives SLIPRING_UNSUPPORTED_VERSION.
  */
 void slipring_options_seal(struct slipring_options *options, const void *key);
 
@@ -157,6 +159,15 @@ enum slipring_status slipring_ready(const struct slipring *handle);
 void slipring_close(struct slipring *handle);
 /* What the last failure on this handle was, in a sentence; "" when none. Valid until the next call. */
 const char *slipring_error(const struct slipring *handle);
+
+/* How a handle's frames are protected. */
+enum slipring_protection {
+	SLIPRING_PROTECTION_NONE = 0,
+	SLIPRING_PROTECTION_SIGNED = 1,
+	SLIPRING_PROTECTION_SEALED = 2,
+	SLIPRING_PROTECTION_UNDECIDED = 3 /* with may_sign, until a node has answered; frames are sealed meanwhile */
+};
+enum slipring_protection slipring_protection(const struct slipring *handle);
 
 /* What came back. Fields that an operation does not return are zero. */
 struct slipring_result {
@@ -346,6 +357,66 @@ enum slipring_status slipring_submit(struct slipring *handle, const struct slipr
 size_t slipring_poll(struct slipring *handle, uint32_t timeout_us);
 /* Polls until nothing is in flight. Every operation ends by its own deadline. */
 void slipring_flush(struct slipring *handle);
+
+/*
+ * For event loops. Call slipring_poll(handle, 0), which never blocks, when the descriptor is readable or the time of
+ * slipring_timeout_ms has passed. The descriptor stays the same until slipring_close closes it. It is -1 if it cannot
+ * be made; slipring_error says why.
+ */
+int slipring_fd(struct slipring *handle);
+/*
+ * Milliseconds until the next poll is due, as poll(2) takes them: 0 now, -1 nothing is in flight. Ask again after
+ * each other call on the handle. Submitting makes it 0, so operations of one turn of the loop share frames.
+ */
+int slipring_timeout_ms(const struct slipring *handle);
+
+/*
+ * Any number of operations without completion callbacks. Those that find their window full wait inside the handle.
+ * An operation gives up when no operation of its batch has been answered for deadline_us.
+ */
+struct slipring_batch {
+	/* Set by the caller. The struct and all that it points to must stay until the batch has finished. */
+	size_t count;
+	const struct slipring_request *requests; /* `count` of them; their done and context are ignored */
+	/*
+	 * The packed form, if key_lens is not NULL: requests[0] is applied to each key. The keys lie one behind the
+	 * other, and so do the values, unless value_lens is NULL. One invalid key or value refuses the whole batch.
+	 */
+	const void *keys;
+	const uint32_t *key_lens;
+	const void *values;
+	const uint32_t *value_lens;
+	void *context;                           /* the caller's own */
+	/* Set when the batch has finished, and valid until slipring_batch_free. */
+	const struct slipring_result *results;   /* the value of a failure is its sentence, as of slipring_error */
+	size_t failures;                         /* results other than OK and NOT_FOUND */
+	void *state;                             /* the library's */
+};
+
+/* Runs a batch to its end. With OK it has results, which may be failures; otherwise nothing was sent. */
+enum slipring_status slipring_batch_run(struct slipring *handle, struct slipring_batch *batch);
+/* Queues a batch, which polls then run. OK means that slipring_batch_next will return it. */
+enum slipring_status slipring_batch_submit(struct slipring *handle, struct slipring_batch *batch);
+/*
+ * Stops sending a submitted batch, so that no retry of its writes overtakes a later write. It finishes with one of the
+ * next polls. What has no answer by then is CANCELLED; such a write may have been executed.
+ */
+void slipring_batch_cancel(struct slipring *handle, struct slipring_batch *batch);
+/* Returns each submitted batch once, after it has finished; NULL if there is none at present. */
+struct slipring_batch *slipring_batch_next(struct slipring *handle);
+/*
+ * Frees the results of a batch that was run or returned, or whose handle was closed; slipring_close finishes every
+ * batch. Does nothing for a batch that was refused or is freed already. Any thread.
+ */
+void slipring_batch_free(struct slipring_batch *batch);
+
+/*
+ * Deletes every key of database 0 that begins with `prefix` (1 to SLIPRING_KEY_MAX bytes), on all nodes. It walks all
+ * keys of the cache, and gives up after deadline_us without progress. Keys that are stored meanwhile may stay.
+ * *deleted, unless NULL, counts the keys, also after a failure.
+ */
+enum slipring_status slipring_delete_prefix(struct slipring *handle, const void *prefix, size_t prefix_len,
+    uint64_t *deleted);
 
 /* One key of a multi-get; fill key and key_len. */
 struct slipring_item {

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -69,12 +70,46 @@ failed:
 	return -1;
 }
 
+bool
+socket_watch(struct path *path)
+{
+	struct slipring *handle = path->lane->handle;
+	struct epoll_event event = { .events = EPOLLIN, .data.ptr = path };
+
+	/* A child of fork() shares the descriptor with its parent, which must not get the child's pointers. */
+	if (handle->epoll_fd < 0 || !handle_is_ours(handle) ||
+	    epoll_ctl(handle->epoll_fd, EPOLL_CTL_ADD, path->fd, &event) == 0)
+		return true;
+	handle_fail(handle, SLIPRING_UNREACHABLE, "cannot watch a socket: %s", strerror(errno));
+	return false;
+}
+
+void
+socket_close(struct path *path)
+{
+	const struct slipring *handle = path->lane->handle;
+
+	/* Closing alone would leave the socket watched while a child of fork() has it open. */
+	if (handle->epoll_fd >= 0 && handle_is_ours(handle))
+		(void)epoll_ctl(handle->epoll_fd, EPOLL_CTL_DEL, path->fd, NULL);
+	close(path->fd);
+}
+
+void
+socket_forget_error(struct path *path)
+{
+	int error;
+
+	(void)getsockopt(path->fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){ sizeof error });
+}
+
 void
 socket_failed(struct path *path, int error)
 {
 	if (error == EAGAIN || error == EINTR || error == ENOBUFS)
 		return;
 	path->network_error = error;
+	path->refused = true;
 	/* In a cluster the next way is tried at once. */
 	if (path->lane->handle->node_count > 1)
 		path_waited(path->lane->handle, path, handle_now_ns());
@@ -119,7 +154,7 @@ socket_frame(struct path *path)
 	if (handle->out_count > 0 && (handle->out_path != path || handle->out_count == CLIENT_BATCH))
 		socket_flush(handle);
 	handle->out_path = path;
-	return handle->out[handle->out_count] + handle_envelope_len(handle);
+	return handle->out[handle->out_count] + (path->session ? SEALED_HEADER_LEN : 0);
 }
 
 void

@@ -17,7 +17,7 @@ static const struct {
 	{ "window_full", "too many operations in flight on this handle; poll first" },
 	{ "no_host", "the host name does not resolve" },
 	{ "no_memory", "out of memory in this process" },
-	{ "cancelled", "the handle was closed before the answer arrived" },
+	{ "cancelled", "the operation was cancelled, or its handle closed, before the answer arrived" },
 	{ "bad_reply", "the node's answer cannot be parsed" },
 };
 

@@ -1,6 +1,9 @@
 /* Waits for datagrams on the sockets of all lanes in use, and hands them to their lanes. */
 #include <errno.h>
 #include <poll.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
 #include "base/now.h"
 #include "client/handle.h"
@@ -127,4 +130,45 @@ wait_for_answers(struct slipring *handle, uint64_t timer_ns, uint64_t until_ns)
 		receive(handle, handle->polled[0], true);
 	else
 		sleep_on(handle, n, end_ns - now_ns);
+}
+
+void
+wait_take_ready(struct slipring *handle)
+{
+	struct epoll_event events[CLIENT_BATCH];
+	int n = epoll_wait(handle->epoll_fd, events, CLIENT_BATCH, 0);
+
+	/* Completions close no path, so all of these stay. What is left over keeps the descriptor readable. */
+	for (int i = 0; i < n; i++)
+		receive(handle, events[i].data.ptr, false);
+}
+
+static bool
+watch_lane(struct lane *lane)
+{
+	return !lane || (socket_watch(&lane->direct) && (!path_is_open(&lane->detour) || socket_watch(&lane->detour)));
+}
+
+int
+slipring_fd(struct slipring *handle)
+{
+	bool is_watched;
+
+	if (slipring_ready(handle) != SLIPRING_OK)
+		return -1;
+	if (handle->epoll_fd >= 0)
+		return handle->epoll_fd;
+	handle->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (handle->epoll_fd < 0) {
+		handle_fail(handle, SLIPRING_UNREACHABLE, "cannot make a descriptor: %s", strerror(errno));
+		return -1;
+	}
+	is_watched = watch_lane(handle->refresh.lane) && watch_lane(handle->downgrade.lane);
+	for (uint32_t i = 0; i < handle->lane_count && is_watched; i++)
+		is_watched = watch_lane(handle->lanes[i]);
+	if (!is_watched) {
+		close(handle->epoll_fd);
+		handle->epoll_fd = -1;
+	}
+	return handle->epoll_fd;
 }

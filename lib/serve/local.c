@@ -8,12 +8,25 @@
 #include "serve/redis/run/step_board.h"
 #include "serve/stats.h"
 
+/* A native client's probe learns the uptime, which shows whether an earlier boot can have received a write. */
+static ON_WORKER void
+answer_ping(const struct serve *serve, const struct now *now, const struct frame *frame, struct response *response)
+{
+	respond(response, OP_STATUS_OK);
+	if (frame->service != SERVICE_NATIVE || frame->sequence != 0 || serve->first_tick_ns == 0 ||
+	    now->mono_ns < serve->first_tick_ns)
+		return;
+	response->version = (now->mono_ns - serve->first_tick_ns) / NS_PER_MS;
+	response->has_item = true;
+}
+
 void
-local_execute(struct serve *serve, const struct now *now, struct request *request, struct response *response)
+local_execute(struct serve *serve, const struct now *now, const struct frame *frame, struct request *request,
+    struct response *response)
 {
 	switch (request->op) {
 	case OP_PING:
-		respond(response, OP_STATUS_OK);
+		answer_ping(serve, now, frame, response);
 		break;
 	case OP_PERSIST:
 		log_wait_begin(serve, request, response);

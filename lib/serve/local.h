@@ -8,7 +8,7 @@
 
 #include "serve/state.h"
 
-void local_execute(struct serve *serve, const struct now *now, struct request *request,
+void local_execute(struct serve *serve, const struct now *now, const struct frame *frame, struct request *request,
     struct response *response) ON_WORKER;
 
 #endif

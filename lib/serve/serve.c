@@ -266,6 +266,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 {
 	bool is_due;
 
+	if (__builtin_expect(serve->first_tick_ns == 0, 0))
+		serve->first_tick_ns = now->mono_ns;
 	uploads_tick(&serve->uploads, now);
 	if (serve->sessions)
 		sessions_tick(serve->sessions, now);

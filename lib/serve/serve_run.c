@@ -688,7 +688,7 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 		if (route_is_for_owner(request->op))
 			run_owned(run, request, place, response);
 		else
-			local_execute(run->serve, run->now, request, response);
+			local_execute(run->serve, run->now, run->frame, request, response);
 	}
 }
 

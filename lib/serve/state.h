@@ -67,6 +67,7 @@ struct serve {
 	bool reads_others;   /* other workers own keys too */
 	const struct serve_secrets *_Atomic secrets; /* never NULL */
 	uint64_t report_due_ns; /* mono_ns from which another native frame without a valid tag is reported */
+	uint64_t first_tick_ns; /* mono_ns at which this worker began to serve; 0: not yet */
 	/* owner lcore */
 	struct admit admit;
 	struct mail_pool mails;

@@ -157,7 +157,6 @@ def test_many_keys(cache):
 
 
 def test_many_large_values(cache):
-    """More than the buffer of one round holds."""
     values = {f"py:wide:{i}".encode(): random.randbytes(size)
               for i, size in enumerate([1 << 20, 700_000] * 4 + [0, 1, 1500])}
     cache.mset(values)
@@ -236,31 +235,13 @@ def test_an_interrupted_close_is_not_repeated(node):
             raise KeyboardInterrupt
 
     cache = Cache("127.0.0.1", node.port)
-    library, cache._c = cache._c, Interrupted()
+    handle, = cache._pool._all
+    library, handle._c = handle._c, Interrupted()
     with pytest.raises(KeyboardInterrupt):
         cache.close()
     cache.close()
-    cache.__del__()
-    assert cache._c.closed == 1 and "closed" in repr(cache)
-
-
-def test_a_cache_that_another_thread_closes_just_before_a_call(node):
-    class Late:
-        """Loses the race for the lock."""
-        def acquire(self, blocking):
-            cache._turn = turn
-            cache.close()
-            return turn.acquire(blocking=blocking)
-
-    for call, error in ((lambda: cache.get("k"), ValueError), (lambda: cache.run([]), ValueError), (lambda: cache.close(), None)):
-        cache = Cache("127.0.0.1", node.port)
-        turn, cache._turn = cache._turn, Late()
-        if error:
-            with pytest.raises(error, match="closed"):
-                call()
-        else:
-            call()
-        assert not turn.locked()
+    handle.close()
+    assert handle._c.closed == 1 and "closed" in repr(cache)
 
 
 class Alarm(Exception):
@@ -289,45 +270,6 @@ def test_a_signal_while_many_are_in_flight_raises_when_they_are_done(start, numb
     finally:
         signal.signal(number, before)
     assert sys.unraisablehook is hook
-
-
-def test_a_second_thread_is_refused_while_a_call_runs(node):
-    """A handle used by two threads at once would be corrupted."""
-    node.process.send_signal(19)  # SIGSTOP: the first call waits
-    try:
-        with Cache("127.0.0.1", node.port, timeout=1) as cache:
-            failures = []
-
-            def wait():
-                try:
-                    cache.get("k")
-                except slipring.Timeout as error:
-                    failures.append(error)
-
-            thread = threading.Thread(target=wait)
-            thread.start()
-            while thread.is_alive() and not cache._turn.locked():
-                time.sleep(0.001)
-            with pytest.raises(RuntimeError, match="one Cache per thread"):
-                cache.get("k")
-            thread.join()
-            assert len(failures) == 1
-    finally:
-        node.process.send_signal(18)
-
-
-def test_a_child_of_fork_is_refused(cache):
-    """It would send its writes under sequence numbers that the parent uses, too."""
-    cache.set("py:fork", b"1")
-    child = os.fork()
-    if child == 0:
-        try:
-            cache.get("py:fork")
-        except RuntimeError:
-            os._exit(0)
-        os._exit(1)
-    assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
-    assert cache.get("py:fork") == b"1"
 
 
 def test_a_node_without_a_log_refuses_durable_writes(cache):

@@ -16,7 +16,7 @@ def mget_of_the_library(cache, keys):
         item.key, item.key_len = key, len(key)
     buffer = ctypes.create_string_buffer(1 << 20)
     begin = time.process_time()
-    _library.load().slipring_mget(cache._handle, items, len(items), buffer, len(buffer))
+    cache._do(_library.load().slipring_mget, items, len(items), buffer, len(buffer))
     return time.process_time() - begin
 
 

@@ -12,8 +12,11 @@
 Of a cluster any node will do to begin with; more than one may be named, Cache("n1,n2"). Each
 operation goes straight to the node that owns its key.
 
-Keys are 1 to 250 bytes; a str stands for its UTF-8. Values are 0 bytes to 1 MiB, bytes in
-and bytes out. TTLs and timeouts are seconds. What goes wrong is a slipring.Error, and
+One Cache serves all threads, and the children of fork(). slipring.asyncio has one for event
+loops, and slipring.django a cache backend.
+
+Keys are 1 to 250 bytes, and values 0 bytes to 1 MiB. A str stands for its UTF-8, and values
+come back as bytes. TTLs and timeouts are seconds. What goes wrong is a slipring.Error, and
 help(slipring.Cache) says of each method which.
 
 The package calls libslipring.so.0 by ctypes; slipring.ring, which computes who owns a key,

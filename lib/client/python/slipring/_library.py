@@ -95,10 +95,18 @@ class Level(IntEnum):
     ALL = 3      # read: the leader, when all replicas in sync have confirmed that it leads; write: all replicas
 
 
+class Protection(IntEnum):
+    """How a handle's frames are protected."""
+    NONE = 0
+    SIGNED = 1
+    SEALED = 2
+    UNDECIDED = 3
+
+
 class Options(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("port", c_uint16), ("try_timeout_us", c_uint32), ("deadline_us", c_uint32),
                 ("window", c_uint32), ("spin", c_bool), ("authenticate", c_bool),
-                ("shared_key", c_uint8 * SHARED_KEY_LEN), ("sealed", c_bool), ("seed", c_uint64),
+                ("shared_key", c_uint8 * SHARED_KEY_LEN), ("sealed", c_bool), ("may_sign", c_bool), ("seed", c_uint64),
                 ("hedge_percent", c_uint32), ("hedge_after_percent", c_uint32)]
 
 
@@ -138,6 +146,13 @@ class Item(ctypes.Structure):
     _fields_ = [("key", c_char_p), ("key_len", c_size_t), ("result", Result)]
 
 
+class Batch(ctypes.Structure):
+    # The lengths are arrays of uint32, as bytes.
+    _fields_ = [("count", c_size_t), ("requests", POINTER(Request)), ("keys", c_char_p), ("key_lens", c_char_p),
+                ("values", c_char_p), ("value_lens", c_char_p), ("context", c_void_p), ("results", c_void_p),
+                ("failures", c_size_t), ("state", c_void_p)]
+
+
 class Counters(ctypes.Structure):
     _fields_ = [(name, c_uint64) for name in ("frames_sent", "frames_received", "operations", "retries", "challenges",
                                               "strays", "bad_frames")] + [("rtt_us", c_uint32)]
@@ -145,8 +160,9 @@ class Counters(ctypes.Structure):
 
 STRUCTURES = {"slipring_options": Options, "slipring_result": Result, "slipring_topology": Topology,
               "slipring_request": Request, "slipring_item": Item, "slipring_counters": Counters,
-              "slipring_cluster": Cluster, "slipring_node": Node}
-ENUMS = {"slipring_status": Status, "slipring_op": Op, "slipring_mode": Mode, "slipring_level": Level}
+              "slipring_cluster": Cluster, "slipring_node": Node, "slipring_batch": Batch}
+ENUMS = {"slipring_status": Status, "slipring_op": Op, "slipring_mode": Mode, "slipring_level": Level,
+         "slipring_protection": Protection}
 
 _HANDLE, _KEY, _RESULT = [c_void_p], [c_char_p, c_size_t], [POINTER(Result)]
 _STORE = _HANDLE + _KEY + [c_char_p, c_size_t, c_uint32, c_uint64]
@@ -160,6 +176,7 @@ PROTOTYPES = {
     "slipring_ready": (c_int, _HANDLE),
     "slipring_close": (None, _HANDLE),
     "slipring_error": (c_char_p, _HANDLE),
+    "slipring_protection": (c_int, _HANDLE),
     "slipring_get": (c_int, _HANDLE + _KEY + _RESULT),
     "slipring_gat": (c_int, _HANDLE + _KEY + [c_uint64] + _RESULT),
     "slipring_set": (c_int, _STORE + _RESULT),
@@ -184,6 +201,14 @@ PROTOTYPES = {
     "slipring_submit": (c_int, _HANDLE + [POINTER(Request)]),
     "slipring_poll": (c_size_t, _HANDLE + [c_uint32]),
     "slipring_flush": (None, _HANDLE),
+    "slipring_fd": (c_int, _HANDLE),
+    "slipring_timeout_ms": (c_int, _HANDLE),
+    "slipring_batch_run": (c_int, _HANDLE + [POINTER(Batch)]),
+    "slipring_batch_submit": (c_int, _HANDLE + [POINTER(Batch)]),
+    "slipring_batch_cancel": (None, _HANDLE + [POINTER(Batch)]),
+    "slipring_batch_next": (c_void_p, _HANDLE),
+    "slipring_batch_free": (None, [POINTER(Batch)]),
+    "slipring_delete_prefix": (c_int, _HANDLE + _KEY + [POINTER(c_uint64)]),
     "slipring_mget": (c_int, _HANDLE + [POINTER(Item), c_size_t, c_void_p, c_size_t]),
     "slipring_levels": (c_int, _HANDLE + [c_int, c_int]),
     "slipring_durable": (c_int, _HANDLE + [c_bool]),
@@ -191,19 +216,23 @@ PROTOTYPES = {
     "slipring_compose_frame": (c_size_t, [POINTER(Request), c_size_t, c_uint64, c_uint64, c_void_p, c_size_t]),
 }
 
+# These never wait, as the package calls them. So they keep the GIL, which another thread might not give back for 5 ms.
+QUICK = {f"slipring_{name}" for name in """ready error protection levels durable poll timeout_ms batch_submit batch_cancel
+    batch_next batch_free counters cluster nodes slot""".split()}
 
-_HOW_TO_INSTALL = ("install the Debian package libslipring0 (`make deb` in Slipring's source builds it), or run `make install` there, "
-                   "or name the library's file in SLIPRING_LIBRARY")
+_HOW_TO_INSTALL = ("install a C compiler and libsodium's headers (Debian: gcc, libsodium-dev) and let pip install this "
+                   "package again, or install the Debian package libslipring0 (`make deb` in Slipring's source builds it), "
+                   "or run `make install-client` there, or name the library's file in SLIPRING_LIBRARY")
 
 
 def _candidates():
-    """Where the library may be: named by the user, beside an installed package, where the loader looks."""
+    """Where the library may be: named by the user, in a wheel, beside an installed package, where the loader looks."""
     named = os.environ.get("SLIPRING_LIBRARY")
     if named:
         return [named]
     package = os.path.dirname(os.path.abspath(__file__))  # PREFIX/lib/python3.x/dist-packages/slipring
-    beside = os.path.join(package, "..", "..", "..", "libslipring.so.0")
-    return ([os.path.normpath(beside)] if os.path.exists(beside) else []) + ["libslipring.so.0"]
+    paths = (os.path.normpath(os.path.join(package, folder, "libslipring.so.0")) for folder in (".", "../../.."))
+    return [path for path in paths if os.path.exists(path)] + ["libslipring.so.0"]
 
 
 @lru_cache(maxsize=None)
@@ -212,14 +241,16 @@ def load():
     problem = None
     for path in _candidates():
         try:
-            library = ctypes.CDLL(path)
+            library, quick = ctypes.CDLL(path), ctypes.PyDLL(path)
         except OSError as error:
-            problem = error
+            problem = problem or error
             continue
         for name, (returns, takes) in PROTOTYPES.items():
-            function = getattr(library, name, None)
+            function = getattr(quick if name in QUICK else library, name, None)
             if not function:
                 raise ImportError(f"{path} has no {name}, so it is older than this Python package; {_HOW_TO_INSTALL}")
             function.restype, function.argtypes = returns, takes
+            setattr(library, name, function)
         return library
-    raise ImportError(f"libslipring.so.0 cannot be loaded ({problem}); {_HOW_TO_INSTALL}")
+    advice = "install libsodium (Debian: libsodium23)" if "libsodium" in str(problem) else _HOW_TO_INSTALL
+    raise ImportError(f"libslipring.so.0 cannot be loaded ({problem}); {advice}")

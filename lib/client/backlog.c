@@ -1,0 +1,199 @@
+#include "client/backlog.h"
+
+#include "base/check.h"
+#include "client/pending.h"
+
+_Static_assert(BACKLOG_QUEUES <= 64, "one bit for each queue");
+
+/* Whether a node has answered, as opposed to the statuses with which a deadline ends an operation. */
+static bool
+is_progress(enum slipring_status status)
+{
+	return status < SLIPRING_TIMEOUT && status != SLIPRING_OUTCOME_UNKNOWN && status != SLIPRING_BUSY &&
+	    status != SLIPRING_OWNER_TIMEOUT && status != SLIPRING_STALE_EPOCH && status != SLIPRING_UNSUPPORTED_VERSION;
+}
+
+static void
+on_result(void *context, const struct slipring_result *result)
+{
+	struct waiter *waiter = context;
+	struct group *group = waiter->group;
+
+	if (is_progress(result->status) && group->handle->heard_ns > group->progress_ns)
+		group->progress_ns = group->handle->heard_ns;
+	CHECK(group->left > 0);
+	group->left--;
+	group->complete(group, (size_t)(waiter - group->waiters), result);
+}
+
+static void
+fail_waiter(struct slipring *handle, struct waiter *waiter, enum slipring_status status)
+{
+	handle_finish(handle, on_result, waiter, &(struct slipring_result){ .status = status });
+}
+
+static uint32_t
+queue_of(const struct lane *lane)
+{
+	return lane->number % BACKLOG_QUEUES;
+}
+
+static void
+push_waiter(struct backlog *backlog, uint32_t queue, struct waiter *waiter)
+{
+	waiter->next = NULL;
+	if (backlog->first[queue])
+		backlog->last[queue]->next = waiter;
+	else
+		backlog->first[queue] = waiter;
+	backlog->last[queue] = waiter;
+	backlog->occupied |= 1ull << queue;
+}
+
+static struct waiter *
+pop_waiter(struct backlog *backlog, uint32_t queue)
+{
+	struct waiter *waiter = backlog->first[queue];
+
+	backlog->first[queue] = waiter->next;
+	if (!waiter->next)
+		backlog->occupied &= ~(1ull << queue);
+	return waiter;
+}
+
+/* Makes a waiter's request, and finds its lane. Returns NULL if it has none; *status says why. */
+static struct lane *
+route_waiter(struct slipring *handle, const struct waiter *waiter, struct request *request,
+    enum slipring_status *status)
+{
+	const struct group *group = waiter->group;
+	struct slipring_request described;
+
+	group->describe(group, (size_t)(waiter - group->waiters), &described);
+	*status = request_check(handle, &group->guarantees, &described, request);
+	if (*status != SLIPRING_OK)
+		return NULL;
+	*status = SLIPRING_UNREACHABLE;
+	return handle_lane(handle, request->slot);
+}
+
+/* The lane has room. */
+static void
+hand_on(struct slipring *handle, struct waiter *waiter, struct lane *lane, const struct request *request)
+{
+	const struct lane_order order = { .done = on_result, .context = waiter, .tag = QUEUE_QUIET_MISS,
+		.deadline_ns = handle_deadline_ns(handle, waiter->group->progress_ns) };
+	enum slipring_status status = handle_queue(handle, lane, request, order);
+
+	if (status == SLIPRING_OK)
+		handle->pending--; /* the lane counts it from now on */
+	else
+		fail_waiter(handle, waiter, status);
+}
+
+void
+backlog_add(struct slipring *handle, struct group *group)
+{
+	const size_t count = group->left;
+
+	group->handle = handle;
+	group->guarantees = handle->guarantees;
+	group->progress_ns = handle_now_ns();
+	handle->pending += count;
+	handle->due_ns = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct waiter *waiter = &group->waiters[i];
+		enum slipring_status status;
+		struct request request;
+		struct lane *lane;
+
+		waiter->group = group;
+		lane = route_waiter(handle, waiter, &request, &status);
+		if (!lane)
+			fail_waiter(handle, waiter, status);
+		else if (handle->backlog.first[queue_of(lane)] || lane_room(lane) == 0)
+			push_waiter(&handle->backlog, queue_of(lane), waiter);
+		else
+			hand_on(handle, waiter, lane, &request);
+	}
+}
+
+/* Empties a queue as far as possible. Returns the deadline of the first waiter that stays, or UINT64_MAX. */
+static uint64_t
+step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
+{
+	struct backlog *backlog = &handle->backlog;
+
+	while (backlog->first[queue]) {
+		const uint64_t deadline_ns = handle_deadline_ns(handle, backlog->first[queue]->group->progress_ns);
+		enum slipring_status status;
+		struct request request;
+		struct lane *lane = route_waiter(handle, backlog->first[queue], &request, &status);
+
+		if (!lane)
+			fail_waiter(handle, pop_waiter(backlog, queue), status);
+		else if (backlog->first[queue]->group->is_cancelled)
+			fail_waiter(handle, pop_waiter(backlog, queue), SLIPRING_CANCELLED);
+		else if (deadline_ns <= now_ns)
+			fail_waiter(handle, pop_waiter(backlog, queue),
+			    lane_explain(lane, lane->expired ? (enum slipring_status)lane->expired : lane_silence(lane)));
+		else if (lane_room(lane) > 0)
+			hand_on(handle, pop_waiter(backlog, queue), lane, &request);
+		else if (queue_of(lane) != queue) /* a new topology has given its key to another lane */
+			push_waiter(backlog, queue_of(lane), pop_waiter(backlog, queue));
+		else
+			return deadline_ns;
+	}
+	return UINT64_MAX;
+}
+
+static bool
+is_cancelled(slipring_done done, const void *context)
+{
+	return done == on_result && ((const struct waiter *)context)->group->is_cancelled;
+}
+
+/* Ends what cancelled groups have in the lanes. Their waiters in the queues end when they are first in line. */
+static void
+end_cancelled(struct slipring *handle)
+{
+	handle->backlog.has_cancelled = false;
+	large_cancel(handle, is_cancelled);
+	for (uint32_t i = 0; i < handle->lane_count; i++) {
+		struct lane *lane = handle->lanes[i];
+
+		for (uint64_t s = lane->floor; s < lane->next; s++) {
+			struct pending *pending = pending_live(lane, s);
+
+			if (pending && (is_cancelled(pending->done, pending->context) ||
+			    large_has_cancelled(handle, pending->context)))
+				lane_settle(lane, pending, SLIPRING_CANCELLED, NULL, NULL);
+		}
+	}
+}
+
+uint64_t
+backlog_step(struct slipring *handle, uint64_t now_ns)
+{
+	uint64_t timer_ns = UINT64_MAX;
+
+	if (handle->backlog.has_cancelled)
+		end_cancelled(handle);
+	/* A queue that fills meanwhile has a full lane, whose own timer brings the next step. */
+	for (uint64_t left = handle->backlog.occupied; left != 0; left &= left - 1) {
+		uint64_t deadline_ns = step_queue(handle, (uint32_t)__builtin_ctzll(left), now_ns);
+
+		if (deadline_ns < timer_ns)
+			timer_ns = deadline_ns;
+	}
+	return timer_ns;
+}
+
+void
+backlog_close(struct slipring *handle)
+{
+	struct backlog *backlog = &handle->backlog;
+
+	while (backlog->occupied != 0)
+		fail_waiter(handle, pop_waiter(backlog, (uint32_t)__builtin_ctzll(backlog->occupied)), SLIPRING_CANCELLED);
+}
