@@ -37,7 +37,7 @@ TARGET_FLAGS := $(if $(ARM),-fsigned-char -moutline-atomics) $(if $(SYSROOT),--s
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # Warnings are errors with CI's compiler only, and never for the goals of users. WERROR=1 or WERROR= overrides that.
-WERROR ?= $(if $(filter run cluster install,$(MAKECMDGOALS)),,$(filter 12,$(shell $(CC) -dumpversion 2>/dev/null)))
+WERROR ?= $(if $(filter run cluster install install-client,$(MAKECMDGOALS)),,$(filter 12,$(shell $(CC) -dumpversion 2>/dev/null)))
 export WERROR := $(WERROR)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla $(if $(WERROR),-Werror)
 # Copies and clears are libc's or written out: what GCC puts in their place for a generic x86-64, rep movs and rep stos, takes longer
@@ -113,7 +113,7 @@ ifeq ($(MAKELEVEL),0)
   $(if $(LACKS),$(error $(LACKS). This installs all that is missing (as root): scripts/deps $(GROUP)))
 endif
 
-EVERYDAY := run cluster stop all client install deb image t check test test-long sim chaos bench fmt clean help-all
+EVERYDAY := run cluster stop all client install install-client deb image t check test test-long sim chaos bench fmt clean help-all
 describe = awk -F':.*$(HASHES) ' '/^($(1)):.*$(HASHES) /{printf "  %-14s %s\n", $$1, $$2}' Makefile scripts/*.mk
 HASHES := \#\#
 

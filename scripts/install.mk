@@ -14,6 +14,7 @@ ZSHDIR := $(SHARE)/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-fun
 # Where Debian's Python looks: one folder for all versions below /usr, one a version elsewhere.
 PYTHON := /usr/bin/python3
 PYTHONDIR ?= $(PREFIX)/lib/$(if $(filter /usr,$(PREFIX)),python3,$(shell $(PYTHON) -c 'import sys; print("python%d.%d" % sys.version_info[:2])'))/dist-packages
+CLIENT_PATHS = export PKG_CONFIG_PATH=$(LIBDIR)/pkgconfig LD_LIBRARY_PATH=$(LIBDIR) PYTHONPATH=$(PYTHONDIR)
 PYTHON_PACKAGE := $(wildcard lib/client/python/slipring/*)
 
 # The programs know where their profiles and their configuration are installed.
@@ -41,18 +42,34 @@ $(BUILD)/completion.%: $(BUILD)/slipring
 
 man: $(MAN)
 
-install: all client man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## install programs, library, man pages and the systemd unit
-	$(Q)install -D -m 755 $(BUILD)/slipringd $(DESTDIR)$(PREFIX)/sbin/slipringd
-	$(Q)install -D -m 755 $(BUILD)/slipring $(DESTDIR)$(PREFIX)/bin/slipring
+client-files: $(LIBCLIENT) $(CLIENT_SO) $(BUILD)/slipring.pc
 	$(Q)install -D -m 644 $(LIBCLIENT) $(DESTDIR)$(LIBDIR)/libslipring.a
 	$(Q)install -D -m 755 $(CLIENT_SO) $(DESTDIR)$(LIBDIR)/libslipring.so.0
 	$(Q)ln -sf libslipring.so.0 $(DESTDIR)$(LIBDIR)/libslipring.so
 	$(Q)install -D -m 644 lib/client/slipring.h $(DESTDIR)$(PREFIX)/include/slipring.h
 	$(Q)install -D -m 644 $(BUILD)/slipring.pc $(DESTDIR)$(LIBDIR)/pkgconfig/slipring.pc
-	$(Q)install -D -m 644 $(BUILD)/completion.bash $(SHARE)/bash-completion/completions/slipring
-	$(Q)install -D -m 644 $(BUILD)/completion.zsh $(ZSHDIR)/_slipring
+ifneq ($(wildcard $(PYTHON))$(filter-out file,$(origin PYTHONDIR)),)
 	$(Q)install -d $(DESTDIR)$(PYTHONDIR)/slipring
 	$(Q)install -m 644 $(filter-out %/__pycache__,$(PYTHON_PACKAGE)) $(DESTDIR)$(PYTHONDIR)/slipring
+endif
+
+# A client's machine need not have the processor that a node needs, so this build is for any, in a folder of its own.
+install-client: ## install only the library and the Python package; needs gcc and libsodium, but no DPDK
+	@$(CC) $(TARGET_FLAGS) $(EXTRA_CFLAGS) -E -include sodium.h -xc /dev/null >/dev/null 2>&1 || \
+	  { echo "This needs gcc and libsodium's headers. On Debian: apt-get install gcc libsodium-dev" >&2; exit 1; }
+	@$(MAKE) --no-print-directory OUT=$(OUT)/portable MARCH=$(if $(ARM),armv8-a,x86-64) client-files
+	$(Q)$(LDCONFIG)
+	@echo "installed the client library below $(DESTDIR)$(PREFIX)"
+ifneq ($(PRIVATE),)
+	@echo "For programs that use the library:"
+	@echo "  $(CLIENT_PATHS)"
+endif
+
+install: all client client-files man $(BUILD)/completion.bash $(BUILD)/completion.zsh ## install programs, library, man pages and the systemd unit
+	$(Q)install -D -m 755 $(BUILD)/slipringd $(DESTDIR)$(PREFIX)/sbin/slipringd
+	$(Q)install -D -m 755 $(BUILD)/slipring $(DESTDIR)$(PREFIX)/bin/slipring
+	$(Q)install -D -m 644 $(BUILD)/completion.bash $(SHARE)/bash-completion/completions/slipring
+	$(Q)install -D -m 644 $(BUILD)/completion.zsh $(ZSHDIR)/_slipring
 	$(Q)for page in $(MAN); do install -D -m 644 $$page $(SHARE)/man/man$${page##*.}/$${page##*/} || exit; done
 	$(Q)install -d $(SHARE)/slipring/drivers-config
 	$(Q)install -m 644 $(PROFILES) $(SHARE)/slipring/drivers-config
@@ -68,7 +85,7 @@ ifneq ($(PRIVATE),)
 	@echo "installed below $(PREFIX). Next: edit $(SYSCONFDIR)/slipring/slipring.yaml, and start slipringd after"
 	@echo '  export PATH=$(PREFIX)/bin:$(PREFIX)/sbin:$$PATH'
 	@echo "For programs that use the library:"
-	@echo "  export PKG_CONFIG_PATH=$(LIBDIR)/pkgconfig LD_LIBRARY_PATH=$(LIBDIR) PYTHONPATH=$(PYTHONDIR)"
+	@echo "  $(CLIENT_PATHS)"
 else
 	@echo "installed below $(DESTDIR)$(PREFIX). Next: slipring nic (finds and prepares a network card), edit $(SYSCONFDIR)/slipring/slipring.yaml, then: systemctl enable --now slipring"
 endif

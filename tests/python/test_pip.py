@@ -50,7 +50,7 @@ import importlib.metadata, slipring
 with slipring.Cache("127.0.0.1", {node.port}) as cache:
     cache.set("pip", b"installed")
     print(cache["pip"].decode(), importlib.metadata.version("slipring") == slipring.__version__, slipring.__file__)
-""", SLIPRING_LIBRARY=os.path.abspath(os.environ["SLIPRING_LIBRARY"])).split()
+""").split()
     package = pathlib.Path(output[2]).parent
     assert output[:2] == ["installed", "True"] and package.is_relative_to(python.parent.parent) and \
         (package / "py.typed").exists()
@@ -58,9 +58,40 @@ with slipring.Cache("127.0.0.1", {node.port}) as cache:
     assert not list(package.parent.glob("slipring*"))
 
 
-def test_from_a_source_distribution(python, tmp_path):
+@pytest.fixture
+def sdist(python, tmp_path):
     name = run(python, "-B", "-c", f"import python_build; print(python_build.build_sdist({str(tmp_path)!r}))",
                cwd=f"{ROOT}/scripts")
-    run(python, "-m", "pip", "install", "--target", tmp_path / "target", tmp_path / name.strip())
-    assert run(python, "-c", "import slipring.ring; print(slipring.__file__)",
-               cwd=tmp_path / "target").startswith(str(tmp_path))
+    return tmp_path / name.strip()
+
+
+def use(node):
+    return f"import slipring; slipring.Cache('127.0.0.1', {node.port}).set('pip', 'x'); print(slipring.__file__)"
+
+
+@pytest.mark.long
+def test_a_wheel_brings_the_library(python, sdist, node, tmp_path):
+    run(python, "-m", "pip", "wheel", "--wheel-dir", tmp_path, sdist)
+    wheel, = tmp_path.glob("slipring-*-py3-none-linux_*.whl")
+    run(python, "-m", "pip", "install", "--target", tmp_path / "target", wheel, CC="false")
+    output = run(python, "-c", use(node) + "; print(open('/proc/self/maps').read())", cwd=tmp_path / "target")
+    assert f"{tmp_path}/target/slipring/libslipring.so.0" in output and "librte" not in output
+
+
+def test_without_a_compiler_the_package_uses_another_library(python, sdist, node, tmp_path):
+    run(python, "-m", "pip", "install", "--target", tmp_path / "target", sdist, CC="/nonexistent/cc")
+    assert not list(tmp_path.glob("target/slipring/*.so*"))
+    assert run(python, "-c", use(node), cwd=tmp_path / "target",
+               SLIPRING_LIBRARY=os.path.abspath(os.environ["SLIPRING_LIBRARY"])).startswith(str(tmp_path))
+
+
+@pytest.mark.long
+def test_make_installs_the_client_without_dpdk(repository, node, tmp_path):
+    prefix = tmp_path / "prefix"
+    # Without pkg-config, nothing finds DPDK's headers or libraries.
+    run("make", "install-client", f"DESTDIR={prefix}", "PREFIX=/usr", "PKG_CONFIG=false", cwd=repository)
+    run("gcc", "-o", tmp_path / "hello", "doc/examples/hello.c", f"-I{prefix}/usr/include",
+        f"{prefix}/usr/lib/libslipring.a", "-lsodium", cwd=repository)
+    shutil.rmtree(repository)
+    assert "hello, world" in run(tmp_path / "hello", f"127.0.0.1:{node.port}")
+    assert run(sys.executable, "-c", use(node), cwd=prefix / "usr/lib/python3/dist-packages").startswith(str(prefix))
