@@ -401,7 +401,7 @@ bench-cluster: ## three nodes with many clients, compared with Redis and a repli
 	@$(MAKE) --no-print-directory -s bench-programs
 	@bench/run clients
 
-bench-programs: all $(BENCHES) $(SIM)
+bench-programs: all $(CLIENT_SO) $(BENCHES) $(SIM)
 
 clean: ## remove what was built
 	$(Q)rm -rf build

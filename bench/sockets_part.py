@@ -76,9 +76,9 @@ def node(build: str, *flags: object) -> Iterator[Server]:
     with tempfile.TemporaryDirectory() as folder, serving([
             program("slipringd", build), "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder,
             "--bind", HOST, "--workers", 1, "--memory", f"{MEMORY_MB}M", "--resp.port", ports["RESP"],
-            "--memcached.port", ports["memcached"], "--native.port", ports.pop("native"), *flags],
-            ports) as server:
-        yield server
+            "--memcached.port", ports["memcached"], "--native.port", ports["native"], *flags],
+            {name: port for name, port in ports.items() if name != "native"}) as server:  # UDP does not listen
+        yield server._replace(ports=ports)
 
 
 def redis(name: str) -> contextlib.AbstractContextManager[Server]:

@@ -22,11 +22,11 @@ endif
 $(BUILD)/pic/%.o: %.c
 	$(call say,CC,$<)
 	$(folder)
-	$(Q)$(CC) $(CFLAGS) $(if $(LTO),-fno-lto) -fPIC -MMD -MP -c $< -o $@
+	$(Q)$(CC) $(CFLAGS) $(CFLAGS_$(subst /,_,$(<D))) -fPIC -fno-semantic-interposition -MMD -MP -c $< -o $@
 
 $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-soname,libslipring.so.0 -Wl,--version-script=lib/client/slipring.map \
+	$(Q)$(CC) $(if $(LTO),$(LDFLAGS_WHOLE),$(LDFLAGS)) -shared -Wl,-soname,libslipring.so.0 -Wl,--version-script=lib/client/slipring.map \
 	  $(if $(SAN),,-z defs) -o $@ $(CLIENT_PIC) -lsodium
 	$(Q)ln -sf libslipring.so.0 $(BUILD)/libslipring.so
 

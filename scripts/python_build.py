@@ -18,7 +18,6 @@ import sysconfig
 import tarfile
 import tempfile
 import zipfile
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -37,7 +36,7 @@ Requires-External: libsodium
 """.encode()
 CLIENT = ROOT / "lib/client"
 # No -march, because a wheel must run on every processor of its platform. The other flags are as in the Makefile.
-CFLAGS = ["-std=gnu11", "-O2", "-fPIC", "-fsigned-char", "-fno-strict-aliasing", "-fno-semantic-interposition",
+CFLAGS = ["-std=gnu11", "-O3", "-fPIC", "-fsigned-char", "-fno-strict-aliasing", "-fno-semantic-interposition",
           "-ffp-contract=off", "-D_GNU_SOURCE", "-Ilib"]
 PROBE = b"#include <sodium.h>\n#include <sys/epoll.h>\nint main(void) { return sodium_init(); }"
 
@@ -64,26 +63,30 @@ def words_of(variable: str, default: str = "") -> list[str]:
     return shlex.split(os.environ.get(variable, default))
 
 
+def can_link(compiler: list[str], libraries: list[str], output: str) -> bool:
+    try:
+        subprocess.run([*compiler, "-xc", "-", "-o", output, *libraries], input=PROBE, check=True, capture_output=True)
+    except (OSError, subprocess.CalledProcessError):
+        return False
+    return True
+
+
 def compile_library() -> bytes | None:
     """Returns None if a tool is missing. Any other failure is an error."""
     compiler = [*words_of("CC", "cc"), *CFLAGS, *words_of("CFLAGS")]
     libraries = [*words_of("LDFLAGS"), "-lsodium", "-lpthread"]
     with tempfile.TemporaryDirectory() as folder:
-        try:
-            subprocess.run([*compiler, "-xc", "-", "-o", f"{folder}/probe", *libraries], input=PROBE, check=True,
-                           capture_output=True)
-        except (OSError, subprocess.CalledProcessError):
+        output = f"{folder}/libslipring.so.0"
+        if not can_link(compiler, libraries, output):
             print("slipring: found no C compiler for Linux with libsodium's headers, so the package will need "
                   "libslipring.so.0 from elsewhere", file=sys.stderr)
             return None
-        objects = {str(source.relative_to(ROOT)): f"{folder}/{number}.o" for number, source in enumerate(c_sources())}
-        with ThreadPoolExecutor(os.cpu_count()) as pool:
-            list(pool.map(lambda source: subprocess.run([*compiler, "-c", source, "-o", objects[source]], cwd=ROOT,
-                                                        check=True), objects))
-        subprocess.run([*compiler, "-shared", "-Wl,-z,defs,-soname,libslipring.so.0", "-o", f"{folder}/library",
-                        "-Wl,--version-script=lib/client/slipring.map", *objects.values(), *libraries],
-                       cwd=ROOT, check=True)
-        return Path(folder, "library").read_bytes()
+        if can_link([*compiler, "-flto=auto"], libraries, output):
+            compiler.append("-flto=auto")
+        subprocess.run([*compiler, "-shared", "-Wl,-z,defs,-soname,libslipring.so.0", "-o", output,
+                        "-Wl,--version-script=lib/client/slipring.map",
+                        *(source.relative_to(ROOT) for source in c_sources()), *libraries], cwd=ROOT, check=True)
+        return Path(output).read_bytes()
 
 
 def record_line(name: str, data: bytes) -> str:

@@ -367,10 +367,10 @@ timer_ns(const struct lane *lane)
 }
 
 void
-lane_push(struct lane *lane, uint64_t now_ns)
+lane_push(struct lane *lane, uint32_t least, uint64_t now_ns)
 {
 	while (path_is_ready(lane->path) && lane->unsent < lane->next && lane->in_flight < lane->congestion &&
-	    (!lane->handle->held || lane->own))
+	    lane->queued_bytes >= least && (!lane->handle->held || lane->own))
 		if (!pending_live(lane, lane->unsent))
 			lane->unsent++;
 		else
@@ -392,7 +392,7 @@ lane_send(struct lane *lane, uint64_t now_ns)
 		repeat(lane, now_ns);
 	if (lane_busy(lane))
 		lane_probe(lane->path, now_ns);
-	lane_push(lane, now_ns);
+	lane_push(lane, 0, now_ns);
 }
 
 uint64_t

@@ -62,9 +62,9 @@ describe_operation(const struct group *group, size_t index, struct slipring_requ
 	}
 }
 
-/* Returns a copy that lives as long as the results, or NULL if memory is short. */
-static const void *
-keep_bytes(struct batch_state *state, const void *bytes, size_t len)
+/* Returns room that lives as long as the results, or NULL if memory is short. */
+static uint8_t *
+take_room(struct batch_state *state, size_t len)
 {
 	struct chunk *chunk = state->chunks;
 
@@ -81,7 +81,15 @@ keep_bytes(struct batch_state *state, const void *bytes, size_t len)
 		state->chunks = chunk;
 	}
 	chunk->used += len;
-	return memcpy(chunk->bytes + chunk->used - len, bytes, len);
+	return chunk->bytes + chunk->used - len;
+}
+
+static const void *
+keep_bytes(struct batch_state *state, const void *bytes, size_t len)
+{
+	uint8_t *room = take_room(state, len);
+
+	return room ? memcpy(room, bytes, len) : NULL;
 }
 
 static void
@@ -124,6 +132,7 @@ keep_result(struct group *group, size_t index, const struct slipring_result *res
 		set_sentence(state, kept);
 		state->batch->failures++;
 	}
+	state->batch->values_len += kept->value_len;
 	if (group->left == 0)
 		finish_batch(state);
 }
@@ -163,7 +172,7 @@ start_batch(struct slipring *handle, struct slipring_batch *batch, bool is_liste
 	struct batch_state *state;
 
 	batch->results = batch->state = NULL;
-	batch->failures = 0;
+	batch->failures = batch->values_len = 0;
 	if (status != SLIPRING_OK)
 		return status;
 	if (batch->count > 0 && (!batch->requests || (batch->key_lens && !batch->keys) ||
@@ -229,6 +238,17 @@ slipring_batch_next(struct slipring *handle)
 		return NULL;
 	handle->finished = state->next;
 	return state->batch;
+}
+
+const void *
+slipring_batch_join(struct slipring_batch *batch)
+{
+	uint8_t *joined = batch->results ? take_room(batch->state, batch->values_len) : NULL, *at = joined;
+
+	for (size_t i = 0; joined && i < batch->count; i++)
+		if (batch->results[i].value_len > 0)
+			at = mempcpy(at, batch->results[i].value, batch->results[i].value_len);
+	return joined;
 }
 
 void

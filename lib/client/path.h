@@ -34,6 +34,7 @@ struct path {
 	int network_error;     /* last errno of the socket, 0 none since the last answer */
 	bool refused;          /* the network has reported an error since the last answer or path_start_over() */
 	bool asks_uptime;      /* only probes are sent, until the restarted node has answered one (restart.h) */
+	bool has_asked_gso, lacks_gso; /* whether the kernel cuts one message into datagrams */
 	uint16_t port;
 	uint16_t boot;         /* of the cookie */
 	uint64_t cookie;       /* 0 none: only a probe may be sent */

@@ -26,7 +26,7 @@ struct walk {
 	enum slipring_status status;
 	uint64_t cursor;
 	uint32_t shard_count, key_count;
-	uint32_t key_lens[PAGE_KEYS_MAX];
+	uint8_t key_lens[PAGE_KEYS_MAX];
 	uint8_t keys[sizeof ((struct slipring *)0)->in[0]];
 };
 
@@ -43,7 +43,7 @@ read_keys(struct walk *walk, struct view page)
 		    key.len < walk->prefix.len || memcmp(key.data, walk->prefix.data, walk->prefix.len) != 0)
 			return SLIPRING_BAD_REPLY;
 		memcpy(walk->keys + used, key.data, key.len);
-		walk->key_lens[walk->key_count] = key.len;
+		walk->key_lens[walk->key_count] = (uint8_t)key.len;
 		used += key.len;
 	}
 	return SLIPRING_OK;

@@ -62,7 +62,5 @@ handle_queue(struct slipring *handle, struct lane *lane, const struct request *r
 		return handle_fail(handle, SLIPRING_TOO_LARGE, "the operation does not fit in a frame");
 	}
 	handle->pending++;
-	if (lane->queued_bytes >= WIRE_MAX)
-		lane_push(lane, handle_now_ns());
 	return SLIPRING_OK;
 }

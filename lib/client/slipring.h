@@ -383,13 +383,14 @@ struct slipring_batch {
 	 * other, and so do the values, unless value_lens is NULL. One invalid key or value refuses the whole batch.
 	 */
 	const void *keys;
-	const uint32_t *key_lens;
+	const uint8_t *key_lens;
 	const void *values;
 	const uint32_t *value_lens;
 	void *context;                           /* the caller's own */
 	/* Set when the batch has finished, and valid until slipring_batch_free. */
 	const struct slipring_result *results;   /* the value of a failure is its sentence, as of slipring_error */
 	size_t failures;                         /* results other than OK and NOT_FOUND */
+	size_t values_len;                       /* the sum of the results' value_len */
 	void *state;                             /* the library's */
 };
 
@@ -404,6 +405,8 @@ enum slipring_status slipring_batch_submit(struct slipring *handle, struct slipr
 void slipring_batch_cancel(struct slipring *handle, struct slipring_batch *batch);
 /* Returns each submitted batch once, after it has finished; NULL if there is none at present. */
 struct slipring_batch *slipring_batch_next(struct slipring *handle);
+/* The values of a finished batch one behind the other, valid like its results; NULL if memory is short. Any thread. */
+const void *slipring_batch_join(struct slipring_batch *batch);
 /*
  * Frees the results of a batch that was run or returned, or whose handle was closed; slipring_close finishes every
  * batch. Does nothing for a batch that was refused or is freed already. Any thread.

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/udp.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/time.h>
@@ -115,35 +116,83 @@ socket_failed(struct path *path, int error)
 		path_waited(path->lane->handle, path, handle_now_ns());
 }
 
+/* Room for the control message that tells the kernel the size of the datagrams. */
+union segment_control {
+	uint8_t bytes[CMSG_SPACE(sizeof(uint16_t))];
+	struct cmsghdr aligned;
+};
+
+/*
+ * Makes a message of the first frames, and returns their number. Frames of one length, and a shorter one
+ * behind them, pass through the kernel's stack as one (UDP_SEGMENT).
+ */
+static uint32_t
+fill_message(const struct path *path, struct iovec *parts, uint32_t count, struct msghdr *header,
+    union segment_control *control)
+{
+	const uint16_t size = (uint16_t)parts[0].iov_len;
+	uint32_t run = 1;
+
+	while (!path->lacks_gso && run < count && parts[run - 1].iov_len == size && parts[run].iov_len <= size)
+		run++;
+	*header = (struct msghdr){ .msg_iov = parts, .msg_iovlen = run };
+	if (run == 1)
+		return 1;
+	*control = (union segment_control){ .aligned = { .cmsg_len = CMSG_LEN(sizeof size), .cmsg_level = SOL_UDP,
+		.cmsg_type = UDP_SEGMENT } };
+	memcpy(control->bytes + CMSG_LEN(0), &size, sizeof size);
+	header->msg_control = control;
+	header->msg_controllen = sizeof *control;
+	return run;
+}
+
+/* Makes one system call, and returns how many of the frames have been sent or dropped. */
+static uint32_t
+send_some(struct path *path, struct iovec *parts, uint32_t count)
+{
+	union segment_control controls[CLIENT_BATCH];
+	struct mmsghdr messages[CLIENT_BATCH];
+	uint32_t ends[CLIENT_BATCH] = { 0 }, n = 0;
+	int sent;
+
+	for (uint32_t at = 0; at < count; at = ends[n++])
+		ends[n] = at + fill_message(path, parts + at, count - at, &messages[n].msg_hdr, &controls[n]);
+	sent = sendmmsg(path->fd, messages, n, 0);
+	if (sent > 0)
+		return ends[sent - 1];
+	/* The route's MTU is too small for that, or its device does not compute checksums. */
+	if (ends[0] > 1 && (errno == EINVAL || errno == EMSGSIZE || errno == EIO)) {
+		path->lacks_gso = true;
+		return 0;
+	}
+	socket_failed(path, errno);
+	return ends[0];
+}
+
 /* Sends the batch. What the kernel does not take is lost like any datagram, and repeated later. */
 void
 socket_flush(struct slipring *handle)
 {
 	struct path *path = handle->out_path;
-	struct mmsghdr messages[CLIENT_BATCH];
 	struct iovec parts[CLIENT_BATCH];
-	uint32_t sent = 0, n = handle->out_count;
+	uint32_t n = handle->out_count;
 
 	handle->out_count = 0;
+	handle->counters.frames_sent += n;
 	if (n == 1) {
 		/* A refusal reported here is an earlier datagram's; this one was not sent. */
 		for (int tries = 0; tries < 2 && send(path->fd, handle->out[0], handle->out_len[0], 0) < 0; tries++)
 			socket_failed(path, errno);
-		handle->counters.frames_sent++;
 		return;
 	}
-	for (uint32_t i = 0; i < n; i++) {
+	/* A kernel before 4.18 would ignore the control message, and send one large datagram. */
+	if (!path->has_asked_gso)
+		path->lacks_gso = setsockopt(path->fd, SOL_UDP, UDP_SEGMENT, &(int){ 0 }, sizeof(int)) != 0;
+	path->has_asked_gso = true;
+	for (uint32_t i = 0; i < n; i++)
 		parts[i] = (struct iovec){ handle->out[i], handle->out_len[i] };
-		messages[i] = (struct mmsghdr){ .msg_hdr = { .msg_iov = &parts[i], .msg_iovlen = 1 } };
-	}
-	while (sent < n) {
-		int done = sendmmsg(path->fd, messages + sent, n - sent, 0);
-
-		if (done < 0)
-			socket_failed(path, errno);
-		sent += done > 0 ? (uint32_t)done : 1; /* skip the one refused */
-	}
-	handle->counters.frames_sent += n;
+	for (uint32_t sent = 0; sent < n;)
+		sent += send_some(path, parts + sent, n - sent);
 }
 
 uint8_t *

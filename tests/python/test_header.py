@@ -103,7 +103,7 @@ def test_every_exported_function_is_declared():
 def test_every_function_is_called_by_the_package():
     """A prototype that nothing calls would be no binding."""
     source = ""
-    for name in ("cache.py", "errors.py", "_client.py", "_driver.py", "_pool.py"):
+    for name in ("cache.py", "errors.py", "_batch.py", "_client.py", "_driver.py", "_pool.py"):
         with open(os.path.join(os.path.dirname(slipring.__file__), name)) as f:
             source += f.read()
     assert [name for name in c.PROTOTYPES if not re.search(rf"\.{name}\b", source)] == [

@@ -123,6 +123,14 @@ def test_sentinel_measures_a_failover_beside_a_peer(programs):
     assert table["kill -9: three nodes"][-1] == table["SIGTERM: three nodes"][-1] == "0"
 
 
+def test_python_measures_each_call_beside_the_peers(programs):
+    if not shutil.which("redis-server") or not shutil.which("memcached"):
+        pytest.skip("needs redis-server and memcached")
+    table = rows(bench("python", "--seconds", "0.02", "--repeat", "1"))
+    for call in ("get", "mget of 2", "mget of 100", "mset of 100"):
+        assert len(table[call]) >= 5 and all(float(cell) > 0 for cell in table[call])
+
+
 def test_tls_measures_requests_and_handshakes(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")

@@ -19,7 +19,8 @@ struct packed {
 	struct slipring_batch batch;
 	struct slipring_request request;
 	char keys[KEYS_MAX * KEY_LEN + 1];
-	uint32_t key_lens[KEYS_MAX], value_lens[KEYS_MAX];
+	uint8_t key_lens[KEYS_MAX];
+	uint32_t value_lens[KEYS_MAX];
 };
 
 static uint8_t values[KEYS_MAX * LARGE_LEN];
@@ -146,6 +147,7 @@ threads_run_batches_in_a_lossy_cluster(void **state)
 		pthread_join(jobs[i].thread, NULL);
 		assert_true(jobs[i].is_right);
 		assert_true(has_its_values(jobs[i].gets)); /* results outlive their handle */
+		assert_memory_equal(slipring_batch_join(&jobs[i].gets->batch), values, jobs[i].gets->batch.values_len);
 		unpack(jobs[i].gets);
 	}
 	loopback_cluster_stop(&nodes);

@@ -147,10 +147,10 @@ class Item(ctypes.Structure):
 
 
 class Batch(ctypes.Structure):
-    # The lengths are arrays of uint32, as bytes.
+    # The arrays of lengths are given as bytes.
     _fields_ = [("count", c_size_t), ("requests", POINTER(Request)), ("keys", c_char_p), ("key_lens", c_char_p),
                 ("values", c_char_p), ("value_lens", c_char_p), ("context", c_void_p), ("results", c_void_p),
-                ("failures", c_size_t), ("state", c_void_p)]
+                ("failures", c_size_t), ("values_len", c_size_t), ("state", c_void_p)]
 
 
 class Counters(ctypes.Structure):
@@ -207,6 +207,7 @@ PROTOTYPES = {
     "slipring_batch_submit": (c_int, _HANDLE + [POINTER(Batch)]),
     "slipring_batch_cancel": (None, _HANDLE + [POINTER(Batch)]),
     "slipring_batch_next": (c_void_p, _HANDLE),
+    "slipring_batch_join": (c_void_p, [POINTER(Batch)]),
     "slipring_batch_free": (None, [POINTER(Batch)]),
     "slipring_delete_prefix": (c_int, _HANDLE + _KEY + [POINTER(c_uint64)]),
     "slipring_mget": (c_int, _HANDLE + [POINTER(Item), c_size_t, c_void_p, c_size_t]),
@@ -218,7 +219,7 @@ PROTOTYPES = {
 
 # These never wait, as the package calls them. So they keep the GIL, which another thread might not give back for 5 ms.
 QUICK = {f"slipring_{name}" for name in """ready error protection levels durable poll timeout_ms batch_submit batch_cancel
-    batch_next batch_free counters cluster nodes slot""".split()}
+    batch_next batch_join batch_free counters cluster nodes slot""".split()}
 
 _HOW_TO_INSTALL = ("install a C compiler and libsodium's headers (Debian: gcc, libsodium-dev) and let pip install this "
                    "package again, or install the Debian package libslipring0 (`make deb` in Slipring's source builds it), "

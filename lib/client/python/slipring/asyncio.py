@@ -141,7 +141,7 @@ class Cache(Client):
 
     async def mget(self, keys: Iterable[Key]) -> Dict[Any, bytes]:
         """The values of the keys that are there, {key as it was given: value}. Raises SomeFailed."""
-        given = dict.fromkeys(keys)
+        given = _batch.listed(keys)
         return await self._run(_batch.of_gets(given), _batch.read_values, given)
 
     async def mset(self, values: Mapping[Any, Value], *, ttl: Optional[Seconds] = None, flags: int = 0) -> None:

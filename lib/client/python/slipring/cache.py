@@ -135,7 +135,14 @@ class Cache(Client):
     def _store(self, function: Any, key: Key, value: Value, ttl: Optional[Seconds], flags: int, *more: int) -> int:
         key, value, ttl_ms = _key(key), _value(value), _ttl_ms(ttl)
         _number("flags", flags, 0, U32_MAX)
-        return self._call(function, key, len(key), value, len(value), flags, ttl_ms, *more)[1].version
+        handle = self._pool.take()
+        try:
+            status = function(handle.pointer, key, len(key), value, len(value), flags, ttl_ms, *more, handle.result)
+            if status:
+                raise handle.error(status)
+            return handle.result.version
+        finally:
+            self._pool.give(handle)
 
     def set(self, key: Key, value: Value, *, ttl: Optional[Seconds] = None, flags: int = 0) -> int:
         """Stores a value of at most 1 MiB, a str as UTF-8, and returns the item's version. ttl: seconds, rounded up to
@@ -213,7 +220,7 @@ class Cache(Client):
     def mget(self, keys: Iterable[Key]) -> Dict[Any, bytes]:
         """The values of the keys that are there, {key as it was given: value}. Many go in one frame.
         Raises SomeFailed when the node did not answer for some; it holds the values of the others."""
-        given = dict.fromkeys(keys)
+        given = _batch.listed(keys)
         return self._run(_batch.of_gets(given), _batch.read_values, given)
 
     def mset(self, values: Mapping[Any, Value], *, ttl: Optional[Seconds] = None, flags: int = 0) -> None:
