@@ -25,6 +25,7 @@ static void
 slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t boot, uint64_t now_ns)
 {
 	struct slipring *handle = lane->handle;
+	const struct pending *first = pending_at(lane, frame);
 
 	pending->clean = pending->tries == 0 || (pending->clean && pending->refused);
 	pending->strayed |= !pending->clean && pending->via != lane->path->node;
@@ -37,7 +38,9 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 	pending->turned = false;
 	pending->tries += pending->tries < UINT8_MAX;
 	pending->sent_ns = now_ns;
-	pending->due_ns = now_ns + path_repeat_ns(handle, lane->path, pending->tries);
+	/* The operations of a frame share their jitter, so that one frame repeats them. */
+	pending->due_ns = pending != first && pending->tries == first->tries ? first->due_ns :
+	    now_ns + path_repeat_ns(handle, lane->path, pending->tries);
 	pending->frame = frame;
 	pending->counter = lane->counter + 1;
 	if (pending->clean && !pending->told)

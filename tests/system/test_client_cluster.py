@@ -178,7 +178,5 @@ def test_a_rolling_restart_never_answers_wrongly(three, agent):
         wait_for(lambda: agreed(three, NODES), 20, f"agreement after {node}")
     assert rounds > 20
     for i in range(20):
-        # The first write to a restarted node has an unknown outcome if it is sent twice. A SET may be repeated.
-        outcome = wait_for(lambda: (o := agent("set", f"roll-{i}", "end")[0]) != "OutcomeUnknown" and o, 5, "a write")
-        assert outcome == "ok"
+        assert agent("set", f"roll-{i}", "end")[0] == "ok"
         assert agent("get", f"roll-{i}")[:2] == ["ok", "end"]

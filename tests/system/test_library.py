@@ -10,6 +10,7 @@ BUILD = os.environ.get("SLIPRING_BUILD") or os.path.join(ROOT, "build/release")
 @pytest.mark.parametrize("example,line", [
     ("hello", "hello, world"),
     ("batch", "1000 stored, 1000 read back"),
+    ("event_loop", "loop:second: not_found"),
     ("counter", "visit number 1"),
 ])
 def test_example(lab, example, line):

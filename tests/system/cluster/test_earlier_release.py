@@ -13,7 +13,7 @@ from test_passwords import secret
 from test_patches import SAMPLES as PATCHES
 from test_patches import Model, total
 from test_persistence import launch, start, stop
-from test_sealed import KEY, cache_of
+from test_sealed import KEY, cache_of, slipring
 from test_stream_type import SAMPLES
 
 BEFORE = os.environ.get("SLIPRING_BEFORE")
@@ -100,6 +100,12 @@ def test_its_library_signs_and_todays_command_line_seals_where_it_can(machine, m
     with cache_of(machine.address) as cache:  # the others pass on what is for the earlier node
         cache.mset(items)
         assert cache.mget(items) == items
+    with slipring.Cache(machine.address, 7413, key=KEY, timeout=20) as cache:
+        with pytest.warns(RuntimeWarning, match="not encrypted"):
+            cache.set("signed", "v")
+        assert cache.mget(items) == items
+    with cache_of(machine.address, port=7413, timeout=0.5) as cache, pytest.raises(slipring.Refused, match="sealed"):
+        cache.get("signed")
     done = cluster.cli("-K", key, "set", "k", "v", node=3)
     assert done.returncode == 0 and "not encrypted" in done.stderr
     monkeypatch.setattr(local, "BUILD", BEFORE)

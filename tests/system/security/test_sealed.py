@@ -129,18 +129,19 @@ def test_answers_that_wait_for_memory_or_the_disk_are_sealed_too(machine, start,
 def test_other_frames_are_refused(machine, start):
     node = start()
     assert machine.client(timeout=0.3).send(native.operation(native.PING)) is None
-    with slipring.Cache(machine.address, key=KEY, timeout=20) as signed:
+    with slipring.Cache(machine.address, key=KEY, sealed=False, timeout=20) as signed:
         with pytest.raises(slipring.Refused, match="only sealed frames"):
             signed.set("k", b"v")
-    with cache_of(machine.address, OTHER_KEY, timeout=0.3) as stranger, pytest.raises(slipring.Timeout):
-        stranger.get("k")
+    with cache_of(machine.address, OTHER_KEY, timeout=0.3) as stranger:
+        with pytest.raises(slipring.Timeout, match="does not know this key"):
+            stranger.get("k")
     assert counter(machine, "unsealed_refused") > 0 and counter(machine, "cmd_set") == 0
     assert "failed login" in node.log()
 
 
 def test_without_the_setting_all_kinds_are_served(machine, start):
     start("--native.require-sealed=false")
-    with cache_of(machine.address) as cache, slipring.Cache(machine.address, key=KEY) as signed:
+    with cache_of(machine.address) as cache, slipring.Cache(machine.address, key=KEY, sealed=False) as signed:
         cache["k"] = b"v"
         assert signed["k"] == machine.client().get(b"k") == b"v"
 
@@ -161,7 +162,7 @@ def users_options(machine, path):
 def test_a_key_has_the_rights_of_its_user_until_it_is_revoked(machine, tmp_path):
     keys = secret(tmp_path / "keys", f"\ufeff# teams\r\n\r\n shop\t{SHOP_KEY.hex()} \r\ngone {OTHER_KEY.hex()}")
     machine.start(*users_options(machine, keys), "--native.require-sealed=true", *TWO).ready()
-    with cache_of(machine.address, SHOP_KEY) as cache:
+    with slipring.Cache(machine.address, key=SHOP_KEY, timeout=20) as cache:  # a key alone makes it seal
         with pytest.raises(slipring.SomeFailed) as failed:
             cache.mset({f"{team}:{i}": b"v" for i in range(100) for team in ("shop", "other")})
         assert {type(error) for error in failed.value.errors.values()} == {slipring.Denied}
@@ -235,7 +236,7 @@ def test_nothing_travels_in_clear_text_although_packets_are_damaged(relayed, key
         sum(packet[2] == 2 for packet in relayed.responses)
 
 
-def test_a_forged_refusal_does_not_make_the_command_line_send_clear_text(relayed, key_file, machine):
+def test_a_forged_refusal_makes_no_client_send_clear_text(relayed, key_file, machine):
     def pose_as_earlier_release(packet):
         if packet[2] == 1:
             return packet
@@ -243,6 +244,8 @@ def test_a_forged_refusal_does_not_make_the_command_line_send_clear_text(relayed
         relayed.front.sendto(b"SR\1\1\0\x13\0\0" + packet[8:24] + bytes(16), client)
     relayed.pass_up = pose_as_earlier_release
     assert machine.cli("-H", relayed.host, "-K", key_file, "--timeout=1s", "set", "k", "CONFIDENTIAL").returncode
+    with slipring.Cache(relayed.host, key=KEY, timeout=0.5) as cache, pytest.raises(slipring.Error):
+        cache.set("k", "CONFIDENTIAL")
     assert any(packet[2] == 1 for packet in relayed.requests)
     assert not any(b"CONFIDENTIAL" in packet for packet in relayed.requests)
 

@@ -1,4 +1,4 @@
-"""The first commands of the README and the library's Python example work for an ordinary user, without a card."""
+"""The first commands of the README and the library's examples work for an ordinary user, without a card."""
 import os
 import pathlib
 import re
@@ -30,9 +30,18 @@ def test_the_first_commands():
     assert output.split() == "OK VALUE greeting 0 5 hello END helloOK green stopped".split(), output
 
 
-def test_the_python_example():
-    library = os.path.abspath(f"{BUILD}/libslipring.so.0")
-    output = as_user(f"{MAKE}make run; PYTHONPATH=/mnt SLIPRING_LIBRARY=/mnt/libslipring.so.0 /usr/bin/python3 -B -c "
-                     + shlex.quote(block("doc/use/LIBRARY.md", "python")),
-                     f"mount -t tmpfs none /mnt; cp -r {library} {ROOT}/lib/client/python/slipring /mnt\n")
-    assert output.startswith("b'hello, world' ") and "Error" not in output, output
+def test_the_examples_of_the_library():
+    """A comment behind a call that prints is its output."""
+    page = pathlib.Path(ROOT, "doc/use/LIBRARY.md").read_text()
+    examples, program = re.findall("^```python\n(.*?)^```", page, re.M | re.S), block("doc/use/LIBRARY.md", "c")
+    expected = re.findall(r"^ *print\(.*\) +# (.*)", "".join(examples), re.M)
+    expected += re.findall(r"printf.*/\* (.*) \*/", program)
+    output = as_user(f"""{MAKE}umask 077; openssl rand -hex 32 >native.key
+        SLIPRING_NATIVE_SHARED_KEY_FILE=$PWD/native.key make cluster NODES=3
+        slipring -K native.key status --wait --timeout=60s >/dev/null
+        export PYTHONPATH=/mnt LD_LIBRARY_PATH=/mnt
+        """ + "".join(f"/usr/bin/python3 -B -c {shlex.quote(example)}\n" for example in examples) +
+                     f"gcc -xc -I/mnt - -xnone /mnt/libslipring.so.0 <<<{shlex.quote(program)}; ./a.out",
+                     f"mount -t tmpfs none /mnt; cp -r {os.path.abspath(BUILD)}/libslipring.so.0 "
+                     f"{ROOT}/lib/client/slipring.h {ROOT}/lib/client/python/slipring /mnt\n")
+    assert len(examples) >= 9 and output.splitlines() == expected, output
