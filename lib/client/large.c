@@ -296,8 +296,16 @@ on_committed(struct slipring *handle, const struct completion *completion)
 	(void)handle;
 	transfer->upload_handle = 0;
 	transfer->version = completion->result.version;
-	if (answered(transfer, completion))
+	/*
+	 * A new leader has neither executed the commit nor got the upload. Its refusal is replicated before any later write
+	 * of the slot, and so the first commit can no longer take effect once a second one has succeeded.
+	 */
+	if (completion->status == SLIPRING_OUTCOME_UNKNOWN && completion->result.status == OP_STATUS_UPLOAD_UNKNOWN) {
+		transfer->is_in_doubt = true;
+		answered(transfer, &(struct completion){ .status = SLIPRING_UPLOAD_UNKNOWN });
+	} else if (answered(transfer, completion)) {
 		transfer->state = TRANSFER_WAITING; /* all done */
+	}
 }
 
 static void
@@ -489,7 +497,8 @@ again:
 			continue;
 		*at = transfer->next;
 		large->active_count--;
-		end(handle, transfer, transfer->failed);
+		end(handle, transfer,
+		    transfer->is_in_doubt && transfer->failed != SLIPRING_OK ? SLIPRING_OUTCOME_UNKNOWN : transfer->failed);
 		goto again; /* the application may have submitted more */
 	}
 }

@@ -39,6 +39,7 @@ struct transfer {
 	bool upload;
 	enum slipring_status failed; /* first failure; ends when nothing is in flight */
 	bool restart;                /* the failure allows another try */
+	bool is_in_doubt;            /* an earlier commit may still take effect, unless a later one succeeds */
 	uint8_t restarts;
 	uint32_t in_flight;
 	uint64_t queued_ns;          /* when it began to wait in line; 0: it has had an answer since */

@@ -337,6 +337,8 @@ uint64_t cluster_boot(uint64_t drawn, uint16_t native);
  * replicate. Returns whether the table has copies, and all its owners replicate.
  */
 bool cluster_outcomes(const struct cluster *cluster, uint16_t boots[RING_MEMBERS_MAX]);
+/* The same for the processes that are running by now, which no table may name yet; 0 for an unknown member. */
+void cluster_running_boots(const struct cluster *cluster, uint16_t boots[RING_MEMBERS_MAX]);
 
 /*
  * Until when this node may answer for the slots that it leads: mono_ns, 0 when it has no lease. A new leader waits for

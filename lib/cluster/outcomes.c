@@ -22,3 +22,15 @@ cluster_outcomes(const struct cluster *c, uint16_t boots[RING_MEMBERS_MAX])
 	}
 	return all;
 }
+
+void
+cluster_running_boots(const struct cluster *c, uint16_t boots[RING_MEMBERS_MAX])
+{
+	const struct ring_topology *ring = &c->authority.committed.ring;
+
+	for (uint16_t i = 0; i < ring->count; i++) {
+		const struct member *member = members_find(&c->members, ring->members[i].id);
+
+		boots[i] = member ? (uint16_t)member->record.boot : 0;
+	}
+}

@@ -102,7 +102,8 @@ is_same(const struct serve_ring *a, const struct serve_ring *b)
 	    a->snapshot.has_databases == b->snapshot.has_databases && a->snapshot.has_pages == b->snapshot.has_pages &&
 	    a->snapshot.has_streams == b->snapshot.has_streams &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
-	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0;
+	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0 &&
+	    memcmp(&a->lineage, &b->lineage, sizeof a->lineage) == 0;
 }
 
 /* Whether this node has missed no epoch since the table `before`. */
@@ -172,6 +173,8 @@ assign_own_slots(struct node_logic *logic, const struct serve_ring *before, stru
 		begin_epoch(logic, before, ring, boots);
 	else
 		replication_on_table_moved(&logic->replication, &ring->snapshot);
+	cluster_running_boots(logic->config.cluster, boots);
+	replication_on_processes(&logic->replication, boots);
 	logic->own_published = logic->replication.own_changes;
 	/* Until here, `own` has the slots that the table gives to this node, or to a former process of it. */
 	ring->unfinished = memcmp(&ring->own, &logic->replication.own, sizeof ring->own) != 0;

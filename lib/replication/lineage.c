@@ -1,60 +1,136 @@
-/* Keeps track of the leaders whose write outcomes this node remembers (ring/lineage.h). */
+/* Keeps track of the processes whose write outcomes this node remembers (ring/lineage.h). */
 #include "replication/state.h"
 
-/* Returns the slots of a boot id. If all entries are in use, a new id replaces the one with the fewest slots. */
-static struct slot_set *
-slots_of_boot(struct lineage *lineage, uint16_t boot)
+/* The boot ids that one update adds, with their entries. */
+struct update {
+	struct replication *repl;
+	const uint16_t *boots;             /* by position */
+	uint8_t entries[RING_MEMBERS_MAX]; /* by position: the entry plus one; 0: not looked up yet */
+	bool may_displace;                 /* a boot id may replace one that the same table has added */
+};
+
+/* Returns the entry that has gone unused for longest, and of those the one with the fewest slots. */
+static uint32_t
+find_spare_entry(const struct replication *repl)
 {
-	uint32_t least = 0, least_count = SLOT_COUNT + 1;
+	const struct lineage *lineage = &repl->lineage;
+	uint32_t spare = 0;
 
-	for (uint32_t i = 0; i < LINEAGE_MAX; i++) {
-		uint32_t count = lineage->boots[i] ? slot_set_count(&lineage->slots[i]) : 0;
-
-		if (lineage->boots[i] == boot)
-			return &lineage->slots[i];
-		if (count < least_count) {
-			least = i;
-			least_count = count;
-		}
-	}
-	lineage->boots[least] = boot;
-	lineage->slots[least] = (struct slot_set){ { 0 } };
-	return &lineage->slots[least];
+	for (uint32_t i = 1; i < LINEAGE_MAX; i++)
+		if (repl->lineage_epochs[i] < repl->lineage_epochs[spare] ||
+		    (repl->lineage_epochs[i] == repl->lineage_epochs[spare] &&
+		    slot_set_count(&lineage->slots[i]) < slot_set_count(&lineage->slots[spare])))
+			spare = i;
+	return spare;
 }
 
-/*
- * Adds each of `slots` to the entry of its leader: under the former table if `before` is set, else under the current
- * one.
- */
-static void
-add_leaders(struct replication *repl, const struct slot_set *slots, const uint16_t *boots, bool before)
+/* Returns the entry of a boot id, which is made if need be, or LINEAGE_MAX if there is no room. */
+static uint32_t
+take_entry(struct replication *repl, uint16_t boot, bool may_displace)
 {
-	struct slot_set *places[RING_MEMBERS_MAX] = { NULL };
+	struct lineage *lineage = &repl->lineage;
+	uint32_t entry = 0;
+
+	while (entry < LINEAGE_MAX && lineage->boots[entry] != boot)
+		entry++;
+	if (entry == LINEAGE_MAX) {
+		entry = find_spare_entry(repl);
+		if (!may_displace && repl->lineage_epochs[entry] == repl->epoch)
+			return LINEAGE_MAX;
+		lineage->boots[entry] = boot;
+		lineage->slots[entry] = (struct slot_set){ { 0 } };
+	}
+	repl->lineage_epochs[entry] = repl->epoch;
+	return entry;
+}
+
+static void
+add_slot(struct update *update, uint16_t position, uint16_t slot)
+{
+	struct lineage *lineage = &update->repl->lineage;
+	uint32_t entry;
+
+	if (position == RING_NOBODY || update->boots[position] == 0)
+		return;
+	if (update->entries[position] == 0)
+		update->entries[position] =
+		    (uint8_t)(1 + take_entry(update->repl, update->boots[position], update->may_displace));
+	entry = update->entries[position] - 1u;
+	if (entry < LINEAGE_MAX && lineage->boots[entry] == update->boots[position]) /* else it was displaced */
+		slot_set_add(&lineage->slots[entry], slot);
+}
+
+enum role { FORMER_LEADERS, LEADERS, REPLICAS };
+
+/* Adds each of `slots` to the entries of the processes that have this role in it. */
+static void
+add_role(struct replication *repl, const struct slot_set *slots, enum role role)
+{
+	const struct ring_table *table = &repl->ring->table;
+	struct update update = { .repl = repl, .boots = repl->former_boots, .may_displace = role != REPLICAS };
 
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots->bits[word]; left != 0; left &= left - 1) {
 			uint16_t slot = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(left));
-			uint16_t leader = before ? repl->former_leaders[slot] : repl_leader(repl, slot);
 
-			if (leader == RING_NOBODY || boots[leader] == 0)
-				continue;
-			if (!places[leader])
-				places[leader] = slots_of_boot(&repl->lineage, boots[leader]);
-			slot_set_add(places[leader], slot);
+			if (role != REPLICAS)
+				add_slot(&update, role == LEADERS ? repl_leader(repl, slot) : repl->former_leaders[slot], slot);
+			for (unsigned rank = 0; role == REPLICAS && rank < ring_places(table, slot); rank++)
+				if (table->synced[slot] >> rank & 1)
+					add_slot(&update, ring_owner(table, slot, rank), slot);
 		}
 }
 
 /* This node has the outcomes of all writes in the slots in which it is complete, from the stream or from a resync. */
+static const struct slot_set *
+known_slots(const struct replication *repl)
+{
+	static const struct slot_set none;
+
+	return repl->replicated && repl->named ? &repl->complete : &none;
+}
+
 void
 lineage_on_table(struct replication *repl, const uint16_t *boots)
 {
-	const struct slot_set none = { { 0 } }, *known = repl->replicated && repl->named ? &repl->complete : &none;
+	const struct slot_set *known = known_slots(repl);
 
 	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
 		slot_set_keep_all(&repl->lineage.slots[i], known);
 	if (repl->former_count > 0)
-		add_leaders(repl, known, repl->former_boots, true);
+		add_role(repl, known, FORMER_LEADERS);
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
 		repl->former_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
-	add_leaders(repl, known, repl->former_boots, false);
+	add_role(repl, known, LEADERS);
+	add_role(repl, known, REPLICAS);
+}
+
+static bool
+was_running(const struct replication *repl, uint16_t boot, uint32_t position)
+{
+	bool found = position < repl->running_count && repl->running_boots[position] == boot;
+
+	for (uint32_t i = 0; i < repl->running_count && !found; i++)
+		found = repl->running_boots[i] == boot;
+	return found;
+}
+
+void
+replication_on_processes(struct replication *repl, const uint16_t *boots)
+{
+	const uint32_t count = repl->ring->topology.count;
+	/* A process that this node merely had not heard of may be older than the outcomes that the node has. */
+	const bool knew_all = repl->running_count > 0 && !was_running(repl, 0, 0);
+
+	for (uint32_t i = 0; i < count && knew_all; i++) {
+		uint32_t entry;
+
+		if (boots[i] == 0 || was_running(repl, boots[i], i) || !slot_set_any(known_slots(repl)))
+			continue;
+		entry = take_entry(repl, boots[i], false);
+		if (entry < LINEAGE_MAX)
+			repl->lineage.slots[entry] = *known_slots(repl);
+	}
+	memcpy(repl->running_boots, boots, count * sizeof *boots);
+	repl->running_count = count;
 }

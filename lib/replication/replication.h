@@ -114,6 +114,8 @@ struct replication_table {
 void replication_on_table(struct replication *repl, struct now now, const struct replication_table *table);
 /* The current table has moved to another address. */
 void replication_on_table_moved(struct replication *repl, const struct ring_snapshot *ring);
+/* The boot ids under which the table's members are running by now, by position; 0: unknown. Updates repl->lineage. */
+void replication_on_processes(struct replication *repl, const uint16_t *boots);
 /* No worker is still in a round that began under an older table. Only the first call for each table has an effect. */
 void replication_on_settled(struct replication *repl);
 
@@ -263,7 +265,10 @@ struct replication {
 	uint16_t former_leaders[SLOT_COUNT];         /* positions in that table, which index the next arrays */
 	uint64_t former_ids[RING_MEMBERS_MAX];
 	uint16_t former_boots[RING_MEMBERS_MAX];
-	struct lineage lineage;                      /* the leaders whose write outcomes this node remembers */
+	struct lineage lineage;                      /* the processes whose write outcomes this node remembers */
+	uint64_t lineage_epochs[LINEAGE_MAX];        /* under which each entry was last added to */
+	uint16_t running_boots[RING_MEMBERS_MAX];    /* as of the last replication_on_processes() */
+	uint32_t running_count;
 	uint16_t former_positions[RING_MEMBERS_MAX]; /* each member's position in the current table */
 
 	/* takeover and commit */

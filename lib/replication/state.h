@@ -19,7 +19,7 @@
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
  *   reconcile*.c                  keys that a change of `eviction` protects (reconcile.h)
  *   durable.c, baseline.c         everything that depends on a log
- *   lineage.c                     the leaders whose write outcomes this node remembers
+ *   lineage.c                     the processes whose write outcomes this node remembers
  *   view.c                        a snapshot for status and metrics
  * Threads: the control core's. Memory: struct replication's.
  */

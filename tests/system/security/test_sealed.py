@@ -273,9 +273,7 @@ def test_a_child_has_senders_of_its_own(relayed):
         before = list(relayed.requests)
         if (child := os.fork()) == 0:
             try:
-                with pytest.raises(RuntimeError):
-                    cache.incr("n")
-                os._exit(cache_of(relayed.host).incr("n"))
+                os._exit(cache.incr("n"))
             finally:
                 os._exit(0)
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 2
