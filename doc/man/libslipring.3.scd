@@ -40,16 +40,20 @@ straight to the worker that owns its key.
 *slipring_open* returns NULL only if memory runs out; *slipring_ready* reports other errors.
 
 Only one thread may use a handle at a time, so open one per thread. The library keeps no global
-state except a fork counter, and installs no signal handlers. It starts threads in one case only:
+state except a mark of its process, and installs no signal handlers. It starts threads in one case only:
 while no node answers, it resolves the host names again, each in a short-lived thread with all
 signals blocked. An unresponsive name server therefore does not delay operations.
 
-A child of *fork*(2) must open its own handles: two processes with the same client id and sequence
+A child of *fork*(2) or *clone*(2) must open its own handles: two processes with the same client id and sequence
 numbers would lose writes and read each other's answers. In the child, every operation on an
 inherited handle fails with SLIPRING_BAD_ARGUMENT. The child may close the handle, which frees
 memory and sockets and runs no completions; operations in flight complete in the parent. If another
 thread was in a call on the handle at the time of the fork, the child must not touch the handle at
 all.
+
+A program that is restored from a snapshot should open new handles too. The library takes new
+client ids and keys after 30 seconds without a call, and when the wall clock jumps by a second. It
+cannot notice a restore that changes neither clock.
 
 ## Synchronous calls
 
@@ -71,7 +75,26 @@ each worker; then *slipring_submit* returns SLIPRING_WINDOW_FULL, and a poll mak
 
 Operations in flight together may be executed in any order.
 
-*slipring_mget* gets many keys at once.
+## Batches
+
+*slipring_batch_run* takes any number of operations, and returns when all have ended.
+*slipring_batch_submit* only queues them; *slipring_batch_next* returns the batch when polls have
+finished it, and *slipring_batch_cancel* stops sending it. The results stay valid until
+*slipring_batch_free*, and *slipring_batch_join* gives all their values as one string. No callback
+is involved, which suits the bindings of other languages. *slipring_mget* gets many keys into a
+buffer of the caller.
+
+A batch gives up when none of its operations has been answered for _deadline_us_. A silent node
+fails only its own keys.
+
+*slipring_delete_prefix* deletes all keys that begin with a prefix, on all nodes.
+
+## Event loops
+
+*slipring_fd* returns one descriptor for all sockets of the handle, and *slipring_timeout_ms* the
+time until its next retry or deadline. Call *slipring_poll* with a timeout of 0 when the descriptor
+is readable or that time has passed, and then ask for the time again. Only *slipring_open* blocks,
+to resolve names.
 
 ## Large values
 
@@ -88,6 +111,10 @@ borrows a large value until its completion.
 An operation is sent again when no answer arrives within _try_timeout_us_, or sooner once round
 trips were measured (smoothed round trip plus four deviations, at least 5 ms), then after twice as
 long and so on up to a second, each time with jitter of a quarter. It fails after _deadline_us_.
+
+When the network has refused datagrams for a whole deadline, and no node has answered, each further
+operation sends one probe, and ends as SLIPRING_UNREACHABLE when that is refused too. The first
+answer of a node ends that state.
 
 Reads are always safe to retry. A write is identified by a random client id and a sequence number;
 the node deduplicates retries and returns the original result. The client also sends its oldest
@@ -159,6 +186,8 @@ detected before anything is sent.
 *slipring_options_seal*(_options_, _key_) makes a handle encrypt every frame, with the shared key or the key
 of a user. No frame can then be changed or replayed. A write that may have been executed is repeated for at
 most 30 seconds. A node without keys, or of release 0.2 or earlier, gives *SLIPRING_UNSUPPORTED_VERSION*.
+With _may_sign_, the handle signs instead once a signed answer has proved such a release;
+*slipring_protection* tells whether it does.
 
 With only _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
 answers without a valid tag are ignored. A node drops frames with a wrong tag, so a wrong key
@@ -175,7 +204,7 @@ transit take up to SLIPRING_LARGE_MAX x 1 MiB.
 
 # EXAMPLES
 
-_hello.c_, _batch.c_ and _counter.c_ in the directory _doc/examples_ of the source
+_hello.c_, _batch.c_, _counter.c_ and _event_loop.c_ in the directory _doc/examples_ of the source
 tree are complete programs; the tests run them.
 
 # SEE ALSO

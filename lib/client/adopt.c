@@ -341,10 +341,6 @@ adopt_topology(struct slipring *handle, struct view value, const struct node *by
 	} else if (!take_one(handle, &topology, asked)) {
 		return false;
 	}
-	/* A node may have restarted. A write that names its earlier boot would be in doubt as soon as it took a detour. */
-	for (uint32_t i = 0; i < handle->lane_count && handle->refresh.learned && topology.epoch != handle->epoch; i++)
-		if (!lane_busy(handle->lanes[i]))
-			path_start_over(&handle->lanes[i]->direct);
 	tell_home(handle, &topology);
 	handle->incomplete = false;
 	for (uint32_t i = 0; i < handle->member_count; i++)

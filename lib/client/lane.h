@@ -39,8 +39,6 @@ enum {
 	CONGESTION_MIN = 8,
 	/* Entries of a new lane; more when they are needed. */
 	LANE_SLOTS_FIRST = 16,
-	/* When a detour has been silent for this long, the next write asks for its owner's boot again. */
-	DETOUR_BOOT_MS = 250,
 };
 
 /* How one operation ended; result is zero unless the node answered it. */

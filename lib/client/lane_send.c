@@ -349,10 +349,6 @@ steer(struct lane *lane, uint64_t now_ns)
 		lane->path = &lane->detour;
 	if (lane->path == &lane->detour)
 		ask_whether_up(lane, now_ns);
-	/* No cookie tells of a restart here, and a replicated owner that has returned refuses its own earlier boot. */
-	if (lane->path == &lane->detour && lane->handle->rank_count >= 2 &&
-	    now_ns > lane->detour.heard_ns + DETOUR_BOOT_MS * NS_PER_MS)
-		lane->boot = 0;
 	/* What went round and comes back while its way is open is left to be answered there. */
 	if (lane->path == &lane->detour ? before != lane->path || lane->detour.node != through :
 	    before == &lane->detour && !path_is_open(before))

@@ -11,6 +11,7 @@
  * Processes: a child of fork() or clone() opens its own handles. In one that its parent opened every
  *   operation is refused as SLIPRING_BAD_ARGUMENT, and what is in flight completes in the
  *   parent only. The child may close it, unless another thread was in a call on it at the fork.
+ *   A process that is restored from a snapshot should open new handles too (libslipring(3)).
  * Memory: a handle takes 30 KiB per worker that it talks to, growing with the operations
  *   in flight up to window x 1.6 KiB (window: see options), plus at most
  *   SLIPRING_LARGE_MAX buffers of 1 MiB while values over one frame are on their way.

@@ -31,6 +31,6 @@ cluster_running_boots(const struct cluster *c, uint16_t boots[RING_MEMBERS_MAX])
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(&c->members, ring->members[i].id);
 
-		boots[i] = member ? (uint16_t)member->record.boot : 0;
+		boots[i] = member && member->record.boot != PEER_BOOT_RESTORED ? (uint16_t)member->record.boot : 0;
 	}
 }

@@ -90,6 +90,14 @@ known_slots(const struct replication *repl)
 	return repl->replicated && repl->named ? &repl->complete : &none;
 }
 
+static void
+add_owners(struct replication *repl)
+{
+	add_role(repl, known_slots(repl), LEADERS);
+	add_role(repl, known_slots(repl), REPLICAS);
+	repl->lineage_slot_count = slot_set_count(known_slots(repl));
+}
+
 void
 lineage_on_table(struct replication *repl, const uint16_t *boots)
 {
@@ -101,8 +109,7 @@ lineage_on_table(struct replication *repl, const uint16_t *boots)
 		add_role(repl, known, FORMER_LEADERS);
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
 		repl->former_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
-	add_role(repl, known, LEADERS);
-	add_role(repl, known, REPLICAS);
+	add_owners(repl);
 }
 
 static bool
@@ -122,6 +129,9 @@ replication_on_processes(struct replication *repl, const uint16_t *boots)
 	/* A process that this node merely had not heard of may be older than the outcomes that the node has. */
 	const bool knew_all = repl->running_count > 0 && !was_running(repl, 0, 0);
 
+	/* Slots also become complete under a table, as those of a new cluster do. */
+	if (slot_set_count(known_slots(repl)) != repl->lineage_slot_count)
+		add_owners(repl);
 	for (uint32_t i = 0; i < count && knew_all; i++) {
 		uint32_t entry;
 
@@ -133,4 +143,38 @@ replication_on_processes(struct replication *repl, const uint16_t *boots)
 	}
 	memcpy(repl->running_boots, boots, count * sizeof *boots);
 	repl->running_count = count;
+}
+
+uint64_t
+lineage_bequeath(const struct replication *repl, const struct slot_set *slots)
+{
+	const struct lineage *lineage = &repl->lineage;
+	uint32_t candidates = 0;
+	uint64_t boots = 0;
+
+	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
+		if (lineage->boots[i] != 0 && !was_running(repl, lineage->boots[i], 0) &&
+		    slot_set_covers(&lineage->slots[i], slots))
+			candidates |= 1u << i;
+	for (unsigned shift = 0; shift < 64 && candidates != 0; shift += 16) {
+		uint32_t latest = (uint32_t)__builtin_ctz(candidates);
+
+		for (uint32_t i = latest + 1; i < LINEAGE_MAX; i++)
+			if ((candidates >> i & 1) && repl->lineage_epochs[i] > repl->lineage_epochs[latest])
+				latest = i;
+		boots |= (uint64_t)lineage->boots[latest] << shift;
+		candidates &= ~(1u << latest);
+	}
+	return boots;
+}
+
+void
+lineage_inherit(struct replication *repl, const struct slot_set *slots, uint64_t boots)
+{
+	for (; boots != 0; boots >>= 16) {
+		uint32_t entry = (uint16_t)boots != 0 ? take_entry(repl, (uint16_t)boots, false) : LINEAGE_MAX;
+
+		if (entry < LINEAGE_MAX)
+			slot_set_add_all(&repl->lineage.slots[entry], slots);
+	}
 }

@@ -267,6 +267,7 @@ struct replication {
 	uint16_t former_boots[RING_MEMBERS_MAX];
 	struct lineage lineage;                      /* the processes whose write outcomes this node remembers */
 	uint64_t lineage_epochs[LINEAGE_MAX];        /* under which each entry was last added to */
+	uint32_t lineage_slot_count;                 /* complete slots when the owners were last added */
 	uint16_t running_boots[RING_MEMBERS_MAX];    /* as of the last replication_on_processes() */
 	uint32_t running_count;
 	uint16_t former_positions[RING_MEMBERS_MAX]; /* each member's position in the current table */

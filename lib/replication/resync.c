@@ -311,6 +311,7 @@ end_resync(struct replication *repl, struct repl_peer *peer, uint64_t run)
 		return;
 	}
 	slot_set_add_all(&repl->complete, &wanted.slots);
+	lineage_inherit(repl, &wanted.slots, peer->inherited_boots);
 	peer->complete_run = run;
 }
 
@@ -327,6 +328,7 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 	if (record->kind == REPL_COMPLETE) {
 		if (!MUTATED(&repl->config, RESYNC_TRUSTS_EVICTOR))
 			reconcile_doubt(repl, record->committed);
+		peer->inherited_boots = record->message;
 		end_resync(repl, peer, record->run);
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
@@ -443,6 +445,8 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 		record.committed = repl->reconcile.complete_under;
 		record.flags = peer->resync == RESYNC_CLEARING && peer->partial ? REPL_KEEP : 0;
 		record.message = record.flags ? peer->absence.epoch : 0;
+		if (record.kind == REPL_COMPLETE)
+			record.message = lineage_bequeath(repl, &peer->resync_slots);
 	} else {
 		return false;
 	}

@@ -387,6 +387,10 @@ bool durable_is_busy(const struct replication *repl);
 
 /* Updates repl->lineage for a new table. */
 void lineage_on_table(struct replication *repl, const uint16_t *boots);
+/* Packs the latest four boot ids of ended processes that the lineage has for all of these slots. */
+uint64_t lineage_bequeath(const struct replication *repl, const struct slot_set *slots);
+/* A resync of these slots has brought the outcomes of such processes. */
+void lineage_inherit(struct replication *repl, const struct slot_set *slots, uint64_t boots);
 
 /* view.c */
 

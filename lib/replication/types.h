@@ -333,6 +333,7 @@ struct repl_peer {
 	/* the peer resyncs this node */
 	uint64_t clearing, cleared;       /* the resync_run for which clearing has begun; for which it has finished */
 	uint64_t sealing, sealed;         /* with a log: the same for the barrier at its end */
+	uint64_t inherited_boots;         /* the `message` of its last REPL_COMPLETE */
 	bool resyncs_us;                  /* it has begun a resync of this node, and not ended it */
 	uint64_t clear_run, complete_run; /* REPL_CLEARED or REPL_COMPLETE_ACK is due for this run; 0: it is not */
 	uint64_t void_run;                /* changes of runs up to this one are dropped: the peer's aborted_run */

@@ -47,7 +47,10 @@ enum repl_kind {
 	 */
 	REPL_CLEAR = 19,
 	REPL_CLEARED = 20,      /* the answer. With REPL_KEEP: the items are kept; the body has the keys in doubt */
-	/* Leader to owner: the resync has delivered everything. committed: the leader is complete under this policy. */
+	/*
+	 * Leader to owner: the resync has delivered everything. committed: the leader is complete under this policy.
+	 * message: four boot ids of ended processes whose outcomes were among that (ring/lineage.h); 0 is none.
+	 */
 	REPL_COMPLETE = 21,
 	REPL_COMPLETE_ACK = 22, /* the answer */
 	REPL_HELD = 23,         /* replica to leader: some of its keys, as COMPARE records, for the leader to compare */

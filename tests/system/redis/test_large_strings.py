@@ -17,6 +17,7 @@ from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO, run
 from test_eviction import fill_up
 from test_large_collections import await_no_pages, pages
+from test_logins import slipring
 from test_long_replies import slow_reader
 from test_persistence import data, memcached, start
 from test_tls import RESP, tls_node
@@ -248,6 +249,10 @@ def test_other_protocols_and_exports_refuse_a_large_string(machine):
         result = machine.cli(*arguments, input="k\n")
         assert result.returncode == 2 and text in result.stderr and not result.stdout
     assert "over 1 MiB" in http(machine, "/v1/cache/k")
+    client.set("small", 1)
+    with slipring.Cache(machine.address, timeout=PATIENCE) as cache, pytest.raises(slipring.SomeFailed) as failed:
+        cache.mget(["small", "k"])
+    assert failed.value.values == {"small": b"1"} and type(failed.value.errors["k"]) is slipring.TooLarge
     assert client.get("k") == value
 
 
