@@ -26,8 +26,8 @@ $(BUILD)/pic/%.o: %.c
 
 $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 	$(call say,LD,$@)
-	$(Q)$(CC) $(if $(LTO),$(LDFLAGS_WHOLE),$(LDFLAGS)) -shared -Wl,-soname,libslipring.so.0 -Wl,--version-script=lib/client/slipring.map \
-	  $(if $(SAN),,-z defs) -o $@ $(CLIENT_PIC) -lsodium
+	$(Q)$(CC) $(if $(LTO),$(LDFLAGS_WHOLE),$(LDFLAGS)) -shared -Wl,-soname,libslipring.so.0 \
+	  -Wl,--version-script=lib/client/slipring.map $(if $(SAN),,-z defs) -o $@ $(CLIENT_PIC) -lsodium
 	$(Q)ln -sf libslipring.so.0 $(BUILD)/libslipring.so
 
 $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix

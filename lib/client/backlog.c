@@ -10,7 +10,8 @@ static bool
 is_progress(enum slipring_status status)
 {
 	return status < SLIPRING_TIMEOUT && status != SLIPRING_OUTCOME_UNKNOWN && status != SLIPRING_BUSY &&
-	    status != SLIPRING_OWNER_TIMEOUT && status != SLIPRING_STALE_EPOCH && status != SLIPRING_UNSUPPORTED_VERSION;
+	    status != SLIPRING_OWNER_TIMEOUT && status != SLIPRING_STALE_EPOCH &&
+	    status != SLIPRING_UNSUPPORTED_VERSION;
 }
 
 static void
@@ -118,6 +119,13 @@ backlog_add(struct slipring *handle, struct group *group)
 	}
 }
 
+/* A waiter ends as the lane's own operations have, but was certainly not executed. */
+static enum slipring_status
+explain_expiry(const struct lane *lane)
+{
+	return lane_explain(lane, lane->expired ? (enum slipring_status)lane->expired : lane_silence(lane));
+}
+
 /* Empties a queue as far as possible. Returns the deadline of the first waiter that stays, or UINT64_MAX. */
 static uint64_t
 step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
@@ -135,8 +143,7 @@ step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
 		else if (backlog->first[queue]->group->is_cancelled)
 			fail_waiter(handle, pop_waiter(backlog, queue), SLIPRING_CANCELLED);
 		else if (deadline_ns <= now_ns)
-			fail_waiter(handle, pop_waiter(backlog, queue),
-			    lane_explain(lane, lane->expired ? (enum slipring_status)lane->expired : lane_silence(lane)));
+			fail_waiter(handle, pop_waiter(backlog, queue), explain_expiry(lane));
 		else if (lane_room(lane) > 0)
 			hand_on(handle, pop_waiter(backlog, queue), lane, &request);
 		else if (queue_of(lane) != queue) /* a new topology has given its key to another lane */
@@ -194,6 +201,7 @@ backlog_close(struct slipring *handle)
 {
 	struct backlog *backlog = &handle->backlog;
 
-	while (backlog->occupied != 0)
-		fail_waiter(handle, pop_waiter(backlog, (uint32_t)__builtin_ctzll(backlog->occupied)), SLIPRING_CANCELLED);
+	for (uint32_t queue = 0; queue < BACKLOG_QUEUES; queue++)
+		while (backlog->first[queue])
+			fail_waiter(handle, pop_waiter(backlog, queue), SLIPRING_CANCELLED);
 }

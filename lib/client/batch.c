@@ -32,7 +32,8 @@ slipring_submit(struct slipring *handle, const struct slipring_request *from)
 	lane = handle_lane(handle, request.slot);
 	if (!lane)
 		return SLIPRING_UNREACHABLE;
-	status = handle_queue(handle, lane, &request, (struct lane_order){ .done = from->done, .context = from->context });
+	status = handle_queue(handle, lane, &request,
+	    (struct lane_order){ .done = from->done, .context = from->context });
 	if (status == SLIPRING_OK && lane->queued_bytes >= WIRE_MAX)
 		lane_push(lane, WIRE_MAX, handle_now_ns());
 	return status;

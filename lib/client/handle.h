@@ -81,7 +81,7 @@ struct slipring {
 	struct downgrade downgrade;
 	struct pause pause;
 	uint64_t heard_ns;       /* when a node last answered; 0: never */
-	bool refused;            /* the network has refused for a whole timeout, so operations fail at its next refusal */
+	bool refused;            /* the network has refused for a whole timeout, so operations fail at once */
 
 	/* the hosts given at open, for when nobody answers any more (seed.c) */
 	struct seed seeds[SEEDS_MAX];

@@ -297,8 +297,8 @@ on_committed(struct slipring *handle, const struct completion *completion)
 	transfer->upload_handle = 0;
 	transfer->version = completion->result.version;
 	/*
-	 * A new leader has neither executed the commit nor got the upload. Its refusal is replicated before any later write
-	 * of the slot, and so the first commit can no longer take effect once a second one has succeeded.
+	 * A new leader has neither executed the commit nor got the upload. Its refusal is replicated before any later
+	 * write of the slot, and so the first commit can no longer take effect once a second one has succeeded.
 	 */
 	if (completion->status == SLIPRING_OUTCOME_UNKNOWN && completion->result.status == OP_STATUS_UPLOAD_UNKNOWN) {
 		transfer->is_in_doubt = true;
@@ -497,8 +497,9 @@ again:
 			continue;
 		*at = transfer->next;
 		large->active_count--;
-		end(handle, transfer,
-		    transfer->is_in_doubt && transfer->failed != SLIPRING_OK ? SLIPRING_OUTCOME_UNKNOWN : transfer->failed);
+		if (transfer->is_in_doubt && transfer->failed != SLIPRING_OK)
+			transfer->failed = SLIPRING_OUTCOME_UNKNOWN;
+		end(handle, transfer, transfer->failed);
 		goto again; /* the application may have submitted more */
 	}
 }

@@ -60,22 +60,24 @@ add_slot(struct update *update, uint16_t position, uint16_t slot)
 		slot_set_add(&lineage->slots[entry], slot);
 }
 
-enum role { FORMER_LEADERS, LEADERS, REPLICAS };
+enum kind_of_owner { FORMER_LEADERS, LEADERS, REPLICAS };
 
-/* Adds each of `slots` to the entries of the processes that have this role in it. */
+/* Adds each of `slots` to the entries of its owners of this kind. */
 static void
-add_role(struct replication *repl, const struct slot_set *slots, enum role role)
+add_kind(struct replication *repl, const struct slot_set *slots, enum kind_of_owner kind)
 {
 	const struct ring_table *table = &repl->ring->table;
-	struct update update = { .repl = repl, .boots = repl->former_boots, .may_displace = role != REPLICAS };
+	struct update update = { .repl = repl, .boots = repl->former_boots, .may_displace = kind != REPLICAS };
 
 	for (uint32_t word = 0; word < SLOT_COUNT / 64; word++)
 		for (uint64_t left = slots->bits[word]; left != 0; left &= left - 1) {
 			uint16_t slot = (uint16_t)(word * 64 + (uint32_t)__builtin_ctzll(left));
 
-			if (role != REPLICAS)
-				add_slot(&update, role == LEADERS ? repl_leader(repl, slot) : repl->former_leaders[slot], slot);
-			for (unsigned rank = 0; role == REPLICAS && rank < ring_places(table, slot); rank++)
+			if (kind == FORMER_LEADERS)
+				add_slot(&update, repl->former_leaders[slot], slot);
+			if (kind == LEADERS)
+				add_slot(&update, repl_leader(repl, slot), slot);
+			for (unsigned rank = 0; kind == REPLICAS && rank < ring_places(table, slot); rank++)
 				if (table->synced[slot] >> rank & 1)
 					add_slot(&update, ring_owner(table, slot, rank), slot);
 		}
@@ -93,8 +95,8 @@ known_slots(const struct replication *repl)
 static void
 add_owners(struct replication *repl)
 {
-	add_role(repl, known_slots(repl), LEADERS);
-	add_role(repl, known_slots(repl), REPLICAS);
+	add_kind(repl, known_slots(repl), LEADERS);
+	add_kind(repl, known_slots(repl), REPLICAS);
 	repl->lineage_slot_count = slot_set_count(known_slots(repl));
 }
 
@@ -106,7 +108,7 @@ lineage_on_table(struct replication *repl, const uint16_t *boots)
 	for (uint32_t i = 0; i < LINEAGE_MAX; i++)
 		slot_set_keep_all(&repl->lineage.slots[i], known);
 	if (repl->former_count > 0)
-		add_role(repl, known, FORMER_LEADERS);
+		add_kind(repl, known, FORMER_LEADERS);
 	for (uint32_t i = 0; i < RING_MEMBERS_MAX; i++)
 		repl->former_boots[i] = boots && i < repl->ring->topology.count ? boots[i] : 0;
 	add_owners(repl);

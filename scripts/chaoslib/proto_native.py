@@ -28,7 +28,7 @@ ERRORS = {
 def record_result(op: Op, status: int, value: bytes, number: int) -> None:
     ok, is_store = status == Status.OK, OPCODES[op.kind] == native.SET
     if status in ERRORS:
-        op.fail(ERRORS[status], Status(status).name)
+        op.fail(ERRORS[Status(status)], Status(status).name)
     elif not ok and status != (Status.NOT_STORED if is_store else Status.NOT_FOUND):
         raise BadReply(f"{op.kind.name} {op.key!r} was answered with status {status}")
     elif is_store:
@@ -58,7 +58,9 @@ class Library(Connection):
         requests = [slipring.Operation(OPCODES[op.kind], op.key, op.value() if OPCODES[op.kind] == native.SET else b"",
                                        FLAGS.get(op.kind, 0), ttl_s(op) or None) for op in ops]
         for op, reply in zip(ops, self.cache.run(requests)):
-            record_result(op, reply.error.status if reply.error else Status.OK, reply.value, reply.number)
+            status = reply.error.status if reply.error else Status.OK
+            assert status is not None
+            record_result(op, status, reply.value, reply.number)
 
     def close(self) -> None:
         self.cache.close()

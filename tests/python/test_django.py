@@ -34,7 +34,8 @@ def draw_call(generator):
         ("get", key, "none", version), ("has_key", key, version), ("touch", key, timeout, version),
         ("incr", key, generator.choice([1, -5, 0, 2**65]), version), ("decr", key, 3), ("get_many", keys, version),
         ("set_many", dict.fromkeys(keys, value), timeout, version), ("delete_many", keys, version),
-        ("get_or_set", key, value, 600), ("incr_version", key), ("clear",) if generator.random() < 0.1 else ("get", key)])
+        ("get_or_set", key, value, 600), ("incr_version", key),
+        ("clear",) if generator.random() < 0.1 else ("get", key)])
 
 
 @pytest.mark.filterwarnings("ignore:Cache key")

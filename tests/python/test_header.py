@@ -14,8 +14,8 @@ HEADER = os.path.join(ROOT, "lib/client/slipring.h")
 with open(HEADER) as f:
     TEXT = re.sub(r"/\*.*?\*/", "", f.read(), flags=re.S)
 
-SCALARS = {"size_t": ctypes.c_size_t, "int": ctypes.c_int, "unsigned": ctypes.c_uint, "uint8_t": ctypes.c_uint8, "uint16_t": ctypes.c_uint16,
-           "uint32_t": ctypes.c_uint32, "uint64_t": ctypes.c_uint64, "bool": ctypes.c_bool}
+SCALARS = {"size_t": ctypes.c_size_t, "int": ctypes.c_int, "unsigned": ctypes.c_uint, "uint8_t": ctypes.c_uint8,
+           "uint16_t": ctypes.c_uint16, "uint32_t": ctypes.c_uint32, "uint64_t": ctypes.c_uint64, "bool": ctypes.c_bool}
 
 
 def enums():

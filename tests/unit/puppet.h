@@ -6,7 +6,12 @@
 #ifndef TESTS_PUPPET_H
 #define TESTS_PUPPET_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
 #include <arpa/inet.h>
+#include <cmocka.h>
 
 #include "base/bytes.h"
 #include "proto/native/native.h"
@@ -65,8 +70,9 @@ compose_header(const struct puppet *puppet, enum op_status error, uint8_t count,
 {
 	bool challenge = error == OP_STATUS_UNPROVEN || error == OP_STATUS_STALE_BOOT;
 	const struct native_header header = { .version = NATIVE_VERSION, .op_count = count, .error = error,
-		.flags = NATIVE_FLAG_RESPONSE | (challenge ? NATIVE_FLAG_CHALLENGE : 0), .client = puppet->header.client,
-		.sequence = puppet->header.sequence, .cookie = puppet->boot << 48 | 0xabcdef, .epoch = 0 };
+		.flags = NATIVE_FLAG_RESPONSE | (challenge ? NATIVE_FLAG_CHALLENGE : 0),
+		.client = puppet->header.client, .sequence = puppet->header.sequence,
+		.cookie = puppet->boot << 48 | 0xabcdef, .epoch = 0 };
 
 	native_header_compose(&header, bytes);
 }

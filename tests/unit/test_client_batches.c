@@ -10,7 +10,7 @@
 #include "tests/support/timed.h"
 #include "tests/unit/puppet.h"
 
-#define KEY(text) text, sizeof text - 1
+#define KEY(text) (text), sizeof(text) - 1
 
 enum { KEYS_MAX = 3000, KEY_LEN = 6, LARGE_LEN = 5000 };
 
@@ -39,7 +39,8 @@ pack(enum slipring_op op, char letter, size_t count, size_t large_every)
 	}
 	packed->request.op = op;
 	packed->batch = (struct slipring_batch){ .count = count, .requests = &packed->request, .keys = packed->keys,
-		.key_lens = packed->key_lens, .values = values, .value_lens = op == SLIPRING_OP_SET ? packed->value_lens : NULL };
+		.key_lens = packed->key_lens, .values = values,
+		.value_lens = op == SLIPRING_OP_SET ? packed->value_lens : NULL };
 	return packed;
 }
 

@@ -10,7 +10,7 @@
 #include "client/handle.h"
 #include "tests/unit/loopback.h"
 
-#define KEY(text) text, sizeof text - 1
+#define KEY(text) (text), sizeof(text) - 1
 #define ZEROS "00000000000000000000000000000000"
 
 static pid_t
@@ -125,7 +125,8 @@ writes_in_flight_at_a_pause_are_executed_once(void **state)
 	(void)state;
 	assert_int_equal(slipring_set(cache, KEY("n"), "0", 1, 0, 0, NULL), SLIPRING_OK);
 	for (int i = 0; i < 100; i++) {
-		submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_INCR, .key = "n", .key_len = 1, .delta = 1 });
+		submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_INCR, .key = "n", .key_len = 1,
+		    .delta = 1 });
 		slipring_poll(cache, 0);
 		if (i % 20 == 10)
 			cache->pause.wall_ms -= 2 * PAUSE_STEP_MS;

@@ -10,7 +10,7 @@
 #include "tests/support/timed.h"
 #include "tests/unit/puppet.h"
 
-#define KEY(text) text, sizeof text - 1
+#define KEY(text) (text), sizeof(text) - 1
 #define ZEROS "00000000000000000000000000000000"
 
 static const uint8_t shared_key[SLIPRING_SHARED_KEY_LEN];

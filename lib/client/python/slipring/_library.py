@@ -218,12 +218,12 @@ PROTOTYPES = {
 }
 
 # These never wait, as the package calls them. So they keep the GIL, which another thread might not give back for 5 ms.
-QUICK = {f"slipring_{name}" for name in """ready error protection levels durable poll timeout_ms batch_submit batch_cancel
-    batch_next batch_join batch_free counters cluster nodes slot""".split()}
+QUICK = {f"slipring_{name}" for name in """ready error protection levels durable poll timeout_ms batch_submit
+    batch_cancel batch_next batch_join batch_free counters cluster nodes slot""".split()}
 
 _HOW_TO_INSTALL = ("install a C compiler and libsodium's headers (Debian: gcc, libsodium-dev) and let pip install this "
-                   "package again, or install the Debian package libslipring0 (`make deb` in Slipring's source builds it), "
-                   "or run `make install-client` there, or name the library's file in SLIPRING_LIBRARY")
+                   "package again, or install the Debian package libslipring0 (`make deb` in Slipring's source "
+                   "builds it), or run `make install-client` there, or name the library's file in SLIPRING_LIBRARY")
 
 
 def _candidates():

@@ -5,7 +5,9 @@ list.pop() and list.append() are atomic, and so there is no lock, which a child 
 """
 import ctypes
 import warnings
+from contextlib import suppress
 from contextvars import ContextVar
+from operator import attrgetter
 from typing import List, NamedTuple, Optional, Tuple
 
 from . import _library as c
@@ -106,7 +108,8 @@ class Pool:
         return handle
 
     def discard(self, handle: Handle) -> None:
-        self._all.remove(handle)
+        with suppress(ValueError):  # garbage is finalized in any order
+            self._all.remove(handle)
         handle.close()
 
     def has_begun_signing(self, handle: Handle) -> bool:
@@ -135,7 +138,7 @@ class Pool:
         counters = {name: sum(getattr(one.counters, name) for one in handles) for name in Counters._fields}
         counters["rtt_us"] = max((one.counters.rtt_us for one in handles), default=0)
         cluster = {name: sum(getattr(one.cluster, name) for one in handles) for name in Cluster._fields}
-        newest = max((one.cluster for one in handles), key=lambda known: known.epoch, default=c.Cluster())
+        newest = max((one.cluster for one in handles), key=attrgetter("epoch"), default=c.Cluster())
         cluster.update(epoch=newest.epoch, member_count=newest.member_count, owner_count=newest.owner_count)
         return Counters(**counters), Cluster(**cluster)
 
@@ -151,3 +154,7 @@ class Pool:
 
     def __del__(self) -> None:
         self.close()
+        # An interrupted call may not have given its handle back. A parent's thread may have left one half changed.
+        for handle in self._all:
+            if handle.pointer and not self._c.slipring_ready(handle.pointer):
+                handle.close()
