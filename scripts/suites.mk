@@ -19,7 +19,7 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
   collections_kept databases eviction large_collections lists stream_type long_replies pubsub releases scripts tls \
   transactions writers logins reference readme long_steps refusals any_node insight \
-  users users_commands users_peers large_strings field_expiry rdb migrate redis_flags \
+  users users_commands users_peers large_strings field_expiry rdb redis_flags \
   sealed patches nic_server full_table incident busy large_in_full_node large_in_full_cluster \
   busy_values policy_change keyless_transactions command_order migrate_safety one_leader sentinel boot_ids)
 

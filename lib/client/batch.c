@@ -65,7 +65,7 @@ send_all(struct slipring *handle)
 	pause_check(handle);
 	if (handle->chores)
 		do_chores(handle, now_ns);
-	timer_ns = backlog_step(handle, now_ns);
+	timer_ns = waitlist_step(handle, now_ns);
 	large_step(handle);
 	for (uint32_t i = 0; i < handle->active_count;) {
 		struct lane *lane = handle->active[i];

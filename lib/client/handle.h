@@ -6,7 +6,7 @@
  *   open  members  prefix                       functions of slipring.h
  *   calls  many                                 synchronous calls; batches and the multi-get
  *   batch                                       submits operations; a round sends, waits and receives
- *   backlog                                     operations of batches that wait for a window
+ *   waitlist                                    operations of batches that wait for a window
  *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
  *   refresh  seed  downgrade  pause             HANDLE: the topology, the hosts, earlier releases, new identities
@@ -38,7 +38,6 @@
 
 #include "base/now.h"
 #include "base/prng.h"
-#include "client/backlog.h"
 #include "client/downgrade.h"
 #include "client/hedge.h"
 #include "client/lane.h"
@@ -48,6 +47,7 @@
 #include "client/pause.h"
 #include "client/refresh.h"
 #include "client/session.h"
+#include "client/waitlist.h"
 #include "seal/seal.h"
 
 enum {
@@ -116,7 +116,7 @@ struct slipring {
 	uint64_t completed;  /* and those that were */
 	uint64_t settled;    /* operations of all lanes that have ended */
 	bool inside;         /* running completions: no nested waiting */
-	struct backlog backlog;
+	struct waitlist waitlist;
 	struct batch_state *finished, *finished_last; /* batches for slipring_batch_next */
 
 	/* what a round waits for; 2 * (lane_size + LANES_OWN) */

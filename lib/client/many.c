@@ -193,7 +193,7 @@ start_batch(struct slipring *handle, struct slipring_batch *batch, bool is_liste
 	batch->state = state;
 	if (!handle->inside)
 		pause_check(handle);
-	backlog_add(handle, &state->group);
+	waitlist_add(handle, &state->group);
 	if (batch->count == 0)
 		finish_batch(state);
 	return SLIPRING_OK;
@@ -225,7 +225,7 @@ slipring_batch_cancel(struct slipring *handle, struct slipring_batch *batch)
 
 	if (!state || state->group.left == 0)
 		return;
-	state->group.is_cancelled = handle->backlog.has_cancelled = true;
+	state->group.is_cancelled = handle->waitlist.has_cancelled = true;
 	handle->due_ns = 0;
 }
 
@@ -327,7 +327,7 @@ slipring_mget(struct slipring *handle, struct slipring_item *items, size_t count
 		return status;
 	}
 	pause_check(handle);
-	backlog_add(handle, &mget.group);
+	waitlist_add(handle, &mget.group);
 	wait_for_group(handle, &mget.group);
 	if (!handle_is_ours(handle))
 		return SLIPRING_BAD_ARGUMENT; /* the waiters stay, because closing the handle walks them */

@@ -118,7 +118,7 @@ slipring_close(struct slipring *handle)
 		return;
 	CHECK(!handle->inside);
 	handle->ready = SLIPRING_CANCELLED; /* completions that submit again get this */
-	backlog_close(handle);
+	waitlist_close(handle);
 	refresh_close(handle);
 	downgrade_close(handle);
 	seed_close(handle);

@@ -1,9 +1,9 @@
-#include "client/backlog.h"
+#include "client/waitlist.h"
 
 #include "base/check.h"
 #include "client/pending.h"
 
-_Static_assert(BACKLOG_QUEUES <= 64, "one bit for each queue");
+_Static_assert(WAITLIST_QUEUES <= 64, "one bit for each queue");
 
 /* Whether a node has answered, as opposed to the statuses with which a deadline ends an operation. */
 static bool
@@ -36,29 +36,29 @@ fail_waiter(struct slipring *handle, struct waiter *waiter, enum slipring_status
 static uint32_t
 queue_of(const struct lane *lane)
 {
-	return lane->number % BACKLOG_QUEUES;
+	return lane->number % WAITLIST_QUEUES;
 }
 
 static void
-push_waiter(struct backlog *backlog, uint32_t queue, struct waiter *waiter)
+push_waiter(struct waitlist *waitlist, uint32_t queue, struct waiter *waiter)
 {
 	waiter->next = NULL;
-	if (backlog->first[queue])
-		backlog->last[queue]->next = waiter;
+	if (waitlist->first[queue])
+		waitlist->last[queue]->next = waiter;
 	else
-		backlog->first[queue] = waiter;
-	backlog->last[queue] = waiter;
-	backlog->occupied |= 1ull << queue;
+		waitlist->first[queue] = waiter;
+	waitlist->last[queue] = waiter;
+	waitlist->occupied |= 1ull << queue;
 }
 
 static struct waiter *
-pop_waiter(struct backlog *backlog, uint32_t queue)
+pop_waiter(struct waitlist *waitlist, uint32_t queue)
 {
-	struct waiter *waiter = backlog->first[queue];
+	struct waiter *waiter = waitlist->first[queue];
 
-	backlog->first[queue] = waiter->next;
+	waitlist->first[queue] = waiter->next;
 	if (!waiter->next)
-		backlog->occupied &= ~(1ull << queue);
+		waitlist->occupied &= ~(1ull << queue);
 	return waiter;
 }
 
@@ -93,7 +93,7 @@ hand_on(struct slipring *handle, struct waiter *waiter, struct lane *lane, const
 }
 
 void
-backlog_add(struct slipring *handle, struct group *group)
+waitlist_add(struct slipring *handle, struct group *group)
 {
 	const size_t count = group->left;
 
@@ -112,8 +112,8 @@ backlog_add(struct slipring *handle, struct group *group)
 		lane = route_waiter(handle, waiter, &request, &status);
 		if (!lane)
 			fail_waiter(handle, waiter, status);
-		else if (handle->backlog.first[queue_of(lane)] || lane_room(lane) == 0)
-			push_waiter(&handle->backlog, queue_of(lane), waiter);
+		else if (handle->waitlist.first[queue_of(lane)] || lane_room(lane) == 0)
+			push_waiter(&handle->waitlist, queue_of(lane), waiter);
 		else
 			hand_on(handle, waiter, lane, &request);
 	}
@@ -130,24 +130,24 @@ explain_expiry(const struct lane *lane)
 static uint64_t
 step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
 {
-	struct backlog *backlog = &handle->backlog;
+	struct waitlist *waitlist = &handle->waitlist;
 
-	while (backlog->first[queue]) {
-		const uint64_t deadline_ns = handle_deadline_ns(handle, backlog->first[queue]->group->progress_ns);
+	while (waitlist->first[queue]) {
+		const uint64_t deadline_ns = handle_deadline_ns(handle, waitlist->first[queue]->group->progress_ns);
 		enum slipring_status status;
 		struct request request;
-		struct lane *lane = route_waiter(handle, backlog->first[queue], &request, &status);
+		struct lane *lane = route_waiter(handle, waitlist->first[queue], &request, &status);
 
 		if (!lane)
-			fail_waiter(handle, pop_waiter(backlog, queue), status);
-		else if (backlog->first[queue]->group->is_cancelled)
-			fail_waiter(handle, pop_waiter(backlog, queue), SLIPRING_CANCELLED);
+			fail_waiter(handle, pop_waiter(waitlist, queue), status);
+		else if (waitlist->first[queue]->group->is_cancelled)
+			fail_waiter(handle, pop_waiter(waitlist, queue), SLIPRING_CANCELLED);
 		else if (deadline_ns <= now_ns)
-			fail_waiter(handle, pop_waiter(backlog, queue), explain_expiry(lane));
+			fail_waiter(handle, pop_waiter(waitlist, queue), explain_expiry(lane));
 		else if (lane_room(lane) > 0)
-			hand_on(handle, pop_waiter(backlog, queue), lane, &request);
+			hand_on(handle, pop_waiter(waitlist, queue), lane, &request);
 		else if (queue_of(lane) != queue) /* a new topology has given its key to another lane */
-			push_waiter(backlog, queue_of(lane), pop_waiter(backlog, queue));
+			push_waiter(waitlist, queue_of(lane), pop_waiter(waitlist, queue));
 		else
 			return deadline_ns;
 	}
@@ -164,7 +164,7 @@ is_cancelled(slipring_done done, const void *context)
 static void
 end_cancelled(struct slipring *handle)
 {
-	handle->backlog.has_cancelled = false;
+	handle->waitlist.has_cancelled = false;
 	large_cancel(handle, is_cancelled);
 	for (uint32_t i = 0; i < handle->lane_count; i++) {
 		struct lane *lane = handle->lanes[i];
@@ -180,14 +180,14 @@ end_cancelled(struct slipring *handle)
 }
 
 uint64_t
-backlog_step(struct slipring *handle, uint64_t now_ns)
+waitlist_step(struct slipring *handle, uint64_t now_ns)
 {
 	uint64_t timer_ns = UINT64_MAX;
 
-	if (handle->backlog.has_cancelled)
+	if (handle->waitlist.has_cancelled)
 		end_cancelled(handle);
 	/* A queue that fills meanwhile has a full lane, whose own timer brings the next step. */
-	for (uint64_t left = handle->backlog.occupied; left != 0; left &= left - 1) {
+	for (uint64_t left = handle->waitlist.occupied; left != 0; left &= left - 1) {
 		uint64_t deadline_ns = step_queue(handle, (uint32_t)__builtin_ctzll(left), now_ns);
 
 		if (deadline_ns < timer_ns)
@@ -197,11 +197,11 @@ backlog_step(struct slipring *handle, uint64_t now_ns)
 }
 
 void
-backlog_close(struct slipring *handle)
+waitlist_close(struct slipring *handle)
 {
-	struct backlog *backlog = &handle->backlog;
+	struct waitlist *waitlist = &handle->waitlist;
 
-	for (uint32_t queue = 0; queue < BACKLOG_QUEUES; queue++)
-		while (backlog->first[queue])
-			fail_waiter(handle, pop_waiter(backlog, queue), SLIPRING_CANCELLED);
+	for (uint32_t queue = 0; queue < WAITLIST_QUEUES; queue++)
+		while (waitlist->first[queue])
+			fail_waiter(handle, pop_waiter(waitlist, queue), SLIPRING_CANCELLED);
 }

@@ -1,5 +1,5 @@
 /*
- * backlog.h - operations of batches that wait for room in their lane's window.
+ * waitlist.h - operations of batches that wait for room in their lane's window.
  *
  * Purpose: a batch may be larger than the windows. Its operations wait in one queue for each lane, so that a silent
  *   node delays only its own keys. All of them give up when their group has had no answer for deadline_us, and so a
@@ -7,13 +7,13 @@
  * Threads: the handle's. Memory: the group's owner provides a waiter for each operation.
  * Invariants: 1. A waiter is in one queue, in a lane, or has ended. 2. handle->pending counts the first two kinds.
  */
-#ifndef CLIENT_BACKLOG_H
-#define CLIENT_BACKLOG_H
+#ifndef CLIENT_WAITLIST_H
+#define CLIENT_WAITLIST_H
 
 #include "client/slipring.h"
 
 /* Lanes share queues by their numbers. That only costs time, and only with more lanes than this. */
-enum { BACKLOG_QUEUES = 64 };
+enum { WAITLIST_QUEUES = 64 };
 
 /* What slipring_levels and slipring_durable have set. */
 struct guarantees {
@@ -40,17 +40,17 @@ struct group {
 	bool is_cancelled;    /* set together with has_cancelled; the next step ends its operations */
 };
 
-struct backlog {
-	struct waiter *first[BACKLOG_QUEUES], *last[BACKLOG_QUEUES];
+struct waitlist {
+	struct waiter *first[WAITLIST_QUEUES], *last[WAITLIST_QUEUES];
 	uint64_t occupied; /* a bit for each queue that is not empty */
 	bool has_cancelled;
 };
 
 /* Queues all operations of a group. The invalid ones end before it returns. */
-void backlog_add(struct slipring *handle, struct group *group);
+void waitlist_add(struct slipring *handle, struct group *group);
 /* Hands on what has room, and ends what is overdue. Returns the next deadline, or UINT64_MAX. */
-uint64_t backlog_step(struct slipring *handle, uint64_t now_ns);
+uint64_t waitlist_step(struct slipring *handle, uint64_t now_ns);
 /* Ends all that waits as CANCELLED. */
-void backlog_close(struct slipring *handle);
+void waitlist_close(struct slipring *handle);
 
 #endif
