@@ -228,7 +228,7 @@ $(BUILD)/tests/fuzz/fuzz_record: $(call obj,app/slipring/record.c app/slipring/p
 
 # Its side of Redis' formats.
 $(BUILD)/tests/fuzz/fuzz_rdb: $(call obj,$(patsubst %,app/slipring/migrate/%.c,buffer pieces))
-$(BUILD)/tests/fuzz/fuzz_redis_reply: $(call obj,$(patsubst %,app/slipring/migrate/%.c,address buffer conn conn_tls))
+$(BUILD)/tests/fuzz/fuzz_redis_reply: $(call obj,$(patsubst %,app/slipring/migrate/%.c,buffer conn conn_tls place))
 $(BUILD)/tests/fuzz/fuzz_redis_reply: CORE_LIBS += -lgnutls
 
 $(FUZZERS): $(BUILD)/tests/fuzz/%: $(BUILD)/obj/tests/fuzz/%.o $(LIBSETTINGS) $(LIBCLIENT) $(LIBCORE) $(LIBMODEL)
