@@ -107,6 +107,7 @@ topology_parse(struct view value, struct topology *topology)
 		return false;
 	topology->table_version = topology->rule == TOPOLOGY_RENDEZVOUS &&
 	    topology->node_len >= TOPOLOGY_VERSIONED_LEN ? topology->entries[TOPOLOGY_MEMBER_LEN] : 0;
+	topology->has_places = topology->rule == TOPOLOGY_RENDEZVOUS && topology->node_len >= TOPOLOGY_VERSIONED_LEN;
 	return nodes_make_sense(topology);
 }
 
