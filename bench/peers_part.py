@@ -36,9 +36,15 @@ AUDIENCES = {"fanout": [Audience("PUBLISH/s to 100 subscribers, 16 deep", 100, 0
                         Audience("PUBLISH/s to 100 subscribers", 100, 0, 1, 600)],
              "channels": [Audience("PUBLISH/s to one, 256 deep, 100 000 other channels", 1, 100000, 256, 500000),
                           Audience("PUBLISH/s to one, 256 deep", 1, 0, 256, 500000)]}
-REPLICATED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
-                    "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
-                    "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
+LED_LOADS = {"copies-64": Load("SET/s of 64 B, 32 deep, three copies", "SET", 64, 32, 400000),
+             "copies-1k": Load("SET/s of 1 kB, 32 deep, three copies", "SET", 1000, 32, 100000),
+             "copies-16k": Load("SET/s of 16 kB, three copies", "SET", 16000, 1, 10000)}
+ANY_KEY_LOADS = {"any-get": Load("GET/s of 64 B, three copies, any key", "GET", 64, 1, 60000),
+                 "any-get-64": Load("GET/s of 64 B, 32 deep, three copies, any key", "GET", 64, 32, 1000000),
+                 "any-get-1k": Load("GET/s of 1 kB, 32 deep, three copies, any key", "GET", 1000, 32, 300000),
+                 "any-get-16k": Load("GET/s of 16 kB, three copies, any key", "GET", 16000, 1, 20000),
+                 "any-set-64": Load("SET/s of 64 B, 32 deep, three copies, any key", "SET", 64, 32, 300000)}
+REPLICATED_LOADS = {**LED_LOADS, **ANY_KEY_LOADS}
 ROWS = [*SINGLE_LOADS, *LARGE_LOADS, *AUDIENCES, *REPLICATED_LOADS, "resync", "memory", "hits"]
 
 
@@ -106,7 +112,7 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
             settings = SMOKE_SETTINGS if args.smoke else {}
             with peers_replicated.three_copies(servers, settings, args.cable, args.sockets) as groups:
                 for row, load in replicated.items():
-                    yield row, peers_replicated.set_rates(groups, load, length, turns, profiles)
+                    yield row, peers_replicated.rates_of(groups, load, row in ANY_KEY_LOADS, length, turns, profiles)
                 if "resync" in args.rows:
                     yield "resync", peers_replicated.resync(groups, size, turns)
         if "memory" in args.rows:

@@ -1,4 +1,4 @@
-"""The rows of `bench/run peers` with three copies of each key: the rate of SETs, and resync.
+"""The rows of `bench/run peers` with three copies of each key: the rates of SETs and GETs, and resync.
 
 A Slipring cluster acknowledges a write when all in-sync replicas have it. A Valkey or Redis primary does not wait for
 its two replicas. A second Valkey encrypts its replication, as a cluster does; clients reach all in clear text. Servers
@@ -29,7 +29,7 @@ from replication_part import await_replication, leaders
 from tls_part import make_certificate
 
 VALKEY_TLS, TLS_PORT = "valkey-tls", 7999
-SET_KEYS = 10000
+RATE_KEYS = 10000
 RESYNC_KEYS, RESYNC_VALUE_LEN = 300000, 1000
 RESYNC_TIMEOUT_S = 120
 BASELINE_S, READ_PAUSE_S, POLL_S = 0.6, 0.001, 0.05
@@ -143,13 +143,20 @@ def guarded(groups: dict[str, Copies], product: str, measure: Callable[[], float
     return undisturbed(product, pids, os.sched_getaffinity(0), measure)
 
 
-def set_rates(groups: dict[str, Copies], load: Load, scale: float, turns: int, profiles: Profiles | None) -> Lines:
+def rates_of(groups: dict[str, Copies], load: Load, any_key: bool, scale: float, turns: int,
+             profiles: Profiles | None) -> Lines:
+    """With any_key the client is a plain one, which asks one node for all keys. Otherwise that node leads them."""
     rates: dict[str, list[float]] = {product: [] for product in groups}
+    for group in groups.values() if load.op == "GET" else ():
+        with group.entry.resp() as client:
+            client.store(RATE_KEYS, load.value_len)
+        group.await_sync()
     for turn in range(turns):
         for product in in_turn(list(groups), turn):
             group = groups[product]
-            measure = functools.partial(group.entry.benchmark, int(load.requests * scale), load.depth, "-r", SET_KEYS,
-                                        "SET", f"{{{group.local_tag()}}}__rand_int__", "v" * load.value_len)
+            key = "key:__rand_int__" if any_key else f"{{{group.local_tag()}}}__rand_int__"
+            measure = functools.partial(group.entry.benchmark, int(load.requests * scale), load.depth, "-r", RATE_KEYS,
+                                        load.op, key, *["v" * load.value_len] * (load.op == "SET"))
             rates[product].append(guarded(groups, product, measure))
             if profiles and turn == turns - 1:
                 group.await_sync()

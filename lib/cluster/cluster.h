@@ -346,6 +346,8 @@ void cluster_running_boots(const struct cluster *cluster, uint16_t boots[RING_ME
  */
 uint64_t cluster_lease_ns(const struct cluster *cluster);
 uint64_t cluster_lease_wait_ns(const struct cluster *cluster);
+/* The levels of the processes that the current table names, if it is replicated. */
+enum named_levels cluster_named_levels(const struct cluster *cluster);
 /* Whether this process can get leases. It must not enter an in-sync set before that is known. */
 enum lease_prospect cluster_lease_prospect(const struct cluster *cluster);
 

@@ -56,6 +56,7 @@
 #include <stdint.h>
 
 #include "cluster/sync.h"
+#include "proto/peer/feature.h"
 
 enum lease_prospect {
 	LEASE_POSSIBLE, /* or not needed */
@@ -68,6 +69,7 @@ struct lease_times {
 	uint64_t longest_ns;           /* the same, but it falls only when the leases of former tables have expired */
 	uint64_t lenient_ns;           /* a lease that ends later was granted while lease times had to be equal */
 	uint64_t asking_ns;            /* since when this process asks a majority in vain for such a lease, or 0 */
+	enum named_levels levels;
 	bool has_unknown;              /* the table names a process whose record this node never had */
 	bool may_differ;               /* all members have FEATURE_DELEGATION */
 };

@@ -19,6 +19,7 @@ note_named(struct member *member, uint64_t boot)
 		return false;
 	member->named_boot = boot;
 	member->named_lease_us = member->record.lease_us;
+	member->named_level = member->record.feature_level;
 	return is_new;
 }
 
@@ -44,6 +45,26 @@ find_longest_named(struct cluster *c, bool *has_unknown)
 	return longest_us * NS_PER_US;
 }
 
+/* Call after find_longest_named(). The gossiped level would not do, because it is that of a member's latest process. */
+static enum named_levels
+find_named_levels(const struct cluster *c)
+{
+	const struct authority_table *table = &c->authority.committed;
+	enum named_levels levels = NAMED_CURRENT;
+
+	for (uint16_t i = 0; i < table->ring.count; i++) {
+		const struct member *member = members_find(&c->members, table->ring.members[i].id);
+
+		if (table->ring.members[i].state == RING_LEFT)
+			continue;
+		if (!member || member->named_boot != table->boots[i])
+			levels = NAMED_UNKNOWN;
+		else if (member->named_level < FEATURE_RELEASE_0_4)
+			return NAMED_OLDER;
+	}
+	return c->config.feature_level < FEATURE_RELEASE_0_4 ? NAMED_OLDER : levels;
+}
+
 /* A lease proves nothing if it was granted before the voters can have heard of an older member. */
 static bool
 is_untried(const struct cluster *c)
@@ -63,6 +84,7 @@ lease_times_update(struct cluster *c)
 	if (named_ns != times->named_ns)
 		times->changed_ns = c->now_ns;
 	times->named_ns = named_ns;
+	times->levels = find_named_levels(c);
 	if (named_ns > times->longest_ns || c->now_ns >= times->changed_ns + lease_outlast_ns(c, times->longest_ns))
 		times->longest_ns = named_ns;
 	times->may_differ = cluster_feature_level(c) >= FEATURE_DELEGATION;
@@ -82,6 +104,12 @@ cluster_lease_wait_ns(const struct cluster *c)
 	if (lease_ns < c->config.lease_ns || MUTATED(&c->config, OWN_LEASE_TIME_AWAITED))
 		lease_ns = c->config.lease_ns;
 	return lease_outlast_ns(c, lease_ns);
+}
+
+enum named_levels
+cluster_named_levels(const struct cluster *c)
+{
+	return c->lease.times.levels;
 }
 
 enum lease_prospect

@@ -18,7 +18,7 @@ node_logic_init(struct node_logic *logic, const struct node_logic_config *config
 		.peers_max = own->members_max, .store = config->store,
 		.silent_ns = SILENT_HEARTBEATS * own->heartbeat_ns, .memory = config->changes_bytes,
 		.backlog = config->backlog_bytes, .persistence = config->persistence, .logged = config->logged,
-		.mutation = own->mutation };
+		.replica_reads = config->replica_reads, .mutation = own->mutation };
 	const struct forward_config forward = { .self = self, .boot = own->boot, .worker_count = own->workers,
 		.texts_max = store_overhead_max(config->store) / 4, .mutation = own->mutation };
 
@@ -63,6 +63,7 @@ node_logic_connect(const struct node_logic *logic, uint32_t worker, struct serve
 	config->lease_ns = replicates ? &logic->published.lease_ns : NULL;
 	config->persistence = logic->config.persistence;
 	config->replica = replicates ? &logic->replication.readable : NULL;
+	config->replica_reads = replicates && logic->config.replica_reads;
 }
 
 bool

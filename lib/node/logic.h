@@ -57,6 +57,7 @@ struct node_logic_config {
 	struct relays *relays;           /* of the workers; NULL: there is neither tracking nor pub/sub */
 	struct counters *counters;       /* the core's own */
 	enum level write_level;          /* of writes that name none; LEVEL_DEFAULT: by the replication factor */
+	bool replica_reads;              /* replicas answer reads of the default level (serve/replica_read.h) */
 	bool cards_know_items;           /* network cards read large values by DMA (store_config.share) */
 	bool hosted;                     /* worker 0 runs the rounds, so its mails need no mailbox */
 	uint64_t changes_bytes;          /* replication_config.memory */
@@ -183,6 +184,8 @@ struct node_logic { // NOLINT(clang-analyzer-optin.performance.Padding): one per
 	struct ring_text *texts[NODE_TEXTS];
 	void *scratch;                   /* for ring_build() */
 	uint64_t own_published;          /* replication.own_changes in the current table */
+	uint64_t outlasting_epoch;       /* the table of this epoch ends replication, and waits until */
+	uint64_t outlasting_ns;          /* replicas answer no more reads */
 	uint64_t clients_learned;        /* the cluster's count when the table was last built */
 };
 

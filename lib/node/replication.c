@@ -46,16 +46,25 @@ report_claims(struct node_logic *logic, struct node_action *action)
 	logic->reported_epoch = logic->replication.epoch;
 }
 
-/* A new leader need not wait for a former leader whose lease is known to have expired. */
+/*
+ * A leader need not wait for a former leader or replica whose lease is known to have expired. The voters' reports may
+ * belong to a newer table than replication has, and then they are true of the older tables too.
+ */
 static ON_CORE void
 note_expired_leases(struct node_logic *logic)
 {
 	uint16_t at = 0;
+	uint32_t leaver = 0;
 	uint64_t id;
 
 	while ((id = replication_next_former_leader(&logic->replication, &at)) != 0)
 		if (cluster_lease_has_expired(logic->config.cluster, logic->now, id))
 			replication_on_lease_expired(&logic->replication, id);
+	while ((id = replication_next_leaver(&logic->replication, &leaver)) != 0)
+		if (cluster_lease_has_expired(logic->config.cluster, logic->now, id)) {
+			replication_on_lease_expired(&logic->replication, id);
+			leaver = 0; /* the list has changed */
+		}
 }
 
 static ON_CORE void
@@ -124,6 +133,8 @@ replication_step(struct node_logic *logic, struct node_action *action)
 
 	if (!repl->ring)
 		return;
+	if (node_logic_is_current(logic))
+		replication_on_levels(repl, cluster_named_levels(logic->config.cluster));
 	note_expired_leases(logic);
 	note_lease_prospect(logic);
 	note_busy_links(logic);

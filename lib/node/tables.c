@@ -153,7 +153,8 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 {
 	const struct cluster *cluster = logic->config.cluster;
 	struct replication_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
-		.follows = follows(logic, before), .lease_wait_ns = cluster_lease_wait_ns(cluster) };
+		.follows = follows(logic, before), .lease_wait_ns = cluster_lease_wait_ns(cluster),
+		.levels = cluster_named_levels(cluster) };
 	struct shard_stats stats;
 
 	store_stats(logic->config.store, &stats);
@@ -183,6 +184,24 @@ assign_own_slots(struct node_logic *logic, const struct serve_ring *before, stru
 	serve_ring_level(before, ring, logic->config.write_level);
 }
 
+/*
+ * Whether the newest table must wait, because it ends replication. Under such a table writes wait for nothing, while a
+ * replica that has not learned of it still answers reads (replication/readers.h).
+ */
+static ON_CORE bool
+must_outlast_readers(struct node_logic *logic)
+{
+	const struct cluster *cluster = logic->config.cluster;
+
+	if (cluster_marks(cluster) || !replication_may_have_readers(&logic->replication) ||
+	    MUTATED(&cluster->config, READERS_OUTLAST_REPLICATION))
+		return false;
+	if (logic->outlasting_epoch != cluster_topology(cluster)->epoch)
+		logic->outlasting_ns = logic->now.mono_ns + cluster_lease_wait_ns(cluster);
+	logic->outlasting_epoch = cluster_topology(cluster)->epoch;
+	return logic->now.mono_ns < logic->outlasting_ns;
+}
+
 bool
 tables_wait(const struct node_logic *logic)
 {
@@ -199,11 +218,13 @@ tables_prepare(struct node_logic *logic)
 
 	texts_sweep(logic);
 	/* A large step that was committed under an earlier table is not wholly staged before its installation ends. */
-	if (before && is_settled(logic) && !store_is_installing(logic->config.store))
+	if (before && is_settled(logic) && !store_is_installing(logic->config.store)) {
 		replication_on_settled(&logic->replication);
+		logic->replication.own_seen = logic->own_published;
+	}
 	logic->table_dirty |= before && logic->own_published != logic->replication.own_changes;
 	logic->table_dirty |= logic->clients_learned != logic->config.cluster->clients_learned;
-	if (!tables_wait(logic))
+	if (!tables_wait(logic) || (moved && must_outlast_readers(logic)))
 		return NULL;
 	table = find_free(logic);
 	if (!table || (moved && !is_settled(logic)))

@@ -94,6 +94,7 @@ struct repl_job {
 	uint32_t steps;               /* HOT_LIST: items to sweep */
 	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
+	bool without_trees;           /* PROTECTED: no heads and pages of large values */
 	bool all;                     /* HOT_LIST: list hot items even if nobody has read them since the last report */
 	bool is_in_resync;            /* APPLY: the leader may go on although this node is full */
 	uint8_t reservation, reserver; /* RESERVE: its number; enum reserver */
@@ -112,6 +113,7 @@ struct repl_job {
 	/* results */
 	bool is_journaled;            /* the log has to see it, as job number `journaled` */
 	uint8_t verdict;              /* RESERVE: enum room_verdict */
+	bool has_many_reads;          /* HOT_LIST: the next list should follow soon */
 	bool is_void;                 /* RELOAD */
 	bool has_cleared;             /* CLEAR: it has ended with the slots empty */
 	uint8_t misfits;              /* APPLY: the PATCH_RESULTS (proto/peer/change.h) of all patches together */
@@ -119,7 +121,7 @@ struct repl_job {
 	uint64_t evicted;             /* evicted_mark() when it ended */
 	uint64_t ran_ms;              /* the worker's wall_ms */
 	uint32_t keys;                /* APPLY: keys that were compared and differ; COMPARE, HOT_READ: keys in `out`;
-	                                 HOT_LIST: items that eviction had passed */
+	                                 HOT_LIST: reads, and items that eviction had passed */
 	uint32_t positions;           /* READ: the cursor's value at the end of the items */
 	uint64_t requests;            /* READ, READ_KEYS: a count that rises with this worker's clients' requests */
 	uint64_t written;             /* the shard's last write when the job ended; `out` shows the state after it.

@@ -1,16 +1,17 @@
 /*
- * replica.h - which keys a replica may answer for reads of level one.
+ * replica.h - what a replica's workers must know in order to answer reads.
  *
  * Purpose: a replica applies its leader's writes before they are committed, so it may hold values that are lost when
- *   the leader dies. Here the control core publishes to the workers which slots hold no such value.
- * How: all changes of a slot arrive in one stream, that of the leader's worker, and they are numbered. `last` has the
- *   *position* (stream and number) of the last change in each slot, and `committed` has each stream's commit point. A
- *   slot is also excluded (`ready`) while this node lacks some of its data, or while its leader's takeover runs.
+ *   the leader dies. Here the control core publishes which keys are *in doubt*, and which leaders allow reads of the
+ *   default level. serve/replica_read.h is the reader, and doc/internals/REPLICATION.md has the argument.
+ * How: the core gives each received message a serial number. A key's hash selects a *cell*, which holds the serial
+ *   number of the last message that changed any of the cell's keys. For each leader, `oldest` is the serial number of
+ *   its oldest message that is not known to be committed. A key is in doubt unless its cell is below that number.
  * Rejected: comparing the item's version with the last committed one. Items from a resync, and those that a new leader
- *   restages, have old versions.
+ *   restages, have old versions. Also rejected: a cell for each slot, because a cluster may keep all keys in one slot.
  * Threads: the control core writes, workers read.
- * Order: a worker reads the item first and checks afterwards. The core stores a change's position before it mails the
- *   change, so a worker that sees the item also sees the position.
+ * Order: the core lowers `oldest`, then writes the cell, and then mails the change. A worker takes a mark before its
+ *   lookup, and checks afterwards that the mark is still current. So it never returns a part of a group.
  * Tables: a slow worker may check when a newer table is current already. Its answer is held back then
  *   (serve/commit_wait.h).
  * Memory: part of struct replication (replication/replication.h).
@@ -23,43 +24,63 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "base/quick_hash.h"
 
-enum { REPLICA_NUMBER_BITS = 48 }; /* a position has the change's number in these low bits, and the stream above */
-
-struct replica_reads {
-	_Atomic uint64_t ready[SLOT_COUNT / 64];
-	_Atomic uint64_t last[SLOT_COUNT]; /* 0: no change has arrived from the slot's current leader */
-	_Atomic uint64_t *committed;       /* by stream */
+enum {
+	REPLICA_CELLS = 1 << 14,
+	REPLICA_FROZEN = 1 << 15, /* in a source: the slot has an eligible replica, so only level one is answered */
 };
 
-static inline uint64_t
-replica_position(uint32_t stream, uint64_t number)
+struct replica_leader {
+	_Atomic uint64_t oldest;     /* UINT64_MAX: all of its messages are committed */
+	_Atomic uint64_t granted_ns; /* until then it allows reads of the default level (replication/read_grants.c) */
+	_Atomic uint64_t margin_ms;  /* an item that expires within this time may have expired at the leader */
+};
+
+struct replica_reads {
+	/* By slot: 1 plus the leader's index in `leaders`. 0: this node is not in sync, or a takeover runs. */
+	_Atomic uint16_t sources[SLOT_COUNT];
+	_Atomic uint64_t cells[REPLICA_CELLS];
+	struct replica_leader *leaders;
+};
+
+/* What a worker has seen before its lookup. */
+struct replica_mark {
+	uint64_t serial;
+	uint32_t cell;
+	uint16_t slot, source;
+};
+
+static inline uint32_t
+replica_cell(struct view key)
 {
-	return (uint64_t)stream << REPLICA_NUMBER_BITS | (number & ((1ull << REPLICA_NUMBER_BITS) - 1));
+	return (uint32_t)quick_hash(key) % REPLICA_CELLS;
 }
 
-/*
- * The core calls this before a change in a slot is applied. A restarted stream repeats changes. The position does not
- * go back then, because a worker may still see the later value.
- */
-static inline void
-replica_note(struct replica_reads *reads, uint16_t slot, uint64_t position)
+/* Takes the mark of a key. Returns the slot's leader, or NULL if this node answers no reads in the slot. */
+static inline const struct replica_leader *
+replica_take_mark(const struct replica_reads *reads, uint16_t slot, uint32_t cell, struct replica_mark *mark)
 {
-	uint64_t last = atomic_load_explicit(&reads->last[slot], memory_order_relaxed);
-
-	if ((last ^ position) >> REPLICA_NUMBER_BITS != 0 || last < position)
-		atomic_store_explicit(&reads->last[slot], position, memory_order_release);
+	mark->slot = slot;
+	mark->cell = cell;
+	mark->source = atomic_load_explicit(&reads->sources[slot], memory_order_acquire);
+	mark->serial = atomic_load_explicit(&reads->cells[cell], memory_order_acquire);
+	return mark->source != 0 ? &reads->leaders[(mark->source & ~REPLICA_FROZEN) - 1] : NULL;
 }
 
-/* A worker calls this after it has read an item of the slot. Returns whether that value is committed. */
+/* Call before the lookup. */
 static inline bool
-replica_may_read(const struct replica_reads *reads, uint16_t slot)
+replica_is_committed(const struct replica_leader *leader, const struct replica_mark *mark)
 {
-	uint64_t last = atomic_load_explicit(&reads->last[slot], memory_order_acquire);
-	uint64_t committed = atomic_load_explicit(&reads->committed[last >> REPLICA_NUMBER_BITS], memory_order_acquire);
+	return mark->serial < atomic_load_explicit(&leader->oldest, memory_order_acquire);
+}
 
-	return (last & ((1ull << REPLICA_NUMBER_BITS) - 1)) <= committed &&
-	    (atomic_load_explicit(&reads->ready[slot / 64], memory_order_acquire) >> slot % 64 & 1);
+/* Call after the lookup, whose acquire load of the item keeps these loads behind it. */
+static inline bool
+replica_is_unchanged(const struct replica_reads *reads, const struct replica_mark *mark)
+{
+	return atomic_load_explicit(&reads->cells[mark->cell], memory_order_acquire) == mark->serial &&
+	    atomic_load_explicit(&reads->sources[mark->slot], memory_order_acquire) == mark->source;
 }
 
 #endif

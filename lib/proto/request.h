@@ -81,6 +81,11 @@ enum request_flag {
 	REQUEST_MEMCACHED = 1 << 18,
 	REQUEST_MAY_PAGE = 1 << 19, /* APPEND: the result may be a large string */
 	REQUEST_PAGED = 1 << 20,    /* serve: a SET, APPEND or SETRANGE runs as an attempt, because it writes pages */
+	/* Reads at replicas (serve/replica_read.h). These stay on the node. */
+	REQUEST_ANY_COPY = 1 << 21,      /* a plain GET: at the default level, any owner in sync may answer it */
+	REQUEST_SHOWS_VERSION = 1 << 22, /* with ANY_COPY: the client gets the version, and may use it for CAS */
+	REQUEST_AT_REPLICA = 1 << 23,    /* serve: this replica answers it in this burst, with `item` */
+	REQUEST_FOR_LEADER = 1 << 24,    /* serve: this replica does not answer it */
 };
 
 /* What protocols over streams ask beyond request_flag; `options` is only read of operations other than a plain GET. */
@@ -200,8 +205,8 @@ struct request {
 	uint32_t options;     /* enum request_option */
 	union {
 		/*
-		 * REQUEST_ITEM: unpublished, of the shard's own arena. A read that a replica answers (serve/level.h): what
-		 * it found in this burst
+		 * REQUEST_ITEM: unpublished, of the shard's own arena. REQUEST_AT_REPLICA: what the replica has
+		 * found in this burst
 		 */
 		struct item *item;
 		struct long_text *text; /* that has a value longer than VALUE_LEN_MAX; NULL: a block has it */

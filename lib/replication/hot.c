@@ -178,19 +178,19 @@ list_next(struct replication *repl, struct now now)
 	for (uint32_t n = 1; n <= repl->config.worker_count && !hot->listing; n++) {
 		uint32_t index = (hot->turn + n) % repl->config.worker_count;
 		struct hot_worker *worker = &hot->workers[index];
-		uint64_t evictions;
+		uint64_t turnover;
 
 		if (now.mono_ns < worker->check_ns)
 			continue;
-		worker->check_ns = now.mono_ns + HOT_BUSY_NS;
-		evictions = store_evictions(repl->config.store, index);
-		worker->busy |= evictions != worker->evictions;
+		worker->check_ns = now.mono_ns + (worker->is_behind ? HOT_BEHIND_NS : HOT_BUSY_NS);
+		turnover = store_turnover(repl->config.store, index);
+		worker->busy |= turnover != worker->turnover;
 		if (!is_worker_busy(repl, now, worker) && now.mono_ns < worker->listed_ns + HOT_IDLE_NS)
 			continue;
 		if (is_backlogged(repl, index) || !start_list(repl, now, index))
 			continue;
 		worker->listed_ns = now.mono_ns;
-		worker->evictions = evictions;
+		worker->turnover = turnover;
 		hot->turn = (uint8_t)index;
 		hot->listing = true;
 	}
@@ -221,6 +221,9 @@ hot_on_listed(struct replication *repl, struct repl_mail *mail)
 	while (repl->replicated && hot_key_next(&in, &hot))
 		(hot.heat & HEAT_LACKING ? want_key : report_key)(repl, &hot);
 	worker->busy = job->keys > 0;
+	worker->is_behind = job->has_many_reads;
+	if (worker->is_behind)
+		worker->check_ns = worker->listed_ns + HOT_BEHIND_NS;
 	worker->all &= job->cursor != REPL_JOB_END;
 	worker->cursor = job->cursor == REPL_JOB_END ? 0 : (uint32_t)job->cursor;
 	repl->hot.listing = false;

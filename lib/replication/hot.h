@@ -3,8 +3,9 @@
  *
  * Purpose: each node evicts by its own reads. Without this, replicas would evict the hottest keys first, and a
  *   failover would lose them.
- * How: 1. Workers list the keys that were read here (store/heat.h): those that eviction has just passed, and those
- *   that a slow sweep of the table finds. 2. Each key is reported to the slot's other owners, which raise its heat.
+ * How: 1. Workers list the keys that were read here (store/heat.h): those that it has read as a replica, those that
+ *   eviction has just passed, and those that a slow sweep of the table finds.
+ *   2. Each key is reported to the slot's other owners, which raise its heat.
  *   3. A replica that lacks a hot key asks the leader, which sends the item in its stream of changes, so that it is
  *   ordered with writes. A leader that lacks one fetches it by read repair (repair.c). 4. After a new table one sweep
  *   reports every hot key, read lately or not, because a new leader or replica may lack it.
@@ -14,8 +15,8 @@
  * Rejected: letting leaders choose what replicas evict. A shard holds slots of many leaders within one budget, and
  *   must free memory without waiting for them.
  * Threads: the control core's. Memory: queues are taken from the pool for received changes while they hold keys.
- * Bounds: a worker lists HOT_LIST_LEN bytes every HOT_BUSY_NS at most. One report per peer is unacknowledged, so a slow
- *   link slows the reports down. Items are resent at HOT_BYTES_PER_SEC per peer, and fetched at that rate in all.
+ * Bounds: a worker lists HOT_LIST_LEN bytes every HOT_BEHIND_NS at most. One report per peer is unacknowledged, so a
+ *   slow link slows the reports down. Items are resent at HOT_BYTES_PER_SEC per peer, and fetched at that rate in all.
  */
 #ifndef REPLICATION_HOT_H
 #define REPLICATION_HOT_H
@@ -38,6 +39,8 @@ enum {
 /* Time between a worker's lists while its shard evicts or an owner lacks keys, and otherwise. */
 #define HOT_BUSY_NS (20 * NS_PER_MS)
 #define HOT_IDLE_NS (250 * NS_PER_MS)
+/* The same while reads at this replica fill the lists. */
+#define HOT_BEHIND_NS (2 * NS_PER_MS)
 /* A peer that has not acknowledged a report by then does not hold up the reports to the others any more. */
 #define HOT_ACK_TIMEOUT_NS (250 * NS_PER_MS)
 /* A backlog of missing keys is dropped at this age, so that it neither fills with duplicates nor blocks reports. */
@@ -67,9 +70,10 @@ struct hot_worker {
 	uint64_t listed_ns;  /* when it was last asked for a list */
 	uint64_t check_ns;   /* when to check next whether another list is due */
 	uint64_t sweep_ns;   /* the next sweep does not begin before this time */
-	uint64_t evictions;  /* store_evictions() at its last list */
+	uint64_t turnover;   /* store_turnover() at its last list */
 	uint32_t cursor;     /* of the sweep */
-	bool busy;           /* its last list had items that eviction had passed */
+	bool busy;           /* its last list had reads, or items that eviction had passed */
+	bool is_behind;      /* its last list had many reads */
 	bool all_due, all;   /* a sweep for every hot key is due; it is under way */
 };
 

@@ -57,6 +57,8 @@ post_to(struct replication *repl, struct now now, struct repl_peer *peer, uint32
 	peer->busy_ns = 0;
 	if (post_acks(repl, peer, post))
 		return true;
+	if (worker == 0 && read_grants_post(repl, now, peer, post))
+		return true;
 	if (!repl->replicated || !repl->named)
 		return false;
 	if (worker == 0 && (reserve_post(repl, peer, post) || grants_post(repl, peer, post) ||
@@ -91,7 +93,7 @@ replication_post(struct replication *repl, struct now now, struct replication_po
 	uint32_t workers = repl->config.worker_count, all = repl->peer_count * workers;
 
 	repl->posting.peer = NULL;
-	if (post_encoded(repl, now, post) || reconcile_news_post(repl, now, post))
+	if (post_encoded(repl, now, post) || readers_post(repl, post) || reconcile_news_post(repl, now, post))
 		return true;
 	for (uint32_t n = 0; n < all; n++, repl->turn++) {
 		struct repl_peer *peer;
@@ -112,7 +114,8 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	const struct repl_posting *posting = &repl->posting;
 	struct repl_peer *peer = posting->peer;
 
-	if (posting->kind == REPL_PROTECTION) /* questions are repeated until they are answered */
+	/* Questions are repeated until they are answered, and the end of a lease replaces a lost REPL_SETTLED. */
+	if (posting->kind == REPL_PROTECTION || posting->kind == REPL_SETTLED)
 		return;
 	CHECK(peer);
 	if (!taken) {
@@ -156,6 +159,8 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_RESERVED:
 	case REPL_RELEASE:
 	case REPL_NOMINEES:
+	case REPL_MAY_READ:
+	case REPL_READ_GRANT:
 		break;
 	case REPL_CLEARED:
 		peer->clear_run = 0;

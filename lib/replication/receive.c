@@ -75,29 +75,33 @@ attach_flushed_slots(struct replication *repl, struct repl_batch *batch)
 	return true;
 }
 
-/* Slots whose position is about to be noted. Their entries are prefetched meanwhile, because slots come at random. */
+/* Cells that are about to get a batch's serial number. They are prefetched meanwhile, because they come at random. */
 struct notes {
-	uint16_t slots[32];
+	uint32_t cells[32];
 	uint32_t count;
 };
 
 static void
-notes_flush(struct replication *repl, struct notes *notes, uint64_t position)
+notes_flush(struct replication *repl, struct notes *notes, uint64_t serial)
 {
 	for (uint32_t i = 0; i < notes->count; i++)
-		replica_note(&repl->readable, notes->slots[i], position);
+		atomic_store_explicit(&repl->readable.cells[notes->cells[i]], serial, memory_order_release);
 	notes->count = 0;
 }
 
+/* No client reads a page at a replica. A flush needs no note either, because it only makes reads miss. */
 static void
-notes_add(struct replication *repl, struct notes *notes, uint16_t slot, uint64_t position)
+notes_add(struct replication *repl, struct notes *notes, const struct change *change, uint64_t serial)
 {
-	if (notes->count > 0 && notes->slots[notes->count - 1] == slot)
+	uint32_t cell;
+
+	if (!change_is_write(change->kind) || key_is_page(change->key))
 		return;
-	if (notes->count == sizeof notes->slots / sizeof *notes->slots)
-		notes_flush(repl, notes, position);
-	__builtin_prefetch(&repl->readable.last[slot], 1);
-	notes->slots[notes->count++] = slot;
+	if (notes->count == sizeof notes->cells / sizeof *notes->cells)
+		notes_flush(repl, notes, serial);
+	cell = MUTATED(&repl->config, DOUBT_BY_SLOT) ? change->slot : replica_cell(change->key);
+	__builtin_prefetch(&repl->readable.cells[cell], 1);
+	notes->cells[notes->count++] = cell;
 }
 
 static void
@@ -130,8 +134,8 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 			partial_record_change(repl, &change);
 		weigh_change(repl, batch, &change);
 		batch->compares |= change.kind == CHANGE_COMPARE; /* never mixed with other kinds */
-		if (!change_is_flush(change.kind) && !batch->compares && batch->position != 0)
-			notes_add(repl, &notes, change.slot, batch->position);
+		if (batch->serial != 0)
+			notes_add(repl, &notes, &change, batch->serial);
 		if (batch->page && change_is_floor(&change)) /* the leader may have another number of workers */
 			batch->workers = (1u << repl->config.worker_count) - 1;
 		if (!change_is_flush(change.kind))
@@ -141,7 +145,7 @@ receive_assign_workers(struct replication *repl, const struct repl_peer *peer, s
 		else
 			return false;
 	}
-	notes_flush(repl, &notes, batch->position);
+	notes_flush(repl, &notes, batch->serial);
 	repl->counters.malformed += in.failed;
 	return !in.failed;
 }
@@ -335,7 +339,7 @@ enqueue_batch(struct replication *repl, struct repl_peer *peer, struct repl_infl
 	}
 	/* acknowledge that a part of a group has arrived */
 	peer->acks_due |= (uint32_t)batch->more << (inflow - peer->in);
-	batch->position = reads_position(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
+	batch->serial = reads_on_changes(repl, peer, (uint32_t)(inflow - peer->in), batch->upto);
 	if (!receive_assign_workers(repl, peer, batch)) {
 		repl_batch_give(repl, batch);
 		return false;
@@ -408,6 +412,7 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 	if ((record->flags & REPL_READY) && !peer->ready) {
 		peer->ready = repl->readable_due = true;
 		peer->sent_before_ready = false;
+		read_grants_ask_soon(peer);
 		takeover_sweep_orphans(repl);
 	}
 	if (record->message > 0 && (record->run > inflow->run || inflow->behind)) {
@@ -415,7 +420,8 @@ receive_on_changes(struct replication *repl, struct repl_peer *peer, const struc
 		inflow->run = record->run;
 	}
 	forget_committed(repl, inflow, record->committed);
-	reads_on_commit(repl, peer, record->stream, record->committed);
+	if (!(record->flags & REPL_FLUSHING))
+		reads_on_commit(repl, peer, record->stream, record->committed);
 	if (record->message > 0)
 		take_message(repl, peer, record);
 	else if (repl->config.persistence)

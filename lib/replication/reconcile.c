@@ -71,6 +71,41 @@ next_turn(struct replication *repl)
 		walk->complete_under = walk->goal;
 }
 
+bool
+reconcile_is_free(const struct replication *repl)
+{
+	return repl->reconcile.step == RECONCILE_IDLE || repl->reconcile.step == RECONCILE_ENDED;
+}
+
+void
+reconcile_prune(struct replication *repl, struct repl_peer *peer, const struct slot_set *slots)
+{
+	struct repl_reconcile *walk = &repl->reconcile;
+
+	CHECK(reconcile_is_free(repl) && slot_set_covers(&repl->own, slots));
+	walk->prunes = true;
+	walk->step_before = walk->step;
+	walk->step = RECONCILE_ASKING;
+	walk->peer = peer;
+	walk->slots = *slots;
+	walk->cursor = walk->worker = 0;
+}
+
+void
+reconcile_stop_pruning(struct replication *repl)
+{
+	if (repl->reconcile.prunes)
+		reconcile_restart(repl);
+}
+
+static void
+end_pruning(struct repl_reconcile *walk)
+{
+	slot_set_add_all(&walk->peer->holder.pruned, &walk->slots);
+	walk->prunes = false;
+	walk->step = walk->step_before;
+}
+
 static void
 next_page(struct replication *repl)
 {
@@ -82,7 +117,11 @@ next_page(struct replication *repl)
 	if (walk->cursor != REPL_JOB_END)
 		return;
 	walk->cursor = 0;
-	if (++walk->worker >= walk->workers)
+	if (++walk->worker < walk->workers)
+		return;
+	if (walk->prunes)
+		end_pruning(walk);
+	else
 		next_turn(repl);
 }
 
@@ -112,7 +151,7 @@ mend(struct replication *repl)
 	const struct repl_reconcile *walk = &repl->reconcile;
 	uint64_t bytes = 0;
 
-	if (walk->turn > repl->peer_count) {
+	if (!walk->prunes && walk->turn > repl->peer_count) {
 		for (uint16_t i = 0; i < repl->peer_count && !repl->fullness.is_full; i++)
 			if (repl->peers[i].id != 0)
 				fetch_from(repl, &repl->peers[i], &bytes);
@@ -140,7 +179,7 @@ reconcile_on_filtered(struct replication *repl, struct repl_mail *mail)
 	walk->names->len = mail->job.out_len;
 	walk->filter = NULL;
 	walk->step = RECONCILE_ASKING;
-	walk->mended += walk->lacking > lacking ? walk->lacking - lacking : 0;
+	*(walk->prunes ? &repl->counters.pruned : &walk->mended) += walk->lacking > lacking ? walk->lacking - lacking : 0;
 	repl_mail_give(repl, mail);
 	if (lacking == 0) {
 		next_page(repl);
@@ -182,7 +221,7 @@ reconcile_on_names(struct replication *repl, struct now now, const struct repl_p
 	} else {
 		walk->cursor = record->message;
 		walk->workers = (uint32_t)record->upto;
-		walk->checked += count;
+		walk->checked += walk->prunes ? 0 : count;
 	}
 	walk->question++;
 	walk->due_ns = now.mono_ns;
@@ -205,8 +244,8 @@ reconcile_post_question(struct replication *repl, struct now now, struct repl_pe
 		return false;
 	walk->due_ns = now.mono_ns + REPEAT_NS;
 	post_record(repl, peer, &(struct repl_record){ .kind = REPL_LIST, .epoch = repl->epoch, .run = walk->question,
-	    .stream = (uint8_t)walk->worker, .message = walk->cursor, .upto = walk->goal,
-	    .flags = walk->names ? REPL_NAMED : 0,
+	    .stream = (uint8_t)walk->worker, .message = walk->cursor, .upto = walk->prunes ? EVICTION_NONE : walk->goal,
+	    .flags = (walk->names ? REPL_NAMED : 0) | (walk->prunes ? REPL_NO_TREES : 0),
 	    .body = walk->names ? view_of(walk->names->bytes, walk->names->len) :
 	    view_of(&walk->slots, sizeof walk->slots) }, post);
 	return true;

@@ -13,6 +13,7 @@
  *   It begins with the slots that it leads, because their deletes make room. Nothing is sent to a full owner.
  * The end: the node reaches its goal by a whole walk under one table, in which all its slots have all their owners.
  *   All members learn of that by asking (reconcile_news.c), so no status says "complete" for lack of news.
+ * Pruning: a leader uses the same walk over all small values of one replica, before it grants reads (read_grants.h).
  * Rejected: a full resync, which would leave one copy of every key meanwhile, and refuse writes.
  * Threads: the control core's. Memory: one page of names, and a read buffer for each answer.
  * Bounds: a round of a walk has a worker look at REPL_JOB_STEPS items, and replicates about RECONCILE_FETCH_BYTES.
@@ -34,6 +35,8 @@ struct repl_reconcile {
 	uint64_t question;            /* the number of the answer that it waits for */
 	/* the walk under the current table */
 	uint8_t step;                 /* enum reconcile_step */
+	bool prunes;                  /* the walk is reconcile_prune()'s, */
+	uint8_t step_before;          /* and this step follows it */
 	uint32_t turn;                /* each entry of `peers` has two turns */
 	struct repl_peer *peer;
 	struct slot_set slots;

@@ -57,6 +57,7 @@ start_listing(struct replication *repl, struct repl_peer *peer, const struct rep
 	mail->asker = peer->id;
 	mail->question = record->run;
 	mail->job.policy = (uint8_t)record->upto;
+	mail->job.without_trees = record->flags & REPL_NO_TREES;
 	mail->job.cursor = record->message;
 	mail->job.out_size = NAMES_AT;
 	mail->job.out_want = RECONCILE_PAGE_LEN;

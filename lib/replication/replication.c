@@ -17,7 +17,7 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	repl->reconcile.complete_under = (uint8_t)store_eviction(config->store);
 	repl->peers = calloc(config->peers_max, sizeof *repl->peers);
 	repl->by_position = calloc(RING_MEMBERS_MAX, sizeof *repl->by_position);
-	repl->readable.committed = calloc((size_t)config->peers_max * WORKER_MAX, sizeof *repl->readable.committed);
+	repl->readable.leaders = calloc(config->peers_max, sizeof *repl->readable.leaders);
 	repl->read_buffers = calloc(REPL_READS_MAX, LINK_MESSAGE_MAX + REPL_NAMES_LEN);
 	repl->scratch = calloc(1, LINK_MESSAGE_MAX);
 	repl->encoded.bytes = calloc(1, LINK_MESSAGE_MAX);
@@ -28,7 +28,7 @@ replication_init(struct replication *repl, const struct replication_config *conf
 	    blocks_init(&repl->blocks, config->memory ? config->memory : REPL_RECEIVE_BYTES) &&
 	    backlog_init(&repl->backlog, config->backlog ? config->backlog : REPL_BACKLOG_BYTES) &&
 	    mail_pool_init(&repl->mails, MAIL_HOME_CORE, REPL_MAILS_MAX, sizeof(struct repl_mail), 1) && repl->peers &&
-	    repl->by_position && repl->readable.committed && repl->read_buffers && repl->scratch &&
+	    repl->by_position && repl->readable.leaders && repl->read_buffers && repl->scratch &&
 	    repl->encoded.bytes && repl->flushed_below && repl->lapsed)
 		return true;
 	replication_deinit(repl);
@@ -61,7 +61,7 @@ replication_deinit(struct replication *repl)
 	if (repl->blocks.region)
 		blocks_deinit(&repl->blocks);
 	backlog_deinit(&repl->backlog);
-	free(repl->readable.committed);
+	free(repl->readable.leaders);
 	free(repl->peers);
 	free(repl->by_position);
 	free(repl->read_buffers);
@@ -205,6 +205,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 		peer->in[s].reached = peer->in[s].refused_run = 0;
 	}
 	reads_forget(repl, peer);
+	read_grants_forget(repl, peer);
 	compare_forget(repl, peer);
 	reconcile_forget(repl, peer);
 	repair_forget(repl, peer);
@@ -494,7 +495,7 @@ remember_leaders(struct replication *repl)
 void
 replication_on_table(struct replication *repl, struct now now, const struct replication_table *table)
 {
-	const struct ring_snapshot *ring = table->ring;
+	const struct ring_snapshot *ring = table->ring, *former_ring = repl->ring;
 	uint16_t self = ring_find_id(&ring->topology, repl->config.self);
 	bool first = repl->ring == NULL, unfinished = repl->any_pending;
 	uint64_t former = repl->epoch;
@@ -504,6 +505,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	repl->ring = ring;
 	repl->epoch = ring->topology.epoch;
 	repl->replicated = ring->table.copied;
+	repl->was_named = repl->named;
 	repl->named = table->named;
 	repl->settled = repl->reported = repl->unfreezes = false;
 	for (uint16_t i = 0; i < repl->former_count; i++)
@@ -518,13 +520,15 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	if (repl->config.persistence)
 		durable_before_table(repl, self, &table->emptied);
 	classify_slots(repl, self, table->follows);
-	reads_on_table(repl);
+	reads_stop(repl);
+	readers_on_table(repl, now, former_ring, table);
 	peers_sweep(repl);
 	classify_peers(repl, self);
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
 	partial_on_table(repl, former, table->follows);
 	reconcile_on_table(repl, self);
+	read_grants_on_table(repl);
 	flushes_on_table(repl);
 	repl->cleared = !slot_set_any(&repl->vacated);
 	repl->clears_due = repl->replicated;
@@ -591,6 +595,10 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		grants_on_record(repl, now, peer, record);
 		return;
 	}
+	if (record->kind == REPL_MAY_READ || record->kind == REPL_READ_GRANT) { /* so does a grant at a slow replica */
+		read_grants_on_record(repl, now, peer, record);
+		return;
+	}
 	if (record->epoch != repl->epoch || !repl->replicated || !repl->named) {
 		repl->counters.dropped++;
 		return; /* the sender repeats it once both nodes have the same table */
@@ -650,6 +658,8 @@ replication_on_message(struct replication *repl, struct now now, uint64_t from, 
 	while (repl_record_next(&in, &record))
 		if (record.kind == REPL_PROTECTION)
 			reconcile_news_on_record(repl, from, &record);
+		else if (record.kind == REPL_SETTLED)
+			readers_on_notice(repl, from, boot, &record);
 		else if (peer)
 			dispatch_record(repl, now, peer, &record);
 		else
@@ -691,7 +701,7 @@ claim_finished_resyncs(struct replication *repl, struct now now)
 		more |= peer->id != 0 && (peer->resync == RESYNC_READING || peer->resync == RESYNC_ENDING ||
 		    (peer->resync == RESYNC_CLEARING && now.mono_ns < repl->resyncs_begun_ns + CLEAR_TIMEOUT_NS));
 	}
-	if (!any || repl->resyncs_claimed || !repl_is_ready(repl))
+	if (!any || repl->resyncs_claimed || !repl_is_ready(repl) || repl->readers.is_waiting)
 		return;
 	if (repl->first_resync_done_ns == 0)
 		repl->first_resync_done_ns = now.mono_ns;
@@ -712,6 +722,7 @@ replication_tick(struct replication *repl, struct now now)
 	grants_tick(repl, now);
 	nominations_tick(repl);
 	if (repl->replicated) {
+		readers_tick(repl, now);
 		takeover_tick(repl, now);
 		for (uint16_t i = 0; i < repl->peer_count; i++) {
 			struct repl_peer *peer = &repl->peers[i];
@@ -724,6 +735,7 @@ replication_tick(struct replication *repl, struct now now)
 			compare_tick(repl, now, peer);
 		}
 		reconcile_tick(repl);
+		read_grants_tick(repl, now);
 		working_tick(repl, now);
 		hot_tick(repl, now);
 		repair_tick(repl, now);
@@ -740,7 +752,7 @@ static bool
 is_busy(const struct replication *repl)
 {
 	if (!repl->settled || repl->any_pending || repl->repair_count > 0 || repl->orphans.first || !repl->cleared ||
-	    repl->clears_due || repl->fullness.holds_changes)
+	    repl->clears_due || repl->fullness.holds_changes || repl->readers.is_waiting)
 		return true;
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		const struct repl_peer *peer = &repl->peers[i];
@@ -767,6 +779,8 @@ has_replica_out_of_sync(const struct replication *repl)
 uint64_t
 replication_deadline(const struct replication *repl, struct now now)
 {
+	uint64_t deadline;
+
 	if ((repl->config.persistence && durable_is_busy(repl)) || repl->room.tickets != 0 ||
 	    repl->room.grant_count > 0)
 		return now.mono_ns + TICK_NS;
@@ -779,15 +793,16 @@ replication_deadline(const struct replication *repl, struct now now)
 				return now.mono_ns;
 	if (is_busy(repl))
 		return now.mono_ns + TICK_NS;
-	return hot_deadline(repl, now, reconcile_deadline(repl, has_replica_out_of_sync(repl) ||
-	    repl->fullness.is_full || repl->fullness.has_full_peer || repl->mails.out > 0 ?
-	    now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl)));
+	deadline = has_replica_out_of_sync(repl) || repl->fullness.is_full || repl->fullness.has_full_peer ||
+	    repl->mails.out > 0 ? now.mono_ns + RESYNC_TICK_NS : compare_deadline(repl);
+	return read_grants_deadline(repl, now, hot_deadline(repl, now, reconcile_deadline(repl, deadline)));
 }
 
 bool
 replication_is_idle(const struct replication *repl)
 {
-	return repl->settled && !repl->any_pending && !slot_set_any(&repl->own) && !takeover_is_report_awaited(repl);
+	return repl->settled && !repl->any_pending && !slot_set_any(&repl->own) && !takeover_is_report_awaited(repl) &&
+	    repl->readers.untold_count == 0;
 }
 
 void

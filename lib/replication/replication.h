@@ -32,7 +32,9 @@
  *   groups.c     replicas apply the writes of a transaction atomically
  *   reserve.h    a large write gets room at all owners before it is staged
  *   eligible.c   frozen slots: no write is acknowledged while a slot has an eligible replica
- *   reads.c      replicas answer reads of level one if the value is known to be committed
+ *   reads.c      replicas answer reads if the value is known to be committed
+ *   readers.h    commits wait for a replica that has left the in-sync set, until it answers no more reads
+ *   read_grants.h  a leader allows reads at a replica that has no key that the leader has evicted
  *   repair.c     read repair: a leader asks its replicas for a key that it may have evicted
  *   compare.c    anti-entropy: leader and replicas keep comparing their items, a few at a time
  *   reconcile.h  after a change of `eviction`, owners make sure that they all have the protected keys
@@ -87,6 +89,7 @@ struct replication_config {
 	uint64_t silent_ns; /* a replica that acknowledges nothing for this long is reported as silent */
 	uint64_t memory;    /* bytes for received changes; 0: REPL_RECEIVE_BYTES */
 	uint32_t backlog;   /* bytes for the backlog of partial resyncs; 0: REPL_BACKLOG_BYTES */
+	bool replica_reads; /* this node asks for read grants, and gives them (read_grants.h) */
 	const struct persistence_state *persistence; /* with a journal; NULL: the node has no log */
 	const _Atomic uint64_t *logged;              /* by worker: the log lets it commit its writes up to this one */
 	uint32_t mutation;
@@ -104,6 +107,7 @@ struct replication_table {
 	bool named;              /* the table names this process, not an earlier one of the same node */
 	bool follows;            /* this node has missed no epoch since the former table */
 	bool vacant;             /* the store has no items at all */
+	enum named_levels levels; /* of the processes that the table names, as far as they are known yet */
 	uint64_t lease_wait_ns;  /* after this time all leases of older tables have expired */
 	/* Boot ids that clients know, by position. 0: unknown, or the member replicates no outcomes. NULL: all 0. */
 	const uint16_t *boots;
@@ -118,10 +122,16 @@ void replication_on_table_moved(struct replication *repl, const struct ring_snap
 void replication_on_processes(struct replication *repl, const uint16_t *boots);
 /* No worker is still in a round that began under an older table. Only the first call for each table has an effect. */
 void replication_on_settled(struct replication *repl);
+/* More has become known about the levels of the processes that the current table names. */
+void replication_on_levels(struct replication *repl, enum named_levels levels);
+/* Whether replicas may still answer reads under the current table or an earlier one. */
+bool replication_may_have_readers(const struct replication *repl);
 
 /* Iterates over the former leaders that a takeover waits for. Set *at to 0 first. Returns a member id; 0 at the end. */
 uint64_t replication_next_former_leader(const struct replication *repl, uint16_t *at);
-/* A former leader has no lease left (cluster_lease_has_expired), so the takeover need not wait for lease_wait_ns. */
+/* The same for the replicas that commits wait for (readers.h). */
+uint64_t replication_next_leaver(const struct replication *repl, uint32_t *at);
+/* Such a member has no lease left (cluster_lease_has_expired), so this node need not wait for lease_wait_ns. */
 void replication_on_lease_expired(struct replication *repl, uint64_t member);
 
 /* --- input ------------------------------------------------------------------------------------ */
@@ -192,7 +202,7 @@ bool replication_next_repaired(struct replication *repl, uint64_t *tag);
 
 /* --- queries ---------------------------------------------------------------------------------- */
 
-/* Whether this node leads no slot, and no new leader waits for its report of keys in doubt. */
+/* Whether this node leads no slot, and no leader waits for its report of keys in doubt or for its REPL_SETTLED. */
 bool replication_is_idle(const struct replication *repl);
 
 /* A node in sync that is not known to have all protected keys (reconcile.h). */
@@ -225,6 +235,7 @@ struct replication_counters {
 	uint64_t resyncs_refused;          /* runs of resyncs of this node that found no room */
 	uint64_t resync_pages_out;         /* acknowledged pages of resyncs, but not after a refusal (fullness.c) */
 	uint64_t resync_pages_in, resync_bytes_in;
+	uint64_t pruned;                   /* keys that this leader has deleted at replicas, because it lacked them */
 	uint64_t slots_without_data;       /* tables counted on this node for them, and it did not have their data */
 	uint64_t under_replicated_writes;  /* committed with fewer copies than the replication factor */
 };
@@ -235,6 +246,7 @@ struct replication {
 	const struct ring_snapshot *ring; /* the current table; NULL before the first one */
 	uint64_t epoch;
 	bool replicated, named; /* the table has replicas; it names this process */
+	bool was_named;         /* the former table named this process */
 	bool halts;             /* set by the caller: this node is about to stop, so it must refuse resyncs */
 	bool cannot_lead;       /* set by the caller: this node may never get a lease, so it must refuse them too */
 	bool log_failed;        /* its log cannot be written */
@@ -274,6 +286,7 @@ struct replication {
 
 	/* takeover and commit */
 	uint64_t own_changes;                /* counts the changes of `own` */
+	uint64_t own_seen;                   /* set by the caller: all workers use `own` as of this count */
 	uint64_t leases_end_ns;              /* by then the leases of the former table have expired for certain */
 	uint64_t old_leases_end_ns;          /* the same for leaders that cannot be asked, or led under older tables */
 	uint64_t inherited_leases_end_ns;    /* the same for this node's predecessors; reported to its successors */
@@ -289,7 +302,10 @@ struct replication {
 	struct repl_peer *peers;
 	uint16_t *by_position;         /* index in `peers` plus one, or 0 if the member is no peer */
 	struct replica_reads readable; /* read by workers */
-	bool readable_due;             /* readable.ready must be computed again */
+	bool readable_due;             /* readable.sources must be computed again */
+	uint64_t read_serial;          /* of the last message that was received (proto/replica.h) */
+	struct repl_readers readers;
+	struct read_grants read_grants;
 	struct blocks blocks;          /* memory for batches */
 	struct repl_list orphans;      /* changes in doubt whose leader was replaced (takeover.h) */
 	struct seen orphans_seen;      /* while orphans_compact() is not done */

@@ -161,6 +161,8 @@ send_advance_commit(struct replication *repl)
 		partial_record_writes(repl, w, upto);
 		if (repl->replicated && !repl->settled && !MUTATED(&repl->config, COMMIT_UNSETTLED))
 			continue; /* workers may still write in slots that went to others */
+		if (read_grants_hold_commits(repl, w) || repl->readers.is_waiting)
+			continue; /* a replica that these writes do not reach may still answer reads */
 		for (uint16_t i = 0; repl->replicated && i < repl->peer_count; i++)
 			if (commit_waits_for(repl, &repl->peers[i]) && repl->peers[i].out[w].safe < upto)
 				upto = repl->peers[i].out[w].safe;
@@ -303,7 +305,21 @@ visible_commit(const struct replication *repl, uint32_t worker)
 {
 	uint64_t committed = store_committed(repl->config.store, worker);
 
-	return committed < repl->commit[worker] ? committed : repl->commit[worker];
+	return committed < repl->commit[worker] && !MUTATED(&repl->config, COMMIT_TOLD_EARLY) ? committed :
+	    repl->commit[worker];
+}
+
+/*
+ * Whether a flush is uncommitted in any stream. A replica must not return a write that has followed the flush, and then
+ * a key that the flush has removed. Call it after visible_commit(), so that it sees every flush before those writes.
+ */
+static bool
+is_flushing(const struct replication *repl)
+{
+	for (uint32_t w = 0; w < repl->config.worker_count; w++)
+		if (store_last_flush(repl->config.store, w) > repl->commit[w])
+			return true;
+	return false;
 }
 
 static bool
@@ -336,12 +352,13 @@ post_message(struct replication *repl, struct now now, struct repl_peer *peer, u
 	CHECK(worker < repl->config.worker_count && body.len <= LINK_MESSAGE_MAX - REPL_HEAD_LEN);
 	CHECK(!posting->numbered || (stream->run != 0 && is_open(peer, stream)));
 	CHECK(!posting->page || stream->read_done);
+	record.flags |= is_flushing(repl) ? REPL_FLUSHING : 0;
 	repl_record_compose(&record, repl->scratch);
 	posting->peer = peer;
 	posting->kind = REPL_CHANGES;
 	posting->stream = (uint8_t)worker;
 	posting->bytes = body.len;
-	posting->committed = record.committed;
+	posting->committed = record.flags & REPL_FLUSHING ? stream->commit_sent : record.committed;
 	*post = (struct replication_post){ .member = peer->id, .head = view_of(repl->scratch, REPL_HEAD_LEN),
 		.body = body, .tag = posting->numbered ?
 		REPL_TAG | (uint64_t)(peer - repl->peers) << 40 | (uint64_t)worker << 32 | (uint32_t)stream->run : 0 };

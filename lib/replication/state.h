@@ -15,7 +15,8 @@
  *   resync.c, partial_resync.c    owners that are not in sync (resync.h)
  *   eligible.c                    the rules for frozen slots
  *   claims.c                      what this node reports to the cluster
- *   reads.c                       which slots a replica may answer reads in
+ *   reads.c                       the keys and slots in which a replica may answer reads
+ *   readers.c, read_grants.c      what keeps such reads linearizable (readers.h, read_grants.h)
  *   compare.c, repair.c, hot.c    anti-entropy, read repair, and reports of hot keys
  *   reconcile*.c                  keys that a change of `eviction` protects (reconcile.h)
  *   durable.c, baseline.c         everything that depends on a log
@@ -218,16 +219,49 @@ bool receive_start_batch(struct replication *repl, struct repl_batch *batch, enu
 
 /* reads.c */
 
-/* The replica_position() of change `upto` in one of the peer's streams. */
-uint64_t reads_position(const struct replication *repl, const struct repl_peer *peer, uint32_t stream, uint64_t upto);
+/* What workers know about the peer as their leader. */
+struct replica_leader *reads_leader(const struct replication *repl, const struct repl_peer *peer);
+/* A message with the changes up to `upto` has arrived. Returns the serial number for the cells of its keys. */
+uint64_t reads_on_changes(struct replication *repl, struct repl_peer *peer, uint32_t stream, uint64_t upto);
 /* The leader has sent the commit point of a stream. */
-void reads_on_commit(struct replication *repl, const struct repl_peer *peer, uint32_t stream, uint64_t upto);
+void reads_on_commit(struct replication *repl, struct repl_peer *peer, uint32_t stream, uint64_t upto);
 /* Resets the peer's commit points, because its next process numbers its writes from the start. */
-void reads_forget(struct replication *repl, const struct repl_peer *peer);
-/* Stops replica reads until the leaders are ready. Call it before workers see the table or former_leaders changes. */
-void reads_on_table(struct replication *repl);
+void reads_forget(struct replication *repl, struct repl_peer *peer);
+/* Stops replica reads until the next tick finds the leaders ready. Call it before workers see a new table. */
+void reads_stop(struct replication *repl);
 /* Publishes the slots in which workers may read as a replica, if they have changed. */
 void reads_update_ready(struct replication *repl);
+
+/* readers.c */
+
+/* Whether the current table lets replicas answer reads of the default level. */
+bool readers_are_allowed(const struct replication *repl);
+/* Finds the replicas that have left an in-sync set. Needs `own` and `pending`. `former` is NULL for the first table. */
+void readers_on_table(struct replication *repl, struct now now, const struct ring_snapshot *former,
+    const struct replication_table *table);
+void readers_tick(struct replication *repl, struct now now);
+void readers_on_lease_expired(struct replication *repl, uint64_t member);
+/* Handles REPL_SETTLED. The sender need not be a peer. */
+void readers_on_notice(struct replication *repl, uint64_t from, uint64_t boot, const struct repl_record *record);
+/* Composes a REPL_SETTLED. If the link refuses the message, it is dropped. */
+bool readers_post(struct replication *repl, struct replication_post *post);
+
+/* read_grants.c */
+
+/* Needs the peers' slots, and `own` before any takeover has finished. */
+void read_grants_on_table(struct replication *repl);
+void read_grants_forget(struct replication *repl, struct repl_peer *peer);
+void read_grants_ask_soon(struct repl_peer *peer);
+void read_grants_tick(struct replication *repl, struct now now);
+/* The earlier of `deadline` and the time at which a question or a walk is due. */
+uint64_t read_grants_deadline(const struct replication *repl, struct now now, uint64_t deadline);
+/* Handles REPL_MAY_READ and REPL_READ_GRANT, of any epoch. */
+void read_grants_on_record(struct replication *repl, struct now now, struct repl_peer *peer,
+    const struct repl_record *record);
+/* Composes one of these. If the link refuses the message, it is dropped. */
+bool read_grants_post(struct replication *repl, struct now now, struct repl_peer *peer, struct replication_post *post);
+/* Call after store_submitted(). Revokes all grants after a gap. Returns whether a replica has yet to confirm that. */
+bool read_grants_hold_commits(struct replication *repl, uint32_t worker);
 
 /* orphans.c */
 
@@ -290,6 +324,11 @@ bool reconcile_is_incomplete(const struct replication *repl);
 /* Gives up the walk. The next tick begins another one, if that is needed. */
 void reconcile_restart(struct replication *repl);
 void reconcile_tick(struct replication *repl);
+/* Whether no walk is running. */
+bool reconcile_is_free(const struct replication *repl);
+/* Begins a walk that deletes the peer's keys in these slots that this leader lacks. Its end adds them to `pruned`. */
+void reconcile_prune(struct replication *repl, struct repl_peer *peer, const struct slot_set *slots);
+void reconcile_stop_pruning(struct replication *repl);
 bool reconcile_post_question(struct replication *repl, struct now now, struct repl_peer *peer,
     struct replication_post *post);
 /* Handles REPL_LISTED. */

@@ -410,6 +410,7 @@ replication_on_lease_expired(struct replication *repl, uint64_t member)
 
 	if (peer)
 		peer->lease_expired = true;
+	readers_on_lease_expired(repl, member);
 }
 
 /* Whether all owners in sync, including this node, have reported their keys in doubt. */
@@ -522,7 +523,7 @@ takeover_tick(struct replication *repl, struct now now)
 	if (repl->cleared && (repl->tail.begun || !repl->any_pending))
 		start_restaging(repl);
 	if (repl->tail.begun && repl->any_pending && have_former_leaders_stopped(repl, now) &&
-	    is_restage_committed(repl))
+	    !repl->readers.is_waiting && is_restage_committed(repl))
 		finish_takeover(repl);
 	takeover_sweep_orphans(repl);
 }

@@ -36,6 +36,7 @@
  * Fencing: a former leader has stopped if its own report has arrived, because it reports only after DRAINING. It has
  *   also stopped if the voters say that its lease has expired, or when lease_wait_ns has passed. For leaders of still
  *   older tables only the time counts. Reports pass the remaining time on, as the new leader may not know of them.
+ *   Replicas that have left the in-sync set must have stopped too (readers.h).
  * Threads: the control core's. Memory: struct replication's.
  */
 #ifndef REPLICATION_TAKEOVER_H

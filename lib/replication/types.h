@@ -16,6 +16,8 @@
 #include "proto/repl_job.h"
 #include "replication/hot.h"
 #include "replication/pace.h"
+#include "replication/read_grants.h"
+#include "replication/readers.h"
 #include "replication/reconcile.h"
 #include "replication/reserve.h"
 #include "ring/slot.h"
@@ -127,7 +129,7 @@ struct repl_batch {
 	struct repl_batch *next;
 	uint64_t message, upto, leader_ms;
 	uint64_t epoch;           /* the latest one in which its changes can have been executed */
-	uint64_t position;        /* replica_position() of its changes; 0: it is not from a leader's stream */
+	uint64_t serial;          /* as in proto/replica.h; 0: it is not from a leader's stream */
 	uint32_t workers;         /* bit w: it has changes for worker w, which has not got its job yet */
 	uint32_t out;             /* jobs that are with workers */
 	uint32_t held;            /* those of `out` that have returned, and wait for the log */
@@ -164,6 +166,18 @@ struct repl_fullness {
 	struct slot_set slots;         /* in which such a peer is in sync */
 };
 
+/* Consecutive messages of a stream: the serial number of the first, or 0 if there is none, and the last change. */
+struct repl_doubt_span { uint64_t serial, upto; };
+
+/*
+ * The messages of a stream that are not known to be committed (reads.c). `awaited` does not grow, so that a steady
+ * stream of writes cannot keep its keys in doubt.
+ */
+struct repl_doubt {
+	uint64_t committed;
+	struct repl_doubt_span awaited, later;
+};
+
 /* The receiving end of a stream: the changes of one of the leader's workers. */
 struct repl_inflow {
 	uint64_t refused_run; /* its resync has found no room here */
@@ -175,6 +189,7 @@ struct repl_inflow {
 	struct repl_batch *early;  /* received out of order; sorted by number */
 	uint32_t early_count;
 	struct repl_list in_doubt; /* applied, but not known to be committed */
+	struct repl_doubt doubt;
 	bool behind;               /* the next acknowledgement has REPL_BEHIND */
 };
 
@@ -342,6 +357,9 @@ struct repl_peer {
 	bool baseline_sent;      /* this node's */
 	uint32_t working_due;   /* bit s: the next acknowledgement of stream s has REPL_WORKING */
 	uint32_t acks_due;      /* bit s: stream s must be acknowledged */
+	uint32_t streams_in_doubt; /* bit s: in[s].doubt awaits a commit */
+	struct read_grant_asker asker;
+	struct read_grant_holder holder;
 	struct repl_compare compare;
 	struct reconcile_peer reconcile;
 	struct hot_peer hot;

@@ -250,7 +250,8 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 		return NULL;
 	if (serve_read_level(serve) != LEVEL_DEFAULT)
 		level_set_reads(serve_read_level(serve), requests, count);
-	if (!plan_make(serve, requests, count, first_bits(count), waits, &plan))
+	plan_make(serve, requests, count, first_bits(count), waits, &plan);
+	if (!plan_look_up(serve, requests, &plan))
 		return NULL;
 	ask = plan.core != 0 || plan.workers != 0 ? ask_take(turn->blocks, input, requests, count) : NULL;
 	if (!ask) {
@@ -630,7 +631,7 @@ ask_restore(struct serve *serve, struct burst *burst, struct ask *ask)
 
 	if (__builtin_expect(serve->steps.is_running, 0)) /* it may have begun while others were asked */
 		ask->waits |= step_queue_delays(serve, ask->requests, ask->count);
-	if (plan_next(serve, &burst->now, ask, &plan)) {
+	if (plan_next(serve, &burst->now, ask, &plan) || plan_look_up(serve, ask->requests, &plan)) {
 		wait_again(line_of(serve, &plan), ask);
 		return false;
 	}

@@ -2,8 +2,8 @@
 
 #include "base/mutation.h"
 #include "proto/step.h"
-#include "serve/level.h"
 #include "serve/repair.h"
+#include "serve/replica_read.h"
 #include "serve/route.h"
 
 static void
@@ -70,16 +70,22 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 {
 	uint64_t missing = serve->repairs ? find_repairs(serve, requests, count) : 0;
 	struct route route = { .to = ROUTE_ANY };
+	uint64_t foreign = 0, guarded_ops = 0;
 	uint32_t guarded = 0;
+	bool has_flush = false;
 
 	memset(plan, 0, offsetof(struct plan, status));
 	for (uint32_t i = 0; i < count; i++) {
 		struct request *request = &requests[i];
 
+		has_flush |= request->op == OP_FLUSH;
 		if (!(ops >> i & 1) || request->op == OP_NONE)
 			continue;
+		request->flags &= ~(uint32_t)REQUEST_AT_REPLICA;
+		guarded_ops |= (uint64_t)(i < guarded) << i;
 		if (i >= guarded) {
 			route = route_of(serve, ASKER_CLIENT, request);
+			foreign |= (uint64_t)(route.to == ROUTE_NODE) << i;
 			if (missing >> i & 1)
 				route = (struct route){ .to = ROUTE_NODE };
 			if (route.to == ROUTE_ANY && op_is_read(request->op))
@@ -92,11 +98,23 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 		if (all || route.to != ROUTE_WORKER || route.worker != serve->config.worker)
 			plan_add(plan, i, route);
 	}
-	if (plan->core != 0) {
-		plan->core |= level_reads_in_order(serve, requests, plan->reads, plan->core);
-		plan->reads &= ~plan->core;
+	if (foreign != 0) { /* a read that stays runs last, which would be behind a flush or outside its guard's step */
+		plan->copies = replica_choose(serve, requests, foreign, !has_flush && guarded_ops == 0);
+		plan->core &= ~plan->copies;
 	}
 	if (all || (plan->workers != 0 && !MUTATED(&serve->config, READS_OVERTAKEN)))
 		add_reads(serve, plan, requests, all);
+	return plan->workers != 0 || plan->core != 0 || plan->nobody != 0;
+}
+
+bool
+plan_look_up(struct serve *serve, struct request *requests, struct plan *plan)
+{
+	if (plan->copies != 0) {
+		const uint64_t found = replica_look_up(serve, requests, plan->copies);
+
+		plan->core |= plan->copies & ~found;
+		plan->copies = found;
+	}
 	return plan->workers != 0 || plan->core != 0 || plan->nobody != 0;
 }

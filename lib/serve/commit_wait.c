@@ -8,6 +8,7 @@
 #include "serve/log_wait.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/state.h"
+#include "store/absences.h"
 
 /* Frames wait for this worker's shard. */
 static uint64_t
@@ -22,7 +23,9 @@ struct commit_waiter {
 	struct ask *ask;          /* its requests and responses */
 	uint64_t number;          /* the shard's write that must be committed */
 	uint64_t flush;           /* the node's flush that must be committed (struct flush_commits); 0: none */
+	uint64_t absences;        /* the shard's round of evictions that must be committed as well; 0: none */
 	uint64_t until_ns;
+	bool has_safe_reads;      /* the lease has covered its reads, so those at a replica stay true under any table */
 	struct frame frame;       /* for a connection, `turn` is not NULL and only the ask holds data */
 	struct datagram datagram; /* with the frame's mail, if it came in one */
 };
@@ -148,6 +151,8 @@ has_lost_slot(const struct commit_waiter *waiter, const struct serve_ring *ring)
 	for (uint64_t left = waiter->ask->ops; left != 0; left &= left - 1) {
 		const struct request *request = &waiter->ask->requests[__builtin_ctzll(left)];
 
+		if (waiter->has_safe_reads && (request->flags & REQUEST_AT_REPLICA))
+			continue;
 		if ((op_has_key(request->op) || op_is_write(request->op)) && !slot_set_has(&ring->own, request->slot))
 			return true;
 		/* These name no slot. A flush counts as committed in slots that have moved, but may be lost there. */
@@ -261,7 +266,7 @@ is_lease_valid(const struct commit_wait *wait, const struct burst *burst)
 static bool
 lease_covers_read(const struct serve *serve, const struct burst *burst, const struct serve_ring *newest)
 {
-	if (!serve->copied)
+	if (!serve->copied || (MUTATED(&serve->config, REPLICA_WITHOUT_LEASE) && !slot_set_any(&serve->ring->own)))
 		return true;
 	return is_lease_valid(serve->commit_wait, burst) && epoch_of(newest) == epoch_of(serve->ring);
 }
@@ -328,6 +333,7 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, 
 		return false;
 	*waiter = (struct commit_waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
+		.absences = shard_unstaged_absences(serve->shard), .has_safe_reads = wait->are_reads_safe,
 		.until_ns = burst->now.mono_ns + patience_ns(serve) };
 	waiter->ask =
 	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
@@ -486,7 +492,8 @@ resume_waiters(struct serve *serve, struct burst *burst)
 		struct waiter_queue *queue = wait->ended.first ? &wait->ended : &wait->waiting;
 		struct commit_waiter *waiter = queue->first;
 		bool late = queue == &wait->waiting && waiter && (waiter->number > committed ||
-		    waiter->flush > wait->flushes.committed || !is_lease_valid(wait, burst));
+		    waiter->absences > wait->absences || waiter->flush > wait->flushes.committed ||
+		    !is_lease_valid(wait, burst));
 
 		if (!waiter || (late && !is_overdue(serve, waiter, now_ns))) {
 			wait->more = false;
@@ -560,9 +567,11 @@ commit_writes(struct serve *serve)
 
 	if (__builtin_expect(serve->ran_durable, 0))
 		durable_end_burst(serve);
+	shard_stage_absences(serve->shard);
 	written = shard_written(serve->shard);
 	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
+	serve->commit_wait->absences = shard_commit_absences(serve->shard);
 	if (__builtin_expect(shard_is_committing(serve->shard), 0))
 		progress_note_own(store_progress(config->store));
 	serve->commit_wait->lease_ns =
@@ -587,17 +596,18 @@ step_replicated(struct serve *serve, struct burst *burst)
 {
 	struct commit_wait *wait = serve->commit_wait;
 	const struct serve_ring *newest;
-	bool reads_safe;
+	bool is_committed;
 
 	follow_topology(serve, serve->ring);
 	commit_writes(serve);
 	follow_flushes(serve);
 	/* Load the table last. The core publishes it before the commit point and lease that belong to it (serve.h). */
 	newest = atomic_load_explicit(serve->config.ring, memory_order_acquire);
-	reads_safe = lease_covers_read(serve, burst, newest) && !is_flushing(wait);
+	wait->are_reads_safe = lease_covers_read(serve, burst, newest) && !is_flushing(wait);
+	is_committed = shard_committed(serve) == shard_written(serve->shard) && !shard_unstaged_absences(serve->shard);
 	if (__builtin_expect(serve->awaits_log, 0))
 		hold_ticketed(serve, burst);
-	hold_frames(serve, burst, shard_committed(serve) == shard_written(serve->shard), reads_safe);
+	hold_frames(serve, burst, is_committed, wait->are_reads_safe);
 	follow_topology(serve, newest);
 	if (!newest || !newest->copied)
 		wait->lease_ns = UINT64_MAX;
@@ -665,5 +675,5 @@ commit_wait_is_due(const struct serve *serve)
 
 	return wait &&
 	    (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve_shares_writes(serve) ||
-	    serve->asks.foreign.first);
+	    serve->asks.foreign.first || shard_can_stage_absences(serve->shard));
 }

@@ -18,6 +18,7 @@
  * Flushes: a flush is a write of one shard, but hides items of all shards at once. So while any shard has an
  *   uncommitted flush, every frame that looked at a key or a listing waits for that commit, at every worker. The core
  *   wakes all workers for it.
+ * Evictions: a frame that may have missed an evicted key waits for the delete that the eviction becomes.
  * Topology changes: when a slot moves to another node, its uncommitted writes are in doubt. Waiting frames that touch
  *   such a slot are answered at once, as if they had timed out. Frames of connections are retried at the new leader
  *   instead (ask_repeat). If that leader may not replicate, the slot's entries in the deduplication table
@@ -70,6 +71,8 @@ struct commit_wait {
 	uint64_t epoch;            /* the epoch against which waiting frames were last checked */
 	uint64_t lost[SLOT_COUNT]; /* once_stamp() when another node last led the slot */
 	uint64_t lease_ns;         /* end of the lease, as read in this burst; UINT64_MAX: no lease is needed */
+	bool are_reads_safe;       /* the results of this burst's reads may be returned */
+	uint64_t absences;         /* the shard's last round of evictions that is committed (store/absences.h) */
 	struct flush_commits flushes;
 	uint64_t progress, progress_ns; /* the node's count, and when it last rose */
 	bool more;                 /* this burst had no room for all frames that may leave */

@@ -145,7 +145,7 @@ list_if_protected(const struct now *now, const struct repl_job *job, const struc
 	const uint16_t slot = slot_of_key(item_key(item));
 
 	if (slot_set_has(job->slots, slot) && eviction_protects(job->policy, item_expiry_ms(item) != 0) &&
-	    is_lasting(now, item))
+	    is_lasting(now, item) && !(job->without_trees && (item_is_head(item) || item_is_page(item))))
 		change_compose(out, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = item_key(item),
 		    .client_flags = item->value_len });
 }

@@ -2,9 +2,9 @@
 
 #include "proto/answers.h"
 #include "serve/condition.h"
-#include "serve/level.h"
 #include "serve/read.h"
 #include "serve/repair.h"
+#include "serve/replica_read.h"
 #include "serve/route.h"
 
 static void
@@ -183,6 +183,30 @@ look_for_misses(const struct serve *serve, const struct frame *frame, struct req
 	return 0;
 }
 
+/* Returns the reads among `foreign` that this node answers as a replica. */
+static ON_WORKER uint64_t
+keep_reads(const struct parcel *parcel, uint64_t foreign, uint64_t forwarded)
+{
+	const bool is_native = parcel->frame->service == SERVICE_NATIVE;
+	bool has_writes = false;
+	uint64_t kept;
+
+	for (struct request *at = parcel->requests; at < parcel->requests + parcel->frame->count; at++) {
+		at->flags |= is_native && at->op == OP_GET ? REQUEST_ANY_COPY | REQUEST_SHOWS_VERSION : 0;
+		has_writes |= op_is_write(at->op);
+	}
+	/* A mail whose writes must wait is routed again, and must then forward the same requests. */
+	kept = replica_choose(parcel->serve, parcel->requests, foreign,
+	    parcel->here == 0 && !(has_writes && parcel->frame->datagram->mail));
+	if (kept != 0 && (is_native || kept == forwarded))
+		kept = replica_look_up(parcel->serve, parcel->requests, kept);
+	if (is_native || kept == forwarded)
+		return kept;
+	/* A memcached datagram runs when the answers of other nodes have come, and the items may be gone by then. */
+	replica_give_up(parcel->serve, parcel->requests, kept);
+	return 0;
+}
+
 /*
  * Takes the requests that do not run here out of a frame, from request `first` on. Bit i of `missing`: request i needs
  * read repair.
@@ -190,24 +214,26 @@ look_for_misses(const struct serve *serve, const struct frame *frame, struct req
 static ON_WORKER void __attribute__((noinline))
 split_frame(struct parcel *parcel, enum route_asker asker, uint32_t first, uint64_t missing)
 {
-	uint64_t forwarded = 0; /* as `away`, but by the place in the frame */
+	uint64_t foreign = 0, forwarded = 0; /* as `away`, but by the place in the frame */
 
 	for (uint32_t i = first; i < parcel->frame->count; i++) {
 		struct request *request = &parcel->requests[i];
 		struct route route = route_node(parcel->serve, asker, request);
 
-		if (route.to == ROUTE_ANY && !(missing >> i & 1) &&
-		    (!op_is_read(request->op) || asker >= ASKER_OF_MEMBER ||
-		    level_reads_in_order(parcel->serve, parcel->requests, 1ull << i, forwarded) == 0))
+		if (route.to == ROUTE_ANY && !(missing >> i & 1))
 			continue;
 		if (route.to == ROUTE_NOBODY) {
 			refuse_request(parcel, request, route.status);
 			continue;
 		}
+		foreign |= (uint64_t)(route.to == ROUTE_NODE && asker == ASKER_CLIENT) << i;
 		forwarded |= 1ull << i;
-		parcel->away |= 1ull << request->index;
 		parcel->here |= (uint64_t)(route.to == ROUTE_ALL) << request->index;
 	}
+	if (foreign != 0)
+		forwarded &= ~keep_reads(parcel, foreign, forwarded);
+	for (; forwarded != 0; forwarded &= forwarded - 1)
+		parcel->away |= 1ull << parcel->requests[__builtin_ctzll(forwarded)].index;
 	if (parcel->away == 0)
 		return;
 	if (parcel->frame->service == SERVICE_MEMCACHED)

@@ -1,6 +1,7 @@
 #include "serve/hot_keys.h"
 
 #include "base/check.h"
+#include "base/mutation.h"
 #include "proto/peer/hot_key.h"
 #include "serve/redis/pages/fetch.h"
 #include "serve/state.h"
@@ -18,6 +19,40 @@ list_item(struct repl_job *job, struct writer *out, const struct now *now, const
 	job->out_len = job->out_size - (uint32_t)writer_left(out);
 }
 
+/* If the list is full, the item is left as it is, so that a later read is reported. */
+void
+hot_keys_note_read(struct serve *serve, const struct item *item, uint16_t slot)
+{
+	struct hot_reads *reads = &serve->hot_reads;
+	struct writer out = writer_of(reads->bytes + reads->len, sizeof reads->bytes - reads->len);
+	struct hot_key hot = { .key = item_key(item), .slot = slot, .value_len = item->value_len };
+
+	if (hot_key_len(&hot) > writer_left(&out) ||
+	    !item_begins_period(store_shard(serve->config.store, serve_owner(serve, slot)), item) ||
+	    MUTATED(&serve->config, REPLICA_READS_UNREPORTED))
+		return;
+	hot.heat = item_heat(item);
+	hot_key_compose(&out, &hot);
+	reads->len += hot_key_len(&hot);
+}
+
+/* Moves the oldest reads to the list, up to about `most` bytes. Returns their number. */
+static uint32_t
+list_reads(struct hot_reads *reads, struct writer *out, uint32_t most)
+{
+	struct reader in = reader_of(reads->bytes, reads->len);
+	struct hot_key hot;
+	uint32_t len = 0, count = 0;
+
+	for (; len < most && hot_key_next(&in, &hot) && hot_key_len(&hot) <= writer_left(out); count++) {
+		hot_key_compose(out, &hot);
+		len += hot_key_len(&hot);
+	}
+	reads->len -= len;
+	memmove(reads->bytes, reads->bytes + len, reads->len);
+	return count;
+}
+
 void
 hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 {
@@ -27,6 +62,8 @@ hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 
 	CHECK(job->out_size >= job->out_want + HOT_KEY_LEN_MAX);
 	fetched = fetch_list(serve, now, &out, job->out_want / 2);
+	job->has_many_reads = serve->hot_reads.len > job->out_want / 4;
+	fetched += list_reads(&serve->hot_reads, &out, job->out_want / 8 * 7);
 	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 	while (job->out_len < job->out_want && (item = shard_next_spared(serve->shard, now, &steps)))
 		if (item_take_unreported(item))

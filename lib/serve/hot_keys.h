@@ -15,4 +15,13 @@ void hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *
 /* `out` may be the memory of `changes`. */
 void hot_keys_mark(struct serve *serve, const struct now *now, struct repl_job *job) ON_WORKER;
 
+/* The keys that this worker has read as a replica and not listed yet, as in proto/peer/hot_key.h. */
+struct hot_reads {
+	uint32_t len;
+	uint8_t bytes[32 << 10];
+};
+
+/* Call for each read that this worker answers as a replica, so that the key's leader does not evict it. */
+void hot_keys_note_read(struct serve *serve, const struct item *item, uint16_t slot) ON_WORKER;
+
 #endif

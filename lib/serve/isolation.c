@@ -1,7 +1,9 @@
 #include "serve/isolation.h"
 
+#include "base/mutation.h"
 #include "proto/step.h"
 #include "serve/route.h"
+#include "store/absences.h"
 
 void
 isolation_defer(struct serve *serve, struct frame *frame, struct request *request, struct response *response)
@@ -10,6 +12,15 @@ isolation_defer(struct serve *serve, struct frame *frame, struct request *reques
 	request->flags |= REQUEST_FOREIGN;
 	respond(response, OP_STATUS_BUSY_READ_IN_STEP);
 	serve_count(serve, COUNTER_READS_REPEATED);
+}
+
+uint32_t
+isolation_doubts_miss(const struct serve *serve, const struct request *request)
+{
+	const uint32_t owner = serve_owner(serve, request->slot);
+
+	return (uint32_t)(shard_absence_is_in_doubt(store_shard(serve->config.store, owner), request->digest) &&
+	    !MUTATED(&serve->config, ABSENCE_NOT_AWAITED)) << owner;
 }
 
 uint64_t

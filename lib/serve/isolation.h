@@ -11,7 +11,8 @@
  * How: a datagram's read is handed over like a write (hand_over.h). A connection's read is marked, and stays unanswered
  *   in the pass's ask (stream_keep), which then sends it to the owner. So such a pass must be the last of its turn.
  *   Rejected: waiting until the step is published. The owner may be descheduled, or wait for the reader's own step.
- * Not covered: reads at replicas (level.h).
+ *   A miss goes to the owner in the same way while the key's eviction may be uncommitted (store/absences.h).
+ * Reads at replicas have their own check (replica_read.h).
  * Threads: the worker's lcore. Memory: none.
  */
 #ifndef SERVE_ISOLATION_H
@@ -21,6 +22,8 @@
 
 /* Leaves a connection's read to its owner. The response stands if there is no memory to ask for it. */
 void isolation_defer(struct serve *serve, struct frame *frame, struct request *request, struct response *response);
+/* For a read that has missed. Returns its shard as a bit if only the owner may answer it, or else 0. */
+uint32_t isolation_doubts_miss(const struct serve *serve, const struct request *request);
 /* Call when the burst has run. Defers the steps of reads whose keys have changed, and takes them out of the tally. */
 void isolation_validate(struct serve *serve, struct burst *burst, struct read_tally *tally) ON_WORKER;
 /* Returns a pass's deferred reads as bits, and removes their marks. */

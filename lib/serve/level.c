@@ -3,10 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/replica.h"
 #include "ring/in_sync.h"
 #include "serve/durable.h"
-#include "serve/route.h"
 
 /* --- refusals ------------------------------------------------------------------------------------ */
 
@@ -98,6 +96,14 @@ level_set_reads(enum level level, struct request *requests, uint32_t count)
 			requests[i].flags |= level_flags(level);
 }
 
+void
+level_set_datagrams(enum level level, struct burst *burst)
+{
+	for (const struct frame *frame = burst->frames; frame < burst->frames + burst->frame_count; frame++)
+		if (!frame->turn && (frame->service != SERVICE_MEMCACHED || level != LEVEL_ONE))
+			level_set_reads(level, burst->requests + frame->first, frame->count);
+}
+
 bool
 level_is_replica(const struct serve_ring *ring, uint16_t slot)
 {
@@ -105,43 +111,6 @@ level_is_replica(const struct serve_ring *ring, uint16_t slot)
 		if (ring_owner(&ring->snapshot.table, slot, n) == ring->self)
 			return ring_is_synced(&ring->snapshot.table, slot, n);
 	return false;
-}
-
-bool
-level_reads_here(const struct serve *serve, struct request *request)
-{
-	const struct store *store = serve->config.store;
-	struct lookup lookup = { .key = request->key };
-	const struct item *item;
-	uint64_t expired = 0;
-
-	if (!serve->config.replica || request_level(request) != LEVEL_ONE ||
-	    !level_is_replica(serve->ring, request->slot))
-		return false;
-	lookup.digest = store_digest(store, request->key);
-	lookup.shard = serve_owner(serve, request->slot);
-	store_find(store, &serve->now, &lookup, 1, &item, &expired);
-	if (!item || item_is_head(item) || !replica_may_read(serve->config.replica, request->slot))
-		return false;
-	if ((request->flags & REQUEST_RANGE) && request->version != 0 && request->version != item->version)
-		return false;
-	request->item = (struct item *)(uintptr_t)item;
-	return true;
-}
-
-uint64_t
-level_reads_in_order(const struct serve *serve, const struct request *requests, uint64_t reads, uint64_t forwarded)
-{
-	uint64_t following = 0;
-
-	for (; reads != 0; reads &= reads - 1) {
-		const uint16_t slot = requests[__builtin_ctzll(reads)].slot;
-
-		for (uint64_t left = route_is_ours(serve, slot) ? 0 : forwarded; left != 0; left &= left - 1)
-			if (requests[__builtin_ctzll(left)].slot == slot)
-				following |= reads & -reads;
-	}
-	return following;
 }
 
 bool

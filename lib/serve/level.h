@@ -4,11 +4,7 @@
  * Writes: the leader refuses a write if the current table has fewer owners in sync than the request's level requires.
  *   Nothing is executed then, and the response names the missing owners. A request without a level gets the node's
  *   configured level.
- * Reads of level one: a replica that is in sync answers from its own items, if they are committed (proto/replica.h). If
- *   it does not find the key, or does not know that the value is committed, it forwards the read to the leader. The
- *   answer needs a lease like any other (commit_wait.h), so a partitioned node does not return old values forever.
- *   A read is also forwarded if another request of its slot in the same frame or pass is, because only the leader can
- *   run the two in their order.
+ * Reads of level one, and plain reads without a level: a replica may answer them (replica_read.h).
  * Reads of level all: the leader reads the key, and then replicates its current state again. The answer waits until all
  *   replicas have confirmed it. A replica that knows a newer table no longer follows this leader, so the read does not
  *   depend on any clock. This also repairs a replica that has lost the key.
@@ -40,15 +36,9 @@ level_is_frozen(const struct serve *serve, uint16_t slot)
 
 /* Gives the configured level to the reads that have none. */
 void level_set_reads(enum level level, struct request *requests, uint32_t count);
+/* The same for a burst's datagrams. A memcached datagram gets no level one, because it is forwarded as a whole. */
+void level_set_datagrams(enum level level, struct burst *burst);
 
-/* Whether this replica answers a read of a slot that another node leads, in this burst. If so, sets request->item. */
-bool level_reads_here(const struct serve *serve, struct request *request) ON_WORKER;
-/*
- * Of the `reads` that this node could answer, those that must go to the leader in order to keep their place among the
- * `forwarded` requests. Bit i is request i.
- */
-uint64_t level_reads_in_order(const struct serve *serve, const struct request *requests, uint64_t reads,
-    uint64_t forwarded);
 /* Whether this node is in sync for a slot that another one leads. */
 bool level_is_replica(const struct serve_ring *ring, uint16_t slot);
 

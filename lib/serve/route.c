@@ -2,7 +2,6 @@
 
 #include "base/mutation.h"
 #include "serve/durable.h"
-#include "serve/level.h"
 
 enum route_asker
 route_mail_asker(const struct serve *serve, const struct mail *mail)
@@ -50,5 +49,5 @@ route_away(const struct serve *serve, enum route_asker asker, struct request *re
 	}
 	if (asker == ASKER_ROUTED)
 		return route_nobody(OP_STATUS_STALE_EPOCH);
-	return op_is_read(request->op) && level_reads_here(serve, request) ? (struct route){ .to = ROUTE_ANY } : (struct route){ .to = ROUTE_NODE };
+	return (struct route){ .to = ROUTE_NODE };
 }

@@ -14,8 +14,8 @@
  *   LOCAL, DONE                  any worker
  *
  *   A slot is this node's if the table names it as the slot's executor (ring_executor). A node by itself has all slots.
- *   Some askers have rules of their own (enum route_asker). A read of level one may be answered by this node as a replica, and one of
- *   level all goes to the slot's worker (level.h).
+ *   Some askers have rules of their own (enum route_asker). A read of level all goes to the slot's worker (level.h).
+ *   A read for another node may stay here after all, if this node is a replica (replica_read.h).
  *
  * Two halves: route_node says which node, and route_worker which worker of this node. Connections call route_of, which is both.
  *   Datagrams need the first half before anything of the burst is run (hand_over.h), and the second half when it is a write's

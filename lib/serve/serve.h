@@ -138,6 +138,7 @@ struct serve_config {
 	 */
 	const _Atomic uint64_t *commit;               /* the control core says up to which write this worker's shard may commit; NULL: no replicas ever. The store can stage */
 	const struct replica_reads *replica;          /* what this node may answer as a replica (proto/replica.h); NULL: nothing */
+	bool replica_reads;                           /* ... also at the default level (replica_read.h) */
 	bool read_repair;                             /* a leader asks its replicas for keys that it may have evicted (repair.h) */
 	uint8_t read_level;                           /* enum level of reads that name none; LEVEL_DEFAULT is quorum */
 	const _Atomic uint64_t *lease_ns;             /* until then (mono_ns) what was read may be answered, in a table with copies; NULL: always */

@@ -9,6 +9,7 @@
 #include "serve/notify/track_keys.h"
 #include "serve/redis/pages/sweep.h"
 #include "serve/repair.h"
+#include "serve/replica_read.h"
 #include "serve/state.h"
 #include "store/reap.h"
 
@@ -106,6 +107,10 @@ serve_see_table(struct serve *serve, const struct now *now)
 		seen_clear(&serve->restaged);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
 		commit_wait_switch(serve, now);
+	if (__builtin_expect(serve->ring && serve->ring->serial != serve->ring_serial, 0)) {
+		serve->ring_serial = serve->ring->serial;
+		replica_see_table(serve);
+	}
 }
 
 static bool

@@ -23,6 +23,7 @@
 #include "serve/redis/run/command.h"
 #include "serve/redis/run/hash_operation.h"
 #include "serve/redis/run/string_operation.h"
+#include "serve/replica_read.h"
 #include "serve/room.h"
 #include "serve/route.h"
 #include "serve/state.h"
@@ -110,6 +111,10 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		struct request *request = &requests[i];
 		uint32_t owner;
 
+		if (__builtin_expect(request->flags & REQUEST_AT_REPLICA, 0)) {
+			batch->items[i] = NULL; /* read_again() takes its item */
+			continue;
+		}
 		if (!prepare(run, request, &owner))
 			continue;
 		batch->places[wanted] = (uint8_t)i;
@@ -595,9 +600,9 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 {
 	enum level level = is_of_this_node(run) || !run->serve->ring ? LEVEL_DEFAULT : request_level(request);
 
-	if (level == LEVEL_ONE && !route_is_ours(run->serve, request->slot)) {
-		*item = request->item; /* found when this replica was chosen to answer */
-		serve_count(run->serve, COUNTER_REPLICA_READS);
+	if (request->flags & REQUEST_AT_REPLICA) {
+		*item = request->item;
+		replica_count_read(run->serve, request);
 		return true;
 	}
 	if (level == LEVEL_ALL &&
@@ -618,6 +623,8 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 			return false;
 		}
 	}
+	if (!*item && run->serve->copied && run->serve->reads_others && !is_of_this_node(run))
+		note_overlaps(run, isolation_doubts_miss(run->serve, request));
 	if ((run->overlapped >> serve_owner(run->serve, request->slot) & 1) || /* isolation.h */
 	    (shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1))) {
 		read_at_owner(run, request, response);
@@ -861,20 +868,6 @@ run_all(struct serve *serve, struct burst *burst)
 		sample_large(serve, burst);
 }
 
-/* Connections had theirs when they were asked about (ask.h). A memcached datagram goes on as a whole, and replicas answer parts of it at most. */
-static void
-set_levels(const struct serve *serve, struct burst *burst)
-{
-	enum level level = serve_read_level(serve);
-
-	for (uint32_t f = 0; f < burst->frame_count; f++) {
-		const struct frame *frame = &burst->frames[f];
-
-		if (!frame->turn && (frame->service != SERVICE_MEMCACHED || level != LEVEL_ONE))
-			level_set_reads(level, burst->requests + frame->first, frame->count);
-	}
-}
-
 void
 serve_run(struct serve *serve, struct burst *burst)
 {
@@ -883,7 +876,7 @@ serve_run(struct serve *serve, struct burst *burst)
 		purge_run(serve, &burst->now);
 	if (serve->config.ring) {
 		if (__builtin_expect(serve_read_level(serve) != LEVEL_DEFAULT, 0))
-			set_levels(serve, burst);
+			level_set_datagrams(serve_read_level(serve), burst);
 		hand_over_burst(serve, burst);
 	}
 	serve->list_left = LIST_POSITIONS_BURST;

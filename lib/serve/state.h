@@ -17,6 +17,7 @@
 #include "serve/budget.h"
 #include "serve/commit_wait.h"
 #include "serve/facts.h"
+#include "serve/hot_keys.h"
 #include "serve/insight/monitor.h"
 #include "serve/insight/sample.h"
 #include "serve/job_queue.h"
@@ -86,6 +87,7 @@ struct serve {
 	bool notifies;                 /* some connection waits for what others do (notify/notify.h) */
 	bool copied;                   /* other nodes hold copies of what this one stores, by the table in this burst */
 	const struct serve_ring *ring; /* in this burst; NULL: single node, or no topology yet */
+	uint64_t ring_serial;          /* of the last table that this worker has seen */
 	uint32_t epoch;                /* what frames of this burst carry */
 	uint8_t refusal;               /* enum op_status of data commands in this burst (condition.h); OK: none */
 	bool repairs;                  /* reads that find nothing ask the replicas (repair.h) */
@@ -127,6 +129,7 @@ struct serve {
 	struct tracks tracks;          /* large: what every burst looks at stands before it */
 	uint8_t scratch[SCRATCH_SIZE];
 	struct previous_cache previous;
+	struct hot_reads hot_reads;
 	struct seen restaged; /* keys and outcomes that the current takeover has staged again */
 };
 

@@ -9,6 +9,7 @@
 #include "serve/notify/blocked.h"
 #include "serve/read.h"
 #include "serve/redis/run/command.h"
+#include "serve/replica_read.h"
 #include "serve/write_meta.h"
 #include "serve/write_text.h"
 
@@ -515,6 +516,8 @@ write_execute_staged(struct serve *serve, const struct now *now, const struct re
 		return; /* each of its writes has come through here */
 	if (request->op == OP_GUARD && level_is_frozen(serve, request->slot))
 		return; /* a staged removal would cost the slot its eligible replicas, even if the writes are refused */
+	if (__builtin_expect(response->status == OP_STATUS_EXISTS, 0) && (request->flags & REQUEST_CAS))
+		replica_mend_version(serve, now, request, response);
 	if (request->op == OP_DELETE || !MUTATED(&serve->config, MISS_NOT_REPLICATED))
 		write_replicate_miss(serve, now, request->key, request->digest, written, response);
 }

@@ -15,7 +15,8 @@ struct slot_deadline {
 struct deadlines {
 	uint64_t next_ms;     /* atomic: no deadline that is still to come is earlier; 0: there is none */
 	uint64_t expirations; /* atomic */
-	struct spin lock;     /* guards all that follows, and writes to the two words above */
+	uint64_t overdue_below; /* atomic: the highest `below` ever */
+	struct spin lock;     /* guards all that follows, and writes to the words above */
 	bool used;            /* some slot has had a deadline */
 	uint64_t node_ms;     /* the node's deadline; 0: none */
 	struct slot_deadline slots[SLOT_COUNT];
@@ -228,6 +229,15 @@ deadline_is_due(const struct store *store, const struct now *now)
 	return next_ms != 0 && next_ms <= now->wall_ms;
 }
 
+struct deadline_horizon
+deadline_horizon(const struct store *store)
+{
+	const struct deadlines *all = store_deadlines(store);
+	const uint64_t next_ms = __atomic_load_n(&all->next_ms, __ATOMIC_ACQUIRE);
+
+	return (struct deadline_horizon){ next_ms, __atomic_load_n(&all->overdue_below, __ATOMIC_RELAXED) };
+}
+
 uint64_t
 deadline_expirations(const struct store *store)
 {
@@ -269,6 +279,8 @@ deadline_expire(struct store *store, const struct now *now, const struct slot_se
 		own->below = below;
 		any = true;
 	}
+	if (any)
+		__atomic_store_n(&all->overdue_below, below, __ATOMIC_RELAXED);
 	/* In this order: a worker that finds nothing due any more must see that slots are overdue. */
 	__atomic_store_n(&all->expirations, all->expirations + any, __ATOMIC_RELEASE);
 	__atomic_store_n(&all->next_ms, next_ms, __ATOMIC_RELEASE);

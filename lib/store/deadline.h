@@ -48,6 +48,14 @@ bool deadline_next(struct store *store, struct slot_set *slots, struct deadline 
 /* The slots' items were all removed, before a resync or for good. */
 void deadline_clear(struct store *store, uint32_t shard, const struct slot_set *slots);
 
+/* What a replica must know of delayed flushes before it answers a read. */
+struct deadline_horizon {
+	uint64_t next_ms;       /* no deadline that is still to come is earlier; 0: there is none */
+	uint64_t overdue_below; /* items below this version may be in a slot whose deadline has passed */
+};
+
+struct deadline_horizon deadline_horizon(const struct store *store);
+
 /* Whether deadline_expire() has something to do. */
 bool deadline_is_due(const struct store *store, const struct now *now);
 /* Marks each slot whose deadline has passed as overdue. `led`: the slots to which the node's deadline applies. */

@@ -1,5 +1,6 @@
 /* evict.c - which items go: expired ones, flushed and fenced ones, then by S3-FIFO. */
 #include "base/check.h"
+#include "store/absences.h"
 #include "store/departures.h"
 #include "store/evicted.h"
 #include "store/heat.h"
@@ -151,6 +152,8 @@ evict_item(struct shard *shard, const struct now *now, struct item *item, uint32
 		queues_note_eviction(&shard->queues, item_key(item), digest);
 	if (item_is_head(item))
 		trees_doom(shard, item);
+	if (shard->staging)
+		absences_note(shard, item, digest);
 	shard_unlink(shard, position, item, digest);
 	figure_add(&shard->evictions, 1);
 	evicted_put(shard, item);

@@ -17,6 +17,32 @@ item_take_unreported(const struct item *item)
 	return true;
 }
 
+bool
+item_begins_period(const struct shard *shard, const struct item *item)
+{
+	uint8_t *freq = (uint8_t *)(uintptr_t)&item->freq;
+	const uint8_t before = __atomic_load_n(freq, __ATOMIC_RELAXED);
+	const uint8_t period = __atomic_load_n(&shard->read_period, __ATOMIC_RELAXED);
+
+	if ((before & ITEM_READ_PERIOD) == period || shard_protects(shard, item_expiry_ms(item)))
+		return false;
+	__atomic_store_n(freq, (uint8_t)((before & ~ITEM_READ_PERIOD) | period), __ATOMIC_RELAXED);
+	return true;
+}
+
+void
+heat_follow_turnover(struct shard *shard)
+{
+	const uint8_t first = ITEM_READ_PERIOD & -ITEM_READ_PERIOD;
+	const uint64_t turnover = shard->evictions + shard->deletes_applied;
+
+	if (turnover - shard->period_from <= shard->items / 8)
+		return;
+	shard->period_from = turnover;
+	__atomic_store_n(&shard->read_period, (uint8_t)(shard->read_period % ITEM_READ_PERIOD + first),
+	    __ATOMIC_RELAXED);
+}
+
 const struct item *
 shard_next_spared(struct shard *shard, const struct now *now, uint32_t *steps)
 {

@@ -5,6 +5,9 @@
  *   unused, so nodes exchange its *heat*: the S3-FIFO counter and the queue that holds it (replication/hot.h).
  * How: a read sets ITEM_UNREPORTED in the same write that raises the counter. Reporting clears the bit, and heat
  *   from another node never sets it. So reports do not echo, and a key that nobody reads cools everywhere.
+ * Reads at a replica cannot wait for such a report, because the leader's eviction deletes the key everywhere
+ *   (absences.h). So the first one in each *period* is reported at once. A period ends when an eighth of the shard's
+ *   items has gone, which is well before the leader's queues have come round.
  * Threads: item_heat() on any thread that may look at the item; the rest on the shard's owner.
  * Memory: one bit per table position, in shards that can stage writes.
  */
@@ -54,6 +57,11 @@ heat_may_fetch(uint64_t expiry_ms, uint64_t wall_ms)
 
 /* Whether the item was read here since the last call for it. */
 bool item_take_unreported(const struct item *item) ON_WORKER;
+
+/* Any reader. Whether a read of this item, at a replica, is the first one in its period. Later ones are not. */
+bool item_begins_period(const struct shard *shard, const struct item *item) ON_WORKER;
+/* Once a tick: begins the next period when that is due. */
+void heat_follow_turnover(struct shard *shard);
 
 /*
  * The next live item that was hot and unreported when eviction passed it. Other owners are about to evict such an item,

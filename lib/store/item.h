@@ -39,7 +39,7 @@ struct item {
 		uint16_t pins;       /* atomic; holders beyond RCU */
 		uint16_t page_notes; /* a page has no holders; enum page_note */
 	};
-	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; ITEM_FETCHED, ITEM_UNREPORTED, ITEM_CLAIMED */
+	uint8_t freq;          /* atomic; S3-FIFO's 2-bit counter; more bits of enum item_state */
 	uint8_t mark;          /* atomic; the owner's: queue; ITEM_STALE; anybody's: ITEM_TOKEN_SENT */
 	uint8_t bytes[];       /* key, then value: item_key, item_value */
 };
@@ -125,6 +125,7 @@ item_value_room(struct item *item)
 enum item_state {
 	ITEM_FETCHED = 0x04,    /* in freq: read since it was stored; two readers at once may lose it once */
 	ITEM_UNREPORTED = 0x08, /* in freq: read on this node since its heat was last reported (heat.h) */
+	ITEM_READ_PERIOD = 0x70, /* in freq: the period in which a read at this replica was last reported, or 0 */
 	ITEM_CLAIMED = 0x80,    /* in freq: a RENAME is moving it; a hint, which a concurrent read may erase */
 	ITEM_STALE = 0x10,      /* in mark: set before it is published */
 	ITEM_TOKEN_SENT = 0x20, /* in mark: one reader was told to refill it */

@@ -71,6 +71,12 @@ begin_item(uint8_t *memory, bool has_options, struct view key, uint32_t value_le
 }
 
 struct item *
+shard_begin_name(uint8_t *memory, struct view key)
+{
+	return begin_item(memory, true, key, 0);
+}
+
+struct item *
 shard_take_name(struct shard *shard, struct view key)
 {
 	size_t size = item_size(key.len, 0);
@@ -80,7 +86,7 @@ shard_take_name(struct shard *shard, struct view key)
 	    (arena_active(shard->arena) + arena_cost(size) > shard_arena_limit(shard) && !shard->protection.overdraws))
 		return NULL;
 	memory = arena_take(shard->arena, size);
-	return memory ? begin_item(memory, true, key, 0) : NULL;
+	return memory ? shard_begin_name(memory, key) : NULL;
 }
 
 static inline __attribute__((always_inline)) enum store_result
@@ -615,6 +621,7 @@ shard_apply_delete(struct shard *shard, struct view key, uint64_t digest, uint64
 	item = keymap_find(shard->map, digest, key, &position);
 	if (!item)
 		return;
+	figure_add(&shard->deletes_applied, 1);
 	count_out(shard, position, item);
 	keymap_remove(shard->map, position, digest);
 	shard_report_change(shard, digest, item, 0);
@@ -716,6 +723,8 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		evict_sweep_queue(shard);
 	evict_swept(shard, now, SWEEPS_PER_STEP * steps);
 	flush_cache(shard);
+	if (shard->staging)
+		heat_follow_turnover(shard);
 	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0))
 		protection_publish(shard, now);
 	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired) ||

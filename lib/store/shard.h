@@ -82,6 +82,8 @@ struct shard {
 	struct staged *staged; /* memory for staged writes, or NULL (staged.h) */
 	struct event_ring *events; /* keys that have changed */
 	struct evicted *evicted;   /* NULL: there is no log (evicted.h) */
+	struct absences *absences; /* NULL: the shard cannot stage (absences.h) */
+	uint8_t read_period;       /* atomic: the current ITEM_READ_PERIOD (heat.h) */
 	struct sequence steps;     /* odd while a step is being published; every lookup reads it */
 
 	/* owner */
@@ -124,6 +126,7 @@ struct shard {
 	struct slot_counts slots;
 	struct trees trees;
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
+	uint64_t period_from;  /* the turnover when `read_period` began */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
@@ -142,6 +145,7 @@ struct shard {
 	uint64_t items, item_bytes, map_bytes, table_bytes, retired_count;
 	uint64_t evictions, evictions_table_full, refused_table_full, expired_reclaimed, total_items;
 	uint64_t refused_memory, refused_retired;
+	uint64_t deletes_applied;     /* items that a leader's deletes have removed */
 	uint64_t evictions_inherited; /* 1 after a resync from a node that had evicted keys */
 	struct protection protection;
 	struct queues queues;
@@ -201,6 +205,8 @@ void shard_evict_ahead(struct shard *shard, const struct now *now);
 
 /* An item that only has a key, and will be in no table. NULL: there is no room. */
 struct item *shard_take_name(struct shard *shard, struct view key);
+/* The same in the caller's memory of item_size() bytes, which is aligned to 16. */
+struct item *shard_begin_name(uint8_t *memory, struct view key);
 
 /* Evicts one item: first an expired one, or a page that is of no use. Returns the work done, in ordinary evictions; 0 if none may go. */
 uint32_t evict(struct shard *shard, const struct now *now);
@@ -334,7 +340,8 @@ item_weight(const struct item *item)
 static inline void
 item_inherit_use(struct item *item, const struct item *old)
 {
-	const uint8_t freq = __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_UNREPORTED | ITEM_FREQ_MASK);
+	const uint8_t freq =
+	    __atomic_load_n(&old->freq, __ATOMIC_RELAXED) & (ITEM_READ_PERIOD | ITEM_UNREPORTED | ITEM_FREQ_MASK);
 
 	item->freq = (uint8_t)((item->freq & ITEM_FETCHED) | (freq + ((freq & ITEM_FREQ_MASK) < S3FIFO_FREQ_MAX)));
 	item->mark = (uint8_t)((item->mark & ITEM_MARK_OWN) | item_queue(old));

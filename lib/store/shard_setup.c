@@ -1,4 +1,5 @@
 /* shard_setup.c - creates and destroys a shard, and reports its size. */
+#include "store/absences.h"
 #include "store/shard.h"
 
 #include <stdlib.h>
@@ -43,6 +44,9 @@ init_bookkeeping(struct shard *shard, const struct store_config *config, const s
 		return error->status;
 	if (config->staged_max > 0) {
 		shard->staged = staged_create(config->staged_max, loan_max, error);
+		shard->absences = shard->staged ? absences_create(shard->staged->limit) : NULL;
+		if (shard->staged && !shard->absences)
+			return error_set(error, STATUS_NO_MEMORY, "store: no memory for the names of evicted keys");
 		if (!shard->staged || taken_init(&shard->spared, all, error) != STATUS_OK)
 			return error->status;
 		shard->map_bytes += staged_bytes(shard->staged);
@@ -72,6 +76,7 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 
 	trees_init(&shard->trees, config->secret);
 	shard->clock.node = config->node;
+	shard->read_period = ITEM_READ_PERIOD;
 	shard->flush = flush;
 	shard->fence = fence;
 	shard->extra_all = config->extra_all;
@@ -112,6 +117,7 @@ shard_deinit(struct shard *shard)
 	staged_destroy(shard->staged);
 	free(shard->events);
 	free(shard->evicted);
+	free(shard->absences);
 	trees_deinit(&shard->trees);
 	slots_deinit(&shard->slots);
 	taken_deinit(&shard->spared);

@@ -1,6 +1,7 @@
 #include "store/staged.h"
 
 #include "base/check.h"
+#include "store/absences.h"
 #include "store/departures.h"
 #include "store/loan.h"
 #include "store/staged_patch.h"
@@ -490,7 +491,8 @@ shard_is_staged(const struct shard *shard, uint64_t digest)
 {
 	const struct staged *staged = shard->staging;
 
-	return staged && count_of(staged) > 0 && *staged_key_head(staged, digest) > staged->gone;
+	return staged && ((count_of(staged) > 0 && *staged_key_head(staged, digest) > staged->gone) ||
+	    shard_absence_is_in_doubt(shard, digest));
 }
 
 /* --- writes that change nothing here ------------------------------------------------------------ */
@@ -502,6 +504,14 @@ staged_pass_on(struct shard *shard, struct item *item, uint64_t digest, enum cha
 		item->version = shard_last_version(shard);
 	append_write(shard->staging, (struct staged_write){ .item = item, .digest = digest, .version = item->version,
 	    .kind = (uint8_t)kind, .drops = true, .ended = true });
+}
+
+void
+staged_remove_name(struct shard *shard, struct item *name, uint64_t digest)
+{
+	name->version = shard_last_version(shard);
+	append_write(shard->staging, (struct staged_write){ .item = name, .digest = digest, .version = name->version,
+	    .kind = CHANGE_DELETE, .ended = true });
 }
 
 void

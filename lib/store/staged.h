@@ -116,6 +116,8 @@ void staged_remove(struct shard *shard, uint32_t position, struct item *item, ui
 /* These two stage a write for replicas only: of an item in no table, which the commit frees; of the present item. */
 void staged_pass_on(struct shard *shard, struct item *item, uint64_t digest, enum change_kind kind);
 void staged_repeat(struct shard *shard, struct item *item, uint64_t digest);
+/* Likewise a delete, whose name the caller keeps until the commit (absences.h). */
+void staged_remove_name(struct shard *shard, struct item *name, uint64_t digest);
 /*
  * Removes a key from the table and cancels its staged writes, so that their commits change nothing. Use it only for a
  * key that nobody reads on this node. Returns false, and does nothing, if the key has no staged write.

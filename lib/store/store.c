@@ -130,6 +130,12 @@ store_evictions(const struct store *store, uint32_t shard)
 	return figure_read(&store->shards[shard].evictions);
 }
 
+uint64_t
+store_turnover(const struct store *store, uint32_t shard)
+{
+	return store_evictions(store, shard) + figure_read(&store->shards[shard].deletes_applied);
+}
+
 struct group_progress *
 store_progress(struct store *store)
 {
@@ -269,8 +275,8 @@ item_read(const struct item *item)
 	uint8_t *freq = (uint8_t *)(uintptr_t)&item->freq;
 	uint8_t now = __atomic_load_n(freq, __ATOMIC_RELAXED), count = now & ITEM_FREQ_MASK;
 
-	if (now < (ITEM_UNREPORTED | ITEM_FETCHED | S3FIFO_FREQ_MAX))
-		__atomic_store_n(freq, ITEM_UNREPORTED | ITEM_FETCHED | (count < S3FIFO_FREQ_MAX ? count + 1 : count),
+	if ((now & ~ITEM_READ_PERIOD) < (ITEM_UNREPORTED | ITEM_FETCHED | S3FIFO_FREQ_MAX))
+		__atomic_store_n(freq, (now | ITEM_UNREPORTED | ITEM_FETCHED) + (count < S3FIFO_FREQ_MAX),
 		    __ATOMIC_RELAXED);
 }
 

@@ -231,6 +231,8 @@ bool shard_restage_tail(struct shard *shard, const struct now *now, struct view 
 uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
 uint64_t store_evictions(const struct store *store, uint32_t shard);
+/* The same, and those that it has deleted for a leader, which may have evicted them. */
+uint64_t store_turnover(const struct store *store, uint32_t shard);
 /*
  * Whether a key may be missing here that nobody has removed: something was evicted, or found no room under a policy
  * that evicts. Any thread.
@@ -240,7 +242,10 @@ bool shard_has_lost(const struct shard *shard);
 void shard_inherit_evictions(struct shard *shard) ON_WORKER;
 /* Owner. What a key has now, committed or not; NULL: nothing. */
 const struct item *shard_now(const struct shard *shard, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
-/* Owner. Whether the key's newest write may be staged, so that store_find does not tell it. False: it is not. */
+/*
+ * Owner. Whether the key's newest write may be staged, so that store_find does not tell it, or its eviction may be
+ * uncommitted (absences.h). False: neither is so.
+ */
 bool shard_is_staged(const struct shard *shard, uint64_t digest);
 /* Owner. Prefetches what that question and a write of the key read. */
 void shard_prefetch_staged(const struct shard *shard, uint64_t digest);

@@ -17,6 +17,7 @@
 #include "tests/sim/nodes/process.h"
 #include "tests/sim/workloads/pubsub.h"
 #include "tests/sim/workloads/queues.h"
+#include "tests/sim/workloads/reads.h"
 #include "tests/sim/nodes/slow_resync.h"
 #include "tests/sim/stack.h"
 #include "tests/sim/nodes/stalls.h"
@@ -28,6 +29,8 @@
 enum { NODES_MAX = 5, COMPLETE_MS_MAX = 30000, DETACHED_MS_MAX = 8000, SUCCESSIONS = 2 };
 
 #define STEP_NS (20 * NS_PER_MS)
+
+static uint64_t step_ns = STEP_NS; /* between two steps of the clients */
 
 struct faults {
 	uint64_t stall_gap_ns;            /* mean time between faults of each kind, or 0 for none */
@@ -50,7 +53,7 @@ await_complete(struct sim *sim)
 static bool
 is_due(struct sim *sim, uint64_t gap_ns)
 {
-	return gap_ns > 0 && prng_below(&sim->prng, gap_ns) < STEP_NS;
+	return gap_ns > 0 && prng_below(&sim->prng, gap_ns) < step_ns;
 }
 
 static void
@@ -177,7 +180,7 @@ run_faults(struct sim *sim, void (*on_step)(struct sim *))
 	while (sim->now_ns < end_ns && !sim->failure[0]) {
 		if (on_step)
 			on_step(sim);
-		stalls_run(sim, sim->now_ns + STEP_NS, faults.stall_gap_ns);
+		stalls_run(sim, sim->now_ns + step_ns, faults.stall_gap_ns);
 		change_links(sim, &faults);
 		change_processes(sim, &faults);
 		check_no_slot_emptied(sim);
@@ -265,7 +268,7 @@ run_calmly(struct sim *sim, void (*on_step)(struct sim *), uint64_t span_ns)
 {
 	for (const uint64_t end_ns = sim->now_ns + span_ns; sim->now_ns < end_ns && !sim->failure[0];) {
 		on_step(sim);
-		sim_run(sim, sim->now_ns + STEP_NS);
+		sim_run(sim, sim->now_ns + step_ns);
 	}
 }
 
@@ -695,5 +698,105 @@ promise_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verb
 	process_set_store_bytes(STRINGS_STORE_BYTES);
 	(seed % 2 ? power_run_strings : run_strings)(sim, seed, mutation, verbose);
 	process_set_store_bytes(0);
+	return !sim->failure[0];
+}
+
+/* --- reads at replicas ------------------------------------------------------------------------------------- */
+
+static void
+read_until_complete(struct sim *sim)
+{
+	for (uint32_t ms = 0; ms < COMPLETE_MS_MAX && !stack_is_complete(sim); ms += 50)
+		run_calmly(sim, reads_step, 50 * NS_PER_MS);
+	await_complete(sim);
+}
+
+static void
+draw_clocks(struct sim *sim)
+{
+	const uint64_t offsets_ms[] = { 1, 50, 3600 * MS_PER_SEC }, offset_ms = offsets_ms[prng_below(&sim->prng, 3)];
+	const uint64_t lease_ns = prng_below(&sim->prng, 2) ? CLUSTER_LEASE_MAX_NS : sim->nodes[0].config.lease_ns;
+	const bool drifts = prng_below(&sim->prng, 2);
+
+	for (uint16_t i = 0; i < sim->node_count; i++) {
+		sim->nodes[i].config.lease_ns = lease_ns; /* a long lease outlasts the removal of its replica */
+		sim->nodes[i].wall_offset_ms += prng_below(&sim->prng, offset_ms);
+		if (drifts)
+			sim_rate(sim, i, 850 + (uint32_t)prng_below(&sim->prng, 300));
+	}
+}
+
+/* The last node is cut off before it learns that replication has ended. */
+static void
+cut_off_last_reader(struct sim *sim, const struct authority *authority)
+{
+	if (!authority->committed.copied && authority->committed.ring.replication == 1)
+		set_links(sim, (uint16_t)(sim->node_count - 1), UINT64_MAX, 3);
+}
+
+static void
+end_replication(struct sim *sim)
+{
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim->nodes[i].config.replication = 1;
+	stack_watch_tables(sim, cut_off_last_reader);
+	for (uint16_t i = 0; i <= sim->node_count / 2; i++) {
+		read_until_complete(sim);
+		sim_crash(sim, i);
+		sim_start(sim, i);
+	}
+	for (uint32_t ms = 0; ms < COMPLETE_MS_MAX && stack_ring(sim)->copied; ms += 50)
+		run_calmly(sim, reads_step, 50 * NS_PER_MS);
+	run_calmly(sim, reads_step, NS_PER_SEC);
+}
+
+static void
+run_reads(struct sim *sim, enum reads_company company)
+{
+	const uint16_t last = (uint16_t)(sim->node_count - 1), late = sim->node_count > 3 ? last : SIM_NOBODY;
+
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		if (i != late)
+			sim_start(sim, i);
+	if (late != SIM_NOBODY) { /* slots move to it */
+		sim_run(sim, sim->now_ns + 3 * NS_PER_SEC);
+		run_calmly(sim, reads_step, 300 * NS_PER_MS);
+		sim_start(sim, late);
+		read_until_complete(sim);
+	}
+	await_complete(sim);
+	if (company == READS_ALONE && sim->seed / 4 % 4 == 1) {
+		end_replication(sim);
+		return;
+	}
+	sim->network.delay_max_ns = prng_below(&sim->prng, 2) ? 10 * NS_PER_MS : NS_PER_MS;
+	run_faults(sim, reads_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	read_until_complete(sim);
+	run_calmly(sim, reads_step, company == READS_EVICTION ? NS_PER_SEC : 0);
+	reads_finish(sim);
+	if (!sim->failure[0])
+		reads_check_calm(sim);
+}
+
+bool
+promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	const enum reads_company company = seed % 2 ? READS_EVICTION : seed % 4 ? READS_FLUSHES : READS_ALONE;
+
+	process_set_replica_reads(true);
+	step_ns = READS_STEP_NS;
+	open_cluster(sim, seed, mutation, verbose);
+	(company == READS_EVICTION ? stack_open : stack_open_clients)(sim);
+	stack_quiet(sim);
+	if (company == READS_EVICTION)
+		stack_accept_connections(sim, READS_SMALL_SHARD);
+	if (seed % 32 == 8 && !mapping_has_one_slot()) /* a cluster with one slot admits no earlier release */
+		sim->nodes[0].config.feature_level = FEATURE_RELEASE_0_3;
+	draw_clocks(sim);
+	reads_open(sim, company);
+	run_reads(sim, company);
+	step_ns = STEP_NS;
+	process_set_replica_reads(false);
 	return !sim->failure[0];
 }

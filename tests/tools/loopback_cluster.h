@@ -227,7 +227,8 @@ static inline void
 core_start(struct node *node)
 {
 	const struct node_logic_config logic = { .cluster = &node->cluster, .actions = &all.actions,
-		.store = node->store, .relays = node->relays, .counters = &node->core_counters };
+		.store = node->store, .relays = node->relays, .counters = &node->core_counters,
+		.replica_reads = true };
 	struct cluster_config config;
 
 	cluster_config_default(&config);

@@ -5,14 +5,16 @@
 #include "base/change_kind.h"
 #include "proto/replica.h"
 #include "serve/body.h"
+#include "store/deadline.h"
 #include "tests/support/numbered_ring.h"
 
 enum { WORKERS = 2, NODES = 3, SELF = 1, OTHER = 2, ALL_OWNERS = 7, TWO_OWNERS = 3, LEADER_ONLY = 1 };
 
 static struct serve_ring rings[2];
 static const struct serve_ring *_Atomic published;
-static _Atomic uint64_t commits[WORKERS], lease_ns, committed[WORKER_MAX];
-static struct replica_reads readable = { .committed = committed };
+static _Atomic uint64_t commits[WORKERS], lease_ns;
+static struct replica_leader leader_state;
+static struct replica_reads readable = { .leaders = &leader_state };
 static uint64_t epoch;
 static uint8_t eligible; /* the eligible replicas of each slot in publish()'s tables, by rank */
 
@@ -24,6 +26,7 @@ configure(struct serve_config *config)
 	config->commit = commits;
 	config->lease_ns = &lease_ns;
 	config->replica = &readable;
+	config->replica_reads = true;
 }
 
 /*
@@ -42,11 +45,20 @@ publish(uint8_t replication, uint8_t synced, enum level write)
 	memset(ring->snapshot.table.synced, synced, sizeof ring->snapshot.table.synced);
 	memset(ring->snapshot.table.eligible, eligible, sizeof ring->snapshot.table.eligible);
 	ring->epoch = (uint32_t)epoch;
+	ring->serial = epoch;
 	for (int i = 0; i < NODES; i++)
 		snprintf(ring->names[i], sizeof ring->names[i], "n%d", i + 1);
 	serve_ring_own(ring, SELF);
 	serve_ring_level(before, ring, write);
 	atomic_store(&published, ring);
+}
+
+/* Sets every slot's source (proto/replica.h). */
+static void
+set_sources(uint16_t source)
+{
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
+		readable.sources[slot] = source;
 }
 
 static int
@@ -55,8 +67,9 @@ start(void **state)
 	(void)state;
 	atomic_store(&published, NULL);
 	epoch = eligible = 0;
-	memset(&readable.last, 0, sizeof readable.last);
-	memset(&readable.ready, 0xff, sizeof readable.ready);
+	memset(&readable.cells, 0, sizeof readable.cells);
+	leader_state = (struct replica_leader){ .oldest = 2, .margin_ms = 10000 };
+	set_sources(1);
 	for (uint32_t w = 0; w < WORKERS; w++)
 		atomic_store(&commits[w], 0);
 	rig_streams_start_with(WORKERS, configure);
@@ -276,18 +289,24 @@ a_refused_upload_gives_its_memory_back(void **state)
 	assert_int_equal(run(0, rig_request(OP_GET, key), NULL), OP_STATUS_NOT_FOUND);
 }
 
-/* --- reads of level one ----------------------------------------------------------------------------- */
+/* --- reads at a replica ----------------------------------------------------------------------------- */
 
-/* Applies a change from another leader, as a replica does. */
+/* Applies a change from another leader, as a replica does. At first only change 1 is committed. */
 static void
-apply(const char *key, const char *value, uint64_t number)
+apply_until(const char *key, const char *value, uint64_t number, uint64_t expiry_ms)
 {
-	struct store_copy copy = { .key = view_text(key), .value = view_text(value),
+	struct store_copy copy = { .key = view_text(key), .value = view_text(value), .expiry_ms = expiry_ms,
 		.slot = slot_of_key(view_text(key)), .version = 10 + number };
 
 	copy.digest = store_digest(rig.store, copy.key);
-	replica_note(&readable, copy.slot, replica_position(0, number));
+	readable.cells[replica_cell(copy.key)] = number;
 	assert_true(shard_apply(rig.workers[slot_worker(copy.slot, WORKERS)]->s.serve->shard, &rig.now, &copy));
+}
+
+static void
+apply(const char *key, const char *value, uint64_t number)
+{
+	apply_until(key, value, number, 0);
 }
 
 static void
@@ -299,7 +318,6 @@ a_replica_serves_committed_values_only(void **state)
 	(void)state;
 	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
 	key = key_of(OTHER, 0, 0);
-	atomic_store(&committed[0], 1);
 	apply(key, "old", 1);
 	for (uint32_t worker = 0; worker < WORKERS; worker++) {
 		assert_int_equal(run(worker, at_level(LEVEL_ONE, rig_request(OP_GET, key)), text), OP_STATUS_OK);
@@ -307,19 +325,136 @@ a_replica_serves_committed_values_only(void **state)
 	}
 	assert_int_equal(rig_counter(COUNTER_REPLICA_READS), 2);
 	assert_int_equal(rig_counter(COUNTER_FORWARD_SENT), 0);
-	assert_int_equal(run(0, rig_request(OP_GET, key), NULL), NO_ANSWER); /* the leader is asked */
+	assert_int_equal(run(0, rig_request(OP_GET, key), NULL), NO_ANSWER); /* the leader has granted nothing */
 	apply(key, "new", 2);
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), NULL), NO_ANSWER);
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key_of(OTHER, 0, 1))), NULL), NO_ANSWER);
 	assert_int_equal(rig_counter(COUNTER_FORWARD_SENT), 3);
-	atomic_store(&committed[0], 2);
+	leader_state.oldest = UINT64_MAX;
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), text), OP_STATUS_OK);
 	assert_string_equal(text, "new");
-	memset(&readable.ready, 0, sizeof readable.ready); /* a new leader is taking over */
+	set_sources(0); /* a new leader is taking over */
 	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), NULL), NO_ANSWER);
-	memset(&readable.ready, 0xff, sizeof readable.ready);
-	publish(3, LEADER_ONLY, LEVEL_DEFAULT); /* this node is not in sync any more */
-	assert_int_equal(run(0, at_level(LEVEL_ONE, rig_request(OP_GET, key)), NULL), NO_ANSWER);
+}
+
+/* A read is forwarded, and counted for this reason. */
+static void
+expect_forwarded(struct request request, enum counter reason)
+{
+	const uint64_t before = rig_counter(reason);
+
+	assert_int_equal(run(0, request, NULL), NO_ANSWER);
+	assert_int_equal(rig_counter(reason), before + 1);
+}
+
+static void
+a_default_read_is_forwarded_at_any_doubt(void **state)
+{
+	const char *key;
+	char text[64];
+
+	(void)state;
+	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
+	key = key_of(OTHER, 1, 0);
+	apply_until(key, "copy", 1, rig.now.wall_ms + 60000);
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_NOT_READY);
+	leader_state.granted_ns = UINT64_MAX;
+	assert_int_equal(run(0, rig_request(OP_GET, key), text), OP_STATUS_OK);
+	assert_string_equal(text, "copy");
+	expect_forwarded(at_level(LEVEL_QUORUM, rig_request(OP_GET, key)), COUNTER_FORWARDED_READS_NOT_PLAIN);
+	expect_forwarded(rig_request(OP_META, key), COUNTER_FORWARDED_READS_NOT_PLAIN);
+	expect_forwarded(rig_request(OP_GET, key_of(OTHER, 1, 1)), COUNTER_FORWARDED_READS_MISSING);
+	leader_state.margin_ms = 60000;
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_EXPIRING);
+	leader_state.margin_ms = 10000;
+	set_sources(1 | REPLICA_FROZEN);
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_NOT_READY);
+	set_sources(1);
+	lease_ns = 0;
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_NOT_READY);
+	lease_ns = UINT64_MAX;
+	apply(key, "new", 2);
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_IN_DOUBT);
+	assert_int_equal(rig_counter(COUNTER_REPLICA_READS), 1);
+}
+
+/* The leader's flush may be late, or its clock may be ahead. */
+static void
+a_default_read_is_forwarded_around_a_delayed_flush(void **state)
+{
+	struct deadline deadline = { .due_ms = rig.now.wall_ms + 60000, .version = 100 };
+	const char *key;
+
+	(void)state;
+	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
+	key = key_of(OTHER, 0, 0);
+	leader_state.granted_ns = UINT64_MAX;
+	apply(key, "copy", 1);
+	slot_set_add(&deadline.slots, slot_of_key(view_text(key)));
+	deadline_apply(rig.store, 0, &deadline);
+	assert_int_equal(run(0, rig_request(OP_GET, key), NULL), OP_STATUS_OK);
+	rig.now.wall_ms += 55000;
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_EXPIRING);
+	rig.now.wall_ms += 60000;
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_EXPIRING);
+}
+
+/* The leader would refuse a CAS with the version that this replica's fence has raised. */
+static void
+a_raised_version_is_not_shown(void **state)
+{
+	struct slot_set slots = { { 0 } };
+	const char *key;
+
+	(void)state;
+	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
+	key = key_of(OTHER, 0, 0);
+	leader_state.granted_ns = UINT64_MAX;
+	slot_set_add(&slots, slot_of_key(view_text(key)));
+	store_fence(rig.store, &slots);
+	apply(key, "copy", 1);
+	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_IN_DOUBT);
+}
+
+/* The simulator has no two threads inside one step, so this stands for a change that arrives during a lookup. */
+static void
+a_mark_shows_a_change_during_the_lookup(void **state)
+{
+	struct replica_mark mark;
+
+	(void)state;
+	assert_true(replica_is_committed(replica_take_mark(&readable, 7, 9, &mark), &mark));
+	assert_true(replica_is_unchanged(&readable, &mark));
+	readable.cells[9] = 1; /* committed already */
+	assert_false(replica_is_unchanged(&readable, &mark));
+	replica_take_mark(&readable, 7, 9, &mark);
+	readable.sources[7] = 0;
+	assert_false(replica_is_unchanged(&readable, &mark));
+}
+
+static void
+a_miss_waits_until_the_eviction_is_committed(void **state)
+{
+	struct store_change change;
+	uint64_t gets[WORKERS];
+	const char *key;
+
+	(void)state;
+	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
+	key = key_of(SELF, 1, 0);
+	assert_int_equal(run(1, rig_set(key, "value"), NULL), OP_STATUS_OK);
+	assert_int_equal(shard_evict(store_shard(rig.store, 1), &rig.now, 1), 1);
+	for (uint32_t worker = 0; worker < WORKERS; worker++)
+		gets[worker] = rig_send_one(worker, rig_request(OP_GET, key));
+	for (uint32_t i = 0; i < 6; i++)
+		rig_poll(i % WORKERS);
+	store_change(rig.store, 1, store_submitted(rig.store, 1), &change);
+	assert_true(change.kind == CHANGE_DELETE && item_has_key(change.item, view_text(key)));
+	for (uint32_t worker = 0; worker < WORKERS; worker++)
+		assert_int_equal(result_of(gets[worker], NULL), NO_ANSWER);
+	settle();
+	for (uint32_t worker = 0; worker < WORKERS; worker++)
+		assert_int_equal(result_of(gets[worker], NULL), OP_STATUS_NOT_FOUND);
 }
 
 /* Connects to a replica at which the first change of the other leader is committed. */
@@ -330,7 +465,6 @@ connect_redis(void)
 
 	s->service = SERVICE_RESP;
 	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
-	atomic_store(&committed[0], 1);
 	return s;
 }
 
@@ -427,7 +561,6 @@ a_read_without_a_level_uses_the_configured_one(void **state)
 	publish(3, ALL_OWNERS, LEVEL_DEFAULT);
 	theirs = key_of(OTHER, 0, 0);
 	mine = key_of(SELF, 0, 0);
-	atomic_store(&committed[0], 1);
 	apply(theirs, "copy", 1);
 	assert_int_equal(run(0, rig_set(mine, "own"), NULL), OP_STATUS_OK);
 	rig.workers[0]->s.serve->config.read_level = LEVEL_ONE;
@@ -548,6 +681,11 @@ main(void)
 		level_test(a_repeated_write_keeps_its_first_outcome),
 		level_test(a_refused_upload_gives_its_memory_back),
 		level_test(a_replica_serves_committed_values_only),
+		level_test(a_default_read_is_forwarded_at_any_doubt),
+		level_test(a_default_read_is_forwarded_around_a_delayed_flush),
+		level_test(a_raised_version_is_not_shown),
+		level_test(a_mark_shows_a_change_during_the_lookup),
+		level_test(a_miss_waits_until_the_eviction_is_committed),
 		level_test(a_connection_reads_from_replicas_after_readonly),
 		level_test(a_read_is_forwarded_if_the_replica_can_no_longer_answer_it),
 		level_test(a_read_of_level_all_waits_for_the_replicas),

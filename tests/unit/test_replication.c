@@ -4,38 +4,6 @@
  */
 #include "tests/unit/repl_core_rig.h"
 
-/* A replica serves a slot only while its leader is ready and its last change is known to be committed. */
-static void
-a_replica_serves_reads_only_in_committed_slots(void **state)
-{
-	struct repl_record heartbeat = { .kind = REPL_CHANGES, .run = 5, .flags = REPL_READY }, message = heartbeat;
-	struct change change;
-
-	(void)state;
-	table(0, true);
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	change = change_at(LEADER);
-	assert_false(replica_may_read(&repl.readable, change.slot));
-	receive_record(LEADER, heartbeat, NULL);
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_true(replica_may_read(&repl.readable, change.slot));
-	message.message = message.upto = 1;
-	receive_record(LEADER, message, &change);
-	assert_false(replica_may_read(&repl.readable, change.slot)); /* before a worker applies it */
-	run_jobs(REPL_JOB_APPLY, 0, NULL);
-	assert_false(replica_may_read(&repl.readable, change.slot));
-	table(0, true); /* same leader, so its write stays uncommitted */
-	receive_record(LEADER, heartbeat, NULL);
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_false(replica_may_read(&repl.readable, change.slot));
-	heartbeat.committed = 1;
-	receive_record(LEADER, heartbeat, NULL);
-	assert_true(replica_may_read(&repl.readable, change.slot));
-	table(LEADER, true); /* another one leads the slot now, and is not ready yet */
-	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	assert_false(replica_may_read(&repl.readable, change.slot));
-}
-
 static void
 late_changes_of_an_aborted_resync_are_not_applied(void **state)
 {
@@ -772,7 +740,6 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(a_replica_serves_reads_only_in_committed_slots),
 		TEST(late_changes_of_an_aborted_resync_are_not_applied),
 		TEST(a_stopping_node_accepts_no_resync),
 		TEST(a_takeover_restages_no_key_before_its_slot_is_cleared),

@@ -80,6 +80,21 @@ put_counters(struct metrics *m)
 }
 
 static void
+put_replica_read_ratio(struct metrics *m)
+{
+	uint64_t answered = 0, all = 0;
+
+	for (uint32_t i = 0; i < m->workers; i++) {
+		answered += counter_read(counters_of(m, i), COUNTER_REPLICA_READS);
+		for (int c = COUNTER_REPLICA_READS; c <= COUNTER_FORWARDED_READS_IN_ORDER; c++)
+			all += counter_read(counters_of(m, i), c);
+	}
+	exposition_family(&m->e, "slipring_replica_read_ratio", "gauge",
+	    "Share of the reads of other leaders' keys that this node has answered itself since its start; 0 without any");
+	exposition_real(&m->e, all > 0 ? (double)answered / (double)all : 0, NULL);
+}
+
+static void
 put_drops(struct metrics *m)
 {
 	exposition_family(&m->e, "slipring_dropped_frames_total", "counter",
@@ -468,6 +483,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	    (const char *const []){ "version", SLIPRING_VERSION, "node", config->config->node_id, NULL });
 	put_counters(&m);
 	put_core(&m);
+	put_replica_read_ratio(&m);
 	put_drops(&m);
 	put_refusals(&m);
 	put_busy(&m);

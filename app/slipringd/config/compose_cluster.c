@@ -102,6 +102,7 @@ compose_cluster(const struct config *config, struct core_config *core, struct er
 	compose_settings(config, cluster);
 	compose_net(config, &core->net);
 	core->port = (uint16_t)config->cluster_port;
+	core->replica_reads = config->cluster_replica_reads_enabled && !config->cluster_read_repair_enabled;
 	core->write_level = (enum level)config->cluster_write_consistency;
 	if (compose_addresses(config, core, NULL, error) != STATUS_OK)
 		return error->status;

@@ -226,7 +226,7 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 	struct persistence *persistence = core->config.persistence;
 	struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
 		.store = core->config.store, .relays = core->config.relays, .counters = core->counters,
-		.write_level = core->config.write_level,
+		.write_level = core->config.write_level, .replica_reads = core->config.replica_reads,
 		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker };
 
 	if (floor_read(core->config.floor_file, &core->floor, error) != STATUS_OK ||

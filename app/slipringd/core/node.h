@@ -29,6 +29,7 @@ struct core_config {
 	struct persistence *persistence; /* NULL: it is off */
 	uint16_t port;                 /* UDP port of the peers */
 	/* default for writes; LEVEL_DEFAULT depends on the replication factor (serve/level.h) */
+	bool replica_reads;
 	enum level write_level;
 	uint16_t boot;                 /* boot id that clients know */
 	enum resolver_family family;   /* address family for resolving seed names */

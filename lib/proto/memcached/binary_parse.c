@@ -344,7 +344,7 @@ parse_command(struct parser *p)
 	struct request *request;
 
 	switch (p->header.opcode) {
-	case BINARY_GET: case BINARY_GETK: add(p, OP_GET); break;
+	case BINARY_GET: case BINARY_GETK: add(p, OP_GET)->flags |= REQUEST_ANY_COPY | REQUEST_SHOWS_VERSION; break;
 	case BINARY_SET: case BINARY_ADD: case BINARY_REPLACE: case BINARY_APPEND: case BINARY_PREPEND:
 		return parse_store(p);
 	case BINARY_DELETE:

@@ -158,7 +158,7 @@ add_keys(struct memcached_parser *p, struct memcached_tokens *tokens, uint32_t f
 			if (!request)
 				return !p->session || leave_keys(p, view_of(key, (uint32_t)(end - key)), op, verb, expiry_ms);
 			request->key = tokens->at[i];
-			request->flags |= REQUEST_FLAT;
+			request->flags |= REQUEST_FLAT | (op == OP_GET && verb == VERB_GET ? REQUEST_ANY_COPY : 0);
 			request->expiry_ms = expiry_ms;
 		}
 		if (tokens->rest.len == 0)

@@ -20,4 +20,11 @@ enum feature_level {
 	FEATURE_LATEST = FEATURE_END - 1,
 };
 
+/* Whether all processes that a table names have FEATURE_RELEASE_0_4, so that replicas may answer reads under it. */
+enum named_levels {
+	NAMED_UNKNOWN, /* this node has not had the record of one of them */
+	NAMED_OLDER,
+	NAMED_CURRENT,
+};
+
 #endif

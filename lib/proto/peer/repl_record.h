@@ -81,6 +81,15 @@ enum repl_kind {
 	 * all ones. upto: the sender's workers.
 	 */
 	REPL_LISTED = 39,
+	/* Likewise. Member to leader: its workers use the table of `epoch` (replication/readers.h). */
+	REPL_SETTLED = 40,
+	/*
+	 * Owner to owner: a question for a read grant (replication/read_grants.h). run: the receiver's generation that
+	 * the sender knows. upto: a stamp, never 0. message: bit s, the sender lacks the commit point of stream s.
+	 */
+	REPL_MAY_READ = 41,
+	/* The answer. run: the sender's generation. upto: the question's stamp, or 0 in a revocation. */
+	REPL_READ_GRANT = 42,
 	REPL_KIND_END
 };
 
@@ -95,12 +104,15 @@ enum repl_flag {
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
 	REPL_WORKING = 16, /* APPLIED: a large group or the disk delays the acknowledgements, and makes progress */
 	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
+	REPL_FLUSHING = 32, /* CHANGES: a flush is uncommitted in some stream, so `committed` allows no reads yet */
 	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
 	REPL_SWEEPS = 128, /* APPLIED: it is FULL only until its nominees are evicted */
 	REPL_NO_BASE = 1,  /* DIFFERS: patches of these keys did not fit */
 	REPL_RECONCILES = 2, /* DIFFERS, PROTECTION: the sender may lack keys that were evicted under another policy */
 	REPL_ASKS = 1,     /* PROTECTION: the sender wants such a record in return */
 	REPL_NAMED = 1,    /* LIST: the body has records of a REPL_LISTED instead, and only these keys count */
+	REPL_NO_TREES = 2, /* LIST: without the heads and pages of large values */
+	REPL_GRANT = 1,    /* MAY_READ: the sender wants a grant. READ_GRANT: it gets one */
 };
 
 enum repl_report_flag {

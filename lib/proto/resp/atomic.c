@@ -87,7 +87,7 @@ resp_refuse_span(struct resp_parse *p, enum resp_span span, enum resp_kind kind)
 	return code != RESP_REPLY_COMPOSED;
 }
 
-/* Reads at a replica are not isolated. An MGET may go there unless the setting forbids it, but no transaction. */
+/* Reads of level one may be stale. An MGET may have that level unless the setting forbids it, but no transaction. */
 static bool
 must_avoid_replicas(const struct resp_parse *p)
 {

@@ -307,17 +307,23 @@ is_http(const struct resp_parse *p)
 	return p->args.is_inline && (resp_is(p->args.at[0], "post") || resp_is(p->args.at[0], "host:"));
 }
 
-/* The command's reads, from request `first` on: replicas may answer them after READONLY. A transaction's reads belong together, and go to the leader. */
+/*
+ * Marks the command's reads, from request `first` on, that replicas may answer: the plain ones, and all after READONLY.
+ * A transaction's reads belong together, and go to the leader.
+ */
 static void
 set_level(const struct resp_parse *p, uint32_t first)
 {
 	struct stream_pass *pass = p->pass;
+	uint32_t flags;
 
-	if (!(p->state->mode & RESP_MODE_READONLY) || !(p->command->flags & RESP_FLAG_READ) || p->replayed)
+	if (!(p->command->flags & RESP_FLAG_READ) || p->replayed)
 		return;
+	flags = p->state->mode & RESP_MODE_READONLY ? level_flags(LEVEL_ONE) :
+	    p->command->flags & RESP_FLAG_ANY_COPY ? resp_plain_read_flags(p->state) : 0;
 	for (uint32_t i = first; i < pass->count; i++)
 		if (op_is_read(pass->requests[i].op) && request_level(&pass->requests[i]) == LEVEL_DEFAULT)
-			pass->requests[i].flags |= level_flags(LEVEL_ONE);
+			pass->requests[i].flags |= flags;
 }
 
 void

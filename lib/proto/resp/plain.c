@@ -64,7 +64,7 @@ begins_with(const uint8_t *at, const char *count, const char *name)
 
 /* Returns the command's end, or NULL if it is no plain one or not whole. */
 static inline const uint8_t *
-read_command(const uint8_t *at, const uint8_t *end, struct request *request)
+read_command(const uint8_t *at, const uint8_t *end, uint32_t read_flags, struct request *request)
 {
 	struct view key, value;
 
@@ -73,7 +73,7 @@ read_command(const uint8_t *at, const uint8_t *end, struct request *request)
 	if (begins_with(at, "*2\r\n$3\r\n", "get\r")) {
 		at = read_key(at + HEAD_LEN, end, &key);
 		if (at)
-			*request = (struct request){ .key = key, .op = OP_GET, .verb = RESP_GET };
+			*request = (struct request){ .key = key, .flags = read_flags, .op = OP_GET, .verb = RESP_GET };
 		return at;
 	}
 	if (!begins_with(at, "*3\r\n$3\r\n", "set\r"))
@@ -89,12 +89,13 @@ bool
 resp_plain_parse(struct stream_pass *pass)
 {
 	const uint8_t *at = pass->input.data, *end, *next;
-	uint32_t count = 0;
+	uint32_t count = 0, flags;
 
 	if (pass->input.len == 0 || !is_at_rest(pass, resp_state(pass->state)))
 		return false;
 	end = at + pass->input.len;
-	for (; count < FRAME_OPS_MAX && (next = read_command(at, end, &pass->requests[count])) != NULL; at = next)
+	flags = resp_plain_read_flags(resp_state(pass->state));
+	for (; count < FRAME_OPS_MAX && (next = read_command(at, end, flags, &pass->requests[count])); at = next)
 		pass->requests[count++].text_at = (uint32_t)(at - pass->input.data);
 	pass->count = count;
 	if (__builtin_expect(pass->facts->acl != NULL, 0) && !resp_permits_plain(pass)) {

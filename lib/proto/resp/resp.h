@@ -101,6 +101,7 @@ enum resp_flag {
 	RESP_FLAG_STORES = 1 << 20,     /* %W for the first key, and %R for the others */
 	RESP_FLAG_MOVES = 1 << 21,      /* %RW for the first key, and %W for the second */
 	RESP_FLAG_STORE_OPTION = 1 << 22, /* a second key may follow the word STORE; %R for the first, and %W for it */
+	RESP_FLAG_ANY_COPY = 1 << 23,   /* a plain read, which a replica may answer (serve/replica_read.h) */
 };
 
 enum { RESP_FLAGS_MOVABLE = RESP_FLAG_NUMKEYS_1 | RESP_FLAG_NUMKEYS_2 | RESP_FLAG_STREAMS | RESP_FLAG_STORE_OPTION };
@@ -515,6 +516,14 @@ resp_may_be_joined(const struct resp_parse *p)
 }
 
 /* The connection's memory, taken if there is none; NULL: no block. */
+/* The flag for a connection's plain reads. Its leaders must see them while it tracks or watches keys. */
+static inline uint32_t
+resp_plain_read_flags(const struct resp_state *state)
+{
+	return (state->shown & RESP_SHOWN_TRACKS) || (state->memory && state->memory->watched.len > 0) ? 0 :
+	    REQUEST_ANY_COPY;
+}
+
 struct resp_memory *resp_memory(struct resp_state *state, struct blocks *blocks);
 bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size);
 /* Makes it a long text, or lets that grow. */

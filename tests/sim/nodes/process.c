@@ -21,6 +21,7 @@ enum {
 static struct process *running;
 static uint32_t keyspace_events, page_size, attempt_work;
 static uint64_t store_bytes;
+static bool has_replica_reads;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
 static struct process_shards given_shards[SIM_NODES_MAX];
 
@@ -92,11 +93,13 @@ void
 process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config)
 {
 	struct cluster *cluster = &sim->nodes[node].cluster;
+	const bool reads_at_replicas = cluster->config.copies && (has_replica_reads || prng_first(sim->seed ^ 0x7264) % 2);
 	struct node_logic_config logic = { .cluster = cluster, .actions = &sim->actions, .counters = &process->counters,
-		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16 };
+		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16,
+		.replica_reads = reads_at_replicas };
 	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)cluster->config.boot,
 		.start_wall_ms = sim_now(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated",
-		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies,
+		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies && !reads_at_replicas,
 		.keyspace_events = keyspace_events, .page_size = page_size,
 		.connections_max = config->connections ? PIPES_MAX : 0,
 		.protocols = { [SERVICE_RESP] = &resp_stream_protocol,
@@ -157,6 +160,12 @@ void
 process_set_attempt_work(uint32_t work)
 {
 	attempt_work = work;
+}
+
+void
+process_set_replica_reads(bool always)
+{
+	has_replica_reads = always;
 }
 
 void
