@@ -153,7 +153,7 @@ counters_copy(struct core *core)
 		{ COUNTER_CLUSTER_SLOTS_RESTORED, core->cluster.authority.slots_restored },
 		{ COUNTER_COPIES_SLOTS_WITHOUT_DATA, copies->slots_without_data },
 		{ COUNTER_COPIES_PATCHES_IN, copies->patches_in }, { COUNTER_COPIES_PATCHES_MISSED, copies->misfits },
-		{ COUNTER_COPIES_PATCHES_RESENT, copies->misfits_resent },
+		{ COUNTER_COPIES_PATCHES_RESENT, copies->misfits_resent }, { COUNTER_COPIES_PRUNED, copies->pruned },
 		{ COUNTER_COPIES_SCANT_WRITES, copies->under_replicated_writes }, { COUNTER_COPIES_MESSAGES_IN, copies->changes_in },
 		{ COUNTER_COPIES_MESSAGES_OUT, copies->changes_out }, { COUNTER_COPIES_BYTES_IN, copies->bytes_in },
 		{ COUNTER_COPIES_BYTES_OUT, copies->bytes_out }, { COUNTER_COPIES_REPEATED, copies->runs },

@@ -17,6 +17,7 @@ enum {
 };
 
 #define UNSURE_NS (300 * NS_PER_MS) /* a key is read for this long after a write of unknown outcome */
+#define PATIENCE_NS (30 * NS_PER_MS) /* of a reader, or a node that is cut off would soon have only waiting clients */
 #define FOCUS_NS (30 * NS_PER_MS)
 
 enum shape { SHAPE_STRING, SHAPE_HASH, SHAPE_PAIR };
@@ -39,6 +40,7 @@ struct read_client {
 	uint32_t generation, state;
 	uint32_t values;      /* in each read's reply */
 	struct register_read read;
+	uint64_t sent_ns;
 };
 
 static struct {
@@ -192,7 +194,8 @@ say_fill(struct caller *caller, bool may_overflow)
 static void
 send_next(struct sim *sim, struct read_client *client)
 {
-	const uint32_t choice = draw(1000);
+	const bool only_reads = client < run.clients + 2 * sim->node_count;
+	const uint32_t choice = only_reads ? 100 + draw(900) : draw(1000) / (1 + draw(2));
 	struct key *key = &run.keys[draw(run.company == READS_EVICTION && choice < 10 ? KEYS : BUSY_KEYS)];
 
 	if (choice < 15 && !key->is_written && key->renew_ns == 0) {
@@ -207,6 +210,7 @@ send_next(struct sim *sim, struct read_client *client)
 	} else {
 		return;
 	}
+	client->sent_ns = sim->now_ns;
 	caller_send(sim, &client->caller);
 }
 
@@ -276,6 +280,9 @@ take_reply(struct sim *sim, struct read_client *client)
 {
 	uint32_t results[RESULTS_MAX], count;
 
+	if (client->caller.is_busy && client->errand == ERRAND_READ && sim->now_ns > client->sent_ns + PATIENCE_NS &&
+	    client < run.clients + sim->node_count && caller_pipe(sim, &client->caller))
+		caller_pipe(sim, &client->caller)->dead = true;
 	if (!caller_receive(sim, &client->caller))
 		return;
 	count = parse_results(client->caller.text, results);
