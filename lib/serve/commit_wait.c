@@ -266,7 +266,7 @@ is_lease_valid(const struct commit_wait *wait, const struct burst *burst)
 static bool
 lease_covers_read(const struct serve *serve, const struct burst *burst, const struct serve_ring *newest)
 {
-	if (!serve->copied || (MUTATED(&serve->config, REPLICA_WITHOUT_LEASE) && !slot_set_any(&serve->ring->own)))
+	if (!serve->copied)
 		return true;
 	return is_lease_valid(serve->commit_wait, burst) && epoch_of(newest) == epoch_of(serve->ring);
 }
@@ -333,8 +333,8 @@ hold_frame(struct serve *serve, struct burst *burst, const struct frame *frame, 
 		return false;
 	*waiter = (struct commit_waiter){ .number = shard_written(serve->shard), .frame = *frame,
 		.flush = is_flushing(wait) ? wait->flushes.staged : 0,
-		.absences = shard_unstaged_absences(serve->shard), .has_safe_reads = wait->are_reads_safe,
-		.until_ns = burst->now.mono_ns + patience_ns(serve) };
+		.absences = frame->uncommitted ? shard_unstaged_absences(serve->shard) : 0,
+		.has_safe_reads = wait->are_reads_safe, .until_ns = burst->now.mono_ns + patience_ns(serve) };
 	waiter->ask =
 	    frame->turn ? stream_keep(serve, burst, frame) : hold_datagram(serve, burst, frame, &waiter->datagram);
 	if (!waiter->ask) {
@@ -372,13 +372,16 @@ hold_or_time_out(struct serve *serve, struct burst *burst, const struct frame *f
  * plane do not.
  */
 static bool
-needs_lease(const struct burst *burst, const struct frame *frame)
+needs_lease(const struct serve *serve, const struct burst *burst, const struct frame *frame)
 {
 	const struct mail *mail = frame->datagram->mail;
 
 	for (uint64_t left = mail && mail->local ? 0 : answered_here(burst, frame); left != 0; left &= left - 1) {
-		uint8_t op = burst->requests[frame->first + (uint32_t)__builtin_ctzll(left)].op;
+		const struct request *request = &burst->requests[frame->first + (uint32_t)__builtin_ctzll(left)];
+		const uint8_t op = request->op;
 
+		if (MUTATED(&serve->config, REPLICA_WITHOUT_LEASE) && (request->flags & REQUEST_AT_REPLICA))
+			continue;
 		if (op_has_key(op) || op_is_write(op) || (op_is_shard_job(op) && op != OP_CLIENTS))
 			return true;
 	}
@@ -398,7 +401,7 @@ hold_frames(struct serve *serve, struct burst *burst, bool committed, bool reads
 		return;
 	for (uint32_t i = 0; i < burst->frame_count; i++) {
 		const struct frame *frame = &burst->frames[i];
-		bool waits = (frame->uncommitted && !committed) || (!reads_safe && needs_lease(burst, frame));
+		bool waits = (frame->uncommitted && !committed) || (!reads_safe && needs_lease(serve, burst, frame));
 
 		if (!waits || !hold_or_time_out(serve, burst, frame, &serve->commit_wait->waiting))
 			burst->frames[left++] = *frame;
@@ -567,7 +570,6 @@ commit_writes(struct serve *serve)
 
 	if (__builtin_expect(serve->ran_durable, 0))
 		durable_end_burst(serve);
-	shard_stage_absences(serve->shard);
 	written = shard_written(serve->shard);
 	shard_submit(serve->shard);
 	shard_commit(serve->shard, upto < written ? upto : written);
@@ -591,6 +593,15 @@ retire_if_idle(struct serve *serve)
 	serve->commit_wait = NULL;
 }
 
+static bool
+has_uncommitted_frame(const struct burst *burst)
+{
+	for (uint32_t i = 0; i < burst->frame_count; i++)
+		if (burst->frames[i].uncommitted)
+			return true;
+	return false;
+}
+
 static ON_WORKER void
 step_replicated(struct serve *serve, struct burst *burst)
 {
@@ -599,6 +610,8 @@ step_replicated(struct serve *serve, struct burst *burst)
 	bool is_committed;
 
 	follow_topology(serve, serve->ring);
+	if (shard_unstaged_absences(serve->shard))
+		shard_stage_absences(serve->shard, &burst->now, has_uncommitted_frame(burst));
 	commit_writes(serve);
 	follow_flushes(serve);
 	/* Load the table last. The core publishes it before the commit point and lease that belong to it (serve.h). */
@@ -675,5 +688,5 @@ commit_wait_is_due(const struct serve *serve)
 
 	return wait &&
 	    (wait->delay > 0 ? serve_waits(serve) : wait->more || !serve_shares_writes(serve) ||
-	    serve->asks.foreign.first || shard_can_stage_absences(serve->shard));
+	    serve->asks.foreign.first);
 }

@@ -1,7 +1,6 @@
 #include "serve/hot_keys.h"
 
 #include "base/check.h"
-#include "base/mutation.h"
 #include "proto/peer/hot_key.h"
 #include "serve/redis/pages/fetch.h"
 #include "serve/state.h"
@@ -28,8 +27,7 @@ hot_keys_note_read(struct serve *serve, const struct item *item, uint16_t slot)
 	struct hot_key hot = { .key = item_key(item), .slot = slot, .value_len = item->value_len };
 
 	if (hot_key_len(&hot) > writer_left(&out) ||
-	    !item_begins_period(store_shard(serve->config.store, serve_owner(serve, slot)), item) ||
-	    MUTATED(&serve->config, REPLICA_READS_UNREPORTED))
+	    !item_begins_period(store_shard(serve->config.store, serve_owner(serve, slot)), item))
 		return;
 	hot.heat = item_heat(item);
 	hot_key_compose(&out, &hot);

@@ -14,6 +14,7 @@
 #include "serve/redis/run/command.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/sessions.h"
+#include "store/absences.h"
 #include "store/evicted.h"
 #include "store/reap.h"
 
@@ -258,7 +259,8 @@ uint64_t
 serve_due_in_ms(const struct serve *serve, const struct now *now)
 {
 	/* A purge that is overdue waits for a commit, and that wakes the worker. */
-	return purge_is_due(serve, now) ? 1 : serve->calendar->first_ms - now_date(now);
+	return purge_is_due(serve, now) || shard_unstaged_absences(serve->shard) ? 1 :
+	    serve->calendar->first_ms - now_date(now);
 }
 
 bool

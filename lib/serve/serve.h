@@ -228,7 +228,7 @@ uint64_t serve_news(struct serve *serve) ON_WORKER;
 bool serve_waits(const struct serve *serve) ON_WORKER;
 /* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */
 bool serve_is_watching(const struct serve *serve) ON_WORKER;
-/* The worker should run a round after so long, because a field of a hash expires. */
+/* The worker should run a round after so long, because a field of a hash expires or evictions must be staged. */
 uint64_t serve_due_in_ms(const struct serve *serve, const struct now *now) ON_WORKER;
 /* Background: uploads that timed out, shard_tick. True: there is more to do, so this is no time to sleep. */
 bool serve_tick(struct serve *serve, const struct now *now, uint32_t steps) ON_WORKER;

@@ -5,6 +5,8 @@
 
 #include "store/staged.h"
 
+#define WAIT_NS (5 * NS_PER_MS)
+
 enum { RING_BYTES_PER_WRITE = 32, WRITES_PER_CELL = 4, CELLS_MIN = 64 };
 
 /* Once write `number` is committed, so is `round`, and the ring is free up to `end`. */
@@ -25,6 +27,7 @@ struct absences { // NOLINT(clang-analyzer-optin.performance.Padding): cache lin
 	/* the owner's */
 	_Alignas(64) uint64_t closed;   /* the last round whose deletes are all staged */
 	uint64_t put, staged, released; /* bytes of the ring, ever */
+	uint64_t due_ns;                /* of the open round; 0: not set yet */
 	bool has_gap, has_slots;
 	/* `awaited` does not grow, so that a steady stream of evictions cannot keep an answer waiting. */
 	struct staged_round awaited, later;
@@ -89,6 +92,7 @@ close_round(struct shard *shard)
 
 	absences->staged = absences->put;
 	absences->has_gap = false;
+	absences->due_ns = 0;
 	*(absences->awaited.round == 0 ? &absences->awaited : &absences->later) = round;
 }
 
@@ -116,10 +120,17 @@ has_room(const struct shard *shard)
 	    staged->put - staged->gone < staged->limit - staged->limit / 8 + staged->loan);
 }
 
-bool
-shard_can_stage_absences(const struct shard *shard)
+static bool
+is_due(struct shard *shard, const struct now *now, bool is_urgent)
 {
-	return is_open(shard->absences) && has_room(shard);
+	struct absences *absences = shard->absences;
+
+	if (is_urgent || shard->staging->put > shard->staging->submitted ||
+	    absences->put - absences->staged > absences->ring_len / 16)
+		absences->due_ns = now->mono_ns; /* it stays due if there is no room */
+	else if (absences->due_ns == 0)
+		absences->due_ns = now->mono_ns + WAIT_NS;
+	return now->mono_ns >= absences->due_ns;
 }
 
 /* A key that has been stored again needs no delete, because that write has replaced it at the replicas too. */
@@ -139,11 +150,11 @@ stage_name(struct shard *shard)
 }
 
 void
-shard_stage_absences(struct shard *shard)
+shard_stage_absences(struct shard *shard, const struct now *now, bool is_urgent)
 {
 	struct absences *absences = shard->absences;
 
-	if (!shard_can_stage_absences(shard))
+	if (!is_open(absences) || !is_due(shard, now, is_urgent) || !has_room(shard))
 		return;
 	if (absences->has_gap) {
 		atomic_store_explicit(&absences->gaps, absences->gaps + 1, memory_order_relaxed);

@@ -4,7 +4,7 @@
  * Purpose: a key that only the leader has evicted would be missing there, and present at a replica. It would also
  *   survive a client that lists the keys and deletes them.
  * How: eviction never waits, and may happen in the middle of a write. So it only records the key's name in a ring.
- *   At the end of the burst the owner stages a delete for each name. The names since the last complete staging form a
+ *   At the end of a burst the owner stages a delete for each name. The names since the last complete staging form a
  *   numbered *round*. A table of cells, by digest, has the last round that has evicted one of a cell's keys. An answer
  *   that shows such a key as missing must wait until the round is committed.
  * Gaps: when the ring is full, the round's names are dropped. The owner counts that as a *gap*, and stages one write
@@ -28,10 +28,11 @@ void absences_note(struct shard *shard, const struct item *item, uint64_t digest
 
 /* From now on, evictions in these slots are replicated. The shard stages its writes unless the set is empty. */
 void shard_replicate_evictions(struct shard *shard, const struct slot_set *slots);
-/* Stages the deletes, as far as there is room. Call it outside any group. */
-void shard_stage_absences(struct shard *shard) ON_WORKER;
-/* Whether that function has work to do, and room for it. */
-bool shard_can_stage_absences(const struct shard *shard);
+/*
+ * Stages the deletes, as far as there is room. Unless they are `urgent`, they wait a moment for other writes, so that
+ * they need no message of their own. Call it outside any group.
+ */
+void shard_stage_absences(struct shard *shard, const struct now *now, bool is_urgent) ON_WORKER;
 /* The round that still lacks some of its deletes, or 0. */
 uint64_t shard_unstaged_absences(const struct shard *shard);
 /* Call after shard_commit(). Returns the last round that is committed. */

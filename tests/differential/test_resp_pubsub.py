@@ -72,7 +72,8 @@ class Clients:
 
     def run(self, index, *commands):
         theirs, ours = self.send(index, *commands)
-        is_counted_elsewhere = self.in_cluster or resp_ends.replicas and ["EXEC"] in commands  # by the step's node
+        is_step = any(args[0] in ("EXEC", "EVAL") for args in commands)
+        is_counted_elsewhere = self.in_cluster or (resp_ends.replicas and is_step)  # by the step's node
         if is_counted_elsewhere and any("PUBLISH" in str(args) for args in commands):  # each has its own subscribers
             theirs, ours = ([re.sub(rb"(?m)^:\d+\r$", b":", reply) for reply in side] for side in (theirs, ours))
         assert in_one_order(ours) == in_one_order(theirs), (index, str(commands)[:300])

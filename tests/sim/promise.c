@@ -711,11 +711,18 @@ read_until_complete(struct sim *sim)
 	await_complete(sim);
 }
 
+static bool
+ends_replication(const struct sim *sim)
+{
+	return sim->seed % 16 == 4;
+}
+
 static void
 draw_clocks(struct sim *sim)
 {
 	const uint64_t offsets_ms[] = { 1, 50, 3600 * MS_PER_SEC }, offset_ms = offsets_ms[prng_below(&sim->prng, 3)];
-	const uint64_t lease_ns = prng_below(&sim->prng, 2) ? CLUSTER_LEASE_MAX_NS : sim->nodes[0].config.lease_ns;
+	const uint64_t lease_ns =
+	    ends_replication(sim) || prng_below(&sim->prng, 2) ? CLUSTER_LEASE_MAX_NS : sim->nodes[0].config.lease_ns;
 	const bool drifts = prng_below(&sim->prng, 2);
 
 	for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -726,12 +733,34 @@ draw_clocks(struct sim *sim)
 	}
 }
 
-/* The last node is cut off before it learns that replication has ended. */
+/* One node is cut off before it learns that the replication factor is 1. */
 static void
 cut_off_last_reader(struct sim *sim, const struct authority *authority)
 {
-	if (!authority->committed.copied && authority->committed.ring.replication == 1)
-		set_links(sim, (uint16_t)(sim->node_count - 1), UINT64_MAX, 3);
+	for (uint16_t i = sim->node_count; authority->committed.ring.replication == 1 && i-- > 0;)
+		if (sim->nodes[i].up && cluster_topology(&sim->nodes[i].cluster)->replication > 1) {
+			stack_watch_tables(sim, NULL);
+			set_links(sim, i, UINT64_MAX, 3);
+			return;
+		}
+}
+
+/* The faults of run_faults() rarely cut all links of a node, or stall only its core, for longer than a lease. */
+static void
+isolate_reader(struct sim *sim)
+{
+	const uint16_t node = (uint16_t)prng_below(&sim->prng, sim->node_count);
+	struct process *process = stack_process(sim, node);
+
+	run_calmly(sim, reads_step, 300 * NS_PER_MS);
+	narrate(sim, node, "is isolated");
+	if (!process->config.hosted && prng_below(&sim->prng, 2))
+		process->core = (struct thread){ .skew_ns = process->core.skew_ns, .stall_ns = NS_PER_SEC };
+	else
+		set_links(sim, node, UINT64_MAX, 3);
+	run_calmly(sim, reads_step, 800 * NS_PER_MS);
+	set_links(sim, node, 0, 0);
+	read_until_complete(sim);
 }
 
 static void
@@ -742,12 +771,11 @@ end_replication(struct sim *sim)
 	stack_watch_tables(sim, cut_off_last_reader);
 	for (uint16_t i = 0; i <= sim->node_count / 2; i++) {
 		read_until_complete(sim);
+		run_calmly(sim, reads_step, NS_PER_SEC); /* the barrier for the last process has ended */
 		sim_crash(sim, i);
 		sim_start(sim, i);
 	}
-	for (uint32_t ms = 0; ms < COMPLETE_MS_MAX && stack_ring(sim)->copied; ms += 50)
-		run_calmly(sim, reads_step, 50 * NS_PER_MS);
-	run_calmly(sim, reads_step, NS_PER_SEC);
+	run_calmly(sim, reads_step, 3 * NS_PER_SEC);
 }
 
 static void
@@ -765,10 +793,12 @@ run_reads(struct sim *sim, enum reads_company company)
 		read_until_complete(sim);
 	}
 	await_complete(sim);
-	if (company == READS_ALONE && sim->seed / 4 % 4 == 1) {
+	if (ends_replication(sim)) {
 		end_replication(sim);
 		return;
 	}
+	if (prng_below(&sim->prng, 2))
+		isolate_reader(sim);
 	sim->network.delay_max_ns = prng_below(&sim->prng, 2) ? 10 * NS_PER_MS : NS_PER_MS;
 	run_faults(sim, reads_step);
 	sim->network.delay_max_ns = NS_PER_MS;

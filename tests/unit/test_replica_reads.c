@@ -290,7 +290,7 @@ evict_without_name(void)
 	shard_stage(shard, true);
 	shard_replicate_evictions(shard, &slots);
 	assert_true(shard_apply(shard, &now, &copy) && shard_evict(shard, &now, 1) == 1);
-	shard_stage_absences(shard);
+	shard_stage_absences(shard, &now, true);
 	shard_submit(shard);
 	assert_int_equal(store_absence_gaps(store, 0), 1);
 }

@@ -147,22 +147,30 @@ say_write(struct caller *caller, const struct key *key, uint32_t state, uint32_t
 		    state);
 }
 
-/* The write has a read before it and one behind it, in the same pipeline. */
+/* A busy key's write has a read before it and one behind it, in the same pipeline. A cold key is new, and unread. */
 static void
 begin_write(struct sim *sim, struct read_client *client, struct key *key)
 {
 	static const uint32_t ttls_ms[] = { 0, 0, 30, 100, 3600000 };
-	const uint32_t ttl_ms = key->shape == SHAPE_STRING ? ttls_ms[draw(sizeof ttls_ms / sizeof *ttls_ms)] : 0;
+	const bool is_busy = key < run.keys + BUSY_KEYS;
+	const uint32_t ttl_ms = is_busy && key->shape == SHAPE_STRING ? ttls_ms[draw(sizeof ttls_ms / sizeof *ttls_ms)] : 0;
 	const bool is_fleeting = run.company == READS_EVICTION || (ttl_ms != 0 && ttl_ms < MS_PER_SEC);
 
-	begin_read(client, key);
+	if (is_busy) {
+		begin_read(client, key);
+	} else {
+		renew_key(key);
+		client->key = key;
+		client->values = 0;
+	}
 	client->errand = ERRAND_WRITE;
 	client->state = register_write(&run.world, &key->judged,
 	    draw(8) == 0 ? REGISTER_ABSENT : is_fleeting ? REGISTER_FLEETING : REGISTER_LASTING);
 	key->is_written = true;
 	say_write(&client->caller, key, client->state, ttl_ms);
-	say_read(client);
-	if (key < run.keys + BUSY_KEYS && sim->now_ns >= run.focus_ns) {
+	if (is_busy)
+		say_read(client);
+	if (is_busy && sim->now_ns >= run.focus_ns) {
 		run.focus = key;
 		run.focus_ns = sim->now_ns + FOCUS_NS + (is_fleeting ? ttl_ms % MS_PER_SEC * NS_PER_MS : 0);
 	}
@@ -191,11 +199,16 @@ say_fill(struct caller *caller, bool may_overflow)
 		caller_say(caller, "SET f%0*u x\n", FILLER_KEY_LEN, (unsigned)++run.fillers);
 }
 
+static bool
+only_reads(const struct sim *sim, const struct read_client *client)
+{
+	return client - run.clients < sim->node_count * CLIENTS_PER_NODE / 2;
+}
+
 static void
 send_next(struct sim *sim, struct read_client *client)
 {
-	const bool only_reads = client < run.clients + 2 * sim->node_count;
-	const uint32_t choice = only_reads ? 100 + draw(900) : draw(1000) / (1 + draw(2));
+	const uint32_t choice = only_reads(sim, client) ? 100 + draw(900) : draw(1000) / (1 + draw(2));
 	struct key *key = &run.keys[draw(run.company == READS_EVICTION && choice < 10 ? KEYS : BUSY_KEYS)];
 
 	if (choice < 15 && !key->is_written && key->renew_ns == 0) {
@@ -257,8 +270,10 @@ end_write(struct sim *sim, struct read_client *client, const uint32_t *results, 
 		key->renew_ns = sim->now_ns + UNSURE_NS;
 	if (count == 0)
 		return;
-	judge_read(sim, client, &client->read, results, client->state - 1);
 	register_acknowledge(&key->judged, client->state);
+	if (client->values == 0)
+		return;
+	judge_read(sim, client, &client->read, results, client->state - 1);
 	behind.floor = 2 * client->state;
 	judge_read(sim, client, &behind, results + count - client->values, client->state);
 }
@@ -281,7 +296,7 @@ take_reply(struct sim *sim, struct read_client *client)
 	uint32_t results[RESULTS_MAX], count;
 
 	if (client->caller.is_busy && client->errand == ERRAND_READ && sim->now_ns > client->sent_ns + PATIENCE_NS &&
-	    client < run.clients + sim->node_count && caller_pipe(sim, &client->caller))
+	    only_reads(sim, client) && caller_pipe(sim, &client->caller))
 		caller_pipe(sim, &client->caller)->dead = true;
 	if (!caller_receive(sim, &client->caller))
 		return;
@@ -330,12 +345,29 @@ find_eviction(struct sim *sim)
 	}
 }
 
+/* Now and then, stalls a worker whose write is about to be committed, while the node's other workers go on reading. */
+static void
+delay_publication(struct sim *sim)
+{
+	struct process *process = stack_process(sim, (uint16_t)draw(sim->node_count));
+	const uint32_t worker = process ? draw(process->workers.count) : 0;
+
+	if (worker == 0 || run.is_ending || draw(4) != 0 || process_thread(process, worker)->stall_ns != 0 ||
+	    store_submitted(process->workers.store, worker) == store_committed(process->workers.store, worker))
+		return;
+	process_thread(process, worker)->stall_ns = FOCUS_NS;
+	process_thread(process, worker)->stall_steps = 0;
+	process_thread(process, worker)->stall_process = false;
+}
+
 void
 reads_step(struct sim *sim)
 {
 	const uint32_t count = sim->node_count * CLIENTS_PER_NODE;
 
 	note_revivals(sim);
+	if (sim->seed / 2 % 2)
+		delay_publication(sim);
 	for (uint32_t i = 0; i < count; i++)
 		take_reply(sim, &run.clients[i]);
 	for (struct key *key = run.keys; key < run.keys + KEYS; key++)
