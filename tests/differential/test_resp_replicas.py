@@ -34,4 +34,4 @@ def test_random_pipelines(request, level):
             replies = zip(commands, pair.redis.ask_all(commands), ends[number % 3].ask_all(commands))
             for i, (args, theirs, ours) in enumerate(replies):
                 check(args, theirs, ours, commands[:i])
-        assert (order.count_replica_reads(cluster) > 0) == (level == "one")
+        assert (order.count_replica_reads(cluster) > 0) == (level != "all")

@@ -733,12 +733,13 @@ draw_clocks(struct sim *sim)
 	}
 }
 
-/* One node is cut off before it learns that the replication factor is 1. */
+/* A replica is cut off before it learns that the replication factor is 1. */
 static void
 cut_off_last_reader(struct sim *sim, const struct authority *authority)
 {
 	for (uint16_t i = sim->node_count; authority->committed.ring.replication == 1 && i-- > 0;)
-		if (sim->nodes[i].up && cluster_topology(&sim->nodes[i].cluster)->replication > 1) {
+		if (sim->nodes[i].up && cluster_topology(&sim->nodes[i].cluster)->replication > 1 &&
+		    stack_process(sim, i)->logic.replication.readable.sources[0] != 0) {
 			stack_watch_tables(sim, NULL);
 			set_links(sim, i, UINT64_MAX, 3);
 			return;

@@ -817,7 +817,7 @@ copies_verify(struct sim *sim)
 	equal_check(sim, &ring->snapshot);
 }
 
-/* The node that leads a key evicts all that it has: reads find it at the replicas. */
+/* The node that leads a key evicts all that it has: read repair finds the key at the replicas. */
 static void
 evictions_check(struct sim *sim, uint32_t number)
 {
@@ -827,7 +827,7 @@ evictions_check(struct sim *sim, uint32_t number)
 	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++) {
 		struct stack_node *n = sim->stack->nodes[i];
 
-		if (!ready(sim, i) ||
+		if (!ready(sim, i) || n->process.logic.config.replica_reads ||
 		    !damage_leader(&n->process.logic.replication, &n->process.workers, now_of(sim, i), slot))
 			continue;
 		for (uint16_t reader = 0; reader < sim->node_count && !sim->failure[0]; reader++)
