@@ -8,6 +8,7 @@
  *   quorum   a majority of the replication factor    the leader, while it has its lease
  *   all      the full replication factor             the leader, after all replicas in sync confirm that it leads
  *
+ *   A plain read without a level is as strong as quorum, but a replica may answer it (serve/replica_read.h).
  *   Every write waits for all replicas in sync, whatever its level. The level only sets their minimum number.
  *   The synonyms of the three levels are eventual, lease and linearizable.
  * Encoding: two bits of request.flags (REQUEST_LEVEL), and in native frames a byte that was reserved and 0 in earlier

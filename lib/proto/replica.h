@@ -27,7 +27,7 @@
 #include "base/quick_hash.h"
 
 enum {
-	REPLICA_CELLS = 1 << 14,
+	REPLICA_CELLS = 1 << 15,
 	REPLICA_FROZEN = 1 << 15, /* in a source: the slot has an eligible replica, so only level one is answered */
 };
 

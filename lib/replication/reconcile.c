@@ -179,7 +179,8 @@ reconcile_on_filtered(struct replication *repl, struct repl_mail *mail)
 	walk->names->len = mail->job.out_len;
 	walk->filter = NULL;
 	walk->step = RECONCILE_ASKING;
-	*(walk->prunes ? &repl->counters.pruned : &walk->mended) += walk->lacking > lacking ? walk->lacking - lacking : 0;
+	if (walk->lacking > lacking)
+		*(walk->prunes ? &repl->counters.pruned : &walk->mended) += walk->lacking - lacking;
 	repl_mail_give(repl, mail);
 	if (lacking == 0) {
 		next_page(repl);

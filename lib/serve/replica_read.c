@@ -167,7 +167,8 @@ take_marks(const struct serve *serve, struct request *requests, uint64_t chosen,
 			continue;
 		}
 		attempts->places[n] = (uint8_t)__builtin_ctzll(chosen);
-		attempts->lookups[n++] = (struct lookup){ .key = request->key, .shard = serve_owner(serve, request->slot) };
+		attempts->lookups[n++] =
+		    (struct lookup){ .key = request->key, .shard = serve_owner(serve, request->slot) };
 	}
 	attempts->count = n;
 }
@@ -190,8 +191,8 @@ find_items(const struct serve *serve, struct attempts *attempts)
 		const uint32_t left = attempts->count - first;
 
 		/* A step of the shard's own writes concerns no slot that another node leads. */
-		store_find(store, &serve->now, attempts->lookups + first, left < LOOKUP_BATCH_MAX ? left : LOOKUP_BATCH_MAX,
-		    attempts->items + first, &expired);
+		store_find(store, &serve->now, attempts->lookups + first,
+		    left < LOOKUP_BATCH_MAX ? left : LOOKUP_BATCH_MAX, attempts->items + first, &expired);
 	}
 }
 
@@ -247,9 +248,9 @@ replica_see_table(struct serve *serve)
 	if (!serve->config.replica_reads || MUTATED(&serve->config, EVICTION_UNTOLD))
 		return;
 	if (ring && ring->copied && ring->snapshot.topology.replication > 1)
-		for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
-			if (slot_set_has(&ring->own, (uint16_t)slot) && !ring_is_frozen(&ring->snapshot.table, (uint16_t)slot))
-				slot_set_add(&slots, (uint16_t)slot);
+		for (uint16_t slot = (uint16_t)serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
+			if (slot_set_has(&ring->own, slot) && !ring_is_frozen(&ring->snapshot.table, slot))
+				slot_set_add(&slots, slot);
 	shard_replicate_evictions(serve->shard, &slots);
 }
 

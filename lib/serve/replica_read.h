@@ -30,7 +30,7 @@ uint64_t replica_choose(const struct serve *serve, struct request *requests, uin
 uint64_t replica_look_up(struct serve *serve, struct request *requests, uint64_t chosen) ON_WORKER;
 /* Sends reads to the leader after all, in order to keep their place. */
 void replica_give_up(const struct serve *serve, struct request *requests, uint64_t reads);
-/* A read with REQUEST_AT_REPLICA is being answered. */
+/* Counts a read with REQUEST_AT_REPLICA, also for eviction at its leader. */
 void replica_count_read(struct serve *serve, const struct request *request) ON_WORKER;
 
 /* The table has changed. Tells the shard in which slots its evictions must be replicated (store/absences.h). */

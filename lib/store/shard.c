@@ -550,6 +550,8 @@ refuse_copy(struct shard *shard, const struct store_copy *copy)
 {
 	shard->protection.has_lost |= shard_protects(shard, copy->expiry_ms);
 	CHECK(!shard->protection.has_lost || shard->is_loading); /* a replica would acknowledge the write */
+	if (!shard_protects(shard, copy->expiry_ms))
+		shard_inherit_evictions(shard); /* as a later leader, this node must know that it may lack keys */
 	shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 	evicted_count_missed(shard);
 	return false;

@@ -260,5 +260,5 @@ class Run:
         flushes = [op.outcome is Outcome.DONE for op in ops if op.kind is Kind.FLUSH]
         flushed = f", {sum(flushes)} of {len(flushes)} flushes acknowledged" if flushes else ""
         print(f"  ok    {title}: {answered} operations succeeded, {refused} refused, {unknown} writes in doubt, "
-              f"{counted['copies_takeovers']} takeovers, {self.count_evictions(counted)} evictions"
-              f"{hot}{full}{flushed}{restored}", flush=True)
+              f"{counted['copies_takeovers']} takeovers, {self.count_evictions(counted)} evictions, "
+              f"{counted['replica_reads']} reads at replicas{hot}{full}{flushed}{restored}", flush=True)

@@ -90,7 +90,7 @@ put_replica_read_ratio(struct metrics *m)
 			all += counter_read(counters_of(m, i), c);
 	}
 	exposition_family(&m->e, "slipring_replica_read_ratio", "gauge",
-	    "Share of the reads of other leaders' keys that this node has answered itself since its start; 0 without any");
+	    "Share of the reads of other leaders' keys that this node has answered itself since its start");
 	exposition_real(&m->e, all > 0 ? (double)answered / (double)all : 0, NULL);
 }
 

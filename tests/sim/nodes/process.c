@@ -93,7 +93,8 @@ void
 process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config)
 {
 	struct cluster *cluster = &sim->nodes[node].cluster;
-	const bool reads_at_replicas = cluster->config.copies && (has_replica_reads || prng_first(sim->seed ^ 0x7264) % 2);
+	const bool reads_at_replicas =
+	    cluster->config.copies && (has_replica_reads || prng_first(sim->seed ^ 0x7264) % 2);
 	struct node_logic_config logic = { .cluster = cluster, .actions = &sim->actions, .counters = &process->counters,
 		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16,
 		.replica_reads = reads_at_replicas };

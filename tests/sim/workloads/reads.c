@@ -143,8 +143,8 @@ say_write(struct caller *caller, const struct key *key, uint32_t state, uint32_t
 	else if (draw(2))
 		caller_say(caller, "MSET %s %u %sb %u\n", name, state, name, state);
 	else
-		caller_say(caller, "MULTI\nSET %s %u\nSET %sb %u\nSET %s %u\nEXEC\n", name, NOT_A_VALUE, name, state, name,
-		    state);
+		caller_say(caller, "MULTI\nSET %s %u\nSET %sb %u\nSET %s %u\nEXEC\n", name, NOT_A_VALUE, name, state,
+		    name, state);
 }
 
 /* A busy key's write has a read before it and one behind it, in the same pipeline. A cold key is new, and unread. */
@@ -153,7 +153,8 @@ begin_write(struct sim *sim, struct read_client *client, struct key *key)
 {
 	static const uint32_t ttls_ms[] = { 0, 0, 30, 100, 3600000 };
 	const bool is_busy = key < run.keys + BUSY_KEYS;
-	const uint32_t ttl_ms = is_busy && key->shape == SHAPE_STRING ? ttls_ms[draw(sizeof ttls_ms / sizeof *ttls_ms)] : 0;
+	const uint32_t ttl_ms =
+	    is_busy && key->shape == SHAPE_STRING ? ttls_ms[draw(sizeof ttls_ms / sizeof *ttls_ms)] : 0;
 	const bool is_fleeting = run.company == READS_EVICTION || (ttl_ms != 0 && ttl_ms < MS_PER_SEC);
 
 	if (is_busy) {
