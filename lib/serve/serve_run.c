@@ -549,8 +549,12 @@ is_plain_get(const struct request *request)
 static ON_WORKER void __attribute__((noinline))
 read_at_owner(struct run *run, struct request *request, struct response *response)
 {
+	const struct mail *mail = run->frame->datagram->mail;
+
 	if (run->frame->turn) {
 		isolation_defer(run->serve, run->frame, request, response);
+	} else if (mail && mail->budget == MAIL_REFUSED) { /* it has waited here for an installation, in vain */
+		respond(response, OP_STATUS_BUSY_LONG_STEP);
 	} else {
 		serve_count(run->serve, COUNTER_READS_REPEATED);
 		run_elsewhere(run, request, serve_owner(run->serve, request->slot), response);

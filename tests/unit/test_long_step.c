@@ -1,10 +1,12 @@
 /* Long steps, round by round: what goes on between their slices, what waits, and what makes them begin again. */
 #define RIG_MEMORY (32ull << 20)
+#define RIG_STEP_KEYS 4096
 #include "tests/unit/stream_rig.h"
 
 #include "proto/resp/script_cache.h"
 #include "serve/redis/pages/long_reply.h"
 #include "serve/redis/run/step_board.h"
+#include "store/shard.h"
 
 /* {b} belongs to worker 0, and so does {f}; {a} belongs to worker 1. */
 #define SLOW(key, before, after) "EVAL \"" before " for i = 1, 1e5 do end " after "\" 1 " key "\r\n"
@@ -129,6 +131,28 @@ a_datagram_waits_only_as_long_as_its_client(void **state)
 }
 
 static void
+a_read_that_has_waited_too_long_for_an_installation_is_busy(void **state)
+{
+	struct native_result result;
+	uint64_t get;
+
+	(void)state;
+	rig_write(first, "EVAL \"for i = 1, 2000 do redis.call('set', '{b}' .. i, 1) end\" 1 {b}\r\n");
+	store_shard(rig.store, 0)->step_slice = 16;
+	for (uint32_t i = 0; i < 100000 && !store_is_installing(rig.store); i++)
+		run_rounds(1);
+	get = rig_send_one(0, rig_request(OP_GET, "{b}1"));
+	run_rounds(3);
+	pass_ms(COMMIT_WAIT_MS);
+	run_rounds(3);
+	assert_true(store_is_installing(rig.store));
+	assert_true(rig_result(get, 0, &result));
+	assert_int_equal(native_result_status(&result), OP_STATUS_BUSY_LONG_STEP);
+	rig_settle();
+	assert_string_equal(rig_read(first), "$-1\r\n");
+}
+
+static void
 keys_stay_alive_for_the_step_alone(void **state)
 {
 	(void)state;
@@ -236,6 +260,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_writes_in_the_scope_wait), TEST(a_datagram_waits_only_as_long_as_its_client),
+		TEST(a_read_that_has_waited_too_long_for_an_installation_is_busy),
 		TEST(keys_stay_alive_for_the_step_alone), TEST(a_flush_makes_it_begin_again_with_the_work_that_is_left),
 		TEST(a_step_ends_without_its_client), TEST(large_steps_take_turns_in_the_memory),
 		TEST(a_long_reply_that_its_owner_has_dropped_ends_the_connection),
