@@ -3,7 +3,7 @@
  *
  * Purpose: each node evicts by its own reads. Without this, replicas would evict the hottest keys first, and a
  *   failover would lose them.
- * How: 1. Workers list the keys that were read here (store/heat.h): those that it has read as a replica, those that
+ * How: 1. Workers list the keys that were read here (store/heat.h): those that were read at a replica, those that
  *   eviction has just passed, and those that a slow sweep of the table finds.
  *   2. Each key is reported to the slot's other owners, which raise its heat.
  *   3. A replica that lacks a hot key asks the leader, which sends the item in its stream of changes, so that it is

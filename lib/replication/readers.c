@@ -96,7 +96,7 @@ find_leavers(struct replication *repl, const struct ring_snapshot *former, bool 
 	const struct ring_table *table = &repl->ring->table;
 	const bool keeps = keeps_readers(repl, former);
 
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(&former->table, slot); n++) {
 			const uint16_t before = ring_owner(&former->table, slot, n);
 			uint16_t position;

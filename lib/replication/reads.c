@@ -97,6 +97,6 @@ reads_update_ready(struct replication *repl)
 	repl->readable_due = false;
 	for (uint16_t i = 0; i < repl->peer_count; i++)
 		publish_oldest(repl, &repl->peers[i]);
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		atomic_store_explicit(&repl->readable.sources[slot], find_source(repl, slot), memory_order_release);
 }

@@ -248,7 +248,7 @@ replica_see_table(struct serve *serve)
 	if (!serve->config.replica_reads || MUTATED(&serve->config, EVICTION_UNTOLD))
 		return;
 	if (ring && ring->copied && ring->snapshot.topology.replication > 1)
-		for (uint16_t slot = (uint16_t)serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
+		for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 			if (slot_set_has(&ring->own, slot) && !ring_is_frozen(&ring->snapshot.table, slot))
 				slot_set_add(&slots, slot);
 	shard_replicate_evictions(serve->shard, &slots);

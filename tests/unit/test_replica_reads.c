@@ -11,7 +11,7 @@ start_reading(void **state)
 	start(state);
 	levels = NAMED_CURRENT;
 	repl.config.replica_reads = true;
-	for (uint16_t i = 0; i < NODES; i++)
+	for (uint32_t i = 0; i < NODES; i++)
 		all.boots[i] = 1;
 	return 0;
 }
