@@ -168,6 +168,9 @@ replication_posted(struct replication *repl, struct now now, bool taken)
 	case REPL_COMPLETE_ACK:
 		peer->complete_run = 0;
 		break;
+	case REPL_RUN_UNKNOWN:
+		peer->unknown_run = 0;
+		break;
 	default:
 		peer->resync_due_ns = now.mono_ns + RESYNC_REPEAT_NS;
 	}

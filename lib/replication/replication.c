@@ -220,7 +220,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
 	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
-	peer->sealing = peer->sealed = 0;
+	peer->sealing = peer->sealed = peer->unknown_run = 0;
 	peer->acks_due = 0;
 	peer->takes_large = peer->takes_patches = false;
 }
@@ -474,6 +474,8 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 		peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;
 		memset(peer->parts, 0, sizeof peer->parts);
 		peer->offset = peer->report_ns = peer->clear_run = peer->complete_run = 0;
+		/* A resync may continue under the new table. A barrier in progress is void, and must begin again. */
+		peer->sealing = 0;
 		peer->part_count = peer->part = peer->parts_in = peer->acks_due = 0;
 	}
 }

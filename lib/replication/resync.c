@@ -221,6 +221,8 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		repl->reports_due = true;
 		repl->counters.resyncs_done++;
 		repl->counters.resyncs_partial += peer->partial;
+	} else if (record->kind == REPL_RUN_UNKNOWN && peer->resync == RESYNC_ENDING) {
+		resync_abort(repl, now, peer);
 	}
 }
 
@@ -303,8 +305,11 @@ end_resync(struct replication *repl, struct repl_peer *peer, uint64_t run)
 {
 	struct repl_clearing wanted = { .leader = peer->id, .run = run };
 
-	if (peer->cleared != run)
+	if (peer->cleared != run) {
+		/* peer_reset() has intervened here, but not at the leader, which must begin again. */
+		peer->unknown_run = run;
 		return;
+	}
 	find_missing_slots(repl, peer, &wanted.slots);
 	if (repl->config.persistence && peer->sealed != run) {
 		durable_seal_resync(repl, peer, &wanted);
@@ -437,6 +442,9 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 		record.run = peer->clear_run ? peer->clear_run : peer->complete_run;
 		if (peer->clear_run && peer->keeps_items && !attach_keys_in_doubt(repl, peer, &record))
 			return false;
+	} else if (peer->unknown_run) {
+		record.kind = REPL_RUN_UNKNOWN;
+		record.run = peer->unknown_run;
 	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) &&
 	    now.mono_ns >= peer->resync_due_ns) {
 		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;

@@ -26,7 +26,8 @@
  * Three functions return to RESYNC_NONE:
  *   resync_on_table()  A new table. This is the normal end. A resync in RESYNC_READING or later continues instead if it
  *                      covers all slots that the peer still lacks, and this node has missed no epoch.
- *   resync_abort()     The peer is silent before RESYNC_DONE, or the backlog has lost keys that it needs.
+ *   resync_abort()     The peer is silent before RESYNC_DONE, has forgotten the resync (REPL_RUN_UNKNOWN), or needs
+ *                      keys that the backlog has lost.
  *   peer_reset()       The peer has restarted, or shares no slot with this node any more.
  *
  * Invariant: from RESYNC_READING on, no write commits without the peer. So the claim stays true until the epoch ends.
@@ -44,7 +45,7 @@ void resync_on_table(struct repl_peer *peer, bool follows);
 void resync_tick(struct replication *repl, struct now now, struct repl_peer *peer);
 /* Gives up a peer's resync. The next one begins after a pause. */
 void resync_abort(struct replication *repl, struct now now, struct repl_peer *peer);
-/* Handles REPL_CLEARED and REPL_COMPLETE_ACK. */
+/* Handles REPL_CLEARED, REPL_COMPLETE_ACK and REPL_RUN_UNKNOWN. */
 void resync_on_answer(struct replication *repl, struct now now, struct repl_peer *peer,
     const struct repl_record *record);
 /* A worker has read a page. */

@@ -351,6 +351,7 @@ struct repl_peer {
 	uint64_t inherited_boots;         /* the `message` of its last REPL_COMPLETE */
 	bool resyncs_us;                  /* it has begun a resync of this node, and not ended it */
 	uint64_t clear_run, complete_run; /* REPL_CLEARED or REPL_COMPLETE_ACK is due for this run; 0: it is not */
+	uint64_t unknown_run;             /* likewise REPL_RUN_UNKNOWN */
 	uint64_t void_run;                /* changes of runs up to this one are dropped: the peer's aborted_run */
 
 	uint16_t baseline_taken; /* 1 plus the generation of its baseline under this table, or 0 */

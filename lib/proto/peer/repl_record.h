@@ -90,6 +90,7 @@ enum repl_kind {
 	REPL_MAY_READ = 41,
 	/* The answer. run: the sender's generation. upto: the question's stamp, or 0 in a revocation. */
 	REPL_READ_GRANT = 42,
+	REPL_RUN_UNKNOWN = 43,  /* the answer to a REPL_COMPLETE of a resync that the owner has forgotten */
 	REPL_KIND_END
 };
 
