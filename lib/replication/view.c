@@ -25,7 +25,7 @@ view_count_under_replicated(struct replication *repl, uint32_t worker, uint64_t 
 
 		store_change(repl->config.store, worker, number, &change);
 		repl->counters.under_replicated_writes += (change.kind == CHANGE_SET || change.kind == CHANGE_DELETE) &&
-		    slot_set_has(&repl->under_replicated, change.slot);
+		    !change.is_eviction && slot_set_has(&repl->under_replicated, change.slot);
 	}
 }
 

@@ -511,7 +511,7 @@ staged_remove_name(struct shard *shard, struct item *name, uint64_t digest)
 {
 	name->version = shard_last_version(shard);
 	append_write(shard->staging, (struct staged_write){ .item = name, .digest = digest, .version = name->version,
-	    .kind = CHANGE_DELETE, .ended = true });
+	    .kind = CHANGE_DELETE, .is_eviction = true, .ended = true });
 }
 
 void
@@ -671,7 +671,7 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 		return;
 	write = staged_write_at(staged, number);
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
-		.kind = write->kind, .joined = write->joined,
+		.kind = write->kind, .joined = write->joined, .is_eviction = write->is_eviction,
 		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,
 		.outcome = write->numbered ? staged_outcome_at(staged, number) : NULL,
 		.recipe = write->patched ? staged_recipe_at(staged, number) : NULL };

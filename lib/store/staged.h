@@ -55,6 +55,7 @@ struct staged_write {
 	uint16_t slot;
 	uint8_t kind;               /* enum change_kind */
 	uint8_t keeps;              /* enum item_state: the bits that a new item inherits from the one it replaces */
+	bool is_eviction;           /* a delete that only tells replicas of an eviction (absences.h) */
 	/* actions of the commit; the core does not read these */
 	bool stores, removes;       /* both: the new item was removed before its commit */
 	bool drops;                 /* the item is in no table, so the commit frees it */

@@ -271,6 +271,7 @@ struct store_change {
 	uint8_t kind;            /* enum change_kind */
 	uint8_t scope;           /* of a FLUSH */
 	bool joined;             /* it is in one group with the change before it (shard_group) */
+	bool is_eviction;        /* DELETE: no client has asked for this change (absences.h) */
 	const struct outcome *outcome; /* of the numbered write that made the change; NULL: it had no number. OUTCOME: that is all there is to tell */
 	const struct patch_recipe *recipe; /* SET: how the value follows from the key's previous one; or NULL */
 };

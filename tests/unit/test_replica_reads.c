@@ -274,13 +274,12 @@ a_leader_grants_nothing_with_the_setting_off_or_before_pruning(void **state)
 	assert_int_equal(next_posted(REPL_LIST, body).flags, REPL_NO_TREES);
 }
 
-/* The name of this key is longer than the ring of a shard that stages 64 writes. */
 static void
-evict_without_name(void)
+evict_key(uint32_t key_len)
 {
 	static char key[4000];
 	struct shard *shard = store_shard(store, 0);
-	struct store_copy copy = { .key = view_of(key, sizeof key), .version = 1 };
+	struct store_copy copy = { .key = view_of(key, key_len), .version = 1 };
 	struct slot_set slots;
 
 	memset(key, 'k', sizeof key);
@@ -292,7 +291,29 @@ evict_without_name(void)
 	assert_true(shard_apply(shard, &now, &copy) && shard_evict(shard, &now, 1) == 1);
 	shard_stage_absences(shard, &now, true);
 	shard_submit(shard);
+}
+
+/* The name of this key is longer than the ring of a shard that stages 64 writes. */
+static void
+evict_without_name(void)
+{
+	evict_key(4000);
 	assert_int_equal(store_absence_gaps(store, 0), 1);
+}
+
+static void
+an_eviction_is_not_counted_as_an_under_replicated_write(void **state)
+{
+	struct store_change change;
+
+	(void)state;
+	take_over(0, true);
+	evict_key(10);
+	store_change(store, 0, store_submitted(store, 0), &change);
+	assert_int_equal(change.kind, CHANGE_DELETE);
+	memset(&repl.under_replicated, 0xff, sizeof repl.under_replicated);
+	view_count_under_replicated(&repl, 0, 0, store_submitted(store, 0));
+	assert_int_equal(repl.counters.under_replicated_writes, 0);
 }
 
 static void
@@ -339,6 +360,7 @@ main(void)
 		TEST(a_grant_lasts_from_its_question_and_ends_with_its_generation_or_table),
 		TEST(the_margin_covers_the_offset_and_the_drift_of_the_leaders_clock),
 		TEST(a_leader_grants_nothing_with_the_setting_off_or_before_pruning),
+		TEST(an_eviction_is_not_counted_as_an_under_replicated_write),
 		TEST(after_a_gap_a_commit_waits_until_the_replica_has_given_up_its_grant),
 		TEST(after_a_gap_a_commit_waits_no_longer_than_the_grant_lasts),
 	};
