@@ -213,7 +213,8 @@ replica_look_up(struct serve *serve, struct request *requests, uint64_t chosen)
 		struct request *request = &requests[attempts.places[n]];
 		const struct item *item = attempts.items[n];
 		const enum counter verdict = !replica_is_unchanged(serve->config.replica, &attempts.marks[n]) ?
-		    COUNTER_FORWARDED_READS_IN_DOUBT : judge_item(serve, request, item, attempts.margins_ms[n], flushes);
+		    COUNTER_FORWARDED_READS_IN_DOUBT :
+		    judge_item(serve, request, item, attempts.margins_ms[n], flushes);
 
 		if (verdict != STAYS) {
 			forward_read(serve, request, verdict);

@@ -439,7 +439,8 @@ check_key_stays(struct sim *sim, struct caller *leader, struct caller *replica)
 		call(sim, leader);
 		caller_say(replica, "GET {calm}\n");
 		if (strncmp(call(sim, replica), "$-1", 3) == 0)
-			sim_fail(sim, "a key was evicted although n%u reads it all the time", replica->socket.node + 1u);
+			sim_fail(sim, "a key was evicted although n%u reads it all the time",
+			    replica->socket.node + 1u);
 	}
 }
 
