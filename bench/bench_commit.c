@@ -18,6 +18,7 @@
 
 #include "base/histogram.h"
 #include "bench/workload.h"
+#include "link/parts.h"
 #include "node/host.h"
 #include "node/logic.h"
 #include "proto/native/native.h"
@@ -35,7 +36,7 @@ static const uint32_t batches[] = { 1, 32, 256 };
 struct packet {
 	uint16_t from, len;
 	bool opened;
-	uint8_t bytes[UDP_PAYLOAD_MAX];
+	uint8_t *bytes;
 };
 
 struct side {
@@ -51,7 +52,8 @@ struct side {
 	uint8_t buffers[BURST_MAX][ROOM], spare_buffers[SPARES][ROOM];
 	struct mail_line for_worker, for_core;
 	struct packet packets[PACKETS]; /* that have arrived */
-	uint32_t packet_count;
+	uint32_t packet_count, bytes_used;
+	uint8_t bytes[PACKETS * UDP_PAYLOAD_MAX]; /* of those packets; workers have assembled the bundles */
 };
 
 static struct bench {
@@ -83,13 +85,14 @@ send_packets(const struct side *side)
 		if (action->kind != CLUSTER_SEND)
 			continue;
 		to = &bench.sides[action->to.port - 1];
-		CHECK(to->packet_count < PACKETS);
+		CHECK(to->packet_count < PACKETS && to->bytes_used + action->len <= sizeof to->bytes);
 		packet = &to->packets[to->packet_count++];
 		packet->from = side->cluster.config.address.port;
 		packet->len = action->len;
 		packet->opened = false;
-		memcpy(packet->bytes, action->packet, action->len);
-		bench.packets++;
+		packet->bytes = memcpy(to->bytes + to->bytes_used, action->packet, action->len);
+		to->bytes_used += action->len;
+		bench.packets += action->part_len > 0 ? parts_count(action->len, action->part_len) : 1;
 	}
 }
 
@@ -104,7 +107,7 @@ read_packets(struct side *side)
 		if (node_logic_event(&side->logic, &event))
 			send_packets(side);
 	}
-	side->packet_count = 0;
+	side->packet_count = side->bytes_used = 0;
 }
 
 static void
@@ -339,7 +342,7 @@ open_core(struct side *side, uint16_t number)
 	config.address.port = number;
 	config.members_max = NODES;
 	config.key_count = 1;
-	config.copies = true;
+	config.copies = config.assembles_parts = true;
 	for (int i = 1; i <= NODES; i++)
 		config.seeds[config.seed_count++].port = (uint16_t)i;
 	if (!cluster_init(&side->cluster, &config, bench.now, number) || !node_logic_init(&side->logic, &logic) ||

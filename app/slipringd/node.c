@@ -186,7 +186,6 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.client_host = *node->config.client_host ? node->config.client_host : NULL;
 	memcpy(config.serve.ip, node->config.address, sizeof config.serve.ip);
 	config.sockets = node->sockets;
-	config.peer_payload_max = node->core ? node->config.core.cluster.packet_max : 0;
 	config.tcp.hops_max = (uint8_t)(node->config.io.worker_count - 1);
 	connection_file_assign(&node->connections, &node->config, i, &config.tcp);
 	config.serve.worker_count = node->config.io.worker_count;

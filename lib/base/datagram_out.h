@@ -18,7 +18,7 @@ enum {
 
 struct datagram_out {
 	struct view payload;
-	struct view tail; /* more payload, from another place; only for kernel sockets */
+	struct view tail; /* more payload, from another place */
 	const struct endpoint *peer;
 	bool peer_accepts_runs; /* only a card asks for this (io/tx_queue.h) */
 };

@@ -84,6 +84,7 @@ struct datagram {
 	struct pkt *pkt;       /* where the answer may be written in place */
 	uint8_t *payload;      /* the request's bytes: inside pkt, mail, or memory of net (fragments) */
 	uint16_t payload_len;
+	uint16_t segment_len;  /* only for SERVICE_PEER on a socket: the payload is a run of datagrams of this length */
 	uint8_t service;       /* enum service */
 	struct mail *mail;
 	struct endpoint peer;

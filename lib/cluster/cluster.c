@@ -143,8 +143,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 {
 	struct envelope_config envelope = { .key_count = config->key_count, .insecure = config->insecure,
 		.algorithm = config->algorithm, .lives_max = config->members_max * 2u,
-		.packet_max = config->packet_max, .has_one_slot = mapping_has_one_slot(),
-		.mutation = config->mutation };
+		.has_one_slot = mapping_has_one_slot(), .mutation = config->mutation };
 	struct authority_config authority;
 	struct peer_record record;
 
@@ -167,6 +166,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 		envelope_deinit(&c->envelope);
 		return false;
 	}
+	c->link.accepts_bundles = config->assembles_parts && config->feature_level >= FEATURE_RELEASE_0_4;
 	c->members.mutation = config->mutation;
 	c->prng.state = seed;
 	c->now_ns = c->last_ns = c->deadline_ns = MUTATED(config, WALL_CLOCK) ? now.wall_ms * NS_PER_MS : now.mono_ns;
@@ -726,7 +726,9 @@ cluster_step(struct cluster *c, struct now now, const struct cluster_event *even
 		command(c, event);
 	if (!quiet || now_ns >= c->deadline_ns)
 		timers(c);
-	messages_send(c);
+	/* Acknowledgements wait for the caller's next tick, which is due now. They then cover all that it has read. */
+	if (!quiet || event->kind != CLUSTER_PACKET || c->peers_digest != c->members.digest)
+		messages_send(c);
 	c->actions = NULL;
 }
 

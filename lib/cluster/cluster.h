@@ -103,6 +103,7 @@ struct cluster_config {
 	char name[ENVELOPE_NAME_MAX + 1]; /* of the cluster */
 	uint64_t link_bytes;       /* memory of messages on their way, and as much of those that arrive in pieces */
 	uint16_t packet_max;       /* the longest UDP payload of the link, by the MTU (link_init) */
+	bool assembles_parts;      /* the caller assembles the bundles that arrive (link/parts.h) */
 	uint32_t mutation;         /* mutation.h */
 };
 
@@ -155,6 +156,7 @@ struct cluster_action {
 	struct peer_address to; /* SEND; NEWS: of the member, or of the other process that uses its id */
 	const uint8_t *packet; /* in cluster_actions.packets */
 	uint16_t len;
+	uint16_t part_len;     /* SEND: the caller cuts it into datagrams of this length (link/parts.h); 0: it is one */
 	bool priority;         /* probes, heartbeats, gossip: before any data */
 	bool accepts_runs;     /* SEND of data: the receiver has announced LINK_ACCEPTS_RUNS */
 	uint16_t peer;         /* SEND of data: the link's number for the receiver, from 0 */
@@ -410,6 +412,12 @@ enum cluster_post cluster_post(struct cluster *cluster, struct now now, uint64_t
  * last resumed after a pause. An answer that is late for these reasons says nothing against the member. 0: never.
  */
 uint64_t cluster_bulk_ns(const struct cluster *cluster, uint64_t id);
+
+/*
+ * The route to a member carries UDP payloads of at most packet_max bytes; 0: it sets no limit. This holds until the
+ * member restarts. Returns whether it is news. Not during a step.
+ */
+bool cluster_set_route(struct cluster *cluster, const struct member *member, uint16_t packet_max);
 
 /* Somebody who is up, or expected back soon, has this address; this node itself, too. */
 bool cluster_lives_at(const struct cluster *cluster, const struct peer_address *address);

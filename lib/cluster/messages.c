@@ -33,6 +33,13 @@ cluster_bulk_ns(const struct cluster *c, uint64_t id)
 	return peer && peer->id == id ? peer->bulk_ns : 0;
 }
 
+bool
+cluster_set_route(struct cluster *c, const struct member *member, uint16_t packet_max)
+{
+	CHECK(!c->actions && member != c->self);
+	return link_set_route(&c->link, peer_of(c, member), packet_max);
+}
+
 /* Appends the link's actions to those of this step. */
 static void
 copy_link_actions(struct cluster *c)
@@ -53,6 +60,7 @@ copy_link_actions(struct cluster *c)
 
 			action_send(c, action, &c->members.places[done->peer].record.address, done->data);
 			action->peer = (uint16_t)done->peer;
+			action->part_len = done->part_len;
 			action->accepts_runs = c->link.peers[done->peer].accepts_runs;
 		} else {
 			struct cluster_action *action = action_add(c, CLUSTER_LOST);

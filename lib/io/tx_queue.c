@@ -25,7 +25,7 @@ struct batch {
 	struct mmsghdr messages[DATAGRAM_OUT_MAX];
 	struct virtio_net_hdr offloads[DATAGRAM_OUT_MAX];
 	struct headers headers[DATAGRAM_OUT_MAX];
-	struct iovec parts[3 * DATAGRAM_OUT_MAX];
+	struct iovec parts[4 * DATAGRAM_OUT_MAX];
 };
 
 struct tx_queue {
@@ -74,11 +74,18 @@ tx_queue_close(struct tx_queue *queue)
 	free(queue);
 }
 
+/* The bytes of a run's payloads. */
+static uint32_t
+run_len(const struct datagram_out *run, uint32_t count)
+{
+	return (count - 1) * datagram_out_len(run) + datagram_out_len(&run[count - 1]);
+}
+
 /* Writes the headers of a run. If it has several datagrams, the kernel adds each payload to the checksum. */
 static void
 write_headers(struct tx_queue *queue, struct headers *headers, const struct datagram_out *run, uint32_t count)
 {
-	uint16_t len = (uint16_t)(UDP_HEADER_LEN + (count - 1) * run->payload.len + run[count - 1].payload.len);
+	uint16_t len = (uint16_t)(UDP_HEADER_LEN + run_len(run, count));
 	struct wire_udp udp = { .source_port = be16(run->peer->local_port), .destination_port = be16(run->peer->port),
 		.len = be16(len) };
 	uint64_t sum;
@@ -93,7 +100,8 @@ write_headers(struct tx_queue *queue, struct headers *headers, const struct data
 		udp.checksum = (uint16_t)~checksum_finish(sum);
 	} else {
 		sum += (uint64_t)udp.source_port + udp.destination_port + udp.len;
-		udp.checksum = checksum_finish(checksum_add(sum, run->payload.data, run->payload.len));
+		sum = checksum_add(sum, run->payload.data, run->payload.len);
+		udp.checksum = checksum_finish(checksum_add_at(sum, run->payload.len, run->tail.data, run->tail.len));
 		if (udp.checksum == 0) /* RFC 768: zero is sent as all ones */
 			udp.checksum = UINT16_MAX;
 	}
@@ -109,30 +117,33 @@ fill_message(struct tx_queue *queue, uint32_t i, struct iovec *parts, const stru
 {
 	struct virtio_net_hdr *offload = &queue->batch.offloads[i];
 	struct headers *headers = &queue->batch.headers[i];
+	struct msghdr *message = &queue->batch.messages[i].msg_hdr;
 
 	write_headers(queue, headers, run, count);
 	*offload = (struct virtio_net_hdr){ 0 };
 	if (count > 1)
 		*offload = (struct virtio_net_hdr){ .flags = VIRTIO_NET_HDR_F_NEEDS_CSUM, .gso_type = VIRTIO_GSO_UDP_L4,
-			.hdr_len = headers->len, .gso_size = (uint16_t)run->payload.len,
+			.hdr_len = headers->len, .gso_size = (uint16_t)datagram_out_len(run),
 			.csum_start = (uint16_t)(headers->len - UDP_HEADER_LEN),
 			.csum_offset = offsetof(struct wire_udp, checksum) };
-	queue->batch.messages[i].msg_hdr = (struct msghdr){ .msg_name = &queue->interface,
-		.msg_namelen = sizeof queue->interface, .msg_iov = parts, .msg_iovlen = 2 + count };
+	*message = (struct msghdr){ .msg_name = &queue->interface, .msg_namelen = sizeof queue->interface,
+		.msg_iov = parts };
 	*parts++ = (struct iovec){ offload, sizeof *offload };
 	*parts++ = (struct iovec){ headers->bytes, headers->len };
-	for (uint32_t k = 0; k < count; k++)
+	for (uint32_t k = 0; k < count; k++) {
 		*parts++ = (struct iovec){ (void *)run[k].payload.data, run[k].payload.len };
+		if (run[k].tail.len != 0)
+			*parts++ = (struct iovec){ (void *)run[k].tail.data, run[k].tail.len };
+	}
+	message->msg_iovlen = (size_t)(parts - message->msg_iov);
 	return parts;
 }
 
 static void
 count_run(struct tx_queue *queue, const struct datagram_out *run, uint32_t count)
 {
-	uint64_t bytes = (uint64_t)count * (l3_len(false, queue->l3.vlan) + UDP_HEADER_LEN);
+	const uint64_t bytes = (uint64_t)count * (l3_len(false, queue->l3.vlan) + UDP_HEADER_LEN) + run_len(run, count);
 
-	for (uint32_t i = 0; i < count; i++)
-		bytes += run[i].payload.len;
 	counter_add(queue->counters, COUNTER_TX_FRAMES, count);
 	counter_add(queue->counters, COUNTER_TX_BYTES, bytes);
 	counter_add(queue->counters, COUNTER_TX_OFFLOADED, count > 1 ? count : 0);
@@ -209,11 +220,11 @@ append(struct rte_mbuf *head, struct view bytes)
 
 /* Returns NULL, and counts a drop, if there are no packet buffers. */
 static struct rte_mbuf *
-copy_frame(struct tx_queue *queue, struct view headers, struct view payload)
+copy_frame(struct tx_queue *queue, struct view headers, const struct datagram_out *datagram)
 {
 	struct rte_mbuf *head = rte_pktmbuf_alloc(queue->port->pool);
 
-	if (head && append(head, headers) && append(head, payload)) {
+	if (head && append(head, headers) && append(head, datagram->payload) && append(head, datagram->tail)) {
 		counter_add(queue->counters, COUNTER_TX_BYTES, head->pkt_len);
 		return head;
 	}
@@ -231,7 +242,7 @@ send_to_driver(struct tx_queue *queue, const struct datagram_out *datagrams, uin
 
 	for (uint32_t i = 0; i < count; i++) {
 		write_headers(queue, &headers, &datagrams[i], 1);
-		frames[ready] = copy_frame(queue, view_of(headers.bytes, headers.len), datagrams[i].payload);
+		frames[ready] = copy_frame(queue, view_of(headers.bytes, headers.len), &datagrams[i]);
 		ready += frames[ready] != NULL;
 	}
 	port_transmit(queue->port, queue->index, frames, ready, queue->counters);
@@ -260,7 +271,7 @@ tx_queue_send_frame(struct tx_queue *queue, struct view frame)
 		send_frame_to_kernel(queue, frame);
 		return;
 	}
-	mbuf = copy_frame(queue, frame, view_of(NULL, 0));
+	mbuf = copy_frame(queue, frame, &(struct datagram_out){ 0 });
 	if (mbuf)
 		port_transmit(queue->port, queue->index, &mbuf, 1, queue->counters);
 }

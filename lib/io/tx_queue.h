@@ -31,7 +31,7 @@ struct tx_queue *tx_queue_open(const struct tx_queue_config *config, bool on_wor
 /* Does nothing for NULL. */
 void tx_queue_close(struct tx_queue *queue) ON_MAIN;
 
-/* Sends at most DATAGRAM_OUT_MAX datagrams without tails. Those that find no room are counted as drops. */
+/* Sends at most DATAGRAM_OUT_MAX datagrams. Those that find no room are counted as drops. */
 void tx_queue_send(struct tx_queue *queue, const struct datagram_out *datagrams, uint32_t count);
 /* The same for one whole Ethernet frame of the standard MTU. */
 void tx_queue_send_frame(struct tx_queue *queue, struct view frame);

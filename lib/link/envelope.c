@@ -155,7 +155,7 @@ envelope_seal_deferred(struct envelope *envelope, uint8_t *packet, size_t len)
 {
 	/* A second pass with the same nonce would restore the plain text. */
 	CHECK(envelope_is_deferred(packet) && envelope_boot_claimed(packet) == envelope->boot);
-	seal_numbered(envelope, packet, len - overhead_of(envelope), ENVELOPE_DATA, load_le64(packet + 16));
+	seal_numbered(envelope, packet, len - overhead_of(envelope), ENVELOPE_DATA, envelope_counter_claimed(packet));
 }
 
 /* Boot nonces are random already. */
@@ -245,7 +245,7 @@ life_of(struct envelope *envelope, const uint8_t *packet, struct envelope_life *
 static enum envelope_verdict
 header_verdict(const struct envelope *envelope, const uint8_t *packet, size_t len)
 {
-	if (len < overhead_of(envelope) || (len > UDP_PAYLOAD_MAX && len > envelope->config.packet_max) ||
+	if (len < overhead_of(envelope) || (len > UDP_PAYLOAD_MAX && packet[3] != ENVELOPE_DATA) ||
 	    packet[0] != ENVELOPE_VERSION || packet[3] >= ENVELOPE_CLASS_COUNT || load_le64(packet + 8) == 0)
 		return ENVELOPE_MALFORMED;
 	if ((packet[1] == AEAD_NONE) != envelope->config.insecure)
@@ -258,7 +258,7 @@ header_verdict(const struct envelope *envelope, const uint8_t *packet, size_t le
 static enum envelope_verdict
 life_verdict(struct envelope *envelope, const struct envelope_life *life, uint8_t *packet, size_t len)
 {
-	uint64_t counter = load_le64(packet + 16);
+	uint64_t counter = envelope_counter_claimed(packet);
 
 	if (replay_refuses(&life->window, counter) && !MUTATED(&envelope->config, NO_REPLAY_WINDOW))
 		return ENVELOPE_REPLAYED;
@@ -300,7 +300,7 @@ envelope_open(struct envelope *envelope, uint8_t *packet, size_t len, uint64_t *
 	}
 	if (verdict != ENVELOPE_OK)
 		return verdict;
-	replay_take(&life->window, load_le64(packet + 16));
+	replay_take(&life->window, envelope_counter_claimed(packet));
 	life->heard = ++envelope->clock;
 	envelope_content(envelope, packet, len, boot, payload, payload_len);
 	return ENVELOPE_OK;

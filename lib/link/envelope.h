@@ -73,7 +73,6 @@ struct envelope_config {
 	uint8_t algorithm; /* enum aead_algorithm to seal with; AEAD_NONE: the best one */
 	char name[ENVELOPE_NAME_MAX + 1]; /* of the cluster */
 	uint32_t lives_max;
-	uint16_t packet_max; /* packets of UDP_PAYLOAD_MAX bytes are opened even if this is less */
 	uint32_t mutation;
 };
 
@@ -129,6 +128,12 @@ static inline uint64_t
 envelope_boot_claimed(const uint8_t *packet)
 {
 	return load_le64(packet + 8);
+}
+
+static inline uint64_t
+envelope_counter_claimed(const uint8_t *packet)
+{
+	return load_le64(packet + 16);
 }
 
 /* Opens a packet in place. OK: *payload and *payload_len are inside it, *boot is the sender's. */

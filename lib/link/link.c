@@ -234,8 +234,8 @@ link_ready(struct link *link, struct link_peer *peer)
 	link->ready_last = index;
 }
 
-static struct link_peer *
-ready_pop(struct link *link)
+static void
+ready_remove_first(struct link *link)
 {
 	struct link_peer *peer = &link->peers[link->ready_first];
 
@@ -243,7 +243,6 @@ ready_pop(struct link *link)
 	if (link->ready_first == LINK_NONE)
 		link->ready_last = LINK_NONE;
 	peer->ready = false;
-	return peer;
 }
 
 static void
@@ -267,7 +266,7 @@ ready_remove(struct link *link, struct link_peer *gone)
 uint64_t
 link_deadline(const struct link *link)
 {
-	if (link->ready_first != LINK_NONE || link->losing.count > 0)
+	if (link_has_ready(link) || link->losing.count > 0)
 		return link->now_ns;
 	return link->heap_count > 0 ? link->peers[link->heap[0]].due_ns : UINT64_MAX;
 }
@@ -467,8 +466,9 @@ link_receive(struct link *link, struct link_peer *peer, struct view section)
 		return;
 	}
 	peer->accepts_runs = header.flags & LINK_ACCEPTS_RUNS;
+	peer->accepts_bundles = link->accepts_bundles && (header.flags & LINK_ACCEPTS_BUNDLES);
 	if (header.sequence != 0)
-		link_segment_in(link, peer, &header, &in);
+		link_segments_in(link, peer, &header, &in);
 	else if (header.flags & (LINK_PROBE | LINK_PROBE_REPLY))
 		link->counters.malformed += !link_path_receive(link, peer, header.flags, &in);
 	if (peer->ack_now || peer->queue.count > 0 || peer->lost > 0)
@@ -506,12 +506,17 @@ link_send(struct link *link)
 		schedule(link, peer);
 		CHECK(peer->due_ns > link->now_ns);
 	}
-	while (link->ready_first != LINK_NONE && link->step.packets_left > 0 && link_room(link) > 0) {
-		struct link_peer *peer = ready_pop(link);
+	while (link_has_ready(link) && link->step.packets_left > 0 && link_room(link) > 0) {
+		struct link_peer *peer = &link->peers[link->ready_first];
+		const uint32_t actions = link->step.action_count;
+		const bool has_more = link_flush(link, peer);
 
-		if (link_flush(link, peer))
-			link_ready(link, peer);
 		schedule(link, peer);
+		if (has_more && link->step.action_count == actions)
+			break; /* the step has no room for its packet, so the peer stays first */
+		ready_remove_first(link);
+		if (has_more)
+			link_ready(link, peer);
 	}
 	report_losses(link);
 }

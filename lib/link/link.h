@@ -7,6 +7,9 @@
  *   sends it again until the peer acknowledges it. Every packet to a peer also acknowledges what arrived from it.
  * Receiving: a short message is handed over as soon as its segment arrives. A long message fills several segments. It
  *   is handed over when its last segment has arrived and so have all segments with lower numbers.
+ * Bundles: a packet costs both nodes about as much as its data. So consecutive segments share one packet, with one seal
+ *   and one acknowledgement, if the peer accepts that. The caller cuts such a packet into datagrams (parts.h). A lost
+ *   datagram loses its whole bundle. So bundles shrink after losses (window.h), and retransmissions are single packets.
  * Generations: when the sender gives up, it starts a new generation of segment numbers. A receiver that gave up refuses
  *   the rest of the generation (LINK_REFUSED). So no message is delivered twice, and nobody waits for one that was
  *   given up.
@@ -19,7 +22,7 @@
  *   are free for all others (Choudhury and Hahne, "Dynamic queue length thresholds", 1998), so that a slow one does not
  *   take all. Long messages are reassembled in buffers of two sizes, at most one for each peer at a time.
  * Parts: link.c (peers, posting, timers), send.c (segments out, losses), receive.c (segments in, long messages),
- *   path.c (how long a packet may be), window.h (how much may be in flight), envelope.h (encryption).
+ *   path.c (how long a packet may be), window.h (how much may be in flight), envelope.h (encryption), parts.h.
  * Threads: none. One caller at a time, which passes the time in and carries out the actions in `step`.
  * Invariants (link_check): 1. every segment is either free or held. 2. a peer's counts match its rings.
  *   3. oldest <= next <= oldest + LINK_WINDOW. 4. the heap orders peers by their next deadline.
@@ -57,13 +60,14 @@ enum {
 	 */
 	LINK_ACK_EVERY = 4,
 	LINK_ACK_COUNT = 32, /* or after this many of any length: an eighth of the window */
-	LINK_TURN = 32,      /* packets to one peer before the next has its turn; a socket sends them in one call */
+	LINK_TURN = 32,      /* segments to one peer before the next has its turn; a socket sends them in one call */
+	LINK_BUNDLE_MESSAGES_MAX = 4 * LINK_MESSAGES_MAX, /* each is an action of the receiver's step */
 	LINK_SMALL_SIZE = 32 << 10, /* bytes of a small reassembly buffer */
 };
 
 struct link_segment {
 	uint64_t sequence;
-	uint64_t order;         /* transmissions are numbered; this is the last one */
+	uint64_t order;         /* transmissions are numbered; this is the last one, or the last one of its bundle */
 	uint64_t sent_ns, first_ns;
 	uint64_t owner;         /* id of the node it is for */
 	uint32_t next;          /* in a list */
@@ -93,6 +97,7 @@ struct link_path {
 	uint64_t probe_ns;   /* no probe is sent before this time */
 	uint16_t packet_max; /* new segments fit into packets of this length */
 	uint16_t limit;      /* the peer's own; 0: it has not sent it */
+	uint16_t route_max;  /* by this node's route to the peer; 0: that sets no limit */
 	uint16_t probed_len; /* of the peer's last probe */
 	bool reply_due;      /* to that probe */
 };
@@ -108,6 +113,7 @@ struct link_peer {
 	bool ready;
 	/* sending */
 	bool accepts_runs;   /* its last packet had LINK_ACCEPTS_RUNS */
+	bool accepts_bundles; /* likewise */
 	bool full;           /* more would have been sent if the window had allowed it */
 	uint32_t generation;
 	uint32_t held;       /* segments, both directions */
@@ -147,6 +153,7 @@ struct link_counters {
 	uint64_t messages_out, messages_in, messages_lost;
 	uint64_t busy;           /* messages refused because the peer held too much memory */
 	uint64_t segments_out;   /* first transmissions */
+	uint64_t bundled;        /* those of them that have shared a packet */
 	uint64_t retransmitted, spurious; /* later ones, and those of segments that had arrived after all */
 	uint64_t timeouts, probes, resets;
 	uint64_t segments_in, duplicates, acks_out, acks_in;
@@ -154,7 +161,7 @@ struct link_counters {
 };
 
 enum link_action_kind {
-	LINK_SEND = 1, /* data: a sealed packet for peer number `peer` */
+	LINK_SEND = 1, /* data: a sealed packet for peer number `peer`; part_len: as in struct cluster_action */
 	/*
 	 * data: a message from process `boot` of node `id`. It is valid until the next link_begin(), and no longer than
 	 * the packet.
@@ -171,6 +178,7 @@ struct link_action {
 	struct view data;
 	union {
 		uint64_t boot, tag;
+		uint16_t part_len;
 	};
 };
 
@@ -200,6 +208,7 @@ struct link {
 	uint32_t segment_size;      /* room for the data of a segment */
 	uint16_t packet_max;        /* this node's limit for UDP payloads */
 	bool accepts_runs;          /* set by the caller: this node's packets have LINK_ACCEPTS_RUNS */
+	bool accepts_bundles;       /* likewise; without it, this node sends none either */
 	uint32_t segments_fresh;    /* segments from this index on were never used */
 	uint32_t free, free_count;  /* list of free segments that were used before; number of all free ones */
 	uint32_t small_free, large_free, spent; /* lists of buffers; spent: delivered in the last step */
@@ -238,6 +247,9 @@ void link_forget(struct link *link, struct link_peer *peer);
 /* Sets whether the peer is unreachable, in which case messages to it are lost. Call it whenever that may change. */
 void link_away(struct link *link, struct link_peer *peer, bool away);
 
+/* Sets path.route_max, for the segments that are made from now on. Returns whether it has changed. */
+bool link_set_route(const struct link *link, struct link_peer *peer, uint16_t packet_max);
+
 /* Queues a message: head, then body, both copied. False: the link has no memory left for this peer. */
 bool link_post(struct link *link, uint64_t now_ns, struct link_peer *peer, struct view head, struct view body,
     uint64_t tag);
@@ -252,6 +264,13 @@ void link_receive(struct link *link, struct link_peer *peer, struct view section
 void link_send(struct link *link);
 /* Returns when link_send() next has work. If it has work now, the result is not later than the current time. */
 uint64_t link_deadline(const struct link *link);
+
+/* Whether link_send() has left packets for the next step. */
+static inline bool
+link_has_ready(const struct link *link)
+{
+	return link->ready_first != LINK_NONE;
+}
 
 void link_check(const struct link *link);
 

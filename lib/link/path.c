@@ -16,17 +16,32 @@ shorter(uint32_t a, uint32_t b)
 	return (uint16_t)(a < b ? a : b);
 }
 
-/* The longest packet that both ends allow. It is the standard one until the peer has sent its limit. */
+/* The longest packet that both ends and the route allow. The peer's limit is the standard one until it has sent it. */
 static uint16_t
 common_limit(const struct link *link, const struct link_peer *peer)
 {
-	return shorter(link->packet_max, peer->path.limit ? peer->path.limit : (uint32_t)UDP_PAYLOAD_MAX);
+	const struct link_path *path = &peer->path;
+
+	return shorter(path->route_max ? shorter(link->packet_max, path->route_max) : link->packet_max,
+	    path->limit ? path->limit : (uint32_t)UDP_PAYLOAD_MAX);
 }
 
 void
 link_path_reset(const struct link *link, struct link_peer *peer)
 {
 	peer->path.packet_max = shorter(common_limit(link, peer), UDP_PAYLOAD_MAX);
+}
+
+bool
+link_set_route(const struct link *link, struct link_peer *peer, uint16_t packet_max)
+{
+	if (packet_max != 0 && packet_max < LINK_PACKET_MIN)
+		packet_max = LINK_PACKET_MIN;
+	if (peer->path.route_max == packet_max)
+		return false;
+	peer->path.route_max = packet_max;
+	link_path_reset(link, peer);
+	return true;
 }
 
 bool

@@ -285,15 +285,13 @@ segment_take(struct link *link, struct link_peer *peer, uint64_t sequence, const
 	return true;
 }
 
-void
-link_segment_in(struct link *link, struct link_peer *peer, const struct link_header *header, struct reader *in)
+static void
+segment_in(struct link *link, struct link_peer *peer, const struct link_header *header, uint64_t sequence,
+    struct view segment)
 {
+	struct reader in = reader_of(segment.data, segment.len);
 	struct link_content content;
-	size_t len = reader_left(in);
-	uint64_t sequence = header->sequence;
 
-	if (!generation_take(link, peer, header))
-		return;
 	if (sequence > peer->arrived + LINK_WINDOW) {
 		link->counters.out_of_window++;
 		return;
@@ -303,7 +301,7 @@ link_segment_in(struct link *link, struct link_peer *peer, const struct link_hea
 		peer->ack_now = true;
 		return;
 	}
-	if (len > link->segment_size || !link_content_parse(in, &content)) {
+	if (segment.len > link->segment_size || !link_content_parse(&in, &content)) {
 		link->counters.malformed++;
 		return;
 	}
@@ -319,7 +317,27 @@ link_segment_in(struct link *link, struct link_peer *peer, const struct link_hea
 	if (peer->closed)
 		peer->ack_now = true;
 	else
-		ack_owe(link, peer, len, header->flags & LINK_ACK_LATER);
+		ack_owe(link, peer, segment.len, header->flags & LINK_ACK_LATER);
+}
+
+void
+link_segments_in(struct link *link, struct link_peer *peer, const struct link_header *header, struct reader *in)
+{
+	if (!generation_take(link, peer, header))
+		return;
+	if (!(header->flags & LINK_BUNDLE)) {
+		segment_in(link, peer, header, header->sequence, reader_view(in, (uint32_t)reader_left(in)));
+		return;
+	}
+	for (uint64_t sequence = header->sequence; reader_left(in) > 0 && !peer->closed; sequence++) {
+		const struct view segment = reader_view(in, reader_le16(in));
+
+		if (in->failed) {
+			link->counters.malformed++;
+			return;
+		}
+		segment_in(link, peer, header, sequence, segment);
+	}
 }
 
 void

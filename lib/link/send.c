@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "link/parts.h"
+
 static uint32_t
 stamp_of(uint64_t ns)
 {
@@ -11,15 +13,11 @@ stamp_of(uint64_t ns)
 
 /* --- packets ------------------------------------------------------------------------- */
 
-static void
-packet_seal(struct link *link, const struct link_peer *peer, uint8_t *packet, const uint8_t *end)
-{
-	struct link_action *action = link_action_add(link, LINK_SEND);
-	size_t len = (size_t)(end - packet) - ENVELOPE_HEADER_LEN;
-
-	action->peer = (uint32_t)(peer - link->peers);
-	action->data = view_of(packet, (uint32_t)envelope_seal(link->step.envelope, packet, len, ENVELOPE_DATA));
-}
+/* A packet that is being written. */
+struct packet {
+	uint8_t *start;
+	uint8_t *at; /* the next byte of its body */
+};
 
 /* Whether the window has room to spare after all waiting segments. */
 static bool
@@ -55,36 +53,73 @@ packet_take(struct link *link, uint32_t len)
 	return packet;
 }
 
-/* Sends one packet, which also says what has arrived. `sequence` is 0 if the body is no segment. */
+/*
+ * Writes the headers of a packet with a body of `len` bytes. They also say what has arrived. `sequence` is 0 if the
+ * body has no segment. False: the step has no room for the packet.
+ */
 static bool
-packet_send(struct link *link, struct link_peer *peer, uint64_t sequence, uint8_t flags, struct view body)
+packet_begin(struct link *link, struct link_peer *peer, uint64_t sequence, uint8_t flags, uint32_t len,
+    struct packet *packet)
 {
-	uint8_t *packet = packet_take(link, body.len), *section, *at;
 	struct link_header header;
 	struct writer out;
+	uint8_t *section;
 
-	if (!packet)
+	packet->start = packet_take(link, len);
+	if (!packet->start)
 		return false;
 	header.sequence = sequence;
 	header.back = sequence ? (uint16_t)(sequence - peer->oldest) : 0;
 	header.generation = peer->generation;
 	header.stamp = stamp_of(link->now_ns);
 	link_ack_fill(peer, link->now_ns, &header);
-	header.flags |= flags | (link->accepts_runs ? LINK_ACCEPTS_RUNS : 0);
+	header.flags |= flags | (link->accepts_runs ? LINK_ACCEPTS_RUNS : 0) |
+	    (link->accepts_bundles ? LINK_ACCEPTS_BUNDLES : 0) |
+	    (sequence && can_wait_for_ack(peer) ? LINK_ACK_LATER : 0);
 	if (flags & LINK_PROBE) /* it must be as long as a segment beside the longest bitmap */
 		for (; header.words < LINK_WORDS_MAX; header.words++)
 			header.bitmap[header.words] = 0;
-	out = writer_of(packet + ENVELOPE_HEADER_LEN, LINK_PACKET_OVERHEAD - PEER_ENVELOPE_MAX + body.len);
+	out = writer_of(packet->start + ENVELOPE_HEADER_LEN, LINK_PACKET_OVERHEAD - PEER_ENVELOPE_MAX + len);
 	link->step.header.to_boot = peer->boot;
 	peer_header_compose(&out, &link->step.header);
 	section = peer_section_begin(&out, PEER_LINK, 0);
-	at = writer_take(&out, link_header_len(&header) + body.len);
-	CHECK(at);
-	link_header_compose(at, &header);
-	if (body.len > 0)
-		memcpy(at + link_header_len(&header), body.data, body.len);
+	packet->at = writer_take(&out, link_header_len(&header) + len);
+	CHECK(packet->at);
+	link_header_compose(packet->at, &header);
+	packet->at += link_header_len(&header);
 	peer_section_end(&out, section);
-	packet_seal(link, peer, packet, out.at);
+	return true;
+}
+
+static void
+packet_append(struct packet *packet, const uint8_t *data, uint32_t len)
+{
+	if (len > 0)
+		memcpy(packet->at, data, len);
+	packet->at += len;
+}
+
+static void
+packet_end(struct link *link, const struct link_peer *peer, const struct packet *packet, bool is_bundle)
+{
+	struct link_action *action = link_action_add(link, LINK_SEND);
+	const size_t len = envelope_seal(link->step.envelope, packet->start,
+	    (size_t)(packet->at - packet->start) - ENVELOPE_HEADER_LEN, ENVELOPE_DATA);
+
+	action->peer = (uint32_t)(peer - link->peers);
+	action->data = view_of(packet->start, (uint32_t)len);
+	action->part_len = is_bundle && len > peer->path.packet_max ? peer->path.packet_max : 0;
+}
+
+static bool
+packet_send(struct link *link, struct link_peer *peer, uint64_t sequence, uint8_t flags, struct view body)
+{
+	struct packet packet;
+
+	if (!packet_begin(link, peer, sequence, flags, body.len, &packet))
+		return false;
+	packet_append(&packet, body.data, body.len);
+	packet_end(link, peer, &packet, false);
 	link->counters.acks_out += sequence == 0;
 	return true;
 }
@@ -95,14 +130,13 @@ link_packet_send(struct link *link, struct link_peer *peer, uint8_t flags, struc
 	return packet_send(link, peer, 0, flags, body);
 }
 
-static bool
-transmit(struct link *link, struct link_peer *peer, struct link_segment *segment)
-{
-	uint8_t flags = can_wait_for_ack(peer) ? LINK_ACK_LATER : 0;
+/* --- segments ------------------------------------------------------------------------ */
 
-	if (!packet_send(link, peer, segment->sequence, flags, view_of(segment->data, segment->len)))
-		return false;
-	segment->order = ++peer->order;
+/* The segment has left as transmission number peer->order, or in the bundle that ends with that number. */
+static void
+note_sent(struct link *link, struct link_peer *peer, struct link_segment *segment)
+{
+	segment->order = peer->order;
 	segment->sent_ns = link->now_ns;
 	if (segment->transmissions == 0)
 		segment->first_ns = link->now_ns;
@@ -112,34 +146,97 @@ transmit(struct link *link, struct link_peer *peer, struct link_segment *segment
 		segment->transmissions++;
 	if (peer->timer_ns == 0)
 		peer->timer_ns = link->now_ns + window_timeout_ns(&peer->window);
-	window_sent(&peer->window, link->now_ns);
+}
+
+static bool
+retransmit(struct link *link, struct link_peer *peer, struct link_segment *segment)
+{
+	if (!packet_send(link, peer, segment->sequence, 0, view_of(segment->data, segment->len)))
+		return false;
+	peer->order++;
+	note_sent(link, peer, segment);
+	window_sent(&peer->window, link->now_ns, 1);
 	return true;
 }
 
-/* Sends the next segment. Lost segments go first. */
-static bool
-send_next(struct link *link, struct link_peer *peer)
+/* Returns the number of segments that were sent. */
+static uint32_t
+send_lost(struct link *link, struct link_peer *peer)
 {
 	struct link_segment *segment;
 
-	if (peer->lost > 0) {
-		while (!segment_out(link, peer, peer->lost_from)->lost)
-			peer->lost_from++;
-		segment = segment_out(link, peer, peer->lost_from);
-		if (!transmit(link, peer, segment))
-			return false;
-		segment->lost = false;
-		peer->lost--;
-		peer->in_flight++;
-		return true;
-	}
-	segment = segment_at(link, peer->queue.first);
-	segment->sequence = peer->next;
-	if (!transmit(link, peer, segment))
-		return false;
-	peer->out[peer->next++ % LINK_WINDOW] = link_remove_first(link, &peer->queue);
+	while (!segment_out(link, peer, peer->lost_from)->lost)
+		peer->lost_from++;
+	segment = segment_out(link, peer, peer->lost_from);
+	if (!retransmit(link, peer, segment))
+		return 0;
+	segment->lost = false;
+	peer->lost--;
 	peer->in_flight++;
-	return true;
+	return 1;
+}
+
+static uint32_t
+least(uint32_t a, uint32_t b)
+{
+	return a < b ? a : b;
+}
+
+/* Returns how many of the waiting segments share the next packet, and sets the length of its body. */
+static uint32_t
+plan_packet(const struct link *link, const struct link_peer *peer, uint32_t *len)
+{
+	const struct link_segment *segment = segment_at(link, peer->queue.first);
+	uint32_t count = 1, messages = segment->count, bytes = LINK_LENGTH_LEN + segment->len, count_max, bytes_max;
+
+	*len = segment->len;
+	if (!peer->accepts_bundles || peer->queue.count == 1)
+		return 1;
+	count_max = least(least(peer->queue.count, window_bundle(&peer->window)),
+	    least(peer->window.size - peer->in_flight, LINK_WINDOW - (uint32_t)(peer->next - peer->oldest)));
+	bytes_max = parts_bundle_max(peer->path.packet_max) - LINK_PACKET_OVERHEAD;
+	for (; count < count_max; count++) {
+		segment = segment_at(link, segment->next);
+		bytes += LINK_LENGTH_LEN + segment->len;
+		messages += segment->count;
+		if (bytes > bytes_max || messages > LINK_BUNDLE_MESSAGES_MAX)
+			break;
+		*len = bytes;
+	}
+	return count;
+}
+
+/* Sends one packet with waiting segments, and returns their number. */
+static uint32_t
+send_new(struct link *link, struct link_peer *peer)
+{
+	uint32_t len;
+	const uint32_t count = plan_packet(link, peer, &len);
+	const bool is_bundle = count > 1;
+	struct packet packet;
+
+	if (!packet_begin(link, peer, peer->next, is_bundle ? LINK_BUNDLE : 0, len, &packet))
+		return 0;
+	/* A bundle's segments share its last number, so that one packet that overtakes it counts as one. */
+	peer->order += count;
+	for (uint32_t i = 0; i < count; i++) {
+		const uint32_t index = link_remove_first(link, &peer->queue);
+		struct link_segment *segment = segment_at(link, index);
+
+		if (is_bundle) {
+			store_le16(packet.at, segment->len);
+			packet.at += LINK_LENGTH_LEN;
+		}
+		packet_append(&packet, segment->data, segment->len);
+		segment->sequence = peer->next;
+		peer->out[peer->next++ % LINK_WINDOW] = index;
+		note_sent(link, peer, segment);
+	}
+	packet_end(link, peer, &packet, is_bundle);
+	peer->in_flight += count;
+	link->counters.bundled += is_bundle ? count : 0;
+	window_sent(&peer->window, link->now_ns, count);
+	return count;
 }
 
 static bool
@@ -151,7 +248,7 @@ more_to_send(const struct link_peer *peer)
 bool
 link_flush(struct link *link, struct link_peer *peer)
 {
-	uint32_t sent = 0;
+	uint32_t sent = 0, count;
 
 	if ((peer->path.reply_due || link->packet_max != UDP_PAYLOAD_MAX) && !link_path_send(link, peer))
 		return true;
@@ -169,9 +266,9 @@ link_flush(struct link *link, struct link_peer *peer)
 			peer->full = !has_spare_window(peer); /* pacing must not keep the window small (RFC 9002 7.8) */
 			break;
 		}
-		if (sent == LINK_TURN || !send_next(link, peer))
+		if (sent >= LINK_TURN || (count = peer->lost > 0 ? send_lost(link, peer) : send_new(link, peer)) == 0)
 			return true;
-		sent++;
+		sent += count;
 	}
 	if (peer->queue.count > 0 && peer->next - peer->oldest == LINK_WINDOW)
 		peer->full = true;
@@ -344,7 +441,7 @@ timed_out(struct link *link, struct link_peer *peer)
 			oldest = segment_out(link, peer, sequence);
 			break;
 		}
-	link->counters.probes += transmit(link, peer, oldest);
+	link->counters.probes += retransmit(link, peer, oldest);
 }
 
 void

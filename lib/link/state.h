@@ -63,7 +63,7 @@ void link_ready(struct link *link, struct link_peer *peer);
 /* send.c */
 /* Processes the peer's acknowledgement. Returns false if it is invalid. */
 bool link_acknowledged(struct link *link, struct link_peer *peer, const struct link_header *header);
-/* Sends what may leave now, at most LINK_TURN packets; true: there is more. */
+/* Sends what may leave now, until the peer's turn ends (LINK_TURN); true: there is more. */
 bool link_flush(struct link *link, struct link_peer *peer);
 /* Sends a packet without a segment, in which `body` follows the header. False: the step has no room for it. */
 bool link_packet_send(struct link *link, struct link_peer *peer, uint8_t flags, struct view body);
@@ -72,7 +72,7 @@ void link_send_timers(struct link *link, struct link_peer *peer);
 void link_reset(struct link *link, struct link_peer *peer);
 
 /* receive.c */
-void link_segment_in(struct link *link, struct link_peer *peer, const struct link_header *header, struct reader *in);
+void link_segments_in(struct link *link, struct link_peer *peer, const struct link_header *header, struct reader *in);
 void link_receive_timers(struct link *link, struct link_peer *peer);
 /* Drops incomplete messages, and refuses further segments of this generation. */
 void link_close(struct link *link, struct link_peer *peer);

@@ -8,10 +8,13 @@
  */
 enum { PACE_BURST_MIN = 16, PACE_BURST_MAX = 48 };
 
+enum { CLEAN_MAX = WINDOW_BUNDLE_MAX * WINDOW_BUNDLE_PRICE };
+
 void
 window_init(struct window *window)
 {
-	*window = (struct window){ .size = WINDOW_FIRST, .threshold = LINK_WINDOW, .reorder = WINDOW_REORDER_FIRST };
+	*window = (struct window){ .size = WINDOW_FIRST, .threshold = LINK_WINDOW, .reorder = WINDOW_REORDER_FIRST,
+		.clean = CLEAN_MAX };
 }
 
 /*
@@ -65,6 +68,7 @@ void
 window_acknowledged(struct window *window, uint64_t order, bool full)
 {
 	window->timeouts = 0;
+	window->clean += window->clean < CLEAN_MAX;
 	if (!full || order <= window->recovery || window->size >= LINK_WINDOW)
 		return;
 	if (window->size < window->threshold) {
@@ -80,6 +84,8 @@ shrink(struct window *window, uint32_t size, uint64_t last)
 {
 	window->size_before = window->size;
 	window->threshold_before = window->threshold;
+	window->clean_before = window->clean;
+	window->clean /= 4;
 	window->threshold = window->size / 2 > WINDOW_MIN ? window->size / 2 : WINDOW_MIN;
 	window->size = size;
 	window->grown = 0;
@@ -102,6 +108,8 @@ window_spurious(struct window *window)
 		window->size = window->size_before;
 		window->threshold = window->threshold_before;
 	}
+	if (window->size_before != 0 && window->clean_before > window->clean)
+		window->clean = window->clean_before;
 	window->size_before = 0;
 }
 
@@ -131,14 +139,14 @@ window_idle(struct window *window, uint64_t now_ns)
 }
 
 void
-window_sent(struct window *window, uint64_t now_ns)
+window_sent(struct window *window, uint64_t now_ns, uint32_t count)
 {
 	uint64_t interval = window->interval_ns;
 	uint32_t burst = window->size < PACE_BURST_MIN ? PACE_BURST_MIN :
 	    window->size < PACE_BURST_MAX ? window->size : PACE_BURST_MAX;
 	uint64_t earliest = now_ns > burst * interval ? now_ns - burst * interval : 0;
 
-	window->pace_ns = (window->pace_ns > earliest ? window->pace_ns : earliest) + interval;
+	window->pace_ns = (window->pace_ns > earliest ? window->pace_ns : earliest) + count * interval;
 	window->sent_ns = now_ns;
 }
 

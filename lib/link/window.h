@@ -13,6 +13,8 @@
  *   likely than a network that lost everything.
  * A loss that was none (the segment had only been overtaken) is undone (Eifel, RFC 4015), and from then on
  *   more patience is had with overtaking, as RFC 8985 6.2 widens its window.
+ * Bundles: at a loss rate p, a bundle of n segments is lost with a probability of n * p. So its size follows the number
+ *   of segments that have arrived since recent losses. From about 0.3 % of loss on, all segments travel singly.
  * Threads: none. Memory: the caller's.
  * Bounds: WINDOW_MIN..LINK_WINDOW segments; waiting WINDOW_RTO_MIN_NS..WINDOW_RTO_MAX_NS.
  */
@@ -31,6 +33,8 @@ enum {
 	WINDOW_BACKOFF_MAX = 8,
 	WINDOW_REORDER_FIRST = 3, /* RFC 9002 6.1.1 */
 	WINDOW_REORDER_MAX = 96,
+	WINDOW_BUNDLE_MAX = 48,    /* segments; with a standard MTU, they fill a run of datagrams */
+	WINDOW_BUNDLE_PRICE = 256, /* so many segments must arrive for each segment of a bundle */
 };
 
 #define WINDOW_RTO_FIRST_NS (30 * NS_PER_MS) /* before a round trip was measured: several of the slowest racks' */
@@ -48,7 +52,8 @@ struct window {
 	uint32_t grown;              /* acknowledged towards the next one */
 	uint32_t timeouts;           /* in a row */
 	uint32_t reorder;            /* so many transmissions may overtake one */
-	uint32_t size_before, threshold_before; /* the last losses; 0: nothing to undo */
+	uint32_t clean;              /* rises with each segment that arrives, and falls to a quarter at a loss */
+	uint32_t size_before, threshold_before, clean_before; /* the last losses; 0: nothing to undo */
 	uint64_t interval_ns;        /* between segments */
 };
 
@@ -85,8 +90,15 @@ window_pace_at(const struct window *window)
 	return window->pace_ns;
 }
 
-/* One leaves. */
-void window_sent(struct window *window, uint64_t now_ns);
+/* So many leave in one packet. */
+void window_sent(struct window *window, uint64_t now_ns, uint32_t count);
+
+/* The most segments in a bundle. Below 2 there are no bundles. */
+static inline uint32_t
+window_bundle(const struct window *window)
+{
+	return window->clean / WINDOW_BUNDLE_PRICE;
+}
 
 void window_check(const struct window *window);
 

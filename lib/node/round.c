@@ -1,11 +1,13 @@
 /*
  * The steps of the control core's round. Packets come first and the number of mails is bounded, so that a flood of
- * operations delays no heartbeat. Everything that the steps have posted leaves with one step of the cluster.
+ * operations delays no heartbeat. Everything that the steps have posted leaves at the round's end.
  */
 #include "node/state.h"
 
 /* Workers end their rounds without notice, so the core looks this often while a table waits for them. */
 #define TABLE_POLL_NS NS_PER_MS
+
+enum { TICKS_MAX = 8 }; /* of the cluster in a round; each sends at least a bundle */
 
 enum step {
 	STEP_PACKETS,
@@ -47,6 +49,7 @@ node_logic_begin(struct node_logic *logic, struct now now)
 {
 	logic->now = now;
 	logic->step = STEP_PACKETS;
+	logic->ticks = 0;
 	logic->busy = false;
 	if (store_uses_databases(logic->config.store)) /* before any packet, since a log may have brought them */
 		cluster_require_level(logic->config.cluster, FEATURE_DATABASES);
@@ -65,13 +68,15 @@ may_tick(const struct node_logic *logic)
 	return logic->linked && !logic->over;
 }
 
-static ON_CORE void
+/* Returns whether another tick follows in this round, because the step had no room for all packets. */
+static ON_CORE bool
 tick_cluster(struct node_logic *logic, struct node_action *action)
 {
 	if (!may_tick(logic) || logic->now.mono_ns < cluster_deadline(logic->config.cluster))
-		return;
+		return false;
 	node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_TICK });
 	action->kind = NODE_STEPPED;
+	return link_has_ready(&logic->config.cluster->link) && ++logic->ticks < TICKS_MAX;
 }
 
 bool
@@ -120,7 +125,7 @@ node_logic_next(struct node_logic *logic, struct node_action *action)
 		cluster_sync_step(logic, action);
 		break;
 	case STEP_CLUSTER:
-		tick_cluster(logic, action);
+		again = tick_cluster(logic, action);
 		break;
 	case STEP_FLUSH:
 		action->kind = NODE_FLUSH_PACKETS;

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "base/check.h"
+#include "link/parts.h"
 
 struct peer_address
 sim_address(uint16_t node)
@@ -220,9 +221,29 @@ packet_fly(struct sim *sim, const struct sim_packet *packet)
 	memcpy(copy, packet, offsetof(struct sim_packet, bytes) + packet->len);
 	copy->next = NULL; /* the original may be in a list */
 	copy->corrupted = prng_unit(&sim->prng) < network->corrupt;
-	if (copy->corrupted) /* one bit, anywhere */
-		copy->bytes[prng_below(&sim->prng, copy->len)] ^= (uint8_t)(1u << prng_below(&sim->prng, 8));
+	if (copy->corrupted) { /* one bit, anywhere */
+		const uint64_t where = prng_below(&sim->prng, copy->len);
+
+		/* A part's head is not sealed, and its bundle may arrive unchanged. */
+		copy->corrupted = where >= PART_HEAD_LEN || !part_is_claimed(view_of(copy->bytes, copy->len));
+		copy->bytes[where] ^= (uint8_t)(1u << prng_below(&sim->prng, 8));
+	}
 	queue_push(sim, (struct sim_event){ .at_ns = at, .node = packet->to, .packet = copy });
+}
+
+static void
+datagram_send(struct sim *sim, const struct sim_packet *packet)
+{
+	packet_fly(sim, packet);
+	if (prng_unit(&sim->prng) < sim->network.duplicate)
+		packet_fly(sim, packet);
+	if (sim->network.replay > 0 && prng_unit(&sim->prng) < sim->network.replay) {
+		struct sim_packet *old = &sim->captured[prng_below(&sim->prng, 64)];
+
+		if (old->len)
+			packet_fly(sim, old);
+		memcpy(old, packet, offsetof(struct sim_packet, bytes) + packet->len);
+	}
 }
 
 static void
@@ -234,28 +255,29 @@ packet_send(struct sim *sim, uint16_t from, const struct cluster_action *action)
 	packet.corrupted = false;
 	packet.from = from;
 	packet.to = node_at(sim, &action->to);
-	packet.len = action->len;
 	packet.number = ++sim->packet_number;
 	packet.sent_ns = sim->now_ns;
-	memcpy(packet.bytes, action->packet, action->len);
 	if (packet.to == SIM_NOBODY) {
 		struct peer_address stranger = sim_address(SIM_NOBODY);
 
 		if (sim->stranger && peer_address_equal(&stranger, &action->to))
-			sim->stranger(sim, from, packet.bytes, packet.len);
+			sim->stranger(sim, from, action->packet, action->len);
 		return;
 	}
 	if (sim_pair(sim, from, packet.to)->cut)
 		return;
-	packet_fly(sim, &packet);
-	if (prng_unit(&sim->prng) < sim->network.duplicate)
-		packet_fly(sim, &packet);
-	if (sim->network.replay > 0 && prng_unit(&sim->prng) < sim->network.replay) {
-		struct sim_packet *old = &sim->captured[prng_below(&sim->prng, 64)];
+	if (action->part_len == 0) {
+		packet.len = action->len;
+		memcpy(packet.bytes, action->packet, action->len);
+		datagram_send(sim, &packet);
+		return;
+	}
+	for (uint32_t i = 0; i < parts_count(action->len, action->part_len); i++) {
+		struct view bytes = part_compose(packet.bytes, view_of(action->packet, action->len), action->part_len, i);
 
-		if (old->len)
-			packet_fly(sim, old);
-		memcpy(old, &packet, offsetof(struct sim_packet, bytes) + packet.len);
+		packet.len = (uint16_t)(PART_HEAD_LEN + bytes.len);
+		memcpy(packet.bytes + PART_HEAD_LEN, bytes.data, bytes.len);
+		datagram_send(sim, &packet);
 	}
 }
 
@@ -339,6 +361,35 @@ refused_sum(const struct cluster *cluster)
 	return sum;
 }
 
+/* Does what the daemon's workers do. False: the event is a part, and its bundle is not complete yet. */
+static bool
+assemble(struct sim_node *n, struct cluster_event *event)
+{
+	struct assembly *assembly;
+	struct part part;
+
+	if (!part_parse(view_of(event->data, (uint32_t)event->len), &part))
+		return true;
+	if (!n->assemblies)
+		n->assemblies = calloc(1, sizeof *n->assemblies);
+	CHECK(n->assemblies);
+	assembly = assembly_of(n->assemblies, &part);
+	if (!assembly->bytes)
+		assembly->bytes = calloc(1, BUNDLE_LEN_MAX);
+	event->data = assembly->bytes;
+	event->len = part.total;
+	return assembly_add(assembly, &part);
+}
+
+static void
+assemblies_drop(struct sim_node *n)
+{
+	for (uint32_t i = 0; n->assemblies && i < ASSEMBLIES_MAX; i++)
+		free(n->assemblies->list[i].bytes);
+	free(n->assemblies);
+	n->assemblies = NULL;
+}
+
 static void
 packet_deliver(struct sim *sim, struct sim_packet *packet)
 {
@@ -349,6 +400,10 @@ packet_deliver(struct sim *sim, struct sim_packet *packet)
 
 	trace_add(sim, packet->bytes, packet->len);
 	sim->delivered++;
+	if (!assemble(n, &event)) {
+		packet_give(sim, packet);
+		return;
+	}
 	refused = refused_sum(&n->cluster);
 	former = n->cluster.counters.former_life;
 	if (!sim->driver) {
@@ -413,6 +468,7 @@ sim_start(struct sim *sim, uint16_t node)
 	CHECK(!n->up && !n->made);
 	n->lives++;
 	n->config.boot = cluster_boot(prng_next(&sim->prng), (uint16_t)(n->lives * 64 + node + 1));
+	n->config.assembles_parts = true;
 	n->config.epoch_floor = n->floor;
 	n->config.epoch_known = sim->driver ? 0 : n->known; /* the daemon does not keep it */
 	n->started_ns = n->anchor_ns = sim->now_ns;
@@ -455,6 +511,7 @@ sim_crash(struct sim *sim, uint16_t node)
 	n->up = n->paused = n->made = false;
 	cluster_deinit(&n->cluster);
 	held_drop(sim, n);
+	assemblies_drop(n);
 	sim_disturb(sim, node);
 }
 

@@ -58,6 +58,7 @@ struct sim_node {
 	uint64_t floor;     /* cluster_epoch_floor(), kept over restarts, unless a fault takes it away */
 	uint64_t known;     /* cluster_epoch_known(), likewise */
 	uint64_t probed;    /* probe replies that it has reported */
+	struct assemblies *assemblies; /* link/parts.h; NULL: no part has arrived in this life */
 	struct sim_packet *held; /* arrived and not taken yet, oldest first */
 	struct sim_packet **held_end;
 };

@@ -38,7 +38,7 @@ sock_group_destroy(struct sock_group *group)
 }
 
 static bool
-watch_shared(struct sock *sock, uint16_t peer_payload_max)
+watch_shared(struct sock *sock)
 {
 	const struct sock_listeners *listeners = sock->group->listeners;
 
@@ -48,7 +48,7 @@ watch_shared(struct sock *sock, uint16_t peer_payload_max)
 		if (listener->worker != sock->worker)
 			continue;
 		if (!sock_watch(sock, EPOLL_CTL_ADD, listener->fd, EPOLLIN, SOCK_SOURCE_LISTENER, i) ||
-		    (listener->service == SERVICE_PEER && !sock_udp_enable_gro(sock->udp, i, peer_payload_max)))
+		    (listener->service == SERVICE_PEER && !sock_udp_enable_gro(sock->udp, i)))
 			return false;
 	}
 	if (sock->worker == 0)
@@ -75,7 +75,7 @@ sock_create(const struct sock_config *config, uint64_t now_ns, struct error *err
 		sock->udp = sock_udp_create(config->group->listeners, config->counters);
 	}
 	if (!sock || sock->epoll < 0 || !sock->conns || !sock->scratch || !sock->udp ||
-	    !tcp_sources_init(&sock->sources, &sock->limits) || !watch_shared(sock, config->peer_payload_max)) {
+	    !tcp_sources_init(&sock->sources, &sock->limits) || !watch_shared(sock)) {
 		error_set(error, STATUS_UNAVAILABLE, "cannot set up the sockets of worker %u: %s", config->worker,
 		    strerror(errno));
 		sock_destroy(sock);
@@ -113,9 +113,9 @@ uint64_t
 sock_deadline(const struct sock *sock)
 {
 	uint64_t deadline = sock->accept_due_ns != 0 ? sock->accept_due_ns : UINT64_MAX;
-	uint32_t tick, index;
+	uint32_t tick;
 
-	if (sock->ready_first != 0 || sock_udp_has_more(sock->udp, &index))
+	if (sock->ready_first != 0)
 		return 0;
 	if (wheel_deadline(&sock->wheel, &tick)) {
 		int32_t left_ms = (int32_t)(tick - sock->now_ms);
@@ -150,21 +150,6 @@ note_listener(struct sock *sock, uint32_t index)
 		sock_accept(sock, listener);
 }
 
-/* Lists the socket whose datagrams did not fit into the last round. Returns how many sockets it has added. */
-static uint32_t
-note_leftovers(struct sock *sock)
-{
-	uint32_t index;
-
-	if (!sock_udp_has_more(sock->udp, &index))
-		return 0;
-	for (uint32_t i = 0; i < sock->udp_ready_count; i++)
-		if (sock->udp_ready[i] == index)
-			return 0;
-	sock->udp_ready[sock->udp_ready_count++] = index;
-	return 1;
-}
-
 uint32_t
 sock_poll(struct sock *sock, uint64_t now_ns)
 {
@@ -189,7 +174,7 @@ sock_poll(struct sock *sock, uint64_t now_ns)
 		else
 			sock_take_handovers(sock);
 	}
-	return (count > 0 ? (uint32_t)count : 0) + note_leftovers(sock);
+	return count > 0 ? (uint32_t)count : 0;
 }
 
 /* Each ready socket gets an equal share of what is left, so that a flood on one does not starve the others. */

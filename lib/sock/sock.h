@@ -32,7 +32,6 @@ struct sock_config {
 	uint32_t worker;
 	uint32_t first_index;            /* index of its first connection in turns; lower ones belong to the NIC */
 	const struct tcp_config *limits; /* connections, sources, buffers and timeouts; copied */
-	uint16_t peer_payload_max;       /* other nodes' datagrams may be this long, if spares have room for them */
 	struct blocks *blocks;
 	struct counters *counters;
 };

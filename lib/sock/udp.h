@@ -27,12 +27,10 @@ uint32_t sock_udp_receive(struct sock_udp *udp, uint32_t index, struct spares *s
 
 /*
  * From now on the kernel keeps the datagrams that a peer has sent in one call together (UDP_GRO), which takes less CPU
- * time and less of the receive buffer. For sockets of SERVICE_PEER, and all of them or none. Their datagrams
- * may have payload_max bytes, if that is more than UDP_PAYLOAD_MAX. False: no memory.
+ * time and less of the receive buffer. For sockets of SERVICE_PEER, and all of them or none. Such a run is then one
+ * struct datagram, with its segment_len. False: no memory.
  */
-bool sock_udp_enable_gro(struct sock_udp *udp, uint32_t index, uint16_t payload_max);
-/* Whether sock_udp_receive() has datagrams for socket *index that the kernel no longer reports. */
-bool sock_udp_has_more(const struct sock_udp *udp, uint32_t *index);
+bool sock_udp_enable_gro(struct sock_udp *udp, uint32_t index);
 
 /*
  * Sends the replies whose peers are reached through sockets, and takes them out of the array. Their packets become

@@ -20,28 +20,18 @@ void
 sock_udp_destroy(struct sock_udp *udp)
 {
 	if (udp)
-		free(udp->gro);
+		free(udp->runs);
 	free(udp);
 }
 
 bool
-sock_udp_enable_gro(struct sock_udp *udp, uint32_t index, uint16_t payload_max)
+sock_udp_enable_gro(struct sock_udp *udp, uint32_t index)
 {
-	udp->peer_payload_max = payload_max > UDP_PAYLOAD_MAX ? payload_max : UDP_PAYLOAD_MAX;
-	if (!udp->gro)
-		udp->gro = calloc(1, sizeof *udp->gro);
-	if (udp->gro) /* before Linux 5.0 this fails, and each message has one datagram */
+	if (!udp->runs)
+		udp->runs = malloc(BURST_MAX * sizeof *udp->runs); /* the kernel allocates these pages on first use */
+	if (udp->runs) /* before Linux 5.0 this fails, and each message has one datagram */
 		(void)setsockopt(udp->listeners->list[index].fd, SOL_UDP, UDP_GRO, &(int){ 1 }, sizeof(int));
-	return udp->gro != NULL;
-}
-
-bool
-sock_udp_has_more(const struct sock_udp *udp, uint32_t *index)
-{
-	if (!udp->gro || udp->gro->next == udp->gro->count)
-		return false;
-	*index = udp->gro->index;
-	return true;
+	return udp->runs != NULL;
 }
 
 static uint8_t
@@ -79,8 +69,10 @@ number_local(struct sock_listeners *listeners, const uint8_t ip[16])
 
 /* Counts overflows, and notes segment size and local address. False: that was a broadcast or multicast address. */
 static bool
-read_control(struct sock_udp *udp, uint32_t index, struct msghdr *header, struct endpoint *peer)
+read_control(struct sock_udp *udp, uint32_t index, struct msghdr *header, struct datagram *datagram)
 {
+	struct endpoint *peer = &datagram->peer;
+
 	for (struct cmsghdr *c = CMSG_FIRSTHDR(header); c; c = CMSG_NXTHDR(header, c)) {
 		if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SO_RXQ_OVFL) {
 			uint32_t total;
@@ -89,7 +81,10 @@ read_control(struct sock_udp *udp, uint32_t index, struct msghdr *header, struct
 			counters_bump(&udp->counters->drops[DROP_SOCKET_OVERFLOW], total - udp->overflows[index]);
 			udp->overflows[index] = total;
 		} else if (c->cmsg_level == SOL_UDP && c->cmsg_type == UDP_GRO) {
-			memcpy(&udp->gro->segment_len, CMSG_DATA(c), sizeof udp->gro->segment_len);
+			int len;
+
+			memcpy(&len, CMSG_DATA(c), sizeof len);
+			datagram->segment_len = (uint16_t)len;
 		} else if (c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_PKTINFO) {
 			struct in_pktinfo info;
 			uint8_t ip[16];
@@ -130,12 +125,12 @@ fill_datagram(struct sock_udp *udp, uint32_t index, struct mmsghdr *message, str
 	struct msghdr *header = &message->msg_hdr;
 
 	datagram->payload = header->msg_iov->iov_base;
-	datagram->payload_len = (uint16_t)message->msg_len;
+	datagram->payload_len = datagram->segment_len = (uint16_t)message->msg_len;
 	datagram->service = listener->service;
 	datagram->mail = NULL;
 	datagram->peer = (struct endpoint){ .local_port = listener->port, .socket = (uint8_t)(index + 1) };
 	datagram->peer.port = sock_address_read(header->msg_name, datagram->peer.ip);
-	if (!read_control(udp, index, header, &datagram->peer))
+	if (!read_control(udp, index, header, datagram))
 		return DROP_NOT_FOR_US;
 	if (header->msg_flags & MSG_TRUNC)
 		return DROP_UDP_LARGE;
@@ -153,71 +148,15 @@ prepare_message(struct udp_batch *batch, uint32_t i, struct iovec buffer)
 		.msg_control = batch->controls[i].bytes, .msg_controllen = sizeof batch->controls[i].bytes };
 }
 
-static void
-read_gro_messages(struct udp_gro *gro, uint32_t index, int fd)
+/* Where the payload at this position of the burst goes. */
+static struct iovec
+buffer_for(struct sock_udp *udp, uint8_t service, const struct pkt *spare, uint32_t position)
 {
-	int received;
-
-	for (uint32_t i = 0; i < BURST_MAX; i++)
-		prepare_message(&gro->batch, i, (struct iovec){ gro->bytes[i], sizeof gro->bytes[i] });
-	received = recvmmsg(fd, gro->batch.messages, BURST_MAX, MSG_DONTWAIT, NULL);
-	gro->index = index;
-	gro->count = received > 0 ? (uint32_t)received : 0;
-	gro->next = 0;
-}
-
-/* Copies the next datagram into the packet, because a later read in the same round overwrites the messages. */
-static enum drop
-take_segment(struct sock_udp *udp, struct pkt *pkt, struct datagram *datagram)
-{
-	struct udp_gro *gro = udp->gro;
-	struct mmsghdr *message = &gro->batch.messages[gro->next];
-	uint32_t len = message->msg_len - gro->offset;
-	enum drop why = DROP_NONE;
-
-	if (gro->offset == 0) {
-		gro->segment_len = len;
-		why = fill_datagram(udp, gro->index, message, &gro->datagram);
-	}
-	if (why == DROP_NONE && gro->segment_len > udp->peer_payload_max)
-		why = DROP_UDP_LARGE;
-	if (why == DROP_NONE) {
-		len = len < gro->segment_len ? len : gro->segment_len;
-		*datagram = gro->datagram;
-		datagram->pkt = pkt;
-		datagram->payload = pkt->data + PKT_UDP_PAYLOAD_OFFSET;
-		memcpy(datagram->payload, gro->bytes[gro->next] + gro->offset, len);
-		datagram->payload_len = (uint16_t)len;
-	}
-	counter_add(udp->counters, COUNTER_SOCKET_READS, 1);
-	counter_add(udp->counters, COUNTER_RX_BYTES, len);
-	gro->offset += len;
-	if (gro->offset == message->msg_len) {
-		gro->offset = 0;
-		gro->next++;
-	}
-	return why;
-}
-
-/* Datagrams that are left from the last read come first, even if they are from another socket. */
-static uint32_t
-receive_segments(struct sock_udp *udp, uint32_t index, struct spares *spares, struct datagram *datagrams, uint32_t max)
-{
-	struct udp_gro *gro = udp->gro;
-	uint32_t count = 0;
-
-	if (max > 0 && gro->next == gro->count)
-		read_gro_messages(gro, index, udp->listeners->list[index].fd);
-	for (uint32_t i = 0; i < max && gro->next < gro->count; i++) {
-		struct pkt *pkt = spares_take(spares);
-		enum drop why = take_segment(udp, pkt, &datagrams[count]);
-
-		if (why == DROP_NONE)
-			count++;
-		else
-			pkt_drop(pkt, udp->counters, why);
-	}
-	return count;
+	if (service == SERVICE_MEMCACHED)
+		return (struct iovec){ udp->large[position], DATAGRAM_LEN_MAX - UDP_HEADER_LEN };
+	if (service == SERVICE_PEER && udp->runs)
+		return (struct iovec){ udp->runs[position], UINT16_MAX };
+	return (struct iovec){ spare->data + PKT_UDP_PAYLOAD_OFFSET, UDP_PAYLOAD_MAX };
 }
 
 uint32_t
@@ -225,36 +164,35 @@ sock_udp_receive(struct sock_udp *udp, uint32_t index, struct spares *spares, st
     uint32_t first, uint32_t max)
 {
 	const struct sock_listener *listener = &udp->listeners->list[index];
-	uint32_t count = 0;
+	uint32_t count = 0, reads = 0;
 	uint64_t bytes = 0;
 	int received;
 
 	if (max > spares->size - spares->used)
 		max = spares->size - spares->used;
-	if (udp->gro && listener->service == SERVICE_PEER)
-		return receive_segments(udp, index, spares, datagrams + first, max);
-	for (uint32_t i = 0; i < max; i++) {
-		struct iovec packet = { spares->pkts[spares->used + i].data + PKT_UDP_PAYLOAD_OFFSET, UDP_PAYLOAD_MAX };
-		struct iovec large = { udp->large[first + i], DATAGRAM_LEN_MAX - UDP_HEADER_LEN };
-
-		prepare_message(&udp->batch, i, listener->service == SERVICE_MEMCACHED ? large : packet);
-	}
+	for (uint32_t i = 0; i < max; i++)
+		prepare_message(&udp->batch, i,
+		    buffer_for(udp, listener->service, &spares->pkts[spares->used + i], first + i));
 	received = max > 0 ? recvmmsg(listener->fd, udp->batch.messages, max, MSG_DONTWAIT, NULL) : 0;
 	for (int i = 0; i < received; i++) {
 		struct datagram *datagram = &datagrams[first + count];
 		enum drop why = fill_datagram(udp, index, &udp->batch.messages[i], datagram);
+		uint8_t *place;
 
 		datagram->pkt = spares_take(spares);
+		reads += datagram->segment_len > 0 ? (datagram->payload_len - 1u) / datagram->segment_len + 1 : 1;
 		bytes += datagram->payload_len;
 		if (why != DROP_NONE) {
 			pkt_drop(datagram->pkt, udp->counters, why);
 			continue;
 		}
-		if (datagram->payload != udp->large[first + count] && listener->service == SERVICE_MEMCACHED)
-			datagram->payload = memcpy(udp->large[first + count], datagram->payload, datagram->payload_len);
+		/* After a drop, the next call would overwrite a payload that is not at its own position. */
+		place = buffer_for(udp, listener->service, datagram->pkt, first + count).iov_base;
+		if (datagram->payload != place)
+			datagram->payload = memcpy(place, datagram->payload, datagram->payload_len);
 		count++;
 	}
-	counter_add(udp->counters, COUNTER_SOCKET_READS, received > 0 ? (uint32_t)received : 0);
+	counter_add(udp->counters, COUNTER_SOCKET_READS, reads);
 	counter_add(udp->counters, COUNTER_RX_BYTES, bytes);
 	return count;
 }

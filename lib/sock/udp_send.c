@@ -7,6 +7,9 @@
 #include "base/check.h"
 #include "base/outq.h"
 
+/* A refusal may concern only one route, and may pass. A few attempts in vain cost little. */
+enum { SINGLES_AFTER_REFUSAL = 4096 };
+
 int
 sock_udp_failure(struct sock_udp *udp)
 {
@@ -118,14 +121,15 @@ send_some(struct sock_udp *udp, int fd, const struct datagram_out *datagrams, ui
 	int sent;
 
 	for (uint32_t at = 0; at < count; at = ends[messages++]) {
-		ends[messages] = at + (udp->no_gso ? 1 : datagram_out_run(datagrams + at, count - at));
+		ends[messages] = at + (udp->singles > 0 ? 1 : datagram_out_run(datagrams + at, count - at));
 		parts = fill_message(udp, messages, parts, datagrams + at, ends[messages] - at);
 	}
 	sent = sendmmsg(fd, udp->batch.messages, messages, MSG_DONTWAIT);
 	if (sent <= 0 && ends[0] > 1 && refuses_gso(errno)) {
-		udp->no_gso = true;
+		udp->singles = SINGLES_AFTER_REFUSAL;
 		return 0;
 	}
+	udp->singles -= udp->singles < count ? udp->singles : count;
 	if (sent <= 0) {
 		count_failure(udp, errno, ends[0]);
 		return ends[0];

@@ -23,25 +23,13 @@ struct udp_batch {
 
 _Static_assert((int)BURST_MAX <= (int)DATAGRAM_OUT_MAX, "a batch holds a received burst");
 
-/* Messages from a socket with UDP_GRO. Each holds datagrams of one length, of which the last may be shorter. */
-struct udp_gro {
-	struct udp_batch batch;
-	uint32_t index;           /* index of their socket */
-	uint32_t count, next;     /* messages; the first one that has not been handed out completely */
-	uint32_t offset;          /* bytes of that message that were handed out */
-	uint32_t segment_len;     /* of its datagrams */
-	struct datagram datagram; /* their sender and service */
-	uint8_t bytes[BURST_MAX][UINT16_MAX]; /* the kernel allocates these pages on first use */
-};
-
 struct sock_udp {
 	struct sock_listeners *listeners;
 	struct counters *counters;
 	int failure;
-	bool no_gso; /* the kernel or a route has refused segmentation offload */
+	uint32_t singles; /* so many datagrams are still sent singly, because segmentation offload was refused */
 	uint32_t overflows[SOCK_LISTENERS_MAX]; /* the kernel's count for each socket, as last seen */
-	uint16_t peer_payload_max;
-	struct udp_gro *gro; /* NULL: no socket has UDP_GRO */
+	uint8_t (*runs)[UINT16_MAX + 1]; /* one for each position of a burst; NULL: no socket has UDP_GRO */
 	struct udp_batch batch;
 	uint8_t large[BURST_MAX][DATAGRAM_LEN_MAX]; /* memcached's requests may be longer than a packet */
 };

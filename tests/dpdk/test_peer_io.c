@@ -9,6 +9,7 @@
 
 #include "base/roles.h"
 #include "link/envelope.h"
+#include "link/parts.h"
 #include "slipringd/core/peer_io.h"
 #include "tests/dpdk/eal.h"
 
@@ -87,7 +88,7 @@ a_flood_of_data_leaves_room_for_control(void **state)
 		assert_int_equal(room, PEER_IN_FRAMES);
 		assert_int_equal(drop_read(&counters, DROP_PEER_FULL), before + 1);
 		assert_false(comes(ENVELOPE_CONTROL, 99, ENVELOPE_VERSION)); /* a stranger */
-		assert_false(comes(ENVELOPE_CONTROL, KNOWN, 2));             /* not this protocol */
+		assert_false(comes(ENVELOPE_CONTROL, KNOWN, 3));             /* not this protocol */
 		assert_true(comes(ENVELOPE_CONTROL, KNOWN, ENVELOPE_VERSION));
 		assert_int_equal(drop_read(&counters, DROP_CONTROL_FULL), 0);
 		assert_int_equal(take_all(PEER_CLASS_CONTROL), 1);
@@ -145,10 +146,57 @@ a_packet_that_is_too_long_is_dropped_by_name(void **state)
 	peer_io_give(io, &frame, 1);
 }
 
+enum { BUNDLE_LEN = 50000, PART_LEN = 1000 };
+
+/* Parts `first` and following of a bundle arrive at worker 1, as one run on a socket. */
+static void
+parts_come(const uint8_t *bundle, uint32_t first)
+{
+	static uint8_t run[UINT16_MAX];
+	struct pkt pkt = { .disposition = PKT_PENDING };
+	struct datagram datagram = { .pkt = &pkt, .payload = run, .segment_len = PART_LEN, .service = SERVICE_PEER,
+		.peer = { .port = 7946, .socket = 1 } };
+
+	for (uint32_t i = first; i < parts_count(BUNDLE_LEN, PART_LEN); i++) {
+		const struct view bytes = part_compose(run + datagram.payload_len, view_of(bundle, BUNDLE_LEN), PART_LEN, i);
+
+		memcpy(run + datagram.payload_len + PART_HEAD_LEN, bytes.data, bytes.len);
+		datagram.payload_len += (uint16_t)(PART_HEAD_LEN + bytes.len);
+	}
+	assert_int_equal(peer_io_in(io, 1, &datagram, 1, &counters), 1);
+}
+
+static void
+a_bundle_is_one_frame_whatever_is_left_incomplete(void **state)
+{
+	static uint8_t bundle[BUNDLE_LEN];
+	uint64_t known = KNOWN;
+	struct peer_frame *frames[2];
+
+	(void)state;
+	role_worker_begin();
+	role_core_begin();
+	peer_io_lives(io, &known, 1);
+	for (uint32_t i = 0; i < BUNDLE_LEN; i++)
+		bundle[i] = (uint8_t)(i + i / 256);
+	store_le64(bundle + 8, KNOWN);
+	for (uint64_t counter = 1; counter < 4 * PEER_BUNDLE_FRAMES; counter += 2) {
+		store_le64(bundle + 16, counter);
+		parts_come(bundle, 1);
+		store_le64(bundle + 16, counter + 1);
+		parts_come(bundle, 0);
+		assert_int_equal(peer_io_receive(io, PEER_CLASS_DATA, frames, 2), 1);
+		assert_int_equal(frames[0]->len, BUNDLE_LEN);
+		assert_memory_equal(frames[0]->bytes, bundle, BUNDLE_LEN);
+		peer_io_give(io, frames, 1);
+	}
+	assert_int_equal(drop_read(&counters, DROP_PEER_FULL), 0);
+}
+
 static void
 send(enum peer_class class, uint8_t name)
 {
-	struct peer_frame *frame = peer_io_take(io, class);
+	struct peer_frame *frame = peer_io_take(io, (enum peer_pool)class);
 
 	role_core_begin();
 	assert_non_null(frame);
@@ -247,7 +295,7 @@ plain_text_goes_to_its_peers_thread(void **state)
 	role_worker_begin();
 	role_core_begin();
 	for (uint32_t peer = 1; peer <= 3; peer++) {
-		struct peer_frame *frame = peer_io_take(io, PEER_CLASS_DATA);
+		struct peer_frame *frame = peer_io_take(io, PEER_POOL_DATA);
 
 		frame->kind = PEER_KIND_PLAIN;
 		peer_io_send_plain(io, frame, peer);
@@ -265,6 +313,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_flood_of_data_leaves_room_for_control, begin, end),
 		cmocka_unit_test_setup_teardown(other_datagrams_are_left_to_others, begin, end),
+		cmocka_unit_test_setup_teardown(a_bundle_is_one_frame_whatever_is_left_incomplete, begin, end),
 		cmocka_unit_test_setup_teardown(a_packet_that_is_too_long_is_dropped_by_name, begin, end),
 		cmocka_unit_test_setup_teardown(control_leaves_first_and_no_round_takes_more_than_a_burst, begin, end),
 		cmocka_unit_test_setup_teardown(every_frame_comes_back_to_its_pool, begin, end),

@@ -76,7 +76,7 @@ begin(void)
 	config.boot = 1;
 	config.address.port = 7946;
 	config.members_max = 4;
-	config.insecure = true;
+	config.insecure = config.assembles_parts = true;
 	config.link_bytes = 1 << 17;
 	now_ns = NS_PER_SEC;
 	posted = 0;

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "cluster/cluster.h"
+#include "link/parts.h"
 
 enum { RIG_NODES = 3, RIG_PACKETS = 8192 };
 
@@ -42,6 +43,9 @@ struct rig {
 	uint32_t dropped;
 	uint64_t link_bytes;
 	uint16_t packet_max[RIG_NODES];  /* of a node's next start; 0: the standard one */
+	bool is_older[RIG_NODES];        /* likewise: it acts as a release without bundles */
+	struct assemblies assemblies[RIG_NODES];
+	uint64_t datagrams, parts;       /* of the link; those of them that were parts of bundles */
 	uint16_t path_max;               /* longer packets are dropped; 0: none is */
 	uint16_t longest[RIG_NODES];     /* of the link's packets that were sent to a node */
 	/* called for CLUSTER_MESSAGE, CLUSTER_LOST and news */
@@ -76,6 +80,9 @@ rig_start(struct rig *rig, int node)
 	config.members_max = 8;
 	config.key_count = 1;
 	config.link_bytes = rig->link_bytes;
+	config.assembles_parts = true;
+	if (rig->is_older[node])
+		config.feature_level = FEATURE_RELEASE_0_3;
 	if (rig->packet_max[node])
 		config.packet_max = rig->packet_max[node];
 	for (uint16_t i = 0; i < RIG_NODES; i++)
@@ -89,6 +96,9 @@ rig_stop(struct rig *rig, int node)
 {
 	cluster_deinit(&rig->nodes[node]);
 	rig->up[node] = false;
+	for (uint32_t i = 0; i < ASSEMBLIES_MAX; i++)
+		free(rig->assemblies[node].list[i].bytes);
+	memset(&rig->assemblies[node], 0, sizeof rig->assemblies[node]);
 }
 
 static inline bool
@@ -145,6 +155,46 @@ rig_fly(struct rig *rig, int from, int to, const struct cluster_action *action)
 }
 
 static inline void
+rig_send(struct rig *rig, int from, int to, const struct cluster_action *action)
+{
+	const uint32_t count = action->part_len > 0 ? parts_count(action->len, action->part_len) : 1;
+	struct cluster_action datagram = *action;
+	uint8_t part[LINK_PACKET_MAX];
+
+	for (uint32_t i = 0; i < count; i++) {
+		if (action->part_len > 0) {
+			struct view bytes = part_compose(part, view_of(action->packet, action->len), action->part_len, i);
+
+			memcpy(part + PART_HEAD_LEN, bytes.data, bytes.len);
+			datagram.packet = part;
+			datagram.len = (uint16_t)(PART_HEAD_LEN + bytes.len);
+			rig->parts++;
+		}
+		rig->datagrams += !action->priority;
+		rig_fly(rig, from, to, &datagram);
+		if (prng_unit(&rig->prng) < rig->duplicate)
+			rig_fly(rig, from, to, &datagram);
+	}
+}
+
+/* False: the event is a part, and its bundle is not complete yet. */
+static inline bool
+rig_assemble(struct rig *rig, int node, struct cluster_event *event)
+{
+	struct assembly *assembly;
+	struct part part;
+
+	if (!part_parse(view_of(event->data, (uint32_t)event->len), &part))
+		return true;
+	assembly = assembly_of(&rig->assemblies[node], &part);
+	if (!assembly->bytes)
+		assembly->bytes = calloc(1, BUNDLE_LEN_MAX);
+	event->data = assembly->bytes;
+	event->len = part.total;
+	return assembly_add(assembly, &part);
+}
+
+static inline void
 rig_acted(struct rig *rig, int node)
 {
 	for (uint32_t i = 0; i < rig->actions.count; i++) {
@@ -157,9 +207,7 @@ rig_acted(struct rig *rig, int node)
 			continue;
 		}
 		CHECK(to >= 0 && to < RIG_NODES);
-		rig_fly(rig, node, to, action);
-		if (prng_unit(&rig->prng) < rig->duplicate)
-			rig_fly(rig, node, to, action);
+		rig_send(rig, node, to, action);
 	}
 }
 
@@ -213,7 +261,7 @@ rig_next(struct rig *rig, uint64_t until_ns)
 		memcpy(&packet, next, offsetof(struct rig_packet, bytes) + next->len);
 		event = (struct cluster_event){ .kind = CLUSTER_PACKET, .from = { .port = (uint16_t)(packet.from + 1) },
 			.data = packet.bytes, .len = packet.len };
-		if (rig->up[packet.to] && !rig->stopped[packet.to])
+		if (rig->up[packet.to] && !rig->stopped[packet.to] && rig_assemble(rig, packet.to, &event))
 			rig_step(rig, packet.to, &event);
 	}
 	return true;

@@ -500,6 +500,124 @@ a_long_transfer_needs_few_acknowledgements(void **state)
 	assert_true(counters(1)->acks_out < counters(0)->segments_out / 24);
 }
 
+/* --- bundles ------------------------------------------------------------------------- */
+
+static void
+restart_as_older(int node)
+{
+	rig_stop(&rig, node);
+	rig.is_older[node] = true;
+	rig_start(&rig, node);
+	run(3 * NS_PER_SEC);
+}
+
+static void
+a_long_transfer_takes_few_seals(void **state)
+{
+	uint64_t seals;
+
+	(void)state;
+	rig.delay_max_ns = rig.delay_min_ns;
+	post(0, 1, 1 << 20); /* opens the window */
+	run(2 * NS_PER_MS);
+	seals = rig.nodes[0].envelope.counter;
+	rig.datagrams = 0;
+	post(0, 1, 1 << 20);
+	run(10 * NS_PER_MS);
+	assert_all_arrived();
+	assert_in_range(rig.nodes[0].envelope.counter - seals, 17, 40);
+	assert_in_range(rig.datagrams, (1 << 20) / UDP_PAYLOAD_MAX, (1 << 20) / LINK_SEGMENT_MAX);
+	assert_int_equal(rig.longest[1], UDP_PAYLOAD_MAX);
+}
+
+static void
+many_short_messages_fit_the_receivers_step(void **state)
+{
+	(void)state;
+	rig.delay_max_ns = rig.delay_min_ns;
+	for (int i = 0; i < 10000; i++)
+		assert_int_equal(post(0, 1, 8), CLUSTER_POST_OK);
+	run(100 * NS_PER_MS);
+	assert_all_arrived();
+	assert_true(counters(0)->bundled > 0);
+	assert_int_equal(counters(0)->retransmitted, 0);
+}
+
+static void
+an_older_release_gets_no_bundles(void **state)
+{
+	(void)state;
+	post(0, 1, 100000);
+	run(100 * NS_PER_MS);
+	assert_true(rig.parts > 0);
+	restart_as_older(1);
+	rig.parts = 0;
+	post(0, 1, 100000);
+	post(1, 0, 100000);
+	run(100 * NS_PER_MS);
+	assert_all_arrived();
+	assert_int_equal(rig.parts, 0);
+}
+
+static void
+bundles_end_under_loss_and_return_afterwards(void **state)
+{
+	uint64_t bundled;
+
+	(void)state;
+	rig.loss = 0.01;
+	post(0, 1, 1 << 20);
+	run(NS_PER_SEC);
+	bundled = counters(0)->bundled;
+	post(0, 1, 1 << 20);
+	run(NS_PER_SEC);
+	assert_true(counters(0)->bundled - bundled < 40);
+	rig.loss = 0;
+	post(0, 1, 1 << 20);
+	run(NS_PER_SEC);
+	bundled = counters(0)->bundled;
+	post(0, 1, 1 << 20);
+	run(NS_PER_SEC);
+	assert_true(counters(0)->bundled - bundled > 700);
+	assert_all_arrived();
+}
+
+/* The simulated time for messages of `len` bytes, of which `depth` are under way at once. */
+static uint64_t
+transfer_ns(int to, uint32_t count, uint32_t len, uint32_t depth)
+{
+	const uint64_t start_ns = rig.now_ns;
+	const uint32_t end = tag_count + count;
+
+	while (arrived_count < end) {
+		if (tag_count < end && tag_count - arrived_count < depth)
+			assert_int_equal(post(0, to, len), CLUSTER_POST_OK);
+		else
+			assert_true(rig_next(&rig, start_ns + 100 * NS_PER_SEC));
+	}
+	return rig.now_ns - start_ns;
+}
+
+static void
+goodput_under_loss_is_that_of_single_packets(void **state)
+{
+	static const double losses[] = { 0.001, 0.01, 0.05 };
+
+	(void)state;
+	restart_as_older(2);
+	rig.delay_max_ns = rig.delay_min_ns = 250 * NS_PER_US;
+	for (size_t i = 0; i < sizeof losses / sizeof *losses; i++)
+		for (uint32_t depth = 1; depth <= 16; depth *= 16) {
+			uint64_t bundled_ns, single_ns;
+
+			rig.loss = losses[i];
+			bundled_ns = transfer_ns(1, 1500, 16384, depth);
+			single_ns = transfer_ns(2, 1500, 16384, depth);
+			print_message("loss %.3f, depth %u: %.2f\n", losses[i], depth, (double)single_ns / (double)bundled_ns);
+			assert_true(single_ns * 10 >= bundled_ns * 9);
+		}
+}
+
 /* --- other MTUs ---------------------------------------------------------------------- */
 
 enum { JUMBO = 8972, SMALL = 1252 };
@@ -584,6 +702,22 @@ both_directions_keep_to_a_small_mtu(void **state)
 	}
 	for (int i = 0; i < RIG_NODES; i++)
 		assert_true(rig.longest[i] <= SMALL);
+	assert_all_arrived();
+}
+
+static void
+packets_keep_to_the_routes_mtu(void **state)
+{
+	struct cluster *node = &rig.nodes[0];
+
+	(void)state;
+	assert_true(cluster_set_route(node, members_find(&node->members, rig_id(1)), SMALL));
+	assert_false(cluster_set_route(node, members_find(&node->members, rig_id(1)), SMALL));
+	assert_int_equal(segments_after_probes(0, 1), 93);
+	assert_int_equal(segments_after_probes(0, 2), 77);
+	assert_int_equal(rig.longest[1], SMALL);
+	assert_true(cluster_set_route(node, members_find(&node->members, rig_id(1)), 0));
+	assert_int_equal(segments_after_probes(0, 1), 77);
 	assert_all_arrived();
 }
 
@@ -684,6 +818,12 @@ main(void)
 		cmocka_unit_test_setup_teardown(more_long_messages_than_buffers_wait_for_them, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_window_follows_what_the_wire_takes, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_transfer_needs_few_acknowledgements, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_long_transfer_takes_few_seals, setup, teardown),
+		cmocka_unit_test_setup_teardown(many_short_messages_fit_the_receivers_step, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_older_release_gets_no_bundles, setup, teardown),
+		cmocka_unit_test_setup_teardown(bundles_end_under_loss_and_return_afterwards, setup, teardown),
+		cmocka_unit_test_setup_teardown(goodput_under_loss_is_that_of_single_packets, setup, teardown),
+		cmocka_unit_test_setup_teardown(packets_keep_to_the_routes_mtu, setup, teardown),
 		cmocka_unit_test_setup_teardown(long_packets_go_only_to_a_peer_that_takes_them, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_switch_without_jumbo_frames_loses_only_probes, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_path_that_stops_carrying_long_packets_gets_short_ones_again,

@@ -1,4 +1,4 @@
-/* A worker's peer socket hands out datagrams one by one, however the kernel has coalesced them. */
+/* A worker's peer socket hands out all datagrams with their lengths, however the kernel has coalesced them. */
 #include <netinet/udp.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -23,6 +23,7 @@ struct rig {
 	uint8_t packets[BURST_MAX][PACKET_SIZE];
 	struct datagram datagrams[BURST_MAX];
 	uint32_t count, next; /* datagrams of the last round; the first one that the test has not looked at */
+	uint32_t offset;      /* bytes of that one's run that it has looked at */
 };
 
 static int
@@ -98,19 +99,23 @@ static void
 expect_datagram(struct rig *r, uint32_t len, uint8_t byte)
 {
 	const struct datagram *datagram;
+	uint32_t left;
 
 	while (r->next == r->count)
 		run_round(r);
-	datagram = &r->datagrams[r->next++];
+	datagram = &r->datagrams[r->next];
+	left = datagram->payload_len - r->offset;
 	assert_int_equal(datagram->service, SERVICE_PEER);
 	assert_true(sock_ip_is_loopback(datagram->peer.ip));
-	assert_int_equal(datagram->payload_len, len);
+	assert_int_equal(left < datagram->segment_len ? left : datagram->segment_len, len);
 	for (uint32_t i = 0; i < len; i++)
-		assert_int_equal(datagram->payload[i], byte);
+		assert_int_equal(datagram->payload[r->offset + i], byte);
+	r->offset = len == left ? 0 : r->offset + len;
+	r->next += len == left;
 }
 
 static void
-more_datagrams_than_a_round_takes_arrive_in_order(void **state)
+runs_arrive_in_order(void **state)
 {
 	struct rig *r = *state;
 
@@ -129,7 +134,7 @@ more_datagrams_than_a_round_takes_arrive_in_order(void **state)
 }
 
 static void
-oversized_datagrams_are_dropped(void **state)
+long_and_empty_datagrams_keep_their_lengths(void **state)
 {
 	struct rig *r = *state;
 
@@ -137,17 +142,20 @@ oversized_datagrams_are_dropped(void **state)
 	send_segments(r, 2 * 3000, 3000, 2);
 	send_segments(r, 0, 100, 0);
 	send_segments(r, 10, 100, 9);
+	expect_datagram(r, UDP_PAYLOAD_MAX + 1, 1);
+	expect_datagram(r, 3000, 2);
+	expect_datagram(r, 3000, 3);
 	expect_datagram(r, 0, 0);
 	expect_datagram(r, 10, 9);
-	assert_true(r->counters.drops[DROP_UDP_LARGE] >= 2);
+	assert_int_equal(counter_read(&r->counters, COUNTER_SOCKET_READS), 5);
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(more_datagrams_than_a_round_takes_arrive_in_order, setup, teardown),
-		cmocka_unit_test_setup_teardown(oversized_datagrams_are_dropped, setup, teardown),
+		cmocka_unit_test_setup_teardown(runs_arrive_in_order, setup, teardown),
+		cmocka_unit_test_setup_teardown(long_and_empty_datagrams_keep_their_lengths, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

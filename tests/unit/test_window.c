@@ -119,14 +119,14 @@ segments_are_paced_over_the_round_trip(void **state)
 {
 	(void)state;
 	window_init(&window);
-	window_sent(&window, NS_PER_SEC); /* nothing measured: at once */
+	window_sent(&window, NS_PER_SEC, 1); /* nothing measured: at once */
 	assert_true(window_pace_at(&window) <= NS_PER_SEC);
 	window_measured(&window, 10 * NS_PER_MS);
 	for (int i = 0; i < 100; i++)
-		window_sent(&window, NS_PER_SEC);
+		window_sent(&window, NS_PER_SEC, 1);
 	/* 10 a round trip, a quarter faster: 0.8 ms each; after a pause 16 may go at once. */
 	assert_int_equal(window_pace_at(&window), NS_PER_SEC + 100 * 800 * NS_PER_US);
-	window_sent(&window, 3 * NS_PER_SEC);
+	window_sent(&window, 3 * NS_PER_SEC, 1);
 	assert_int_equal(window_pace_at(&window), 3 * NS_PER_SEC - 15 * 800 * NS_PER_US);
 	window.sent_ns = NS_PER_SEC;
 	window.size = LINK_WINDOW;

@@ -80,6 +80,8 @@ execute_action(struct core *core, const struct node_action *action)
 		break;
 	case NODE_READ_PACKETS:
 		core->logic.busy |= core_receive(core);
+		if (core->config.on_sockets) /* before anything is posted to a member that has just become known */
+			core_routes_tick(core);
 		break;
 	case NODE_READ_COMMANDS:
 		read_commands(core);
@@ -233,6 +235,7 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 	    floor_write(core->config.floor_file, core->floor, error) != STATUS_OK)
 		return false;
 	config->epoch_floor = core->floor;
+	config->assembles_parts = true; /* peer_io.h */
 	config->boot = cluster_boot(seal_number(), core->config.boot);
 	if (persistence)
 		persistence_connect_core(persistence, config, &logic);

@@ -48,7 +48,7 @@ send_fragments(struct core *core, struct peer_frame *frame)
 	endpoint_map_ipv4(out.l3.source, net->ipv4);
 	memcpy(out.l3.destination, frame->peer.ip, sizeof frame->peer.ip);
 	while (!fragment_out_is_done(&out)) {
-		struct peer_frame *fragment = peer_io_take(core->io, (enum peer_class)frame->class);
+		struct peer_frame *fragment = peer_io_take(core->io, (enum peer_pool)frame->pool);
 
 		if (!fragment) {
 			lose(core, frame);
@@ -75,9 +75,9 @@ find_neighbour(struct core *core, struct endpoint *peer)
 }
 
 static bool
-needs_fragments(const struct core *core, uint16_t len)
+needs_fragments(const struct core *core, uint16_t len, uint16_t part_len)
 {
-	return !core->config.on_sockets && len > core->config.cluster.packet_max;
+	return !core->config.on_sockets && len > core->config.cluster.packet_max && part_len == 0;
 }
 
 /* Has worker 0 send a frame, now or when the neighbour has answered. */
@@ -91,7 +91,7 @@ mail_frame(struct core *core, struct peer_frame *frame, enum neighbour_answer an
 		lose(core, neighbour_hold(&core->neighbours, frame->peer.ip + MAPPED, frame));
 	else if (answer == NEIGHBOUR_NO_WAY)
 		lose(core, frame);
-	else if (needs_fragments(core, frame->len))
+	else if (needs_fragments(core, frame->len, frame->part_len))
 		send_fragments(core, frame);
 	else
 		peer_io_send(core->io, frame);
@@ -102,7 +102,9 @@ static ON_CORE void
 mail_packet(struct core *core, const struct cluster_action *action, const struct endpoint *peer,
     enum neighbour_answer answer)
 {
-	struct peer_frame *frame = peer_io_take(core->io, action->priority ? PEER_CLASS_CONTROL : PEER_CLASS_DATA);
+	const enum peer_pool pool =
+	    action->priority ? PEER_POOL_CONTROL : action->part_len > 0 ? PEER_POOL_BUNDLES : PEER_POOL_DATA;
+	struct peer_frame *frame = peer_io_take(core->io, pool);
 
 	if (!frame) {
 		counter_add(core->counters, COUNTER_CLUSTER_UNSENT, 1);
@@ -110,10 +112,12 @@ mail_packet(struct core *core, const struct cluster_action *action, const struct
 	}
 	frame->kind = envelope_is_deferred(action->packet) ? PEER_KIND_PLAIN : PEER_KIND_UDP;
 	frame->len = action->len;
+	frame->part_len = action->part_len;
 	frame->peer = *peer;
 	frame->peer_accepts_runs = action->accepts_runs;
 	memcpy(frame->bytes, action->packet, action->len);
-	if (frame->kind == PEER_KIND_PLAIN && answer == NEIGHBOUR_FOUND && !needs_fragments(core, frame->len))
+	if (frame->kind == PEER_KIND_PLAIN && answer == NEIGHBOUR_FOUND &&
+	    !needs_fragments(core, frame->len, frame->part_len))
 		peer_io_send_plain(core->io, frame, action->peer);
 	else
 		mail_frame(core, frame, answer);
@@ -126,12 +130,9 @@ is_reachable(const struct core *core, const struct peer_address *address)
 	return core->config.on_sockets ? !resolver_is_nowhere(address) : is_ipv4(address->ip);
 }
 
-_Static_assert((int)CLUSTER_PACKETS_MAX <= (int)DATAGRAM_OUT_MAX, "one call sends the packets of a step");
-
 void
 core_net_send(struct core *core)
 {
-	struct datagram_out datagrams[CLUSTER_PACKETS_MAX];
 	struct endpoint peers[CLUSTER_PACKETS_MAX];
 	uint32_t count = 0;
 
@@ -148,15 +149,17 @@ core_net_send(struct core *core)
 			.socket = core->config.on_sockets ? ENDPOINT_ANY_SOCKET : ENDPOINT_CARD };
 		memcpy(peer->ip, action->to.ip, sizeof peer->ip);
 		answer = find_neighbour(core, peer);
-		if (core->sender && answer == NEIGHBOUR_FOUND && !needs_fragments(core, action->len) &&
-		    !envelope_is_deferred(action->packet))
-			datagrams[count++] = (struct datagram_out){ .payload = view_of(action->packet, action->len),
-				.peer = peer, .peer_accepts_runs = action->accepts_runs };
-		else
+		if (!core->sender || answer != NEIGHBOUR_FOUND || envelope_is_deferred(action->packet) ||
+		    needs_fragments(core, action->len, action->part_len)) {
 			mail_packet(core, action, peer, answer);
+			continue;
+		}
+		sender_add(core->sender, &(struct datagram_out){ .payload = view_of(action->packet, action->len),
+		    .peer = peer, .peer_accepts_runs = action->accepts_runs }, action->part_len);
+		count++;
 	}
 	if (count > 0)
-		sender_send(core->sender, datagrams, count);
+		sender_flush(core->sender);
 }
 
 void
@@ -169,7 +172,7 @@ core_net_release(struct core *core, struct peer_frame *frame)
 static ON_CORE struct peer_frame *
 take_raw(struct core *core)
 {
-	struct peer_frame *frame = peer_io_take(core->io, PEER_CLASS_CONTROL);
+	struct peer_frame *frame = peer_io_take(core->io, PEER_POOL_CONTROL);
 
 	if (frame) {
 		frame->kind = PEER_KIND_RAW;

@@ -10,9 +10,12 @@
  *   lives that are known, so that a flood of lies cannot take the place of the truth. Strangers
  *   go with the data, and ask again when that is too much. Frames come from two pools and go
  *   back through mailboxes nobody sleeps on, so that returning one wakes nobody.
+ * Bundles: the worker assembles their parts (link/parts.h), so the core handles one frame for up to 44 datagrams.
+ *   Only parts of known lives are taken. Frames for bundles come from a third pool, and count as data.
  * Threads: created and destroyed on the main thread. peer_io_in and peer_io_out: workers;
  *   peer_io_take, _send, _flush, _receive: the core; peer_io_pass_*: replication threads.
- * Memory: all taken at creation: PEER_IN_FRAMES a worker and PEER_OUT_FRAMES frames of an MTU.
+ * Memory: all taken at creation: PEER_IN_FRAMES a worker and PEER_OUT_FRAMES frames of an MTU, and
+ *   PEER_BUNDLE_FRAMES for each worker and for the core. Their pages are mapped on first use.
  * Invariants: 1. a frame is in one pool, one mailbox or one hand. 2. data can fill neither the
  *   pool nor the mailbox of control packets: each class has its own.
  * Bounds: a full pool or mailbox drops by name (control_full, peer_full).
@@ -29,11 +32,13 @@
 enum {
 	PEER_IN_FRAMES = 512,   /* of each class, a worker */
 	PEER_OUT_FRAMES = 1024, /* of each class */
+	PEER_BUNDLE_FRAMES = 256,
 	PEER_OUT_BURST = BURST_MAX, /* frames a round of worker 0 takes from the core */
 	PEER_LIVES = 4096,      /* room of the table of known lives: twice what envelopes remember */
 };
 
 enum peer_class { PEER_CLASS_CONTROL = 0, PEER_CLASS_DATA, PEER_CLASS_COUNT };
+enum peer_pool { PEER_POOL_CONTROL = 0, PEER_POOL_DATA, PEER_POOL_BUNDLES, PEER_POOL_COUNT };
 
 enum peer_kind {
 	PEER_KIND_UDP = 1, /* bytes: a UDP payload; peer: where from, where to */
@@ -46,12 +51,13 @@ enum peer_kind {
 struct peer_frame {
 	struct endpoint peer;
 	uint16_t len;
+	uint16_t part_len; /* out: as in struct cluster_action */
 	uint8_t kind;  /* enum peer_kind */
-	uint8_t class; /* enum peer_class: whose pool it is from */
+	uint8_t pool;  /* enum peer_pool */
 	uint8_t home;  /* worker whose pool it is from; the core's: WORKER_MAX */
 	uint8_t verdict; /* enum envelope_verdict */
 	bool peer_accepts_runs; /* out: as in struct datagram_out */
-	uint8_t bytes[] __attribute__((aligned(8))); /* UDP_PAYLOAD_MAX, or payload_max if that is more */
+	uint8_t bytes[] __attribute__((aligned(8))); /* payload_max, at least UDP_PAYLOAD_MAX; or BUNDLE_LEN_MAX */
 };
 
 struct peer_io;
@@ -64,7 +70,7 @@ struct mailbox *peer_io_bell(struct peer_io *io);
 /* Worker 0's mailbox wakes for frames to be sent. Before any thread runs. */
 void peer_io_connect(struct peer_io *io, struct mailbox *worker0);
 
-/* Workers: mails the peers' datagrams and ARP news of a burst to the core; returns how many. */
+/* Workers: mails the peers' datagrams and ARP news of a burst to the core; returns how many of `n` these are. */
 uint32_t peer_io_in(struct peer_io *io, uint32_t worker, const struct datagram *datagrams, uint32_t n,
     struct counters *counters) ON_WORKER;
 /* Worker 0: takes frames to be sent, control packets first. It gives them back afterwards. */
@@ -82,7 +88,7 @@ uint32_t peer_io_receive(struct peer_io *io, enum peer_class class, struct peer_
 /* Gives frames back to where they came from. */
 void peer_io_give(struct peer_io *io, struct peer_frame *const *frames, uint32_t n);
 /* An empty frame to fill; NULL: all are on their way. */
-struct peer_frame *peer_io_take(struct peer_io *io, enum peer_class class) ON_CORE;
+struct peer_frame *peer_io_take(struct peer_io *io, enum peer_pool pool) ON_CORE;
 /* Sends a frame; it leaves with the next flush, or when a burst is full. */
 void peer_io_send(struct peer_io *io, struct peer_frame *frame) ON_CORE;
 /* The same for a frame of PEER_KIND_PLAIN. Frames with the same `peer` number pass the same thread. */

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "link/parts.h"
 #include "sock/udp.h"
 
 /* All that sending counts. */
@@ -19,6 +20,9 @@ struct sender {
 	struct counters *counters;
 	struct tx_queue *queue;    /* one of these two is NULL */
 	struct sock_udp *udp;
+	uint32_t count;            /* of datagrams that wait for the next flush */
+	struct datagram_out datagrams[DATAGRAM_OUT_MAX];
+	uint8_t heads[DATAGRAM_OUT_MAX][PART_HEAD_LEN]; /* of those that are parts */
 };
 
 /* The part of a sender's counts that worker 0 has taken over. */
@@ -119,33 +123,50 @@ senders_collect(struct senders *senders)
 }
 
 void
-sender_send(struct sender *sender, const struct datagram_out *datagrams, uint32_t count)
+sender_flush(struct sender *sender)
 {
-	if (count == 0)
+	if (sender->count == 0)
 		return;
 	if (sender->queue)
-		tx_queue_send(sender->queue, datagrams, count);
+		tx_queue_send(sender->queue, sender->datagrams, sender->count);
 	else
-		sock_udp_send_datagrams(sender->udp, datagrams, count);
-	counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, count);
+		sock_udp_send_datagrams(sender->udp, sender->datagrams, sender->count);
+	counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, sender->count);
+	sender->count = 0;
+}
+
+void
+sender_add(struct sender *sender, const struct datagram_out *packet, uint16_t part_len)
+{
+	const uint32_t count = part_len > 0 ? parts_count(packet->payload.len, part_len) : 1;
+
+	if (sender->count + count > DATAGRAM_OUT_MAX) /* the parts stay together, so that they form one run */
+		sender_flush(sender);
+	for (uint32_t i = 0; i < count; i++) {
+		uint8_t *head = sender->heads[sender->count];
+		struct datagram_out *datagram = &sender->datagrams[sender->count++];
+
+		*datagram = *packet;
+		if (part_len == 0)
+			continue;
+		datagram->payload = view_of(head, PART_HEAD_LEN);
+		datagram->tail = part_compose(head, packet->payload, part_len, i);
+	}
 }
 
 void
 sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint32_t count)
 {
-	struct datagram_out datagrams[DATAGRAM_OUT_MAX];
-	uint32_t n = 0;
-
 	for (uint32_t i = 0; i < count; i++) {
 		struct view bytes = view_of(frames[i]->bytes, frames[i]->len);
 
 		if (frames[i]->kind != PEER_KIND_RAW) {
-			datagrams[n++] = (struct datagram_out){ .payload = bytes, .peer = &frames[i]->peer,
-				.peer_accepts_runs = frames[i]->peer_accepts_runs };
+			sender_add(sender, &(struct datagram_out){ .payload = bytes, .peer = &frames[i]->peer,
+			    .peer_accepts_runs = frames[i]->peer_accepts_runs }, frames[i]->part_len);
 			continue;
 		}
 		tx_queue_send_frame(sender->queue, bytes);
 		counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, 1);
 	}
-	sender_send(sender, datagrams, n);
+	sender_flush(sender);
 }

@@ -37,8 +37,13 @@ struct sender *senders_at(const struct senders *senders, uint32_t index);
 /* Worker 0 adds what other threads have sent to its counters. Returns the frames of all senders since the last call. */
 uint32_t senders_collect(struct senders *senders) ON_WORKER;
 
-/* Both take at most DATAGRAM_OUT_MAX, and are done with the bytes when they return. */
-void sender_send(struct sender *sender, const struct datagram_out *datagrams, uint32_t count);
+/*
+ * Queues a packet without a tail. With a part_len, it leaves as parts of that length (link/parts.h). Its bytes and its
+ * peer must stay until sender_flush().
+ */
+void sender_add(struct sender *sender, const struct datagram_out *packet, uint16_t part_len);
+void sender_flush(struct sender *sender);
+/* Sends the frames, and is done with them when it returns. */
 void sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint32_t count);
 
 #endif

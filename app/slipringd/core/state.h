@@ -80,6 +80,13 @@ struct core_stalls {
 	bool found;
 };
 
+/* The pass over the members' routes (routes.c). */
+struct core_routes {
+	uint64_t digest;   /* of the members when it began */
+	uint64_t again_ns; /* when the next one begins */
+	uint16_t next;     /* position among the members */
+};
+
 struct core {
 	struct cluster cluster; /* first, because parts of it are aligned to cache lines */
 	struct node_logic logic;
@@ -98,6 +105,7 @@ struct core {
 	struct neighbours neighbours;
 	struct halt_poll halt_poll;
 	struct core_stalls stalls;
+	struct core_routes routes;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of the workers */
 	struct resolver *resolver;  /* owned by the main thread; NULL if no seed was given by name */
 	uint32_t pending_event_count;
@@ -144,6 +152,9 @@ void core_net_release(struct core *core, struct peer_frame *frame) ON_CORE;
 void core_net_tick(struct core *core) ON_CORE;
 /* Publishes the members' boot ids, by which the workers recognize their packets. */
 void core_net_publish_boots(struct core *core) ON_CORE;
+
+/* routes.c: only on a node with sockets. */
+void core_routes_tick(struct core *core) ON_CORE;
 
 /* stalls.c */
 void core_stalls_init(struct core *core);

@@ -160,24 +160,14 @@ sockets_turns(struct worker *w, uint64_t now_ns)
 	return sock_turns(w->sock, now_ns, w->turns, w->tcp ? WORKER_TURNS_MAX / 2 : WORKER_TURNS_MAX);
 }
 
-/* Spares also carry the jumbo packets between nodes. */
-static uint16_t
-packet_size(const struct worker *w)
-{
-	uint32_t size = (PKT_UDP_PAYLOAD_OFFSET + w->config.peer_payload_max + 63u) / 64 * 64;
-
-	return (uint16_t)(size > PACKET_SIZE ? size : PACKET_SIZE);
-}
-
 /* Without a card a packet has been sent by the end of its round, so its buffer is a spare again. */
 static void
 reset_spares(struct worker *w, uint32_t count)
 {
 	struct spares *spares = &w->burst.spares;
-	uint16_t size = packet_size(w);
 
 	for (uint32_t i = 0; i < count; i++)
-		spares->pkts[i] = (struct pkt){ .data = w->packets + (size_t)i * size, .room = size };
+		spares->pkts[i] = (struct pkt){ .data = w->packets + (size_t)i * PACKET_SIZE, .room = PACKET_SIZE };
 	spares->used = 0;
 }
 
@@ -382,7 +372,7 @@ create_card(struct worker *w, uint64_t now_ns, struct error *error)
 static bool
 create_packets(struct worker *w)
 {
-	w->packets = malloc((size_t)SPARE_MAX * packet_size(w)); /* pages are faulted in on first use */
+	w->packets = malloc((size_t)SPARE_MAX * PACKET_SIZE); /* pages are faulted in on first use */
 	if (!w->packets)
 		return false;
 	w->burst.spares.size = SPARE_MAX;
@@ -395,8 +385,7 @@ create_sockets(struct worker *w, uint64_t now_ns, struct error *error)
 {
 	const struct sock_config config = { .group = w->config.sockets, .worker = w->config.serve.worker,
 		.first_index = w->tcp ? w->config.tcp.connections_max : 0, .limits = &w->config.tcp,
-		.blocks = w->tcp ? tcp_blocks(w->tcp) : &w->blocks, .counters = w->counters,
-		.peer_payload_max = w->config.peer_payload_max };
+		.blocks = w->tcp ? tcp_blocks(w->tcp) : &w->blocks, .counters = w->counters };
 
 	if (!w->tcp && !blocks_init(&w->blocks, w->config.tcp.memory_bytes))
 		return false;

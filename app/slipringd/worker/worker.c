@@ -112,14 +112,9 @@ peers_out(struct worker *w)
 static ON_WORKER uint32_t
 peers_in(struct worker *w)
 {
-	uint32_t n = 0;
-
-	if (__builtin_expect(w->peer_io != NULL, 0))
-		n = peer_io_in(w->peer_io, w->config.serve.worker, w->burst.datagrams, w->burst.datagram_count,
-		    w->counters);
-	if (n)
-		counter_add(w->counters, COUNTER_PEER_FRAMES_IN, n);
-	return n;
+	if (__builtin_expect(!w->peer_io, 1))
+		return 0;
+	return peer_io_in(w->peer_io, w->config.serve.worker, w->burst.datagrams, w->burst.datagram_count, w->counters);
 }
 
 enum round { ROUND_EMPTY, ROUND_OF_PEERS /* nothing but frames from and to other nodes */, ROUND_BUSY };

@@ -47,7 +47,6 @@ enum worker_idle {
 };
 
 struct worker_config {
-	uint16_t peer_payload_max; /* of UDP between nodes; it counts if it is above UDP_PAYLOAD_MAX */
 	enum worker_idle idle;
 	uint32_t idle_polls;    /* empty rounds before an adaptive worker sleeps */
 	uint32_t idle_sleep_ms; /* longest sleep */

@@ -18,6 +18,7 @@
  *   A WHOLE chunk is a message. A longer message begins with a HEAD (total: its length), goes on
  *   in BODYs and ends in a TAIL, in segments that follow one another. Such a piece stands first
  *   in its segment; after a TAIL whole messages may follow, after a HEAD or BODY nothing does.
+ * With LINK_BUNDLE, the segments from `sequence` on follow instead, each behind its length as a u16.
  * or, if sequence is 0 and the flags have LINK_PROBE or LINK_PROBE_REPLY: 0 u16 limit  2 u16 probe_len  4 padding.
  * Threads: any. Memory: borrowed; views die with the packet.
  * Invariants: 1. readers never touch a byte outside the view. 2. a segment that is accepted has
@@ -47,6 +48,7 @@ enum {
 	LINK_PACKET_MIN = 512,
 	LINK_PACKET_MAX = 9216,
 	LINK_SIZES_LEN = 4,
+	LINK_LENGTH_LEN = 2, /* before each segment of a bundle */
 	LINK_WHOLE_MAX = LINK_SEGMENT_MAX - LINK_CHUNK_LEN,
 	/* Messages that end in one segment: each is an action of the receiver's step. */
 	LINK_MESSAGES_MAX = 32,
@@ -67,6 +69,8 @@ enum link_flag {
 	LINK_PROBE = 4,       /* struct link_sizes and padding follow; the receiver replies */
 	LINK_PROBE_REPLY = 8, /* struct link_sizes follows */
 	LINK_ACCEPTS_RUNS = 16, /* the sender can receive datagrams that were sent as one (base/datagram_out.h) */
+	LINK_ACCEPTS_BUNDLES = 32, /* the sender can receive bundles, and their parts (link/parts.h) */
+	LINK_BUNDLE = 64,          /* the packet has several segments */
 };
 
 struct link_header {
