@@ -39,7 +39,7 @@ read_keys(struct walk *walk, struct view page)
 	for (walk->key_count = 0; reader_left(&in) > 0; walk->key_count++) {
 		const struct view key = reader_view(&in, reader_u8(&in));
 
-		if (in.failed || walk->key_count == PAGE_KEYS_MAX || key.len > sizeof walk->keys - used ||
+		if (!key.data || walk->key_count == PAGE_KEYS_MAX || key.len > sizeof walk->keys - used ||
 		    key.len < walk->prefix.len || memcmp(key.data, walk->prefix.data, walk->prefix.len) != 0)
 			return SLIPRING_BAD_REPLY;
 		memcpy(walk->keys + used, key.data, key.len);

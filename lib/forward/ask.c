@@ -6,6 +6,7 @@
 #include "base/outq.h"
 #include "base/pkt.h"
 #include "forward/state.h"
+#include "proto/peer/feature.h"
 #include "proto/step.h"
 
 enum { BODY_MAX = LINK_MESSAGE_MAX - CALL_RECORD_LEN - BATCH_HEAD_LEN };
@@ -138,6 +139,17 @@ first_unit(const struct ask *ask, uint64_t ops)
 	return size_of(ask, step) <= BODY_MAX ? step : group;
 }
 
+static uint64_t
+find_ordered(const struct ask *ask, uint64_t ops)
+{
+	uint64_t ordered = 0;
+
+	for (; ops != 0; ops &= ops - 1)
+		if (ask->requests[__builtin_ctzll(ops)].flags & REQUEST_AFTER)
+			ordered |= ops & -ops;
+	return ordered;
+}
+
 /*
  * As many as a message holds. Messages may overtake each other on the link, so the next one is asked for when this one
  * has been answered.
@@ -148,6 +160,10 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 	uint64_t batch = 0, size = 0, left = ops;
 	struct forward_call *call;
 
+	if (forward->ring->feature_level < FEATURE_RELEASE_0_4) { /* an older node would ignore their predecessors */
+		left &= ~find_ordered(job->ask, ops);
+		forward_fail(job, ops & ~left, OP_STATUS_BUSY_PREDECESSOR);
+	}
 	while (left != 0) {
 		uint64_t group = first_unit(job->ask, left);
 		uint64_t more = size_of(job->ask, group);
@@ -321,6 +337,7 @@ read_numbers(struct forward_ask *own, struct batch_reader *batch)
 		request->client = number.client;
 		request->sequence = number.sequence;
 		request->floor = number.floor;
+		request->after = number.after;
 	}
 }
 

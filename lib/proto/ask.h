@@ -25,8 +25,19 @@
 
 struct stream_body;
 
+/* Where a pass is in its connection's pipeline (serve/pipeline.h). */
+enum ask_place {
+	ASK_ALONE = 0, /* the connection has no other pass under way */
+	ASK_AHEAD,     /* it was started without waiting for those before it, or may be followed by such passes */
+	ASK_PARKED,    /* it waits for those before it */
+};
+
 struct ask {
 	struct ask *next;          /* among those that wait for mails */
+	struct ask *behind;        /* the connection's next pass; NULL: none */
+	uint16_t *slots;           /* ASK_AHEAD: of its requests, in a block of slots_size bytes; else NULL */
+	uint32_t slots_size;
+	uint8_t place;             /* enum ask_place */
 	struct connection id;      /* who waits */
 	_Atomic bool *lent;        /* values of responses stand in the control core's memory, until this is cleared; NULL: none do */
 	struct blocks *blocks;     /* where its memory is from */
@@ -53,7 +64,7 @@ struct ask {
 	uint8_t service;           /* the pass's protocol */
 	uint8_t *bytes;            /* the pass's input; NULL: empty */
 	struct stream_state state;
-	struct stream_body *body;
+	struct stream_body *body;  /* ASK_AHEAD: always its own */
 	struct request *requests;  /* views into bytes, blocks and items that stay */
 	struct response *responses;
 };

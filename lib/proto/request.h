@@ -86,6 +86,7 @@ enum request_flag {
 	REQUEST_SHOWS_VERSION = 1 << 22, /* with ANY_COPY: the client gets the version, and may use it for CAS */
 	REQUEST_AT_REPLICA = 1 << 23,    /* serve: this replica answers it in this burst, with `item` */
 	REQUEST_FOR_LEADER = 1 << 24,    /* serve: this replica does not answer it */
+	REQUEST_AFTER = 1 << 25, /* with ONCE: only after the client's write number `sequence - after` (serve/pipeline.h) */
 };
 
 /* What protocols over streams ask beyond request_flag; `options` is only read of operations other than a plain GET. */
@@ -189,6 +190,7 @@ struct request {
 	/* Only for operations other than a plain GET: */
 	uint16_t local;       /* OP_NONE: the protocol's own reply code */
 	uint8_t database;     /* only until the key has its prefix (base/database.h) */
+	uint16_t after;       /* AFTER */
 	struct view value;    /* SET, APPEND, PREPEND, UPLOAD_CHUNK */
 	uint64_t version;     /* CAS, RANGE */
 	uint64_t expiry_ms;   /* absolute wall ms; 0 never; SET, TOUCH, GAT, CREATE, FLUSH, UPLOAD_BEGIN */

@@ -136,6 +136,11 @@ struct stream_protocol {
 	bool (*compose)(struct stream_reply *reply);
 	/* Whether a request must run atomically with the one before it in its pass. NULL: none must. */
 	bool (*is_joined)(const struct request *request);
+	/*
+	 * Whether the next pass may be parsed although this one has `settle`, provided that other threads execute its
+	 * requests and that their keys are copied (serve/pipeline.h). NULL: never.
+	 */
+	bool (*may_go_ahead)(const struct stream_pass *pass);
 	/* The connection has gone before this reply was composed, so `out` is NULL. NULL: that leaves nothing to do. */
 	void (*abandon)(const struct stream_reply *reply);
 	/* Gives back what the state holds. */

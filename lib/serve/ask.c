@@ -7,6 +7,7 @@
 #include "serve/body.h"
 #include "serve/flush.h"
 #include "serve/level.h"
+#include "serve/pipeline.h"
 #include "serve/read.h"
 #include "serve/room.h"
 #include "serve/route.h"
@@ -238,6 +239,26 @@ refuse(struct burst *burst, const struct plan *plan, uint32_t count)
 }
 
 struct ask *
+ask_of_pass(const struct turn *turn, struct view input, const struct request *requests,
+    const struct response *responses, uint32_t count)
+{
+	struct ask *ask = ask_take(turn->blocks, input, requests, count);
+
+	if (!ask)
+		return NULL;
+	ask->id = turn->id;
+	ask->service = turn->service;
+	for (uint32_t i = 0; i < count; i++) {
+		ask->requests[i].index = (uint8_t)i;
+		if (requests[i].op == OP_ANSWERED) { /* the parser's own, and what serve has answered in its place */
+			ask->answered |= 1ull << i;
+			ask->responses[i] = responses[i];
+		}
+	}
+	return ask;
+}
+
+struct ask *
 ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input, uint32_t count,
     uint32_t held, bool deferred)
 {
@@ -253,19 +274,11 @@ ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, stru
 	plan_make(serve, requests, count, first_bits(count), waits, &plan);
 	if (!plan_look_up(serve, requests, &plan))
 		return NULL;
-	ask = plan.core != 0 || plan.workers != 0 ? ask_take(turn->blocks, input, requests, count) : NULL;
+	ask = plan.core != 0 || plan.workers != 0 ?
+	    ask_of_pass(turn, input, requests, burst->responses + burst->request_count, count) : NULL;
 	if (!ask) {
 		refuse(burst, &plan, count);
 		return NULL;
-	}
-	ask->id = turn->id;
-	ask->service = turn->service;
-	for (uint32_t i = 0; i < count; i++) {
-		ask->requests[i].index = (uint8_t)i;
-		if (requests[i].op == OP_ANSWERED) { /* the parser's own, and what serve has answered in its place */
-			ask->answered |= 1ull << i;
-			ask->responses[i] = burst->responses[burst->request_count + i];
-		}
 	}
 	ask->waits = waits;
 	ask_line_add(line_of(serve, &plan), ask);
@@ -416,6 +429,12 @@ ask_home(struct serve *serve, struct burst *burst, struct mail *mail)
 		if (ask->requests[i].op == OP_FLUSH && !serve_has_one_writer(serve))
 			flush(serve, &burst->now, ask, left & -left, ask->responses[i].status);
 	}
+	if (ask->place == ASK_AHEAD) { /* early writes stay unanswered, and are asked for again in their turn */
+		const uint64_t early = pipeline_find_early(ask, ops);
+
+		counter_add(serve->config.counters, COUNTER_WRITES_EARLY, (uint64_t)__builtin_popcountll(early));
+		ops &= ~early;
+	}
 	ask->answered |= ops;
 	ask->ops = 0;
 	if (!ask_repeat(serve, ask))
@@ -547,12 +566,14 @@ lose_groups(const struct serve *serve, struct ask *ask)
 static uint64_t
 find_lost(const struct serve *serve, struct ask *ask)
 {
+	const uint64_t early = ask->place == ASK_AHEAD ? ~ask->answered : 0;
 	uint64_t again = 0;
 
 	for (uint32_t i = ask->count; i-- > 0;) {
 		bool read = is_reading(&ask->requests[i]);
 
-		if (!(ask->answered >> i & 1) || !is_lost(serve, ask, i) || is_followed(ask, i, read ? 0 : again))
+		if (!(ask->answered >> i & 1) || !is_lost(serve, ask, i) ||
+		    is_followed(ask, i, read ? 0 : again | early))
 			continue;
 		again |= 1ull << i;
 		if (read)
@@ -655,15 +676,19 @@ ask_release(struct serve *serve, struct ask *ask)
 	struct blocks *blocks = ask->blocks;
 
 	CHECK(ask->out == 0);
-	if (ask->abandoned)
+	if (ask->abandoned && ask->place != ASK_AHEAD)
 		stream_abandon(serve, ask);
 	for (uint32_t i = 0; i < ask->count; i++)
 		drop_value(ask, i);
 	end_loan(ask);
-	if (ask->abandoned) {
+	if (ask->abandoned)
 		numbers_settle(&serve->numbers, ask->requests, ask->count);
+	if (ask->abandoned && ask->place != ASK_AHEAD)
 		stream_leave(serve, ask->service, &ask->state, ask->body);
-	}
+	else if (ask->body)
+		body_release(serve, blocks, ask->body);
+	if (ask->slots)
+		blocks_give(blocks, ask->slots, ask->slots_size);
 	if (ask->bytes)
 		blocks_give(blocks, ask->bytes, ask->bytes_len);
 	blocks_give(blocks, ask, ask->size);

@@ -43,6 +43,9 @@ struct ask *ask_line_take(struct ask_line *line);
  */
 struct ask *ask_pass(struct serve *serve, struct burst *burst, const struct turn *turn, struct view input,
     uint32_t count, uint32_t held, bool deferred) ON_WORKER;
+/* Copies a pass, with the responses of its OP_ANSWERED requests, and starts nothing. NULL: no block. */
+struct ask *ask_of_pass(const struct turn *turn, struct view input, const struct request *requests,
+    const struct response *responses, uint32_t count);
 /* Sends what waits for a mail, as far as there are any, or flushes. Once a burst, behind its requests, which may be of the same connection. */
 void asks_start(struct serve *serve, struct burst *burst) ON_WORKER;
 /* A mail came home. When it was the last one, the connection is resumed. */

@@ -70,9 +70,9 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 {
 	uint64_t missing = serve->repairs ? find_repairs(serve, requests, count) : 0;
 	struct route route = { .to = ROUTE_ANY };
-	uint64_t foreign = 0, guarded_ops = 0;
+	uint64_t foreign = 0, guarded_ops = 0, own = 0;
 	uint32_t guarded = 0;
-	bool has_flush = false;
+	bool has_flush = false, has_own_write = false;
 
 	memset(plan, 0, offsetof(struct plan, status));
 	for (uint32_t i = 0; i < count; i++) {
@@ -95,12 +95,21 @@ plan_make(const struct serve *serve, struct request *requests, uint32_t count, u
 		}
 		if (request->op == OP_GUARD && i + 1 + request->length > guarded)
 			guarded = i + 1 + request->length;
-		if (all || route.to != ROUTE_WORKER || route.worker != serve->config.worker)
+		if (all || route.to != ROUTE_WORKER || route.worker != serve->config.worker) {
 			plan_add(plan, i, route);
+			continue;
+		}
+		own |= 1ull << i;
+		has_own_write |= op_is_write(request->op);
 	}
 	if (foreign != 0) { /* a read that stays runs last, which would be behind a flush or outside its guard's step */
 		plan->copies = replica_choose(serve, requests, foreign, !has_flush && guarded_ops == 0);
 		plan->core &= ~plan->copies;
+	}
+	/* This worker's writes would otherwise wait for their commit only after the others have. */
+	if (has_own_write && serve->copied && !has_flush && (plan->core != 0 || plan->workers != 0)) {
+		plan->at[serve->config.worker] = own;
+		plan->workers |= 1u << serve->config.worker;
 	}
 	if (all || (plan->workers != 0 && !MUTATED(&serve->config, READS_OVERTAKEN)))
 		add_reads(serve, plan, requests, all);

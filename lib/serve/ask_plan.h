@@ -2,7 +2,8 @@
  * ask_plan.h - decides where each request of a connection's pass is executed (ask.h).
  *
  * Purpose: routes each request (route.h) and sorts the requests into sets: one for each worker, one for the control
- *   core, and one for refusals. The connection's own worker executes the requests that are in no set.
+ *   core, and one for refusals. The connection's own worker executes the requests that are in no set. With replicas,
+ *   it mails its writes to itself if others get requests too, so that all writes wait for their commits together.
  * Order: the requests of one shard are executed in order. So a read, which any worker could execute, goes to its
  *   shard's worker if another request of the pass goes there. An OP_GUARD and the requests that it guards all go to the
  *   guard's destination. Requests that the parser has answered (OP_NONE) are not sent anywhere.

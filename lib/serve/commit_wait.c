@@ -444,7 +444,8 @@ resume_first(struct serve *serve, struct burst *burst, struct waiter_queue *queu
 	struct commit_waiter *waiter = queue->first;
 
 	CHECK(waiter);
-	if (!(waiter->frame.turn ? burst->resumed_count < BURST_MAX : rejoin_burst(burst, waiter)))
+	/* A mail of this worker to itself resumes its connection when the frame is composed. */
+	if (burst->resumed_count >= BURST_MAX || (!waiter->frame.turn && !rejoin_burst(burst, waiter)))
 		return false;
 	queue_take(queue);
 	if (waiter->frame.turn) {

@@ -183,6 +183,16 @@ once_ask(struct once *once, const struct now *now, uint64_t client, uint64_t seq
 	return ONCE_REPLAY;
 }
 
+bool
+once_has_passed(const struct once *once, uint64_t sequence, uint64_t *stamp)
+{
+	const struct client *entry = &once->clients[once->asked];
+	const struct result *known = find_result(once, entry, set_of(mix(entry->id ^ once->seed), sequence), sequence);
+
+	*stamp = known && sequence >= entry->floor ? known->stamp : UINT64_MAX;
+	return known || sequence < entry->floor;
+}
+
 uint64_t
 once_stamp(const struct once *once)
 {

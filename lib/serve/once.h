@@ -79,6 +79,12 @@ void once_prefetch(const struct once *once, uint64_t client, uint64_t sequence);
 enum once_verdict once_ask(struct once *once, const struct now *now, uint64_t client, uint64_t sequence,
     uint64_t floor, struct once_result *result);
 
+/*
+ * After once_ask() has answered ONCE_RUN: whether an earlier write of that client cannot run here any more. *stamp is
+ * that of its result, or UINT64_MAX if it is below the floor.
+ */
+bool once_has_passed(const struct once *once, uint64_t sequence, uint64_t *stamp);
+
 /* Results that will be remembered later have higher stamps; none that is remembered now has one. */
 uint64_t once_stamp(const struct once *once);
 /* The stamp of the result that once_ask() has replayed last. */

@@ -323,6 +323,18 @@ is_in_doubt(const struct serve *serve, uint16_t slot, const struct once_result *
 	    (level_is_frozen(serve, slot) && !level_has_refused(result->status));
 }
 
+/* Whether the write's predecessor might still run after it, here or at a later leader (pipeline.h). */
+static ON_WORKER bool __attribute__((noinline))
+is_early(const struct serve *serve, const struct request *request)
+{
+	uint64_t stamp;
+
+	if (MUTATED(&serve->config, PREDECESSOR_IGNORED))
+		return false;
+	return !once_has_passed(serve->once, request->sequence - request->after, &stamp) ||
+	    (serve->commit_wait && commit_wait_is_in_doubt(serve, request->slot, stamp));
+}
+
 void
 owner_execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
@@ -337,6 +349,10 @@ owner_execute(struct serve *serve, const struct now *now, const struct frame *fr
 	case ONCE_RUN:
 		if (__builtin_expect(serve->commit_wait != NULL, 0) && !shard_can_write(serve->shard)) {
 			respond(response, OP_STATUS_BUSY_WRITE_BACKLOG);
+			break;
+		}
+		if (__builtin_expect(request->flags & REQUEST_AFTER, 0) && is_early(serve, request)) {
+			respond(response, OP_STATUS_BUSY_PREDECESSOR);
 			break;
 		}
 		if (!(request->flags & REQUEST_ONCE))

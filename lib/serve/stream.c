@@ -8,9 +8,12 @@
 #include "serve/condition.h"
 #include "serve/insight/clients.h"
 #include "serve/isolation.h"
+#include "serve/level.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 #include "serve/notify/send_away.h"
+#include "serve/pipeline.h"
+#include "serve/room.h"
 
 /* A turn at work. */
 struct visit {
@@ -19,6 +22,7 @@ struct visit {
 	struct turn *turn;
 	struct stream *stream;
 	const struct stream_protocol *protocol;
+	bool is_held; /* the next command must wait, and passes before it are in flight */
 };
 
 bool
@@ -59,7 +63,7 @@ stream_abandon(struct serve *serve, struct ask *ask)
 static ON_WORKER void
 end(struct serve *serve, struct stream *stream)
 {
-	struct ask *ask = stream->ask;
+	struct ask *ask;
 
 	if (stream->service == 0)
 		return;
@@ -68,6 +72,13 @@ end(struct serve *serve, struct stream *stream)
 		notify_close(serve, (uint32_t)(stream - serve->streams.table));
 	clients_note_paused(serve, (uint32_t)(stream - serve->streams.table), false);
 	facts_close(serve, (uint32_t)(stream - serve->streams.table));
+	while (stream->ask && stream->ask->place == ASK_AHEAD) { /* these refer to nothing of the connection */
+		ask = pipeline_take(serve, stream);
+		ask->abandoned = true;
+		if (ask->ready)
+			ask_release(serve, ask);
+	}
+	ask = stream->ask;
 	if (ask) {
 		ask->abandoned = true;
 		ask->state = stream->state;
@@ -137,10 +148,53 @@ note_arrival(struct visit *v, const struct request *requests, uint32_t count)
 		monitor_show(v->serve, &v->burst->now, &v->turn->peer, requests, count);
 }
 
+static void
+refuse_connection(const struct serve *serve, struct turn *turn, const char *what)
+{
+	refusal_note(&serve->facts.facts.refusals, what, &turn->peer,
+	    "no memory left for connections; the connection is closed", REMEDY_TCP_MEMORY);
+	turn->abort = true;
+}
+
+static void
+note_asked(const struct visit *v, struct ask *ask, uint64_t stamp)
+{
+	ask->since = v->serve->tracks.round;
+	ask->parsed_ns = v->burst->now.mono_ns;
+	ask->stamp = stamp;
+}
+
+/*
+ * Adds the pass to the connection's pipeline. A pipeline begins only if more input is there: a client that waits for
+ * these replies gains nothing. False: the pass goes its way alone.
+ */
+static ON_WORKER bool __attribute__((noinline))
+join_pipeline(struct visit *v, const struct stream_pass *pass, uint64_t stamp)
+{
+	struct serve *serve = v->serve;
+	struct ask *ask = NULL;
+
+	if (pipeline_admits(serve, v->turn, v->stream, pass))
+		ask = pipeline_send(serve, v->turn, v->stream, pass);
+	if (!ask && !v->stream->ask)
+		return false;
+	if (!ask)
+		ask = pipeline_park(serve, v->burst, v->turn, v->stream, pass);
+	if (ask) {
+		note_asked(v, ask, stamp);
+		return true;
+	}
+	numbers_settle(&serve->numbers, pass->requests, pass->count);
+	refuse_connection(serve, v->turn, "a pipeline");
+	return true;
+}
+
 /* The pass waits for others, or becomes a frame. */
 static ON_WORKER void
-go(struct visit *v, struct view input, uint32_t count)
+go(struct visit *v, const struct stream_pass *pass)
 {
+	const struct view input = view_of(pass->input.data, pass->consumed);
+	const uint32_t count = pass->count;
 	struct burst *burst = v->burst;
 	struct stream *stream = v->stream;
 	struct request *requests = burst->requests + burst->request_count;
@@ -160,6 +214,9 @@ go(struct visit *v, struct view input, uint32_t count)
 		send_away(v->serve, v->turn->id.index);
 	if (__builtin_expect(v->serve->copied, 0) && v->serve->ring->snapshot.exact)
 		numbers_give(&v->serve->numbers, burst->requests + burst->request_count, count);
+	if (__builtin_expect(stream->ask || (v->serve->copied && (pass->body || input.len < pass->input.len)), 0) &&
+	    join_pipeline(v, pass, stamp))
+		return;
 	if (__builtin_expect(v->serve->steps.is_running, 0) && step_queue_delays(v->serve, requests, count))
 		work = BUDGET_DEFERRED;
 	else if (budget_applies(requests, count))
@@ -168,9 +225,7 @@ go(struct visit *v, struct view input, uint32_t count)
 	    stream->body && stream->body->parsed && stream->body->item, work == BUDGET_DEFERRED);
 	if (stream->ask) {
 		stream->ask->waits |= work != 0; /* it runs in a later round, under that round's budget */
-		stream->ask->since = v->serve->tracks.round;
-		stream->ask->parsed_ns = burst->now.mono_ns;
-		stream->ask->stamp = stamp;
+		note_asked(v, stream->ask, stamp);
 		v->turn->pause = true;
 		return;
 	}
@@ -194,12 +249,15 @@ give_room(struct visit *v)
 	turn->close |= turn->finished && turn->input.len - turn->consumed < body->given;
 }
 
-static void
-refuse_connection(const struct serve *serve, struct turn *turn, const char *what)
+/* Whether the connection reads on. If not, resume() gives the room for a body. */
+static bool
+reads_on(const struct stream *stream)
 {
-	refusal_note(&serve->facts.facts.refusals, what, &turn->peer,
-	    "no memory left for connections; the connection is closed", REMEDY_TCP_MEMORY);
-	turn->abort = true;
+	const struct ask *ask = stream->ask;
+
+	while (ask && ask->place == ASK_AHEAD)
+		ask = ask->behind;
+	return !ask;
 }
 
 static ON_WORKER void
@@ -208,7 +266,7 @@ begin_body(struct visit *v, const struct stream_pass *pass)
 	v->stream->body = body_begin(v->serve, &v->burst->now, v->turn->blocks, pass);
 	if (!v->stream->body)
 		refuse_connection(v->serve, v->turn, "a write");
-	else if (!v->stream->ask)
+	else if (reads_on(v->stream))
 		give_room(v);
 }
 
@@ -222,7 +280,7 @@ end_body(struct visit *v, uint32_t count)
 	if (count == 0) {
 		body_release(v->serve, v->turn->blocks, body);
 		v->stream->body = NULL;
-	} else if (body->status != OP_STATUS_OK) {
+	} else if (body->status != OP_STATUS_OK && !v->stream->ask) { /* else unpark() does this */
 		body_claim(v->serve, &v->burst->now, body, &v->burst->requests[v->burst->request_count],
 		    &v->burst->responses[v->burst->request_count]);
 	}
@@ -261,15 +319,20 @@ take_pass(struct visit *v)
 	if (body && pass.consumed + pass.count > 0)
 		end_body(v, pass.count);
 	if (pass.count > 0)
-		go(v, view_of(input.data, pass.consumed), pass.count);
+		go(v, &pass);
 	if (pass.body && !pass.close)
 		begin_body(v, &pass);
 	/* No whole command will come any more. */
 	stream->closing = pass.close || (turn->finished && !pass.more && !pass.body);
 	if (__builtin_expect(pass.close, 0))
 		facts_hang_up(v->serve, turn->id.index);
-	if (stream->ask)
-		return false;
+	if (stream->ask) {
+		if (!pipeline_is_open(stream))
+			return false;
+		v->is_held = pass.is_held && pass.count == 0;
+		turn->again = !v->is_held && pass.more && pass.count + pass.consumed > 0;
+		return turn->again && !stream->body && !stream->closing && !turn->abort;
+	}
 	turn->close |= stream->closing;
 	if (__builtin_expect(pass.is_held, 0) && pass.count == 0) {
 		clients_hold(v->serve, turn, pass.lacks_memory);
@@ -288,7 +351,7 @@ static ON_WORKER void
 take_passes(struct visit *v)
 {
 	for (uint32_t n = 0; n < STREAM_PASSES_MAX; n++) {
-		if (!has_room(v->burst))
+		if (!has_room(v->burst) || (v->stream->ask && !pipeline_has_room(v->serve, v->stream->ask)))
 			break;
 		if (!take_pass(v))
 			return;
@@ -354,6 +417,79 @@ fill(struct visit *v)
 	return true;
 }
 
+/* All passes before the parked one are answered, so it is treated as if it had just been parsed. */
+static ON_WORKER void
+unpark(struct visit *v)
+{
+	struct stream_body *body = v->stream->body;
+	struct ask *ask = v->stream->ask;
+
+	ask->place = ASK_ALONE;
+	if (body && body->parsed && body->status != OP_STATUS_OK) {
+		body_claim(v->serve, &v->burst->now, body, ask->requests, ask->responses);
+		ask->answered |= ask->requests->op == OP_ANSWERED;
+	}
+	if (serve_read_level(v->serve) != LEVEL_DEFAULT)
+		level_set_reads(serve_read_level(v->serve), ask->requests, ask->count);
+	ask->waits = budget_applies(ask->requests, ask->count) ||
+	    room_lacks(v->serve, &v->burst->now, ask->requests, ask->count);
+}
+
+/* Adds frames for the finished passes at the head of the pipeline. Returns the first other pass, or NULL. */
+static ON_WORKER struct ask *
+answer_passes(struct visit *v)
+{
+	struct ask *ask = v->stream->ask;
+
+	for (uint32_t n = 0; n < STREAM_PASSES_MAX && ask && ask->place == ASK_AHEAD && ask->ready; n++) {
+		const bool has_early_writes = pipeline_has_early_writes(ask);
+
+		if (!has_room(v->burst) || (has_early_writes && n > 0))
+			break;
+		if (has_early_writes)
+			pipeline_renew(v->serve, ask);
+		if (!ask_restore(v->serve, v->burst, ask))
+			break;
+		add_frame(v, view_of(ask->bytes, ask->bytes_len), ask->count, ask->stamp);
+		v->burst->frames[v->burst->frame_count - 1].uncommitted = false; /* the stream's body is a later pass's */
+		ask = ask->behind;
+	}
+	return ask;
+}
+
+/* Decides when a connection with a pipeline has its next turn. `rest` is what answer_passes() has returned. */
+static ON_WORKER void
+follow_pipeline(struct visit *v, const struct ask *rest)
+{
+	struct stream *stream = v->stream;
+	struct turn *turn = v->turn;
+	const bool is_filling = stream->body && stream->body->given > 0;
+	bool waits;
+
+	stream->closing |= turn->close;
+	turn->close = !rest && stream->closing;
+	if (!rest) {
+		turn->again = !turn->close;
+		return;
+	}
+	waits = stream->closing || v->is_held || (!is_filling && !pipeline_has_room(v->serve, stream->ask));
+	/* The bounds were checked with the passes that this burst answers, so another turn may find room. */
+	turn->again = rest->ready || (turn->again && !waits) || (waits && rest != stream->ask);
+	turn->pause = waits && !turn->again;
+}
+
+/* The turn of a connection whose passes are in flight. */
+static ON_WORKER void __attribute__((noinline))
+advance_pipeline(struct visit *v)
+{
+	struct stream *stream = v->stream;
+	const struct ask *rest = answer_passes(v);
+
+	if (!stream->closing && reads_on(stream) && (!stream->body || fill(v)) && rest)
+		take_passes(v);
+	follow_pipeline(v, rest);
+}
+
 static ON_WORKER void
 begin(struct visit *v)
 {
@@ -368,7 +504,7 @@ static ON_WORKER void
 take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 {
 	struct visit v = { serve, burst, turn, &serve->streams.table[turn->id.index],
-		protocol_of(serve, turn->service) };
+		protocol_of(serve, turn->service), false };
 	const struct facts_client *entry = &serve->facts.table[turn->id.index];
 
 	CHECK(turn->id.index < serve->streams.size);
@@ -384,12 +520,20 @@ take_turn(struct serve *serve, struct burst *burst, struct turn *turn)
 		serve->notifies = true; /* until the next round */
 	if (__builtin_expect(serve->notifies, 0) && !turn->closed && !notify_begin_turn(serve, turn, v.stream))
 		return;
-	if (turn->closed)
+	if (turn->closed) {
 		end(serve, v.stream);
-	else if (v.stream->ask)
+	} else if (!v.stream->ask) {
+		if (!v.stream->body || fill(&v))
+			take_passes(&v);
+		if (__builtin_expect(pipeline_is_open(v.stream), 0))
+			follow_pipeline(&v, v.stream->ask);
+	} else if (v.stream->ask->place == ASK_AHEAD) {
+		advance_pipeline(&v);
+	} else {
+		if (v.stream->ask->place == ASK_PARKED)
+			unpark(&v);
 		resume(&v);
-	else if (!v.stream->body || fill(&v))
-		take_passes(&v);
+	}
 }
 
 void
@@ -409,6 +553,10 @@ streams_parse(struct serve *serve, struct burst *burst)
 static ON_WORKER void
 settle(struct serve *serve, struct turn *turn, struct stream *stream)
 {
+	if (pipeline_is_open(stream)) {
+		ask_release(serve, pipeline_take(serve, stream));
+		return;
+	}
 	if (stream->ask) {
 		ask_release(serve, stream->ask);
 		stream->ask = NULL;
@@ -446,6 +594,7 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	struct ask *ask = ask_take(turn->blocks, frame->input, burst->requests + frame->first, frame->count);
 	uint64_t deferred;
 
+	CHECK(!pipeline_is_open(stream)); /* others have executed such a pass, and its reply is short */
 	if (!ask)
 		return NULL;
 	deferred = frame->rereads ? isolation_take_deferred(ask->requests, ask->count) : 0;

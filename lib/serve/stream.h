@@ -9,8 +9,8 @@
  *   A connection reads    its input is parsed, pass by pass
  *                waits    for its ask; paused, nothing of its input is parsed. When resumed, the pass is run
  *                fills    the room of a large value; with all of it there it reads again
- * Order: replies of a connection come in the order of its requests. Nothing of a connection's input is parsed while an
- *   earlier pass waits for others.
+ * Order: replies of a connection come in the order of its requests. Nothing of a connection's input is parsed
+ *   while an earlier pass waits for others, unless that pass has only plain writes (serve/pipeline.h).
  * Threads: the worker's lcore. Memory: one struct stream a connection, taken at creation and touched by its first turn; the
  *   rest from the turn's blocks.
  * Bounds: STREAM_PASSES_MAX passes of a turn, BURST_PASSES_MAX of a burst; what is behind has its turn in the next round.
@@ -46,6 +46,7 @@ struct streams {
 	/* owner lcore */
 	struct blocks *blocks; /* of the turns; NULL: there were none */
 	uint64_t now_ns;       /* of the last turns */
+	uint32_t followers;    /* passes that are queued behind another one (pipeline.h) */
 	uint64_t body_bytes;   /* of items whose values are on their way */
 	uint8_t swallow[BODY_SWALLOW]; /* bytes that nobody wants */
 };

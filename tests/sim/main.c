@@ -35,7 +35,7 @@ static const struct kind {
 	{ "groups", promise_run_groups }, { "feeds", promise_run_feeds },
 	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
 	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "policies", power_run_policies },
-	{ "reads", promise_run_reads }, { "membership", swarm_run },
+	{ "reads", promise_run_reads }, { "pipelines", promise_run_pipelines }, { "membership", swarm_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -210,6 +210,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			    seed_shows(promise_run_pubsub, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_sentinel, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_reads, first + round * STALLS_TRIES + k, mutation) ||
+			    seed_shows(promise_run_pipelines, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_steps, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_groups, first + round * STALLS_TRIES + k, mutation) ||
 			    seed_shows(promise_run_queues, first + round * STALLS_TRIES + k, mutation) ||
@@ -362,7 +363,7 @@ main(int argc, char **argv)
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
 	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd,\n"
-	    "      policies, sentinel, reads\n"
+	    "      policies, sentinel, reads, pipelines\n"
 	    "      or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

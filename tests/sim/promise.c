@@ -17,6 +17,7 @@
 #include "tests/sim/nodes/process.h"
 #include "tests/sim/workloads/pubsub.h"
 #include "tests/sim/workloads/queues.h"
+#include "tests/sim/workloads/pipelines.h"
 #include "tests/sim/workloads/reads.h"
 #include "tests/sim/nodes/slow_resync.h"
 #include "tests/sim/stack.h"
@@ -829,5 +830,27 @@ promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 	run_reads(sim, company);
 	step_ns = STEP_NS;
 	process_set_replica_reads(false);
+	return !sim->failure[0];
+}
+
+/* --- pipelines --------------------------------------------------------------------------------------------- */
+
+bool
+promise_run_pipelines(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
+{
+	step_ns = PIPELINES_STEP_NS;
+	open_cluster(sim, seed, mutation, verbose);
+	stack_open_clients(sim);
+	stack_quiet(sim);
+	for (uint16_t i = 0; i < sim->node_count; i++)
+		sim_start(sim, i);
+	await_complete(sim);
+	pipelines_open(sim);
+	sim->network.delay_max_ns = prng_below(&sim->prng, 2) ? 10 * NS_PER_MS : NS_PER_MS;
+	run_faults(sim, pipelines_step);
+	sim->network.delay_max_ns = NS_PER_MS;
+	await_complete(sim);
+	pipelines_finish(sim);
+	step_ns = STEP_NS;
 	return !sim->failure[0];
 }

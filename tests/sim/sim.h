@@ -99,6 +99,8 @@ bool promise_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool v
 bool promise_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* With those of reads.h, and unequal clocks. Odd seeds evict, a quarter flush, and a sixteenth end replication. */
 bool promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* With those of pipelines.h. */
+bool promise_run_pipelines(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* power.c: whole nodes with disks lose power, are killed and are stopped. */
 bool power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);

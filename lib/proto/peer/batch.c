@@ -125,7 +125,7 @@ batch_number_compose(struct writer *out, uint32_t index, const struct request *r
 	store_le64(at, request->client);
 	store_le64(at + 8, request->sequence);
 	store_le64(at + 16, request->floor);
-	store_le64(at + 24, index);
+	store_le64(at + 24, index | (request->flags & REQUEST_AFTER ? (uint32_t)request->after << 16 : 0));
 }
 
 void
@@ -270,7 +270,8 @@ batch_number_next(struct batch_reader *batch, uint32_t *index, struct request *n
 		return false;
 	*index = at[24];
 	*number = (struct request){ .flags = REQUEST_ONCE, .client = load_le64(at), .sequence = load_le64(at + 8),
-		.floor = load_le64(at + 16) };
+		.floor = load_le64(at + 16), .after = load_le16(at + 26) };
+	number->flags |= number->after != 0 ? REQUEST_AFTER : 0;
 	return true;
 }
 

@@ -815,9 +815,29 @@ parse(struct stream_pass *pass)
 		parse_with_prefixes(pass);
 }
 
+/* Commands with one key and a short reply settle only because they may be deferred, or for the prefix of their key. */
+static bool
+may_go_ahead(const struct stream_pass *pass)
+{
+	const struct resp_memory *memory = resp_state(pass->state)->memory;
+
+	if (memory && (memory->text.bytes || memory->expanded.bytes || memory->made.bytes || memory->words.bytes))
+		return false;
+	for (const struct request *request = pass->requests; request < pass->requests + pass->count; request++) {
+		const struct resp_command *command = request->verb < RESP_VERB_COUNT ? resp_command(request->verb) : NULL;
+
+		if (!command || !resp_has_one_key(command) || (request->text_at & RESP_IN_TEXT))
+			return false;
+		if (request->op == OP_COMMAND &&
+		    (request->local != RESP_REPLY_SINGLE || !(command->flags & (RESP_FLAG_BRIEF | RESP_FLAG_HASH_WRITE))))
+			return false;
+	}
+	return true;
+}
+
 const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = resp_release,
 	.notify = resp_notify, .is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined,
 	.abandon = resp_abandon, .client_name = resp_client_name, .survives_reload = resp_survives_reload,
-	.counts_commands = true,
+	.may_go_ahead = may_go_ahead, .counts_commands = true,
 };

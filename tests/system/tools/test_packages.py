@@ -83,7 +83,8 @@ def first_minutes():
     text += pathlib.Path(rack.ROOT, "doc/use/LIBRARY.md").read_text().replace('"localhost"', '"n1"')
     blocks = {}
     for language, code in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S):
-        blocks[language] = blocks.get(language, "") + code
+        if not language or language not in blocks:  # of programs, only the first needs no other package
+            blocks[language] = blocks.get(language, "") + code
     return blocks
 
 
@@ -97,11 +98,10 @@ def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
         outputs[command] = client(root, wire, command) if ours else wire.exec("bash", "-ec", command).stdout
     assert outputs["slipring get greeting"] == "hello"
     assert 0 < int(outputs["redis-cli -h n1 ttl greeting"]) <= 600
-    include, _, code = blocks["c"].partition("\n")
-    (tmp_path / "first.c").write_text(f"{include}\nint main(void) {{{code}}}\n")
+    (tmp_path / "first.c").write_text(blocks["c"])
     run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include",
         root / f"{libdir}/libslipring.so")
-    assert client(root, wire, "slipring del greeting; /tmp/first; slipring get greeting").endswith("hello, world")
+    assert client(root, wire, "slipring del greeting >/dev/null; /tmp/first; slipring get greeting").split() == ["hello"] * 2
     assert "b'hello, world'" in client(root, wire, f"python3 -c {shlex.quote(blocks['python'])}")
 
 
