@@ -7,6 +7,7 @@
  *   A core's figure includes one copy of each packet that it sends. Not measured: the NIC, IP and UDP headers, the
  *   workers' copies of packets between nodes, mailboxes, and cache lines that move between CPUs.
  *   With --threads, data is encrypted and decrypted outside the cores' turns, as replication threads do it.
+ *   With --load, a RESP connection sends the batch: SETs, or ZADDs that give members of one large set new scores.
  * At the end every node must have the last value of every key. One line of JSON per batch size goes to stdout.
  */
 #include <getopt.h>
@@ -27,6 +28,7 @@
 #include "store/reclaim.h"
 
 enum { NODES = 3, KEYS = 20000, VALUE_MAX = 1024, ROOM = 2048, SPARES = 256, PACKETS = 1024, STEPS_MAX = 20000 };
+enum { BATCH_MAX = 256, MEMBERS = 100000 };
 enum party { LEADER_WORKER, LEADER_CORE, REPLICA_CORE, REPLICA_WORKER, THREADS, PARTIES };
 
 static const char *const party_names[PARTIES] = { "leader worker", "leader core", "replica core", "replica worker",
@@ -56,11 +58,22 @@ struct side {
 	uint8_t bytes[PACKETS * UDP_PAYLOAD_MAX]; /* of those packets; workers have assembled the bundles */
 };
 
+struct connection_end {
+	struct blocks blocks;
+	struct outq out;
+	struct turn turn;
+	bool is_open, is_paused;
+	uint32_t len, consumed;
+	char input[BATCH_MAX * (VALUE_MAX + 128)];
+};
+
 static struct bench {
 	struct side sides[NODES]; /* the first one leads all keys that are written */
 	struct now now;
 	struct prng prng;
 	bool threads;
+	enum { LOAD_NATIVE, LOAD_SET, LOAD_ZADD } load;
+	struct connection_end client; /* for the loads of RESP */
 	uint32_t value_len, keys[KEYS], values[KEYS]; /* values: the number of each key's last write */
 	uint64_t cookie, sequence, acknowledged, packets, cycles[PARTIES];
 } bench = { .value_len = 64, .now = { .mono_ns = NS_PER_SEC, .wall_ms = 1800000000000 }, .sequence = 1 };
@@ -148,9 +161,43 @@ run_threads(struct side *side)
 
 /* --- a worker's turn ---------------------------------------------------------------------------- */
 
+/* The transport's part of a turn, for the one connection at the leader. */
+static void
+begin_turn(struct burst *burst)
+{
+	struct connection_end *client = &bench.client;
+
+	client->is_paused &= burst->resumed_count == 0;
+	client->turn = (struct turn){ .service = SERVICE_RESP, .opened = !client->is_open, .out = &client->out,
+		.blocks = &client->blocks, .input = view_of(client->input + client->consumed, client->len - client->consumed) };
+	burst->turns = &client->turn;
+	burst->turn_count = !client->is_paused;
+	burst->resumed_count = 0;
+	client->is_open = true;
+}
+
+static void
+end_turn(struct burst *burst)
+{
+	struct connection_end *client = &bench.client;
+	uint8_t reply;
+
+	if (burst->turn_count == 0)
+		return;
+	client->is_paused = client->turn.pause;
+	client->consumed += client->turn.consumed;
+	for (uint32_t at = 0; at < client->out.len; at += reply == '+' ? sizeof "+OK\r" : sizeof ":0\r", bench.acknowledged++) {
+		outq_read(&client->out, at, &reply, 1);
+		if (reply != '+' && reply != ':')
+			fail("a command was refused");
+	}
+	outq_clear(&client->blocks, &client->out);
+}
+
 static void
 run_worker(struct side *side)
 {
+	const bool has_client = bench.load != LOAD_NATIVE && side == bench.sides;
 	struct burst *burst = &side->burst;
 	struct mail *mail;
 
@@ -162,9 +209,13 @@ run_worker(struct side *side)
 	while ((mail = mail_line_take(&side->for_worker)) != NULL)
 		if (!host_accept(side->serve, burst, &side->counters, mail))
 			mail_line_add(&side->for_core, mail);
+	if (has_client)
+		begin_turn(burst);
 	serve_parse(side->serve, burst);
 	serve_run(side->serve, burst);
 	serve_compose(side->serve, burst);
+	if (has_client)
+		end_turn(burst);
 	for (uint32_t i = 0; i < burst->outbox.count; i++)
 		mail_line_add(burst->outbox.mails[i].to == MAIL_CORE ? &side->for_core : &side->for_worker,
 		    burst->outbox.mails[i].mail);
@@ -213,6 +264,45 @@ request_sets(uint32_t count)
 		leader->burst.datagrams[leader->burst.datagram_count++] = (struct datagram){ .pkt = &leader->pkts[i],
 			.service = SERVICE_NATIVE, .payload = payload, .payload_len = (uint16_t)(out.at - payload),
 			.peer = { .port = 4000, .local_port = 7411 } };
+	}
+}
+
+static void
+add_word(struct view word)
+{
+	struct connection_end *client = &bench.client;
+
+	client->len += (uint32_t)sprintf(client->input + client->len, "$%u\r\n", word.len);
+	memcpy(client->input + client->len, word.data, word.len);
+	memcpy(client->input + client->len + word.len, "\r\n", 2);
+	client->len += word.len + 2;
+}
+
+/* Each member is added once before any gets a new score. */
+static void
+request_commands(uint32_t count)
+{
+	struct connection_end *client = &bench.client;
+	uint8_t key[WORKLOAD_KEY_LEN], value[VALUE_MAX];
+
+	client->len = client->consumed = 0;
+	for (uint32_t i = 0; i < count; i++, bench.sequence++) {
+		const uint32_t index = bench.load == LOAD_SET ? (uint32_t)prng_below(&bench.prng, KEYS - 1) : KEYS - 1;
+		char number[16];
+
+		client->len += (uint32_t)sprintf(client->input + client->len, "*%d\r\n", bench.load == LOAD_SET ? 3 : 4);
+		add_word(view_text(bench.load == LOAD_SET ? "SET" : "ZADD"));
+		workload_key(key, bench.keys[index]);
+		add_word(view_of(key, sizeof key));
+		if (bench.load == LOAD_SET) {
+			workload_value(value, bench.value_len, bench.values[index] = (uint32_t)bench.sequence);
+			add_word(view_of(value, bench.value_len));
+			continue;
+		}
+		sprintf(number, "%u", (uint32_t)prng_below(&bench.prng, MEMBERS));
+		add_word(view_text(number));
+		sprintf(number, "m%u", (uint32_t)(bench.sequence < MEMBERS ? bench.sequence : prng_below(&bench.prng, MEMBERS)));
+		add_word(view_text(number));
 	}
 }
 
@@ -278,7 +368,7 @@ commit_batch(uint32_t count)
 {
 	memset(bench.cycles, 0, sizeof bench.cycles);
 	bench.acknowledged = 0;
-	request_sets(count);
+	(bench.load == LOAD_NATIVE ? request_sets : request_commands)(count);
 	for (uint32_t steps = 0; bench.acknowledged < count; steps++) {
 		if (steps == STEPS_MAX)
 			fail("a SET was not acknowledged");
@@ -292,6 +382,8 @@ measure(uint32_t batch, uint32_t rounds)
 	static struct histogram cycles[PARTIES];
 	uint64_t packets;
 
+	while (bench.load == LOAD_ZADD && bench.sequence < MEMBERS)
+		commit_batch(BATCH_MAX);
 	for (uint32_t r = 0; r < rounds / 4; r++)
 		commit_batch(batch);
 	packets = bench.packets;
@@ -358,7 +450,8 @@ open_side(struct side *side, uint16_t number)
 	const struct store_config store = { .shard_count = 1, .memory_bytes = 128ull << 20, .items_max = 4ull * KEYS,
 		.expected_item_size = 128, .node = number, .secret = "store's secret..", .staged_max = 32768 };
 	struct serve_config serve = { .worker_count = 1, .counters = &side->counters, .native_port = 7411,
-		.all_counters = { &side->counters }, .cookie_secret = "cookie's secret", .version = "bench" };
+		.all_counters = { &side->counters }, .cookie_secret = "cookie's secret", .version = "bench",
+		.connections_max = 1, .protocols[SERVICE_RESP] = &resp_stream_protocol };
 	struct error error;
 
 	serve.store = side->store = store_create(&store, &error);
@@ -419,7 +512,7 @@ static void
 parse_options(int argc, char **argv, uint32_t *rounds, uint32_t *batch)
 {
 	static const struct option longs[] = { { "rounds", 1, 0, 'r' }, { "batch", 1, 0, 'b' }, { "value", 1, 0, 'v' },
-		{ "threads", 0, 0, 't' }, { 0 } };
+		{ "threads", 0, 0, 't' }, { "load", 1, 0, 'l' }, { 0 } };
 	bool wrong = false;
 
 	for (int letter; (letter = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -428,11 +521,16 @@ parse_options(int argc, char **argv, uint32_t *rounds, uint32_t *batch)
 		case 'b': *batch = (uint32_t)atoi(optarg); break;
 		case 'v': bench.value_len = (uint32_t)atoi(optarg); break;
 		case 't': bench.threads = true; break;
+		case 'l':
+			bench.load = strcmp(optarg, "set") == 0 ? LOAD_SET : LOAD_ZADD;
+			wrong |= bench.load == LOAD_ZADD && strcmp(optarg, "zadd") != 0;
+			break;
 		default: wrong = true; break;
 		}
 	}
-	if (wrong || optind < argc || *rounds == 0 || *batch > 256 || bench.value_len > VALUE_MAX) {
-		fputs("usage: bench_commit [--rounds N] [--batch 1..256] [--value 0..1024] [--threads]\n", stderr);
+	if (wrong || optind < argc || *rounds == 0 || *batch > BATCH_MAX || bench.value_len > VALUE_MAX) {
+		fputs("usage: bench_commit [--rounds N] [--batch 1..256] [--value 0..1024] [--threads]\n"
+		    "    [--load set|zadd]\n", stderr);
 		exit(2);
 	}
 }
@@ -455,6 +553,8 @@ main(int argc, char **argv)
 	aead_start();
 	role_worker_begin();
 	reclaim_register();
+	if (!blocks_init(&bench.client.blocks, 64 << 20))
+		fail("no memory");
 	for (int i = 0; i < NODES; i++)
 		open_side(&bench.sides[i], (uint16_t)(i + 1));
 	form_cluster();

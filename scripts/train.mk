@@ -4,7 +4,7 @@
 # Not the comparisons of secrets (lib/seal/seal.c): they are to take the same time whichever way they go.
 
 TRAINED := $(OUT)/train/done
-TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,hops pipeline tcp)
+TRAINERS := $(patsubst %,$(OUT)/train/bench/bench_%,commit hops pipeline tcp)
 
 # TRAIN=no builds without counts. So does a cross build, whose programs do not run here.
 ifneq ($(and $(filter tuned profile,$(FLAVOUR)),$(filter-out no,$(or $(TRAIN),$(if $(CROSS),no,yes)))),)

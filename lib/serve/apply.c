@@ -148,7 +148,6 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 			*digest = store_digest(serve->config.store, change->key);
 			wishes[pages++] = (struct page_wish){ .name = page_key_tree(change->key),
 				.number = page_key_number(change->key) };
-			shard_prefetch_write(serve->shard, *digest);
 		} else if (change_is_write(change->kind)) {
 			*digest = store_digest(serve->config.store, change->key);
 			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };

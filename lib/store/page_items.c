@@ -48,7 +48,7 @@ shard_prefetch_write(const struct shard *shard, uint64_t digest)
 
 /*
  * Whoever else reads a page does so on the owner, and copies it at once. These are the exceptions:
- *   - With replicas or a log, the control core reads staged items. Checkpoints and resyncs exist only there.
+ *   - With replicas or a log, the control core reads submitted items. Checkpoints and resyncs exist only there.
  *   - A transaction or a script can be aborted after its first command.
  *   - A paused long step refers to the pages that it has read.
  *   - Long replies and backups read a snapshot, which copies a page only when that leaves the table.
@@ -70,6 +70,31 @@ bool
 shard_may_patch_page(const struct shard *shard, const struct tree_name *name, uint64_t digest)
 {
 	return !shard_is_staged(shard, digest) && has_no_reader(shard, name);
+}
+
+uint64_t
+shard_find_open_page(const struct shard *shard, const struct tree_name *name, const struct item *page)
+{
+	const struct staged *staged = shard->staging;
+	uint64_t write;
+
+	/* The version only saves most pages a lookup. */
+	if (!staged || page->version < staged->run_version || !has_no_reader(shard, name))
+		return 0;
+	write = staged_find_write(staged, page, keymap_digest(shard->trees.secret, item_key(page)));
+	return write != 0 && staged_run_goes_on(shard, write) ? write : 0;
+}
+
+bool
+shard_is_open(const struct shard *shard, uint64_t write)
+{
+	return staged_run_goes_on(shard, write);
+}
+
+void
+shard_join_open(struct shard *shard, uint64_t write)
+{
+	CHECK(staged_join_run(shard->staging, write));
 }
 
 /* The longest value that the item can hold. */

@@ -46,6 +46,17 @@ page_of_value(const uint8_t *value)
 bool shard_may_rewrite(const struct shard *shard, const struct tree_name *name) ON_WORKER;
 /* The same for one page, and a patch that is not staged: from a leader, or from the log. */
 bool shard_may_patch_page(const struct shard *shard, const struct tree_name *name, uint64_t digest) ON_WORKER;
+/*
+ * With staged writes, a page may change in place while its write is *open*: nobody else has seen that write, and the
+ * next one will be in its run (staged.h). So the pages near a tree's root are staged once in a round, instead of once
+ * for each command. Returns the number of the open write, or 0.
+ */
+uint64_t shard_find_open_page(const struct shard *shard, const struct tree_name *name,
+    const struct item *page) ON_WORKER;
+/* Whether that write is still open. The command's head must then be published at once, without evicting anything. */
+bool shard_is_open(const struct shard *shard, uint64_t write) ON_WORKER;
+/* Right after that head: makes it one group with the open write, so that no replica applies only one of them. */
+void shard_join_open(struct shard *shard, uint64_t write) ON_WORKER;
 /* Whether the item has room for a value of this length. One of a lower size class may leave `spare` bytes. */
 bool page_fits(const struct item *page, uint32_t len, uint32_t spare);
 /*

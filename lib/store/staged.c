@@ -155,6 +155,8 @@ append_write(struct staged *staged, struct staged_write write)
 	if (staged->put <= staged->submitted || staged_write_at(staged, staged->put)->slot != write.slot ||
 	    (staged->run_bytes > STAGED_RUN_BYTES && !write.joined))
 		staged_end_run(staged);
+	if (staged->run_bytes == 0)
+		staged->run_version = write.version;
 	staged->run_bytes += STAGED_RECORD_BYTES + (write.item ? write.item->value_len : 0);
 	staged_link(staged, &write, ++staged->put);
 	*staged_write_at(staged, staged->put) = write;
@@ -200,9 +202,31 @@ precedes_in_group(const struct staged *staged, uint64_t number)
 	return number == staged->put - 1 && number > staged->group_from && number > staged->submitted;
 }
 
-/* Makes the run one group, if it has both this write and the last one. Tracking must learn of each author. */
-static bool
-join_run(struct staged *staged, uint64_t number)
+uint64_t
+staged_find_write(const struct staged *staged, const struct item *page, uint64_t digest)
+{
+	const struct staged_write *write;
+
+	for (uint64_t at = *staged_key_head(staged, digest); at > staged->gone; at = write->older_by_key) {
+		write = staged_write_at(staged, at);
+		if (write->item == page)
+			return write->stores && !write->removes && !write->ended ? at : 0;
+	}
+	return 0;
+}
+
+bool
+staged_run_goes_on(const struct shard *shard, uint64_t number)
+{
+	const struct staged *staged = shard->staging;
+
+	return number > staged->run_from && number > staged->submitted && staged->run_bytes <= STAGED_RUN_BYTES &&
+	    staged->group_from <= staged->put && staged_write_at(staged, number)->author == shard->author;
+}
+
+/* Tracking must learn of each author. */
+bool
+staged_join_run(struct staged *staged, uint64_t number)
 {
 	if (number <= staged->run_from ||
 	    staged_write_at(staged, number)->author != staged_write_at(staged, staged->put)->author)
@@ -232,7 +256,7 @@ supersede_write(struct shard *shard, bool is_of_collection)
 	if (!write->stores || write->removes)
 		return;
 	is_large = write->item->value_len >= STAGED_LARGE_LEN && last->item->value_len >= STAGED_LARGE_LEN;
-	if (!(is_large && precedes_in_group(staged, number)) && !(is_of_collection && join_run(staged, number))) {
+	if (!(is_large && precedes_in_group(staged, number)) && !(is_of_collection && staged_join_run(staged, number))) {
 		write->superseded = is_large;
 		shard->superseded_bytes += is_large ? item_bytes(write->item) : 0;
 		return;
@@ -670,6 +694,8 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 	if (number <= __atomic_load_n(&staged->committed, __ATOMIC_ACQUIRE))
 		return;
 	write = staged_write_at(staged, number);
+	if (number + PREFETCH_AHEAD <= staged_submitted(staged)) /* the caller reads the next items too */
+		__builtin_prefetch(staged_write_at(staged, number + PREFETCH_AHEAD)->item);
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
 		.kind = write->kind, .joined = write->joined, .is_eviction = write->is_eviction,
 		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,

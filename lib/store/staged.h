@@ -80,6 +80,7 @@ struct staged { // NOLINT(clang-analyzer-optin.performance.Padding): cache lines
 	uint64_t group_from;            /* writes after this one may form a group; UINT64_MAX: no group is open */
 	uint64_t run_from, run_joined;  /* the run has the writes after the first, and is one group up to the second */
 	uint64_t run_bytes;
+	uint64_t run_version;           /* of the run's first write */
 	uint64_t last_wanting;          /* the last write with `wants_patch` */
 	uint64_t due;                   /* above `gone` while a commit takes several calls */
 	uint32_t promised;              /* writes that a large write set has yet to stage */
@@ -104,6 +105,12 @@ uint64_t staged_bytes(const struct staged *staged);
 bool staged_has(const struct staged *staged, uint32_t position);
 /* The item that an uncommitted write has replaced. NULL: the key had none. */
 const struct item *staged_replaced(const struct shard *shard, const struct staged_write *last);
+/* The number of the write that has stored this page, if the page is its key's newest item; or 0. */
+uint64_t staged_find_write(const struct staged *staged, const struct item *page, uint64_t digest);
+/* Whether the next write of the shard's author will be in one run with that write, if it is of the same slot. */
+bool staged_run_goes_on(const struct shard *shard, uint64_t number);
+/* Makes the run one group, if it has both this write and the last one. Returns whether it has. */
+bool staged_join_run(struct staged *staged, uint64_t number);
 /* No later write replaces an earlier one as a part of its run. */
 void staged_end_run(struct staged *staged);
 /* The digest of the key at a position that holds `keymap_nothing`. */

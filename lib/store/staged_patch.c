@@ -3,6 +3,8 @@
 #include "store/flush.h"
 #include "store/staged_ring.h"
 
+enum { PATCH_BATCH = 16, PREFETCHED_MAX = 704 /* a page of the default size */ };
+
 /*
  * A flush may hide a base below this version, but not the write that was made from it. Another thread may be choosing a
  * flush's version. If it begins after this call, it sees the versions of all staged writes, and its flush hides them.
@@ -50,24 +52,63 @@ make_recipe(struct patch_recipe *recipe, const struct item *base, const struct i
 	return patch_make(recipe, &from, &to);
 }
 
+static void
+prefetch_item(const struct item *item, uint32_t value_len)
+{
+	for (uint32_t at = 0; at < PREFETCHED_MAX && at < value_len + 128; at += 64)
+		__builtin_prefetch((const uint8_t *)item + at);
+}
+
+/* Items and bases have left the CPU's cache during a long round. Each loop lets the misses of the next one overlap. */
+static void
+patch_batch(struct shard *shard, const uint64_t *numbers, uint32_t count, uint64_t lasting)
+{
+	struct staged *staged = shard->staging;
+	const struct item *bases[PATCH_BATCH];
+
+	for (uint32_t i = 0; i < count; i++)
+		bases[i] = staged_replaced(shard, staged_write_at(staged, numbers[i]));
+	for (uint32_t i = 0; i < count; i++)
+		__builtin_prefetch(bases[i]);
+	for (uint32_t i = 0; i < count; i++) {
+		struct staged_write *write = staged_write_at(staged, numbers[i]);
+
+		if (i + 1 < count && bases[i + 1]) {
+			const struct item *next = staged_write_at(staged, numbers[i + 1])->item;
+
+			prefetch_item(next, next->value_len);
+			prefetch_item(bases[i + 1], next->value_len);
+		}
+		if (!bases[i] || bases[i]->version < lasting)
+			continue;
+		write->patched = make_recipe(staged_recipe_at(staged, numbers[i]), bases[i], write->item);
+		if (write->patched && !__atomic_load_n(&shard->fence->has_patches, __ATOMIC_RELAXED))
+			__atomic_store_n(&shard->fence->has_patches, true, __ATOMIC_RELAXED);
+	}
+}
+
 void
 staged_patch(struct shard *shard, uint64_t after)
 {
 	struct staged *staged = shard->staging;
-	uint64_t lasting;
+	uint64_t lasting, numbers[PATCH_BATCH];
+	uint32_t count = 0;
 
 	if (!__atomic_load_n(&shard->fence->makes_patches, __ATOMIC_RELAXED))
 		return;
 	lasting = lasting_version(shard);
 	for (uint64_t number = (after > staged->gone ? after : staged->gone) + 1; number <= staged->put; number++) {
-		struct staged_write *write = staged_write_at(staged, number);
-		const struct item *base = write->wants_patch && !write->ended ? staged_replaced(shard, write) : NULL;
+		const struct staged_write *write = staged_write_at(staged, number);
 
-		if (!base || base->version < lasting)
+		if (!write->wants_patch || write->ended)
 			continue;
-		__builtin_prefetch(staged_recipe_at(staged, number + 2), 1);
-		write->patched = make_recipe(staged_recipe_at(staged, number), base, write->item);
-		if (write->patched && !__atomic_load_n(&shard->fence->has_patches, __ATOMIC_RELAXED))
-			__atomic_store_n(&shard->fence->has_patches, true, __ATOMIC_RELAXED);
+		__builtin_prefetch(write->item);
+		__builtin_prefetch(staged_recipe_at(staged, number), 1);
+		numbers[count++] = number;
+		if (count < PATCH_BATCH)
+			continue;
+		patch_batch(shard, numbers, count, lasting);
+		count = 0;
 	}
+	patch_batch(shard, numbers, count, lasting);
 }

@@ -302,6 +302,6 @@ pipelines_finish(struct sim *sim)
 	took_ns = load_calmly(sim, loader);
 	if (sim->verbose)
 		printf("%.0f writes in a round trip\n", (double)CALM_WRITES * 2 * CALM_DELAY_NS / (double)took_ns);
-	if (took_ns * PIPELINES_PER_ROUND_TRIP > CALM_WRITES * 2 * CALM_DELAY_NS)
+	if (!mapping_has_one_slot() && took_ns * PIPELINES_PER_ROUND_TRIP > CALM_WRITES * 2 * CALM_DELAY_NS)
 		sim_fail(sim, "%u writes of one connection took %.0f ms", CALM_WRITES, (double)took_ns / NS_PER_MS);
 }

@@ -85,6 +85,7 @@ storage_begin(struct storage *storage, struct serve *serve, const struct now *no
 	storage->serve = serve;
 	storage->now = now;
 	storage->key_len = 0;
+	storage->open_write = 0;
 }
 
 /* Ids must differ between all nodes and their restarts, and no client may guess one. */
@@ -244,19 +245,56 @@ storage_allow_rewrites(struct storage *storage, const struct tree_name *name)
 	storage->source.undo = shard_may_rewrite(storage->serve->shard, name) ? &storage->undo : NULL;
 }
 
+/* A new page might make the shard evict while the head is published, which could end the run of the open writes. */
+static ON_WORKER void
+plan_open_pages(struct paged *paged)
+{
+	struct storage *storage = storage_of(paged->pages.space);
+
+	for (const struct page_copy *page = paged->pages.changed; page; page = page->next)
+		if (page->is_freed || !page->stored.data)
+			return;
+	for (struct page_copy *page = paged->pages.changed; page; page = page->next) {
+		const struct item *item = page_of_value(page->stored.data);
+		const uint64_t write = shard_find_open_page(storage->serve->shard, &paged->pages.head.name, item);
+
+		page->stays_in_place = write != 0 && page_fits(item, page->len, spare_of(paged, page));
+		if (page->stays_in_place && (storage->open_write == 0 || write < storage->open_write))
+			storage->open_write = write;
+	}
+}
+
 bool
 storage_plan_rewrites(struct paged *paged)
 {
-	const bool may_rewrite = paged->pages.space->source->undo;
-	bool do_all_stay = may_rewrite;
+	bool do_all_stay = true;
 
 	CHECK(paged->pages.is_stored);
+	if (!paged->pages.space->source->undo) {
+		plan_open_pages(paged);
+		return false;
+	}
 	for (struct page_copy *page = paged->pages.changed; page; page = page->next) {
-		page->stays_in_place = may_rewrite && !page->is_freed && page->stored.data &&
+		page->stays_in_place = !page->is_freed && page->stored.data &&
 		    page_fits(page_of_value(page->stored.data), page->len, spare_of(paged, page));
 		do_all_stay &= page->stays_in_place;
 	}
 	return do_all_stay;
+}
+
+/* The pages keep their versions, because nobody has seen what they were before. */
+static ON_WORKER void
+rewrite_open_pages(const struct paged *paged)
+{
+	const struct storage *storage = storage_of(paged->pages.space);
+
+	shard_join_open(storage->serve->shard, storage->open_write);
+	for (const struct page_copy *page = paged->pages.changed; page; page = page->next) {
+		struct item *item = page_of_value(page->stored.data);
+
+		if (page->stays_in_place)
+			page_rewrite(item, view_of(page->bytes, page->len), item->version);
+	}
 }
 
 /* An overwritten page may have left the table by now, but its memory lasts until the end of the burst. */
@@ -266,6 +304,8 @@ storage_rewrite(const struct paged *paged)
 	struct storage *storage = storage_of(paged->pages.space);
 	uint64_t version;
 
+	if (storage->open_write != 0)
+		rewrite_open_pages(paged);
 	if (!storage->source.undo)
 		return;
 	version = shard_begin_rewrites(storage->serve->shard, &paged->pages.head.name);

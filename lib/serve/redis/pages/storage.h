@@ -20,6 +20,7 @@ struct storage {
 	struct write_set *writes;
 	struct tree_name name;           /* of the last collection that was opened, or lacked a page */
 	uint32_t key_len;
+	uint64_t open_write;             /* the first one of the open pages that stay in place; 0: none does */
 	struct page_undo undo;
 	uint8_t key[STORED_KEY_LEN_MAX]; /* of the last one that was opened */
 };

@@ -173,8 +173,11 @@ record_pages(struct attempt *attempt, const struct direct *direct)
 static ON_WORKER bool __attribute__((noinline))
 store_several(struct attempt *attempt, const struct direct *direct)
 {
+	const uint64_t open_write = attempt->storage.open_write;
+
 	write_set_open(attempt->writes, attempt->serve->shard, attempt->now, attempt->request->slot);
-	if (!record_pages(attempt, direct) || write_set_prepare(attempt->writes, attempt->now) != WRITE_SET_OK) {
+	if (!record_pages(attempt, direct) || write_set_prepare(attempt->writes, attempt->now) != WRITE_SET_OK ||
+	    (open_write != 0 && !shard_is_open(attempt->serve->shard, open_write))) {
 		write_set_abort(attempt->writes);
 		return false;
 	}
