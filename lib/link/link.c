@@ -83,6 +83,8 @@ link_take(struct link *link, struct link_peer *peer)
 		link->free = segment_at(link, index)->next;
 	else
 		index = link->segments_fresh++;
+	if (link->free != LINK_NONE) /* a long message takes the next one too */
+		__builtin_prefetch(&segment_at(link, link->free)->next, 1);
 	link->free_count--;
 	peer->held++;
 	segment = segment_at(link, index);

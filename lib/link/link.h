@@ -66,6 +66,7 @@ enum {
 };
 
 struct link_segment {
+	uint64_t tags[LINK_MESSAGES_MAX]; /* of the messages that end here; first, so that the rest is beside `data` */
 	uint64_t sequence;
 	uint64_t order;         /* transmissions are numbered; this is the last one, or the last one of its bundle */
 	uint64_t sent_ns, first_ns;
@@ -75,7 +76,6 @@ struct link_segment {
 	uint8_t transmissions;
 	uint8_t count;          /* of tags */
 	bool acknowledged, lost;
-	uint64_t tags[LINK_MESSAGES_MAX]; /* of the messages that end here */
 	uint8_t data[];         /* link.segment_size */
 };
 

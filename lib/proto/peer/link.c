@@ -63,7 +63,7 @@ link_sizes_compose(uint8_t *out, const struct link_sizes *sizes)
 	store_le16(out + 2, sizes->probe_len);
 }
 
-static bool
+static inline bool
 chunk_next(struct reader *in, struct link_chunk *chunk)
 {
 	const uint8_t *at = reader_take(in, LINK_CHUNK_LEN);
@@ -89,18 +89,16 @@ piece_fits(const struct link_chunk *piece)
 bool
 link_content_parse(struct reader *in, struct link_content *content)
 {
-	struct link_chunk chunk;
+	struct link_chunk chunk, *first = &content->piece;
 
-	content->piece.kind = 0;
 	content->count = 0;
-	if (!chunk_next(in, &chunk))
+	if (!chunk_next(in, first))
 		return false;
-	if (chunk.kind != LINK_WHOLE) {
-		content->piece = chunk;
-		if (!piece_fits(&chunk) || (chunk.kind != LINK_TAIL && reader_left(in) > 0))
-			return false;
-	} else {
-		content->messages[content->count++] = chunk.data;
+	if (first->kind == LINK_WHOLE) {
+		content->messages[content->count++] = first->data;
+		first->kind = 0;
+	} else if (!piece_fits(first) || (first->kind != LINK_TAIL && reader_left(in) > 0)) {
+		return false;
 	}
 	while (reader_left(in) > 0) {
 		if (content->count == LINK_MESSAGES_MAX || !chunk_next(in, &chunk) || chunk.kind != LINK_WHOLE)
