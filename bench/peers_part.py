@@ -7,6 +7,7 @@ from typing import Any
 
 import peers_cables
 import peers_large
+import peers_promises
 import peers_pubsub
 import peers_replicated
 import peers_single
@@ -14,6 +15,7 @@ import peers_traces
 from beside import builds
 from harness import BenchError, median, output, table
 from peers_profile import Profiles
+from peers_promises import Writes
 from peers_pubsub import Audience
 from peers_servers import (BESIDE, MEMCACHED, NODE, PROGRAMS, VALKEY, Figures, Lines, Servers,
                            installed_peers, lab_of)
@@ -45,7 +47,13 @@ ANY_KEY_LOADS = {"any-get": Load("GET/s of 64 B, three copies, any key", "GET", 
                  "any-get-16k": Load("GET/s of 16 kB, three copies, any key", "GET", 16000, 1, 20000),
                  "any-set-64": Load("SET/s of 64 B, 32 deep, three copies, any key", "SET", 64, 32, 300000)}
 REPLICATED_LOADS = {**LED_LOADS, **ANY_KEY_LOADS}
-ROWS = [*SINGLE_LOADS, *LARGE_LOADS, *AUDIENCES, *REPLICATED_LOADS, "resync", "memory", "hits"]
+PROMISED = {"wait-64": Writes("SET/s of 64 B, 16 deep, three copies, WAIT", 64, 16, 300000),
+            "wait-1k": Writes("SET/s of 1 kB, 16 deep, three copies, WAIT", 1000, 16, 100000),
+            "wait-16k": Writes("SET/s of 16 kB, three copies, WAIT", 16000, 1, 10000),
+            "wait-zadd": Writes("ZADD/s among 100 000, 16 deep, three copies, WAIT", 0, 16, 80000),
+            "wait-any-64": Writes("SET/s of 64 B, 16 deep, three copies, WAIT, any key", 64, 16, 200000, True)}
+WITH_COPIES = [*REPLICATED_LOADS, *PROMISED]
+ROWS = [*SINGLE_LOADS, *LARGE_LOADS, *AUDIENCES, *WITH_COPIES, "resync", "memory", "hits"]
 
 
 def row_names(text: str) -> list[str]:
@@ -97,8 +105,9 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
     traces = [peers_traces.from_file(argument, size) for argument in args.trace]  # a bad file fails before the rest
     single = {row: load for row, load in SINGLE_LOADS.items() if row in args.rows}
     replicated = {row: load for row, load in REPLICATED_LOADS.items() if row in args.rows}
-    if args.cable != peers_cables.PLAIN and (not args.sockets or set(args.rows) - {*replicated, "resync"}):
-        raise BenchError(f"--cable {args.cable} needs --sockets, and --rows of {', '.join(REPLICATED_LOADS)}, resync")
+    promised = {row: writes for row, writes in PROMISED.items() if row in args.rows}
+    if args.cable != peers_cables.PLAIN and (not args.sockets or set(args.rows) - {*WITH_COPIES, "resync"}):
+        raise BenchError(f"--cable {args.cable} needs --sockets, and --rows of {', '.join(WITH_COPIES)}, resync")
     with lab_of("peers", "--empty", 4) as lab:
         peers_cables.fit(lab, 4, args.cable)
         servers = (VhostServers if args.vhost else Servers)(lab, peers, dict(args.set), builds(args))
@@ -108,11 +117,13 @@ def measure(args: argparse.Namespace, peers: list[str], profiles: Profiles | Non
             yield from peers_large.rates(servers, large, length, turns, profiles).items()
         if audiences := {row: lines for row, lines in AUDIENCES.items() if row in args.rows}:
             yield from peers_pubsub.rates(servers, audiences, length, turns).items()
-        if replicated or "resync" in args.rows:
+        if replicated or promised or "resync" in args.rows:
             settings = SMOKE_SETTINGS if args.smoke else {}
             with peers_replicated.three_copies(servers, settings, args.cable, args.sockets) as groups:
                 for row, load in replicated.items():
                     yield row, peers_replicated.rates_of(groups, load, row in ANY_KEY_LOADS, length, turns, profiles)
+                for row, writes in promised.items():
+                    yield row, peers_promises.rates_of(groups, writes, size, length, turns)
                 if "resync" in args.rows:
                     yield "resync", peers_replicated.resync(groups, size, turns)
         if "memory" in args.rows:
@@ -149,7 +160,7 @@ def part_peers(args: argparse.Namespace) -> dict[str, Any]:
             results[row] = lines
     finally:  # a row that fails does not hide those before it
         if results:
-            encrypted = [peers_replicated.VALKEY_TLS] * (VALKEY in peers and bool(results.keys() & REPLICATED_LOADS))
+            encrypted = [peers_replicated.VALKEY_TLS] * (VALKEY in peers and bool(results.keys() & WITH_COPIES))
             show(results, [*[BESIDE] * bool(args.beside), *peers, *encrypted])
         if profiles:
             profiles.show()

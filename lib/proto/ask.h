@@ -38,6 +38,8 @@ struct ask {
 	uint16_t *slots;           /* ASK_AHEAD: of its requests, in a block of slots_size bytes; else NULL */
 	uint32_t slots_size;
 	uint8_t place;             /* enum ask_place */
+	uint8_t mails;             /* that it may take at leaders, while it is behind another pass; else 0 */
+	bool was_head;             /* it has been asked for again as the head of its pipeline */
 	struct connection id;      /* who waits */
 	_Atomic bool *lent;        /* values of responses stand in the control core's memory, until this is cleared; NULL: none do */
 	struct blocks *blocks;     /* where its memory is from */

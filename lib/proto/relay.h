@@ -35,6 +35,7 @@ struct relays {
 	uint32_t tracking[WORKER_MAX]; /* atomic: connections whose clients cache */
 	uint64_t ready[WORKER_MAX];    /* atomic: the last `remote_watch` for which the worker misses no change */
 	uint32_t foreign;              /* atomic: tracking clients have read keys of other nodes */
+	uint32_t pipeline_mails;       /* atomic: of all workers (serve/pipeline.h) */
 	/* written by the core, atomic */
 	uint64_t remote_watch;         /* not 0 while other nodes subscribe to changes; a new number each time */
 	uint64_t sources_version;      /* grows when `sources` changes */

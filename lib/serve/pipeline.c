@@ -59,12 +59,27 @@ numbers_max(const struct serve *serve)
 	return ONCE_RESULTS / (sharers > 2 ? 4 * sharers : 8);
 }
 
+static uint32_t *
+mails_in_use(struct serve *serve)
+{
+	return serve->config.relays ? &serve->config.relays->pipeline_mails : &serve->streams.pipeline_mails;
+}
+
+/* A pass takes a mail for each worker of each leader. If all nodes send as much, each leader gets that many. */
+static uint8_t
+mails_of(const struct serve *serve, const struct ask *ask)
+{
+	const uint32_t mails = serve->copied ? (serve->ring->snapshot.topology.count - 1u) * serve->writer_count : 1;
+
+	return (uint8_t)(mails < ask->count ? mails : ask->count);
+}
+
 bool
-pipeline_has_room(const struct serve *serve, const struct ask *first)
+pipeline_has_room(struct serve *serve, const struct ask *first)
 {
 	uint32_t passes = 0, bytes = 0;
 
-	if (!leaders_keep_order(serve) || serve->streams.followers >= PIPELINE_FOLLOWERS_MAX ||
+	if (!leaders_keep_order(serve) || __atomic_load_n(mails_in_use(serve), __ATOMIC_RELAXED) >= PIPELINE_MAILS_MAX ||
 	    serve->numbers.next - serve->numbers.floor >= numbers_max(serve) ||
 	    first->blocks->used > first->blocks->region_size / 8)
 		return false;
@@ -118,9 +133,12 @@ pipeline_find_early(const struct ask *ask, uint64_t ops)
 {
 	uint64_t early = 0;
 
-	for (; ops != 0; ops &= ops - 1)
-		if (ask->responses[__builtin_ctzll(ops)].status == OP_STATUS_BUSY_PREDECESSOR)
+	for (; ops != 0; ops &= ops - 1) {
+		const uint8_t status = ask->responses[__builtin_ctzll(ops)].status;
+
+		if (status == OP_STATUS_BUSY_PREDECESSOR || (op_status_is_busy(status) && !ask->was_head))
 			early |= ops & -ops;
+	}
 	return early;
 }
 
@@ -128,6 +146,7 @@ pipeline_find_early(const struct ask *ask, uint64_t ops)
 void
 pipeline_renew(const struct serve *serve, struct ask *head)
 {
+	head->was_head = true;
 	for (uint32_t i = 0; i < head->count; i++) {
 		struct request *request = &head->requests[i];
 
@@ -145,7 +164,8 @@ append(struct serve *serve, struct stream *stream, struct ask *ask, enum ask_pla
 {
 	struct ask **end = &stream->ask;
 
-	serve->streams.followers += *end != NULL;
+	ask->mails = *end ? mails_of(serve, ask) : 0;
+	__atomic_fetch_add(mails_in_use(serve), ask->mails, __ATOMIC_RELAXED);
 	while (*end)
 		end = &(*end)->behind;
 	ask->place = (uint8_t)place;
@@ -158,8 +178,11 @@ pipeline_take(struct serve *serve, struct stream *stream)
 	struct ask *head = stream->ask;
 
 	stream->ask = head->behind;
-	serve->streams.followers -= stream->ask != NULL;
 	head->behind = NULL;
+	if (stream->ask) {
+		__atomic_fetch_sub(mails_in_use(serve), stream->ask->mails, __ATOMIC_RELAXED);
+		stream->ask->mails = 0;
+	}
 	return head;
 }
 

@@ -12,10 +12,13 @@
  *   the writes, so a new leader that has a write also knows that the predecessor has run.
  *   Otherwise the leader answers BUSY_PREDECESSOR, which no client sees. The write is asked for again when its pass is
  *   the head of the queue. It then names no write that has finished, because a failed write is never remembered.
+ * Overload: any other write that is refused as busy also gets a second try as the head. So a client gets no error that
+ *   is only due to its passes being sent ahead.
  * Rejected: keeping early writes at the leader. That needs memory and timeouts there, for a rare case.
  * Threads: the worker's lcore. Memory: the connection's blocks.
- * Bounds: PIPELINE_PASSES_MAX and PIPELINE_BYTES_MAX for a connection, and PIPELINE_FOLLOWERS_MAX for a worker. The
- *   unsettled numbers must also fit the leaders' tables. Beyond these bounds a connection waits.
+ * Bounds: PIPELINE_PASSES_MAX and PIPELINE_BYTES_MAX for a connection. All of a node's passes behind a head take about
+ *   PIPELINE_MAILS_MAX mails at their leaders. The unsettled numbers must also fit the leaders' tables. Beyond these
+ *   bounds a connection waits.
  */
 #ifndef SERVE_PIPELINE_H
 #define SERVE_PIPELINE_H
@@ -26,7 +29,7 @@
 enum {
 	PIPELINE_PASSES_MAX = 64,
 	PIPELINE_BYTES_MAX = 2 << 20,
-	PIPELINE_FOLLOWERS_MAX = MAILS_MAX / 4, /* passes behind a head; most mails stay for other clients */
+	PIPELINE_MAILS_MAX = 192, /* most of a leader's FORWARD_MAILS_MAX stay for other clients */
 };
 
 static inline bool
@@ -45,7 +48,7 @@ struct ask *pipeline_send(struct serve *serve, const struct turn *turn, struct s
 struct ask *pipeline_park(struct serve *serve, const struct burst *burst, const struct turn *turn, struct stream *stream,
     const struct stream_pass *pass) ON_WORKER;
 /* Whether another pass may be parsed behind the queue that begins with `first`. */
-bool pipeline_has_room(const struct serve *serve, const struct ask *first) ON_WORKER;
+bool pipeline_has_room(struct serve *serve, const struct ask *first) ON_WORKER;
 
 /* Whether all mails of a pass are home, and some of its writes must be asked for again. */
 static inline bool
@@ -54,7 +57,7 @@ pipeline_has_early_writes(const struct ask *ask)
 	return ask->ready && (uint32_t)__builtin_popcountll(ask->answered) < ask->count;
 }
 
-/* Returns the writes among `ops` that were not executed because of their predecessors. */
+/* Returns the writes among `ops` that were not executed, and get another try when their pass is the head. */
 uint64_t pipeline_find_early(const struct ask *ask, uint64_t ops);
 /* The head has such writes, and is about to be asked for again. */
 void pipeline_renew(const struct serve *serve, struct ask *head) ON_WORKER;

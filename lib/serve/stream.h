@@ -46,7 +46,7 @@ struct streams {
 	/* owner lcore */
 	struct blocks *blocks; /* of the turns; NULL: there were none */
 	uint64_t now_ns;       /* of the last turns */
-	uint32_t followers;    /* passes that are queued behind another one (pipeline.h) */
+	uint32_t pipeline_mails; /* in place of relays.pipeline_mails, if there are no relays */
 	uint64_t body_bytes;   /* of items whose values are on their way */
 	uint8_t swallow[BODY_SWALLOW]; /* bytes that nobody wants */
 };

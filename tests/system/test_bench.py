@@ -123,6 +123,13 @@ def test_sentinel_measures_a_failover_beside_a_peer(programs):
     assert table["kill -9: three nodes"][-1] == table["SIGTERM: three nodes"][-1] == "0"
 
 
+def test_zones_measures_each_path(programs):
+    need_root()
+    table = rows(bench("zones", "--seconds", "0.5", "--repeat", "1"))
+    figures = [float(row[0]) for label, row in table.items() if "SETs of" in label]
+    assert len(figures) == 10 and min(figures) > 0
+
+
 def test_python_measures_each_call_beside_the_peers(programs):
     if not shutil.which("redis-server") or not shutil.which("memcached"):
         pytest.skip("needs redis-server and memcached")

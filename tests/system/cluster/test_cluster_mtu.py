@@ -70,3 +70,22 @@ def test_sockets_use_jumbo_frames() -> None:
 
         wait_for(a_write_takes_long_packets, 30, "jumbo frames")
         assert_values_survive_a_restart(lab)
+
+
+def test_sockets_follow_their_routes_mtu() -> None:
+    """As on an overlay network, with the default of cluster.mtu."""
+    with cluster.cluster("m", nodes=3, arguments=("--rf", 3, "--sockets")) as lab:
+        def fragments() -> int:
+            names, counts = (line.split() for line in lab("in", "n1", "cat", "/proc/net/snmp").stdout.splitlines()[:2])
+            return int(counts[names.index("FragCreates")])
+
+        for node in NODES:
+            lab("in", "sw", "ip", "link", "set", f"p{node[1:]}", "mtu", 1450)
+            lab("in", node, "ip", "link", "set", "e0", "mtu", 1450)
+        for node in NODES:
+            wait_for(lambda: "has an MTU of 1450" in lab.log(node), 30, "the route's MTU in the log")  # noqa: B023
+        lab.await_settled()
+        before = fragments()
+        for key, value in VALUES.items():
+            assert call(lab, "n1", b"SET", key, value) == b"+OK\r\n"
+        assert fragments() - before < 10  # the values take more than 2000 packets, and only control packets are long

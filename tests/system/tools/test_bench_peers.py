@@ -40,8 +40,8 @@ def test_every_row_is_measured_beside_every_peer(tmp_path):
     for label, percent in (("arc, 100 B", 60), ("scarab, 400 B", 75)):
         line = lines.pop(f"% hits in 32 MiB, {label}")
         assert [line[name] for name in ("slipring", *PEERS)] == [percent] * (1 + len(PEERS)), label
-    # single servers in two protocols, large strings, scripts, pub/sub, three copies, resync, memory
-    assert len(lines) == 2 * 5 + 4 + 2 + 4 + 8 + 4 + 4
+    # single servers in two protocols, large strings, scripts, pub/sub, three copies, WAIT, resync, memory
+    assert len(lines) == 2 * 5 + 4 + 2 + 4 + 8 + 5 + 4 + 4
     for label, line in lines.items():
         compared = PEERS if "resident" in label else PEERS[-1:] if "memcached text" in label else PEERS[:-1]
         assert [name for name in PEERS if name in line] == compared, label
