@@ -169,7 +169,8 @@ begin_turn(struct burst *burst)
 
 	client->is_paused &= burst->resumed_count == 0;
 	client->turn = (struct turn){ .service = SERVICE_RESP, .opened = !client->is_open, .out = &client->out,
-		.blocks = &client->blocks, .input = view_of(client->input + client->consumed, client->len - client->consumed) };
+		.blocks = &client->blocks,
+		.input = view_of(client->input + client->consumed, client->len - client->consumed) };
 	burst->turns = &client->turn;
 	burst->turn_count = !client->is_paused;
 	burst->resumed_count = 0;
@@ -186,7 +187,8 @@ end_turn(struct burst *burst)
 		return;
 	client->is_paused = client->turn.pause;
 	client->consumed += client->turn.consumed;
-	for (uint32_t at = 0; at < client->out.len; at += reply == '+' ? sizeof "+OK\r" : sizeof ":0\r", bench.acknowledged++) {
+	for (uint32_t at = 0; at < client->out.len; at += reply == '+' ? sizeof "+OK\r" : sizeof ":0\r") {
+		bench.acknowledged++;
 		outq_read(&client->out, at, &reply, 1);
 		if (reply != '+' && reply != ':')
 			fail("a command was refused");
@@ -290,7 +292,8 @@ request_commands(uint32_t count)
 		const uint32_t index = bench.load == LOAD_SET ? (uint32_t)prng_below(&bench.prng, KEYS - 1) : KEYS - 1;
 		char number[16];
 
-		client->len += (uint32_t)sprintf(client->input + client->len, "*%d\r\n", bench.load == LOAD_SET ? 3 : 4);
+		client->len +=
+		    (uint32_t)sprintf(client->input + client->len, "*%d\r\n", bench.load == LOAD_SET ? 3 : 4);
 		add_word(view_text(bench.load == LOAD_SET ? "SET" : "ZADD"));
 		workload_key(key, bench.keys[index]);
 		add_word(view_of(key, sizeof key));
@@ -301,7 +304,8 @@ request_commands(uint32_t count)
 		}
 		sprintf(number, "%u", (uint32_t)prng_below(&bench.prng, MEMBERS));
 		add_word(view_text(number));
-		sprintf(number, "m%u", (uint32_t)(bench.sequence < MEMBERS ? bench.sequence : prng_below(&bench.prng, MEMBERS)));
+		sprintf(number, "m%u",
+		    (uint32_t)(bench.sequence < MEMBERS ? bench.sequence : prng_below(&bench.prng, MEMBERS)));
 		add_word(view_text(number));
 	}
 }

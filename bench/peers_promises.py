@@ -73,7 +73,8 @@ def pipelines_per_s(group: Copies, work: Iterator[bytes], reply: bytes, count: i
                 elif unsent > 0:
                     client.connection.sendall(next(work))
                     awaited[client], unsent = reply, unsent - 1
-        return count / (time.monotonic() - begun)
+        took = time.monotonic() - begun
+    return count / took
 
 
 def rates_of(groups: dict[str, Copies], writes: Writes, size: float, length: float, turns: int) -> Lines:

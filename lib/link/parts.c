@@ -36,7 +36,8 @@ part_parse(struct view datagram, struct part *part)
 	part->total = load_le16(head + 2);
 	part->number = load_le32(head + 4);
 	part->boot = load_le64(head + 8);
-	if (part->boot == 0 || part->index >= PARTS_MAX || part->total > BUNDLE_LEN_MAX || part->bytes.len > part->total)
+	if (part->boot == 0 || part->index >= PARTS_MAX || part->total > BUNDLE_LEN_MAX ||
+	    part->bytes.len > part->total)
 		return false;
 	offset = head[1] & PART_LAST ? part->total - part->bytes.len : part->index * part->bytes.len;
 	part->offset = (uint16_t)offset;

@@ -17,7 +17,8 @@ _Static_assert(NUMBERS_MAX - 1 <= UINT16_MAX, "request.after reaches every unset
 static bool
 leaders_keep_order(const struct serve *serve)
 {
-	return serve->copied && serve->ring->snapshot.exact && serve->ring->snapshot.feature_level >= FEATURE_RELEASE_0_4;
+	return serve->copied && serve->ring->snapshot.exact &&
+	    serve->ring->snapshot.feature_level >= FEATURE_RELEASE_0_4;
 }
 
 /* Notices and messages have their own order with replies, which looks only at one pass. */
@@ -79,12 +80,14 @@ pipeline_has_room(struct serve *serve, const struct ask *first)
 {
 	uint32_t passes = 0, bytes = 0;
 
-	if (!leaders_keep_order(serve) || __atomic_load_n(mails_in_use(serve), __ATOMIC_RELAXED) >= PIPELINE_MAILS_MAX ||
+	if (!leaders_keep_order(serve) ||
+	    __atomic_load_n(mails_in_use(serve), __ATOMIC_RELAXED) >= PIPELINE_MAILS_MAX ||
 	    serve->numbers.next - serve->numbers.floor >= numbers_max(serve) ||
 	    first->blocks->used > first->blocks->region_size / 8)
 		return false;
 	for (const struct ask *ask = first; ask; ask = ask->behind, passes++) {
-		if (ask->place == ASK_PARKED || pipeline_has_early_writes(ask)) /* writes behind these would be early too */
+		/* Writes behind early ones would be early too. */
+		if (ask->place == ASK_PARKED || pipeline_has_early_writes(ask))
 			return false;
 		bytes += ask->bytes_len + (ask->body ? ask->body->len : 0);
 	}
@@ -153,7 +156,8 @@ pipeline_renew(const struct serve *serve, struct ask *head)
 		if ((request->flags & REQUEST_AFTER) &&
 		    (request->after > i || (head->answered >> (i - request->after) & 1) || !leaders_keep_order(serve)))
 			request->flags &= ~(uint32_t)REQUEST_AFTER;
-		request->floor = serve->numbers.floor; /* a late copy of a write that has timed out must not follow it */
+		/* A late copy of a predecessor that has timed out must not run after this write. */
+		request->floor = serve->numbers.floor;
 	}
 }
 
@@ -221,7 +225,8 @@ detach(struct ask *ask)
 struct ask *
 pipeline_send(struct serve *serve, const struct turn *turn, struct stream *stream, const struct stream_pass *pass)
 {
-	struct ask *ask = ask_of_pass(turn, view_of(pass->input.data, pass->consumed), pass->requests, NULL, pass->count);
+	struct ask *ask =
+	    ask_of_pass(turn, view_of(pass->input.data, pass->consumed), pass->requests, NULL, pass->count);
 
 	if (!ask)
 		return NULL;

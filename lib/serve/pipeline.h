@@ -45,8 +45,8 @@ bool pipeline_admits(const struct serve *serve, const struct turn *turn, const s
 struct ask *pipeline_send(struct serve *serve, const struct turn *turn, struct stream *stream,
     const struct stream_pass *pass) ON_WORKER;
 /* Queues any other pass behind those in flight. NULL: there is no memory. */
-struct ask *pipeline_park(struct serve *serve, const struct burst *burst, const struct turn *turn, struct stream *stream,
-    const struct stream_pass *pass) ON_WORKER;
+struct ask *pipeline_park(struct serve *serve, const struct burst *burst, const struct turn *turn,
+    struct stream *stream, const struct stream_pass *pass) ON_WORKER;
 /* Whether another pass may be parsed behind the queue that begins with `first`. */
 bool pipeline_has_room(struct serve *serve, const struct ask *first) ON_WORKER;
 

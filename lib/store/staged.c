@@ -256,7 +256,8 @@ supersede_write(struct shard *shard, bool is_of_collection)
 	if (!write->stores || write->removes)
 		return;
 	is_large = write->item->value_len >= STAGED_LARGE_LEN && last->item->value_len >= STAGED_LARGE_LEN;
-	if (!(is_large && precedes_in_group(staged, number)) && !(is_of_collection && staged_join_run(staged, number))) {
+	if (!(is_large && precedes_in_group(staged, number)) &&
+	    !(is_of_collection && staged_join_run(staged, number))) {
 		write->superseded = is_large;
 		shard->superseded_bytes += is_large ? item_bytes(write->item) : 0;
 		return;

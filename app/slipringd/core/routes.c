@@ -18,7 +18,8 @@ check_route(struct core *core, const struct member *member)
 	static struct log_limit limit = LOG_LIMIT(10000);
 	const struct cluster_config *config = &core->cluster.config;
 	const uint8_t *ip = member->record.address.ip;
-	const uint32_t headers = UDP_HEADER_LEN + (endpoint_is_mapped(ip) ? (uint32_t)IPV4_HEADER_LEN : IPV6_HEADER_LEN);
+	const uint32_t headers =
+	    UDP_HEADER_LEN + (endpoint_is_mapped(ip) ? (uint32_t)IPV4_HEADER_LEN : IPV6_HEADER_LEN);
 	const uint32_t mtu = sock_route_mtu(config->address.ip, ip, member->record.address.port);
 	const bool is_narrow = mtu > headers && mtu - headers < config->packet_max;
 

@@ -139,7 +139,8 @@ send_piece(struct sim *sim, struct loader *loader, struct pipe *pipe)
 	const uint32_t left = loader->text_len - loader->text_sent;
 	const uint32_t len = run.is_calm || draw(3) == 0 ? left : 1 + draw(draw(2) ? 200 : 4000);
 
-	loader->text_sent += pipe_write(pipe, (const uint8_t *)loader->text + loader->text_sent, len < left ? len : left);
+	loader->text_sent +=
+	    pipe_write(pipe, (const uint8_t *)loader->text + loader->text_sent, len < left ? len : left);
 	pipe->finished = !run.is_calm && loader->text_sent == loader->text_len && draw(20) == 0;
 	sim_command(sim, loader->caller.socket.node, CLUSTER_TICK);
 }
@@ -230,7 +231,8 @@ step_loader(struct sim *sim, struct loader *loader)
 	if (pipe && pipe->closing && !pipe->dead && !pipe->out.len &&
 	    !stack_pipes(sim, &loader->caller.socket)->in_round) {
 		if (pipe->finished && loader->answered < loader->count)
-			sim_fail(sim, "a client that has hung up got %u of %u replies", loader->answered, loader->count);
+			sim_fail(sim, "a client that has hung up got %u of %u replies",
+			    loader->answered, loader->count);
 		pipe->dead = true;
 	}
 	if (pipe && !run.is_calm && draw(300) == 0)

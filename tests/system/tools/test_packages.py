@@ -101,7 +101,8 @@ def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
     (tmp_path / "first.c").write_text(blocks["c"])
     run("gcc", "-o", root / "tmp/first", tmp_path / "first.c", "-idirafter", root / f"{prefix}/include",
         root / f"{libdir}/libslipring.so")
-    assert client(root, wire, "slipring del greeting >/dev/null; /tmp/first; slipring get greeting").split() == ["hello"] * 2
+    script = "slipring del greeting >/dev/null; /tmp/first; slipring get greeting"
+    assert client(root, wire, script).split() == ["hello"] * 2
     assert "b'hello, world'" in client(root, wire, f"python3 -c {shlex.quote(blocks['python'])}")
 
 

@@ -52,7 +52,7 @@ void storage_put_page(struct workspace *space, struct item *page) ON_WORKER;
  */
 void storage_allow_rewrites(struct storage *storage, const struct tree_name *name) ON_WORKER;
 /* Chooses the changed pages that keep their items. storage_write() leaves those out. Returns whether all do. */
-bool storage_plan_rewrites(struct paged *paged);
+bool storage_plan_rewrites(struct paged *paged) ON_WORKER;
 /* Copies them back, right after the new head was published. */
 void storage_rewrite(const struct paged *paged) ON_WORKER;
 
