@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/mutation.h"
+#include "link/parts.h"
 #include "seal/digest.h"
 
 enum { KEY_NONE = ENVELOPE_KEYS_MAX /* key_index of a life whose key is out of use */ };
@@ -245,7 +246,8 @@ life_of(struct envelope *envelope, const uint8_t *packet, struct envelope_life *
 static enum envelope_verdict
 header_verdict(const struct envelope *envelope, const uint8_t *packet, size_t len)
 {
-	if (len < overhead_of(envelope) || (len > UDP_PAYLOAD_MAX && packet[3] != ENVELOPE_DATA) ||
+	if (len < overhead_of(envelope) ||
+	    len > (packet[3] == ENVELOPE_DATA ? BUNDLE_LEN_MAX : (size_t)UDP_PAYLOAD_MAX) ||
 	    packet[0] != ENVELOPE_VERSION || packet[3] >= ENVELOPE_CLASS_COUNT || load_le64(packet + 8) == 0)
 		return ENVELOPE_MALFORMED;
 	if ((packet[1] == AEAD_NONE) != envelope->config.insecure)

@@ -1,4 +1,5 @@
 /* Unit tests of lib/cluster: a few nodes whose packets are carried by hand. The simulator tests the rest. */
+#include "link/parts.h"
 #include "tests/unit/gossip_rig.h"
 
 #include "seal/seal.h"
@@ -326,7 +327,7 @@ what_a_member_says_that_cannot_be_read_is_counted_and_changes_nothing(void **sta
 		assert_int_equal(state_of(0, i), PEER_ALIVE);
 }
 
-/* Longer than any datagram that a node sends: refused before it is looked at. */
+/* Longer than any packet of its class that a node sends: refused before it is looked at. */
 static void
 an_oversized_packet_is_refused(void **state)
 {
@@ -336,7 +337,8 @@ an_oversized_packet_is_refused(void **state)
 
 	(void)state;
 	memset(packet, 1, sizeof packet);
-	for (event.len = UDP_PAYLOAD_MAX + 1; event.len < sizeof packet; event.len += 1000, before++) {
+	for (event.len = UDP_PAYLOAD_MAX + 1; event.len < sizeof packet; event.len += 500, before++) {
+		packet[3] = event.len > BUNDLE_LEN_MAX ? ENVELOPE_DATA : ENVELOPE_CONTROL;
 		cluster_step(&nodes[0], (struct now){ .mono_ns = now_ns }, &event, &actions);
 		assert_int_equal(nodes[0].counters.refused[ENVELOPE_MALFORMED], before + 1);
 		assert_false(actions.genuine);

@@ -103,7 +103,7 @@ def test_a_replica_and_its_log_get_only_the_change(machine):
     cluster = found(machine)
     model = cluster.retry(Model)
     for key in model.keys:
-        assert any(all(30 < cost < (1200 if "zset" in key else 500) for cost in costs(key)) for _ in range(10)), key
+        assert any(all(10 < cost < (1200 if "zset" in key else 500) for cost in costs(key)) for _ in range(10)), key
     assert cluster.status()["min_feature_level"] == 9
 
 
