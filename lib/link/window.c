@@ -134,8 +134,11 @@ window_timed_out(struct window *window, uint64_t last)
 void
 window_idle(struct window *window, uint64_t now_ns)
 {
-	if (window->size > WINDOW_FIRST && now_ns > window->sent_ns + window_timeout_ns(window))
-		window->size = WINDOW_FIRST;
+	if (window->size <= WINDOW_FIRST || now_ns <= window->sent_ns + WINDOW_IDLE_NS)
+		return;
+	if (window->threshold < window->size * 3 / 4) /* slow start then finds the way back (RFC 2861) */
+		window->threshold = window->size * 3 / 4;
+	window->size = WINDOW_FIRST;
 }
 
 void

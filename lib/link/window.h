@@ -40,6 +40,8 @@ enum {
 #define WINDOW_RTO_FIRST_NS (30 * NS_PER_MS) /* before a round trip was measured: several of the slowest racks' */
 #define WINDOW_RTO_MIN_NS (5 * NS_PER_MS)    /* a scheduler's slice on a shared core, and the delay of acknowledgements */
 #define WINDOW_RTO_MAX_NS (500 * NS_PER_MS)  /* so that patience (link.h) has room for several */
+/* Linux's shortest timeout. This link's own is about one round trip, which passes between any two pipelines. */
+#define WINDOW_IDLE_NS (200 * NS_PER_MS)
 
 struct window {
 	uint64_t srtt_ns, rttvar_ns; /* 0: none measured yet */
@@ -80,7 +82,7 @@ uint64_t window_overtaken_ns(const struct window *window);
 /* Nothing was heard for a timeout; true: take all that is on its way for lost. */
 bool window_timed_out(struct window *window, uint64_t last);
 
-/* Before a segment leaves: a window that was not used for a timeout says nothing of now (RFC 5681 4.1). */
+/* Called before a segment leaves. A window that was not used for WINDOW_IDLE_NS starts anew (RFC 5681 4.1). */
 void window_idle(struct window *window, uint64_t now_ns);
 
 /* When a segment may leave, for a window that is not full. */

@@ -130,10 +130,12 @@ segments_are_paced_over_the_round_trip(void **state)
 	assert_int_equal(window_pace_at(&window), 3 * NS_PER_SEC - 15 * 800 * NS_PER_US);
 	window.sent_ns = NS_PER_SEC;
 	window.size = LINK_WINDOW;
-	window_idle(&window, NS_PER_SEC + NS_PER_MS);
+	window.threshold = WINDOW_MIN;
+	window_idle(&window, NS_PER_SEC + 100 * NS_PER_MS); /* ten round trips */
 	assert_int_equal(window.size, LINK_WINDOW);
 	window_idle(&window, 2 * NS_PER_SEC);
 	assert_int_equal(window.size, WINDOW_FIRST);
+	assert_int_equal(window.threshold, LINK_WINDOW * 3 / 4);
 }
 
 /* --- the wire ------------------------------------------------------------------------ */

@@ -12,9 +12,11 @@ enum {
 	LOADERS = 4, PIPELINE_MAX = 2048, LARGE_LEN = 3000, TEXT_SIZE = 256 << 10, COMMAND_LEN_MAX = LARGE_LEN + 128,
 	COUNTERS = 3, LIST = COUNTERS, FIRST_STRING, KEYS = FIRST_STRING + 3, NAME_SIZE = 32,
 	CALM_WRITES = PIPELINE_MAX,
+	CALM_LOADS_MAX = 8,
 };
 
 #define CALM_DELAY_NS (2500 * NS_PER_US)
+#define CALM_LOAD_NS (CALM_WRITES * 2 * CALM_DELAY_NS / PIPELINES_PER_ROUND_TRIP)
 
 struct key {
 	char name[NAME_SIZE];
@@ -286,7 +288,7 @@ void
 pipelines_finish(struct sim *sim)
 {
 	struct loader *loader = run.loaders;
-	uint64_t took_ns;
+	uint64_t took_ns = UINT64_MAX;
 
 	run.is_ending = true;
 	for (uint32_t i = 0, steps = 0; i < LOADERS && caller_wait(sim, steps++, "a pipeline is not answered");) {
@@ -300,10 +302,11 @@ pipelines_finish(struct sim *sim)
 	run.is_calm = true;
 	if (sim->failure[0] || !is_connected(sim, loader))
 		return;
-	load_calmly(sim, loader); /* opens the windows */
-	took_ns = load_calmly(sim, loader);
+	/* After the faults, a link's congestion window grows by only one segment in a round trip. */
+	for (uint32_t i = 0; i < (mapping_has_one_slot() ? 1 : CALM_LOADS_MAX) && took_ns > CALM_LOAD_NS; i++)
+		took_ns = load_calmly(sim, loader);
 	if (sim->verbose)
 		printf("%.0f writes in a round trip\n", (double)CALM_WRITES * 2 * CALM_DELAY_NS / (double)took_ns);
-	if (!mapping_has_one_slot() && took_ns * PIPELINES_PER_ROUND_TRIP > CALM_WRITES * 2 * CALM_DELAY_NS)
+	if (!mapping_has_one_slot() && took_ns > CALM_LOAD_NS)
 		sim_fail(sim, "%u writes of one connection took %.0f ms", CALM_WRITES, (double)took_ns / NS_PER_MS);
 }

@@ -13,7 +13,7 @@
 
 #include "tests/sim/sim.h"
 
-enum { PIPELINES_PER_ROUND_TRIP = 150 }; /* with many slots; the simulator has small deduplication tables */
+enum { PIPELINES_PER_ROUND_TRIP = 200 }; /* with many slots; the simulator has small deduplication tables */
 
 #define PIPELINES_STEP_NS (4 * NS_PER_MS)
 
