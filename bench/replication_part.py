@@ -20,6 +20,7 @@ NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients use only these nodes, which are 
 COPIES = 3
 SETTINGS = {"cluster.lease_time": "100ms"}  # the default; the lab sets a longer one
 FAILOVER_TIMEOUT_S = 5.0  # for writes to resume
+VALUE_1K = ("--value", "1024")
 
 
 # --- a node dies ------------------------------------------------------------------
@@ -194,4 +195,6 @@ def part_replication(args: Namespace) -> dict[str, Any]:
     show_kills(dead)
     spent = costs(args)
     return {"settings": SETTINGS, "kills": dead, "costs": spent, "ratios": show_costs(spent),
-            "commit": commit_cycles(args), "commit_with_threads": commit_cycles(args, "--threads")}
+            "commit": commit_cycles(args), "commit_with_threads": commit_cycles(args, "--threads"),
+            "commit_1k": commit_cycles(args, *VALUE_1K),
+            "commit_1k_with_threads": commit_cycles(args, *VALUE_1K, "--threads")}
