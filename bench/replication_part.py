@@ -20,7 +20,7 @@ NODES, ENTRY_NODES = 5, ("n1", "n2")  # clients use only these nodes, which are 
 COPIES = 3
 SETTINGS = {"cluster.lease_time": "100ms"}  # the default; the lab sets a longer one
 FAILOVER_TIMEOUT_S = 5.0  # for writes to resume
-VALUE_1K = ("--value", "1024")
+VALUE_1K = ("--value", "1024", "--batch", "32")  # larger batches of such values do not fit a burst
 
 
 # --- a node dies ------------------------------------------------------------------
