@@ -24,8 +24,8 @@
  *   across restarts, so a power loss of all nodes needs no recovery. See also recovery.h and history.h.
  * Founding: epoch 0 has no voters; there the configured seeds and the node itself stand
  *   for them, and a majority of that list must be in view. Nodes vote only for lists
- *   equal to their own. Numbers start above every floor: the highest epoch that a voter
- *   knew in a former life, when whoever runs it kept that number.
+ *   equal to their own, and only if no live member has a table. Numbers start above every floor: the highest
+ *   epoch that a voter knew in a former life, when whoever runs it kept that number.
  * Dead takes slots away only after dead_delay, and never in monitor-only mode. A node
  *   index stays with its member (RING_LEFT) and is given to no other.
  * Copies: with them a table also says who is in sync in which slot (sync.h), and its voters are few.

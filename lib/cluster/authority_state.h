@@ -58,7 +58,7 @@ uint64_t authority_next(const struct authority *authority, const struct members 
 bool authority_fits(const struct authority *authority, uint64_t epoch);
 /* Position of a life among the voters on a number; RING_NOBODY: it has no vote. */
 uint16_t authority_voter(const struct authority *authority, const struct members *members, uint64_t id, uint64_t boot, uint64_t epoch);
-/* A new life may have a vote on a recovery, but not before it had time to hear of others. */
+/* A new life may have a vote on a recovery, but not before it had time to hear of others, and has their table. */
 bool authority_is_early(const struct authority *authority, const struct members *members, uint64_t now_ns);
 
 /* --- authority_due.c */

@@ -141,6 +141,19 @@ authority_voter(const struct authority *authority, const struct members *members
 	return RING_NOBODY;
 }
 
+/*
+ * Whether this node has no table, and will get one from a member. A promise for founding would bind the node even
+ * after that. The next epoch would then have to be a recovery, which empties all slots if it interrupts a ballot.
+ */
+static bool
+awaits_table(const struct authority *authority, const struct members *members)
+{
+	for (uint16_t i = 0; authority->committed.ring.epoch == 0 && i < members->count; i++)
+		if (members_at(members, i)->epoch != 0 && members_at(members, i)->record.state < PEER_DEAD)
+			return true;
+	return false;
+}
+
 /* With replication a restarted node also waits until all leases that it granted before have expired (lease.h). */
 bool
 authority_is_early(const struct authority *authority, const struct members *members, uint64_t now_ns)
@@ -149,5 +162,6 @@ authority_is_early(const struct authority *authority, const struct members *memb
 	uint64_t delay_ns = config->sync && config->found_delay_ns < config->lease_wait_ns ? config->lease_wait_ns :
 	    config->found_delay_ns;
 
-	return now_ns < authority->start_ns + delay_ns && authority_recovers(authority, members);
+	return awaits_table(authority, members) ||
+	    (now_ns < authority->start_ns + delay_ns && authority_recovers(authority, members));
 }

@@ -94,6 +94,29 @@ a_node_alone_in_view_proposes_but_cannot_decide(void **state)
 	assert_true(authority.instance == 1 && !committed && authority.committed.ring.epoch == 0);
 }
 
+static void
+nobody_founds_while_a_live_member_has_a_table(void **state)
+{
+	static struct authority_out out;
+	struct member *holder = members_find(&members, ids[2]);
+	struct peer_record record = holder->record;
+
+	(void)state;
+	holder->epoch = 7;
+	for (now_ns = 0; now_ns < 20 * NS_PER_SEC; now_ns += 10 * NS_PER_MS) {
+		memset(&out, 0, sizeof out);
+		authority_tick(&authority, &members, now_ns, &out);
+	}
+	record.state = PEER_SUSPECTED;
+	members_set(&members, holder, &record, now_ns);
+	assert_int_equal(asked(PEER_PREPARE, 100, 1, authority.founding_digest).kind, 0);
+	assert_int_equal(authority.instance, 0);
+
+	record.state = PEER_DEAD;
+	members_set(&members, holder, &record, now_ns);
+	assert_int_equal(asked(PEER_PREPARE, 100, 1, authority.founding_digest).kind, PEER_PROMISE);
+}
+
 /* When this node begins a round of its own, while node 1 repeats its PREPARE every 100 ms from one second on. */
 static uint64_t
 own_round_ms(void)
@@ -183,6 +206,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_promise_is_kept, setup, teardown),
 		cmocka_unit_test_setup_teardown(another_list_of_founders_gets_no_vote, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_node_alone_in_view_proposes_but_cannot_decide, setup, teardown),
+		cmocka_unit_test_setup_teardown(nobody_founds_while_a_live_member_has_a_table, setup, teardown),
 		cmocka_unit_test_setup_teardown(another_round_has_a_second_and_not_for_ever, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_round_of_a_suspect_holds_nobody_up, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_table_too_large_is_not_taken, setup, teardown),
