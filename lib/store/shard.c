@@ -568,6 +568,13 @@ shard_store_copy(struct shard *shard, const struct now *now, const struct store_
 		hold_note_change(shard->hold, copy->key);
 	if (take_for_copy(shard, now, copy, base ? patch_result_len(copy->value) : copy->value.len, &item) != STORE_OK)
 		return refuse_copy(shard, copy);
+	/* An evicted base takes the result with it: the log has the eviction first, so a load would lack the key. */
+	if (base && !key_is_page(copy->key) && !staged_find(shard, copy->digest, copy->key, &position) &&
+	    !shard_protects(shard, copy->expiry_ms)) {
+		shard_give(shard, item);
+		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
+		return false;
+	}
 	if (base)
 		patch_apply(copy->value, item_value(base), item_value_room(item));
 	else if (copy->value.len > 0)
