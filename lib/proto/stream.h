@@ -41,6 +41,7 @@ struct stream_pass {
 	const struct now *now;
 	struct view input;           /* unread bytes */
 	bool finished;               /* no more will come behind them */
+	bool is_ahead;               /* earlier passes are still in flight, so the parser must not change the node */
 	struct stream_state *state;
 	struct blocks *blocks;       /* for what a state must keep longer (a transaction's queue) */
 	const struct stream_facts *facts;
@@ -54,8 +55,8 @@ struct stream_pass {
 	bool close;                  /* the connection ends after the replies */
 	bool more;                   /* stopped for want of room: there may be another whole command behind */
 	bool settle;                 /* what is behind is not to be parsed before this pass's reply is composed */
-	bool is_held;                /* the next command waits for the end of a CLIENT PAUSE, or for memory; with `more` */
-	bool lacks_memory;           /* it is the latter */
+	bool is_held;                /* the next command waits for earlier passes, a pause or memory; with `more` */
+	bool lacks_memory;           /* it waits for memory */
 	/* A value that is not whole: `consumed` ends before its first byte. */
 	bool body;
 	struct request body_request; /* op, key, flags, expiry...; the caller copies its key, and hands it in again with body_done */

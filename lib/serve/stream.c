@@ -299,6 +299,7 @@ take_pass(struct visit *v)
 	pass.now = &v->burst->now;
 	pass.input = input;
 	pass.finished = turn->finished;
+	pass.is_ahead = stream->ask != NULL;
 	pass.state = &stream->state;
 	pass.blocks = turn->blocks;
 	pass.facts = facts_visit(v->serve, turn, &v->burst->now);

@@ -92,6 +92,20 @@ def test_memcached_sets_keep_their_order(cluster):
     assert goes_ahead(cluster, load)
 
 
+def test_a_setting_changes_only_after_the_writes_before_it(cluster):
+    channel, setting = "__keyevent@0__:set", ("CONFIG", "SET", "notify-keyspace-events")
+    early = [("SET", f"early{number}", 1) for number in range(1000)]
+    with cluster.machine.connect(6379) as listener, listener.makefile("rb") as heard:
+        def read_last_word(lines):
+            return [heard.readline() for _ in range(lines)][-1].strip()
+        listener.settimeout(PATIENCE)
+        listener.sendall(encode("SUBSCRIBE", channel))
+        assert read_last_word(6) == b":1"
+        for _ in range(10):
+            assert set(over_resp(cluster, [*early, (*setting, "E$"), ("SET", "later", 1), (*setting, "")])) == {b"+OK"}
+            assert read_last_word(7) == b"later"
+
+
 def test_a_client_that_vanishes_leaves_nothing_behind(cluster):
     def used():
         return counted(cluster, 1, "tcp_memory_taken") - counted(cluster, 1, "tcp_memory_given")

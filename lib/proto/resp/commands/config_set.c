@@ -182,7 +182,8 @@ resp_parse_config_set(struct resp_parse *p)
 		}
 	}
 	/* Workers adopt settings when a round begins. And EXEC parses its first pass before its guards have held. */
-	p->retry = p->pass->count > 0;
+	p->retry = p->pass->count > 0 || p->pass->is_ahead;
+	p->pass->is_held |= p->pass->is_ahead;
 	if (!p->retry)
 		apply_changes(p, &changes);
 }
