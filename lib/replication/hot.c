@@ -184,7 +184,9 @@ list_next(struct replication *repl, struct now now)
 			continue;
 		worker->check_ns = now.mono_ns + (worker->is_behind ? HOT_BEHIND_NS : HOT_BUSY_NS);
 		turnover = store_turnover(repl->config.store, index);
-		worker->busy |= turnover != worker->turnover;
+		/* A leader may evict these keys before this node does. Its writes keep this core awake until then. */
+		worker->busy |= turnover != worker->turnover ||
+		    shard_has_reads_to_list(store_shard(repl->config.store, index));
 		if (!is_worker_busy(repl, now, worker) && now.mono_ns < worker->listed_ns + HOT_IDLE_NS)
 			continue;
 		if (is_backlogged(repl, index) || !start_list(repl, now, index))

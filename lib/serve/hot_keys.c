@@ -32,6 +32,7 @@ hot_keys_note_read(struct serve *serve, const struct item *item, uint16_t slot)
 	hot.heat = item_heat(item);
 	hot_key_compose(&out, &hot);
 	reads->len += hot_key_len(&hot);
+	shard_set_reads_to_list(serve->shard, true);
 }
 
 /* Moves the oldest reads to the list, up to about `most` bytes. Returns their number. */
@@ -62,6 +63,7 @@ hot_keys_list(struct serve *serve, const struct now *now, struct repl_job *job)
 	fetched = fetch_list(serve, now, &out, job->out_want / 2);
 	job->has_many_reads = serve->hot_reads.len > job->out_want / 4;
 	fetched += list_reads(&serve->hot_reads, &out, job->out_want / 8 * 7);
+	shard_set_reads_to_list(serve->shard, serve->hot_reads.len > 0);
 	job->out_len = job->out_size - (uint32_t)writer_left(&out);
 	while (job->out_len < job->out_want && (item = shard_next_spared(serve->shard, now, &steps)))
 		if (item_take_unreported(item))

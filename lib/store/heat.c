@@ -31,6 +31,18 @@ item_begins_period(const struct shard *shard, const struct item *item)
 }
 
 void
+shard_set_reads_to_list(struct shard *shard, bool has_any)
+{
+	__atomic_store_n(&shard->has_reads_to_list, has_any, __ATOMIC_RELAXED);
+}
+
+bool
+shard_has_reads_to_list(const struct shard *shard)
+{
+	return __atomic_load_n(&shard->has_reads_to_list, __ATOMIC_RELAXED);
+}
+
+void
 heat_follow_turnover(struct shard *shard)
 {
 	const uint8_t first = ITEM_READ_PERIOD & -ITEM_READ_PERIOD;

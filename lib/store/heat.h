@@ -60,6 +60,9 @@ bool item_take_unreported(const struct item *item) ON_WORKER;
 
 /* Any reader. Whether a read of this item, at a replica, is the first one in its period. Later ones are not. */
 bool item_begins_period(const struct shard *shard, const struct item *item) ON_WORKER;
+/* The owner says whether such reads wait for its next list, and the control core asks. */
+void shard_set_reads_to_list(struct shard *shard, bool has_any);
+bool shard_has_reads_to_list(const struct shard *shard);
 /* Once a tick: begins the next period when that is due. */
 void heat_follow_turnover(struct shard *shard);
 

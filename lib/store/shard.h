@@ -127,6 +127,7 @@ struct shard {
 	struct trees trees;
 	struct taken spared;   /* hot items that eviction has passed and that await their report; only with `staged` */
 	uint64_t period_from;  /* the turnover when `read_period` began */
+	bool has_reads_to_list; /* atomic (heat.h) */
 	uint32_t spared_position; /* where the search in `spared` continues */
 	uint64_t author;       /* whose requests are run at the moment (shard_author) */
 	struct departures *departures; /* NULL: nobody wants to know them (departures.h) */
