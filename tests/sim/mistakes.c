@@ -10,6 +10,7 @@
 
 #include "base/mutation.h"
 #include "tests/sim/checkers/equal.h"
+#include "tests/sim/nodes/process.h"
 #include "tests/sim/workloads/heavy.h"
 #include "tests/sim/workloads/history.h"
 #include "tests/sim/scene.h"
@@ -541,7 +542,10 @@ mistakes_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 	for (size_t i = 0; i < sizeof all / sizeof all[0] && good; i++) {
 		if (only && strcmp(only, all[i].name) != 0)
 			continue;
+		/* A replica that answers reads returns its damaged items until the comparison has found them. */
+		process_set_replica_reads(all[i].run == damaged_replica ? REPLICA_READS_NEVER : REPLICA_READS_BY_SEED);
 		good = run_scenario(&all[i], seed, mutation, false);
+		process_set_replica_reads(REPLICA_READS_BY_SEED);
 		snprintf(failure, size, "%s: %s", all[i].name, sim.failure);
 		sim_close(&sim);
 	}

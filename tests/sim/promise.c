@@ -816,7 +816,7 @@ promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 {
 	const enum reads_company company = seed % 2 ? READS_EVICTION : seed % 4 ? READS_FLUSHES : READS_ALONE;
 
-	process_set_replica_reads(true);
+	process_set_replica_reads(REPLICA_READS_ALWAYS);
 	step_ns = READS_STEP_NS;
 	open_cluster(sim, seed, mutation, verbose);
 	(company == READS_EVICTION ? stack_open : stack_open_clients)(sim);
@@ -829,7 +829,7 @@ promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 	reads_open(sim, company);
 	run_reads(sim, company);
 	step_ns = STEP_NS;
-	process_set_replica_reads(false);
+	process_set_replica_reads(REPLICA_READS_BY_SEED);
 	return !sim->failure[0];
 }
 

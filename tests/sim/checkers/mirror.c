@@ -52,6 +52,18 @@ is_orphan(const struct shard *shard, struct view key)
 	return !shard_has_whole(shard, &name);
 }
 
+/* The head of a collection that has lost pages by eviction. No client can read that collection here. */
+static bool
+lacks_pages(const struct shard *shard, const struct item *item)
+{
+	struct tree_name name;
+
+	if (!item_is_head(item))
+		return false;
+	name = item_head(item).name;
+	return !shard_has_whole(shard, &name);
+}
+
 static void
 record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots *slots, struct now now)
 {
@@ -62,7 +74,8 @@ record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots 
 		struct mirror_item *copy = &mirror->items[mirror->count];
 
 		*copy = (struct mirror_item){ .digest = digest_of(item), .expiry_ms = item_expiry_ms(item),
-			.key_len = (uint8_t)item_key_len(item), .len = (uint32_t)item_len(item) };
+			.key_len = (uint8_t)item_key_len(item), .len = (uint32_t)item_len(item),
+			.lacks_pages = lacks_pages(shard, item) };
 		CHECK(item_key_len(item) <= sizeof copy->key);
 		memcpy(copy->key, item->bytes, item_key_len(item));
 		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE &&
@@ -108,7 +121,8 @@ mirror_check(struct sim *sim, uint16_t node, const struct mirror *mirror)
 			sim_fail(sim, "n%u has loaded another item for %.*s than it had", node + 1u, (int)name.len,
 			    name.data);
 		bytes += copy->len;
-		if (key_is_page(key) && stats.evictions > 0) /* one eviction takes all pages of a collection */
+		/* One eviction takes all pages of a collection. */
+		if ((key_is_page(key) || copy->lacks_pages) && stats.evictions > 0)
 			continue;
 		if (item || (copy->expiry_ms != 0 && copy->expiry_ms <= sim_now(sim, node).wall_ms + SKEW_MS))
 			continue;

@@ -15,6 +15,7 @@ enum { MIRROR_ITEMS = 4096 };
 struct mirror {
 	struct mirror_item {
 		uint8_t key[31], key_len;
+		bool lacks_pages;
 		uint32_t len;
 		uint64_t digest, expiry_ms;
 	} items[MIRROR_ITEMS];

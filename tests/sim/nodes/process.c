@@ -21,7 +21,7 @@ enum {
 static struct process *running;
 static uint32_t keyspace_events, page_size, attempt_work;
 static uint64_t store_bytes;
-static bool has_replica_reads;
+static enum replica_reads_choice replica_reads;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
 static struct process_shards given_shards[SIM_NODES_MAX];
 
@@ -93,8 +93,8 @@ void
 process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config)
 {
 	struct cluster *cluster = &sim->nodes[node].cluster;
-	const bool reads_at_replicas =
-	    cluster->config.copies && (has_replica_reads || prng_first(sim->seed ^ 0x7264) % 2);
+	const bool reads_at_replicas = cluster->config.copies && (replica_reads == REPLICA_READS_BY_SEED ?
+	    prng_first(sim->seed ^ 0x7264) % 2 != 0 : replica_reads == REPLICA_READS_ALWAYS);
 	struct node_logic_config logic = { .cluster = cluster, .actions = &sim->actions, .counters = &process->counters,
 		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16,
 		.replica_reads = reads_at_replicas };
@@ -164,9 +164,9 @@ process_set_attempt_work(uint32_t work)
 }
 
 void
-process_set_replica_reads(bool always)
+process_set_replica_reads(enum replica_reads_choice choice)
 {
-	has_replica_reads = always;
+	replica_reads = choice;
 }
 
 void

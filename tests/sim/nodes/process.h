@@ -69,8 +69,9 @@ void process_set_page_size(uint32_t bytes);
 void process_set_attempt_work(uint32_t work);
 /* The same for a larger store, whose table is larger as well; 0: the default. */
 void process_set_store_bytes(uint64_t bytes);
-/* The same for reads at replicas. Otherwise the seed decides between those and read repair. */
-void process_set_replica_reads(bool always);
+/* The same for reads at replicas. Nodes without them have read repair. */
+enum replica_reads_choice { REPLICA_READS_BY_SEED, REPLICA_READS_ALWAYS, REPLICA_READS_NEVER };
+void process_set_replica_reads(enum replica_reads_choice choice);
 /* The node's next processes evict nothing, and are full at about so many keys for each worker. 0: as usual. */
 void process_protect_keys(uint16_t node, uint32_t keys_max);
 
