@@ -126,7 +126,7 @@ def test_sentinel_measures_a_failover_beside_a_peer(programs):
 def test_zones_measures_each_path(programs):
     need_root()
     table = rows(bench("zones", "--seconds", "0.5", "--repeat", "1"))
-    figures = [float(row[0]) for label, row in table.items() if "SETs of" in label]
+    figures = [float(row[0]) for label, row in table.items() if "SETs of" in label and row]
     assert len(figures) == 10 and min(figures) > 0
 
 
