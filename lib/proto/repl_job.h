@@ -92,6 +92,7 @@ struct repl_job {
 	uint32_t out_size, out_len;
 	uint32_t out_want;            /* the job stops when out_len has reached this */
 	uint32_t steps;               /* HOT_LIST: items to sweep */
+	uint64_t expiring_ms;         /* READ: unless 0, only the items that expire within this time */
 	bool with_unreported;         /* READ, READ_KEYS: also expired keys that await their notification */
 	bool items_only;              /* READ: without the outcomes and the fence that follow the items */
 	bool without_trees;           /* PROTECTED: no heads and pages of large values */

@@ -12,9 +12,12 @@ enum { HEAD_LEN = 4, GAP = UINT16_MAX }; /* GAP as a length: the next entry is a
 bool
 backlog_init(struct backlog *backlog, uint32_t size)
 {
+	const uint32_t share = size / BACKLOG_BYTES_PER_BUCKET;
+	const uint32_t buckets = share > BACKLOG_BUCKETS_MIN ? share : BACKLOG_BUCKETS_MIN;
+
 	CHECK(size > 0 && (size & (size - 1)) == 0);
 	*backlog = (struct backlog){ .bytes = calloc(1, size), .size = size,
-		.seen = calloc(BACKLOG_BUCKETS, sizeof *backlog->seen) };
+		.seen = calloc(buckets, sizeof *backlog->seen), .bucket_count = buckets };
 	if (backlog->bytes && backlog->seen)
 		return true;
 	backlog_deinit(backlog);
@@ -92,7 +95,7 @@ backlog_add(struct backlog *backlog, uint16_t slot, struct view key)
 {
 	uint32_t len = entry_size(key.len), left = left_until_wrap(backlog, backlog->end);
 	const uint64_t hash = XXH3_64bits(key.data, key.len);
-	struct backlog_bucket *bucket = &backlog->seen[hash % BACKLOG_BUCKETS];
+	struct backlog_bucket *bucket = &backlog->seen[hash & (backlog->bucket_count - 1)];
 	const uint32_t tag = (uint32_t)(hash >> 32), way = find_way(bucket, tag);
 	uint8_t *entry;
 

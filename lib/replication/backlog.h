@@ -18,7 +18,7 @@
 
 #include "base/view.h"
 
-enum { BACKLOG_BUCKETS = 1 << 14, BACKLOG_WAYS = 5 };
+enum { BACKLOG_BUCKETS_MIN = 1 << 14, BACKLOG_BYTES_PER_BUCKET = 2048, BACKLOG_WAYS = 5 };
 
 /* The latest entries of the keys whose hashes select this bucket. */
 struct backlog_bucket {
@@ -32,6 +32,7 @@ struct backlog {
 	uint64_t first, end; /* positions */
 	uint64_t fresh;      /* only entries from this position on count as duplicates */
 	struct backlog_bucket *seen;
+	uint32_t bucket_count; /* a power of two */
 };
 
 /* `size` is a power of two, and at least twice the longest entry. Returns false if there is no memory. */

@@ -198,7 +198,7 @@ ask_for_reload(struct replication *repl)
 		    durable->states[slot].grade == SLOT_UNUSABLE && durable->states[slot].position.leader != 0);
 	if (!slot_set_any(&journal->reload.slots))
 		return false;
-	partial_forget(repl, &journal->reload.slots);
+	partial_forget(repl, &journal->reload.slots, FULL_INCOMPLETE);
 	journal->reload.is_asked = true;
 	return true;
 }

@@ -7,7 +7,7 @@
  *   the keys on both lists.
  *
  * Both sides must refer to the same absence, or the slot may have been declared empty in between. So they compare the
- *   epoch in which the owner was last in sync.
+ *   epoch in which the owner was last in sync. An absence may outlast the owner's process (warm_restart.h).
  */
 #include "replication/state.h"
 
@@ -24,6 +24,7 @@ add_absence(struct replication *repl, struct repl_absence *absence)
 		return;
 	if (absence->from < repl->backlog.first) { /* the backlog has lost some of its keys */
 		memset(&absence->slots, 0, sizeof absence->slots);
+		absence->cause = FULL_OVERFLOW;
 		return;
 	}
 	slot_set_add_all(&repl->recorded, &absence->slots);
@@ -44,13 +45,29 @@ update_recorded_slots(struct replication *repl)
 			add_absence(repl, &repl->peers[i].absence);
 }
 
-void
-partial_forget(struct replication *repl, const struct slot_set *slots)
+static void
+forget_slots(struct repl_absence *absence, const struct slot_set *slots, enum full_cause cause)
 {
-	slot_set_remove_all(&repl->absence.slots, slots);
+	const uint32_t count = slot_set_count(&absence->slots);
+
+	slot_set_remove_all(&absence->slots, slots);
+	if (slot_set_count(&absence->slots) < count)
+		absence->cause = (uint8_t)cause;
+}
+
+void
+partial_forget(struct replication *repl, const struct slot_set *slots, enum full_cause cause)
+{
+	forget_slots(&repl->absence, slots, cause);
 	for (uint16_t i = 0; i < repl->peer_count; i++)
-		slot_set_remove_all(&repl->peers[i].absence.slots, slots);
+		forget_slots(&repl->peers[i].absence, slots, cause);
 	update_recorded_slots(repl);
+}
+
+uint64_t
+partial_absence_ms(const struct repl_absence *absence, struct now now)
+{
+	return now.wall_ms > absence->begun_ms ? now.wall_ms - absence->begun_ms : 1;
 }
 
 /* --- recording ----------------------------------------------------------------------------------- */
@@ -62,7 +79,7 @@ partial_record_change(struct replication *repl, const struct change *change)
 
 	if (change_is_flush(change->kind)) { /* A flush affects every key, so fall back to a full resync. */
 		memcpy(&flushed, change->key.data, sizeof flushed);
-		partial_forget(repl, &flushed);
+		partial_forget(repl, &flushed, FULL_FLUSH);
 		return;
 	}
 	if (!change_is_write(change->kind) || !slot_set_has(&repl->recorded, change->slot))
@@ -98,7 +115,7 @@ record_batches(struct replication *repl, const struct repl_list *list)
 
 		while (repl->recording && change_next(&in, &change)) {
 			if (++count > IN_DOUBT_MAX)
-				partial_forget(repl, &repl->recorded);
+				partial_forget(repl, &repl->recorded, FULL_IN_DOUBT);
 			else
 				partial_record_change(repl, &change);
 		}
@@ -154,35 +171,42 @@ update_synced_slots(struct replication *repl)
  */
 static bool
 update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had,
-    const struct slot_set *has, const struct slot_set *known, uint64_t epoch)
+    const struct slot_set *has, const struct slot_set *known, const struct repl_absence *fresh)
 {
 	struct slot_set lost = *had;
 
 	slot_set_remove_all(&lost, has);
+	if (slot_set_any(&lost))
+		absence->cause = FULL_NO_CAUSE;
 	slot_set_keep_all(&lost, known);
 	slot_set_remove_all(&absence->slots, has);
 	slot_set_keep_all(&absence->slots, known);
 	if (!slot_set_any(&lost))
 		return false;
-	*absence = (struct repl_absence){ .slots = lost, .epoch = epoch, .from = backlog_checkpoint(&repl->backlog) };
+	*absence = *fresh;
+	absence->slots = lost;
+	absence->from = backlog_checkpoint(&repl->backlog);
 	return true;
 }
 
 void
-partial_on_table(struct replication *repl, uint64_t former, bool follows)
+partial_on_table(struct replication *repl, struct now now, uint64_t former, bool follows)
 {
+	const struct repl_absence fresh = { .epoch = former, .begun_ms = now.wall_ms };
 	struct slot_set had = repl->synced, known = repl->held;
 	bool gone;
 
 	update_synced_slots(repl);
 	if (!repl->replicated) { /* without replicas no owner can be absent */
 		memset(&known, 0xff, sizeof known);
-		partial_forget(repl, &known);
+		partial_forget(repl, &known, FULL_NO_CAUSE);
 		return;
 	}
 	slot_set_remove_all(&known, &repl->dropped);
 	slot_set_remove_all(&known, &repl->vacated);
-	gone = update_absence(repl, &repl->absence, &had, &repl->synced, &known, former);
+	gone = update_absence(repl, &repl->absence, &had, &repl->synced, &known, &fresh);
+	if (slot_set_any(&known) && slot_set_covers(&repl->synced, &known))
+		repl->absence.cause = FULL_NO_CAUSE; /* it does not explain the resyncs of slots that come later */
 	known = repl->synced;
 	slot_set_keep_all(&known, &had);
 	if (!follows)
@@ -190,7 +214,7 @@ partial_on_table(struct replication *repl, uint64_t former, bool follows)
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
-		gone |= update_absence(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, former);
+		gone |= update_absence(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, &fresh);
 	}
 	update_recorded_slots(repl);
 	if (gone && !MUTATED(&repl->config, BACKLOG_WITHOUT_TAIL))
@@ -220,11 +244,26 @@ partial_compose_in_doubt(const struct replication *repl, const struct slot_set *
 }
 
 bool
-partial_can_keep(const struct replication *repl, const struct slot_set *slots, uint64_t epoch)
+partial_check_keep(const struct replication *repl, struct now now, const struct slot_set *slots,
+    const struct repl_record *request, struct warm_clock *clock, enum full_cause *cause)
 {
 	struct writer out = writer_of(repl->scratch, LINK_MESSAGE_MAX - REPL_HEAD_LEN);
+	const struct repl_absence *absence = &repl->absence;
 
-	return repl->absence.epoch == epoch && partial_compose_in_doubt(repl, slots, &out);
+	*clock = (struct warm_clock){ 0 };
+	*cause = absence->cause;
+	if (!backlog_covers(repl, absence, slots))
+		return false;
+	if (!(request->flags & REPL_KEEP))
+		*cause = request->message != FULL_NO_CAUSE && request->message < FULL_LEADER_CAUSES ?
+		    (enum full_cause)request->message : FULL_UNRECORDED;
+	else if (absence->epoch != request->message && !MUTATED(&repl->config, ABSENCE_OF_ANY_EPOCH))
+		*cause = FULL_OTHER_EPOCH;
+	else if (!partial_compose_in_doubt(repl, slots, &out))
+		*cause = FULL_IN_DOUBT;
+	else
+		*cause = absence->is_restored ? warm_check_clock(repl, now, request->committed, clock) : FULL_NO_CAUSE;
+	return *cause == FULL_NO_CAUSE;
 }
 
 /* --- its leader ---------------------------------------------------------------------------------------- */
@@ -275,6 +314,8 @@ partial_read_keys(struct replication *repl, const struct repl_peer *peer, uint32
 	}
 	job->kind = REPL_JOB_READ_KEYS;
 	job->changes = view_of(room, (uint32_t)(out.at - room));
-	job->cursor = position < peer->backlog_end ? position | REPL_CURSOR_BACKLOG : REPL_JOB_OUTCOMES;
+	job->cursor = position | REPL_CURSOR_BACKLOG;
+	if (position >= peer->backlog_end) /* the walk for the keys that expire begins at the shard's first item */
+		job->cursor = peer->expiring_ms != 0 ? 0 : REPL_JOB_OUTCOMES;
 	return true;
 }

@@ -33,7 +33,7 @@ give_up_slot(struct replication *repl, uint16_t slot)
 	if (!slot_set_has(&repl->complete, slot) || MUTATED(&repl->config, MISFIT_ACKNOWLEDGED))
 		return;
 	slot_set_add(&slots, slot);
-	partial_forget(repl, &slots);
+	partial_forget(repl, &slots, FULL_INCOMPLETE);
 	slot_set_remove(&repl->complete, slot);
 	slot_set_remove(&repl->synced, slot);
 	slot_set_remove(&repl->blank, slot);

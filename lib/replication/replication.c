@@ -218,7 +218,6 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->summary = peer->last_summary = (struct resync_summary){ 0 };
 	peer->silent = peer->ready = peer->ready_sent = peer->partial = peer->keeps_items = peer->has_no_room = false;
 	memset(&peer->synced_slots, 0, sizeof peer->synced_slots);
-	memset(&peer->absence.slots, 0, sizeof peer->absence.slots);
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
 	peer->sealing = peer->sealed = peer->unknown_run = 0;
 	peer->acks_due = 0;
@@ -254,6 +253,7 @@ peers_sweep(struct replication *repl)
 		if (peer->id == 0 || repl_peer_of(repl, peer->id) == peer)
 			continue;
 		peer_reset(repl, peer);
+		peer->absence = (struct repl_absence){ 0 };
 		peer->id = 0;
 	}
 }
@@ -528,7 +528,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	classify_peers(repl, self);
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
-	partial_on_table(repl, former, table->follows);
+	partial_on_table(repl, now, former, table->follows);
 	reconcile_on_table(repl, self);
 	read_grants_on_table(repl);
 	flushes_on_table(repl);
@@ -611,7 +611,7 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 		break;
 	case REPL_CLEAR:
 	case REPL_COMPLETE:
-		resync_on_request(repl, peer, record);
+		resync_on_request(repl, now, peer, record);
 		break;
 	case REPL_HELD:
 	case REPL_DIFFERS:
@@ -636,7 +636,7 @@ dispatch_record(struct replication *repl, struct now now, struct repl_peer *peer
 	}
 }
 
-/* A restarted peer has lost all items. */
+/* The peer's absence stays, because its log may have its items. The peer decides that (partial_check_keep). */
 static void
 peer_on_restart(struct replication *repl, struct now now, struct repl_peer *peer)
 {

@@ -29,6 +29,7 @@
  *
  * Other parts:
  *   resync.h     brings an owner that is not in sync up to date, fully or from a backlog of written keys
+ *   warm_restart.h  the latter also after a clean stop of the owner, whose log has its items
  *   groups.c     replicas apply the writes of a transaction atomically
  *   reserve.h    a large write gets room at all owners before it is staged
  *   eligible.c   frozen slots: no write is acknowledged while a slot has an eligible replica
@@ -52,8 +53,8 @@
  *   3. A replica applies the messages of a stream in order, and never goes back to an earlier state.
  * Bounds: a stream has at most REPL_WINDOW messages in flight, and as many bytes as pace.h allows. A replica buffers
  *   REPL_RECEIVE_BYTES and drops what does not fit, which the leader then sends again. So a slow replica slows writes
- *   down, and memory grows only by the large groups that it has granted room for. An owner that misses more than
- *   REPL_BACKLOG_BYTES of keys gets a full resync.
+ *   down, and memory grows only by the large groups that it has granted room for. An owner that misses more keys
+ *   than the backlog holds gets a full resync.
  */
 #ifndef REPLICATION_REPLICATION_H
 #define REPLICATION_REPLICATION_H
@@ -141,7 +142,7 @@ void replication_on_message(struct replication *repl, struct now now, uint64_t f
     struct view message);
 /* The link has given up the message with this tag. Tags of other modules are ignored. */
 void replication_on_lost(struct replication *repl, struct now now, uint64_t tag);
-/* A member has restarted, so it has lost all items. */
+/* A member has restarted, so it has lost all that was not in its log. */
 void replication_on_restart(struct replication *repl, struct now now, uint64_t member);
 /* A worker has returned a mail with a job (proto/repl_job.h). */
 void replication_on_mail(struct replication *repl, struct mail *mail);
@@ -232,6 +233,9 @@ struct replication_counters {
 	uint64_t last_differing;           /* the id of the replica that has reported a difference last */
 	uint64_t hot_reported, hot_resent; /* keys, counted for each peer */
 	uint64_t resyncs_partial;          /* those of resyncs_done that were partial */
+	uint64_t resyncs_kept;             /* partial resyncs of this node that have begun after a restart */
+	uint64_t resyncs_cleared;          /* full resyncs of this node that have begun with an enum full_cause, */
+	uint64_t last_clearer, last_cause; /* and the leader and the cause of the last one */
 	uint64_t resyncs_refused;          /* runs of resyncs of this node that found no room */
 	uint64_t resync_pages_out;         /* acknowledged pages of resyncs, but not after a refusal (fullness.c) */
 	uint64_t resync_pages_in, resync_bytes_in;

@@ -123,6 +123,7 @@ start_page_read(struct replication *repl, struct now now, struct repl_peer *peer
 	if (!mail)
 		return true;
 	mail->slots = peer->resync_slots;
+	mail->job.expiring_ms = peer->partial ? peer->expiring_ms : 0;
 	mail->job.with_unreported = !MUTATED(&repl->config, RESYNC_WITHOUT_EXPIRED);
 	if (slot_set_any(&peer->eligible)) {
 		mail->outcome_slots = peer->resync_slots;
@@ -203,6 +204,7 @@ resync_on_answer(struct replication *repl, struct now now, struct repl_peer *pee
 		return;
 	if (record->kind == REPL_CLEARED && peer->resync == RESYNC_CLEARING) {
 		peer->partial = record->flags & REPL_KEEP;
+		peer->expiring_ms = record->committed;
 		if (peer->partial && !partial_on_in_doubt(repl, peer, record->body)) {
 			resync_abort(repl, now, peer);
 			return;
@@ -320,11 +322,43 @@ end_resync(struct replication *repl, struct repl_peer *peer, uint64_t run)
 	peer->complete_run = run;
 }
 
-void
-resync_on_request(struct replication *repl, struct repl_peer *peer, const struct repl_record *record)
+/* Has the workers clear the peer's slots, or only forget their outcomes. The leader asks again if that must wait. */
+static void
+begin_resync(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
 	struct repl_clearing wanted = { .leader = peer->id, .run = record->run };
+	struct warm_clock clock;
+	enum full_cause cause;
 
+	void_old_runs(repl, peer, record->upto);
+	find_missing_slots(repl, peer, &wanted.slots);
+	if (partial_check_keep(repl, now, &wanted.slots, record, &clock, &cause))
+		wanted.kind = CLEARING_KEEP;
+	if (!resync_start_jobs(repl, &wanted))
+		return;
+	peer->keeps_items = wanted.kind == CLEARING_KEEP;
+	peer->clock = clock;
+	peer->clearing = record->run;
+	slot_set_remove_all(&repl->complete, &wanted.slots);
+	if (!slot_set_any(&wanted.slots))
+		return;
+	if (!peer->keeps_items) {
+		partial_forget(repl, &wanted.slots, cause);
+	} else if (repl->absence.is_restored) {
+		if (!MUTATED(&repl->config, NOTE_WITHOUT_POLICY))
+			reconcile_doubt(repl, repl->absence.complete_under);
+		repl->counters.resyncs_kept++;
+	}
+	if (cause != FULL_NO_CAUSE) {
+		repl->counters.resyncs_cleared++;
+		repl->counters.last_clearer = peer->id;
+		repl->counters.last_cause = cause;
+	}
+}
+
+void
+resync_on_request(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
+{
 	if (!repl_is_drained(repl) || repl->halts || repl->withdraws || repl->cannot_lead)
 		return; /* the leader will ask again */
 	if (record->run < peer->clearing)
@@ -334,22 +368,14 @@ resync_on_request(struct replication *repl, struct repl_peer *peer, const struct
 		if (!MUTATED(&repl->config, RESYNC_TRUSTS_EVICTOR))
 			reconcile_doubt(repl, record->committed);
 		peer->inherited_boots = record->message;
-		end_resync(repl, peer, record->run);
+		if (peer->cleared != record->run || !warm_has_expired_keys(&peer->clock, now) ||
+		    MUTATED(&repl->config, RESTART_KEEPS_EXPIRED))
+			end_resync(repl, peer, record->run);
 	} else if (peer->cleared == record->run || MUTATED(&repl->config, FILL_WITHOUT_CLEAR)) {
 		peer->cleared = record->run;
 		peer->clear_run = record->run;
 	} else if (peer->clearing != record->run) {
-		void_old_runs(repl, peer, record->upto);
-		find_missing_slots(repl, peer, &wanted.slots);
-		if ((record->flags & REPL_KEEP) && partial_can_keep(repl, &wanted.slots, record->message))
-			wanted.kind = CLEARING_KEEP;
-		if (!resync_start_jobs(repl, &wanted))
-			return;
-		if (wanted.kind != CLEARING_KEEP)
-			partial_forget(repl, &wanted.slots);
-		peer->keeps_items = wanted.kind == CLEARING_KEEP;
-		peer->clearing = record->run;
-		slot_set_remove_all(&repl->complete, &wanted.slots);
+		begin_resync(repl, now, peer, record);
 	}
 }
 
@@ -423,13 +449,32 @@ attach_keys_in_doubt(struct replication *repl, struct repl_peer *peer, struct re
 
 	find_missing_slots(repl, peer, &slots);
 	if (!partial_compose_in_doubt(repl, &slots, &out)) {
-		partial_forget(repl, &slots);
+		partial_forget(repl, &slots, FULL_IN_DOUBT);
 		peer->clearing = peer->cleared = peer->clear_run = 0;
 		return false;
 	}
 	record->flags = REPL_KEEP;
+	record->committed = peer->clock.expiring_ms;
 	record->body = view_of(repl->scratch + REPL_HEAD_LEN, (uint32_t)(out.at - repl->scratch) - REPL_HEAD_LEN);
 	return true;
+}
+
+static void
+fill_request(const struct replication *repl, struct now now, const struct repl_peer *peer, struct repl_record *record)
+{
+	record->kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
+	record->run = peer->resync_run;
+	record->upto = peer->aborted_run;
+	if (record->kind == REPL_COMPLETE) {
+		record->message = lineage_bequeath(repl, &peer->resync_slots);
+		record->committed = repl->reconcile.complete_under;
+	} else if (peer->partial && partial_is_possible(repl, peer)) {
+		record->flags = REPL_KEEP;
+		record->message = peer->absence.epoch;
+		record->committed = partial_absence_ms(&peer->absence, now);
+	} else {
+		record->message = peer->absence.cause;
+	}
 }
 
 bool
@@ -447,14 +492,7 @@ resync_post(struct replication *repl, struct now now, struct repl_peer *peer, st
 		record.run = peer->unknown_run;
 	} else if ((peer->resync == RESYNC_CLEARING || peer->resync == RESYNC_ENDING) &&
 	    now.mono_ns >= peer->resync_due_ns) {
-		record.kind = peer->resync == RESYNC_CLEARING ? REPL_CLEAR : REPL_COMPLETE;
-		record.run = peer->resync_run;
-		record.upto = peer->aborted_run;
-		record.committed = repl->reconcile.complete_under;
-		record.flags = peer->resync == RESYNC_CLEARING && peer->partial ? REPL_KEEP : 0;
-		record.message = record.flags ? peer->absence.epoch : 0;
-		if (record.kind == REPL_COMPLETE)
-			record.message = lineage_bequeath(repl, &peer->resync_slots);
+		fill_request(repl, now, peer, &record);
 	} else {
 		return false;
 	}

@@ -54,7 +54,8 @@ void resync_on_page_read(struct replication *repl, struct repl_mail *mail);
 /* resync.c, the owner */
 
 /* Handles REPL_CLEAR and REPL_COMPLETE. */
-void resync_on_request(struct replication *repl, struct repl_peer *peer, const struct repl_record *record);
+void resync_on_request(struct replication *repl, struct now now, struct repl_peer *peer,
+    const struct repl_record *record);
 /* Has workers clear the slots that the current table declares empty, and those that this node no longer owns. */
 void resync_start_clearing(struct replication *repl);
 /* Sends every worker a job. Returns false if there is no memory or there are too few mails. */
@@ -68,20 +69,31 @@ bool resync_post(struct replication *repl, struct now now, struct repl_peer *pee
 /* partial_resync.c, every owner */
 
 /* Updates the absences for a new table. `former`: the former table's epoch. `follows`: this node has missed none. */
-void partial_on_table(struct replication *repl, uint64_t former, bool follows);
+void partial_on_table(struct replication *repl, struct now now, uint64_t former, bool follows);
 /* Records the key of a change that this node has made or received. Needed only while repl->recording is set. */
 void partial_record_change(struct replication *repl, const struct change *change);
 /* Records the keys of a worker's writes up to `upto`. Must be called before they are committed. */
 void partial_record_writes(struct replication *repl, uint32_t worker, uint64_t upto);
 /* Rules out a partial resync of these slots, for every owner. */
-void partial_forget(struct replication *repl, const struct slot_set *slots);
+void partial_forget(struct replication *repl, const struct slot_set *slots, enum full_cause cause);
+/* How long an absence has lasted by this node's clock. Never 0. */
+uint64_t partial_absence_ms(const struct repl_absence *absence, struct now now);
 
 /* partial_resync.c, the owner that was absent */
 
-/* Whether this node was last in sync in these slots in `epoch`, and its keys in doubt fit one message. */
-bool partial_can_keep(const struct replication *repl, const struct slot_set *slots, uint64_t epoch);
+/* Decides whether this node keeps its items of these slots after a REPL_CLEAR. If so it sets *clock, else *cause. */
+bool partial_check_keep(const struct replication *repl, struct now now, const struct slot_set *slots,
+    const struct repl_record *request, struct warm_clock *clock, enum full_cause *cause);
 /* Writes its keys in doubt. Returns false if they do not fit, or the backlog has lost some. */
 bool partial_compose_in_doubt(const struct replication *repl, const struct slot_set *slots, struct writer *out);
+
+/* warm_restart.c, an owner whose absence is restored */
+
+/* Compares the length of the absence with that by the leader's clock. Sets *clock unless it returns a cause. */
+enum full_cause warm_check_clock(const struct replication *repl, struct now now, uint64_t leader_length_ms,
+    struct warm_clock *clock);
+/* Call when the leader has sent everything. Whether this node may still have keys that have expired at the leader. */
+bool warm_has_expired_keys(struct warm_clock *clock, struct now now);
 
 /* partial_resync.c, the leader */
 

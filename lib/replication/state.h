@@ -13,6 +13,7 @@
  *   takeover.c                    a new leader, and keys in doubt (takeover.h)
  *   orphans.c, flushes.c          keep the lists of keys and flushes in doubt short
  *   resync.c, partial_resync.c    owners that are not in sync (resync.h)
+ *   warm_restart.c                an absence that outlasts the process (warm_restart.h)
  *   eligible.c                    the rules for frozen slots
  *   claims.c                      what this node reports to the cluster
  *   reads.c                       the keys and slots in which a replica may answer reads

@@ -14,6 +14,7 @@
 #include "base/now.h"
 #include "proto/peer/repl_record.h"
 #include "proto/repl_job.h"
+#include "replication/full_cause.h"
 #include "replication/hot.h"
 #include "replication/pace.h"
 #include "replication/read_grants.h"
@@ -41,7 +42,7 @@ enum {
 	REPL_READ_LEN = 64 << 10,      /* of a page */
 	REPL_NAMES_LEN = 16 << 10,     /* of the list of keys that one job reads */
 	REPL_NAMES_STEPS = 4096,       /* backlog entries that are examined for one such list */
-	REPL_BACKLOG_BYTES = 32 << 20, /* default size of the backlog */
+	REPL_BACKLOG_BYTES = 32 << 20, /* default size of the backlog, and the least that the daemon takes */
 	REPL_PARTS_MAX = 1024,         /* messages of a report of keys in doubt */
 	REPL_CLAIMS_MAX = 512,
 	REPL_BUSY_FACTOR = 4,          /* a replica whose link is busy is silent after this many times silent_ns */
@@ -208,7 +209,18 @@ struct resync_summary {
 /* An owner has left the in-sync sets of `slots`. The backlog has the keys that were written since. */
 struct repl_absence {
 	struct slot_set slots;
-	uint64_t epoch, from; /* the last epoch in which it was in sync; the backlog's position at that time */
+	uint64_t epoch, from;   /* the last epoch in which it was in sync; the backlog's position at that time */
+	uint64_t begun_ms;      /* by this node's wall clock */
+	uint8_t cause;          /* enum full_cause: why slots were taken out of `slots` last */
+	bool is_restored;       /* it is that of an earlier process of this node (warm_restart.h), */
+	uint8_t complete_under; /* which was complete under this policy */
+};
+
+/* What a restarted owner's clock means for its resync by one leader (warm_restart.h). */
+struct warm_clock {
+	uint64_t expiring_ms;  /* the leader also sends the keys that expire within this time; 0: none */
+	uint64_t behind_ms;    /* keys expire so much later here than at the leader */
+	uint64_t caught_up_ms; /* those that the leader has not sent are gone at this wall_ms; 0: not known yet */
 };
 
 enum clearing_kind {
@@ -327,6 +339,7 @@ struct repl_peer {
 	uint64_t aborted_run;         /* messages of runs up to this one may belong to an aborted resync */
 	struct resync_summary summary, last_summary; /* of the current resync; of the last finished one */
 	uint64_t backlog_end;
+	uint64_t expiring_ms;         /* a partial resync also sends the keys that expire within this time, unless 0 */
 	struct slot_set synced_slots, was_synced; /* where it is in sync by the current table; by the former one */
 	struct repl_absence absence;
 
@@ -349,6 +362,7 @@ struct repl_peer {
 	uint64_t clearing, cleared;       /* the resync_run for which clearing has begun; for which it has finished */
 	uint64_t sealing, sealed;         /* with a log: the same for the barrier at its end */
 	uint64_t inherited_boots;         /* the `message` of its last REPL_COMPLETE */
+	struct warm_clock clock;
 	bool resyncs_us;                  /* it has begun a resync of this node, and not ended it */
 	uint64_t clear_run, complete_run; /* REPL_CLEARED or REPL_COMPLETE_ACK is due for this run; 0: it is not */
 	uint64_t unknown_run;             /* likewise REPL_RUN_UNKNOWN */

@@ -59,7 +59,8 @@ progress_of(const struct replication *repl, const struct repl_peer *peer)
 	for (uint32_t w = 0; w < workers; w++) {
 		const struct repl_stream *stream = &peer->out[w];
 
-		if (stream->safe_cursor >= REPL_JOB_OUTCOMES)
+		if (stream->safe_cursor >= REPL_JOB_OUTCOMES ||
+		    (peer->partial && !(stream->safe_cursor & REPL_CURSOR_BACKLOG))) /* that walk is short */
 			sum += 1000;
 		else if (stream->safe_cursor & REPL_CURSOR_BACKLOG)
 			sum += ((stream->safe_cursor & ~REPL_CURSOR_BACKLOG) - peer->absence.from) * 1000 /

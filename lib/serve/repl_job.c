@@ -208,6 +208,14 @@ read_outcomes(const struct serve *serve, const struct now *now, struct repl_job 
 		job->cursor = REPL_JOB_OUTCOMES + at;
 }
 
+static ON_WORKER const struct item *
+walk_for(struct serve *serve, const struct now *now, const struct repl_job *job, uint32_t *position, uint32_t *steps)
+{
+	if (job->expiring_ms != 0)
+		return shard_walk_expiring(serve->shard, now, job->expiring_ms, position, steps);
+	return (job->with_unreported ? shard_walk_unreported : shard_walk)(serve->shard, now, position, steps);
+}
+
 static ON_WORKER void
 read_items(struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out)
 {
@@ -215,8 +223,7 @@ read_items(struct serve *serve, const struct now *now, struct repl_job *job, str
 	const struct item *item;
 
 	while (job->out_size - writer_left(out) < job->out_want &&
-	    (item = job->with_unreported ? shard_walk_unreported(serve->shard, now, &position, &steps) :
-	    shard_walk(serve->shard, now, &position, &steps))) {
+	    (item = walk_for(serve, now, job, &position, &steps))) {
 		uint16_t slot = slot_of_key(item_key(item));
 		struct change change = change_of(serve, item, slot);
 

@@ -32,6 +32,9 @@ const struct item *shard_now_unreported(const struct shard *shard, const struct 
     uint64_t digest) ON_WORKER;
 const struct item *shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *position,
     uint32_t *steps) ON_WORKER;
+/* The same, but only items that expire within this time. It passes the others without reading them, if it can. */
+const struct item *shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_ms,
+    uint32_t *position, uint32_t *steps) ON_WORKER;
 
 /* For lib/store. */
 

@@ -123,13 +123,13 @@ shard_clear(struct shard *shard, const struct slot_set *slots, uint32_t *positio
 /* Positions that are passed over by what the wheel knows of them cost so much less than a look at an item. */
 enum { GLANCES_PER_STEP = 64 };
 
-/* Moves on to an item that may have to go; each position on the way is a glance. */
+/* Moves on to an item that may have to go by `wall_ms`; each position on the way is a glance. */
 static ON_WORKER void
-pass_over(const struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
+pass_over(const struct shard *shard, uint64_t wall_ms, uint32_t *position, uint32_t *steps)
 {
 	for (uint64_t glances = (uint64_t)*steps * GLANCES_PER_STEP; glances > 0; glances--) {
 		*position = taken_next(&shard->taken, *position);
-		if (*position == shard->entries || expiry_may_be_over(&shard->expiry, *position, now->wall_ms)) {
+		if (*position == shard->entries || expiry_may_be_over(&shard->expiry, *position, wall_ms)) {
 			*steps = (uint32_t)((glances + GLANCES_PER_STEP - 1) / GLANCES_PER_STEP);
 			return;
 		}
@@ -147,7 +147,7 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 
 	for (;;) {
 		if (swept)
-			pass_over(shard, now, position, steps);
+			pass_over(shard, now->wall_ms, position, steps);
 		item = next_item(shard, &shard->taken, position, steps);
 		if (!item)
 			return taken;
@@ -156,4 +156,18 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 		evict_gone(shard, now, item, *position - 1);
 		taken++;
 	}
+}
+
+const struct item *
+shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_ms, uint32_t *position, uint32_t *steps)
+{
+	const uint64_t until_ms = now->wall_ms + (within_ms < UINT32_MAX ? within_ms : UINT32_MAX);
+	const struct item *item;
+
+	do {
+		if (evict_has_swept(shard, now))
+			pass_over(shard, until_ms, position, steps);
+		item = shard_walk_unreported(shard, now, position, steps);
+	} while (item && (item_expiry_ms(item) == 0 || item_expiry_ms(item) > until_ms));
+	return item;
 }

@@ -489,6 +489,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	memory_start_lock();
 	choose_memory(config, 0, &node->store, &node->io, &problems);
 	node->store.overhead_max = limits_write_overhead(&limits, config);
+	node->core.backlog_bytes = limits_backlog_bytes(config);
 	volume_warn(config, node->store.memory_bytes, &problems);
 	if (config->table == TABLE_AUTO && config_has_card(config) && !node->store.table)
 		log_info("using the compact table: rte_hash needs more huge pages, over a third of `memory` or "

@@ -1,5 +1,7 @@
 #include "slipringd/config/limits.h"
 
+#include "replication/types.h"
+
 /* Memory that the process uses in addition to `memory`, in MiB. `bench/run footprint` measures it. */
 enum {
 	IDLE_MIB = 24,         /* an idle node */
@@ -8,6 +10,7 @@ enum {
 	LOAD_MIB = 16,         /* more for each worker under load */
 	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
+	BACKLOG_PART = 64, BACKLOG_MIB_MAX = 2048, /* the keys that an absent owner has missed */
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
 	STEP_PART = 4, STEP_MIB = 64, STEP_MIB_MAX = 2048, /* the default of resp.step_memory */
 	STEP_MIB_MIN = 32,     /* the least that it is lowered to */
@@ -48,11 +51,32 @@ fixed_mib(const struct config *config)
 	return idle_mib(config) + config->workers * worker_mib;
 }
 
+static uint64_t
+backlog_mib(uint64_t budget_mib)
+{
+	const uint64_t wanted_mib = clamp(budget_mib / BACKLOG_PART, mib(REPL_BACKLOG_BYTES), BACKLOG_MIB_MAX);
+
+	return 1ull << (63 - __builtin_clzll(wanted_mib));
+}
+
+uint32_t
+limits_backlog_bytes(const struct config *config)
+{
+	return (uint32_t)(backlog_mib(mib(config->memory)) << 20);
+}
+
+/* The overhead that grows with the budget. The smallest backlog counts as a part of a cluster node's load. */
+static uint64_t
+growing_mib(const struct config *config, uint64_t budget_mib)
+{
+	return budget_mib / SLACK_PART + (config->cluster_enabled ? backlog_mib(budget_mib) - backlog_mib(0) : 0);
+}
+
 /* The total overhead of a node under load, in addition to the budget. */
 static uint64_t
 loaded_mib(const struct config *config)
 {
-	return fixed_mib(config) + mib(config->memory) / SLACK_PART;
+	return fixed_mib(config) + growing_mib(config, mib(config->memory));
 }
 
 /* The memory left under the limit once `used_mib` are in use. */
@@ -73,8 +97,10 @@ static uint64_t
 fitting_bytes(const struct cgroup_limits *limits, const struct config *config)
 {
 	const struct key *key = &config_schema(0).keys[CONFIG_memory];
-	uint64_t budget_mib = spare_mib(limits, fixed_mib(config)) * SLACK_PART / (SLACK_PART + 1);
+	uint64_t left_mib = spare_mib(limits, fixed_mib(config)), budget_mib = left_mib * SLACK_PART / (SLACK_PART + 1);
 
+	left_mib -= growing_mib(config, budget_mib) - budget_mib / SLACK_PART;
+	budget_mib = left_mib * SLACK_PART / (SLACK_PART + 1);
 	return clamp(budget_mib << 20, key->min, key->max);
 }
 
@@ -103,7 +129,7 @@ report_memory(const struct cgroup_limits *limits, const struct config *config, b
 
 	if (config->origins[CONFIG_memory].source != SOURCE_DEFAULT)
 		config_place(config, &schema, CONFIG_memory, place, sizeof place);
-	if (fitting_mib + fitting_mib / SLACK_PART + fixed_mib(config) <= mib(limits->memory_bytes))
+	if (fitting_mib + growing_mib(config, fitting_mib) + fixed_mib(config) <= mib(limits->memory_bytes))
 		snprintf(other, sizeof other, ", or set memory to %lluM", fitting_mib);
 	problems_add(problems, warning, "%s%smemory: %lluM %s the limit of %lluM that the container or cgroup sets, "
 	    "because the rest of the process takes about %lluM under load; raise the limit to %lluM%s",

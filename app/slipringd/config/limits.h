@@ -25,6 +25,9 @@ void limits_warn(const struct cgroup_limits *limits, const struct config *config
 /* The value of resp.step_memory, or its default. */
 uint64_t limits_step_memory(const struct cgroup_limits *limits, const struct config *config);
 
+/* The value of replication_config.backlog. */
+uint32_t limits_backlog_bytes(const struct config *config);
+
 /* The value of store_config.overhead_max. */
 uint64_t limits_write_overhead(const struct cgroup_limits *limits, const struct config *config);
 

@@ -229,7 +229,8 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 	struct node_logic_config logic = { .cluster = &core->cluster, .actions = &core->actions,
 		.store = core->config.store, .relays = core->config.relays, .counters = core->counters,
 		.write_level = core->config.write_level, .replica_reads = core->config.replica_reads,
-		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker };
+		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker,
+		.backlog_bytes = core->config.backlog_bytes };
 
 	if (floor_read(core->config.floor_file, &core->floor, error) != STATUS_OK ||
 	    floor_write(core->config.floor_file, core->floor, error) != STATUS_OK)
@@ -252,6 +253,8 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 		goto no_logic;
 	if (!start_threads(core, senders, error))
 		goto no_threads;
+	if (persistence)
+		persistence_connect_replication(persistence, &core->logic.replication);
 	core->cluster.link.accepts_runs = core->config.accepts_runs;
 	neighbour_init(&core->neighbours, &core->config.net);
 	core_view_init(core);

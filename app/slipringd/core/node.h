@@ -28,8 +28,9 @@ struct core_config {
 	struct relays *relays;         /* of the workers; NULL: no client caches */
 	struct persistence *persistence; /* NULL: it is off */
 	uint16_t port;                 /* UDP port of the peers */
-	/* default for writes; LEVEL_DEFAULT depends on the replication factor (serve/level.h) */
+	uint32_t backlog_bytes;        /* replication_config.backlog */
 	bool replica_reads;
+	/* default for writes; LEVEL_DEFAULT depends on the replication factor (serve/level.h) */
 	enum level write_level;
 	uint16_t boot;                 /* boot id that clients know */
 	enum resolver_family family;   /* address family for resolving seed names */

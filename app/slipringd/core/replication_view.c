@@ -202,6 +202,23 @@ log_resyncs(struct core *core, const struct replication_view *copies)
 	core->replication_logged.resyncs_ns = core->now.mono_ns;
 }
 
+/* Logs how the resyncs of this node begin, if it has items of their slots. */
+static void
+log_own_resyncs(struct core *core, const struct replication_counters *counters)
+{
+	static struct log_limit limit = LOG_LIMIT(5000);
+	struct core_replication_logged *logged = &core->replication_logged;
+
+	if (counters->resyncs_kept > 0 && !logged->has_kept)
+		log_info("replication: this node keeps the items that it has loaded, and gets the keys that it has "
+		    "missed");
+	if (counters->resyncs_cleared != logged->cleared)
+		log_limited(&limit, LOG_LEVEL_INFO, "replication: this node gets a full resync from %s, because %s",
+		    name_of(core, counters->last_clearer), full_cause_text((enum full_cause)counters->last_cause));
+	logged->has_kept = counters->resyncs_kept > 0;
+	logged->cleared = counters->resyncs_cleared;
+}
+
 static void
 log_no_room(struct core *core, const struct replication_view *copies)
 {
@@ -307,6 +324,7 @@ core_replication_log(struct core *core)
 	log_reconciliation(core, &view->copies);
 	log_differences(core, &view->copies);
 	log_resyncs(core, &view->copies);
+	log_own_resyncs(core, &view->copies.counters);
 	log_no_room(core, &view->copies);
 	log_expired_lease(core, &view->cluster);
 	log_refused_writes(core);

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/mutation.h"
+#include "log/absence_note.h"
 #include "log/aside.h"
 #include "log/files.h"
 #include "log/hang.h"
@@ -44,6 +45,7 @@ struct persistence {
 	struct votes_writer votes;
 	struct tail_file tail;
 	struct mailbox *core;
+	struct replication *replication; /* used only before the core starts, and after it has stopped */
 	char damaged[PATH_MAX]; /* where this start has put a damaged log; "": it has not */
 	pthread_t remover;      /* of that log */
 	bool has_lost_votes;    /* with that log, so the cluster that resyncs the node may be a new one */
@@ -301,6 +303,12 @@ persistence_connect_core(struct persistence *persistence, struct cluster_config 
 	logic->votes = &persistence->votes.shared;
 }
 
+void
+persistence_connect_replication(struct persistence *persistence, struct replication *replication)
+{
+	persistence->replication = replication;
+}
+
 enum status
 persistence_restore_votes(const struct persistence *persistence, struct cluster *cluster, struct error *error)
 {
@@ -490,8 +498,10 @@ persistence_start(struct persistence *persistence, struct store *store, struct w
 	if (!persistence->mailbox || replay_log(&persistence->startup, store, workers, error) != STATUS_OK ||
 	    set_damaged_aside(persistence, error) != STATUS_OK)
 		return error->status;
-	if (persistence->config.slots)
+	if (persistence->config.slots) {
 		log_startup_grade(&persistence->startup, *persistence->config.written, MUTATION_NONE);
+		absence_note_load(persistence->disk, &persistence->startup, persistence->replication);
+	}
 	log_reader_close(reader);
 	log_files_on_sync(persistence->disk, wake_thread, persistence->mailbox);
 	io_now(&now);
@@ -550,6 +560,16 @@ save_at_stop(struct persistence *persistence)
 		    "before the error");
 }
 
+static void
+leave_note(struct persistence *persistence)
+{
+	struct error error;
+
+	if (persistence->replication && absence_note_save(persistence->disk, &persistence->recorder->writer.manifest,
+	    persistence->replication, &error) != STATUS_OK)
+		log_warn("persistence: %s; the next start needs a full resync", error.text);
+}
+
 void
 persistence_stop(struct persistence *persistence)
 {
@@ -561,6 +581,7 @@ persistence_stop(struct persistence *persistence)
 		pthread_join(persistence->thread, NULL);
 		mailbox_receive(persistence->mailbox, mails, WORKER_MAX); /* or they would end every wait */
 		save_at_stop(persistence);
+		leave_note(persistence);
 	}
 	recorder_destroy(persistence->recorder);
 	close_log(persistence); /* the thread of its syncs uses the mailbox */

@@ -38,6 +38,8 @@ const _Atomic uint64_t *persistence_commit(const struct persistence *persistence
 /* In a cluster: gives the node its disk, and the core the means to use it. Call it before cluster_init(). */
 void persistence_connect_core(struct persistence *persistence, struct cluster_config *cluster,
     struct node_logic_config *logic);
+/* For warm restarts (replication/warm_restart.h). `replication` must live until persistence_stop(). */
+void persistence_connect_replication(struct persistence *persistence, struct replication *replication);
 /* Gives the cluster the votes that the last process has saved. */
 enum status persistence_restore_votes(const struct persistence *persistence, struct cluster *cluster,
     struct error *error) MUST_USE;

@@ -43,10 +43,15 @@ enum repl_kind {
 	REPL_IN_DOUBT = 18,
 	/*
 	 * Leader to owner: a resync begins, so clear the leader's slots. upto: drop changes of runs up to this one.
-	 * With REPL_KEEP, an owner that was last in sync in epoch `message` may keep its items instead.
+	 * With REPL_KEEP, an owner that was last in sync in epoch `message` may keep its items instead; committed:
+	 * the milliseconds since then, or 0 from an earlier release. Without the flag, `message` is an enum full_cause.
 	 */
 	REPL_CLEAR = 19,
-	REPL_CLEARED = 20,      /* the answer. With REPL_KEEP: the items are kept; the body has the keys in doubt */
+	/*
+	 * The answer. With REPL_KEEP the items are kept, and the body has the keys in doubt. committed: unless it is 0,
+	 * the owner also needs the keys that expire within so many milliseconds.
+	 */
+	REPL_CLEARED = 20,
 	/*
 	 * Leader to owner: the resync has delivered everything. committed: the leader is complete under this policy.
 	 * message: four boot ids of ended processes whose outcomes were among that (ring/lineage.h); 0 is none.

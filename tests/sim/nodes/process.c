@@ -141,7 +141,7 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 		return;
 	running = process;
 	grace_enter(&process->workers.grace);
-	storage_load(config->storage, &process->workers, sim_now(sim, node));
+	storage_load(config->storage, &process->workers, &process->logic.replication, sim_now(sim, node));
 	grace_enter(NULL);
 }
 
@@ -191,7 +191,8 @@ void
 process_save(struct process *process)
 {
 	running = process;
-	storage_save(process->config.storage, &process->workers, sim_now(process->sim, process->node));
+	storage_save(process->config.storage, &process->workers, &process->logic.replication,
+	    sim_now(process->sim, process->node));
 }
 
 void

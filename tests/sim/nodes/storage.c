@@ -1,5 +1,6 @@
 #include "tests/sim/nodes/storage.h"
 
+#include "log/absence_note.h"
 #include "log/manifest.h"
 #include "log/replay.h"
 #include "serve/repl_job.h"
@@ -148,7 +149,7 @@ storage_connect(struct storage *storage, struct node_logic_config *logic)
 }
 
 void
-storage_load(struct storage *storage, struct workers *workers, struct now now)
+storage_load(struct storage *storage, struct workers *workers, struct replication *repl, struct now now)
 {
 	struct storage_process *process = &storage->process;
 	struct log_reader *reader = &process->startup.reader;
@@ -162,6 +163,7 @@ storage_load(struct storage *storage, struct workers *workers, struct now now)
 		continue;
 	CHECK(found == LOG_READ_END);
 	log_startup_grade(&process->startup, storage->written, storage->config.mutation);
+	absence_note_load(&storage->disk.ops, &process->startup, repl);
 	log_reader_close(reader);
 	storage->config.store = workers->store;
 	storage->config.state = &process->state;
@@ -240,9 +242,10 @@ storage_step(struct storage *storage, struct workers *workers, struct now now)
 /* --- the end ---------------------------------------------------------------------------------- */
 
 void
-storage_save(struct storage *storage, struct workers *workers, struct now now)
+storage_save(struct storage *storage, struct workers *workers, struct replication *repl, struct now now)
 {
 	struct recorder *recorder = storage->process.recorder;
+	struct error ignored;
 
 	recorder_stop(recorder);
 	for (uint32_t steps = 0; !recorder_has_stopped(recorder); steps++) {
@@ -258,6 +261,7 @@ storage_save(struct storage *storage, struct workers *workers, struct now now)
 	}
 	if (recorder->writer.manifest.flags & LOG_STOPPED)
 		storage->tail_id = 0;
+	(void)!absence_note_save(&storage->disk.ops, &recorder->writer.manifest, repl, &ignored);
 }
 
 /* A process that is killed does nothing more to its disk. */

@@ -48,7 +48,7 @@ void storage_destroy(struct storage *storage);
 void storage_open(struct storage *storage, uint64_t date_ms, struct cluster_config *cluster);
 /* Restores the cluster's votes, and fills in the logic's fields for persistence. */
 void storage_connect(struct storage *storage, struct node_logic_config *logic);
-void storage_load(struct storage *storage, struct workers *workers, struct now now);
+void storage_load(struct storage *storage, struct workers *workers, struct replication *repl, struct now now);
 
 /* Returns when one of the two threads has work next. */
 uint64_t storage_ready_ns(const struct storage *storage, const struct workers *workers);
@@ -57,7 +57,7 @@ void storage_step(struct storage *storage, struct workers *workers, struct now n
 void storage_save_votes(struct storage *storage, struct now now);
 
 /* No worker may be in a round. */
-void storage_save(struct storage *storage, struct workers *workers, struct now now);
+void storage_save(struct storage *storage, struct workers *workers, struct replication *repl, struct now now);
 void storage_close(struct storage *storage);
 
 /* These two need a closed storage. */
