@@ -1,4 +1,4 @@
-/* Commands that change the cluster: join, leave, drain, undrain, pause, resume, probe. The node acts later; the answer says where to look. */
+/* Commands that change the cluster, such as join and leave. The node acts later; the answer says where to look. */
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -119,4 +119,15 @@ command_probe(struct cli *cli, int argc, char **argv)
 	(void)argc;
 	snprintf(what, sizeof what, "pinging %.80s; see slipring events for its answer", argv[0]);
 	return order(cli, "/cluster/probe", json_pack("{s:s}", "node_id", argv[0]), what);
+}
+
+int
+command_dismiss(struct cli *cli, int argc, char **argv)
+{
+	char what[200];
+
+	(void)argc;
+	snprintf(what, sizeof what, "the cluster no longer waits for %.80s, and moves its slots; see slipring status",
+	    argv[0]);
+	return order(cli, "/cluster/dismiss", json_pack("{s:s}", "node_id", argv[0]), what);
 }

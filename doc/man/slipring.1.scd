@@ -183,6 +183,10 @@ Invalid keys, values and times are refused before anything is sent.
 	or is emptied if there is none, and the command reports both counts. This cannot be undone.
 	In mode always with _persistence.on_rollback_ empty, only a disk that was in sync counts.
 
+*dismiss* _NODE_
+	Ends the wait for a node that was stopped for good, so that other nodes get its slots. With
+	persistence, the cluster otherwise waits for _cluster.restart_delay_; *status* shows the time left.
+
 *probe* _NODE_
 	Makes the node ping another node now; *events* shows the answer.
 
@@ -297,7 +301,7 @@ with *-*.
 
 ## Commands about the cluster
 
-*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *probe*, *cluster*, *recover*, *rehearse* and *reload* ask
+*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *dismiss*, *probe*, *cluster*, *recover*, *rehearse* and *reload* ask
 the control plane: *-H* then names a node by its _node_id_, whose socket is
 _HOST_.sock in *$SLIPRING_RUN_DIR*, or the host of a control plane over TCP, port 7480
 (a port after _HOST_ is for the native protocol and is ignored here). If there is only one socket,

@@ -65,6 +65,7 @@ struct authority_config {
 	bool witness;               /* this node votes, and proposes only if no other does */
 	bool knows_runs;            /* false: this node takes only tables of version 1 */
 	uint64_t dead_delay_ns;     /* Dead so long, and a majority in view: its slots move */
+	uint64_t restart_delay_ns;  /* the same for a member with a disk that was stopped, if it is longer */
 	uint64_t settle_ns;         /* nothing new for so long: propose */
 	uint64_t found_delay_ns;    /* after start: found a cluster, vote with a new life */
 	uint64_t epoch_floor;       /* highest epoch known from former lives; 0: none */

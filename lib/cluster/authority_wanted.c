@@ -56,6 +56,35 @@ authority_is_able(const struct authority *authority, const struct member *member
 	return member ? member->record.abilities & PEER_KEEPS_COPIES : authority->committed.copied;
 }
 
+/* Whether the slots of a stopped member can do without it for long, and its disk may spare it a full resync. */
+static bool
+may_wait_for(const struct authority *authority, const struct member *member)
+{
+	const struct authority_table *table = &authority->committed;
+	const uint16_t position = ring_find_id(&table->ring, member->id);
+	const struct sync *sync = authority->config.sync;
+
+	if (!member_was_stopped(member) || member->dismissed_boot == member->record.boot || !table->has_disks || !sync ||
+	    position == RING_NOBODY || !ring_state_owns(table->ring.members[position].state))
+		return false;
+	sync_owners(authority);
+	return MUTATED(&authority->config, AWAITED_WITHOUT_MAJORITY) ||
+	    (!sync_has(sync->missed, position) && !sync_has(sync->in_sync, position));
+}
+
+uint64_t
+authority_awaits_ns(const struct authority *authority, const struct members *members, const struct member *member,
+    uint64_t now_ns)
+{
+	const struct authority_config *config = &authority->config;
+	const uint64_t end_ns = (member->record.state == PEER_DEAD ? member->since_ns : now_ns) + config->restart_delay_ns;
+
+	if (config->restart_delay_ns <= config->dead_delay_ns || now_ns >= end_ns || !config->removal ||
+	    !may_wait_for(authority, member) || is_needed(authority, members, &authority->committed))
+		return 0;
+	return end_ns - now_ns;
+}
+
 /* What the table should say of a member that it has already. */
 static uint8_t
 state_wanted(const struct authority *authority, const struct members *members, const struct member *member, uint8_t now, uint64_t now_ns,
@@ -69,7 +98,8 @@ state_wanted(const struct authority *authority, const struct members *members, c
 	case PEER_LEFT:
 		return RING_LEFT;
 	case PEER_DEAD:
-		return authority_is_lost(authority, member, now_ns) && !is_needed(authority, members, wanted) ? RING_LEFT : now;
+		return authority_is_lost(authority, member, now_ns) && !is_needed(authority, members, wanted) &&
+		    authority_awaits_ns(authority, members, member, now_ns) == 0 ? RING_LEFT : now;
 	default: /* Suspected keeps what it has; so does a former life whose successor is still joining */
 		return now;
 	}

@@ -81,6 +81,7 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 	*out = (struct authority_config){
 		.id = c->self->id, .boot = config->boot, .replication = config->replication,
 		.removal = config->dead_node_removal_enabled, .dead_delay_ns = config->dead_delay_ns,
+		.restart_delay_ns = config->restart_delay_ns,
 		.settle_ns = config->settle_ns, .found_delay_ns = config->found_delay_ns,
 		.epoch_floor = config->epoch_floor,
 		.epoch_known = config->epoch_known ? config->epoch_known : config->epoch_floor, .mutation = config->mutation, .sync = c->sync,
@@ -384,6 +385,9 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 	case PEER_FAREWELL:
 		farewell_receive(arrival);
 		break;
+	case PEER_DISMISSAL:
+		farewell_on_dismissal(arrival, section->body);
+		break;
 	case PEER_LINK:
 		messages_receive(arrival->c, arrival->member, section->body);
 		break;
@@ -654,6 +658,8 @@ command(struct cluster *c, const struct cluster_event *event)
 		dispute_keep(c, (uint32_t)event->id);
 	else if (event->kind == CLUSTER_FAREWELL)
 		farewell_send(c);
+	else if (event->kind == CLUSTER_DISMISS && member)
+		farewell_dismiss(c, member);
 	else if (event->kind == CLUSTER_SAVED)
 		votes_saved(c, event->id);
 	else if ((event->kind == CLUSTER_DRAIN || event->kind == CLUSTER_LEAVE) && c->standing == PEER_ALIVE) {
@@ -796,6 +802,7 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->witness = member_is_witness(member);
 		out->feature_level = member->record.feature_level;
 		out->was_stopped = member_was_stopped(member);
+		out->awaited_ns = authority_awaits_ns(&c->authority, &c->members, member, now.mono_ns);
 		out->has_disk = member->record.disk != 0;
 		out->state = member_stays(member) ? PEER_ALIVE : member->record.state;
 		out->incarnation = member->record.incarnation;

@@ -79,6 +79,7 @@ struct cluster_config {
 	uint64_t suspicion_min_ns, suspicion_max_ns; /* Suspected for so long: Dead; min when others agree */
 	uint64_t pause_ns;         /* called so much too late: the process was stopped */
 	uint64_t dead_delay_ns;    /* Dead for so long: its slots move */
+	uint64_t restart_delay_ns; /* the same for a member with a disk that was stopped, if it is longer */
 	uint64_t tombstone_ns;     /* Dead and Left are remembered so long, and while they own slots */
 	uint64_t settle_ns, found_delay_ns; /* authority.h */
 	uint64_t leave_ns;         /* a leaving node waits so long for an epoch without it */
@@ -119,6 +120,7 @@ enum cluster_event_kind {
 	CLUSTER_SAVED,    /* id: what cluster_votes_compose() returned; those bytes are on the disk */
 	CLUSTER_KEEP,     /* id: the history that the operator has chosen (dispute.h) */
 	CLUSTER_FAREWELL, /* this process was asked to stop */
+	CLUSTER_DISMISS,  /* id: this stopped member will not return, so nobody is to wait for it */
 };
 
 struct cluster_event {
@@ -233,6 +235,7 @@ struct cluster_member_view {
 	uint32_t incarnation, rack;
 	uint64_t boot;
 	uint64_t heard_ns; /* mono_ns of the last packet from it; 0: none yet */
+	uint64_t awaited_ns; /* it was stopped, and keeps its slots for so much longer; 0: it is not awaited */
 	uint32_t memory_mib; /* of its cache; 0: not known */
 	struct peer_settings settings;
 	uint16_t weight;

@@ -146,5 +146,7 @@ void join_duplicate(struct arrival *arrival);
 /* farewell.c */
 void farewell_send(struct cluster *c);
 void farewell_receive(const struct arrival *arrival);
+void farewell_dismiss(struct cluster *c, struct member *member);
+void farewell_on_dismissal(const struct arrival *arrival, struct view body);
 
 #endif

@@ -46,6 +46,7 @@ struct member {
 	uint64_t rival_ns;     /* when that process did so first */
 	uint64_t related_boot; /* this process of it was last heard with a history that is related to ours */
 	uint64_t farewell_boot; /* this process of it has said that it was asked to stop */
+	uint64_t dismissed_boot; /* the operator has said that no process follows this one */
 	uint64_t accusers[MEMBER_ACCUSERS_MAX];
 	uint32_t memory_mib;   /* as in its last heartbeat */
 	struct peer_settings settings; /* likewise */

@@ -98,18 +98,21 @@ sync_all_can(const struct members *members, const struct ring_topology *ring, ui
 
 /* --- the current table ------------------------------------------------------------------------- */
 
-/* Notes which members are in some in-sync set, and which of them another replica could replace. */
+/* Notes which members are in some in-sync set, which of them another replica could replace, and which are missed. */
 static void
-note_in_sync_members(struct sync *sync)
+note_in_sync_members(struct sync *sync, uint8_t replication)
 {
 	const struct ring_table *before = &sync->before;
 
 	memset(sync->in_sync, 0, sizeof sync->in_sync);
 	memset(sync->replaceable, 0, sizeof sync->replaceable);
+	memset(sync->missed, 0, sizeof sync->missed);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(before, slot); n++) {
 			uint16_t owner = before->owners[n][slot];
 
+			if (2 * __builtin_popcount(before->synced[slot]) <= replication && owner < RING_MEMBERS_MAX)
+				sync_add(sync->missed, owner);
 			if (!ring_is_synced(before, slot, n))
 				continue;
 			CHECK(owner < RING_MEMBERS_MAX); /* ring_in_sync_check() has passed */
@@ -134,7 +137,7 @@ sync_owners(const struct authority *authority)
 	else
 		memset(sync->before.synced, sync->before.owner_count > 0, sizeof sync->before.synced);
 	sync->before_digest = table->digest;
-	note_in_sync_members(sync);
+	note_in_sync_members(sync, table->ring.replication);
 }
 
 /* --- what has changed ------------------------------------------------------------------------- */

@@ -115,8 +115,9 @@ halt_step(struct node_logic *logic, struct node_action *action)
 		atomic_store(&logic->halt, stop_with_cluster(logic));
 		return;
 	}
-	if (!logic->has_said_farewell) { /* in a round of its own, because each event replaces the cluster's actions */
-		logic->has_said_farewell = true;
+	/* A farewell may be lost, so each table repeats it. It takes a round, as each event replaces the actions. */
+	if (logic->farewell_epoch != cluster_topology(logic->config.cluster)->epoch + 1) {
+		logic->farewell_epoch = cluster_topology(logic->config.cluster)->epoch + 1;
 		if (node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_FAREWELL }))
 			action->kind = NODE_STEPPED;
 		return;

@@ -163,7 +163,7 @@ struct node_logic { // NOLINT(clang-analyzer-optin.performance.Padding): one per
 	struct broadcast broadcast;
 	struct node_survey survey;       /* as of the last node_logic_survey() */
 	struct departure departure;      /* once the node is asked to stop */
-	bool has_said_farewell;
+	uint64_t farewell_epoch;         /* 1 plus the epoch in which it has last said that it stops; or 0 */
 	uint64_t stopped_ns;             /* since when the table says that the operator stops this process; or 0 */
 	struct node_reports reports;
 	struct cluster_sync cluster_sync;

@@ -143,9 +143,11 @@ api_addr_json(const struct cluster_member_view *member)
 static json_t *
 peer_object(const struct cluster_member_view *peer)
 {
-	return with_witness(json_pack("{s:s, s:o, s:f, s:s, s:I, s:i}", "node_id", peer->id, "api_addr",
+	json_t *awaited = peer->awaited_ns ? json_integer((json_int_t)(peer->awaited_ns / NS_PER_MS)) : NULL;
+
+	return with_witness(json_pack("{s:s, s:o, s:f, s:s, s:I, s:i, s:o*}", "node_id", peer->id, "api_addr",
 	    api_addr_json(peer), "phi", peer->phi, "status", member_state_name(peer->state), "incarnation",
-	    (json_int_t)peer->incarnation, "feature_level", (int)peer->feature_level), peer);
+	    (json_int_t)peer->incarnation, "feature_level", (int)peer->feature_level, "awaited_ms", awaited), peer);
 }
 
 json_t *

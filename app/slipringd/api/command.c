@@ -64,6 +64,27 @@ read_probe(const struct api_view *view, const struct http_request *request, stru
 }
 
 static bool
+read_dismiss(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+    struct core_command *command)
+{
+	json_t *body;
+	const char *text = read_member(request, reply, "node_id", &body);
+	const struct cluster_member_view *member = text ? api_view_find(view, text) : NULL;
+
+	if (text && !member)
+		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
+	else if (member && member->state < PEER_SUSPECTED)
+		http_refuse(reply, REFUSAL_NOT_AWAITED, "this node is running; to remove it, run `slipring leave` on it");
+	else if (member && member->awaited_ns == 0)
+		http_refuse(reply, REFUSAL_NOT_AWAITED, "the cluster does not wait for this node. Its slots move after "
+		    "cluster.dead_delay, if enough nodes are left; see `slipring status`");
+	else if (member)
+		command->id = ring_member_id(text, strlen(text));
+	json_decref(body);
+	return command->id != 0;
+}
+
+static bool
 read_keep(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
     struct core_command *command)
 {
@@ -111,6 +132,9 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	case ROUTE_CLUSTER_PROBE:
 		command->kind = CLUSTER_PROBE;
 		return read_probe(view, request, reply, command);
+	case ROUTE_CLUSTER_DISMISS:
+		command->kind = CLUSTER_DISMISS;
+		return read_dismiss(view, request, reply, command);
 	case ROUTE_CLUSTER_PAUSE:
 	case ROUTE_CLUSTER_RESUME:
 		command->order = request->route == ROUTE_CLUSTER_PAUSE ? CORE_PAUSE : CORE_RESUME;

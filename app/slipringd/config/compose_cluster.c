@@ -80,6 +80,7 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	cluster->phi_threshold = config->cluster_phi_threshold;
 	cluster->dead_node_removal_enabled = config->cluster_dead_node_removal_enabled;
 	cluster->dead_delay_ns = config->cluster_dead_delay;
+	cluster->restart_delay_ns = config->cluster_restart_delay;
 	if (*config->cluster_rack) /* 0 means no rack, so the low bit is always set */
 		cluster->rack = (uint32_t)ring_member_id(config->cluster_rack, strlen(config->cluster_rack)) | 1;
 }

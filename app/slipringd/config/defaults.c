@@ -186,6 +186,8 @@ void
 config_derive(struct config *config, struct problems *problems)
 {
 	config->cluster_enabled |= config->cluster_witness;
+	if (is_default(config, CONFIG_cluster_restart_delay) && !is_default(config, CONFIG_cluster_dead_delay))
+		config->cluster_restart_delay = config->cluster_dead_delay;
 	config->native_require_auth |= config->auth_required || config->native_require_sealed;
 	if (is_default(config, CONFIG_resp_cluster) && config_has_one_slot(config))
 		config->resp_cluster = RESP_OFF;

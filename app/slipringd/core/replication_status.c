@@ -128,11 +128,33 @@ describe_death(const struct cluster_member_view *member)
 	return member->was_stopped ? "stopped" : "dead";
 }
 
+const struct cluster_member_view *
+replication_status_awaited(const struct cluster_view *cluster)
+{
+	for (uint16_t i = 0; i < cluster->count; i++)
+		if (cluster->members[i].awaited_ns != 0)
+			return &cluster->members[i];
+	return NULL;
+}
+
+static void
+advise_awaited(const struct cluster_member_view *member, const char *lacking, unsigned wanted,
+    char text[ADVICE_TEXT_SIZE])
+{
+	const unsigned long long seconds = (member->awaited_ns + NS_PER_SEC - 1) / NS_PER_SEC;
+
+	snprintf(text, ADVICE_TEXT_SIZE,
+	    "%s have fewer than %u copies, as %s is stopped. The cluster waits another %llu min %llu s for its restart. "
+	    "If it will not return, run `slipring dismiss %s`",
+	    lacking, wanted, member->id, seconds / 60, seconds % 60, member->id);
+}
+
 static bool
 advise_kept(const struct cluster_view *cluster, const struct census *census, char text[ADVICE_TEXT_SIZE])
 {
 	const struct cluster_member_view *dead = find_node(cluster, PEER_DEAD);
 	const struct cluster_member_view *suspected = find_node(cluster, PEER_SUSPECTED);
+	const struct cluster_member_view *awaited = replication_status_awaited(cluster);
 	const struct slots_name lacking = replication_status_slots(census->under_replicated);
 	unsigned wanted = cluster->replication_factor;
 	uint32_t owners;
@@ -141,11 +163,13 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	if (replication_status_awaits_disks(cluster, census))
 		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u running copies, and wait for disks",
 		    lacking.text, wanted);
-	else if (owners < wanted)
+	else if (owners < wanted && !awaited)
 		snprintf(text, ADVICE_TEXT_SIZE,
 		    "%s have fewer than %u copies: only %u of the nodes that own keys %s up. Start the others, "
 		    "or add nodes",
 		    lacking.text, wanted, owners, owners == 1 ? "is" : "are");
+	else if (awaited)
+		advise_awaited(awaited, lacking.text, wanted, text);
 	else if (dead)
 		snprintf(text, ADVICE_TEXT_SIZE,
 		    "%s have fewer than %u copies, as %s is %s. They are resynced when it comes back, or on "

@@ -39,6 +39,9 @@ const char *replication_status_name(enum replication_status status); /* "none", 
 /* Whether slots are dormant, or are about to be because all processes that the table names have ended. */
 bool replication_status_awaits_disks(const struct cluster_view *cluster, const struct census *census);
 
+/* A stopped member that keeps its slots for now (cluster.restart_delay), or NULL. */
+const struct cluster_member_view *replication_status_awaited(const struct cluster_view *cluster);
+
 /*
  * Writes a sentence that says what is missing and how to fix it. The text is empty if nothing is missing or replication
  * is off. Returns whether the operator must act.

@@ -83,6 +83,23 @@ log_state(struct core *core, const struct cluster_view *cluster)
 	logged->state = state;
 }
 
+/* Warns once when the slots of a stopped node would have moved if it had died. */
+static void
+log_awaited(struct core *core, const struct cluster_view *cluster)
+{
+	const struct cluster_member_view *member = replication_status_awaited(cluster);
+	const struct cluster_config *config = &core->cluster.config;
+	char advice[ADVICE_TEXT_SIZE];
+
+	if (!member || member->boot == core->replication_logged.awaited_boot ||
+	    member->awaited_ns + config->dead_delay_ns > config->restart_delay_ns)
+		return;
+	core->replication_logged.awaited_boot = member->boot;
+	replication_status_advice(cluster, &core->window.view.census, advice);
+	if (advice[0])
+		log_warn("replication: %s", advice);
+}
+
 /* Logs when slots start and finish moving to new owners. */
 static void
 log_moves(struct core *core)
@@ -317,6 +334,7 @@ core_replication_log(struct core *core)
 	const struct core_view *view = &core->window.view;
 
 	log_state(core, &view->cluster);
+	log_awaited(core, &view->cluster);
 	log_moves(core);
 	log_emptied(core, &view->cluster);
 	log_restored(core);

@@ -52,7 +52,7 @@ struct core_replication_logged {
 	uint64_t due_ns;   /* rate limit: the lines so far have used the budget up to this time */
 	uint64_t emptied, differences, leases, resyncs, resyncs_ns, aborted;
 	enum readiness readiness;
-	uint64_t restored, without_data, cleared;
+	uint64_t restored, without_data, cleared, awaited_boot;
 	bool has_kept;     /* a partial resync has followed its start */
 	bool strict;       /* writes are refused in some slots */
 	bool moving;       /* slots are moving between nodes */

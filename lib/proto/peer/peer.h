@@ -82,6 +82,7 @@ enum peer_section_type {
 	PEER_CLAIMS = 18,    /* u16 each: what the sender says of its replicas (cluster/claims.h) */
 	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
 	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; see peer_levels_compose() */
+	PEER_DISMISSAL = 21, /* u64 id, u64 boot: the operator has said that this stopped member will not return */
 };
 
 enum peer_flag {

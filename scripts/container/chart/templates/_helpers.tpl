@@ -73,6 +73,10 @@ cluster:
   name: {{ $name }}
   key_file: /etc/slipring/secrets/cluster.key
   replication_factor: {{ .Values.replicationFactor }}
+  {{- if ne (.Values.persistence.mode | default "off") "off" }}
+  {{- /* A pod cannot tell scaling down from a restart. With this setting, cluster.restart_delay is as short. */}}
+  dead_delay: 10s
+  {{- end }}
   seed_nodes:
   {{- range $i := until (int (min 3 .Values.replicas)) }}
   {{- if $.Values.sriov.enabled }}
