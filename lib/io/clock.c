@@ -20,7 +20,7 @@ enum { DAY_MS = 24 * 3600 * 1000 };
 struct base {
 	struct tsc_clock clock;
 	struct tsc_cycles cycles;
-	uint64_t wall_ms;
+	uint64_t origin_ns;
 	int64_t stepped_ms;
 };
 
@@ -105,12 +105,11 @@ look_at_wall(uint64_t steady)
 static __attribute__((noinline)) void
 refresh(uint64_t tsc)
 {
-	uint64_t boot_ns = read_ns(CLOCK_BOOTTIME), steady;
+	uint64_t boot_ns = read_ns(CLOCK_BOOTTIME);
 
 	tsc_clock_refresh(&base.clock, rte_get_tsc_hz(), tsc, boot_ns, rte_rdtsc());
-	steady = boot_ns + origin();
-	base.stepped_ms = look_at_wall(steady);
-	base.wall_ms = steady / NS_PER_MS;
+	base.origin_ns = origin();
+	base.stepped_ms = look_at_wall(boot_ns + base.origin_ns);
 }
 
 uint64_t
@@ -127,6 +126,7 @@ io_now(struct now *now)
 	if (__builtin_expect(tsc_clock_is_due(&base.clock, tsc), 0))
 		refresh(tsc);
 	now->mono_ns = tsc_clock_read(&base.clock, tsc);
-	now->wall_ms = base.wall_ms;
+	/* Not the last refresh's: a thread could then be a millisecond behind what another one has just written. */
+	now->wall_ms = (now->mono_ns + base.origin_ns) / NS_PER_MS;
 	now->stepped_ms = base.stepped_ms;
 }

@@ -71,6 +71,22 @@ a_suspend_is_counted(void **state)
 	follow_the_kernel(NS_PER_MS);
 }
 
+/* Otherwise a worker could report a longer lifetime than another one has just given to a key. */
+static void
+the_wall_clock_does_not_lag_until_the_next_refresh(void **state)
+{
+	(void)state;
+	for (uint64_t seen_ms = io_wall_ms(), end_ms = seen_ms + 100; seen_ms < end_ms; seen_ms = io_wall_ms()) {
+		const uint64_t later_ns = kernel_ns(CLOCK_BOOTTIME) + TSC_SKEW_NS_MAX;
+		struct now now;
+
+		while (kernel_ns(CLOCK_BOOTTIME) < later_ns)
+			continue;
+		io_now(&now);
+		assert_in_range(now.wall_ms, seen_ms, io_wall_ms() + 1);
+	}
+}
+
 /* Readings are retried until the thread was not interrupted. */
 static uint64_t
 read_pair(uint64_t *tsc)
@@ -103,6 +119,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_fast_tsc_does_not_make_the_clock_drift),
 		cmocka_unit_test(a_suspend_is_counted),
+		cmocka_unit_test(the_wall_clock_does_not_lag_until_the_next_refresh),
 		cmocka_unit_test(the_rate_of_the_tsc_is_right_to_one_percent),
 	};
 
