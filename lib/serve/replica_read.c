@@ -211,6 +211,7 @@ replica_look_up(struct serve *serve, struct request *requests, uint64_t chosen)
 	flushes = deadline_horizon(serve->config.store);
 	for (uint32_t n = 0; n < attempts.count; n++) {
 		struct request *request = &requests[attempts.places[n]];
+		// NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign): store_find() has set the items
 		const struct item *item = attempts.items[n];
 		const enum counter verdict = !replica_is_unchanged(serve->config.replica, &attempts.marks[n]) ?
 		    COUNTER_FORWARDED_READS_IN_DOUBT :

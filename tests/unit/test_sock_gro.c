@@ -13,7 +13,7 @@
 
 enum { PACKET_SIZE = 2048, WAIT_MS = 20000 };
 
-struct rig {
+struct rig { // NOLINT(clang-analyzer-optin.performance.Padding): a test has one
 	struct counters counters;
 	struct sock_listeners listeners;
 	struct sock_group *group;

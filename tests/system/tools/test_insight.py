@@ -96,7 +96,7 @@ def test_the_ten_hottest_keys_of_a_zipf_load_over_three_nodes(cluster):
     assert found[:2] == names[:2] and set(found) >= set(names[:10]) and not hot["absent"], found
     share = hot["keys"][0]["requests_per_second"] / hot["requests_per_second"]
     assert share == pytest.approx(1 / weights[-1], rel=0.2)
-    assert all(key["nodes"] == [leader_of(cluster, key["key"])] for key in hot["keys"][:3])
+    assert all(leader_of(cluster, key["key"]) in key["nodes"] for key in hot["keys"][:3])  # replicas read too
     assert sorted(hot["sources"][0]["nodes"]) == ["n1", "n2", "n3"] and len(hot["clients"]) == len(links)
     assert re.search(r"KEY\n +\d+\.\d% .* n\d +zipf:0\n", cluster.cli("hot").stdout)
     clients.have("redis-cli")
