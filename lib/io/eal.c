@@ -1,4 +1,5 @@
 /* EAL start-up: from a configuration to an argument vector. */
+#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -227,6 +228,14 @@ enum status
 io_launch(uint32_t worker, int (*main)(void *), void *argument)
 {
 	return rte_eal_remote_launch(main, argument, worker + 1) == 0 ? STATUS_OK : STATUS_UNAVAILABLE;
+}
+
+void
+io_run_beside(uint32_t worker)
+{
+	const rte_cpuset_t cpus = rte_lcore_cpuset(worker + 1);
+
+	pthread_setaffinity_np(pthread_self(), sizeof cpus, &cpus); /* a failure costs only speed */
 }
 
 int

@@ -96,6 +96,9 @@ void io_stop(void) ON_MAIN;
 void io_allocate_for(const struct io_config *config, uint32_t worker) ON_MAIN;
 void io_allocate_for_control(const struct io_config *config) ON_MAIN;
 
+/* Moves the calling thread, which is no lcore, to the CPUs of this worker. */
+void io_run_beside(uint32_t worker);
+
 /* Runs main(argument) on worker i's lcore; io_join waits for its end and returns its result. */
 enum status io_launch(uint32_t worker, int (*main)(void *), void *argument) MUST_USE ON_MAIN;
 int io_join(uint32_t worker) ON_MAIN;

@@ -123,19 +123,19 @@ is_known(const struct log_record *record, bool is_first)
 	return !in.failed;
 }
 
-/* change_next() skips the kinds that it does not know, so these are checked first. */
+/* change_next() skips the kinds that it does not know, so these are checked first. Sets block->has_flush. */
 static bool
-has_known_records(struct view body)
+has_known_records(struct log_block *block)
 {
-	struct reader records = reader_of(body.data, body.len), changes = records;
+	struct reader records = reader_of(block->body.data, block->body.len), changes = records;
 	struct log_record record;
 	struct change change;
 
 	for (bool is_first = true; log_record_next(&records, &record); is_first = false)
 		if (!is_known(&record, is_first))
 			return false;
-	while (change_next(&changes, &change))
-		continue;
+	for (block->has_flush = false; change_next(&changes, &change);)
+		block->has_flush |= change_is_flush(change.kind);
 	return !records.failed && !changes.failed;
 }
 
@@ -156,7 +156,7 @@ log_block_parse(struct view bytes, uint64_t disk_id, struct log_block *block)
 	block->synced = reader_le64(&in);
 	block->more = flags & BLOCK_MORE;
 	take_stamp(&in, &block->stamp);
-	if (version != LOG_VERSION || (flags & ~BLOCK_MORE) || !has_known_records(block->body))
+	if (version != LOG_VERSION || (flags & ~BLOCK_MORE) || !has_known_records(block))
 		return LOG_UNKNOWN;
 	return LOG_PARSED;
 }

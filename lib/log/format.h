@@ -46,7 +46,8 @@ struct log_block {
 	uint64_t synced; /* the blocks up to this one were on the disk when this block was written */
 	struct log_stamp stamp;
 	struct view body;
-	bool more; /* it counts only together with the next block */
+	bool more;      /* it counts only together with the next block */
+	bool has_flush; /* result of log_block_parse(): among its records */
 };
 
 /* Records that only the log of a cluster node has. They begin like changes, which skip them. */

@@ -45,6 +45,7 @@ struct persistence_state {
 	_Atomic uint64_t checkpoints, syncs, errors;
 	_Atomic uint64_t log_bytes, written_bytes;    /* of the log; ever written by this process */
 	_Atomic uint64_t load_bytes, loaded_bytes;    /* of the log at the start; read so far. Set by the loader */
+	_Atomic uint64_t load_left_ms;                /* likewise: an estimate; 0: there is none */
 };
 
 /* Whether every change is logged, and not only snapshots are written. `state` is NULL if persistence is off. */

@@ -4,6 +4,7 @@
 
 #include "base/mutation.h"
 #include "store/deadline.h"
+#include "store/load.h"
 #include "store/page_items.h"
 #include "store/reap.h"
 
@@ -138,8 +139,10 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 		uint64_t *digest = &batch->digests[batch->count++];
 
 		*digest = 0;
-		if (serve_owner(serve, change->slot) != serve->config.worker)
+		if (serve_owner(serve, change->slot) != serve->config.worker) {
+			batch->count -= batch->is_load && change_is_write(change->kind);
 			continue;
+		}
 		if (change->kind == CHANGE_OUTCOME) {
 			const struct outcome outcome = change_outcome(change);
 
@@ -152,6 +155,8 @@ apply_prefetch(struct serve *serve, const struct now *now, struct reader *in, st
 			*digest = store_digest(serve->config.store, change->key);
 			lookups[keys++] = (struct lookup){ change->key, *digest, serve->config.worker };
 			shard_prefetch_apply(serve->shard, *digest, change->slot);
+			if (batch->is_load)
+				shard_load_prefetch(serve->shard, *digest);
 		}
 	}
 	if (keys > 1)

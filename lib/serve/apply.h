@@ -16,6 +16,7 @@ struct apply_batch {
 	struct change changes[APPLY_BATCH];
 	uint64_t digests[APPLY_BATCH]; /* of the keys that are set or deleted */
 	uint32_t count;
+	bool is_load;                  /* set by the caller: most keys are new, and other workers' are left out */
 };
 
 /*

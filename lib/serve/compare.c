@@ -181,6 +181,7 @@ compare_keep_lacking(struct serve *serve, const struct now *now, struct repl_job
 	struct apply_batch batch;
 
 	job->keys = job->out_len = 0;
+	batch.is_load = false;
 	do {
 		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {

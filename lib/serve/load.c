@@ -38,6 +38,7 @@ load_changes(struct serve *serve, const struct now *now, struct serve_load *load
 	struct repl_job job = { .leader_ms = now->wall_ms };
 	struct apply_batch batch;
 
+	batch.is_load = true;
 	do {
 		apply_prefetch(serve, now, &in, &batch);
 		for (uint32_t i = 0; i < batch.count; i++) {

@@ -87,6 +87,7 @@ apply_changes(struct serve *serve, const struct now *now, struct repl_job *job, 
 	struct apply_batch batch;
 	uint32_t count = 0;
 
+	batch.is_load = false;
 	if (job->applied > 0) /* a job without changes has no address */
 		in.at += job->applied;
 	do {

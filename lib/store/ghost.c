@@ -76,7 +76,8 @@ ghost_put(struct ghost *ghost, uint64_t digest, uint64_t bytes)
 void
 ghost_prefetch(const struct ghost *ghost, uint64_t digest)
 {
-	__builtin_prefetch(set_of(ghost, digest));
+	if (ghost->clock != 0)
+		__builtin_prefetch(set_of(ghost, digest));
 }
 
 bool
@@ -85,6 +86,8 @@ ghost_take(struct ghost *ghost, uint64_t digest, uint64_t window)
 	struct ghost_set *set = set_of(ghost, digest);
 	uint16_t fingerprint = fingerprint_of(digest);
 
+	if (ghost->clock == 0) /* nothing was evicted yet, so the cache miss would be in vain */
+		return false;
 	for (uint32_t way = 0; way < GHOST_WAYS; way++) {
 		if (set->fingerprints[way] != fingerprint)
 			continue;

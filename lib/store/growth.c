@@ -111,11 +111,10 @@ expected_keys(const struct shard *shard, uint64_t more)
 
 /* Divides the size for a full budget by 3/2 as often as possible. */
 static uint32_t
-choose_buckets(const struct shard *shard, uint64_t more)
+choose_buckets(const struct shard *shard, uint64_t needed, uint64_t mean_item_bytes)
 {
-	uint64_t item_cost = (shard->items > 0 ? shard->item_bytes / shard->items : 0) + ITEM_COST + expiry_cost(shard);
+	uint64_t item_cost = mean_item_bytes + ITEM_COST + expiry_cost(shard);
 	uint64_t last = buckets_for(full_bytes(shard), item_cost, SIZING_LOAD_PERCENT), next = last;
-	const uint64_t needed = buckets_for(expected_keys(shard, more), 1, SIZING_LOAD_PERCENT);
 	const uint64_t most = most_next(&shard->growth);
 	const uint64_t least = needed < least_next(shard) ? least_next(shard) : needed < most ? needed : most;
 
@@ -136,7 +135,8 @@ next_buckets(const struct shard *shard, uint64_t more)
 
 	if (begun > 0 && expected_keys(shard, more) < sizing_items(begun, SIZING_LOAD_MAX_PERCENT))
 		return begun;
-	chosen = choose_buckets(shard, more);
+	chosen = choose_buckets(shard, buckets_for(expected_keys(shard, more), 1, SIZING_LOAD_PERCENT),
+	    shard->items > 0 ? shard->item_bytes / shard->items : 0);
 	return chosen > begun ? chosen : begun;
 }
 
@@ -373,6 +373,25 @@ growth_on_insert(struct shard *shard, const struct now *now)
 		;
 	if (is_urgent(shard) || ++growth->insertions % INSERTIONS_PER_STEP == 0)
 		take_step(shard, now);
+}
+
+/* The items have fitted beside a table of `buckets_max`, and may not fit beside a larger one. */
+void
+growth_skip_to(struct shard *shard, const struct now *now, uint64_t keys, uint64_t mean_item_bytes,
+    uint64_t buckets_max)
+{
+	struct growth *growth = &shard->growth;
+	uint32_t buckets;
+
+	CHECK(shard->is_loading);
+	if (growth->stage != GROWTH_IDLE || growth->due_at == 0 || keys <= growth->due_at || keys > UINT32_MAX ||
+	    buckets_max < least_next(shard))
+		return;
+	buckets = choose_buckets(shard, buckets_for(keys, 1, SIZING_LOAD_MAX_PERCENT) + 1, mean_item_bytes);
+	growth->next_buckets = buckets <= buckets_max ? buckets : keymap_buckets((buckets_max - 1) * KEYMAP_WAYS);
+	growth->stage = GROWTH_PREPARE;
+	while (take_step(shard, now))
+		;
 }
 
 void

@@ -52,6 +52,9 @@ bool growth_advance(struct shard *shard, const struct now *now);
 bool growth_is_cheap(const struct shard *shard);
 /* For a table at its limit. It grows at once if it can, even beyond the budget. */
 void growth_force(struct shard *shard, const struct now *now);
+/* For a load. Skips the levels that are too small for so many keys, and takes at most `buckets_max` for the next. */
+void growth_skip_to(struct shard *shard, const struct now *now, uint64_t keys, uint64_t mean_item_bytes,
+    uint64_t buckets_max);
 /* What the next level takes from the budget so far. */
 uint64_t growth_charge(const struct shard *shard);
 /* Background work. Returns true if more can be done at once. */

@@ -550,6 +550,14 @@ keymap_prefetch_home(const struct keymap *map, uint64_t digest)
 }
 
 uint32_t
+keymap_home_position(const struct keymap *map, uint64_t digest)
+{
+	const uint64_t only_level = __atomic_load_n(&map->only_level, __ATOMIC_RELAXED);
+
+	return only_level != 0 ? home_of(level_of(only_level), digest) * KEYMAP_BUCKET_POSITIONS : 0;
+}
+
+uint32_t
 keymap_room(const struct keymap *map)
 {
 	return map->ops ? map->ops->room(map->other) : UINT32_MAX;

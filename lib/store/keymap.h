@@ -103,6 +103,8 @@ struct item *keymap_at(const struct keymap *map, uint32_t position);
 void keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n);
 /* Owner. Starts to load the bucket that a search reads first, in a compact table that is not growing. */
 void keymap_prefetch_home(const struct keymap *map, uint64_t digest);
+/* Owner. The first position of that bucket, or 0 in any other table. */
+uint32_t keymap_home_position(const struct keymap *map, uint64_t digest);
 /* Any thread. The digest of an item's key. */
 uint64_t keymap_digest_of(const struct keymap *map, const struct item *item);
 

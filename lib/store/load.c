@@ -86,6 +86,33 @@ shard_load_begin(struct shard *shard)
 	shard->is_loading = true;
 }
 
+struct shard_size
+shard_size_of(const struct shard *shard)
+{
+	const uint64_t map_bytes = figure_read(&shard->map_bytes) - (shard->staged ? staged_bytes(shard->staged) : 0);
+
+	return (struct shard_size){ .budget_bytes = shard_budget(shard), .buckets = map_bytes / KEYMAP_BUCKET_BYTES,
+		.items = figure_read(&shard->items), .item_bytes = figure_read(&shard->item_bytes) };
+}
+
+void
+shard_load_size(struct shard *shard, const struct now *now, const struct shard_size *former)
+{
+	if (former->items != 0 && former->budget_bytes <= shard->budget_bytes)
+		growth_skip_to(shard, now, former->items, former->item_bytes / former->items, former->buckets);
+}
+
+void
+shard_load_prefetch(const struct shard *shard, uint64_t digest)
+{
+	const uint32_t position = keymap_home_position(shard->map, digest);
+
+	__builtin_prefetch(&shard->taken.words[position / 64], 1);
+	__builtin_prefetch(&shard->shown.words[position / 64], 1);
+	if (shard->expiry.pool.used > 0)
+		__builtin_prefetch(&shard->expiry.waits[position], 1);
+}
+
 void
 shard_load_room(struct shard *shard, const struct now *now, uint64_t size)
 {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/persistence.h"
+#include "slipringd/persistence/replay.h"
 
 static json_t *
 task_object(const char *name, double fraction, json_int_t items)
@@ -76,14 +77,12 @@ api_progress_answer_loading(const struct api_config *config, const struct http_r
     struct http_reply *reply)
 {
 	const struct persistence_state *state = node_config(config->node)->serve.persistence;
-	uint64_t done = state->loaded_bytes, total = state->load_bytes;
-	double fraction = total == 0 ? 0 : done < total ? (double)done / (double)total : 1;
 	const char *node = config->config->node_id;
+	char progress[REPLAY_PROGRESS_SIZE], text[REPLAY_PROGRESS_SIZE + 24];
+	const double fraction = replay_describe_progress(state, progress);
 	struct shard_stats stats;
-	char text[80];
 
-	snprintf(text, sizeof text, "loading its data: %u %% of %.1f MB", (unsigned)(100 * fraction),
-	    (double)total / 1e6);
+	snprintf(text, sizeof text, "loading its data: %s", progress);
 	if (request->route == ROUTE_READYZ) {
 		reply->status = refusals[REFUSAL_LOADING].status;
 		reply->json = json_pack("{s:s, s:s, s:[s]}", "status", "unready", "node", node, "reasons", text);

@@ -16,6 +16,7 @@
 #include "log/hang.h"
 #include "log/manifest.h"
 #include "log/recorder.h"
+#include "log/sizes.h"
 #include "serve/repl_job.h"
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
@@ -432,6 +433,8 @@ step(struct persistence *persistence)
 		    recorder->reload_failures > 0 ? "The node tries again" : "Restart the node to try again");
 	recorder->has_reload_error = false;
 	report_space(persistence);
+	if (state->checkpoints != checkpoints)
+		log_sizes_write(persistence->disk, &recorder->writer.manifest, persistence->config.store);
 	if (had_failed && !state->failed)
 		log_info("persistence: a new log has been written, and writes are accepted again");
 	else if (state->checkpoints != checkpoints)
@@ -558,6 +561,8 @@ save_at_stop(struct persistence *persistence)
 	if (persistence->lost_data)
 		log_error("persistence: the node stops without having saved its data; the disk has what was written "
 		    "before the error");
+	else
+		log_sizes_write(persistence->disk, &recorder->writer.manifest, persistence->config.store);
 }
 
 static void

@@ -3,7 +3,7 @@
  *
  * Order: persistence_open() before the node's clock starts, persistence_start() when the workers exist but do not run
  *   yet, persistence_stop() when they have ended, and then persistence_close().
- * Threads: main. It owns all shards while it loads, and during the last save. In between, the thread "log" runs the
+ * Threads: main. It controls the load, and owns all shards during the last save. In between, the thread "log" runs the
  *   recorder (log/recorder.h). In a cluster, one more thread saves the votes (votes_writer.h).
  */
 #ifndef SLIPRINGD_PERSISTENCE_H

@@ -1,5 +1,6 @@
 #include "slipringd/persistence/replay.h"
 
+#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -10,28 +11,63 @@
 #include "slipringd/clock.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
+#include "slipringd/persistence/loaders.h"
 #include "slipringd/startup.h"
 
-enum { PROGRESS_MS = 2000, LOADER_BYTES = 16 << 20 /* that the process needs beside its store */ };
+enum { PROGRESS_MS = 2000, LOADER_BYTES = 24 << 20 /* that the process needs beside its store */ };
 
 struct replay {
 	struct log_replay log;
 	struct persistence_state *state;
-	uint64_t total_bytes, begun_ms, report_ms;
+	uint64_t begun_ms, report_ms;
+	uint64_t first_bytes, first_ms; /* when the first part was loaded, which also makes the tables */
 };
+
+/* Returns 0 until there is a rate to go by. */
+static uint64_t
+estimate_left_ms(struct replay *replay, uint64_t now_ms)
+{
+	const struct log_replay *log = &replay->log;
+
+	if (replay->first_bytes == 0) {
+		replay->first_bytes = log->bytes;
+		replay->first_ms = now_ms;
+	}
+	if (log->bytes == replay->first_bytes || log->bytes >= log->total_bytes)
+		return 0;
+	return 1 + (uint64_t)((double)(now_ms - replay->first_ms) * (double)(log->total_bytes - log->bytes) /
+	    (double)(log->bytes - replay->first_bytes));
+}
 
 static void
 report_progress(struct replay *replay)
 {
-	unsigned long long percent = replay->total_bytes ? 100 * replay->log.bytes / replay->total_bytes : 0;
+	const uint64_t now_ms = clock_ms();
+	char text[REPLAY_PROGRESS_SIZE];
 
-	replay->state->load_bytes = replay->total_bytes;
+	replay->state->load_bytes = replay->log.total_bytes;
 	replay->state->loaded_bytes = replay->log.bytes;
-	if (clock_ms() < replay->report_ms)
+	replay->state->load_left_ms = estimate_left_ms(replay, now_ms);
+	if (now_ms < replay->report_ms)
 		return;
-	replay->report_ms = clock_ms() + PROGRESS_MS;
-	log_info("persistence: loading, %llu %% of %.1f MB", percent, (double)replay->total_bytes / 1e6);
-	notify_send("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=loading the data, %llu %%", percent);
+	replay->report_ms = now_ms + PROGRESS_MS;
+	replay_describe_progress(replay->state, text);
+	log_info("persistence: loading, %s", text);
+	notify_send("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=loading the data, %s", text);
+}
+
+double
+replay_describe_progress(const struct persistence_state *state, char text[REPLAY_PROGRESS_SIZE])
+{
+	const uint64_t done = state->loaded_bytes, total = state->load_bytes, left_ms = state->load_left_ms;
+	const double fraction = total == 0 ? 0 : done < total ? (double)done / (double)total : 1;
+	const int len = snprintf(text, REPLAY_PROGRESS_SIZE, "%u %% of %.1f MB", (unsigned)(100 * fraction),
+	    (double)total / 1e6);
+
+	if (left_ms != 0)
+		snprintf(text + len, REPLAY_PROGRESS_SIZE - (size_t)len, ", about %llu s left",
+		    (unsigned long long)((left_ms + MS_PER_SEC - 1) / MS_PER_SEC));
+	return fraction;
 }
 
 static void
@@ -54,7 +90,7 @@ report_result(const struct replay *replay, struct store *store)
 
 	store_stats(store, &stats);
 	log_info("persistence: loaded %llu items from %.1f MB in %.2f s", (unsigned long long)stats.items,
-	    (double)replay->total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
+	    (double)replay->log.total_bytes / 1e6, (double)(clock_ms() - replay->begun_ms) / 1e3);
 	if (stats.evictions + stats.refused_memory > 0)
 		log_warn("persistence: %llu items of the log did not fit into %.0f MB and were dropped; a higher "
 		    "`memory` keeps more", (unsigned long long)(stats.evictions + stats.refused_memory),
@@ -85,30 +121,52 @@ read_ram_bytes(void)
 	return limit != 0 && limit < bytes ? limit : bytes;
 }
 
+/* The shards' threads apply one part, while this thread reads the next. */
+static ON_WORKER enum log_read
+load_parts(struct replay *replay, struct loaders *loaders, struct error *error)
+{
+	struct log_part *part = log_replay_read(&replay->log), *next;
+
+	for (;; part = next) {
+		enum log_read found;
+
+		loaders_begin(loaders, part);
+		next = part->found == LOG_READ_BLOCK ? log_replay_read(&replay->log) : NULL;
+		loaders_wait(loaders);
+		found = log_replay_finish(&replay->log, part, error);
+		if (found != LOG_READ_BLOCK)
+			return found;
+		report_progress(replay);
+		if (startup_is_interrupted()) {
+			error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");
+			return LOG_READ_FAILED;
+		}
+	}
+}
+
 enum status
 replay_log(struct log_startup *startup, struct store *store, struct worker *const *workers, struct error *error)
 {
-	struct log_reader *reader = &startup->reader;
 	struct replay replay = { .log = { .startup = startup, .store = store }, .begun_ms = clock_ms(),
 		.report_ms = clock_ms() + PROGRESS_MS, .state = workers[0]->serve->config.persistence };
-	enum log_read found;
+	enum log_read found = LOG_READ_FAILED;
+	struct loaders loaders;
 
-	if (reader->manifest.first.segment == 0)
+	if (startup->reader.manifest.first.segment == 0)
 		return STATUS_OK;
-	if (log_size(reader->disk, &reader->manifest, &replay.total_bytes, error) != STATUS_OK)
-		return error->status;
 	replay.log.bytes_max = read_ram_bytes() - LOADER_BYTES;
 	role_worker_begin();
 	io_now(&replay.log.now);
 	for (uint32_t w = 0; w < store_shard_count(store); w++)
 		replay.log.serves[w] = workers[w]->serve;
-	while ((found = log_replay_step(&replay.log, error)) == LOG_READ_BLOCK) {
-		report_progress(&replay);
-		if (startup_is_interrupted())
-			return error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");
+	if (log_replay_begin(&replay.log, error) == STATUS_OK &&
+	    loaders_start(&loaders, &replay.log, error) == STATUS_OK) {
+		found = load_parts(&replay, &loaders, error);
+		loaders_stop(&loaders);
 	}
+	log_replay_end(&replay.log);
 	if (found == LOG_READ_BAD)
-		replay_advise(reader, error);
+		replay_advise(&startup->reader, error);
 	if (found != LOG_READ_END)
 		return error->status;
 	if (!startup->damaged)

@@ -148,20 +148,38 @@ storage_connect(struct storage *storage, struct node_logic_config *logic)
 	logic->votes = &storage->process.votes;
 }
 
+/* In the daemon the shards have threads, so here any one of them begins. */
+static void
+replay_log(struct storage *storage, struct workers *workers, struct now now)
+{
+	struct log_replay replay = { .startup = &storage->process.startup, .store = workers->store, .now = now };
+	const uint32_t writers = store_writer_count(workers->store);
+	enum log_read found = LOG_READ_BLOCK;
+	struct error error;
+
+	for (uint32_t w = 0; w < workers->count; w++)
+		replay.serves[w] = workers->at[w]->s.serve;
+	CHECK(log_replay_begin(&replay, &error) == STATUS_OK);
+	for (uint64_t first = now.mono_ns; found == LOG_READ_BLOCK; first++) {
+		struct log_part *part = log_replay_read(&replay);
+
+		for (uint32_t n = 0; n < writers; n++)
+			log_replay_apply(&replay, part, (uint32_t)((first + n) % writers));
+		found = log_replay_finish(&replay, part, &error);
+	}
+	CHECK(found == LOG_READ_END);
+	log_replay_end(&replay);
+}
+
 void
 storage_load(struct storage *storage, struct workers *workers, struct replication *repl, struct now now)
 {
 	struct storage_process *process = &storage->process;
 	struct log_reader *reader = &process->startup.reader;
-	struct log_replay replay = { .startup = &process->startup, .store = workers->store, .now = now };
-	enum log_read found;
 	struct error error;
 
-	for (uint32_t w = 0; w < workers->count; w++)
-		replay.serves[w] = workers->at[w]->s.serve;
-	while ((found = log_replay_step(&replay, &error)) == LOG_READ_BLOCK)
-		continue;
-	CHECK(found == LOG_READ_END);
+	if (reader->manifest.first.segment != 0)
+		replay_log(storage, workers, now);
 	log_startup_grade(&process->startup, storage->written, storage->config.mutation);
 	absence_note_load(&storage->disk.ops, &process->startup, repl);
 	log_reader_close(reader);
@@ -261,6 +279,7 @@ storage_save(struct storage *storage, struct workers *workers, struct replicatio
 	}
 	if (recorder->writer.manifest.flags & LOG_STOPPED)
 		storage->tail_id = 0;
+	log_sizes_write(&storage->disk.ops, &recorder->writer.manifest, workers->store);
 	(void)!absence_note_save(&storage->disk.ops, &recorder->writer.manifest, repl, &ignored);
 }
 
