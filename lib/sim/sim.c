@@ -558,6 +558,12 @@ sim_rate(struct sim *sim, uint16_t node, uint32_t rate)
 }
 
 void
+sim_command_about(struct sim *sim, uint16_t node, enum cluster_event_kind kind, uint16_t other)
+{
+	step(sim, node, &(struct cluster_event){ .kind = kind, .id = sim_id(sim, other) });
+}
+
+void
 sim_command(struct sim *sim, uint16_t node, enum cluster_event_kind kind)
 {
 	struct cluster_event event = { .kind = kind };

@@ -184,6 +184,8 @@ void sim_crash(struct sim *sim, uint16_t node);
 void sim_pause(struct sim *sim, uint16_t node);
 void sim_resume(struct sim *sim, uint16_t node);
 void sim_command(struct sim *sim, uint16_t node, enum cluster_event_kind kind);
+/* For a command about another member. */
+void sim_command_about(struct sim *sim, uint16_t node, enum cluster_event_kind kind, uint16_t other);
 
 /* For a driver: gives the node's core the next packet that waits. False: there is none. */
 bool sim_receive(struct sim *sim, uint16_t node);

@@ -35,7 +35,8 @@ static const struct kind {
 	{ "groups", promise_run_groups }, { "feeds", promise_run_feeds },
 	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
 	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "policies", power_run_policies },
-	{ "reads", promise_run_reads }, { "pipelines", promise_run_pipelines }, { "membership", swarm_run },
+	{ "reads", promise_run_reads }, { "pipelines", promise_run_pipelines }, { "restarts", restarts_run },
+	{ "membership", swarm_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -137,6 +138,8 @@ run_many(uint64_t first, uint64_t count, double limit, simulation *run, uint32_t
 	took = now_seconds() - begin;
 	printf("%" PRIu64 " seeds from %" PRIu64 ", %" PRIu64 " failed; %.0f simulated s in %.1f s: %.0f times real time\n", done,
 	    first, failed, simulated, took, simulated / took);
+	if (site_warm_restarts() > 0)
+		printf("  %" PRIu64 " warm restarts\n", site_warm_restarts());
 	return failed > 0;
 }
 
@@ -223,6 +226,7 @@ shows(uint32_t mutation, uint64_t first, uint64_t tries)
 			return drill_shows(seed, failure);
 		for (uint64_t k = 0; k < POWER_TRIES; k++)
 			if (seed_shows(power_run, first + round * POWER_TRIES + k, mutation) ||
+			    seed_shows(restarts_run, first + round * POWER_TRIES + k, mutation) ||
 			    seed_shows(volumes_run, first + round * POWER_TRIES + k, mutation))
 				return true;
 		for (uint64_t k = round * tries / ROUNDS; k < (round + 1) * tries / ROUNDS; k++)
@@ -363,7 +367,7 @@ main(int argc, char **argv)
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
 	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd,\n"
-	    "      policies, sentinel, reads, pipelines\n"
+	    "      policies, sentinel, reads, pipelines, restarts\n"
 	    "      or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

@@ -1,4 +1,7 @@
 /* Random runs of a cluster with disks. One, most or all of its machines lose power, are killed or are stopped. */
+#include "store/protection.h"
+#include "tests/sim/nodes/process.h"
+#include "tests/sim/stack.h"
 #include "tests/sim/workloads/collections.h"
 #include "tests/sim/workloads/crowd.h"
 #include "tests/sim/workloads/databases.h"
@@ -126,6 +129,16 @@ end_outage(const struct plan *plan)
 	}
 }
 
+/* Most outages end with a cold start or a full resync, so this gives each kind of value a warm restart too. */
+static void
+restart_one_cleanly(const struct plan *plan, uint16_t node)
+{
+	site_stop_and_wait(plan->site, node);
+	site_mute(plan->site, node, false);
+	wait_up_to(plan, 1000);
+	site_await_complete(plan->site);
+}
+
 /* --- a run ------------------------------------------------------------------------------------ */
 
 static struct site_config
@@ -205,6 +218,11 @@ power_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 		fill_caches(site);
 	run_outages(&plan);
 	site_verify(site);
+	if (config.is_full && config.nodes >= 3 && config.replication == 3 && !sim->failure[0]) {
+		site->audit.is_paused = false;
+		restart_one_cleanly(&plan, draw_node(&plan));
+		site_verify(site);
+	}
 	site_close(site);
 	return !sim->failure[0];
 }
@@ -235,6 +253,8 @@ run_clients(const struct plan *plan, void (*step)(struct sim *sim))
 	for (uint16_t i = 0; i < site->config.nodes; i++)
 		site_cut_power_within(site, i, 0);
 	site_await_complete(site);
+	if (site->config.nodes >= 3 && site->config.replication == 3)
+		restart_one_cleanly(plan, draw_node(plan));
 	site->on_step = NULL;
 	site_settle(site);
 	site_await_complete(site);
@@ -389,6 +409,33 @@ change_policy(const struct plan *plan)
 	site_await_complete(site);
 }
 
+/* Stops a node that is the last one to lack protected keys, if there is such a moment. */
+static void
+restart_last_in_doubt(const struct plan *plan)
+{
+	struct site *site = plan->site;
+
+	for (uint32_t in_doubt = 2, steps = 0; in_doubt > 1 && steps < 3000 && !site->sim->failure[0]; steps++) {
+		uint16_t last = 0;
+
+		site_run(site, NS_PER_MS);
+		in_doubt = 0;
+		for (uint16_t node = 0; node < site->config.nodes; node++) {
+			const struct process *process = stack_process(site->sim, node);
+
+			if (process && process->logic.replication.reconcile.complete_under >=
+			    store_eviction(process->workers.store))
+				continue;
+			last = node;
+			in_doubt++;
+		}
+		if (in_doubt != 1)
+			continue;
+		site_mute(site, last, true); /* or its reconciliation would end before its process */
+		restart_one_cleanly(plan, last);
+	}
+}
+
 bool
 power_run_policies(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
@@ -413,6 +460,8 @@ power_run_policies(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 			isolate(sim, draw_node(&plan));
 			wait_up_to(&plan, 2500);
 			isolate(sim, SIM_NOBODY);
+		} else {
+			restart_last_in_doubt(&plan);
 		}
 		policies_end_round(plan.site);
 	}

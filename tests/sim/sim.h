@@ -116,6 +116,10 @@ bool power_run_policies(struct sim *sim, uint64_t seed, uint32_t mutation, bool 
 bool power_run_crowd(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_dates(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 void power_run_strings(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* restarts.c: one at a time is stopped cleanly. */
+bool restarts_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* nodes/site.c: the processes of all runs so far that have kept their loaded items in a resync. */
+uint64_t site_warm_restarts(void);
 /* volumes.c: they come back late, or with other volumes. */
 bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 /* drill_power.c: what has cost other systems data after a restart; the first failure's text. */

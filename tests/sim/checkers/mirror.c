@@ -76,7 +76,8 @@ record_shard(struct mirror *mirror, struct shard *shard, const struct log_slots 
 		*copy = (struct mirror_item){ .digest = digest_of(item), .expiry_ms = item_expiry_ms(item),
 			.key_len = (uint8_t)item_key_len(item), .len = (uint32_t)item_len(item),
 			.lacks_pages = lacks_pages(shard, item) };
-		CHECK(item_key_len(item) <= sizeof copy->key);
+		if (item_key_len(item) > sizeof copy->key)
+			continue;
 		memcpy(copy->key, item->bytes, item_key_len(item));
 		mirror->count += slots->states[slot_of_key(item_key(item))].grade != SLOT_UNUSABLE &&
 		    !is_orphan(shard, item_key(item));

@@ -14,6 +14,8 @@
 #define IN_FLIGHT_NS (20 * NS_PER_MS)    /* an acknowledgement may still be on its way when a replica fails */
 #define SYNCED_AFTER_NS (60 * NS_PER_MS) /* mode batch: the sync interval and two syncs, with a margin */
 
+static uint64_t warm_restarts;
+
 static void
 narrate(const struct site *site, uint16_t node, const char *what)
 {
@@ -112,6 +114,29 @@ is_complete(const struct site *site)
 
 /* --- processes -------------------------------------------------------------------------------- */
 
+uint64_t
+site_warm_restarts(void)
+{
+	return warm_restarts;
+}
+
+static void
+count_warm_restart(const struct process *process)
+{
+	warm_restarts += process && process->logic.replication.counters.resyncs_kept > 0;
+}
+
+static void
+check_restored_absence(struct site *site, uint16_t node)
+{
+	const struct slot_set *kept = &stack_process(site->sim, node)->logic.replication.absence.slots;
+	const struct slot_state *states = site->machines[node].storage->config.slots->states;
+
+	for (uint32_t slot = 0; slot < SLOT_COUNT && !site->sim->failure[0]; slot++)
+		if (slot_set_has(kept, slot) && states[slot].grade != SLOT_COMPLETE)
+			sim_fail(site->sim, "n%u would keep slot %u, which its log does not vouch for", node + 1u, slot);
+}
+
 void
 site_start(struct site *site, uint16_t node)
 {
@@ -140,7 +165,10 @@ site_start(struct site *site, uint16_t node)
 	sim_start(sim, node);
 	audit_node_started(sim, node);
 	mirror_check(sim, node, &machine->mirror);
-	if (sim->verbose && !machine->runs_without_persistence)
+	if (machine->runs_without_persistence)
+		return;
+	check_restored_absence(site, node);
+	if (sim->verbose)
 		narrate_grades(site, node);
 }
 
@@ -169,6 +197,7 @@ end_process(struct site *site, uint16_t node)
 	if (!stack_process(site->sim, node)->config.storage)
 		site->machines[node].storage->floor = site->sim->nodes[node].floor;
 	site->machines[node].is_stopping = false;
+	count_warm_restart(stack_process(site->sim, node));
 	mirror_record(site->sim, node, &site->machines[node].mirror);
 	audit_node_ends(&site->audit, node);
 	sim_crash(site->sim, node);
@@ -204,6 +233,32 @@ site_stop(struct site *site, uint16_t node)
 	narrate(site, node, "is asked to stop");
 	site->machines[node].is_stopping = true;
 	atomic_store(&stack_process(site->sim, node)->logic.halt, HALT_WANTED);
+}
+
+void
+site_stop_and_wait(struct site *site, uint16_t node)
+{
+	struct sim *sim = site->sim;
+	const uint64_t end_ns = sim->now_ns + COMPLETE_NS_MAX;
+
+	site_stop(site, node);
+	while (sim->nodes[node].up && !sim->failure[0]) {
+		site_run(site, SITE_STEP_NS);
+		if (sim->now_ns > end_ns)
+			sim_fail(sim, "n%u does not stop", node + 1u);
+	}
+}
+
+void
+site_mute(struct site *site, uint16_t node, bool is_muted)
+{
+	for (uint16_t other = 0; other < site->config.nodes; other++) {
+		if (other == node || sim_pair(site->sim, node, other)->cut == is_muted)
+			continue;
+		sim_pair(site->sim, node, other)->cut = is_muted;
+		sim_disturb(site->sim, other);
+		sim_disturb(site->sim, node);
+	}
 }
 
 void
@@ -468,6 +523,7 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	cluster.replication = config->replication;
 	cluster.link_bytes = 8 << 20;
 	cluster.dead_delay_ns = 4 * NS_PER_SEC;
+	cluster.restart_delay_ns = config->restart_delay_ns;
 	cluster.recovery_wait_ns = config->recovery_wait_ns ? config->recovery_wait_ns : 300 * NS_PER_SEC;
 	cluster.never_empties = config->mode == PERSISTENCE_ALWAYS;
 	cluster.empties_on_rollback = config->empties_on_rollback;
@@ -533,6 +589,8 @@ site_compare_copies(struct site *site)
 void
 site_close(struct site *site)
 {
+	for (uint16_t i = 0; i < site->config.nodes; i++)
+		count_warm_restart(stack_process(site->sim, i));
 	filler_close();
 	stack_close(site->sim);
 	for (uint16_t i = 0; i < site->config.nodes; i++) {

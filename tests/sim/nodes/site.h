@@ -27,6 +27,7 @@ struct site_config {
 	enum persistence_mode mode;
 	uint64_t snapshot_ns;
 	uint64_t recovery_wait_ns; /* 0: longer than any run */
+	uint64_t restart_delay_ns; /* 0: a stopped node is not awaited */
 	uint64_t checkpoint_bytes; /* 0: more than any run writes */
 	bool empties_on_rollback;
 	bool is_full;              /* filler.h */
@@ -86,6 +87,9 @@ void site_kill(struct site *site, uint16_t node);
 void site_cut_power(struct site *site, uint16_t node);
 /* SIGTERM. The process ends in a later site_run(). */
 void site_stop(struct site *site, uint16_t node);
+void site_stop_and_wait(struct site *site, uint16_t node);
+/* The node's packets are lost, while those of the others still reach it. */
+void site_mute(struct site *site, uint16_t node, bool is_muted);
 /* Gives the operator's order to a running node. */
 void site_order(struct site *site, uint16_t node, enum repl_report_flag order);
 /* A running node's disk fails `percent` of its operations, until this is called with 0 or the process ends. */
