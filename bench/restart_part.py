@@ -86,8 +86,7 @@ class Nodes(Servers):
         return [program("slipringd", self.build), "--config", "/dev/null", "--run-dir", self.folder,
                 "--state-dir", self.folder, "--bind", self.hosts[number], "--node-id", f"n{number}",
                 "--join", ",".join(self.hosts), "--workers", WORKERS, "--memory", f"{self.memory_mib}M",
-                "--cluster.replication-factor", 3, "--persistence.mode", "batch",
-                "--cluster.gossip-interval", "500ms", "--cluster.lease-time", "500ms"]  # the nodes share CPUs
+                "--cluster.replication-factor", 3, "--persistence.mode", "batch"]
 
     def get(self, number: int, path: str) -> bytes:
         with socket.socket(socket.AF_UNIX) as connection:

@@ -37,11 +37,12 @@ class Nemesis:
                            for kind in kinds for lane in lanes[kind])]
 
     def all_outages(self, rng: random.Random, restarts: bool) -> None:
-        """Each of them happens, even if the round's time is over. They can fill it, so one node restarts first."""
+        """Each of them happens, even if the round's time is over. They can fill it, so single nodes restart first."""
         try:
             if restarts and self.outages:
                 self.stop.wait(rng.uniform(0.2, 1))
                 self.restart_and_resync(rng.choice(self.bed.nodes), rng.random() < 0.75, 0)
+                self.restart_and_resync(rng.choice(self.bed.nodes), False, rng.uniform(0, 1))  # it may be warm
             for outage in rng.sample(self.outages, len(self.outages)):
                 self.stop.wait(rng.uniform(0.5, 2))
                 self.counts[outage.name] += 1
@@ -104,6 +105,12 @@ class Nemesis:
         epoch = self.restart(node, signal.SIGKILL if kills else signal.SIGTERM, outage_s)
         self.bed.wait_until(lambda: self.bed.why_not_in_sync(node, epoch + 1))
         self.bed.note(f"{node} is in sync")
+        self.count_if_warm(node)
+
+    def count_if_warm(self, node: str) -> None:
+        stats = self.bed.ask(node, "/stats")
+        if stats and stats["counters"].get("copies_warm_fills"):
+            self.counts["warm restarts"] += 1
 
     def rolling_restart(self, nodes: list[str]) -> None:
         self.counts["rolling restarts"] += 1
@@ -112,6 +119,7 @@ class Nemesis:
             epoch = self.restart(node, signal.SIGTERM, 0)
             self.bed.wait_until(lambda: self.bed.why_not_ready(node))
             self.bed.note(f"{node} is ready")
+            self.count_if_warm(node)
             if self.stop.is_set():
                 break
         self.bed.wait_until(lambda: self.bed.why_not_in_sync(node, epoch + 1))

@@ -123,6 +123,12 @@ def test_sentinel_measures_a_failover_beside_a_peer(programs):
     assert table["kill -9: three nodes"][-1] == table["SIGTERM: three nodes"][-1] == "0"
 
 
+def test_restart_measures_a_warm_restart(programs):
+    table = rows(bench("restart", "--seconds", "0.01", "--repeat", "1"))
+    loaded, in_sync, megabytes = map(float, table["200000 keys, slipring"])
+    assert 0 < loaded <= in_sync and 0 < megabytes < 20
+
+
 def test_zones_measures_each_path(programs):
     need_root()
     table = rows(bench("zones", "--seconds", "0.5", "--repeat", "1"))

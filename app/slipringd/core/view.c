@@ -161,6 +161,7 @@ counters_copy(struct core *core)
 		{ COUNTER_COPIES_TAKEOVERS, copies->takeovers }, { COUNTER_COPIES_FILLS, copies->resyncs },
 		{ COUNTER_COPIES_FILLED, copies->resyncs_done }, { COUNTER_COPIES_FILLS_BROKEN, copies->resyncs_aborted },
 		{ COUNTER_COPIES_FILLS_REFUSED, copies->resyncs_refused },
+		{ COUNTER_COPIES_WARM_FILLS, copies->resyncs_kept },
 		{ COUNTER_COPIES_FILLED_MISSED, copies->resyncs_partial }, { COUNTER_COPIES_COMPARED, copies->compared },
 		{ COUNTER_COPIES_DIFFERENCES, copies->differences },
 		{ COUNTER_COPIES_HOT_REPORTED, copies->hot_reported },
