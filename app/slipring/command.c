@@ -118,7 +118,7 @@ const struct command commands[] = {
 	  "The node sends a join request to HOST. Nodes with cluster.seed_nodes join automatically." },
 	{ "leave", command_leave, 0, 0, WAY_CONTROL, "", "",
 	  "Move a node's keys to other nodes and remove it from the cluster", "" },
-	{ "dismiss", command_dismiss, 1, 1, WAY_CONTROL, "", "NODE", "Stop waiting for a node that was stopped for good",
+	{ "dismiss", command_dismiss, 1, 1, WAY_CONTROL, "", "NODE", "Stop waiting for a node that will not return",
 	  "With persistence, a stopped node keeps its slots for cluster.restart_delay, and they have one\n"
 	  "copy less meanwhile. Run this on any other node to have the missing copies made now." },
 	{ "drain", command_drain, 0, 0, WAY_CONTROL, "", "", "Move a node's keys to other nodes; it stays a member",

@@ -64,12 +64,12 @@ may_wait_for(const struct authority *authority, const struct member *member)
 	const uint16_t position = ring_find_id(&table->ring, member->id);
 	const struct sync *sync = authority->config.sync;
 
-	if (!member_was_stopped(member) || member->dismissed_boot == member->record.boot || !table->has_disks || !sync ||
-	    position == RING_NOBODY || !ring_state_owns(table->ring.members[position].state))
+	if (!member_was_stopped(member) || member->dismissed_boot == member->record.boot || !table->has_disks ||
+	    !sync || position == RING_NOBODY || !ring_state_owns(table->ring.members[position].state))
 		return false;
 	sync_owners(authority);
-	return MUTATED(&authority->config, AWAITED_WITHOUT_MAJORITY) ||
-	    (!sync_has(sync->missed, position) && !sync_has(sync->in_sync, position));
+	return sync_has(sync->owning, position) && (MUTATED(&authority->config, AWAITED_WITHOUT_MAJORITY) ||
+	    (!sync_has(sync->missed, position) && !sync_has(sync->in_sync, position)));
 }
 
 uint64_t
@@ -77,7 +77,8 @@ authority_awaits_ns(const struct authority *authority, const struct members *mem
     uint64_t now_ns)
 {
 	const struct authority_config *config = &authority->config;
-	const uint64_t end_ns = (member->record.state == PEER_DEAD ? member->since_ns : now_ns) + config->restart_delay_ns;
+	const uint64_t dead_ns = member->record.state == PEER_DEAD ? member->since_ns : now_ns;
+	const uint64_t end_ns = dead_ns + config->restart_delay_ns;
 
 	if (config->restart_delay_ns <= config->dead_delay_ns || now_ns >= end_ns || !config->removal ||
 	    !may_wait_for(authority, member) || is_needed(authority, members, &authority->committed))

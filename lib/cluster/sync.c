@@ -106,16 +106,18 @@ note_in_sync_members(struct sync *sync, uint8_t replication)
 
 	memset(sync->in_sync, 0, sizeof sync->in_sync);
 	memset(sync->replaceable, 0, sizeof sync->replaceable);
+	memset(sync->owning, 0, sizeof sync->owning);
 	memset(sync->missed, 0, sizeof sync->missed);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(before, slot); n++) {
 			uint16_t owner = before->owners[n][slot];
 
-			if (2 * __builtin_popcount(before->synced[slot]) <= replication && owner < RING_MEMBERS_MAX)
+			CHECK(owner < RING_MEMBERS_MAX); /* ring_in_sync_check() has passed */
+			sync_add(sync->owning, owner);
+			if (2 * __builtin_popcount(before->synced[slot]) <= replication)
 				sync_add(sync->missed, owner);
 			if (!ring_is_synced(before, slot, n))
 				continue;
-			CHECK(owner < RING_MEMBERS_MAX); /* ring_in_sync_check() has passed */
 			sync->in_sync[owner / 64] |= 1ull << owner % 64;
 			if (before->synced[slot] & (before->synced[slot] - 1) || ring_is_frozen(before, slot))
 				sync->replaceable[owner / 64] |= 1ull << owner % 64;

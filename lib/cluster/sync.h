@@ -54,7 +54,8 @@ struct sync {
 	uint64_t before_digest;                  /* digest of the table from which `before` was built, or 0 */
 	uint64_t in_sync[RING_MEMBERS_MAX / 64]; /* members that are in some in-sync set, by current position */
 	uint64_t replaceable[RING_MEMBERS_MAX / 64]; /* those that share a slot with an in-sync or eligible replica */
-	uint64_t missed[RING_MEMBERS_MAX / 64];  /* owners of slots that have no majority in sync */
+	uint64_t owning[RING_MEMBERS_MAX / 64];  /* members that own some slot, unlike a spare */
+	uint64_t missed[RING_MEMBERS_MAX / 64];  /* those with a slot that has no majority in sync */
 	uint8_t next_in_sync[SLOT_COUNT];        /* bit n: owner n of `before` stays in sync if it keeps the slot */
 	uint8_t next_eligible[SLOT_COUNT];       /* bit n: it does not, but has every acknowledged write */
 	uint8_t returning[SLOT_COUNT];           /* bit n: it is in sync in the next table, but must not lead yet */

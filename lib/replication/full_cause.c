@@ -9,7 +9,7 @@ full_cause_text(enum full_cause cause)
 		[FULL_NO_CAUSE] = "it has no items of these slots",
 		[FULL_OVERFLOW] = "it has missed more keys than the backlog holds",
 		[FULL_FLUSH] = "the cache was flushed in its absence",
-		[FULL_IN_DOUBT] = "too many writes were uncommitted when it left",
+		[FULL_IN_DOUBT] = "uncommitted writes or an interrupted resync have left too many keys in doubt",
 		[FULL_UNRECORDED] = "the leader was not in sync throughout its absence, or runs an earlier release",
 		[FULL_OTHER_EPOCH] = "its items are not those that it had when it last left the in-sync sets",
 		[FULL_INCOMPLETE] = "it lacks a part of the items that it had in these slots",

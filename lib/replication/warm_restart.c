@@ -5,7 +5,7 @@
 #include "store/protection.h"
 
 enum {
-	CLOCK_ERROR_MS = 2000, CLOCK_DRIFT_DIVISOR = 1000, /* the largest difference between two lengths of an absence */
+	CLOCK_ERROR_MS = 2000, CLOCK_DRIFT_DIVISOR = 1000, /* two lengths of an absence may differ by this much */
 	CLOCK_NOISE_MS = 10, /* two nodes get a table at slightly different times */
 };
 
@@ -25,9 +25,10 @@ bool
 warm_compose_note(struct replication *repl, struct writer *out)
 {
 	const struct repl_absence *absence = &repl->absence;
-	const uint8_t complete_under = absence->is_restored && absence->complete_under < repl->reconcile.complete_under ?
-	    absence->complete_under : repl->reconcile.complete_under;
+	uint8_t complete_under = repl->reconcile.complete_under;
 
+	if (absence->is_restored && absence->complete_under < complete_under) /* its resync has not begun */
+		complete_under = absence->complete_under;
 	if (!repl->ring || !repl->halts || !repl_is_drained(repl))
 		return false;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++) /* the log has the writes since the last round too */

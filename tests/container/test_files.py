@@ -128,6 +128,8 @@ def test_the_chart_passes_lint_and_the_daemon_accepts_its_settings(variant, sett
         assert [ports["sentinel"], ports["sentinel-tls"], "jobs"] == [
             settings["resp"][key] for key in ("cluster_port", "tls_cluster_port", "sentinel_name")]
     assert settings["persistence"]["mode"] == ("batch" if variant == "durable" else "off")
+    if variant == "durable":  # lowering `replicas` must not leave keys a copy short for long
+        assert settings["cluster"]["restart_delay"] == settings["cluster"]["dead_delay"] == "10s"
     assert pod_spec(objects)["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", "10"]
     if variant == "tls":
         mounts = {mount["name"]: mount["mountPath"] for mount in pod_spec(objects)["containers"][0]["volumeMounts"]}

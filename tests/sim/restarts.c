@@ -46,6 +46,15 @@ is_owner(const struct sim *sim, uint16_t node)
 	return ring_is_owner(&stack_ring(sim)->snapshot.topology, sim_id(sim, node));
 }
 
+/* With one slot, a member may be a spare. */
+static bool
+has_slots(const struct sim *sim, uint16_t node)
+{
+	const struct ring_snapshot *ring = &stack_ring(sim)->snapshot;
+
+	return !mapping_has_one_slot() || ring_owns(&ring->table, 0, ring_find_id(&ring->topology, sim_id(sim, node)));
+}
+
 /* --- situations ------------------------------------------------------------------------------- */
 
 /* The node's log gets writes that no other node has. Unless it is heard again, it cannot report their keys either. */
@@ -131,7 +140,8 @@ static void
 stop_for_good(struct site *site, uint16_t node)
 {
 	struct sim *sim = site->sim;
-	const bool is_awaited = site->config.replication == 3, dismisses = is_awaited && draw(site, 2);
+	const bool is_awaited = site->config.replication == 3 && has_slots(sim, node);
+	const bool dismisses = is_awaited && draw(site, 2);
 
 	if (site->config.nodes == 3)
 		return;
@@ -224,8 +234,8 @@ static void
 restart_node(struct site *site, uint16_t node, enum situation situation)
 {
 	struct sim *sim = site->sim;
-	/* With two copies no write is accepted during the absence. With one slot, a node may be a spare. */
-	const bool is_predictable = site->config.replication == 3 && (site->config.nodes == 3 || !mapping_has_one_slot());
+	/* With two copies no write is accepted during the absence. */
+	const bool is_predictable = site->config.replication == 3 && has_slots(sim, node);
 
 	if (sim->verbose)
 		printf("%10.3f n%u restarts after %s\n", (double)sim->now_ns / 1e9, node + 1u,

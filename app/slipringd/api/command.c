@@ -74,7 +74,7 @@ read_dismiss(const struct api_view *view, const struct http_request *request, st
 	if (text && !member)
 		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
 	else if (member && member->state < PEER_SUSPECTED)
-		http_refuse(reply, REFUSAL_NOT_AWAITED, "this node is running; to remove it, run `slipring leave` on it");
+		http_refuse(reply, REFUSAL_NOT_AWAITED, "the node runs; to remove it, run `slipring leave` on it");
 	else if (member && member->awaited_ns == 0)
 		http_refuse(reply, REFUSAL_NOT_AWAITED, "the cluster does not wait for this node. Its slots move after "
 		    "cluster.dead_delay, if enough nodes are left; see `slipring status`");

@@ -144,8 +144,8 @@ advise_awaited(const struct cluster_member_view *member, const char *lacking, un
 	const unsigned long long seconds = (member->awaited_ns + NS_PER_SEC - 1) / NS_PER_SEC;
 
 	snprintf(text, ADVICE_TEXT_SIZE,
-	    "%s have fewer than %u copies, as %s is stopped. The cluster waits another %llu min %llu s for its restart. "
-	    "If it will not return, run `slipring dismiss %s`",
+	    "%s have fewer than %u copies, as %s is stopped. The cluster waits another %llu min %llu s for its "
+	    "restart. If it will not return, run `slipring dismiss %s`",
 	    lacking, wanted, member->id, seconds / 60, seconds % 60, member->id);
 }
 

@@ -134,7 +134,7 @@ check_restored_absence(struct site *site, uint16_t node)
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT && !site->sim->failure[0]; slot++)
 		if (slot_set_has(kept, slot) && states[slot].grade != SLOT_COMPLETE)
-			sim_fail(site->sim, "n%u would keep slot %u, which its log does not vouch for", node + 1u, slot);
+			sim_fail(site->sim, "n%u would keep slot %u, which its log lacks in part", node + 1u, slot);
 }
 
 void
