@@ -70,6 +70,9 @@ class Servers:
         os.kill(int(output("pgrep", "-P", str(self.processes[number].pid))), signal.SIGTERM)
         self.processes[number].wait(PATIENCE_S)
 
+    def kill(self, number: int) -> None:
+        end(self.processes[number], signal.SIGKILL)
+
     def await_sync(self) -> None:
         wait_for(lambda: all(self.has_loaded(n) and self.is_in_sync(n) for n in range(self.count)), PATIENCE_S,
                  "all servers in sync")
@@ -169,7 +172,7 @@ def measure(product: str, keys: int, turns: int) -> dict[str, float]:
         servers = Valkey(folder, keys) if product == PEER else Nodes(folder, keys, product)
         for number in range(servers.count):
             servers.start(number)
-            stack.callback(lambda number: end(servers.processes[number], signal.SIGKILL), number)
+            stack.callback(servers.kill, number)
         servers.await_sync()
         time.sleep(2)  # a new cluster changes its table once more
         servers.await_sync()

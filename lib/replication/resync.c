@@ -345,7 +345,7 @@ begin_resync(struct replication *repl, struct now now, struct repl_peer *peer, c
 	if (!peer->keeps_items) {
 		partial_forget(repl, &wanted.slots, cause);
 	} else if (repl->absence.is_restored) {
-		if (!MUTATED(&repl->config, NOTE_WITHOUT_POLICY) && !MUTATED(&repl->config, NOTE_WITHOUT_SETTINGS))
+		if (!MUTATED(&repl->config, NOTE_WITHOUT_POLICY))
 			reconcile_doubt(repl, repl->absence.complete_under);
 		repl->counters.resyncs_kept++;
 	}

@@ -86,6 +86,8 @@ warm_restore(struct replication *repl, struct view note, const struct slot_set *
 		warm_refuse(repl, FULL_SETTINGS);
 		return;
 	}
+	if (MUTATED(&repl->config, NOTE_WITHOUT_SETTINGS))
+		absence.complete_under = EVICTION_NONE;
 	memcpy(&absence.slots, slots.data, sizeof absence.slots);
 	if (!slot_set_covers(whole, &absence.slots) && !MUTATED(&repl->config, NOTE_WITHOUT_GRADES)) {
 		slot_set_keep_all(&absence.slots, whole);

@@ -1,9 +1,10 @@
 /*
  * A preloaded library that holds a node in the middle of its loading while the file $HOLD_LOADING exists. The loader
- * calls sigpending() after each 64 KiB of the log.
+ * calls sigpending() after each part of the log, and passes as many of these calls as the file has bytes.
  */
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -11,9 +12,12 @@ int
 sigpending(sigset_t *set)
 {
 	const char *path = getenv("HOLD_LOADING");
+	static off_t calls;
+	struct stat file;
 
-	while (path && access(path, F_OK) == 0)
+	while (path && stat(path, &file) == 0 && file.st_size <= calls)
 		usleep(10000);
+	calls++;
 	sigemptyset(set);
 	return (int)syscall(SYS_rt_sigpending, set, _NSIG / 8);
 }

@@ -69,10 +69,19 @@ node_load(void)
 	struct log_replay replay = { .startup = &node.startup, .store = rig.store, .now = rig.now };
 	enum log_read found;
 
+	if (node.startup.reader.manifest.first.segment == 0)
+		return true;
 	for (uint32_t w = 0; w < rig.worker_count; w++)
 		replay.serves[w] = rig.workers[w]->s.serve;
-	while ((found = log_replay_step(&replay, &node.error)) == LOG_READ_BLOCK)
-		continue;
+	found = log_replay_begin(&replay, &node.error) == STATUS_OK ? LOG_READ_BLOCK : LOG_READ_FAILED;
+	while (found == LOG_READ_BLOCK) {
+		struct log_part *part = log_replay_read(&replay);
+
+		for (uint32_t w = 0; w < store_writer_count(rig.store); w++)
+			log_replay_apply(&replay, part, w);
+		found = log_replay_finish(&replay, part, &node.error);
+	}
+	log_replay_end(&replay);
 	return found == LOG_READ_END;
 }
 

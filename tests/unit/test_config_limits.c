@@ -51,6 +51,24 @@ defaults_shrink_to_fit_and_given_values_stay(void **state)
 }
 
 static void
+the_backlog_grows_with_the_budget_and_counts_toward_the_limit(void **state)
+{
+	static const struct {
+		uint64_t memory_mib, backlog_mib;
+	} cases[] = { { 64, 32 }, { 4095, 32 }, { 4096, 64 }, { 100000, 1024 }, { 1 << 20, 2048 } };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+		config.memory = cases[i].memory_mib * MIB;
+		assert_int_equal(limits_backlog_bytes(&config), cases[i].backlog_mib * MIB);
+	}
+	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 96 + 32, 0);
+	assert_int_equal(problems.count, 0);
+	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 96 + 31, 0);
+	assert_int_equal(problems.count, 1);
+}
+
+static void
 a_budget_that_cannot_fit_is_refused(void **state)
 {
 	(void)state;
@@ -140,6 +158,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(percentages_refer_to_the_lower_of_limit_and_ram),
 		cmocka_unit_test(defaults_shrink_to_fit_and_given_values_stay),
+		cmocka_unit_test(the_backlog_grows_with_the_budget_and_counts_toward_the_limit),
 		cmocka_unit_test(a_budget_that_cannot_fit_is_refused),
 		cmocka_unit_test(a_tight_limit_gets_a_warning),
 		cmocka_unit_test(a_cpu_quota_gets_a_warning_where_it_stalls_the_node),

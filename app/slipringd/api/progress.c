@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "proto/persistence.h"
-#include "slipringd/persistence/replay.h"
+#include "slipringd/persistence/status.h"
 
 static json_t *
 task_object(const char *name, double fraction, json_int_t items)
@@ -78,8 +78,8 @@ api_progress_answer_loading(const struct api_config *config, const struct http_r
 {
 	const struct persistence_state *state = node_config(config->node)->serve.persistence;
 	const char *node = config->config->node_id;
-	char progress[REPLAY_PROGRESS_SIZE], text[REPLAY_PROGRESS_SIZE + 24];
-	const double fraction = replay_describe_progress(state, progress);
+	char progress[LOADING_TEXT_SIZE], text[LOADING_TEXT_SIZE + 24];
+	const double fraction = persistence_status_loading(state, progress);
 	struct shard_stats stats;
 
 	snprintf(text, sizeof text, "loading its data: %s", progress);

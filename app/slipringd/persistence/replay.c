@@ -1,6 +1,5 @@
 #include "slipringd/persistence/replay.h"
 
-#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
 #include "slipringd/persistence/loaders.h"
+#include "slipringd/persistence/status.h"
 #include "slipringd/startup.h"
 
 enum { PROGRESS_MS = 2000, LOADER_BYTES = 24 << 20 /* that the process needs beside its store */ };
@@ -43,7 +43,7 @@ static void
 report_progress(struct replay *replay)
 {
 	const uint64_t now_ms = clock_ms();
-	char text[REPLAY_PROGRESS_SIZE];
+	char text[LOADING_TEXT_SIZE];
 
 	replay->state->load_bytes = replay->log.total_bytes;
 	replay->state->loaded_bytes = replay->log.bytes;
@@ -51,23 +51,9 @@ report_progress(struct replay *replay)
 	if (now_ms < replay->report_ms)
 		return;
 	replay->report_ms = now_ms + PROGRESS_MS;
-	replay_describe_progress(replay->state, text);
+	persistence_status_loading(replay->state, text);
 	log_info("persistence: loading, %s", text);
 	notify_send("EXTEND_TIMEOUT_USEC=60000000\nSTATUS=loading the data, %s", text);
-}
-
-double
-replay_describe_progress(const struct persistence_state *state, char text[REPLAY_PROGRESS_SIZE])
-{
-	const uint64_t done = state->loaded_bytes, total = state->load_bytes, left_ms = state->load_left_ms;
-	const double fraction = total == 0 ? 0 : done < total ? (double)done / (double)total : 1;
-	const int len = snprintf(text, REPLAY_PROGRESS_SIZE, "%u %% of %.1f MB", (unsigned)(100 * fraction),
-	    (double)total / 1e6);
-
-	if (left_ms != 0)
-		snprintf(text + len, REPLAY_PROGRESS_SIZE - (size_t)len, ", about %llu s left",
-		    (unsigned long long)((left_ms + MS_PER_SEC - 1) / MS_PER_SEC));
-	return fraction;
 }
 
 static void

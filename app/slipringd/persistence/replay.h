@@ -7,7 +7,6 @@
 #define SLIPRINGD_REPLAY_H
 
 #include "log/startup.h"
-#include "proto/persistence.h"
 #include "slipringd/worker/worker.h"
 
 /* In a cluster, damage is no failure. It sets startup->damaged and *error. */
@@ -15,10 +14,5 @@ enum status replay_log(struct log_startup *startup, struct store *store, struct 
     struct error *error) MUST_USE ON_MAIN;
 /* Appends to the error of a damaged log what the operator can do. */
 void replay_advise(const struct log_reader *reader, struct error *error);
-
-enum { REPLAY_PROGRESS_SIZE = 80 };
-
-/* Any thread. Writes "24 % of 310.5 MB, about 3 s left", and returns the fraction that is loaded. */
-double replay_describe_progress(const struct persistence_state *state, char text[REPLAY_PROGRESS_SIZE]);
 
 #endif

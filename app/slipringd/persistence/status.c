@@ -150,3 +150,17 @@ persistence_status_diskless(const struct cluster_view *cluster, enum persistence
 		    "the keys. Set the same persistence.mode on all nodes, and upgrade those of older releases",
 		    diskless->id);
 }
+
+double
+persistence_status_loading(const struct persistence_state *state, char text[LOADING_TEXT_SIZE])
+{
+	const uint64_t done = state->loaded_bytes, total = state->load_bytes, left_ms = state->load_left_ms;
+	const double fraction = total == 0 ? 0 : done < total ? (double)done / (double)total : 1;
+	const int len = snprintf(text, LOADING_TEXT_SIZE, "%u %% of %.1f MB", (unsigned)(100 * fraction),
+	    (double)total / 1e6);
+
+	if (left_ms != 0)
+		snprintf(text + len, LOADING_TEXT_SIZE - (size_t)len, ", about %llu s left",
+		    (unsigned long long)((left_ms + MS_PER_SEC - 1) / MS_PER_SEC));
+	return fraction;
+}

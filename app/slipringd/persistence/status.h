@@ -1,5 +1,5 @@
 /*
- * status.h - what an operator must know of a cluster's disks: dormant slots, and members without a disk.
+ * status.h - what an operator must know of the disks: a load's progress, dormant slots, and members without a disk.
  *
  * Purpose: the log, `slipring status`, `slipring recover` and the live page give the same answer. cluster/dormant.h has
  *   the rules that it describes.
@@ -30,5 +30,10 @@ uint64_t persistence_status_dormant(const struct core_view *view, const struct r
     enum persistence_mode mode, char text[ADVICE_TEXT_SIZE]);
 void persistence_status_diskless(const struct cluster_view *cluster, enum persistence_mode mode,
     char text[ADVICE_TEXT_SIZE]);
+
+enum { LOADING_TEXT_SIZE = 80 };
+
+/* Writes "24 % of 310.5 MB, about 3 s left", and returns the fraction that is loaded. */
+double persistence_status_loading(const struct persistence_state *state, char text[LOADING_TEXT_SIZE]);
 
 #endif

@@ -33,6 +33,9 @@ def test_a_node_answers_while_it_loads(tmp_path):
         assert shown.returncode == 4 and re.search(r"n1, not ready: .*\nload +2\d %, 1 items\n", shown.stdout)
         assert json.loads(machine.cli("status", "--json").stdout)["progress"][0]["task"] == "load"
         assert "not ready: loading its data" in machine.cli("status", "--wait", "--timeout", "1ms").stderr
+        hold.write_text("x")
+        wait_for(lambda: re.search(r"[45]\d % of 4\.\d MB, about \d+ s left", machine.cli("status").stdout), 30,
+                 "the time left")
         hold.unlink()
         node.ready()
         assert machine.cli("status", "--wait").returncode == 0 and lab.status("n1")["progress"] == []
