@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import time
 
 import pytest
 
@@ -138,6 +139,7 @@ def test_such_a_member_gets_whole_values_and_can_take_over(machine, monkeypatch,
         cluster.start(3)
     cluster.settle()
     model = cluster.retry(lambda client: Model(client, tags=12, sizes=(60,)).update(1000))
+    time.sleep(0.5)  # the core publishes its counters every 100 ms
     assert (total(cluster, "copies_patches_in", 1, 2) > 0) == (mode == "off")  # a log needs the minimum level
     for node in 1, 2:
         cluster.nodes[node].kill()
