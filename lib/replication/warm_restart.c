@@ -78,7 +78,7 @@ warm_restore(struct replication *repl, struct view note, const struct slot_set *
 	has_same_settings &= reader_u8(&in) == store_eviction(repl->config.store);
 	absence.complete_under = reader_u8(&in);
 	slots = reader_view(&in, sizeof absence.slots);
-	if (in.failed || !restore_keys_in_doubt(repl, &in)) {
+	if (!slots.data || !restore_keys_in_doubt(repl, &in)) {
 		warm_refuse(repl, FULL_NO_NOTE);
 		return;
 	}

@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "log/replay.h"
 #include "machine/cgroup.h"
 #include "proto/persistence.h"
@@ -122,6 +123,7 @@ load_parts(struct replay *replay, struct loaders *loaders, struct error *error)
 		found = log_replay_finish(&replay->log, part, error);
 		if (found != LOG_READ_BLOCK)
 			return found;
+		CHECK(next); /* only a part that is not the last one can have this result */
 		report_progress(replay);
 		if (startup_is_interrupted()) {
 			error_set(error, STATUS_UNAVAILABLE, "stopped while loading; the data is unchanged");
