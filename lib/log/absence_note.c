@@ -69,7 +69,7 @@ read_file(struct log_disk *disk, uint8_t *bytes)
 
 /* A start has changed its copy of the manifest if the log is damaged or outdated, or the downtime is unknown. */
 static enum full_cause
-check_log(const struct log_startup *startup, const uint8_t *bytes, uint32_t len)
+check_log(const struct log_startup *startup, const uint8_t *bytes, uint32_t len, bool is_missing)
 {
 	const struct log_manifest *manifest = &startup->reader.manifest;
 
@@ -79,16 +79,19 @@ check_log(const struct log_startup *startup, const uint8_t *bytes, uint32_t len)
 		return FULL_OTHER_LOG;
 	if (!(manifest->flags & LOG_STOPPED))
 		return FULL_CRASH;
-	return len == 0 ? FULL_NO_NOTE : startup->downtime_unknown ? FULL_CLOCK : FULL_OTHER_LOG;
+	if (len == 0)
+		return is_missing ? FULL_NO_NOTE : FULL_BAD_NOTE;
+	return startup->downtime_unknown ? FULL_CLOCK : FULL_OTHER_LOG;
 }
 
 void
 absence_note_load(struct log_disk *disk, const struct log_startup *startup, struct replication *repl)
 {
 	const bool trusts_log = MUTATED(&repl->config, NOTE_TRUSTS_LOG);
+	const bool is_missing = log_file_is_missing(disk, LOG_ABSENCE_NAME);
 	uint8_t *bytes = malloc(FILE_LEN_MAX);
 	const uint32_t len = read_file(disk, bytes);
-	const enum full_cause cause = check_log(startup, bytes, len);
+	const enum full_cause cause = check_log(startup, bytes, len, is_missing);
 	struct slot_set whole = { { 0 } };
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)

@@ -15,6 +15,7 @@ full_cause_text(enum full_cause cause)
 		[FULL_INCOMPLETE] = "it lacks a part of the items that it had in these slots",
 		[FULL_CRASH] = "it did not stop cleanly",
 		[FULL_NO_NOTE] = "it has stopped without a handover, or under an earlier release",
+		[FULL_BAD_NOTE] = "the file `absence` in its data directory is damaged, or cannot be read",
 		[FULL_OTHER_LOG] = "its log is damaged, or is not the one that it has stopped with",
 		[FULL_SETTINGS] = "`memory` or `eviction` has changed",
 		[FULL_CLOCK] = "the machine's date has jumped while it was stopped",

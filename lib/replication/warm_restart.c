@@ -79,7 +79,7 @@ warm_restore(struct replication *repl, struct view note, const struct slot_set *
 	absence.complete_under = reader_u8(&in);
 	slots = reader_view(&in, sizeof absence.slots);
 	if (!slots.data || !restore_keys_in_doubt(repl, &in)) {
-		warm_refuse(repl, FULL_NO_NOTE);
+		warm_refuse(repl, FULL_BAD_NOTE);
 		return;
 	}
 	if (!has_same_settings && !MUTATED(&repl->config, NOTE_WITHOUT_SETTINGS)) {

@@ -45,21 +45,31 @@ read_join(const struct api_view *view, const struct http_request *request, struc
 	return text && !problem;
 }
 
-static bool
-read_probe(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+/* Returns the member that the body names, and sets command->id. NULL: the request is refused. */
+static const struct cluster_member_view *
+read_node(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
     struct core_command *command)
 {
 	json_t *body;
 	const char *text = read_member(request, reply, "node_id", &body);
 	const struct cluster_member_view *member = text ? api_view_find(view, text) : NULL;
 
-	if (text && !member)
-		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
-	else if (member && member->self)
-		http_refuse(reply, REFUSAL_IS_THIS_NODE, "a node cannot probe itself");
-	else if (member)
+	if (member)
 		command->id = ring_member_id(text, strlen(text));
+	else if (text)
+		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
 	json_decref(body);
+	return member;
+}
+
+static bool
+read_probe(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+    struct core_command *command)
+{
+	const struct cluster_member_view *member = read_node(view, request, reply, command);
+
+	if (member && member->self)
+		http_refuse(reply, REFUSAL_IS_THIS_NODE, "a node cannot probe itself");
 	return member && !member->self;
 }
 
@@ -67,21 +77,14 @@ static bool
 read_dismiss(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
     struct core_command *command)
 {
-	json_t *body;
-	const char *text = read_member(request, reply, "node_id", &body);
-	const struct cluster_member_view *member = text ? api_view_find(view, text) : NULL;
+	const struct cluster_member_view *member = read_node(view, request, reply, command);
 
-	if (text && !member)
-		http_refuse(reply, REFUSAL_UNKNOWN_NODE, "no member has this node_id; see /cluster/members");
-	else if (member && member->state < PEER_SUSPECTED)
+	if (member && member->state < PEER_SUSPECTED)
 		http_refuse(reply, REFUSAL_NOT_AWAITED, "the node runs; to remove it, run `slipring leave` on it");
 	else if (member && member->awaited_ns == 0)
 		http_refuse(reply, REFUSAL_NOT_AWAITED, "the cluster does not wait for this node. Its slots move after "
 		    "cluster.dead_delay, if enough nodes are left; see `slipring status`");
-	else if (member)
-		command->id = ring_member_id(text, strlen(text));
-	json_decref(body);
-	return command->id != 0;
+	return member && member->awaited_ns != 0;
 }
 
 static bool
