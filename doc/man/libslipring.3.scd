@@ -202,6 +202,13 @@ of two. For a cluster it keeps 32 KiB for each owner of a slot, and at most 128 
 talks to no more than 512 at once, and sends other workers' keys through these. Large values in
 transit take up to SLIPRING_LARGE_MAX x 1 MiB.
 
+## Source ports
+
+A network card chooses the worker for a frame by a hash of its ports. So the handle tries up to eight source ports for
+each worker of the node, until one leads to the worker that it wants. That takes up to four further sockets at a time.
+The search runs within the calls, and no operation waits for it. It is repeated when the node has restarted. Releases up
+to 0.3 do not say which worker received a frame, so the handle keeps its first ports with them.
+
 # EXAMPLES
 
 _hello.c_, _batch.c_, _counter.c_ and _event_loop.c_ in the directory _doc/examples_ of the source

@@ -82,8 +82,11 @@ send_all(struct slipring *handle)
 		lane_send(lane, now_ns);
 		if (lane_deadline(lane) < timer_ns)
 			timer_ns = lane_deadline(lane);
+		handle->searches |= lane->counter >= lane->search.due_frame && lane->node->worker_count > 1;
 		i++;
 	}
+	if (handle->searches)
+		search_step(handle, now_ns);
 	/* The caller may be waiting for what has ended, and there may be room for more operations now. */
 	if (handle->settled + handle->completed != ended)
 		return 0;

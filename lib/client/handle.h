@@ -7,6 +7,7 @@
  *   calls  many                                 synchronous calls; batches and the multi-get
  *   batch                                       submits operations; a round sends, waits and receives
  *   waitlist                                    operations of batches that wait for a window
+ *   search                                      finds source ports that lead to the right workers
  *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
  *   refresh  seed  downgrade  pause             HANDLE: the topology, the hosts, earlier releases, new identities
@@ -101,6 +102,7 @@ struct slipring {
 	struct refresh refresh;
 	bool held;               /* the first topology is being asked for: operations wait for it */
 	bool chores;             /* the next round has more to do than lanes */
+	bool searches;           /* the next round calls search_step() */
 	bool incomplete;         /* of some member the topology does not say where it is */
 	bool crowded;            /* too many lanes are open, or some of nodes that are gone */
 
@@ -119,7 +121,7 @@ struct slipring {
 	struct waitlist waitlist;
 	struct batch_state *finished, *finished_last; /* batches for slipring_batch_next */
 
-	/* what a round waits for; 2 * (lane_size + LANES_OWN) */
+	/* what a round waits for; LANE_PATHS * (lane_size + LANES_OWN) */
 	struct pollfd *polls;
 	struct path **polled;
 	int epoll_fd;        /* watches all sockets for an event loop; -1: nobody has asked for it */
@@ -197,6 +199,8 @@ void socket_init(struct slipring *handle);
 int socket_open(struct slipring *handle, const struct node *node, uint16_t port);
 /* Adds the path's socket to the event loop's descriptor, if there is one. False with the handle's error set. */
 bool socket_watch(struct path *path);
+/* The same for a socket that was watched for another path. */
+void socket_watch_again(struct path *path);
 void socket_close(struct path *path);
 /* Drops the report of an earlier datagram's fate, which would be taken for that of the next. */
 void socket_forget_error(struct path *path);
@@ -210,6 +214,8 @@ void socket_flush(struct slipring *handle);
 /* wait.c */
 /* Takes in all that has come to a lane by now. */
 void wait_drain(struct lane *lane);
+/* Takes in one datagram of a path, if one has come. */
+void wait_take_one(struct path *path);
 /*
  * Waits until a datagram came, until_ns (the caller's time) or, a few ms late at
  * worst, timer_ns (the lanes'); feeds what came to the lanes.

@@ -24,7 +24,7 @@ lane_create(struct slipring *handle, struct node *node, uint32_t worker, uint32_
 		.floor = 1, .unsent = 1, .next = 1, .retry_ns = UINT64_MAX, .early_ns = UINT64_MAX,
 		.hedge_ns = UINT64_MAX, .congestion = CONGESTION_FIRST, .threshold = most,
 		.size = most < LANE_SLOTS_FIRST ? most : LANE_SLOTS_FIRST, .path = &lane->direct,
-		.direct.fd = -1, .detour.fd = -1 };
+		.direct.fd = -1, .detour.fd = -1, .scout.fd = -1, .search.due_frame = SEARCH_FIRST_FRAME };
 	lane->mask = lane->size - 1;
 	lane->pending = calloc(lane->size, sizeof *lane->pending);
 	lane->wires = malloc((size_t)lane->size * sizeof *lane->wires);
@@ -189,15 +189,27 @@ lane_destroy(struct lane *lane)
 		if (pending_live(lane, s))
 			lane_settle(lane, pending_at(lane, s), SLIPRING_CANCELLED, NULL, NULL);
 	lane_detour_close(lane);
+	path_close(&lane->scout);
 	path_close(&lane->direct);
 	free(lane->pending);
 	free(lane->wires);
 	free(lane);
 }
 
+void
+lane_search_again(struct lane *lane)
+{
+	lane->direct.met = (struct path_met){ 0 };
+	lane->search = (struct search){ 0 };
+	lane->handle->searches = true;
+}
+
 bool
 lane_renew(struct lane *lane)
 {
+	/* Without a search the scout sends nothing more, so its session need not be renewed. */
+	if (lane->search.state != SEARCH_CHECKING)
+		lane_search_again(lane);
 	return path_renew(&lane->direct) && (!path_is_open(&lane->detour) || path_renew(&lane->detour));
 }
 

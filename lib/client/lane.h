@@ -28,6 +28,7 @@
 
 #include "base/limits.h"
 #include "client/path.h"
+#include "client/search.h"
 #include "client/slipring.h"
 #include "proto/native/native.h"
 
@@ -39,6 +40,7 @@ enum {
 	CONGESTION_MIN = 8,
 	/* Entries of a new lane; more when they are needed. */
 	LANE_SLOTS_FIRST = 16,
+	LANE_PATHS = 3,
 };
 
 /* How one operation ended; result is zero unless the node answered it. */
@@ -96,9 +98,11 @@ struct lane {
 	uint32_t number;      /* counts the handle's lanes */
 	struct path direct, detour; /* the second is closed unless in use */
 	struct path *path;    /* the one in use */
+	struct path scout;    /* open only during a search */
+	struct search search;
 	uint64_t client;
 	uint64_t floor, unsent, next;
-	uint64_t counter;     /* frames sent by either path; the nonce of the last, if it was sealed */
+	uint64_t counter;     /* frames sent by all paths; the nonce of the last, if it was sealed */
 	uint64_t retry_ns;    /* no sent operation is due before */
 	uint64_t early_ns;    /* a deadline before that of the oldest; UINT64_MAX none */
 	uint64_t latest_ns;   /* the latest deadline so far */
@@ -141,6 +145,9 @@ void lane_destroy(struct lane *lane);
 
 /* As path_renew() for its open paths. */
 bool lane_renew(struct lane *lane);
+
+/* Forgets which worker the direct path meets. The next round closes the scout, because a completion closes no path. */
+void lane_search_again(struct lane *lane);
 
 /* Whether one more operation finds an entry; makes room if need be. */
 bool lane_ready(struct lane *lane);

@@ -304,14 +304,19 @@ take_results(struct path *path, const struct native_header *header, const uint8_
 
 /* The version in the answer to a probe is the uptime in ms. Earlier releases give 0, which proves nothing. */
 static void
-take_uptime(struct lane *lane, const uint8_t *payload, uint32_t len, uint64_t now_ns)
+take_probe(struct path *path, const uint8_t *payload, uint32_t len, uint64_t now_ns)
 {
 	struct reader in = reader_of(payload + NATIVE_HEADER_LEN, len - NATIVE_HEADER_LEN);
 	struct native_result result;
-	bool is_known = native_result_parse(&in, &result) && result.op == OP_PING && result.status == OP_STATUS_OK &&
-	    result.version < now_ns / NS_PER_MS;
+	const bool is_ok = native_result_parse(&in, &result) && result.op == OP_PING && result.status == OP_STATUS_OK;
+	const bool has_uptime = is_ok && result.version < now_ns / NS_PER_MS;
 
-	restart_learn(lane, is_known ? now_ns - result.version * NS_PER_MS : UINT64_MAX, now_ns);
+	path->met = (struct path_met){ .is_known = true };
+	if (is_ok && result.number < result.total_len && result.total_len <= WORKER_MAX)
+		path->met = (struct path_met){ true, (uint8_t)result.number, (uint8_t)result.total_len };
+	path->lane->handle->searches = true;
+	if (path->asks_uptime)
+		restart_learn(path->lane, has_uptime ? now_ns - result.version * NS_PER_MS : UINT64_MAX, now_ns);
 }
 
 /* A reply has another epoch than ours. An older one counts only when nobody has confirmed ours for a while. */
@@ -362,8 +367,10 @@ lane_receive(struct path *path, uint8_t *payload, uint32_t len, uint64_t now_ns)
 		on_refusal(path, &header, &arrival, now_ns);
 	if (header.error == 0 && header.sequence != 0)
 		take_results(path, &header, payload, len, &arrival, now_ns);
-	if (has_restarted && path == &lane->direct)
+	if (has_restarted && path == &lane->direct) {
 		restart_notice(lane, heard_ns, arrival.safe_ns, now_ns);
-	else if (path->asks_uptime && header.sequence == 0 && !(header.flags & NATIVE_FLAG_CHALLENGE))
-		take_uptime(lane, payload, len, now_ns);
+		lane_search_again(lane);
+	} else if (header.sequence == 0 && !(header.flags & NATIVE_FLAG_CHALLENGE)) {
+		take_probe(path, payload, len, now_ns);
+	}
 }

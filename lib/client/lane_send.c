@@ -252,8 +252,8 @@ repeat(struct lane *lane, uint64_t now_ns)
  * Sequence 0 is no operation's: a PING under it, without a cookie, is answered by
  * a challenge at worst, and whatever the answer, it brings the cookie.
  */
-static void
-probe(struct path *path, uint64_t now_ns)
+void
+lane_send_probe(struct path *path, uint64_t now_ns)
 {
 	const struct request ping = { .op = OP_PING };
 	struct lane *lane = path->lane;
@@ -262,7 +262,13 @@ probe(struct path *path, uint64_t now_ns)
 
 	native_request_compose(&out, &ping);
 	seal_frame(path, frame, 0, 1, 0, (uint32_t)(out.at - frame), now_ns);
-	path->probe_ns = now_ns + path_repeat_ns(lane->handle, path, ++path->probes);
+}
+
+static void
+probe(struct path *path, uint64_t now_ns)
+{
+	lane_send_probe(path, now_ns);
+	path->probe_ns = now_ns + path_repeat_ns(path->lane->handle, path, ++path->probes);
 }
 
 /* Fetches the cookie without which nothing else goes this way. */

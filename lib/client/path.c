@@ -1,5 +1,6 @@
 #include "client/path.h"
 
+#include "base/check.h"
 #include "base/now.h"
 #include "client/handle.h"
 
@@ -49,6 +50,28 @@ path_close(struct path *path)
 	path->session = NULL;
 	path->fd = -1;
 	path->node = NULL;
+}
+
+static void
+take_socket(struct path *path, const struct path *from)
+{
+	path->fd = from->fd;
+	path->session = from->session;
+	path->cookie = from->cookie;
+	path->met = from->met;
+	socket_watch_again(path);
+}
+
+void
+path_exchange(struct path *path, struct path *other)
+{
+	const struct path before = *path;
+
+	CHECK(path_is_open(path) && path_is_open(other) && path->node == other->node && path->boot == other->boot);
+	take_socket(path, other);
+	take_socket(other, &before);
+	if (path->session)
+		session_succeed(path->session, other->session);
 }
 
 uint64_t

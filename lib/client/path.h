@@ -26,6 +26,12 @@ enum {
 	PATH_SILENT_MS = 100,
 };
 
+/* What the last answer to a probe has said. */
+struct path_met {
+	bool is_known;
+	uint8_t worker, workers; /* the one that received the probe, of so many; an earlier release says 0 of 0 */
+};
+
 struct path {
 	struct lane *lane;
 	struct node *node;     /* that it leads to; NULL: closed */
@@ -35,6 +41,7 @@ struct path {
 	bool refused;          /* the network has reported an error since the last answer or path_start_over() */
 	bool asks_uptime;      /* only probes are sent, until the restarted node has answered one (restart.h) */
 	bool has_asked_gso, lacks_gso; /* whether the kernel cuts one message into datagrams */
+	struct path_met met;
 	uint16_t port;
 	uint16_t boot;         /* of the cookie */
 	uint64_t cookie;       /* 0 none: only a probe may be sent */
@@ -68,6 +75,9 @@ path_is_ready(const struct path *path)
 void path_start_over(struct path *path);
 /* Gives an open path a new session, or none if the handle no longer seals. False: no memory; nothing has changed. */
 bool path_renew(struct path *path);
+
+/* Two open paths to one boot of a node exchange their sockets. Each keeps its round trip time and its health. */
+void path_exchange(struct path *path, struct path *other);
 
 uint64_t path_rto_ns(const struct slipring *handle, const struct path *path);
 /* When to repeat after `tries` sends: doubles each time, 3/4 to 5/4 of that at random. */

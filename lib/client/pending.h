@@ -60,6 +60,7 @@ pending_reads(const struct pending *pending)
 }
 
 /* Calls between the files that implement a lane. */
+void lane_send_probe(struct path *path, uint64_t now_ns);
 void lane_probe(struct path *path, uint64_t now_ns);
 bool lane_detour_open(struct lane *lane);
 void lane_send_hedge(struct lane *lane, struct pending *pending);

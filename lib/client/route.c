@@ -26,8 +26,8 @@ handle_lists_ready(struct slipring *handle, uint32_t more)
 	size = size ? size * 2 : 8;
 	if (!resize(&handle->lanes, size, sizeof(struct lane *)) ||
 	    !resize(&handle->active, size + LANES_OWN, sizeof(struct lane *)) ||
-	    !resize(&handle->polls, 2 * (size + LANES_OWN), sizeof *handle->polls) ||
-	    !resize(&handle->polled, 2 * (size + LANES_OWN), sizeof(struct path *)))
+	    !resize(&handle->polls, LANE_PATHS * (size + LANES_OWN), sizeof *handle->polls) ||
+	    !resize(&handle->polled, LANE_PATHS * (size + LANES_OWN), sizeof(struct path *)))
 		return false;
 	handle->lane_size = size;
 	return true;

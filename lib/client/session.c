@@ -38,6 +38,12 @@ session_destroy(struct session *session)
 	free(session);
 }
 
+void
+session_succeed(struct session *session, const struct session *earlier)
+{
+	session->has_moved |= earlier->has_moved || earlier->challenge.node != session->challenge.node;
+}
+
 uint32_t
 session_seal(struct session *session, uint64_t counter, uint64_t now_ns, uint8_t *packet, uint32_t frame_len)
 {

@@ -17,6 +17,9 @@ struct session *session_create(const uint8_t key[AEAD_KEY_LEN]);
 /* Wipes the key. Does nothing for NULL. */
 void session_destroy(struct session *session);
 
+/* The session takes the place of an earlier one, and so has to know whether that one's address has moved. */
+void session_succeed(struct session *session, const struct session *earlier);
+
 /* As sealed_request_seal(). The counter must grow with each call. */
 uint32_t session_seal(struct session *session, uint64_t counter, uint64_t now_ns, uint8_t *packet, uint32_t frame_len);
 /* Decrypts a response in place. The header's cookie is 0, because only a challenge brings one. */

@@ -86,6 +86,17 @@ socket_watch(struct path *path)
 }
 
 void
+socket_watch_again(struct path *path)
+{
+	const struct slipring *handle = path->lane->handle;
+	struct epoll_event event = { .events = EPOLLIN, .data.ptr = path };
+
+	/* This cannot fail: every open path is watched, and the kernel allocates nothing for a change. */
+	if (handle->epoll_fd >= 0 && handle_is_ours(handle))
+		(void)epoll_ctl(handle->epoll_fd, EPOLL_CTL_MOD, path->fd, &event);
+}
+
+void
 socket_close(struct path *path)
 {
 	const struct slipring *handle = path->lane->handle;

@@ -39,16 +39,36 @@ receive_batch(struct slipring *handle, struct path *path, int flags)
 	return n;
 }
 
+/* Lists the paths on which a lane's operations may be answered, and returns their number. */
+static uint32_t
+list_paths(struct lane *lane, struct path *paths[LANE_PATHS])
+{
+	uint32_t n = 0;
+
+	paths[n++] = &lane->direct;
+	if (path_is_open(&lane->detour))
+		paths[n++] = &lane->detour;
+	if (lane->search.state == SEARCH_DRAINING)
+		paths[n++] = &lane->scout;
+	return n;
+}
+
 void
 wait_drain(struct lane *lane)
 {
 	struct slipring *handle = lane->handle;
+	struct path *paths[LANE_PATHS];
+	const uint32_t n = list_paths(lane, paths);
 
-	while (receive_batch(handle, &lane->direct, MSG_DONTWAIT) == CLIENT_BATCH && !handle->answered)
-		;
-	while (path_is_open(&lane->detour) && !handle->answered &&
-	    receive_batch(handle, &lane->detour, MSG_DONTWAIT) == CLIENT_BATCH)
-		;
+	for (uint32_t i = 0; i < n; i++)
+		while (!handle->answered && receive_batch(handle, paths[i], MSG_DONTWAIT) == CLIENT_BATCH)
+			;
+}
+
+void
+wait_take_one(struct path *path)
+{
+	receive_one(path->lane->handle, path, MSG_DONTWAIT);
 }
 
 static bool
@@ -104,15 +124,9 @@ list_sockets(struct slipring *handle)
 {
 	uint32_t n = 0;
 
-	for (uint32_t i = 0; i < handle->active_count; i++) {
-		struct lane *lane = handle->active[i];
-
-		if (!lane_busy(lane))
-			continue;
-		handle->polled[n++] = &lane->direct;
-		if (path_is_open(&lane->detour))
-			handle->polled[n++] = &lane->detour;
-	}
+	for (uint32_t i = 0; i < handle->active_count; i++)
+		if (lane_busy(handle->active[i]))
+			n += list_paths(handle->active[i], handle->polled + n);
 	return n;
 }
 
@@ -146,7 +160,8 @@ wait_take_ready(struct slipring *handle)
 static bool
 watch_lane(struct lane *lane)
 {
-	return !lane || (socket_watch(&lane->direct) && (!path_is_open(&lane->detour) || socket_watch(&lane->detour)));
+	return !lane || (socket_watch(&lane->direct) && (!path_is_open(&lane->detour) || socket_watch(&lane->detour)) &&
+	    (!path_is_open(&lane->scout) || socket_watch(&lane->scout)));
 }
 
 int

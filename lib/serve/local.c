@@ -8,15 +8,21 @@
 #include "serve/redis/run/step_board.h"
 #include "serve/stats.h"
 
-/* A native client's probe learns the uptime, which shows whether an earlier boot can have received a write. */
+/*
+ * A native client's probe learns which worker its source port leads to. It also learns the uptime, which shows whether
+ * an earlier boot can have received a write.
+ */
 static ON_WORKER void
 answer_ping(const struct serve *serve, const struct now *now, const struct frame *frame, struct response *response)
 {
+	const bool has_ticked = serve->first_tick_ns != 0 && now->mono_ns >= serve->first_tick_ns;
+
 	respond(response, OP_STATUS_OK);
-	if (frame->service != SERVICE_NATIVE || frame->sequence != 0 || serve->first_tick_ns == 0 ||
-	    now->mono_ns < serve->first_tick_ns)
+	if (frame->service != SERVICE_NATIVE || frame->sequence != 0)
 		return;
-	response->version = (now->mono_ns - serve->first_tick_ns) / NS_PER_MS;
+	response->version = has_ticked ? (now->mono_ns - serve->first_tick_ns) / NS_PER_MS : 0;
+	response->number = serve->config.worker;
+	response->total_len = serve->config.worker_count;
 	response->has_item = true;
 }
 

@@ -109,6 +109,7 @@ text_result(FILE *out, const struct native_result *result)
 		return;
 	switch (answer) {
 	case NATIVE_ANSWER_NONE:
+	case NATIVE_ANSWER_PROBE:
 		break;
 	case NATIVE_ANSWER_ITEM:
 	case NATIVE_ANSWER_META:

@@ -60,6 +60,7 @@ struct node {
 	uint32_t number;         /* from 1 */
 	uint8_t state;           /* as the topology will tell it */
 	bool running, paused, cut;
+	uint64_t hash_key;
 	uint64_t slow_ns;
 	uint16_t first_port;
 	struct sock_listeners listeners;

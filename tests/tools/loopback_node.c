@@ -6,7 +6,8 @@
  *   between socket and serve loses, doubles and reorders datagrams both ways.
  * Usage: loopback_node [--port N] [--workers N] [--one-writer] [--no-lua] [--memory-mb N] [--key-file FILE]
  *   [--loss PERCENT] [--duplicate PERCENT] [--reorder PERCENT] [--seed N] [--nodes N] [--events LETTERS]
- *   [--memcached PORT] [--resp PORT] [--memcached-password TEXT] [--portions BYTES]
+ *   [--memcached PORT] [--resp PORT] [--memcached-password TEXT] [--portions BYTES] [--hash ports|addresses]
+ *   With --hash, a datagram's worker is chosen as a card does it, under another key in each boot.
  *   Prints "ready PORT..." (of each node) when it answers; ends with its parent or on SIGTERM.
  *   Binds 127.0.0.1, or 127.0.0.N with --host N; port 0 (the default) takes free ones, one after another.
  * With more nodes than one they are a cluster n1, n2, ... of epoch 1, and lines on the
@@ -41,6 +42,7 @@
 
 struct settings {
 	bool one_writer, no_lua;
+	const char *hash;
 	uint32_t keyspace_events;
 	uint32_t nodes, workers, memory_mb, port, memcached, resp, host;
 	double loss, duplicate, reorder;
@@ -167,6 +169,14 @@ receive_late(struct worker *worker)
 	}
 }
 
+static struct worker *
+hashed_worker(struct node *node, const struct endpoint *peer)
+{
+	struct prng hash = { node->hash_key + (strcmp(settings.hash, "ports") == 0 ? peer->port : 0) };
+
+	return &node->workers[prng_below(&hash, node->worker_count)];
+}
+
 static void
 receive_datagrams(struct worker *worker)
 {
@@ -176,7 +186,9 @@ receive_datagrams(struct worker *worker)
 	uint32_t count = sock_datagrams(worker->sock, &burst->spares, datagrams, 0, room);
 
 	for (const struct datagram *d = datagrams; d < datagrams + count && !worker->node->cut; d++) {
-		if (worker->node->slow_ns > 0)
+		if (settings.hash)
+			take_late(hashed_worker(worker->node, &d->peer), d->payload, d->payload_len, &d->peer);
+		else if (worker->node->slow_ns > 0)
 			take_late(worker, d->payload, d->payload_len, &d->peer);
 		else
 			shim_take(worker, &worker->in, pass_in, d->payload, d->payload_len, &d->peer);
@@ -232,6 +244,8 @@ run_all(void)
 			    serve_waits(node->workers[i].serve) || serve_take_wakes(node->workers[i].serve) != 0 ||
 			    node->workers[i].unfinished;
 		}
+		for (uint32_t i = 0; i < node->worker_count && settings.hash && !node->paused; i++)
+			some |= node->workers[i].late_count > 0;
 		if (all.node_count > 1 && node->running && !node->paused)
 			some |= core_run(node);
 	}
@@ -311,6 +325,7 @@ start_node(struct node *node, struct error *error)
 		.commit_delay = serving_commit_delay(), .page_size = serving_page_size(),
 		.resp_step_memory = 64 << 20, .attempt_work = serving_attempt_work() };
 
+	seal_random(&node->hash_key, sizeof node->hash_key);
 	node->secrets.key_count = 1;
 	seal_tag_key(&node->secrets.tag_keys[0], settings.key);
 	node->secrets.keyring = settings.keyring;
@@ -496,7 +511,8 @@ parse_arguments(int argc, char **argv)
 		{ "memory-mb", 1, NULL, 'm' }, { "loss", 1, NULL, 'l' }, { "duplicate", 1, NULL, 'd' },
 		{ "reorder", 1, NULL, 'r' }, { "seed", 1, NULL, 's' }, { "key-file", 1, NULL, 'k' },
 		{ "nodes", 1, NULL, 'n' }, { "memcached", 1, NULL, 'M' }, { "resp", 1, NULL, 'R' },
-		{ "memcached-password", 1, NULL, 'P' }, { "portions", 1, NULL, 'o' }, { 0 } };
+		{ "memcached-password", 1, NULL, 'P' }, { "portions", 1, NULL, 'o' }, { "hash", 1, NULL, 'H' },
+		{ 0 } };
 	int option;
 
 	while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
@@ -504,6 +520,7 @@ parse_arguments(int argc, char **argv)
 		case 'p': settings.port = (uint32_t)atoi(optarg); break;
 		case 'h': settings.host = (uint32_t)atoi(optarg); break;
 		case '1': settings.one_writer = true; break;
+		case 'H': settings.hash = optarg; break;
 		case 'L': settings.no_lua = true; break;
 		case 'E': CHECK(keyspace_flags_parse(view_text(optarg), &settings.keyspace_events)); break;
 		case 'w': settings.workers = (uint32_t)atoi(optarg); break;

@@ -160,6 +160,7 @@ take_first(struct cache_job *job, struct cache_op *op, const struct native_resul
 	op->way.handle = result->number;
 	switch (answer) {
 	case NATIVE_ANSWER_NONE:
+	case NATIVE_ANSWER_PROBE:
 		if (op->op == OP_SET && !is_upload(op))
 			op->version = result->version;
 		break;

@@ -134,6 +134,8 @@ read_extras(struct reader extras, struct native_result *result)
 {
 	enum native_answer answer = native_rule(result->op)->answer;
 
+	if (result->op == OP_PING && reader_left(&extras) >= 4)
+		answer = NATIVE_ANSWER_PROBE;
 	switch (answer) {
 	case NATIVE_ANSWER_NONE:
 		break;
@@ -155,6 +157,10 @@ read_extras(struct reader extras, struct native_result *result)
 		result->number = reader_le64(&extras);
 		result->total_len = reader_le32(&extras);
 		result->client_flags = reader_le32(&extras);
+		break;
+	case NATIVE_ANSWER_PROBE:
+		result->number = reader_le16(&extras);
+		result->total_len = reader_le16(&extras);
 		break;
 	}
 	return !extras.failed;

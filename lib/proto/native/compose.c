@@ -159,6 +159,7 @@ extras_len_of(enum native_answer answer)
 	case NATIVE_ANSWER_NONE:
 		return 0;
 	case NATIVE_ANSWER_TEXT:
+	case NATIVE_ANSWER_PROBE:
 		return 4;
 	case NATIVE_ANSWER_ITEM:
 	case NATIVE_ANSWER_NUMBER:
@@ -172,7 +173,7 @@ extras_len_of(enum native_answer answer)
 }
 
 static struct result
-result_of(const struct request *request, const struct response *response)
+result_of(const struct frame *frame, const struct request *request, const struct response *response)
 {
 	struct result result = { .op = (uint8_t)request->verb, .index = request->index };
 
@@ -188,6 +189,8 @@ result_of(const struct request *request, const struct response *response)
 	if (response->status != OP_STATUS_OK)
 		return result;
 	result.answer = native_rule(request->op)->answer;
+	if (request->op == OP_PING && frame->sequence == 0)
+		result.answer = NATIVE_ANSWER_PROBE;
 	result.extras_len = extras_len_of(result.answer);
 	if (request->flags & REQUEST_WITH_TTL)
 		result.extras_len += 8;
@@ -235,6 +238,10 @@ put_extras(uint8_t *at, const struct result *result, const struct response *resp
 		store_le64(at, response->number);
 		store_le32(at + 8, response->total_len);
 		store_le32(at + 12, response->client_flags);
+		break;
+	case NATIVE_ANSWER_PROBE:
+		store_le16(at, (uint16_t)response->number);
+		store_le16(at + 2, (uint16_t)response->total_len);
 		break;
 	}
 }
@@ -295,7 +302,7 @@ compose_all(struct composer *composer, const struct request *requests,
 			continue;
 		if (!composer->pkt)
 			open_frame(composer, composer->frame->datagram->pkt);
-		result = result_of(&requests[i], &responses[i]);
+		result = result_of(composer->frame, &requests[i], &responses[i]);
 		refusal_note_result(composer->context->refusals, result.op, &composer->frame->datagram->peer,
 		    result.status);
 		if (op_status_is_busy(result.status)) {

@@ -32,6 +32,7 @@ enum native_answer {
 	NATIVE_ANSWER_TEXT,   /* total_len u32; the text */
 	NATIVE_ANSWER_KEYS,   /* next cursor u64, items u32, shards of the node u32; the keys */
 	NATIVE_ANSWER_COUNT,  /* next cursor u64, items u32, shards of the node u32 */
+	NATIVE_ANSWER_PROBE,  /* only of a ping with sequence 0: the worker that received it u16, workers u16 */
 };
 
 struct native_rule {
