@@ -350,10 +350,10 @@ drills: all ## real PCI drivers in an emulated machine, and every drill of a clu
 	@scripts/deps drills
 	@scripts/run-all drills-pci drills-service drill
 
-drills-pci: all
+drills-pci: all $(CLIENT_SO)
 	@scripts/drills/pci
 
-drills-pci-slice: all
+drills-pci-slice: all $(CLIENT_SO)
 	@scripts/drills/pci slice
 
 drills-service: all

@@ -208,7 +208,7 @@ $(RACE): $(BUILD)/tests/race/%: $(BUILD)/obj/tests/race/%.o $(LIBCORE) $(LIBMODE
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter-out %.a,$^) $(LIBCORE) $(LIBMODEL) $(LIBCORE) -lcmocka $(CORE_LIBS)
 
 # The daemon's poll loop, run on two lcores.
-POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray core/peer_io \
+POLL_LOOP := $(call obj,$(patsubst %,app/slipringd/%.c,worker/worker worker/transport worker/stray worker/standby core/peer_io \
   core/sender) \
   $(wildcard lib/sock/*.c lib/tls/*.c))
 $(BUILD)/tests/dpdk/test_workers $(BUILD)/tests/dpdk/test_tails: CORE_LIBS += -lgnutls

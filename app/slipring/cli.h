@@ -97,7 +97,7 @@ struct cli {
 	bool was_denied;      /* a request has failed for lack of rights, so a repetition would fail too */
 	bool node_knows_databases; /* its control plane has said so */
 	/* nic */
-	const char *profile;
+	const char *profile, *spare;
 	uint32_t workers;
 	uint64_t memory;      /* bytes, 0 not given */
 	bool take_nic, yes;

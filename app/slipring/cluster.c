@@ -200,6 +200,17 @@ print_progress(const json_t *status)
 		    number_of(task, "items"));
 }
 
+static void
+print_links(const json_t *links)
+{
+	json_t *link;
+	size_t index;
+
+	json_array_foreach(links, index, link)
+		printf("link               %s %s%s\n", text_of(link, "interface"), text_of(link, "link"),
+		    json_is_true(json_object_get(link, "active")) ? ", in use" : ", spare");
+}
+
 /* A node that reports no level has level 0. */
 static void
 print_feature_level(const json_t *status)
@@ -251,6 +262,7 @@ print_status(const json_t *status)
 		print_roles(status);
 	print_copies(json_object_get(status, "copies"), has_roles(status));
 	print_persistence(json_object_get(status, "persistence"), has_roles(status));
+	print_links(json_object_get(status, "links"));
 	print_progress(status);
 	json_array_foreach(json_object_get(status, "warnings"), index, warning)
 		if (json_is_string(warning))

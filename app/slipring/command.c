@@ -165,12 +165,13 @@ const struct command commands[] = {
 	  "--batch operations or as many as fit. The generator must fill in the addresses. With\n"
 	  "--sources it can replay the frames unchanged, if the node's native.test_networks\n"
 	  "contains those addresses." },
-	{ "nic", command_nic, 0, 3, WAY_NOBODY, "BWZMy", "[use|release DEV]",
+	{ "nic", command_nic, 0, 3, WAY_NOBODY, "BWZ$My", "[use|release DEV]",
 	  "List, set up or release this machine's network devices",
 	  "Without arguments it lists every device with its driver, what this machine uses it for, and\n"
 	  "the profile that Slipring would choose, with the reason.\n\n"
 	  "  slipring nic use eth1              shows the changes and the lines for slipring.yaml\n"
 	  "  slipring nic use eth1 --yes        makes the changes, now and at every boot\n"
+	  "  slipring nic use eth1 --spare eth2 also prepares a spare port\n"
 	  "  slipring nic release eth1          restores the original settings\n"
 	  "  slipring nic apply                 sets up all devices in use again after a reboot\n\n"
 	  "DEV is an interface or a PCI address. When a step fails, the earlier steps are undone." },

@@ -81,6 +81,7 @@ static const struct option_spec specs[] = {
 	{ 'B', 'p', "profile", "NAME", "driver profile; default: the one that `slipring nic` shows" },
 	{ 'W', 'w', "workers", "N", "workers of the node; default: as many as CPUs and device allow" },
 	{ 'Z', 'm', "memory", "SIZE", "the node's memory for items, used to reserve huge pages; default 256M" },
+	{ '$', 'S', "spare", "DEV", "a second port in the same network, for when the first loses its link" },
 	{ 'M', 'T', "take-nic", NULL, "take a device even if this machine uses it; that traffic is cut off" },
 	{ 'y', 'y', "yes", NULL, "make the changes instead of only showing them" },
 	{ '3', 'R', "rollback", NULL, "keep what precedes the damage, although old values then return" },
@@ -194,6 +195,7 @@ take_nic(struct cli *cli, int letter, const char *text)
 {
 	switch (letter) {
 	case 'B': cli->profile = text; return true;
+	case '$': cli->spare = text; return true;
 	case 'W': return take_u32(cli, "workers", text, 1, WORKER_MAX, &cli->workers);
 	case 'Z': return take_memory(cli, text);
 	case 'M': return cli->take_nic = true;

@@ -34,7 +34,7 @@ check_queues_wanted(const struct config *config, const char *interface)
 {
 	uint32_t wanted = 0;
 
-	if (config->interfaces.count == 1)
+	if (config->interfaces.count == 1 || strcmp(interface, config->spare_interface) == 0)
 		return config->workers;
 	for (uint32_t i = 0; i < config->interfaces.count; i++)
 		wanted += strcmp(config->interfaces.values[i], interface) == 0;

@@ -47,12 +47,14 @@ lacks_control_address(const struct config *config, char name[NAME_SIZE])
 static bool
 lacks_interface(const struct config *config, const struct io_profile *profile, char name[NAME_SIZE])
 {
+	const char *devices[CONFIG_DEVICES_MAX];
+	const uint32_t count = io_uses_interfaces(profile) ? config_devices(config, devices) : 0;
 	struct error error;
 	struct nic nic;
 
-	for (uint32_t i = 0; io_uses_interfaces(profile) && i < config->interfaces.count; i++) {
-		snprintf(name, NAME_SIZE, "interface %.64s", config->interfaces.values[i]);
-		if (nic_read(config->interfaces.values[i], &nic, &error) != STATUS_OK || !nic.up)
+	for (uint32_t i = 0; i < count; i++) {
+		snprintf(name, NAME_SIZE, "interface %.64s", devices[i]);
+		if (nic_read(devices[i], &nic, &error) != STATUS_OK || !nic.up)
 			return true;
 	}
 	return false;

@@ -169,19 +169,6 @@ tell_copied(const struct daemon *d)
 	}
 }
 
-/* What the cards were found unable to do. */
-static void
-tell_notices(const struct daemon *d)
-{
-	struct port_info info;
-
-	for (uint32_t i = 0; i < d->config.workers; i++) {
-		node_port_info(d->node, i, &info);
-		if (*info.notice)
-			log_warn("worker %u: %s", i, info.notice);
-	}
-}
-
 /* Returns false if the node's data could not be saved. */
 static ON_MAIN bool
 stop(struct daemon *d)
@@ -319,7 +306,6 @@ run(struct daemon *d)
 	supervise_block_signals();
 	if (start(d, &error) == STATUS_OK) {
 		tell_copied(d);
-		tell_notices(d);
 		tell_ready(d);
 		int cause = supervise_run(&(struct supervision){ d->node, &d->condition, reload, step, look, d });
 

@@ -16,7 +16,6 @@
 #include "slipringd/connection_file.h"
 #include "slipringd/facts.h"
 #include "slipringd/log.h"
-#include "slipringd/nic.h"
 #include "slipringd/notify.h"
 #include "slipringd/sockets.h"
 #include "store/hugemem.h"
@@ -37,7 +36,7 @@ struct node {
 	struct serve_secrets *secrets; /* in force: config.secrets and other_secrets take turns */
 	struct serve_secrets other_secrets;
 	struct store *store;
-	struct port *ports[WORKER_MAX];      /* NULL without a card */
+	struct links links;                  /* with the ports */
 	struct sock_group *sockets;          /* NULL without sockets */
 	struct worker *workers[WORKER_MAX];
 	struct local *local;
@@ -50,11 +49,10 @@ struct node {
 	struct step_board steps;             /* likewise */
 	struct relays *relays;               /* likewise */
 	struct stream_usage usage;           /* likewise */
-	_Atomic uint32_t unlinked;           /* bit i: worker i's port has no link */
 	uint32_t launched;
 	bool io_started, reclaim_started;
 	struct counters counters[WORKER_MAX], core_counters;
-	char worker_facts[FACTS_WORKERS_SIZE], socket_facts[FACTS_SOCKETS_SIZE]; /* for STATS */
+	char worker_facts[IO_SIDES][FACTS_WORKERS_SIZE], socket_facts[FACTS_SOCKETS_SIZE]; /* for STATS */
 };
 
 /* By the time, or drawn while the machine does not know it: its clock may begin with the same at every start. */
@@ -77,10 +75,38 @@ draw_secrets(struct node_config *config)
 	config->serve.boot = boot_id(config);
 }
 
+/* All ports of a node share one MAC and IP address. */
+static ON_MAIN enum status
+open_side(struct node *node, struct io_config *io, struct error *error)
+{
+	struct node_config *config = &node->config;
+
+	for (uint32_t i = 0; i < io->worker_count; i++) {
+		struct port_info info;
+		uint8_t mac[6];
+
+		io_allocate_for(io, i);
+		struct port *port = node->links.ports[io->is_spare][i] = port_open(io, i, mac, error);
+		io_allocate_for_control(io);
+		if (!port)
+			return error->status;
+		if (!config->has_mac) {
+			memcpy(config->mac, mac, 6);
+			config->has_mac = true;
+		}
+		memcpy(io->mac, config->mac, 6);
+		port_info(port, &info);
+		if (*info.notice)
+			log_warn("worker %u: %s", i, info.notice);
+	}
+	return STATUS_OK;
+}
+
 static ON_MAIN enum status
 open_ports(struct node *node, struct error *error)
 {
 	struct node_config *config = &node->config;
+	struct io_config spare;
 
 	if (config->has_mac)
 		memcpy(config->io.mac, config->mac, 6);
@@ -91,24 +117,41 @@ open_ports(struct node *node, struct error *error)
 		config->io.peer_port = config->core.port;
 		config->io.peer_threads = (uint16_t)(!config->core.on_worker + config->core.threads.count);
 	}
-	for (uint32_t i = 0; i < config->io.worker_count; i++) {
-		uint8_t mac[6];
-
-		io_allocate_for(&config->io, i);
-		node->ports[i] = port_open(&config->io, i, mac, error);
-		io_allocate_for_control(&config->io);
-		if (!node->ports[i])
-			return error->status;
-		/* All ports of a node share one MAC and IP: a frame may come in at any. */
-		if (!config->has_mac) {
-			memcpy(config->mac, mac, 6);
-			config->has_mac = true;
-		}
-		memcpy(config->io.mac, config->mac, 6);
-	}
+	if (open_side(node, &config->io, error) != STATUS_OK)
+		return error->status;
+	spare = io_spare_config(&config->io);
+	if (io_sides(&config->io) > 1 && open_side(node, &spare, error) != STATUS_OK)
+		return error->status;
 	if (config->ipv6_count)
 		net_link_local(config->mac, config->ipv6[0]);
+	node->links.io = &config->io;
+	node->links.changes = &node->net_shared.link;
+	links_look(&node->links);
 	return STATUS_OK;
+}
+
+/* Describes a worker's port of one side, with the abilities that both sides have, and the losses of both. */
+static void
+describe_port(const struct node *node, uint32_t side, uint32_t worker, struct port_info *info)
+{
+	struct port_info other;
+
+	if (!node->links.ports[side][worker]) {
+		*info = (struct port_info){ .device = "-", .driver = "sockets", .numa_node = -1,
+			.tails = PORT_TAILS_OFF, .accepts_runs = true, .link_up = true, .notice = "" };
+		return;
+	}
+	port_info(node->links.ports[side][worker], info);
+	if (!node->links.ports[!side][worker])
+		return;
+	port_info(node->links.ports[!side][worker], &other);
+	info->mtu = other.mtu < info->mtu ? other.mtu : info->mtu;
+	info->tails = other.tails == PORT_TAILS_REFERRED ? info->tails : other.tails;
+	info->tx_checksum &= other.tx_checksum;
+	info->accepts_runs &= other.accepts_runs;
+	info->rx_missed += other.rx_missed;
+	info->rx_nombuf += other.rx_nombuf;
+	info->tx_errors += other.tx_errors;
 }
 
 static void
@@ -157,15 +200,18 @@ compose_facts(struct node *node)
 {
 	struct facts_worker facts;
 	struct port_info info;
-	size_t at = 0;
 
-	for (uint32_t i = 0; i < node->config.io.worker_count; i++) {
-		node_port_info(node, i, &info);
-		facts_worker(&node->config, &info, i, &facts);
-		facts_print_worker(&facts, i, node->worker_facts, sizeof node->worker_facts, &at);
+	for (uint32_t side = 0; side < io_sides(&node->config.io); side++) {
+		size_t at = 0;
+
+		for (uint32_t i = 0; i < node->config.io.worker_count; i++) {
+			describe_port(node, side, i, &info);
+			facts_worker(&node->config, &info, i, &facts);
+			facts_print_worker(&facts, i, node->worker_facts[side], sizeof node->worker_facts[side], &at);
+		}
 	}
 	facts_print_sockets(&node->config, node->socket_facts, sizeof node->socket_facts);
-	node->config.serve.worker_facts = node->worker_facts;
+	node->config.serve.worker_facts = node->worker_facts[0];
 	node->config.serve.socket_facts = node->socket_facts;
 }
 
@@ -196,7 +242,9 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 	config.serve.times_scripts = true;
 	config.serve.read_clock = io_mono_ns;
 	config.serve.counters = &node->counters[i];
-	config.serve.unlinked = &node->unlinked;
+	config.serve.unlinked = &node->links.unlinked;
+	config.standby = (struct standby){ .port = node->links.ports[1][i], .wanted = &node->links.side,
+		.facts = { node->worker_facts[0], node->worker_facts[1] } };
 	if (node->core)
 		core_connect_worker(node->core, i, &config.serve);
 	else if (node->config.persistence)
@@ -208,14 +256,14 @@ create_worker(struct node *node, uint32_t i, struct error *error)
 		config.serve.all_counters[w] = &node->counters[w];
 	fill_net(node, i, &config.net);
 	node_port_info(node, i, &info);
-	if (node->ports[i])
+	if (node->links.ports[0][i])
 		config.tcp.mtu = info.mtu;
 	if (strcmp(node->config.io.profile.driver, "net_vhost") != 0) /* a guest keeps its frames until we take them */
 		config.tcp.queue_bytes = node->config.io.profile.rx_descriptors * (uint32_t)(MTU - TCP_HEADERS_LEN);
 	config.tcp.refer_min = config.serve.refer_min = info.tails == PORT_TAILS_REFERRED ? PORT_TAIL_MIN : 0;
 	seal_random(config.fragment_secret, sizeof config.fragment_secret);
 	io_allocate_for(&node->config.io, i);
-	node->workers[i] = worker_create(&config, node->ports[i], &node->counters[i], error);
+	node->workers[i] = worker_create(&config, node->links.ports[0][i], &node->counters[i], error);
 	io_allocate_for_control(&node->config.io);
 	return node->workers[i] ? STATUS_OK : error->status;
 }
@@ -302,7 +350,8 @@ static ON_MAIN struct senders *
 create_senders(struct node *node, struct error *error)
 {
 	struct node_config *config = &node->config;
-	struct senders_config senders = { .card = { .port = node->ports[0], .vlan = config->vlan },
+	struct senders_config senders = { .card = { .port = node->links.ports[0][0], .vlan = config->vlan },
+		.spare = node->links.ports[1][0], .side = &node->links.side,
 		.listeners = &config->sockets, .counters = &node->counters[0],
 		.thread_count = config->core.threads.count, .core_on_worker = config->core.on_worker };
 
@@ -414,11 +463,12 @@ start(struct node *node, struct error *error)
 		return error->status;
 	connection_file_open(&node->connections, &node->config);
 	compose_facts(node);
-	node_look_at_links(node);
 	node->local = local_create(error);
 	if (!node->local || start_handshakers(&node->config.tls, error) != STATUS_OK)
 		return error->status;
-	return create_core(node, error) == STATUS_OK ? create_workers(node, error) : error->status;
+	if (create_core(node, error) != STATUS_OK || create_workers(node, error) != STATUS_OK)
+		return error->status;
+	return io_has_card(&node->config.io) ? links_watch(&node->links, node->workers[0]->mailboxes, error) : STATUS_OK;
 }
 
 struct node *
@@ -460,9 +510,21 @@ stop_workers(struct node *node)
 			worker_destroy(node->workers[i]);
 }
 
+static ON_MAIN void
+close_ports(struct port *const ports[WORKER_MAX])
+{
+	for (uint32_t i = 0; i < WORKER_MAX; i++)
+		if (ports[i])
+			port_stop(ports[i]);
+	for (uint32_t i = 0; i < WORKER_MAX; i++)
+		if (ports[i])
+			port_close(ports[i]);
+}
+
 void
 node_stop(struct node *node)
 {
+	links_stop(&node->links);
 	if (node->core)
 		core_stop(node->core);
 	stop_workers(node);
@@ -472,12 +534,8 @@ node_stop(struct node *node)
 	senders_destroy(node->senders);
 	peer_io_destroy(node->peer_io);
 	local_destroy(node->local);
-	for (uint32_t i = 0; i < WORKER_MAX; i++)
-		if (node->ports[i])
-			port_stop(node->ports[i]);
-	for (uint32_t i = 0; i < WORKER_MAX; i++)
-		if (node->ports[i])
-			port_close(node->ports[i]);
+	for (uint32_t side = 0; side < IO_SIDES; side++)
+		close_ports(node->links.ports[side]);
 	relays_destroy(node->relays);
 	hugemem_abandon();
 	if (node->store)
@@ -510,57 +568,32 @@ node_duplicates(const struct node *node)
 	return atomic_load_explicit(&node->net_shared.duplicates, memory_order_relaxed);
 }
 
-/* The drivers of the kernel's interfaces say that there is always a link. */
-static ON_MAIN bool
-has_link(const struct node *node, uint32_t worker)
-{
-	const struct io_config *io = &node->config.io;
-	struct port_info info;
-
-	if (node->ports[worker])
-		port_read_link(node->ports[worker]);
-	node_port_info(node, worker, &info);
-	if (io_uses_interfaces(&io->profile))
-		return info.usable && nic_has_carrier(io->interfaces[worker]);
-	return info.link_up;
-}
-
-uint32_t
-node_look_at_links(struct node *node)
-{
-	_Atomic uint32_t *link = &node->net_shared.link;
-	uint32_t unlinked = 0;
-
-	for (uint32_t i = 0; i < node->config.io.worker_count; i++)
-		unlinked |= (uint32_t)!has_link(node, i) << i;
-	atomic_store_explicit(&node->unlinked, unlinked, memory_order_relaxed);
-	/* Worker 0 announces. */
-	if ((unlinked & 1) != atomic_load_explicit(link, memory_order_relaxed) % 2)
-		atomic_fetch_add_explicit(link, 1, memory_order_relaxed);
-	return unlinked;
-}
-
 const char *
-node_port_failure(const struct node *node, uint32_t worker)
+node_port_failure(struct node *node, uint32_t worker, const char **interface)
 {
-	return node->ports[worker] ? port_failure(node->ports[worker]) : NULL;
+	return io_has_card(&node->config.io) ? links_failure(&node->links, worker, interface) : NULL;
 }
 
 uint32_t
 node_unlinked(const struct node *node)
 {
-	return atomic_load_explicit(&node->unlinked, memory_order_relaxed);
+	return node->links.unlinked;
+}
+
+void
+node_links(const struct node *node, struct links_report *report)
+{
+	if (io_has_card(&node->config.io))
+		links_report(&node->links, report);
+	else
+		*report = (struct links_report){ .count = 0 };
 }
 
 void
 node_port_info(const struct node *node, uint32_t worker, struct port_info *info)
 {
 	CHECK(worker < node->config.io.worker_count);
-	if (node->ports[worker])
-		port_info(node->ports[worker], info);
-	else
-		*info = (struct port_info){ .device = "-", .driver = "sockets", .numa_node = -1,
-			.tails = PORT_TAILS_OFF, .accepts_runs = true, .usable = true, .link_up = true, .notice = "" };
+	describe_port(node, node->links.side, worker, info);
 }
 
 void

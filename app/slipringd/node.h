@@ -13,6 +13,7 @@
 #include "tcp/tcp.h"
 #include "serve/serve.h"
 #include "slipringd/core/node.h"
+#include "slipringd/links.h"
 #include "slipringd/persistence/persistence.h"
 #include "slipringd/worker/local.h"
 #include "slipringd/worker/worker.h"
@@ -79,12 +80,13 @@ const struct node_config *node_config(const struct node *node); /* as it came to
 const struct counters *node_counters(const struct node *node, uint32_t worker);
 /* IPv6 addresses (bit i: ipv6[i]) that other hosts were found to have before this one used them. */
 uint32_t node_duplicates(const struct node *node);
-/* Looks at the ports' links and lets the workers know. Bit i of the result: worker i's port has none. */
-uint32_t node_look_at_links(struct node *node) ON_MAIN;
-/* The same as of the last look. */
+/* Bit i: the port that worker i uses has no link. */
 uint32_t node_unlinked(const struct node *node);
-/* port_failure() of a worker's port. */
-const char *node_port_failure(const struct node *node, uint32_t worker) ON_MAIN;
+/* The list is empty without a card. */
+void node_links(const struct node *node, struct links_report *report);
+/* As links_failure(). */
+const char *node_port_failure(struct node *node, uint32_t worker, const char **interface) ON_MAIN;
+/* Of the port that the worker uses. The losses include those of the other side. */
 void node_port_info(const struct node *node, uint32_t worker, struct port_info *info);
 struct store *node_store(const struct node *node);
 /* Tells the workers what the process has used (usage.h). */

@@ -40,11 +40,12 @@ plan_print(const struct config *config, const struct io_profile *profile, FILE *
 		fprintf(stderr, "slipringd: %s\n", error.text);
 		return false;
 	}
-	json_t *plan = json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:i, s:I, s:I, s:o, s:o}",
+	json_t *plan = json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:i, s:I, s:I, s:o, s:o}",
 	    "node_id", config->node_id,
 	    "configuration", config->file,
 	    "control_socket", config->control_socket,
 	    "driver", profile->driver,
+	    "spare_interface", io.spare,
 	    "float_lcores", config->float_lcores,
 	    "busy", config->idle == IDLE_BUSY,
 	    "huge_pages", config->huge_pages != HUGE_PAGES_NO,

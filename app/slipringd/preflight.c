@@ -164,15 +164,6 @@ look_at_switch(const char *path, struct problems *problems)
 
 /* --- interfaces -------------------------------------------------------------------------- */
 
-static bool
-seen_before(const struct texts *interfaces, uint32_t index)
-{
-	for (uint32_t i = 0; i < index; i++)
-		if (strcmp(interfaces->values[i], interfaces->values[index]) == 0)
-			return true;
-	return false;
-}
-
 static void
 look_at_interface(const struct config *config, const struct io_profile *profile, const struct devices *devices,
     const char *interface, pid_t self, struct problems *problems)
@@ -198,6 +189,8 @@ look_at_interface(const struct config *config, const struct io_profile *profile,
 void
 preflight_look(const struct config *config, const struct io_profile *profile, pid_t self, struct problems *problems)
 {
+	const char *names[CONFIG_DEVICES_MAX];
+	const uint32_t count = config_devices(config, names);
 	struct devices devices = { 0 };
 	struct error error;
 
@@ -213,9 +206,12 @@ preflight_look(const struct config *config, const struct io_profile *profile, pi
 	doors_warn(config, problems);
 	if (is_driver(profile, "pci"))
 		tell(problems, devices_read("", &devices, &error), &error);
-	for (uint32_t i = 0; i < config->interfaces.count; i++)
-		if (!seen_before(&config->interfaces, i))
-			look_at_interface(config, profile, &devices, config->interfaces.values[i], self, problems);
+	for (uint32_t i = 0; i < count; i++)
+		look_at_interface(config, profile, &devices, names[i], self, problems);
+	if (config_has_several_interfaces(config))
+		problems_add(problems, true, "the interfaces all send with one MAC address, so the switch must aggregate "
+		    "their ports, without LACP; and the node needs all their links. For redundancy, name one interface "
+		    "and set spare_interface");
 	devices_free(&devices);
 }
 
@@ -224,16 +220,15 @@ preflight_look(const struct config *config, const struct io_profile *profile, pi
 static enum status
 lock_interfaces(struct preflight *preflight, const struct io_profile *profile, struct error *error)
 {
-	const struct texts *interfaces = &preflight->config->interfaces;
+	const char *names[CONFIG_DEVICES_MAX];
+	const uint32_t count = config_devices(preflight->config, names);
 
-	for (uint32_t i = 0; i < interfaces->count; i++) {
-		if (seen_before(interfaces, i))
-			continue;
-		int fd = interface_lock(profile, interfaces->values[i], error);
+	for (uint32_t i = 0; i < count; i++) {
+		int fd = interface_lock(profile, names[i], error);
 		if (fd < 0)
 			return error->status;
 		preflight->locks[preflight->lock_count].fd = fd;
-		preflight->locks[preflight->lock_count++].interface = interfaces->values[i];
+		preflight->locks[preflight->lock_count++].interface = names[i];
 	}
 	return STATUS_OK;
 }

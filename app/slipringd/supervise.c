@@ -19,7 +19,7 @@
 #include "store/queues.h"
 #include "watchdog.h"
 
-enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LINK_STEP_MS = 250, TRIM_MS = 100 };
+enum { STATUS_FORCED = 130, PATIENCE_MS = 1000, LOOK_MS = 250, TRIM_MS = 100 };
 enum { REFILL_BUFFERS = 2 * BURST_MAX }; /* drivers refill a receive queue in batches, or not at all */
 
 static struct timespec asked; /* when the latest signal came that counted; set before the handler is, and by it */
@@ -88,7 +88,7 @@ listen_to(const struct node *node, uint32_t worker)
 	figures.missed = info.rx_missed + info.rx_nombuf;
 	figures.shares_port = info.queue > 0;
 	figures.out_of_buffers = info.buffers_free < REFILL_BUFFERS;
-	figures.arrived = kernels ? nic_received(io->interfaces[worker]) : 0;
+	figures.arrived = kernels ? nic_received(info.interface) : 0;
 	figures.received = counter_read(node_counters(node, worker), COUNTER_RX_FRAMES);
 	return figures;
 }
@@ -114,8 +114,15 @@ static uint32_t
 find_deaf(struct receive_health *receive_health, const struct node *node)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
+	static uint64_t switches;
 	struct receive_counts figures[WORKER_MAX];
+	struct links_report links;
+	struct port_info info;
 
+	node_links(node, &links);
+	if (links.switches != switches) /* another interface counts the frames now */
+		receive_health_init(receive_health, receive_health->worker_count);
+	switches = links.switches;
 	for (uint32_t i = 0; i < receive_health->worker_count; i++)
 		figures[i] = listen_to(node, i);
 	uint32_t deaf = receive_health_step(receive_health, figures);
@@ -123,8 +130,9 @@ find_deaf(struct receive_health *receive_health, const struct node *node)
 		const struct io_config *io = &node_config(node)->io;
 		bool xdp = strcmp(io->profile.driver, "net_af_xdp") == 0;
 
+		node_port_info(node, (uint32_t)__builtin_ctz(deaf), &info);
 		log_limited(&limit, LOG_LEVEL_ERROR, "worker %d has a stalled receive queue on port %s: %s",
-		    __builtin_ctz(deaf), io->interfaces[__builtin_ctz(deaf)],
+		    __builtin_ctz(deaf), info.interface,
 		    xdp ? "is its XDP program still attached (ip link show)?" :
 		    "the driver drops the frames; see rx_missed and rx_nombuf in /workers");
 		notify_send("STATUS=worker %d has a stalled receive queue", __builtin_ctz(deaf));
@@ -197,23 +205,6 @@ report_damaged_hashes(const struct node *node)
 	}
 }
 
-static ON_MAIN void
-tell_links(struct node *node, uint32_t *told)
-{
-	const struct io_config *io = &node_config(node)->io;
-	uint32_t unlinked = node_look_at_links(node);
-
-	for (uint32_t i = 0; i < io->worker_count; i++) {
-		if (((unlinked ^ *told) >> i & 1) == 0 || io_queue_of(io, i) > 0)
-			continue;
-		if (unlinked >> i & 1)
-			log_warn("interface %s: the link is down", io->interfaces[i]);
-		else
-			log_info("interface %s: the link is up", io->interfaces[i]);
-	}
-	*told = unlinked;
-}
-
 /*
  * Reports the first card that has failed for good. The service manager gets no STOPPING=1, so its watchdog still ends
  * a process that hangs in the driver of the dead card.
@@ -226,12 +217,12 @@ find_failed_card(const struct supervision *supervision)
 
 	io_run_timers();
 	for (uint32_t i = 0; i < io->worker_count; i++) {
-		const char *reason = node_port_failure(supervision->node, i);
+		const char *interface, *reason = node_port_failure(supervision->node, i, &interface);
 
 		if (reason && !failed) {
 			log_error("interface %s: %s; the node exits, and a restart sets the card up again",
-			    io->interfaces[i], reason);
-			notify_send("STATUS=interface %s: %s", io->interfaces[i], reason);
+			    interface, reason);
+			notify_send("STATUS=interface %s: %s", interface, reason);
 		}
 		failed |= (uint32_t)(reason != NULL) << i;
 	}
@@ -280,7 +271,7 @@ supervise_run(const struct supervision *supervision)
 	struct receive_health receive_health;
 	struct busy busy;
 	uint64_t step_ms = clock_ms() + WATCHDOG_STEP_MS; /* when the next one is due, however many signals come */
-	uint32_t duplicates = 0, unlinked = 0;
+	uint32_t duplicates = 0;
 	sigset_t set;
 	bool with_cluster, has_lost_queue = false;
 	int number;
@@ -294,8 +285,7 @@ supervise_run(const struct supervision *supervision)
 	do {
 		if (find_failed_card(supervision))
 			return SUPERVISE_CARD_FAILED;
-		tell_links(node, &unlinked);
-		number = wait_for_signal(&set, step_ms < clock_ms() + LINK_STEP_MS ? step_ms : clock_ms() + LINK_STEP_MS);
+		number = wait_for_signal(&set, step_ms < clock_ms() + LOOK_MS ? step_ms : clock_ms() + LOOK_MS);
 		if (number == SIGHUP)
 			supervision->reload(supervision->context);
 		if (number < 0 && errno == EINTR) /* the process was stopped, and its workers with it */

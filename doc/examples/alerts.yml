@@ -39,6 +39,15 @@ groups:
           summary: "{{ $labels.instance }} cannot reach a majority of the cluster and refuses requests."
           runbook: "doc/operate/RUNBOOK.md, row SlipringNoMajority"
 
+      # A node without any link may not be reachable at all; SlipringNodeDown reports that.
+      - alert: SlipringLinkDown
+        expr: slipring_interface_link_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Interface {{ $labels.interface }} of {{ $labels.instance }} has no link."
+          runbook: "doc/operate/RUNBOOK.md, row SlipringLinkDown"
+
       # systemd restarts such a node within seconds, so one sample is enough for these two.
       - alert: SlipringWorkerStalled
         expr: max_over_time(slipring_worker_stalled[5m]) == 1

@@ -638,6 +638,10 @@ All cards of one IOMMU group change their driver together; the plan names them.
 	The count assumes the default *table*, *items_max* and *expected_item_size*;
 	*slipring doctor* gives it for others.
 
+*-S*, *--spare* _DEV_
+	Also prepares this device, as the node's *spare_interface*. It gets the same profile and as many
+	queues. Release each of the two devices by itself.
+
 *-T*, *--take-nic*
 	Takes a device that this machine needs. The machine's own traffic on it is cut off.
 

@@ -54,6 +54,24 @@ port_rx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counte
 	return got;
 }
 
+uint32_t
+port_discard(struct port *port, const uint8_t mac[6])
+{
+	enum { BURSTS_MAX = 8 }; /* a flood must not keep the worker from its other port */
+	struct rte_mbuf *mbufs[BURST_MAX];
+	uint32_t addressed = 0, got = BURST_MAX;
+
+	/* Vector drivers return at most 32 frames at a time, so only an empty burst ends the loop. */
+	for (uint32_t burst = 0; burst < BURSTS_MAX && got > 0 && port_is_usable(port); burst++) {
+		got = rte_eth_rx_burst(port->id, port->queue, mbufs, BURST_MAX);
+		for (uint32_t i = 0; i < got; i++)
+			addressed += mbufs[i]->data_len >= RTE_ETHER_ADDR_LEN &&
+			    memcmp(rte_pktmbuf_mtod(mbufs[i], uint8_t *), mac, RTE_ETHER_ADDR_LEN) == 0;
+		rte_pktmbuf_free_bulk(mbufs, got);
+	}
+	return addressed;
+}
+
 static void
 request_checksums(struct rte_mbuf *mbuf, const struct pkt *pkt)
 {

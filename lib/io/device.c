@@ -18,6 +18,23 @@ device_is_pci(const struct io_config *config)
 	return strcmp(config->profile.driver, "pci") == 0;
 }
 
+struct io_config
+io_spare_config(const struct io_config *config)
+{
+	struct io_config spare = *config;
+
+	spare.is_spare = true;
+	for (uint32_t i = 0; i < config->worker_count; i++)
+		memcpy(spare.interfaces[i], config->spare, sizeof config->spare);
+	return spare;
+}
+
+uint32_t
+device_port_number(const struct io_config *config, uint32_t worker)
+{
+	return config->is_spare ? config->worker_count + worker : worker;
+}
+
 uint32_t
 io_queue_of(const struct io_config *config, uint32_t worker)
 {
@@ -163,7 +180,7 @@ device_dpdk_name(const struct io_config *config, uint32_t worker, char name[DEVI
 	if (device_is_pci(config))
 		snprintf(name, DEVICE_NAME_SIZE, "%s", config->interfaces[worker]);
 	else
-		snprintf(name, DEVICE_NAME_SIZE, "%s%u", config->profile.driver, worker);
+		snprintf(name, DEVICE_NAME_SIZE, "%s%u", config->profile.driver, device_port_number(config, worker));
 }
 
 /*

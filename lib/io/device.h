@@ -35,6 +35,8 @@ bool device_is_vmbus(const char *address);
 
 /* Whether the profile is for cards that DPDK drives. */
 bool device_is_pci(const struct io_config *config);
+/* Tells worker i's port from all others of the process, also from its spare. */
+uint32_t device_port_number(const struct io_config *config, uint32_t worker);
 /* DPDK's name of worker i's device. */
 void device_dpdk_name(const struct io_config *config, uint32_t worker, char name[DEVICE_NAME_SIZE]);
 /* Its arguments of the profile, with {interface} and {queue} filled in. */

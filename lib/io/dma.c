@@ -26,6 +26,8 @@ find_card(const char *root, const struct io_config *config, bool (*matches)(enum
 	for (uint32_t i = 0; i < config->worker_count && device_is_pci(config); i++)
 		if (matches(device_binding(folder, config->interfaces[i])))
 			return config->interfaces[i];
+	if (device_is_pci(config) && config->spare[0] && matches(device_binding(folder, config->spare)))
+		return config->spare;
 	return NULL;
 }
 

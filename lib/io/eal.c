@@ -20,7 +20,7 @@
 #include "io/pool.h"
 #include "io/tail.h"
 
-enum { ARGUMENTS_MAX = 64, ARGUMENT_SIZE = 256 };
+enum { ARGUMENTS_MAX = 64 + WORKER_MAX, ARGUMENT_SIZE = 256 };
 
 static char telemetry_folder[sizeof((struct io_config *)0)->runtime_dir + sizeof((struct io_config *)0)->name + 8];
 
@@ -159,16 +159,16 @@ wants_pci(const struct io_config *config)
 	for (uint32_t i = 0; i < config->worker_count; i++)
 		if (device_is_pci(config) && !device_is_vmbus(config->interfaces[i]))
 			return true;
+	if (device_is_pci(config) && config->spare[0] && !device_is_vmbus(config->spare))
+		return true;
 	return strstr(config->profile.eal, "-a ") || strstr(config->profile.eal, "--allow");
 }
 
 static void
-add_devices(struct arguments *a, const struct io_config *config)
+add_side(struct arguments *a, const struct io_config *config)
 {
 	char name[DEVICE_NAME_SIZE], given[ARGUMENT_SIZE - DEVICE_NAME_SIZE - 16];
 
-	if (!wants_pci(config))
-		add(a, "--no-pci");
 	for (uint32_t i = 0; i < config->worker_count && io_has_card(config); i++) {
 		if (device_is_shared(config, i))
 			continue;
@@ -178,6 +178,18 @@ add_devices(struct arguments *a, const struct io_config *config)
 			add(a, "-a");
 		add(a, "%s%s%s%s", device_is_pci(config) ? "" : "--vdev=", name, given[0] ? "," : "", given);
 	}
+}
+
+static void
+add_devices(struct arguments *a, const struct io_config *config)
+{
+	const struct io_config spare = io_spare_config(config);
+
+	if (!wants_pci(config))
+		add(a, "--no-pci");
+	add_side(a, config);
+	if (config->spare[0])
+		add_side(a, &spare);
 }
 
 static void
@@ -272,14 +284,22 @@ io_allocate_for_control(const struct io_config *config)
 	move_main_thread(config, config->control_cpu);
 }
 
-uint32_t
-io_memory_mb(const struct io_config *config, uint64_t table_bytes)
+static uint64_t
+side_bytes(const struct io_config *config)
 {
 	uint64_t pools = config->worker_count * tail_pool_bytes(&config->profile);
-	uint64_t fixed = 12ull << 20; /* EAL's own, rings, mempool caches: measured 9 MiB */
 
 	for (uint32_t i = 0; i < config->worker_count; i++)
 		pools += (uint64_t)config->profile.mbufs * pool_buffer_bytes(pool_layout(config, i));
+	return pools;
+}
+
+uint32_t
+io_memory_mb(const struct io_config *config, uint64_t table_bytes)
+{
+	const struct io_config spare = io_spare_config(config);
+	uint64_t pools = side_bytes(config) + (config->spare[0] ? side_bytes(&spare) : 0);
+	uint64_t fixed = 12ull << 20; /* EAL's own, rings, mempool caches: measured 9 MiB */
 
 	return (uint32_t)((pools + table_bytes + table_bytes / 8 + fixed + (1 << 20) - 1) >> 20);
 }

@@ -25,7 +25,7 @@ void health_find_counters(struct port *port, uint32_t queues) ON_MAIN;
 /* False once the device has failed, and while its driver recovers it: it must not be queried then. Any thread. */
 bool health_is_good(const struct port *port);
 /* Asks for the device's link, which takes some drivers milliseconds. health_has_link() repeats the answer. */
-void health_read_link(const struct port *port) ON_MAIN;
+void health_read_link(const struct port *port);
 bool health_has_link(const struct port *port);
 /* Fills in rx_missed, rx_nombuf and tx_errors. Any thread. */
 void health_read_losses(struct port *port, struct port_info *info);

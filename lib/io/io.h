@@ -55,6 +55,8 @@ struct io_config {
 	bool tagged;                      /* frames carry a VLAN tag */
 	uint8_t mac[6];                   /* the node's address, which every port is to receive; zeros: each port's own */
 	char interfaces[WORKER_MAX][64];  /* device, PCI address or socket path of each worker's port */
+	char spare[64];                   /* a second device with a queue for each worker; "": none */
+	bool is_spare;                    /* io_spare_config() has made this configuration */
 	struct io_profile profile;
 	char runtime_dir[96], name[64];   /* where DPDK's telemetry socket lies (telemetry.h); "": there is none */
 };
@@ -74,6 +76,18 @@ io_uses_interfaces(const struct io_profile *profile)
 {
 	return strcmp(profile->driver, "net_af_xdp") == 0 || strcmp(profile->driver, "net_af_packet") == 0;
 }
+
+/* A side is a port for each worker: 0 those of `interfaces`, 1 those of the spare. */
+enum { IO_SIDES = 2 };
+
+static inline uint32_t
+io_sides(const struct io_config *config)
+{
+	return config->spare[0] ? IO_SIDES : 1;
+}
+
+/* The configuration with which port_open() opens the ports of side 1. */
+struct io_config io_spare_config(const struct io_config *config);
 
 /* Which of its device's queues worker i serves: how many earlier workers share the device. */
 uint32_t io_queue_of(const struct io_config *config, uint32_t worker);
@@ -112,6 +126,8 @@ void port_close(struct port *port) ON_MAIN;
 
 /* At most n <= BURST_MAX received frames, contiguous, PKT_PENDING. */
 uint32_t port_rx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
+/* Frees received frames unread. Returns how many of them were addressed to `mac`. */
+uint32_t port_discard(struct port *port, const uint8_t mac[6]) ON_WORKER;
 /* Sends PKT_SEND, frees the rest; all n are consumed. A chain the port cannot send is refused. */
 void port_tx(struct port *port, struct pkt *pkts, uint32_t n, struct counters *counters) ON_WORKER;
 /*
@@ -159,7 +175,6 @@ struct port_info {
 	bool tx_checksum;      /* what the port offers and the profile allows */
 	enum port_tails tails;
 	bool accepts_runs;     /* UDP datagrams that another machine has sent as one always arrive cut apart */
-	bool usable;           /* false: the device has failed, or its driver is recovering it; it has no link then */
 	bool link_up;          /* a card's or interface's carrier; vhost: a guest is connected; others say yes */
 	const char *notice;    /* what the operator is to know of the port, "" or sentences; as long as the port lives */
 	/* Totals of the device. Its queue 0 reports them and the others report 0, so a sum over workers is right. */
@@ -167,8 +182,10 @@ struct port_info {
 	uint32_t buffers, buffers_free; /* for packets; the rest waits in the card's queues, to be filled or sent */
 };
 void port_info(struct port *port, struct port_info *info);
-/* Renews port_info.link_up for all ports of a device. Only the device's first port asks the driver. */
-void port_read_link(const struct port *port) ON_MAIN;
+/* Renews port_info.link_up for all ports of a device, and returns it. Only the device's first port asks the driver. */
+bool port_read_link(const struct port *port);
+/* False: the device has failed, or its driver is recovering it. It has no link then. */
+bool port_is_usable(const struct port *port);
 
 /* Runs the drivers' timers, such as ENA's watchdog. Call it several times a second. */
 void io_run_timers(void) ON_MAIN;

@@ -14,7 +14,7 @@
 #include "io/offload.h"
 #include "io/setup.h"
 
-/* AF_XDP's socket appears with its queue. AF_PACKET's exist since probing, in the order of the workers. */
+/* AF_XDP's socket appears with its queue. AF_PACKET's exist since probing, in the order of the ports. */
 static int
 find_socket(struct port *port, const struct driver_sockets *before)
 {
@@ -24,8 +24,8 @@ find_socket(struct port *port, const struct driver_sockets *before)
 		fd = driver_sockets_find_new(before);
 	else if (strcmp(port->driver, "net_af_packet") != 0)
 		return -1;
-	else if (port->worker < before->count)
-		fd = before->fds[port->worker];
+	else if (port->number < before->count)
+		fd = before->fds[port->number];
 	if (fd < 0)
 		port_note(port, "interface %s: the driver's socket is not in /proc/self/fd, so frames cannot wake the "
 		    "worker and wait up to 1 ms. Mount /proc", port->interface);
@@ -137,6 +137,7 @@ static void
 fill_names(struct port *port, const struct io_config *config, uint32_t worker)
 {
 	port->worker = worker;
+	port->number = device_port_number(config, worker);
 	port->peer_port = config->peer_port;
 	port->owns_device = !device_is_shared(config, worker);
 	port->queue = device_queues(config, worker) > 1 ? (uint16_t)io_queue_of(config, worker) : 0;
@@ -209,11 +210,18 @@ port_close(struct port *port)
 	free(port);
 }
 
-void
+bool
+port_is_usable(const struct port *port)
+{
+	return health_is_good(port);
+}
+
+bool
 port_read_link(const struct port *port)
 {
 	if (port->owns_device)
 		health_read_link(port);
+	return health_is_good(port) && health_has_link(port);
 }
 
 void
@@ -230,8 +238,7 @@ port_info(struct port *port, struct port_info *info)
 	info->tails = port->tails;
 	info->accepts_runs = port->accepts_runs;
 	info->tx_checksum = port->tx_checksum;
-	info->usable = health_is_good(port);
-	info->link_up = info->usable && health_has_link(port);
+	info->link_up = health_is_good(port) && health_has_link(port);
 	info->notice = port->notice;
 	if (port->owns_device)
 		health_read_losses(port, info);

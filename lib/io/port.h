@@ -40,7 +40,7 @@ struct port {
 	bool interrupts; /* fd tells of frames only after rte_eth_dev_rx_intr_enable */
 	bool event;      /* fd then is an eventfd, to be read; else the driver does that */
 	bool late;       /* fd is still to be asked for: the driver has it when all queues of the device are started */
-	uint32_t worker;
+	uint32_t worker, number; /* device_port_number() */
 	struct rte_mempool *pool;
 	struct rte_mempool *tail_pool; /* of mbufs without a buffer, for bytes that stand elsewhere; NULL unless PORT_TAILS_REFERRED */
 	char driver[32], interface[64];

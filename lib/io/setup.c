@@ -61,6 +61,17 @@ reserve_spare_queues(struct port *port, const struct io_config *config, const st
 	port->spare_end = (uint16_t)RTE_MIN(queues + config->peer_threads, (int)info->max_tx_queues);
 }
 
+/* All cards get the key of the first, so that a spare of the same kind gives each flow to the same worker. */
+static void
+share_rss_key(uint8_t *key, uint8_t len)
+{
+	static uint8_t first[DEVICE_RSS_KEY_MAX], first_len;
+
+	if (first_len == 0)
+		memcpy(first, key, first_len = len);
+	memcpy(key, first, RTE_MIN(len, first_len));
+}
+
 /* Spreads flows over the queues with RSS, if the NIC supports it. */
 static void
 configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte_eth_conf *conf)
@@ -68,6 +79,7 @@ configure_rss(struct port *port, const struct rte_eth_dev_info *info, struct rte
 	struct rte_eth_rss_conf rss = device_rss(info, port->rss_key);
 
 	if (rss.rss_hf) {
+		share_rss_key(port->rss_key, rss.rss_key_len);
 		conf->rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
 		conf->rx_adv_conf.rss_conf = rss;
 		return;
@@ -160,10 +172,10 @@ setup_pools(struct port *port, const struct io_config *config, struct error *err
 {
 	char name[32];
 
-	snprintf(name, sizeof name, "pkt%u", port->worker);
+	snprintf(name, sizeof name, "pkt%u", port->number);
 	port->pool = pool_create(name, pool_layout(config, port->worker), pool_buffers(config, port->worker));
 	if (port->pool && port->tails == PORT_TAILS_REFERRED)
-		port->tail_pool = tail_pool_create(&config->profile, port->worker);
+		port->tail_pool = tail_pool_create(&config->profile, port->number);
 	if (port->pool && (port->tail_pool || port->tails != PORT_TAILS_REFERRED))
 		return STATUS_OK;
 	return error_set(error, STATUS_NO_MEMORY,

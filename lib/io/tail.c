@@ -102,11 +102,11 @@ tail_pool_bytes(const struct io_profile *profile)
 }
 
 struct rte_mempool *
-tail_pool_create(const struct io_profile *profile, uint32_t worker)
+tail_pool_create(const struct io_profile *profile, uint32_t number)
 {
 	char name[32];
 
-	snprintf(name, sizeof name, "tail%u", worker);
+	snprintf(name, sizeof name, "tail%u", number);
 	return rte_pktmbuf_pool_create(name, pool_count(profile), CACHE, PRIVATE, 0, SOCKET_ID_ANY);
 }
 

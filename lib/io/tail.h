@@ -32,7 +32,7 @@ enum port_tails tail_decide(const struct io_config *config, uint32_t worker, con
 /* Bytes of EAL's memory that a port's pool takes at most. */
 uint64_t tail_pool_bytes(const struct io_profile *profile);
 /* NULL and rte_errno: no memory. */
-struct rte_mempool *tail_pool_create(const struct io_profile *profile, uint32_t worker) MUST_USE ON_MAIN;
+struct rte_mempool *tail_pool_create(const struct io_profile *profile, uint32_t number) MUST_USE ON_MAIN;
 
 /* A buffer that refers to the tail's bytes and takes over its pin. NULL: the pool is empty. */
 struct rte_mbuf *tail_attach(struct port *port, const struct pkt_tail *tail);

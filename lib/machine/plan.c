@@ -233,11 +233,11 @@ default_workers(const struct maker *m, const struct cpus *cpus)
 
 /*
  * An upper bound of what slipringd asks for (io_memory_mb) with the profiles that are shipped and the default
- * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each worker, and an rte_hash for each
+ * expected_item_size: 12 MiB for DPDK itself, 8192 packet buffers of 4.2 KiB for each queue, and an rte_hash for each
  * worker, or a compact table in the largest nodes, with the margin that the node adds. A system test compares the two.
  */
 static uint64_t
-bytes_needed(uint32_t workers, uint64_t memory)
+bytes_needed(uint32_t workers, uint32_t ports, uint64_t memory)
 {
 	const uint64_t item_bytes = 329; /* 256 with header, rounding and a word of the table */
 	const uint64_t compact_bytes = memory / workers / 21, compact_max = 2ull << 30;
@@ -245,7 +245,7 @@ bytes_needed(uint32_t workers, uint64_t memory)
 
 	if (workers * table_bytes > TABLES_BYTES_MAX)
 		table_bytes = compact_bytes < compact_max ? compact_bytes : compact_max;
-	return (12ull << 20) + workers * ((34ull << 20) + table_bytes + table_bytes / 8);
+	return (12ull << 20) + workers * (ports * (34ull << 20) + table_bytes + table_bytes / 8);
 }
 
 static enum status
@@ -258,7 +258,8 @@ plan_pages(struct maker *m)
 		return error_set(m->error, STATUS_INVALID,
 		    "--memory: %lluM is more than the %lluM that this machine has",
 		    (unsigned long long)m->options->memory >> 20, (unsigned long long)pages.machine_bytes >> 20);
-	m->plan->pages = reservation_create(&pages, m->plan->node, bytes_needed(m->plan->workers, m->options->memory));
+	m->plan->pages = reservation_create(&pages, m->plan->node,
+	    m->options->is_spare ? 0 : bytes_needed(m->plan->workers, 1u + m->options->has_spare, m->options->memory));
 	return STATUS_OK;
 }
 

@@ -36,6 +36,8 @@ struct plan_options {
 	uint32_t workers;      /* 0: as many as the CPUs and the device allow */
 	uint64_t memory;       /* bytes for items, which determine the number of huge pages */
 	bool take_nic;         /* take the device even if the machine uses it */
+	bool has_spare;        /* the huge pages are for the packet buffers of a spare port too */
+	bool is_spare;         /* so this plan needs none */
 };
 
 /* Makes a plan without changing anything. An error names the obstacle and a remedy. */

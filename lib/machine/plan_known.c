@@ -115,7 +115,8 @@ enum status
 plan_renew(const char *root, const struct devices *devices, const struct device *device, struct plan *plan,
     struct error *error)
 {
-	const struct plan_options options = { plan->profile, plan->workers, 0, plan->take_nic };
+	const struct plan_options options = { .profile = plan->profile, .workers = plan->workers,
+		.take_nic = plan->take_nic };
 	struct plan old = *plan, fresh;
 
 	if (plan_create(root, devices, device, &options, &fresh, error) != STATUS_OK)

@@ -16,8 +16,9 @@
 #include "base/check.h"
 #include "net/stages.h"
 
-enum { LAST_STEP = 4, ARP_STEPS = 3, REPORT_STEPS = 2, FRAMES_MAX = 2 + NET_IPV6_MAX };
+enum { LAST_STEP = 4, ARP_STEPS = 3, REPORT_STEPS = 2, FRAMES_MAX = 3 + NET_IPV6_MAX };
 enum { LINK_LOOK_NS = 100 * 1000 * 1000 };
+enum { RECLAIM_GAP_NS = 250 * 1000 * 1000 }; /* a hub, or a promiscuous virtual switch, never learns */
 
 static void
 say(struct net *net, struct spares *spares, uint16_t len)
@@ -42,10 +43,18 @@ say_addresses(struct net *net, struct spares *spares)
 }
 
 static void
+say_ipv4(struct net *net, struct spares *spares)
+{
+	const struct net_config *config = &net->config;
+
+	say(net, spares, arp_request(spares_take(spares)->data, config->vlan, config->mac, config->ipv4, config->ipv4));
+}
+
+static void
 announce(struct net *net, struct spares *spares)
 {
 	if (net->step < ARP_STEPS)
-		say(net, spares, arp_request(spares_take(spares)->data, net->config.vlan, net->config.mac, net->config.ipv4, net->config.ipv4));
+		say_ipv4(net, spares);
 	if (net->config.ipv6_count == 0)
 		return;
 	if (net->step < REPORT_STEPS)
@@ -61,8 +70,28 @@ next_step(struct net *net, uint64_t now_ns)
 	net->step++;
 }
 
+void
+net_announce_again(struct net *net, uint64_t now_ns)
+{
+	net->step = atomic_load_explicit(&net->config.shared->ipv6_usable, memory_order_relaxed) ? 1 : 0;
+	net->start_ns = now_ns - net->step * NS_PER_SEC;
+	net->due_ns = 0;
+}
+
+void
+net_reclaim(struct net *net, uint64_t now_ns)
+{
+	_Atomic uint64_t *next_ns = &net->config.shared->reclaim_ns;
+
+	if (now_ns < atomic_load_explicit(next_ns, memory_order_relaxed))
+		return;
+	atomic_store_explicit(next_ns, now_ns + RECLAIM_GAP_NS, memory_order_relaxed);
+	net->reclaims = true;
+	net->due_ns = 0;
+}
+
 /* Begins again when the link came or went since the last look. */
-static void
+static ON_WORKER void
 look_at_link(struct net *net, uint64_t now_ns)
 {
 	uint32_t link = atomic_load_explicit(&net->config.shared->link, memory_order_relaxed);
@@ -70,8 +99,7 @@ look_at_link(struct net *net, uint64_t now_ns)
 	if (link == net->link)
 		return;
 	net->link = link;
-	net->step = atomic_load_explicit(&net->config.shared->ipv6_usable, memory_order_relaxed) ? 1 : 0;
-	net->start_ns = now_ns - net->step * NS_PER_SEC;
+	net_announce_again(net, now_ns);
 }
 
 /* When the next step, the next report or the next look at the link is due. */
@@ -107,6 +135,9 @@ net_timers(struct net *net, uint64_t now_ns, struct spares *spares)
 		announce(net, spares);
 		next_step(net, now_ns);
 	}
+	if (net->reclaims)
+		say_ipv4(net, spares);
+	net->reclaims = false;
 	if (net->report_ns && now_ns >= net->report_ns) {
 		say(net, spares, nd_report(net, WIRE_MLD_IS_EXCLUDE, spares_take(spares)->data));
 		net->report_ns = 0;

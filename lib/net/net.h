@@ -44,6 +44,7 @@ struct net_shared {
 	_Atomic uint32_t duplicates; /* bit i: somebody else has IPv6 address i */
 	atomic_bool ipv6_usable;     /* duplicate address detection is over */
 	_Atomic uint32_t link;       /* of the port that announces: how often it came or went; even: it is there */
+	_Atomic uint64_t reclaim_ns; /* net_reclaim() does nothing before this time */
 };
 
 struct net_config {
@@ -113,6 +114,7 @@ struct net {
 	uint64_t start_ns, due_ns;    /* of the first net_timers; of the next step */
 	uint64_t report_ns;           /* a listener report is due; 0: none */
 	uint8_t step;                 /* of the announcement */
+	bool reclaims;                /* one gratuitous ARP is due */
 	uint32_t link;                /* shared->link as last seen */
 	uint8_t services[UINT16_MAX + 1]; /* enum service by UDP port */
 };
@@ -145,6 +147,10 @@ void net_output(struct net *net, const struct reply *replies, uint32_t n) ON_WOR
  * after each loss of it the announcements are sent again. Takes fresh packets for what there is to say. Costs one comparison when nothing is due.
  */
 void net_timers(struct net *net, uint64_t now_ns, struct spares *spares) ON_WORKER;
+/* The node has moved to another port. The worker that `announces` does so again, from the next net_timers() on. */
+void net_announce_again(struct net *net, uint64_t now_ns) ON_WORKER;
+/* A switch does not know the node's port. The next net_timers() sends a gratuitous ARP, unless a worker just has. */
+void net_reclaim(struct net *net, uint64_t now_ns) ON_WORKER;
 
 /* Answers echo-service datagrams with their own bytes; others are left. Returns replies appended. */
 uint32_t net_echo(const struct datagram *datagrams, uint32_t n, struct reply *replies) ON_WORKER;

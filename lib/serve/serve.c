@@ -216,6 +216,12 @@ serve_reload_keyspace(struct serve *serve, uint32_t flags)
 	serve->facts.facts.keyspace_events = flags;
 }
 
+void
+serve_set_worker_facts(struct serve *serve, const char *facts)
+{
+	serve->config.worker_facts = facts;
+}
+
 uint32_t
 serve_take_wakes(struct serve *serve)
 {

@@ -220,6 +220,8 @@ struct mail *serve_mail(struct serve *serve, const struct datagram *datagram) ON
 /* Changes these settings of struct serve_config. Any thread. */
 void serve_reload(struct serve *serve, enum level read_level, enum non_atomic non_atomic);
 void serve_reload_keyspace(struct serve *serve, uint32_t flags);
+/* Replaces serve_config.worker_facts, because the worker has changed its port. */
+void serve_set_worker_facts(struct serve *serve, const char *facts) ON_WORKER;
 /* The threads that have new messages to read, a bit for each reader of pubsub/message_ring.h. The caller wakes them. */
 uint32_t serve_take_wakes(struct serve *serve) ON_WORKER;
 /* A number that changes when the control core, or the recorder of a log, has something to do for this worker. */

@@ -87,6 +87,21 @@ class Lab:
     def start(self, node):
         self("start", node)
 
+    def add_port(self, node, interface, far_end):
+        """Connects a further interface of the node to the switch, with as many queues as e0 has."""
+        count = json.loads(self("in", node, "ip", "-j", "-d", "link", "show", "e0").stdout)[0]["num_rx_queues"]
+        queues = "numtxqueues", count, "numrxqueues", count
+        self("in", "sw", "ip", "link", "add", far_end, *queues, "type", "veth", "peer", "name", interface, *queues,
+             "netns", f"{self.name}-{node}")
+        self("in", "sw", "ethtool", "-K", far_end, "tx", "off", "tso", "off", "gso", "off", "txvlan", "off")
+        self("in", node, "ip", "link", "set", interface, "up")
+        self("in", "sw", "ip", "link", "set", far_end, "master", "br0", "up")
+
+    def plug(self, far_end, is_plugged):
+        """Pulls or restores the cable at this port of the switch."""
+        subprocess.run(["ip", "-n", f"{self.name}-sw", "link", "set", far_end, "up" if is_plugged else "down"],
+                       check=True)
+
     def socket_path(self, node):
         return f"/run/slipring-lab/{self.name}/{node}.sock"
 

@@ -82,11 +82,9 @@ def test_two_workers_on_two_interfaces(fresh, profile):
     """A port each: the switch sees one MAC behind both, and either may be asked."""
     lab = fresh(settings={"echo.port": ECHO, "profile": profile})
     lab("kill", "n1")
-    lab("in", "sw", "ip", "link", "add", "q1", "type", "veth", "peer", "name", "e1", "netns", f"{lab.name}-n1")
-    lab("in", "sw", "ethtool", "-K", "q1", "tx", "off", "tso", "off", "gso", "off")
-    lab("in", "n1", "ip", "link", "set", "e1", "up")
-    lab("in", "sw", "ip", "link", "set", "q1", "master", "br0", "up")
+    lab.add_port("n1", "e1", "q1")
     lab("start", "n1", "--set=workers=2", "--set=interfaces=[e0, e1]")
+    assert "the switch must aggregate their ports" in lab.log()
     echo_all_lengths(lab)
     every_flow_is_answered(lab)
     client = lab.client()

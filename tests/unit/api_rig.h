@@ -89,10 +89,10 @@ node_unlinked(const struct node *node)
 	return fixed_unlinked;
 }
 
-uint32_t
-node_look_at_links(struct node *node)
+void
+node_links(const struct node *node, struct links_report *report)
 {
-	return node_unlinked(node);
+	*report = (struct links_report){ .count = 1, .list = { { "e0", node_unlinked(node) == 0, true } } };
 }
 
 struct store *

@@ -77,9 +77,10 @@ io_run_timers(void)
 }
 
 const char *
-node_port_failure(const struct node *node, uint32_t worker)
+node_port_failure(struct node *node, uint32_t worker, const char **interface)
 {
 	(void)node;
+	*interface = "e0";
 	return worker == 1 ? second_port_failure : NULL;
 }
 

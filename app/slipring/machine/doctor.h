@@ -45,6 +45,7 @@ struct doctor_node {
 	int control_cpu;
 	uint32_t worker_count;
 	struct doctor_worker workers[WORKER_MAX];
+	char spare[64];         /* its spare_interface, or "" */
 	/* about the running node */
 	bool running, hidden;   /* hidden: this user may not open its control socket */
 	bool elsewhere;         /* in a network namespace that this user may not enter */

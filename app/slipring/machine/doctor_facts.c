@@ -106,6 +106,8 @@ read_cards(const char *root, struct facts *facts)
 	for (uint32_t i = 0; !facts->node.assumed && i < facts->node.worker_count; i++)
 		add_card(root, facts, facts->node.workers[i].interface,
 		    device_find(&devices, facts->node.workers[i].interface));
+	if (*facts->node.spare)
+		add_card(root, facts, facts->node.spare, device_find(&devices, facts->node.spare));
 	for (size_t i = 0; facts->node.assumed && i < devices.count; i++)
 		if (devices.list[i].bus != DEVICE_VIRTUAL && devices.list[i].link.carrier)
 			add_card(root, facts, device_name(&devices.list[i]), &devices.list[i]);

@@ -154,6 +154,7 @@ take_plan(const json_t *plan, struct doctor_node *node)
 	if (!node->control_socket[0])
 		snprintf(node->control_socket, sizeof node->control_socket, "%s", json_text(plan, "control_socket"));
 	take_open_ports(json_object_get(plan, "open_ports"), node);
+	snprintf(node->spare, sizeof node->spare, "%s", json_text(plan, "spare_interface"));
 	node->floats = json_is_true(json_object_get(plan, "float_lcores"));
 	node->busy = json_is_true(json_object_get(plan, "busy"));
 	node->huge_pages = json_is_true(json_object_get(plan, "huge_pages"));

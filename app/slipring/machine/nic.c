@@ -196,6 +196,9 @@ fail_too_many_devices(
 
 	if (device && device == device_find(devices, second))
 		return cli_fail(cli, EXIT_USAGE, "%s and %s are one device: name it once", first, second);
+	if (strcmp(action, "use") == 0)
+		return cli_fail(cli, EXIT_USAGE, "one device at a time: slipring nic use %s; for a spare port, add "
+		    "--spare %s", first, second);
 	return cli_fail(cli, EXIT_USAGE, "one device at a time: slipring nic %s %s", action, first);
 }
 
@@ -204,6 +207,8 @@ run_action(struct cli *cli, const struct devices *devices, int argc, char **argv
 {
 	bool use = strcmp(argv[0], "use") == 0, release = strcmp(argv[0], "release") == 0;
 
+	if (cli->spare && release)
+		return cli_fail(cli, EXIT_USAGE, "--spare is for nic use; release each device by itself");
 	if (strcmp(argv[0], "apply") == 0)
 		return argc == 1
 			   ? nic_apply(cli, devices)

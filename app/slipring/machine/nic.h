@@ -18,8 +18,12 @@ int nic_list(const struct cli *cli, const struct devices *devices);
 
 /* nic_plan.c: prints the equivalent shell commands, and the lines for slipring.yaml. */
 void nic_print_plan(const struct plan *plan, const struct device *device);
-void nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device);
-json_t *nic_plan_json(const struct cli *cli, const struct plan *plan, const struct device *device);
+/* `spare` may be NULL. */
+void nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device,
+    const struct device *spare);
+json_t *nic_changes_json(const struct plan *plan);
+json_t *nic_config_json(const struct cli *cli, const struct plan *plan, const struct device *device,
+    const struct device *spare);
 
 int nic_use(struct cli *cli, const struct devices *devices, const char *name);
 int nic_release(struct cli *cli, const struct devices *devices, const char *name);

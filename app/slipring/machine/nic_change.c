@@ -77,12 +77,18 @@ count_plan(const struct plan *plan, const struct error *error, void *count)
 
 /* --- use ------------------------------------------------------------------------------------ */
 
+/* The devices of one node, and their plans. */
+struct use {
+	const struct device *devices[2]; /* the second is the spare, or NULL */
+	struct plan plans[2];
+	uint32_t count; /* of plans; a spare in the first device's IOMMU group is part of the first plan */
+};
+
 /* Makes a plan. If the device already has one, the new plan continues it. */
 static int
-make_plan(const struct cli *cli, const struct devices *devices, const struct device *device, struct plan *plan)
+make_plan(const struct cli *cli, const struct devices *devices, const struct device *device,
+    struct plan_options wish, struct plan *plan)
 {
-	const struct plan_options wish = { cli->profile, cli->workers, cli->memory ? cli->memory : MEMORY,
-		cli->take_nic };
 	struct plan_options again = wish;
 	struct error error;
 	struct plan old;
@@ -93,7 +99,7 @@ make_plan(const struct cli *cli, const struct devices *devices, const struct dev
 		    "%s was rebound together with %s, as both are in one IOMMU group: it can be used as it is, with "
 		    "`profile: %s`. To give both back: slipring nic release %s",
 		    device_name(device), old.id, old.profile, old.id);
-	if (known && cli->profile && strcmp(old.profile, cli->profile) != 0)
+	if (known && wish.profile && strcmp(old.profile, wish.profile) != 0)
 		return cli_fail(cli, EXIT_USAGE, "%s is set up for profile %s: slipring nic release %s first",
 		    device_name(device), old.profile, device_name(device));
 	if (known)
@@ -109,10 +115,44 @@ make_plan(const struct cli *cli, const struct devices *devices, const struct dev
 	return EXIT_OK;
 }
 
+static bool
+rebinds(const struct plan *plan, const struct device *device)
+{
+	for (uint32_t i = 0; i < plan->count; i++)
+		if (plan->settings[i].kind == SETTING_DRIVER && strcmp(plan->settings[i].target, device->id) == 0)
+			return true;
+	return false;
+}
+
+static int
+make_plans(const struct cli *cli, const struct devices *devices, struct use *use)
+{
+	struct plan *first = &use->plans[0], *second = &use->plans[1];
+	struct plan_options wish = { .profile = cli->profile, .workers = cli->workers, .take_nic = cli->take_nic,
+		.memory = cli->memory ? cli->memory : MEMORY, .has_spare = use->devices[1] != NULL };
+	int code = make_plan(cli, devices, use->devices[0], wish, first);
+
+	use->count = 1;
+	if (code != EXIT_OK || !use->devices[1] || rebinds(first, use->devices[1]))
+		return code;
+	use->count = 2;
+	struct plan_options spare = { .profile = first->profile, .workers = cli->workers, .take_nic = cli->take_nic,
+		.is_spare = true };
+	code = make_plan(cli, devices, use->devices[1], spare, second);
+	if (code != EXIT_OK || first->workers == second->workers)
+		return code;
+	/* Without --workers, the device that allows fewer decides. */
+	wish.workers = spare.workers = first->workers < second->workers ? first->workers : second->workers;
+	code = make_plan(cli, devices, use->devices[0], wish, first);
+	return code == EXIT_OK ? make_plan(cli, devices, use->devices[1], spare, second) : code;
+}
+
 /* Saves the plan first, so that `slipring nic release` can undo it even if this process is killed halfway. */
 static int
-execute_plan(const struct cli *cli, const struct device *device, struct plan *plan)
+execute_plan(const struct cli *cli, struct use *use, uint32_t index)
 {
+	const struct device *device = use->devices[index];
+	struct plan *plan = &use->plans[index];
 	struct plan old;
 	bool known = plan_of(nic_root(), device, &old);
 	struct error error, later;
@@ -125,7 +165,10 @@ execute_plan(const struct cli *cli, const struct device *device, struct plan *pl
 		if ((known ? plan_save(nic_root(), &old, &later) : plan_remove(nic_root(), plan, &later)) != STATUS_OK)
 			print_warning(later.text);
 		close(lock);
-		return cli_fail(cli, EXIT_REFUSED, "%s. Everything is as it was before", error.text);
+		if (index == 0)
+			return cli_fail(cli, EXIT_REFUSED, "%s. Everything is as it was before", error.text);
+		return cli_fail(cli, EXIT_REFUSED, "%s. %s is as it was before, but %s is set up", error.text,
+		    device_name(device), device_name(use->devices[0]));
 	}
 	enum status status = plan_save(nic_root(), plan, &error);
 	close(lock);
@@ -152,6 +195,8 @@ static void
 print_command_to_confirm(const struct cli *cli, const char *name)
 {
 	printf("Nothing was changed yet; to apply it: slipring nic use %s", name);
+	if (cli->spare)
+		printf(" --spare %s", cli->spare);
 	if (cli->profile)
 		printf(" --profile %s", cli->profile);
 	if (cli->workers)
@@ -161,33 +206,57 @@ print_command_to_confirm(const struct cli *cli, const char *name)
 	printf("%s --yes\n", cli->take_nic ? " --take-nic" : "");
 }
 
+static json_t *
+use_json(const struct cli *cli, const struct use *use)
+{
+	json_t *object = json_pack("{s:s, s:o, s:o}", "device", device_name(use->devices[0]),
+	    "changes", nic_changes_json(&use->plans[0]),
+	    "config", nic_config_json(cli, &use->plans[0], use->devices[0], use->devices[1]));
+
+	if (use->devices[1])
+		json_object_set_new(object, "spare", json_pack("{s:s, s:o}", "device", device_name(use->devices[1]),
+		    "changes", use->count > 1 ? nic_changes_json(&use->plans[1]) : json_array()));
+	return object;
+}
+
+static int
+find_devices(const struct cli *cli, const struct devices *devices, const char *name, struct use *use)
+{
+	use->devices[0] = nic_find(cli, devices, name);
+	use->devices[1] = use->devices[0] && cli->spare ? nic_find(cli, devices, cli->spare) : NULL;
+	if (!use->devices[0] || (cli->spare && !use->devices[1]))
+		return EXIT_USAGE;
+	if (use->devices[0] == use->devices[1])
+		return cli_fail(cli, EXIT_USAGE, "--spare: %s is the first port itself; name another device", cli->spare);
+	return EXIT_OK;
+}
+
 int
 nic_use(struct cli *cli, const struct devices *devices, const char *name)
 {
-	const struct device *device = nic_find(cli, devices, name);
-	struct plan *plan = cli_alloc(cli, sizeof *plan);
-	json_t *object = NULL;
+	struct use *use = cli_alloc(cli, sizeof *use);
+	bool has_changes[2] = { false, false };
 	struct error error;
 	int code;
 
-	if (!device)
-		return EXIT_USAGE;
-	if ((code = make_plan(cli, devices, device, plan)) != EXIT_OK)
+	if ((code = find_devices(cli, devices, name, use)) != EXIT_OK || (code = make_plans(cli, devices, use)) != EXIT_OK)
 		return code;
-	bool systemd = has_unit(), boot = systemd && !is_unit_on();
-	bool changes = plan_has_changes(nic_root(), plan) || boot;
 	if (cli->yes && !may_change(cli))
 		return EXIT_REFUSED;
-	if (cli->yes && changes && check_free(device, &error) != STATUS_OK)
-		return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
-	if (cli->json)
-		object = nic_plan_json(cli, plan, device);
-	else
-		print_use(cli, plan, device, changes, boot);
-	if (cli->yes && (code = execute_plan(cli, device, plan)) != EXIT_OK) {
-		json_decref(object);
-		return code;
+	const bool systemd = has_unit(), boot = systemd && !is_unit_on();
+	for (uint32_t i = 0; i < use->count; i++) {
+		has_changes[i] = plan_has_changes(nic_root(), &use->plans[i]) || boot;
+		if (cli->yes && has_changes[i] && check_free(use->devices[i], &error) != STATUS_OK)
+			return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	}
+	json_t *object = cli->json ? use_json(cli, use) : NULL;
+	for (uint32_t i = 0; i < use->count && !cli->json; i++)
+		print_use(cli, &use->plans[i], use->devices[i], has_changes[i], boot && i + 1 == use->count);
+	for (uint32_t i = 0; i < use->count && cli->yes; i++)
+		if ((code = execute_plan(cli, use, i)) != EXIT_OK) {
+			json_decref(object);
+			return code;
+		}
 	if (cli->yes && boot && program_run("systemctl", "enable", unit, NULL) != 0)
 		print_warning("systemctl enable slipring-nic failed: run it, or `slipring nic apply` after each start "
 			      "of the machine");
@@ -195,12 +264,12 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		json_object_set_new(object, "done", json_boolean(cli->yes));
 		return json_print(object);
 	}
-	if (!cli->yes && changes)
+	if (!cli->yes && (has_changes[0] || has_changes[1]))
 		print_command_to_confirm(cli, name);
 	else if (!systemd)
 		printf("After each start of the machine: slipring nic apply\n");
 	printf("\n# for %s, in place of the keys that are there\n", default_config_file);
-	nic_print_config(cli, plan, device);
+	nic_print_config(cli, &use->plans[0], use->devices[0], use->devices[1]);
 	return EXIT_OK;
 }
 

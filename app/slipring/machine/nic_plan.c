@@ -81,14 +81,14 @@ place_threads(const struct plan *plan, uint32_t *workers_max)
 }
 
 static bool
-must_take(const struct plan *plan, const struct device *device)
+must_take(const struct device *device)
 {
-	(void)plan;
-	return *device->needs.address || device->needs.default_route;
+	return device && (*device->needs.address || device->needs.default_route);
 }
 
 void
-nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device)
+nic_print_config(const struct cli *cli, const struct plan *plan, const struct device *device,
+    const struct device *spare)
 {
 	uint32_t workers_max;
 	const struct placement placement = place_threads(plan, &workers_max);
@@ -98,13 +98,15 @@ nic_print_config(const struct cli *cli, const struct plan *plan, const struct de
 		printf("# Only %u of the workers can have a physical core of their own%s. The others are slower.\n",
 		    workers_max, plan->node < 0 ? "" : " at the card's socket");
 	placement_print_workers(&placement, workers);
-	printf("profile: %s\ninterfaces: [\"%s\"]\nworkers: %u\n", plan->profile, config_name(plan, device),
-	    plan->workers);
+	printf("profile: %s\ninterfaces: [\"%s\"]\n", plan->profile, config_name(plan, device));
+	if (spare)
+		printf("spare_interface: \"%s\"\n", config_name(plan, spare));
+	printf("workers: %u\n", plan->workers);
 	if (placement.worker_count > 0)
 		printf("control_cpu: %d\nworker_cpus: %s\n", placement.control, workers);
 	if (cli->memory)
 		printf("memory: %lluM\n", (unsigned long long)cli->memory >> 20);
-	if (must_take(plan, device))
+	if (must_take(device) || must_take(spare))
 		printf("take_nic: true\n");
 }
 
@@ -123,9 +125,9 @@ add_cpus(json_t *config, const struct plan *plan)
 }
 
 json_t *
-nic_plan_json(const struct cli *cli, const struct plan *plan, const struct device *device)
+nic_changes_json(const struct plan *plan)
 {
-	json_t *changes = json_array(), *config;
+	json_t *changes = json_array();
 	char command[200], now[SETTING_VALUE_SIZE];
 
 	for (uint32_t i = 0; i < plan->count; i++) {
@@ -142,12 +144,20 @@ nic_plan_json(const struct cli *cli, const struct plan *plan, const struct devic
 		json_array_append_new(changes, json_pack("{s:s, s:o, s:o, s:s}", "setting", "pages",
 		    "now", json_sprintf("%llu", (unsigned long long)pages.now.total),
 		    "wanted", json_sprintf("%llu", (unsigned long long)pages.missing), "command", command));
-	config = json_pack("{s:s, s:[s], s:i}", "profile", plan->profile, "interfaces", config_name(plan, device),
+	return changes;
+}
+
+json_t *
+nic_config_json(const struct cli *cli, const struct plan *plan, const struct device *device, const struct device *spare)
+{
+	json_t *config = json_pack("{s:s, s:[s], s:s*, s:i}", "profile", plan->profile,
+	    "interfaces", config_name(plan, device), "spare_interface", spare ? config_name(plan, spare) : NULL,
 	    "workers", (int)plan->workers);
+
 	add_cpus(config, plan);
 	if (cli->memory)
 		json_set_text(config, "memory", "%lluM", (unsigned long long)cli->memory >> 20);
-	if (must_take(plan, device))
+	if (must_take(device) || must_take(spare))
 		json_object_set_new(config, "take_nic", json_true());
-	return json_pack("{s:s, s:o, s:o}", "device", device_name(device), "changes", changes, "config", config);
+	return config;
 }

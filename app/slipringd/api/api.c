@@ -202,6 +202,7 @@ get_status(void *context, const struct http_request *request, struct http_reply 
 	(void)request;
 	reply->json = api_cluster_status(api->view);
 	json_object_set_new(reply->json, "unready", api_unready_reasons(api->view));
+	json_object_set_new(reply->json, "links", api_links(api->view->config));
 	json_object_set_new(reply->json, "progress", api_progress_list(&api->progress, clock_ms()));
 }
 

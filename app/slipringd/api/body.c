@@ -61,6 +61,7 @@ api_unready_reasons(const struct api_view *view)
 	uint32_t stalled = api_stalled(config), deaf = api_deaf(config);
 	json_t *reasons = json_array();
 	char resyncing[ADVICE_TEXT_SIZE];
+	struct links_report links;
 	const char *unready;
 
 	unready = api_cluster_unready(view);
@@ -71,15 +72,30 @@ api_unready_reasons(const struct api_view *view)
 	if (atomic_load_explicit(&config->condition->stopping, memory_order_relaxed))
 		json_array_append_new(reasons, json_sprintf("stopping, TCP connections left: %u",
 		    atomic_load_explicit(&config->condition->connections, memory_order_relaxed)));
+	node_links(config->node, &links);
+	for (uint32_t i = 0; i < links.count; i++)
+		if (links.list[i].is_active && !links.list[i].is_up)
+			json_array_append_new(reasons, json_sprintf("interface %s: link down", links.list[i].interface));
 	for (uint32_t i = 0; i < worker_count(config); i++) {
-		if (node_unlinked(config->node) >> i & 1 && io_queue_of(&node_config(config->node)->io, i) == 0)
-			json_array_append_new(reasons, json_sprintf("interface %s: link down", node_config(config->node)->io.interfaces[i]));
 		if (stalled >> i & 1)
 			json_array_append_new(reasons, json_sprintf("worker %u does not poll", i));
 		if (deaf >> i & 1)
 			json_array_append_new(reasons, json_sprintf("worker %u has a stalled receive queue", i));
 	}
 	return reasons;
+}
+
+json_t *
+api_links(const struct api_config *config)
+{
+	json_t *array = json_array();
+	struct links_report links;
+
+	node_links(config->node, &links);
+	for (uint32_t i = 0; i < links.count; i++)
+		json_array_append_new(array, json_pack("{s:s, s:s, s:b}", "interface", links.list[i].interface, "link",
+		    links.list[i].is_up ? "up" : "down", "active", links.list[i].is_active));
+	return array;
 }
 
 json_t *

@@ -20,6 +20,8 @@ uint32_t api_deaf(const struct api_config *config);
 double api_busy_ratio(const struct api_config *config, uint32_t worker);
 /* An array of texts, for a view that was just taken. */
 json_t *api_unready_reasons(const struct api_view *view);
+/* The field `links` of /cluster/status. */
+json_t *api_links(const struct api_config *config);
 
 json_t *api_body_health(const struct api_config *config, bool *healthy);
 json_t *api_body_ready(struct api_view *view, bool *ready);

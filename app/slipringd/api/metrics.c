@@ -190,6 +190,25 @@ put_ports(struct metrics *m)
 #undef FIGURE
 }
 
+static void
+put_links(struct metrics *m)
+{
+	struct links_report links;
+
+	node_links(m->config->node, &links);
+#define FIGURE(name, metric, text) \
+	exposition_family(&m->e, "slipring_interface_" metric, "gauge", text); \
+	for (uint32_t i = 0; i < links.count; i++) \
+		exposition_integer(&m->e, links.list[i].name, \
+		    (const char *const []){ "interface", links.list[i].interface, NULL });
+	FIGURE(is_up, "link_up", "1 while the interface has a link, otherwise 0; also for the spare")
+	FIGURE(is_active, "active", "1 while the node uses the interface, 0 while the interface is the spare")
+#undef FIGURE
+	exposition_family(&m->e, "slipring_interface_switches_total", "counter",
+	    "Times that the spare port has taken over");
+	exposition_integer(&m->e, links.switches, NULL);
+}
+
 /* --- the process --------------------------------------------------------------------------- */
 
 static void
@@ -491,6 +510,7 @@ api_metrics(struct api_view *view, const struct http_figures *http, size_t *len)
 	put_subscriptions(&m, node_config(config->node)->serve.relays);
 	put_store(&m);
 	put_ports(&m);
+	put_links(&m);
 	put_persistence(&m, node_config(config->node)->serve.persistence);
 	put_certificate(&m, node_config(config->node)->tls.filter.handshakers);
 	put_process(&m);

@@ -164,6 +164,18 @@ warn_of_tls(const struct api_view *view, json_t *warnings)
 }
 
 static void
+warn_of_spare(const struct api_config *config, json_t *warnings)
+{
+	struct links_report links;
+
+	node_links(config->node, &links);
+	for (uint32_t i = 0; i < links.count; i++)
+		if (!links.list[i].is_active && !links.list[i].is_up)
+			json_array_append_new(warnings, json_sprintf("Interface %s has no link, so this node has no "
+			    "spare port. Check the cable, the switch's port and the log.", links.list[i].interface));
+}
+
+static void
 warn_of_doors(const struct config *config, json_t *warnings)
 {
 	struct problems open = { .count = 0 };
@@ -195,6 +207,7 @@ api_warnings(const struct api_view *view)
 		    "Free disk space or repair the disk, and run SAVE."));
 	warn_of_fullness(view->config, warnings);
 	warn_of_refused_resyncs(view, warnings);
+	warn_of_spare(view->config, warnings);
 	warn_of_tls(view, warnings);
 	warn_of_doors(view->config->config, warnings);
 	if (node_config(view->config->node)->serve.acl)

@@ -90,6 +90,8 @@ fill_interfaces(const struct config *config, struct io_config *io)
 	for (uint32_t i = 0; i < config->workers && config->interfaces.count; i++)
 		snprintf(io->interfaces[i], sizeof io->interfaces[i], "%s",
 		    config->interfaces.values[config->interfaces.count == 1 ? 0 : i]);
+	if (config_has_card(config))
+		snprintf(io->spare, sizeof io->spare, "%.63s", config->spare_interface);
 }
 
 /* The path of a Unix socket is short. If run_dir is too long for this socket, the node does without it. */

@@ -120,6 +120,11 @@ void config_load(struct config *config, int argc, char *const *argv, char *const
 
 /* Whether the node takes a network card. A witness has none. */
 bool config_has_card(const struct config *config);
+/* Whether `interfaces` names different devices. */
+bool config_has_several_interfaces(const struct config *config);
+/* Lists each device of `interfaces` once, and then the spare. Returns their number. */
+enum { CONFIG_DEVICES_MAX = VALUE_LIST_MAX + 1 };
+uint32_t config_devices(const struct config *config, const char *devices[CONFIG_DEVICES_MAX]);
 /* Whether all keys have slot 0 (ring/mapping.h). A single node keeps its slots, so its log suits either setting. */
 static inline bool
 config_has_one_slot(const struct config *config)

@@ -28,6 +28,33 @@ config_has_card(const struct config *config)
 	    (config->interfaces.count > 0 || config->ipv4.len > 0 || !is_default(config, CONFIG_profile));
 }
 
+bool
+config_has_several_interfaces(const struct config *config)
+{
+	for (uint32_t i = 1; i < config->interfaces.count; i++)
+		if (strcmp(config->interfaces.values[i], config->interfaces.values[0]) != 0)
+			return true;
+	return false;
+}
+
+uint32_t
+config_devices(const struct config *config, const char *devices[CONFIG_DEVICES_MAX])
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < config->interfaces.count; i++) {
+		uint32_t earlier = 0;
+
+		while (earlier < count && strcmp(devices[earlier], config->interfaces.values[i]) != 0)
+			earlier++;
+		if (earlier == count)
+			devices[count++] = config->interfaces.values[i];
+	}
+	if (*config->spare_interface)
+		devices[count++] = config->spare_interface;
+	return count;
+}
+
 uint32_t
 config_keyspace_events(const struct config *config)
 {

@@ -48,6 +48,23 @@ verify_interfaces(const struct verify *verify)
 }
 
 static void
+verify_spare(const struct verify *verify)
+{
+	const struct texts *list = &verify->config->interfaces;
+	const char *spare = verify->config->spare_interface;
+
+	if (!*spare)
+		return;
+	if (list->count == 0)
+		complain(verify, CONFIG_spare_interface, "interfaces is empty; name the first port there");
+	else if (config_has_several_interfaces(verify->config))
+		complain(verify, CONFIG_spare_interface, "interfaces names several devices; name only one there, with a "
+		    "queue for each worker");
+	else if (strcmp(spare, list->values[0]) == 0)
+		complain(verify, CONFIG_spare_interface, "%s is in interfaces too; name another port", spare);
+}
+
+static void
 verify_cpus_differ(const struct verify *verify, enum config_key key, const struct numbers *list, const char *threads)
 {
 	for (uint32_t i = 0; i < list->count && !verify->config->float_lcores; i++)
@@ -600,6 +617,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 		return; /* values that were refused hold defaults: rules about them would mislead */
 	verify_witness(&verify);
 	verify_interfaces(&verify);
+	verify_spare(&verify);
 	verify_access(&verify);
 	verify_auth_required(&verify);
 	verify_sockets(&verify);

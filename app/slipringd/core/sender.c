@@ -18,8 +18,9 @@ enum {
 struct sender {
 	struct counters own;       /* unused by worker 0's sender */
 	struct counters *counters;
-	struct tx_queue *queue;    /* one of these two is NULL */
-	struct sock_udp *udp;
+	struct tx_queue *queues[IO_SIDES];
+	const _Atomic uint32_t *side; /* NULL: there is no spare */
+	struct sock_udp *udp;      /* NULL with a card */
 	uint32_t count;            /* of datagrams that wait for the next flush */
 	struct datagram_out datagrams[DATAGRAM_OUT_MAX];
 	uint8_t heads[DATAGRAM_OUT_MAX][PART_HEAD_LEN]; /* of those that are parts */
@@ -37,6 +38,36 @@ struct senders {
 	bool core_on_worker;
 };
 
+static ON_MAIN void
+close_sender(struct sender *sender)
+{
+	for (uint32_t side = 0; side < IO_SIDES; side++)
+		tx_queue_close(sender->queues[side]);
+	sock_udp_destroy(sender->udp);
+	free(sender);
+}
+
+/* A thread needs a queue on each side. */
+static ON_MAIN bool
+open_queues(struct sender *sender, const struct senders_config *config, bool on_worker)
+{
+	struct tx_queue_config spare = config->card;
+
+	sender->queues[0] = tx_queue_open(&config->card, on_worker, sender->counters);
+	if (!sender->queues[0] || !config->spare)
+		return sender->queues[0] != NULL;
+	spare.port = config->spare;
+	sender->side = config->side;
+	sender->queues[1] = tx_queue_open(&spare, on_worker, sender->counters);
+	return sender->queues[1] != NULL;
+}
+
+static struct tx_queue *
+queue_in_use(const struct sender *sender)
+{
+	return sender->queues[sender->side ? atomic_load_explicit(sender->side, memory_order_relaxed) : 0];
+}
+
 static ON_MAIN struct sender *
 open_sender(const struct senders_config *config, bool on_worker)
 {
@@ -46,13 +77,11 @@ open_sender(const struct senders_config *config, bool on_worker)
 		return NULL;
 	memset(sender, 0, sizeof *sender);
 	sender->counters = on_worker ? config->counters : &sender->own;
-	if (config->card.port)
-		sender->queue = tx_queue_open(&config->card, on_worker, sender->counters);
-	else
+	if (!config->card.port)
 		sender->udp = sock_udp_create(config->listeners, sender->counters);
-	if (sender->queue || sender->udp)
+	if (config->card.port ? open_queues(sender, config, on_worker) : sender->udp != NULL)
 		return sender;
-	free(sender);
+	close_sender(sender);
 	return NULL;
 }
 
@@ -78,11 +107,8 @@ void
 senders_destroy(struct senders *senders)
 {
 	for (uint32_t i = 0; senders && i < SENDERS_MAX; i++)
-		if (senders->list[i]) {
-			tx_queue_close(senders->list[i]->queue);
-			sock_udp_destroy(senders->list[i]->udp);
-			free(senders->list[i]);
-		}
+		if (senders->list[i])
+			close_sender(senders->list[i]);
 	free(senders);
 }
 
@@ -127,8 +153,8 @@ sender_flush(struct sender *sender)
 {
 	if (sender->count == 0)
 		return;
-	if (sender->queue)
-		tx_queue_send(sender->queue, sender->datagrams, sender->count);
+	if (!sender->udp)
+		tx_queue_send(queue_in_use(sender), sender->datagrams, sender->count);
 	else
 		sock_udp_send_datagrams(sender->udp, sender->datagrams, sender->count);
 	counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, sender->count);
@@ -165,7 +191,7 @@ sender_send_frames(struct sender *sender, struct peer_frame *const *frames, uint
 			    .peer_accepts_runs = frames[i]->peer_accepts_runs }, frames[i]->part_len);
 			continue;
 		}
-		tx_queue_send_frame(sender->queue, bytes);
+		tx_queue_send_frame(queue_in_use(sender), bytes);
 		counter_add(sender->counters, COUNTER_PEER_FRAMES_OUT, 1);
 	}
 	sender_flush(sender);

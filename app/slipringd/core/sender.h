@@ -20,6 +20,8 @@ enum { SENDER_WORKER, SENDER_CORE, SENDER_THREADS, SENDERS_MAX = SENDER_THREADS 
 
 struct senders_config {
 	struct tx_queue_config card;      /* worker 0's port; NULL if the node has none */
+	struct port *spare;               /* its spare; NULL: none */
+	const _Atomic uint32_t *side;     /* links.side; needed only with a spare */
 	struct sock_listeners *listeners; /* without a card */
 	struct counters *counters;        /* worker 0's */
 	uint32_t thread_count;            /* replication threads */

@@ -113,9 +113,12 @@ uint32_t
 transport_refuse(struct worker *w)
 {
 	struct burst *b = &w->burst;
-	const uint32_t frames = port_rx(w->port, w->pkts, BURST_MAX, w->counters);
+	uint32_t frames;
 
 	io_now(&b->now);
+	if (w->standby.port)
+		standby_step(w);
+	frames = port_rx(w->port, w->pkts, BURST_MAX, w->counters);
 	net_input(&w->net, b->now.mono_ns, w->pkts, frames, b->datagrams);
 	net_timers(&w->net, b->now.mono_ns, &b->spares);
 	if (w->tcp) {

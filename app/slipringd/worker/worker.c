@@ -150,6 +150,8 @@ worker_poll(struct worker *w)
 	uint32_t peers, mails, frames, heard, streams;
 
 	io_now(&b->now);
+	if (w->standby.port)
+		standby_step(w);
 	b->datagram_count = w->stray_count = 0;
 	peers = peers_out(w);
 	mails = mailbox_drain(w);
@@ -377,6 +379,7 @@ worker_create(const struct worker_config *config, struct port *port, struct coun
 	memset(w, 0, sizeof *w);
 	w->config = *config;
 	w->port = port;
+	w->standby = config->standby;
 	w->counters = counters;
 	snprintf(name, sizeof name, "mailbox%u", config->serve.worker);
 	w->mailbox = mailbox_create(name, MAILBOX_SIZE, error);

@@ -19,6 +19,7 @@
 #include "net/tcp_frame.h"
 #include "node/host.h"
 #include "slipringd/core/sender.h"
+#include "slipringd/worker/standby.h"
 #include "sock/sock.h"
 #include "tls/filter.h"
 
@@ -53,6 +54,7 @@ struct worker_config {
 	struct net_config net;  /* but frags, which the worker creates */
 	uint8_t fragment_secret[16];
 	struct serve_config serve; /* names the worker: serve.worker of serve.worker_count */
+	struct standby standby;
 	struct tcp_config tcp;     /* listen_count 0: no TCP on the card. The limits also hold for sockets */
 	struct sock_group *sockets; /* NULL: the node has none */
 	struct tls_filter_config tls; /* without handshakers there is no TLS. The worker fills in its own part */
@@ -61,7 +63,6 @@ struct worker_config {
 struct worker {
 	/* set once */
 	struct worker_config config;
-	struct port *port;       /* NULL: there is no card */
 	struct mailbox *mailbox;
 	struct mailbox *mailboxes[MAIL_HOMES]; /* of all workers, the process (local.h), the core and the log */
 	struct peer_io *peer_io; /* NULL: a single node */
@@ -74,6 +75,8 @@ struct worker {
 	struct tls_filter *tls;  /* NULL: there is no TLS */
 	uint8_t *packets;        /* the spares' memory when there is no card */
 	/* owner lcore */
+	struct port *port;           /* the one in use; NULL: there is no card */
+	struct standby standby;
 	uint32_t idle_rounds;
 	uint64_t busy_ns;            /* when there was work last */
 	struct host host;

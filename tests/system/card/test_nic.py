@@ -66,6 +66,39 @@ def test_a_card_goes_to_vfio_and_comes_back_as_it_was(machine):
     assert "nothing to undo" in machine.nic("release", "eth1", code=1)
 
 
+@pytest.mark.parametrize("spare_group", [7, 8], ids=["one IOMMU group", "two groups"])
+def test_a_spare_port_is_prepared_too(machine, spare_group):
+    machine.add_card(CARD, "eth1", group=7)
+    machine.add_card(SECOND, "eth2", group=spare_group)
+    shown = machine.nic("use", "eth1", "--spare", "eth2", "--workers", "4")
+    assert f"dpdk-devbind.py -b vfio-pci {SECOND}" in shown and machine.driver(SECOND) == "ice"
+    done = machine.nic(*shown.split("to apply it: slipring nic ")[1].splitlines()[0].split())
+    assert machine.driver(CARD) == machine.driver(SECOND) == "vfio-pci"
+    machine.write("node.yaml", done.split("that are there\n")[1] + "ipv4: 10.9.0.1/24\nfloat_lcores: true\n")
+    plan = json.loads(subprocess.run([DAEMON, "--print-plan", "--config", machine.path("node.yaml")], check=True,
+                                     capture_output=True, timeout=20).stdout)
+    assert plan["spare_interface"] == SECOND
+    assert 1 <= pages(machine) / (plan["dpdk_bytes"] / (2 << 20)) <= 1.07
+    assert "changing" not in machine.nic("use", "eth1", "--spare", SECOND, "--yes")
+    machine.restart()
+    machine.nic("apply")
+    assert machine.driver(CARD) == machine.driver(SECOND) == "vfio-pci"
+    machine.nic("release", "eth1")
+    if spare_group != 7:
+        machine.nic("release", "eth2")
+    assert machine.driver(CARD) == machine.driver(SECOND) == "ice" and pages(machine) == 0
+
+
+def test_a_spare_with_fewer_queues_limits_the_workers(machine):
+    machine.add_interface("v1", queues=4)
+    machine.add_interface("v2", queues=2)
+    answer = json.loads(machine.nic("use", "v1", "--spare", "v2", "--json"))
+    assert answer["config"].items() >= {"interfaces": ["v1"], "spare_interface": "v2", "workers": 2}.items()
+    assert "ip link set dev v2 up" in [change["command"] for change in answer["spare"]["changes"]]
+    assert "v2 has at most 2 receive queues" in machine.nic("use", "v1", "--spare", "v2", "--workers", "3", code=2)
+    assert "the first port itself" in machine.nic("use", "v1", "--spare", "v1", code=2)
+
+
 def test_a_card_stays_reserved_for_igb_uio(machine):
     """Without driver_override, the kernel's own driver could take the card back."""
     shutil.rmtree(machine.path("sys/bus/pci/drivers/uio_pci_generic"))
