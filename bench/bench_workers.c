@@ -4,6 +4,7 @@
  * Each worker is a thread on a CPU of its own, and writes its own requests, which costs the same for any number of
  * workers. They share one store and exchange mails as in the daemon. Any worker gets GETs of any key. A SET comes to
  * the worker of its slot, as from the client library; with --one-writer, the second worker passes its SETs on.
+ * In the last load, each of two workers gets the other's SETs, as from a client that does not know the owner.
  * Only results that report success count. Prints one line of JSON.
  */
 #include <getopt.h>
@@ -18,9 +19,9 @@
 #include "store/keymap_rte.h"
 
 enum { WORKERS_MAX = 2, VALUE_LEN = 64, MAILS_OUT_MAX = 128, VERIFY_EVERY = 64, PORT = 7411 };
-enum load { LOAD_GET, LOAD_SET, LOAD_MIXED, LOAD_HOT, LOAD_COUNT };
+enum load { LOAD_GET, LOAD_SET, LOAD_MIXED, LOAD_HOT, LOAD_ASTRAY, LOAD_COUNT };
 
-static const char *const load_names[] = { "GET", "SET", "10 % SET", "GET of one key" };
+static const char *const load_names[] = { "GET", "SET", "10 % SET", "GET of one key", "SET at another worker" };
 
 struct options {
 	uint32_t workers, keys, first_cpu;
@@ -36,7 +37,7 @@ struct worker {
 	struct mailbox *mailbox;
 	pthread_t thread;
 	uint32_t index;
-	uint32_t *any_keys, *own_keys, position; /* traces */
+	uint32_t *any_keys, *own_keys, *other_keys, position; /* traces */
 	uint64_t cookie, sequence, rounds, succeeded;
 	double rates[LOAD_COUNT];
 } __attribute__((aligned(128)));
@@ -164,6 +165,8 @@ run_load(struct worker *w, enum load load, double seconds)
 	for (begun_ns = now->mono_ns; (double)(now->mono_ns - begun_ns) < seconds * 1e9;) {
 		if (load == LOAD_SET || (load == LOAD_MIXED && ++turn % 10 == 0))
 			w->position += run_round(w, &w->set, w->own_keys + w->position, BURST_MAX);
+		else if (load == LOAD_ASTRAY)
+			w->position += run_round(w, &w->set, w->other_keys + w->position, BURST_MAX);
 		else if (load == LOAD_HOT)
 			run_round(w, &w->get, hot_keys, BURST_MAX);
 		else
@@ -281,13 +284,16 @@ main(int argc, char **argv)
 	for (uint32_t i = 0; i < options.workers; i++)
 		start_worker(&workers[i], store);
 	for (uint32_t i = 0; i < options.workers; i++)
+		workers[i].other_keys = workers[(i + 1) % options.workers].own_keys;
+	for (uint32_t i = 0; i < options.workers; i++)
 		CHECK(pthread_create(&workers[i].thread, NULL, worker_main, &workers[i]) == 0);
 	for (uint32_t i = 0; i < options.workers; i++)
 		pthread_join(workers[i].thread, NULL);
 	store_stats(store, &stats);
 	if (stats.items != options.keys)
 		rig_fail("not all keys were stored");
-	printf("{\"bench\":\"workers\",\"workers\":%u,\"keys\":%u,\"ops_per_s\":{", options.workers, options.keys);
+	printf("{\"bench\":\"workers\",\"workers\":%u,\"keys\":%u,\"cycles_hz\":%llu,\"ops_per_s\":{",
+	    options.workers, options.keys, (unsigned long long)io_cycles_hz());
 	for (enum load load = 0; load < LOAD_COUNT; load++)
 		printf("%s\"%s\":%.0f", load ? "," : "", load_names[load],
 		    workers[0].rates[load] + workers[1].rates[load]);

@@ -11,6 +11,9 @@
 # The interface that the node uses exclusively while it runs.
 #interfaces: [eth1]
 
+# A second port in the same network, which takes over when the link is lost.
+#spare_interface: eth2
+
 # Names the node in logs and its control socket. The default is n1, or n2 with
 # --port-offset 1, and so on.
 #node_id: n1

@@ -10,17 +10,19 @@ from cable_load import LIBRARY, Cables, Load, pauses_text
 from replication import COPIES, await_replication
 
 PAUSE_S = 0.3 * cluster.LENIENCY
+# Each kind of thread that sends to other nodes has to change its port.
+SENDERS = {"n1": (), "n2": ("cluster.core=thread",), "n3": ("cluster.core=thread", "cluster.replication_cpus=[0]")}
 
 
 def lacking() -> str:
     return "" if os.path.exists(LIBRARY) else f"{LIBRARY} is not built (make all)"
 
 
-def give_spare(lab: rack.Lab, node: str) -> Cables:
+def give_spare(lab: rack.Lab, node: str, *settings: str) -> Cables:
     """Restarts the node with a second cable to the switch."""
     lab("kill", node)
     lab.add_port(node, "e1", f"q{node[1:]}")
-    lab("start", node, "--set=spare_interface=e1", "--no-huge", "--wait")
+    lab("start", node, *(f"--set={setting}" for setting in ("spare_interface=e1", *settings)), "--no-huge", "--wait")
 
     def links() -> list[dict[str, object]]:
         return list(json.loads(cluster.Asker(lab.socket_path(node), 5)("GET", "/cluster/status")[2])["links"])
@@ -46,7 +48,7 @@ def cables_of_cluster(d: Drill) -> None:
     cables = {}
     for node in d.nodes:
         await_replication(d)
-        cables[node] = give_spare(d.lab, node)
+        cables[node] = give_spare(d.lab, node, *SENDERS[node])
     await_replication(d)
     d.lab.await_settled()
     since, epochs = d.watch.now(), d.lab.epochs()

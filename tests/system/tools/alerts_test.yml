@@ -81,6 +81,18 @@ tests:
         exp_samples: [{labels: '{alertname="SlipringWorkerDeaf", instance="bad", worker="1"}', value: 1}]
       - {expr: *firing, eval_time: 7m, exp_samples: []}
 
+  - name: a spare port has no link for three minutes, and another one for a moment
+    interval: 30s
+    input_series:
+      - {series: 'slipring_interface_link_up{instance="bad", interface="eth1"}', values: 1 0 1x14}
+      - {series: 'slipring_interface_link_up{instance="bad", interface="eth2"}', values: 1 0x5 1x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="SlipringLinkDown", instance="bad", interface="eth2"}', value: 1}]
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
+
   - name: hits fall after an hour
     interval: 30s
     input_series:
