@@ -1,8 +1,8 @@
 #include "slipringd/links.h"
 
-#include <errno.h>
 #include <time.h>
 
+#include "base/check.h"
 #include "slipringd/log.h"
 #include "slipringd/nic.h"
 
@@ -32,52 +32,60 @@ has_link(const struct links *links, uint32_t side, uint32_t worker)
 	return port_read_link(port);
 }
 
-/* Returns the workers without a link. */
+/* Returns a bit for each worker without a link. */
 static uint32_t
-read_side(struct links *links, uint32_t side)
+read_side(const struct links *links, uint32_t side)
 {
 	const struct io_config *io = links->io;
-	const uint32_t before = links->down[side];
 	uint32_t down = 0;
 
 	for (uint32_t i = 0; i < io->worker_count; i++) {
-		if (!is_first_on_interface(links, i))
+		if (!is_first_on_interface(links, i) || has_link(links, side, i))
 			continue;
-		const bool is_up = has_link(links, side, i);
-
-		for (uint32_t k = i; k < io->worker_count && !is_up; k++)
+		for (uint32_t k = i; k < io->worker_count; k++)
 			down |= (uint32_t)(strcmp(io->interfaces[k], io->interfaces[i]) == 0) << k;
-		if (!is_up && !(before >> i & 1))
-			log_warn("interface %s: the link is down", interface_of(links, side, i));
-		else if (is_up && before >> i & 1)
-			log_info("interface %s: the link is up", interface_of(links, side, i));
 	}
-	return links->down[side] = down;
+	return down;
 }
 
 static void
-change_sides(struct links *links)
+log_changes(const struct links *links, uint32_t side, uint32_t before, uint32_t down)
 {
-	const uint32_t side = !links->side;
-
-	links->side = side;
-	for (uint32_t i = 0; links->workers && i < links->io->worker_count; i++)
-		mailbox_kick(links->workers[i]);
-	links->switches++;
-	log_warn("interface %s takes over from %s", interface_of(links, side, 0), interface_of(links, !side, 0));
+	for (uint32_t i = 0; i < links->io->worker_count; i++) {
+		if (!((before ^ down) >> i & 1) || !is_first_on_interface(links, i))
+			continue;
+		if (down >> i & 1)
+			log_warn("interface %s: the link is down", interface_of(links, side, i));
+		else
+			log_info("interface %s: the link is up", interface_of(links, side, i));
+	}
 }
 
+/* The log comes last, because writing it may block. */
 void
 links_look(struct links *links)
 {
-	const bool is_down = read_side(links, links->side) != 0;
+	const uint32_t sides = io_sides(links->io), former = links->side;
+	uint32_t before[IO_SIDES] = { 0 }, down[IO_SIDES] = { 0 };
 
-	if (io_sides(links->io) > 1 && read_side(links, !links->side) == 0 && is_down)
-		change_sides(links);
-	links->unlinked = links->down[links->side];
-	/* Worker 0 announces. */
-	if ((links->unlinked & 1) != *links->changes % 2)
+	for (uint32_t side = 0; side < sides; side++)
+		down[side] = read_side(links, side);
+	const uint32_t active = sides > 1 && down[former] != 0 && down[!former] == 0 ? !former : former;
+	/* The side changes before the former one counts as down, so that the node stays ready. */
+	before[active] = atomic_exchange(&links->down[active], down[active]);
+	links->side = active;
+	before[!active] = atomic_exchange(&links->down[!active], down[!active]);
+	links->unlinked = down[active];
+	if ((down[active] & 1) != *links->changes % 2) /* worker 0 announces */
 		++*links->changes;
+	links->switches += active != former;
+	for (uint32_t i = 0; active != former && links->workers && i < links->io->worker_count; i++)
+		mailbox_kick(links->workers[i]);
+	for (uint32_t side = 0; side < sides; side++)
+		log_changes(links, side, before[side], down[side]);
+	if (active != former)
+		log_warn("interface %s takes over from %s", interface_of(links, active, 0),
+		    interface_of(links, former, 0));
 }
 
 /* Returns false when the watcher is to stop. */
@@ -105,7 +113,8 @@ enum status
 links_watch(struct links *links, struct mailbox *const *workers, struct error *error)
 {
 	links->workers = workers;
-	const int failure = sem_init(&links->stop, 0, 0) == 0 ? pthread_create(&links->thread, NULL, watch, links) : errno;
+	CHECK(sem_init(&links->stop, 0, 0) == 0);
+	const int failure = pthread_create(&links->thread, NULL, watch, links);
 	if (failure)
 		return error_set(error, STATUS_UNAVAILABLE, "no thread to watch the links: %s", strerror(failure));
 	pthread_setname_np(links->thread, "links");
@@ -127,6 +136,8 @@ links_stop(struct links *links)
 void
 links_report(const struct links *links, struct links_report *report)
 {
+	/* The reverse of the order in links_look(). */
+	const uint32_t down[IO_SIDES] = { links->down[0], links->down[1] };
 	const uint32_t active = links->side;
 
 	*report = (struct links_report){ .switches = links->switches };
@@ -135,7 +146,7 @@ links_report(const struct links *links, struct links_report *report)
 			if (!is_first_on_interface(links, i))
 				continue;
 			report->list[report->count].interface = interface_of(links, side, i);
-			report->list[report->count].is_up = !(links->down[side] >> i & 1);
+			report->list[report->count].is_up = !(down[side] >> i & 1);
 			report->list[report->count++].is_active = side == active;
 		}
 }

@@ -48,11 +48,10 @@ check_direct_path(struct lane *lane, uint64_t now_ns)
 		return;
 	}
 	/* Nobody reads the socket of an idle lane, where the answer may be waiting. */
-	if (search->lost_ns == 0)
-		send_probe(&lane->direct, now_ns);
-	else if (now_ns < search->lost_ns || !lane_busy(lane))
+	if (now_ns < search->lost_ns || !lane_busy(lane))
 		return;
-	else if (++search->losses < SEARCH_LOSSES_MAX)
+	search->losses += search->lost_ns != 0;
+	if (search->losses < SEARCH_LOSSES_MAX)
 		send_probe(&lane->direct, now_ns);
 	else
 		rest(lane);
@@ -76,7 +75,8 @@ static void
 try_next_port(struct lane *lane, uint64_t now_ns)
 {
 	struct search *search = &lane->search;
-	const uint32_t most = search->has_varied ? SEARCH_TRIES_PER_WORKER * lane->direct.met.workers : SEARCH_ALIKE_MAX;
+	const uint32_t workers = lane->direct.met.workers;
+	const uint32_t most = search->has_varied ? SEARCH_TRIES_PER_WORKER * workers : SEARCH_ALIKE_MAX;
 
 	path_close(&lane->scout);
 	if (search->tries++ >= most || search->losses >= SEARCH_LOSSES_MAX || !open_scout(lane)) {

@@ -30,7 +30,7 @@ bind vfio-pci $1 $2 || exit 1
 node 'profile: virtio' 'workers: 2' "interfaces: ['$1']" "spare_interface: '$2'" {cluster} || exit 1
 echo ready
 while read number && [ $number != stop ]; do
-	echo "status $number $(slipring status --json | tr -d ' \\n') end"
+    echo "status $number $(slipring status --json | tr -d ' \\n') end"
 done
 kill -TERM $node
 wait $node
@@ -107,7 +107,7 @@ def pull_cables(in_cluster: bool) -> str:
             guest.answer("stop\n")
             status = guest.wait(r"slipringd ended with (\d+)", 2 * TIMEOUT_S)[1]
             assert status == "0", f"slipringd ended with status {status} on SIGTERM"
-            return said
         except BaseException:
             print("\n".join("    " + line[:200] for line in guest.output().splitlines()[-40:]))
             raise
+    return said

@@ -88,7 +88,8 @@ lanes_find_their_workers_and_again_after_a_restart(void **state)
 	assert_int_equal(write(fd, ZEROS ZEROS, 64), 64);
 	close(fd);
 	for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
-		snprintf(options, sizeof options, "--workers 8 --hash ports%s%s", i ? " --key-file " : "", i ? path : "");
+		snprintf(options, sizeof options, "--workers 8 --hash ports %s %s", i ? "--key-file" : "",
+		    i ? path : "");
 		struct loopback node = loopback_start(0, options);
 		struct slipring *cache = loopback_handle(node.port, changes[i]);
 

@@ -722,6 +722,25 @@ announcements_wait_for_the_link_and_follow_each_loss_of_it(void **state)
 	net.config.shared->link = 0;
 }
 
+/* Behind a hub every frame arrives at the idle port too. */
+static void
+a_node_reclaims_its_address_at_once_and_at_most_four_times_a_second(void **state)
+{
+	uint32_t sent = 0;
+
+	(void)state;
+	for (uint64_t s = 2; s < 10; s++)
+		net_timers(&net, 1 + s * NS_PER_SEC, &spares);
+	for (uint64_t ms = 0; ms < 1000; ms++) {
+		spares_reset();
+		net_reclaim(&net, 10 * NS_PER_SEC + ms * NS_PER_MS);
+		net_timers(&net, 10 * NS_PER_SEC + ms * NS_PER_MS, &spares);
+		sent += spares.used;
+		assert_true(sent > 0);
+	}
+	assert_int_equal(sent, 4);
+}
+
 static void
 rfc_5227_3_a_node_without_ipv6_announces_itself_three_times(void **state)
 {
@@ -892,6 +911,7 @@ main(void)
 		cmocka_unit_test_setup(a_start_waits_for_packets, reset_tentative),
 		cmocka_unit_test_setup(workers_use_the_addresses_when_the_one_that_announces_found_them_free, reset_tentative),
 		cmocka_unit_test_setup(rfc_3810_5_2_a_report_stands_behind_a_router_alert_and_names_each_group_once, reset),
+		cmocka_unit_test_setup(a_node_reclaims_its_address_at_once_and_at_most_four_times_a_second, reset),
 		cmocka_unit_test_setup(rfc_3810_6_2_a_query_is_answered_within_its_delay, reset),
 		cmocka_unit_test_setup(rfc_4291_appendix_a_a_link_local_address_is_made_of_the_mac, reset),
 	};

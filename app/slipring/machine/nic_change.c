@@ -227,7 +227,7 @@ find_devices(const struct cli *cli, const struct devices *devices, const char *n
 	if (!use->devices[0] || (cli->spare && !use->devices[1]))
 		return EXIT_USAGE;
 	if (use->devices[0] == use->devices[1])
-		return cli_fail(cli, EXIT_USAGE, "--spare: %s is the first port itself; name another device", cli->spare);
+		return cli_fail(cli, EXIT_USAGE, "--spare: %s is the first port itself; name another", cli->spare);
 	return EXIT_OK;
 }
 
@@ -239,7 +239,8 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 	struct error error;
 	int code;
 
-	if ((code = find_devices(cli, devices, name, use)) != EXIT_OK || (code = make_plans(cli, devices, use)) != EXIT_OK)
+	if ((code = find_devices(cli, devices, name, use)) != EXIT_OK ||
+	    (code = make_plans(cli, devices, use)) != EXIT_OK)
 		return code;
 	if (cli->yes && !may_change(cli))
 		return EXIT_REFUSED;

@@ -61,8 +61,9 @@ def sent_by_node(listener):
 
 
 def kinds(frames):
-    return {"ARP" if frame[12:14] == b"\x08\x06" else "NA" if frame[12:14] + frame[54:55] == b"\x86\xdd\x88" else "other"
-            for frame in frames}
+    """An ICMPv6 message of type 136 is a neighbour advertisement."""
+    return ({"ARP" for frame in frames if frame[12:14] == b"\x08\x06"}
+            | {"NA" for frame in frames if frame[12:14] == b"\x86\xdd" and frame[54] == 136})
 
 
 def connect(lab, address=None):
