@@ -146,8 +146,7 @@ a_read_that_has_waited_too_long_for_an_installation_is_busy(void **state)
 	pass_ms(COMMIT_WAIT_MS);
 	run_rounds(3);
 	assert_true(store_is_installing(rig.store));
-	assert_true(rig_result(get, 0, &result));
-	assert_int_equal(native_result_status(&result), OP_STATUS_BUSY_LONG_STEP);
+	assert_true(rig_result(get, 0, &result) && native_result_status(&result) == OP_STATUS_BUSY_LONG_STEP);
 	rig_settle();
 	assert_string_equal(rig_read(first), "$-1\r\n");
 }

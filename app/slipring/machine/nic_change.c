@@ -81,6 +81,7 @@ count_plan(const struct plan *plan, const struct error *error, void *count)
 struct use {
 	const struct device *devices[2]; /* the second is the spare, or NULL */
 	struct plan plans[2];
+	bool has_changes[2];
 	uint32_t count; /* of plans; a spare in the first device's IOMMU group is part of the first plan */
 };
 
@@ -235,7 +236,6 @@ int
 nic_use(struct cli *cli, const struct devices *devices, const char *name)
 {
 	struct use *use = cli_alloc(cli, sizeof *use);
-	bool has_changes[2] = { false, false };
 	struct error error;
 	int code;
 
@@ -246,13 +246,13 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		return EXIT_REFUSED;
 	const bool systemd = has_unit(), boot = systemd && !is_unit_on();
 	for (uint32_t i = 0; i < use->count; i++) {
-		has_changes[i] = plan_has_changes(nic_root(), &use->plans[i]) || boot;
-		if (cli->yes && has_changes[i] && check_free(use->devices[i], &error) != STATUS_OK)
+		use->has_changes[i] = plan_has_changes(nic_root(), &use->plans[i]) || boot;
+		if (cli->yes && use->has_changes[i] && check_free(use->devices[i], &error) != STATUS_OK)
 			return cli_fail(cli, EXIT_REFUSED, "%s", error.text);
 	}
 	json_t *object = cli->json ? use_json(cli, use) : NULL;
 	for (uint32_t i = 0; i < use->count && !cli->json; i++)
-		print_use(cli, &use->plans[i], use->devices[i], has_changes[i], boot && i + 1 == use->count);
+		print_use(cli, &use->plans[i], use->devices[i], use->has_changes[i], boot && i + 1 == use->count);
 	for (uint32_t i = 0; i < use->count && cli->yes; i++)
 		if ((code = execute_plan(cli, use, i)) != EXIT_OK) {
 			json_decref(object);
@@ -265,7 +265,7 @@ nic_use(struct cli *cli, const struct devices *devices, const char *name)
 		json_object_set_new(object, "done", json_boolean(cli->yes));
 		return json_print(object);
 	}
-	if (!cli->yes && (has_changes[0] || has_changes[1]))
+	if (!cli->yes && (use->has_changes[0] || use->has_changes[1]))
 		print_command_to_confirm(cli, name);
 	else if (!systemd)
 		printf("After each start of the machine: slipring nic apply\n");
