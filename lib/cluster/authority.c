@@ -11,6 +11,8 @@
 #include "cluster/sync.h"
 
 #define URGENT_TICK_NS (5 * NS_PER_MS) /* requests wait for the next table */
+/* A replica without the current table acknowledges nothing, and leaves the in-sync set after a quarter of a second. */
+#define URGENT_ASK_NS (20 * NS_PER_MS)
 
 enum { ROUNDS_APART = 64 }; /* the number of consecutive processes of a disk whose rounds differ */
 enum { TIMEOUTS_MAX = 5 };
@@ -116,8 +118,14 @@ asks_for(struct authority *authority, uint64_t now_ns, uint64_t digest)
 	uint32_t places = authority->config.sync ? AUTHORITY_ASKED_MAX : 1, oldest = 0;
 
 	for (uint32_t i = 0; i < places; i++) {
-		if (authority->asked_for[i].digest == digest && authority->asked_for[i].ns + AUTHORITY_ASK_NS > now_ns)
-			return false;
+		const uint64_t asked_ns = authority->asked_for[i].ns;
+
+		if (authority->asked_for[i].digest == digest && asked_ns + AUTHORITY_ASK_NS > now_ns) {
+			if (!authority->config.sync || asked_ns + URGENT_ASK_NS > now_ns)
+				return false;
+			authority->asked_for[i].ns = now_ns;
+			return true;
+		}
 		if (authority->asked_for[i].ns < authority->asked_for[oldest].ns)
 			oldest = i;
 	}

@@ -9,6 +9,8 @@
 
 #include "base/now.h"
 #include "cluster/authority.h"
+#include "cluster/sync.h"
+#include "replication/hot.h"
 
 static struct members members;
 static struct authority authority;
@@ -199,6 +201,33 @@ a_table_too_large_is_not_taken(void **state)
 	assert_int_equal(authority.coming.ring.count, 0);
 }
 
+/* Another node names a newer table every millisecond, and each answer is lost. */
+static uint32_t
+count_asks(uint32_t ms)
+{
+	uint32_t asks = 0;
+
+	for (uint32_t i = 0; i < ms; i++) {
+		struct authority_out out = { .count = 0 };
+
+		authority_heard(&authority, now_ns += NS_PER_MS, ids[1], 7, 77, &out);
+		asks += out.count == 1 && out.list[0].kind == AUTHORITY_ASK;
+	}
+	return asks;
+}
+
+/* A replica that leaves the in-sync set while another node restarts takes the quorum with it. */
+static void
+a_replica_asks_often_for_a_table_before_its_leader_gives_up(void **state)
+{
+	static struct sync sync;
+
+	(void)state;
+	assert_int_equal(count_asks(300), 3);
+	authority.config.sync = &sync;
+	assert_in_range(count_asks((uint32_t)(HOT_ACK_TIMEOUT_NS / NS_PER_MS)), 10, 15);
+}
+
 int
 main(void)
 {
@@ -209,6 +238,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(nobody_founds_while_a_live_member_has_a_table, setup, teardown),
 		cmocka_unit_test_setup_teardown(another_round_has_a_second_and_not_for_ever, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_round_of_a_suspect_holds_nobody_up, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_replica_asks_often_for_a_table_before_its_leader_gives_up, setup,
+		    teardown),
 		cmocka_unit_test_setup_teardown(a_table_too_large_is_not_taken, setup, teardown),
 		cmocka_unit_test_setup_teardown(one_more_promise_and_acceptance_decide, setup, teardown),
 	};
