@@ -162,24 +162,48 @@ count_under_load(const char *options, bool is_event_loop)
 	return counters.retries;
 }
 
-static void
-a_change_of_sockets_loses_no_answer(void **state)
+/* With one key, a write is in flight whenever the lane changes sockets. Returns whether it did so without a retry. */
+static bool
+changes_without_retry(uint16_t port, bool is_event_loop)
 {
-	(void)state;
-	for (int is_event_loop = 0; is_event_loop < 2; is_event_loop++) {
-		uint64_t retries = 1;
+	const uint64_t before = mis_steered(port, NULL);
+	struct slipring *cache = loopback_handle(port, NULL);
+	struct slipring_counters counters;
+	uint32_t done = 0;
 
-		/* A stall of the machine causes retries too, but a closed socket would cause them in every run. */
-		for (int run = 0; run < 20 && retries > 0; run++)
-			retries = count_under_load("--workers 8 --hash ports", is_event_loop);
-		assert_int_equal(retries, 0);
+	for (uint32_t i = 0; i < KEYS; i++) {
+		submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_SET, .key = "k", .key_len = 1,
+		    .done = count_success, .context = &done });
+		while (done <= i)
+			is_event_loop ? wait_as_event_loop(cache) : slipring_flush(cache);
 	}
+	slipring_counters(cache, &counters);
+	slipring_close(cache);
+	const uint64_t wrong = mis_steered(port, NULL) - before;
+	return wrong > 0 && wrong < KEYS && counters.retries == 0;
 }
 
 static void
-writes_run_once_on_a_bad_link(void **state)
+a_change_of_sockets_loses_no_answer(void **state)
+{
+	struct loopback node = loopback_start(0, "--workers 8 --hash ports");
+
+	(void)state;
+	for (int is_event_loop = 0; is_event_loop < 2; is_event_loop++) {
+		int runs = 0;
+
+		/* A stall of the machine causes retries too, but an unread socket would cause one in every run. */
+		while (!changes_without_retry(node.port, is_event_loop))
+			assert_true(++runs < 200);
+	}
+	loopback_kill(&node, SIGTERM);
+}
+
+static void
+writes_run_once_under_load_and_on_a_bad_link(void **state)
 {
 	(void)state;
+	count_under_load("--workers 8 --hash ports", true);
 	assert_true(count_under_load("--workers 8 --hash ports --loss 1 --duplicate 10 --reorder 10", false) > 0);
 }
 
@@ -257,7 +281,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lanes_find_their_workers_and_again_after_a_restart),
 		cmocka_unit_test(a_change_of_sockets_loses_no_answer),
-		cmocka_unit_test(writes_run_once_on_a_bad_link),
+		cmocka_unit_test(writes_run_once_under_load_and_on_a_bad_link),
 		cmocka_unit_test(a_search_that_cannot_succeed_ends),
 		cmocka_unit_test(a_node_on_sockets_costs_one_probe_for_each_lane),
 		cmocka_unit_test(without_a_free_descriptor_calls_still_succeed),
