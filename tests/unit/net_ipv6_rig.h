@@ -15,9 +15,9 @@ static struct pkt spare_pkts[SPARES];
 static uint8_t spare_bytes[SPARES][FRAME_ROOM];
 static struct spares spares;
 
-static uint8_t our_link_local[16] = { 0xfe, 0x80, [11] = 0xff, 0xfe, 0, 9, 1 };
-static uint8_t group_of_ours[16] = { 0xff, 2, [11] = 1, 0xff, 0, 0, 1 }; /* of fd09::1 */
-static uint8_t all_nodes[16] = { 0xff, 2, [15] = 1 };
+static const uint8_t __attribute__((unused)) our_link_local[16] = { 0xfe, 0x80, [11] = 0xff, 0xfe, 0, 9, 1 };
+static const uint8_t __attribute__((unused)) group_of_ours[16] = { 0xff, 2, [11] = 1, 0xff, 0, 0, 1 }; /* of fd09::1 */
+static const uint8_t __attribute__((unused)) all_nodes[16] = { 0xff, 2, [15] = 1 };
 
 static inline void
 spares_reset(void)
