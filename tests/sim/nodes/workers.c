@@ -173,7 +173,7 @@ send_burst(struct workers *workers, uint32_t worker)
 }
 
 static void
-parse_burst(struct workers *workers, struct worker_model *w)
+parse_burst(struct workers *workers, struct worker_model *w, struct now now)
 {
 	struct burst *burst = &w->s.burst;
 	uint32_t mails;
@@ -184,6 +184,9 @@ parse_burst(struct workers *workers, struct worker_model *w)
 	w->frames_taken = take_frames(w);
 	pipes_before(&w->pipes, burst);
 	w->busy = mails + w->frames_taken + burst->turn_count > 0;
+	/* As in worker_poll(): a request that came during a stall must not see a key that has expired for others. */
+	if (w->busy && workers->count > 1)
+		burst->now = now;
 	serve_parse(w->s.serve, burst);
 }
 
@@ -218,7 +221,7 @@ workers_step(struct workers *workers, uint32_t worker, struct now now)
 		serving_begin(&w->s, now, SPARES);
 		break;
 	case WORKER_PARSE:
-		parse_burst(workers, w);
+		parse_burst(workers, w, now);
 		break;
 	case WORKER_RUN:
 		serve_run(w->s.serve, &w->s.burst);
