@@ -21,14 +21,19 @@ is_first_on_interface(const struct links *links, uint32_t worker)
 	return io_queue_of(links->io, worker) == 0;
 }
 
-/* The drivers of the kernel's interfaces say that there is always a link. */
+/*
+ * The carrier of a kernel interface shows a loss at once, but reading it takes a free descriptor. The port needs none,
+ * and may learn of the loss a second later.
+ */
 static bool
 has_link(const struct links *links, uint32_t side, uint32_t worker)
 {
 	const struct port *port = links->ports[side][worker];
+	bool has_carrier;
 
-	if (io_uses_interfaces(&links->io->profile))
-		return port_is_usable(port) && nic_has_carrier(interface_of(links, side, worker));
+	if (io_uses_interfaces(&links->io->profile) &&
+	    nic_read_carrier(interface_of(links, side, worker), &has_carrier))
+		return port_is_usable(port) && has_carrier;
 	return port_read_link(port);
 }
 

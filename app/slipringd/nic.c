@@ -1,5 +1,6 @@
 #include "nic.h"
 
+#include <errno.h>
 #include <ifaddrs.h>
 #include <linux/bpf.h>
 #include <net/if.h>
@@ -39,11 +40,13 @@ nic_received(const char *name)
 }
 
 bool
-nic_has_carrier(const char *name)
+nic_read_carrier(const char *name, bool *has_carrier)
 {
 	struct link link;
+	const int failure = link_read(name, &link);
 
-	return link_read(name, &link) == 0 && link.carrier && link.up;
+	*has_carrier = failure == 0 && link.carrier && link.up;
+	return failure == 0 || failure == ENODEV;
 }
 
 bool

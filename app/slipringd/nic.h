@@ -29,8 +29,8 @@ enum status nic_read(const char *name, struct nic *nic, struct error *error) MUS
 enum status nic_detach_xdp(const char *name, struct error *error) MUST_USE;
 /* Frames that came in at an interface since it was made, as the kernel counts them; 0 when there is none of the name. */
 uint64_t nic_received(const char *name);
-/* Whether the cable, or what stands for it, connects the interface to somebody; false as well when there is none of the name. */
-bool nic_has_carrier(const char *name);
+/* An interface that does not exist has no carrier. Returns false if the kernel could not be asked. */
+bool nic_read_carrier(const char *name, bool *has_carrier);
 /* Name of an interface here that has the IPv4 address; false: none. */
 bool nic_find_address(const uint8_t ipv4[4], char name[16]);
 /* Names of this namespace's interfaces but lo, "a, b, c". */

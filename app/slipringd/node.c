@@ -138,7 +138,7 @@ describe_port(const struct node *node, uint32_t side, uint32_t worker, struct po
 
 	if (!node->links.ports[side][worker]) {
 		*info = (struct port_info){ .device = "-", .driver = "sockets", .numa_node = -1,
-			.tails = PORT_TAILS_OFF, .accepts_runs = true, .link_up = true, .notice = "" };
+			.tails = PORT_TAILS_OFF, .accepts_runs = true, .notice = "" };
 		return;
 	}
 	port_info(node->links.ports[side][worker], info);

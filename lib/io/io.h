@@ -175,14 +175,16 @@ struct port_info {
 	bool tx_checksum;      /* what the port offers and the profile allows */
 	enum port_tails tails;
 	bool accepts_runs;     /* UDP datagrams that another machine has sent as one always arrive cut apart */
-	bool link_up;          /* a card's or interface's carrier; vhost: a guest is connected; others say yes */
 	const char *notice;    /* what the operator is to know of the port, "" or sentences; as long as the port lives */
 	/* Totals of the device. Its queue 0 reports them and the others report 0, so a sum over workers is right. */
 	uint64_t rx_missed, rx_nombuf, tx_errors;
 	uint32_t buffers, buffers_free; /* for packets; the rest waits in the card's queues, to be filled or sent */
 };
 void port_info(struct port *port, struct port_info *info);
-/* Renews port_info.link_up for all ports of a device, and returns it. Only the device's first port asks the driver. */
+/*
+ * Whether the card or interface has a carrier, or a vhost port a guest; others say yes. Only a device's first port asks
+ * the driver, and its further ports repeat that answer.
+ */
 bool port_read_link(const struct port *port);
 /* False: the device has failed, or its driver is recovering it. It has no link then. */
 bool port_is_usable(const struct port *port);

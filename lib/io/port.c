@@ -238,7 +238,6 @@ port_info(struct port *port, struct port_info *info)
 	info->tails = port->tails;
 	info->accepts_runs = port->accepts_runs;
 	info->tx_checksum = port->tx_checksum;
-	info->link_up = health_is_good(port) && health_has_link(port);
 	info->notice = port->notice;
 	if (port->owns_device)
 		health_read_losses(port, info);

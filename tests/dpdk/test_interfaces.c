@@ -88,9 +88,8 @@ static bool
 link_becomes(struct port *port, bool up, struct port_info *info)
 {
 	for (int i = 0; i < 200; i++, usleep(10000)) {
-		port_read_link(port);
 		port_info(port, info);
-		if (info->link_up == up)
+		if (port_read_link(port) == up)
 			return true;
 	}
 	return false;

@@ -39,14 +39,9 @@ __wrap_rte_eth_link_get_nowait(uint16_t id, struct rte_eth_link *link)
 static void
 expect_link_from_one_query(struct port *const ports[2])
 {
-	struct port_info info;
-
 	link_queries = 0;
-	for (uint32_t i = 0; i < 2; i++) {
-		port_read_link(ports[i]);
-		port_info(ports[i], &info);
-		assert_int_equal(info.link_up, is_linked);
-	}
+	for (uint32_t i = 0; i < 2; i++)
+		assert_int_equal(port_read_link(ports[i]), is_linked);
 	assert_int_equal(link_queries, 1);
 }
 

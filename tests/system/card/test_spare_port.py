@@ -1,6 +1,7 @@
 """A node with a spare port. The drills `cables` and `copies-cables` pull the same cables under load."""
 import json
 import os
+import resource
 import socket
 import time
 
@@ -141,6 +142,21 @@ def test_a_switch_that_has_learned_the_idle_port_is_corrected(fresh):
     assert lab.counters()["spare_port_frames"] > 0
     assert lab.counters()["announced"] > 3
     await_links(lab, "up", "up", "e0")
+
+
+def test_a_node_without_free_descriptors_still_knows_its_links(fresh):
+    lab = with_spare(fresh)
+    connection, pid = connect(lab), lab.pid()
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    try:
+        time.sleep(0.3)  # six looks at the links
+        assert "the link is down" not in lab.log()
+        lab.plug("p1", False)
+        ping(connection)
+    finally:
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    await_links(lab, "down", "up", "e1")
 
 
 def test_a_node_starts_on_its_spare_and_after_a_crash(start, netns):
