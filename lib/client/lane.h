@@ -28,7 +28,7 @@
 
 #include "base/limits.h"
 #include "client/path.h"
-#include "client/search.h"
+#include "client/port_search.h"
 #include "client/slipring.h"
 #include "proto/native/native.h"
 

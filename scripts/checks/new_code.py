@@ -107,7 +107,8 @@ def tidy(paths: list[str], checks: str, batch_size: int, pairs_headers: bool = F
     """
     flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]
     flags += ["-D__SCE__"]  # clang's immintrin.h then leaves out what -march lacks, which is most of a file with DPDK
-    flags.append("-Ilib/client")  # the examples include <slipring.h>, as applications do
+    # The examples include <slipring.h>, as applications do. The folder comes last, so that it hides no system header.
+    flags.append("-idirafterlib/client")
     flags += [f"-Ibuild/{flavour}/gen" for flavour in ("dev", "release", "tuned")]
     due = [path for path in paths if not os.path.exists(pass_marker(path, checks))]
     sources, headers = ([path for path in due if path.endswith(suffix)] for suffix in (".c", ".h"))

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "client/search.h"
+#include "client/port_search.h"
 #include "tests/unit/loopback.h"
 
 #define ZEROS "00000000000000000000000000000000"

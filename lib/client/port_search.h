@@ -1,5 +1,5 @@
 /*
- * search.h - finds a source port from which a lane's frames reach the lane's own worker.
+ * port_search.h - finds a source port from which a lane's frames reach the lane's own worker.
  *
  * Purpose: a card chooses the worker by a hash of addresses and ports, whatever the destination port stands for. A
  *   write that arrives at another worker is copied and mailed to its owner.
@@ -12,8 +12,8 @@
  * Rejected: flow rules on the card. Cloud cards have none.
  * Threads: the handle's. Memory: a socket and a session for each scout.
  */
-#ifndef CLIENT_SEARCH_H
-#define CLIENT_SEARCH_H
+#ifndef CLIENT_PORT_SEARCH_H
+#define CLIENT_PORT_SEARCH_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "client/search.h"
+#include "client/port_search.h"
 
 #include <string.h>
 
