@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 enum { SEARCHES_WITHOUT_TABLE = 16, PREFETCH_AHEAD = 768 };
 
@@ -118,7 +119,7 @@ pass_alike(const uint8_t *at, const uint8_t *end, const struct stride *names, co
 	if (names->len == name.len && name.len < 4)
 		return at;
 	for (size_t left = (size_t)(end - at); left >= size; left -= size, at += size) {
-		__builtin_prefetch((const void *)((uintptr_t)at + PREFETCH_AHEAD));
+		prefetch_read((const void *)((uintptr_t)at + PREFETCH_AHEAD));
 		if (load_le32(at) != names->head || load_le32(at + names->size) != values->head ||
 		    load_le32(at + names->size - 6) == ending)
 			break;

@@ -7,6 +7,7 @@
 #ifndef COLLECTION_ORDER_H
 #define COLLECTION_ORDER_H
 
+#include "base/prefetch.h"
 #include "collection/packed.h"
 
 struct ordered {
@@ -42,12 +43,12 @@ order_prefetch(const struct ordered *all, uint32_t at, uint32_t count)
 
 	if (at + 2 * ahead >= count)
 		return;
-	__builtin_prefetch(all[at + 2 * ahead].element);
-	__builtin_prefetch(&all[at + 2 * ahead].element->score);
+	prefetch_read(all[at + 2 * ahead].element);
+	prefetch_read(&all[at + 2 * ahead].element->score);
 	member = all[at + ahead].element->member;
-	__builtin_prefetch(member.data);
+	prefetch_read(member.data);
 	if (member.len > 0)
-		__builtin_prefetch(member.data + member.len - 1);
+		prefetch_read(member.data + member.len - 1);
 }
 
 #endif

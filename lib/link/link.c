@@ -1,4 +1,5 @@
 /* The link's peers, the messages posted to them, and what is due when. */
+#include "base/prefetch.h"
 #include "link/state.h"
 
 #include <stdlib.h>
@@ -84,7 +85,7 @@ link_take(struct link *link, struct link_peer *peer)
 	else
 		index = link->segments_fresh++;
 	if (link->free != LINK_NONE) /* a long message takes the next one too */
-		__builtin_prefetch(&segment_at(link, link->free)->next, 1);
+		prefetch_write(&segment_at(link, link->free)->next);
 	link->free_count--;
 	peer->held++;
 	segment = segment_at(link, index);

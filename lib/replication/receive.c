@@ -1,4 +1,5 @@
 /* The replica's end of a stream: orders a leader's changes, has workers apply them, and acknowledges them. */
+#include "base/prefetch.h"
 #include "replication/state.h"
 
 #include <stdlib.h>
@@ -100,7 +101,7 @@ notes_add(struct replication *repl, struct notes *notes, const struct change *ch
 	if (notes->count == sizeof notes->cells / sizeof *notes->cells)
 		notes_flush(repl, notes, serial);
 	cell = MUTATED(&repl->config, DOUBT_BY_SLOT) ? change->slot : replica_cell(change->key);
-	__builtin_prefetch(&repl->readable.cells[cell], 1);
+	prefetch_write(&repl->readable.cells[cell]);
 	notes->cells[notes->count++] = cell;
 }
 

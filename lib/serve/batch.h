@@ -7,6 +7,7 @@
 #ifndef SERVE_BATCH_H
 #define SERVE_BATCH_H
 
+#include "base/prefetch.h"
 #include "serve/state.h"
 
 struct batch {
@@ -61,13 +62,13 @@ prefetch_value(const struct item *item)
 	const uint8_t *head = (const uint8_t *)item;
 	size_t size = item_len(item);
 
-	__builtin_prefetch(head + 64);
+	prefetch_read(head + 64);
 	if (__builtin_expect(size <= 192, 1)) {
-		__builtin_prefetch(head + size - 1);
+		prefetch_read(head + size - 1);
 		return;
 	}
 	for (size_t at = 128; at < size && at < 512; at += 64)
-		__builtin_prefetch(head + at);
+		prefetch_read(head + at);
 }
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/eight.h"
+#include "base/prefetch.h"
 #include "proto/request.h"
 
 struct client {
@@ -87,11 +88,11 @@ once_prefetch(const struct once *once, uint64_t client, uint64_t sequence)
 	uint64_t hash = mix(client ^ once->seed);
 	uint32_t set = set_of(hash, sequence);
 
-	__builtin_prefetch(&once->clients[hash & (ONCE_CLIENTS - 1)], 1);
-	__builtin_prefetch(&once->tags[set], 1);
+	prefetch_write(&once->clients[hash & (ONCE_CLIENTS - 1)]);
+	prefetch_write(&once->tags[set]);
 	/* Most results are settled soon, so the first way is usually the one that is written. */
-	__builtin_prefetch(&once->results[set], 1);
-	__builtin_prefetch(&once->slots[set], 1);
+	prefetch_write(&once->results[set]);
+	prefetch_write(&once->slots[set]);
 }
 
 /* Gives an entry to a client that has none. */

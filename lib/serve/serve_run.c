@@ -127,7 +127,7 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		const struct item *item = batch->found[i];
 
 		batch->items[batch->places[i]] = item;
-		if (item)
+		if (item && requests[batch->places[i]].op != OP_SET)
 			prefetch_value(item);
 	}
 	if (shard_has_trees(run->serve->shard))

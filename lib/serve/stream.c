@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "serve/access.h"
 #include "serve/ask.h"
 #include "serve/condition.h"
@@ -545,7 +546,7 @@ streams_parse(struct serve *serve, struct burst *burst)
 	facts_refresh(serve, &burst->now);
 	for (uint32_t i = 0; i < burst->turn_count; i++) {
 		if (i + 1 < burst->turn_count)
-			__builtin_prefetch(&serve->streams.table[burst->turns[i + 1].id.index]);
+			prefetch_read(&serve->streams.table[burst->turns[i + 1].id.index]);
 		take_turn(serve, burst, &burst->turns[i]);
 	}
 }

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 /*
  * Read by jemalloc before main. Only arenas with huge_hooks get transparent huge pages, whatever the kernel's default
@@ -589,7 +590,7 @@ static inline void
 prefetch_block(const uint8_t *block, size_t size)
 {
 	for (size_t at = 0; at < size && at < AHEAD_BYTES; at += 64)
-		__builtin_prefetch(block + at, 1);
+		prefetch_write(block + at);
 }
 
 bool

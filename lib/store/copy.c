@@ -1,5 +1,6 @@
 /* The ways in which a copy from another node or from the log enters a shard: whole, or as a patch. */
 #include "base/patch.h"
+#include "base/prefetch.h"
 #include "store/page_items.h"
 #include "store/staged.h"
 
@@ -9,9 +10,9 @@ enum { PATCHED_PAGE_MAX = 8192 };
 void
 shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot)
 {
-	__builtin_prefetch(&shard->fence->since[SCOPE_ALL][slot]);
-	__builtin_prefetch(&shard->fence->told[SCOPE_ALL][slot]);
-	__builtin_prefetch(&shard->slots.in[0].keys.visible[slot], 1);
+	prefetch_read(&shard->fence->since[SCOPE_ALL][slot]);
+	prefetch_read(&shard->fence->told[SCOPE_ALL][slot]);
+	prefetch_write(&shard->slots.in[0].keys.visible[slot]);
 	ghost_prefetch(&shard->queue.ghost, digest);
 	shard_prefetch_staged(shard, digest);
 }

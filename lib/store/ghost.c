@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "base/prefetch.h"
+
 /* Ticks of the longest window: fine against it, and 128 times below the wrap of 16 bits. */
 enum { TICKS = 512 };
 
@@ -77,7 +79,7 @@ void
 ghost_prefetch(const struct ghost *ghost, uint64_t digest)
 {
 	if (ghost->clock != 0)
-		__builtin_prefetch(set_of(ghost, digest));
+		prefetch_read(set_of(ghost, digest));
 }
 
 bool

@@ -1,5 +1,6 @@
 #include "store/growth.h"
 
+#include "base/prefetch.h"
 #include "store/hold.h"
 #include "store/hugemem.h"
 #include "store/staged.h"
@@ -255,8 +256,8 @@ move_keys(struct shard *shard, const struct now *now)
 	for (uint32_t i = 0; i < count; i++) {
 		items[i] = keymap_at(shard->map, growth->cursor + i);
 		if (items[i]) {
-			__builtin_prefetch(item_memory(items[i]));
-			__builtin_prefetch(items[i]->bytes + ITEM_HEADER_LEN);
+			prefetch_read(item_memory(items[i]));
+			prefetch_read(items[i]->bytes + ITEM_HEADER_LEN);
 		}
 	}
 	for (uint32_t i = 0; i < count; i++)

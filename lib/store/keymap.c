@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/eight.h"
+#include "base/prefetch.h"
 #include "seal/digest_four.h"
 #include "store/hugemem.h"
 
@@ -312,8 +313,8 @@ guess_in_two_levels(const struct keymap *map, const uint64_t *const digests[], u
 	struct level older = map->levels[newest - (newest > 0)], newer = map->levels[newest];
 
 	for (uint32_t i = 0; i < n; i++) {
-		__builtin_prefetch(&map->buckets[home_of(older, *digests[i])]);
-		__builtin_prefetch(&map->buckets[home_of(newer, *digests[i])]);
+		prefetch_read(&map->buckets[home_of(older, *digests[i])]);
+		prefetch_read(&map->buckets[home_of(newer, *digests[i])]);
 	}
 	for (uint32_t i = 0; i < n; i++) {
 		items[i] = guess(map, older, *digests[i]);
@@ -334,7 +335,7 @@ guess_in_level(const struct keymap *map, struct level level, const uint64_t *con
 	uint64_t further = 0; /* keys that need the full search */
 
 	for (uint32_t i = 0; i < n; i++)
-		__builtin_prefetch(&buckets[home_of(level, *digests[i])]);
+		prefetch_read(&buckets[home_of(level, *digests[i])]);
 	for (uint32_t i = 0; i < n; i++) {
 		uint32_t home = home_of(level, *digests[i]);
 		const struct bucket *bucket = &buckets[home];
@@ -351,7 +352,7 @@ guess_in_level(const struct keymap *map, struct level level, const uint64_t *con
 		}
 		items[i] = NULL;
 		if (passed(bucket, *digests[i])) {
-			__builtin_prefetch(&buckets[next_of(level, home, *digests[i])]);
+			prefetch_read(&buckets[next_of(level, home, *digests[i])]);
 			further |= 1ull << i;
 		}
 	}
@@ -524,7 +525,7 @@ keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n)
 		return;
 	}
 	for (uint32_t i = 0; i < n; i++)
-		__builtin_prefetch(keymap_at(map, positions[i]));
+		prefetch_read(keymap_at(map, positions[i]));
 }
 
 uint64_t
@@ -546,7 +547,7 @@ keymap_prefetch_home(const struct keymap *map, uint64_t digest)
 	const uint64_t only_level = __atomic_load_n(&map->only_level, __ATOMIC_RELAXED);
 
 	if (only_level != 0)
-		__builtin_prefetch(&map->buckets[home_of(level_of(only_level), digest)], 1);
+		prefetch_write(&map->buckets[home_of(level_of(only_level), digest)]);
 }
 
 uint32_t

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/prefetch.h"
 #include "base/race.h"
 #include "base/table_size.h"
 #include "store/chain.h"
@@ -302,11 +303,11 @@ prefetch_items(const void *state, const uint32_t *positions, uint32_t n)
 		return;
 	for (uint32_t i = 0; i < n; i++) {
 		keys[i] = table->keys + (size_t)slot_at(table, positions[i]) * table->key_stride;
-		__builtin_prefetch(keys[i]);
+		prefetch_read(keys[i]);
 	}
 	rte_hash_lookup_bulk_data(table->hash, keys, n, &hits, items);
 	for (; hits != 0; hits &= hits - 1)
-		__builtin_prefetch(items[__builtin_ctzll(hits)]);
+		prefetch_read(items[__builtin_ctzll(hits)]);
 }
 
 const struct keymap_ops keymap_rte_hash = {

@@ -1,5 +1,6 @@
 #include "store/load.h"
 
+#include "base/prefetch.h"
 #include "store/heat.h"
 #include "store/reclaim.h"
 #include "store/staged.h"
@@ -107,10 +108,10 @@ shard_load_prefetch(const struct shard *shard, uint64_t digest)
 {
 	const uint32_t position = keymap_home_position(shard->map, digest);
 
-	__builtin_prefetch(&shard->taken.words[position / 64], 1);
-	__builtin_prefetch(&shard->shown.words[position / 64], 1);
+	prefetch_write(&shard->taken.words[position / 64]);
+	prefetch_write(&shard->shown.words[position / 64]);
 	if (shard->expiry.pool.used > 0)
-		__builtin_prefetch(&shard->expiry.waits[position], 1);
+		prefetch_write(&shard->expiry.waits[position]);
 }
 
 void

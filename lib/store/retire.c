@@ -1,5 +1,6 @@
 /* retire.c - unlinked items wait here for the end of a grace period. */
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "store/reclaim.h"
 #include "store/shard.h"
 
@@ -134,7 +135,7 @@ next_free(struct retire_list *list, uint64_t completed, size_t *size)
 		return NULL;
 	record = chain_peek_ahead(&list->pool, &list->chain, PREFETCH_AHEAD);
 	if (record)
-		__builtin_prefetch(item_of(record), 1);
+		prefetch_write(item_of(record));
 	record = chain_peek(&list->pool, &list->chain);
 	CHECK(record);
 	item = item_of(record);

@@ -1,6 +1,7 @@
 #include "store/staged.h"
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "store/absences.h"
 #include "store/departures.h"
 #include "store/loan.h"
@@ -160,7 +161,7 @@ append_write(struct staged *staged, struct staged_write write)
 	staged->run_bytes += STAGED_RECORD_BYTES + (write.item ? write.item->value_len : 0);
 	staged_link(staged, &write, ++staged->put);
 	*staged_write_at(staged, staged->put) = write;
-	__builtin_prefetch(staged_write_at(staged, staged->put + PREFETCH_AHEAD), 1);
+	prefetch_write(staged_write_at(staged, staged->put + PREFETCH_AHEAD));
 }
 
 /* Each staged write may keep one extra item alive. The retire list must have room for all of them. */
@@ -383,10 +384,10 @@ prefetch_commits(const struct shard *shard, uint64_t last)
 	for (uint64_t at = shard->staging->gone + 1; at <= last; at++) {
 		const struct staged_write *write = staged_write_at(shard->staging, at);
 
-		__builtin_prefetch(staged_write_at(shard->staging, at + COMMIT_BATCH));
+		prefetch_read(staged_write_at(shard->staging, at + COMMIT_BATCH));
 		if (write->ended)
 			continue;
-		__builtin_prefetch(write->item, 1);
+		prefetch_write(write->item);
 		positions[n++] = write->position;
 	}
 	if (n > 1)
@@ -508,7 +509,7 @@ void
 shard_prefetch_staged(const struct shard *shard, uint64_t digest)
 {
 	if (shard->staging)
-		__builtin_prefetch(staged_key_head(shard->staging, digest), 1);
+		prefetch_write(staged_key_head(shard->staging, digest));
 }
 
 bool
@@ -637,7 +638,7 @@ shard_outcome(struct shard *shard, const struct outcome *outcome)
 
 	*staged_outcome_at(staged, staged->put) = *outcome;
 	staged_write_at(staged, staged->put)->numbered = true;
-	__builtin_prefetch(staged_outcome_at(staged, staged->put + PREFETCH_AHEAD), 1);
+	prefetch_write(staged_outcome_at(staged, staged->put + PREFETCH_AHEAD));
 }
 
 bool
@@ -696,7 +697,7 @@ staged_read_change(const struct staged *staged, uint64_t number, struct store_ch
 		return;
 	write = staged_write_at(staged, number);
 	if (number + PREFETCH_AHEAD <= staged_submitted(staged)) /* the caller reads the next items too */
-		__builtin_prefetch(staged_write_at(staged, number + PREFETCH_AHEAD)->item);
+		prefetch_read(staged_write_at(staged, number + PREFETCH_AHEAD)->item);
 	*change = (struct store_change){ .item = write->item, .version = write->version, .slot = write->slot,
 		.kind = write->kind, .joined = write->joined, .is_eviction = write->is_eviction,
 		.scope = write->kind == CHANGE_FLUSH_SLOTS ? (uint8_t)item_client_flags(write->item) : SCOPE_ALL,

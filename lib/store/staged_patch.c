@@ -1,5 +1,6 @@
 #include "store/staged_patch.h"
 
+#include "base/prefetch.h"
 #include "store/flush.h"
 #include "store/staged_ring.h"
 
@@ -56,7 +57,7 @@ static void
 prefetch_item(const struct item *item, uint32_t value_len)
 {
 	for (uint32_t at = 0; at < PREFETCHED_MAX && at < value_len + 128; at += 64)
-		__builtin_prefetch((const uint8_t *)item + at);
+		prefetch_read((const uint8_t *)item + at);
 }
 
 /* Items and bases have left the CPU's cache during a long round. Each loop lets the misses of the next one overlap. */
@@ -69,7 +70,7 @@ patch_batch(struct shard *shard, const uint64_t *numbers, uint32_t count, uint64
 	for (uint32_t i = 0; i < count; i++)
 		bases[i] = staged_replaced(shard, staged_write_at(staged, numbers[i]));
 	for (uint32_t i = 0; i < count; i++)
-		__builtin_prefetch(bases[i]);
+		prefetch_read(bases[i]);
 	for (uint32_t i = 0; i < count; i++) {
 		struct staged_write *write = staged_write_at(staged, numbers[i]);
 
@@ -102,8 +103,8 @@ staged_patch(struct shard *shard, uint64_t after)
 
 		if (!write->wants_patch || write->ended)
 			continue;
-		__builtin_prefetch(write->item);
-		__builtin_prefetch(staged_recipe_at(staged, number), 1);
+		prefetch_read(write->item);
+		prefetch_write(staged_recipe_at(staged, number));
 		numbers[count++] = number;
 		if (count < PATCH_BATCH)
 			continue;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "store/deadline.h"
 #include "store/fence.h"
 #include "store/flush.h"
@@ -189,8 +190,8 @@ struct group {
 static inline void
 prefetch_item(const struct item *item, uint32_t key_len)
 {
-	__builtin_prefetch(item_memory(item));
-	__builtin_prefetch((const void *)((uintptr_t)item + ITEM_HEADER_LEN + key_len));
+	prefetch_read(item_memory(item));
+	prefetch_read((const void *)((uintptr_t)item + ITEM_HEADER_LEN + key_len));
 }
 
 static void

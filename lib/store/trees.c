@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/prefetch.h"
 #include "base/prng.h"
 #include "store/heat.h"
 #include "store/shard.h"
@@ -309,12 +310,12 @@ trees_load_pages(const struct trees *trees, struct page_wish *wishes, uint32_t c
 		cold_count += !wish->page && wish->number != 0;
 	}
 	for (uint32_t i = 0; i < cold_count; i++)
-		__builtin_prefetch(*bucket_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES));
+		prefetch_read(*bucket_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES));
 	for (uint32_t i = 0; i < cold_count; i++)
 		places[i] = place_of(*link_of(trees, &cold[i]->name, cold[i]->number / TREE_GROUP_PAGES),
 		    cold[i]->number);
 	for (uint32_t i = 0; i < cold_count; i++)
-		__builtin_prefetch(places[i] ? page_of(*places[i]) : NULL);
+		prefetch_read(places[i] ? page_of(*places[i]) : NULL);
 	for (uint32_t i = 0; i < cold_count; i++)
 		if (places[i])
 			cold[i]->page = load_page(trees, &cold[i]->name, cold[i]->number, *places[i]);

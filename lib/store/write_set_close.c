@@ -1,4 +1,5 @@
 /* write_set_close.c - checks that a write set fits its shard, and publishes or discards its writes. */
+#include "base/prefetch.h"
 #include "store/write_set_state.h"
 
 #include <stdlib.h>
@@ -34,7 +35,7 @@ prefetch_entry(const struct write_set *set, uint32_t index)
 {
 	if (index >= set->count)
 		return;
-	__builtin_prefetch(set->entries[index].item, 1);
+	prefetch_write(set->entries[index].item);
 	keymap_prefetch_home(set->shard->map, set->entries[index].digest);
 	shard_prefetch_staged(set->shard, set->entries[index].digest);
 }

@@ -4,6 +4,7 @@
  */
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "tcp/state.h"
 
 enum {
@@ -582,8 +583,8 @@ prefetch_conn(const struct tcp *tcp, uint32_t hash)
 
 	if (tcp_ref_kind(ref) != TCP_KIND_CONN)
 		return;
-	__builtin_prefetch(&tcp->conns[tcp_ref_index(ref)]);
-	__builtin_prefetch(&tcp->conns[tcp_ref_index(ref)].rtx);
+	prefetch_read(&tcp->conns[tcp_ref_index(ref)]);
+	prefetch_read(&tcp->conns[tcp_ref_index(ref)].rtx);
 }
 
 /* What it acknowledges. */
@@ -594,9 +595,9 @@ prefetch_flight(const struct tcp *tcp, uint32_t ref)
 
 	if (tcp_ref_kind(ref) != TCP_KIND_CONN || !conn->rtx)
 		return;
-	__builtin_prefetch(conn->rtx);
-	__builtin_prefetch(conn->rtx->ring);
-	__builtin_prefetch(conn->out.first);
+	prefetch_read(conn->rtx);
+	prefetch_read(conn->rtx->ring);
+	prefetch_read(conn->out.first);
 }
 
 /* After a full burst, more input probably waits. Marks the connections whose ACK may wait for it (output.c). */
@@ -624,7 +625,7 @@ burst(struct tcp *tcp, struct tcp_segment *segments, uint32_t count)
 		n += parse(tcp, &segments[i], &parsed[n]);
 	tcp_hash_all(tcp, parsed, n);
 	for (uint32_t i = 0; i < n; i++)
-		__builtin_prefetch(&tcp->table.entries[parsed[i].hash & tcp->table.mask]);
+		prefetch_read(&tcp->table.entries[parsed[i].hash & tcp->table.mask]);
 	changes = tcp->table.changes;
 	for (uint32_t i = 0; i < n; i++)
 		prefetch_conn(tcp, parsed[i].hash);

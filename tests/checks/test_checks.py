@@ -148,7 +148,8 @@ def test_requirements(tree):
 
 
 @pytest.mark.parametrize("text,expected", [
-    ("/* TO" + "DO: more */\n", "says TO" + "DO"), ("int a; \n", "blank at the end")])
+    ("/* TO" + "DO: more */\n", "says TO" + "DO"), ("int a; \n", "blank at the end"),
+    ("void f(void *p) { __builtin_prefetch(p); }\n", "use lib/base/prefetch.h")])
 def test_words(tree, text, expected):
     status, said = check("words", tree(files={"lib/base/w.c": text}))
     assert status == 1 and expected in said

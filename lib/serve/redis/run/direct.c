@@ -1,6 +1,7 @@
 #include "serve/redis/run/direct.h"
 
 #include "base/mutation.h"
+#include "base/prefetch.h"
 #include "proto/flat.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
@@ -62,7 +63,7 @@ static void
 prefetch_rest(struct view value)
 {
 	for (uint32_t at = 448; at < value.len && at < PREFETCHED_LEN_MAX; at += 64)
-		__builtin_prefetch(value.data + at);
+		prefetch_read(value.data + at);
 }
 
 /* Near the limit, an attempt weighs what a command adds. A page that grows in place would pass unnoticed. */
