@@ -4,6 +4,7 @@ import zlib
 
 import pytest
 
+import conversations
 import resp_ends
 
 
@@ -39,6 +40,7 @@ def pytest_runtest_setup(item):
 
 def pytest_configure(config):
     resp_ends.replicas = config.getoption("--replicas")
+    conversations.at_replica = resp_ends.replicas > 0
     config.addinivalue_line("markers", "of_a_node: not for a cluster")
     config.addinivalue_line("markers", "redis_7_4: Redis 7.0 answers otherwise")
     config.addinivalue_line("markers", "flat: not with SLIPRING_TEST_PAGE_SIZE")

@@ -12,6 +12,7 @@ TEXT_KEYS = [b"k0", b"k1", b"k2", b"k3", b"\x10\x10x", "ключ".encode(), b"ta
 LETTERS = b"abcdefghijklmnopqrstuvwxyz._/"
 STORES = (b"set", b"add", b"replace", b"append", b"prepend", b"cas", b"ms")
 DATAGRAM_MAX = 1464  # what a frame of 1500 bytes leaves behind the headers
+at_replica = False  # --replicas (conftest.py)
 
 
 @dataclass
@@ -119,6 +120,8 @@ class Talker:
     def meta_get(self):
         flags, key, touches = self.meta_flags([b"k", b"s", b"t", b"c", b"v", b"v", b"f", b"O", b"q", b"u", b"h", b"l"]), self.random.choice(TEXT_KEYS), ()
         flags = [flag for flag in flags if len(flag) <= 32]  # an error, before which memcached has acted
+        if at_replica and b"h" in flags:  # the leader does not learn at once of a get that a replica has answered
+            flags.remove(b"h")
         if b"t" not in flags and self.random.random() < .2:
             flags.insert(self.random.randint(0, len(flags)), b"T" + self.exptime())
             touches = (key,)

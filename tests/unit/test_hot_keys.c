@@ -19,8 +19,8 @@
 enum { NODES = 3, WORKERS_MAX = 3, MEMORY = 12 << 20, ROUND_MS = 2, NOBODY = -1 };
 
 struct node {
-	struct replication repl;
 	struct counters counters[WORKERS_MAX];
+	struct replication repl;
 	struct store *store; /* NULL: the node is down */
 	struct serve *serves[WORKERS_MAX];
 	uint64_t boot;
