@@ -75,11 +75,14 @@ mix(uint64_t v)
 	return v ^ v >> 32;
 }
 
-/* Where the eight ways of a write's set begin, in tags and in results. */
+/*
+ * Where the eight ways of a write's set begin, in tags and in results. A client's consecutive writes have consecutive
+ * sets, so they share pages and do not compete for a set.
+ */
 static uint32_t
 set_of(uint64_t client_hash, uint64_t sequence)
 {
-	return (uint32_t)(mix(client_hash + sequence) % (ONCE_RESULTS / ONCE_WAYS) * ONCE_WAYS);
+	return (uint32_t)(((client_hash >> 32) + sequence) % (ONCE_RESULTS / ONCE_WAYS) * ONCE_WAYS);
 }
 
 void

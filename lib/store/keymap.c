@@ -381,6 +381,15 @@ keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t
 	}
 }
 
+void
+keymap_guess_own(struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[])
+{
+	if (map->ops)
+		map->ops->guess_own(map->other, digests, n, items);
+	else
+		keymap_guess(map, digests, n, items);
+}
+
 static inline struct item *
 find_in_level(const struct keymap *map, struct level level, uint64_t digest, struct view key, uint32_t *position)
 {

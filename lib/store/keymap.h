@@ -56,6 +56,7 @@ struct keymap_ops {
 	void *(*create)(uint32_t entries, struct error *error);
 	void (*destroy)(void *table);
 	void (*guess)(const void *table, const uint64_t *const digests[], uint32_t n, struct item *items[]);
+	void (*guess_own)(void *table, const uint64_t *const digests[], uint32_t n, struct item *items[]);
 	struct item *(*find)(const void *table, uint64_t digest, struct view key, uint32_t *position);
 	bool (*put)(void *table, uint64_t digest, const struct item *item, uint32_t *position);
 	void (*replace)(void *table, uint32_t position, uint64_t digest, const struct item *item);
@@ -87,6 +88,8 @@ void keymap_digest_four(const uint8_t secret[16], const struct view keys[4], uin
  * another one, keymap_find tells.
  */
 void keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[]);
+/* Owner. The same before writes. A table may remember the positions, so that keymap_find() need not search again. */
+void keymap_guess_own(struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[]);
 /* Reader. The item of a key and its position, or NULL. */
 struct item *keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t *position);
 
