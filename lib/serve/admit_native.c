@@ -6,21 +6,42 @@
 
 /* --- answers ---------------------------------------------------------------------------------- */
 
-void
-admit_protect(struct serve *serve, const struct frame_key *key, const struct reply *replies, uint32_t count)
+static uint8_t *
+payload_of(const struct reply *reply)
 {
+	return reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET;
+}
+
+static void
+sign(const struct frame_key *key, const struct reply *reply)
+{
+	const uint32_t len = reply->payload_len - SEAL_TAG_LEN;
 	struct seal_key tag_key;
 
 	memcpy(&tag_key, key->bytes, sizeof tag_key);
-	for (const struct reply *reply = replies; reply < replies + count; reply++) {
-		uint8_t *payload = reply->pkt->data + PKT_UDP_PAYLOAD_OFFSET;
-		const uint32_t len = reply->payload_len - SEAL_TAG_LEN;
+	seal_tag(&tag_key, payload_of(reply), len, payload_of(reply) + len);
+}
 
-		if (key->algorithm == AEAD_NONE)
-			seal_tag(&tag_key, payload, len, payload + len);
-		else
-			sessions_seal(serve->sessions, key, payload, reply->payload_len);
-	}
+/* All headers are written first. AES would wait for a header that was just written, and so for the frame before. */
+void
+admit_protect_all(struct serve *serve, const struct answers *answers, uint32_t count)
+{
+	for (const struct answers *of = answers; of < answers + count; of++)
+		for (uint32_t i = 0; i < of->count && of->key->algorithm != AEAD_NONE; i++)
+			sessions_begin_seal(serve->sessions, of->key, payload_of(&of->replies[i]));
+	for (const struct answers *of = answers; of < answers + count; of++)
+		for (const struct reply *reply = of->replies; reply < of->replies + of->count; reply++) {
+			if (of->key->algorithm == AEAD_NONE)
+				sign(of->key, reply);
+			else
+				sessions_seal(serve->sessions, of->key, payload_of(reply), reply->payload_len);
+		}
+}
+
+void
+admit_protect(struct serve *serve, const struct frame_key *key, const struct reply *replies, uint32_t count)
+{
+	admit_protect_all(serve, &(struct answers){ key, replies, count }, 1);
 }
 
 /* Answers a frame of which nothing is executed, never with more bytes than it had. `body` may be NULL. */

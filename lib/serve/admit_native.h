@@ -27,4 +27,14 @@ bool admit_sealed(struct serve *serve, struct burst *burst, struct frame *frame)
 /* Signs or seals the answers to a frame with the flag AUTH. Nothing may change them afterwards. */
 void admit_protect(struct serve *serve, const struct frame_key *key, const struct reply *replies, uint32_t count);
 
+/* The answers to one such frame. */
+struct answers {
+	const struct frame_key *key;
+	const struct reply *replies;
+	uint32_t count;
+};
+
+/* The same for several frames, which is faster than one by one. */
+void admit_protect_all(struct serve *serve, const struct answers *answers, uint32_t count);
+
 #endif

@@ -7,8 +7,14 @@
 #include "serve/admit_native.h"
 #include "serve/notify/notify.h"
 
+/* Answers that are signed or sealed together, when all are composed. */
+struct unprotected {
+	uint32_t count;
+	struct answers answers[BURST_MAX + BURST_PASSES_MAX]; /* frames that waited for a commit come in addition */
+};
+
 static uint32_t
-compose(struct serve *serve, struct burst *burst, struct frame *frame)
+compose(struct serve *serve, struct burst *burst, struct frame *frame, struct unprotected *unprotected)
 {
 	struct request *requests = burst->requests + frame->first;
 	struct response *responses = burst->responses + frame->first;
@@ -32,8 +38,14 @@ compose(struct serve *serve, struct burst *burst, struct frame *frame)
 	}
 	n = native_compose(frame, &context,
 	    requests, responses, &burst->now, &burst->spares, serve->config.counters, replies);
-	if (frame->authenticated)
+	if (!frame->authenticated)
+		return n;
+	if (mail) { /* it may take its answers along at once */
 		admit_protect(serve, &frame->key, replies, n);
+	} else {
+		CHECK(unprotected->count < sizeof unprotected->answers / sizeof *unprotected->answers);
+		unprotected->answers[unprotected->count++] = (struct answers){ &frame->key, replies, n };
+	}
 	return n;
 }
 
@@ -167,6 +179,9 @@ send_answered(struct serve *serve, struct burst *burst, struct mail *mail)
 void
 serve_compose(struct serve *serve, struct burst *burst)
 {
+	struct unprotected unprotected;
+
+	unprotected.count = 0;
 	if (__builtin_expect(serve->commit_wait != NULL, 0))
 		commit_wait_burst(serve, burst);
 	for (uint32_t i = 0; i < burst->frame_count; i++) {
@@ -179,7 +194,7 @@ serve_compose(struct serve *serve, struct burst *burst)
 			timing_end(burst, frame->stamp);
 			continue;
 		}
-		n = compose(serve, burst, frame);
+		n = compose(serve, burst, frame, &unprotected);
 		if (__builtin_expect(mail != NULL, 0) && mail_keeps_reply(mail)) {
 			keep_replies(mail, burst->replies + burst->reply_count, n);
 			n = 0;
@@ -192,6 +207,8 @@ serve_compose(struct serve *serve, struct burst *burst)
 			send_to_core(burst, frame, frame->flush_mail);
 		timing_end(burst, frame->stamp);
 	}
+	if (unprotected.count > 0)
+		admit_protect_all(serve, unprotected.answers, unprotected.count);
 	/* A connection's flush may have been staged just now. The core must see it before this round counts as over. */
 	if (__builtin_expect(serve_shares_writes(serve), 0))
 		shard_submit(serve->shard);

@@ -204,7 +204,13 @@ sessions_open(struct sessions *sessions, const struct keyring *keyring, const st
 }
 
 void
+sessions_begin_seal(struct sessions *sessions, const struct frame_key *key, uint8_t *frame)
+{
+	sealed_response_begin(&sessions->nonces, key->counter, frame);
+}
+
+void
 sessions_seal(struct sessions *sessions, const struct frame_key *key, uint8_t *frame, uint32_t len)
 {
-	sealed_response_seal(schedule_of(sessions, key), &sessions->nonces, key->counter, frame, len);
+	sealed_response_seal(schedule_of(sessions, key), frame, len);
 }

@@ -54,7 +54,8 @@ void sessions_tick(struct sessions *sessions, const struct now *now);
 /* Decrypts a datagram in place. If it is PROVEN or UNPROVEN, its payload is then the frame that was inside. */
 enum sessions_verdict sessions_open(struct sessions *sessions, const struct keyring *keyring, const struct now *now,
     struct datagram *datagram, struct sessions_frame *frame);
-/* Encrypts a response frame in place; `len` includes its tag. */
+/* These two encrypt a response frame in place, in this order; `len` includes its tag. */
+void sessions_begin_seal(struct sessions *sessions, const struct frame_key *key, uint8_t *frame);
 void sessions_seal(struct sessions *sessions, const struct frame_key *key, uint8_t *frame, uint32_t len);
 
 #endif

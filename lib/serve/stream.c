@@ -113,7 +113,8 @@ add_frame(struct visit *v, struct view input, uint32_t count, uint64_t stamp)
 	struct datagram *datagram = &burst->passes[burst->pass_count++];
 	struct frame *frame = &burst->frames[burst->frame_count++];
 
-	*datagram = (struct datagram){ .service = v->stream->service, .peer = v->turn->peer };
+	*datagram = (struct datagram){ .service = v->stream->service };
+	datagram->peer = v->turn->peer; /* in the initializer, GCC would copy it through the stack and stall */
 	*frame = (struct frame){ .datagram = datagram, .first = burst->request_count, .count = (uint16_t)count,
 		.service = v->stream->service, .proven = true, .turn = v->turn, .input = input, .stamp = stamp };
 	if (__builtin_expect(v->stream->body != NULL, 0)) /* body_claim() may have staged a removal */

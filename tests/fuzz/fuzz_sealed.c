@@ -63,6 +63,7 @@ check_response(const struct rig_packet *text)
 	if (!native_header_parse(view_of(text->bytes, text->len), &sent) || sent.version != NATIVE_VERSION)
 		return;
 	CHECK(rig_exchange(&receiver, &sender) == SESSIONS_PROVEN);
+	sessions_begin_seal(receiver.sessions, &receiver.frame.key, packet.bytes);
 	sessions_seal(receiver.sessions, &receiver.frame.key, packet.bytes, packet.len + AEAD_TAG_LEN);
 	CHECK(sealed_response_open(&sender.key, sent.client, packet.bytes, packet.len + AEAD_TAG_LEN, &counter));
 	CHECK(counter == sender.header.counter && native_header_parse(view_of(packet.bytes, packet.len), &got));

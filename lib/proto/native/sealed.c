@@ -89,14 +89,20 @@ sealed_request_open(const struct aead_key *key, uint8_t *packet, uint32_t len)
 /* --- responses -------------------------------------------------------------------------------- */
 
 void
-sealed_response_seal(const struct aead_key *key, struct sealed_nonces *nonces, uint64_t counter, uint8_t *frame,
-    uint32_t len)
+sealed_response_begin(struct sealed_nonces *nonces, uint64_t counter, uint8_t *frame)
 {
-	CHECK(len >= NATIVE_HEADER_LEN + NATIVE_TAG_LEN && counter <= SEALED_COUNTER_MAX);
+	CHECK(counter <= SEALED_COUNTER_MAX);
 	store_le32(frame + WINDOW_AT, load_le32(frame + FLAGS_AT) & 0xffffff);
 	store_le64(frame + COOKIE_AT, (load_le64(frame + COOKIE_AT) & ~SEALED_COUNTER_MAX) | counter);
 	store_le64(frame, RESPONSE_START | (uint64_t)(nonces->prefix | 1) << 32);
 	store_le64(frame + 8, nonces->next++);
+}
+
+void
+sealed_response_seal(const struct aead_key *key, uint8_t *frame, uint32_t len)
+{
+	/* Without sealed_response_begin(), the nonce would be bytes that repeat. */
+	CHECK(len >= NATIVE_HEADER_LEN + NATIVE_TAG_LEN && load_le32(frame) == RESPONSE_START);
 	aead_seal_with(key, frame + 4, frame, RESPONSE_CLEAR_LEN, frame + RESPONSE_CLEAR_LEN,
 	    len - RESPONSE_CLEAR_LEN - AEAD_TAG_LEN);
 }

@@ -76,10 +76,11 @@ struct sealed_nonces {
 	uint64_t next;
 };
 
-/* Encrypts a response frame in place; `len` includes its tag. `counter` is the request's. */
-void sealed_response_seal(const struct aead_key *key, struct sealed_nonces *nonces, uint64_t counter, uint8_t *frame,
-    uint32_t len);
-/* The reverse. The frame has only the boot id in its cookie then. */
+/* Gives a response frame the header of a sealed one, with a new nonce. `counter` is the request's. */
+void sealed_response_begin(struct sealed_nonces *nonces, uint64_t counter, uint8_t *frame);
+/* Then encrypts the frame in place; `len` includes its tag. */
+void sealed_response_seal(const struct aead_key *key, uint8_t *frame, uint32_t len);
+/* The reverse of both. The frame has only the boot id in its cookie then. */
 bool sealed_response_open(const struct aead_key *key, uint64_t client, uint8_t *frame, uint32_t len, uint64_t *counter);
 
 /* These are for a frame of SEALED_CHALLENGE_LEN bytes. */

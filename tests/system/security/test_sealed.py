@@ -2,6 +2,7 @@
 import os
 import random
 import re
+import signal
 import socket
 import struct
 import time
@@ -73,6 +74,23 @@ def test_one_round_trip_after_a_challenge_that_is_smaller_than_any_request(machi
         assert (response.counter, response.results[0].status) == (client.counter, native.OK)
     assert counter(machine, "mail_sent") > 0
     assert client.exchange(client.packet()).error == native.BAD_REQUEST
+
+
+def test_the_answers_of_one_burst_have_their_own_keys_and_nonces(machine, start):
+    node = start()
+    clients = [client_of(machine, algorithm=(sealed.AES, sealed.CHACHA)[i % 2]) for i in range(12)]
+    for i, client in enumerate(clients):
+        assert client.call(native.SET, b"%d" % i, bytes([i]) * 900, native.set_extras()).status == native.OK
+    node.process.send_signal(signal.SIGSTOP)
+    for i, client in enumerate(clients):  # each answer needs two frames
+        client.sock.send(client.packet(*[native.operation(native.GET, b"%d" % i)] * 2))
+    node.process.send_signal(signal.SIGCONT)
+    nonces = set()
+    for i, client in enumerate(clients * 2):
+        packet = client.sock.recv(2048)
+        nonces.add(packet[4:16])
+        assert [result.value for result in client.open(packet).results] == [bytes([i % len(clients)]) * 900]
+    assert len(nonces) == 2 * len(clients)
 
 
 def test_changed_and_truncated_frames_get_no_answer(machine, start):
