@@ -94,7 +94,11 @@ next_line(struct memcached_parser *p, struct stream_pass *pass, struct view *lin
 	}
 	if (!lf && left > MEMCACHED_LINE_MAX)
 		pass->wanted = left + 1; /* or a connection that holds as much as it may unasked would wait for us */
-	return lf && !pass->close && memcached_text_line(p->payload, p->at, line, next);
+	if (!lf || pass->close)
+		return false;
+	*line = memcached_text_trim(view_of(start, left));
+	*next = p->at + left + 1;
+	return true;
 }
 
 /* The request stands alone in this pass; its value is asked for. */

@@ -74,7 +74,7 @@ grow(struct memcached_stream *stream)
 }
 
 void
-memcached_stream_put(struct memcached_stream *stream, struct view bytes)
+memcached_stream_put_pieces(struct memcached_stream *stream, struct view bytes)
 {
 	while (bytes.len > 0 && !stream->full) {
 		size_t len = room(stream);
@@ -107,23 +107,19 @@ memcached_stream_value(struct memcached_stream *stream, struct view bytes, uint1
 }
 
 void
-memcached_stream_text(struct memcached_stream *stream, const char *text)
-{
-	memcached_stream_put(stream, view_text(text));
-}
-
-void
-memcached_stream_char(struct memcached_stream *stream, char c)
-{
-	memcached_stream_put(stream, view_of(&c, 1));
-}
-
-void
 memcached_stream_number(struct memcached_stream *stream, uint64_t number)
 {
 	char digits[20];
 	uint32_t at = sizeof digits;
 
+	if (number < 1000) { /* flags and lengths mostly are; a copy would wait for the digits' stores */
+		if (number >= 100)
+			memcached_stream_char(stream, (char)('0' + number / 100));
+		if (number >= 10)
+			memcached_stream_char(stream, (char)('0' + number / 10 % 10));
+		memcached_stream_char(stream, (char)('0' + number % 10));
+		return;
+	}
 	do {
 		digits[--at] = (char)('0' + number % 10);
 		number /= 10;

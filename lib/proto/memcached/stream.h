@@ -52,11 +52,36 @@ struct memcached_stream memcached_stream_of_buffer(void *buffer, uint32_t size);
 /* `gather` has MEMCACHED_STREAM_GATHER bytes. */
 struct memcached_stream memcached_stream_of_outq(struct blocks *blocks, struct outq *out, void *gather);
 
-void memcached_stream_put(struct memcached_stream *stream, struct view bytes);
+/* The slow half of the next function, for bytes that may not fit the room that is left. */
+void memcached_stream_put_pieces(struct memcached_stream *stream, struct view bytes);
+
+static inline void
+memcached_stream_put(struct memcached_stream *stream, struct view bytes)
+{
+	uint8_t *at = stream->at;
+
+	if (stream->full || bytes.len == 0 || (size_t)(stream->end - at) < (size_t)bytes.len + MEMCACHED_STREAM_RESERVE) {
+		memcached_stream_put_pieces(stream, bytes);
+		return;
+	}
+	stream->at = at + bytes.len;
+	memcpy(at, bytes.data, bytes.len);
+}
+
+static inline void
+memcached_stream_text(struct memcached_stream *stream, const char *text)
+{
+	memcached_stream_put(stream, view_text(text));
+}
+
+static inline void
+memcached_stream_char(struct memcached_stream *stream, char c)
+{
+	memcached_stream_put(stream, view_of(&c, 1));
+}
+
 /* An item's bytes: referred to when they are many and the stream can; pins: the item's, or NULL. */
 void memcached_stream_value(struct memcached_stream *stream, struct view bytes, uint16_t *pins);
-void memcached_stream_text(struct memcached_stream *stream, const char *text);
-void memcached_stream_char(struct memcached_stream *stream, char c);
 void memcached_stream_number(struct memcached_stream *stream, uint64_t number);
 
 struct memcached_stream_mark memcached_stream_mark(const struct memcached_stream *stream);

@@ -18,10 +18,21 @@ memcached_text_fixed(enum memcached_line line)
 	}
 }
 
+struct view
+memcached_text_trim(struct view line)
+{
+	const uint8_t *nul;
+
+	if (line.len > 1 && line.data[line.len - 1] == '\r')
+		line.len--;
+	nul = memchr(line.data, '\0', line.len);
+	return view_of(line.data, nul ? (uint32_t)(nul - line.data) : line.len);
+}
+
 bool
 memcached_text_line(struct view payload, uint32_t at, struct view *line, uint32_t *next)
 {
-	const uint8_t *start = payload.data + at, *lf, *nul;
+	const uint8_t *start = payload.data + at, *lf;
 	uint32_t len;
 
 	if (at >= payload.len)
@@ -31,10 +42,7 @@ memcached_text_line(struct view payload, uint32_t at, struct view *line, uint32_
 		return false;
 	len = (uint32_t)(lf - start);
 	*next = at + len + 1;
-	if (len > 1 && start[len - 1] == '\r')
-		len--;
-	nul = memchr(start, '\0', len);
-	*line = view_of(start, nul ? (uint32_t)(nul - start) : len);
+	*line = memcached_text_trim(view_of(start, len));
 	return true;
 }
 

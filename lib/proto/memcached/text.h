@@ -32,6 +32,8 @@ struct view memcached_text_fixed(enum memcached_line line);
  * *next is where the following line or data block starts.
  */
 bool memcached_text_line(struct view payload, uint32_t at, struct view *line, uint32_t *next);
+/* The same for the bytes before an LF that the caller has found. */
+struct view memcached_text_trim(struct view line);
 
 enum { MEMCACHED_TOKENS_MAX = 23 };
 
