@@ -29,12 +29,18 @@ endpoint_is_ipv6(const struct endpoint *endpoint)
 	return endpoint->local != ENDPOINT_IPV4;
 }
 
+/* One store writes the address, because a load that spans several recent stores waits until they are done. */
 static inline void
 endpoint_map_ipv4(uint8_t ip[16], const void *ipv4)
 {
-	memset(ip, 0, 10);
-	memset(ip + 10, 0xff, 2);
-	memcpy(ip + 12, ipv4, 4);
+	typedef uint32_t words __attribute__((vector_size(16)));
+	typedef uint8_t bytes __attribute__((vector_size(16)));
+	words mapped = (words)(bytes){ 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff };
+	uint32_t last;
+
+	memcpy(&last, ipv4, sizeof last);
+	mapped[3] = last;
+	memcpy(ip, &mapped, sizeof mapped);
 }
 
 static inline bool

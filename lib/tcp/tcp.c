@@ -325,8 +325,8 @@ fill_turn(struct tcp *tcp, struct tcp_conn *conn, struct turn *turn)
 		.reason = conn->state == TCP_GONE ? conn->reason : 0,
 		.out = &conn->out,
 		.blocks = &tcp->blocks,
-		.peer = conn->peer,
 	};
+	turn->peer = conn->peer; /* in the initializer, GCC would copy it through the stack and stall */
 	if (turn->opened)
 		turn->opened_ns = tcp->now_ns - (uint64_t)(tcp->now_ms - conn->opened_ms) * NS_PER_MS;
 	conn->flags |= CONN_OPENED;
