@@ -17,6 +17,7 @@
 #include "base/histogram.h"
 #include "bench/frames.h"
 #include "bench/rig.h"
+#include "bench/sealer.h"
 #include "net/net.h"
 
 enum {
@@ -33,10 +34,13 @@ struct options {
 	uint16_t value_len, ops;
 	enum op op;
 	double theta;
-	bool huge, checksums;
+	bool huge, checksums, sealed, rte_hash, steady;
 };
 
 struct pipeline {
+	struct sealer sealer;
+	uint64_t challenged_ns;
+	bool seals; /* the frames from now on */
 	struct options options;
 	struct rig rig;
 	struct net net;
@@ -49,6 +53,17 @@ struct pipeline {
 	uint64_t frames, replies, checked, wrong;
 };
 
+static void
+advance_clock(struct pipeline *p, uint32_t rounds)
+{
+	struct now *now = &p->rig.burst.now;
+
+	if (p->options.steady)
+		now->mono_ns += rounds * RIG_STEADY_ROUND_NS;
+	else
+		rig_now(now);
+	sealer_set_time(&p->sealer, (now->mono_ns - p->challenged_ns) / NS_PER_MS);
+}
 
 /* Stands for port_rx: the frames are in the first-level cache, as after a copy from a ring. */
 static void
@@ -59,8 +74,10 @@ receive(struct pipeline *p, const struct template *t, const uint32_t *trace, uin
 		p->pkts[i].len = t->len;
 		memcpy(p->keys[i], trace + i * t->ops, t->ops * sizeof *trace);
 		template_write(t, p->pkts[i].data, p->sequence, p->cookie, p->keys[i], p->slots);
+		if (p->seals)
+			p->pkts[i].len = sealer_seal(&p->sealer, &p->link, p->pkts[i].data, t->len);
 		if (p->options.checksums)
-			frame_checksum(p->pkts[i].data, t->len);
+			frame_checksum(p->pkts[i].data, p->pkts[i].len);
 		p->sequence += t->ops;
 	}
 	rig_refill(&p->rig);
@@ -99,6 +116,8 @@ check_reply(struct pipeline *p, const struct pkt *pkt, uint64_t first_sequence, 
 	struct native_result result;
 	uint32_t results = 0, frame;
 
+	if (p->seals && !sealer_open(&p->sealer, 1, pkt->data, pkt->len))
+		rig_fail("a reply cannot be decrypted");
 	if (!native_header_parse(payload, &header) || header.error)
 		rig_fail("a reply is malformed or refuses its request");
 	frame = (uint32_t)(header.sequence - first_sequence) / ops;
@@ -143,7 +162,7 @@ run(struct pipeline *p, const struct template *t, const uint32_t *trace, uint32_
 		uint64_t first = p->sequence;
 
 		if (round % 16 == 0)
-			rig_now(&p->rig.burst.now);
+			advance_clock(p, 16);
 		receive(p, t, trace + position, BURST_MAX);
 		position = position + 2 * step <= TRACE_LEN ? position + step : 0;
 		measured_round(p, BURST_MAX, at);
@@ -156,27 +175,57 @@ run(struct pipeline *p, const struct template *t, const uint32_t *trace, uint32_
 	}
 }
 
-/* A first request without a cookie: the challenge brings one. */
-static void
-handshake(struct pipeline *p)
+/* Returns the answer to a request without a valid cookie, which is a challenge. */
+static const struct pkt *
+ask_first(struct pipeline *p)
 {
-	struct native_header header;
 	struct template get;
 	uint64_t at[STAGE_COUNT + 1];
 	const uint32_t none[BURST_MAX] = { 0 };
-	struct pkt *pkt;
 
 	CHECK(template_init(&get, &p->link, 1, OP_GET, 1, 0));
-	rig_now(&p->rig.burst.now);
+	advance_clock(p, 1);
 	receive(p, &get, none, 1);
 	measured_round(p, 1, at);
 	if (p->rig.burst.reply_count != 1)
 		rig_fail("no answer to the first request");
-	pkt = p->rig.burst.replies[0].pkt;
+	return p->rig.burst.replies[0].pkt;
+}
+
+static void
+handshake(struct pipeline *p)
+{
+	const struct pkt *pkt = ask_first(p);
+	struct native_header header;
+
 	if (!native_header_parse(view_of(pkt->data + TEMPLATE_NATIVE, (uint32_t)(pkt->len - TEMPLATE_NATIVE)), &header)
 	    || header.cookie == 0)
 		rig_fail("the first answer has no cookie");
 	p->cookie = header.cookie;
+}
+
+static void
+begin_sealing(struct pipeline *p)
+{
+	const struct pkt *pkt;
+
+	p->seals = true;
+	pkt = ask_first(p);
+	if (!sealer_take_challenge(&p->sealer, pkt->data, pkt->len))
+		rig_fail("the first sealed answer is no challenge");
+	p->challenged_ns = p->rig.burst.now.mono_ns;
+}
+
+static const struct serve_secrets *
+make_secrets(void)
+{
+	static struct serve_secrets secrets;
+	uint8_t key[AEAD_KEY_LEN];
+
+	sealer_shared_key(key);
+	secrets.keyring = keyring_create(1);
+	CHECK(secrets.keyring && keyring_add(secrets.keyring, key, 0));
+	return &secrets;
 }
 
 static void
@@ -238,8 +287,9 @@ print_report(const struct pipeline *p)
 
 static const char usage[] =
     "usage: bench_pipeline [--op get|set] [--ops N] [--keys N] [--value BYTES] [--zipf THETA]\n"
-    "                      [--rounds N] [--checksums] [--huge]\n"
+    "                      [--rounds N] [--checksums] [--huge] [--sealed] [--rte-hash] [--steady]\n"
     "Times the worker's stages on bursts of 32 prebuilt frames; one line of JSON on stdout.\n"
+    "--sealed: the frames are encrypted.\n" RIG_OPTIONS_HELP
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options
@@ -247,7 +297,8 @@ parse_options(int argc, char **argv)
 {
 	static const struct option longs[] = { { "op", 1, 0, 'o' }, { "ops", 1, 0, 'n' }, { "keys", 1, 0, 'k' },
 		{ "value", 1, 0, 'v' }, { "zipf", 1, 0, 'z' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
-		{ "checksums", 0, 0, 'C' }, { 0 } };
+		{ "checksums", 0, 0, 'C' }, { "sealed", 0, 0, 'e' }, { "rte-hash", 0, 0, 'R' }, { "steady", 0, 0, 'S' },
+		{ 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .ops = 1, .op = OP_GET };
 
 	for (int c; (c = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
@@ -259,6 +310,9 @@ parse_options(int argc, char **argv)
 		case 'z': options.theta = atof(optarg); break;
 		case 'r': options.rounds = (uint32_t)atoi(optarg); break;
 		case 'H': options.huge = true; break;
+		case 'e': options.sealed = true; break;
+		case 'R': options.rte_hash = true; break;
+		case 'S': options.steady = true; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
 		}
@@ -279,6 +333,11 @@ main(int argc, char **argv)
 	uint32_t *trace;
 
 	p->options = parse_options(argc, argv);
+	if (p->options.sealed) {
+		sealer_init(&p->sealer);
+		p->rig.config.secrets = make_secrets();
+	}
+	p->rig.table = p->options.rte_hash ? &keymap_rte_hash : NULL;
 	rig_start(&p->rig, "bench_pipeline", p->options.huge, p->options.keys, p->options.value_len);
 	p->slots = slots_create(p->options.keys);
 	start_net(p);
@@ -290,6 +349,8 @@ main(int argc, char **argv)
 	histogram_init(&p->rounds);
 	handshake(p);
 	preload(p);
+	if (p->options.sealed)
+		begin_sealing(p);
 	run(p, &t, trace, WARM_ROUNDS < p->options.rounds ? WARM_ROUNDS : p->options.rounds, false);
 	run(p, &t, trace, p->options.rounds, true);
 	print_report(p);

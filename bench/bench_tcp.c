@@ -38,7 +38,7 @@ static const char *const stage_names[] = { "net_input", "tcp_input", "serve_pars
 struct options {
 	uint32_t keys, rounds, connections, pipeline;
 	uint16_t value_len;
-	bool steady, memcached, huge, checksums, set, users;
+	bool steady, memcached, huge, checksums, set, users, rte_hash;
 	const struct everyday_load *load; /* NULL: GETs or SETs */
 };
 
@@ -66,7 +66,7 @@ advance_clock(struct bench *b)
 		rig_now(now);
 		return;
 	}
-	now->mono_ns += 20 * NS_PER_US;
+	now->mono_ns += RIG_STEADY_ROUND_NS;
 	rig_ns_per_cycle = 0; /* no command is slow */
 }
 
@@ -321,7 +321,7 @@ static const char usage[] =
     "--set: SETs instead, at most 8 in a pipeline.\n"
     "--users: the client is a user with a pattern of keys.\n"
     "--load: Redis commands on collections instead (bench/everyday.h), at most 4 steps in a pipeline.\n"
-    "--steady: each round takes 20 us by the node's clock, so that timers do not change a count of instructions.\n"
+    RIG_OPTIONS_HELP
     "--checksums: verified and written in software, as on a port without offload.\n";
 
 static struct options
@@ -330,7 +330,7 @@ parse_options(int argc, char **argv)
 	static const struct option longs[] = { { "protocol", 1, 0, 'p' }, { "connections", 1, 0, 'c' }, { "pipeline", 1, 0, 'n' },
 		{ "keys", 1, 0, 'k' }, { "value", 1, 0, 'v' }, { "rounds", 1, 0, 'r' }, { "huge", 0, 0, 'H' },
 		{ "checksums", 0, 0, 'C' }, { "set", 0, 0, 's' }, { "load", 1, 0, 'l' }, { "users", 0, 0, 'u' },
-		{ "steady", 0, 0, 'S' }, { 0 } };
+		{ "steady", 0, 0, 'S' }, { "rte-hash", 0, 0, 'R' }, { 0 } };
 	struct options options = { .keys = 1000000, .rounds = 20000, .value_len = 64, .connections = 1024, .pipeline = 1 };
 	bool is_known = true;
 
@@ -346,6 +346,7 @@ parse_options(int argc, char **argv)
 		case 's': options.set = true; break;
 		case 'l': options.load = everyday_find(optarg); is_known = options.load != NULL; break;
 		case 'u': options.users = true; break;
+		case 'R': options.rte_hash = true; break;
 		case 'S': options.steady = true; break;
 		case 'C': options.checksums = true; break;
 		default: fputs(usage, stderr); exit(2);
@@ -391,6 +392,7 @@ main(int argc, char **argv)
 	b->rig.config.steps = &steps;
 	b->rig.config.acl = b->options.users ? make_users() : NULL;
 	b->rig.config.times_scripts = true;
+	b->rig.table = b->options.rte_hash ? &keymap_rte_hash : NULL;
 	rig_start(&b->rig, "bench_tcp", b->options.huge, b->options.keys, b->options.value_len);
 	b->client = (struct tcp_client){ .link = { .mac = { 2, 0, 0, 0, 0, 2 }, .peer_mac = { 2, 0, 0, 0, 0, 1 }, .peer_ip = { 10, 9, 0, 1 } },
 		.memcached = b->options.memcached, .checksums = b->options.checksums, .value_len = b->options.value_len };

@@ -18,6 +18,7 @@
 #include "bench/workload.h"
 #include "serve/serve.h"
 #include "store/arena.h"
+#include "store/keymap_rte.h"
 #include "store/reclaim.h"
 
 enum {
@@ -26,8 +27,14 @@ enum {
 	RIG_BUFFER_COUNT = RIG_RECEIVE_COUNT + SPARE_MAX,
 };
 
+#define RIG_STEADY_ROUND_NS (20 * NS_PER_US)
+#define RIG_OPTIONS_HELP \
+	"--rte-hash: the table of a node with a card, instead of the compact one.\n" \
+	"--steady: each round takes 20 us by the node's clock, so that timers do not change a count of instructions.\n"
+
 struct rig {
 	const char *name;
+	const struct keymap_ops *table; /* for rig_start(); NULL: the compact one */
 	struct counters counters;
 	struct serve_config config;
 	struct serve *serve;
@@ -165,8 +172,9 @@ rig_start_serve(struct rig *rig, struct store *store)
 static inline void
 rig_start(struct rig *rig, const char *name, bool huge, uint32_t keys, uint32_t value_len)
 {
-	const struct store_config store = rig_store_config(keys, value_len);
+	struct store_config store = rig_store_config(keys, value_len);
 
+	store.table = rig->table;
 	rig_start_eal(name, huge);
 	rig_start_serve(rig, rig_start_store(&store));
 	reclaim_register();

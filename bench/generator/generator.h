@@ -18,8 +18,8 @@
 #include <rte_mbuf.h>
 
 #include "base/histogram.h"
+#include "bench/sealer.h"
 #include "bench/tcp_client.h"
-#include "proto/native/sealed.h"
 
 enum {
 	PORT = 0,
@@ -77,15 +77,9 @@ struct stats {
 	uint64_t longest_turn_tsc; /* of the open loop: the generator's own stalls */
 };
 
-struct sealing {
-	struct aead_key key;
-	struct sealed_header header; /* of the last request */
-	struct sealed_challenge challenge;
-	uint64_t challenged_tsc;
-};
-
 struct generator {
-	struct sealing sealing;
+	struct sealer sealer;
+	uint64_t challenged_tsc; /* of the sealer */
 	struct options options;
 	struct rte_mempool *pool;
 	uint16_t *slots;
@@ -177,12 +171,9 @@ void phases_drain(struct generator *g);
 /* Stores every key and reads every key back; what is missing or lost is tried again. */
 void phases_preload(struct generator *g);
 
-/* sealing.c: encrypted frames. Lengths are those of Ethernet frames. */
+/* sealing.c: encrypted frames. */
 void sealing_meet(struct generator *g);
 void sealing_set_time(struct generator *g, uint64_t tsc);
-/* Returns the new length. */
-uint16_t sealing_seal(struct generator *g, uint8_t *frame, uint16_t len);
-bool sealing_open(const struct generator *g, uint8_t *frame, uint32_t len);
 
 /* node.c: what a server is asked besides: its MAC; a node, also a cookie. */
 void node_meet(struct generator *g);

@@ -86,7 +86,7 @@ take_frame(struct generator *g, uint8_t *frame, uint32_t len, uint64_t now)
 
 	if (len < TEMPLATE_OPS || load_be16(frame + 12) != 0x0800 || frame[ETHERNET_HEADER_LEN + 9] != 17)
 		return;
-	if (g->seals && !sealing_open(g, frame, len))
+	if (g->seals && !sealer_open(&g->sealer, g->client, frame, len))
 		return;
 	if (g->options.mode != MODE_ECHO) {
 		take_reply(g, frame, len, now);

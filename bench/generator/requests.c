@@ -24,7 +24,7 @@ request_write(struct generator *g, struct rte_mbuf *m, uint64_t due_tsc)
 	template_write(t, frame, g->base + (g->next << stride_shift(t->ops)), g->cookie,
 	    g->keys + g->keys_at, g->slots);
 	if (g->seals)
-		rte_pktmbuf_append(m, (uint16_t)(sealing_seal(g, frame, t->len) - t->len));
+		rte_pktmbuf_append(m, (uint16_t)(sealer_seal(&g->sealer, &g->options.link, frame, t->len) - t->len));
 	if (g->options.checksums)
 		frame_checksum(frame, rte_pktmbuf_data_len(m));
 	g->keys_at += t->ops;
