@@ -215,6 +215,27 @@ port_refill(struct port *port, struct spares *spares)
 		spares->size += fill(port, spares->pkts + spares->size, SPARE_MAX - spares->size);
 }
 
+uint32_t
+port_renew(const struct port *port, struct pkt *pkts, uint32_t n, struct spares *renewed)
+{
+	uint32_t left = 0, count = 0;
+
+	CHECK(renewed->size == 0);
+	for (uint32_t i = 0; i < n; i++) {
+		struct rte_mbuf *mbuf = pkts[i].handle;
+
+		if (pkts[i].disposition == PKT_DONE && mbuf->pool == port->pool && mbuf->nb_segs == 1 &&
+		    RTE_MBUF_DIRECT(mbuf) && rte_mbuf_refcnt_read(mbuf) == 1) {
+			rte_pktmbuf_reset(mbuf);
+			pkt_of(&renewed->pkts[count++], mbuf);
+		} else {
+			pkts[left++] = pkts[i];
+		}
+	}
+	renewed->size = count;
+	return left;
+}
+
 void
 port_release(struct port *port, struct spares *spares)
 {

@@ -140,6 +140,11 @@ bool port_has_backlog(const struct port *port); /* on the port's lcore */
 bool port_can_segment(const struct port *port);
 /* Refills spares: used ones are replaced by fresh packets; size shrinks when the pool is empty. */
 void port_refill(struct port *port, struct spares *spares) ON_WORKER;
+/*
+ * Moves those of n received packets that are PKT_DONE to the empty `renewed`, as fresh ones. That costs less than to
+ * free them and take others. Returns how many packets are left, in their order.
+ */
+uint32_t port_renew(const struct port *port, struct pkt *pkts, uint32_t n, struct spares *renewed) ON_WORKER;
 /* Frees all spares that are left, and the backlog. */
 void port_release(struct port *port, struct spares *spares) ON_WORKER;
 

@@ -7,7 +7,7 @@
 
 /* Where frames go; `full`: no packet or no place is left. */
 struct sink {
-	struct spares *spares;
+	struct spares *renewed, *spares;
 	struct tcp_frame *frames;
 	uint32_t count, max;
 	uint32_t segments; /* in these frames; `max` limits them too, so that bulk frames do not lengthen a round */
@@ -26,7 +26,8 @@ take(struct sink *sink)
 {
 	struct pkt *pkt;
 
-	if (sink->segments >= sink->max || !(pkt = spares_take(sink->spares))) {
+	if (sink->segments >= sink->max ||
+	    !((pkt = spares_take(sink->renewed)) || (pkt = spares_take(sink->spares)))) {
 		sink->full = true;
 		return NULL;
 	}
@@ -587,7 +588,8 @@ defers_ack(struct tcp_conn *conn)
 uint32_t
 tcp_output(struct tcp *tcp, uint64_t now_ns, struct spares *spares, struct tcp_frame *frames, uint32_t max)
 {
-	struct sink sink = { .spares = spares, .frames = frames, .max = max };
+	struct sink sink = { .renewed = tcp->config.renewed ? tcp->config.renewed : spares, .spares = spares,
+		.frames = frames, .max = max };
 	struct tcp_conn *deferred[BURST_MAX];
 	uint32_t deferred_count = 0;
 

@@ -70,6 +70,7 @@ struct tcp_config {
 	struct tcp_peer *peers;       /* connections_max zeroed records that outlive a crash (orphans.h), or NULL */
 	struct tcp_peer *orphans;     /* connections of a former process, sorted by tcp_peer_compare() */
 	uint32_t orphan_count;
+	struct spares *renewed;       /* tcp_output() takes these packets before any spare; NULL: there are none */
 	struct turn_store *stores;    /* of a filter above the transport, by connection index; NULL: there is none */
 	refusal_report *report_refusal; /* is told of connections that meet a limit; NULL: nobody is */
 };

@@ -97,6 +97,35 @@ the_sum_for_segmentation_lacks_the_length(void **state)
 	}
 }
 
+/* A merged frame has several buffers, and its flags would ask the driver to cut a reply into segments. */
+static void
+only_whole_finished_packets_are_renewed_and_lose_their_flags(void **state)
+{
+	enum { TO_SEND, FINISHED, CHAINED, SHARED, COUNT };
+	struct rte_mbuf *mbufs[COUNT];
+	struct pkt pkts[COUNT], fresh[COUNT];
+	struct spares renewed = { .pkts = fresh };
+
+	(void)state;
+	role_worker_begin();
+	assert_int_equal(rte_pktmbuf_alloc_bulk(port->pool, mbufs, COUNT), 0);
+	for (int i = 0; i < COUNT; i++)
+		pkts[i] = (struct pkt){ .handle = mbufs[i], .disposition = i == TO_SEND ? PKT_SEND : PKT_DONE };
+	mbufs[FINISHED]->ol_flags = RTE_MBUF_F_TX_TCP_SEG;
+	mbufs[FINISHED]->data_off = 0;
+	assert_int_equal(rte_pktmbuf_chain(mbufs[CHAINED], rte_pktmbuf_alloc(port->pool)), 0);
+	rte_mbuf_refcnt_update(mbufs[SHARED], 1);
+
+	assert_int_equal(port_renew(port, pkts, COUNT, &renewed), COUNT - 1);
+	assert_true(pkts[0].handle == mbufs[TO_SEND] && pkts[1].handle == mbufs[CHAINED] &&
+	    pkts[2].handle == mbufs[SHARED]);
+	assert_true(renewed.size == 1 && fresh->handle == mbufs[FINISHED] && fresh->disposition == PKT_PENDING);
+	assert_int_equal(mbufs[FINISHED]->ol_flags, 0);
+	assert_true(fresh->data - (uint8_t *)mbufs[FINISHED]->buf_addr >= PKT_HEADROOM && fresh->room >= FRAME_LEN_MAX);
+	rte_pktmbuf_free(mbufs[SHARED]);
+	rte_pktmbuf_free_bulk(mbufs, COUNT);
+}
+
 static ON_MAIN uint32_t
 merged_len(const char *driver, uint16_t descriptors, uint16_t mtu)
 {
@@ -131,6 +160,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(checksums_that_a_driver_refuses_are_computed_in_software),
 		cmocka_unit_test(the_sum_for_segmentation_lacks_the_length),
+		cmocka_unit_test(only_whole_finished_packets_are_renewed_and_lose_their_flags),
 		cmocka_unit_test(merged_frames_leave_mlx5_a_long_ring),
 	};
 

@@ -21,6 +21,7 @@
 #include "base/endpoint.h"
 #include "base/roles.h"
 #include "bench/frames.h"
+#include "io/port.h"
 #include "proto/stream.h"
 #include "slipringd/worker/worker.h"
 #include "store/reclaim.h"
@@ -110,7 +111,7 @@ start(void **state)
 static void
 transmit(uint8_t flags, const void *bytes, uint32_t len)
 {
-	struct rte_mbuf *mbuf = rte_pktmbuf_alloc(t.pool);
+	struct rte_mbuf *mbuf = rte_pktmbuf_alloc(t.port->pool); /* as a card does, so the reply may begin in it */
 	static uint8_t segment[SEG_BYTES_MAX];
 	struct seg seg = seg_none();
 	uint8_t *frame, *ip;
@@ -212,6 +213,7 @@ receive(uint32_t ms, bool hold, struct seg *seg)
 		assert_true(RTE_MBUF_HAS_EXTBUF(mbuf->next) && mbuf->next->data_len >= PORT_TAIL_MIN);
 		t.referred++;
 	}
+	assert_true(seg->payload_len == 0 || (int32_t)(seg->seq - t.ack) <= 0); /* no segment overtakes another */
 	if (seg->seq == t.ack && seg->payload_len) {
 		assert_true(t.got_len + seg->payload_len <= sizeof t.got);
 		memcpy(t.got + t.got_len, seg->payload, seg->payload_len);

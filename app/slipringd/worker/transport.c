@@ -60,6 +60,11 @@ card_transmit(struct worker *w, uint32_t frames)
 	free_unanswered(w->pkts, frames);
 	free_unanswered(spares->pkts, spares->used);
 	port_tx(w->port, w->pkts, frames, w->counters);
+	if (w->renewed.size > 0) { /* before the spares, which hold the later segments */
+		free_unanswered(w->renewed.pkts, w->renewed.size);
+		port_tx(w->port, w->renewed.pkts, w->renewed.size, w->counters);
+		w->renewed.size = w->renewed.used = 0;
+	}
 	if (spares->used)
 		port_tx(w->port, spares->pkts, spares->used, w->counters);
 	port_refill(w->port, spares);
@@ -91,6 +96,8 @@ card_segments_out(struct worker *w)
 	tcp_apply(w->tcp, b->now.mono_ns, w->turns + w->socket_turns, w->turn_count - w->socket_turns);
 	if (!port_drain(w->port, b->now.mono_ns, w->counters))
 		return 0;
+	if (w->turn_count > w->socket_turns) /* a turn mostly has a reply */
+		w->frame_count = port_renew(w->port, w->pkts, w->frame_count, &w->renewed);
 	tcp_set_offload(w->tcp, port_can_segment(w->port));
 	n = tcp_output(w->tcp, b->now.mono_ns, &b->spares, w->tcp_frames, WORKER_TCP_FRAMES_MAX);
 	tcp_frames_output(&w->net, w->tcp_frames, n);
@@ -118,7 +125,7 @@ transport_refuse(struct worker *w)
 	io_now(&b->now);
 	if (w->standby.port)
 		standby_step(w);
-	frames = port_rx(w->port, w->pkts, BURST_MAX, w->counters);
+	frames = w->frame_count = port_rx(w->port, w->pkts, BURST_MAX, w->counters);
 	net_input(&w->net, b->now.mono_ns, w->pkts, frames, b->datagrams);
 	net_timers(&w->net, b->now.mono_ns, &b->spares);
 	if (w->tcp) {
@@ -128,7 +135,7 @@ transport_refuse(struct worker *w)
 		tcp_timers(w->tcp, b->now.mono_ns);
 		card_segments_out(w);
 	}
-	card_transmit(w, frames);
+	card_transmit(w, w->frame_count);
 	return frames;
 }
 
@@ -367,6 +374,8 @@ create_card(struct worker *w, uint64_t now_ns, struct error *error)
 	net_init(&w->net, &w->config.net, w->counters);
 	if (w->config.tcp.listen_count == 0)
 		return true;
+	w->renewed.pkts = w->renewed_pkts;
+	w->config.tcp.renewed = &w->renewed;
 	memcpy(&seed, w->config.tcp.secret, sizeof seed);
 	w->tcp = tcp_create(&w->config.tcp, w->counters, now_ns, seed + w->config.serve.worker, error);
 	return w->tcp != NULL;

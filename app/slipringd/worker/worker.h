@@ -85,6 +85,8 @@ struct worker {
 	struct net net;
 	struct pkt pkts[BURST_MAX];
 	uint32_t frame_count;        /* of pkts in this round */
+	struct pkt renewed_pkts[BURST_MAX];
+	struct spares renewed;       /* received packets that TCP-lite sends its segments in */
 	uint32_t turn_count;         /* of the transports; behind a filter the burst may have fewer */
 	uint32_t socket_turns;       /* the first turns of the round are those of sockets */
 	uint32_t stray_count;        /* of pkts, from the first on: frames that other workers handed over */
