@@ -14,16 +14,28 @@
 
 #include "wire/wire.h"
 
+typedef uint64_t checksum_block __attribute__((vector_size(32)));
+
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "checksum_of_blocks() shifts bytes to odd places");
+
 /*
- * The sum of the 32-bit words of `count` blocks of 32 bytes. The vectors are explicit because GCC does not vectorize a
- * loop that its profile calls cold.
+ * The sum of at least 32 bytes. The vectors are explicit because GCC does not vectorize a loop that its profile calls
+ * cold. The last block ends with the data, and a mask clears the bytes that it shares with the block before. If that
+ * block begins at an odd place, its sum counts 256 times (RFC 1071 2 (B)). So no branch depends on the last bytes.
  */
 static inline uint64_t
-checksum_of_blocks(const uint8_t *p, uint32_t count)
+checksum_of_blocks(const uint8_t *p, uint32_t len)
 {
-	uint64_t __attribute__((vector_size(32))) sums = { 0 }, block;
+	static const uint64_t masks[8] = { 0, 0, 0, 0, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX };
+	const uint8_t *last = p + len - sizeof(checksum_block);
+	checksum_block sums, block, mask;
 
-	for (; count > 0; count--, p += sizeof block) {
+	memcpy(&block, last, sizeof block);
+	memcpy(&mask, (const uint8_t *)masks + (len - 1) % sizeof block + 1, sizeof mask);
+	block &= mask;
+	sums = ((block & UINT32_MAX) + (block >> 32)) << (len % 2 * 8);
+#pragma GCC unroll 1
+	for (; p < last; p += sizeof block) {
 		memcpy(&block, p, sizeof block);
 		sums += (block & UINT32_MAX) + (block >> 32);
 	}
@@ -38,10 +50,8 @@ checksum_add(uint64_t sum, const void *data, uint32_t len)
 	uint32_t words[4];
 	uint16_t half = 0;
 
-	if (len >= 32) {
-		sum += checksum_of_blocks(p, len / 32);
-		p += len & ~31u;
-	}
+	if (len >= sizeof(checksum_block))
+		return sum + checksum_of_blocks(p, len);
 	if (len & 16) {
 		memcpy(words, p, 16);
 		sum += (uint64_t)words[0] + words[1] + words[2] + words[3];

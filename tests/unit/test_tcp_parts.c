@@ -410,6 +410,17 @@ an_idle_connection_has_no_blocks(void **state)
 	printf("%zu bytes a connection, %zu a table entry\n", sizeof(struct tcp_conn), sizeof(struct tcp_entry));
 }
 
+static bool
+has_right_checksum(const struct tcp_segment *segment)
+{
+	const uint32_t skipped = endpoint_is_mapped(segment->source) ? 12 : 0;
+	uint64_t sum = (uint64_t)be16(segment->len) + be16(WIRE_PROTOCOL_TCP);
+
+	sum = checksum_add(sum, segment->source + skipped, 16 - skipped);
+	sum = checksum_add(sum, segment->destination + skipped, 16 - skipped);
+	return checksum_finish(checksum_add(sum, segment->header, segment->len)) == 0;
+}
+
 static void
 a_frame_of_either_family_has_a_checksum_that_its_receiver_finds_right(void **state)
 {
@@ -438,14 +449,14 @@ a_frame_of_either_family_has_a_checksum_that_its_receiver_finds_right(void **sta
 		assert_int_equal(pkt.len, 27 + 14 + (family & 2 ? 4 : 0) + (family & 1 ? 40 : 20));
 		memcpy(seen.source, frame.peer.ip, 16);
 		net_address(&net, frame.peer.local, seen.destination);
-		assert_true(tcp_checksum_is_right(&seen));
+		assert_true(has_right_checksum(&seen));
 		if (!net.config.vlan) { /* come back, it is taken */
 			tcp_segment_input(&net, &pkt, frame.peer.local, header, 27);
 			assert_int_equal(net.segment_count, 1);
 			net.segment_count = 0;
 		}
 		header[25] ^= 1;
-		assert_false(tcp_checksum_is_right(&seen));
+		assert_false(has_right_checksum(&seen));
 		if (!net.config.vlan) { /* RFC 9293 MUST-3 */
 			tcp_segment_input(&net, &pkt, frame.peer.local, header, 27);
 			assert_int_equal(net.segment_count, 0);
@@ -485,9 +496,9 @@ a_checksum_runs_over_a_frame_and_its_tail(void **state)
 			memcpy(header + 20 + here, value, tail_len);
 			memcpy(seen.source, frame.peer.ip, 16);
 			net_address(&net, frame.peer.local, seen.destination);
-			assert_true(tcp_checksum_is_right(&seen));
+			assert_true(has_right_checksum(&seen));
 			header[20 + here + tail_len / 2] ^= 1;
-			assert_false(tcp_checksum_is_right(&seen));
+			assert_false(has_right_checksum(&seen));
 		}
 }
 
