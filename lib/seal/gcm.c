@@ -6,8 +6,8 @@
 
 #include <intel-ipsec-mb.h>
 
+#include "base/bytes.h"
 #include "base/check.h"
-#include "seal/seal.h"
 
 _Static_assert(sizeof(struct gcm_key_data) <= GCM_SCHEDULE_LEN, "room for keys and powers of the hash key");
 _Static_assert(_Alignof(struct gcm_key_data) <= GCM_SCHEDULE_ALIGN, "its alignment");
@@ -23,6 +23,16 @@ wipe(void *secret, size_t len)
 {
 	memset(secret, 0, len);
 	__asm__ volatile("" : : "r"(secret) : "memory");
+}
+
+/* Takes the same time wherever the tags differ, as seal_equal() does. */
+static inline bool
+is_same_tag(const uint8_t a[GCM_TAG_LEN], const uint8_t b[GCM_TAG_LEN])
+{
+	uint64_t differs = (load_le64(a) ^ load_le64(b)) | (load_le64(a + 8) ^ load_le64(b + 8));
+
+	__asm__("" : "+r"(differs)); /* the compiler cannot branch on the halves */
+	return differs == 0;
 }
 
 static IMB_MGR *manager; /* written by gcm_ipsec only; NULL: not for this machine */
@@ -64,7 +74,7 @@ open_sealed(const void *schedule, const uint8_t nonce[GCM_NONCE_LEN], const void
 	bool genuine;
 
 	IMB_AES256_GCM_DEC(manager, schedule, &context, data, data, len, nonce, ad, ad_len, right, GCM_TAG_LEN);
-	genuine = seal_equal(right, data + len, GCM_TAG_LEN);
+	genuine = is_same_tag(right, data + len);
 	if (!genuine)
 		explicit_bzero(data, len);
 	wipe(right, sizeof right); /* of a forged packet it would be the tag to send */

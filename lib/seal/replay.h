@@ -34,7 +34,7 @@ replay_take(struct replay_window *window, uint64_t counter)
 		if (counter - window->newest >= REPLAY_WINDOW)
 			memset(window->seen, 0, sizeof window->seen);
 		else
-			for (uint64_t i = counter; i > window->newest; i--)
+			for (uint64_t i = counter - 1; i > window->newest; i--)
 				window->seen[i % REPLAY_WINDOW / 64] &= ~(1ull << i % 64);
 		window->newest = counter;
 	}

@@ -6,8 +6,11 @@
 
 enum { RECORD_WORDS = 2, LIMIT_MIN = 4096, LIMIT_MAX = 65536 };
 
-/* Records. An item has left the CPU's cache during its grace period, and freeing it reads its header. */
-enum { PREFETCH_AHEAD = 8 };
+/*
+ * An item has left the CPU's caches during its grace period, and freeing it reads its header. So many are prefetched
+ * in one loop, because only prefetches that follow each other closely overlap their walks of the page tables.
+ */
+enum { PREFETCH_BATCH = 16 };
 
 enum { GATHERED_ITEMS = 640, GATHERED_BYTES = 64 << 10, GATHERED_MS = 10 };
 
@@ -123,6 +126,18 @@ item_of(const uint32_t *record)
 	return (struct item *)(uintptr_t)((uint64_t)record[1] << 32 | (record[0] & ~(uint32_t)FOUND_PINNED));
 }
 
+static void
+prefetch_next_batch(const struct retire_list *list)
+{
+	for (uint32_t ahead = PREFETCH_BATCH; ahead < 2 * PREFETCH_BATCH; ahead++) {
+		const uint32_t *record = chain_peek_ahead(&list->pool, &list->chain, ahead);
+
+		if (!record)
+			return;
+		prefetch_write(item_of(record));
+	}
+}
+
 /* The next item whose grace period is over, and its item_taken() in *size; NULL when there is none. */
 static struct item *
 next_free(struct retire_list *list, uint64_t completed, size_t *size)
@@ -133,9 +148,8 @@ next_free(struct retire_list *list, uint64_t completed, size_t *size)
 
 	if (list->stamp_count == 0 || completed <= stamp->stamp)
 		return NULL;
-	record = chain_peek_ahead(&list->pool, &list->chain, PREFETCH_AHEAD);
-	if (record)
-		prefetch_write(item_of(record));
+	if (list->freed % PREFETCH_BATCH == 0)
+		prefetch_next_batch(list);
 	record = chain_peek(&list->pool, &list->chain);
 	CHECK(record);
 	item = item_of(record);
