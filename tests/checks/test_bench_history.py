@@ -9,6 +9,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench"))
 import harness  # noqa: E402
+from callgrind_part import LOADS, find_rises  # noqa: E402
 
 
 def kept(monkeypatch, folder, *records):
@@ -40,3 +41,15 @@ def test_the_kept_results_are_single_and_name_no_folder():
         text = path.read_text()
         assert path.stem == "peers" or len(text.splitlines()) == 1, path
         assert not re.search(r'[" ](\.\.)?/[a-z]+/', text), path
+
+
+def test_a_rise_of_three_per_cent_is_found_and_so_is_a_load_without_a_count():
+    before = {"get": 1000, "set": 2000}
+    assert find_rises({"get": 1029, "set": 1500}, before) == []
+    assert find_rises({"get": 1031, "set": 1500}, before) == ["get: 1031 instructions, 3.1% more than 1000"]
+    assert find_rises({"get": 1000, "new": 1}, before) == ["new: counted only now", "set: counted only before"]
+
+
+def test_every_load_has_a_kept_count_of_instructions():
+    record = json.loads((ROOT / "bench/history/callgrind.jsonl").read_text())
+    assert set(record["instructions_per_op"]) == set(LOADS) and record["built_with"]["flavour"] == "tuned"

@@ -1,9 +1,10 @@
-"""The benchmarks run, answer with right values, and leave the machine as it was. No figure is judged here."""
+"""The benchmarks run, answer with right values, and leave the machine as it was. Only instructions are judged."""
 import json
 import os
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -12,6 +13,9 @@ from nodes import BUILD
 from rack import need_root
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+sys.path.append(f"{ROOT}/bench")
+from callgrind_part import find_rises  # noqa: E402
+
 HUGE = "/proc/sys/vm/nr_hugepages"
 
 
@@ -264,15 +268,29 @@ def test_two_workers_are_compared_with_one(programs):
     assert pages() == before
 
 
-def test_a_run_is_remembered_with_its_machine(programs, tmp_path):
-    environment = dict(os.environ, SLIPRING_BENCH_HISTORY=str(tmp_path))
-    subprocess.run([f"{ROOT}/bench/run", "callgrind", "--seconds", "0.1"], check=True, env=environment,
-                   stdout=subprocess.DEVNULL, timeout=240)
-    with open(tmp_path / "callgrind.jsonl") as f:
-        record = json.loads(f.readline())
-    assert record["instructions_per_op"]["get"] > 100
-    assert record["machine"]["cores"] == os.cpu_count() and record["machine"]["kernel"]
-    assert record["software"]["compiler"] and record["date"] and record["command"].startswith("bench/run callgrind")
+@pytest.fixture(scope="module")
+def counted(programs, tmp_path_factory):
+    """The record of `bench/run callgrind`."""
+    folder = tmp_path_factory.mktemp("history")
+    subprocess.run([f"{ROOT}/bench/run", "callgrind"], check=True, stdout=subprocess.DEVNULL, timeout=900,
+                   env=dict(os.environ, SLIPRING_BENCH_HISTORY=str(folder)))
+    return json.loads((folder / "callgrind.jsonl").read_text())
+
+
+def test_a_run_is_remembered_with_its_machine(counted):
+    assert counted["instructions_per_op"]["get"] > 100
+    assert counted["machine"]["cores"] == os.cpu_count() and counted["machine"]["kernel"]
+    assert counted["software"]["compiler"] and counted["date"] and counted["command"] == "bench/run callgrind"
+
+
+def test_no_load_takes_more_instructions_than_were_kept(counted):
+    with open(f"{ROOT}/bench/history/callgrind.jsonl") as f:
+        kept = json.loads(f.readline())
+    for what in ("compiler", "flavour", "architecture"):
+        if counted["built_with"][what] != kept["built_with"][what]:
+            pytest.skip(f"the kept counts are for {kept['built_with'][what]}, not {counted['built_with'][what]}")
+    rises = find_rises(counted["instructions_per_op"], kept["instructions_per_op"])
+    assert not rises, "\n".join([*rises, "If that is intended: make train bench-programs, and bench/run callgrind"])
 
 
 def test_an_unknown_part_is_refused(programs):
