@@ -17,11 +17,19 @@ pseudo_sum(const uint8_t source[16], const uint8_t destination[16], uint16_t len
 	return checksum_add(checksum_add(sum, source, 16), destination, 16);
 }
 
+static inline bool
+checksum_is_right(const struct pkt *pkt, uint8_t local, const uint8_t *header, uint16_t len)
+{
+	const uint64_t addresses = local == ENDPOINT_IPV4 ? checksum_add(0, ipv4_of(pkt)->source, 8) :
+	    checksum_add(0, ipv6_of(pkt)->source, 32);
+
+	return checksum_finish(checksum_add(addresses + be16(len) + be16(WIRE_PROTOCOL_TCP), header, len)) == 0;
+}
+
 void
 tcp_segment_input(struct net *net, struct pkt *pkt, uint8_t local, uint8_t *header, uint16_t len)
 {
 	struct tcp_segment *segment = &net->segments[net->segment_count];
-	uint64_t sum = (uint64_t)be16(len) + be16(WIRE_PROTOCOL_TCP);
 
 	if (!net->config.tcp) {
 		pkt_drop(pkt, net->counters, DROP_IP_PROTOCOL);
@@ -32,13 +40,11 @@ tcp_segment_input(struct net *net, struct pkt *pkt, uint8_t local, uint8_t *head
 	if (local == ENDPOINT_IPV4) {
 		endpoint_map_ipv4(segment->source, ipv4_of(pkt)->source);
 		endpoint_map_ipv4(segment->destination, ipv4_of(pkt)->destination);
-		sum += l3_sum_ipv4(ipv4_of(pkt)->source, ipv4_of(pkt)->destination);
 	} else {
 		memcpy(segment->source, ipv6_of(pkt)->source, 16);
 		memcpy(segment->destination, ipv6_of(pkt)->destination, 16);
-		sum = checksum_add(checksum_add(sum, ipv6_of(pkt)->source, 16), ipv6_of(pkt)->destination, 16);
 	}
-	if (net->config.verify_checksums && !pkt->verified && checksum_finish(checksum_add(sum, header, len)) != 0)
+	if (net->config.verify_checksums && !pkt->verified && !checksum_is_right(pkt, local, header, len))
 		pkt_drop(pkt, net->counters, DROP_TCP_CHECKSUM);
 	else
 		net->segment_count++;

@@ -118,7 +118,7 @@ tcp_rack_detect(struct tcp *tcp, struct tcp_conn *conn)
 
 /* 7.2: how long the last segment may be without an answer before it is probed for; 0: no probe. */
 uint32_t
-tcp_rack_probe_us(const struct tcp *tcp, const struct tcp_conn *conn)
+tcp_rack_probe_us(const struct tcp_conn *conn, uint32_t rto_us)
 {
 	const struct tcp_rtx *rtx = conn->rtx;
 	uint32_t pto_us;
@@ -129,7 +129,7 @@ tcp_rack_probe_us(const struct tcp *tcp, const struct tcp_conn *conn)
 	pto_us = most(2 * conn->srtt_us, TLP_MIN_US);
 	if (rtx->count == 1)
 		pto_us += MAX_ACK_DELAY_US;
-	return pto_us < tcp_rto_us(tcp, conn) ? pto_us : 0;
+	return pto_us < rto_us ? pto_us : 0;
 }
 
 /* 7.3: a new segment if there is one, else the last one again; in any case the ACK tells what is missing. */

@@ -569,7 +569,7 @@ tcp_rtx_arm(struct tcp *tcp, struct tcp_conn *conn)
 	bool waits = conn->rtx != NULL;
 	/* Held back by the peer's window, and no ACK is on its way that could tell of another (RFC 9293 3.8.6.1). */
 	bool persist = !waits && (conn->out.len > 0 || (conn_is(conn, CONN_CLOSE) && !conn_is(conn, CONN_FIN_SENT)));
-	uint32_t probe_us;
+	uint32_t rto_us, probe_us;
 
 	if (!waits && !persist) {
 		conn->flags &= ~(CONN_TIMER | CONN_PERSIST | CONN_TLP | CONN_RACK);
@@ -577,10 +577,11 @@ tcp_rtx_arm(struct tcp *tcp, struct tcp_conn *conn)
 	}
 	if (conn_is(conn, CONN_TIMER) && conn_is(conn, CONN_PERSIST) == persist)
 		return;
-	probe_us = persist ? 0 : tcp_rack_probe_us(tcp, conn);
+	rto_us = tcp_rto_us(tcp, conn);
+	probe_us = persist ? 0 : tcp_rack_probe_us(conn, rto_us);
 	conn->flags &= ~(CONN_PERSIST | CONN_TLP | CONN_RACK);
 	conn->flags |= CONN_TIMER | (persist ? CONN_PERSIST : 0) | (probe_us ? CONN_TLP : 0);
-	tcp_timers_move(tcp, conn, tcp->now_ms + ((probe_us ? probe_us : tcp_rto_us(tcp, conn)) + 999) / 1000);
+	tcp_timers_move(tcp, conn, tcp->now_ms + ((probe_us ? probe_us : rto_us) + 999) / 1000);
 }
 
 /*

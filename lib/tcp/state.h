@@ -550,7 +550,7 @@ void tcp_rack_detect(struct tcp *tcp, struct tcp_conn *conn);
 void tcp_rack_dsack(struct tcp_conn *conn);
 /* A recovery, fast or by timeout, is over. */
 void tcp_rack_recovered(struct tcp_conn *conn);
-uint32_t tcp_rack_probe_us(const struct tcp *tcp, const struct tcp_conn *conn);
+uint32_t tcp_rack_probe_us(const struct tcp_conn *conn, uint32_t rto_us);
 void tcp_rack_probe(struct tcp *tcp, struct tcp_conn *conn);
 void tcp_rack_acked(struct tcp_conn *conn, const struct tcp_parsed *p, uint32_t tlp, uint32_t tlp_end);
 
