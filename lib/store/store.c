@@ -266,7 +266,8 @@ store_find_for(const struct store *store, const struct shard *written, const str
 
 		CHECK(shard < store->shard_count);
 		begun = sequence_read_begin(&store->shards[shard].steps);
-		find_group(&store->shards[shard], now, lookups, &group, &store->shards[shard] == written, items, expired);
+		find_group(&store->shards[shard], now, lookups, &group, &store->shards[shard] == written, items,
+		    expired);
 		if (__builtin_expect(sequence_read_overlaps(&store->shards[shard].steps, begun), 0))
 			overlapped |= 1u << shard;
 	}

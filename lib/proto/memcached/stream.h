@@ -60,7 +60,8 @@ memcached_stream_put(struct memcached_stream *stream, struct view bytes)
 {
 	uint8_t *at = stream->at;
 
-	if (stream->full || bytes.len == 0 || (size_t)(stream->end - at) < (size_t)bytes.len + MEMCACHED_STREAM_RESERVE) {
+	if (stream->full || bytes.len == 0 ||
+	    (size_t)(stream->end - at) < (size_t)bytes.len + MEMCACHED_STREAM_RESERVE) {
 		memcached_stream_put_pieces(stream, bytes);
 		return;
 	}
