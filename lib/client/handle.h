@@ -7,7 +7,7 @@
  *   calls  many                                 synchronous calls; batches and the multi-get
  *   batch                                       submits operations; a round sends, waits and receives
  *   waitlist                                    operations of batches that wait for a window
- *   search                                      finds source ports that lead to the right workers
+ *   port_search                                 finds source ports that lead to the right workers
  *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
  *   refresh  seed  downgrade  pause             HANDLE: the topology, the hosts, earlier releases, new identities
