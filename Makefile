@@ -154,7 +154,7 @@ else
 endif
 
 NODES ?= 5
-cluster: ## the same with NODES (5) nodes and RF (3) copies of each key; WRITERS=one needs no hash tags
+cluster: ## the same with NODES (5), RF (3) copies, WRITERS (one or all)
 	$(if $(filter-out one all,$(WRITERS)),$(error WRITERS is '$(WRITERS)'; use one or all))
 	@scripts/deps build
 	@$(MAKE) --no-print-directory -s all

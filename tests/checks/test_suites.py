@@ -68,7 +68,7 @@ def test_only_what_is_installed_or_measured_is_tuned(tmp_path, goal, flavour):
 
 @pytest.mark.parametrize("file, programs", [
     ("unit/test_wheel.c", {"test_wheel"}),
-    ("differential/test_resp.py", {"resp_pipe", "memcached_pipe", "loopback_node"}),
+    ("differential/test_resp.py", {"resp_pipe", "memcached_pipe", "loopback_node", "slipringd", "slipring"}),
     ("system/test_cli.py", {"slipringd", "slipring"}),
     ("system/card/test_offload.py", {"slipringd", "slipring", "bench_tap"}),
 ])
