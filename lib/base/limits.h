@@ -28,10 +28,10 @@ enum {
 	STORED_KEY_LEN_MAX = DATABASE_PREFIX_LEN + RESP_KEY_LEN_MAX,
 	/* Largest value: memcached's default item size. */
 	VALUE_LEN_MAX = 1 << 20,
-	/* Of a Redis client's string, in pages. One step writes it, and its command is in memory meanwhile. */
+	/* Of a string, a hash's value or a list's element. One step writes its pages, with the command in memory. */
 	STRING_LEN_MAX = 64 << 20,
-	/* Of RESTORE: such a string, with its length and a footer. */
-	PAYLOAD_LEN_MAX = STRING_LEN_MAX + 16,
+	/* Of RESTORE: such a string as a field's value, with a name. The rest of 65 MiB is for the key and options. */
+	PAYLOAD_LEN_MAX = STRING_LEN_MAX + VALUE_LEN_MAX - 2 * RESP_KEY_LEN_MAX - 1024,
 	/* Of commands that run as one step: such a string with what surrounds it, and the source of a script. */
 	LONG_TEXT_MAX = STRING_LEN_MAX + 2 * VALUE_LEN_MAX,
 

@@ -8,6 +8,7 @@
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
  *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
  *   A hash with fields that expire has 20 bytes more: u32 expiring, u64 first_ms, u64 last_ms.
+ *   A hash or a list with overflow pages (collection/overflow.h) ends with 4 bytes more: u32 overflows.
  *   A string that is longer than VALUE_LEN_MAX has STRING_HEAD_FLAGS and no roots. Its pages are numbered from 1, and
  *     each stands for `count` bytes. Those that a page lacks at its end are 0.
  * Threads: any. Memory: borrowed. Pure.
@@ -24,11 +25,13 @@
 #define XSTREAM_FLAGS 0x53544d31u /* as in value_type.def */
 #define STRING_HEAD_FLAGS 0x53545232u /* STR2 */
 #define HASH_HEAD_FLAGS 0x48534832u /* HSH2 */
+#define LIST_HEAD_FLAGS 0x4c535432u /* LST2 */
 #define DATED_HASH_FLAGS 0x48535831u /* HSX1; collection/dated_hash.h */
 #define DATED_HASH_MAGIC "+dated\r\n"
 #define FIELD_DATE_MAX ((1ull << 46) - 1) /* as in Redis */
 
-enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22, TREE_HEAD_LEN = 44, TREE_HEAD_LEN_MAX = 64 };
+enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22 };
+enum { TREE_HEAD_LEN = 44, DATED_HEAD_LEN = 64, OVERFLOWS_LEN = 4, TREE_HEAD_LEN_MAX = DATED_HEAD_LEN + OVERFLOWS_LEN };
 
 /* What the keys of a collection's pages have in common. */
 struct tree_name {
@@ -45,7 +48,8 @@ struct tree_head {
 	uint32_t last_page; /* the number that was given out last */
 	uint32_t roots[2];  /* page numbers; 0: the type has no such tree */
 	uint32_t expiring;  /* fields of a hash that have dates (collection/field_expiry.h) */
-	uint64_t first_ms, last_ms; /* of those dates, or 0 */
+	uint32_t overflows; /* elements that have overflow pages */
+	uint64_t first_ms, last_ms; /* of the fields' dates, or 0 */
 };
 
 static inline bool
@@ -92,12 +96,30 @@ tree_has_flags(uint32_t flags)
 	}
 }
 
+/* Whether a value has the magic, and a number at `at` that is between 1 and the count of elements. */
+static inline bool
+tree_counts_some(struct view value, uint32_t at)
+{
+	return load_le32(value.data) == TREE_MAGIC && load_le32(value.data + at) - 1 < load_le32(value.data + 24);
+}
+
 /* Whether it is the head of a hash with fields that expire. */
 static inline bool
 tree_is_dated_head(uint32_t client_flags, struct view value)
 {
-	return value.len == TREE_HEAD_LEN_MAX && client_flags == HASH_HEAD_FLAGS &&
-	    load_le32(value.data) == TREE_MAGIC && load_le32(value.data + 44) - 1 < load_le32(value.data + 24);
+	return client_flags == HASH_HEAD_FLAGS && (value.len == DATED_HEAD_LEN ||
+	    (value.len == TREE_HEAD_LEN_MAX && tree_counts_some(value, DATED_HEAD_LEN))) &&
+	    tree_counts_some(value, TREE_HEAD_LEN);
+}
+
+/* Whether it is the head of a collection with overflow pages. Releases below feature level 10 would see a string. */
+static inline bool
+tree_is_overflow_head(uint32_t client_flags, struct view value)
+{
+	if (__builtin_expect(value.len != TREE_HEAD_LEN + OVERFLOWS_LEN, 1))
+		return value.len == TREE_HEAD_LEN_MAX && tree_is_dated_head(client_flags, value);
+	return (client_flags == HASH_HEAD_FLAGS || client_flags == LIST_HEAD_FLAGS) &&
+	    tree_counts_some(value, TREE_HEAD_LEN);
 }
 
 static inline bool
@@ -106,7 +128,7 @@ tree_is_head(uint32_t client_flags, struct view value)
 	if (!tree_has_flags(client_flags))
 		return false;
 	if (value.len != TREE_HEAD_LEN)
-		return tree_is_dated_head(client_flags, value);
+		return tree_is_dated_head(client_flags, value) || tree_is_overflow_head(client_flags, value);
 	return load_le32(value.data) == TREE_MAGIC && load_le32(value.data + 24) > 0;
 }
 
@@ -163,7 +185,11 @@ tree_head_read(struct view value, uint8_t database)
 		.flat_len = load_le64(at + 16), .count = load_le32(at + 24), .pages = load_le32(at + 28),
 		.last_page = load_le32(at + 32), .roots = { load_le32(at + 36), load_le32(at + 40) } };
 
-	if (__builtin_expect(value.len == TREE_HEAD_LEN_MAX, 0)) {
+	if (__builtin_expect(value.len == TREE_HEAD_LEN, 1))
+		return head;
+	if (value.len != DATED_HEAD_LEN)
+		head.overflows = load_le32(at + value.len - OVERFLOWS_LEN);
+	if (value.len >= DATED_HEAD_LEN) {
 		head.expiring = load_le32(at + 44);
 		head.first_ms = load_le64(at + 48);
 		head.last_ms = load_le64(at + 56);
@@ -174,7 +200,7 @@ tree_head_read(struct view value, uint8_t database)
 static inline uint32_t
 tree_head_len(const struct tree_head *head)
 {
-	return head->expiring > 0 ? TREE_HEAD_LEN_MAX : TREE_HEAD_LEN;
+	return (head->expiring > 0 ? DATED_HEAD_LEN : TREE_HEAD_LEN) + (head->overflows > 0 ? OVERFLOWS_LEN : 0);
 }
 
 /* `room` has tree_head_len() bytes. */
@@ -195,6 +221,8 @@ tree_head_write(uint8_t *room, const struct tree_head *head)
 		store_le64(room + 48, head->first_ms);
 		store_le64(room + 56, head->last_ms);
 	}
+	if (__builtin_expect(head->overflows > 0, 0))
+		store_le32(room + tree_head_len(head) - OVERFLOWS_LEN, head->overflows);
 	return view_of(room, tree_head_len(head));
 }
 

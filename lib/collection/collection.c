@@ -195,7 +195,7 @@ find_applied(struct collection *collection, struct view member, struct paged_ele
 
 /* Sets *state, whether or not the member was edited, and the value of a field. Returns false after a fault. */
 static bool
-look_up(struct collection *collection, struct view member, struct edit *state, struct view *value)
+look_up(struct collection *collection, struct view member, struct edit *state, struct element *value)
 {
 	struct paged_element found = { 0 };
 	const struct edit *edit;
@@ -206,15 +206,16 @@ look_up(struct collection *collection, struct view member, struct edit *state, s
 		count_fields(collection);
 	if ((edit = find_edit(collection, member)) != NULL) {
 		*state = *edit;
-		*value = has_value(collection, edit) ? *edit->value : found.value;
+		*value = (struct element){ .member = has_value(collection, edit) ? *edit->value : found.value };
 		return true;
 	}
 	*state = (struct edit){ .old_rank = find_applied(collection, member, &found), .older = collection->newest };
 	state->is_present = state->old_rank != PACKED_NO_RANK;
-	state->element = (struct element){ member, found.element.score };
+	state->element = (struct element){ member, .score = found.element.score };
 	if (type_has(collection->type, TRAIT_PACKED))
 		state->before = collection->last_place;
-	*value = found.value;
+	*value = found.element;
+	value->member = found.value;
 	return collection->space->fault == FAULT_NONE;
 }
 
@@ -424,6 +425,15 @@ needs_pages(const struct collection *collection)
 	    collection->count, collection->flat_len, collection->written_len, collection->value.len);
 }
 
+/* The pages of a collection without a head are swept away in the end. But overflow pages make room at once. */
+static bool
+frees_own_pages(const struct collection *collection)
+{
+	const struct tree_head *head = collection->paged ? &collection->paged->pages.head : NULL;
+
+	return head && head->overflows > 0 && head->pages <= collection->space->source->removable_pages;
+}
+
 void
 collection_apply(struct collection *collection)
 {
@@ -433,7 +443,7 @@ collection_apply(struct collection *collection)
 
 	if (collection->edit_count == 0)
 		return;
-	if (collection->count == 0) { /* pages without a head are swept away */
+	if (collection->count == 0 && !frees_own_pages(collection)) {
 		*collection = collection_open(space, collection->type, view_of(NULL, 0));
 	} else if (!needs_pages(collection)) {
 		const struct view value = has_simple_edit(collection) ? merge_simple_edit(collection) :
@@ -458,7 +468,7 @@ bool
 collection_find(struct collection *collection, struct view member, double *score)
 {
 	struct edit state;
-	struct view value;
+	struct element value;
 
 	if (!look_up(collection, member, &state, &value) || !state.is_present)
 		return false;
@@ -496,7 +506,7 @@ bool
 collection_put(struct collection *collection, struct view member, double score)
 {
 	struct edit state;
-	struct view value;
+	struct element value;
 	bool is_new;
 
 	if (!collection->packed.has_scores)
@@ -518,14 +528,14 @@ collection_put(struct collection *collection, struct view member, double score)
 }
 
 bool
-collection_find_field(struct collection *hash, struct view name, struct view *value)
+collection_find_field(struct collection *hash, struct view name, struct element *value)
 {
 	struct hash_spot spot;
 	struct edit state;
 
 	if (!splice_find(hash, name, &spot))
 		return look_up(hash, name, &state, value) && state.is_present;
-	*value = spot.value;
+	*value = (struct element){ .member = spot.value };
 	return spot.to > spot.from;
 }
 
@@ -548,7 +558,8 @@ note_field(struct collection *hash, struct view name, struct view value)
 {
 	const struct paged_element field = { .element.member = name, .value = value };
 	const uint32_t count = hash->count, len = paged_element_len(hash->type, &field);
-	struct view *noted = workspace_take(hash->space, 1, sizeof *noted), old;
+	struct view *noted = workspace_take(hash->space, 1, sizeof *noted);
+	struct element old;
 	struct edit state;
 
 	if (noted && hash->paged && hash->edit_count == 0) { /* a note would cost a second search */
@@ -556,7 +567,7 @@ note_field(struct collection *hash, struct view name, struct view value)
 	} else if (noted && look_up(hash, name, &state, &old)) {
 		hash->count += !state.is_present;
 		hash->flat_len += len;
-		hash->flat_len -= state.is_present ? hash_string_size(name) + hash_string_size(old) : 0;
+		hash->flat_len -= state.is_present ? hash_string_size(name) + hash_string_size(old.member) : 0;
 		hash->written_len += len;
 		*noted = value;
 		state.value = noted;
@@ -583,7 +594,7 @@ collection_remove(struct collection *collection, struct view member)
 {
 	struct hash_spot spot;
 	struct edit state;
-	struct view value;
+	struct element value;
 
 	if (splice_find(collection, member, &spot) &&
 	    (spot.from == spot.to || splice_put(collection, &spot, member, NULL)))
@@ -594,7 +605,8 @@ collection_remove(struct collection *collection, struct view member)
 	if (!note_edit(collection, &state))
 		return false;
 	collection->count--;
-	collection->flat_len -= paged_element_len(collection->type, &(struct paged_element){ state.element, value });
+	collection->flat_len -=
+	    paged_element_len(collection->type, &(struct paged_element){ state.element, value.member });
 	return true;
 }
 
@@ -661,7 +673,7 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	if (type_has(collection->type, TRAIT_PACKED))
 		*element = packed_at(&collection->packed, collection->last_rank);
 	else if (index_fields(collection))
-		*element = (struct element){ hash_index_at(&collection->fields, collection->last_rank, NULL), 1 };
+		*element = (struct element){ hash_index_at(&collection->fields, collection->last_rank, NULL), .score = 1 };
 	else
 		return false;
 	return true;
@@ -709,7 +721,7 @@ append_edit(struct collection *list, struct edit state)
 void
 collection_insert(struct collection *list, uint32_t rank, struct view member)
 {
-	const struct edit state = { .element = { member, 1 }, .old_rank = PACKED_NO_RANK, .before = rank,
+	const struct edit state = { .element = { member, .score = 1 }, .old_rank = PACKED_NO_RANK, .before = rank,
 		.is_present = true };
 
 	if (!has_room(list, member) || !append_edit(list, state))
@@ -734,7 +746,7 @@ collection_remove_at(struct collection *list, uint32_t rank)
 void
 collection_add(struct collection *collection, struct element element)
 {
-	const struct edit state = { .element = { element.member, collection->packed.has_scores ? element.score : 1 },
+	const struct edit state = { .element = { element.member, .score = collection->packed.has_scores ? element.score : 1 },
 		.old_rank = PACKED_NO_RANK, .is_present = true };
 
 	CHECK(collection->applied_count == 0 && !collection->edits && !type_has(collection->type, TRAIT_VALUES));
@@ -778,7 +790,7 @@ copy_range(struct collection *to, struct collection *from, struct ranks ranks)
 	struct element element;
 
 	while (collection_next(&range, &element))
-		collection_add(to, element);
+		collection_add(to, (struct element){ element_bytes(&element), .score = element.score });
 }
 
 /*
@@ -804,11 +816,11 @@ may_copy_rest(const struct collection *collection, uint32_t rest)
 
 /* After a change that has passed the notes by. */
 static void
-reopen_pages(struct collection *collection)
+reopen_pages(struct collection *collection, bool frees)
 {
 	struct paged *paged = collection->paged;
 
-	open_pages(collection, collection->space, collection->type, paged_count(paged) > 0 ? paged : NULL);
+	open_pages(collection, collection->space, collection->type, frees || paged_count(paged) > 0 ? paged : NULL);
 	collection->has_changed = true;
 }
 
@@ -818,13 +830,14 @@ collection_filter(struct collection *set, bool (*stays)(void *context, const str
 {
 	CHECK(set->paged && set->edit_count == 0);
 	paged_filter(set->paged, stays, context);
-	reopen_pages(set);
+	reopen_pages(set, false);
 }
 
 void
 collection_remove_ranges(struct collection *collection, struct ranks first, struct ranks second)
 {
 	const uint32_t count = collection->count, removed = first.to - first.from + second.to - second.from;
+	const bool frees = frees_own_pages(collection);
 	struct collection rest;
 
 	CHECK(collection->edit_count == 0 && first.to <= second.from && second.to <= count);
@@ -833,10 +846,10 @@ collection_remove_ranges(struct collection *collection, struct ranks first, stru
 		remove_range(collection, second);
 		return;
 	}
-	if (!may_copy_rest(collection, count - removed)) {
+	if (frees || !may_copy_rest(collection, count - removed)) {
 		paged_remove_range(collection->paged, second.from, second.to - second.from);
 		paged_remove_range(collection->paged, first.from, first.to - first.from);
-		reopen_pages(collection);
+		reopen_pages(collection, frees);
 		return;
 	}
 	rest = collection_open(collection->space, collection->type, view_of(NULL, 0));

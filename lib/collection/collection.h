@@ -7,6 +7,7 @@
  *   in one copy. When it has grown enough it gets pages (paged.h), for good.
  *   A short flat hash that was opened without its count needs no notes: each change is made at once (splice.h).
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
+ *   A field's value or a list's element that is read may lack its bytes. element_bytes() (overflow.h) loads them.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
  * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
  */
@@ -29,7 +30,7 @@ struct collection {
 	struct workspace *space;
 	struct packed packed;
 	struct hash_index fields; /* of a flat hash; built when it is needed */
-	struct paged *paged;     /* NULL: it is flat */
+	struct paged *paged;     /* NULL: it is flat. With a count of 0, the freed pages are still to be stored */
 	struct paged_walk *walk; /* of iterators over pages; it stands in front of walk_rank */
 	uint32_t walk_rank;
 	enum value_type type;
@@ -71,9 +72,12 @@ bool collection_find(struct collection *collection, struct view member, double *
 /* Adds a member, or sets its score, which a set ignores. Returns whether it is new. */
 bool collection_put(struct collection *collection, struct view member, double score);
 /* The same two for a hash. A put is a change even if the field has that value, as in Redis. */
-bool collection_find_field(struct collection *hash, struct view name, struct view *value);
+bool collection_find_field(struct collection *hash, struct view name, struct element *value);
 bool collection_put_field(struct collection *hash, struct view name, struct view value);
-/* Puts or appends an element at once, without borrowing it. For a collection with pages and without noted changes. */
+/*
+ * Puts or appends an element at once, for a collection with pages and without noted changes. Borrows the element only
+ * if paged_overflows().
+ */
 void collection_put_in_pages(struct collection *collection, const struct paged_element *element);
 /* Returns whether it was there. */
 bool collection_remove(struct collection *collection, struct view member);

@@ -157,8 +157,10 @@ put_bytes(uint8_t *at, struct view bytes)
 static inline void
 put_entry(uint8_t *at, const struct entry_key *key, struct view value)
 {
-	*at++ = value.len < LONG_VALUE ? (uint8_t)value.len : LONG_VALUE;
-	if (value.len >= LONG_VALUE) {
+	const bool is_long = entry_is_long(key, value);
+
+	*at++ = is_long ? LONG_VALUE : (uint8_t)value.len;
+	if (is_long) {
 		store_le32(at, value.len);
 		at += 4;
 	}

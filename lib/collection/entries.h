@@ -9,6 +9,7 @@
  *   u32 others       with `implicit`: the elements below all other children; 0 in a leaf
  *   u32 ends[count]  where each entry ends
  *   entries          u8 length of the value, or 255 and a u32; the key; the value
+ * A value of REFERENCE_LEN bytes whose length has the long form is a *reference* to overflow pages (overflow.h).
  * In an inner page a value is u32 page and u32 elements below it, and the first key has no meaning.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: all functions need a page that page_is_sound(), and an index below its count. Keys may be in any order.
@@ -18,7 +19,7 @@
 
 #include "collection/pages.h"
 
-enum { PAGE_HEADER_LEN = 12, CHILD_LEN = 8, LONG_VALUE = 255, COUNT_WORDS = 3 };
+enum { PAGE_HEADER_LEN = 12, CHILD_LEN = 8, LONG_VALUE = 255, REFERENCE_LEN = 12, COUNT_WORDS = 3 };
 
 struct entry {
 	struct view key, value;
@@ -27,6 +28,7 @@ struct entry {
 /* A key in two parts, so that nobody has to join them. */
 struct entry_key {
 	struct view front, rest;
+	bool has_reference; /* for writers: the entry's value is one */
 };
 
 static inline uint32_t
@@ -70,6 +72,20 @@ entries_at(struct view page, uint32_t index)
 		view_of(end - value_len, value_len) };
 }
 
+/* The byte in front of the key is the length, or in the long form its highest byte. */
+static inline bool
+entry_has_reference(struct entry entry)
+{
+	return __builtin_expect(entry.value.len == REFERENCE_LEN && entry.key.data[-1] == 0, 0);
+}
+
+/* For writing an entry of a leaf again. */
+static inline struct entry_key
+entry_key_of(struct entry entry)
+{
+	return (struct entry_key){ .front = entry.key, .has_reference = entry_has_reference(entry) };
+}
+
 /* The page of an inner entry. */
 static inline uint32_t
 entries_child(struct view page, uint32_t index)
@@ -105,11 +121,17 @@ entry_key_front(const struct entry_key *key)
 	return key->front.len == 4 ? load_be32(key->front.data) : load_be64(key->front.data);
 }
 
+static inline bool
+entry_is_long(const struct entry_key *key, struct view value)
+{
+	return value.len >= LONG_VALUE || key->has_reference;
+}
+
 /* What an entry adds to a page. */
 static inline uint32_t
 entry_len(const struct entry_key *key, struct view value)
 {
-	return 4 + (value.len < LONG_VALUE ? 1 : 5) + key->front.len + key->rest.len + value.len;
+	return 4 + (entry_is_long(key, value) ? 5 : 1) + key->front.len + key->rest.len + value.len;
 }
 
 /* The first entry that is not below a key; the child that would have the key. */

@@ -12,7 +12,7 @@ static struct entry_key
 date_key(uint8_t room[DATE_LEN], uint64_t date_ms, struct view name)
 {
 	store_be64(room, date_ms);
-	return (struct entry_key){ view_of(room, DATE_LEN), name };
+	return (struct entry_key){ .front = view_of(room, DATE_LEN), .rest = name };
 }
 
 static struct entry_key

@@ -15,11 +15,12 @@
 struct gap_walk {
 	struct tree_name name;
 	uint32_t roots[2];   /* that it has not entered yet */
-	uint32_t unseen;     /* of a string, the pages up to this number */
+	uint32_t unseen;     /* pages of a string or of a large element, */
+	uint32_t first;      /* from this number on */
 	uint32_t depth;
 	struct gap_step {
-		uint32_t number, level; /* of an inner page */
-		uint32_t index;         /* of its next child */
+		uint32_t number, level; /* of a page */
+		uint32_t index;         /* of its next child, or in a leaf of its next entry */
 	} path[TREE_LEVELS_MAX]; /* from the root downwards */
 };
 

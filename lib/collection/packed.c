@@ -51,7 +51,7 @@ member_at(const struct packed *packed, uint32_t rank)
 struct element
 packed_at(const struct packed *packed, uint32_t rank)
 {
-	struct element element = { member_at(packed, rank), 1 };
+	struct element element = { member_at(packed, rank), .score = 1 };
 
 	CHECK(rank < packed->count);
 	if (packed->has_scores)

@@ -25,10 +25,15 @@
 
 enum { PACKED_HEADER_LEN = 8, PACKED_NO_RANK = UINT32_MAX };
 
-/* The members of a set or a list have the score 1. */
+struct overflow;
+
+/* The members of a set have the score 1. */
 struct element {
 	struct view member;
-	double score;
+	union {
+		double score;
+		const struct overflow *overflow; /* see element_overflow() in overflow.h */
+	};
 };
 
 /* A place between elements. */

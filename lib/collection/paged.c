@@ -107,6 +107,67 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 	return space->fault == FAULT_NONE ? paged : NULL;
 }
 
+/* --- large elements --------------------------------------------------------------------------- */
+
+bool
+paged_admits(enum value_type type, const struct paged_element *element)
+{
+	const uint32_t len = paged_element_len(type, element), content_len = paged_content(type, element).member.len;
+
+	return len <= PAGED_ELEMENT_MAX ||
+	    (type_has(type, TRAIT_OVERFLOWS) && content_len <= STRING_LEN_MAX && len - content_len <= PAGED_ELEMENT_MAX);
+}
+
+bool
+paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element)
+{
+	if (!source->may_overflow || !type_has(type, TRAIT_OVERFLOWS))
+		return false;
+	return paged_element_len(type, element) > PAGED_ELEMENT_MAX || (source->page_size < PAGE_SIZE_ORDINARY &&
+	    paged_content(type, element).member.len > source->page_size / 2);
+}
+
+struct view
+write_large_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
+    uint8_t room[REFERENCE_LEN])
+{
+	const struct view value = paged_content(paged->type, element).member;
+
+	key->has_reference = paged_overflows(paged->pages.space->source, paged->type, element);
+	if (key->has_reference)
+		return overflow_write(&paged->pages, value, room);
+	if (paged_element_len(paged->type, element) <= PAGED_ELEMENT_MAX)
+		return value;
+	workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
+	return view_text("");
+}
+
+bool
+read_reference(struct paged *paged, struct view reference, struct paged_element *read)
+{
+	if (!type_has(paged->type, TRAIT_OVERFLOWS))
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	if (!(read->element.overflow = overflow_open(&paged->pages, reference)))
+		return false;
+	read->value = view_of(NULL, read->element.overflow->len);
+	if (!type_has(paged->type, TRAIT_VALUES))
+		read->element.member = read->value;
+	return true;
+}
+
+bool
+paged_load(enum value_type type, struct paged_element *element)
+{
+	const struct element content = paged_content(type, element);
+
+	if (!element_overflow(&content))
+		return true;
+	element->value = element_bytes(&content);
+	if (!type_has(type, TRAIT_VALUES))
+		element->element.member = element->value;
+	return element->value.len > 0;
+}
+
 /* --- by member -------------------------------------------------------------------------------- */
 
 uint32_t
@@ -173,7 +234,7 @@ forget_member(struct paged *paged, const struct tree_place *place, double *score
 
 	if (!read_entry(paged, &paged->by_member, tree_entry(place), &old))
 		return false;
-	count_element(paged, &old, -1);
+	discard_element(paged, &old);
 	*score = old.element.score;
 	return paged->pages.space->fault == FAULT_NONE;
 }
@@ -182,10 +243,10 @@ forget_member(struct paged *paged, const struct tree_place *place, double *score
 bool
 paged_put(struct paged *paged, const struct paged_element *element)
 {
-	uint8_t score[SCORE_LEN];
+	uint8_t score[SCORE_LEN], reference[REFERENCE_LEN];
 	const struct view member = element->element.member;
-	const struct entry_key key = { view_of(paged->sought.digest, DIGEST_LEN), member };
-	struct view value = type_has(paged->type, TRAIT_VALUES) ? element->value : view_of(NULL, 0);
+	struct entry_key key = { .front = view_of(paged->sought.digest, DIGEST_LEN), .rest = member };
+	struct view value = { 0 };
 	struct tree_place *place = &paged->sought.place;
 	double old_score = 0;
 	bool is_new;
@@ -195,10 +256,12 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	is_new = !seek_member(paged, member);
 	if (!is_new && !forget_member(paged, place, &old_score))
 		return false;
-	count_element(paged, element, 1);
+	count_element(paged, element);
 	if (type_has(paged->type, TRAIT_SCORES)) {
 		memcpy(score, &element->element.score, sizeof score);
 		value = view_of(score, sizeof score);
+	} else if (type_has(paged->type, TRAIT_VALUES)) {
+		value = entry_value(paged, element, &key, reference);
 	}
 	(is_new ? tree_insert : tree_replace)(place, &key, value);
 	if (!type_has(paged->type, TRAIT_SCORES))
@@ -298,23 +361,28 @@ seek_rank(struct paged *paged, uint32_t rank)
 void
 paged_insert_at(struct paged *paged, uint32_t rank, struct view member)
 {
+	const struct paged_element element = { .element.member = member };
+	uint8_t reference[REFERENCE_LEN];
+	struct entry_key key = { 0 };
 	struct tree_place *place;
 
 	if (paged->pages.space->fault != FAULT_NONE)
 		return;
 	place = seek_rank(paged, rank);
-	count_element(paged, &(struct paged_element){ .element.member = member }, 1);
-	tree_insert(place, &(struct entry_key){ 0 }, member);
+	count_element(paged, &element);
+	member = entry_value(paged, &element, &key, reference);
+	tree_insert(place, &key, member);
 }
 
 void
 paged_remove_at(struct paged *paged, uint32_t rank)
 {
 	struct tree_place *place = paged->pages.space->fault == FAULT_NONE ? seek_rank(paged, rank) : NULL;
+	struct paged_element old;
 
-	if (!place || place->levels == 0)
+	if (!place || place->levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(place), &old))
 		return;
-	count_element(paged, &(struct paged_element){ .element.member = tree_entry(place).value }, -1);
+	discard_element(paged, &old);
 	tree_remove(place);
 }
 
@@ -355,7 +423,7 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 		workspace_charge(space, (uint64_t)run * WORK_PER_STEP);
 		for (uint32_t i = place.path[0].index; i < place.path[0].index + run; i++)
 			if (read_entry(paged, &paged->by_rank, entries_at(place.path[0].page, i), &old))
-				count_element(paged, &old, -1);
+				discard_element(paged, &old);
 		tree_remove_run(&place, run);
 	}
 }
@@ -393,7 +461,7 @@ paged_walk_on(struct paged_walk *walk, struct paged *paged, const struct tree_ma
 static inline bool
 pass_element(struct paged_walk *walk, bool backwards, struct paged_element *element)
 {
-	const struct paged *paged = walk->paged;
+	struct paged *paged = walk->paged;
 	struct entry entry;
 
 	if (!workspace_charge(paged->pages.space, WORK_PER_STEP) ||

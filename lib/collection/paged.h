@@ -10,11 +10,13 @@
  *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
  *   inner pages short, and is the cursor of a scan.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
- * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes. Beyond them: FAULT_TOO_LARGE.
+ * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes beside what it has in overflow pages (overflow.h).
+ *   Beyond them: FAULT_TOO_LARGE.
  */
 #ifndef COLLECTION_PAGED_H
 #define COLLECTION_PAGED_H
 
+#include "collection/overflow.h"
 #include "collection/tree.h"
 #include "collection/type.h"
 
@@ -47,11 +49,22 @@ struct paged {
 	} ranked;
 };
 
-/* An element of any type. Only a hash has values. */
+/* An element of any type. Only a hash has values. One that was read may lack bytes; see paged_content(). */
 struct paged_element {
 	struct element element;
 	struct view value;
 };
+
+/* The part of an element that may be in overflow pages: a field's value, or else the member. */
+static inline struct element
+paged_content(enum value_type type, const struct paged_element *element)
+{
+	struct element content = element->element;
+
+	if (type_has(type, TRAIT_VALUES))
+		content.member = element->value;
+	return content;
+}
 
 struct paged_walk {
 	struct paged *paged;
@@ -118,6 +131,13 @@ struct paged_scan {
 
 void paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count);
 bool paged_scan_next(struct paged_scan *scan, struct paged_element *element);
+
+/* Gives an element that was read all its bytes. Returns false after a fault. */
+bool paged_load(enum value_type type, struct paged_element *element);
+/* Whether a new element would get overflow pages. These borrow its bytes until the command ends. */
+bool paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element);
+/* Whether an element is within the limits of its type, if overflow pages are allowed. */
+bool paged_admits(enum value_type type, const struct paged_element *element);
 
 /* What an element adds to a flat value. */
 uint32_t paged_element_len(enum value_type type, const struct paged_element *element);

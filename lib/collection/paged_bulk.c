@@ -37,7 +37,7 @@ fill_by_rank(struct paged *paged, struct ordered *elements, struct ordered *spar
 	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
 	struct workspace *space = paged->pages.space;
 	struct tree_filler filler;
-	uint8_t room[SCORE_LEN];
+	uint8_t room[SCORE_LEN], reference[REFERENCE_LEN];
 
 	for (uint32_t i = 0; is_scored && i < count && workspace_charge(space, WORK_PER_NUMBERED); i++)
 		elements[i].number = order_number_of(elements[i].element->score);
@@ -46,11 +46,11 @@ fill_by_rank(struct paged *paged, struct ordered *elements, struct ordered *spar
 	tree_fill_begin(&filler, &paged->by_rank);
 	for (uint32_t i = 0; i < count && space->fault == FAULT_NONE; i++) {
 		const struct view member = elements[i].element->member;
-		const struct entry_key key =
-		    is_scored ? score_key(room, elements[i].number, member) : (struct entry_key){ 0 };
+		struct entry_key key = is_scored ? score_key(room, elements[i].number, member) : (struct entry_key){ 0 };
 
 		order_prefetch(elements, i, count);
-		tree_fill_add(&filler, &key, is_scored ? view_of(NULL, 0) : member);
+		tree_fill_add(&filler, &key, is_scored ? view_of(NULL, 0) :
+		    entry_value(paged, &(struct paged_element){ .element.member = member }, &key, reference));
 	}
 	tree_fill_end(&filler);
 }
@@ -60,7 +60,7 @@ fill_by_member(struct paged *paged, struct ordered *elements, struct ordered *sp
 {
 	struct workspace *space = paged->pages.space;
 	struct tree_filler filler;
-	uint8_t room[DIGEST_LEN];
+	uint8_t room[DIGEST_LEN], reference[REFERENCE_LEN];
 
 	for (uint32_t i = 0; i < count && workspace_charge(space, WORK_PER_NUMBERED); i++) {
 		order_prefetch(elements, i, count);
@@ -71,11 +71,13 @@ fill_by_member(struct paged *paged, struct ordered *elements, struct ordered *sp
 	tree_fill_begin(&filler, &paged->by_member);
 	for (uint32_t i = 0; i < count && space->fault == FAULT_NONE; i++) {
 		const struct paged_element element = element_of(paged, &elements[i]);
-		const struct entry_key key = digest_key(room, (uint32_t)elements[i].number, element.element.member);
+		struct entry_key key = digest_key(room, (uint32_t)elements[i].number, element.element.member);
+		const struct view value = type_has(paged->type, TRAIT_VALUES) ?
+		    entry_value(paged, &element, &key, reference) : view_of(NULL, 0);
 
 		order_prefetch(elements, i, count);
 		tree_fill_add(&filler, &key,
-		    type_has(paged->type, TRAIT_SCORES) ? view_of(&element.element.score, SCORE_LEN) : element.value);
+		    type_has(paged->type, TRAIT_SCORES) ? view_of(&element.element.score, SCORE_LEN) : value);
 	}
 	tree_fill_end(&filler);
 }
@@ -91,7 +93,7 @@ paged_fill(struct paged *paged, struct ordered *elements, uint32_t count)
 	for (uint32_t i = 0; i < count && workspace_charge(space, 4); i++) {
 		const struct paged_element element = element_of(paged, &elements[i]);
 
-		count_element(paged, &element, 1);
+		count_element(paged, &element);
 	}
 	if (type_has(paged->type, TRAIT_RANKS))
 		fill_by_rank(paged, elements, spare, count);
@@ -116,7 +118,8 @@ paged_copy(struct paged *from)
 	elements = workspace_take(space, count + 1, sizeof *elements);
 	if (!to || !all || !elements)
 		return NULL;
-	for (paged_walk(&walk, from, 0); found <= count && paged_next(&walk, false, &all[found]); found++)
+	for (paged_walk(&walk, from, 0); found <= count && paged_next(&walk, false, &all[found]) &&
+	    paged_load(from->type, &all[found]); found++)
 		elements[found].element = &all[found].element;
 	if (found == count)
 		paged_fill(to, elements, count);
@@ -144,7 +147,7 @@ element_stays(void *context, struct entry entry)
 
 	if (!read_entry(filter->paged, filter->tree, entry, &element) || filter->stays(filter->context, &element))
 		return true;
-	count_element(filter->paged, &element, -1);
+	discard_element(filter->paged, &element);
 	return false;
 }
 
@@ -159,7 +162,7 @@ paged_filter(struct paged *paged, bool (*stays)(void *context, const struct page
 }
 
 struct range_filter {
-	const struct paged *paged;
+	struct paged *paged;
 	struct paged_element first, last;
 };
 

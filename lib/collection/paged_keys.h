@@ -17,7 +17,7 @@ static inline struct entry_key
 digest_key(uint8_t room[DIGEST_LEN], uint32_t digest, struct view member)
 {
 	store_be32(room, digest);
-	return (struct entry_key){ view_of(room, DIGEST_LEN), member };
+	return (struct entry_key){ .front = view_of(room, DIGEST_LEN), .rest = member };
 }
 
 static inline uint32_t
@@ -43,12 +43,28 @@ static inline struct entry_key
 score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
 {
 	store_be64(room, ordered);
-	return (struct entry_key){ view_of(room, SCORE_LEN), member };
+	return (struct entry_key){ .front = view_of(room, SCORE_LEN), .rest = member };
+}
+
+/* The slow paths of read_entry() and entry_value(). */
+bool read_reference(struct paged *paged, struct view reference, struct paged_element *read);
+struct view write_large_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
+    uint8_t room[REFERENCE_LEN]);
+
+/* The value for a new entry of a hash or a list. If that is a reference, `room` has it and `key` says so. */
+static inline struct view
+entry_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
+    uint8_t room[REFERENCE_LEN])
+{
+	if (__builtin_expect(element->element.member.len + element->value.len > PAGED_ELEMENT_MAX / 2 ||
+	    paged->pages.space->source->page_size < PAGE_SIZE_ORDINARY, 0))
+		return write_large_value(paged, element, key, room);
+	return paged_content(paged->type, element).member;
 }
 
 /* Returns false, with a fault, if the entry does not suit its tree. */
 static inline bool
-read_entry(const struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
+read_entry(struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read)
 {
 	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
 	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
@@ -58,8 +74,10 @@ read_entry(const struct paged *paged, const struct tree *tree, struct entry entr
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 		return false;
 	}
-	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, 1 },
+	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, .score = 1 },
 		entry.value };
+	if (entry_has_reference(entry))
+		return read_reference(paged, entry.value, read);
 	if (!is_scored)
 		return true;
 	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
@@ -71,17 +89,30 @@ read_entry(const struct paged *paged, const struct tree *tree, struct entry entr
 	return paged->pages.space->fault == FAULT_NONE;
 }
 
-/* An element is added, with `sign` 1, or removed, with -1. */
+/* An element is added. */
 static inline void
-count_element(struct paged *paged, const struct paged_element *element, int sign)
+count_element(struct paged *paged, const struct paged_element *element)
 {
 	struct tree_head *head = &paged->pages.head;
 	const uint32_t len = paged_element_len(paged->type, element);
 
-	head->count += (uint32_t)sign;
-	head->flat_len += (uint64_t)((int64_t)sign * len);
-	if (head->count > PAGED_COUNT_MAX || (sign > 0 && len > PAGED_ELEMENT_MAX))
-		workspace_fail(paged->pages.space, sign > 0 ? FAULT_TOO_LARGE : FAULT_DAMAGED);
+	head->flat_len += len;
+	if (++head->count > PAGED_COUNT_MAX || (len > PAGED_ELEMENT_MAX && !paged_admits(paged->type, element)))
+		workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
+}
+
+/* An element that was read is removed, with its overflow pages. */
+static inline void
+discard_element(struct paged *paged, const struct paged_element *element)
+{
+	const struct element content = paged_content(paged->type, element);
+	struct tree_head *head = &paged->pages.head;
+
+	head->flat_len -= paged_element_len(paged->type, element);
+	if (element_overflow(&content))
+		overflow_free(content.overflow);
+	if (--head->count > PAGED_COUNT_MAX || head->overflows > head->count)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 }
 
 #endif

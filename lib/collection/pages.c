@@ -96,7 +96,7 @@ pages_read_changed(struct pages *pages, uint32_t number)
 
 	if (!page)
 		return pages_read_stored(pages, number);
-	if (page->is_freed)
+	if (page->is_freed || page->is_overflow)
 		workspace_fail(pages->space, FAULT_DAMAGED);
 	return workspace_charge(pages->space, WORK_PER_COPY_READ) ? view_of(page->bytes, page->len) : view_of(NULL, 0);
 }
@@ -107,7 +107,7 @@ pages_change(struct pages *pages, uint32_t number, struct view page, uint32_t mo
 	struct page_copy *copy = pages_find_changed(pages, number);
 
 	pages->edits++;
-	if (copy && copy->is_freed)
+	if (copy && (copy->is_freed || copy->is_overflow))
 		workspace_fail(pages->space, FAULT_DAMAGED);
 	if (pages->space->fault != FAULT_NONE)
 		return NULL;
@@ -145,25 +145,76 @@ pages_undo(struct page_undo *undo)
 	}
 }
 
-struct page_copy *
-pages_add(struct pages *pages, uint32_t more)
+/* The numbers of a busy queue wrap around within days. */
+static bool
+is_taken(struct pages *pages, uint32_t number)
 {
 	struct page_source *source = pages->space->source;
-	struct tree_head *head = &pages->head;
-	struct page_copy *page;
 
-	pages->edits++;
-	/* The numbers of a busy queue wrap around within days. */
-	while (++head->last_page == 0 || pages_find_changed(pages, head->last_page) ||
-	    (pages->is_stored && workspace_charge(pages->space, WORK_PER_PAGE) &&
-	    source->find(source, &head->name, head->last_page).data))
-		;
-	page = note_change(pages, head->last_page);
+	return number == 0 || pages_find_changed(pages, number) || (pages->is_stored &&
+	    workspace_charge(pages->space, WORK_PER_PAGE) && source->find(source, &pages->head.name, number).data);
+}
+
+static struct page_copy *
+note_new(struct pages *pages, uint32_t number)
+{
+	struct page_copy *page = note_change(pages, number);
+
 	if (!page)
 		return NULL;
 	page->is_new = true;
-	head->pages++;
-	return move_to_room(pages, page, view_of(NULL, 0), more);
+	pages->head.pages++;
+	return page;
+}
+
+struct page_copy *
+pages_add(struct pages *pages, uint32_t more)
+{
+	struct page_copy *page;
+
+	pages->edits++;
+	while (is_taken(pages, ++pages->head.last_page))
+		;
+	page = note_new(pages, pages->head.last_page);
+	return page ? move_to_room(pages, page, view_of(NULL, 0), more) : NULL;
+}
+
+uint32_t
+pages_add_overflow(struct pages *pages, struct view bytes, uint32_t page_len)
+{
+	const uint32_t count = (bytes.len - 1) / page_len + 1;
+	struct page_copy *page;
+	uint32_t first;
+
+	for (uint32_t vacant = 0; vacant < count;)
+		vacant = is_taken(pages, ++pages->head.last_page) ? 0 : vacant + 1;
+	first = pages->head.last_page - count + 1;
+	for (uint32_t i = 0; i < count && (page = note_new(pages, first + i)) != NULL; i++) {
+		page->is_overflow = true;
+		page->bytes = (uint8_t *)(uintptr_t)bytes.data + (size_t)i * page_len;
+		page->len = i + 1 < count ? page_len : bytes.len - i * page_len;
+	}
+	return pages->space->fault == FAULT_NONE ? first : 0;
+}
+
+struct view
+pages_read_overflow(struct pages *pages, uint32_t number)
+{
+	const struct page_copy *changed = pages_find_changed(pages, number);
+	struct workspace *space = pages->space;
+	struct view page = { 0 };
+
+	if (changed && (changed->is_freed || !changed->is_overflow))
+		workspace_fail(space, FAULT_DAMAGED);
+	if (!workspace_charge(space, WORK_PER_PAGE))
+		return page;
+	if (changed)
+		return view_of(changed->bytes, changed->len);
+	if (pages->is_stored)
+		page = space->source->find_bytes(space->source, &pages->head.name, number);
+	if (!page.data)
+		workspace_fail(space, FAULT_MISSING);
+	return page;
 }
 
 /* The page has no room, so a change would copy it first. */

@@ -42,7 +42,7 @@ struct tree_hints {
 struct page_source {
 	/* The view has no data if the page is missing, and no length unless page_is_sound(). */
 	struct view (*find)(struct page_source *source, const struct tree_name *name, uint32_t number);
-	/* The same for a string, whose pages have no format. */
+	/* The same for a string's pages and overflow pages, which have no format. */
 	struct view (*find_bytes)(struct page_source *source, const struct tree_name *name, uint32_t number);
 	const struct tree_hints *hints; /* may be NULL */
 	struct page_undo *undo; /* NULL: stored pages are only read */
@@ -55,6 +55,7 @@ struct page_source {
 	uint32_t removable_pages; /* a step may change about so many */
 	uint32_t page_size; /* a page with several entries is split beyond it */
 	bool may_store;     /* false: no further collection may get pages */
+	bool may_overflow;  /* false: no further element may get overflow pages */
 	bool is_reluctant;  /* only one that outgrows a flat value gets them */
 	bool has_created;   /* one has got them */
 };
@@ -64,6 +65,7 @@ struct page_copy {
 	struct view stored; /* empty if it is new */
 	uint32_t number, len, size;
 	bool is_new, is_freed;
+	bool is_overflow;    /* its bytes are borrowed, and have no format */
 	bool is_filled;      /* by tree_fill.h */
 	bool stays_in_place; /* for the caller: the bytes will go back to `stored` */
 	struct page_copy *next, *next_freed;
@@ -124,6 +126,10 @@ struct page_copy *pages_change(struct pages *pages, uint32_t number, struct view
 struct page_copy *pages_add(struct pages *pages, uint32_t more);
 /* Makes sound bytes from elsewhere a page of a collection that is never stored. Returns its number, or 0. */
 uint32_t pages_borrow(struct pages *pages, struct view bytes);
+/* Makes overflow pages of borrowed bytes. Their numbers are consecutive. Returns the first one, or 0 after a fault. */
+uint32_t pages_add_overflow(struct pages *pages, struct view bytes, uint32_t page_len);
+/* As pages_read(), for one of those. */
+struct view pages_read_overflow(struct pages *pages, uint32_t number);
 /* For a change of at most `words` words that moves no byte. */
 struct page_writer pages_overwrite(struct pages *pages, uint32_t number, struct view page, uint32_t words);
 void pages_free(struct pages *pages, uint32_t number);

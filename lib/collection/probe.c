@@ -19,7 +19,7 @@ probe_score(struct probe *probe, double score, struct view member)
 static struct entry_key
 key_of(const struct probe *probe)
 {
-	return (struct entry_key){ view_of(probe->front, probe->front_len), probe->member };
+	return (struct entry_key){ .front = view_of(probe->front, probe->front_len), .rest = probe->member };
 }
 
 uint32_t

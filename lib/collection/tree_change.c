@@ -288,7 +288,7 @@ tree_replace(struct tree_place *place, const struct entry_key *key, struct view 
 	struct page_copy *page;
 
 	CHECK(tree_run_len(place) > 0);
-	if (tree_entry(place).value.len == value.len) {
+	if (tree_entry(place).value.len == value.len && entry_has_reference(tree_entry(place)) == key->has_reference) {
 		const struct page_writer same = overwrite_step(place, leaf, value.len / 4 + 1);
 
 		if (same.bytes)
@@ -324,10 +324,11 @@ join_pages(struct tree_place *place, struct tree_step *parent, uint32_t index, s
 	    entries_child(parent->page, index + 1) == right.number);
 	for (uint32_t i = 0; i < entries_count(right.page); i++) {
 		const struct entry entry = entries_at(right.page, i);
+		const struct entry_key key = entry_key_of(entry);
 		const uint32_t end = entries_count(page_bytes(page));
 
 		if (entries_level(right.page) == 0)
-			entries_insert(page, end, &(struct entry_key){ .front = entry.key }, entry.value);
+			entries_insert(page, end, &key, entry.value);
 		else
 			insert_child(page, end, i == 0 ? separator : entry.key, entries_child(right.page, i),
 			    entries_below(right.page, i, right.total));

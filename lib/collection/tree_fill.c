@@ -160,7 +160,9 @@ struct filter {
 static void
 copy_entry(struct tree_filler *filler, struct entry entry)
 {
-	tree_fill_add(filler, &(struct entry_key){ .front = entry.key }, entry.value);
+	const struct entry_key key = entry_key_of(entry);
+
+	tree_fill_add(filler, &key, entry.value);
 }
 
 static void

@@ -344,7 +344,7 @@ key_of(uint8_t room[XID_KEY_MAX], struct xid id)
 {
 	const struct view key = xid_write_key(room, id);
 
-	return (struct entry_key){ view_of(key.data, 8), view_after(key, 8) };
+	return (struct entry_key){ .front = view_of(key.data, 8), .rest = view_after(key, 8) };
 }
 
 /* An addition looks at the last entry first, and then inserts behind it. */

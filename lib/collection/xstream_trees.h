@@ -22,7 +22,7 @@ static inline struct entry_key
 xstream_record_key(uint8_t room[SECTION_LEN], uint64_t section, struct view rest)
 {
 	store_be64(room, section);
-	return (struct entry_key){ view_of(room, SECTION_LEN), rest };
+	return (struct entry_key){ .front = view_of(room, SECTION_LEN), .rest = rest };
 }
 
 /* These keep the head's length. The place or tree is one of a stream whose change has begun. */

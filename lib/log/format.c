@@ -72,7 +72,8 @@ static bool
 is_known_database(uint8_t kind, uint8_t database)
 {
 	if (change_is_write(kind))
-		return (database & ~(CHANGE_MARK_OF_PAGE | CHANGE_MARK_OF_STREAM)) < DATABASE_COUNT;
+		return (database & ~(CHANGE_MARK_OF_PAGE | CHANGE_MARK_OF_STREAM | CHANGE_MARK_OF_LEVEL_10)) <
+		    DATABASE_COUNT;
 	return database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
 }
 

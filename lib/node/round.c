@@ -57,6 +57,8 @@ node_logic_begin(struct node_logic *logic, struct now now)
 		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
 	if (store_uses_streams(logic->config.store))
 		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_3);
+	if (store_uses_level_10(logic->config.store))
+		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_4);
 	if (!logic->replication.takes_patches)
 		allow_patches(logic);
 }

@@ -89,6 +89,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	ring->snapshot.has_databases = cluster_may_store(cluster, FEATURE_DATABASES);
 	ring->snapshot.has_pages = cluster_may_store(cluster, FEATURE_PAGES);
 	ring->snapshot.has_streams = cluster_may_store(cluster, FEATURE_RELEASE_0_3);
+	ring->snapshot.has_level_10 = cluster_may_store(cluster, FEATURE_RELEASE_0_4);
 	serve_ring_own(ring, cluster->self->id);
 	topology_describe(logic, ring);
 }
@@ -101,6 +102,7 @@ is_same(const struct serve_ring *a, const struct serve_ring *b)
 	    a->snapshot.feature_level == b->snapshot.feature_level &&
 	    a->snapshot.has_databases == b->snapshot.has_databases && a->snapshot.has_pages == b->snapshot.has_pages &&
 	    a->snapshot.has_streams == b->snapshot.has_streams &&
+	    a->snapshot.has_level_10 == b->snapshot.has_level_10 &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0 &&
 	    memcmp(&a->lineage, &b->lineage, sizeof a->lineage) == 0;

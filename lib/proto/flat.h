@@ -5,6 +5,8 @@
  *   not know of pages. A key without pages is read as ever, on any worker.
  * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
  *   protocol wants FLAT_WHOLE. Earlier releases ignore all this.
+ * A read of a hash also names its command in `offset`. If its fields do not fit into a flat value, an owner with feature
+ *   level 10 then composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts (part.h).
  * META with REQUEST_FLAT gets the bytes that the pages take as its `number`, if the key has any.
  * Threads: any. Memory: none.
  */
@@ -27,6 +29,39 @@ enum flat_wish {
 	FLAT_SHORT_HASH = 7, /* all fields, or TOO_LARGE */
 	FLAT_COUNT = 8,    /* the head; the response's `offset` is how many of its fields have expired */
 };
+
+/* These numbers travel between nodes too. A scan has its pattern in `value`. */
+enum flat_reader {
+	FLAT_NO_READER = 0,
+	FLAT_HGET, FLAT_HEXISTS, FLAT_HSTRLEN, FLAT_HMGET, FLAT_HGETALL, FLAT_HKEYS, FLAT_HVALS, FLAT_HSCAN,
+	FLAT_HSCAN_NAMES, /* with NOVALUES */
+	FLAT_READER_COUNT,
+};
+enum { FLAT_READS_RESP3 = 256 };
+
+/* An item may have any flags, so these count only in a response without a version. */
+#define FLAT_REPLY_FLAGS 0x52535031u /* RSP1 */
+
+static inline enum flat_reader
+flat_reader_of(const struct request *request)
+{
+	const uint32_t reader = request->offset % FLAT_READS_RESP3;
+
+	return request->client_flags >= FLAT_FIELD && reader < FLAT_READER_COUNT ? reader : FLAT_NO_READER;
+}
+
+static inline bool
+flat_reads_resp3(const struct request *request)
+{
+	return request->offset & FLAT_READS_RESP3;
+}
+
+static inline bool
+response_is_flat_reply(const struct response *response)
+{
+	return __builtin_expect(response->client_flags == FLAT_REPLY_FLAGS, 0) && response->status == OP_STATUS_OK &&
+	    response->version == 0;
+}
 
 static inline void
 request_want_flat(struct request *request, enum flat_wish wish)

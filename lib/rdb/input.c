@@ -177,7 +177,7 @@ read_bytes(struct rdb_input *input, struct rdb_buffer *buffer, uint64_t len)
 {
 	const uint8_t *start = input->at;
 
-	if (len > STRING_LEN_MAX)
+	if (len > RDB_STRING_MAX)
 		return pass_over(input, len, len);
 	take_bytes(input, input->refill ? buffer : NULL, len);
 	if (len == 0 || !rdb_is_sound(input))
@@ -194,7 +194,7 @@ read_compressed(struct rdb_input *input, struct rdb_buffer *buffer)
 
 	if (len == 0 || stored_len == 0 || (len - 1) / LZF_RATIO_MAX >= stored_len)
 		rdb_malformed(input, "a compressed string claims an impossible length");
-	if (len > STRING_LEN_MAX || stored_len > STRING_LEN_MAX)
+	if (len > RDB_STRING_MAX || stored_len > RDB_STRING_MAX)
 		return pass_over(input, stored_len, len > stored_len ? len : stored_len);
 	stored = read_bytes(input, &input->compressed, stored_len);
 	if (!rdb_reserve(input, buffer, len) || (input->space && !workspace_begin_apart(input->space, len))) {

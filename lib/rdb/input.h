@@ -3,11 +3,12 @@
  *
  * Faults are sticky: after the first, all functions return zeros and empty strings.
  * Threads: one. Memory: a workspace, or else malloc. A buffer grows only as bytes arrive, whatever length they claim.
- * Bounds: a string of more than STRING_LEN_MAX bytes is passed over, and reads as an empty one.
+ * Bounds: a string of more than RDB_STRING_MAX bytes is passed over, and reads as an empty one.
  */
 #ifndef RDB_INPUT_H
 #define RDB_INPUT_H
 
+#include "base/limits.h"
 #include "collection/workspace.h"
 #include "rdb/format.h"
 
@@ -19,7 +20,7 @@ enum rdb_fault {
 	RDB_STOPPED, /* by a lack of memory, or by the workspace's fault */
 };
 
-enum { RDB_DECIMAL_SIZE = 20 };
+enum { RDB_DECIMAL_SIZE = 20, RDB_STRING_MAX = STRING_LEN_MAX + 1024 /* the longest element, in a container */ };
 
 struct rdb_buffer {
 	uint8_t *bytes;

@@ -3,6 +3,9 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/check.h"
+#include "rdb/write.h"
+
 enum { SCORE_TEXT_SIZE = 256, SCORE_NAN = 253, SCORE_INFINITE = 254, SCORE_MINUS_INFINITE = 255 };
 enum { NODE_PLAIN = 1, NODE_PACKED = 2 }; /* of a list */
 enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
@@ -257,12 +260,28 @@ read_member(struct rdb_value *value, struct rdb_element *element)
 }
 
 bool
+rdb_element_fits(const struct rdb_value *value, const struct rdb_element *element)
+{
+	if (value->type == TYPE_STRING)
+		return element->len <= STRING_LEN_MAX;
+	return element->len <= PAGED_ELEMENT_MAX || (element->part == RDB_MEMBER && value->input->passed_len == 0 &&
+	    element->len + RDB_OVERHEAD_MAX <= PAYLOAD_LEN_MAX && paged_admits(value->type, &element->field));
+}
+
+void
+rdb_value_renew_buffers(struct rdb_value *value)
+{
+	CHECK(value->input->space);
+	memset(value->buffers, 0, sizeof value->buffers);
+}
+
+bool
 rdb_value_next(struct rdb_value *value, struct rdb_element *element)
 {
 	struct rdb_input *input = value->input;
 	struct element *member = &element->field.element;
 
-	*element = (struct rdb_element){ .field = { { view_text(""), 1 }, view_text("") } };
+	*element = (struct rdb_element){ .field = { { view_text(""), .score = 1 }, view_text("") } };
 	input->passed_len = 0;
 	if (!rdb_is_sound(input) || !(value->type == TYPE_STREAM ? rdb_stream_next : read_member)(value, element))
 		return false;

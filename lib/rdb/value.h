@@ -71,6 +71,10 @@ bool rdb_form_is_known(uint32_t form, uint32_t version);
 bool rdb_value_open(struct rdb_value *value, struct rdb_input *input, uint32_t form, uint32_t version);
 /* Returns false at the end, and after a fault. */
 bool rdb_value_next(struct rdb_value *value, struct rdb_element *element);
+/* Whether a node can store the element. */
+bool rdb_element_fits(const struct rdb_value *value, const struct rdb_element *element);
+/* With a workspace: the views of the last element last from now on, because later ones get other buffers. */
+void rdb_value_renew_buffers(struct rdb_value *value);
 void rdb_value_deinit(struct rdb_value *value);
 
 /* Reads what a module has saved, and returns the name of its type. */

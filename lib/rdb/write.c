@@ -85,18 +85,39 @@ rdb_write_head(struct writer *out, enum rdb_form form, uint32_t count)
 	write_be32(out, count);
 }
 
+static bool
+has_values(enum rdb_form form)
+{
+	return form != RDB_FORM_LIST && form != RDB_FORM_SET && form != RDB_FORM_ZSET;
+}
+
 void
-rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
+rdb_begin_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
 {
 	if (form == RDB_FORM_DATED_HASH)
 		rdb_write_length(out, date_ms == 0 ? 0 : date_ms - BASE_DATE_MS + 1);
-	rdb_write_string(out, field->element.member);
+	if (has_values(form))
+		rdb_write_string(out, field->element.member);
+	rdb_write_length(out, has_values(form) ? field->value.len : field->element.member.len);
+}
+
+void
+rdb_end_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
+{
 	if (form == RDB_FORM_ZSET)
 		writer_bytes(out, &field->element.score, sizeof field->element.score);
-	else if (form != RDB_FORM_LIST && form != RDB_FORM_SET)
-		rdb_write_string(out, field->value);
 	if (form == RDB_FORM_VALKEY_DATED_HASH)
 		writer_le64(out, date_ms == 0 ? UINT64_MAX : date_ms);
+}
+
+void
+rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
+{
+	const struct view bytes = has_values(form) ? field->value : field->element.member;
+
+	rdb_begin_member(out, form, field, date_ms);
+	writer_bytes(out, bytes.data, bytes.len);
+	rdb_end_member(out, form, field, date_ms);
 }
 
 /* --- the entries of a stream ------------------------------------------------------------------ */

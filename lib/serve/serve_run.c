@@ -446,7 +446,7 @@ writes_pages(const struct run *run, const struct request *request)
 static inline bool
 has_head(const struct response *response)
 {
-	return __builtin_expect(response->value.len == TREE_HEAD_LEN || response->value.len == TREE_HEAD_LEN_MAX, 0) &&
+	return __builtin_expect(response->value.len - TREE_HEAD_LEN <= TREE_HEAD_LEN_MAX - TREE_HEAD_LEN, 0) &&
 	    response->has_item && tree_is_head(response->client_flags, response->value);
 }
 

@@ -35,6 +35,7 @@ struct fence {
 	bool makes_patches;         /* atomic: store_make_patches() */
 	bool has_patches;           /* atomic: store_has_patches() */
 	bool has_streams;           /* atomic: store_uses_streams() */
+	bool has_level_10;          /* atomic: store_uses_level_10() */
 	uint64_t newest_in[SCOPE_COUNT], raised_in[SCOPE_COUNT]; /* atomic: like `newest` and `raised` */
 	uint64_t since[SCOPE_COUNT][SLOT_COUNT]; /* atomic: versions below it are gone */
 	/* atomic: the same, as leaders of the slot said: what they tell below it is gone, however late it comes */

@@ -132,5 +132,12 @@ snapshots_borrowed(const struct shard *shard)
 {
 	const uint64_t free_bytes = shard->budget_bytes / SHARD_PART;
 
-	return shard->trees.kept_bytes > free_bytes ? shard->trees.kept_bytes - free_bytes : 0;
+	return (shard->trees.kept_bytes > free_bytes ? shard->trees.kept_bytes - free_bytes : 0) +
+	    (shard->trees.reply_bytes > free_bytes ? shard->trees.reply_bytes - free_bytes : 0);
+}
+
+void
+snapshots_note_replies(struct shard *shard, uint64_t bytes)
+{
+	shard->trees.reply_bytes = bytes;
 }

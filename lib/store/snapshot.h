@@ -21,6 +21,9 @@ void snapshot_close(struct shard *shard, struct snapshot *snapshot) ON_WORKER;
 /* The view lasts until the shard's next write. It has no data if the page is lost. */
 struct view snapshot_page(const struct shard *shard, const struct snapshot *snapshot, uint32_t number) ON_WORKER;
 
+/* The bytes of the long replies that need no snapshot. They too borrow what exceeds an eighth of the budget. */
+void snapshots_note_replies(struct shard *shard, uint64_t bytes) ON_WORKER;
+
 /* For lib/store, while the shard has snapshots. */
 
 /* An item, which may be a page, is about to leave the table. */

@@ -465,6 +465,12 @@ store_uses_streams(const struct store *store)
 	return __atomic_load_n(&store->fence->has_streams, __ATOMIC_ACQUIRE);
 }
 
+bool
+store_uses_level_10(const struct store *store)
+{
+	return __atomic_load_n(&store->fence->has_level_10, __ATOMIC_ACQUIRE);
+}
+
 void
 store_make_patches(struct store *store, bool on)
 {

@@ -484,5 +484,7 @@ bool store_uses_pages(const struct store *store);
 /* The same for streams. The store knows their heads by itself, but must be told of a flat one. */
 bool store_uses_streams(const struct store *store);
 void store_note_stream(struct store *store);
+/* Likewise for overflow pages and the empty key, which need feature level 10. */
+bool store_uses_level_10(const struct store *store);
 
 #endif

@@ -453,6 +453,8 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 	}
 	if ((more > 0 || head.expiring > 0) && value_needs_level_9(item_client_flags(item), item_value(item)))
 		__atomic_store_n(&shard->fence->has_streams, true, __ATOMIC_RELEASE);
+	if (head.overflows > 0)
+		__atomic_store_n(&shard->fence->has_level_10, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
 	record->expiry_ms = item_expiry_ms(item);

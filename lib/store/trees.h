@@ -86,6 +86,7 @@ struct trees {
 	struct calendar calendar;
 	struct snapshot *snapshots; /* snapshot.h */
 	uint64_t kept_bytes;        /* by those */
+	uint64_t reply_bytes;       /* snapshots_note_replies() */
 	struct page_count leaving;  /* with EVICTION_VOLATILE: what the sweep is about to free */
 	struct page_count passing;  /* what the sweep can free: it has no head, or one that is not protected */
 	uint64_t queued_heads;      /* in the eviction queues */

@@ -100,7 +100,7 @@ compare_with_model(enum value_type type)
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < MEMBERS; i++) {
-		struct bound bound = { .by = BOUND_ELEMENT, .at = { view_text(names[i]), model[i].score } };
+		struct bound bound = { .by = BOUND_ELEMENT, .at = { view_text(names[i]), .score = model[i].score } };
 		struct collection_iterator one;
 		struct element element;
 		uint32_t rank;

@@ -7,13 +7,14 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/tree_format.h"
+#include "collection/piece.h"
 
 #define MAGIC "SLIPBACK"
 
 enum { MAGIC_LEN = 8, CHECKSUM_LEN = 8, HEADER_CHECKSUM_AT = 24, END_VALUE_LEN = 16, COMPRESSION_LEVEL = 1 };
 enum record_kind { KIND_ITEM = 1, KIND_END = 2, KIND_PART = 32, KIND_LAST_PART = 33 };
-/* It is added to the kind, so that releases below feature level 9 refuse the record. */
-enum { KIND_OF_LEVEL_9 = 64 };
+/* These are added to the kind, so that releases below such a feature level refuse the record. */
+enum { KIND_OF_LEVEL_9 = 64, KIND_OF_LEVEL_10 = 128, KIND_MARKS = KIND_OF_LEVEL_9 | KIND_OF_LEVEL_10 };
 
 _Static_assert((int)ARCHIVE_KEY_MAX == (int)RESP_KEY_LEN_MAX, "longer keys need a new version of the format");
 _Static_assert((int)ARCHIVE_VALUE_MAX == (int)VALUE_LEN_MAX, "larger values need a new version of the format");
@@ -79,11 +80,15 @@ archive_write_block(struct archive *archive, struct error *error)
 	return write_bytes(archive, archive->block, ARCHIVE_BLOCK_HEADER_LEN + frame_len, error);
 }
 
-static bool
-needs_level_9(uint8_t kind, const struct archive_item *item)
+static uint8_t
+marks_of(uint8_t kind, const struct archive_item *item)
 {
-	return value_is_stream(item->flags, item->value) || value_is_dated_hash(item->flags, item->value) ||
-	    ((kind == KIND_PART || kind == KIND_LAST_PART) && item->flags == 0);
+	const bool is_part = kind == KIND_PART || kind == KIND_LAST_PART;
+	const bool needs_level_9 = value_is_stream(item->flags, item->value) ||
+	    value_is_dated_hash(item->flags, item->value) || (is_part && item->flags == 0);
+	const bool needs_level_10 = is_part && value_is_piece(item->flags, item->value);
+
+	return (needs_level_9 ? KIND_OF_LEVEL_9 : 0) | (needs_level_10 ? KIND_OF_LEVEL_10 : 0);
 }
 
 static void
@@ -92,7 +97,7 @@ put_record(struct archive *archive, enum record_kind kind, const struct archive_
 	struct writer out =
 	    writer_of(archive->records + archive->records_len, ARCHIVE_RECORDS_MAX - archive->records_len);
 
-	writer_u8(&out, (uint8_t)(kind | (needs_level_9(kind, item) ? KIND_OF_LEVEL_9 : 0)));
+	writer_u8(&out, (uint8_t)(kind | marks_of(kind, item)));
 	writer_u8(&out, item->database);
 	writer_le16(&out, (uint16_t)item->key.len);
 	writer_le32(&out, item->value.len);
@@ -235,8 +240,8 @@ read_record(struct archive *archive, uint8_t *kind, struct archive_item *item, s
 	item->key = reader_view(&in, key_len);
 	item->value = reader_view(&in, value_len);
 	archive->records_read = (uint32_t)(in.at - archive->records);
-	if (!in.failed && needs_level_9(*kind & (uint8_t)~KIND_OF_LEVEL_9, item))
-		*kind &= (uint8_t)~KIND_OF_LEVEL_9;
+	if (!in.failed)
+		*kind &= (uint8_t)~marks_of(*kind & (uint8_t)~KIND_MARKS, item);
 	item->part = *kind == KIND_PART ? ARCHIVE_PART : *kind == KIND_LAST_PART ? ARCHIVE_LAST_PART : ARCHIVE_WHOLE;
 	if (in.failed || ((*kind == KIND_ITEM || item->part != ARCHIVE_WHOLE) && !has_valid_lengths(item)))
 		return fail_damaged(archive, "has a record with an impossible length", error);

@@ -15,7 +15,7 @@ give_up(struct restore_parts *parts, struct put *put, uint64_t *count)
 
 	parts->is_skipped = true;
 	++*count;
-	if (parts->elements > 0)
+	if (parts->has_begun)
 		detour_upload(put->cli, &parts->record, &drop, why);
 }
 
@@ -28,7 +28,7 @@ take_step(struct restore_parts *parts, struct put *put, const char *name, uint64
 	const int code = detour_upload(put->cli, &parts->record, &step, why);
 
 	/* A count that has fallen shows that the earlier parts were evicted. */
-	if (step.has_no_room || (step.after > 0 && step.before != parts->elements)) {
+	if (step.has_no_room || (code == EXIT_OK && strcmp(name, "add") == 0 && step.before != parts->elements)) {
 		give_up(parts, put, &put->refused);
 	} else if (code == EXIT_NO) {
 		parts->is_skipped = true;
@@ -37,6 +37,7 @@ take_step(struct restore_parts *parts, struct put *put, const char *name, uint64
 		put_fail(put, number, code, why);
 	}
 	parts->elements = step.after;
+	parts->has_begun = true;
 	return code == EXIT_OK && !parts->is_skipped;
 }
 
@@ -66,6 +67,6 @@ restore_part(struct restore_parts *parts, struct put *put, const struct archive_
 	}
 	if (item->part == ARCHIVE_LAST_PART) {
 		parts->upload = parts->elements = 0;
-		parts->is_skipped = false;
+		parts->is_skipped = parts->has_begun = false;
 	}
 }

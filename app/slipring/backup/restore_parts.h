@@ -13,6 +13,7 @@
 struct restore_parts {
 	uint64_t upload;   /* of the collection at hand; 0: none has begun */
 	uint64_t elements; /* that the target has of it */
+	bool has_begun;    /* the target may have elements or pieces of it */
 	bool is_skipped;   /* it has been counted already */
 	struct record record;
 };

@@ -43,7 +43,7 @@ judge_key(struct judgement *judgement, uint64_t database, struct view name, uint
 {
 	judgement->obstacle[0] = '\0';
 	judgement->has_dates = false;
-	judgement->count = judgement->bytes = 0;
+	judgement->count = judgement->bytes = judgement->overflow_bytes = 0;
 	judgement->key_len = len + (database > 0 ? DATABASE_PREFIX_LEN : 0);
 	if (database >= DATABASE_COUNT)
 		object(judgement, "a node has only the databases 0 to %d", DATABASE_COUNT - 1);
@@ -58,6 +58,7 @@ void
 judge_value(struct judgement *judgement, const struct rdb_value *value)
 {
 	judgement->type = value->type;
+	judgement->value = value;
 	if (value->form == RDB_FORM_ARRAY)
 		object(judgement, "it is an array, and a node lacks that type");
 	else if (value->type == TYPE_ANY)
@@ -69,10 +70,13 @@ judge_element(struct judgement *judgement, const struct rdb_element *element)
 {
 	if (judgement->type == TYPE_STRING && element->len > STRING_LEN_MAX)
 		object(judgement, "it has %llu bytes, and a string may have 64 MiB", (unsigned long long)element->len);
-	else if (judgement->type != TYPE_STRING && element->len > PAGED_ELEMENT_MAX)
-		object(judgement, "an element has %llu bytes, and the limit is 1023 KiB",
-		    (unsigned long long)element->len);
+	else if (!rdb_element_fits(judgement->value, element))
+		object(judgement, "an element has %llu bytes, and the limit is %s", (unsigned long long)element->len,
+		    judgement->type == TYPE_HASH ? "64 MiB for a value and 1023 KiB for a name" :
+		    judgement->type == TYPE_LIST ? "64 MiB" : "1023 KiB");
 	judgement->count++;
+	if (element->len > PAGED_ELEMENT_MAX && judgement->type != TYPE_STRING)
+		judgement->overflow_bytes += element->len;
 	judgement->bytes += element->len + (element->part > RDB_STATE ? 80 : 0);
 	if (element->part == RDB_MEMBER && element->date_ms != 0) {
 		judgement->has_dates = true;
@@ -85,10 +89,12 @@ judge_memory(const struct judgement *judgement)
 {
 	const struct cost *cost = &costs[judgement->type];
 	const uint64_t flat = judgement->bytes + judgement->count * cost->flat;
+	const uint64_t paged = judgement->bytes - judgement->overflow_bytes + judgement->count * cost->paged;
 	const uint64_t item = ITEM_OVERHEAD + judgement->key_len;
 
 	if (judgement->type == TYPE_STRING ? flat <= VALUE_LEN_MAX :
 	    flat <= FLAT_LEN_MAX && judgement->type != TYPE_STREAM && !judgement->has_dates)
 		return (item + flat) * 110 / 100; /* for size classes */
-	return item + PAGES_OVERHEAD + (judgement->bytes + judgement->count * cost->paged) * cost->paged_percent / 100;
+	return item + PAGES_OVERHEAD + judgement->overflow_bytes * costs[TYPE_STRING].paged_percent / 100 +
+	    paged * cost->paged_percent / 100;
 }

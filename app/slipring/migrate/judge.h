@@ -10,9 +10,11 @@
 
 struct judgement {
 	char obstacle[160]; /* "": it can be stored */
+	const struct rdb_value *value;
 	enum value_type type;
 	bool has_dates;
 	uint64_t key_len, count, bytes;
+	uint64_t overflow_bytes; /* of those bytes, the ones in overflow pages */
 };
 
 /* Whether a node accepts the key in a command. */

@@ -39,7 +39,7 @@ pieces_are_due(const struct pieces *pieces, const struct rdb_element *element)
 {
 	if (!element || (element->part == RDB_GROUP && !pieces->has_groups))
 		return pieces->has_news;
-	return pieces->out.at - pieces->body.bytes >= PIECE_LEN;
+	return pieces->out.at - pieces->body.bytes >= PIECE_LEN || (element->len > PAGED_ELEMENT_MAX && pieces->has_news);
 }
 
 static void
@@ -96,6 +96,11 @@ pieces_add(struct pieces *pieces, const struct rdb_element *element)
 {
 	switch (element->part) {
 	case RDB_MEMBER:
+		if (element->len > PAGED_ELEMENT_MAX) { /* it has a piece to itself */
+			CHECK(!pieces->has_news);
+			pieces->out = writer_of(buffer_room(&pieces->body, element->len + RDB_OVERHEAD_MAX),
+			    element->len + RDB_OVERHEAD_MAX);
+		}
 		rdb_write_member(&pieces->out, pieces->form, &element->field, element->date_ms);
 		pieces->count++;
 		break;

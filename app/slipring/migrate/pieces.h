@@ -3,7 +3,7 @@
  *
  * How: each piece is a valid payload. Those of a stream first have entries. The others repeat the stream's state, and
  *   name a group again for each consumer and each run of pending entries.
- * Threads: one. Memory: about 8 MiB, of which little is touched.
+ * Threads: one. Memory: about 8 MiB, of which little is touched; or twice the largest element.
  */
 #ifndef SLIPRING_MIGRATE_PIECES_H
 #define SLIPRING_MIGRATE_PIECES_H
@@ -34,7 +34,7 @@ struct pieces {
 void pieces_begin(struct pieces *pieces, const struct rdb_value *value);
 /* Whether the piece must be taken before this element is added. NULL stands for the end. */
 bool pieces_are_due(const struct pieces *pieces, const struct rdb_element *element);
-/* Its `len` is at most PAGED_ELEMENT_MAX. */
+/* For an element that rdb_element_fits(). */
 void pieces_add(struct pieces *pieces, const struct rdb_element *element);
 /* The view lasts until the next one is taken. */
 struct view pieces_take(struct pieces *pieces);

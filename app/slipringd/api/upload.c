@@ -6,6 +6,7 @@
 
 #include "base/shortest.h"
 #include "collection/dated_hash.h"
+#include "collection/piece.h"
 #include "proto/resp/writing.h"
 #include "ring/slot.h"
 #include "serve/decimal.h"
@@ -45,13 +46,19 @@ begin_command(struct writer *out, const char *name, struct view key, uint32_t mo
 }
 
 static void
-put_expiry(struct writer *out, struct view key, uint64_t ttl_ms)
+put_number(struct writer *out, uint64_t number)
 {
 	char text[DECIMAL_LEN_MAX];
 
+	resp_write_bulk(out, view_of(text, decimal_compose(number, text)));
+}
+
+static void
+put_expiry(struct writer *out, struct view key, uint64_t ttl_ms)
+{
 	begin_command(out, ttl_ms != 0 ? "PEXPIRE" : "PERSIST", key, ttl_ms != 0);
 	if (ttl_ms != 0)
-		resp_write_bulk(out, view_of(text, decimal_compose(ttl_ms, text)));
+		put_number(out, ttl_ms);
 }
 
 /* Returns false if the value is damaged. */
@@ -93,11 +100,9 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 static void
 put_tally(struct writer *out, struct view key, uint32_t more)
 {
-	char text[DECIMAL_LEN_MAX];
-
 	begin_command(out, "HINCRBY", key, 2);
 	resp_write_bulk(out, key);
-	resp_write_bulk(out, view_of(text, decimal_compose(more, text)));
+	put_number(out, more);
 }
 
 static bool
@@ -113,11 +118,57 @@ put_dated_fields(struct writer *out, struct view key, struct view value)
 	return count > 0;
 }
 
+/* The string in which the pieces of a large element are gathered. */
+static struct view
+gathering_key(uint8_t room[UPLOAD_KEY_SIZE], struct view key)
+{
+	return view_of(room, (uint32_t)snprintf((char *)room, UPLOAD_KEY_SIZE, "%.*s:piece", (int)key.len, key.data));
+}
+
+static void
+put_count(struct writer *out, struct view key, uint32_t client_flags, uint32_t more)
+{
+	if (client_flags == DATED_HASH_FLAGS)
+		put_tally(out, key, more);
+	else
+		begin_command(out, type_facts(type_of_flags(client_flags))->count, key, 0);
+}
+
+static bool
+put_piece(struct writer *out, struct view key, const struct cache_op *op)
+{
+	const enum value_type type = op->client_flags == DATED_HASH_FLAGS ? TYPE_HASH : type_of_flags(op->client_flags);
+	const struct piece piece = piece_read(op->value);
+	uint8_t room[UPLOAD_KEY_SIZE];
+	const struct view gathered = gathering_key(room, key);
+
+	put_count(out, key, op->client_flags, 0);
+	if (!piece.is_last) {
+		begin_command(out, "APPEND", gathered, 1);
+		resp_write_bulk(out, piece.bytes);
+		put_expiry(out, gathered, IDLE_MS);
+	} else {
+		begin_command(out, "SLIPRING.ADOPT", gathered, type == TYPE_HASH ? 4 : 2);
+		resp_write_bulk(out, key);
+		put_number(out, piece.offset);
+		if (type == TYPE_HASH) {
+			resp_write_bulk(out, piece.bytes);
+			put_number(out, piece.date_ms);
+		}
+		begin_command(out, "DEL", gathered, 0);
+	}
+	put_expiry(out, key, IDLE_MS);
+	put_count(out, key, op->client_flags, piece.is_last);
+	return type_has(type, TRAIT_OVERFLOWS) && !tree_has_flags(op->client_flags);
+}
+
 static bool
 put_addition(struct writer *out, struct view key, const struct cache_op *op)
 {
 	const enum value_type type = type_of(op->client_flags, op->value);
 
+	if (value_is_piece(op->client_flags, op->value))
+		return put_piece(out, key, op);
 	if (op->client_flags == DATED_HASH_FLAGS)
 		return put_dated_fields(out, key, op->value);
 	if ((type == TYPE_STRING && op->client_flags != 0) || tree_has_flags(op->client_flags) ||
@@ -136,6 +187,7 @@ upload_compose(struct cache_op *op, enum upload_step step, uint64_t id, uint8_t 
 {
 	const struct view key = temporary_key(room, op->key, id);
 	struct writer out = writer_of(room + UPLOAD_KEY_SIZE, VALUE_LEN_MAX);
+	uint8_t gathered[UPLOAD_KEY_SIZE];
 
 	if (step == UPLOAD_ADD && !put_addition(&out, key, op))
 		return false;
@@ -144,8 +196,10 @@ upload_compose(struct cache_op *op, enum upload_step step, uint64_t id, uint8_t 
 		begin_command(&out, op->flags & REQUEST_ADD ? "RENAMENX" : "RENAME", key, 1);
 		resp_write_bulk(&out, op->key);
 	}
-	if (step != UPLOAD_ADD)
-		begin_command(&out, "DEL", key, 0);
+	if (step != UPLOAD_ADD) {
+		begin_command(&out, "DEL", key, 1);
+		resp_write_bulk(&out, gathering_key(gathered, key));
+	}
 	if (step == UPLOAD_END && op->client_flags == DATED_HASH_FLAGS) {
 		begin_command(&out, "HDEL", op->key, 1);
 		resp_write_bulk(&out, key);
@@ -176,7 +230,8 @@ upload_read(enum upload_step step, struct view replies)
 		const struct view line = take_line(&replies);
 
 		if (view_begins_with(line, view_text("-"))) {
-			result.status = step == UPLOAD_END ? OP_STATUS_NOT_FOUND : OP_STATUS_BAD_REQUEST;
+			result.status = step == UPLOAD_END || view_begins_with(line, view_text("-NOPIECES")) ?
+			    OP_STATUS_NOT_FOUND : OP_STATUS_BAD_REQUEST;
 			result.error = view_after(line, 1);
 		} else if (step == UPLOAD_END && i == 1 && view_equal(line, view_text(":0"))) {
 			result.status = OP_STATUS_NOT_STORED;

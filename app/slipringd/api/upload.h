@@ -2,7 +2,8 @@
  * upload.h - stores a large collection that comes over HTTP in parts, as the Redis commands of one step each.
  *
  * How: the parts are added to a temporary key in the same slot, which expires if they stop coming. The last step
- *   renames it. So clients see the collection whole or not at all.
+ *   renames it. So clients see the collection whole or not at all. The pieces of a large element
+ *   (collection/piece.h) are first gathered in a second temporary key.
  * Threads: any. Memory: the caller's.
  */
 #ifndef SLIPRINGD_API_UPLOAD_H

@@ -39,6 +39,7 @@ fill_alone(struct api_view *view)
 	    .weight = weight, .state = RING_ALIVE });
 	view->snapshot.feature_level = self->feature_level = FEATURE_LATEST;
 	view->snapshot.has_databases = view->snapshot.has_pages = view->snapshot.has_streams = true;
+	view->snapshot.has_level_10 = true;
 	table->digest = view->snapshot.topology.digest;
 	table->owner_count = table->member_count = 1;
 	memset(table->owners[1], 0xff, sizeof table->owners - sizeof table->owners[0]);

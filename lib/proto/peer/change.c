@@ -46,12 +46,12 @@ mark_of_key(struct view key)
 	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
 }
 
-/* Likewise for releases below feature level 9. */
+/* Likewise for the value of a SET, and releases below feature level 9 or 10. */
 static uint8_t
-mark_of_value(const struct change *change)
+mark_of_value(uint32_t client_flags, struct view value)
 {
-	return change->kind == CHANGE_SET && value_needs_level_9(change->client_flags, change->value) ?
-	    CHANGE_MARK_OF_STREAM : 0;
+	return (value_needs_level_9(client_flags, value) ? CHANGE_MARK_OF_STREAM : 0) |
+	    (tree_is_overflow_head(client_flags, value) ? CHANGE_MARK_OF_LEVEL_10 : 0);
 }
 
 bool
@@ -94,7 +94,10 @@ change_next(struct reader *in, struct change *change)
 		if (!has_key(change) || (at[31] == 0 && !key_is_reserved(change->key)))
 			return true;
 		if (at[31] != 0) {
-			in->failed = (at[31] & ~mark_of_value(change)) != mark_of_key(change->key);
+			const uint8_t optional =
+			    change->kind == CHANGE_SET ? mark_of_value(change->client_flags, change->value) : 0;
+
+			in->failed = (at[31] | optional) != (mark_of_key(change->key) | optional);
 			return !in->failed;
 		}
 		cas = 0;
@@ -144,9 +147,8 @@ changes_mark_streams(uint8_t *records, uint32_t len)
 		step = load_le32(record);
 		if (step < CHANGE_HEADER_LEN || step > len - at)
 			return;
-		if (record[4] == CHANGE_SET && value_at <= step &&
-		    value_needs_level_9(load_le32(record + 24), view_of(record + value_at, step - value_at)))
-			record[31] |= CHANGE_MARK_OF_STREAM;
+		if (record[4] == CHANGE_SET && value_at <= step)
+			record[31] |= mark_of_value(load_le32(record + 24), view_of(record + value_at, step - value_at));
 	}
 }
 

@@ -13,11 +13,21 @@ stores_strings(enum resp_verb verb)
 	    verb == RESP_MSETNX || verb == RESP_MSETEX;
 }
 
+static bool
+stores_elements(enum resp_verb verb)
+{
+	return verb == RESP_HSET || verb == RESP_HMSET || verb == RESP_HSETNX || verb == RESP_HSETEX ||
+	    verb == RESP_LPUSH || verb == RESP_RPUSH || verb == RESP_LPUSHX || verb == RESP_RPUSHX ||
+	    verb == RESP_LSET || verb == RESP_LINSERT;
+}
+
 enum resp_reply_code
 resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command, uint32_t argument_len)
 {
 	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
 	    command->verb == RESP_SLIPRING_LOAD;
+	const bool takes_elements =
+	    stores_elements(command->verb) || command->verb == RESP_LREM || command->verb == RESP_LPOS;
 	const bool takes_strings = restores || stores_strings(command->verb) || command->verb == RESP_DELIFEQ ||
 	    command->verb == RESP_DELEX || (command->flags & RESP_FLAG_SCRIPT);
 
@@ -25,6 +35,10 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 		return takes_strings || command->parse == resp_parse_each ||
 		    (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED ?
 		    RESP_REPLY_COMPOSED : RESP_REPLY_TOO_LONG;
+	if (takes_elements && argument_len > STRING_LEN_MAX)
+		return RESP_REPLY_COLLECTION_TOO_LARGE;
+	if (takes_elements)
+		return facts->ring && !facts->ring->has_level_10 ? RESP_REPLY_ELEMENT_LATER : RESP_REPLY_COMPOSED;
 	if (!takes_strings)
 		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
 		    RESP_REPLY_ARGUMENT_TOO_LARGE;
@@ -41,7 +55,7 @@ resp_room_refusal(const struct stream_facts *facts, const struct resp_command *c
 {
 	const uint64_t share = facts->memory_bytes / (facts->one_writer ? 1 : facts->worker_count) / STEP_SHARE;
 
-	if (len <= VALUE_LEN_MAX || !stores_strings(command->verb))
+	if (len <= VALUE_LEN_MAX || !(stores_strings(command->verb) || stores_elements(command->verb)))
 		return RESP_REPLY_COMPOSED;
 	if (facts->ring && !facts->ring->has_streams)
 		return RESP_REPLY_STRING_LATER;

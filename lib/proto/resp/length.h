@@ -26,7 +26,7 @@ resp_is_long(const struct resp_args *args)
 enum resp_reply_code resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command,
     uint32_t argument_len);
 /*
- * Why this node cannot store a string of this length, as far as that is known before it has come; or COMPOSED.
+ * Why this node cannot store a value of this length, as far as that is known before it has come; or COMPOSED.
  * The key may be empty if it is not known.
  */
 enum resp_reply_code resp_room_refusal(const struct stream_facts *facts, const struct resp_command *command,

@@ -2,7 +2,7 @@
  * hash.c - commands that read a hash. Those that write have handlers (serve/redis/types/hash.c).
  *
  * A read gets a flat hash (collection/hash.h) at any worker, and picks its fields from it here. Of a large hash, the
- * owner puts only the wanted fields into it (proto/flat.h).
+ * owner puts only the wanted fields into it, or composes the reply itself (proto/flat.h).
  */
 #include "proto/resp/resp.h"
 
@@ -11,35 +11,61 @@
 
 #include "proto/flat.h"
 #include "proto/resp/delegate/parts.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/commands/hash_operation.h"
 #include "proto/resp/length.h"
+
+static void
+want_fields(const struct resp_parse *p, struct request *request, enum flat_wish wish, enum flat_reader reader)
+{
+	request_want_flat(request, wish);
+	request->offset = reader | (p->state->shown & RESP_SHOWN_3 ? FLAT_READS_RESP3 : 0);
+}
 
 /* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */
 void
 resp_parse_hash_read(struct resp_parse *p)
 {
+	const enum resp_verb verb = p->command->verb;
 	struct request *request = resp_key_request(p, OP_GET, p->args.at[1]);
 
 	if (!request)
 		return;
-	request_want_flat(request, p->args.count > 2 ? FLAT_FIELD : FLAT_HASH);
-	if (p->args.count > 2)
+	if (p->args.count > 2) {
+		want_fields(p, request, FLAT_FIELD,
+		    verb == RESP_HGET ? FLAT_HGET : verb == RESP_HEXISTS ? FLAT_HEXISTS : FLAT_HSTRLEN);
 		request->value = p->args.at[2];
-	else
+	} else {
+		want_fields(p, request, FLAT_HASH,
+		    verb == RESP_HGETALL ? FLAT_HGETALL : verb == RESP_HKEYS ? FLAT_HKEYS : FLAT_HVALS);
 		p->may_be_long = true;
+	}
 }
 
-/* More names than one message holds get the whole hash. */
+static bool
+owner_takes_any_names(const struct resp_parse *p)
+{
+	const struct ring_snapshot *ring = p->pass->facts->ring;
+
+	return !resp_may_be_joined(p) && (!ring || ring->feature_level >= FEATURE_RELEASE_0_4);
+}
+
+/* With more names than one message holds, the command is delegated. Where it cannot be, it gets the whole hash. */
 void
 resp_parse_hmget(struct resp_parse *p)
 {
-	const bool has_list = p->args.text.len <= VALUE_LEN_MAX;
-	struct request *request =
-	    has_list ? resp_hash_request_of_arguments(p, OP_GET) : resp_key_request(p, OP_GET, p->args.at[1]);
+	struct request *request;
 
-	if (request)
-		request_want_flat(request, has_list ? FLAT_FIELDS :
-		    resp_has_older_members(p->pass->facts) ? FLAT_OR_HEAD : FLAT_SHORT_HASH);
+	if (p->args.text.len <= VALUE_LEN_MAX) {
+		if ((request = resp_hash_request_of_arguments(p, OP_GET)) != NULL)
+			want_fields(p, request, FLAT_FIELDS, FLAT_HMGET);
+	} else if (p->state->mode & RESP_MODE_NESTED) {
+		resp_parse_nested_single(p);
+	} else if (owner_takes_any_names(p)) {
+		resp_delegate_handled(p);
+	} else if ((request = resp_key_request(p, OP_GET, p->args.at[1])) != NULL) {
+		request_want_flat(request, resp_has_older_members(p->pass->facts) ? FLAT_OR_HEAD : FLAT_SHORT_HASH);
+	}
 }
 
 void
@@ -51,7 +77,7 @@ resp_parse_hlen(struct resp_parse *p)
 		request_want_flat(request, FLAT_COUNT);
 }
 
-/* Sets *hash to the hash that was read, which is empty for a missing key. Returns false after composing an error. */
+/* Sets *hash to the hash that was read, which is empty for a missing key. Returns false after composing a reply. */
 static bool
 read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
 {
@@ -59,6 +85,10 @@ read_hash(struct resp_compose *c, const struct resp_run *run, struct view *hash)
 	const bool is_hash = resp_type_of(response) == TYPE_HASH;
 
 	*hash = is_hash ? response->value : view_of(NULL, 0);
+	if (response_is_flat_reply(response)) {
+		resp_put_value(&c->out, response);
+		return false;
+	}
 	if (response->status == OP_STATUS_TOO_LARGE || (is_hash && tree_has_flags(response->client_flags))) {
 		resp_reply(c, RESP_REPLY_HASH_REPLY);
 		return false;
@@ -186,14 +216,20 @@ resp_parse_hscan(struct resp_parse *p)
 {
 	struct request *request = NULL;
 	struct resp_scan scan;
+	const enum resp_reply_code code = resp_scan_options(&p->args, 2, &scan);
 
-	if (resp_scan_options(&p->args, 2, &scan) == RESP_REPLY_BAD_CURSOR)
+	if (code == RESP_REPLY_BAD_CURSOR)
 		resp_refuse(p, RESP_REPLY_BAD_CURSOR);
 	else
 		request = resp_key_request(p, OP_GET, p->args.at[1]);
 	if (!request)
 		return;
-	request_want_flat(request, FLAT_SCAN);
+	if (code != RESP_REPLY_COMPOSED) { /* only the key's type matters, so it asks for no field */
+		request_want_flat(request, FLAT_FIELDS);
+		return;
+	}
+	want_fields(p, request, FLAT_SCAN, scan.no_values ? FLAT_HSCAN_NAMES : FLAT_HSCAN);
+	request->value = scan.has_pattern ? scan.pattern : view_text("*");
 	request->handle = scan.cursor;
 	request->delta = (uint64_t)scan.count;
 }

@@ -1,5 +1,6 @@
 #include "proto/resp/delegate/parts.h"
 
+#include "proto/flat.h"
 #include "proto/part.h"
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/refusal.h"
@@ -53,7 +54,8 @@ has_parts(const struct resp_run *run)
 		return false;
 	if (op_is_delegated(request->op))
 		return delegation_of(request).takes_parts;
-	return request->op == OP_GET && run->command->compose == resp_compose_hash_all;
+	return request->op == OP_GET && (run->command->compose == resp_compose_hash_all ||
+	    ((request->flags & REQUEST_FLAT) && response_is_flat_reply(run->responses)));
 }
 
 static struct resp_parts *
@@ -82,8 +84,9 @@ struct resp_open_account *
 resp_note_parts(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct request *request = run->requests;
-	struct resp_parts *parts = !has_parts(run) ? NULL :
-	    add_parts(c, request->key, run->responses, request->op == OP_GET ? request->verb : RESP_NONE);
+	const bool is_flat = request->op == OP_GET && !response_is_flat_reply(run->responses);
+	struct resp_parts *parts =
+	    has_parts(run) ? add_parts(c, request->key, run->responses, is_flat ? request->verb : RESP_NONE) : NULL;
 
 	return parts ? &parts->account : NULL;
 }

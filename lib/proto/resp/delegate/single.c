@@ -77,7 +77,8 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 {
 	const uint32_t flags = p->command->flags;
 	struct request *request = resp_delegate(p, survey, key,
-	    (struct delegation){ .commands = text, .takes_parts = true, .is_one_command = flags & RESP_FLAG_HANDLED,
+	    (struct delegation){ .commands = text, .takes_parts = true,
+	    .is_one_command = (flags & RESP_FLAG_HANDLED) || p->command->verb == RESP_HMGET,
 	    .has_no_work_limit = flags & RESP_FLAG_HASH_WRITE });
 
 	request->local = RESP_REPLY_SINGLE;

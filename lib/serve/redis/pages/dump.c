@@ -3,7 +3,7 @@
 #include "collection/field_expiry.h"
 #include "rdb/crc64.h"
 
-enum { WORK_PER_ELEMENT = 16, HIDDEN_MAX = 1024 };
+enum { WORK_PER_ELEMENT = 16, HIDDEN_MAX = 1024, OVERFLOW_LEN_MIN = 256 /* in a part, even behind a long name */ };
 
 /* Each function that takes this returns false if the part ends before the phase does. */
 struct part {
@@ -101,6 +101,46 @@ write_flat_members(struct part *part)
 	return enter(part, DUMP_FOOTER);
 }
 
+/* Writes as much as the part has room for. Returns whether the element has ended. */
+static bool
+write_overflow(struct part *part, const struct overflow *overflow)
+{
+	const uint32_t room = used(part) + OVERFLOW_LEN_MIN < DUMP_PART_LEN ? DUMP_PART_LEN - used(part) : OVERFLOW_LEN_MIN;
+	const uint32_t left = overflow->len - part->cursor->written, len = left < room ? left : room;
+
+	if (part->cursor->sums && workspace_charge(part->source->space, len))
+		overflow_read(overflow, part->cursor->written, len, &part->out);
+	else
+		writer_take(&part->out, len);
+	part->cursor->written = len < left ? part->cursor->written + len : 0;
+	return len == left;
+}
+
+/* Returns false if the part ends before the element does. */
+static bool
+write_paged_member(struct part *part, struct paged *paged, const struct paged_element *next)
+{
+	const struct element content = paged_content(paged->type, next);
+	const struct overflow *overflow = element_overflow(&content);
+	const enum rdb_form form = part->cursor->form;
+	uint64_t date_ms;
+
+	if (!admit(part, !overflow ? next->element.member.len + next->value.len :
+	    type_has(paged->type, TRAIT_VALUES) ? next->element.member.len : 0))
+		return false;
+	date_ms = paged->pages.head.expiring > 0 ? field_expiry_of(paged, next->element.member) : 0;
+	if (!overflow) {
+		rdb_write_member(&part->out, form, next, date_ms);
+		return true;
+	}
+	if (part->cursor->written == 0)
+		rdb_begin_member(&part->out, form, next, date_ms);
+	if (!write_overflow(part, overflow))
+		return false;
+	rdb_end_member(&part->out, form, next, date_ms);
+	return true;
+}
+
 static bool
 write_paged_members(struct part *part)
 {
@@ -119,12 +159,10 @@ write_paged_members(struct part *part)
 			workspace_fail(part->source->space, FAULT_DAMAGED); /* the head has promised it */
 			return false;
 		}
-		if (!admit(part, next.element.member.len + next.value.len)) {
+		if (!write_paged_member(part, paged, &next)) {
 			paged_next(&walk, true, &next);
 			break;
 		}
-		rdb_write_member(&part->out, cursor->form, &next,
-		    paged->pages.head.expiring > 0 ? field_expiry_of(paged, next.element.member) : 0);
 	}
 	if (cursor->done == paged_count(paged))
 		return enter(part, DUMP_FOOTER);

@@ -4,7 +4,7 @@
  * Purpose: a payload of any length can go to a client as a long reply (long_reply.h). Its length must be known first,
  *   so all parts are made twice. They depend only on the value, and so come out the same.
  * Threads: the owner. Memory: the workspace. A cursor is plain data, and lasts from one command to the next.
- * Bounds: a part has DUMP_PART_LEN bytes, or one element of any size. With pages, it fits into one response.
+ * Bounds: a part has DUMP_PART_LEN bytes, or one element without its overflow pages. With pages, it fits into one response.
  */
 #ifndef SERVE_REDIS_PAGES_DUMP_H
 #define SERVE_REDIS_PAGES_DUMP_H
@@ -29,6 +29,7 @@ struct dump_cursor {
 	bool has_mark;
 	uint64_t crc;
 	uint32_t done;        /* elements, bytes or pending entries of this phase */
+	uint32_t written;     /* bytes of the next element's overflow pages */
 	uint32_t group, consumer;
 	uint32_t nodes;       /* of a stream: that were written, */
 	uint32_t all_nodes;   /* and that its head claims */

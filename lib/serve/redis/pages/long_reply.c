@@ -5,18 +5,18 @@
 #include "collection/field_expiry.h"
 #include "collection/flatten.h"
 #include "collection/xstream_flat.h"
+#include "serve/redis/pages/element_parts.h"
 #include "serve/redis/pages/string.h"
 #include "serve/redis/run/attempt.h"
 #include "serve/redis/run/reply.h"
 #include "store/snapshot.h"
 
-enum { PART_LEN = 256 << 10, FIRST_PART_LEN = VALUE_LEN_MAX, SHARD_PART = 8, TICK_MS = 100 };
+enum { FIRST_PART_LEN = VALUE_LEN_MAX, SHARD_PART = 4, TICK_MS = 100, FREE_NAMES_LEN = 4096 };
 
 /* Where a part begins. */
 struct part_start {
-	uint32_t left; /* elements of a range, or bytes */
-	bool has_mark; /* a part may have passed only hidden fields */
-	struct tree_mark mark;
+	uint32_t left; /* elements of a range, or bytes; see has_numbered_parts() */
+	struct element_cursor elements;
 	struct dump_cursor dump;
 };
 
@@ -30,9 +30,10 @@ struct long_reply {
 	/* a range */
 	struct snapshot *snapshot;
 	struct long_range range;
+	uint8_t *names;
 	/* a whole reply */
 	uint8_t *bytes;
-	uint32_t len;
+	uint32_t len; /* of that, or of the names */
 };
 
 /* --- the list --------------------------------------------------------------------------------- */
@@ -78,6 +79,14 @@ add_own_reply(struct attempt *attempt)
 }
 
 static ON_WORKER void
+count_bytes(struct long_replies *replies, struct long_reply *reply, uint32_t len)
+{
+	replies->bytes = replies->bytes - reply->len + len;
+	reply->len = len;
+	snapshots_note_replies(reply->shard, replies->bytes);
+}
+
+static ON_WORKER void
 drop_reply(struct long_replies *replies, struct long_reply *reply)
 {
 	struct long_reply **link = &replies->first;
@@ -86,9 +95,10 @@ drop_reply(struct long_replies *replies, struct long_reply *reply)
 		link = &(*link)->next;
 	*link = reply->next;
 	replies->count--;
-	replies->bytes -= reply->len;
+	count_bytes(replies, reply, 0);
 	if (reply->snapshot)
 		snapshot_close(reply->shard, reply->snapshot);
+	free(reply->names);
 	free(reply->bytes);
 	free(reply);
 }
@@ -108,16 +118,49 @@ long_replies_tick(struct long_replies *replies, const struct now *now)
 
 /* --- beginning -------------------------------------------------------------------------------- */
 
-static ON_WORKER bool
-open_range(struct long_reply *reply, const struct now *now, const struct long_range *range)
+static uint64_t
+room_for_bytes(const struct serve *serve)
 {
+	const uint64_t share = shard_budget(serve->shard) / SHARD_PART;
+
+	return share > serve->long_replies.bytes ? share - serve->long_replies.bytes : 0;
+}
+
+/* A request names its part by what is left. Several parts may begin at one element, so these count down instead. */
+static bool
+has_numbered_parts(const struct long_range *range)
+{
+	return range->head.overflows > 0 && !range->is_dump;
+}
+
+static ON_WORKER bool
+keep_names(struct serve *serve, struct long_reply *reply)
+{
+	struct view *names = &reply->range.names;
+
+	if ((names->len > FREE_NAMES_LEN && names->len > room_for_bytes(serve)) || !(reply->names = malloc(names->len)))
+		return false;
+	names->data = memcpy(reply->names, names->data, names->len);
+	count_bytes(&serve->long_replies, reply, names->len);
+	return true;
+}
+
+/* One write may replace a whole element with overflow pages, which the snapshot must copy then. */
+static ON_WORKER bool
+open_range(struct serve *serve, struct long_reply *reply, const struct now *now, const struct long_range *range)
+{
+	const uint32_t count = range->ranks.to - range->ranks.from;
+
 	if (!reply)
 		return false;
 	reply->range = *range;
-	reply->last.left = reply->coming.left = range->ranks.to - range->ranks.from;
-	reply->last.dump = reply->coming.dump = range->dump;
+	if (range->names.len > 0 && !keep_names(serve, reply))
+		return false;
+	reply->last = reply->coming = (struct part_start){ has_numbered_parts(range) ? UINT32_MAX : count,
+		.elements.left = count, .dump = range->dump };
 	reply->source.date_ms = range->date_ms;
-	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name, range->is_backup || range->is_dump);
+	reply->snapshot = snapshot_open(reply->shard, now, &range->head.name,
+	    range->is_backup || range->is_dump || range->head.overflows > 0);
 	return reply->snapshot != NULL;
 }
 
@@ -127,7 +170,7 @@ long_reply_open(struct serve *serve, const struct now *now, const struct long_ra
 {
 	struct long_reply *reply = add_reply(serve, is_owed);
 
-	if (!open_range(reply, now, range)) {
+	if (!open_range(serve, reply, now, range)) {
 		if (reply)
 			drop_reply(&serve->long_replies, reply);
 		return false;
@@ -141,25 +184,30 @@ long_reply_open(struct serve *serve, const struct now *now, const struct long_ra
 bool
 long_reply_begin_range(struct attempt *attempt, const struct long_range *range)
 {
-	return open_range(attempt->long_reply ? attempt->long_reply : add_own_reply(attempt), attempt->storage.now,
-	    range);
+	return open_range(attempt->serve, attempt->long_reply ? attempt->long_reply : add_own_reply(attempt),
+	    attempt->storage.now, range);
 }
 
 bool
 long_reply_has_room(const struct serve *serve)
 {
-	return serve->long_replies.count < LONG_REPLIES_MAX &&
-	    shard_budget(serve->shard) / SHARD_PART > serve->long_replies.bytes + VALUE_LEN_MAX;
+	return serve->long_replies.count < LONG_REPLIES_MAX && room_for_bytes(serve) > VALUE_LEN_MAX;
+}
+
+bool
+long_reply_is_crowded(const struct serve *serve)
+{
+	return serve->long_replies.count >= LONG_REPLIES_MAX ||
+	    (serve->long_replies.bytes > VALUE_LEN_MAX && room_for_bytes(serve) < LONG_REPLY_LEN_MAX);
 }
 
 /* Only the pages that the reply touches are mapped. */
 bool
 long_reply_begin_whole(struct attempt *attempt)
 {
-	const struct serve *serve = attempt->serve;
-	const uint64_t share = shard_budget(serve->shard) / SHARD_PART, taken = serve->long_replies.bytes;
-	const uint64_t size = share - taken < LONG_REPLY_LEN_MAX ? share - taken : LONG_REPLY_LEN_MAX;
-	struct long_reply *reply = share > taken + VALUE_LEN_MAX ? add_own_reply(attempt) : NULL;
+	const uint64_t room = room_for_bytes(attempt->serve);
+	const uint64_t size = room < LONG_REPLY_LEN_MAX ? room : LONG_REPLY_LEN_MAX;
+	struct long_reply *reply = room > VALUE_LEN_MAX ? add_own_reply(attempt) : NULL;
 
 	if (!reply || !(reply->bytes = malloc(size)))
 		return false;
@@ -178,30 +226,7 @@ long_reply_first_part(const struct attempt *attempt)
 
 /* --- parts ------------------------------------------------------------------------------------ */
 
-/* Returns the elements that it has written, and sets *value. */
-static uint32_t
-write_elements(const struct long_range *range, struct paged_walk *walk, uint32_t left, struct view *value)
-{
-	struct workspace *space = walk->paged->pages.space;
-	uint8_t *room = workspace_take(space, VALUE_LEN_MAX, 1);
-	struct writer out = writer_of(room, room ? VALUE_LEN_MAX : 0);
-	struct paged_element next;
-	uint32_t count = 0;
-
-	for (; count < left && out.at - room < PART_LEN && paged_next(walk, range->backwards, &next); count++) {
-		if (count > 0 && next.element.member.len > PART_LEN) { /* it may need a whole part */
-			paged_next(walk, !range->backwards, &next);
-			break;
-		}
-		workspace_charge(space, reply_write_element(&out, &next.element, range->form, range->resp3));
-	}
-	if (count == 0 || out.failed)
-		workspace_fail(space, FAULT_DAMAGED);
-	*value = view_of(room, (uint32_t)(out.at - room));
-	return count;
-}
-
-/* The same for a stream. An entry's reply is hardly longer than the command that has added it. */
+/* Returns how many it has written, and sets *value. An entry's reply is hardly longer than its command. */
 static uint32_t
 write_entries(const struct long_range *range, struct paged *paged, uint32_t left, struct view *value)
 {
@@ -280,11 +305,10 @@ static ON_WORKER bool
 write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t most, struct view *value)
 {
 	const struct long_range *range = &reply->range;
-	const struct part_start start = reply->last;
+	struct part_start start = reply->last;
 	struct workspace space = attempt_workspace(attempt);
 	struct paged *paged = paged_open(&space, range->type, &range->head);
 	uint32_t count = most > 0 && most < start.left ? most : start.left;
-	struct paged_walk walk;
 
 	space.source = &reply->source;
 	if (!paged)
@@ -298,17 +322,11 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 		reply->coming.left = start.left - (space.fault == FAULT_NONE ? count : 0);
 		return space.fault == FAULT_NONE;
 	}
-	if (!start.has_mark)
-		paged_walk(&walk, paged, range->backwards ? range->ranks.to : range->ranks.from);
-	else
-		paged_walk_on(&walk, paged, &start.mark);
-	if (range->is_flat)
-		*value = flatten_walk(&walk, &count, PART_LEN);
-	else
-		count = write_elements(range, &walk, count, value);
+	*value = element_part_write(paged, range, &start.elements, most);
 	if (space.fault != FAULT_NONE)
 		return false;
-	reply->coming = (struct part_start){ start.left - count, true, .mark = tree_mark_of(&walk.place) };
+	start.left = has_numbered_parts(range) && start.elements.left > 0 ? start.left - 1 : start.elements.left;
+	reply->coming = start;
 	return true;
 }
 
@@ -378,12 +396,12 @@ long_reply_end_attempt(struct attempt *attempt, struct response *response)
 	attempt->long_reply = NULL;
 	if (!response && is_part) /* it will be asked for again */
 		return;
-	if (reply->snapshot) { /* a long step has written only the first part into its buffer */
+	if (reply->snapshot && reply->bytes) { /* a long step has written only the first part into its buffer */
 		free(reply->bytes);
 		reply->bytes = NULL;
 	}
 	if (response && reply->bytes && !is_part) {
-		replies->bytes += reply->len = attempt_reply(attempt).len;
+		count_bytes(replies, reply, attempt_reply(attempt).len);
 		reply->last.left = reply->coming.left = reply->len - long_reply_first_part(attempt).len;
 	}
 	attempt->out.at = attempt->out_start = attempt->reply;

@@ -5,9 +5,9 @@
  *   A *range* of a large collection or string is read from a snapshot (store/snapshot.h), and each part is written
  *   when it is asked for. So its length is not limited, it stalls nobody, and it shows one moment.
  *   So is the payload of DUMP (dump.h), once it has been measured. Any other reply is written whole, within its step.
- * Threads: the owner. Memory: malloc, outside the budget.
- * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and an eighth of the shard's
- *   budget together. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
+ * Threads: the owner. Memory: malloc. What exceeds an eighth of the shard's budget is borrowed from that budget.
+ * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and a quarter of the shard's
+ *   budget together, like a write. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
  */
 #ifndef SERVE_REDIS_PAGES_LONG_REPLY_H
 #define SERVE_REDIS_PAGES_LONG_REPLY_H
@@ -24,6 +24,7 @@ struct long_range {
 	enum value_type type;
 	struct ranks ranks; /* of a string, its bytes */
 	bool backwards;
+	struct view names; /* of a hash, as HDEL lists them: only these fields. The ranks count their bytes */
 	bool is_backup; /* the snapshot may borrow memory, as that of a DUMP may */
 	bool is_flat;  /* each part is a flat value. Otherwise it is RESP, */
 	bool resp3;
@@ -33,8 +34,9 @@ struct long_range {
 	struct dump_cursor dump;
 };
 
-/* Whether long_reply_begin_whole() would find room. */
+/* Whether long_reply_begin_whole() would find room, and whether it would find more if the other replies were gone. */
 bool long_reply_has_room(const struct serve *serve);
+bool long_reply_is_crowded(const struct serve *serve);
 
 /*
  * Outside an attempt: makes a response name a range, all of which comes in parts. Returns false if there is no room.

@@ -6,15 +6,19 @@
 #include "serve/redis/pages/string.h"
 #include "store/reap.h"
 
-/* Returns false if the field does not fit. */
+/* Returns false if the field does not fit. One with overflow pages never does. */
 static bool
-add_field(struct writer *out, const struct paged_element *field)
+add_field(struct writer *out, struct paged *hash, const struct paged_element *field, uint32_t bytes_per_work)
 {
-	uint8_t *at = writer_take(out, paged_element_len(TYPE_HASH, field));
+	const struct element value = paged_content(TYPE_HASH, field);
+	uint8_t *at;
 
-	if (at)
-		hash_put_string(hash_put_string(at, field->element.member), field->value);
-	return at != NULL;
+	out->failed |= element_overflow(&value) != NULL;
+	at = writer_take(out, paged_element_len(TYPE_HASH, field));
+	if (!at || !workspace_charge(hash->pages.space, field->value.len / bytes_per_work))
+		return false;
+	hash_put_string(hash_put_string(at, field->element.member), field->value);
+	return true;
 }
 
 static void
@@ -22,8 +26,8 @@ add_named(struct writer *out, struct paged *hash, struct view name)
 {
 	struct paged_element field;
 
-	if (paged_find(hash, name, &field) && workspace_charge(hash->pages.space, field.value.len))
-		add_field(out, &field);
+	if (paged_find(hash, name, &field))
+		add_field(out, hash, &field, 1);
 }
 
 /* Returns the cursor of a scan. */
@@ -40,12 +44,11 @@ add_wanted(struct writer *out, struct paged *hash, const struct request *request
 		add_named(out, hash, name);
 	if (request->client_flags == FLAT_HASH || request->client_flags == FLAT_SHORT_HASH)
 		for (paged_walk(&scan.walk, hash, 0); !out->failed && paged_next(&scan.walk, false, &field);)
-			if (workspace_charge(hash->pages.space, field.value.len / 4))
-				add_field(out, &field);
+			add_field(out, hash, &field, 4);
 	if (request->client_flags != FLAT_SCAN)
 		return 0;
 	for (paged_scan(&scan, hash, request->handle, request->delta); paged_scan_next(&scan, &field);)
-		if (!workspace_charge(hash->pages.space, field.value.len) || !add_field(out, &field))
+		if (!add_field(out, hash, &field, 1))
 			break;
 	return (uint32_t)scan.cursor;
 }
@@ -78,7 +81,7 @@ static bool
 comes_in_parts(const struct attempt *attempt, const struct request *request, const struct tree_head *head)
 {
 	return attempt->request == request && (request->client_flags == FLAT_IN_PARTS ||
-	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head)));
+	    (request->client_flags == FLAT_HASH && !flatten_fits(TYPE_HASH, head) && head->overflows == 0));
 }
 
 /* The shard does not know the pages of a collection that the running step has created. */
@@ -125,6 +128,10 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 	}
 	if (paged)
 		fits = make_flat(paged, request, response);
+	if (!fits && flat_reader_of(request) != FLAT_NO_READER) {
+		attempt->needs_handler = attempt_is_sound(attempt, &space, response);
+		return;
+	}
 	/* The head is of no use to an HMGET of an earlier release, and within a script that limit must end the step. */
 	if (!attempt_is_sound(attempt, &space, response) ||
 	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))

@@ -10,6 +10,8 @@
 
 enum { WORK_PER_WRITE = 200, MEMBERS_SPARE_MAX = 92 };
 
+_Static_assert(ITEM_HEADER_LEN + PAGE_KEY_LEN + OVERFLOW_PAGE_LEN == 8192, "a size class");
+
 static struct storage *
 storage_of(const struct workspace *space)
 {
@@ -67,7 +69,8 @@ storage_source(const struct serve *serve)
 {
 	return (struct page_source){ .find = find_page, .find_bytes = find_bytes, .hints = &serve->tree_hints,
 		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
-		.may_store = !serve->config.ring || (serve->ring && serve->ring->snapshot.has_pages) };
+		.may_store = !serve->config.ring || (serve->ring && serve->ring->snapshot.has_pages),
+		.may_overflow = serve_may_store_level_10(serve) };
 }
 
 void
@@ -146,7 +149,7 @@ room_to_grow(const struct paged *paged, const struct page_copy *page)
 	const struct page_source *source = paged->pages.space->source;
 	const bool grows = page->len > page->stored.len && page->len + PAGE_SPARE_MAX <= source->page_size;
 
-	return source->undo && grows && !type_has(paged->type, TRAIT_MEMBERS) ? PAGE_SPARE_MAX : 0;
+	return source->undo && grows && !page->is_overflow && !type_has(paged->type, TRAIT_MEMBERS) ? PAGE_SPARE_MAX : 0;
 }
 
 /* Returns false if the write set has failed. */
@@ -171,7 +174,7 @@ write_page(const struct paged *paged, const struct page_copy *page)
 	if (shard_take_page(shard, storage->now, key, page->len, room_to_grow(paged, page), &item) != STORE_OK)
 		return false;
 	memcpy(item_value_room(item), page->bytes, page->len);
-	item->page_notes |= PAGE_NOTE_SOUND;
+	item->page_notes |= page->is_overflow ? 0 : PAGE_NOTE_SOUND;
 	return shard_publish(shard, storage->now, item, digest) == STORE_OK;
 }
 

@@ -34,8 +34,8 @@ struct workspace storage_workspace(struct storage *storage, struct writer region
 /* The head in the value of `key`. Fails the workspace if the shard lacks some of its pages. */
 struct tree_head storage_head(struct workspace *space, struct view key, struct view value) ON_WORKER;
 /*
- * Writes the changed pages of a collection that has elements, and returns the value of its head, which the caller
- * stores under `key`. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
+ * Writes the changed pages of a collection, and returns the value of its head. The caller stores that under `key`,
+ * unless no element is left. After a fault the write set must be aborted; with FAULT_CALLER its state says why.
  */
 struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN_MAX]) ON_WORKER;
 

@@ -1,7 +1,6 @@
 #include "serve/redis/run/attempt.h"
 
 #include "base/prng.h"
-#include "proto/flat.h"
 #include "proto/resp/commands/pubsub.h"
 #include "serve/floats.h"
 #include "serve/level.h"
@@ -10,6 +9,7 @@
 #include "serve/redis/pages/read.h"
 #include "serve/redis/run/correction.h"
 #include "serve/redis/run/hash_operation.h"
+#include "serve/redis/run/hash_read.h"
 #include "serve/redis/run/limits.h"
 #include "serve/redis/run/run_handler.h"
 #include "serve/redis/run/run_script.h"
@@ -412,26 +412,13 @@ compose_replies(struct attempt *attempt, struct resp_nested *nested, uint32_t fr
 	return true;
 }
 
-/* A response has one value. */
-static ON_WORKER bool
-lists_large_hash(const struct attempt *attempt, const struct request *request)
-{
-	const struct item *item;
-
-	if (request->op != OP_GET || !(request->flags & REQUEST_FLAT) || request->client_flags != FLAT_HASH)
-		return false;
-	item = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
-	return item && item_is_head(item) && serve_type_of(item) == TYPE_HASH &&
-	    item_head(item).flat_len > VALUE_LEN_MAX;
-}
-
-/* Composes the replies from `from` on, and then that of request `at`, which lists a large hash. */
+/* Composes the replies from `from` on, and then lets a handler write that of request `at`. */
 static ON_WORKER enum op_status
-list_large_hash(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t at, struct writer *out)
+read_by_handler(struct attempt *attempt, struct resp_nested *nested, uint32_t from, uint32_t at, struct writer *out)
 {
 	if (from < at && !compose_replies(attempt, nested, from, at, out))
 		return OP_STATUS_OVER_LIMIT;
-	return handler_list_hash(attempt, &nested->requests[at], resp_state(&nested->state)->shown & RESP_SHOWN_3, out);
+	return hash_read_run(attempt, &nested->requests[at], out);
 }
 
 static ON_WORKER enum op_status
@@ -442,13 +429,13 @@ execute_pass(struct attempt *attempt, struct resp_nested *nested, struct writer 
 	for (uint32_t composed = 0, end = 0; end < nested->count;) {
 		const struct request *request = &nested->requests[end];
 		struct response *response = &nested->responses[end++];
-		const bool is_listing = lists_large_hash(attempt, request);
-		const enum op_status status = is_listing ? list_large_hash(attempt, nested, composed, end - 1, out) :
-		    execute_request(attempt, request, response);
+		enum op_status status = execute_request(attempt, request, response);
 
 		if (status != OP_STATUS_OK)
 			return status;
-		if (is_listing) {
+		if (attempt->needs_handler) {
+			if ((status = read_by_handler(attempt, nested, composed, end - 1, out)) != OP_STATUS_OK)
+				return status;
 			composed = end;
 			continue;
 		}
@@ -473,7 +460,7 @@ execute_single(struct attempt *attempt, struct resp_nested *nested, struct write
 {
 	const struct resp_state *state = resp_state(&nested->state);
 
-	if (nested->parse.command->flags & RESP_FLAG_HANDLED)
+	if ((nested->parse.command->flags & RESP_FLAG_HANDLED) || nested->parse.command->verb == RESP_HMGET)
 		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
 	CHECK(nested == &attempt->nested); /* a script cannot run another */
 	if (nested->parse.command->verb == RESP_DBSIZE)
@@ -541,6 +528,7 @@ begin(struct attempt *attempt)
 	attempt->out_start = attempt->reply;
 	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_mark = attempt->met_limit = 0;
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->flushes = false;
+	attempt->needs_handler = false;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, attempt->writes);
@@ -550,10 +538,13 @@ begin(struct attempt *attempt)
 enum op_status
 attempt_run_one(struct attempt *attempt, struct response *response)
 {
+	enum op_status status;
+
 	begin(attempt);
 	if (op_writes_hash(attempt->request->op))
 		return hash_operation_run(attempt, response);
-	return execute_request(attempt, attempt->request, response);
+	status = execute_request(attempt, attempt->request, response);
+	return status == OP_STATUS_OK && attempt->needs_handler ? hash_read_respond(attempt, response) : status;
 }
 
 static struct stream_leading

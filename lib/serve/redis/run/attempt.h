@@ -67,6 +67,7 @@ struct attempt {
 	bool awaits_pages;      /* with lacks_page: they are being fetched (serve/redis/pages/fetch.h) */
 	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
 	bool lacks_memory;      /* likewise, for `memory` */
+	bool needs_handler;     /* the last request is a read that hash_read.h must answer */
 	bool read_staged;       /* it may have seen an uncommitted write */
 	bool has_only_read;     /* it has found its key, and has not even evicted anything */
 	enum step_limit limit;  /* other than work and writes, that has ended it */

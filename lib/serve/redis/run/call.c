@@ -388,18 +388,17 @@ call_store(struct call *call)
 		    opened->replaces && opened->collection.count == 0 ? KEY_EVENT_NONE : opened->event;
 		struct response response;
 		uint8_t head[TREE_HEAD_LEN_MAX];
+		struct view value;
 
 		if (!opened->collection.has_changed || call_has_failed(call))
 			continue;
+		value = opened->collection.paged ? storage_write(opened->collection.paged, opened->key, head) :
+		    opened->collection.value;
 		if (opened->collection.count > 0) {
 			request.op = OP_SET;
-			request.value = opened->collection.value;
-			request.client_flags = type_flags(opened->type);
+			request.value = value;
+			request.client_flags = (opened->collection.paged ? type_head_flags : type_flags)(opened->type);
 			request.expiry_ms = opened->expiry_ms;
-		}
-		if (opened->collection.paged) {
-			request.value = storage_write(opened->collection.paged, opened->key, head);
-			request.client_flags = type_head_flags(opened->type);
 		}
 		/*
 		 * A hash has paid for its rewrite when it was opened, like a string that APPEND rewrites. Work that has

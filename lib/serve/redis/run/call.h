@@ -42,6 +42,7 @@ struct call {
 	bool resp3;
 	uint8_t database; /* of its keys */
 	const struct resp_args *parsed;
+	const struct resp_scan *scan; /* of HSCAN, instead */
 	const struct database_rules *rules;
 	struct workspace space;
 	struct prng random;
@@ -61,7 +62,11 @@ struct call {
 	void handle_##handler(struct call *call) ON_WORKER;
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
+/* For hash_read.h. */
+void handle_hash_field(struct call *call) ON_WORKER;
+void handle_hmget(struct call *call) ON_WORKER;
 void handle_hash_listing(struct call *call) ON_WORKER;
+void handle_hscan(struct call *call) ON_WORKER;
 
 static inline bool
 call_has_failed(const struct call *call)

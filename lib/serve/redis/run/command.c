@@ -224,8 +224,11 @@ static ON_WORKER enum op_status
 judge_abort(struct attempt *attempt, enum op_status status)
 {
 	const enum op op = attempt->request->op;
-	bool lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
+	bool lacks_room;
 
+	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && long_reply_is_crowded(attempt->serve))
+		status = OP_STATUS_BUSY_LONG_REPLIES;
+	lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
 	if (status == OP_STATUS_BUSY_OWNER_ROOM ||
 	    (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL))
 		attempt->wait = WAIT_NONE; /* no wait would help */
@@ -241,7 +244,7 @@ judge_abort(struct attempt *attempt, enum op_status status)
 		return attempt->wait == WAIT_TURN ? OP_STATUS_BUSY_WRITE_QUEUE : OP_STATUS_BUSY_LONG_STEP;
 	if (attempt->wait != WAIT_NONE || (lacks_room && (op == OP_GET || op == OP_PART)))
 		return op_status_is_busy(status) ? status : OP_STATUS_BUSY_ITEM_MEMORY;
-	if (lacks_room && op == OP_QUERY) /* plain reads need none */
+	if (lacks_room && op == OP_QUERY && status != OP_STATUS_BUSY_LONG_REPLIES) /* plain reads need none */
 		status = OP_STATUS_OVER_LIMIT;
 	if (status == OP_STATUS_OVER_LIMIT)
 		serve_count(attempt->serve, COUNTER_DELEGATED_OVER_LIMIT);

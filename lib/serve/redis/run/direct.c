@@ -83,7 +83,7 @@ static bool
 keeps_encoding(const struct collection *collection, bool had_pages)
 {
 	if (had_pages)
-		return collection->paged && collection->paged->pages.is_stored;
+		return collection->paged && collection->paged->pages.is_stored && collection->count > 0;
 	return !collection->paged && collection->value.len <= WORK_LIGHT;
 }
 
@@ -262,7 +262,7 @@ direct_read_fields(struct attempt *attempt, struct response *response)
 	attempt->allowance.left -= WORK_PER_REQUEST;
 	attempt->kept = 0;
 	attempt->flat = view_of(NULL, 0);
-	attempt->lacks_page = attempt->lacks_memory = false;
+	attempt->lacks_page = attempt->lacks_memory = attempt->needs_handler = false;
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, serve, attempt->now, NULL);
 	read_other(&attempt->tally, attempt->now, request, head, response);

@@ -33,7 +33,7 @@ limits_end_at_refusal(struct attempt *attempt, enum resp_reply_code code)
 	return attempt->is_in_script &&
 	    (code == RESP_REPLY_TOO_LARGE || code == RESP_REPLY_TOO_LONG || code == RESP_REPLY_HASH_TOO_LARGE ||
 	    code == RESP_REPLY_ARGUMENT_TOO_LARGE || code == RESP_REPLY_MESSAGE_TOO_LARGE ||
-	    code == RESP_REPLY_PAYLOAD_TOO_LARGE) &&
+	    code == RESP_REPLY_PAYLOAD_TOO_LARGE || code == RESP_REPLY_COLLECTION_TOO_LARGE) &&
 	    limits_end_at_command(attempt);
 }
 

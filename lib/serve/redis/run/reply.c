@@ -11,6 +11,7 @@ enum {
 	WORK_PER_DECIMAL = 400,
 	WORK_PER_LISTED = 32,       /* about the least for an element of a range */
 	RANGE_LEN_MAX = 1024 << 10, /* by an estimate; a longer range comes in parts */
+	WRITTEN_LEN_MAX = 512 << 10, /* of a reply whose rest may come in parts */
 	RANGE_OVERHEAD = 16,        /* of an element */
 };
 
@@ -66,6 +67,20 @@ reply_bulk(struct call *call, struct view bytes)
 {
 	if (admit(call, bytes.len))
 		resp_write_bulk(&call->out, bytes);
+}
+
+void
+reply_content(struct call *call, const struct element *content)
+{
+	const struct overflow *overflow = element_overflow(content);
+
+	if (!overflow) {
+		reply_bulk(call, content->member);
+	} else if (admit(call, 0)) {
+		resp_write_head(&call->out, '$', overflow->len);
+		overflow_read(overflow, 0, overflow->len, &call->out);
+		writer_text(&call->out, "\r\n");
+	}
 }
 
 static inline void
@@ -152,9 +167,39 @@ reply_write_element(struct writer *out, const struct element *element, enum repl
 void
 reply_element(struct call *call, const struct element *element, enum reply_form form)
 {
-	if (admit(call, 0))
+	if (element_overflow(element))
+		reply_content(call, element);
+	else if (admit(call, 0))
 		workspace_charge(&call->space,
 		    reply_write_element(&call->out, element, form, call->resp3) - WORK_PER_PIECE);
+}
+
+/* --- ranges ----------------------------------------------------------------------------------- */
+
+/* Whether the step is this command alone, and changes nothing. An OP_GET is a read of a hash (hash_read.h). */
+static bool
+may_have_parts(const struct call *call)
+{
+	const struct attempt *attempt = call->attempt;
+
+	return !call_has_failed(call) && (attempt->request->op == OP_GET ||
+	    (attempt->request->op == OP_QUERY && attempt->delegation.is_one_command));
+}
+
+/* Whether an element, of which `content` is the largest part, and the rest behind it should come in parts. */
+static inline bool
+begins_parts(const struct call *call, const struct element *content, uint32_t name_len)
+{
+	return __builtin_expect(element_overflow(content) ||
+	    (uint64_t)(call->out.at - call->attempt->out_start) + name_len + content->member.len > WRITTEN_LEN_MAX, 0) &&
+	    may_have_parts(call);
+}
+
+static struct long_range
+range_of(const struct call *call, const struct paged *paged, struct ranks ranks, enum reply_form form)
+{
+	return (struct long_range){ paged->pages.head, paged->type, ranks, .resp3 = call->resp3, .form = (uint8_t)form,
+		.date_ms = paged->date_ms };
 }
 
 bool
@@ -162,7 +207,7 @@ reply_leave_to_parts(struct call *call, const struct long_range *range)
 {
 	struct attempt *attempt = call->attempt;
 
-	if (attempt->request->op != OP_QUERY || call_has_failed(call) || !attempt->delegation.is_one_command)
+	if (!may_have_parts(call))
 		return false;
 	if (call->direct) { /* only an attempt has parts */
 		workspace_fail(&call->space, FAULT_CALLER);
@@ -177,12 +222,23 @@ reply_leave_to_parts(struct call *call, const struct long_range *range)
 static ON_WORKER bool
 leave_to_parts(struct call *call, const struct paged *paged, struct ranks ranks, bool backwards, enum reply_form form)
 {
+	struct long_range range;
+
+	if (!paged || !paged->pages.is_stored)
+		return false;
+	range = range_of(call, paged, ranks, form);
+	range.backwards = backwards;
+	return reply_leave_to_parts(call, &range);
+}
+
+/* By an estimate. A step that has a buffer for a whole reply begins without parts. */
+static bool
+is_long_range(const struct call *call, const struct paged *paged, struct ranks ranks)
+{
 	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
-	return head && paged->pages.is_stored && !call_has_failed(call) && !call->attempt->long_reply &&
-	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) > RANGE_LEN_MAX &&
-	    reply_leave_to_parts(call, &(struct long_range){ *head, paged->type, ranks, backwards,
-	    .resp3 = call->resp3, .form = (uint8_t)form });
+	return head && head->count > 0 && !call->attempt->long_reply &&
+	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) > RANGE_LEN_MAX;
 }
 
 /* An attempt must write a long range, and should not have to repeat its beginning. */
@@ -193,29 +249,104 @@ leave_to_attempt(struct call *call, struct ranks ranks)
 		workspace_fail(&call->space, FAULT_CALLER);
 }
 
-static ON_WORKER void
-put_range(struct call *call, struct collection_iterator range, enum reply_form form)
+/* The estimate knows only the mean length. So a list's parts may also begin at a later element. */
+void
+reply_range(struct call *call, struct collection_iterator range, enum reply_form form)
 {
+	const struct paged *paged = range.collection->paged;
+	const bool may_switch = paged && type_has(paged->type, TRAIT_OVERFLOWS);
 	struct element element;
 
 	leave_to_attempt(call, range.left);
-	if (!leave_to_parts(call, range.collection->paged, range.left, range.backwards, form))
-		while (collection_next(&range, &element))
-			reply_element(call, &element, form);
+	if (is_long_range(call, paged, range.left) && leave_to_parts(call, paged, range.left, range.backwards, form))
+		return;
+	for (struct ranks left = range.left; collection_next(&range, &element); left = range.left) {
+		if (may_switch && begins_parts(call, &element, 0) && leave_to_parts(call, paged, left, range.backwards, form))
+			return;
+		reply_element(call, &element, form);
+	}
 }
 
 void
 reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form)
 {
 	reply_elements_head(call, iterator.left.to - iterator.left.from, form);
-	put_range(call, iterator, form);
+	reply_range(call, iterator, form);
 }
 
 void
 reply_members(struct call *call, struct collection *set)
 {
 	reply_set(call, set->count);
-	put_range(call, collection_iterate_all(set), FORM_MEMBERS);
+	reply_range(call, collection_iterate_all(set), FORM_MEMBERS);
+}
+
+/* --- hashes ----------------------------------------------------------------------------------- */
+
+static void
+put_field(struct call *call, struct view name, const struct element *value, enum reply_form form)
+{
+	if (form != FORM_VALUES)
+		reply_bulk(call, name);
+	if (form != FORM_MEMBERS)
+		reply_content(call, value);
+}
+
+static ON_WORKER void
+leave_names_to_parts(struct call *call, const struct paged *hash, const struct view *names, uint32_t count,
+    enum reply_form form)
+{
+	struct long_range range;
+	uint32_t len = 0;
+	uint8_t *at;
+
+	for (uint32_t i = 0; i < count; i++)
+		len += hash_string_size(names[i]);
+	if (!workspace_charge(&call->space, len) || !(at = workspace_take(&call->space, len, 1)))
+		return;
+	range = range_of(call, hash, (struct ranks){ 0, len }, form);
+	range.names = view_of(at, len);
+	for (uint32_t i = 0; i < count; i++)
+		at = hash_put_string(at, names[i]);
+	reply_leave_to_parts(call, &range);
+}
+
+void
+reply_fields(struct call *call, struct collection *hash, const struct view *names, uint32_t count, enum reply_form form)
+{
+	for (uint32_t i = 0; i < count && !call_has_failed(call); i++) {
+		struct element value;
+		const bool exists = collection_find_field(hash, names[i], &value);
+
+		if (!exists || form == FORM_MEMBERS)
+			value = (struct element){ 0 };
+		if (hash->paged && begins_parts(call, &value, form == FORM_VALUES ? 0 : names[i].len)) {
+			leave_names_to_parts(call, hash->paged, names + i, count - i, form);
+			return;
+		}
+		if (exists)
+			put_field(call, names[i], &value, form);
+		else
+			reply_null(call);
+	}
+}
+
+void
+reply_all_fields(struct call *call, struct paged *hash, enum reply_form form)
+{
+	struct paged_element field;
+	struct paged_walk walk;
+	uint32_t count = 0;
+
+	if (leave_to_parts(call, hash, (struct ranks){ 0, paged_count(hash) }, false, form))
+		return;
+	for (paged_walk(&walk, hash, 0); paged_next(&walk, false, &field); count++) {
+		const struct element value = paged_content(TYPE_HASH, &field);
+
+		put_field(call, field.element.member, &value, form);
+	}
+	if (count != paged_count(hash))
+		workspace_fail(&call->space, FAULT_DAMAGED);
 }
 
 /* --- streams ---------------------------------------------------------------------------------- */
@@ -283,6 +414,7 @@ void
 reply_last_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards)
 {
 	reply_array(call, ranks.to - ranks.from);
-	if (!leave_to_parts(call, stream->paged, ranks, backwards, FORM_MEMBERS))
+	if (!is_long_range(call, stream->paged, ranks) ||
+	    !leave_to_parts(call, stream->paged, ranks, backwards, FORM_MEMBERS))
 		put_entries(call, stream, ranks, backwards);
 }

@@ -14,6 +14,8 @@ struct long_range;
 void reply_ok(struct call *call);
 void reply_integer(struct call *call, int64_t number);
 void reply_bulk(struct call *call, struct view bytes);
+/* A list's element or a field's value, which may have overflow pages. */
+void reply_content(struct call *call, const struct element *content);
 void reply_score(struct call *call, double score);
 /* A score as a string in both versions. */
 void reply_score_text(struct call *call, double score);
@@ -32,6 +34,7 @@ enum reply_form {
 	FORM_MEMBERS,
 	FORM_FLAT,  /* each member is followed by its score or value */
 	FORM_PAIRS, /* each is an array of both */
+	FORM_VALUES, /* of a hash, without the names */
 };
 
 /* The form of WITHSCORES and WITHVALUES. */
@@ -54,12 +57,19 @@ void reply_entries(struct call *call, struct xstream *stream, struct ranks ranks
 /* An entry without a call, as above. */
 uint32_t reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_entry entry);
 
-/* These four must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
+/* These must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */
 
 /* Of a stored value that the command does not change. Returns false if the caller must write the reply itself. */
 bool reply_leave_to_parts(struct call *call, const struct long_range *range) ON_WORKER;
 /* An array of all that the iterator has left. */
 void reply_elements(struct call *call, struct collection_iterator iterator, enum reply_form form) ON_WORKER;
+/* The same without the head of an array. */
+void reply_range(struct call *call, struct collection_iterator range, enum reply_form form) ON_WORKER;
+/* The fields of a hash with these names, without the head of an array. A missing one is a null. */
+void reply_fields(struct call *call, struct collection *hash, const struct view *names, uint32_t count,
+    enum reply_form form) ON_WORKER;
+/* Likewise all fields of a hash with pages. */
+void reply_all_fields(struct call *call, struct paged *hash, enum reply_form form) ON_WORKER;
 /* All members, as a set. */
 void reply_members(struct call *call, struct collection *set) ON_WORKER;
 void reply_last_entries(struct call *call, struct xstream *stream, struct ranks ranks, bool backwards) ON_WORKER;

@@ -12,6 +12,8 @@ static void (*const handlers[RESP_VERB_COUNT])(struct call *) = {
 	[RESP_##verb] = handle_##handler,
 #include "proto/resp/command.def"
 #undef RESP_COMMAND
+	[RESP_HGET] = handle_hash_field, [RESP_HEXISTS] = handle_hash_field, [RESP_HSTRLEN] = handle_hash_field,
+	[RESP_HMGET] = handle_hmget, [RESP_HSCAN] = handle_hscan,
 	[RESP_HGETALL] = handle_hash_listing, [RESP_HKEYS] = handle_hash_listing, [RESP_HVALS] = handle_hash_listing,
 };
 
@@ -63,7 +65,7 @@ execute(struct call *call)
 static const char *
 describe_fault(const struct call *call)
 {
-	if (call->type == TYPE_HASH && (call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE))
+	if (call->type == TYPE_HASH && call->space.fault == FAULT_TOO_LONG)
 		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
 	if (call->type == TYPE_STRING && call->space.fault == FAULT_TOO_LARGE)
 		return resp_reply_text(RESP_REPLY_STRING_LATER);
@@ -71,7 +73,8 @@ describe_fault(const struct call *call)
 	case FAULT_TOO_LONG:
 		return resp_reply_text(RESP_REPLY_FLAT_TOO_LONG);
 	case FAULT_TOO_LARGE:
-		return resp_reply_text(RESP_REPLY_COLLECTION_TOO_LARGE);
+		return resp_reply_text(call->space.source->may_overflow ? RESP_REPLY_COLLECTION_TOO_LARGE :
+		    RESP_REPLY_ELEMENT_LATER);
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a collection, but not its format; "
 		    "delete the key";
@@ -144,19 +147,6 @@ handler_invoke(struct call *call, const struct resp_args *args, bool resp3, cons
 	call->out = *out;
 	list_arguments(call, args);
 	handlers[call->verb](call);
-}
-
-enum op_status
-handler_list_hash(struct attempt *attempt, const struct request *request, bool resp3, struct writer *out)
-{
-	const struct view args[] = { view_text(""), key_name(request->key) };
-	struct call call;
-
-	handler_begin(&call, attempt, request->verb, key_database(request->key));
-	call.resp3 = resp3;
-	call.args = args;
-	call.count = 2;
-	return handler_call(&call, out);
 }
 
 enum op_status

@@ -17,8 +17,5 @@ void handler_begin(struct call *call, struct attempt *attempt, enum resp_verb ve
 enum op_status handler_call(struct call *call, struct writer *out) ON_WORKER;
 /* Instead of handler_call(): only calls the handler, whose reply is in call->out. All arguments are held. */
 void handler_invoke(struct call *call, const struct resp_args *args, bool resp3, const struct writer *out) ON_WORKER;
-/* Runs HGETALL, HKEYS or HVALS, which a pass has made a read of, as a handler. */
-enum op_status handler_list_hash(struct attempt *attempt, const struct request *request, bool resp3,
-    struct writer *out) ON_WORKER;
 
 #endif

@@ -137,7 +137,7 @@ static void
 add_result(const struct algebra *algebra, struct collection *result, struct element element)
 {
 	if (algebra->outcome != COUNTS)
-		collection_add(result, (struct element){ element.member, final_score(algebra, element.score) });
+		collection_add(result, (struct element){ element.member, .score = final_score(algebra, element.score) });
 }
 
 /* --- the operations --------------------------------------------------------------------------- */
@@ -230,7 +230,7 @@ join_sources(const struct algebra *algebra, struct collection *result, uint32_t 
 		if (algebra->operation != UNION &&
 		    (first->source > 0 || sources != (algebra->operation == INTERSECTION ? algebra->count : 1)))
 			continue;
-		add_result(algebra, result, (struct element){ first->element.member, score });
+		add_result(algebra, result, (struct element){ first->element.member, .score = score });
 		count++;
 	}
 	return count;

@@ -373,7 +373,7 @@ run_search(struct call *call, struct search *search)
 			reply_hit(call, search, hit);
 		else
 			collection_add(result, (struct element){ hit->element.member,
-			    search->stores_distance ? hit->distance / search->unit : hit->element.score });
+			    .score = search->stores_distance ? hit->distance / search->unit : hit->element.score });
 	}
 }
 

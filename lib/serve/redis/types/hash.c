@@ -4,7 +4,7 @@
  * Encodings: a small hash is one value of names and values in RESP's own form (collection/hash.h). A large one is a
  *   tree by name (collection/paged.h).
  * The other reads are no handlers, so that any worker can answer them for a small hash (proto/resp/commands/hash.c).
- *   Only within a transaction or a script does a handler list a hash, if that exceeds one value.
+ *   hash_read.c has their handlers for results that exceed one value.
  */
 #include <math.h>
 
@@ -17,7 +17,7 @@ void
 handle_hset(struct call *call)
 {
 	struct collection *hash;
-	struct view present;
+	struct element present;
 	int64_t added = 0;
 
 	if (call->count % 2 != 0)
@@ -38,26 +38,11 @@ handle_hset(struct call *call)
 		reply_integer(call, added);
 }
 
-/* HGETALL, HKEYS, HVALS key */
-void
-handle_hash_listing(struct call *call)
+/* No number is as long as a value with overflow pages, except where pages are tiny. */
+static struct view
+number_text(const struct element *value)
 {
-	const struct collection *hash = call_open(call, 1, TYPE_HASH);
-	struct paged_element field;
-	struct paged_walk walk;
-	uint32_t count = 0;
-
-	(call->verb == RESP_HGETALL ? reply_map : reply_array)(call, hash->count);
-	if (!hash->paged)
-		return;
-	for (paged_walk(&walk, hash->paged, 0); paged_next(&walk, false, &field); count++) {
-		if (call->verb != RESP_HVALS)
-			reply_bulk(call, field.element.member);
-		if (call->verb != RESP_HKEYS)
-			reply_bulk(call, field.value);
-	}
-	if (count != hash->count)
-		workspace_fail(&call->space, FAULT_DAMAGED);
+	return element_overflow(value) && value->member.len > PAGED_ELEMENT_MAX / 2 ? view_text("") : element_bytes(value);
 }
 
 /* HINCRBY key field increment */
@@ -67,10 +52,10 @@ handle_hincrby(struct call *call)
 	const int64_t increment = call_integer(call, 3);
 	struct collection *hash = call_open_members(call, 1, TYPE_HASH);
 	char *text = workspace_take(&call->space, DECIMAL_LEN_MAX + 1, 1);
-	struct view value;
+	struct element value;
 	int64_t sum = 0;
 
-	if (collection_find_field(hash, call->args[2], &value) && !decimal_parse_signed(value, &sum))
+	if (collection_find_field(hash, call->args[2], &value) && !decimal_parse_signed(number_text(&value), &sum))
 		call_refuse(call, RESP_REPLY_FIELD_NOT_INTEGER);
 	if (__builtin_add_overflow(sum, increment, &sum))
 		call_refuse(call, RESP_REPLY_OVERFLOW);
@@ -96,14 +81,15 @@ handle_hincrbyfloat(struct call *call)
 {
 	long double sum = parse_float(call, call->args[3], resp_reply_text(RESP_REPLY_NOT_FLOAT));
 	struct collection *hash;
+	struct element old;
 	struct view value;
 	char *text;
 
 	if (isinf(sum))
 		call_fail(call, "-ERR value is NaN or Infinity");
 	hash = call_open_members(call, 1, TYPE_HASH);
-	if (collection_find_field(hash, call->args[2], &value))
-		sum = float_add(sum, parse_float(call, value, "-ERR hash value is not a float"));
+	if (collection_find_field(hash, call->args[2], &old))
+		sum = float_add(sum, parse_float(call, number_text(&old), "-ERR hash value is not a float"));
 	if (!isfinite(sum))
 		call_refuse(call, RESP_REPLY_NOT_FINITE);
 	text = workspace_take(&call->space, FLOAT_LEN_MAX, 1);

@@ -143,7 +143,7 @@ parse_options(struct call *call)
 static bool
 has_field(struct collection *hash, struct view name)
 {
-	struct view value;
+	struct element value;
 
 	return collection_find_field(hash, name, &value);
 }
@@ -248,11 +248,11 @@ handle_httl(struct call *call)
 static bool
 reply_field(struct call *call, struct collection *hash, struct view name)
 {
-	struct view value;
+	struct element value;
 	const bool exists = collection_find_field(hash, name, &value);
 
 	if (exists)
-		reply_bulk(call, value);
+		reply_content(call, &value);
 	else
 		reply_null(call);
 	return exists;

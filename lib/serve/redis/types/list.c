@@ -22,24 +22,23 @@ handle_push(struct call *call)
 
 /* --- by position ------------------------------------------------------------------------------ */
 
-/* Finds the element whose index is argument 2. Its rank is the list's last_rank then. */
-static bool
-find_index(struct call *call, struct collection *list, struct element *element)
+/* The element whose index is argument 2, or none. */
+static struct ranks
+find_index(struct call *call, const struct collection *list)
 {
 	const int64_t index = call_integer(call, 2);
-	struct collection_iterator one = collection_iterate(list, ranks_between(index, index, list->count), false);
 
-	return collection_next(&one, element);
+	return ranks_between(index, index, list->count);
 }
 
 void
 handle_lindex(struct call *call)
 {
 	struct collection *list = call_open(call, 1, TYPE_LIST);
-	struct element element;
+	const struct ranks one = list->count > 0 ? find_index(call, list) : (struct ranks){ 0 };
 
-	if (list->count > 0 && find_index(call, list, &element))
-		reply_bulk(call, element.member);
+	if (one.from < one.to)
+		reply_range(call, collection_iterate(list, one, false), FORM_MEMBERS);
 	else
 		reply_null(call);
 }
@@ -48,14 +47,15 @@ void
 handle_lset(struct call *call)
 {
 	struct collection *list = call_open(call, 1, TYPE_LIST);
-	struct element element;
+	struct ranks one;
 
 	if (list->count == 0)
 		call_refuse(call, RESP_REPLY_NO_SUCH_KEY);
-	if (!find_index(call, list, &element))
+	one = find_index(call, list);
+	if (one.from == one.to)
 		call_fail(call, "-ERR index out of range");
-	collection_remove_at(list, list->last_rank);
-	collection_insert(list, list->last_rank, call->args[3]);
+	collection_remove_at(list, one.from);
+	collection_insert(list, one.from, call->args[3]);
 	reply_ok(call);
 }
 
@@ -106,8 +106,9 @@ next_match(struct call *call, struct collection_iterator *elements, struct view 
 	struct element element;
 
 	while (collection_next(elements, &element))
-		if (element.member.len == wanted.len && workspace_charge(&call->space, wanted.len / 8) &&
-		    view_equal(element.member, wanted))
+		if (element.member.len == wanted.len && (element_overflow(&element) ?
+		    overflow_equals(element.overflow, wanted) :
+		    workspace_charge(&call->space, wanted.len / 8) && view_equal(element.member, wanted)))
 			return true;
 	return false;
 }

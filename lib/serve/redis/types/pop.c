@@ -49,7 +49,7 @@ static struct element
 take_one(struct collection *from, const struct source *source)
 {
 	struct collection_iterator taken = take(from, source, 1);
-	struct element element = { view_text(""), 0 };
+	struct element element = { view_text(""), .score = 0 };
 
 	collection_next(&taken, &element);
 	return element;
@@ -76,7 +76,7 @@ handle_lpop(struct call *call)
 	else if (has_count)
 		reply_elements(call, take(list, &source, count), FORM_MEMBERS);
 	else
-		reply_bulk(call, take_one(list, &source).member);
+		reply_content(call, (struct element[]){ take_one(list, &source) });
 }
 
 /* ZPOPMIN, ZPOPMAX. */
@@ -249,6 +249,7 @@ handle_lmove(struct call *call)
 	else
 		from = open_source(call, &source);
 	element = take_one(from, &source);
-	collection_insert(to, rank, element.member);
-	reply_bulk(call, element.member);
+	reply_content(call, &element); /* first, because it finds out at once if the reply needs more room */
+	if (!call->out.failed)
+		collection_insert(to, rank, element_bytes(&element));
 }

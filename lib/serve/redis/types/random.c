@@ -85,10 +85,12 @@ static void
 take_drawn(struct call *call, const struct wish *wish, struct collection *collection, const struct paged_element *drawn)
 {
 	if (type_has(call->type, TRAIT_VALUES) && wish->form != FORM_MEMBERS) {
+		const struct element value = paged_content(TYPE_HASH, drawn);
+
 		if (wish->form == FORM_PAIRS)
 			reply_array(call, 2);
 		reply_bulk(call, drawn->element.member);
-		reply_bulk(call, drawn->value);
+		reply_content(call, &value);
 	} else {
 		reply_element(call, &drawn->element, wish->form);
 	}
@@ -170,10 +172,12 @@ handle_random_members(struct call *call)
 	while (draw(&sample, &rank)) {
 		const struct ranks ranks = { rank, rank + 1 };
 		struct collection_iterator one = collection_iterate(collection, ranks, false);
+		struct element value = { 0 };
 
 		if (!collection_next(&one, &drawn.element) ||
-		    (has_values && !collection_find_field(collection, drawn.element.member, &drawn.value)))
+		    (has_values && !collection_find_field(collection, drawn.element.member, &value)))
 			return;
+		drawn.value = value.member;
 		take_drawn(call, &wish, collection, &drawn);
 	}
 }

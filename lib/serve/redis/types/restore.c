@@ -79,7 +79,7 @@ next_element(struct loading *loading, struct rdb_element *element)
 			call_fail(loading->call, bad_format);
 		return false;
 	}
-	if (element->len > (is_string ? STRING_LEN_MAX : PAGED_ELEMENT_MAX))
+	if (!rdb_element_fits(&loading->value, element))
 		call_refuse(loading->call, is_string ? RESP_REPLY_TOO_LARGE : RESP_REPLY_COLLECTION_TOO_LARGE);
 	loading->has_elements = true;
 	return !call_has_failed(loading->call);
@@ -94,6 +94,10 @@ keep(struct loading *loading, struct view bytes)
 
 	if (bytes.len == 0 || (uintptr_t)bytes.data - (uintptr_t)payload.data < payload.len)
 		return bytes;
+	if (bytes.len > PAGED_ELEMENT_MAX) { /* a copy would double the step's memory */
+		rdb_value_renew_buffers(&loading->value);
+		return bytes;
+	}
 	copy = workspace_take(&loading->call->space, bytes.len, 1);
 	return copy ? view_of(memcpy(copy, bytes.data, bytes.len), bytes.len) : view_text("");
 }
@@ -125,7 +129,8 @@ load_members(struct loading *loading, struct collection *collection)
 			continue;
 		if (collection->edit_count == NOTES_MAX)
 			collection_apply(collection);
-		if (collection->paged && collection->edit_count == 0)
+		if (collection->paged && collection->edit_count == 0 &&
+		    !paged_overflows(call->space.source, collection->type, &element.field))
 			collection_put_in_pages(collection, &element.field);
 		else
 			note_element(loading, collection, &element.field);

@@ -1,4 +1,4 @@
-/* scan.c - SSCAN and ZSCAN. Of a flat collection they return all matches in one call, as Redis does. */
+/* scan.c - SSCAN, ZSCAN, HSCAN. Of a flat collection they return all matches in one call, as Redis does. */
 #include "serve/decimal.h"
 #include "serve/redis/run/reply.h"
 
@@ -46,6 +46,31 @@ find_matches(struct call *call, struct collection *collection, const struct resp
 	return found;
 }
 
+static void
+reply_cursor(struct call *call, uint64_t number)
+{
+	char cursor[DECIMAL_LEN_MAX];
+
+	reply_array(call, 2);
+	reply_bulk(call, view_of(cursor, decimal_compose(number, cursor)));
+}
+
+/* Only if its fields exceed one value (serve/redis/run/hash_read.h). */
+void
+handle_hscan(struct call *call)
+{
+	const enum reply_form form = call->scan->no_values ? FORM_MEMBERS : FORM_FLAT;
+	struct collection *hash = call_open(call, 1, TYPE_HASH);
+	const struct matches found = find_matches(call, hash, call->scan);
+	struct view *names = workspace_take(&call->space, found.count, sizeof *names);
+
+	for (uint32_t i = 0; names && i < found.count; i++)
+		names[i] = found.elements[i].member;
+	reply_cursor(call, found.cursor);
+	reply_elements_head(call, found.count, form);
+	reply_fields(call, hash, names, found.count, form);
+}
+
 /* Redis checks the cursor first, then the key, and the options only if the key exists. */
 void
 handle_scan(struct call *call)
@@ -53,7 +78,6 @@ handle_scan(struct call *call)
 	const bool has_scores = type_has(call->type, TRAIT_SCORES);
 	struct resp_scan scan;
 	enum resp_reply_code refusal = resp_scan_options(call->parsed, 2, &scan);
-	char cursor[DECIMAL_LEN_MAX];
 	struct collection *collection;
 	struct matches found;
 
@@ -63,8 +87,7 @@ handle_scan(struct call *call)
 	if (collection->count > 0 && (refusal != RESP_REPLY_COMPOSED || scan.no_values))
 		call_refuse(call, scan.no_values ? RESP_REPLY_SYNTAX : refusal);
 	found = find_matches(call, collection, &scan);
-	reply_array(call, 2);
-	reply_bulk(call, view_of(cursor, decimal_compose(found.cursor, cursor)));
+	reply_cursor(call, found.cursor);
 	reply_elements_head(call, found.count, has_scores ? FORM_FLAT : FORM_MEMBERS);
 	for (uint32_t i = 0; i < found.count && !call_has_failed(call); i++) {
 		reply_bulk(call, found.elements[i].member);

@@ -63,20 +63,22 @@ parse_pattern(struct call *call, uint32_t arg, const char *option)
 	return pattern;
 }
 
-/* The opened hash is given back, because there may be one for each element. Its bytes are in items. */
+/* The opened hash is given back, because there may be one for each element. Its bytes are in items, unless loaded. */
 static ON_WORKER bool
 read_field(struct call *call, const struct found *found, struct view name, struct view *value)
 {
 	const struct writer region = call->space.region;
 	struct collection hash;
+	struct element field = { 0 };
 	bool exists;
 
 	if (found->is_paged)
 		collection_init_paged(&hash, &call->space, TYPE_HASH, &found->head);
 	else
 		collection_init(&hash, &call->space, TYPE_HASH, found->value, false);
-	exists = collection_find_field(&hash, name, value);
-	if (!call_has_failed(call))
+	exists = collection_find_field(&hash, name, &field);
+	*value = exists ? element_bytes(&field) : view_text("");
+	if (!call_has_failed(call) && !element_overflow(&field))
 		call->space.region = region;
 	return exists;
 }
@@ -176,7 +178,7 @@ gather(struct call *call, const struct sort *sort, struct collection *source, st
 	struct collection_iterator range = collection_iterate(source, ranks, false);
 
 	for (uint32_t i = 0; all && order && i < count && collection_next(&range, &all[i].text); i++) {
-		all[i].member = all[i].text.member;
+		all[i].member = all[i].text.member = element_bytes(&all[i].text);
 		order[i] = sort->keeps_order ? (struct ordered){ 0, &all[i].text } : weigh(call, sort, &all[i]);
 	}
 	if (!sort->keeps_order && workspace_begin_apart(&call->space, (uint64_t)count * WORK_PER_SORTED)) {
@@ -195,7 +197,7 @@ put_values(struct call *call, const struct sort *sort, struct view member, struc
 		const bool exists = look_up(call, &sort->gets[i], member, &value);
 
 		if (list)
-			collection_add(list, (struct element){ exists ? value : view_text(""), 1 });
+			collection_add(list, (struct element){ exists ? value : view_text(""), .score = 1 });
 		else if (exists)
 			reply_bulk(call, value);
 		else

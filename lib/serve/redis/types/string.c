@@ -342,18 +342,18 @@ handle_bitop(struct call *call)
 
 /* --- BITFIELD --------------------------------------------------------------------------------- */
 
-enum overflow { WRAP, SATURATE, FAIL };
+enum overflow_rule { WRAP, SATURATE, FAIL };
 
 struct field {
 	enum { FIELD_GET, FIELD_SET, FIELD_INCRBY } action;
-	enum overflow overflow;
+	enum overflow_rule overflow;
 	bool is_signed;
 	uint32_t width;
 	uint64_t offset;
 	int64_t operand;
 };
 
-static enum overflow
+static enum overflow_rule
 parse_overflow(struct call *call, uint32_t arg)
 {
 	if (call_is(call, arg, "sat"))
@@ -389,7 +389,7 @@ parse_field(struct call *call, uint32_t arg, struct field *field)
 static uint32_t
 parse_fields(struct call *call, struct field *fields)
 {
-	enum overflow overflow = WRAP;
+	enum overflow_rule overflow = WRAP;
 	uint32_t count = 0;
 
 	for (uint32_t i = 2; i < call->count && !call_has_failed(call);) {
