@@ -168,8 +168,12 @@ send_advance_commit(struct replication *repl)
 				upto = repl->peers[i].out[w].safe;
 		/* Each replica that is waited for has all committed writes. */
 		CHECK(commit <= upto);
-		if (repl->config.logged && repl->config.logged[w] < upto && !MUTATED(&repl->config, COMMIT_UNLOGGED))
-			upto = repl->config.logged[w];
+		if (repl->config.logged && !MUTATED(&repl->config, COMMIT_UNLOGGED)) {
+			/* It is read once, because the log's thread may raise it beyond what the replicas have. */
+			const uint64_t logged = atomic_load(&repl->config.logged[w]);
+
+			upto = logged < upto ? logged : upto;
+		}
 		if (repl->any_frozen)
 			upto = eligible_commit_limit(repl, w, upto);
 		if (upto <= commit)

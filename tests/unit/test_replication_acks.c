@@ -4,6 +4,8 @@
  */
 #include "tests/unit/repl_core_rig.h"
 
+#include <pthread.h>
+
 static struct repl_record
 unsolicited_ack(void)
 {
@@ -87,6 +89,44 @@ a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived(void **st
 	shard_commit(store_shard(store, 0), 1);
 }
 
+static _Atomic uint64_t logged;
+static _Atomic bool is_logging;
+
+/* A real log's position rises only once for each write. This one does so again and again, to meet the core. */
+static void *
+raise_logged(void *unused)
+{
+	while (is_logging)
+		logged ^= 2;
+	return unused;
+}
+
+static void
+the_thread_of_the_log_cannot_commit_a_write_that_replicas_lack(void **state)
+{
+	struct shard *shard = store_shard(store, 0);
+	pthread_t thread;
+
+	(void)state;
+	take_over(0, true);
+	stage_write(change_at(SELF).key);
+	repl.config.logged = &logged;
+	for (uint16_t i = 0; i < repl.peer_count; i++)
+		repl.peers[i].out[0].safe = 1;
+	assert_true(shard_restage(shard, &now, view_text("second"), store_digest(store, view_text("second"))));
+	shard_submit(shard);
+	is_logging = true;
+	assert_int_equal(pthread_create(&thread, NULL, raise_logged, NULL), 0);
+	for (uint32_t i = 0; i < 1000000 && repl.commit[0] <= 1; i++) {
+		repl.commit[0] = 0;
+		send_advance_commit(&repl);
+	}
+	is_logging = false;
+	pthread_join(thread, NULL);
+	shard_commit(shard, 2);
+	assert_true(repl.commit[0] <= 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int
@@ -96,6 +136,7 @@ main(void)
 		TEST(dropped_messages_are_not_acknowledged),
 		TEST(the_start_of_a_group_is_not_acknowledged_as_applied),
 		TEST(a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived),
+		TEST(the_thread_of_the_log_cannot_commit_a_write_that_replicas_lack),
 	};
 
 	return cmocka_run_group_tests_name("replication acknowledgements", tests, NULL, NULL);
