@@ -526,8 +526,12 @@ control_query(char *path, size_t size, const char *name, const void *value, size
 bool
 control_key_path(char *path, size_t size, const uint8_t *key, size_t key_len, const char *flag)
 {
-	snprintf(path, size, "/v1/cache/%%%02X", key[0]);
-	return control_escape(path, size, key + 1, key_len - 1) && control_query(path, size, flag, "true", 4);
+	if (key_len == 0)
+		snprintf(path, size, "/v1/cache/");
+	else
+		snprintf(path, size, "/v1/cache/%%%02X", key[0]);
+	return (key_len == 0 || control_escape(path, size, key + 1, key_len - 1)) &&
+	    control_query(path, size, flag, "true", 4);
 }
 
 bool

@@ -87,7 +87,8 @@ judge_answer(struct cli *cli, const struct record *record, const struct control_
 	if (strcmp(code, negative) == 0)
 		return EXIT_NO;
 	if (strcmp(code, "unknown_path") == 0 ||
-	    (strcmp(code, "bad_key") == 0 && !key_is_reserved(view_of(record->key, (uint32_t)record->key_len))))
+	    (strcmp(code, "bad_key") == 0 && !strstr(error, "min_feature_level") &&
+	    !key_is_reserved(view_of(record->key, (uint32_t)record->key_len))))
 		return cli_fail(cli, EXIT_REFUSED, "the node's release cannot do that; upgrade it");
 	return cli_fail(cli, strstr(code, "timeout") ? timeout_exit : EXIT_REFUSED, "%s", error);
 }

@@ -1,8 +1,8 @@
 /*
  * detour.h - reads and stores the records that the native protocol cannot name, through the node's control plane.
  *
- * Purpose: only Redis clients have keys of more than SLIPRING_KEY_MAX bytes, databases other than 0, and collections
- *   of more than one value. All records go this way if the node of this machine has no native port in reach.
+ * Purpose: only Redis clients have the empty key, keys of more than SLIPRING_KEY_MAX bytes, databases other than 0, and
+ *   collections of more than one value. All records go this way if this machine's node has no native port in reach.
  * How: one request at a time, for one record or for a batch of one database. A batch only says what has succeeded. The
  *   caller repeats the rest record by record, which tells the reasons. The control plane is opened for the first.
  * Threads: one. Memory: a request and its answer.
@@ -17,7 +17,7 @@ enum { DETOUR_BATCH_MAX = 256, DETOUR_BATCH_BYTES = 1 << 20 }; /* the limits of 
 static inline bool
 detour_is_needed(const struct cli *cli, const struct record *record)
 {
-	return cli->lacks_native || record->key_len > SLIPRING_KEY_MAX || record->database != 0;
+	return cli->lacks_native || record->key_len == 0 || record->key_len > SLIPRING_KEY_MAX || record->database != 0;
 }
 
 /* The native protocol can read a hash with fields that expire, but not store it. */

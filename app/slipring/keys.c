@@ -29,6 +29,8 @@ print_key(struct output *output, json_t *entry)
 		return code;
 	if (output->all) {
 		json_array_append(output->all, entry);
+	} else if (record->key_len == 0) { /* export would skip its line without a word */
+		fprintf(stderr, "slipring: the empty key exists too; backup and export --rdb save it\n");
 	} else {
 		print_bytes(output->listing.cli, record->key, record->key_len);
 		putchar('\n');

@@ -76,18 +76,18 @@ listing_key(const struct listing *listing, const json_t *entry, struct record *r
 {
 	const char *text = json_text(entry, "key");
 	size_t len = json_string_length(json_object_get(entry, "key"));
+	bool is_valid = json_is_string(json_object_get(entry, "key")) && len <= sizeof record->key;
 
 	record->key_len = 0;
 	record->database = listing->database;
 	if (strcmp(json_text(entry, "key_encoding"), "base64") == 0) {
-		if (sodium_base642bin(record->key, sizeof record->key, text, len, NULL, &record->key_len, NULL,
-		    sodium_base64_VARIANT_ORIGINAL) != 0)
-			record->key_len = 0;
-	} else if (len <= sizeof record->key) {
+		is_valid = sodium_base642bin(record->key, sizeof record->key, text, len, NULL, &record->key_len, NULL,
+		    sodium_base64_VARIANT_ORIGINAL) == 0;
+	} else if (is_valid) {
 		memcpy(record->key, text, len);
 		record->key_len = len;
 	}
-	return record->key_len > 0 ? EXIT_OK :
+	return is_valid ? EXIT_OK :
 	    cli_fail(listing->cli, EXIT_REFUSED, "%s has listed an invalid key", control_place(listing->cli));
 }
 

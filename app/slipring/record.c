@@ -136,8 +136,6 @@ take_all(json_t *object, struct record *record, char problem[PROBLEM_SIZE])
 	    !take_count(object, "ttl_ms", SLIPRING_TTL_MS_MAX, &record->ttl_ms, problem) ||
 	    !take_count(object, "expires_at_ms", EXPIRY_MS_MAX, &record->expires_at_ms, problem))
 		return false;
-	if (record->key_len == 0)
-		return say(problem, "the key is empty");
 	if (record->ttl_ms == 0 && json_is_number(json_object_get(object, "ttl_ms")))
 		return say(problem,
 		    "ttl_ms: 0 is not allowed; leave it out, or write null, for an item that never expires");

@@ -3,6 +3,7 @@
  *
  * Purpose: a key outside database 0 is stored behind a reserved prefix. Lookup, forwarding, replication and repair
  *   identify a key by its bytes, so they cannot confuse databases. The key without the prefix is its *name*.
+ *   The empty name has the prefix in database 0 too, so that no stored key is empty. It needs feature level 10.
  * Format: six fixed bytes, a kind (0; pages have 1, see tree_format.h), and the database's number. The fixed bytes are
  *   not UTF-8. They contain a blank, so no key of memcached's text protocol has them, and a '{', so slot_of_key() looks
  *   for them only in tagged keys.
@@ -50,17 +51,31 @@ key_name(struct view key)
 	return key_is_reserved(key) ? view_after(key, DATABASE_PREFIX_LEN) : key;
 }
 
-/* Whether a client may use this name, in a protocol whose names have at most `len_max` bytes. */
 static inline bool
-key_name_is_valid(struct view name, uint32_t len_max)
+key_has_empty_name(struct view key)
 {
-	return name.len > 0 && name.len <= len_max && !key_is_reserved(name);
+	return key.len == DATABASE_PREFIX_LEN && key_is_reserved(key);
 }
 
-/* Writes the key of a name in a database other than 0. `room` has DATABASE_PREFIX_LEN bytes more than the name. */
+/* Whether a Redis client may use this name. Other protocols lack the empty one, and have a lower limit. */
+static inline bool
+key_name_is_valid(struct view name)
+{
+	return name.len <= RESP_KEY_LEN_MAX && !key_is_reserved(name);
+}
+
+static inline bool
+key_needs_prefix(uint8_t database, struct view name)
+{
+	return database != 0 || name.len == 0;
+}
+
+/* The key of a name. If that needs a prefix, it is written to `room`, which has DATABASE_PREFIX_LEN bytes more. */
 static inline struct view
 key_in_database(uint8_t *room, uint8_t database, struct view name)
 {
+	if (!key_needs_prefix(database, name))
+		return name;
 	store_le64(room, DATABASE_MARK | (uint64_t)database << 56);
 	if (name.len > 0)
 		memcpy(room + DATABASE_PREFIX_LEN, name.data, name.len);

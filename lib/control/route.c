@@ -94,7 +94,8 @@ is_path(const struct route *route, const char *path, const char **tail)
 	if (!brace)
 		return strcmp(route->path, path) == 0;
 	*tail = path + len;
-	return strncmp(route->path, path, len) == 0 && path[len] && !strchr(path + len, '/');
+	return strncmp(route->path, path, len) == 0 && (path[len] || strcmp(brace, "{key}") == 0) &&
+	    !strchr(path + len, '/');
 }
 
 enum route_id

@@ -118,14 +118,14 @@ struct stream_notice {
 static inline bool
 stream_notice_next_key(const struct stream_notice *notice, uint32_t *at, struct view *key)
 {
-	if (*at >= notice->key.len)
-		return false;
-	*key = notice->key;
-	if (notice->kind == NOTICE_KEYS) {
-		*key = view_of(notice->key.data + *at + 2, load_le16(notice->key.data + *at));
-		*at += 2;
+	if (notice->kind == NOTICE_KEY) {
+		*key = notice->key;
+		return (*at)++ == 0;
 	}
-	*at += key->len;
+	if (notice->kind != NOTICE_KEYS || *at >= notice->key.len)
+		return false;
+	*key = view_of(notice->key.data + *at + 2, load_le16(notice->key.data + *at));
+	*at += 2 + key->len;
 	return true;
 }
 

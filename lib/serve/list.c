@@ -81,7 +81,7 @@ wanted_type(const struct request *request)
 	return request->options & REQUEST_HASHES ? TYPE_HASH : TYPE_STRING;
 }
 
-/* Keys that are too long for a protocol's pages are left out of them. */
+/* Keys that a protocol cannot name are left out of its pages. */
 static bool
 is_wanted(const struct request *request, const struct item *item)
 {
@@ -89,7 +89,7 @@ is_wanted(const struct request *request, const struct item *item)
 
 	if ((request->options & REQUEST_TYPED) && serve_type_of(item) != wanted_type(request))
 		return false;
-	if (!(request->options & REQUEST_WIDE) && key.len > KEY_LEN_MAX)
+	if (!(request->options & REQUEST_WIDE) && (key.len == 0 || key.len > KEY_LEN_MAX))
 		return false;
 	if ((request->options & REQUEST_IN_SLOT) && slot_of_key(key) != request->slot)
 		return false;

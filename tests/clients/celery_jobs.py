@@ -1,4 +1,5 @@
 """A Celery worker with its broker and its results at the server: celery_jobs.py HOST PORT"""
+import os
 import sys
 
 import celery
@@ -30,6 +31,9 @@ with start_worker(app, perform_ping_check=False, shutdown_timeout=60):
     with checks("many jobs"):
         results = [add.apply_async((i, i), priority=i % 10) for i in range(50)]
         assert [result.get(timeout=60) for result in results] == list(range(0, 100, 2))
+    with checks("a job of 5 MB, with such a result"):
+        text = os.urandom(2_500_000).hex()
+        assert add.delay(text, "end").get(timeout=60) == text + "end"
     with checks("a chain, and retries"):
         assert (add.s(1, 1) | add.s(3))().get(timeout=60) == 5 and flaky.delay().get(timeout=60) == 2
 sys.exit(checks.failed)

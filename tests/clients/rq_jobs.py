@@ -3,6 +3,7 @@ import importlib
 import os
 import subprocess
 import sys
+import zlib
 
 import redis
 
@@ -31,6 +32,9 @@ try:
         jobs = [queue.enqueue("operator.mul", i, i, result_ttl=600) for i in range(20)]
         assert [result_of(job).return_value for job in jobs] == [i * i for i in range(20)]
         assert 0 < queue.connection.ttl(f"rq:results:{jobs[0].id}") <= 600
+    with checks("a job of 5 MB"):
+        data = os.urandom(5_000_000)  # RQ compresses it
+        assert result_of(queue.enqueue("zlib.crc32", data)).return_value == zlib.crc32(data)
     with checks("a job that depends on another"):
         first = queue.enqueue("time.sleep", 0.1)
         second = queue.enqueue("operator.neg", 5, depends_on=first)

@@ -86,7 +86,8 @@ marks_of(uint8_t kind, const struct archive_item *item)
 	const bool is_part = kind == KIND_PART || kind == KIND_LAST_PART;
 	const bool needs_level_9 = value_is_stream(item->flags, item->value) ||
 	    value_is_dated_hash(item->flags, item->value) || (is_part && item->flags == 0);
-	const bool needs_level_10 = is_part && value_is_piece(item->flags, item->value);
+	const bool needs_level_10 =
+	    (is_part && value_is_piece(item->flags, item->value)) || (kind != KIND_END && item->key.len == 0);
 
 	return (needs_level_9 ? KIND_OF_LEVEL_9 : 0) | (needs_level_10 ? KIND_OF_LEVEL_10 : 0);
 }
@@ -112,7 +113,7 @@ put_record(struct archive *archive, enum record_kind kind, const struct archive_
 static bool
 has_valid_lengths(const struct archive_item *item)
 {
-	return item->key.len > 0 && item->key.len <= ARCHIVE_KEY_MAX && item->value.len <= ARCHIVE_VALUE_MAX;
+	return item->key.len <= ARCHIVE_KEY_MAX && item->value.len <= ARCHIVE_VALUE_MAX;
 }
 
 enum status

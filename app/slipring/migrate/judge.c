@@ -35,7 +35,7 @@ object(struct judgement *judgement, const char *format, ...)
 bool
 node_can_have(uint64_t database, struct view key)
 {
-	return database < DATABASE_COUNT && key_name_is_valid(key, RESP_KEY_LEN_MAX);
+	return database < DATABASE_COUNT && key_name_is_valid(key);
 }
 
 void
@@ -47,8 +47,8 @@ judge_key(struct judgement *judgement, uint64_t database, struct view name, uint
 	judgement->key_len = len + (database > 0 ? DATABASE_PREFIX_LEN : 0);
 	if (database >= DATABASE_COUNT)
 		object(judgement, "a node has only the databases 0 to %d", DATABASE_COUNT - 1);
-	else if (len == 0 || len > RESP_KEY_LEN_MAX)
-		object(judgement, "its name has %llu bytes, and the limits are 1 and %d", (unsigned long long)len,
+	else if (len > RESP_KEY_LEN_MAX)
+		object(judgement, "its name has %llu bytes, and the limit is %d", (unsigned long long)len,
 		    RESP_KEY_LEN_MAX);
 	else if (key_is_reserved(name))
 		object(judgement, "names that begin with these 6 bytes are reserved");

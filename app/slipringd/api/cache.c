@@ -57,11 +57,18 @@ _Static_assert(LOCAL_MAILS >= CACHE_JOBS_MAX + CACHE_WINDOW, "a job gets a windo
 /* --- what an operation asks next --------------------------------------------------------- */
 
 /* Whether it travels as an ask (cache_ask.h), with its whole value, and not in native frames. */
+/* Whether the native protocol can name it. */
+static bool
+is_short_key(struct view key)
+{
+	return key.len > 0 && key.len <= KEY_LEN_MAX;
+}
+
 static bool
 needs_ask(const struct cache_op *op)
 {
 	return op->op == OP_GET || op->op == OP_KEYS || op->op == OP_COMMAND || op_is_for_member(op->op) ||
-	    op->in_parts || op->key.len > KEY_LEN_MAX || op->database != 0 ||
+	    op->in_parts || (op_has_key(op->op) && !is_short_key(op->key)) || op->database != 0 ||
 	    (op->op == OP_SET && value_is_dated_hash(op->client_flags, op->value));
 }
 
@@ -387,7 +394,7 @@ begin(struct cache_job *job, struct cache_op *op)
 	op->way.step = STEP_FIRST;
 	if (!op_has_key(op->op))
 		return true;
-	if (!key_name_is_valid(op->key, op->long_key ? RESP_KEY_LEN_MAX : KEY_LEN_MAX))
+	if (!key_name_is_valid(op->key) || (!op->long_key && !is_short_key(op->key)))
 		op->status = OP_STATUS_BAD_KEY;
 	else if (op->value.len > VALUE_LEN_MAX)
 		op->status = OP_STATUS_TOO_LARGE;

@@ -50,7 +50,7 @@ struct cache_op {
 	uint8_t database;      /* of the key, or of a listing */
 	bool in_parts;         /* GET of any collection, and PART (proto/part.h): `cursor` is the handle, */
 	uint32_t parts_left;   /* and this the offset. Afterwards both are those of the next part */
-	bool long_key;         /* the key may have up to RESP_KEY_LEN_MAX bytes */
+	bool long_key;         /* the key may be empty, or have up to RESP_KEY_LEN_MAX bytes */
 	/* afterwards */
 	int status;            /* enum op_status, or CACHE_TIMEOUT */
 	char missing[CACHE_MISSING_SIZE]; /* replicas that are not in sync, if the operation was refused for that */

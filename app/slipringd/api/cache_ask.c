@@ -35,8 +35,8 @@ cache_ask_compose(struct mail *mail, const struct request *request, const struct
 	single->ask = (struct ask){ .count = 1, .requests = &single->request, .responses = &single->response };
 	single->response = (struct response){ .status = OP_STATUS_BUSY_NOT_RUN }; /* until a worker answers */
 	single->request = *request;
-	single->request.key = request->database == 0 ? copy_view(single->bytes, request->key) :
-	    key_in_database(single->bytes, request->database, request->key);
+	single->request.key = request->database == 0 && (request->key.len > 0 || !op_has_key(request->op)) ?
+	    copy_view(single->bytes, request->key) : key_in_database(single->bytes, request->database, request->key);
 	single->request.value = copy_view(single->bytes + key_size, request->value);
 	if (request->expiry_ms != 0)
 		single->request.expiry_ms = expiry_at((int64_t)(now->wall_ms + request->expiry_ms));

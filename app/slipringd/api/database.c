@@ -35,3 +35,13 @@ api_require_database(const struct api_view *view, uint8_t database, bool writes,
 		return true;
 	return false;
 }
+
+bool
+api_require_key(const struct api_view *view, const struct cache_op *op, struct http_reply *reply)
+{
+	if (op->key.len > 0 || !op->long_key || (view->placed && view->snapshot.has_level_10))
+		return true;
+	http_refuse(reply, REFUSAL_BAD_KEY, "this cluster lacks the empty key; upgrade all its nodes, and set "
+	    "cluster.min_feature_level to 10");
+	return false;
+}

@@ -74,6 +74,10 @@ api_path_key(const struct http_request *request, struct http_reply *reply, uint8
 	size_t len = percent_decode(request->tail, strlen(request->tail), false, room, len_max + 1);
 	char text[64];
 
+	if (len == 0 && len_max == KEY_LEN_MAX) {
+		http_refuse(reply, REFUSAL_UNKNOWN_PATH, "the path lacks its key; the empty one needs long_keys=true");
+		return false;
+	}
 	if (len == PERCENT_BAD || len > len_max) {
 		snprintf(text, sizeof text, "the key must be 1..%u bytes, percent-encoded", len_max);
 		http_refuse(reply, REFUSAL_BAD_KEY, text);

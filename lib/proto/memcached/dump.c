@@ -77,7 +77,7 @@ put_page(struct memcached_composer *c, const struct response *response)
 		struct view key = reader_view(&in, reader_le16(&in));
 		const uint8_t *details = reader_take(&in, KEYS_DETAILS_LEN);
 
-		if (details && key.len <= KEY_LEN_MAX) /* longer keys are for Redis clients only */
+		if (details && key.len > 0 && key.len <= KEY_LEN_MAX) /* other keys are for Redis clients only */
 			put_item(c, key, details);
 	}
 }

@@ -220,7 +220,7 @@ makes_sense(const struct request *request)
 	if (request->op == OP_FLUSH || op_is_for_member(request->op))
 		return request->key.len == 0 && (request->op != OP_FLUSH || request->client_flags < SCOPE_COUNT);
 	if (key_name(request->key).len > RESP_KEY_LEN_MAX || key_is_page(request->key) ||
-	    (key_is_reserved(request->key) && key_database(request->key) == 0))
+	    (key_is_reserved(request->key) && key_database(request->key) == 0 && !key_has_empty_name(request->key)))
 		return false;
 	if (request->op == OP_KEYS) /* of this node: a prefix */
 		return true;
@@ -228,7 +228,7 @@ makes_sense(const struct request *request)
 		return false;
 	if (op_is_delegated(request->op) && request->offset > request->value.len)
 		return false;
-	return key_name(request->key).len >= 1;
+	return request->key.len >= 1;
 }
 
 bool

@@ -39,11 +39,12 @@ has_key(const struct change *change)
 	return change_is_write(change->kind) || change->kind == CHANGE_COMPARE;
 }
 
-/* Releases without pages refuse a log that has some, because this is not the key's database. */
+/* Releases without pages or the empty key refuse a log with such a key, because this is not the key's database. */
 static uint8_t
 mark_of_key(struct view key)
 {
-	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0);
+	return key_database(key) | (key_is_page(key) ? CHANGE_MARK_OF_PAGE : 0) |
+	    (key_has_empty_name(key) ? CHANGE_MARK_OF_LEVEL_10 : 0);
 }
 
 /* Likewise for the value of a SET, and releases below feature level 9 or 10. */

@@ -1,5 +1,7 @@
 #include "proto/resp/database.h"
 
+#include "proto/resp/keys.h"
+
 enum { KEPT_KEYS_SIZE = 1024 }; /* a piece up to this size stays with its connection */
 
 /* --- SELECT ----------------------------------------------------------------------------------- */
@@ -50,6 +52,22 @@ resp_database_after(const struct database_rules *rules, struct view commands, ui
 
 /* --- keys ------------------------------------------------------------------------------------- */
 
+bool
+resp_names_empty_key(const struct resp_command *command, const struct resp_args *args, bool is_whole)
+{
+	struct resp_keys keys;
+	struct view key;
+
+	if (!resp_has_keys(command))
+		return false;
+	if (!is_whole || resp_has_one_key(command))
+		return command->first == 1 && args->held > 1 && args->at[1].len == 0;
+	for (keys = resp_keys_of(command, args); resp_keys_next(&keys, &key);)
+		if (key.len == 0)
+			return true;
+	return false;
+}
+
 void
 resp_trim_keys(struct resp_memory *memory, struct blocks *blocks)
 {
@@ -61,10 +79,10 @@ resp_trim_keys(struct resp_memory *memory, struct blocks *blocks)
 static inline uint32_t
 room_for(const struct request *request)
 {
-	if (request->database == 0 || (!op_has_key(request->op) && request->op != OP_KEYS) ||
-	    key_is_reserved(request->key))
+	if (!key_needs_prefix(request->database, request->key) || key_is_reserved(request->key))
 		return 0;
-	return DATABASE_PREFIX_LEN + request->key.len;
+	return op_has_key(request->op) || (request->op == OP_KEYS && request->database != 0) ?
+	    DATABASE_PREFIX_LEN + request->key.len : 0;
 }
 
 static inline uint8_t *

@@ -25,6 +25,16 @@ resp_lacks_database(const struct resp_parse *p)
 	    (p->command->flags & (RESP_FLAG_READ | RESP_FLAG_WRITE | RESP_FLAG_SCRIPT));
 }
 
+/* Whether the cluster may not store the empty key yet. */
+static inline bool
+resp_lacks_empty_key(const struct stream_facts *facts)
+{
+	return facts->ring && !facts->ring->has_level_10;
+}
+
+/* Of a command that is not whole, only the first key counts. */
+bool resp_names_empty_key(const struct resp_command *command, const struct resp_args *args, bool is_whole);
+
 /* Before a pass is parsed: gives back the keys of the one before, if they took much memory. */
 void resp_trim_keys(struct resp_memory *memory, struct blocks *blocks);
 /* After a pass is parsed. If there is no memory, an error replaces its requests, and the connection ends. */

@@ -12,6 +12,7 @@
  */
 #include "proto/resp/access/permit.h"
 #include "proto/resp/atomic.h"
+#include "proto/resp/database.h"
 #include "proto/resp/gather.h"
 #include "proto/resp/length.h"
 
@@ -78,10 +79,20 @@ resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 	return true;
 }
 
+static enum resp_reply_code
+key_refusal(const struct resp_parse *p, struct view key)
+{
+	if (key.len == 0 && resp_lacks_empty_key(p->pass->facts))
+		return RESP_REPLY_EMPTY_KEY_LATER;
+	return resp_is_key(key) ? RESP_REPLY_COMPOSED : resp_key_error(key);
+}
+
 /* The item that `bytes` begin with, and how long it is. */
 static enum resp_found
-read_item(struct view bytes, uint32_t step, struct resp_args *args, struct resp_hole *hole, uint32_t *len)
+read_item(struct resp_parse *p, struct view bytes, uint32_t step, struct resp_hole *hole, uint32_t *len)
 {
+	struct resp_args *args = &p->args;
+
 	*args = (struct resp_args){ .text = bytes };
 	*len = 0;
 	for (uint32_t i = 0; i < step; i++) {
@@ -91,8 +102,8 @@ read_item(struct view bytes, uint32_t step, struct resp_args *args, struct resp_
 		found = resp_read_bulk(bytes, len, i, RESP_FROM_CLIENT, args, hole);
 		if (found != RESP_WHOLE)
 			return found;
-		if (i == 0 && !resp_is_key(args->at[0])) {
-			*hole = (struct resp_hole){ .error = resp_key_error(args->at[0]), .consumed = *len };
+		if (i == 0 && key_refusal(p, args->at[0]) != RESP_REPLY_COMPOSED) {
+			*hole = (struct resp_hole){ .error = key_refusal(p, args->at[0]), .consumed = *len };
 			return LIMIT_REFUSALS;
 		}
 	}
@@ -150,7 +161,7 @@ resp_long_refuse_gathered(struct resp_parse *p, const struct resp_hole *hole)
 	/* Only the first keys were judged. */
 	walk = resp_walk_from(&p->args, 1);
 	for (uint32_t i = 1; i < hole->arg && resp_walk_next(&walk, &value); i++)
-		if (i % 2 == 1 && (!resp_is_key(value) || !resp_permits_item(p, value)))
+		if (i % 2 == 1 && (key_refusal(p, value) != RESP_REPLY_COMPOSED || !resp_permits_item(p, value)))
 			return false;
 	begin_items(p, hole->error);
 	walk = resp_walk_from(&p->args, 1);
@@ -174,7 +185,7 @@ resp_long_parse(struct resp_parse *p)
 	while (memory->long_left > 0 && pass->count < FRAME_OPS_MAX) {
 		struct view rest = view_of(pass->input.data + pass->consumed, pass->input.len - pass->consumed);
 		struct resp_hole hole = { 0 };
-		enum resp_found found = read_item(rest, step, &p->args, &hole, &len);
+		enum resp_found found = read_item(p, rest, step, &hole, &len);
 
 		if (found != RESP_CUT && found != RESP_BROKEN && p->args.held > 0 &&
 		    !resp_permits_item(p, p->args.at[0])) {

@@ -283,6 +283,8 @@ find_objection(struct resp_parse *p, bool is_whole)
 	}
 	if (resp_lacks_database(p))
 		return RESP_REPLY_DATABASES_LATER;
+	if (resp_lacks_empty_key(p->pass->facts) && resp_names_empty_key(p->command, &p->args, is_whole))
+		return RESP_REPLY_EMPTY_KEY_LATER;
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;

@@ -365,7 +365,7 @@ bool resp_walk_next(struct resp_walk *walk, struct view *arg);
 static inline bool
 resp_is_key(struct view arg)
 {
-	return key_name_is_valid(arg, RESP_KEY_LEN_MAX);
+	return key_name_is_valid(arg);
 }
 
 /* Why it may not. */

@@ -61,8 +61,7 @@ add_keys_of_step(struct serve *serve, uint64_t now_ns, const struct request *req
 	sample.traffic.bytes /= left;
 	sample.size /= left;
 	for (resp_text_keys_begin(&keys, delegation.commands); left > 0 && resp_text_keys_next(&keys, &name); left--)
-		hot_add_key(own_hot(serve), now_ns, database == 0 ? name : key_in_database(room, database, name),
-		    sample);
+		hot_add_key(own_hot(serve), now_ns, key_in_database(room, database, name), sample);
 }
 
 /* The control plane reads an item's expiry after its value, and OBJECT FREQ must not change what it reports. */

@@ -114,7 +114,7 @@ take_author(struct event_entry *entry)
 	uint8_t *name = (uint8_t *)entry->words;
 
 	entry->by = 0;
-	if (entry->len <= REPORT_HEAD_LEN || !key_is_reserved(event_name(entry)))
+	if (entry->len < REPORT_HEAD_LEN || !key_is_reserved(event_name(entry)))
 		return;
 	if (is_token(load_le64(name + DATABASE_PREFIX_LEN)))
 		entry->by = load_le64(name + DATABASE_PREFIX_LEN);
@@ -130,7 +130,9 @@ invalidate_entry(struct serve *serve, const struct track_entry *entry)
 	struct view key = track_table_name(&tracks->table, entry);
 
 	if (entry->connection == TRACK_REMOTE) {
-		if (entry->cache_id == tracks->remote_cache_id)
+		if (entry->cache_id == tracks->remote_cache_id && key.len == 0) /* alone, it would stand for all keys */
+			report_with_author(serve, key, 0);
+		else if (entry->cache_id == tracks->remote_cache_id)
 			report_to_nodes(serve, key, RELAY_UNKNOWN);
 	} else if (entry->cache_id == tracks->trackers[entry->connection].cache_id) {
 		invalidate_key(serve, &tracks->trackers[entry->connection], key);

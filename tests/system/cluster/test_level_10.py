@@ -6,11 +6,13 @@ import pytest
 import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
+from test_collections import run
 from test_earlier_release import BEFORE, pytestmark  # noqa: F401
 from test_large_in_full_cluster import leave_room, led_keys, make_cluster, set_at_once
+from test_large_strings import link_to
 from test_one_leader import OneLeader
 from test_patches import Model, kinds
-from test_persistence import start, stop
+from test_persistence import launch, start, stop
 
 
 def start_earlier(cluster, *nodes):
@@ -125,3 +127,43 @@ def test_that_release_reads_a_new_directory_with_patches(machine, monkeypatch):
     assert kinds(machine)["patch"] > 0
     monkeypatch.setattr(local, "BUILD", BEFORE)
     model.check(start(machine, "batch")[1])
+
+
+@pytest.mark.parametrize("words", [["RPUSH", "k", "a", bytes(2 << 20)], ["SET", "", 1], ["HSET", "", "f", 1]],
+                         ids=["overflow", "empty", "empty-hash"])
+@pytest.mark.parametrize("database", [0, 3])
+def test_that_release_refuses_overflow_pages_and_the_empty_key(machine, monkeypatch, words, database):
+    """The first push makes a head that a patch could replace."""
+    node, _ = start(machine, "batch")
+    link_to(machine).ask_all([["SELECT", database], ["RPUSH", "k", *range(5000)], words])
+    run(machine, "backup", f"{machine.dir}/backup")
+    stop(node)
+    monkeypatch.setattr(local, "BUILD", BEFORE)
+    assert "a later release" in launch(machine, "batch").refused()
+    shutil.rmtree(f"{machine.dir}/n1.data")
+    _, client = start(machine, "off")
+    result = machine.cli("restore", f"{machine.dir}/backup")
+    assert result.returncode != 0 and "Nothing was restored" in result.stderr and not client.info("keyspace")
+
+
+def test_a_cluster_with_such_a_member_refuses_both_until_its_minimum_is_10(machine):
+    cluster, large = Cluster(machine), bytes(2 << 20)
+    start_earlier(cluster, *ALL)
+    cluster.settle()
+    for node in 1, 2:
+        cluster.terminate(node)
+        cluster.start(node, options=("--cluster.min-feature-level=10",))
+        cluster.settle()
+    for key in range(10):  # some are led by the earlier release
+        cluster.await_error("min_feature_level to 10", "HSET", key, "f", large)
+        cluster.await_error("", "EVAL", "redis.call('rpush', KEYS[1], ARGV[1])", 1, key, large)
+        cluster.ask("HSET", key, *[word for i in range(300) for word in (i, "x" * 5000)])
+        assert cluster.ask("HMGET", key, 1, "none", node=1 + key % 3) == [b"x" * 5000, None]
+    for words in ["GET", ""], ["MSET", "a", 1, "", 2], ["BLPOP", "", 1], ["EVAL", "return 1", 1, ""]:
+        cluster.await_error("min_feature_level to 10", *words)
+    cluster.await_error("key is empty", "EVAL", "redis.call('set', '', 1)", 1, "{06S}")
+    cluster.terminate(3)
+    cluster.start(3)
+    cluster.settle()
+    wait_for(lambda: levels(cluster) == (10, 10), PATIENCE, "the minimum")
+    assert cluster.ask("RPUSH", "", large) == 1 and cluster.ask("LPOP", "", node=3) == large

@@ -117,10 +117,8 @@ rename_ask_restore(struct resp_parse *p, const uint64_t *version)
 	const struct view made = view_of(memory->made.bytes, memory->made.len);
 	struct writer out = writer_behind(&memory->made);
 	uint8_t room[STORED_KEY_LEN_MAX];
-	struct view key = p->args.at[2];
+	const struct view key = key_in_database(room, p->state->database, p->args.at[2]);
 
-	if (p->state->database != 0)
-		key = key_in_database(room, p->state->database, key);
 	if (version) {
 		writer_le64(&out, *version);
 		writer_le32(&out, key.len);

@@ -23,7 +23,6 @@ resp_parse_unwatch(struct resp_parse *p)
 static enum resp_reply_code
 find_refusal(const struct resp_parse *p)
 {
-	const uint32_t overhead = ENTRY_HEAD_LEN + (p->state->database != 0 ? DATABASE_PREFIX_LEN : 0);
 	uint64_t len = p->state->memory ? p->state->memory->watched.len : 0;
 	struct view key;
 
@@ -32,7 +31,7 @@ find_refusal(const struct resp_parse *p)
 	for (struct resp_walk walk = resp_walk_from(&p->args, 1); resp_walk_next(&walk, &key);) {
 		if (!resp_is_key(key))
 			return resp_key_error(key);
-		len += overhead + key.len;
+		len += ENTRY_HEAD_LEN + (key_needs_prefix(p->state->database, key) ? DATABASE_PREFIX_LEN : 0) + key.len;
 	}
 	return len > WATCHED_LEN_MAX ? RESP_REPLY_WATCHED_MANY : RESP_REPLY_COMPOSED;
 }

@@ -62,7 +62,7 @@ accessed_next(struct reader *in, enum access *access, struct view *name)
 		return false;
 	kind = reader_u8(in);
 	*name = reader_view(in, reader_le16(in));
-	in->failed |= kind > ACCESS_WRITE || name->len == 0 || name->len > RESP_KEY_LEN_MAX;
+	in->failed |= kind > ACCESS_WRITE || name->len > RESP_KEY_LEN_MAX;
 	*access = in->failed ? ACCESS_UNKNOWN : (enum access)kind;
 	return true;
 }

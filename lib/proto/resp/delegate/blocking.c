@@ -1,6 +1,7 @@
 #include "proto/resp/delegate/blocking.h"
 
 #include "base/check.h"
+#include "proto/resp/database.h"
 #include "proto/resp/delegate/single.h"
 #include "proto/resp/keys.h"
 #include "proto/resp/writing.h"
@@ -140,7 +141,7 @@ lasting_key(struct resp_parse *p, struct view name)
 	struct resp_piece *piece = &p->state->memory->spent;
 	struct view key;
 
-	if (p->state->database == 0)
+	if (!key_needs_prefix(p->state->database, name))
 		return name;
 	key = key_in_database(piece->bytes + piece->len, p->state->database, name);
 	piece->len += key.len;
@@ -159,7 +160,8 @@ enter(struct resp_parse *p)
 	struct view key;
 
 	CHECK(p->state->memory->spent.len == 0);
-	if (p->state->database != 0 && !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
+	if ((p->state->database != 0 || resp_names_empty_key(p->command, &p->args, true)) &&
+	    !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
 	    text->len + (uint64_t)left * DATABASE_PREFIX_LEN))
 		return false;
 	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, kind_of(p), left))

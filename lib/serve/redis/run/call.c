@@ -105,7 +105,7 @@ key_at(struct call *call, uint32_t arg, uint8_t database)
 
 	if (!resp_is_key(name))
 		call_refuse(call, resp_key_error(name));
-	if (database == 0 || call_has_failed(call))
+	if (!key_needs_prefix(database, name) || call_has_failed(call))
 		return name;
 	room = workspace_take(&call->space, DATABASE_PREFIX_LEN + name.len, 1);
 	return room ? key_in_database(room, database, name) : name;
@@ -185,8 +185,8 @@ call_find_named(struct call *call, struct view name)
 	struct found found = { .value = view_text("") };
 	uint8_t room[STORED_KEY_LEN_MAX];
 
-	if (resp_is_key(name))
-		find(call, call->database == 0 ? name : key_in_database(room, call->database, name), &found);
+	if (resp_is_key(name) && (name.len > 0 || serve_may_store_level_10(call->attempt->serve)))
+		find(call, key_in_database(room, call->database, name), &found);
 	return found;
 }
 
@@ -208,8 +208,8 @@ call_mark_queue(struct call *call, uint32_t arg)
 	uint8_t room[STORED_KEY_LEN_MAX];
 
 	if (resp_is_key(name))
-		shard_mark_queue(serve->shard, store_digest(serve->config.store,
-		    call->database == 0 ? name : key_in_database(room, call->database, name)));
+		shard_mark_queue(serve->shard,
+		    store_digest(serve->config.store, key_in_database(room, call->database, name)));
 }
 
 enum op_status
