@@ -673,7 +673,8 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 	if (type_has(collection->type, TRAIT_PACKED))
 		*element = packed_at(&collection->packed, collection->last_rank);
 	else if (index_fields(collection))
-		*element = (struct element){ hash_index_at(&collection->fields, collection->last_rank, NULL), .score = 1 };
+		*element = (struct element){ hash_index_at(&collection->fields, collection->last_rank, NULL),
+			.score = 1 };
 	else
 		return false;
 	return true;
@@ -746,8 +747,8 @@ collection_remove_at(struct collection *list, uint32_t rank)
 void
 collection_add(struct collection *collection, struct element element)
 {
-	const struct edit state = { .element = { element.member, .score = collection->packed.has_scores ? element.score : 1 },
-		.old_rank = PACKED_NO_RANK, .is_present = true };
+	const struct edit state = { .old_rank = PACKED_NO_RANK, .is_present = true,
+		.element = { element.member, .score = collection->packed.has_scores ? element.score : 1 } };
 
 	CHECK(collection->applied_count == 0 && !collection->edits && !type_has(collection->type, TRAIT_VALUES));
 	if (!has_room(collection, element.member) || !append_edit(collection, state))

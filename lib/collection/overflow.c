@@ -84,7 +84,7 @@ static struct view
 bytes_at(const struct overflow *overflow, uint32_t offset, uint32_t len)
 {
 	const uint32_t index = offset / overflow->page_len, start = index * overflow->page_len;
-	const uint32_t page_len = overflow->len - start < overflow->page_len ? overflow->len - start : overflow->page_len;
+	const uint32_t left = overflow->len - start, page_len = left < overflow->page_len ? left : overflow->page_len;
 	struct workspace *space = overflow->pages->space;
 	struct view page;
 

@@ -115,7 +115,8 @@ paged_admits(enum value_type type, const struct paged_element *element)
 	const uint32_t len = paged_element_len(type, element), content_len = paged_content(type, element).member.len;
 
 	return len <= PAGED_ELEMENT_MAX ||
-	    (type_has(type, TRAIT_OVERFLOWS) && content_len <= STRING_LEN_MAX && len - content_len <= PAGED_ELEMENT_MAX);
+	    (type_has(type, TRAIT_OVERFLOWS) && content_len <= STRING_LEN_MAX &&
+		len - content_len <= PAGED_ELEMENT_MAX);
 }
 
 bool

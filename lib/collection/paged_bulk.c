@@ -46,7 +46,8 @@ fill_by_rank(struct paged *paged, struct ordered *elements, struct ordered *spar
 	tree_fill_begin(&filler, &paged->by_rank);
 	for (uint32_t i = 0; i < count && space->fault == FAULT_NONE; i++) {
 		const struct view member = elements[i].element->member;
-		struct entry_key key = is_scored ? score_key(room, elements[i].number, member) : (struct entry_key){ 0 };
+		struct entry_key key =
+		    is_scored ? score_key(room, elements[i].number, member) : (struct entry_key){ 0 };
 
 		order_prefetch(elements, i, count);
 		tree_fill_add(&filler, &key, is_scored ? view_of(NULL, 0) :

@@ -25,6 +25,7 @@ TRANSPORTS = ("card", "sockets", "mixed")
 EVICTION_POLICIES = ("all", "none")
 MEMORY = 48 << 20  # of each node
 CHECKPOINT_SIZE = "16M"  # small, so that faults meet checkpoints
+TINY_PAGE_SIZE = 240
 RECOVERY_S = 120  # the bound on anything that must happen once all faults have ended
 OVERLOAD_FACTOR_MAX = 5  # by which that bound grows when more threads want to run than there are processors
 CLONE_NEWNET, PR_SET_CHILD_SUBREAPER = 0x40000000, 36
@@ -46,6 +47,7 @@ class Shape:
     eviction: str = "all"
     has_users: bool = False
     writers: str = "all"
+    has_tiny_pages: bool = False  # so that short values of hashes and lists have overflow pages
 
     @staticmethod
     def draw(seed: int) -> "Shape":
@@ -54,7 +56,7 @@ class Shape:
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
         return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3],
                      eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0], has_users=seed % 5 > 0,
-                     writers=rng.choices(("all", "one"), (3, 1))[0])
+                     writers=rng.choices(("all", "one"), (3, 1))[0], has_tiny_pages=rng.random() < 0.4)
 
     def socket_nodes(self) -> list[str]:
         """In a mixed cluster every second node uses kernel sockets."""
@@ -65,6 +67,7 @@ class Shape:
         return (f"{self.nodes} nodes, workers {self.workers}, cluster.core {self.core}, "
                 f"read repair {'on' if self.read_repair else 'off'}, transport {self.transport}, "
                 f"writers {self.writers}, eviction {self.eviction}" + ", users" * self.has_users
+                + ", tiny pages" * self.has_tiny_pages
                 + f", persistence {self.persistence}" * (self.persistence != "none"))
 
 
@@ -152,6 +155,7 @@ class Testbed:
         settings = [f"memory={MEMORY >> 20}M", f"cluster.core={self.shape.core}", "tcp.stop_timeout=300ms",
                     f"cluster.read_repair_enabled={str(self.shape.read_repair).lower()}", "idle_polls=100",
                     f"eviction={self.shape.eviction}"]
+        settings += [f"resp.page_size={TINY_PAGE_SIZE}"] if self.shape.has_tiny_pages else []
         settings += users.write_files(self.secrets.name) if self.shape.has_users else []
         sockets = [f"--sockets={','.join(nodes)}"] if (nodes := self.shape.socket_nodes()) else []
         mode = [f"--persistence={self.shape.persistence}"] if self.shape.persistence not in ("none", "off") else []

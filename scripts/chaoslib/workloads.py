@@ -291,6 +291,22 @@ class LargeHash(Load):
         return self.mix(rng, {Kind.GET: 10, Kind.SET: 9, Kind.DELETE: 1}, rng.choice((1, 20, 60)), (self.SIZE,))
 
 
+class PagedFields(Load):
+    """The values of one hash, on both sides of 1 MiB. The longer ones have overflow pages."""
+
+    clients = ((Fields,), (Fields,))
+    key_count = 2
+    pause_s = 1.2
+    plain = Fields
+    SIZES = (200, 200, VALUE_MAX + 1, VALUE_MAX + 200_000)
+
+    def prepare(self, rng: random.Random) -> list[Op]:
+        return [Op(Kind.SET, key, rng.choice(self.SIZES)) for key in self.keys]
+
+    def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
+        return self.mix(rng, {Kind.GET: 5, Kind.SET: 4, Kind.DELETE: 1}, rng.randint(1, 3), self.SIZES)
+
+
 class HotHash(Load):
     """All clients use one hash of 20 MB, or half of that where two workers share a node's memory. It runs alone."""
 
@@ -332,7 +348,7 @@ class DatedHash(Load):
     plain = DatedFields
 
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
-        return self.mix(rng, MIX, rng.choice((1, 20, 60)), (100,))
+        return self.mix(rng, MIX, rng.choice((1, 20, 60)), (100, 100, 300))
 
 
 class LargeSet(Load):
@@ -569,6 +585,6 @@ class Flushed(Load):
 
 # Loads are prepared in this order, so a full cache has evicted cold keys and still has those of the later loads.
 LOADS: tuple[type[Load], ...] = (Cold, Filler, Shared, Namesakes, Pipelines, Large, Paged, Expiring, Counters,
-                                 Tracked, LargeHash, HashCounters, DatedHash, LargeSet, Leaderboard, ScoreCounters,
-                                 ScriptCounters, Transfers, LargeSteps, ManyKeys, Listed, Renames, Queues, Feeds,
-                                 Messages)
+                                 Tracked, LargeHash, PagedFields, HashCounters, DatedHash, LargeSet, Leaderboard,
+                                 ScoreCounters, ScriptCounters, Transfers, LargeSteps, ManyKeys, Listed, Renames,
+                                 Queues, Feeds, Messages)

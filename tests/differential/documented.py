@@ -32,10 +32,9 @@ REDIS = {
         "SHUTDOWN, REPLICAOF": "shutdown replication",
         "CLUSTER LINKS": "cluster-control"},
     "LIMITS.md": {
-        "No key is empty": "empty-key",
         "8192 bytes for Redis clients": "key-of-8192",
         "| string | 64 MiB": "value-of-64-mib",
-        "elements of 1023 KiB": "element-of-1-mib",
+        "entry of a stream | 1023 KiB": "element-of-1-mib",
         "the year 10889": "expiry-of-48-bits",
         "| name | 128 bytes": "name-of-128",
         "for the working memory of commands and scripts": "script-limits",

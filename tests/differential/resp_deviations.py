@@ -20,8 +20,7 @@ UNKNOWN, UNKNOWN_SUB = rb"-ERR unknown command .*", rb"-ERR unknown subcommand '
 DEVIATIONS = [
     Deviation("version", ("INFO", "server"), rb".*redis_version:7\.4\.\d+\r\n.*",
               rb".*redis_version:7\.4\.0\r\nslipring_version:.*"),
-    Deviation("empty-key", ("SET", "", "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
-    Deviation("key-of-8192", ("SET", "k" * 8193, "x"), rb"\+OK\r\n", rb"-ERR key is empty or longer than 8192 bytes\r\n"),
+    Deviation("key-of-8192", ("SET", "k" * 8193, "x"), rb"\+OK\r\n", rb"-ERR key is longer than 8192 bytes\r\n"),
     Deviation("value-of-64-mib", ("SETRANGE", "a", 1 << 26, "x"), rb":67108865\r\n",
               rb"-ERR string exceeds maximum allowed size \(proto-max-bulk-len\)\r\n"),
     Deviation("expiry-of-48-bits", ("PEXPIRETIME", "a"), rb":500000000000000\r\n", rb":281474976710655\r\n",
@@ -41,7 +40,7 @@ DEVIATIONS = [
     Deviation("script-exists", ("SCRIPT", "EXISTS", hashlib.sha1(b"?").hexdigest()), rb"\*1\r\n:0\r\n", rb"\*1\r\n:1\r\n", (("EVAL", "?", "0"),)),
     Deviation("inline-of-65", b"DEL" + b" a" * 65, rb":0\r\n\+OK\r\n", rb"-ERR too many words in an inline request: 65 at most\r\n\+OK\r\n"),
     Deviation("element-of-1-mib", ("SADD", "s", "w" * 1048000), rb":1\r\n",
-              rb"-ERR a collection has at most 2147483647 elements, each below 1023 KiB.*",
+              rb"-ERR a collection has at most 2147483647 elements.* a member or a stream's entry 1023 KiB.*",
               (("SADD", "s", "v" * 600000),)),
     Deviation("minus-zero", ("ZSCORE", "z", "m" * 65), rb"\$2\r\n-0\r\n", rb"\$1\r\n0\r\n",
               (("ZADD", "z", "-0", "m" * 65),)),

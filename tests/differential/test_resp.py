@@ -311,10 +311,10 @@ def test_commands_longer_than_the_input(pair):
 
 def test_what_is_wrong_within_a_long_command(pair):
     """What stands before it has been done, what stands behind it is left out, and the stream is in step."""
-    bad_key, large = b"-ERR key is empty or longer than 8192 bytes\r\n", b"-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
+    bad_key, large = b"-ERR key is longer than 8192 bytes\r\n", b"-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
     names = [part for i in range(3000) for part in (f"w:{i}", "v" * 1000)]
     partly = b"-ERR partly executed (keys changed: 3000, in doubt: 0): "
-    for wrong, error, left in ((["", "x"], bad_key, 1), (["k" * 8193, "x"], bad_key, 1),
+    for wrong, error, left in ((["k" * 8193, "x"], bad_key, 1),
                                (["k" * (1 << 20 | 1), "x"], large, 1), (["big", bytes(1 << 26 | 1)], large, 0)):
         mset = ["MSET", *names, *wrong, *names[2:], "w:last", "x"]
         exists = [["EXISTS", "w:0", "w:last"], ["EXISTS", "w:2999"]]  # keys behind an oversized value are deleted

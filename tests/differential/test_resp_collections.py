@@ -77,6 +77,7 @@ def test_random_pipelines(pair, request, proto):
     with open(f"{resp_ends.ROOT}/lib/proto/resp/command.def") as table:
         untested = set(re.findall(r"^RESP_HANDLED\((\w+)", table.read(), re.M))
     untested -= {"SLIPRING_XLOAD", "SLIPRING_HLOAD", "HGETDEL", "HGETEX", "HSETEX"}  # test_resp_field_expiry.py
+    untested -= {"SLIPRING_ADOPT"}  # test_large_elements.py
     untested -= {"MSETEX", "DELEX", "DIGEST"}  # test_resp_newer.py
     untested -= {"DUMP", "RESTORE", "RESTORE_ASKING", "SLIPRING_DUMP", "SLIPRING_EXPORT",
                  "SLIPRING_LOAD"}  # see test_rdb.py
@@ -277,14 +278,13 @@ def test_other_limits_are_named(pair):
     for args, error in ((["SADD", "k", "a", "b" * (MIB + 1)], b"-ERR string exceeds maximum allowed size: 1 MiB"),
                         (["SETBIT", "k", 512 * MIB, 1], b"-ERR bit offset is out of range: a string has at most 64"),
                         (["BITFIELD", "k", "SET", "u2", 512 * MIB - 1, 1], b"-ERR bit offset is out of range: a "),
-                        (["SADD", "", "m"], b"-ERR key is empty"), (["SUNION", "k", "k" * 8193], b"-ERR key is empty"),
-                        (["RENAMENX", "{t}a", ""], b"-ERR key is empty")):
+                        (["SUNION", "k", "k" * 8193], b"-ERR key is longer"),
+                        (["RENAMENX", "{t}a", "{t}" + "k" * 8190], b"-ERR key is longer")):
         pair.node.ask("SET", "{t}a", "v")
         assert pair.node.ask(*args).startswith(error), args[0]
         assert pair.node.ask("EXISTS", "k", "{t}a") == b":1\r\n"
     same(pair, ["SETBIT", "k", 8 * MIB - 1, 1], ["BITPOS", "k", 1], ["BITCOUNT", "k"], ["STRLEN", "k"])
-    assert pair.node.ask("HSET", "h", "f", "v" * (MIB - 30)) == b":1\r\n"
-    assert pair.node.ask("HINCRBYFLOAT", "h", "g", "1.25").startswith(b"-ERR a hash has 1048576 bytes at most")
+    same(pair, ["HSET", "h", "f", "v" * (MIB - 30)], ["HINCRBYFLOAT", "h", "g", "1.25"], ["HMGET", "h", "f", "g"])
 
 
 def test_keys_of_several_slots(pair, request):

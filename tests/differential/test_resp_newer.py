@@ -42,7 +42,7 @@ def test_large_strings(pair, newer):  # noqa: F811
 
 
 def test_a_bad_key_fails_all_of_msetex(pair):  # noqa: F811
-    assert pair.node.ask("MSETEX", 2, "{t}a", 1, "", 2).startswith(b"-ERR key is empty")
+    assert pair.node.ask("MSETEX", 2, "{t}a", 1, "{t}" + "k" * 8190, 2).startswith(b"-ERR key is longer")
     assert pair.node.ask("EXISTS", "{t}a") == b":0\r\n"
 
 

@@ -2,8 +2,8 @@
  * Damages the pages and the head of a large collection, and then reads and changes it. Logs and peers bring pages, and
  * any protocol can store a head. No operation may leave a page, or go on without end.
  *
- * The first byte chooses the type, and whether fields expire. Each three bytes behind it are a page (0: the head),
- * a place in it, and a byte.
+ * The first byte chooses the type, whether fields expire, and whether there are overflow pages. Each three
+ * bytes behind it are a page (0: the head), a place in it, and a byte.
  */
 #include "collection/field_expiry.h"
 #include "collection/flatten.h"
@@ -19,14 +19,16 @@ static struct page_store store;
 static void
 put(struct paged *paged, uint8_t number)
 {
+	static const uint8_t zeros[256];
 	const uint8_t name[3] = { number, number, number };
-	const struct view member = view_of(name, 1 + number % 3);
+	const bool overflows = store.source.may_overflow && number % 8 == 5;
+	const struct view member = view_of(name, 1 + number % 3), large = view_of(zeros, number | PAGE_SIZE);
 
 	if (paged->type == TYPE_LIST)
-		paged_insert_at(paged, (uint32_t)(number % (paged_count(paged) + 1ull)), member);
+		paged_insert_at(paged, (uint32_t)(number % (paged_count(paged) + 1ull)), overflows ? large : member);
 	else
 		paged_put(paged, &(struct paged_element){ { .member = member, .score = number % 7 },
-		    view_of(name, paged->type == TYPE_HASH) });
+		    overflows && paged->type == TYPE_HASH ? large : view_of(name, paged->type == TYPE_HASH) });
 }
 
 static void
@@ -142,6 +144,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	type = TYPE_HASH + data[0] % 4;
 	has_dates = type == TYPE_HASH && data[0] & 8;
 	page_store_clear(&store, PAGE_SIZE);
+	store.source.may_overflow = data[0] & 16;
 	paged = page_store_open(&store, type);
 	for (uint32_t i = 0; i < ELEMENTS; i++)
 		put(paged, (uint8_t)i);
@@ -176,7 +179,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		    i++)
 			(step == 1 ? put : remove_one)(paged, (uint8_t)(i + data[0] / 4 * (step == 1)));
 		for (const struct page_copy *page = paged->pages.changed; page && !store.space.fault; page = page->next)
-			CHECK(page->is_freed || page_is_sound(page_bytes(page))); /* a node would not check it again */
+			/* A node would not check the page again. */
+			CHECK(page->is_freed || page->is_overflow || page_is_sound(page_bytes(page)));
 		pages_undo(&store.undo);
 	}
 	return 0;

@@ -141,7 +141,7 @@ def test_missing_keys_are_named(node, cache):
 
 @pytest.mark.parametrize("line,why", [
     ("nonsense", "not JSON"), ("{", "not JSON"), ("[]", "not an object"), ('"text"', "not JSON"),
-    ("{}", "no key"), ('{"key":"a"}', "no value"), ('{"value":"a"}', "no key"), ('{"key":"","value":"a"}', "the key is empty"),
+    ("{}", "no key"), ('{"key":"a"}', "no value"), ('{"value":"a"}', "no key"), ('{"key":"","value":"a"}', "a key of 0 bytes needs the control plane"),
     ('{"key":5,"value":"a"}', "key: not a string"), ('{"key":"a","key_base64":"YQ==","value":""}', "both key and key_base64"),
     ('{"key_base64":"*","value":""}', "key_base64: not base64"), ('{"key_base64":"YQ","value":""}', "not base64"),
     ('{"key":"a","value":"","ttl":5}', '"ttl" is not one of key, key_base64, value'),

@@ -36,13 +36,20 @@ page_store_find(struct page_source *source, const struct tree_name *name, uint32
 	return view_of(page.data, !store->is_damaged || page_is_sound(page) ? page.len : 0);
 }
 
+static inline struct view
+page_store_find_bytes(struct page_source *source, const struct tree_name *name, uint32_t number)
+{
+	(void)name;
+	return number < PAGE_STORE_PAGES ? ((struct page_store *)(void *)source)->pages[number] : view_of(NULL, 0);
+}
+
 /* An empty view removes the page. */
 static inline void
 page_store_put(struct page_store *store, uint32_t number, struct view page)
 {
 	const void *copy = page.len > 0 ? memcpy(malloc(page.len), page.data, page.len) : NULL;
 
-	CHECK(number < PAGE_STORE_PAGES && (page.len == 0 || page_is_sound(page)));
+	CHECK(number < PAGE_STORE_PAGES);
 	store->count += (uint32_t)(page.len > 0) - (uint32_t)(store->pages[number].len > 0);
 	store->highest = number > store->highest ? number : store->highest;
 	free((void *)(uintptr_t)store->pages[number].data);
@@ -57,7 +64,8 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 	store->highest = 0;
 	store->is_damaged = false;
 	store->head = (struct tree_head){ 0 };
-	store->source = (struct page_source){ .find = page_store_find, .page_size = page_size, .may_store = true };
+	store->source = (struct page_source){ .find = page_store_find, .find_bytes = page_store_find_bytes,
+		.page_size = page_size, .may_store = true };
 }
 
 /* Begins a command. */
@@ -82,6 +90,7 @@ page_store_save(struct page_store *store, const struct paged *paged)
 	for (const struct page_copy *page = paged->pages.changed; page; page = page->next) {
 		if (!page_has_changed(page))
 			continue;
+		CHECK(page->is_freed || page->is_overflow || page_is_sound(view_of(page->bytes, page->len)));
 		page_store_put(store, page->number, view_of(page->bytes, page->is_freed ? 0 : page->len));
 		store->written += store->pages[page->number].len;
 	}

@@ -16,7 +16,7 @@ from rack import wait_for
 NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
           "read_repair_enabled", "copies", "persistence", "warnings", "progress", "feature_level", "node_feature_level",
-          "min_feature_level", "databases", "streams", "version", "commit", "unready", "roles"}
+          "min_feature_level", "databases", "streams", "large_elements", "version", "commit", "unready", "roles"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation", "feature_level"}
 
 
@@ -392,7 +392,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
                       "unready": [], "roles": None,
                       "feature_level": 10, "node_feature_level": 10, "min_feature_level": 0, "databases": 16,
-                      "streams": True}
+                      "streams": True, "large_elements": True}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1
     assert [o["node_id"] for o in get(lab, "n1", "/v1/owners/k")["owners"]] == ["n1"]
     for path in ("/cluster/join", "/cluster/leave", "/cluster/drain", "/cluster/probe"):

@@ -70,7 +70,7 @@ static void
 items_of_every_size_are_read_as_written(void **state)
 {
 	static const uint32_t lens[][2] = { { 1, ARCHIVE_RECORDS_WANT - ARCHIVE_RECORD_HEADER_LEN - 2 },
-		{ ARCHIVE_KEY_MAX, ARCHIVE_VALUE_MAX }, { 1, 0 }, { 250, 100 } };
+		{ ARCHIVE_KEY_MAX, ARCHIVE_VALUE_MAX }, { 0, 0 }, { 250, 100 } };
 	struct archive_item item;
 	FILE *file;
 
@@ -78,7 +78,6 @@ items_of_every_size_are_read_as_written(void **state)
 	begin_writing(1000);
 	for (size_t i = 0; i < 4; i++)
 		assert_int_equal(add_item(lens[i][0], lens[i][1]), STATUS_OK);
-	assert_int_equal(add_item(0, 1), STATUS_INVALID);
 	assert_int_equal(add_item(ARCHIVE_KEY_MAX + 1, 1), STATUS_INVALID);
 	assert_int_equal(add_item(1, ARCHIVE_VALUE_MAX + 1), STATUS_INVALID);
 	end_writing();

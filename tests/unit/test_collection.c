@@ -223,9 +223,9 @@ change_fields(struct collection *hash, uint64_t seed)
 	for (uint64_t left = 1ull << prng_below(&prng, 7); left > 0; left--) {
 		const struct view name = view_text(names[prng_below(&prng, MEMBERS / 2)]);
 		const uint32_t len = (uint32_t)prng_below(&prng, prng_below(&prng, 8) ? 12 : sizeof text);
-		struct view value;
+		struct element value;
 
-		results = prng_first(results + (collection_find_field(hash, name, &value) ? value.len + 1 : 0));
+		results = prng_first(results + (collection_find_field(hash, name, &value) ? value.member.len + 1 : 0));
 		results += puts ? collection_put_field(hash, name, view_of(text, len)) : collection_remove(hash, name);
 	}
 	collection_apply(hash);

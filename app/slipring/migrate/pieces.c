@@ -39,7 +39,8 @@ pieces_are_due(const struct pieces *pieces, const struct rdb_element *element)
 {
 	if (!element || (element->part == RDB_GROUP && !pieces->has_groups))
 		return pieces->has_news;
-	return pieces->out.at - pieces->body.bytes >= PIECE_LEN || (element->len > PAGED_ELEMENT_MAX && pieces->has_news);
+	return pieces->out.at - pieces->body.bytes >= PIECE_LEN ||
+	    (element->len > PAGED_ELEMENT_MAX && pieces->has_news);
 }
 
 static void

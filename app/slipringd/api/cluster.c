@@ -168,7 +168,7 @@ api_cluster_status(struct api_view *view)
 			json_array_append_new(dead, json_string(member->id));
 	}
 	return json_pack(
-	    "{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
+	    "{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:b, s:o, s:o, s:o, s:o}",
 	    "node_id", view->config->config->node_id, "version", SLIPRING_VERSION, "commit", view->config->commit,
 	    "node_count", count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
@@ -176,7 +176,8 @@ api_cluster_status(struct api_view *view)
 	    "feature_level", view->placed ? view->snapshot.feature_level : FEATURE_NONE,
 	    "node_feature_level", FEATURE_LATEST, "min_feature_level", cluster->min_feature_level,
 	    "databases", view->placed && view->snapshot.has_databases ? DATABASE_COUNT : 1,
-	    "streams", view->placed && view->snapshot.has_streams, "roles", api_roles(view), "copies",
+	    "streams", view->placed && view->snapshot.has_streams,
+	    "large_elements", view->placed && view->snapshot.has_level_10, "roles", api_roles(view), "copies",
 	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view));
 }
 

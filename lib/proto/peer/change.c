@@ -149,7 +149,8 @@ changes_mark_streams(uint8_t *records, uint32_t len)
 		if (step < CHANGE_HEADER_LEN || step > len - at)
 			return;
 		if (record[4] == CHANGE_SET && value_at <= step)
-			record[31] |= mark_of_value(load_le32(record + 24), view_of(record + value_at, step - value_at));
+			record[31] |=
+			    mark_of_value(load_le32(record + 24), view_of(record + value_at, step - value_at));
 	}
 }
 

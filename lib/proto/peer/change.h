@@ -10,7 +10,7 @@
  *   16 u64 expiry in milliseconds of the sender's clock, whose time is in the enclosing message; 0: never
  *   24 u32 client flags   28 u16 key length   30 u8 heat of the item (store/heat.h), 0 if unknown
  *   31 u8 database of the key, which has its prefix (base/database.h); plus 128 for a page (base/tree_format.h),
- *      or in a log 64 for a stream
+ *      32 for the empty key, or in a log 64 for a stream and 32 for a head with overflow pages
  *   32 key, then the value
  * Some kinds use the fields differently:
  *   PATCH        Like SET. The state also has the bits of enum patch_state.

@@ -8,7 +8,7 @@
 
 #include "tests/sim/client.h"
 
-enum { CALLER_TEXT_SIZE = 16384 };
+enum { CALLER_TEXT_SIZE = 32768 };
 
 struct caller {
 	struct client_socket socket;

@@ -11,13 +11,14 @@
 #include "tests/sim/workloads/draw.h"
 
 enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, HOT_LIVE_MAX = 6, DOUBTS_MAX = 50 };
+enum { CONTENT_SIZE = 192 };
 
 enum standing { ABSENT, PRESENT, IN_DOUBT };
 
 static const struct commands {
 	const char *add, *before, *after, *remove, *read, *range;
 } commands_of[] = {
-	{ "HSET", "", " v", "HDEL", "HKEYS", "" },
+	{ "HSET", "", " pad", "HDEL", "HVALS", "" },
 	{ "SADD", "", "", "SREM", "SMEMBERS", "" },
 	{ "ZADD", "1 ", "", "ZREM", "ZRANGE", " 0 -1" },
 	{ "RPUSH", "", "", NULL, "LRANGE", " 0 -1" },
@@ -91,6 +92,38 @@ set_standing(struct key *key, uint32_t batch, enum standing standing)
 
 /* --- requests --------------------------------------------------------------------------------- */
 
+/* A hash's value or a list's element. Some batches have overflow pages, up to three for each element. */
+static const char *
+content_of(uint32_t key, uint32_t batch, uint32_t index)
+{
+	static char text[CONTENT_SIZE];
+	const bool is_list = !commands_of[key % 4].remove;
+	const uint32_t len = batch % (is_list ? 8 : 2) == 1 && (is_list || index == 0) ? 30 + batch * 37 % 130 : 0;
+	uint32_t at = (uint32_t)snprintf(text, sizeof text, "%u.%u", is_list ? 0 : index, batch);
+
+	for (; at < len; at++)
+		text[at] = (char)('a' + (at * at + batch) % 26);
+	text[at] = 0;
+	return text;
+}
+
+static bool
+has_contents(uint32_t key)
+{
+	return key % 4 == 0 || key % 4 == 3;
+}
+
+static void
+say_element(struct user *user, uint32_t index)
+{
+	const struct commands *commands = &commands_of[user->key % 4];
+
+	if (commands->remove)
+		caller_say(&user->caller, " %s%u.%u", user->action == ADDS ? commands->before : "", index, user->batch);
+	if (user->action == ADDS && has_contents(user->key))
+		caller_say(&user->caller, " %s", content_of(user->key, user->batch, index));
+}
+
 /* The elements of a list's batch are equal, so that one command can remove them. */
 static void
 send_request(struct sim *sim, struct user *user)
@@ -104,12 +137,11 @@ send_request(struct sim *sim, struct user *user)
 	} else if (user->action == DELETES) {
 		caller_say(caller, "DEL c%u", user->key);
 	} else if (!adds && !commands->remove) {
-		caller_say(caller, "LREM c%u 0 0.%u", user->key, user->batch);
+		caller_say(caller, "LREM c%u 0 %s", user->key, content_of(user->key, user->batch, 0));
 	} else {
 		caller_say(caller, "%s c%u", adds ? commands->add : commands->remove, user->key);
 		for (uint32_t i = 0; i < BATCH_LEN; i++)
-			caller_say(caller, " %s%u.%u%s", adds ? commands->before : "", commands->remove ? i : 0,
-			    user->batch, adds ? commands->after : "");
+			say_element(user, i);
 	}
 	caller_say(caller, "\n");
 	if (state.pipelines && user->action <= REMOVES && draw(2))
@@ -196,8 +228,15 @@ note_read(struct sim *sim, struct user *user, const char *line)
 	if (!user->has_succeeded)
 		return;
 	for (uint32_t i = 0; i < count && line[0] != 0; i++) {
+		uint32_t batch;
+
 		line = caller_next_line(caller_next_line(line));
-		found[strtoul(line + 2, NULL, 10) % BATCHES] += line[0] != 'p';
+		if (line[0] == 'p')
+			continue;
+		found[batch = strtoul(line + 2, NULL, 10) % BATCHES]++;
+		if (has_contents(user->key) && !view_equal(view_of(line, (uint32_t)strcspn(line, "\r\n")),
+		    view_text(content_of(user->key, batch, (uint32_t)(line[0] - '0')))))
+			sim_fail(sim, "c%u has a damaged element: %.200s", user->key, line);
 	}
 	for (uint32_t batch = 0; batch < BATCHES; batch++)
 		if (found[batch] != 0 && found[batch] != BATCH_LEN)

@@ -162,8 +162,10 @@ def test_a_cluster_with_such_a_member_refuses_both_until_its_minimum_is_10(machi
     for words in ["GET", ""], ["MSET", "a", 1, "", 2], ["BLPOP", "", 1], ["EVAL", "return 1", 1, ""]:
         cluster.await_error("min_feature_level to 10", *words)
     cluster.await_error("key is empty", "EVAL", "redis.call('set', '', 1)", 1, "{06S}")
+    assert not cluster.status()["large_elements"]
     cluster.terminate(3)
     cluster.start(3)
     cluster.settle()
     wait_for(lambda: levels(cluster) == (10, 10), PATIENCE, "the minimum")
+    assert cluster.status()["large_elements"] and "set cluster.min_feature_level" not in cluster.cli("status").stdout
     assert cluster.ask("RPUSH", "", large) == 1 and cluster.ask("LPOP", "", node=3) == large

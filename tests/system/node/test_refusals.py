@@ -83,11 +83,11 @@ def test_errors_within_a_step_are_reported_also_if_the_client_never_sees_them(ma
         nodes.ask("SET", tag, bytes(MIB))
         with refused(node, "eval of client", "bit offset"):
             assert nodes.ask("EVAL", "redis.pcall('setbit', KEYS[1], 9e8, 1) return 1", 1, tag) == 1
-        with refused(node, "exec of client", "key is empty"):  # in a later part of a long reply
+        with refused(node, "exec of client", "key is longer"):  # in a later part of a long reply
             step = client.pipeline().get(tag).get(tag).get(tag + "secret" * 2000).get(tag)
             assert [type(reply) for reply in step.execute(False)] == [bytes, bytes, redis.ResponseError, bytes]
         with refused(node, times=0):
-            error = "ERR key is empty or longer than 8192 bytes"
+            error = "ERR key is longer than 8192 bytes"
             fails(client, "EVAL", f"return redis.error_reply('{error}')", 1, tag)
         with refused(node, "append of client", "1 MiB", times=2):
             assert machine.client(timeout=PATIENCE).call(native.APPEND, tag.encode(), b"x").status == native.TOO_LARGE

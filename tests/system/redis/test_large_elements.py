@@ -1,4 +1,4 @@
-"""Values of hashes and elements of lists with overflow pages, on real nodes: readers, memory, disks, tools, clusters."""
+"""Elements of hashes and lists with overflow pages, on real nodes: readers, memory, disks, tools, clusters."""
 import json
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -98,7 +98,8 @@ def test_each_transport_carries_them_with_and_without_tls(transport, tmp_path):
     with tls_node(transport, tmp_path, memory="600M") as node, node.sockets:
         for link in (Link(None, node.socket(6379)),
                      Link(None, node.context.wrap_socket(node.socket(RESP), server_hostname=node.end.host))):
-            replies = link.ask_all([["HSET", "h", "f", VALUE], ["HGET", "h", "f"], ["LPUSH", "l", VALUE], ["RPOP", "l"]])
+            replies = link.ask_all([["HSET", "h", "f", VALUE], ["HGET", "h", "f"],
+                                    ["LPUSH", "l", VALUE], ["RPOP", "l"]])
             assert brief(replies[1::2]) == brief([VALUE, VALUE])
 
 

@@ -59,7 +59,7 @@ class Commands:
 
 
 @pytest.mark.parametrize("form", ["alone", "pipeline", "transaction", "script"])
-def test_random_commands_around_1_mib(pair, form):
+def test_random_commands_around_1_mib(pair, form):  # noqa: F811
     source = Commands(f"{os.environ['TEST_SEED']} {form}")
     pair.everywhere("SELECT", source.random.choice([0, 3]))
     pair.everywhere("HELLO", source.random.choice([2, 3]))
@@ -76,7 +76,7 @@ def test_random_commands_around_1_mib(pair, form):
 
 
 @pytest.mark.long
-def test_strings_of_64_mib(pair):
+def test_strings_of_64_mib(pair):  # noqa: F811
     value = noise(MOST)
     assert pair.same(["SET", "{t}a", value, "EX", 1000], ["GET", "{t}a"], ["STRLEN", "{t}a"]) == ["OK", value, MOST]
     pair.same(["SETRANGE", "{t}a", MOST - 3, "end"], ["GETRANGE", "{t}a", -5, -1], ["BITCOUNT", "{t}a"],
@@ -93,7 +93,7 @@ def test_strings_of_64_mib(pair):
     pair.same(["GET", "{t}a"])
 
 
-def test_comparisons_with_large_values(pair):
+def test_comparisons_with_large_values(pair):  # noqa: F811
     first, second, near = NOISE[:2 * MIB], NOISE[MIB:], NOISE[:2 * MIB - 1] + b"x"
     commands = [["SET", "k", first], ["SET", "k", "short", "IFEQ", near], ["SET", "k", "short", "IFEQ", "short"],
                 ["SET", "k", second, "IFEQ", near, "GET"], ["SET", "k", second, "IFEQ", first, "GET"],
@@ -104,7 +104,7 @@ def test_comparisons_with_large_values(pair):
     pair.same(["MULTI"], *commands, ["EXEC"])
 
 
-def test_long_commands_of_short_arguments(pair):
+def test_long_commands_of_short_arguments(pair):  # noqa: F811
     elements = [NOISE[i:i + 30_000] for i in range(100)]
     rows = [word for i in range(3000) for word in (f"id:{i}", NOISE[i:i + 900])]
     for _ in pair.links:
@@ -118,7 +118,7 @@ def test_long_commands_of_short_arguments(pair):
                   ["HSET", "{t}hash", *rows], ["EVAL", CALL, 1, "{t}", "LLEN", "{t}list"], ["EXEC"])
 
 
-def test_large_values_of_keys_in_different_slots(pair):
+def test_large_values_of_keys_in_different_slots(pair):  # noqa: F811
     """Client libraries send a pipeline as a transaction, and many values as one MSET."""
     many = {f"key{i}": NOISE[i:i + (3 * MIB if i % 40 == 39 else 60_000)] for i in range(120)}
     for _ in pair.links:

@@ -105,7 +105,8 @@ write_flat_members(struct part *part)
 static bool
 write_overflow(struct part *part, const struct overflow *overflow)
 {
-	const uint32_t room = used(part) + OVERFLOW_LEN_MIN < DUMP_PART_LEN ? DUMP_PART_LEN - used(part) : OVERFLOW_LEN_MIN;
+	const uint32_t room =
+	    used(part) + OVERFLOW_LEN_MIN < DUMP_PART_LEN ? DUMP_PART_LEN - used(part) : OVERFLOW_LEN_MIN;
 	const uint32_t left = overflow->len - part->cursor->written, len = left < room ? left : room;
 
 	if (part->cursor->sums && workspace_charge(part->source->space, len))

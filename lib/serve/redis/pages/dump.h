@@ -4,7 +4,8 @@
  * Purpose: a payload of any length can go to a client as a long reply (long_reply.h). Its length must be known first,
  *   so all parts are made twice. They depend only on the value, and so come out the same.
  * Threads: the owner. Memory: the workspace. A cursor is plain data, and lasts from one command to the next.
- * Bounds: a part has DUMP_PART_LEN bytes, or one element without its overflow pages. With pages, it fits into one response.
+ * Bounds: a part has DUMP_PART_LEN bytes, or one element without its overflow pages. A part of a collection with
+ *   pages fits into one response.
  */
 #ifndef SERVE_REDIS_PAGES_DUMP_H
 #define SERVE_REDIS_PAGES_DUMP_H

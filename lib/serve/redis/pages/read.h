@@ -8,7 +8,7 @@
 
 #include "serve/redis/run/attempt.h"
 
-/* `response` has the head. It keeps that if the wish says so, or with attempt->needs_handler. A fault ends the attempt. */
+/* `response` has the head, and keeps it if the wish or attempt->needs_handler says so. A fault ends the attempt. */
 void paged_read(struct attempt *attempt, const struct request *request, struct response *response) ON_WORKER;
 /* The memory that a head's value and its pages take. */
 uint64_t paged_bytes(const struct serve *serve, const struct item *item) ON_WORKER;

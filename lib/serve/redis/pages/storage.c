@@ -149,7 +149,9 @@ room_to_grow(const struct paged *paged, const struct page_copy *page)
 	const struct page_source *source = paged->pages.space->source;
 	const bool grows = page->len > page->stored.len && page->len + PAGE_SPARE_MAX <= source->page_size;
 
-	return source->undo && grows && !page->is_overflow && !type_has(paged->type, TRAIT_MEMBERS) ? PAGE_SPARE_MAX : 0;
+	if (page->is_overflow) /* overflow pages never change */
+		return 0;
+	return source->undo && grows && !type_has(paged->type, TRAIT_MEMBERS) ? PAGE_SPARE_MAX : 0;
 }
 
 /* Returns false if the write set has failed. */

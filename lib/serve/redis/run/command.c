@@ -226,7 +226,8 @@ judge_abort(struct attempt *attempt, enum op_status status)
 	const enum op op = attempt->request->op;
 	bool lacks_room;
 
-	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && long_reply_is_crowded(attempt->serve))
+	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts &&
+	    long_reply_is_crowded(attempt->serve))
 		status = OP_STATUS_BUSY_LONG_REPLIES;
 	lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
 	if (status == OP_STATUS_BUSY_OWNER_ROOM ||

@@ -38,7 +38,8 @@ enum op_status
 hash_read_run(struct attempt *attempt, const struct request *request, struct writer *out)
 {
 	const struct resp_scan scan = { .cursor = request->handle, .count = (int64_t)request->delta,
-		.pattern = request->value, .has_pattern = true, .no_values = flat_reader_of(request) == FLAT_HSCAN_NAMES };
+		.pattern = request->value, .has_pattern = true,
+		.no_values = flat_reader_of(request) == FLAT_HSCAN_NAMES };
 	const struct read_tally tally = attempt->tally;
 	enum op_status status;
 	struct call call;

@@ -190,9 +190,9 @@ may_have_parts(const struct call *call)
 static inline bool
 begins_parts(const struct call *call, const struct element *content, uint32_t name_len)
 {
-	return __builtin_expect(element_overflow(content) ||
-	    (uint64_t)(call->out.at - call->attempt->out_start) + name_len + content->member.len > WRITTEN_LEN_MAX, 0) &&
-	    may_have_parts(call);
+	const uint64_t len = (uint64_t)(call->out.at - call->attempt->out_start) + name_len + content->member.len;
+
+	return __builtin_expect(element_overflow(content) || len > WRITTEN_LEN_MAX, 0) && may_have_parts(call);
 }
 
 static struct long_range
@@ -261,7 +261,8 @@ reply_range(struct call *call, struct collection_iterator range, enum reply_form
 	if (is_long_range(call, paged, range.left) && leave_to_parts(call, paged, range.left, range.backwards, form))
 		return;
 	for (struct ranks left = range.left; collection_next(&range, &element); left = range.left) {
-		if (may_switch && begins_parts(call, &element, 0) && leave_to_parts(call, paged, left, range.backwards, form))
+		if (may_switch && begins_parts(call, &element, 0) &&
+		    leave_to_parts(call, paged, left, range.backwards, form))
 			return;
 		reply_element(call, &element, form);
 	}

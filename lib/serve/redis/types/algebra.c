@@ -137,7 +137,8 @@ static void
 add_result(const struct algebra *algebra, struct collection *result, struct element element)
 {
 	if (algebra->outcome != COUNTS)
-		collection_add(result, (struct element){ element.member, .score = final_score(algebra, element.score) });
+		collection_add(result,
+		    (struct element){ element.member, .score = final_score(algebra, element.score) });
 }
 
 /* --- the operations --------------------------------------------------------------------------- */

@@ -42,7 +42,9 @@ handle_hset(struct call *call)
 static struct view
 number_text(const struct element *value)
 {
-	return element_overflow(value) && value->member.len > PAGED_ELEMENT_MAX / 2 ? view_text("") : element_bytes(value);
+	if (element_overflow(value) && value->member.len > PAGED_ELEMENT_MAX / 2)
+		return view_text("");
+	return element_bytes(value);
 }
 
 /* HINCRBY key field increment */

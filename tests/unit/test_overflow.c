@@ -1,0 +1,228 @@
+/* Overflow pages (lib/collection/overflow.h), in hashes and lists. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/prng.h"
+#include "collection/gaps.h"
+#include "collection/paged_bulk.h"
+#include "tests/support/page_store.h"
+#include "tests/support/seed.h"
+
+enum { PAGE_SIZE = 64, ELEMENTS = 40, NOISE_LEN = 2 * VALUE_LEN_MAX, COMMANDS = 400 };
+
+static struct page_store store;
+static uint8_t noise[NOISE_LEN], names[ELEMENTS];
+static struct view model[ELEMENTS]; /* by name or by rank; a missing field has no data */
+static uint32_t list_len;
+
+static void
+begin(uint32_t page_size, struct prng *prng)
+{
+	page_store_clear(&store, page_size);
+	store.source.may_overflow = true;
+	memset(model, 0, sizeof model);
+	list_len = 0;
+	for (uint32_t i = 0; i < NOISE_LEN; i++)
+		noise[i] = (uint8_t)prng_next(prng);
+	for (uint32_t i = 0; i < ELEMENTS; i++)
+		names[i] = (uint8_t)i;
+}
+
+/* Many are as long as a reference, or end at the end of a page. */
+static struct view
+draw_content(struct prng *prng)
+{
+	const uint32_t lens[] = { 0, REFERENCE_LEN, PAGE_SIZE / 2 + 1, 2 * PAGE_SIZE, (uint32_t)prng_below(prng, 300),
+		OVERFLOW_PAGE_LEN + (uint32_t)prng_below(prng, 3) - 1 };
+
+	return view_of(noise + prng_below(prng, 1000), lens[prng_below(prng, sizeof lens / sizeof *lens)]);
+}
+
+static void
+change(struct paged *paged, uint32_t index, const struct view *content)
+{
+	if (paged->type == TYPE_HASH && content) {
+		paged_put(paged, &(struct paged_element){ .element.member = view_of(&names[index], 1),
+			.value = *content });
+		model[index] = *content;
+	} else if (paged->type == TYPE_HASH) {
+		paged_remove(paged, view_of(&names[index], 1));
+		model[index] = view_of(NULL, 0);
+	} else if (content && list_len < ELEMENTS) {
+		paged_insert_at(paged, index %= list_len + 1, *content);
+		memmove(model + index + 1, model + index, (list_len++ - index) * sizeof *model);
+		model[index] = *content;
+	} else if (list_len > 0) {
+		const uint32_t count = (index %= list_len) + 3 <= list_len && index % 4 == 0 ? 3 : 1;
+
+		if (count == 1)
+			paged_remove_at(paged, index);
+		else
+			paged_remove_range(paged, index, count);
+		memmove(model + index, model + index + count, ((list_len -= count) - index) * sizeof *model);
+	}
+}
+
+/* Returns the number of overflow pages. */
+static uint32_t
+compare_with_model(struct paged *paged)
+{
+	uint32_t count = 0, overflows = 0, pages = 0, expected = list_len;
+	struct paged_element next;
+	struct paged_walk walk;
+
+	for (uint32_t i = 0; paged->type == TYPE_HASH && i < ELEMENTS; i++)
+		expected += model[i].data != NULL;
+	for (paged_walk(&walk, paged, 0); paged_next(&walk, false, &next); count++) {
+		const struct view wanted = model[paged->type == TYPE_HASH ? next.element.member.data[0] : count];
+		const struct element content = paged_content(paged->type, &next);
+
+		assert_true(wanted.data && view_equal(element_bytes(&content), wanted));
+		assert_int_equal(element_overflow(&content) != NULL, wanted.len > PAGE_SIZE / 2);
+		if (!element_overflow(&content))
+			continue;
+		assert_true(overflow_equals(content.overflow, wanted));
+		assert_false(overflow_equals(content.overflow, view_of(wanted.data + 1, wanted.len)));
+		overflows++;
+		pages += overflow_page_count(content.overflow);
+	}
+	assert_int_equal(count, expected);
+	assert_int_equal(paged->pages.head.overflows, overflows);
+	assert_int_equal(store.space.fault, FAULT_NONE);
+	return pages;
+}
+
+/* The number of the only page that the walk misses, or 0. */
+static uint32_t
+find_gap(void)
+{
+	uint32_t gap = 0, number;
+	struct gap_walk walk;
+
+	for (gaps_begin(&walk, &store.head.name, store.head.roots, store.head.pages); !gaps_have_ended(&walk);)
+		if ((number = gaps_step(&walk, &store.source)) != 0) {
+			assert_int_equal(gap, 0);
+			gap = number;
+		}
+	return gap;
+}
+
+/* A page that no tree or reference names would not be missed. */
+static void
+check_that_each_page_is_named(void)
+{
+	assert_int_equal(store.head.pages, store.count);
+	assert_int_equal(find_gap(), 0);
+	for (uint32_t number = 1; number <= store.highest; number++) {
+		const struct view page = store.pages[number];
+
+		store.pages[number] = view_of(NULL, 0);
+		assert_true(!page.data || find_gap() == number);
+		store.pages[number] = page;
+	}
+}
+
+static void
+random_changes_agree_with_a_model_and_leave_no_page(void **state)
+{
+	struct prng prng = { test_seed(1) };
+
+	(void)state;
+	for (enum value_type type = TYPE_HASH; type <= TYPE_LIST; type += TYPE_LIST - TYPE_HASH) {
+		struct paged *paged;
+
+		begin(PAGE_SIZE, &prng);
+		for (uint32_t command = 0; command < COMMANDS; command++) {
+			/* The numbers have wrapped around, so new pages must fit between the old ones. */
+			store.head.last_page = command % 50 == 49 ? 0 : store.head.last_page;
+			paged = page_store_open(&store, type);
+			for (uint64_t left = 1 + prng_below(&prng, 4); left > 0; left--) {
+				const struct view content = draw_content(&prng);
+
+				change(paged, (uint32_t)prng_below(&prng, ELEMENTS),
+				    prng_below(&prng, 4) ? &content : NULL);
+			}
+			compare_with_model(paged);
+			page_store_save(&store, paged);
+			if (command % 40 != 0 || store.head.count == 0)
+				continue;
+			check_that_each_page_is_named();
+			assert_int_equal(compare_with_model(paged_copy(page_store_open(&store, type))),
+			    compare_with_model(page_store_open(&store, type)));
+		}
+		paged = page_store_open(&store, type);
+		for (uint32_t i = 0; i < ELEMENTS; i++)
+			change(paged, i, NULL);
+		page_store_save(&store, paged);
+		assert_true(store.count == 0 && store.head.pages == 0 && store.head.overflows == 0);
+	}
+}
+
+static void
+a_run_of_numbers_does_not_wrap_around(void **state)
+{
+	struct paged *list;
+
+	(void)state;
+	begin(PAGE_SIZE, &(struct prng){ 1 });
+	list = page_store_open(&store, TYPE_LIST);
+	list->pages.head.last_page = UINT32_MAX - 1;
+	change(list, 0, &(struct view){ noise, 3 * PAGE_SIZE });
+	assert_int_equal(compare_with_model(list), 3);
+	assert_int_equal(list->pages.head.last_page, 4);
+}
+
+static void
+only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed(void **state)
+{
+	struct paged *list;
+
+	(void)state;
+	for (uint32_t turn = 0; turn < 4; turn++) {
+		const bool is_large = turn % 2, is_allowed = turn / 2;
+
+		begin(PAGE_SIZE_DEFAULT, &(struct prng){ 1 });
+		store.source.may_overflow = is_allowed;
+		list = page_store_open(&store, TYPE_LIST);
+		paged_insert_at(list, 0, view_of(noise, PAGED_ELEMENT_MAX - 4 + is_large));
+		assert_int_equal(store.space.fault, is_large && !is_allowed ? FAULT_TOO_LARGE : FAULT_NONE);
+		assert_int_equal(list->pages.head.overflows, is_large && is_allowed);
+	}
+}
+
+static void
+a_head_with_overflow_pages_has_a_length_of_its_own(void **state)
+{
+	uint8_t room[TREE_HEAD_LEN_MAX];
+
+	(void)state;
+	for (uint32_t turn = 0; turn < 4; turn++) {
+		const struct tree_head head = { .count = 3, .pages = 9, .expiring = turn % 2,
+			.overflows = turn / 2 * 3 };
+		const struct view value = tree_head_write(room, &head);
+		const struct tree_head read = tree_head_read(value, 0);
+
+		assert_true(tree_is_head(HASH_HEAD_FLAGS, value) && read.expiring == head.expiring &&
+		    read.overflows == head.overflows);
+		assert_int_equal(tree_is_dated_head(HASH_HEAD_FLAGS, value), head.expiring > 0);
+		assert_int_equal(tree_is_overflow_head(HASH_HEAD_FLAGS, value), head.overflows > 0);
+		assert_int_equal(tree_is_head(LIST_HEAD_FLAGS, value), head.expiring == 0);
+		assert_int_equal(tree_is_head(type_head_flags(TYPE_SET), value), turn == 0);
+	}
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(random_changes_agree_with_a_model_and_leave_no_page),
+		cmocka_unit_test(a_run_of_numbers_does_not_wrap_around),
+		cmocka_unit_test(only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed),
+		cmocka_unit_test(a_head_with_overflow_pages_has_a_length_of_its_own),
+	};
+
+	return cmocka_run_group_tests_name("overflow pages", tests, NULL, NULL);
+}
