@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/reap.h"
+#include "store/shard.h"
 #include "tests/sim/workloads/caller.h"
 #include "tests/sim/nodes/process.h"
 #include "tests/sim/stack.h"
@@ -12,6 +13,7 @@
 
 enum { KEYS = 8, READERS = 2, BATCHES = 4096, BATCH_LEN = 8, LIVE_MAX = 60, HOT_LIVE_MAX = 6, DOUBTS_MAX = 50 };
 enum { CONTENT_SIZE = 192 };
+enum { ABANDONED_MS = 60000 }; /* a reply that was cut off keeps its snapshot so long (long_reply.h) */
 
 enum standing { ABSENT, PRESENT, IN_DOUBT };
 
@@ -305,9 +307,24 @@ count_pages(const struct sim *sim, bool may_evict)
 	return pages;
 }
 
+static bool
+has_snapshots(const struct sim *sim)
+{
+	for (uint16_t node = 0; node < sim->node_count; node++) {
+		const struct workers *workers = &stack_process(sim, node)->workers;
+
+		for (uint32_t w = 0; w < workers->count; w++)
+			if (store_shard(workers->store, w)->trees.snapshots)
+				return true;
+	}
+	return false;
+}
+
 void
 collections_await_no_pages(struct sim *sim, bool may_evict)
 {
+	for (uint32_t waited_ms = 0; waited_ms < ABANDONED_MS && has_snapshots(sim); waited_ms += 1000)
+		sim_run(sim, sim->now_ns + NS_PER_SEC);
 	for (uint32_t steps = 0; !sim->failure[0] && count_pages(sim, may_evict) > 0; steps++)
 		caller_wait(sim, steps, "pages outlast their keys");
 }

@@ -20,8 +20,6 @@ enum {
 	BYTES_PER_SEC_MAX = 1000 << 20, /* with retries, copies and resyncs */
 };
 
-#define ABANDONED_NS (60 * NS_PER_SEC) /* a reply that was cut off keeps its pages so long (long_reply.h) */
-
 /* The empty string stands for a missing key. */
 struct version {
 	uint32_t len;
@@ -418,6 +416,5 @@ strings_close(struct sim *sim)
 	for (user = state.users; user < state.users + WRITERS + READERS; user++)
 		if (caller_pipe(sim, &user->caller))
 			caller_pipe(sim, &user->caller)->dead = true;
-	sim_run(sim, sim->now_ns + ABANDONED_NS);
 	collections_await_no_pages(sim, state.may_evict);
 }
