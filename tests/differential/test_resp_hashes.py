@@ -46,12 +46,11 @@ def test_many_fields_and_large_values(pair):
     both_same(pair, "EXISTS", "g")
 
 
-def test_the_limit_is_exact_and_a_refusal_changes_nothing(pair):
+def test_a_hash_grows_beyond_the_largest_flat_value(pair):
     most = (1 << 20) - len(b"$1\r\nf\r\n$1048557\r\n\r\n")
-    assert pair.node.ask("HSET", "h", "f", b"v" * most) == b":1\r\n"
     for args in (["HSET", "h", "f", b"w" * (most + 1)], ["HSET", "h", "", ""], ["HINCRBY", "h", "n", "1"]):
-        assert pair.node.ask(*args).startswith(b"-ERR a hash has 1048576 bytes at most")
-    assert pair.node.ask_all([["HLEN", "h"], ["HSTRLEN", "h", "f"]]) == [b":1\r\n", b":%d\r\n" % most]
+        for command in (["DEL", "h"], ["HSET", "h", "f", b"v" * most], args, ["HLEN", "h"], ["HGET", "h", "f"]):
+            both_same(pair, *command)
 
 
 @pytest.mark.timed

@@ -14,7 +14,7 @@ from test_resp import (KEYS, Commands, both_same, test_commands_longer_than_the_
                        test_commands_of_many_keys, test_large_values, test_random_streams)
 from test_resp_cases import test_floats, test_scripts  # noqa: F401
 from test_resp_hashes import (test_all_reads_over_resp3, test_ifeq_in_random_order,  # noqa: F401
-                              test_many_fields_and_large_values, test_the_limit_is_exact_and_a_refusal_changes_nothing)
+                              test_many_fields_and_large_values, test_a_hash_grows_beyond_the_largest_flat_value)
 from test_resp_scripts import (test_script_that_stores_an_entry_of_asp_net_core, test_scripts_of_counters,  # noqa: F401
                                test_scripts_of_locks, test_scripts_of_locks_on_many_keys, test_scripts_of_rate_limiters)
 from test_resp_scripts import fresh  # noqa: F401

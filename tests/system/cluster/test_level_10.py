@@ -157,6 +157,7 @@ def test_a_cluster_with_such_a_member_refuses_both_until_its_minimum_is_10(machi
     for key in range(10):  # some are led by the earlier release
         cluster.await_error("min_feature_level to 10", "HSET", key, "f", large)
         cluster.await_error("", "EVAL", "redis.call('rpush', KEYS[1], ARGV[1])", 1, key, large)
+        assert cluster.ask("HSET", key, "f", bytes(1048557)) == cluster.ask("DEL", key) == 1  # the largest flat hash
         cluster.ask("HSET", key, *[word for i in range(300) for word in (i, "x" * 5000)])
         assert cluster.ask("HMGET", key, 1, "none", node=1 + key % 3) == [b"x" * 5000, None]
     for words in ["GET", ""], ["MSET", "a", 1, "", 2], ["BLPOP", "", 1], ["EVAL", "return 1", 1, ""]:
