@@ -239,7 +239,7 @@ print_feature_level(const json_t *status)
 	else if (level >= FEATURE_RELEASE_0_3 && json_is_false(json_object_get(status, "streams")))
 		printf("; for streams, large strings and fields that expire, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
 	else if (level >= FEATURE_RELEASE_0_4 && json_is_false(json_object_get(status, "large_elements")))
-		printf("; for large values in hashes and lists, and the empty key, set cluster.min_feature_level to %d",
+		printf("; for large elements and the empty key, set cluster.min_feature_level to %d",
 		    FEATURE_RELEASE_0_4);
 	putchar('\n');
 }

@@ -8,7 +8,7 @@
  *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
  *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
  *   A hash with fields that expire has 20 bytes more: u32 expiring, u64 first_ms, u64 last_ms.
- *   A hash or a list with overflow pages (collection/overflow.h) ends with 4 bytes more: u32 overflows.
+ *   A collection with overflow pages (collection/overflow.h) ends with 4 bytes more: u32 overflows.
  *   A string that is longer than VALUE_LEN_MAX has STRING_HEAD_FLAGS and no roots. Its pages are numbered from 1, and
  *     each stands for `count` bytes. Those that a page lacks at its end are 0.
  * Threads: any. Memory: borrowed. Pure.
@@ -26,6 +26,7 @@
 #define STRING_HEAD_FLAGS 0x53545232u /* STR2 */
 #define HASH_HEAD_FLAGS 0x48534832u /* HSH2 */
 #define LIST_HEAD_FLAGS 0x4c535432u /* LST2 */
+#define SORTED_SET_HEAD_FLAGS 0x5a535432u /* ZST2 */
 #define DATED_HASH_FLAGS 0x48535831u /* HSX1; collection/dated_hash.h */
 #define DATED_HASH_MAGIC "+dated\r\n"
 #define FIELD_DATE_MAX ((1ull << 46) - 1) /* as in Redis */
@@ -118,8 +119,8 @@ tree_is_overflow_head(uint32_t client_flags, struct view value)
 {
 	if (__builtin_expect(value.len != TREE_HEAD_LEN + OVERFLOWS_LEN, 1))
 		return value.len == TREE_HEAD_LEN_MAX && tree_is_dated_head(client_flags, value);
-	return (client_flags == HASH_HEAD_FLAGS || client_flags == LIST_HEAD_FLAGS) &&
-	    tree_counts_some(value, TREE_HEAD_LEN);
+	return (client_flags == HASH_HEAD_FLAGS || client_flags == LIST_HEAD_FLAGS ||
+	    client_flags == SORTED_SET_HEAD_FLAGS) && tree_counts_some(value, TREE_HEAD_LEN);
 }
 
 static inline bool

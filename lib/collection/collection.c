@@ -653,6 +653,8 @@ walk_pages(struct collection *collection, bool backwards, struct element *elemen
 		workspace_fail(space, FAULT_DAMAGED); /* the head has promised it */
 		return false;
 	}
+	if (!paged_load_member(collection->paged, &next))
+		return false;
 	*element = next.element;
 	return true;
 }

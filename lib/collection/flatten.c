@@ -49,7 +49,7 @@ take_next(struct paged_walk *walk, bool is_first, uint32_t *len_left, struct pag
 	if (len > VALUE_LEN_MAX) /* the caller makes pieces of such an element, unless the head is forged */
 		workspace_fail(walk->paged->pages.space, FAULT_DAMAGED);
 	*len_left -= len < *len_left ? len : *len_left;
-	return len <= VALUE_LEN_MAX && paged_load(walk->paged->type, element);
+	return len <= VALUE_LEN_MAX && paged_load(walk->paged, element);
 }
 
 static struct view

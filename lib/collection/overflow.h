@@ -1,5 +1,5 @@
 /*
- * overflow.h - the bytes of a hash's value or a list's element that is too large for a leaf (entries.h).
+ * overflow.h - the bytes of a hash's value, a list's element or a sorted set's member that is too large for a leaf.
  *
  * Format: the leaf has a reference, little-endian: u32 length, u32 first page, u32 bytes per page. The pages have
  *   consecutive numbers, and are plain bytes. All but the last are full. Logs contain this, so it never changes.

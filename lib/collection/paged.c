@@ -107,68 +107,6 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 	return space->fault == FAULT_NONE ? paged : NULL;
 }
 
-/* --- large elements --------------------------------------------------------------------------- */
-
-bool
-paged_admits(enum value_type type, const struct paged_element *element)
-{
-	const uint32_t len = paged_element_len(type, element), content_len = paged_content(type, element).member.len;
-
-	return len <= PAGED_ELEMENT_MAX ||
-	    (type_has(type, TRAIT_OVERFLOWS) && content_len <= STRING_LEN_MAX &&
-		len - content_len <= PAGED_ELEMENT_MAX);
-}
-
-bool
-paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element)
-{
-	if (!source->may_overflow || !type_has(type, TRAIT_OVERFLOWS))
-		return false;
-	return paged_element_len(type, element) > PAGED_ELEMENT_MAX || (source->page_size < PAGE_SIZE_ORDINARY &&
-	    paged_content(type, element).member.len > source->page_size / 2);
-}
-
-struct view
-write_large_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
-    uint8_t room[REFERENCE_LEN])
-{
-	const struct view value = paged_content(paged->type, element).member;
-
-	key->has_reference = paged_overflows(paged->pages.space->source, paged->type, element);
-	if (key->has_reference)
-		return overflow_write(&paged->pages, value, room);
-	if (paged_element_len(paged->type, element) <= PAGED_ELEMENT_MAX)
-		return value;
-	workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
-	return view_text("");
-}
-
-bool
-read_reference(struct paged *paged, struct view reference, struct paged_element *read)
-{
-	if (!type_has(paged->type, TRAIT_OVERFLOWS))
-		workspace_fail(paged->pages.space, FAULT_DAMAGED);
-	if (!(read->element.overflow = overflow_open(&paged->pages, reference)))
-		return false;
-	read->value = view_of(NULL, read->element.overflow->len);
-	if (!type_has(paged->type, TRAIT_VALUES))
-		read->element.member = read->value;
-	return true;
-}
-
-bool
-paged_load(enum value_type type, struct paged_element *element)
-{
-	const struct element content = paged_content(type, element);
-
-	if (!element_overflow(&content))
-		return true;
-	element->value = element_bytes(&content);
-	if (!type_has(type, TRAIT_VALUES))
-		element->element.member = element->value;
-	return element->value.len > 0;
-}
-
 /* --- by member -------------------------------------------------------------------------------- */
 
 uint32_t
@@ -177,12 +115,12 @@ paged_element_len(enum value_type type, const struct paged_element *element)
 	if (type_has(type, TRAIT_VALUES))
 		return hash_string_size(element->element.member) + hash_string_size(element->value);
 	return (uint32_t)packed_tables_end(1, type_has(type, TRAIT_SCORES)) - PACKED_HEADER_LEN +
-	    element->element.member.len;
+	    (paged_is_stem(type, element) ? load_le32(element->value.data) : element->element.member.len);
 }
 
-/* Sets paged->sought, and returns whether the member is there. */
+/* Sets paged->sought, and returns whether the member or stem is there. */
 static bool
-seek_member(struct paged *paged, struct view member)
+seek_key(struct paged *paged, struct view member)
 {
 	struct sought *sought = &paged->sought;
 	struct entry_key key;
@@ -198,6 +136,15 @@ seek_member(struct paged *paged, struct view member)
 	return sought->is_found = tree_seek(&sought->place, &paged->by_member, &key);
 }
 
+/* Likewise for a whole member. If another member has its stem, the result is false, but `sought.is_found` is true. */
+static inline bool
+seek_member(struct paged *paged, struct view member)
+{
+	if (!needs_stem(paged, member))
+		return seek_key(paged, member);
+	return seek_key(paged, keyed_part(paged, member)) && completes_stem(paged, &paged->sought.place, member);
+}
+
 static inline bool
 is_hidden(struct paged *paged, struct view member)
 {
@@ -211,18 +158,20 @@ paged_find(struct paged *paged, struct view member, struct paged_element *found)
 	    read_entry(paged, &paged->by_member, tree_entry(&paged->sought.place), found);
 }
 
-/* Adds a sorted set's member to the tree of ranks, or removes it there. */
+/* Adds a sorted set's member to the tree of ranks, or without a value removes it there. */
 static void
-change_rank(struct paged *paged, struct view member, double score, bool adds)
+change_rank(struct paged *paged, struct view member, double score, const struct view *added_value)
 {
 	uint8_t room[SCORE_LEN];
-	const struct entry_key key = score_key(room, order_number_of(score), member);
+	struct entry_key key = score_key(room, order_number_of(score), keyed_part(paged, member));
+	const bool adds = added_value != NULL;
 	struct tree_place place;
 
+	key.has_reference = adds && added_value->len > 0; /* so that gaps.h finds the overflow pages */
 	if (tree_seek(&place, &paged->by_rank, &key) == adds)
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 	else if (adds)
-		tree_insert(&place, &key, view_of(NULL, 0));
+		tree_insert(&place, &key, *added_value);
 	else
 		tree_remove(&place);
 }
@@ -244,10 +193,10 @@ forget_member(struct paged *paged, const struct tree_place *place, double *score
 bool
 paged_put(struct paged *paged, const struct paged_element *element)
 {
-	uint8_t score[SCORE_LEN], reference[REFERENCE_LEN];
+	uint8_t room[SCORE_LEN + REFERENCE_LEN];
 	const struct view member = element->element.member;
-	struct entry_key key = { .front = view_of(paged->sought.digest, DIGEST_LEN), .rest = member };
-	struct view value = { 0 };
+	struct entry_key key = { view_of(paged->sought.digest, DIGEST_LEN), .rest = keyed_part(paged, member) };
+	struct view value = { 0 }, reference = { 0 };
 	struct tree_place *place = &paged->sought.place;
 	double old_score = 0;
 	bool is_new;
@@ -255,22 +204,28 @@ paged_put(struct paged *paged, const struct paged_element *element)
 	if (is_hidden(paged, member))
 		paged_remove(paged, member);
 	is_new = !seek_member(paged, member);
+	if (needs_stem(paged, member) && is_new && paged->sought.is_found) {
+		workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
+		return false;
+	}
 	if (!is_new && !forget_member(paged, place, &old_score))
 		return false;
 	count_element(paged, element);
 	if (type_has(paged->type, TRAIT_SCORES)) {
-		memcpy(score, &element->element.score, sizeof score);
-		value = view_of(score, sizeof score);
+		memcpy(room, &element->element.score, SCORE_LEN);
+		if (needs_stem(paged, member))
+			reference = write_large_value(paged, element, &(struct entry_key){ 0 }, room + SCORE_LEN);
+		value = view_of(room, SCORE_LEN + reference.len);
 	} else if (type_has(paged->type, TRAIT_VALUES)) {
-		value = entry_value(paged, element, &key, reference);
+		value = entry_value(paged, element, &key, room);
 	}
 	(is_new ? tree_insert : tree_replace)(place, &key, value);
 	if (!type_has(paged->type, TRAIT_SCORES))
 		return is_new;
 	paged->by_rank.is_moving = !is_new;
 	if (!is_new)
-		change_rank(paged, member, old_score, false);
-	change_rank(paged, member, element->element.score, true);
+		change_rank(paged, member, old_score, NULL);
+	change_rank(paged, member, element->element.score, &reference);
 	paged->by_rank.is_moving = false;
 	return is_new;
 }
@@ -284,7 +239,7 @@ paged_remove(struct paged *paged, struct view member)
 		return false;
 	tree_remove(&paged->sought.place);
 	if (type_has(paged->type, TRAIT_SCORES))
-		change_rank(paged, member, score, false);
+		change_rank(paged, member, score, NULL);
 	else if (paged->pages.head.expiring > 0)
 		field_expiry_set(paged, member, 0);
 	if (paged->pages.head.expiring > paged->pages.head.count)
@@ -325,7 +280,6 @@ paged_rank(struct paged *paged, const struct bound *bound)
 	struct paged_walk walk;
 	uint8_t room[SCORE_LEN];
 	struct entry_key key;
-	bool is_equal;
 
 	if (bound->by == BOUND_FIRST || bound->by == BOUND_LAST)
 		return bound->by == BOUND_FIRST ? 0 : paged_count(paged);
@@ -335,9 +289,13 @@ paged_rank(struct paged *paged, const struct bound *bound)
 	}
 	key = bound->by == BOUND_SCORE ?
 	    score_key(room, order_number_of(bound->at.score) + bound->is_behind, view_text("")) :
-	    score_key(room, order_number_of(first.element.score), bound->at.member);
-	is_equal = tree_seek(&walk.place, &paged->by_rank, &key);
-	walk.place.path[0].index += is_equal && bound->is_behind && bound->by != BOUND_SCORE;
+	    score_key(room, order_number_of(first.element.score), keyed_part(paged, bound->at.member));
+	if (tree_seek(&walk.place, &paged->by_rank, &key) && bound->by != BOUND_SCORE) {
+		const int order = needs_stem(paged, bound->at.member) ?
+		    compare_with_stem(paged, &walk.place, bound->at.member) : 0;
+
+		walk.place.path[0].index += order > 0 || (order == 0 && bound->is_behind);
+	}
 	return tree_rank(&walk.place);
 }
 
@@ -397,7 +355,7 @@ remove_member_at(struct paged *paged, uint32_t rank)
 	tree_seek_rank(&place, &paged->by_rank, rank);
 	if (place.levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(&place), &old))
 		return;
-	if (seek_member(paged, old.element.member))
+	if (seek_key(paged, old.element.member))
 		tree_remove(&paged->sought.place);
 	else
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);

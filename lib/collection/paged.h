@@ -9,6 +9,9 @@
  *   list                                        -> element
  *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
  *   inner pages short, and is the cursor of a scan.
+ *   A sorted set's member of PAGED_STEM_LEN bytes or more is in overflow pages. Both keys have its *stem*, which is so
+ *   many of its first bytes, and both values end with the reference. No two members have the same stem, so the stems
+ *   have the order of the members.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
  * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes beside what it has in overflow pages (overflow.h).
  *   Beyond them: FAULT_TOO_LARGE.
@@ -23,6 +26,7 @@
 enum {
 	PAGED_COUNT_MAX = INT32_MAX,
 	PAGED_ELEMENT_MAX = VALUE_LEN_MAX - 1024, /* so that it fits into a part of a reply, and a step of a restore */
+	PAGED_STEM_LEN = PAGED_ELEMENT_MAX - 13,  /* the shortest member of a sorted set that exceeds that limit */
 	PAGED_SCAN_LEN = 128 << 10, /* of the elements of one call, whatever its count is */
 	PAGED_SOUGHT_MAX = 128,
 };
@@ -49,13 +53,20 @@ struct paged {
 	} ranked;
 };
 
-/* An element of any type. Only a hash has values. One that was read may lack bytes; see paged_content(). */
+/* An element of any type. Only a hash has values. An element that was read may lack bytes; see paged_load(). */
 struct paged_element {
 	struct element element;
 	struct view value;
 };
 
-/* The part of an element that may be in overflow pages: a field's value, or else the member. */
+/* Whether an element that was read has only the stem of its member. `value` is the reference then. */
+static inline bool
+paged_is_stem(enum value_type type, const struct paged_element *element)
+{
+	return __builtin_expect(element->value.len == REFERENCE_LEN && type_has(type, TRAIT_SCORES), 0);
+}
+
+/* The part of an element that may be in overflow pages: a field's value, or else the member. Not for stems. */
 static inline struct element
 paged_content(enum value_type type, const struct paged_element *element)
 {
@@ -132,8 +143,10 @@ struct paged_scan {
 void paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count);
 bool paged_scan_next(struct paged_scan *scan, struct paged_element *element);
 
+/* Like paged_content(), also for a stem. The result has no score then. */
+struct element paged_open_content(struct paged *paged, const struct paged_element *element);
 /* Gives an element that was read all its bytes. Returns false after a fault. */
-bool paged_load(enum value_type type, struct paged_element *element);
+bool paged_load(struct paged *paged, struct paged_element *element);
 /* Whether a new element would get overflow pages. These borrow its bytes until the command ends. */
 bool paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element);
 /* Whether an element is within the limits of its type, if overflow pages are allowed. */
@@ -141,5 +154,12 @@ bool paged_admits(enum value_type type, const struct paged_element *element);
 
 /* What an element adds to a flat value. */
 uint32_t paged_element_len(enum value_type type, const struct paged_element *element);
+
+/* Like paged_load(), but only for a stem. */
+static inline bool
+paged_load_member(struct paged *paged, struct paged_element *element)
+{
+	return !paged_is_stem(paged->type, element) || paged_load(paged, element);
+}
 
 #endif

@@ -83,6 +83,22 @@ fill_by_member(struct paged *paged, struct ordered *elements, struct ordered *sp
 	tree_fill_end(&filler);
 }
 
+/* Returns false if no member needs a stem. Two trees share the reference of a stem, so they cannot be filled apart. */
+static bool
+put_with_stems(struct paged *paged, const struct ordered *elements, uint32_t count)
+{
+	uint32_t i = 0;
+
+	while (i < count && !needs_stem(paged, elements[i].element->member))
+		i++;
+	if (i == count)
+		return false;
+	for (i = 0; i < count && paged->pages.space->fault == FAULT_NONE; i++)
+		if (!paged_put(paged, &(struct paged_element){ .element = *elements[i].element }))
+			workspace_fail(paged->pages.space, FAULT_DAMAGED); /* the members are distinct */
+	return true;
+}
+
 void
 paged_fill(struct paged *paged, struct ordered *elements, uint32_t count)
 {
@@ -91,6 +107,8 @@ paged_fill(struct paged *paged, struct ordered *elements, uint32_t count)
 	struct ordered *spare = has_members ? workspace_take(space, count, sizeof *spare) : NULL;
 
 	CHECK(paged_count(paged) == 0);
+	if (type_has(paged->type, TRAIT_SCORES) && put_with_stems(paged, elements, count))
+		return;
 	for (uint32_t i = 0; i < count && workspace_charge(space, 4); i++) {
 		const struct paged_element element = element_of(paged, &elements[i]);
 
@@ -120,7 +138,7 @@ paged_copy(struct paged *from)
 	if (!to || !all || !elements)
 		return NULL;
 	for (paged_walk(&walk, from, 0); found <= count && paged_next(&walk, false, &all[found]) &&
-	    paged_load(from->type, &all[found]); found++)
+	    paged_load(from, &all[found]); found++)
 		elements[found].element = &all[found].element;
 	if (found == count)
 		paged_fill(to, elements, count);

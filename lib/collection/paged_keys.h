@@ -46,7 +46,26 @@ score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
 	return (struct entry_key){ .front = view_of(room, SCORE_LEN), .rest = member };
 }
 
+/* Whether the trees have only the stem of such a member. */
+static inline bool
+needs_stem(const struct paged *paged, struct view member)
+{
+	return __builtin_expect(member.len >= PAGED_STEM_LEN, 0) && type_has(paged->type, TRAIT_SCORES);
+}
+
+/* What the keys have of a member. */
+static inline struct view
+keyed_part(const struct paged *paged, struct view member)
+{
+	return needs_stem(paged, member) ? view_of(member.data, PAGED_STEM_LEN) : member;
+}
+
+/* The entry at `place` has the stem of `member`. Whether the entry has this member; how `member` compares with its. */
+bool completes_stem(struct paged *paged, const struct tree_place *place, struct view member);
+int compare_with_stem(struct paged *paged, const struct tree_place *place, struct view member);
+
 /* The slow paths of read_entry() and entry_value(). */
+void read_stem(struct paged *paged, uint32_t score_len, struct paged_element *read);
 bool read_reference(struct paged *paged, struct view reference, struct paged_element *read);
 struct view write_large_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
     uint8_t room[REFERENCE_LEN]);
@@ -68,18 +87,19 @@ read_entry(struct paged *paged, const struct tree *tree, struct entry entry, str
 {
 	const bool is_scored = type_has(paged->type, TRAIT_SCORES);
 	const uint32_t front_len = tree == &paged->by_member ? DIGEST_LEN : is_scored ? SCORE_LEN : 0;
+	const uint32_t score_len = is_scored && tree == &paged->by_member ? SCORE_LEN : 0;
 	uint64_t bits;
 
-	if (entry.key.len < front_len || (is_scored && tree == &paged->by_member && entry.value.len != SCORE_LEN)) {
+	if (entry.key.len < front_len || entry.value.len < score_len) {
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 		return false;
 	}
 	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, .score = 1 },
 		entry.value };
-	if (entry_has_reference(entry))
-		return read_reference(paged, entry.value, read);
 	if (!is_scored)
-		return true;
+		return !entry_has_reference(entry) || read_reference(paged, entry.value, read);
+	if (__builtin_expect(entry.value.len != score_len, 0))
+		read_stem(paged, score_len, read);
 	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
 	if (tree == &paged->by_rank)
 		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
@@ -105,7 +125,8 @@ count_element(struct paged *paged, const struct paged_element *element)
 static inline void
 discard_element(struct paged *paged, const struct paged_element *element)
 {
-	const struct element content = paged_content(paged->type, element);
+	const struct element content = paged_is_stem(paged->type, element) ? paged_open_content(paged, element) :
+	    paged_content(paged->type, element);
 	struct tree_head *head = &paged->pages.head;
 
 	head->flat_len -= paged_element_len(paged->type, element);

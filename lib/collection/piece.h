@@ -5,8 +5,8 @@
  *   PIECE_MAGIC
  *   u32 offset    the bytes that the element's earlier pieces have
  *   u8  is_last
- *   u64 date      in the last piece: at which the field expires, or 0
- *   bytes         the next ones of the field's value or the list's element; in the last piece, the field's name instead
+ *   u64 date      in the last piece: at which the field expires, or 0; for a sorted set, the f64 score
+ *   bytes         the next ones of the field's value or the element; in the last piece, the field's name instead
  * Threads: any. Memory: borrowed. Pure.
  */
 #ifndef COLLECTION_PIECE_H
@@ -21,11 +21,14 @@ enum { PIECE_MAGIC_LEN = sizeof PIECE_MAGIC - 1, PIECE_HEADER_LEN = PIECE_MAGIC_
 struct piece {
 	uint32_t offset;
 	bool is_last;
-	uint64_t date_ms;
+	union {
+		uint64_t date_ms;
+		double score;
+	};
 	struct view bytes;
 };
 
-/* For a part of a hash or a list. The parts of a string are any bytes. */
+/* For a part of a collection. The parts of a string are any bytes. */
 static inline bool
 value_is_piece(uint32_t client_flags, struct view value)
 {
@@ -37,7 +40,7 @@ piece_read(struct view value)
 {
 	const uint8_t *at = value.data + PIECE_MAGIC_LEN;
 
-	return (struct piece){ load_le32(at), at[4] != 0, load_le64(at + 5), view_after(value, PIECE_HEADER_LEN) };
+	return (struct piece){ load_le32(at), at[4] != 0, { load_le64(at + 5) }, view_after(value, PIECE_HEADER_LEN) };
 }
 
 /* More bytes may follow. */

@@ -92,13 +92,13 @@ has_values(enum rdb_form form)
 }
 
 void
-rdb_begin_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
+rdb_begin_member(struct writer *out, enum rdb_form form, struct view name, uint32_t len, uint64_t date_ms)
 {
 	if (form == RDB_FORM_DATED_HASH)
 		rdb_write_length(out, date_ms == 0 ? 0 : date_ms - BASE_DATE_MS + 1);
 	if (has_values(form))
-		rdb_write_string(out, field->element.member);
-	rdb_write_length(out, has_values(form) ? field->value.len : field->element.member.len);
+		rdb_write_string(out, name);
+	rdb_write_length(out, len);
 }
 
 void
@@ -115,7 +115,7 @@ rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_elem
 {
 	const struct view bytes = has_values(form) ? field->value : field->element.member;
 
-	rdb_begin_member(out, form, field, date_ms);
+	rdb_begin_member(out, form, field->element.member, bytes.len, date_ms);
 	writer_bytes(out, bytes.data, bytes.len);
 	rdb_end_member(out, form, field, date_ms);
 }

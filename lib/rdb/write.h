@@ -23,8 +23,8 @@ uint32_t rdb_version_of(enum rdb_form form);
 /* Begins a collection of `count` elements, or a stream of `count` nodes. Its length does not depend on the count. */
 void rdb_write_head(struct writer *out, enum rdb_form form, uint32_t count);
 void rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
-/* The same around the bytes of a field's value or a list's element, which the caller writes. */
-void rdb_begin_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
+/* The same around the `len` bytes of a field's value or an element, which the caller writes. */
+void rdb_begin_member(struct writer *out, enum rdb_form form, struct view name, uint32_t len, uint64_t date_ms);
 void rdb_end_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
 
 /* A stream's node that is being written. All zero: none. */

@@ -47,6 +47,11 @@ run('bullmq', version('bullmq'), [
 		assert.deepEqual(await Promise.all(jobs.map((job) => job.waitUntilFinished(events))), [3, 1, 2]);
 		assert.deepEqual(order, ['p1', 'p2', 'p3']);
 	}],
+	['a job of 5 MB', async () => {
+		const job = await queue.add('large', { a: 1, b: 2, text: 'x'.repeat(5e6) });
+		assert.equal(await job.waitUntilFinished(events), 3);
+		assert.equal((await queue.getJob(job.id)).data.text.length, 5e6);
+	}],
 	['a waiting listener gets each event of a job', async () => {
 		const seen = ['added', 'waiting', 'active', 'progress', 'completed'].map((name) => once(events, name));
 		assert.equal(await result('progress', 1, 2), 3);

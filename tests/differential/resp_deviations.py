@@ -40,7 +40,7 @@ DEVIATIONS = [
     Deviation("script-exists", ("SCRIPT", "EXISTS", hashlib.sha1(b"?").hexdigest()), rb"\*1\r\n:0\r\n", rb"\*1\r\n:1\r\n", (("EVAL", "?", "0"),)),
     Deviation("inline-of-65", b"DEL" + b" a" * 65, rb":0\r\n\+OK\r\n", rb"-ERR too many words in an inline request: 65 at most\r\n\+OK\r\n"),
     Deviation("element-of-1-mib", ("SADD", "s", "w" * 1048000), rb":1\r\n",
-              rb"-ERR a collection has at most 2147483647 elements.* a member or a stream's entry 1023 KiB.*",
+              rb"-ERR a collection has at most 2147483647 elements.* member or a stream's entry may have 1023 KiB.*",
               (("SADD", "s", "v" * 600000),)),
     Deviation("minus-zero", ("ZSCORE", "z", "m" * 65), rb"\$2\r\n-0\r\n", rb"\$1\r\n0\r\n",
               (("ZADD", "z", "-0", "m" * 65),)),

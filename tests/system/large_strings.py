@@ -65,7 +65,7 @@ class Link:
             return value
         if kind in "*>%":
             return [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
-        return {":": int, "-": Error, "+": str}[kind](text)
+        return {":": int, ",": float, "-": Error, "+": str}[kind](text)
 
     def ask_all(self, commands):
         """It reads while it writes, because a server need not keep any amount of replies."""

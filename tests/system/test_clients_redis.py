@@ -31,6 +31,7 @@ CLIENTS = {
     "bullmq": ("bullmq.js", [], ["npm:bullmq"]),
     "laravel-tags": ("laravel_tags.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
     "laravel-databases": ("laravel_databases.php", [], ["php", "/usr/share/php/Illuminate/Cache"]),
+    "laravel-queue": ("laravel_queue.php", [], ["php", "/usr/share/php/Illuminate/Queue"]),
     "fastify-limiter": ("fastify_limiter.js", [], ["npm:fastify"]),
     "socket-io": ("socket_io.js", [], ["npm:socket.io"]),
     "socket-io-streams": ("socket_io.js", ["streams"], ["npm:@socket.io/redis-streams-adapter"]),

@@ -1,4 +1,4 @@
-/* Overflow pages (lib/collection/overflow.h), in hashes and lists. */
+/* Overflow pages (lib/collection/overflow.h), in hashes, lists and sorted sets. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -78,7 +78,7 @@ compare_with_model(struct paged *paged)
 		expected += model[i].data != NULL;
 	for (paged_walk(&walk, paged, 0); paged_next(&walk, false, &next); count++) {
 		const struct view wanted = model[paged->type == TYPE_HASH ? next.element.member.data[0] : count];
-		const struct element content = paged_content(paged->type, &next);
+		const struct element content = paged_open_content(paged, &next);
 
 		assert_true(wanted.data && view_equal(element_bytes(&content), wanted));
 		assert_int_equal(element_overflow(&content) != NULL, wanted.len > PAGE_SIZE / 2);
@@ -193,6 +193,42 @@ only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed(void **st
 	}
 }
 
+static bool
+put_member(struct paged *sorted, uint32_t start, uint32_t len, double score)
+{
+	return paged_put(sorted, &(struct paged_element){ .element = { view_of(noise + start, len), .score = score } });
+}
+
+static void
+a_large_member_is_found_by_its_stem_and_leaves_no_page(void **state)
+{
+	const uint32_t lens[] = { PAGED_STEM_LEN - 1, PAGED_STEM_LEN, VALUE_LEN_MAX + 5 };
+	struct paged_element found;
+	struct paged_walk walk;
+	struct paged *sorted;
+
+	(void)state;
+	begin(PAGE_SIZE_DEFAULT, &(struct prng){ 1 });
+	for (uint32_t turn = 0; turn < 6; turn++) {
+		sorted = page_store_open(&store, TYPE_SORTED_SET);
+		assert_int_equal(put_member(sorted, turn % 3, lens[turn % 3], turn), turn < 3);
+		page_store_save(&store, sorted);
+	}
+	assert_int_equal(store.head.overflows, 2);
+	check_that_each_page_is_named();
+	for (uint32_t i = 0; i < 3; i++) {
+		paged_walk(&walk, sorted = page_store_open(&store, TYPE_SORTED_SET), 0);
+		assert_true(paged_next(&walk, false, &found) && paged_is_stem(TYPE_SORTED_SET, &found) == (i > 0));
+		assert_int_equal(paged_element_len(TYPE_SORTED_SET, &found) > PAGED_ELEMENT_MAX, i > 0);
+		assert_true(paged_load(sorted, &found) && found.element.score == 3 + i);
+		assert_true(view_equal(found.element.member, view_of(noise + i, lens[i])));
+		assert_false(paged_remove(sorted, view_of(noise + i, lens[i] + 1)));
+		assert_true(paged_remove(sorted, view_of(noise + i, lens[i])));
+		page_store_save(&store, sorted);
+	}
+	assert_true(store.count == 0 && store.head.overflows == 0 && store.head.flat_len == PACKED_HEADER_LEN);
+}
+
 static void
 a_head_with_overflow_pages_has_a_length_of_its_own(void **state)
 {
@@ -221,6 +257,7 @@ main(void)
 		cmocka_unit_test(random_changes_agree_with_a_model_and_leave_no_page),
 		cmocka_unit_test(a_run_of_numbers_does_not_wrap_around),
 		cmocka_unit_test(only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed),
+		cmocka_unit_test(a_large_member_is_found_by_its_stem_and_leaves_no_page),
 		cmocka_unit_test(a_head_with_overflow_pages_has_a_length_of_its_own),
 	};
 

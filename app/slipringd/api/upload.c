@@ -54,6 +54,14 @@ put_number(struct writer *out, uint64_t number)
 }
 
 static void
+put_score(struct writer *out, double score)
+{
+	char text[SHORTEST_LEN_MAX];
+
+	resp_write_bulk(out, view_of(text, shortest_compose(score, text)));
+}
+
+static void
 put_expiry(struct writer *out, struct view key, uint64_t ttl_ms)
 {
 	begin_command(out, ttl_ms != 0 ? "PEXPIRE" : "PERSIST", key, ttl_ms != 0);
@@ -69,7 +77,6 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 	struct view name, field;
 	const struct packed packed = type_open_packed(&space, type, value);
 	const bool has_values = type_has(type, TRAIT_VALUES);
-	char score[SHORTEST_LEN_MAX];
 
 	/* No command of Redis could restore all that a stream's group knows. */
 	if (type == TYPE_STRING || type_has(type, TRAIT_IDS)) {
@@ -87,7 +94,7 @@ put_elements(struct writer *out, struct view key, enum value_type type, struct v
 		const struct element element = packed_at(&packed, rank);
 
 		if (packed.has_scores)
-			resp_write_bulk(out, view_of(score, shortest_compose(element.score, score)));
+			put_score(out, element.score);
 		resp_write_bulk(out, element.member);
 	}
 	return has_values ? value.len == 0 : space.fault == FAULT_NONE;
@@ -142,18 +149,22 @@ put_piece(struct writer *out, struct view key, const struct cache_op *op)
 	uint8_t room[UPLOAD_KEY_SIZE];
 	const struct view gathered = gathering_key(room, key);
 
+	if (type == TYPE_SORTED_SET && piece.score != piece.score)
+		return false;
 	put_count(out, key, op->client_flags, 0);
 	if (!piece.is_last) {
 		begin_command(out, "APPEND", gathered, 1);
 		resp_write_bulk(out, piece.bytes);
 		put_expiry(out, gathered, IDLE_MS);
 	} else {
-		begin_command(out, "SLIPRING.ADOPT", gathered, type == TYPE_HASH ? 4 : 2);
+		begin_command(out, "SLIPRING.ADOPT", gathered, type == TYPE_HASH ? 4 : type == TYPE_SORTED_SET ? 3 : 2);
 		resp_write_bulk(out, key);
 		put_number(out, piece.offset);
 		if (type == TYPE_HASH) {
 			resp_write_bulk(out, piece.bytes);
 			put_number(out, piece.date_ms);
+		} else if (type == TYPE_SORTED_SET) {
+			put_score(out, piece.score);
 		}
 		begin_command(out, "DEL", gathered, 0);
 	}

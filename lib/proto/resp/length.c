@@ -18,7 +18,14 @@ stores_elements(enum resp_verb verb)
 {
 	return verb == RESP_HSET || verb == RESP_HMSET || verb == RESP_HSETNX || verb == RESP_HSETEX ||
 	    verb == RESP_LPUSH || verb == RESP_RPUSH || verb == RESP_LPUSHX || verb == RESP_RPUSHX ||
-	    verb == RESP_LSET || verb == RESP_LINSERT;
+	    verb == RESP_LSET || verb == RESP_LINSERT || verb == RESP_ZADD || verb == RESP_ZINCRBY;
+}
+
+static bool
+seeks_elements(enum resp_verb verb)
+{
+	return verb == RESP_LREM || verb == RESP_LPOS || verb == RESP_ZREM || verb == RESP_ZSCORE ||
+	    verb == RESP_ZMSCORE || verb == RESP_ZRANK || verb == RESP_ZREVRANK;
 }
 
 enum resp_reply_code
@@ -26,8 +33,7 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 {
 	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
 	    command->verb == RESP_SLIPRING_LOAD;
-	const bool takes_elements =
-	    stores_elements(command->verb) || command->verb == RESP_LREM || command->verb == RESP_LPOS;
+	const bool takes_elements = stores_elements(command->verb) || seeks_elements(command->verb);
 	const bool takes_strings = restores || stores_strings(command->verb) || command->verb == RESP_DELIFEQ ||
 	    command->verb == RESP_DELEX || (command->flags & RESP_FLAG_SCRIPT);
 

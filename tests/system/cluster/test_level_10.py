@@ -129,8 +129,8 @@ def test_that_release_reads_a_new_directory_with_patches(machine, monkeypatch):
     model.check(start(machine, "batch")[1])
 
 
-@pytest.mark.parametrize("words", [["RPUSH", "k", "a", bytes(2 << 20)], ["SET", "", 1], ["HSET", "", "f", 1]],
-                         ids=["overflow", "empty", "empty-hash"])
+@pytest.mark.parametrize("words", [["RPUSH", "k", "a", bytes(2 << 20)], ["SET", "", 1], ["HSET", "", "f", 1],
+                                   ["ZADD", "z", 1, bytes(2 << 20)]], ids=["overflow", "empty", "empty-hash", "member"])
 @pytest.mark.parametrize("database", [0, 3])
 def test_that_release_refuses_overflow_pages_and_the_empty_key(machine, monkeypatch, words, database):
     """The first push makes a head that a patch could replace."""
@@ -156,6 +156,7 @@ def test_a_cluster_with_such_a_member_refuses_both_until_its_minimum_is_10(machi
         cluster.settle()
     for key in range(10):  # some are led by the earlier release
         cluster.await_error("min_feature_level to 10", "HSET", key, "f", large)
+        cluster.await_error("min_feature_level to 10", "ZADD", key, 1, large)
         cluster.await_error("", "EVAL", "redis.call('rpush', KEYS[1], ARGV[1])", 1, key, large)
         assert cluster.ask("HSET", key, "f", bytes(1048557)) == cluster.ask("DEL", key) == 1  # the largest flat hash
         cluster.ask("HSET", key, *[word for i in range(300) for word in (i, "x" * 5000)])

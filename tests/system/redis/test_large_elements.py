@@ -1,4 +1,4 @@
-"""Elements of hashes and lists with overflow pages, on real nodes: readers, memory, disks, tools, clusters."""
+"""Elements with overflow pages, on real nodes: readers, memory, disks, tools, clusters."""
 import json
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -29,17 +29,26 @@ def store_samples(link, value):
                             ["RPUSH", "list", value[1:], "z"],
                             ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 1, "large", value], ["HSET", "dated", "f", 1],
                             ["RPUSH", "one", value], ["PEXPIREAT", "one", FAR], ["SET", "", "of the empty key"],
+                            ["ZADD", "sorted", 0.1, value], ["ZADD", "sorted", "-inf", value[1:], 7, "z"],
                             ["SELECT", 3], ["HSET", "", "", value], ["SELECT", 0]])
     assert not any(isinstance(reply, Error) for reply in replies), replies
 
 
-def check_samples(link, value):
+def check_members(link, value):
+    assert brief(link.ask("ZRANGE", "sorted", 0, -1, "WITHSCORES")) == brief(
+        [value[1:], b"-inf", value, b"0.1", b"z", b"7"])
+    assert link.ask("ZRANK", "sorted", value) == 1
+
+
+def check_samples(link, value, has_members=True):
+    if has_members:
+        check_members(link, value)
     *replies, expiry = link.ask_all([
         ["HMGET", "hash", "large", "small"], ["LRANGE", "list", 0, -1], ["HMGET", "dated", "large", "f"],
         ["HPEXPIRETIME", "dated", "FIELDS", 2, "large", "f"], ["HLEN", "dated"], ["LRANGE", "one", 0, -1], ["GET", ""],
         ["DBSIZE"], ["SELECT", 3], ["HGETALL", ""], ["DBSIZE"], ["SELECT", 0], ["PEXPIRETIME", "one"]])
     assert brief(replies) == brief([[value, b"1"], [b"a", value, value[1:], b"z"], [value, b"1"], [FAR, -1], 2, [value],
-                                    b"of the empty key", 5, "OK", [b"", value], 1, "OK"])
+                                    b"of the empty key", 5 + has_members, "OK", [b"", value], 1, "OK"])
     assert abs(expiry - FAR) < 60_000
 
 
@@ -144,6 +153,20 @@ def test_an_expired_field_is_hidden_and_purged(machine):
     wait_for(lambda: pages(machine) == 1, PATIENCE, "the purge")
 
 
+@pytest.mark.parametrize("remove", [["ZPOPMAX", "k"], ["ZREMRANGEBYSCORE", "k", 2, 2], ["ZREM", "k", VALUE[:5 * MIB]]],
+                         ids=lambda words: words[0])
+@pytest.mark.parametrize("policy", ["none", "volatile"])
+def test_a_full_node_frees_the_pages_of_a_member(machine, policy, remove):
+    _, client = start(machine, "off", f"--eviction={policy}")
+    link = link_to(machine)
+    assert link.ask("ZADD", "k", 1, "small", 2, VALUE[:5 * MIB]) == 2
+    fill_up(client)
+    assert link.ask("ZADD", "k", 3, VALUE[1:8 * MIB]).startswith("OOM")
+    assert not isinstance(reply := link.ask(*remove), Error), reply
+    wait_for(lambda: pages(machine) == 2, PATIENCE, "the end of the overflow pages")
+    assert link.ask("ZRANGE", "k", 0, -1) == [b"small"]
+
+
 def test_a_pop_without_room_for_its_reply_changes_nothing(machine):
     start(machine, "off", "--memory=128M")
     link, reader = link_to(machine), Link(None, slow_reader(machine))
@@ -198,10 +221,19 @@ def test_a_full_node_that_protects_keys_refuses_jobs_and_hands_them_out(machine,
 def test_the_samples_of_format_1_are_read(machine):
     shutil.copytree(f"{SAMPLES}/n1.data", f"{machine.dir}/n1.data")
     _, client = start(machine, "batch", *TWO, "--writers=all")
-    check_samples(link_to(machine), LOGGED)
+    check_samples(link_to(machine), LOGGED, has_members=False)
     client.flushall()
     run(machine, "restore", f"{SAMPLES}/cache.backup")
-    check_samples(link_to(machine), ARCHIVED)
+    check_samples(link_to(machine), ARCHIVED, has_members=False)
+
+
+def test_the_samples_of_large_members_are_read(machine):
+    shutil.unpack_archive(f"{SAMPLES}/members.tar.xz", machine.dir)
+    _, client = start(machine, "batch")
+    check_members(link_to(machine), ARCHIVED)
+    client.flushall()
+    run(machine, "restore", f"{SAMPLES}/members.backup")
+    check_members(link_to(machine), ARCHIVED)
 
 
 @pytest.mark.parametrize("size, pages_before", [(3 * MIB, 512), (1000, 64),

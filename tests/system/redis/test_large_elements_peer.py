@@ -1,4 +1,4 @@
-"""Compares values of hashes and elements of lists around 1 MiB and at 64 MiB with Valkey, also through a cluster."""
+"""Compares elements of hashes, lists and sorted sets around 1 MiB and at 64 MiB with Valkey, also through a cluster."""
 import os
 import random
 
@@ -7,7 +7,8 @@ import pytest
 from beside_valkey import CALL, pair, started  # noqa: F401
 from large_strings import MIB, MOST, PAGE, Error, brief, noise
 
-HASHES, LISTS = ["{t}h", "{t}i"], ["{t}l", "{t}m"]
+HASHES, LISTS, SORTED_SETS = ["{t}h", "{t}i"], ["{t}l", "{t}m"], ["{t}y", "{t}z"]
+STEM = MIB - 1024 - 13  # the shortest member with overflow pages
 FIELDS = ["a", "b", "c", ""]
 NOISE = noise(4 * MIB)
 FAR = 1 << 42
@@ -48,6 +49,45 @@ class Commands:
                     ["SORT", one, "BY", "nosort", "GET", "{t}*->a", "GET", "#"]])])
 
 
+class SortedSetCommands:
+    """Some members begin like a large one, but no two large ones have the same stem."""
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        sizes = [STEM, STEM + 1, MIB - 30, MIB, MIB + 1, 129 * PAGE, 2 * MIB]
+        self.members = [NOISE[start:start + size] for start, size in enumerate(sizes)]
+        self.members += [NOISE[:STEM - 1], NOISE[2:STEM + 1], NOISE[3:15], b"", b"m"]
+
+    def next(self):
+        choose = self.random.choice
+        key, other = self.random.sample(SORTED_SETS, 2)
+        member, more = self.random.choices(self.members, k=2)
+        score, index, stop = choose([1, 1, 2.5, "-inf"]), self.random.randint(-3, 3), self.random.randint(-3, 3)
+        absent, scores = choose([member + b"x", member[:-1] + b"?", member[:STEM]]), choose([[], ["WITHSCORES"]])
+        return choose([
+            *[["ZADD", key, *choose([[], ["CH"], ["GT"]]), score, member, choose([1, 7]), more]] * 4,
+            ["ZINCRBY", key, 1, member], ["ZREM", key, member, absent], ["ZMSCORE", key, member, absent, more],
+            [choose(["ZSCORE", "ZRANK", "ZREVRANK"]), key, choose([member, member, absent])],
+            ["ZRANGE", key, index, stop, *choose([[], ["REV"]]), *scores], ["ZRANGEBYSCORE", key, score, 3, *scores],
+            choose([["ZPOPMIN", key], ["ZPOPMAX", key, 2], ["ZMPOP", 2, key, other, "MIN"]]),
+            choose([["ZREMRANGEBYRANK", key, index, stop], ["ZREMRANGEBYSCORE", key, score, 1]]),
+            choose([["ZUNIONSTORE", key, 2, key, other], ["ZINTER", 2, key, other, *scores], ["ZDIFF", 2, key, other]]),
+            choose([["COPY", key, other, "REPLACE"], ["ZRANGESTORE", other, key, index, -1],
+                    ["SORT", key, "BY", "nosort", "LIMIT", 1, 2]])])
+
+
+def check_sorted_set(pair, key):  # noqa: F811
+    link, members = next(pair.turns), pair.same(["ZRANGE", key, 0, -1], ["ZRANGE", key, 0, -1, "WITHSCORES"])[0]
+    cursor, found = 0, []
+    while cursor != b"0":
+        cursor, part = link.ask("ZSCAN", key, cursor)
+        found += part[::2]
+    assert brief(sorted(found)) == brief(sorted(members))
+    for count in 2, -2, 20:
+        drawn = link.ask("ZRANDMEMBER", key, count)
+        assert set(drawn) <= set(members) and len(drawn) == (min(count, len(members)) if count > 0 else 2 * bool(found))
+
+
 def check_hash(pair, key):  # noqa: F811
     """The order of fields differs, and each command has its own way to them."""
     flat = pair.valkey.ask("HGETALL", key)
@@ -69,8 +109,9 @@ def check_hash(pair, key):  # noqa: F811
 
 
 @pytest.mark.parametrize("form", ["alone", "pipeline", "transaction", "script"])
-def test_random_commands_around_1_mib(pair, form):  # noqa: F811
-    source = Commands(f"{os.environ['TEST_SEED']} {form}")
+@pytest.mark.parametrize("kind", [Commands, SortedSetCommands])
+def test_random_commands_around_1_mib(pair, kind, form):  # noqa: F811
+    source = kind(f"{os.environ['TEST_SEED']} {form}")
     pair.everywhere("SELECT", source.random.choice([0, 3]))
     pair.everywhere("HELLO", source.random.choice([2, 3]))
     for turn in range(20):
@@ -82,6 +123,9 @@ def test_random_commands_around_1_mib(pair, form):  # noqa: F811
             pair.same(["MULTI"], *commands, ["EXEC"])
         else:
             pair.same(*[["EVAL", CALL, 1, "{t}", *words] if form == "script" else words for words in commands])
+        if kind is SortedSetCommands:
+            check_sorted_set(pair, SORTED_SETS[turn % 2])
+            continue
         pair.same(["LRANGE", LISTS[turn % 2], 0, -1], ["LTRIM", LISTS[turn % 2], 0, 5])
         if turn % 3 == 0:
             check_hash(pair, HASHES[turn % 2])
@@ -96,12 +140,15 @@ def test_elements_of_64_mib(pair):  # noqa: F811
         assert replies[1] == value and replies[2] == MOST
         pair.same(["RPUSH", one, "first", value], ["LINDEX", one, 1], ["LPOS", one, value], ["LRANGE", one, 0, -1],
                   ["BLMOVE", one, two, "RIGHT", "LEFT", 1], ["BRPOP", two, 1], ["HGETDEL", key, "FIELDS", 1, "f"])
+        pair.same(["ZADD", "{t}z", 2, value, 1, "first"], ["ZRANK", "{t}z", value], ["ZINCRBY", "{t}z", 1, value],
+                  ["ZRANGE", "{t}z", 0, -1, "WITHSCORES"], ["BZPOPMAX", "{t}z", 1])
     pair.same(["MULTI"], ["LPUSH", one, value], ["LPOP", one], ["EXEC"])
     pair.same(["EVAL", "return redis.call('hset', KEYS[1], 'f', ARGV[1])", 1, key, value],
               ["EVAL", "return redis.call('hget', KEYS[1], 'f')", 1, key], ["RENAME", key, "elsewhere"],
               ["HGET", "elsewhere", "f"])
     for link in pair.links:
-        for words in (["HSET", "elsewhere", "f", value + b"x"], ["RPUSH", one, value + b"x"]):
+        for words in (["HSET", "elsewhere", "f", value + b"x"], ["RPUSH", one, value + b"x"],
+                      ["ZADD", "{t}z", 1, value + b"x"]):
             assert isinstance(reply := link.ask(*words), Error) and "64 MiB" in reply
     pair.same(["HGET", "elsewhere", "f"], ["LRANGE", one, 0, -1])
 
@@ -112,13 +159,14 @@ def test_each_restores_the_payloads_of_the_other(pair, size):  # noqa: F811
     link = pair.links[0]
     for value in noise(size), noise(size // 64) + bytes(size - size // 64):
         pair.same(["FLUSHALL"], ["HSET", "plain", "f", value, "g", "small"], ["RPUSH", "list", "a", value, "z"],
-                  ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 2, "f", value, "g", "small"])
-        for key in "plain", "dated", "list":
+                  ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 2, "f", value, "g", "small"],
+                  ["ZADD", "sorted", 0.1, value, 0, "a", 1, "z"])
+        for key in "plain", "dated", "list", "sorted":
             ours, theirs = link.ask("SLIPRING.DUMP", key, 80), pair.valkey.ask("DUMP", key)
             assert link.ask("RESTORE", key, 0, theirs, "REPLACE") == "OK"
             assert pair.valkey.ask("RESTORE", key, 0, ours, "REPLACE") == "OK"
         pair.same(["HMGET", "plain", "f", "g"], ["HMGET", "dated", "f", "g"], ["LRANGE", "list", 0, -1],
-                  ["HPEXPIRETIME", "dated", "FIELDS", 2, "f", "g"])
+                  ["HPEXPIRETIME", "dated", "FIELDS", 2, "f", "g"], ["ZRANGE", "sorted", 0, -1, "WITHSCORES"])
 
 
 def test_hmget_returns_as_much_as_hgetall(pair):  # noqa: F811
@@ -139,6 +187,24 @@ def test_names_and_members_keep_their_limit(pair):  # noqa: F811
     pair.same(["HSET", "k", name, large], ["HGETALL", "k"], ["HGET", "k", name], ["HSCAN", "k", 0])
     for link in pair.links:
         for words in (["HSET", "k", large, "v"], ["HSET", "k", NOISE[:MIB], large], ["SADD", "s", large],
-                      ["ZADD", "z", 1, large], ["RPUSH", large, "v"]):
+                      ["RPUSH", large, "v"]):
             assert isinstance(link.ask(*words), Error), brief(words)
     pair.same(["HGETALL", "k"], ["DBSIZE"])
+
+
+def test_bounds_by_member_fall_within_a_large_one(pair):  # noqa: F811
+    member = b"m" * (STEM + 100)
+    pair.same(["ZADD", "z", 0, member, 0, member[:STEM - 1], 0, "n"])
+    for bound in member[:STEM], member[:-1], member[:-1] + b"z", member, member + b"a":
+        pair.same(*[["ZLEXCOUNT", "z", "-", kind + bound] for kind in (b"[", b"(")])
+
+
+def test_two_members_with_one_stem_are_refused(pair):  # noqa: F811
+    one, other = NOISE[:2 * MIB], NOISE[:2 * MIB - 1] + b"?"
+    pair.same(["ZADD", "{t}y", 1, one], ["ZADD", "{t}z", 2, other])
+    for link in pair.links:
+        for words in (["ZADD", "{t}y", 3, "small", 2, other], ["ZADD", "{t}new", 1, one, 2, other],
+                      ["ZUNIONSTORE", "{t}new", 2, "{t}y", "{t}z"]):
+            assert "must differ" in link.ask(*words), brief(words)
+    pair.same(["ZRANGE", "{t}y", 0, -1], ["EXISTS", "{t}new"],
+              ["MULTI"], ["ZREM", "{t}y", one], ["ZADD", "{t}y", 1, other], ["EXEC"], ["ZRANGE", "{t}y", 0, -1])

@@ -221,7 +221,7 @@ def test_a_value_that_cannot_fit_is_refused_before_it_has_come(machine, size, op
 def test_other_arguments_keep_their_limit(machine):
     start(machine, "off", "--memory=1G")
     link, large = link_to(machine), VALUE[:MIB + 1]
-    for words in (["SADD", "k", large], ["XADD", "k", "*", "f", large], ["ZADD", "k", 1, large], ["ECHO", large],
+    for words in (["SADD", "k", large], ["XADD", "k", "*", "f", large], ["ECHO", large],
                   ["GET", large], ["PUBLISH", "c", large], ["EVAL", large, 0], ["SCRIPT", "LOAD", large],
                   ["EVAL", "redis.call('set', 'k', 1) redis.pcall('sadd', 's', ARGV[1])", 0, large]):
         replies = link.ask_all([words, ["DBSIZE"]])

@@ -213,7 +213,7 @@ def test_bullmq_in_a_cluster(machine):
     clients.have("npm:bullmq")
     cluster = found_cluster(machine)
     run_program(machine, "bullmq.js", 6379, 6380, 6381)
-    assert cluster.status()["min_feature_level"] == 9
+    assert cluster.status()["min_feature_level"] == 10  # one job is large
     run_program(machine, "socket_io.js", 6379, 6380, 6381, "streams")
 
 

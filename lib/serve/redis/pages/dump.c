@@ -121,7 +121,7 @@ write_overflow(struct part *part, const struct overflow *overflow)
 static bool
 write_paged_member(struct part *part, struct paged *paged, const struct paged_element *next)
 {
-	const struct element content = paged_content(paged->type, next);
+	const struct element content = paged_open_content(paged, next);
 	const struct overflow *overflow = element_overflow(&content);
 	const enum rdb_form form = part->cursor->form;
 	uint64_t date_ms;
@@ -135,7 +135,7 @@ write_paged_member(struct part *part, struct paged *paged, const struct paged_el
 		return true;
 	}
 	if (part->cursor->written == 0)
-		rdb_begin_member(&part->out, form, next, date_ms);
+		rdb_begin_member(&part->out, form, next->element.member, overflow->len, date_ms);
 	if (!write_overflow(part, overflow))
 		return false;
 	rdb_end_member(&part->out, form, next, date_ms);

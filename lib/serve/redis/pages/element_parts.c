@@ -61,7 +61,7 @@ write_element(struct part *part, const struct paged_element *next)
 	const struct long_range *range = part->range;
 	const bool is_field = type_has(range->type, TRAIT_VALUES), has_name = is_field && range->form != FORM_VALUES;
 	const struct element content = is_field && range->form == FORM_MEMBERS ? (struct element){ 0 } :
-	    paged_content(range->type, next);
+	    paged_open_content(part->paged, next);
 	const struct overflow *overflow = element_overflow(&content);
 	const uint32_t len = (has_name ? next->element.member.len : 0) + (overflow ? 0 : content.member.len);
 	struct workspace *space = part->paged->pages.space;
@@ -75,12 +75,16 @@ write_element(struct part *part, const struct paged_element *next)
 	if (!overflow)
 		return workspace_charge(space,
 		    reply_write_element(&part->out, &content, is_field ? FORM_MEMBERS : range->form, range->resp3));
+	if (part->cursor->written == 0 && !is_field && range->form == FORM_PAIRS)
+		resp_write_head(&part->out, '*', 2);
 	if (part->cursor->written == 0)
 		resp_write_head(&part->out, '$', overflow->len);
 	if (!write_overflow(part, overflow))
 		return false;
 	part->cursor->written = 0;
 	writer_text(&part->out, "\r\n");
+	if (!is_field && range->form != FORM_MEMBERS)
+		reply_write_score(&part->out, next->element.score, range->resp3);
 	return true;
 }
 
@@ -122,6 +126,8 @@ write_piece(struct part *part, const struct paged_element *next, const struct ov
 	if (piece.is_last && type_has(part->range->type, TRAIT_VALUES)) {
 		piece.bytes = next->element.member;
 		piece.date_ms = field_expiry_of(part->paged, piece.bytes);
+	} else if (piece.is_last && type_has(part->range->type, TRAIT_SCORES)) {
+		piece.score = next->element.score;
 	}
 	piece_write(&part->out, &piece);
 	if (piece.is_last)
@@ -142,7 +148,7 @@ write_next_piece(struct part *part, struct paged_walk *walk)
 
 	if (part->range->head.overflows == 0 || !take_next(part, walk, &next))
 		return false;
-	content = paged_content(type, &next);
+	content = paged_open_content(part->paged, &next);
 	has_pieces = element_overflow(&content) && paged_element_len(type, &next) > PAGED_ELEMENT_MAX;
 	if (has_pieces)
 		begin_writing(part);

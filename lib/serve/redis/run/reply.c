@@ -95,9 +95,8 @@ write_number(struct writer *out, struct view text, bool as_double)
 	}
 }
 
-/* Returns its work. */
-static uint32_t
-write_score(struct writer *out, double score, bool as_double)
+uint32_t
+reply_write_score(struct writer *out, double score, bool as_double)
 {
 	char room[SHORTEST_LEN_MAX];
 	struct view text = view_of(room, shortest_compose(score, room));
@@ -110,7 +109,7 @@ static void
 put_score(struct call *call, double score, bool as_double)
 {
 	if (admit(call, 0))
-		workspace_charge(&call->space, write_score(&call->out, score, as_double) - WORK_PER_PIECE);
+		workspace_charge(&call->space, reply_write_score(&call->out, score, as_double) - WORK_PER_PIECE);
 }
 
 void
@@ -161,7 +160,7 @@ reply_write_element(struct writer *out, const struct element *element, enum repl
 		resp_write_head(out, '*', 2);
 	resp_write_bulk(out, element->member);
 	return element->member.len + (form == FORM_PAIRS ? 2 : 1) * WORK_PER_PIECE +
-	    (form != FORM_MEMBERS ? write_score(out, element->score, resp3) : 0);
+	    (form != FORM_MEMBERS ? reply_write_score(out, element->score, resp3) : 0);
 }
 
 void
@@ -237,6 +236,9 @@ is_long_range(const struct call *call, const struct paged *paged, struct ranks r
 {
 	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
+	/* An iterator would copy a large member of a sorted set. */
+	if (head && head->overflows > 0 && type_has(paged->type, TRAIT_SCORES))
+		return ranks.to > ranks.from;
 	return head && head->count > 0 && !call->attempt->long_reply &&
 	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) > RANGE_LEN_MAX;
 }
@@ -254,7 +256,7 @@ void
 reply_range(struct call *call, struct collection_iterator range, enum reply_form form)
 {
 	const struct paged *paged = range.collection->paged;
-	const bool may_switch = paged && type_has(paged->type, TRAIT_OVERFLOWS);
+	const bool may_switch = paged && paged->type == TYPE_LIST;
 	struct element element;
 
 	leave_to_attempt(call, range.left);

@@ -47,8 +47,9 @@ reply_paired_form(const struct call *call)
 /* The head of an array of so many elements. */
 void reply_elements_head(struct call *call, int64_t count, enum reply_form form);
 void reply_element(struct call *call, const struct element *element, enum reply_form form);
-/* The same without a call, for a part of a long reply. Returns its work. */
+/* The same without a call, for a part of a long reply. Both return their work. */
 uint32_t reply_write_element(struct writer *out, const struct element *element, enum reply_form form, bool resp3);
+uint32_t reply_write_score(struct writer *out, double score, bool as_double);
 
 void reply_id(struct call *call, struct xid id);
 void reply_entry(struct call *call, struct xstream *stream, struct xstream_entry entry);

@@ -19,20 +19,23 @@ load_source(struct call *call)
 	return view_of(bytes, string.len);
 }
 
-/* SLIPRING.ADOPT source destination length [field date]. The source stays. A field that has expired is left out. */
+/* SLIPRING.ADOPT source destination length [field date | score]. The source stays. An expired field is left out. */
 void
 handle_adopt(struct call *call)
 {
-	const bool is_field = call->count == 6;
+	const bool is_field = call->count == 6, is_scored = call->count == 5;
+	const double score = is_scored ? call_score(call, 4, NULL) : 0;
 	const int64_t date_ms = is_field ? call_count(call, 5) : 0;
 	struct collection *collection;
 	struct view bytes;
 
-	if ((!is_field && call->count != 4) || (uint64_t)date_ms > FIELD_DATE_MAX)
+	if (call->count > 6 || (uint64_t)date_ms > FIELD_DATE_MAX)
 		call_refuse(call, RESP_REPLY_SYNTAX);
 	bytes = load_source(call);
-	collection = call_open(call, 2, is_field ? TYPE_HASH : TYPE_LIST);
-	if (!is_field) {
+	collection = call_open(call, 2, is_field ? TYPE_HASH : is_scored ? TYPE_SORTED_SET : TYPE_LIST);
+	if (is_scored) {
+		collection_put(collection, bytes, score);
+	} else if (!is_field) {
 		collection_insert(collection, collection->count, bytes);
 	} else if (date_ms == 0 || (uint64_t)date_ms > call->space.source->date_ms) {
 		collection_put_field(collection, call->args[4], bytes);

@@ -82,8 +82,10 @@ draw(struct sample *sample, uint32_t *rank)
 }
 
 static void
-take_drawn(struct call *call, const struct wish *wish, struct collection *collection, const struct paged_element *drawn)
+take_drawn(struct call *call, const struct wish *wish, struct collection *collection, struct paged_element *drawn)
 {
+	if (collection->paged && !paged_load_member(collection->paged, drawn))
+		return;
 	if (type_has(call->type, TRAIT_VALUES) && wish->form != FORM_MEMBERS) {
 		const struct element value = paged_content(TYPE_HASH, drawn);
 

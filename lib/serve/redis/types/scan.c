@@ -39,7 +39,8 @@ find_matches(struct call *call, struct collection *collection, const struct resp
 		return found;
 	}
 	for (paged_scan(&pages, collection->paged, scan->cursor, (uint64_t)scan->count);
-	    found.elements && found.count < most && paged_scan_next(&pages, &next);)
+	    found.elements && found.count < most && paged_scan_next(&pages, &next) &&
+	    paged_load_member(collection->paged, &next);)
 		if (matches(call, scan, &effort, next.element.member))
 			found.elements[found.count++] = next.element;
 	found.cursor = pages.cursor;
