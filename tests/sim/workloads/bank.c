@@ -108,7 +108,7 @@ compose_transfer(struct teller *teller)
 	if (teller->task == TASK_OVERSIZED || draw(16) == 0)
 		say(teller, "SETRANGE {@}padding %u x", PADDING_LEN);
 	/* A long reply may take a quarter of a shard, which is less than this here. */
-	for (uint32_t i = 0; teller->task == TASK_OVERSIZED && i <= 2 * VALUE_LEN_MAX / PADDING_LEN; i++)
+	for (uint32_t i = 0; teller->task == TASK_OVERSIZED && i <= 4 * VALUE_LEN_MAX / PADDING_LEN; i++)
 		say(teller, "GET {@}padding");
 	for (uint32_t i = 0; i < moves; i++)
 		say(teller, "INCRBY {@}%u %u", draw(ACCOUNTS), amount);
