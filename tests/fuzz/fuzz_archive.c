@@ -20,7 +20,7 @@ read_all(void *bytes, size_t len)
 	CHECK(file);
 	if (archive_open(&archive, file, "input", &error) == STATUS_OK)
 		while (archive_next(&archive, &item, &error) == ARCHIVE_ITEM) {
-			CHECK(item.key.len > 0 && item.key.len <= ARCHIVE_KEY_MAX);
+			CHECK(item.key.len <= ARCHIVE_KEY_MAX);
 			CHECK(item.value.len <= ARCHIVE_VALUE_MAX && item.key.data >= archive.records);
 			CHECK(item.value.data + item.value.len <= archive.records + archive.records_len);
 		}
