@@ -128,8 +128,8 @@ struct view
 overflow_load(const struct overflow *overflow)
 {
 	struct workspace *space = overflow->pages->space;
-	uint8_t *room = workspace_take(space, overflow->len, 1);
-	struct writer out = writer_of(room, room ? overflow->len : 0);
+	struct writer out = workspace_writer(space, overflow->len);
+	const uint8_t *room = out.at;
 
 	overflow_read(overflow, 0, overflow->len, &out);
 	return space->fault == FAULT_NONE ? view_of(room, overflow->len) : view_text("");

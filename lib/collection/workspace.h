@@ -80,4 +80,13 @@ workspace_take(struct workspace *space, uint32_t count, uint32_t size)
 	return space->fault == FAULT_NONE ? array : NULL;
 }
 
+/* A writer of `len` new bytes. After a fault it has failed, and points to NULL. */
+static inline struct writer
+workspace_writer(struct workspace *space, uint32_t len)
+{
+	uint8_t *room = workspace_take(space, len, 1);
+
+	return room ? writer_of(room, len) : (struct writer){ .failed = true };
+}
+
 #endif

@@ -19,7 +19,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(records.data + records.len == reply.data && reply.data + reply.len == data + size);
 	accessed_clear(&again);
 	for (in = reader_of(records.data, records.len); accessed_next(&in, &access, &name) && !in.failed;) {
-		CHECK(access != ACCESS_UNKNOWN && name.len >= 1 && name.len <= RESP_KEY_LEN_MAX);
+		CHECK(access != ACCESS_UNKNOWN && name.len <= RESP_KEY_LEN_MAX);
 		accessed_add(&again, access, name);
 	}
 	CHECK(again.len <= records.len);

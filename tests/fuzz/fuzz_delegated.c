@@ -42,7 +42,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.client_flags = data[0] >> 1 & 3, .handle = (uint64_t)(data[0] >> 3 & 1) << DELEGATION_ONE };
 	request.digest = store_digest(node->serve->config.store, request.key);
 	for (resp_text_keys_begin(&keys, delegation_of(&request).commands); resp_text_keys_next(&keys, &key);)
-		CHECK(key.len > 0 && key.data > data && key.data + key.len < data + size);
+		CHECK(key.data > data && key.data + key.len < data + size);
 	command_run(node->serve, &node->now, &frame, &request, &(struct command_turn){ .granted = true }, &response);
 	if (response.status != OP_STATUS_OK || request.op == OP_QUERY)
 		CHECK(shard_live(node->serve->shard, &node->now, 0) == 0);

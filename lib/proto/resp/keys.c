@@ -158,7 +158,7 @@ resp_text_keys_next(struct resp_text_keys *keys, struct view *key)
 			return false;
 		if (!resp_has_one_key(keys->command))
 			keys->keys = resp_keys_of(keys->command, args);
-		else if ((*key = resp_any_key(keys->command, args)).len > 0)
+		else if ((*key = resp_any_key(keys->command, args)).data != NULL)
 			break;
 	}
 	return true;

@@ -43,7 +43,7 @@ struct resp_keys {
 
 struct resp_keys resp_keys_of(const struct resp_command *command, const struct resp_args *args);
 bool resp_keys_next(struct resp_keys *keys, struct view *key);
-/* The first of them; empty if there is none. */
+/* The first of them. Without any, the result has no data, unlike the empty key. */
 struct view resp_any_key(const struct resp_command *command, const struct resp_args *args);
 
 /* The keys of consecutive commands, up to the first malformed one. */

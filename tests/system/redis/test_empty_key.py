@@ -33,6 +33,8 @@ def test_commands_are_those_of_valkey(pair, database):  # noqa: F811
     for _ in pair.links:
         pair.same(*COMMANDS)
         pair.same(["MULTI"], *COMMANDS, ["EXEC"])
+        for words in COMMANDS:
+            pair.same(["MULTI"], words, ["PING"], ["EXEC"])
         pair.same(*[["EVAL", CALL, 1, "", *words] for words in COMMANDS if words[0] != "BLPOP"])
         pair.same(["SET", "", "v"], ["KEYS", "*"], ["KEYS", ""], ["RANDOMKEY"], ["DBSIZE"], ["RENAME", "", "far"],
                   ["RENAME", "far", ""], ["MOVE", "", 5], ["GET", ""], ["SELECT", 5], ["GETDEL", ""],
@@ -56,6 +58,8 @@ def test_it_wakes_waiters_and_invalidates_caches(pair):  # noqa: F811
             reader.ask("GET", "")
             writer.ask("SET", "", "v")
         assert notice == [b"invalidate", [b""]]
+        reader.ask_all([["DEL", ""], ["MULTI"], ["SCARD", NEAR], ["SCARD", ""], ["EXEC"], ["PING"]])
+        assert writer.ask("SADD", "", "m") == 1 and reader.read() == [b"invalidate", [b""]]
         reader.ask_all([["RESET"], ["DEL", ""]])
 
 

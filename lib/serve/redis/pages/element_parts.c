@@ -26,8 +26,8 @@ used(const struct part *part)
 static void
 begin_writing(struct part *part)
 {
-	part->start = workspace_take(part->paged->pages.space, VALUE_LEN_MAX, 1);
-	part->out = writer_of(part->start, part->start ? VALUE_LEN_MAX : 0);
+	part->out = workspace_writer(part->paged->pages.space, VALUE_LEN_MAX);
+	part->start = part->out.at;
 }
 
 /* The head has promised the element. */

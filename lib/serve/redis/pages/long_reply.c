@@ -231,8 +231,8 @@ static uint32_t
 write_entries(const struct long_range *range, struct paged *paged, uint32_t left, struct view *value)
 {
 	struct workspace *space = paged->pages.space;
-	uint8_t *room = workspace_take(space, VALUE_LEN_MAX, 1);
-	struct writer out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	struct writer out = workspace_writer(space, VALUE_LEN_MAX);
+	const uint8_t *room = out.at;
 	struct xstream_entry entry;
 	struct xstream stream;
 	struct tree_place walk;

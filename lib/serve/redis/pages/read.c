@@ -69,8 +69,8 @@ make_flat(struct paged *paged, const struct request *request, struct response *r
 	}
 	if ((wish == FLAT_HASH || wish == FLAT_SHORT_HASH) && paged->pages.head.flat_len > VALUE_LEN_MAX)
 		return false;
-	room = workspace_take(paged->pages.space, VALUE_LEN_MAX, 1);
-	out = writer_of(room, room ? VALUE_LEN_MAX : 0);
+	out = workspace_writer(paged->pages.space, VALUE_LEN_MAX);
+	room = out.at;
 	response->offset = add_wanted(&out, paged, request);
 	response->value = view_of(room, (uint32_t)(out.at - room));
 	return !out.failed;
