@@ -107,8 +107,8 @@ def test_each_transport_carries_them_with_and_without_tls(transport, tmp_path):
     with tls_node(transport, tmp_path, memory="600M") as node, node.sockets:
         for link in (Link(None, node.socket(6379)),
                      Link(None, node.context.wrap_socket(node.socket(RESP), server_hostname=node.end.host))):
-            replies = link.ask_all([["HSET", "h", "f", VALUE], ["HGET", "h", "f"],
-                                    ["LPUSH", "l", VALUE], ["RPOP", "l"]])
+            commands = ["HSET", "h", "f", VALUE], ["HGET", "h", "f"], ["LPUSH", "l", VALUE], ["RPOP", "l"]
+            replies = [link.ask(*words) for words in commands]  # two threads must not share a TLS socket
             assert brief(replies[1::2]) == brief([VALUE, VALUE])
 
 
@@ -261,7 +261,7 @@ def test_a_restore_counts_an_element_that_does_not_fit_and_leaves_no_part(machin
     link_to(machine).ask_all([["RPUSH", "large", "a", VALUE, "z"], ["RPUSH", "fits", VALUE[:2 * MIB]]])
     run(machine, "backup", f"{machine.dir}/backup")
     node.kill()
-    _, client = start(machine, "off", "--memory=24M")
+    _, client = start(machine, "off", "--memory=24M", "--eviction=none")
     result = machine.cli("restore", f"{machine.dir}/backup", "--json")
     assert result.returncode != 0 and json.loads(result.stdout)["refused"] == 1, result
     assert client.keys() == [b"fits"]
