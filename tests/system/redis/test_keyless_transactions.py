@@ -94,7 +94,7 @@ def test_a_full_cache_is_listed_and_flushed(machine, eviction):
     assert 1000 < count == len(keys) < 5000 and rest == [0, "OK", 0]
 
 
-@pytest.mark.parametrize("memory, fits", [("256M", True), ("64M", False)])
+@pytest.mark.parametrize("memory, fits", [("256M", True), ("40M", False)])
 def test_keys_of_many_megabytes_are_returned_or_kept(machine, memory, fits):
     _, client = start(machine, "off", f"--memory={memory}")
     fill(client, 12000, prefix="k" * 1000)

@@ -97,7 +97,7 @@ def test_a_pop_waits_for_keys_of_several_slots_within_limits(machine, allowed, k
     _, client = start(machine, "off", *TWO, "--writers=all", f"--resp.non-atomic={allowed}")
     keys = [f"queue{i}" for i in range(keys_max)]
     client.rpush(keys[-1], "job")
-    for refused in ([*keys, "more"], [keys[0], "more", ""]):
+    for refused in ([*keys, "more"], [keys[0], "more", "k" * 8193]):
         with pytest.raises(redis.ResponseError, match="same slot"):
             client.blpop(refused)
     assert client.blpop(keys) == (keys[-1].encode(), b"job")

@@ -125,9 +125,8 @@ def test_an_item_at_the_next_edge_of_a_listpack_is_too_large_and_not_damaged(mac
 
 def test_what_cannot_be_stored_is_named_and_stops_the_import(machine):
     link, fine = node_of(machine), b"\0" + text(b"fine") + text(b"1")
-    large = b"\x01" + text(b"wide") + b"\x03" + text(noise(300000)) + text(b"b") + text(bytes(MIB))
+    large = b"\x02" + text(b"wide") + b"\x03" + text(noise(300000)) + text(b"b") + text(bytes(MIB))
     obstacles = {'key "bloom" cannot be stored: it has a module\'s type, MBbloom--': b"\x07\x05bloom" + MODULE_VALUE,
-                 'key "" cannot be stored: its name has 0 bytes': b"\0\0\0",
                  "its name has 8193 bytes": b"\0" + text(b"k" * 8193) + b"\0",
                  'key "huge" cannot be stored: it has 67108865 bytes': b"\0\x04huge" + text(bytes(MOST + 1)),
                  'key "wide" cannot be stored: an element has 1048576 bytes': large,
@@ -139,8 +138,8 @@ def test_what_cannot_be_stored_is_named_and_stops_the_import(machine):
     path = write_file(machine, b"\xf7" + MODULE_VALUE, *obstacles.values(), b"\xfc" + bytes(8) + b"\0\x01x\0", fine)
     result = machine.cli("import", "--dry-run", path)
     assert result.returncode == 1 and all(message in result.stderr for message in obstacles)
-    assert result.stdout.startswith("1 can be stored, 1 had expired, 7 cannot\n") and link.ask("DBSIZE") == 0
-    assert succeed(machine.cli("import", "--skip-unsupported", path)) == "1 stored, 1 had expired, 7 left out\n"
+    assert result.stdout.startswith("1 can be stored, 1 had expired, 6 cannot\n") and link.ask("DBSIZE") == 0
+    assert succeed(machine.cli("import", "--skip-unsupported", path)) == "1 stored, 1 had expired, 6 left out\n"
     assert link.ask("KEYS", "*") == [b"fine"]
 
 
@@ -419,7 +418,7 @@ def test_a_long_dump_shows_one_moment_and_has_no_limit(machine):
     reader.file.peek(1)
     run_all(link, [["LSET", "l", -1, "changed"], ["DEL", "l"]])
     assert len(payload) > 80000000 and brief(reader.read()) == brief(payload)
-    assert "at most 64 MiB" in link.ask("RESTORE", "l", 0, payload)
+    assert "less than 65 MiB" in link.ask("RESTORE", "l", 0, payload)
     assert link.ask("RESTORE", "t", 0, link.ask("DUMP", "s")) == "OK" and link.ask("GET", "t") == noise(MOST)
 
 
