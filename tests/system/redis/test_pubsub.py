@@ -182,6 +182,7 @@ def test_a_reload_turns_on_the_events_of_all_protocols_and_of_a_full_cache(machi
         b"set a", b"expire a", b"incrby a", b"del a", b"set b"]
     listener = listener.disconnect() or connect(machine).subscribed("__keyevent@0__:evicted")
     fill(client, 40000, bytes(1000))
+    wait_for(lambda: client.info()["evicted_keys"] > 5000, PATIENCE, "INFO, which lags by 100 ms")
     evicted = listener.payloads(client.info()["evicted_keys"])
     assert len(set(evicted)) == len(evicted) > 5000 and client.exists(*evicted[::50]) == 0
 

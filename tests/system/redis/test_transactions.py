@@ -94,7 +94,8 @@ def test_in_a_full_cache_a_transaction_waits_for_room(machine, mode, table):
         keys = [f"large:{part}:{i}" for i in range(10)]
         replies = execute(client, [*(("SETRANGE", key, 400000, "x") for key in keys), ("EXISTS", *keys)])
         assert replies == [400001] * 10 + [10]
-    assert client.info("stats")["evicted_keys"] > 0 and machine.counters(7411)["store_no_memory"] == 0
+    wait_for(lambda: client.info("stats")["evicted_keys"] > 0, 30, "INFO, which lags by 100 ms")
+    assert machine.counters(7411)["store_no_memory"] == 0
 
 
 def test_long_reads_evict_nothing(machine):
