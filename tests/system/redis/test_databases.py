@@ -106,7 +106,7 @@ def test_a_cluster_keeps_databases_apart_through_failovers_and_restarts(machine)
     store_samples(machine)
     fill(database(machine, 7, 2), 2000)
     fill(database(machine, 8, 3), 2000)
-    assert cluster.status(3)["min_feature_level"] == 7
+    wait_for(lambda: cluster.status(3)["min_feature_level"] == 7, PATIENCE, "the minimum")
     run(machine, "-H", "n2", "backup", f"{machine.dir}/cache.backup")
 
     def check(node, counts):

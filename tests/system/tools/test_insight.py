@@ -98,7 +98,7 @@ def test_the_ten_hottest_keys_of_a_zipf_load_over_three_nodes(cluster):
     assert share == pytest.approx(1 / weights[-1], rel=0.2)
     assert all(leader_of(cluster, key["key"]) in key["nodes"] for key in hot["keys"][:3])  # replicas read too
     assert sorted(hot["sources"][0]["nodes"]) == ["n1", "n2", "n3"] and len(hot["clients"]) == len(links)
-    assert re.search(r"KEY\n +\d+\.\d% .* n\d +zipf:0\n", cluster.cli("hot").stdout)
+    assert re.search(r"KEY\n +\d+\.\d% .* n\d(, ?n\d)* +zipf:0\n", cluster.cli("hot").stdout)
     clients.have("redis-cli")
     for port in (6379, 6380):  # at least one of them does not lead the key
         said = subprocess.run(["redis-cli", "-h", cluster.machine.address, "-p", str(port), "--hotkeys"],
