@@ -71,8 +71,15 @@ refuses clients until then. Without it a node starts empty.
 	loopback a protocol needs a password, or *--sockets.insecure*.
 
 *--port*, *--requirepass*, *--maxmemory* and other flags of Redis; *-m*, *-p*, *-l*, *-t*, *-M*, *-P*, *-vv* of memcached
-	These set the keys that _doc/start/MOVING.md_ lists. A key's own flag goes first.
-	*--requirepass* also sets _auth.required_, so it leaves no other protocol open.
+	These set the corresponding keys, and a key's own flag takes precedence. The flags of Redis are
+	*--port*, *--unixsocket*, *--requirepass*, *--aclfile*, *--maxmemory* (0 is half of the machine's
+	memory), *--maxmemory-policy*, *--appendonly*, *--appendfsync*, *--save*, *--dir*, *--pidfile*,
+	*--tls-port*, *--tls-cert-file*, *--tls-key-file*, *--tls-ca-cert-file* and *--tls-auth-clients*.
+	Those of memcached set _memory_ (*-m*), _memcached.port_ (*-p*), _sockets.bind_ (*-l*), _workers_
+	(*-t*), _eviction_ (*-M*) and _pid_file_ (*-P*).
+
+	*--requirepass* also sets _auth.required_, so it leaves no other protocol open. Other users of the
+	machine can read a command line, so prefer _resp.password_file_.
 
 	A single node with *--port* _N_ also starts if another process has its control socket, its
 	memcached port or its native port. Its control socket is then _port-N.sock_, its native port
