@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. MONITORING.md says how to load them, and RUNBOOK.md has a row for each alert.
+# Alert rules for Prometheus. MONITORING.md says how to load them, and RUNBOOK.md has a section for each alert.
 # They expect the job name "slipring". With several clusters, give the targets of each a label "cluster".
 groups:
   - name: slipring
@@ -13,7 +13,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus gets no metrics from {{ $labels.instance }}."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringNodeDown"
+          runbook: "doc/operate/RUNBOOK.md#slipringnodedown"
 
       - alert: SlipringMemberDead
         expr: count by (job, cluster, peer) (slipring_peer_state{state="dead"} == 1)
@@ -21,7 +21,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Other nodes of the cluster have declared {{ $labels.peer }} dead."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringMemberDead"
+          runbook: "doc/operate/RUNBOOK.md#slipringmemberdead"
 
       - alert: SlipringNodeNotReady
         expr: slipring_ready == 0
@@ -29,7 +29,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready for clients."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringNodeNotReady"
+          runbook: "doc/operate/RUNBOOK.md#slipringnodenotready"
 
       - alert: SlipringNoMajority
         expr: slipring_copies_lease_held == 0 and slipring_copies_led_slots > 0 and ignoring (state) slipring_copies_state{state="kept"} == 1
@@ -37,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot reach a majority of the cluster and refuses requests."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringNoMajority"
+          runbook: "doc/operate/RUNBOOK.md#slipringnomajority"
 
       # A node without any link may not be reachable at all; SlipringNodeDown reports that.
       - alert: SlipringLinkDown
@@ -46,7 +46,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Interface {{ $labels.interface }} of {{ $labels.instance }} has no link."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringLinkDown"
+          runbook: "doc/operate/RUNBOOK.md#slipringlinkdown"
 
       # systemd restarts such a node within seconds, so one sample is enough for these two.
       - alert: SlipringWorkerStalled
@@ -54,14 +54,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} stopped polling its card."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringWorkerStalled"
+          runbook: "doc/operate/RUNBOOK.md#slipringworkerstalled"
 
       - alert: SlipringWorkerDeaf
         expr: max_over_time(slipring_worker_deaf[5m]) == 1
         labels: {severity: critical}
         annotations:
           summary: "Worker {{ $labels.worker }} of {{ $labels.instance }} has a stalled receive queue."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringWorkerDeaf"
+          runbook: "doc/operate/RUNBOOK.md#slipringworkerdeaf"
 
       - alert: SlipringHitRatioFalling
         expr: >-
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} evicts items, and its hit ratio has fallen by more than 10 points."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringHitRatioFalling"
+          runbook: "doc/operate/RUNBOOK.md#slipringhitratiofalling"
 
       - alert: SlipringUnknownClusterKey
         expr: rate(slipring_cluster_refused_packets_total{reason="key_unknown"}[2m]) > 0
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} receives packets encrypted with an unknown cluster key."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringUnknownClusterKey"
+          runbook: "doc/operate/RUNBOOK.md#slipringunknownclusterkey"
 
       - alert: SlipringReplicasMissing
         expr: max by (job, cluster) (slipring_copies_short_slots > 0 or slipring_copies_reconciling > 0)
@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Some keys have fewer copies than cluster.replication_factor."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringReplicasMissing"
+          runbook: "doc/operate/RUNBOOK.md#slipringreplicasmissing"
 
       - alert: SlipringCopiesWaiting
         expr: max by (job, cluster) (slipring_copies_state{state="waiting"}) == 1
@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replication is configured but not active: each key has one copy."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringCopiesWaiting"
+          runbook: "doc/operate/RUNBOOK.md#slipringcopieswaiting"
 
       # increase() misses what a node counts before its first scrape, as after a restart of the whole cluster.
       - alert: SlipringKeysLost
@@ -107,7 +107,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Keys were lost because all their replicas died or restarted."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringKeysLost"
+          runbook: "doc/operate/RUNBOOK.md#slipringkeyslost"
 
       # Many caches are meant to be full, so this one wakes nobody.
       - alert: SlipringMemoryFull
@@ -116,7 +116,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} has filled its memory. New items cause evictions."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringMemoryFull"
+          runbook: "doc/operate/RUNBOOK.md#slipringmemoryfull"
 
       - alert: SlipringTableFull
         expr: >-
@@ -126,7 +126,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has free memory, but a full hash table. See expected_item_size and items_max."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringTableFull"
+          runbook: "doc/operate/RUNBOOK.md#slipringtablefull"
 
       - alert: SlipringWritesRefused
         expr: >-
@@ -137,7 +137,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses writes for lack of memory."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringWritesRefused"
+          runbook: "doc/operate/RUNBOOK.md#slipringwritesrefused"
 
       # Clients may swallow such an error, and a job that is refused once is refused for ever.
       - alert: SlipringLimitReached
@@ -147,7 +147,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has refused clients for a limit."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringLimitReached"
+          runbook: "doc/operate/RUNBOOK.md#slipringlimitreached"
 
       - alert: SlipringPersistenceFailed
         expr: slipring_persistence_failed == 1
@@ -155,7 +155,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write its data to disk."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringPersistenceFailed"
+          runbook: "doc/operate/RUNBOOK.md#slipringpersistencefailed"
 
       - alert: SlipringSlotsDormant
         expr: max by (job, cluster) (slipring_cluster_dormant_slots) > 0
@@ -163,7 +163,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Some keys are not served, because their slots wait for a node's disk."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringSlotsDormant"
+          runbook: "doc/operate/RUNBOOK.md#slipringslotsdormant"
 
       - alert: SlipringTwoHistories
         expr: max by (job, cluster) (slipring_cluster_rival_nodes) > 0
@@ -171,7 +171,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Nodes have different histories of the cluster, and wait until one is chosen."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringTwoHistories"
+          runbook: "doc/operate/RUNBOOK.md#slipringtwohistories"
 
       # The count survives restarts. It is compared across the outage, which increase() would not span.
       - alert: SlipringSlotsRolledBack
@@ -181,4 +181,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Slots returned to an earlier state. Their last writes may be lost, including deletes."
-          runbook: "doc/operate/RUNBOOK.md, row SlipringSlotsRolledBack"
+          runbook: "doc/operate/RUNBOOK.md#slipringslotsrolledback"

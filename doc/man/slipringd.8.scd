@@ -122,7 +122,7 @@ has no control socket; *slipring status* on any node shows it.
 # SIGNALS
 
 SIGTERM, SIGINT
-	Hand the slots over, close the connections, save the items and exit (_doc/operate/NODE.md_).
+	Hand the slots over, close the connections, save the items and exit; see *STOPPING*.
 	A second signal, at least a second later, skips the handover, and a third exits at once.
 
 SIGHUP
@@ -132,6 +132,26 @@ SIGHUP
 	The settings that *slipring.yaml*(5) marks as reloadable change at once. The log
 	names other settings that differ: they need a restart. If a file has an error, nothing
 	changes, and the log says what is wrong and where.
+
+# STOPPING
+
+After SIGTERM or SIGINT, a node stops in four steps:
+
+. */readyz* answers 503, and a node of a cluster hands over its slots. With replication, replicas
+  become leaders. Without replication, the node first transfers all its keys.
+. The node refuses new connections, and serves open ones until they close or _tcp.stop_timeout_
+  expires. Connection pools that never close use all of that time. A node in Sentinel mode closes
+  its Redis connections after half of the time, if another node leads.
+. The remaining connections get their pending replies, and are closed. After 5 s they are reset.
+. The node saves what persistence has not written yet, and releases its card.
+
+The node extends the timeout of *systemd*(1) as needed. If fewer than a majority of the copies would
+remain while another node is being resynced, the first step waits for that resync. Nodes that all
+stop together do not wait for each other.
+
+The first step gives up after _cluster.dead_delay_ (at most 50 s) plus 10 s without progress. So the
+stop loses protected keys that fit nowhere else, if they have one copy and no disk. A second signal
+gives clients one more second, and loses the keys that have no other copy.
 
 # EXIT STATUS
 

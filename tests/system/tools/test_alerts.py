@@ -25,8 +25,8 @@ def test_each_alert_fires_in_a_case():
     assert set(re.findall(r'alertname="(\w+)"', CASES.read_text())) == set(ALERTS)
 
 
-def test_each_alert_leads_to_its_row_of_the_runbook():
-    rows = re.findall(r"^\| `(Slipring\w+)` \| .+ \| .+ \|$", (DOC / "operate/RUNBOOK.md").read_text(), re.M)
-    assert rows == list(ALERTS)
+def test_each_alert_leads_to_its_section_of_the_runbook():
+    sections = re.findall(r"^### (Slipring\w+)\n\n\w", (DOC / "operate/RUNBOOK.md").read_text(), re.M)
+    assert sections == list(ALERTS)
     for name, rule in ALERTS.items():
-        assert rule["annotations"]["runbook"] == f"doc/operate/RUNBOOK.md, row {name}"
+        assert rule["annotations"]["runbook"] == f"doc/operate/RUNBOOK.md#{name.lower()}"
