@@ -121,7 +121,8 @@ the node deduplicates retries and returns the original result. The client also s
 outstanding number, so that the node can discard older results. A write that may have been executed,
 but whose answer never arrived, ends as SLIPRING_OUTCOME_UNKNOWN; so does one that was sent before
 the node restarted. A write that certainly was not executed ends as SLIPRING_TIMEOUT,
-SLIPRING_UNREACHABLE or SLIPRING_BUSY.
+SLIPRING_UNREACHABLE or SLIPRING_BUSY. Deduplication has one known exception: a datagram that the
+network duplicates and delays while its slot moves to another owner and back.
 
 After SLIPRING_OUTCOME_UNKNOWN the application decides: a *set* may simply be done
 again; for *incr*, read first.
@@ -136,7 +137,7 @@ If a node does not answer, its operations are sent through another node with the
 numbers. The library probes the node with PING, first after 100 ms and then at intervals of up to
 3.2 s.
 
-With replication, a replica takes over from a dead leader after about a quarter of a second, and
+With replication, a replica takes over from a dead leader within a fraction of a second, and
 operations wait for that. The new leader knows the results of its predecessor's writes, so a retried
 write gets its original result, or is executed once. It ends as SLIPRING_OUTCOME_UNKNOWN only if the
 deadline passes, or if no running node has that knowledge.

@@ -77,13 +77,13 @@ enum mail_budget {
 	MAIL_REFUSED, /* it has waited too long */
 };
 
-/* What is known of a mail's next request, if it meets a long step (serve/redis/run/long_step.h). */
+/* The state of a mail's next request while it runs as a long step, or waits for one (serve/redis/run/long_step.h). */
 struct mail_step {
-	uint64_t work;     /* that it has spent as one */
-	bool waits;        /* the mail has just paused for a step, its own or another */
-	bool is_long;
-	bool is_large;     /* it needs resp.step_memory */
-	bool is_reluctant; /* it was too large with new pages */
+	uint64_t work;   /* the work that the request has spent as a long step */
+	bool waits;      /* the mail has just paused for a long step, its own or another mail's */
+	bool is_long;    /* the request must run as a long step */
+	bool is_large;   /* the request needs resp.step_memory */
+	bool stays_flat; /* an earlier attempt exceeded the step's limits by converting a collection to pages */
 };
 
 struct answers; /* proto/answers.h */

@@ -33,7 +33,7 @@ paged_is_due(const struct page_source *source, enum value_type type, uint32_t co
 {
 	if (!source->may_store || len <= paged_len_min(source) || len < old_len || count == 0)
 		return false;
-	if (source->is_reluctant || (count == 1 && len > PAGED_ELEMENT_MAX / 2))
+	if (source->stays_flat || (count == 1 && len > PAGED_ELEMENT_MAX / 2))
 		return len > VALUE_LEN_MAX;
 	return source->page_size < PAGE_SIZE_ORDINARY || len > VALUE_LEN_MAX || count > type_facts(type)->ordered ||
 	    len > written + ORDERED_PAGES * source->page_size;

@@ -46,18 +46,18 @@ struct page_source {
 	struct view (*find_bytes)(struct page_source *source, const struct tree_name *name, uint32_t number);
 	const struct tree_hints *hints; /* may be NULL */
 	struct page_undo *undo; /* NULL: stored pages are only read */
-	/* Whether pages of so many bytes may be written. NULL: any may. */
+	/* Whether pages with this total size may be written. NULL: there is no limit. */
 	bool (*expect)(struct page_source *source, uint64_t bytes);
 	/* A keyed hash. A client that could guess an id could store a head that has another key's pages. NULL: none. */
 	uint64_t (*conceal)(const struct page_source *source, uint64_t id);
-	uint64_t date_ms;   /* of the command (field_expiry.h) */
-	uint64_t room;      /* bytes that copies may still take in the place of larger collections */
-	uint32_t removable_pages; /* a step may change about so many */
-	uint32_t page_size; /* a page with several entries is split beyond it */
-	bool may_store;     /* false: no further collection may get pages */
+	uint64_t date_ms;   /* the time of the command, which decides whether a field has expired (field_expiry.h) */
+	uint64_t room;      /* bytes still allowed for smaller copies that replace large collections */
+	uint32_t removable_pages; /* about how many pages one step may change */
+	uint32_t page_size; /* a page with several entries is split when it exceeds this size */
+	bool may_store;     /* false: no further collection may be converted to pages */
 	bool may_overflow;  /* false: no further element may get overflow pages */
-	bool is_reluctant;  /* only one that outgrows a flat value gets them */
-	bool has_created;   /* one has got them */
+	bool stays_flat;    /* convert a collection to pages only if it no longer fits into a flat value */
+	bool has_created;   /* a collection has been converted to pages */
 };
 
 struct page_copy {

@@ -202,7 +202,7 @@ api_sha1hex(lua_State *lua)
 	return 1;
 }
 
-/* --- accepted without effect (doc/use/SCRIPTS.md) ------------------------------------------------- */
+/* --- accepted without effect (LUA.md) ------------------------------------------------- */
 
 static int
 api_log(lua_State *lua)

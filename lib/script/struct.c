@@ -1,7 +1,7 @@
 /*
  * struct.c - the library `struct` of Redis' scripts, which converts between values and binary records.
  *
- * A format is a sequence of fields. doc/use/SCRIPTS.md lists their letters.
+ * A format is a sequence of fields. doc/reference/LUA.md lists their letters.
  */
 #include "script/vm.h"
 

@@ -1,10 +1,10 @@
 """Where the manual tells users of each deviation: {page: {words of that page: names of the deviations}}."""
 import pathlib
 
-USE = pathlib.Path(__file__).resolve().parents[2] / "doc/use"
+DOC = pathlib.Path(__file__).resolve().parents[2] / "doc"
 
 REDIS = {
-    "REDIS.md": {
+    "reference/DIFFERENCES.md": {
         "reports version 7.4": "version",
         "created and deleted again counts as unchanged": "watch-missing",
         "`ENCODING` depends only on the value": "encoding-by-value",
@@ -22,7 +22,7 @@ REDIS = {
         "`DEBUG` cannot be enabled": "debug",
         "`PFCOUNT` stores no count": "hyperloglog-bytes",
         "PFDEBUG": "hyperloglog-tests",
-        "MIGRATE. That of Redis": "migrate",
+        "A node has no MIGRATE": "migrate",
         "but their bytes differ": "dump-bytes",
         "FUNCTION, FCALL, FCALL_RO, SWAPDB and MODULE": "functions swapdb modules",
         "LOLWUT": "lolwut",
@@ -31,21 +31,22 @@ REDIS = {
         "SCRIPT DEBUG": "diagnostics",
         "SHUTDOWN, REPLICAOF": "shutdown replication",
         "CLUSTER LINKS": "cluster-control"},
-    "LIMITS.md": {
-        "8192 bytes for Redis clients": "key-of-8192",
-        "| string | 64 MiB": "value-of-64-mib",
+    "use/LIMITS.md": {
+        "key, for Redis clients | 8192 bytes": "key-of-8192",
+        "string, for Redis clients | 64 MiB": "value-of-64-mib",
         "entry of a stream | 1023 KiB": "element-of-1-mib",
+        "| working memory | a quarter of `memory`": "script-limits"},
+    "reference/LIMITS.md": {
         "the year 10889": "expiry-of-48-bits",
-        "| name | 128 bytes": "name-of-128",
-        "for the working memory of commands and scripts": "script-limits",
-        "Inline, 65 words": "inline-of-65"},
-    "SCRIPTS.md": {
+        "name of a connection | 128 bytes": "name-of-128",
+        "words of an inline command | 65": "inline-of-65"},
+    "reference/LUA.md": {
         "There are no `coroutine`, `loadstring`": "script-names",
         "not `FLUSHALL`, `INFO`": "script-commands",
         "keeps even one that does not compile": "script-exists"}}
 
 MEMCACHED = {
-    "MEMCACHED.md": {
+    "reference/MEMCACHED.md": {
         "`1.6.18-slipring-": "version-text",
         "timestamps that are unique only per key": "cas-is-a-version",
         "A touch that changes the expiry": "touch-renews-cas",
@@ -64,12 +65,13 @@ MEMCACHED = {
         "a value that is cut off or too large": "truncated-data oversized-data",
         "ignored after an error or `quit`": "error-ends-the-datagram quit-ends-the-datagram",
         "the flag `b` is refused": "meta-binary-key"},
-    "LIMITS.md": {
-        "with 64 operations": "operations-limit operations-limit-of-commands operations-limit-of-packets",
-        "2048 bytes, but 1 MiB for the keys of `get`": "line-length get-line-length"}}
+    "reference/LIMITS.md": {
+        "operations in a UDP request | 64": "operations-limit operations-limit-of-commands operations-limit-of-packets",
+        "line of `get` or `gat` | 1 MiB": "get-line-length",
+        "any other line | 2048 bytes": "line-length"}}
 
 
 def documented(pages):
     """The sorted names of the deviations whose words are on their page."""
     return sorted(name for page, places in pages.items() for words, names in places.items()
-                  if words in " ".join((USE / page).read_text().split()) for name in names.split())
+                  if words in " ".join((DOC / page).read_text().split()) for name in names.split())

@@ -1,7 +1,7 @@
 """The same commands to memcached 1.6.18 and to a Slipring node, and the same replies.
 
 Random conversations print their seed; one that fails is cut down to the shortest that
-still does. What differs on purpose is in DEVIATIONS and in doc/use/MEMCACHED.md, and
+still does. What differs on purpose is in DEVIATIONS and in doc/reference/MEMCACHED.md, and
 is tested for being there.
 
     make differential

@@ -1,6 +1,6 @@
 """The same commands to Redis 7.4 and to a Slipring node, and the same bytes back.
 
-Random streams print their seed. What differs on purpose is in resp_deviations.py and in doc/use/REDIS.md, and is
+Random streams print their seed. What differs on purpose is in resp_deviations.py and in DIFFERENCES.md, and is
 tested for being there.
 
     make differential
@@ -545,8 +545,8 @@ def test_the_document_names_every_command_that_is_not_spoken(pair):
             yield command[0]
             yield from (sub[0] for sub in command[9])
 
-    with open(f"{resp_ends.ROOT}/doc/use/REDIS.md") as file:
-        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Differences")[0]))
+    with open(f"{resp_ends.ROOT}/doc/reference/DIFFERENCES.md") as file:
+        words = set(re.findall(r"[A-Z][A-Z_-]+", file.read().partition("# Missing commands")[2].partition("# Commands of later")[0]))
     spoken = set(told(pair.node))
     for name in told(pair.redis):
         container, _, subcommand = name.upper().partition("|")

@@ -1,6 +1,6 @@
 """Scripts of locks and counters, run by Lua and by the recognizer that replaces it in a cluster with older members.
 
-The libraries are those that doc/use/SCRIPTS.md names; their scripts stand here as what they do, not as they are spelt.
+The libraries are those that LUA.md names; their scripts stand here as what they do, not as they are spelt.
 """
 import re
 
@@ -343,6 +343,6 @@ def test_a_script_is_answered_after_it_was_forgotten(pair):
 
 
 def test_the_document_names_these_libraries():
-    with open(f"{resp_ends.ROOT}/doc/use/SCRIPTS.md") as file:
+    with open(f"{resp_ends.ROOT}/doc/reference/LUA.md") as file:
         listed = re.findall(r"`([\w.-]+)`", file.read().partition("That covers:")[2])
     assert sorted(listed) == sorted([*LIBRARIES, "django-redis", "aspnetcore", *(name for name in LIMITERS if re.fullmatch("rate-[a-z-]+|limits", name))])

@@ -439,7 +439,7 @@ judge_one(struct sim *sim, struct client *client, const struct command *command,
 		wrong(sim, client, command, answer.text);
 }
 
-/* What follows one read of a watched key. It must have been there when WATCH came: what is missing has no version (doc/use/REDIS.md). */
+/* What follows one read of a watched key. It must have been there when WATCH came: what is missing has no version (DIFFERENCES.md). */
 static void
 judge_compared(struct sim *sim, struct client *client, const struct command *queued, const struct command *exec)
 {

@@ -1,7 +1,6 @@
 """doc/start/TOUR.md, walked: each command of its console blocks is run in one shell, in order, and must print what the page shows.
 
-`…` stands for anything within a line, a line of only `…` for any number of lines. The tour needs the default lab
-and its ports; where they are in use it is skipped.
+The tour needs the default lab and its ports; where they are in use it is skipped.
 """
 import glob
 import os
@@ -13,37 +12,11 @@ import uuid
 
 import pytest
 
+import transcript
 from rack import ROOT, need_root
 
-TOUR = os.path.join(ROOT, "doc/start/TOUR.md")
+TOUR = "doc/start/TOUR.md"
 LONGEST = 90  # seconds for one command
-
-
-def steps():
-    """[(line, command, [expected lines])]"""
-    found, inside = [], False
-    with open(TOUR) as f:
-        for number, line in enumerate(f.read().splitlines(), 1):
-            if line.startswith("```"):
-                inside = line == "```console"
-            elif inside and line.startswith("$ "):
-                found.append((number, line[2:], []))
-            elif inside and line.startswith("> "):
-                found[-1] = (found[-1][0], found[-1][1] + "\n" + line[2:], [])
-            elif inside and found:
-                found[-1][2].append(line)
-    return found
-
-
-def pattern(expected):
-    """A regular expression for the output."""
-    text = ""
-    for line in expected:
-        if line.strip() == "…":
-            text += r"(?:.*\n)*"
-        else:
-            text += r".*?".join(re.escape(part) for part in line.split("…")) + r"\n"
-    return text
 
 
 class Shell:
@@ -101,21 +74,9 @@ def shell():
 
 
 def test_the_tour_holds(shell):
-    assert len(steps()) > 20
-    for number, command, expected in steps():
-        said, _ = shell.run(command)
-        said += "" if said.endswith("\n") or not said else "\n"
-        assert re.fullmatch(pattern(expected), said), \
-            f"doc/start/TOUR.md:{number}: $ {command}\nshown:\n" + "\n".join(expected) + f"\nfound:\n{said}"
+    steps = transcript.steps(TOUR)
+    assert len(steps) > 20
+    for step in steps:
+        transcript.check(step, shell.run(step.command)[0])
     # Nodes that were started by hand keep their things where an installed one does.
     assert not [path for path in glob.glob("/run/slipring/**", recursive=True) if re.search(r"/node-[ab]\b", path)]
-
-
-def test_a_step_that_says_something_else_is_found():
-    """The comparison itself: neither another word nor a line more or less passes."""
-    shown = ["{", '  "epoch": …,', "…", "}"]
-    assert re.fullmatch(pattern(shown), '{\n  "epoch": 17,\n  "a": 1,\n  "b": 2\n}\n')
-    assert re.fullmatch(pattern(shown), '{\n  "epoch": 17,\n}\n')
-    assert not re.fullmatch(pattern(shown), '{\n  "epoch": 17\n}\n')
-    assert not re.fullmatch(pattern(shown), '{\n  "epoch": 17,\n}\nmore\n')
-    assert not re.fullmatch(pattern(["world"]), "wor.d\n") and not re.fullmatch(pattern([]), "surprise\n")

@@ -3,7 +3,7 @@
  *
  * Purpose: the 8-byte UDP frame header, the command grammar, and the replies
  *   in memcached 1.6.18's wording; several commands a datagram are answered as
- *   one reply stream cut into datagrams. doc/use/MEMCACHED.md lists what differs.
+ *   one reply stream cut into datagrams. doc/reference/MEMCACHED.md lists what differs.
  * Threads: any; no state but the caller's. Memory: borrowed; no copies of keys or values.
  * Invariants: 1. The same payload parses into the same requests on every worker,
  *   relative expiries apart. 2. Requests of one command share text_at and follow

@@ -201,7 +201,7 @@ def test_the_library_needs_the_c_library_that_the_manual_names(archive, tmp_path
     unpack(archive, top := tmp_path / "top")
     needed = run("objdump", "-T", *top.glob("lib/**/libslipring.so.0"), *top.glob("lib/sodium/*"))
     newest = max(map(int, re.findall(r"GLIBC_2\.(\d+)", needed)))
-    assert f"glibc 2.{newest} or later" in pathlib.Path(rack.ROOT, "doc/start/INSTALL.md").read_text()
+    assert f"glibc 2.{newest} or later" in pathlib.Path(rack.ROOT, "doc/reference/BUILDING.md").read_text()
 
 
 def test_a_copied_command_says_what_is_wrong(archive, tmp_path):

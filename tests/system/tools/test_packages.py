@@ -84,19 +84,18 @@ def client(root, wire, script, **environment):
 
 
 def first_minutes():
-    """Returns {language: its code blocks} for the README's tutorial, and for the library's page with the lab's node."""
-    text = pathlib.Path(rack.ROOT, "README.md").read_text().split("## On a virtual card")[1].split("\n## ")[0]
+    """Returns {language: its code blocks} for the tour's first section, and for the library's page with the lab's node."""
+    text = pathlib.Path(rack.ROOT, "doc/start/TOUR.md").read_text().split("## One node")[1].split("\n## ")[0]
     text += pathlib.Path(rack.ROOT, "doc/use/LIBRARY.md").read_text().replace('"localhost"', '"n1"')
     blocks = {}
     for language, code in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S):
-        if not language or language not in blocks:  # of programs, only the first needs no other package
-            blocks[language] = blocks.get(language, "") + code
+        blocks.setdefault(language, code)  # of programs, only the first needs no other package
     return blocks
 
 
 def walk_the_first_minutes(root, wire, tmp_path, prefix, libdir):
     blocks = first_minutes()
-    commands = re.findall(r"^scripts/lab exec (.*?)(?: +#.*)?$", blocks[""], re.M)
+    commands = re.findall(r"^\$ scripts/lab exec (.*?)(?: +#.*)?$", blocks["console"], re.M)
     assert len(commands) > 10
     outputs = {}
     for command in commands:  # third-party clients run from this machine, not from the chroot

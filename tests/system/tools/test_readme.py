@@ -6,23 +6,20 @@ import shlex
 
 from nodes import BUILD, ROOT
 from test_sockets_start import as_user
+from transcript import block
 
 # Without root, the Makefile builds, and then calls scripts/local-nodes in these ways.
 MAKE = """set -e
 make() {
     case $* in
     run) local-nodes up ;;
-    "cluster NODES=3") local-nodes up 3 3 ;;
+    cluster\\ *) (export NODES=5 RF=3 WRITERS= "${@:2}"; local-nodes up $NODES $RF $WRITERS) ;;
     stop) local-nodes down ;;
     *) return 1 ;;
     esac >/dev/null
 }
 mkdir build; ln -s ../bin build/release
 """
-
-
-def block(page, language):
-    return re.search(f"^```{language}\n(.*?)^```", pathlib.Path(ROOT, page).read_text(), re.M | re.S)[1]
 
 
 def test_the_first_commands():

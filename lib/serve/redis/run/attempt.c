@@ -532,7 +532,7 @@ begin(struct attempt *attempt)
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, attempt->writes);
-	attempt->storage.source.is_reluctant = attempt->is_reluctant;
+	attempt->storage.source.stays_flat = attempt->stays_flat;
 }
 
 enum op_status

@@ -29,63 +29,63 @@ struct string_span {
 	struct byte_range range;
 };
 
-/* Of a HyperLogLog that was counted lately (types/hyperloglog.c). */
+/* The cached cardinality of a recently counted HyperLogLog (types/hyperloglog.c). */
 enum { KNOWN_COUNTS = 4096 };
 struct known_count {
-	uintptr_t value; /* with the version, its address identifies an item */
+	uintptr_t value; /* the value's address, which together with the version identifies an item */
 	uint64_t version;
 	int64_t count;
 };
 
-/* Each worker has one, and another for long steps. */
+/* One try to execute a step. Each worker has one struct attempt, and a second one for long steps. */
 struct attempt {
 	struct serve *serve;
 	struct write_set *writes;
 	const struct now *now;
 	const struct request *request;
-	struct delegation delegation; /* of that request */
-	struct allowance allowance;   /* the caller sets it; negative: the attempt has ended for that reason */
+	struct delegation delegation; /* the parsed form of a delegated request */
+	struct allowance allowance;   /* the work left, set by the caller; negative: the attempt has run out */
 	struct step_memory memory;
-	struct hold *hold;      /* NULL unless it runs long steps */
+	struct hold *hold;      /* NULL unless this is the attempt for long steps */
 	/* command.c */
 	struct item *lent[LENT_REPLIES_MAX]; /* replies of earlier attempts; further ones are retired */
 	enum { WAIT_NONE, WAIT_TURN, WAIT_MEMORY, WAIT_ENTRIES, WAIT_STEP } wait;
 	struct mail *long_mail; /* the request's, if the request is known to be a long step */
-	uint64_t work;          /* that it has done */
-	uint64_t step_ns;       /* that it has taken as a long step, with the rounds between its slices */
-	uint64_t began_ns;      /* of such a step's first slice, in the attempt that runs it */
-	const struct script_calls *committed_calls; /* of the attempt that has run its scripts, or NULL */
-	uint64_t wanted;        /* bytes of memory that it needed up to its abort */
-	bool has_turn;          /* it may be heavy */
-	bool may_wait;          /* for memory or entries */
-	bool must_run;          /* in this round */
-	bool has_more_work, has_more_memory, has_more_writes; /* a long step would have */
-	bool is_single;         /* it is one command with a handler, which nested.parse has */
-	bool is_long;           /* an earlier one has exceeded `reply` */
-	bool is_reluctant;      /* an earlier one was too large with new pages */
+	uint64_t work;          /* the work that the request has done */
+	uint64_t step_ns;       /* the duration of a long step, including the rounds between its slices */
+	uint64_t began_ns;      /* when the first slice of a long step began, in the attempt that runs the step */
+	const struct script_calls *committed_calls; /* the calls of the attempt that has run the scripts, or NULL */
+	uint64_t wanted;        /* bytes of memory that the attempt needed up to its abort */
+	bool has_turn;          /* the request may do heavy work in this round */
+	bool may_wait;          /* the request may wait for memory or entries */
+	bool must_run;          /* the request cannot be put off to a later round */
+	bool has_more_work, has_more_memory, has_more_writes; /* a long step would have a higher limit */
+	bool is_single;         /* the request is one command with a handler, and nested.parse has its arguments */
+	bool is_long;           /* an earlier attempt exceeded the buffer `reply` */
+	bool stays_flat;        /* an earlier attempt exceeded the step's limits by converting a collection to pages */
 	/* results */
-	bool awaits_pages;      /* with lacks_page: they are being fetched (serve/redis/pages/fetch.h) */
-	bool lacks_page;        /* it has ended for that reason (serve/redis/pages/storage.h) */
-	bool lacks_memory;      /* likewise, for `memory` */
+	bool awaits_pages;      /* with lacks_page: the missing pages are being fetched (serve/redis/pages/fetch.h) */
+	bool lacks_page;        /* the attempt ended because a page is missing (serve/redis/pages/storage.h) */
+	bool lacks_memory;      /* the attempt ended because `memory` was used up */
 	bool needs_handler;     /* the last request is a read that hash_read.h must answer */
-	bool read_staged;       /* it may have seen an uncommitted write */
-	bool has_only_read;     /* it has found its key, and has not even evicted anything */
-	enum step_limit limit;  /* other than work and writes, that has ended it */
-	int64_t data_lead;      /* its work that stored data has caused, minus the rest (limits.h) */
-	int64_t clock_work;     /* that long steps were charged beyond their estimates, in total */
-	uint8_t met_limit;      /* that has failed one of its commands (proto/resp/refusal.h) */
-	bool has_counted;       /* one of its writes has used `counters` */
-	bool flushes;           /* its commit must flush `flush_scope` */
+	bool read_staged;       /* the attempt may have seen an uncommitted write */
+	bool has_only_read;     /* the attempt found its key and changed nothing, not even by an eviction */
+	enum step_limit limit;  /* the limit that ended the attempt, other than those on work and writes */
+	int64_t data_lead;      /* the work that stored data has caused, minus all other work (limits.h) */
+	int64_t clock_work;     /* the total work that long steps were charged beyond their estimates */
+	uint8_t met_limit;      /* the limit that made one of the commands fail (proto/resp/refusal.h) */
+	bool has_counted;       /* one of the writes has used `counters` */
+	bool flushes;           /* the commit must flush `flush_scope` */
 	uint8_t flush_scope;
 	uint32_t last_mark;     /* where the last mark of correction.h ends in the reply; 0: there is none */
-	uint32_t scripts;       /* that it has run */
+	uint32_t scripts;       /* the number of scripts that the attempt has run */
 	uint8_t *reply;         /* VALUE_LEN_MAX bytes */
 	struct writer out;      /* into `reply`, or into the buffer of a long one */
 	uint8_t *out_start;
-	struct long_reply *long_reply; /* that it has begun, or reads a part of */
-	struct item *part_item; /* for the part of a string that it reads, which is then not copied again; or NULL */
+	struct long_reply *long_reply; /* the long reply that the attempt has begun, or reads a part of */
+	struct item *part_item; /* receives the part of a string that is read, to save a copy; or NULL */
 	struct view flat;       /* the last value that attempt_keep() has kept */
-	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for what it publishes (proto/resp/commands/pubsub.h) */
+	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for published messages (proto/resp/commands/pubsub.h) */
 	struct writer collected;
 	struct read_tally tally;
 	struct counters *counters; /* what the writes have counted */
@@ -96,18 +96,18 @@ struct attempt {
 	bool is_in_script;
 	bool acts_on_misses; /* the script or handler that reads may write */
 	bool only_reads;     /* the handler's command is a read */
-	bool reads_to_write; /* it writes its only key, so the level of reads does not apply, as with INCR */
-	uint8_t *workspace;  /* of handlers and large collections; behind it, the reply to a script's command */
-	uint64_t reserved;   /* bytes for each of the two */
-	uint32_t kept;       /* bytes at its start that a handler or a response still needs */
+	bool reads_to_write; /* the command writes its only key, so as with INCR no read level applies */
+	uint8_t *workspace;  /* for handlers and large collections; followed by the reply to a script's command */
+	uint64_t reserved;   /* the size of the workspace, and also of the reply behind it */
+	uint32_t kept;       /* bytes at the workspace's start that a handler or a response still needs */
 	struct storage storage;
 	struct collection nothing; /* what a handler opens after a failure */
 	struct script_vm *vm;
 	struct resp_nested calls;
-	uint8_t page[KEYS_WIDE_MAX]; /* of a listing */
+	uint8_t page[KEYS_WIDE_MAX]; /* one page of a listing of keys */
 	uint32_t span_count;
 	struct string_span spans[FRAME_OPS_MAX];
-	struct accessed accessed;    /* if the delegation takes them */
+	struct accessed accessed;    /* the accessed keys, if the delegation asks for them */
 	struct script_calls called;
 	struct known_count counts[KNOWN_COUNTS];
 };

@@ -335,7 +335,7 @@ execute_long(struct serve *serve, const struct now *now, const struct request *r
 		respond_abort(step, status, response);
 	}
 	history->is_large |= step->lacks_memory;
-	history->is_reluctant = step->is_reluctant;
+	history->stays_flat = step->stays_flat;
 	own->wait = step->wait;
 	own->wanted = step->wanted;
 	own->read_staged = step->read_staged;

@@ -4,9 +4,9 @@
  * Purpose: a client that reads a key and deletes it in one step must get the data or keep it. Redis has none of our
  *   limits, so no limit may fail one command while the others run. Yet clients also send mere batches as transactions,
  *   and those may fall back to several steps if they are too long (proto/resp/delegate/delegate.h).
- * How they are told apart: a command's own text explains an ordinary amount of work, which includes rewriting one
- *   value. Work beyond that, and that of a long reply, is due to stored data. Whichever is more when the step ends is
- *   the cause.
+ * Choosing between the two: each command is expected to take an ordinary amount of work, which includes rewriting one
+ *   value. Work beyond that amount, and the work of a long reply, is attributed to stored data. If stored data has
+ *   caused most of the work when the step ends, the step fails whole. Otherwise the step counts as a batch.
  * Threads: the owner. Memory: part of the attempt.
  */
 #ifndef SERVE_REDIS_RUN_LIMITS_H

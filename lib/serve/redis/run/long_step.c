@@ -169,7 +169,7 @@ run_tries(struct long_step *step)
 	if (!tries_begin(attempt, step->allowed))
 		return OP_STATUS_OVER_LIMIT;
 	attempt->is_long = attempt->delegation.takes_parts && long_reply_has_room(step->serve);
-	attempt->is_reluctant = step->history.is_reluctant;
+	attempt->stays_flat = step->history.stays_flat;
 	do {
 		schedule_check(step);
 		step->paused_bytes = 0;

@@ -23,7 +23,7 @@ tries_begin(struct attempt *attempt, int64_t allowed)
 	attempt->data_lead = 0;
 	attempt->work = 0;
 	attempt->awaits_pages = false;
-	attempt->is_long = attempt->is_reluctant = attempt->lacks_memory = attempt->lacks_page = false;
+	attempt->is_long = attempt->stays_flat = attempt->lacks_memory = attempt->lacks_page = false;
 	attempt->allowance.left = allowed - (int64_t)keys * WORK_PER_REQUEST - (len > ATTEMPT_WORK ? len : 0);
 	if (attempt->allowance.left < 0 ||
 	    (MUTATED(&attempt->serve->config, LONG_EXEC_IN_PASSES) && keys > FRAME_OPS_MAX))
@@ -87,8 +87,8 @@ tries_go_on(struct attempt *attempt, enum op_status status, int64_t allowed)
 		return false;
 	if (limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts && !attempt->is_long)
 		attempt->is_long = true;
-	else if (limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->is_reluctant)
-		attempt->is_reluctant = true; /* a flat value takes less work, and one key */
+	else if (limit == STEP_WITHIN_LIMITS && attempt->storage.source.has_created && !attempt->stays_flat)
+		attempt->stays_flat = true; /* a flat value takes less work, and one key */
 	else if (limit != STEP_LIMIT_REPLY || !attempt->hold || !attempt_widen_blocks(attempt))
 		return false;
 	attempt->work += attempt_spent(attempt, allowed);
