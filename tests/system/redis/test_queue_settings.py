@@ -42,7 +42,7 @@ def work(number):
         until_true '[ -e begun ] && [ $(redis-cli hlen {celery}:unacked) = 4 ]'
         sleep 2; kill $first; sleep 1; touch go; wait $first
         worker &
-        /usr/bin/python3 -B -c 'import jobs, sys; print([jobs.app.AsyncResult(i).get(60) for i in sys.argv[1:]])' $(<ids)
+        /usr/bin/python3 -B -c 'import jobs; print([jobs.app.AsyncResult(i).get(60) for i in input().split()])' <ids
         """)
     assert output == "[0, 1, 2, 3, 4]\n", output
 

@@ -84,7 +84,7 @@ def client(root, wire, script, **environment):
 
 
 def first_minutes():
-    """Returns {language: its code blocks} for the tour's first section, and for the library's page with the lab's node."""
+    """Returns {language: its first block} for the tour's start, and for the library's page with the lab's node."""
     text = pathlib.Path(rack.ROOT, "doc/start/TOUR.md").read_text().split("## One node")[1].split("\n## ")[0]
     text += pathlib.Path(rack.ROOT, "doc/use/LIBRARY.md").read_text().replace('"localhost"', '"n1"')
     blocks = {}
