@@ -45,6 +45,7 @@ def test_all_problems_are_reported_at_once(check, netns):
               "interface e0 has an MTU of 9000, and AF_XDP takes 3506 at most; the node sends no frames beyond 1500: "
               "ip link set dev e0 mtu 1500",
               "there is no interface eth9 here",
+              "warning: the interfaces all send with one MAC address, so the switch must aggregate their ports",
               "worker_cpus: CPU 998 is not one this process may use"]
     assert [problem[:len(want)] for problem, want in zip(problems, wanted)] == wanted
     assert len(problems) == len(wanted)
