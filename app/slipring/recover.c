@@ -23,6 +23,20 @@ number_of(const json_t *object, const char *name)
 	return json_integer_value(json_object_get(object, name));
 }
 
+/* Returns the names of the peers that are dead or suspected. */
+static json_t *
+list_unreached(const json_t *status)
+{
+	json_t *names = json_array(), *peer;
+	size_t index;
+
+	json_array_foreach(json_object_get(status, "peers"), index, peer)
+		if (strcmp(json_text(peer, "status"), "Dead") == 0 ||
+		    strcmp(json_text(peer, "status"), "Suspected") == 0)
+			json_array_append_new(names, json_string(json_text(peer, "node_id")));
+	return names;
+}
+
 static int
 read_status(struct cli *cli, struct control_answer *status)
 {
@@ -70,20 +84,6 @@ has_stopped(const json_t *disks)
 	return json_is_true(json_object_get(disks, "stopped"));
 }
 
-/* By the status before the order: afterwards the nodes that have obeyed are silent, too. */
-static json_t *
-list_unreached(const json_t *status)
-{
-	json_t *names = json_array(), *peer;
-	size_t index;
-
-	json_array_foreach(json_object_get(status, "peers"), index, peer)
-		if (strcmp(json_text(peer, "status"), "Dead") == 0 ||
-		    strcmp(json_text(peer, "status"), "Suspected") == 0)
-			json_array_append_new(names, json_string(json_text(peer, "node_id")));
-	return names;
-}
-
 static void
 report_stop(const struct cli *cli, long long epoch, json_t *unreached)
 {
@@ -111,6 +111,7 @@ command_cluster(struct cli *cli, int argc, char **argv)
 		return cli_fail(cli, EXIT_USAGE, "cluster %s: the only action is stop", argv[0]);
 	if ((code = read_status(cli, &status)) != EXIT_OK)
 		return code;
+	/* Taken before the order, because afterwards the nodes that have obeyed are silent too. */
 	unreached = list_unreached(status.json);
 	control_free(&status);
 	if ((code = order_and_wait(cli, "/cluster/stop", NULL, has_stopped, &status)) == EXIT_OK) {
@@ -141,9 +142,23 @@ print_ranges(const json_t *disks)
 	printf(left > 0 ? " and %lld more\n" : "\n", left);
 }
 
-static int
-explain_dormant(const struct cli *cli, const json_t *disks)
+/* The slots of a node that is down become dormant only after cluster.dead_delay, but may be unavailable before. */
+static void
+print_unreached(const json_t *status)
 {
+	json_t *unreached = list_unreached(status), *name;
+	size_t index;
+
+	json_array_foreach(unreached, index, name)
+		printf("But %s does not answer. `slipring status` shows whether all slots are served.\n",
+		    json_string_value(name));
+	json_decref(unreached);
+}
+
+static int
+explain_dormant(const struct cli *cli, const struct control_answer *status)
+{
+	const json_t *disks = disks_of(status);
 	const bool is_dormant = number_of(disks, "slots_dormant") > 0;
 	const char *advice = json_text(disks, "advice");
 	json_t *node;
@@ -155,6 +170,7 @@ explain_dormant(const struct cli *cli, const json_t *disks)
 	}
 	if (!is_dormant) {
 		printf("No slot is dormant%s%s.\n", advice[0] ? ". Persistence: " : "", advice);
+		print_unreached(status->json);
 		return EXIT_OK;
 	}
 	print_ranges(disks);
@@ -266,8 +282,10 @@ command_recover(struct cli *cli, int argc, char **argv)
 		return code;
 	if (cli->accept_loss)
 		code = accept_loss(cli, &status);
+	else if (is_disputed(disks_of(&status)))
+		code = explain_histories(cli, disks_of(&status));
 	else
-		code = (is_disputed(disks_of(&status)) ? explain_histories : explain_dormant)(cli, disks_of(&status));
+		code = explain_dormant(cli, &status);
 	control_free(&status);
 	return code;
 }

@@ -36,8 +36,9 @@ print_summary(const struct cli *cli, const struct archive *archive, const char *
 	json_t *facts;
 
 	if (strcmp(action, "verify") == 0 && !cli->json) {
-		printf("no damage in %llu blocks with %llu items\n", (unsigned long long)archive->blocks,
-		    (unsigned long long)archive->items);
+		printf("no damage in %llu block%s with %llu item%s\n", (unsigned long long)archive->blocks,
+		    archive->blocks == 1 ? "" : "s", (unsigned long long)archive->items,
+		    archive->items == 1 ? "" : "s");
 		return EXIT_OK;
 	}
 	facts = json_pack("{s:i, s:s, s:s}", "format", ARCHIVE_VERSION, "begun", format_date(archive->begun_ms, begun),

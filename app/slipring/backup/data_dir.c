@@ -279,9 +279,10 @@ verify(struct cli *cli, struct log_reader *reader)
 	if (cli->json)
 		return json_print(json_pack("{s:s, s:I, s:I, s:I}", "state", state_of(&reader->manifest), "blocks",
 		    (json_int_t)survey.blocks, "sets", (json_int_t)survey.sets, "deletes", (json_int_t)survey.deletes));
-	printf("no damage in %llu blocks with %llu sets and %llu deletes; state: %s\n",
-	    (unsigned long long)survey.blocks, (unsigned long long)survey.sets, (unsigned long long)survey.deletes,
-	    state_of(&reader->manifest));
+	printf("no damage in %llu block%s with %llu set%s and %llu delete%s; state: %s\n",
+	    (unsigned long long)survey.blocks, survey.blocks == 1 ? "" : "s",
+	    (unsigned long long)survey.sets, survey.sets == 1 ? "" : "s",
+	    (unsigned long long)survey.deletes, survey.deletes == 1 ? "" : "s", state_of(&reader->manifest));
 	return EXIT_OK;
 }
 

@@ -192,7 +192,7 @@ def a_power_loss_is_a_rollback_that_may_empty_the_slots(cluster: Cluster) -> Non
 def slots_wait_for_a_missing_disk_until_the_loss_is_accepted(cluster: Cluster) -> None:
     cluster.settings["persistence.recovery-wait"] = "1h"
     cluster.found()
-    assert cluster.cli("recover").stdout == "No slot is dormant.\n"
+    wait_for(lambda: cluster.cli("recover").stdout == "No slot is dormant.\n", PATIENCE, "no node to be suspected")
     cluster.ask("WAITAOF", 1, 0, 0)
     cluster.cut_power()
     cluster.start(1, 2)
@@ -212,6 +212,14 @@ def slots_wait_for_a_missing_disk_until_the_loss_is_accepted(cluster: Cluster) -
                       PATIENCE)
     assert f"{SLOTS} were rolled back, and 0 were emptied" in result.stdout, result
     cluster.check_items()
+
+
+def recover_names_a_node_that_is_down_before_its_slots_are_dormant(cluster: Cluster) -> None:
+    cluster.settings.update({"cluster.replication-factor": 1, "cluster.dead-delay": "1h"})
+    cluster.found()
+    cluster.nodes[3].process.kill()
+    report = wait_for(lambda: "But n3 does not answer" in (text := cluster.cli("recover").stdout) and text, PATIENCE)
+    assert report.startswith("No slot is dormant")
 
 
 def a_damaged_log_is_kept_until_its_node_is_resynced(cluster: Cluster) -> None:
@@ -323,6 +331,7 @@ SCENARIOS: dict[str, Callable[[Cluster], None]] = {
     "only-log": the_only_log_is_written_again_if_removed_and_kept_if_damaged,
     "full-disk": a_node_with_a_full_disk_leaves_its_slots_to_the_others,
     "single-node": the_directory_of_a_single_node_is_refused,
+    "node-down": recover_names_a_node_that_is_down_before_its_slots_are_dormant,
     "format-2": the_files_of_format_2_are_shown_and_loaded,
 }
 
