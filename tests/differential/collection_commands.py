@@ -94,6 +94,11 @@ class CollectionCommands(StreamCommands, DatedCommands, PlaceCommands):
             return made[:-1]
         return [*made, self.pick(STRAYS)] if chance > 0.97 and made[0] not in NO_STRAYS else made
 
+    def batch(self, count: int) -> list[Command]:
+        """About `count` commands. A SORT stays in the batch of the command that resets Redis' errno for it."""
+        commands = [self.make() for _ in range(count)]
+        return [*commands, self.make()] if self.queued else commands
+
     # Sets
 
     def make_sadd(self) -> Command:

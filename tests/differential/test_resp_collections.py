@@ -86,7 +86,7 @@ def test_random_pipelines(pair, request, proto):
     for done in range(wanted + 300):
         if done >= wanted and not untested:
             break
-        commands = [source.make() for _ in range(source.pick((1, 20, 200)))]
+        commands = source.batch(source.pick((1, 20, 200)))
         untested -= {name_of(args) for args, reply in zip(commands, same(pair, *commands)) if reply[:1] != b"-"}
         compare_contents(pair)
     assert not untested
@@ -98,7 +98,7 @@ def test_random_transactions(pair, request, proto):
     source = source_of(request)
     pair.both("HELLO", proto)
     for _ in range(15):
-        commands = [source.make() for _ in range(source.pick((2, 20, 150)))]
+        commands = source.batch(source.pick((2, 20, 150)))
         commands = [args for args in commands if is_queued(pair, args)] or [["PING"]]
         if source.random.random() < 0.3:  # in a cluster, this makes it run in passes
             commands += [["SADD", f"other{i}", "m"] for i in range(3)]
@@ -117,8 +117,7 @@ def test_random_calls_of_scripts(pair, request, proto):
     pair.both("HELLO", proto)
     for _ in range(8):
         # A map has no order in Lua.
-        commands = [args for args in (source.make() for _ in range(100))
-                    if proto == "2" or not replies_with_long_map(args)]
+        commands = [args for args in source.batch(100) if proto == "2" or not replies_with_long_map(args)]
         calls = [["EVAL", CALL, 1, "{t}", proto, *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)

@@ -82,7 +82,7 @@ def test_random_streams(pair, request):
 def test_random_pipelines(pair, request):
     source = SwitchingCollections(source_of(request))
     for _ in range(12):
-        same(pair, *[source.make() for _ in range(source.pick((20, 400)))], ["FLUSHDB"])
+        same(pair, *source.batch(source.pick((20, 400))), ["FLUSHDB"])
         compare_all_contents(pair)
 
 
@@ -90,7 +90,7 @@ def test_random_pipelines(pair, request):
 def test_random_transactions(pair, request):
     source = SwitchingCollections(source_of(request))
     for _ in range(12):
-        commands = [args for args in (source.make() for _ in range(source.pick((4, 20, 120)))) if is_queued(pair, args)]
+        commands = [args for args in source.batch(source.pick((4, 20, 120))) if is_queued(pair, args)]
         compare(commands, run_transaction(pair.redis, commands), run_transaction(pair.node, commands))
         compare_contents(pair)  # in the database that the transaction has left selected
         compare_all_contents(pair)
@@ -103,7 +103,7 @@ def test_random_scripts(pair, request):
     source = SwitchingCollections(source_of(request))
     for database in USED:
         both_same(pair, "SELECT", database)
-        commands = [source.make() for _ in range(150)]
+        commands = source.batch(150)
         calls = [["EVAL", script, 1, "{t}", source.pick((*USED, "none")), *args] for args in commands]
         compare(commands, pair.redis.ask_all(calls), pair.node.ask_all(calls))
         compare_contents(pair)

@@ -16,7 +16,8 @@ from rack import wait_for
 NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
           "read_repair_enabled", "copies", "persistence", "warnings", "progress", "feature_level", "node_feature_level",
-          "min_feature_level", "databases", "streams", "large_elements", "version", "commit", "unready", "roles"}
+          "min_feature_level", "databases", "streams", "large_elements", "version", "commit", "unready", "roles",
+          "links"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation", "feature_level"}
 
 
@@ -390,7 +391,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
     assert status.pop("version") and status.pop("commit")
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
-                      "unready": [], "roles": None,
+                      "unready": [], "roles": None, "links": [{"interface": "e0", "link": "up", "active": True}],
                       "feature_level": 10, "node_feature_level": 10, "min_feature_level": 0, "databases": 16,
                       "streams": True, "large_elements": True}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1

@@ -144,7 +144,7 @@ migration_report(const struct migration *migration)
 	}
 	printf("%llu stored, counting each time that a key has changed", (unsigned long long)loader->stored);
 	if (loader->left_out.count > 0)
-		printf(", %zu keys left out", loader->left_out.count);
+		printf(", %zu key%s left out", loader->left_out.count, loader->left_out.count == 1 ? "" : "s");
 	if (loader->libraries.count > 0)
 		printf(", functions left out");
 	puts(migration->follows ? "" : ". This was one copy by SCAN: what was written meanwhile may be missing");

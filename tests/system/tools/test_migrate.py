@@ -413,8 +413,8 @@ def test_an_unsupported_key_stops_it_and_so_does_a_full_target(machine):
     target.ask("MSET", "near", "copied", "deleted since", 1)
     result = machine.cli("migrate", *result.stderr.split("repeat with")[1].split(), "--finish", source.url)
     assert "all its keys, except for what was left out" in result.stdout
-    assert "2 keys left out" in succeed(result) and 'key "far" of database 17 is left out' in result.stderr
-    assert target.ask("KEYS", "*") == [b"near"]
+    assert ", 1 key left out" in succeed(result) and 'key "far" of database 17 is left out' in result.stderr
+    assert sorted(target.ask("KEYS", "*")) == [b"", b"near"]
     run_all(source.link, [["SET", i, bytes(1000)] for i in range(30000)])
     result = machine.cli("migrate", "--mirror", "--skip-unsupported", "--finish", source.url)
     assert result.returncode == 4 and "has evicted keys" in result.stderr and "Safe" not in result.stdout
