@@ -183,6 +183,7 @@ Invalid keys, values and times are refused before anything is sent.
 *recover* [*--accept-loss*]
 	Shows the dormant slots, the nodes that they wait for, and for how long; the exit status is
 	1 if there are any. A slot is dormant while no running node is known to have its last writes.
+	If no slot is dormant yet, the command names the nodes that do not answer.
 	With *-L*, *--accept-loss* each of them returns to the newest state on a running node's disk,
 	or is emptied if there is none, and the command reports both counts. This cannot be undone.
 	In mode always with _persistence.on_rollback_ empty, only a disk that was in sync counts.

@@ -202,7 +202,7 @@ api_sha1hex(lua_State *lua)
 	return 1;
 }
 
-/* --- accepted without effect (LUA.md) ------------------------------------------------- */
+/* --- accepted without effect (doc/reference/LUA.md) ----------------------------------- */
 
 static int
 api_log(lua_State *lua)

@@ -1,7 +1,7 @@
 """Takes all nodes down at once and starts them again. What must survive depends on persistence.mode.
 
 A power loss is kill -9 without the files by which a node knows that the page cache has survived
-(doc/operate/PERSISTENCE.md). The nodes must then assume a loss and count a rollback. The logs stay whole, so no
+(doc/reference/RECOVERY.md). The nodes must then assume a loss and count a rollback. The logs stay whole, so no
 acknowledged write may be missing even in mode batch.
 """
 import os

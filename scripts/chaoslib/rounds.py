@@ -123,7 +123,7 @@ class Run:
             bed.wait_until(lambda: why_listings_differ(bed))
         counted = bed.totals() - before
         evictions = self.count_evictions(counted)
-        # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/operate/CLUSTER.md).
+        # A flush ends the eligibility of replicas, so a restart may then empty slots (doc/reference/FAILURES.md).
         emptied = (Flushed in loads and counted[EMPTIED] > 0) or any(outage.empties for outage in self.outages)
         self.await_messages(clients)
         self.check(counted, evictions, emptied)

@@ -163,7 +163,7 @@ fault_clog(struct sim *sim, uint16_t a)
 		}
 }
 
-/* May a node lose its epoch floor? Only when all others have had an epoch in force that is as high as any that it knew of or voted on: doc/operate/CLUSTER.md. */
+/* May a node lose its epoch floor? Only when all others have had an epoch in force that is as high as any that it knew of or voted on: doc/reference/CLUSTERING.md. */
 static bool
 may_forget(const struct sim *sim, uint16_t a)
 {

@@ -4,7 +4,8 @@
  * Purpose: packets of a fixed header, extras, key and value become requests, and responses become packets. What a
  *   reply repeats of its request travels in the request: the opcode in `verb`, the opaque field in `length`. So a
  *   reply needs nothing of the input, which may be gone when a large value went to its item directly.
- * Semantics: memcached 1.6.18's, its texts and its closing of connections included; doc/reference/MEMCACHED.md lists what differs.
+ * Semantics: memcached 1.6.18's, its texts and its closing of connections included; doc/reference/MEMCACHED.md
+ *   lists what differs.
  * Threads: the owner lcore's. Memory: borrowed.
  * Bounds: header, extras and key are buffered (24 + 255 + KEY_LEN_MAX bytes); values are as in the text protocol.
  * Source: memcached 1.6.18 protocol_binary.h and proto_bin.c; docs/BinaryProtocolRevamped of memcached's wiki.

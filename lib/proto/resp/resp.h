@@ -3,7 +3,7 @@
  *   composed.
  *
  * Purpose: Redis' protocol, versions 2 and 3, over a stream (proto/stream.h): strings, collections and keys, and what
- *   clients send besides. Wording and grammar are Redis 7.4's; DIFFERENCES.md lists what differs.
+ *   clients send besides. Wording and grammar are Redis 7.4's; doc/reference/DIFFERENCES.md lists what differs.
  * How: read.c finds a command's arguments; parse.c looks it up in command.def and has its parser make
  *   requests. Composers run when the requests have: in order, a run of requests (those of one command) at a time, and
  *   read the command's arguments again where they need them.

@@ -27,7 +27,7 @@ enum { WRITE_GAP_STEPS = 15, COPIES_PER_SEC_MAX = 30, STEP_MS = 10, PATIENCE_STE
 struct group {
 	struct caller writer, reader;
 	uint32_t keys, padding;
-	long acknowledged; /* the latest generation. One that was only read may be undone (doc/operate/CLUSTER.md) */
+	long acknowledged; /* the latest generation. One that was only read may be undone (doc/reference/FAILURES.md) */
 	long at_read;      /* the same when the reader's request was sent */
 	long possible;     /* scripts that were not refused */
 	uint32_t done;

@@ -44,7 +44,11 @@ def test_the_table_of_atomic_transactions(start, column, setting):
     _, *replies = outputs([f"{environment}make {start}", *requests])
     for row, reply in zip(rows, replies):
         runs = {"atomic": True, "**not atomic**": setting == "default", "refused": False}[row[column]]
-        assert ("(error)" not in reply and "Could not connect" not in reply) if runs else "CROSSSLOT" in reply, row
+        last = reply.splitlines()[-1]  # the result of EXEC, or of the only command
+        if runs:
+            assert "(error)" not in reply and re.fullmatch(r"(\d\) )?\(integer\) \d+|OK", last), (row, reply)
+        else:
+            assert "CROSSSLOT" in last, (row, reply)
 
 
 def test_the_rolling_upgrade_keeps_keys_that_are_only_in_memory():
