@@ -7,7 +7,7 @@
 #ifndef BASE_RELEASE_H
 #define BASE_RELEASE_H
 
-#define SLIPRING_VERSION "0.3.0"
+#define SLIPRING_VERSION "0.4.0"
 
 /* The abbreviated hash, followed by "-modified" if tracked files differed from it; or "unknown". */
 extern const char build_commit[];

@@ -44,7 +44,7 @@ extern "C" {
 #endif
 
 #define SLIPRING_VERSION_MAJOR 0
-#define SLIPRING_VERSION_MINOR 3
+#define SLIPRING_VERSION_MINOR 4
 
 enum {
 	SLIPRING_PORT = 7411,              /* UDP port of worker 0 */

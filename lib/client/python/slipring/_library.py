@@ -9,7 +9,7 @@ from ctypes import POINTER, c_bool, c_char, c_char_p, c_int, c_size_t, c_uint, c
 from enum import IntEnum
 from functools import lru_cache
 
-VERSION_MAJOR, VERSION_MINOR = 0, 3
+VERSION_MAJOR, VERSION_MINOR = 0, 4
 PORT = 7411
 KEY_MAX = 250
 VALUE_MAX = 1 << 20
