@@ -4,12 +4,15 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/defaults.h"
 #include "slipringd/log.h"
 #include "slipringd/usocket.h"
+
+#define PORT_MARK "port:"
 
 static bool has_moved;
 
@@ -20,21 +23,40 @@ is_default(const struct config *config, enum config_key key)
 }
 
 /*
- * Nodes that a script starts together would all find the control socket free. An abstract socket of the same name
- * chooses one of them, and the kernel releases that socket when its process ends.
+ * Binds an abstract socket, which the kernel releases when this process ends. Returns -1 if another process has it.
+ * The mark distinguishes several claims for one control socket.
  */
+static int
+claim(const struct config *config, const char *mark)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	snprintf(address.sun_path + 1, sizeof address.sun_path - 1, "%s%.100s", mark, config->control_socket);
+	if (bind(fd, (struct sockaddr *)&address,
+		(socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + strlen(address.sun_path + 1))) == 0 ||
+	    errno != EADDRINUSE)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+/* Nodes that a script starts together would all find the control socket free, so a claim chooses one of them. */
 static bool
 claim_control_socket(const struct config *config)
 {
-	struct sockaddr_un address = { .sun_family = AF_UNIX };
-	const size_t len = strnlen(config->control_socket, sizeof address.sun_path - 1);
-	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	return claim(config, "") >= 0 && !usocket_is_listening(config->control_socket);
+}
 
-	memcpy(address.sun_path + 1, config->control_socket, len);
-	if (bind(fd, (struct sockaddr *)&address, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len)) != 0 &&
-	    errno == EADDRINUSE)
-		return false;
-	return !usocket_is_listening(config->control_socket);
+/* Whether a node with --port has taken the usual control socket and ports, because it came first. */
+static bool
+has_neighbour_with_port(const struct config *config)
+{
+	const int fd = claim(config, PORT_MARK);
+
+	if (fd >= 0)
+		close(fd);
+	return fd < 0;
 }
 
 /* A real memcached may have the port, or another user's node, whose control socket is elsewhere. */
@@ -60,6 +82,21 @@ are_default_ports_free(const struct config *config)
 	return true;
 }
 
+static bool
+must_move(const struct config *config)
+{
+	/* A node without --port also makes its claim, so that one with --port and a slower start yields to it. */
+	const bool has_claim = claim_control_socket(config);
+
+	/* Beside any other node, a start without --port is more likely a mistake, and is refused. */
+	if (!config->is_exact_port[CONFIG_resp_port])
+		return !has_claim && config->resp_port != 0 && has_neighbour_with_port(config);
+	if (!has_claim || !are_default_ports_free(config))
+		return true;
+	claim(config, PORT_MARK);
+	return false;
+}
+
 static void
 change_default(const struct config *config, enum config_key key, const char *value)
 {
@@ -78,9 +115,7 @@ neighbour_make_room(const struct config *config)
 	/* The nodes of a cluster need names and ports that the others can rely on, which port_offset gives them. */
 	if (config_has_card(config) || config->cluster_enabled || config->port_offset != 0)
 		return false;
-	/* A node without --port also makes its claim, so that one with --port and a slower start yields to it. */
-	const bool has_claim = claim_control_socket(config);
-	if (!config->is_exact_port[CONFIG_resp_port] || (has_claim && are_default_ports_free(config)))
+	if (!must_move(config))
 		return false;
 	snprintf(port, sizeof port, "%u", config->resp_port);
 	snprintf(control_socket, sizeof control_socket, "%s/port-%s.sock", config->run_dir, port);

@@ -4,10 +4,10 @@
  * Purpose: Redis has one port, so its users change only that. A node also has a control socket, a memcached port and
  *   a native port. If another process has one of those, this node moves out of the way: its control socket becomes
  *   run_dir/port-7002.sock, its native port becomes UDP 7002, and it serves no memcached clients. A setting that the
- *   user has given is never changed.
+ *   user has given is never changed. A node without --port moves in the same way, but only for a node with --port.
  * The node_id stays, because it names the data in state_dir. A name that depended on which node started first would
  *   give a node the other one's keys, or none.
- * Threads: main thread, before any other exists. Memory: the environment, and one socket until the process ends.
+ * Threads: main thread, before any other exists. Memory: the environment, and two sockets until the process ends.
  */
 #ifndef SLIPRINGD_NEIGHBOUR_H
 #define SLIPRINGD_NEIGHBOUR_H

@@ -83,7 +83,8 @@ refuses clients until then. Without it a node starts empty.
 
 	A single node with *--port* _N_ also starts if another process has its control socket, its
 	memcached port or its native port. Its control socket is then _port-N.sock_, its native port
-	is _N_, and it serves no memcached clients, unless you have set these yourself.
+	is _N_, and it serves no memcached clients, unless you have set these yourself. A node
+	without *--port* does the same if a node with *--port* has started before it.
 
 *--port-offset* _N_
 	Add _N_ to every port but those of *--port*, *--tls-port* and *-p*, for several nodes on one machine:

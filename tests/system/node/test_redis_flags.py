@@ -110,6 +110,15 @@ def test_nodes_that_differ_only_in_their_port_start_together_and_keep_their_keys
         "another --port", "its own state_dir", "7001.pid", "7003.pid", "4"], output
 
 
+def test_a_plain_node_starts_after_one_with_port_but_only_once():
+    output = as_user("""await() { until redis-cli -p $1 dbsize 2>&1 | grep -qx '[0-9]'; do sleep 0.05; done; }
+        slipringd --port 7002 --memory 32M 2>>log & await 7002
+        slipringd --memory 32M 2>>log & await 6379
+        redis-cli set own plain; redis-cli -p 7002 exists own; slipring -H port-6379 get own; echo
+        slipringd --memory 32M 2>&1 | grep -o 'already running'""")
+    assert output.splitlines() == ["OK", "0", "plain", "already running"], output
+
+
 def test_a_node_with_port_starts_beside_memcached_and_a_plain_one_does_not():
     clients.have("memcached")
     output = as_user("""memcached -l 127.0.0.1 &
