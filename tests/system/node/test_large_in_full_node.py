@@ -86,13 +86,16 @@ def test_a_start_with_half_the_memory_keeps_the_large_values_that_fit(machine, p
         client.execute_command(*write.store())
     fill_with_old(client, 1500, 10_000)
     assert client.save() and all(client.persist(write.key) for write in writes[:6])
+    # 21 values fit. Under `volatile` the load keeps all 45, so evictions leave scattered blocks. The shard tolerates a
+    # sixteenth of those, its defragmentation evicts another sixteenth (defrag.h), and the write needs twice its size.
+    least = 20 if policy == "all" else 16
     for _ in range(2):
         stop(node)
         node, client = start(machine, "batch", QUICK, f"--eviction={policy}")
         assert client.set("new", bytes(2 * MIB), ex=999)
         wait_for(lambda: client.info()["used_memory"] <= 64 * MIB, 30, "a node within its budget")
         counts = [client.execute_command(*write.measure()) / write.count for write in writes]
-        assert set(counts) == {0, 1} and sum(counts) >= 20 and (policy == "all" or all(counts[:6]))
+        assert set(counts) == {0, 1} and sum(counts) >= least and (policy == "all" or all(counts[:6]))
 
 
 def test_a_running_node_shrinks_below_its_large_values_with_an_expiry(machine):
