@@ -391,6 +391,10 @@ chaos-outages: all client ## the same in each persistence.mode, with outages of 
 chaos-large: all client ## large writes in full nodes of unequal size, under each policy; CHAOS_SECONDS (600)
 	@scripts/chaos --large-writes --seconds $(CHAOS_SECONDS) --pieces 6 --jobs $(CHAOS_JOBS)
 
+ENDURANCE_SECONDS ?= 3600
+endurance: all ## a full cluster under changing load for ENDURANCE_SECONDS (3600); its memory must stop growing
+	@scripts/endurance --seconds $(ENDURANCE_SECONDS)
+
 chaos-slice: all client
 	@scripts/chaos --large-writes --seconds 45 --pieces 3
 	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch \
