@@ -8,12 +8,15 @@
  *
  * Both sides must refer to the same absence, or the slot may have been declared empty in between. So they compare the
  *   epoch in which the owner was last in sync. An absence may outlast the owner's process (warm_restart.h).
+ *
+ * Each leader asks by itself for the removal of a silent owner, so the owner may lose its slots in several epochs, and
+ *   see only the last one. The later slots then join the absence that began with the first epoch.
  */
 #include "replication/state.h"
 
 #include <string.h>
 
-enum { IN_DOUBT_MAX = 8 * REPL_SLICE_NAMES };
+enum { IN_DOUBT_MAX = 8 * REPL_SLICE_NAMES, EXTENSION_MS = 5000 };
 
 /* --- absences ------------------------------------------------------------------------------------ */
 
@@ -165,9 +168,18 @@ update_synced_slots(struct replication *repl)
 		}
 }
 
+/* An older absence has used up more of the backlog, and may be one of slots that have merely moved away. */
+static bool
+may_extend(const struct replication *repl, const struct repl_absence *absence, const struct slot_set *lost,
+    const struct repl_absence *fresh)
+{
+	return slot_set_any(&absence->slots) && slot_set_covers(&absence->kept, lost) &&
+	    absence->from >= repl->backlog.first && fresh->begun_ms - absence->begun_ms < EXTENSION_MS;
+}
+
 /*
  * Updates an owner's absence. It was in sync in `had`, and is in `has`. This node sees all writes in `known`. Returns
- * whether a new absence has begun.
+ * whether the owner has left further slots.
  */
 static bool
 update_absence(struct replication *repl, struct repl_absence *absence, const struct slot_set *had,
@@ -181,18 +193,28 @@ update_absence(struct replication *repl, struct repl_absence *absence, const str
 	slot_set_keep_all(&lost, known);
 	slot_set_remove_all(&absence->slots, has);
 	slot_set_keep_all(&absence->slots, known);
-	if (!slot_set_any(&lost))
-		return false;
-	*absence = *fresh;
-	absence->slots = lost;
-	absence->from = backlog_checkpoint(&repl->backlog);
-	return true;
+	slot_set_keep_all(&absence->kept, known);
+	slot_set_keep_all(&absence->kept, &fresh->kept);
+	const bool has_left = slot_set_any(&lost);
+
+	if (has_left && may_extend(repl, absence, &lost, fresh)) {
+		slot_set_add_all(&absence->slots, &lost);
+		absence->added_epoch = fresh->epoch;
+	} else if (has_left) {
+		*absence = *fresh;
+		absence->slots = lost;
+		absence->from = backlog_checkpoint(&repl->backlog);
+		slot_set_keep_all(&absence->kept, had);
+		slot_set_keep_all(&absence->kept, known);
+	}
+	slot_set_keep_all(&absence->kept, has);
+	return has_left;
 }
 
 void
-partial_on_table(struct replication *repl, struct now now, uint64_t former, bool follows)
+partial_on_table(struct replication *repl, struct now now, uint64_t former, const struct replication_table *table)
 {
-	const struct repl_absence fresh = { .epoch = former, .begun_ms = now.wall_ms };
+	struct repl_absence fresh = { .epoch = former, .begun_ms = now.wall_ms };
 	struct slot_set had = repl->synced, known = repl->held;
 	bool gone;
 
@@ -202,6 +224,8 @@ partial_on_table(struct replication *repl, struct now now, uint64_t former, bool
 		partial_forget(repl, &known, FULL_NO_CAUSE);
 		return;
 	}
+	memset(&fresh.kept, 0xff, sizeof fresh.kept);
+	slot_set_remove_all(&fresh.kept, &table->emptied);
 	slot_set_remove_all(&known, &repl->dropped);
 	slot_set_remove_all(&known, &repl->vacated);
 	gone = update_absence(repl, &repl->absence, &had, &repl->synced, &known, &fresh);
@@ -209,7 +233,7 @@ partial_on_table(struct replication *repl, struct now now, uint64_t former, bool
 		repl->absence.cause = FULL_NO_CAUSE; /* it does not explain the resyncs of slots that come later */
 	known = repl->synced;
 	slot_set_keep_all(&known, &had);
-	if (!follows)
+	if (!table->follows)
 		memset(&known, 0, sizeof known);
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
@@ -243,6 +267,13 @@ partial_compose_in_doubt(const struct replication *repl, const struct slot_set *
 	return !out->failed;
 }
 
+/* A leader that shares none of the slots that this node has lost first, names the later epoch. */
+static bool
+is_epoch_of(const struct repl_absence *absence, uint64_t epoch)
+{
+	return epoch == absence->epoch || (epoch != 0 && epoch == absence->added_epoch);
+}
+
 bool
 partial_check_keep(const struct replication *repl, struct now now, const struct slot_set *slots,
     const struct repl_record *request, struct warm_clock *clock, enum full_cause *cause)
@@ -257,7 +288,7 @@ partial_check_keep(const struct replication *repl, struct now now, const struct 
 	if (!(request->flags & REPL_KEEP))
 		*cause = request->message != FULL_NO_CAUSE && request->message < FULL_LEADER_CAUSES ?
 		    (enum full_cause)request->message : FULL_UNRECORDED;
-	else if (absence->epoch != request->message && !MUTATED(&repl->config, ABSENCE_OF_ANY_EPOCH))
+	else if (!is_epoch_of(absence, request->message) && !MUTATED(&repl->config, ABSENCE_OF_ANY_EPOCH))
 		*cause = FULL_OTHER_EPOCH;
 	else if (!partial_compose_in_doubt(repl, slots, &out))
 		*cause = FULL_IN_DOUBT;

@@ -528,7 +528,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 	classify_peers(repl, self);
 	view_note_under_replicated(repl);
 	peers_on_table(repl, now, table->follows);
-	partial_on_table(repl, now, former, table->follows);
+	partial_on_table(repl, now, former, table);
 	reconcile_on_table(repl, self);
 	read_grants_on_table(repl);
 	flushes_on_table(repl);

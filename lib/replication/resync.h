@@ -68,8 +68,8 @@ bool resync_post(struct replication *repl, struct now now, struct repl_peer *pee
 
 /* partial_resync.c, every owner */
 
-/* Updates the absences for a new table. `former`: the former table's epoch. `follows`: this node has missed none. */
-void partial_on_table(struct replication *repl, struct now now, uint64_t former, bool follows);
+/* Updates the absences for a new table. `former`: the former table's epoch. */
+void partial_on_table(struct replication *repl, struct now now, uint64_t former, const struct replication_table *table);
 /* Records the key of a change that this node has made or received. Needed only while repl->recording is set. */
 void partial_record_change(struct replication *repl, const struct change *change);
 /* Records the keys of a worker's writes up to `upto`. Must be called before they are committed. */

@@ -27,6 +27,7 @@ static struct now now;
 static uint64_t epoch;
 static enum named_levels levels; /* of the next table */
 static struct slot_set emptied; /* declared empty before the next table */
+static struct slot_set spared;  /* in the next table, `lacking` stays in sync in these */
 
 static inline int
 start(void **state)
@@ -70,13 +71,15 @@ table_after(uint32_t missed, uint64_t lacking, bool vacant)
 	ring_in_sync_set_all(&in_sync, ring->table.owner_count);
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring->table.owner_count; n++)
-			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking)
+			if (ring->topology.members[ring_owner(&ring->table, (uint16_t)slot, n)].id == lacking &&
+			    !slot_set_has(&spared, (uint16_t)slot))
 				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &in_sync);
 	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true,
 	    .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied,
 	    .levels = levels });
 	memset(&emptied, 0, sizeof emptied);
+	memset(&spared, 0, sizeof spared);
 	replication_on_settled(&repl);
 }
 

@@ -338,6 +338,68 @@ a_partial_resync_keeps_items_and_reports_uncommitted_keys(void **state)
 	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1); /* no items are left to keep */
 }
 
+/* `owner` leaves the in-sync sets of half of its slots. Returns the last epoch in which it was in sync in all. */
+static uint64_t
+lose_half(uint64_t owner)
+{
+	const uint64_t former = epoch;
+
+	memset(&spared, 0x0f, sizeof spared);
+	table(owner, false);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	return former;
+}
+
+static void
+a_leader_resyncs_partially_after_a_removal_in_two_epochs(void **state)
+{
+	uint8_t body[4096];
+
+	(void)state;
+	take_over(0, true);
+	const uint64_t first = lose_half(LEADER);
+
+	take_over(LEADER, false);
+	now.mono_ns += NS_PER_SEC;
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	const struct repl_record clear = next_posted(REPL_CLEAR, body);
+
+	assert_int_equal(clear.flags, REPL_KEEP);
+	assert_int_equal(clear.message, first);
+}
+
+/* The owner may have missed that epoch, and would then keep the items from before it. */
+static void
+slots_that_were_declared_empty_do_not_join_an_earlier_absence(void **state)
+{
+	(void)state;
+	take_over(0, true);
+	memset(&emptied, 0x0f, sizeof emptied);
+	const uint64_t first = lose_half(LEADER);
+
+	table(LEADER, false);
+	assert_int_equal(repl_peer_at(&repl, ring_find_id(&repl.ring->topology, LEADER))->absence.epoch, first + 1);
+}
+
+static void
+an_owner_keeps_its_items_after_a_removal_in_two_epochs(void **state)
+{
+	struct repl_record clear = { .kind = REPL_CLEAR, .run = 9, .flags = REPL_KEEP };
+	uint8_t body[4096];
+
+	(void)state;
+	table(0, true);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	clear.message = lose_half(SELF);
+	table(SELF, false);
+	run_jobs(REPL_JOB_CLEAR, 0, NULL);
+	for (int i = 0; i < 3; i++, clear.message++, clear.run++) { /* a leader may name either of the two epochs */
+		receive_record(LEADER, clear, NULL);
+		assert_int_equal(run_jobs(i < 2 ? REPL_JOB_FORGET : REPL_JOB_CLEAR, 0, NULL), 1);
+		assert_int_equal(next_posted(REPL_CLEARED, body).flags, i < 2 ? REPL_KEEP : 0);
+	}
+}
+
 static void
 a_partial_resync_sends_the_keys_that_the_replica_reports(void **state)
 {
@@ -749,6 +811,9 @@ main(void)
 		TEST(a_flush_applies_only_to_slots_that_its_sender_still_leads),
 		TEST(a_new_leader_repeats_an_uncommitted_flush_and_deadline),
 		TEST(a_partial_resync_keeps_items_and_reports_uncommitted_keys),
+		TEST(a_leader_resyncs_partially_after_a_removal_in_two_epochs),
+		TEST(slots_that_were_declared_empty_do_not_join_an_earlier_absence),
+		TEST(an_owner_keeps_its_items_after_a_removal_in_two_epochs),
 		TEST(a_partial_resync_sends_the_keys_that_the_replica_reports),
 		TEST(a_lost_comparison_does_not_make_a_replica_silent),
 		TEST(writes_do_not_wait_for_a_resynced_node_that_is_gone),
