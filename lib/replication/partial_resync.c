@@ -199,6 +199,7 @@ update_absence(struct replication *repl, struct repl_absence *absence, const str
 
 	if (has_left && may_extend(repl, absence, &lost, fresh)) {
 		slot_set_add_all(&absence->slots, &lost);
+		absence->added = lost;
 		absence->added_epoch = fresh->epoch;
 	} else if (has_left) {
 		*absence = *fresh;
@@ -267,11 +268,14 @@ partial_compose_in_doubt(const struct replication *repl, const struct slot_set *
 	return !out->failed;
 }
 
-/* A leader that shares none of the slots that this node has lost first, names the later epoch. */
+/*
+ * A leader that shares none of the slots that this node has lost first names the later epoch. That epoch does not count
+ * for the other slots, in which the false claim of an earlier release may have listed this node as in sync.
+ */
 static bool
-is_epoch_of(const struct repl_absence *absence, uint64_t epoch)
+is_epoch_of(const struct repl_absence *absence, const struct slot_set *slots, uint64_t epoch)
 {
-	return epoch == absence->epoch || (epoch != 0 && epoch == absence->added_epoch);
+	return epoch == absence->epoch || (epoch == absence->added_epoch && slot_set_covers(&absence->added, slots));
 }
 
 bool
@@ -288,7 +292,7 @@ partial_check_keep(const struct replication *repl, struct now now, const struct 
 	if (!(request->flags & REPL_KEEP))
 		*cause = request->message != FULL_NO_CAUSE && request->message < FULL_LEADER_CAUSES ?
 		    (enum full_cause)request->message : FULL_UNRECORDED;
-	else if (!is_epoch_of(absence, request->message) && !MUTATED(&repl->config, ABSENCE_OF_ANY_EPOCH))
+	else if (!is_epoch_of(absence, slots, request->message) && !MUTATED(&repl->config, ABSENCE_OF_ANY_EPOCH))
 		*cause = FULL_OTHER_EPOCH;
 	else if (!partial_compose_in_doubt(repl, slots, &out))
 		*cause = FULL_IN_DOUBT;

@@ -212,7 +212,8 @@ struct repl_absence {
 	uint64_t epoch, from;   /* the last epoch in which it was in sync; the backlog's position at that time */
 	uint64_t begun_ms;      /* by this node's wall clock */
 	struct slot_set kept;   /* the owner has stayed in sync in these since `epoch`, and none was declared empty */
-	uint64_t added_epoch;   /* like `epoch`, for the slots that were last added from `kept`; 0: none were */
+	struct slot_set added;  /* the slots that have last moved from `kept` to `slots`, */
+	uint64_t added_epoch;   /* and the last epoch in which the owner was in sync in those */
 	uint8_t cause;          /* enum full_cause: why slots were taken out of `slots` last */
 	bool is_restored;       /* it is that of an earlier process of this node (warm_restart.h), */
 	uint8_t complete_under; /* which was complete under this policy */

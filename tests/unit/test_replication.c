@@ -393,11 +393,14 @@ an_owner_keeps_its_items_after_a_removal_in_two_epochs(void **state)
 	clear.message = lose_half(SELF);
 	table(SELF, false);
 	run_jobs(REPL_JOB_CLEAR, 0, NULL);
-	for (int i = 0; i < 3; i++, clear.message++, clear.run++) { /* a leader may name either of the two epochs */
-		receive_record(LEADER, clear, NULL);
-		assert_int_equal(run_jobs(i < 2 ? REPL_JOB_FORGET : REPL_JOB_CLEAR, 0, NULL), 1);
-		assert_int_equal(next_posted(REPL_CLEARED, body).flags, i < 2 ? REPL_KEEP : 0);
-	}
+	receive_record(LEADER, clear, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_FORGET, 0, NULL), 1);
+	assert_int_equal(next_posted(REPL_CLEARED, body).flags, REPL_KEEP);
+	clear.run++;
+	clear.message++; /* in the second epoch, this node was in sync in only half of the leader's slots */
+	receive_record(LEADER, clear, NULL);
+	assert_int_equal(run_jobs(REPL_JOB_CLEAR, 0, NULL), 1);
+	assert_int_equal(next_posted(REPL_CLEARED, body).flags, 0);
 }
 
 static void
