@@ -168,7 +168,20 @@ update_synced_slots(struct replication *repl)
 		}
 }
 
-/* An older absence has used up more of the backlog, and may be one of slots that have merely moved away. */
+static bool
+owns_any(const struct replication *repl, const struct repl_peer *peer, const struct slot_set *slots)
+{
+	const struct ring_table *table = &repl->ring->table;
+	const uint16_t position = ring_find_id(&repl->ring->topology, peer->id);
+
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+		for (unsigned n = 0; slot_set_has(slots, slot) && n < ring_places(table, slot); n++)
+			if (ring_owner(table, slot, n) == position)
+				return true;
+	return false;
+}
+
+/* An older absence has used up more of the backlog, so a new one has the better chance. */
 static bool
 may_extend(const struct replication *repl, const struct repl_absence *absence, const struct slot_set *lost,
     const struct repl_absence *fresh)
@@ -239,6 +252,9 @@ partial_on_table(struct replication *repl, struct now now, uint64_t former, cons
 	for (uint16_t i = 0; i < repl->peer_count; i++) {
 		struct repl_peer *peer = &repl->peers[i];
 
+		/* The peer counts slots that have moved away as no absence, so no later one may join those. */
+		if (slot_set_any(&peer->absence.kept) && !owns_any(repl, peer, &peer->absence.slots))
+			memset(&peer->absence.kept, 0, sizeof peer->absence.kept);
 		gone |= update_absence(repl, &peer->absence, &peer->was_synced, &peer->synced_slots, &known, &fresh);
 	}
 	update_recorded_slots(repl);
