@@ -174,7 +174,7 @@ owns_any(const struct replication *repl, const struct repl_peer *peer, const str
 	const struct ring_table *table = &repl->ring->table;
 	const uint16_t position = ring_find_id(&repl->ring->topology, peer->id);
 
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
+	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; slot_set_has(slots, slot) && n < ring_places(table, slot); n++)
 			if (ring_owner(table, slot, n) == position)
 				return true;
