@@ -220,7 +220,8 @@ def test_hot_collections_survive_a_slow_resync_into_a_full_cache(machine):
         job = pool.submit(keep_busy)
         try:
             cluster.nodes[1].kill()
-            cluster.start(1)
+            # With equal memory, the leaders' evictions could free enough, and the node would evict nothing itself.
+            cluster.start(1, options=("--memory=56M",))
             wait_for(lambda: pages(machine) > 200, PATIENCE, "the first pages")
             assert all(cluster.cli("pause", node=node).returncode == 0 for node in (2, 3))
             wait_for(lambda: cluster.client(1).info()["evicted_keys"], PATIENCE, "a full node")
