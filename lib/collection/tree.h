@@ -10,6 +10,8 @@
  *   larger than a page has a leaf to itself.
  * Threads: one worker. Memory: the workspace.
  * Bounds: a page has at most VALUE_LEN_MAX bytes, and a tree TREE_LEVELS_MAX levels. Beyond them: FAULT_TOO_LARGE.
+ *   An inner page must hold five separators before it can be split. So keys that have more than their first 200 KiB in
+ *   common may exceed the first bound.
  */
 #ifndef COLLECTION_TREE_H
 #define COLLECTION_TREE_H

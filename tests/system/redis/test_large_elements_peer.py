@@ -9,6 +9,7 @@ from large_strings import MIB, MOST, PAGE, Error, brief, noise
 
 HASHES, LISTS, SORTED_SETS = ["{t}h", "{t}i"], ["{t}l", "{t}m"], ["{t}y", "{t}z"]
 STEM = MIB - 1024 - 13  # the shortest member with overflow pages
+COMMON = 200 * 1024 - 1  # the longest beginning that members with equal scores may have in common
 FIELDS = ["a", "b", "c", ""]
 NOISE = noise(4 * MIB)
 FAR = 1 << 42
@@ -50,13 +51,13 @@ class Commands:
 
 
 class SortedSetCommands:
-    """Some members begin like a large one, but no two large ones have the same stem."""
+    """Some members begin like a large one, as far as that is allowed."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)
         sizes = [STEM, STEM + 1, MIB - 30, MIB, MIB + 1, 129 * PAGE, 2 * MIB]
         self.members = [NOISE[start:start + size] for start, size in enumerate(sizes)]
-        self.members += [NOISE[:STEM - 1], NOISE[2:STEM + 1], NOISE[3:15], b"", b"m"]
+        self.members += [NOISE[:COMMON], NOISE[2:COMMON + 2].ljust(STEM - 1), NOISE[3:15], b"", b"m"]
 
     def next(self):
         choose = self.random.choice
@@ -201,3 +202,21 @@ def test_two_members_with_one_stem_are_refused(pair):  # noqa: F811
             assert "must differ" in link.ask(*words), brief(words)
     pair.same(["ZRANGE", "{t}y", 0, -1], ["EXISTS", "{t}new"],
               ["MULTI"], ["ZREM", "{t}y", one], ["ZADD", "{t}y", 1, other], ["EXEC"], ["ZRANGE", "{t}y", 0, -1])
+
+
+def test_members_with_equal_scores_may_begin_alike(pair):  # noqa: F811
+    members = [NOISE[:COMMON] + bytes([i]) + NOISE[:i * 30000] for i in range(40)]
+    random.Random(os.environ["TEST_SEED"]).shuffle(members)
+    for member in members:
+        assert pair.same(["ZADD", "{t}y", 1, member]) == [1]
+    pair.same(["ZUNIONSTORE", "{t}z", 1, "{t}y"], ["ZRANGE", "{t}z", 0, -1], ["ZREM", "{t}y", *members[::2]],
+              ["ZRANGE", "{t}y", 0, -1])
+
+
+def test_members_with_equal_scores_and_a_longer_common_beginning_are_refused(pair):  # noqa: F811
+    members = [NOISE[:3 * COMMON] + bytes([i]) for i in range(6)]
+    pair.same(["ZADD", "z", *[word for score, member in enumerate(members) for word in (score, member)]])
+    for link in pair.links:
+        reply = link.ask("ZADD", "z", *[word for member in members for word in (9, member)])
+        assert "200 KiB if their scores are equal" in reply
+    pair.same(["ZRANGE", "z", 0, -1, "WITHSCORES"])
