@@ -78,6 +78,7 @@ struct pending {
 	uint8_t key_at;       /* where in wire the key starts */
 	uint8_t op;           /* enum op */
 	uint8_t tries;        /* times sent */
+	uint8_t questions;    /* unanswered sends that only ask for the owner's boot */
 	uint16_t boot;        /* of the owner when it was sent; 0 not sent, or not known */
 	uint16_t cookie_boot; /* of the cookie of all sends since exposed_ns; 0: they differ, or took a detour */
 	uint8_t said;         /* enum op_status that asks for the operation again: BUSY and the like; 0 none */

@@ -139,6 +139,7 @@ on_result(struct path *path, uint64_t sequence, const struct native_result *resu
 		lane->handle->counters.strays++;
 		return;
 	}
+	pending->questions -= pending->questions > 0;
 	if (status != SLIPRING_OWNER_TIMEOUT) /* which took as long as somebody's patience */
 		measured(path, pending, now_ns);
 	if (status == SLIPRING_BUSY)
@@ -206,6 +207,7 @@ on_refusal(struct path *path, const struct native_header *header, const struct a
 
 		if (!pending)
 			continue;
+		pending->questions -= pending->questions > 0;
 		/* One denied operation refuses its whole frame, so each operation of the frame is sent apart. */
 		if (splits && pending->shared) {
 			pending->alone = pending->turned = true;

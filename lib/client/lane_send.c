@@ -13,8 +13,7 @@
 static uint16_t
 boot_for(const struct lane *lane, const struct pending *pending)
 {
-	bool fresh = pending->tries == 0 || (pending->clean && pending->refused);
-	uint16_t boot = fresh && !pending->told ? lane->boot : pending->boot;
+	uint16_t boot = !pending_perhaps_executed(pending) && !pending->told ? lane->boot : pending->boot;
 
 	if (!op_is_once((enum op)pending->op))
 		return 0;
@@ -26,15 +25,18 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 {
 	struct slipring *handle = lane->handle;
 	const struct pending *first = pending_at(lane, frame);
+	const bool is_fresh = !pending_perhaps_executed(pending), is_question = boot == NATIVE_BOOT_NOBODY;
 
-	pending->clean = pending->tries == 0 || (pending->clean && pending->refused);
+	/* The late refusal of a question would pass for that of this send, which may be executed meanwhile. */
+	pending->clean = is_fresh && (is_question || pending->questions == 0);
+	pending->questions += is_question && pending->questions < UINT8_MAX;
 	pending->strayed |= !pending->clean && pending->via != lane->path->node;
 	pending->via = lane->path->node;
 	restart_note_send(lane, pending, now_ns);
-	if (pending->clean)
+	if (is_fresh)
 		pending->epoch = handle->epoch;
 	/* Nobody executes for a boot that nobody has. */
-	pending->refused = boot == NATIVE_BOOT_NOBODY;
+	pending->refused = is_question;
 	pending->turned = false;
 	pending->tries += pending->tries < UINT8_MAX;
 	pending->sent_ns = now_ns;
@@ -43,7 +45,7 @@ slot_sent(struct lane *lane, struct pending *pending, uint64_t frame, uint16_t b
 	    now_ns + path_repeat_ns(handle, lane->path, pending->tries);
 	pending->frame = frame;
 	pending->counter = lane->counter + 1;
-	if (pending->clean && !pending->told)
+	if (is_fresh && !pending->told)
 		pending->boot = lane->boot;
 	if (pending->sequence >= lane->unsent) {
 		lane->unsent = pending->sequence + 1;

@@ -401,11 +401,20 @@ increments_execute_once_whatever_way_they_go(void **state)
 	assert_true(cluster.failovers > 1); /* else nothing was tried */
 }
 
+/* The library acts only while it is polled. */
+static void
+poll_and_sleep(struct fixture *f, unsigned ms)
+{
+	slipring_poll(f->cache, 0);
+	slipring_poll(f->cache, 0);
+	usleep(ms * 1000);
+}
+
 /* Two writes ask for the owner's boot. The second is sent to that boot twice before its own question is answered. */
 static void
 late_answers_about_the_boot_leave_no_outcome_unknown(void **state)
 {
-	static const unsigned pauses_ms[] = { 250, 70, 60, 220 }; /* the library acts only while it is polled */
+	static const unsigned pauses_ms[] = { 250, 70, 60, 220 };
 	struct fixture *f = *state;
 	struct tally tallies[COUNTED_KEYS] = { 0 };
 	const uint32_t owner = owner_of(f, KEY("n0"));
@@ -417,15 +426,46 @@ late_answers_about_the_boot_leave_no_outcome_unknown(void **state)
 	for (unsigned i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++) {
 		if (i < 2)
 			increment(f, tallies, 0);
-		slipring_poll(f->cache, 0);
-		slipring_poll(f->cache, 0);
-		usleep(pauses_ms[i] * 1000);
+		poll_and_sleep(f, pauses_ms[i]);
 	}
 	for (uint32_t node = 0; node < NODES; node++)
 		loopback_order(&f->nodes, "slow %u 0", node + 1);
 	slipring_flush(f->cache);
 	assert_int_equal(tallies[0].ok, 2);
 	assert_int_equal(counted(f, 0), 2);
+}
+
+/* The detour's node regards the owner as dead, and says so only after the write has gone straight to the owner. */
+static void
+a_late_refusal_of_the_question_for_the_boot_does_not_deny_the_write(void **state)
+{
+	struct fixture *f = *state;
+	struct tally tallies[COUNTED_KEYS] = { 0 };
+	const uint32_t owner = owner_of(f, KEY("n0")) + 1, others[] = { owner % NODES + 1, (owner + 1) % NODES + 1 };
+
+	loopback_order(&f->nodes, "cut %u", owner);
+	assert_int_equal(counted(f, 0), 0); /* a read finds a detour, but learns no boot */
+	loopback_order(&f->nodes, "state %u 3", owner);
+	for (unsigned i = 0; i < 2; i++) {
+		loopback_order(&f->nodes, "topology 2 %u", others[i]);
+		loopback_order(&f->nodes, "pause %u", others[i]);
+	}
+	increment(f, tallies, 0);
+	poll_and_sleep(f, 500); /* until the library asks whether the owner is up */
+	loopback_order(&f->nodes, "mend %u", owner);
+	poll_and_sleep(f, 100);
+	loopback_order(&f->nodes, "pause %u", owner);
+	poll_and_sleep(f, 0);
+	for (unsigned i = 0; i < 2; i++)
+		loopback_order(&f->nodes, "wake %u", others[i]);
+	usleep(20 * 1000);
+	poll_and_sleep(f, 0);
+	loopback_order(&f->nodes, "wake %u", owner);
+	slipring_flush(f->cache);
+	loopback_order(&f->nodes, "state %u 1", owner);
+	loopback_order(&f->nodes, "topology 3");
+	follow(f, 3);
+	assert_in_range(counted(f, 0), tallies[0].ok, tallies[0].ok + tallies[0].unknown);
 }
 
 /* The write is overdue while its detour waits for a cookie, which never comes. */
@@ -844,6 +884,7 @@ main(void)
 		{ "increments_execute_once_whatever_way_they_go, on a bad link", increments_execute_once_whatever_way_they_go,
 			setup_lossy, teardown, NULL },
 		CLUSTER(late_answers_about_the_boot_leave_no_outcome_unknown, setup),
+		CLUSTER(a_late_refusal_of_the_question_for_the_boot_does_not_deny_the_write, setup),
 		CLUSTER(a_write_is_retried_when_its_owner_is_back_before_a_detour_works, setup),
 		CLUSTER(increments_execute_once_while_slots_change_hands, setup),
 		{ "increments_execute_once_while_slots_change_hands, on a bad link",
