@@ -65,13 +65,16 @@ class Servers:
         self.processes[number] = start(self.command(number), f"{self.folder}/{number}.log", LIMIT_S,
                                        env={"PATH": os.environ["PATH"]})
 
-    def stop(self, number: int) -> None:
+    def stop(self, number: int, how: int = signal.SIGTERM) -> None:
         """A second signal, as timeout(1) would pass on, cuts a node's handover short."""
-        os.kill(int(output("pgrep", "-P", str(self.processes[number].pid))), signal.SIGTERM)
+        os.kill(int(output("pgrep", "-P", str(self.processes[number].pid))), how)
         self.processes[number].wait(PATIENCE_S)
 
     def kill(self, number: int) -> None:
-        end(self.processes[number], signal.SIGKILL)
+        """A killed server keeps its port until its memory is freed, and the next product needs that port."""
+        if self.processes[number].poll() is None:
+            self.stop(number, signal.SIGKILL)
+        end(self.processes[number])
 
     def await_sync(self) -> None:
         wait_for(lambda: all(self.has_loaded(n) and self.is_in_sync(n) for n in range(self.count)), PATIENCE_S,
