@@ -1,7 +1,8 @@
-"""Compares the persistence modes of a socket node with Redis' AOF and RDB: rates, latencies and load times.
+"""Compares the persistence modes of a socket node with a peer's AOF and RDB: rates, latencies and load times.
 
-The files go into the temporary directory ($TMPDIR). A server's threads may use both CPUs, as may the client, because
-the threads that write would otherwise take turns with the one that serves.
+The peer is Valkey if it is on PATH, and otherwise Redis. The files go into the temporary directory ($TMPDIR). A
+server's threads may use both CPUs, as may the client, because the threads that write would otherwise take turns with
+the one that serves.
 """
 from __future__ import annotations
 
@@ -23,22 +24,24 @@ from harness import (BenchError, end, headline, median, output, program, read, r
 from peers_client import RespClient
 from sockets_part import HOST, free_ports, listens
 
+PEER = "valkey" if shutil.which("valkey-server") else "redis"
+PEER_PROGRAM = shutil.which(f"{PEER}-server")  # its whole path, because the servers get a bare environment
 VALUE_LEN, KEYS, CONNECTIONS, MEMORY = 100, 100000, 100, "1G"
 LOAD_KEYS = (200000, 2000000)
 # Latencies: requests start at a fixed rate on idle connections, so a stall of up to 50 ms holds none of them back.
 LATENCY_KEYS, LATENCY_RATE, LATENCY_CONNECTIONS, LATENCY_SECONDS = 1000000, 10000, 500, 4
-REDIS = {"off": ["--appendonly", "no"], "batch": ["--appendonly", "yes", "--appendfsync", "everysec"],
-         "always": ["--appendonly", "yes", "--appendfsync", "always"], "snapshot": ["--appendonly", "no"]}
-MODES = {"slipring": ("off", "snapshot", "batch", "always"), "redis": ("off", "batch", "always")}
+PEER_OPTIONS = {"off": ["--appendonly", "no"], "batch": ["--appendonly", "yes", "--appendfsync", "everysec"],
+                "always": ["--appendonly", "yes", "--appendfsync", "always"], "snapshot": ["--appendonly", "no"]}
+MODES = {"slipring": ("off", "snapshot", "batch", "always"), PEER: ("off", "batch", "always")}
 # By label: the command, the depth of its pipelines, and the requests of a turn of one second.
 LOADS = {"GET, 16 deep": ("get", 16, 400000), "GET": ("get", 1, 30000), "SET, 16 deep": ("set", 16, 200000),
          "SET": ("set", 1, 30000)}
 
 
 def command_of(product: str, mode: str, folder: str, port: int) -> list[object]:
-    """`product` is slipring, redis, or the folder of another build."""
-    if product == "redis":
-        return ["redis-server", "--bind", HOST, "--port", port, "--dir", folder, "--save", "", *REDIS[mode]]
+    """`product` is slipring, PEER, or the folder of another build."""
+    if product == PEER:
+        return [PEER_PROGRAM, "--bind", HOST, "--port", port, "--dir", folder, "--save", "", *PEER_OPTIONS[mode]]
     daemon = program("slipringd") if product == "slipring" else program("slipringd", product)
     return [daemon, "--config", "/dev/null", "--run-dir", folder, "--state-dir", folder, "--bind", HOST,
             "--memory", MEMORY, "--float-lcores", "--resp.port", port, "--no-memcached.tcp",
@@ -46,7 +49,7 @@ def command_of(product: str, mode: str, folder: str, port: int) -> list[object]:
 
 
 def products(args: Namespace) -> list[str]:
-    return ["slipring", "redis", *builds(args)[1:]]
+    return ["slipring", PEER, *builds(args)[1:]]
 
 
 def connect(port: int) -> RespClient:
@@ -126,7 +129,7 @@ def measure_checkpoints(product: str, args: Namespace) -> dict[str, float]:
                 during = pool.submit(measure_tail, port, args.seconds, "--loaded")
                 while not during.done():
                     if not is_checkpointing(client):
-                        begun += client.ask("BGREWRITEAOF").startswith(b"+")  # Redis may have begun one itself
+                        begun += client.ask("BGREWRITEAOF").startswith(b"+")  # the peer may have begun one
                     time.sleep(0.01)
             turns.append({**{f"{op} at rest": ms for op, ms in at_rest.items()},
                           **{f"{op} during": ms for op, ms in during.result().items()},
@@ -152,14 +155,14 @@ def load_seconds(product: str, keys: int, turns: int) -> float:
 
 
 def part_persistence(args: Namespace) -> dict[str, Any]:
-    if not shutil.which("redis-server") or not shutil.which("redis-benchmark"):
+    if not PEER_PROGRAM or not shutil.which("redis-benchmark"):
         raise BenchError("redis-server or redis-benchmark is not on PATH: run `scripts/deps`")
     rates = measure_rates(args)
     names = list(rates["SET"])
     table([["requests/s", *names]] + [[label, *(f"{rates[label][name]:.0f}" for name in names)] for label in LOADS])
     sizes = [max(1, int(keys * min(1, args.seconds))) for keys in LOAD_KEYS]
     loads = {product: [load_seconds(product, keys, min(3, args.repeat)) for keys in sizes]
-             for product in ("slipring", "redis")}
+             for product in ("slipring", PEER)}
     table([["seconds to start with a snapshot of", *(f"{keys} keys" for keys in sizes)]] +
           [[product, *(f"{seconds:.2f}" for seconds in times)] for product, times in loads.items()])
     tails = {product: measure_checkpoints(product, args) for product in products(args)}
@@ -170,10 +173,10 @@ def part_persistence(args: Namespace) -> dict[str, Any]:
     headline("GET, 16 deep: the slowest mode relative to off",
              min(gets[f"slipring {mode}"] for mode in ("snapshot", "batch", "always")) / gets["slipring off"])
     for op in ("GET", "SET"):
-        headline(f"{op}: p99.9 during a checkpoint, relative to Redis during a rewrite",
-                 tails["slipring"][f"{op} during"] / max(tails["redis"][f"{op} during"], 0.001))
+        headline(f"{op}: p99.9 during a checkpoint, relative to {PEER} during a rewrite",
+                 tails["slipring"][f"{op} during"] / max(tails[PEER][f"{op} during"], 0.001))
     headline("start with ten times the data, relative time", loads["slipring"][1] / loads["slipring"][0])
     headline("SET, 16 deep: batch relative to off", pipelined["slipring batch"] / pipelined["slipring off"])
-    headline("SET: always relative to Redis' always", rates["SET"]["slipring always"] / rates["SET"]["redis always"])
+    headline(f"SET: always relative to {PEER}", rates["SET"]["slipring always"] / rates["SET"][f"{PEER} always"])
     return {"rates": rates, "load_keys": sizes, "load_seconds": loads, "p999_ms": tails,
-            "redis": output("redis-server", "--version")}
+            "peer": output(PEER_PROGRAM, "--version")}

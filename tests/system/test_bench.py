@@ -73,7 +73,8 @@ def test_persistence_measures_every_mode_and_loads_all_keys(programs):
         pytest.skip("needs redis-server and redis-benchmark")
     table = rows(bench("persistence", "--seconds", "0.01", "--repeat", "2"))
     assert len(table["SET"]) == 7 and all(float(rate) > 0 for rate in table["SET"] + table["GET"])
-    assert len(table["slipring batch"]) == len(table["redis batch"]) == 5
+    peer = "valkey" if shutil.which("valkey-server") else "redis"
+    assert len(table["slipring batch"]) == len(table[f"{peer} batch"]) == 5
     assert all(float(seconds) > 0 for seconds in table["slipring"])
 
 
