@@ -37,7 +37,7 @@ defaults_shrink_to_fit_and_given_values_stay(void **state)
 		uint64_t limit_mib, memory_mib, tcp_mib;
 	} cases[] = {
 		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 352, 256, 24 }, { "", 128, 64, 16 },
-		{ "workers: 2\n", 128, 35, 16 }, { CLUSTER, 128, 28, 17 }, { CARD, 128, 42, 17 },
+		{ "workers: 2\n", 128, 35, 16 }, { CARD, 128, 42, 17 },
 		{ "memory: 32M\ntcp:\n  memory: 8M\n", 128, 32, 8 }, { "tcp:\n  out_of_order: 32M\n", 128, 64, 64 },
 	};
 
@@ -62,9 +62,9 @@ the_backlog_grows_with_the_budget_and_counts_toward_the_limit(void **state)
 		config.memory = cases[i].memory_mib * MIB;
 		assert_int_equal(limits_backlog_bytes(&config), cases[i].backlog_mib * MIB);
 	}
-	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 96 + 32, 0);
+	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 144 + 32, 0);
 	assert_int_equal(problems.count, 0);
-	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 96 + 31, 0);
+	fit(CLUSTER "memory: 4G\n", 4096 + 512 + 144 + 31, 0);
 	assert_int_equal(problems.count, 1);
 }
 
@@ -92,7 +92,34 @@ a_tight_limit_gets_a_warning(void **state)
 	fit("memory: 64M\n" CLUSTER, 128, 0);
 	assert_int_equal(problems.errors, 0);
 	assert_problem(0, "f:1:9: memory: 64M may not fit into the limit of 128M");
-	fit("memory: 64M\n" CLUSTER, 168, 0);
+	fit("memory: 64M\n" CLUSTER, 215, 0);
+	assert_int_equal(problems.count, 1);
+	fit("memory: 64M\n" CLUSTER, 216, 0);
+	assert_int_equal(problems.count, 0);
+}
+
+/* The nodes of scripts/endurance, whose peaks exceed these limits. */
+static void
+a_cluster_node_asks_for_room_for_its_peaks(void **state)
+{
+	(void)state;
+	fit("memory: 128M\nworkers: 2\n" CLUSTER, 304, 0);
+	assert_non_null(strstr(problems.list[0].text, "raise the limit to 368M, or set memory to 71M"));
+	fit("memory: 128M\nworkers: 2\n" CLUSTER, 368, 0);
+	assert_int_equal(problems.count, 0);
+	assert_int_equal(config.tcp_memory, 16 * MIB); /* the room is not given to connections */
+}
+
+static void
+the_default_budget_of_a_cluster_node_is_that_of_earlier_releases(void **state)
+{
+	(void)state;
+	fit(CLUSTER, 256, 0);
+	assert_int_equal(config.memory, 142 * MIB);
+	assert_int_equal(problems.errors, 0);
+	assert_problem(0, "memory: 142M may not fit into the limit of 256M");
+	fit(CLUSTER, 432, 0);
+	assert_int_equal(config.memory, 256 * MIB);
 	assert_int_equal(problems.count, 0);
 }
 
@@ -161,6 +188,8 @@ main(void)
 		cmocka_unit_test(the_backlog_grows_with_the_budget_and_counts_toward_the_limit),
 		cmocka_unit_test(a_budget_that_cannot_fit_is_refused),
 		cmocka_unit_test(a_tight_limit_gets_a_warning),
+		cmocka_unit_test(a_cluster_node_asks_for_room_for_its_peaks),
+		cmocka_unit_test(the_default_budget_of_a_cluster_node_is_that_of_earlier_releases),
 		cmocka_unit_test(a_cpu_quota_gets_a_warning_where_it_stalls_the_node),
 		cmocka_unit_test(huge_pages_are_used_where_there_is_room),
 		cmocka_unit_test(a_step_gets_a_quarter_of_the_memory_or_what_the_limit_leaves),

@@ -9,6 +9,8 @@ enum {
 	CARD_MIB = 24,         /* packet buffers of each worker with a card */
 	LOAD_MIB = 16,         /* more for each worker under load */
 	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
+	/* A cluster node's pools and rings stay as large as their peaks. `make endurance` uses all of them. */
+	PEAKS_MIB = 32, PEAKS_WORKER_MIB = 16,
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
 	BACKLOG_PART = 64, BACKLOG_MIB_MAX = 2048, /* the keys that an absent owner has missed */
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
@@ -38,6 +40,12 @@ idle_mib(const struct config *config)
 	return IDLE_MIB + (config->cluster_enabled ? IDLE_CLUSTER_MIB : 0);
 }
 
+static uint64_t
+peaks_mib(const struct config *config)
+{
+	return config->cluster_enabled ? PEAKS_MIB + (uint64_t)config->workers * PEAKS_WORKER_MIB : 0;
+}
+
 /* The overhead of a node under load that does not depend on the budget. */
 static uint64_t
 fixed_mib(const struct config *config)
@@ -48,7 +56,7 @@ fixed_mib(const struct config *config)
 		worker_mib += LOAD_CLUSTER_MIB;
 	if (config_has_card(config))
 		worker_mib += CARD_MIB;
-	return idle_mib(config) + config->workers * worker_mib;
+	return idle_mib(config) + config->workers * worker_mib + peaks_mib(config);
 }
 
 static uint64_t
@@ -92,12 +100,12 @@ limits_ram_bytes(const struct cgroup_limits *limits, uint64_t machine_bytes)
 	return limits->memory_bytes && limits->memory_bytes < machine_bytes ? limits->memory_bytes : machine_bytes;
 }
 
-/* The largest budget that leaves room for load, or the smallest that is allowed. */
+/* The largest budget that leaves room for `rest_mib` and for its own overhead, or the smallest that is allowed. */
 static uint64_t
-fitting_bytes(const struct cgroup_limits *limits, const struct config *config)
+fitting_bytes(const struct cgroup_limits *limits, const struct config *config, uint64_t rest_mib)
 {
 	const struct key *key = &config_schema(0).keys[CONFIG_memory];
-	uint64_t left_mib = spare_mib(limits, fixed_mib(config)), budget_mib = left_mib * SLACK_PART / (SLACK_PART + 1);
+	uint64_t left_mib = spare_mib(limits, rest_mib), budget_mib = left_mib * SLACK_PART / (SLACK_PART + 1);
 
 	left_mib -= growing_mib(config, budget_mib) - budget_mib / SLACK_PART;
 	budget_mib = left_mib * SLACK_PART / (SLACK_PART + 1);
@@ -107,8 +115,11 @@ fitting_bytes(const struct cgroup_limits *limits, const struct config *config)
 static void
 lower_defaults(const struct cgroup_limits *limits, struct config *config)
 {
+	/* The peaks get only a warning: the stored data of 0.3.0 would not fit into a smaller default budget. */
+	const uint64_t rest_mib = fixed_mib(config) - peaks_mib(config);
+
 	if (config->origins[CONFIG_memory].source == SOURCE_DEFAULT)
-		config->memory = clamp(fitting_bytes(limits, config), 0, config->memory);
+		config->memory = clamp(fitting_bytes(limits, config, rest_mib), 0, config->memory);
 	if (config->origins[CONFIG_tcp_memory].source == SOURCE_DEFAULT) {
 		uint64_t extra_mib = spare_mib(limits, mib(config->memory) + loaded_mib(config)) / config->workers;
 		uint64_t bytes = (TCP_MIB + extra_mib) << 20;
@@ -123,7 +134,7 @@ static void
 report_memory(const struct cgroup_limits *limits, const struct config *config, bool warning, struct problems *problems)
 {
 	const struct schema schema = config_schema(0);
-	unsigned long long fitting_mib = mib(fitting_bytes(limits, config));
+	unsigned long long fitting_mib = mib(fitting_bytes(limits, config, fixed_mib(config)));
 	unsigned long long budget_mib = mib(config->memory), rest_mib = loaded_mib(config);
 	char place[PLACE_SIZE] = "", other[48] = "";
 

@@ -143,6 +143,7 @@ def peak_mib(node):
 
 @pytest.mark.parametrize("memory, size", [(64, 14_000_000), pytest.param(256, 30_000_000, marks=pytest.mark.long)])
 def test_large_sets_stay_within_the_limit_that_the_manual_gives(machine, limited, memory, size):
+    """The limit here leaves out the room for the peaks of other features."""
     cluster, limit = make_cluster(machine, "all"), memory * 9 // 8 + 96
     cluster.start(*ALL, options=(f"--memory={memory}M",), wrap=limited(limit))
     cluster.settle()
