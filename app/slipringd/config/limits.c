@@ -9,7 +9,7 @@ enum {
 	CARD_MIB = 24,         /* packet buffers of each worker with a card */
 	LOAD_MIB = 16,         /* more for each worker under load */
 	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
-	/* A cluster node's pools and rings stay as large as their peaks. `make endurance` uses all of them. */
+	/* A cluster node's pools and rings stay as large as their peaks. `make endurance` measures their sum. */
 	PEAKS_MIB = 32, PEAKS_WORKER_MIB = 16,
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
 	BACKLOG_PART = 64, BACKLOG_MIB_MAX = 2048, /* the keys that an absent owner has missed */
