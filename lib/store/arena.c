@@ -89,7 +89,13 @@ struct waiting {
  * Withheld blocks are listed by address, and freed a whole list at a time. In any other order, new items would take
  * some blocks of nearly every slab before it is empty.
  */
-enum { STRIPE_PERIOD = 512, WITHHELD_LISTS = 1021, WITHHELD_SPAN = 128 << 10, FREES_PER_STEP = 2048 };
+enum { WITHHELD_LISTS = 1021, WITHHELD_SPAN = 128 << 10, FREES_PER_STEP = 2048 };
+
+/*
+ * In pages. A slab across the edge of a stripe stays, so a large pool has wide stripes that are far apart. It keeps at
+ * least STRIPES_MIN of them, because its addresses have gaps.
+ */
+enum { STRIPE_PERIOD_MIN = 512, STRIPE_WIDTH = 64, STRIPES_MIN = 32 };
 
 struct withheld {
 	struct withheld *next;
@@ -97,7 +103,8 @@ struct withheld {
 };
 
 struct drain {
-	uint32_t first, width; /* the stripe's pages in each STRIPE_PERIOD */
+	uint32_t first, width; /* the stripe's pages in each period */
+	uint32_t period_mask;
 	uint32_t next_list;    /* to be freed */
 	struct withheld *lists[WITHHELD_LISTS];
 };
@@ -528,7 +535,9 @@ free_block(struct arena *arena, struct waiting *waiting, void *block, int flags)
 bool
 arena_is_drained(const struct arena *arena, const void *memory)
 {
-	return (((uintptr_t)memory >> page_shift) - arena->drain.first) % STRIPE_PERIOD < arena->drain.width;
+	const struct drain *drain = &arena->drain;
+
+	return ((((uintptr_t)memory >> page_shift) - drain->first) & drain->period_mask) < drain->width;
 }
 
 /* Returns false if the free block may be used again. */
@@ -668,13 +677,20 @@ arena_flush(struct arena *arena)
 
 /* A quarter of the free blocks stays for new items. */
 void
-arena_drain_begin(struct arena *arena)
+arena_drain_begin(struct arena *arena, uint64_t most_bytes)
 {
 	struct drain *drain = &arena->drain;
+	uint64_t period = STRIPE_PERIOD_MIN, pool_pages, pages;
 
 	arena_flush(arena);
-	drain->first = (drain->first + drain->width) % STRIPE_PERIOD;
-	drain->width = (uint32_t)(arena_free_bytes(arena) * STRIPE_PERIOD * 3 / 4 / (pool_bytes(&arena->small) + 1));
+	pool_pages = (pool_bytes(&arena->small) >> page_shift) + 1;
+	pages = arena_free_bytes(arena) / 4 * 3;
+	pages = (pages < most_bytes ? pages : most_bytes) >> page_shift;
+	while (pages * period / pool_pages < STRIPE_WIDTH && 2 * period * STRIPES_MIN <= pool_pages)
+		period *= 2;
+	drain->first += drain->width;
+	drain->width = (uint32_t)(pages * period / pool_pages);
+	drain->period_mask = (uint32_t)period - 1;
 	drain->next_list = 0;
 	for (uint32_t class = 0; class < CLASSES; class++)
 		arena->waiting[class].drains = true;

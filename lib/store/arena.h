@@ -118,11 +118,11 @@ uint64_t arena_overhead(const struct arena *arena);
 uint64_t arena_free_bytes(const struct arena *arena);
 
 /*
- * Draining empties slabs (defrag.h). The arena chooses a stripe in every 2 MiB of addresses, narrow enough for the
- * blocks in the stripes to fit into the free blocks outside. Free blocks in a stripe are then withheld from use. That
- * stops for a size class when it has no other free block. All of this is for the owner.
+ * Draining empties slabs (defrag.h). The arena chooses evenly spaced stripes of addresses. They cover about
+ * `most_bytes`, or so much less that their blocks fit into the free blocks outside. Free blocks in a stripe are then
+ * withheld from use. That stops for a size class when it has no other free block. All of this is for the owner.
  */
-void arena_drain_begin(struct arena *arena);
+void arena_drain_begin(struct arena *arena, uint64_t most_bytes);
 bool arena_is_drained(const struct arena *arena, const void *memory);
 /* Like arena_take, but only a free block outside the stripes, in a slab that is active already. */
 void *arena_take_free(struct arena *arena, size_t size) MUST_USE;

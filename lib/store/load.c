@@ -40,16 +40,12 @@ remove_flushed(struct shard *shard, const struct now *now)
 static bool
 defragment(struct shard *shard)
 {
-	const uint64_t gain = shard_arena_limit(shard) / GAIN_PART, active = arena_active(shard->arena);
-
-	if (!defrag_begin(shard, gain))
+	if (!defrag_begin(shard, shard_arena_limit(shard) / GAIN_PART, UINT64_MAX))
 		return false;
 	while (shard->defrag.stage != DEFRAG_IDLE) {
-		defrag_tick(shard, RETIRED_MAX);
+		defrag_continue(shard, RETIRED_MAX);
 		free_retired(shard);
 	}
-	if (arena_active(shard->arena) + gain / 2 < active)
-		shard->defrag.left_bytes = 0; /* the next pass drains other addresses, and may gain as much */
 	return true;
 }
 

@@ -23,6 +23,12 @@ spare_blocks(const struct shard *shard, uint64_t limit)
 	return bytes < limit / 16 ? bytes : limit / 16;
 }
 
+uint64_t
+shard_spare_blocks(const struct shard *shard)
+{
+	return spare_blocks(shard, shard_arena_limit(shard));
+}
+
 /*
  * Eviction aims below the limit by what SETs take while evicted items wait for their grace period: 1/32, or as much as
  * they took lately, to a quarter.
@@ -61,10 +67,11 @@ short_of(const struct shard *shard, uint64_t more)
 
 	if (bytes + arena_overhead(shard->arena) + spare_blocks(shard, limit) > limit - reserve_of(shard, limit))
 		return true;
-	/* Scattered items free hardly any page, so a large write would cost most of them. It can wait for the pass. */
-	if (shard->defrag.stage != DEFRAG_IDLE && (shard->hold || shard->reservations.held != 0))
+	/* Scattered items free hardly any page, so a write could cost most of them. It can wait for the pass. */
+	if (shard->defrag.stage != DEFRAG_IDLE &&
+	    (shard->defrag.evictions == 0 || shard->hold || shard->reservations.held != 0))
 		return false;
-	return bytes >= shard->defrag.floor_bytes && shard_lacks_pages(shard, more);
+	return shard_lacks_pages(shard, more);
 }
 
 bool
@@ -123,8 +130,10 @@ shard_evict_for(struct shard *shard, const struct now *now, uint64_t more, uint3
 {
 	if (__builtin_expect(shard->is_installing, 0))
 		return; /* its collections are not whole yet, and it refers to items of the table */
-	for (uint32_t work = 1, done = 0; work > 0 && done < limit && short_of(shard, more); done += work)
+	for (uint32_t work = 1, done = 0; work > 0 && done < limit && short_of(shard, more); done += work) {
 		work = evict_for_bytes(shard, now, more);
+		shard->defrag.evictions -= shard->defrag.evictions > 0;
+	}
 }
 
 void
@@ -175,7 +184,7 @@ shard_room(const struct shard *shard)
 bool
 shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 {
-	uint64_t limit = shard_arena_limit(shard);
+	const uint64_t limit = shard_arena_limit(shard), item_bytes = shard->item_bytes;
 
 	if (bytes > limit - slack(limit))
 		return true; /* no wait would help */
@@ -183,6 +192,9 @@ shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 	shard_evict_for(shard, now, bytes, SHARD_EVICT_MAX);
 	if (shard_room(shard) >= bytes)
 		return true;
+	/* Small victims may free no page for a while, but their free blocks lead to a pass that does (defrag.h). */
+	if (shard->item_bytes < item_bytes)
+		shard->freeing_ns = now->mono_ns;
 	want(shard, now, bytes);
 	return false;
 }

@@ -23,9 +23,6 @@ enum { SWEEPS_PER_STEP = 4, RETIRE_MANY = 1024 };
 /* Positions of removed keys that one step of the tick frees. */
 enum { FREES_PER_STEP = 16 };
 
-/* Items that defragmentation looks at for each step of the tick, and in a tick while a write waits for room. */
-enum { DEFRAGS_PER_STEP = 32, DEFRAGS_MAX = 1024 };
-
 /* While the budget shrinks, it is so small a part above what is in use: less than short_of() wants to be free. */
 enum { SHRINK_PART = 64 };
 
@@ -676,18 +673,6 @@ follow_budget(struct shard *shard)
 	return shard->budget_bytes != goal && shard->retired.chain.count > 0;
 }
 
-static bool
-defragment(struct shard *shard, uint32_t steps)
-{
-	if (shard->defrag.stage == DEFRAG_IDLE)
-		defrag_consider(shard, shard_lacks_pages(shard, shard->wanted_bytes));
-	if (shard->defrag.stage == DEFRAG_IDLE)
-		return false;
-	if (shard->wanted_bytes > 0 || shard->reservations.held != 0 || steps > DEFRAGS_MAX / DEFRAGS_PER_STEP)
-		return defrag_tick(shard, DEFRAGS_MAX);
-	return defrag_tick(shard, DEFRAGS_PER_STEP * steps);
-}
-
 /* A flush retires many items at once. Those that writes have replaced are left for the next writes. */
 static uint32_t
 frees_of_tick(struct shard *shard, uint32_t steps)
@@ -723,7 +708,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 		evict_expired(shard, now, steps);
 	if (now->wall_ms > shard->wanted_until_ms)
 		shard->wanted_bytes = 0;
-	moves = defragment(shard, steps);
+	moves = defrag_tick(shard, steps);
 	if (moves || shard->trees.leaving.pages > 0)
 		shard->freeing_ns = now->mono_ns;
 	shard_evict_for(shard, now, shard->wanted_bytes, steps);

@@ -195,6 +195,8 @@ bool shard_store_copy(struct shard *shard, const struct now *now, const struct s
 uint64_t shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy);
 /* Will too few pages be free for `more` bytes, even if retired items free all of theirs? */
 bool shard_lacks_pages(const struct shard *shard, uint64_t more);
+/* The bytes of free blocks that eviction keeps in the slabs on purpose. */
+uint64_t shard_spare_blocks(const struct shard *shard);
 /* Evicts up to `limit` items until `more` bytes have room. */
 void shard_evict_for(struct shard *shard, const struct now *now, uint64_t more, uint32_t limit);
 /* An item of this size has found no room. */

@@ -161,7 +161,7 @@ bool shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes)
 bool shard_make_places(struct shard *shard, const struct now *now, uint32_t keys) MUST_USE ON_WORKER;
 /* Whether eviction, a sweep, a commit or a grace period may still free memory. */
 bool shard_may_gain_room(const struct shard *shard) ON_WORKER;
-/* Whether it has just been defragmenting or sweeping evicted pages, which takes longer than an eviction. */
+/* Whether it has just been defragmenting, sweeping evicted pages, or evicting for a write that still has to wait. */
 bool shard_is_freeing(const struct shard *shard, const struct now *now) ON_WORKER;
 /* Owner, after a part of a bulk load. Its rate is not to raise the reserve that eviction keeps for SETs. */
 void shard_forget_demand(struct shard *shard) ON_WORKER;

@@ -154,6 +154,97 @@ a_lower_budget_moves_items_and_changes_none(void **state)
 	store_destroy(store);
 }
 
+/* Writes wait for the end of a pass, so its size must not follow the number of free blocks. */
+static void
+a_pass_drains_only_its_share_and_the_next_one_follows(void **state)
+{
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 32 * MIB,
+	    .items_max = KEYS });
+	struct shard *shard = store_shard(store, 0);
+	const struct now now = at_ms(0);
+
+	(void)state;
+	fill_sparsely(store, &now);
+	/* The address sanitizer's allocator has no gaps to close. */
+	for (uint32_t pass = 0; pass < 2 && arena_free_bytes(shard->arena) > 0; pass++) {
+		const uint64_t active = arena_active(shard->arena);
+
+		assert_true(defrag_begin(shard, MIB, 2 * MIB));
+		while (shard->defrag.stage != DEFRAG_IDLE) {
+			pass_grace_period();
+			shard_tick(shard, &now, 1024);
+		}
+		assert_in_range(active - arena_active(shard->arena), MIB, 3 * MIB);
+	}
+	assert_int_equal(shard->items, KEYS / KEPT_ONE_IN);
+	store_destroy(store);
+}
+
+/* An overwritten item keeps its place in the queue, so each victim is in another slab than the one before. */
+static void
+fill_in_mixed_order(struct store *store, const struct now *now)
+{
+	static const char value[VALUE_LEN];
+	struct prng prng = { 7 };
+
+	for (uint32_t i = 0; i < 5 * KEYS; i++) {
+		const char *key = key_of(i < KEYS ? i : (uint32_t)prng_below(&prng, KEYS));
+
+		assert_int_equal(set(store, *now, key, view_of(value, sizeof value), 0), STORE_OK);
+		if (i % SETS_PER_PERIOD == 0)
+			pass_grace_period();
+		if (i % SETS_PER_TICK == 0)
+			shard_tick(store_shard(store, 0), now, 16);
+	}
+}
+
+/* Many connections ask in each round, and time passes as on an overloaded machine. Returns the rounds. */
+static uint32_t
+await_room(struct shard *shard, struct now *now, uint64_t bytes)
+{
+	enum { ROUND_MS = 100, CONNECTIONS = 16 };
+	uint32_t rounds = 0;
+
+	for (; !shard_make_room(shard, now, bytes); rounds++) {
+		for (uint32_t i = 1; i < CONNECTIONS; i++)
+			if (shard_make_room(shard, now, bytes))
+				return rounds + 1;
+		/* Otherwise lib/serve/room.c would refuse the write after 300 ms. */
+		assert_true(rounds < 300 / ROUND_MS || shard_is_freeing(shard, now));
+		assert_true(rounds < 10000);
+		pass_grace_period();
+		now->mono_ns += ROUND_MS * NS_PER_MS;
+		now->wall_ms += ROUND_MS;
+		shard_tick(shard, now, 4);
+	}
+	return rounds;
+}
+
+static void
+larger_values_get_room_among_scattered_items_and_evict_few(void **state)
+{
+	enum { LARGER = 5000, BATCH = 16, WRITTEN = 2 * MIB };
+	static const char value[LARGER];
+	struct store *store = new_store((struct store_config){ .shard_count = 1, .memory_bytes = 20 * MIB,
+	    .items_max = 2 * KEYS });
+	struct shard *shard = store_shard(store, 0);
+	struct now now = at_ms(0);
+	uint64_t item_bytes;
+	uint32_t rounds = 0;
+
+	(void)state;
+	fill_in_mixed_order(store, &now);
+	item_bytes = shard->item_bytes;
+	for (uint32_t i = 0; i < WRITTEN / LARGER; i++) {
+		if (i % BATCH == 0)
+			rounds += await_room(shard, &now, BATCH * LARGER);
+		assert_int_equal(set(store, now, key_of(KEYS + i), view_of(value, sizeof value), 0), STORE_OK);
+		assert_true(shard->item_bytes > item_bytes - item_bytes / 8);
+	}
+	assert_true(rounds > 0);
+	store_destroy(store);
+}
+
 /* Every third page stays, and has spare room. */
 static void
 moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
@@ -183,7 +274,7 @@ moved_pages_stay_in_their_directory_and_keep_their_room(void **state)
 			shard_remove(shard, shard_find_page(shard, &name, i),
 			    store_digest(store, page_key(room, &name, i)));
 	for (bool has_begun = false; !has_begun || shard->defrag.stage != DEFRAG_IDLE;) {
-		if (!has_begun && shard->retired.chain.count == 0 && !(has_begun = defrag_begin(shard, 0)))
+		if (!has_begun && shard->retired.chain.count == 0 && !(has_begun = defrag_begin(shard, 0, UINT64_MAX)))
 			break; /* the address sanitizer's allocator has no gaps to close */
 		pass_grace_period();
 		shard_tick(shard, &now, 1024);
@@ -207,6 +298,8 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(tiny_items_with_mixed_expiries_stay_in_a_full_cache),
+		cmocka_unit_test(a_pass_drains_only_its_share_and_the_next_one_follows),
+		cmocka_unit_test(larger_values_get_room_among_scattered_items_and_evict_few),
 		cmocka_unit_test(moved_pages_stay_in_their_directory_and_keep_their_room),
 		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none, NULL),
 		cmocka_unit_test_prestate(a_lower_budget_moves_items_and_changes_none,

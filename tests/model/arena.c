@@ -103,9 +103,10 @@ arena_free_bytes(const struct arena *arena)
 
 /* Without slabs there is nothing to drain. */
 void
-arena_drain_begin(struct arena *arena)
+arena_drain_begin(struct arena *arena, uint64_t most_bytes)
 {
 	(void)arena;
+	(void)most_bytes;
 }
 
 bool

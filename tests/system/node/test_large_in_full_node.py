@@ -87,7 +87,7 @@ def test_a_start_with_half_the_memory_keeps_the_large_values_that_fit(machine, p
     fill_with_old(client, 1500, 10_000)
     assert client.save() and all(client.persist(write.key) for write in writes[:6])
     # 21 values fit. Under `volatile` the load keeps all 45, so evictions leave scattered blocks. The shard tolerates a
-    # sixteenth of those, its defragmentation evicts another sixteenth (defrag.h), and the write needs twice its size.
+    # sixteenth of those, a hurried defragmentation evicts some more (defrag.h), and the write needs twice its size.
     least = 20 if policy == "all" else 16
     for _ in range(2):
         stop(node)
