@@ -36,15 +36,17 @@ defaults_shrink_to_fit_and_given_values_stay(void **state)
 		const char *yaml;
 		uint64_t limit_mib, memory_mib, tcp_mib;
 	} cases[] = {
-		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 352, 256, 24 }, { "", 128, 64, 16 },
-		{ "workers: 2\n", 128, 35, 16 }, { CARD, 128, 42, 17 },
+		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 368, 256, 24 }, { "", 128, 64, 16 },
+		{ "workers: 2\n", 128, 35, 16 }, { CARD, 128, 42, 16 },
 		{ "memory: 32M\ntcp:\n  memory: 8M\n", 128, 32, 8 }, { "tcp:\n  out_of_order: 32M\n", 128, 64, 64 },
 	};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		fit(cases[i].yaml, cases[i].limit_mib, 0);
-		assert_int_equal(problems.count, 0);
+		assert_int_equal(problems.errors, 0);
+		/* A lowered default leaves no room for the peaks. */
+		assert_int_equal(problems.count, cases[i].memory_mib < 256 && !strstr(cases[i].yaml, "memory: 32M"));
 		assert_int_equal(config.memory, cases[i].memory_mib * MIB);
 		assert_int_equal(config.tcp_memory, cases[i].tcp_mib * MIB);
 	}
@@ -75,8 +77,8 @@ a_budget_that_cannot_fit_is_refused(void **state)
 	fit("memory: 256M\n", 256, 0);
 	assert_int_equal(problems.errors, 1);
 	assert_problem(0, "f:1:9: memory: 256M does not fit into the limit of 256M that the container or cgroup sets, "
-	    "because the rest of the process takes about 88M under load; raise the limit to 344M, "
-	    "or set memory to 177M");
+	    "because the rest of the process takes about 104M under load; raise the limit to 360M, "
+	    "or set memory to 163M");
 	fit("", 32, 0);
 	assert_int_equal(problems.errors, 1);
 	assert_problem(0, "memory: 16M does not fit into the limit of 32M");
@@ -92,6 +94,10 @@ a_tight_limit_gets_a_warning(void **state)
 	fit("memory: 64M\n" CLUSTER, 128, 0);
 	assert_int_equal(problems.errors, 0);
 	assert_problem(0, "f:1:9: memory: 64M may not fit into the limit of 128M");
+	fit("memory: 64M\n", 143, 0);
+	assert_int_equal(problems.count, 1);
+	fit("memory: 64M\n", 144, 0);
+	assert_int_equal(problems.count, 0);
 	fit("memory: 64M\n" CLUSTER, 215, 0);
 	assert_int_equal(problems.count, 1);
 	fit("memory: 64M\n" CLUSTER, 216, 0);

@@ -9,8 +9,8 @@ enum {
 	CARD_MIB = 24,         /* packet buffers of each worker with a card */
 	LOAD_MIB = 16,         /* more for each worker under load */
 	LOAD_CLUSTER_MIB = 32, /* more for each worker of a cluster under load */
-	/* A cluster node's pools and rings stay as large as their peaks. `make endurance` measures their sum. */
-	PEAKS_MIB = 32, PEAKS_WORKER_MIB = 16,
+	/* Pools and rings stay as large as their peaks. `make endurance` measures their sum in a cluster. */
+	PEAKS_CLUSTER_MIB = 32, PEAKS_WORKER_MIB = 16,
 	SLACK_PART = 8,        /* divisor of `memory`: freed pages that are not yet given back */
 	BACKLOG_PART = 64, BACKLOG_MIB_MAX = 2048, /* the keys that an absent owner has missed */
 	TCP_MIB = 16,          /* the least that the default of tcp.memory is lowered to */
@@ -43,7 +43,7 @@ idle_mib(const struct config *config)
 static uint64_t
 peaks_mib(const struct config *config)
 {
-	return config->cluster_enabled ? PEAKS_MIB + (uint64_t)config->workers * PEAKS_WORKER_MIB : 0;
+	return (config->cluster_enabled ? PEAKS_CLUSTER_MIB : 0) + (uint64_t)config->workers * PEAKS_WORKER_MIB;
 }
 
 /* The overhead of a node under load that does not depend on the budget. */
