@@ -41,7 +41,9 @@ def latency_cells(latency_us: dict[str, float]) -> list[str]:
 
 @contextlib.contextmanager
 def all_servers() -> Iterator[Lab]:
-    with tempfile.TemporaryDirectory() as folder, Lab(f"native.shared_key_file={write_shared_key(folder)}") as lab:
+    left_open = "auth.open=[resp, memcached, memcached_udp, native]"  # only one row uses the key
+    with tempfile.TemporaryDirectory() as folder, \
+            Lab(f"native.shared_key_file={write_shared_key(folder)}", left_open) as lab:
         lab.serve("memcached", "-u", "nobody", "-l", PEERS, "-p", "11211", "-U", "11211", "-m", "1024", "-t", "1",
                   port=11211)
         if shutil.which("valkey-server"):

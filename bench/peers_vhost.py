@@ -55,7 +55,8 @@ class VhostServers(Servers):
         with contextlib.ExitStack() as stack:
             folder = stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp"))  # a socket's path must be short
             chosen = {**PINNED, "profile": "vhost", "interfaces": f"{folder}/port", "ipv4": f"{net}.1/24",
-                      "idle": "busy", "huge_pages": "no", "run_dir": folder, **settings, **self.settings}
+                      "idle": "busy", "huge_pages": "no", "run_dir": folder, "sockets.insecure": "true",
+                      **settings, **self.settings}
             flags = [f"--{key.replace('_', '-')}={value.strip('[]')}" for key, value in chosen.items()]
             command: list[object] = [program("slipringd", self.builds[product]), "--config", "/dev/null", *flags]
             pid = stack.enter_context(running_until(" ready: ", command, f"{folder}/node.log"))

@@ -92,7 +92,9 @@ def start_slipring(vhost, build=BUILD, settings="", arguments=()):
         f.write(SERVER_YAML.format(socket=vhost.socket, cpu=SERVER_CPU, control=CLIENT_CPU,
                                    items=int(KEYS * 1.2), folder=vhost.folder, key=write_shared_key(vhost.folder))
                 + settings)
-    process = start([program("slipringd", build), "--config", config, *arguments], log, limit=300)
+    # Only some rows use the key. A build without this setting ignores it in the environment, and has these ports open.
+    process = start([program("slipringd", build), "--config", config, *arguments], log, limit=300,
+                    env=dict(os.environ, SLIPRING_AUTH__OPEN="resp,memcached,memcached_udp,native"))
     try:
         wait_for(lambda: re.search(r"\bready\b", read(log)) or process.poll() is not None, 15, "slipringd")
         vhost.await_socket()

@@ -68,7 +68,7 @@ def place_environment(node):
     """A daemon started by hand in a node's place needs to say no more than who it is and whom it joins."""
     settings = {"interfaces": "e0", "ipv4": f"{NET}.0.{node[1:]}/24", "float_lcores": "true", "memory": "64M",
                 "huge_pages": "no", "state_dir": f"{RUN}/state", "cluster.enabled": "true", "cluster.name": LAB,
-                "cluster.key_file": key_file()}
+                "cluster.key_file": key_file(), "sockets.insecure": "true"}
     return {"SLIPRING_" + key.upper().replace(".", "__"): value for key, value in settings.items()}
 
 

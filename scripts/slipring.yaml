@@ -11,6 +11,11 @@
 # The interface that the node uses exclusively while it runs.
 #interfaces: [eth1]
 
+# A node that other machines reach needs a secret, such as resp.password_file,
+# which also closes the ports that have none. On a network that you trust, this
+# serves everyone instead.
+#sockets.insecure: true
+
 # A second port in the same network, which takes over when the link is lost.
 #spare_interface: eth2
 

@@ -129,12 +129,12 @@ static const char *
 hint_for(const struct cli *cli, enum slipring_status status)
 {
 	if (status == SLIPRING_UNREACHABLE && cli->command->way == WAY_BOTH)
-		return "Beyond loopback, this port is open only with native.shared_key_file and native.require_auth";
+		return "Beyond loopback, or beside another secret, this port needs native.shared_key_file";
 	if (status != SLIPRING_TIMEOUT)
 		return NULL;
 	return cli->key_file ?
 	    "If the node runs, check that -K has a key of its native.shared_key_file or native.user_keys_file" :
-	    "If the node has native.require_auth or auth.required, give its key with -K FILE";
+	    "If the node has a native key, give it with -K FILE";
 }
 
 bool

@@ -7,6 +7,8 @@
 #include "base/release.h"
 #include "control.h"
 #include "key_file.h"
+#include "machine/arguments.h"
+#include "migrate/address.h"
 #include "migrate/migrate.h"
 #include "target.h"
 
@@ -98,6 +100,7 @@ main(int argc, char **argv)
 	struct cli cli = { .reads = 90, .keys = 10000, .value_len = 64, .batch = 64, .frames = 10000, .flows = 1024, .seed = 1, .seeds = 1000 };
 	int at;
 
+	argv = arguments_hide_secrets(argc, argv, address_login);
 	cli.version = argc == 2 && strcmp(argv[1], "-v") == 0; /* as in redis-cli */
 	at = cli.version ? argc : options_parse(&cli, argc, argv);
 	if (at < 0)

@@ -197,7 +197,7 @@ find_local_node(struct cli *cli, const char **on_card)
 		cli->control_at = NULL;
 	if (is_closed)
 		cli_fail(cli, EXIT_UNREACHABLE, "%s needs the node's native port, which is closed because it has no "
-		    "secret. Set native.shared_key_file and native.require_auth, and give that key with -K FILE",
+		    "secret. Set native.shared_key_file, and give that key with -K FILE",
 		    cli->command->name);
 	return !is_closed;
 }

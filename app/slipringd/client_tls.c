@@ -46,7 +46,8 @@ client_tls_load(const struct config *config, const uint8_t *cluster_key, struct 
 {
 	struct tls_sources sources = { .cert = { "tls.cert", config->tls_cert, NULL },
 		.key = { "tls.key", config->tls_key, NULL },
-		.client_ca = { "tls.client_ca", config->tls_client_ca, NULL } };
+		.client_ca = { "tls.client_ca", config->tls_client_ca, NULL },
+		.versions = (enum tls_versions)config->tls_versions };
 	struct tls_credentials *credentials = NULL;
 
 	memcpy(sources.secret, cluster_key ? cluster_key : own_secret(), sizeof sources.secret);

@@ -6,6 +6,7 @@
 #include "base/release.h"
 #include "control/openapi.h"
 #include "io/io.h"
+#include "machine/arguments.h"
 #include "ring/mapping.h"
 #include "slipringd/api/api.h"
 #include "slipringd/api/telemetry.h"
@@ -14,10 +15,9 @@
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose.h"
 #include "slipringd/config/compose_cluster.h"
-#include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/config.h"
 #include "slipringd/config/doors.h"
-#include "slipringd/config/ports.h"
+#include "slipringd/config/foreign_flags.h"
 #include "slipringd/core/floor.h"
 #include "slipringd/graceful_close.h"
 #include "slipringd/foreign_log.h"
@@ -28,6 +28,7 @@
 #include "slipringd/persistence/persistence.h"
 #include "slipringd/pid_file.h"
 #include "slipringd/plan.h"
+#include "slipringd/port_log.h"
 #include "slipringd/preflight.h"
 #include "slipringd/config/profile.h"
 #include "slipringd/config/redis_conf.h"
@@ -35,7 +36,6 @@
 #include "slipringd/reload.h"
 #include "slipringd/restart.h"
 #include "slipringd/run_as.h"
-#include "slipringd/sockets.h"
 #include "slipringd/startup.h"
 #include "slipringd/supervise.h"
 #include "slipringd/users.h"
@@ -127,8 +127,8 @@ start(struct daemon *d, struct error *error)
 	    *d->config.file ? ", configuration " : "", d->config.file);
 	neighbour_log(&d->config);
 	late_network_await(&d->config, &d->profile);
-	run_as_user(&d->config);
-	if (user_files_prepare(&d->config, error) != STATUS_OK ||
+	if (run_as_user(&d->config, error) != STATUS_OK ||
+	    user_files_prepare(&d->config, error) != STATUS_OK ||
 	    compose_check_floor(&d->config, error) != STATUS_OK ||
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    users_open(&d->config, &d->acl, error) != STATUS_OK ||
@@ -204,12 +204,10 @@ report_startup(struct daemon *d)
 }
 
 static void
-describe_native_port(const struct daemon *d, char *text, size_t size)
+describe_native_port(const struct daemon *d, enum reach reach, char *text, size_t size)
 {
 	const struct config *c = &d->config;
 	const struct node_config *node = node_config(d->node);
-	const enum reach reach = config_has_card(c) && ports_serve_native(c) ? REACH_NETWORK :
-	    compose_sockets_reach(&node->sockets, SOCK_KIND_UDP, c->native_port);
 
 	if (reach == REACH_NOBODY)
 		snprintf(text, size, "closed");
@@ -223,8 +221,8 @@ tell_ready(struct daemon *d)
 {
 	const struct config *c = &d->config;
 	char address[SOCK_ADDRESS_TEXT_SIZE], native[32];
+	const enum reach reach = port_log(c, &node_config(d->node)->sockets, d->acl && !users_need_login(d->acl));
 
-	sockets_log(&node_config(d->node)->sockets);
 	if (*c->control_listen)
 		log_info("live page: http%s://%s/", *c->control_tls_cert ? "s" : "", c->control_listen);
 	else
@@ -233,7 +231,7 @@ tell_ready(struct daemon *d)
 		value_ipv4_prefix_print(&c->ipv4, address, sizeof address);
 	else
 		sock_ip_print(node_config(d->node)->address, 0, address);
-	describe_native_port(d, native, sizeof native);
+	describe_native_port(d, reach, native, sizeof native);
 	log_info("ready: %s, native port %s, %u worker%s", address, native, c->workers,
 	    c->workers == 1 ? "" : node_config(d->node)->store.one_writer ? "s, one writer" : "s");
 	startup_begin(&d->startup, address, c->workers, clock_ms() * NS_PER_MS);
@@ -347,7 +345,8 @@ run_witness(const struct config *config, struct reload *reload)
 	    config->log_format == LOG_FORMAT_JSON, config->log_file, &error) == STATUS_OK;
 	if (has_log)
 		late_network_await(config, &(struct io_profile){ .driver = "" });
-	if (has_log && witness_run(config, reload, &end, &error) == STATUS_OK) {
+	if (has_log && run_as_user(config, &error) == STATUS_OK &&
+	    witness_run(config, reload, &end, &error) == STATUS_OK) {
 		status = end == WITNESS_REFUSED ? EXIT_REFUSED : end == WITNESS_YIELDED ? START_AGAIN : EXIT_STOPPED;
 	} else {
 		log_error("%s", error.text);
@@ -420,6 +419,7 @@ main(int argc, char **argv)
 	static struct problems problems;
 	enum config_action action;
 
+	argv = arguments_hide_secrets(argc, argv, foreign_flag_password); /* reloads and restarts use the copy */
 	role_main_begin();
 	restart_prepare();
 	daemon.reload.argc = argc;
@@ -433,7 +433,8 @@ main(int argc, char **argv)
 	if (informed(action))
 		return EXIT_STOPPED;
 	if (action == CONFIG_CONVERT && !problems.errors)
-		return redis_conf_convert_file(daemon.config.file, stdout, stderr) ? EXIT_STOPPED : EXIT_BAD_CONFIG;
+		return redis_conf_convert_file(daemon.config.file, stdout, stderr) == REDIS_CONF_CONVERTED ?
+		    EXIT_STOPPED : EXIT_BAD_CONFIG;
 	if (!problems.errors && config_has_card(&daemon.config))
 		profile_load(&daemon.profile, daemon.config.profile, &problems);
 	if (!problems.errors && (action == CONFIG_CHECK || action == CONFIG_MACHINE)) {

@@ -53,7 +53,7 @@ struct node_config {
 	uint32_t echoes_per_s, unreachables_per_s; /* each worker's; 0: net.h's */
 	bool has_mac;              /* mac below instead of the first port's own */
 	uint8_t mac[6];
-	bool native_is_closed;     /* by auth.required */
+	bool native_is_closed;     /* on the card */
 	uint16_t memcached_port;   /* 0: off */
 	uint16_t echo_port;        /* 0: off */
 	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */

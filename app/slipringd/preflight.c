@@ -14,7 +14,6 @@
 #include "machine/firmware.h"
 #include "nic.h"
 #include "rights.h"
-#include "slipringd/config/compose_sockets.h"
 #include "slipringd/config/doors.h"
 #include "usocket.h"
 #include "xdp_note.h"
@@ -208,7 +207,6 @@ preflight_look(const struct config *config, const struct io_profile *profile, pi
 	look_at_control_socket(config, self, problems);
 	if (config_has_card(config))
 		look_at_address(config, problems);
-	compose_sockets_warn(config, problems);
 	doors_warn(config, problems);
 	if (is_driver(profile, "pci"))
 		tell(problems, devices_read("", &devices, &error), &error);

@@ -131,34 +131,41 @@ hand_over_folders(struct problems *problems)
 	}
 }
 
-void
-run_as_user(const struct config *config)
+enum status
+run_as_user(const struct config *config, struct error *error)
 {
 	static struct problems problems;
 	const struct passwd *account;
 
-	if (!*config->user || geteuid() != 0 || config_has_card(config))
-		return;
+	if (!*config->user || geteuid() != 0)
+		return STATUS_OK;
 	account = getpwnam(config->user);
-	if (!account) {
-		problems_add(&problems, false, "there is no such user");
-	} else if (config->huge_pages != HUGE_PAGES_NO) {
-		problems_add(&problems, false, "huge_pages needs root");
-	} else {
-		uid = account->pw_uid;
-		gid = account->pw_gid;
-		if (is_in_service_folder(config->cluster_key_file)) /* a key that the node has generated */
-			hand_over_folders(&problems);
-		try_as_user(config, &problems);
-	}
+	if (!account)
+		return error_set(error, STATUS_INVALID, "user: there is no user %s; correct the name, or create it: "
+		    "useradd --system %s", config->user, config->user);
+	if (account->pw_uid == 0)
+		return STATUS_OK;
+	if (config_has_card(config))
+		return error_set(error, STATUS_INVALID, "user: a node with a card cannot change its user; remove this "
+		    "setting, or start the node as %s, with the capabilities that it then names", config->user);
+	if (config->huge_pages != HUGE_PAGES_NO && !config->cluster_witness)
+		return error_set(error, STATUS_INVALID, "huge_pages needs root, and the node is to run as %s; set "
+		    "huge_pages: no, or user: root", config->user);
+	uid = account->pw_uid;
+	gid = account->pw_gid;
+	if (is_in_service_folder(config->cluster_key_file)) /* a key that the node has generated */
+		hand_over_folders(&problems);
+	try_as_user(config, &problems);
 	if (problems.errors == 0)
 		hand_over_folders(&problems);
 	for (uint32_t i = 0; i < problems.count; i++)
 		if (!problems.list[i].warning)
-			log_warn("this node runs as root, and not as user %s: %s", config->user, problems.list[i].text);
+			log_error("as user %s: %s", config->user, problems.list[i].text);
 	if (problems.errors > 0)
-		return;
+		return error_set(error, STATUS_UNAVAILABLE, "the node cannot become user %s; correct the above, as by "
+		    "chown -R %s: PATH, or set user: root", config->user, config->user);
 	CHECK(setgid(gid) == 0 && setuid(uid) == 0);
 	prctl(PR_SET_DUMPABLE, 1); /* the change of user has turned core dumps off */
 	log_info("running as user %s", config->user);
+	return STATUS_OK;
 }

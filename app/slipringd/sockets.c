@@ -1,6 +1,5 @@
 #include "slipringd/sockets.h"
 
-#include <stdio.h>
 #include <sys/resource.h>
 
 #include "slipringd/log.h"
@@ -61,29 +60,6 @@ sockets_close(struct sock_listeners *listeners, struct sock_group *group)
 		return;
 	sock_group_destroy(group);
 	sock_listeners_close(listeners);
-}
-
-/* The list is ordered by setting. The native ports of other workers follow from the first one. */
-void
-sockets_log(const struct sock_listeners *listeners)
-{
-	char places[SOCK_BIND_MAX * 2 * (SOCK_ADDRESS_TEXT_SIZE + 8)];
-	int len = 0;
-
-	for (uint32_t i = 0; i < listeners->count; i++) {
-		const struct sock_listener *listener = &listeners->list[i];
-		char address[SOCK_ADDRESS_TEXT_SIZE];
-
-		sock_ip_print(listener->ip, listener->port, address);
-		if (listener->worker == 0)
-			len += snprintf(places + len, sizeof places - (size_t)len, "%s%s%s", len ? ", " : "",
-			    listener->kind == SOCK_KIND_UNIX ? listener->path : address,
-			    listener->kind == SOCK_KIND_UDP ? " (UDP)" : "");
-		if (i + 1 == listeners->count || strcmp(listener[1].setting, listener->setting) != 0) {
-			log_info("%s: listening on %s", listener->setting, places);
-			len = 0;
-		}
-	}
 }
 
 enum status

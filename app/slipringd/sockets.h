@@ -12,8 +12,6 @@
 struct sock_group *sockets_open(struct sock_listeners *listeners, uint32_t workers, struct error *error) MUST_USE;
 /* Does nothing if the group is NULL. */
 void sockets_close(struct sock_listeners *listeners, struct sock_group *group);
-/* Logs where clients can connect, a line for each setting. */
-void sockets_log(const struct sock_listeners *listeners);
 /* Whether sockets_open() could bind the listeners now. It leaves nothing open. */
 enum status sockets_try(struct sock_listeners *listeners, struct error *error) MUST_USE;
 /* Raises the limit of open files as far as the process may, and returns how many are left for connections. */

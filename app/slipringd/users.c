@@ -53,33 +53,16 @@ users_close(struct acl *acl)
 	free(acl);
 }
 
-/* Without a line of its own the default user has all rights, and no password but those of the settings. */
-static bool
-would_free_default(const struct acl_users *former, const struct acl_users *next)
-{
-	return !next->had_default && (!former->fallback->is_on || !former->fallback->is_unrestricted ||
-	    (next->fallback->needs_no_password && !former->fallback->needs_no_password));
-}
-
-/* A file that is empty or cut off, because it is still being written, must not give anybody all rights. */
+/* A file that is empty or cut off, because it is still being written, must not change the default user's rights. */
 struct acl_users *
 users_read_again(const struct acl *acl, const struct config *config, struct problems *problems)
 {
 	struct acl_users *users = users_file_read(config, problems);
-	const char *path = config->auth_users_file;
-	struct error typo;
 
-	if (!users)
-		return NULL;
-	/* A typo that the start has accepted must not keep a password from being changed. */
-	if (acl_users_find_typo(users, acl_users(acl), &typo))
-		problems_add(problems, false, "auth.users_file %s: %s", path, typo.text);
-	else if (would_free_default(acl_users(acl), users))
-		problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, "
-		    "so that user would get all rights. If that is meant, add: user default on nopass ~* &* +@all",
-		    path);
-	else
+	if (!users || users->had_default || !acl_users(acl)->had_default)
 		return users;
+	problems_add(problems, false, "auth.users_file %s: it has no line for the default user any more, so it may be "
+	    "incomplete. If that user is not needed, add: user default off", config->auth_users_file);
 	acl_users_free(users);
 	return NULL;
 }
@@ -107,6 +90,15 @@ void
 users_unlock(void)
 {
 	pthread_mutex_unlock(&mutex);
+}
+
+bool
+users_need_login(const struct acl *acl)
+{
+	const bool is_open = acl_users_stranger(users_lock(acl))->is_on;
+
+	users_unlock();
+	return !is_open;
 }
 
 uint32_t

@@ -22,6 +22,8 @@ void users_replace(struct acl *acl, struct acl_users *users, const struct config
 
 const struct acl_users *users_lock(const struct acl *acl);
 void users_unlock(void);
+/* Whether a client without a secret has no user. */
+bool users_need_login(const struct acl *acl);
 /* What nodes compare; 0 for NULL. */
 uint32_t users_digest(const struct acl *acl);
 

@@ -192,8 +192,8 @@ With _may_sign_, the handle signs instead once a signed answer has proved such a
 
 With only _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
 answers without a valid tag are ignored. A node drops frames with a wrong tag, so a wrong key
-looks like silence. It drops frames without a tag only if it has *native.require_auth* or
-*auth.required*; a key alone keeps nobody out. Values are not encrypted.
+looks like silence. By default, a node with a key also drops frames without a tag.
+Values are not encrypted.
 
 ## Memory
 

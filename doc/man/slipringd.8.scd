@@ -60,7 +60,8 @@ refuses clients until then. Without it a node starts empty.
 *--convert-redis-conf* _FILE_|*-*
 	Print a _redis.conf_ as our YAML, and list on standard error what is not carried over. Redis'
 	defaults for addresses, memory, eviction and snapshots are written out. A password is never
-	copied: the YAML names a file for it.
+	copied: the YAML names a file for it. If a line is wrong, unknown or unsafe to drop, such as
+	*include* or *rename-command*, no YAML is printed and the exit status is 2.
 
 *--KEY* _VALUE_, *--KEY*=_VALUE_
 	Set a key of *slipring.yaml*(5); use dots for groups and commas for lists: *--native.port
@@ -68,18 +69,20 @@ refuses clients until then. Without it a node starts empty.
 
 *--bind* _ADDRESS_[,_ADDRESS_]...
 	The same as *--sockets.bind*: addresses on which the node listens through the kernel. Beyond
-	loopback a protocol needs a password, or *--sockets.insecure*.
+	loopback, as on a card, a node needs a secret for clients, or *--sockets.insecure*.
 
 *--port*, *--requirepass*, *--maxmemory* and other flags of Redis; *-m*, *-p*, *-l*, *-t*, *-M*, *-P*, *-vv* of memcached
 	These set the corresponding keys, and a key's own flag takes precedence. The flags of Redis are
-	*--port*, *--unixsocket*, *--requirepass*, *--aclfile*, *--maxmemory* (0 is half of the machine's
+	*--port*, *--unixsocket*, *--unixsocketperm*, *--requirepass*, *--aclfile*, *--protected-mode*
+	(for the Redis ports only), *--maxmemory* (0 is half of the machine's
 	memory), *--maxmemory-policy*, *--appendonly*, *--appendfsync*, *--save*, *--dir*, *--pidfile*,
-	*--tls-port*, *--tls-cert-file*, *--tls-key-file*, *--tls-ca-cert-file* and *--tls-auth-clients*.
+	*--tls-port*, *--tls-cert-file*, *--tls-key-file*, *--tls-ca-cert-file*, *--tls-auth-clients*
+	and *--tls-protocols*. A flag that restricts what a node cannot restrict is refused.
 	Those of memcached set _memory_ (*-m*), _memcached.port_ (*-p*), _sockets.bind_ (*-l*), _workers_
 	(*-t*), _eviction_ (*-M*) and _pid_file_ (*-P*).
 
-	*--requirepass* also sets _auth.required_, so it leaves no other protocol open. Other users of the
-	machine can read a command line, so prefer _resp.password_file_.
+	*--requirepass* also sets _auth.required_, unless _auth.open_ is given. The node removes the password
+	from its command line at once, but not from that of a shell or a unit, so prefer _resp.password_file_.
 
 	A single node with *--port* _N_ also starts if another process has its control socket, its
 	memcached port or its native port. Its control socket is then _port-N.sock_, its native port
@@ -202,7 +205,12 @@ _control.tokens_file_, which has 64 lines at most; see *slipring.yaml*(5).
 	A directory searched first for driver profiles.
 
 *SLIPRING_*_KEY_
-	Every key of *slipring.yaml*(5), in capitals, with two underscores for a dot.
+	Every key of *slipring.yaml*(5), in capitals, with two underscores for a dot. An unknown name
+	is an error if it resembles a key or has two underscores in a row. The variables that Kubernetes
+	sets for Services are ignored.
+
+*SLIPRING_SERVICE_USER*
+	Set by the systemd unit: the default of _user_ for a node without a card.
 
 *NOTIFY_SOCKET*
 	Set by *systemd*(1). The node reports when it is ready and when it stops, and feeds the

@@ -234,38 +234,7 @@ find_command(const struct acl_catalogue *catalogue, struct view name)
 	return NULL;
 }
 
-/* For a rule that begins with + or -, and is not refused. */
-static bool
-has_typo(const struct acl_catalogue *catalogue, struct view rule)
-{
-	struct view name = view_after(rule, 1);
-
-	if (rule.data[0] == '+')
-		return !typo_is_one_name(name) && typo_next_denial(&(struct typo_walk){ .rest = name }, &name);
-	if (!typo_is_one_name(name))
-		return true;
-	return name.data[0] != '@' && !find_command(catalogue, name) && !typo_is_module_command(name) &&
-	    !(catalogue->is_missing && catalogue->is_missing(name));
-}
-
-static void
-apply_evident_denials(struct acl_draft *draft, struct view rule)
-{
-	struct view name;
-
-	for (struct typo_walk walk = { .rest = rule }; typo_next_denial(&walk, &name);) {
-		const struct view category = view_after(name, name.data[0] == '@');
-
-		if (find_command(draft->catalogue, name))
-			set_named(draft, name, false);
-		else if (is(category, "all"))
-			set_categories(draft, UINT32_MAX, false);
-		else
-			set_categories(draft, 1u << acl_category_find(category), false);
-	}
-}
-
-/* Keeps a rule for the user's line, in place of those that it overrides. A typo may deny more than its name says. */
+/* Keeps a rule for the user's line, in place of those that it overrides. */
 static const char *
 keep_command_rule(struct acl_draft *draft, struct view rule)
 {
@@ -275,7 +244,7 @@ keep_command_rule(struct acl_draft *draft, struct view rule)
 	if (!list)
 		return no_memory;
 	for (uint32_t i = 0; i < draft->command_rule_count; i++)
-		if (!is_within(view_after(list[i], 1), view_after(rule, 1)) || has_typo(draft->catalogue, list[i]))
+		if (!is_within(view_after(list[i], 1), view_after(rule, 1)))
 			list[kept++] = list[i];
 	list[kept] = rule;
 	draft->command_rules = list;
@@ -345,26 +314,30 @@ apply_command(struct acl_draft *draft, struct view rule)
 
 /* --- one rule --------------------------------------------------------------------------------- */
 
+static const char glued_denial[] = "it hides a denial; separate rules with plain blanks";
+
+/* Other servers have more commands, so an unknown name may be allowed. But a mistyped denial would deny nothing. */
 static const char *
 apply_signed(struct acl_draft *draft, struct view rule)
 {
-	const char *reason = (rule.len > 1 && rule.data[1] == '@' ? apply_category : apply_command)(draft, rule);
+	const struct acl_catalogue *catalogue = draft->catalogue;
+	const struct view name = view_after(rule, 1);
+	const char *reason = (name.len > 0 && name.data[0] == '@' ? apply_category : apply_command)(draft, rule);
 
-	draft->has_typo = !reason && has_typo(draft->catalogue, rule);
-	if (draft->has_typo)
-		apply_evident_denials(draft, rule);
-	return reason;
+	if (reason || rule.data[0] == '+')
+		return reason ? reason : typo_has_glued_denial(name) ? glued_denial : NULL;
+	if (typo_is_one_name(name) && (name.data[0] == '@' || find_command(catalogue, name) ||
+	    typo_is_module_command(name) || (catalogue->is_missing && catalogue->is_missing(name))))
+		return NULL;
+	return "it denies an unknown command; check its spelling, separate rules with plain blanks, and put @ before a "
+	    "category";
 }
 
 static const char *
 apply_pattern(struct acl_draft *draft, struct view rule)
 {
-	const struct view denial = typo_behind_pattern(rule);
-
-	if (denial.len > 0) {
-		apply_signed(draft, denial); /* the file must load even if this part would be refused */
-		draft->has_typo = true;
-	}
+	if (typo_is_in_pattern(rule))
+		return glued_denial;
 	return (rule.data[0] == '&' ? apply_channels : apply_keys)(draft, rule);
 }
 
@@ -415,7 +388,6 @@ const char *
 acl_draft_apply(struct acl_draft *draft, struct view rule)
 {
 	CHECK(rule.len > 0);
-	draft->has_typo = false;
 	if (++draft->rule_count > ACL_RULES_MAX)
 		return "a user can have at most 2048 rules";
 	if (is(rule, "~*") || is(rule, "allkeys") || is(rule, "resetkeys"))

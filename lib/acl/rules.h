@@ -33,7 +33,6 @@ struct acl_draft {
 	struct view *command_rules;
 	uint32_t command_rule_count, rule_count;
 	struct view database_rule;           /* empty: all databases */
-	bool has_typo;                       /* in the last rule */
 };
 
 void acl_draft_begin(struct acl_draft *draft, const struct acl_catalogue *catalogue, struct view name);

@@ -1,6 +1,5 @@
 #include "acl/users.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -69,20 +68,6 @@ refuse_rule(const struct parser *p, struct view rule, uint32_t position, bool fo
 }
 
 static bool
-note_typo(const struct parser *p, const struct acl_draft *draft, struct view rule, bool follows_password)
-{
-	struct acl_users *users = p->users;
-	struct acl_typo *typos = realloc(users->typos, (users->typo_count + 1) * sizeof *typos);
-
-	if (!typos)
-		return refuse_line(p, "no memory is left to read it");
-	users->typos = typos;
-	typos[users->typo_count++] = (struct acl_typo){ XXH3_64bits_withSeed(rule.data, rule.len, draft->user.id),
-		view_of(rule.data, follows_password ? 0 : rule.len), p->line_number, draft->rule_count + 2 };
-	return true;
-}
-
-static bool
 apply_rules(const struct parser *p, struct acl_draft *draft, char *at)
 {
 	bool follows_password = false;
@@ -92,13 +77,9 @@ apply_rules(const struct parser *p, struct acl_draft *draft, char *at)
 
 		if (reason)
 			return refuse_rule(p, rule, draft->rule_count + 2, follows_password, reason);
-		if (draft->has_typo && !note_typo(p, draft, rule, follows_password))
-			return false;
 		follows_password = rule.data[0] == '>' || rule.data[0] == '<';
-		if (follows_password) {
-			p->users->had_clear_passwords = true;
+		if (follows_password)
 			memset(at - rule.len, '*', rule.len);
-		}
 	}
 	return true;
 }
@@ -147,56 +128,6 @@ parse_line(const struct parser *p, char *at)
 	return add_user(p, name, at);
 }
 
-/* --- typos ------------------------------------------------------------------------------------ */
-
-static int
-compare_typos(const void *a, const void *b)
-{
-	const uint64_t x = ((const struct acl_typo *)a)->digest, y = ((const struct acl_typo *)b)->digest;
-
-	return (x > y) - (x < y);
-}
-
-static bool
-is_earlier(const struct acl_typo *typo, const struct acl_typo *other)
-{
-	return typo->line != other->line ? typo->line < other->line : typo->position < other->position;
-}
-
-/* Bytes beyond ASCII are escaped, because a no-break space looks like a blank. */
-static void
-describe_typo(const struct acl_typo *typo, struct error *error)
-{
-	char quoted[QUOTED_MAX + sizeof "\\xff"] = "", *at = quoted;
-
-	for (uint32_t i = 0; i < typo->rule.len && at < quoted + QUOTED_MAX; i++) {
-		const uint8_t byte = typo->rule.data[i];
-
-		at += snprintf(at, sizeof "\\xff", byte > ' ' && byte < 0x7f ? "%c" : "\\x%02x", byte);
-	}
-	error_set(error, STATUS_INVALID, "line %u, word %u%s%s%s denies an unknown command; check its spelling, "
-	    "separate rules with plain blanks, and put @ before a category", typo->line, typo->position,
-	    *quoted ? " ('" : "", quoted, *quoted ? "')" : "");
-}
-
-bool
-acl_users_find_typo(const struct acl_users *users, const struct acl_users *former, struct error *error)
-{
-	const struct acl_typo *first = NULL;
-
-	for (uint32_t i = 0; i < users->typo_count; i++) {
-		const struct acl_typo *typo = &users->typos[i];
-		const bool is_known = former && former->typos &&
-		    bsearch(typo, former->typos, former->typo_count, sizeof *typo, compare_typos);
-
-		if (!is_known && (!first || is_earlier(typo, first)))
-			first = typo;
-	}
-	if (first)
-		describe_typo(first, error);
-	return first != NULL;
-}
-
 /* --- the file --------------------------------------------------------------------------------- */
 
 static const char default_rules[] = " on nopass ~* &* +@all";
@@ -241,8 +172,6 @@ finish_users(struct acl_users *users)
 	uint64_t digest = 0;
 
 	qsort(users->list, users->count, sizeof *users->list, compare_names);
-	if (users->typos)
-		qsort(users->typos, users->typo_count, sizeof *users->typos, compare_typos);
 	memset(users->slots, 0, (users->slot_mask + 1) * sizeof(const struct acl_user *));
 	for (const struct acl_user *user = users->list; user < users->list + users->count; user++) {
 		add_slot(users, user);
@@ -269,8 +198,8 @@ acl_users_parse(const char *text, const struct acl_catalogue *catalogue, bool de
 		is_good = parse_line(&p, at);
 	}
 	p.users->had_default = acl_users_named(p.users, acl_everybody.name) != NULL;
-	if (is_good && !p.users->had_default)
-		is_good = add_user(&p, acl_everybody.name, p.users->text + len + 1);
+	if (is_good && !p.users->had_default) /* default_rules follow the text's NUL; a user without rules is off */
+		is_good = add_user(&p, acl_everybody.name, p.users->text + len + (default_has_password ? 1 : 0));
 	if (is_good) {
 		finish_users(p.users);
 		return p.users;
@@ -287,7 +216,6 @@ acl_users_free(struct acl_users *users)
 		return;
 	for (uint32_t i = 0; i < users->count; i++)
 		acl_user_release(&users->list[i]);
-	free(users->typos);
 	free(users->list);
 	free(users->slots);
 	free(users->text);

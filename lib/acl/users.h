@@ -14,13 +14,6 @@
 
 enum { ACL_USERS_MAX = 10000, ACL_DEFAULT_ID = 0, ACL_NOBODY_ID = 2 };
 
-/* A rule that denies an unknown name (typos.h). */
-struct acl_typo {
-	uint64_t digest;  /* of the rule and its user */
-	struct view rule; /* empty if the word may be a part of a password */
-	uint32_t line, position;
-};
-
 struct acl_users {
 	struct acl_user *list; /* sorted by name */
 	uint32_t count;
@@ -28,20 +21,17 @@ struct acl_users {
 	const struct acl_user **slots;   /* by id, with linear probing; at least one is NULL */
 	uint32_t slot_mask;
 	uint32_t digest;                 /* equal for files that define the same users; never 0 */
-	bool had_clear_passwords, had_default;
-	struct acl_typo *typos;          /* sorted by digest */
-	uint32_t typo_count;
+	bool had_default;
 	char *text;                      /* what names and patterns refer to */
 };
 
 /*
  * `text` has LF as its line end (base/textfile.h). If `default_has_password`, the node has a password of its own for
- * that user, which overrides "nopass". An error names its line, and no word that may be part of a password.
+ * that user, which overrides "nopass". Without a line, that user has all rights for such a password, and is otherwise
+ * off. An error names its line, and no word that may be part of a password.
  */
 struct acl_users *acl_users_parse(const char *text, const struct acl_catalogue *catalogue, bool default_has_password,
     struct error *error) MUST_USE;
-/* Describes the file's first typo that `former` does not have. Returns false if there is none. `former` may be NULL. */
-bool acl_users_find_typo(const struct acl_users *users, const struct acl_users *former, struct error *error);
 /* Does nothing for NULL. */
 void acl_users_free(struct acl_users *users);
 

@@ -111,8 +111,7 @@ exposure(int fd, const struct stat *st)
 }
 
 static char *
-read_open(int fd, const char *key, const char *path, bool secret, size_t max, bool *is_exposed,
-    struct error *error)
+read_open(int fd, const char *key, const char *path, bool secret, size_t max, struct error *error)
 {
 	const char *wrong;
 	struct stat st;
@@ -123,10 +122,6 @@ read_open(int fd, const char *key, const char *path, bool secret, size_t max, bo
 		return NULL;
 	}
 	wrong = secret ? exposure(fd, &st) : NULL;
-	if (is_exposed) {
-		*is_exposed = wrong != NULL;
-		wrong = st.st_mode & (S_IWGRP | S_IWOTH) ? "others than its owner may write it" : NULL;
-	}
 	if (wrong) {
 		error_set(error, STATUS_INVALID, "%s %s: %s (mode %04o): chmod 600 %s (or 640, with a group of this "
 		    "process)", key, path, wrong, st.st_mode & 07777, path);
@@ -141,8 +136,7 @@ read_open(int fd, const char *key, const char *path, bool secret, size_t max, bo
 }
 
 static char *
-read_path(const char *key, const char *path, bool secret, size_t max, bool *is_exposed,
-    struct error *error)
+read_path(const char *key, const char *path, bool secret, size_t max, struct error *error)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	char *text;
@@ -151,7 +145,7 @@ read_path(const char *key, const char *path, bool secret, size_t max, bool *is_e
 		error_set(error, STATUS_INVALID, "%s %s: %s", key, path, strerror(errno));
 		return NULL;
 	}
-	text = read_open(fd, key, path, secret, max, is_exposed, error);
+	text = read_open(fd, key, path, secret, max, error);
 	close(fd);
 	return text;
 }
@@ -159,25 +153,25 @@ read_path(const char *key, const char *path, bool secret, size_t max, bool *is_e
 char *
 secret_file_read(const char *key, const char *path, bool secret, struct error *error)
 {
-	return read_path(key, path, secret, SECRET_FILE_MAX, NULL, error);
+	return read_path(key, path, secret, SECRET_FILE_MAX, error);
 }
 
 char *
-secret_file_read_users(const char *key, const char *path, bool *is_exposed, struct error *error)
+secret_file_read_users(const char *key, const char *path, struct error *error)
 {
-	return read_path(key, path, true, SECRET_FILE_USERS_MAX, is_exposed, error);
+	return read_path(key, path, true, SECRET_FILE_USERS_MAX, error);
 }
 
 char *
 secret_file_read_certificates(const char *key, const char *path, struct error *error)
 {
-	return read_path(key, path, false, SECRET_FILE_PEM_MAX, NULL, error);
+	return read_path(key, path, false, SECRET_FILE_PEM_MAX, error);
 }
 
 char *
 secret_file_read_key(const char *key, const char *path, const char *certificates, struct error *error)
 {
-	char *text = read_path(key, path, true, SECRET_FILE_PEM_MAX, NULL, error);
+	char *text = read_path(key, path, true, SECRET_FILE_PEM_MAX, error);
 	char *complete = text && certificates ? text_create(TLS_KEY_TEXT_SIZE) : NULL;
 	const bool is_replaced = complete && tls_key_complete(certificates, text, complete);
 

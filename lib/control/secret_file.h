@@ -18,11 +18,8 @@ enum { SECRET_FILE_MAX = 64 * 1024, SECRET_FILE_USERS_MAX = 1 << 20, SECRET_FILE
 
 /* The file's text, NUL-ended, or NULL and *error, which names `key`. secret: others may not read it. */
 char *secret_file_read(const char *key, const char *path, bool secret, struct error *error) MUST_USE;
-/*
- * The same for a users file, which others may read if it has no password. *is_exposed says whether they can.
- * With NULL for it, they must not.
- */
-char *secret_file_read_users(const char *key, const char *path, bool *is_exposed, struct error *error) MUST_USE;
+/* The same for a users file. Its hashes have no salt, so they are secret too. */
+char *secret_file_read_users(const char *key, const char *path, struct error *error) MUST_USE;
 /* The same for PEM files. These name a binary format as such, and complete a key (tls/key.h) if there are certificates. */
 char *secret_file_read_certificates(const char *key, const char *path, struct error *error) MUST_USE;
 char *secret_file_read_key(const char *key, const char *path, const char *certificates, struct error *error) MUST_USE;

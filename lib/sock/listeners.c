@@ -9,7 +9,6 @@
 enum {
 	BACKLOG = 65535,          /* the kernel lowers it to net.core.somaxconn */
 	UDP_BUFFER_BYTES = 4 << 20, /* and this to net.core.rmem_max and wmem_max */
-	UNIX_UMASK = 0117,        /* the owner and the group may connect */
 };
 
 static void
@@ -75,7 +74,7 @@ bind_path(struct sock_listener *listener)
 	listener->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (listener->fd < 0)
 		return false;
-	mask = umask(UNIX_UMASK);
+	mask = umask(0777 & ~(mode_t)listener->mode);
 	bound = bind(listener->fd, (const struct sockaddr *)&address, sizeof address) == 0;
 	umask(mask);
 	return bound;

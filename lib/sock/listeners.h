@@ -37,6 +37,7 @@ struct sock_listener {
 	uint8_t ip[16];
 	uint16_t port;             /* of a Unix socket: the TCP port whose rules apply */
 	char path[SOCK_PATH_SIZE]; /* Unix */
+	uint16_t mode;             /* Unix: its permissions */
 	int fd;                    /* -1: closed */
 };
 

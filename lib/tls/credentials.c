@@ -3,6 +3,7 @@
 #include <gnutls/crypto.h>
 #include <gnutls/x509.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -140,6 +141,10 @@ derive_ticket_key(struct tls_credentials *credentials, const struct tls_sources 
 static enum status
 load(struct tls_credentials *credentials, const struct tls_sources *sources, struct error *error)
 {
+	static const char *const without[] =
+		{ [TLS_VERSIONS_ALL] = "", [TLS_ONLY_1_2] = ":-VERS-TLS1.3", [TLS_ONLY_1_3] = ":-VERS-TLS1.2" };
+	char priorities[sizeof PRIORITIES + 64];
+
 	if (gnutls_certificate_allocate_credentials(&credentials->certificates) < 0 ||
 	    !derive_ticket_key(credentials, sources))
 		return error_set(error, STATUS_UNAVAILABLE, "GnuTLS cannot be set up");
@@ -148,8 +153,9 @@ load(struct tls_credentials *credentials, const struct tls_sources *sources, str
 	if (!read_validity(credentials))
 		return refuse(&sources->cert, "the dates of a certificate cannot be read", error);
 	/* OpenSSL's servers and clients use such a certificate. Without this option, GnuTLS fails every handshake. */
-	if (gnutls_priority_init(&credentials->priorities, credentials->validity.forbids_signing ?
-	    PRIORITIES ":%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS" : PRIORITIES, NULL) < 0)
+	snprintf(priorities, sizeof priorities, "%s%s%s", PRIORITIES, without[sources->versions],
+	    credentials->validity.forbids_signing ? ":%DEBUG_ALLOW_KEY_USAGE_VIOLATIONS" : "");
+	if (gnutls_priority_init(&credentials->priorities, priorities, NULL) < 0)
 		return error_set(error, STATUS_UNAVAILABLE, "GnuTLS cannot be set up; is TLS 1.2 or 1.3 allowed in "
 		    "/etc/gnutls/config?");
 	return sources->client_ca.text ? load_authorities(credentials, &sources->client_ca, error) : STATUS_OK;

@@ -20,7 +20,10 @@ struct tls_pem {
 	char *text;                 /* NULL: not configured */
 };
 
+enum tls_versions { TLS_VERSIONS_ALL = 0, TLS_ONLY_1_2, TLS_ONLY_1_3 };
+
 struct tls_sources {
+	enum tls_versions versions;
 	struct tls_pem cert, key;
 	struct tls_pem client_ca; /* if there is one, each client needs a certificate of it */
 	/* Nodes with the same secret and the same client_ca accept each other's tickets. */

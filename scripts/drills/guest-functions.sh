@@ -32,6 +32,7 @@ bind() {
 node() {
 	{
 		printf '%s\n' 'node_id: n1' 'ipv4: 10.9.0.1/24' 'memory: 32M' 'control_cpu: 0' "$@"
+		echo 'sockets.insecure: true'
 		printf '%s\n' "$@" | grep -q ^float_lcores: || echo 'float_lcores: true'
 		printf '%s\n' "$@" | grep -q ^profile: || echo 'profile: pci'
 	} >/etc/slipring/slipring.yaml

@@ -14,7 +14,7 @@ if [ ! -e /var/lib/started ]; then
 	slipring nic use "$(cat /var/lib/card)" --yes --memory 32M >/run/used ||
 		{ echo "nic use: $?"; cat /run/used; lspci -k; exit 1; }
 	cat /run/used
-	{ printf 'node_id: n1\nipv4: 10.9.0.1/24\n'; sed '1,/^# for/d' /run/used; } >$config
+	{ printf 'node_id: n1\nipv4: 10.9.0.1/24\nsockets.insecure: true\n'; sed '1,/^# for/d' /run/used; } >$config
 	systemctl enable --now slipring || { journalctl --no-pager -u slipring | tail -n 20; exit 1; }
 	show_service
 	echo first start

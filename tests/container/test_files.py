@@ -50,7 +50,8 @@ def test_the_entry_point_takes_a_password_from_the_environment(settings_of, tmp_
     ("sockets: {insecure: true}", ["0.0.0.0"], ""),
     ("resp: {password_file: /mine}", ["0.0.0.0"], "/mine"),
     ("sockets: {bind: [127.0.0.1]}", ["127.0.0.1"], ""),
-    ("interfaces: [eth1]\nipv4: 192.0.2.1/24", [], "")])
+    ("auth: {open: [resp]}", ["0.0.0.0"], ""),
+    ("interfaces: [eth1]\nipv4: 192.0.2.1/24\nsockets.insecure: true", [], "")])
 def test_the_entry_point_keeps_what_a_file_sets(settings_of, tmp_path, given, bind, password_file):
     (tmp_path / "given.yaml").write_text(given + "\ntcp: {stop_timeout: 20s}\n")
     settings = settings_of("slipring-entrypoint", "--config", tmp_path / "given.yaml")

@@ -17,7 +17,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct problems problems = { 0 };
 
 	CHECK(out && said && text);
-	if (redis_conf_convert("fuzz", text, out, said)) {
+	if (redis_conf_convert("fuzz", text, out, said) == REDIS_CONF_CONVERTED) {
 		fflush(out);
 		memset(&config, 0, sizeof config);
 		schema_read_yaml(&schema, "converted", yaml, (size_t)ftell(out), &config, config.origins, &problems);

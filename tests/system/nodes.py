@@ -48,7 +48,7 @@ class Node:
         clean = {k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")}
         self.process = subprocess.Popen(
             ["ip", "netns", "exec", netns, *wrap, DAEMON, *([] if huge else ["--no-huge"]), "--float-lcores", "--ipv4", "10.9.0.1/24",
-             "--memory", "16M", "--run-dir", self.run_dir, "--node-id", node, *arguments],
+             "--memory", "16M", "--run-dir", self.run_dir, "--node-id", node, "--sockets.insecure", *arguments],
             env={**clean, **environment}, text=True, stderr=subprocess.PIPE)
         self.said = ""
 

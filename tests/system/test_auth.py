@@ -31,7 +31,7 @@ def test_require_auth(fresh, keys):
 
 def test_an_optional_key(fresh, keys):
     """With a key but no demand for it both are served; a wrong tag is still dropped."""
-    lab = fresh(settings={"native.shared_key_file": keys["right"]})
+    lab = fresh(settings={"native.shared_key_file": keys["right"], "native.require_auth": "false"})
     lab.cli("-K", keys["right"], "set", "k", "v")
     assert lab.client().get(b"k") == b"v"
     before = lab.counters()["drop_native_auth"]

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 DAEMON = os.path.join(os.environ.get("SLIPRING_BUILD") or os.path.join(ROOT, "build/release"), "slipringd")
-GOOD = "node_id: n7\nipv4: 10.9.0.7/24\ninterfaces: [e0]\nnative:\n  port: 7500\n"
+GOOD = "node_id: n7\nipv4: 10.9.0.7/24\ninterfaces: [e0]\nnative:\n  port: 7500\nsockets.insecure: true\n"
 
 
 @pytest.fixture
@@ -122,9 +122,9 @@ def test_what_a_node_on_sockets_prints_asks_for_no_card(file):
 
 
 def test_a_stranger_in_the_environment_is_warned_of(file):
-    done = slipringd("--check-config", "--config", file(GOOD), SLIPRING_WORKER="2")
+    done = slipringd("--check-config", "--config", file(GOOD), SLIPRING_GUESTS="2")
     assert done.returncode == 0
-    assert done.stderr == "slipringd: warning: environment: SLIPRING_WORKER is not a setting; did you mean SLIPRING_WORKERS?\n"
+    assert done.stderr == "slipringd: warning: environment: SLIPRING_GUESTS is not a setting and is ignored\n"
 
 
 def test_the_file_may_be_named_by_the_environment(file):
@@ -137,7 +137,7 @@ def test_help_lists_every_key(file):
     text = slipringd("--help").stdout
     printed = slipringd("--print-config", "--config", file(GOOD)).stdout
     group, keys = "", []
-    for line in printed.splitlines():
+    for line in printed.replace("\n# ", "\n").splitlines():
         name = line.split(":")[0]
         if line.split("#")[0].rstrip().endswith(":"):
             group = name + "."

@@ -40,7 +40,8 @@ def test_what_is_installed_is_removed_again_but_for_the_configuration(tmp_path):
     shipped = subprocess.run([stage / "usr/local/sbin/slipringd", "--print-config", "--config", config],
                              env=profiles, text=True, capture_output=True)
     assert shipped.returncode == 0 and "127.0.0.1" in shipped.stdout  # unedited, it serves this machine only
-    config.write_text(config.read_text().replace("#ipv4", "ipv4").replace("#interfaces", "interfaces"))
+    config.write_text(config.read_text().replace("#ipv4", "ipv4").replace("#interfaces", "interfaces")
+                      .replace("#sockets", "sockets"))
     edited = subprocess.run([stage / "usr/local/sbin/slipringd", "--check-config", "--config", config],
                             env=profiles, text=True, capture_output=True)
     assert edited.returncode == 0, edited.stderr

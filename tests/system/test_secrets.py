@@ -13,10 +13,11 @@ KEY = "0123456789abcdef" * 4 + "\n"
 
 
 def check(*arguments, **options):
-    done = subprocess.run([DAEMON, "--check-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *map(str, arguments)],
+    done = subprocess.run([DAEMON, "--check-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", "--sockets.insecure",
+                           *map(str, arguments)],
                           env={k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")},  # a test run sets some
                           text=True, capture_output=True, timeout=20, **options)
-    return done.returncode, [line for line in done.stderr.splitlines() if "asks for no secret" not in line]
+    return done.returncode, done.stderr.splitlines()
 
 
 @pytest.fixture

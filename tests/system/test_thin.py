@@ -32,7 +32,7 @@ def node():
         sh(f"ip -n {cli} addr add 10.9.0.250/24 dev e0; ip netns exec {cli} ethtool -K e0 tx off >/dev/null")
         daemon = subprocess.Popen(
             ["ip", "netns", "exec", srv, DAEMON, "--interfaces", "e0", "--ipv4", "10.9.0.1/24",
-             "--echo.port", "7", "--no-huge"],
+             "--echo.port", "7", "--no-huge", "--sockets.insecure"],
             stderr=subprocess.PIPE, text=True)
         said = ""
         for line in daemon.stderr:

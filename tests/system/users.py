@@ -8,6 +8,7 @@ from authority import PATIENCE, command
 from rack import ROOT
 
 ADMIN = "user admin on >pw ~* &* +@all"
+OFF, OPEN = "user default off", "user default on nopass ~* &* +@all"
 KEY, CHANNEL = "NOPERM No permissions to access a key", "NOPERM No permissions to access a channel"
 DATABASE = "NOPERM No permissions to access database"
 ABORTED = "EXECABORT Transaction discarded because of previous errors."

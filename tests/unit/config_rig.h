@@ -1,7 +1,7 @@
 /*
  * config_rig.h - reads settings from a string, for tests of the configuration.
  *
- * Purpose: read_text(), and assertions about the problems that it finds.
+ * Purpose: read_text() and load(), and assertions about the problems that they find.
  * Threads: one. Memory: static.
  */
 #ifndef TESTS_CONFIG_RIG_H
@@ -58,5 +58,26 @@ expect_yaml_problem(const char *yaml, const char *expected)
 	assert_problem(0, expected);
 	assert_int_equal(problems.count, 1);
 }
+
+/* config_load on arguments and an environment; NULL-ended arrays. */
+static inline enum config_action
+load(const char *const *arguments, const char *const *environment)
+{
+	static const char *const none[] = { NULL };
+	const char *argv[16] = { "slipringd" };
+	enum config_action action;
+	int argc = 1;
+
+	for (; arguments && *arguments; arguments++)
+		argv[argc++] = *arguments;
+	memset(&problems, 0, sizeof problems);
+	config_load(&config, argc, (char *const *)argv, (char *const *)(environment ? environment : none), &action,
+	    &problems);
+	return action;
+}
+
+#define ARGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+#define BARE "--config", "/dev/null"
 
 #endif

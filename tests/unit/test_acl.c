@@ -45,7 +45,7 @@ later_rules_about_commands_win(void **state)
 	static const char *const cases[][2] = { { "on", "......" }, { "+@all", "++++++" }, { "+GET", "+....." },
 		{ "+@string -@write", "+....." }, { "-set +@string", "++...." }, { "+@all -config", "+++..." },
 		{ "+config -config|set", "...++." }, { "+config|get", "....+." }, { "+@all reset", "......" },
-		{ "+get nocommands +set", ".+...." }, { "+select|1", "......" }, { "-lacking", "......" } };
+		{ "+get nocommands +set", ".+...." }, { "+select|1", "......" }, { "+lacking", "......" } };
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -56,8 +56,6 @@ later_rules_about_commands_win(void **state)
 			allowed[command] = acl_allows_command(user, (uint16_t)command) ? '+' : '.';
 		assert_string_equal(allowed, cases[i][1]);
 	}
-	assert_true(acl_users_find_typo(users, NULL, &error));
-	assert_non_null(strstr(error.text, "line 3, word 3 ('-lacking')"));
 	assert_true(acl_has_exception(user_with("+select|1"), SELECT, view_text("1")));
 	assert_false(acl_has_exception(user_with("+select|1"), SELECT, view_text("2")));
 	assert_false(acl_has_exception(user_with("+select|1 -select"), SELECT, view_text("1")));
@@ -109,7 +107,7 @@ the_listed_line_defines_the_same_user_without_its_passwords(void **state)
 	(void)state;
 	snprintf(line, sizeof line, "%.*s", (int)user->line.len, (const char *)user->line.data);
 	assert_null(strstr(line, "second"));
-	assert_true(users->had_clear_passwords && load(line, false) && !users->had_clear_passwords);
+	assert_true(load(line, false));
 	assert_int_equal(users->digest, digest);
 	user = acl_users_find(users, acl_id_of(view_text("app")));
 	assert_true(acl_has_password(user, view_text("second")));
@@ -124,8 +122,9 @@ strangers_and_disabled_users_have_no_rights_by_accident(void **state)
 	static struct acl acl;
 
 	(void)state;
-	assert_true(load("", false) && acl_users_stranger(users)->is_unrestricted);
-	assert_true(load("", true) && acl_users_stranger(users) == &acl_nobody);
+	assert_true(load("user app on", false) && !users->fallback->is_on);
+	assert_true(load("", true) && acl_users_stranger(users) == &acl_nobody && users->fallback->is_unrestricted);
+	assert_true(load("user default on nopass ~* &* +@all", false) && acl_users_stranger(users)->is_unrestricted);
 	assert_true(load("user default off nopass +@all\nuser app on", false));
 	assert_ptr_equal(acl_users_stranger(users), &acl_nobody);
 	acl.users = users;
@@ -141,7 +140,8 @@ an_error_names_its_line_and_no_secret(void **state)
 		{ "user a\nuser a", "line 2: an earlier line" }, { "user a +@nothing", "'+@nothing': there is no" },
 		{ "user a (+get)", "selectors" }, { "user a ~* ~b", "resetkeys" }, { "user a db=x", "db= needs" },
 		{ "user a -select|1", "can only be allowed" }, { "user a #secret", "SHA-256" },
-		{ "user a >my secret", "line 1, word 4" }, { "user a <secret", "does not have" } };
+		{ "user a >my secret", "line 1, word 4" }, { "user a <secret", "does not have" },
+		{ "user a -lacking", "'-lacking': it denies an unknown" }, { "user a +get,-set", "hides a denial" } };
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)

@@ -22,6 +22,7 @@ verify_text(const char *yaml)
 	struct schema schema = config_schema(8 * GIB);
 
 	read_text(yaml);
+	config.sockets_insecure = true;
 	config_verify(&schema, &config, &problems);
 }
 
@@ -480,27 +481,6 @@ rules_between_keys_name_the_line_to_change(void **state)
 	    "node_id: bbbbbbbbbbbbbbbbbbbbbbbbbbbbbb\n", "f:3:10: run_dir: /aaa");
 }
 
-/* config_load on arguments and an environment; NULL-ended arrays. */
-static enum config_action
-load(const char *const *arguments, const char *const *environment)
-{
-	static const char *const none[] = { NULL };
-	const char *argv[16] = { "slipringd" };
-	enum config_action action;
-	int argc = 1;
-
-	for (; arguments && *arguments; arguments++)
-		argv[argc++] = *arguments;
-	memset(&problems, 0, sizeof problems);
-	config_load(&config, argc, (char *const *)argv, (char *const *)(environment ? environment : none), &action,
-	    &problems);
-	return action;
-}
-
-#define ARGS(...) ((const char *const[]){ __VA_ARGS__, NULL })
-
-#define BARE "--config", "/dev/null"
-
 static void
 a_node_without_a_card_has_defaults_of_its_own(void **state)
 {
@@ -531,6 +511,8 @@ bad_socket_settings_are_refused(void **state)
 	load(ARGS(BARE, "--bind", "127.0.0.1,0.0.0.0", "--sockets.insecure"), NULL);
 	assert_problem(0, "--sockets.bind: sockets.bind: 127.0.0.1 and 0.0.0.0 overlap");
 	load(ARGS(BARE, "--bind", "::", "--resp.password-file", "p", "--no-resp.enabled"), NULL);
+	assert_problem(0, "auth.required: no protocol has a secret and is enabled");
+	load(ARGS(BARE, "--bind", "::"), NULL);
 	assert_problem(0, "--sockets.bind: sockets.bind: other machines can reach this address");
 	load(ARGS(BARE, "--resp.socket", "s", "--memcached.socket", "s"), NULL);
 	assert_problem(0, "--resp.socket: resp.socket: this is also memcached.socket");
@@ -562,7 +544,8 @@ join_adds_a_seed_and_wants_a_cluster(void **state)
 {
 	(void)state;
 	assert_int_equal(load(ARGS("--join", "n1@10.9.0.1:7946", "--join=10.9.0.2,10.9.0.3", "--advertise-addr", "10.9.0.7:7000",
-	    "--gossip-interval", "100ms", "--cluster.insecure", "--ipv4", "10.9.0.7/24"), NULL), CONFIG_RUN);
+	    "--gossip-interval", "100ms", "--cluster.insecure", "--ipv4", "10.9.0.7/24"),
+	    ARGS("SLIPRING_SOCKETS__INSECURE=true")), CONFIG_RUN);
 	assert_no_problem();
 	assert_true(config.cluster_enabled);
 	assert_int_equal(config.cluster_seed_nodes.count, 3);
@@ -607,7 +590,7 @@ a_flag_wins_over_the_environment_and_that_over_the_file(void **state)
 	struct schema schema = config_schema(8 * GIB);
 
 	(void)state;
-	write_file("ipv4: 10.9.0.1/24\ninterfaces: [e0]\nnode_id: file\nlog_level: warn\nnative:\n  port: 1000\n");
+	write_file("sockets.insecure: true\nipv4: 10.9.0.1/24\ninterfaces: [e0]\nnode_id: file\nlog_level: warn\nnative:\n  port: 1000\n");
 	assert_int_equal(load(ARGS("--config", file_name, "--node-id", "flag"),
 	    ARGS("SLIPRING_NODE_ID=env", "SLIPRING_LOG_LEVEL=debug")), CONFIG_RUN);
 	assert_no_problem();
@@ -619,7 +602,7 @@ a_flag_wins_over_the_environment_and_that_over_the_file(void **state)
 	config_place(&config, &schema, CONFIG_log_level, place, sizeof place);
 	assert_string_equal(place, "SLIPRING_LOG_LEVEL");
 	config_place(&config, &schema, CONFIG_native_port, place, sizeof place);
-	snprintf(expected, sizeof expected, "%s:6:9", file_name);
+	snprintf(expected, sizeof expected, "%s:7:9", file_name);
 	assert_string_equal(place, expected);
 	config_place(&config, &schema, CONFIG_idle, place, sizeof place);
 	assert_string_equal(place, "default");
@@ -629,7 +612,7 @@ static void
 flags_come_in_every_spelling(void **state)
 {
 	(void)state;
-	write_file("ipv4: 10.9.0.1/24\ninterfaces: [e0, e1]\ntake_nic: true\nfloat_lcores: true\n");
+	write_file("sockets.insecure: true\nipv4: 10.9.0.1/24\ninterfaces: [e0, e1]\ntake_nic: true\nfloat_lcores: true\n");
 	load(ARGS("-c", file_name, "--workers=2", "--native.port", "7500", "--no-take-nic", "--no-huge",
 	    "--worker-cpus", "0, 1", "--float_lcores", "no"), NULL);
 	assert_no_problem();
@@ -651,12 +634,12 @@ lists_come_by_comma_and_groups_by_two_underscores(void **state)
 	(void)state;
 	load(NULL, ARGS("SLIPRING_IPV4=10.9.0.1/24", "SLIPRING_INTERFACES=e0,e1", "SLIPRING_WORKERS=2",
 	    "SLIPRING_MEMCACHED__UDP=true", "SLIPRING_MEMCACHED__ALLOW=10.0.0.0/8,192.168.0.0/16",
-	    "SLIPRING_HOST=n1", "OTHER=1", "SLIPRINGX=1"));
+	    "SLIPRING_SOCKETS__INSECURE=true", "SLIPRING_HOST=n1", "OTHER=1", "SLIPRINGX=1"));
 	assert_no_problem();
 	assert_int_equal(config.interfaces.count, 2);
 	assert_string_equal(config.interfaces.values[1], "e1");
 	assert_int_equal(config.memcached_allow.count, 2);
-	load(ARGS("--ipv4", "10.9.0.1/24"), ARGS("SLIPRING_INTERFACES="));
+	load(ARGS("--ipv4", "10.9.0.1/24", "--sockets.insecure"), ARGS("SLIPRING_INTERFACES="));
 	assert_no_problem();
 	assert_int_equal(config.interfaces.count, 0);
 }
@@ -667,10 +650,9 @@ bad_overrides_name_the_variable_or_the_flag(void **state)
 	(void)state;
 	load(ARGS("--ipv4", "10.9.0.1/24", "--workers", "x", "--worker", "2", "--native.port"),
 	    ARGS("SLIPRING_MEMORY=lots", "SLIPRING_NATIVE__PROT=1", "SLIPRING_NATIVE__PORT=0"));
-	assert_int_equal(problems.errors, 5);
+	assert_int_equal(problems.errors, 6);
 	assert_problem(0, "SLIPRING_MEMORY: memory: 'lots' is not a size");
 	assert_problem(1, "environment: SLIPRING_NATIVE__PROT is not a setting; did you mean SLIPRING_NATIVE__PORT?");
-	assert_true(problems.list[1].warning);
 	assert_problem(2, "SLIPRING_NATIVE__PORT: native.port: 0 is out of range (allowed: 1..65535)");
 	assert_problem(3, "--workers: workers: 'x' is not a whole number (allowed: 1..16)");
 	assert_problem(4, "--worker: unknown flag; did you mean --workers?");
@@ -704,7 +686,7 @@ the_file_may_come_from_the_environment(void **state)
 	char variable[96];
 
 	(void)state;
-	write_file("ipv4: 10.9.0.1/24\nnode_id: from-variable\n");
+	write_file("sockets.insecure: true\nipv4: 10.9.0.1/24\nnode_id: from-variable\n");
 	snprintf(variable, sizeof variable, "SLIPRING_CONFIG=%s", file_name);
 	load(NULL, ARGS(variable));
 	assert_no_problem();

@@ -109,7 +109,7 @@ write_config(const char *memory, const char *more, const char *more_of_cluster)
 	char text[1024];
 
 	snprintf(text, sizeof text, "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\nmemory: %s\n%s"
-	    "cluster:\n  enabled: true\n  key_file: %s\n%s",
+	    "sockets.insecure: true\ncluster:\n  enabled: true\n  key_file: %s\n%s",
 	    memory, more, key, more_of_cluster);
 	write_file(file, text);
 }
@@ -226,7 +226,7 @@ a_mistake_changes_nothing(void **state)
 	assert_false(reload_run(&reload, &changes, &problems));
 	assert_int_equal(problems.errors, 2);
 	assert_non_null(strstr(problems.list[0].text, ".yaml:5:1: unknown key 'tpc'"));
-	assert_non_null(strstr(problems.list[1].text, ".yaml:10:22: cluster.write_consistency"));
+	assert_non_null(strstr(problems.list[1].text, ".yaml:11:22: cluster.write_consistency"));
 
 	write_config("32M", "", "");
 	write_file(key, "no key");

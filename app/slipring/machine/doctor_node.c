@@ -273,6 +273,7 @@ add_settings(const json_t *settings, struct arguments *arguments, struct doctor_
 	size_t i;
 
 	add_argument(arguments, "--config=/dev/null");
+	add_argument(arguments, "--sockets.insecure"); /* in place of its secrets */
 	json_array_foreach(settings, i, setting) {
 		const char *key = json_text(setting, "key"), *origin = json_text(setting, "origin"),
 			   *end = strstr(origin, ".yaml:");
@@ -334,6 +335,7 @@ assume_node(struct doctor_node *node)
 	add_argument(&arguments, "--print-plan");
 	add_argument(&arguments, "--config=/dev/null");
 	add_argument(&arguments, "--ipv4=192.0.2.1/24");
+	add_argument(&arguments, "--sockets.insecure");
 	node->assumed = true;
 	/* e.g. slipringd is not installed */
 	if (!read_plan(&arguments, node, config_error, sizeof config_error) && !node->config_error[0])

@@ -108,6 +108,16 @@ address_parse(struct cli *cli, const char *url, const char *variable, struct add
 	return !problem;
 }
 
+struct view
+address_login(const char *previous, const char *argument)
+{
+	const char *scheme_end = strstr(argument, "://"), *at = strrchr(argument, '@');
+	const char *from = scheme_end ? scheme_end + 3 : strncmp(argument, "--node=", 7) == 0 ? argument + 7 : argument;
+
+	(void)previous;
+	return view_of(from, at && at > from ? (uint32_t)(at - from) : 0);
+}
+
 bool
 address_of_node(struct cli *cli, struct address *address)
 {

@@ -35,6 +35,9 @@ bool place_equal(const struct place *a, const struct place *b);
 /* As HOST:PORT. Valid until the next call. */
 const char *place_shown(const struct place *place);
 
+/* What precedes the @ in an argument that may be an address, for machine/arguments.h. */
+struct view address_login(const char *previous, const char *argument);
+
 /* These return false after complaining. No complaint shows a password. */
 
 bool address_parse(struct cli *cli, const char *url, const char *variable, struct address *address);

@@ -96,13 +96,8 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 static void
 warn_of_users_file(const struct acl *acl, json_t *warnings)
 {
-	const struct acl_users *users = users_lock(acl);
-	const char *text = users_file_openness(users);
-	struct error typo;
+	const char *text = users_file_openness(users_lock(acl));
 
-	if (acl_users_find_typo(users, NULL, &typo))
-		json_array_append_new(warnings, json_sprintf("In auth.users_file, %s. What was meant may still be "
-		    "allowed until you correct the file and reload.", typo.text));
 	users_unlock();
 	if (text)
 		json_array_append_new(warnings, json_string(text));

@@ -272,8 +272,8 @@ fill_tcp(const struct config *config, struct tcp_config *tcp)
 {
 	tcp_defaults(tcp);
 	if (config_has_card(config)) {
-		listen_on_card(tcp, ports_plain(config), false);
-		listen_on_card(tcp, ports_tls(config), true);
+		listen_on_card(tcp, ports_tcp(config, false, REACH_NETWORK), false);
+		listen_on_card(tcp, ports_tcp(config, true, REACH_NETWORK), true);
 	}
 	tcp->zero_window_s = whole_seconds(config->tcp_zero_window);
 	tcp->partial_s = whole_seconds(config->tcp_partial);
@@ -308,7 +308,7 @@ fill_services(const struct config *config, struct node_config *node)
 	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
 
 	node->serve.native_port = (uint16_t)config->native_port;
-	node->native_is_closed = !ports_serve_native(config);
+	node->native_is_closed = ports_door(config, DOOR_NATIVE).reach != REACH_NETWORK;
 	node->serve.require_auth = config->native_require_auth;
 	node->serve.require_sealed = config->native_require_sealed;
 	node->serve.report_login = logins_report;
@@ -346,7 +346,8 @@ fill_services(const struct config *config, struct node_config *node)
 		    "sent to it");
 	if (!config->memcached_udp)
 		return;
-	node->memcached_port = (uint16_t)config->memcached_port;
+	if (ports_door(config, DOOR_MEMCACHED_UDP).reach == REACH_NETWORK)
+		node->memcached_port = (uint16_t)config->memcached_port;
 	node->serve.memcached_allow_count = fill_prefixes(&config->memcached_allow, node->serve.memcached_allow);
 }
 

@@ -1,6 +1,7 @@
 #include "slipringd/config/config.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,9 +10,6 @@
 #include "slipringd/config/foreign_flags.h"
 #include "slipringd/config/limits.h"
 #include "slipringd/config/redis_conf.h"
-
-/* Variables with our prefix that are no keys: of the CLI, the lab (LAB, LAB_...) and this file. */
-static const char *const other_variables[] = { "CONFIG", "PROFILES", "HOST", "PORT", "KEY_FILE", "LAB", "BUILD", NULL };
 
 /* SCHEMA path of a variable's or flag's name: lower case, "__" to ".", "-" to "_". */
 static void
@@ -54,18 +52,56 @@ override(const struct schema *schema, struct config *config, uint32_t index, enu
 	schema_problem(schema, index, place, &why, problems);
 }
 
+/* Whether NAME=VALUE, without our prefix, is for another program, or no key. */
 static bool
-is_other_variable(const char *name, size_t len)
+is_other_variable(const char *variable)
 {
-	if (len > 4 && memcmp(name, "LAB_", 4) == 0)
-		return true;
-	for (const char *const *other = other_variables; *other; other++)
-		if (strlen(*other) == len && memcmp(*other, name, len) == 0)
+	static const char *const patterns[] = {
+		/* The daemon, the command line, the container and the libraries. */
+		"@(CONFIG|PROFILES|SERVICE_USER|HOST|PORT|CONTROL|TOKEN|ROOT|KEY_FILE|?(SENTINEL_)PASSWORD|LIBRARY)=*",
+		/* The lab, the tests and the build. */
+		"@(LAB|BUILD|BEFORE|IMAGE|PURE|ARM64)=*", "@(LAB|TEST)_*",
+		/* Kubernetes sets these for each Service, such as SLIPRING_RESP_PORT for one named slipring-resp. */
+		"?(*([!=])_)SERVICE_@(HOST|PORT|PORT_*([!=]))=*", "?(*([!=])_)PORT=@(tcp|udp|sctp)://*",
+		"?(*([!=])_)PORT_+([0-9])_@(TCP|UDP|SCTP)?(_PROTO|_PORT|_ADDR)=*",
+	};
+	char start[256]; /* the value may be long, and only its scheme counts */
+
+	snprintf(start, sizeof start, "%s", variable);
+	for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+		if (fnmatch(patterns[i], start, FNM_EXTMATCH) == 0)
 			return true;
 	return false;
 }
 
-/* A stranger in the environment is only warned of: it may belong to somebody else. */
+/* Also finds a key whose group is followed by one underscore, and that lacks its last words: resp_password. */
+static const char *
+suggest_variable(const struct schema *schema, const char *path)
+{
+	const char *near = strcmp(path, "requirepass") == 0 ? "resp.password_file" : schema_suggest(schema, path);
+	char dotted[2 * SCHEMA_PATH_SIZE], *underscore;
+
+	snprintf(dotted, sizeof dotted, "%s", path);
+	if (near || !(underscore = strchr(dotted, '_')))
+		return near;
+	*underscore = '.';
+	return schema_suggest(schema, dotted);
+}
+
+/* A mistyped setting may be a protection, so it is an error. Any other name may belong to somebody else. */
+static void
+unknown_variable(const struct schema *schema, const char *name, const char *path, struct problems *problems)
+{
+	const char *near = suggest_variable(schema, path);
+	const bool is_mistyped = near || strchr(path, '.');
+	char meant[2 * SCHEMA_PATH_SIZE] = "";
+
+	if (near)
+		config_environment_name(near, meant, sizeof meant);
+	problems_add(problems, !is_mistyped, "environment: SLIPRING_%s is not a setting%s%s%s", name,
+	    near ? "; did you mean " : "", meant, near ? "?" : is_mistyped ? "; --help lists them" : " and is ignored");
+}
+
 static void
 read_environment(const struct schema *schema, struct config *config, char *const *environment,
     struct problems *problems)
@@ -76,22 +112,15 @@ read_environment(const struct schema *schema, struct config *config, char *const
 	for (; *environment; environment++) {
 		const char *variable = *environment + sizeof prefix - 1, *value = strchr(*environment, '=');
 
-		if (strncmp(*environment, prefix, sizeof prefix - 1) != 0 || !value ||
-		    is_other_variable(variable, (size_t)(value - variable)))
+		if (strncmp(*environment, prefix, sizeof prefix - 1) != 0 || !value || is_other_variable(variable))
 			continue;
 		snprintf(name, sizeof name, "%.*s", (int)(value - variable), variable);
 		path_of(name, true, path, sizeof path);
 		int index = schema_find(schema, path);
-		if (index >= 0) {
+		if (index >= 0)
 			override(schema, config, (uint32_t)index, SOURCE_ENVIRONMENT, value + 1, problems);
-			continue;
-		}
-		const char *near = schema_suggest(schema, path);
-		char meant[2 * SCHEMA_PATH_SIZE] = "";
-		if (near)
-			config_environment_name(near, meant, sizeof meant);
-		problems_add(problems, true, "environment: SLIPRING_%s is not a setting%s%s%s", name,
-		    near ? "; did you mean " : "", meant, near ? "?" : " and is ignored");
+		else
+			unknown_variable(schema, name, path, problems);
 	}
 }
 
@@ -318,6 +347,16 @@ find_variable(char *const *environment, const char *name)
 	return NULL;
 }
 
+/* One systemd unit serves both kinds of node, so its user is only the default of those that can do without root. */
+static void
+adopt_service_user(struct config *config, char *const *environment)
+{
+	const char *user = find_variable(environment, "SLIPRING_SERVICE_USER");
+
+	if (user && !*config->user && !config_has_card(config))
+		snprintf(config->user, sizeof config->user, "%s", user);
+}
+
 void
 config_load(struct config *config, int argc, char *const *argv, char *const *environment,
     enum config_action *action, struct problems *problems)
@@ -347,6 +386,7 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 		refuse_redis_conf(config->file, problems);
 	read_environment(&schema, config, environment, problems);
 	read_flags(&schema, config, argc, argv, true, action, problems);
+	adopt_service_user(config, environment);
 	if (!problems->errors)
 		config_derive(config, problems);
 	limits_fit(&limits, config, problems);

@@ -39,7 +39,7 @@ enum config_key {
 	CONFIG_KEY_COUNT
 };
 
-/* Values of choices, in config.def's order; log_level's are enum log_level. */
+/* Values of choices, in config.def's order; log_level's are enum log_level, tls.versions' enum tls_versions. */
 enum config_log_format { LOG_FORMAT_TEXT = 0, LOG_FORMAT_JSON };
 enum config_idle { IDLE_BUSY = 0, IDLE_ADAPTIVE };
 enum config_core { CORE_AUTO = 0, CORE_THREAD, CORE_WORKER };
@@ -47,6 +47,7 @@ enum config_resp_cluster { RESP_FORWARD = 0, RESP_REDIRECT, RESP_OFF, RESP_SENTI
 enum config_writers { WRITERS_AUTO = 0, WRITERS_ONE, WRITERS_ALL };
 enum config_table { TABLE_AUTO = 0, TABLE_RTE_HASH, TABLE_COMPACT };
 enum config_on_rollback { ROLLBACK_KEEP = 0, ROLLBACK_EMPTY };
+enum config_unix_access { ACCESS_OWNER = 0, ACCESS_GROUP, ACCESS_ALL };
 enum config_huge_pages { HUGE_PAGES_AUTO = 0, HUGE_PAGES_YES, HUGE_PAGES_NO };
 
 struct config {
@@ -95,19 +96,6 @@ config_has_resp_password(const struct config *config)
 	return *config->resp_password_file || *config->resp_password;
 }
 
-/* Whether the protocol has a login. users_file.h refuses a file whose default user would leave such a port open. */
-static inline bool
-config_guards_resp(const struct config *config)
-{
-	return config_has_resp_password(config) || *config->auth_users_file;
-}
-
-static inline bool
-config_guards_memcached(const struct config *config)
-{
-	return *config->memcached_password_file || *config->auth_users_file;
-}
-
 /* The table; percentages are of ram_bytes. */
 struct schema config_schema(uint64_t ram_bytes);
 
@@ -146,6 +134,12 @@ config_has_state(const struct config *config)
 }
 /* Whether no address of sockets.bind can be reached from other machines. */
 bool config_is_loopback(const struct config *config);
+/* Whether other machines can reach the node, through its card or its sockets. */
+static inline bool
+config_is_exposed(const struct config *config)
+{
+	return config_has_card(config) || !config_is_loopback(config);
+}
 /* resp.notify_keyspace_events as enum keyspace_flag. */
 uint32_t config_keyspace_events(const struct config *config);
 

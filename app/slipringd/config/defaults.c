@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "machine/user_dirs.h"
+#include "slipringd/config/ports.h"
 #include "slipringd/core/peer_text.h"
 #include "pubsub/keyspace.h"
 #include "sock/address.h"
@@ -212,13 +213,23 @@ derive_for_sockets(struct config *config)
 		derive_cluster(config);
 }
 
+/* A users file judges frames without a key itself, but tls.only leaves no room for their clear text. */
+static void
+derive_native_auth(struct config *config)
+{
+	if (is_default(config, CONFIG_native_require_auth))
+		config->native_require_auth = config_has_native_keys(config) && !ports_is_left_open(config, "native") &&
+		    (!*config->auth_users_file || config->tls_only);
+	config->native_require_auth |= config->auth_required || config->native_require_sealed;
+}
+
 void
 config_derive(struct config *config, struct problems *problems)
 {
 	config->cluster_enabled |= config->cluster_witness;
 	if (is_default(config, CONFIG_cluster_restart_delay) && !is_default(config, CONFIG_cluster_dead_delay))
 		config->cluster_restart_delay = config->cluster_dead_delay;
-	config->native_require_auth |= config->auth_required || config->native_require_sealed;
+	derive_native_auth(config);
 	if (is_default(config, CONFIG_resp_cluster) && config_has_one_slot(config))
 		config->resp_cluster = RESP_OFF;
 	shift_ports(config, problems);

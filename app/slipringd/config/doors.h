@@ -1,8 +1,8 @@
 /*
- * doors.h - the ways in that have no secret although another one has.
+ * doors.h - the ports that the user has left open, although the node has a secret for clients.
  *
- * Purpose: all protocols lead to the same keys, so such a node only looks protected. The log, the status, the live page
- *   and `slipring doctor` all show these sentences. Unix sockets are guarded by their permissions.
+ * Purpose: such a port is mostly meant for a transition, and is easily forgotten. The log, the status, the live page
+ *   and `slipring doctor` all show these sentences.
  * Threads: any. Memory: the caller's.
  */
 #ifndef SLIPRINGD_CONFIG_DOORS_H

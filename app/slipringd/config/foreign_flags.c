@@ -3,6 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "slipringd/config/ports.h"
+
 /* The value follows the letter at once, or as the next argument. */
 static int
 take_memcached_flag(struct redis_settings *settings, int argc, char *const *argv, struct problems *problems)
@@ -77,7 +79,7 @@ take_redis_flag(struct redis_settings *settings, int argc, char *const *argv, st
 		return 0;
 	if (argv[0][2 + name_len] == '=')
 		words[count++] = argv[0] + 3 + name_len;
-	else if (argc > 1 && strcmp(name, "requirepass") == 0)
+	else if (argc > 1 && directive_has_password(name))
 		words[count++] = argv[used++];
 	while (used < argc && count < DIRECTIVE_WORDS_MAX && is_value(argv[used]))
 		words[count++] = argv[used++];
@@ -88,7 +90,7 @@ take_redis_flag(struct redis_settings *settings, int argc, char *const *argv, st
 		count = split_words(joined, words);
 	}
 	fate = redis_settings_take(settings, name, words, count, &why);
-	if (fate == DIRECTIVE_DROPPED || fate == DIRECTIVE_REFUSED)
+	if (fate != DIRECTIVE_TAKEN && fate != DIRECTIVE_NEEDLESS)
 		problems_add(problems, fate == DIRECTIVE_DROPPED, "--%s%s: %s", name,
 		    fate == DIRECTIVE_DROPPED ? " is ignored" : "", why.text);
 	return used;
@@ -100,6 +102,19 @@ foreign_flag_take(struct redis_settings *settings, int argc, char *const *argv, 
 	if (argv[0][0] != '-')
 		return 0;
 	return (argv[0][1] == '-' ? take_redis_flag : take_memcached_flag)(settings, argc, argv, problems);
+}
+
+struct view
+foreign_flag_password(const char *previous, const char *argument)
+{
+	const size_t len = strcspn(argument, "=");
+	char name[SCHEMA_PATH_SIZE];
+
+	if (strncmp(previous, "--", 2) == 0 && directive_has_password(previous + 2))
+		return view_text(argument);
+	snprintf(name, sizeof name, "%.*s", (int)len, argument);
+	return view_text(strncmp(name, "--", 2) == 0 && directive_has_password(name + 2) && argument[len] ?
+	    argument + len + 1 : "");
 }
 
 static bool
@@ -123,6 +138,19 @@ warn_of_redis_files(const char *dir, struct problems *problems)
 		    "slipring import %s/dump.rdb", dir);
 }
 
+/* The flag adds to the user's list. It is common beside a password, and then means nothing, as in Redis. */
+static void
+leave_resp_open(struct config *config)
+{
+	struct texts *open = &config->auth_open;
+
+	if (config_has_resp_password(config) || config->auth_required || ports_is_left_open(config, "resp") ||
+	    open->count == VALUE_LIST_MAX)
+		return;
+	snprintf(open->values[open->count++], sizeof open->values[0], "resp");
+	config->origins[CONFIG_auth_open] = (struct origin){ SOURCE_FLAG, 0, 0 };
+}
+
 void
 foreign_flags_apply(struct redis_settings *settings, const struct schema *schema, struct config *config,
     struct problems *problems)
@@ -140,6 +168,8 @@ foreign_flags_apply(struct redis_settings *settings, const struct schema *schema
 		memcpy(config->resp_password, settings->password, sizeof config->resp_password);
 		redis_settings_set(settings, CONFIG_resp_password_file, "");
 	}
+	if (*settings->password && config->auth_open.count == 0) /* it guards the Sentinel port too */
+		redis_settings_set(settings, CONFIG_auth_required, "true");
 	if (settings->is_set[CONFIG_state_dir])
 		warn_of_redis_files(settings->values[CONFIG_state_dir], problems);
 	for (uint32_t key = 0; key < CONFIG_KEY_COUNT; key++) {
@@ -152,5 +182,10 @@ foreign_flags_apply(struct redis_settings *settings, const struct schema *schema
 		if (!schema_set_text(schema, key, config, settings->values[key], &why))
 			schema_problem(schema, key, place, &why, problems);
 	}
+	if (settings->is_unprotected)
+		leave_resp_open(config);
+	if (settings->needs_certificates && *config->tls_cert && !*config->tls_client_ca)
+		problems_add(problems, false, "--tls-auth-clients yes: give the authority that signs the clients' "
+		    "certificates with --tls-ca-cert-file");
 	explicit_bzero(settings->password, sizeof settings->password);
 }

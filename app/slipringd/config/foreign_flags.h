@@ -11,6 +11,8 @@
 
 /* Takes the flag that the arguments begin with, and returns how many it has used; 0: it is no such flag. */
 int foreign_flag_take(struct redis_settings *settings, int argc, char *const *argv, struct problems *problems);
+/* The password in an argument, for machine/arguments.h. */
+struct view foreign_flag_password(const char *previous, const char *argument);
 /* Behind the last flag. */
 void foreign_flags_apply(struct redis_settings *settings, const struct schema *schema, struct config *config,
     struct problems *problems);

@@ -36,6 +36,8 @@ config_print(const struct config *config, FILE *out)
 			fprintf(out, "# %-38s # %s; the ports below include it\n", line, place);
 		else if (i == CONFIG_profile && !config_has_card(config) && !config->cluster_witness)
 			fprintf(out, "# %-38s # %s; setting it requires a card\n", line, place);
+		else if (i == CONFIG_native_require_auth && config->origins[i].source == SOURCE_DEFAULT)
+			fprintf(out, "# %-38s # %s; it follows from the secrets\n", line, place);
 		else
 			fprintf(out, "%-40s # %s\n", line, place);
 	}

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "base/check.h"
 #include "base/textfile.h"
 #include "slipringd/config/redis_directives.h"
 
@@ -16,7 +17,7 @@ static const char password_path[] = "/etc/slipring/redis.password", users_path[]
 struct conversion {
 	const char *name;
 	FILE *notes;
-	uint32_t line, known, needless;
+	uint32_t line, known, needless, refused;
 	bool has_save, has_users;
 	struct redis_settings settings;
 	struct config config;
@@ -59,12 +60,22 @@ take_word(char *at)
 }
 
 static void
-note(const struct conversion *conversion, const char *directive, const char *why)
+note(struct conversion *conversion, bool is_refused, const char *directive, const char *why)
 {
-	fprintf(conversion->notes, "%s:%u: not carried over: ", conversion->name, conversion->line);
+	conversion->refused += is_refused;
+	fprintf(conversion->notes, "%s:%u: %s: ", conversion->name, conversion->line,
+	    is_refused ? "refused" : "not carried over");
 	for (size_t i = 0; directive[i] && i < SCHEMA_PATH_SIZE; i++)
 		fputc(isprint((unsigned char)directive[i]) ? directive[i] : '?', conversion->notes);
 	fprintf(conversion->notes, ": %s\n", why);
+}
+
+/* For what no single line has caused. */
+static void
+refuse(struct conversion *conversion, const char *what, const char *why)
+{
+	conversion->refused++;
+	fprintf(conversion->notes, "%s: refused: %s%s%s\n", conversion->name, what, *what ? ": " : "", why);
 }
 
 static void
@@ -74,6 +85,7 @@ take_line(struct conversion *conversion, char *at)
 	enum directive_fate fate;
 	uint32_t count = 0;
 	struct why why;
+	bool is_user;
 
 	while (at && *(at += strspn(at, " \t\r\v\f")) && (count > 0 || *at != '#') && count <= DIRECTIVE_WORDS_MAX) {
 		words[count++] = at;
@@ -82,16 +94,19 @@ take_line(struct conversion *conversion, char *at)
 	if (count == 0)
 		return;
 	if (!at) {
-		note(conversion, count > 1 ? words[0] : "this line", "a quote is not closed");
+		note(conversion, true, count > 1 ? words[0] : "this line", "a quote is not closed");
 		return;
 	}
 	fate = redis_settings_take(&conversion->settings, words[0], words + 1, count - 1, &why);
 	conversion->known += fate != DIRECTIVE_UNKNOWN;
 	conversion->needless += fate == DIRECTIVE_NEEDLESS;
 	conversion->has_save |= strcasecmp(words[0], "save") == 0;
-	conversion->has_users |= strcasecmp(words[0], "user") == 0;
+	is_user = strcasecmp(words[0], "user") == 0; /* the YAML names a file for these, so they cannot get lost */
+	conversion->has_users |= is_user;
+	/* An unknown directive may be a mistyped restriction. Redis does not start with one either. */
 	if (fate != DIRECTIVE_TAKEN && fate != DIRECTIVE_NEEDLESS)
-		note(conversion, words[0], why.text);
+		note(conversion, (fate == DIRECTIVE_REFUSED && !is_user) || fate == DIRECTIVE_UNKNOWN, words[0],
+		    why.text);
 }
 
 /* --- settings --------------------------------------------------------------------------------- */
@@ -113,7 +128,7 @@ is_for_others(const struct conversion *conversion)
 	const struct redis_settings *settings = &conversion->settings;
 
 	return *settings->password || conversion->has_users || settings->is_set[CONFIG_auth_users_file] ||
-	    strcmp(settings->values[CONFIG_sockets_insecure], "true") == 0;
+	    settings->is_unprotected;
 }
 
 /* The YAML names files for the secrets, so that no node starts without them. */
@@ -128,7 +143,14 @@ finish_settings(struct conversion *conversion)
 	add_default(conversion, settings->is_set[CONFIG_eviction], "maxmemory-policy", "noeviction", NULL);
 	add_default(conversion, conversion->has_save, "save", "60", "1");
 	if (!redis_settings_finish(settings, &why))
-		fprintf(conversion->notes, "%s: not carried over: %s\n", conversion->name, why.text);
+		refuse(conversion, "", why.text);
+	if (settings->needs_certificates && settings->is_set[CONFIG_tls_cert] &&
+	    !settings->is_set[CONFIG_tls_client_ca])
+		refuse(conversion, "tls-auth-clients yes", "it needs tls-ca-cert-file");
+	if (conversion->has_users && settings->is_set[CONFIG_auth_users_file])
+		refuse(conversion, "user", "there is an aclfile too; move these lines into it");
+	if (settings->is_unprotected && !*settings->password)
+		redis_settings_set(settings, CONFIG_auth_open, "resp");
 	if (strcmp(settings->values[CONFIG_memory], "50%") == 0)
 		fprintf(conversion->notes, "%s: a node needs a limit, so memory is half of the machine's\n",
 		    conversion->name);
@@ -142,7 +164,7 @@ finish_settings(struct conversion *conversion)
 		fprintf(conversion->notes, "%s: not carried over: pidfile, which is Redis' own file. If you need one, "
 		    "set pid_file\n", conversion->name);
 	}
-	if (conversion->has_users && !settings->is_set[CONFIG_auth_users_file])
+	if (conversion->has_users)
 		redis_settings_set(settings, CONFIG_auth_users_file, users_path);
 	if (conversion->needless > 0)
 		fprintf(conversion->notes, "%s: other lines only tune what a node does not have (%u)\n",
@@ -170,6 +192,17 @@ convert_value(struct conversion *conversion, uint32_t key, char value[CONFIG_VAL
 }
 
 static void
+check_settings(struct conversion *conversion)
+{
+	char value[CONFIG_VALUE_SIZE];
+	struct why why;
+
+	for (uint32_t key = 0; key < CONFIG_KEY_COUNT; key++)
+		if (conversion->settings.is_set[key] && !convert_value(conversion, key, value, &why))
+			refuse(conversion, config_schema(0).keys[key].path, why.text);
+}
+
+static void
 print_settings(struct conversion *conversion, FILE *yaml)
 {
 	const struct schema schema = config_schema(0);
@@ -182,10 +215,7 @@ print_settings(struct conversion *conversion, FILE *yaml)
 
 		if (!conversion->settings.is_set[key])
 			continue;
-		if (!convert_value(conversion, key, value, &why)) {
-			fprintf(conversion->notes, "%s: not carried over: %s: %s\n", conversion->name, path, why.text);
-			continue;
-		}
+		CHECK(convert_value(conversion, key, value, &why));
 		if (dot && strncmp(group, path, group_len) != 0)
 			fprintf(yaml, "%.*s:\n", (int)group_len - 1, path);
 		snprintf(group, sizeof group, "%.*s", (int)group_len, path);
@@ -193,11 +223,12 @@ print_settings(struct conversion *conversion, FILE *yaml)
 	}
 }
 
-bool
+enum redis_conf_result
 redis_conf_convert(const char *name, char *text, FILE *yaml, FILE *notes)
 {
 	struct conversion *conversion = calloc(1, sizeof *conversion);
-	bool has_lines = false, is_conf;
+	enum redis_conf_result result = REDIS_CONF_NONE;
+	bool has_lines = false;
 
 	if (!conversion)
 		abort();
@@ -208,19 +239,23 @@ redis_conf_convert(const char *name, char *text, FILE *yaml, FILE *notes)
 		has_lines |= !strchr("#", line[strspn(line, " \t\r")]);
 		take_line(conversion, line);
 	}
-	is_conf = conversion->known > 0 || !has_lines;
-	if (is_conf) {
+	if (conversion->known > 0 || !has_lines) {
 		finish_settings(conversion);
-		print_settings(conversion, yaml);
-	} else {
-		fprintf(notes, "%s: no line has a directive of Redis\n", name);
+		check_settings(conversion);
+		result = conversion->refused > 0 ? REDIS_CONF_REFUSED : REDIS_CONF_CONVERTED;
 	}
+	if (result == REDIS_CONF_CONVERTED)
+		print_settings(conversion, yaml);
+	else
+		fprintf(notes, "%s: %s\n", name, result == REDIS_CONF_NONE ? "no line has a directive of Redis" :
+		    "nothing was converted. In a copy of the file, correct what is refused, or delete what you can do "
+		    "without");
 	explicit_bzero(conversion, sizeof *conversion);
 	free(conversion);
-	return is_conf;
+	return result;
 }
 
-bool
+enum redis_conf_result
 redis_conf_convert_file(const char *path, FILE *yaml, FILE *notes)
 {
 	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
@@ -228,14 +263,15 @@ redis_conf_convert_file(const char *path, FILE *yaml, FILE *notes)
 	size_t len = bytes ? fread(bytes, 1, YAML_SIZE_MAX + 1, file) : 0;
 	const char *problem = !bytes || ferror(file) ? strerror(errno) : len > YAML_SIZE_MAX ? "longer than 1 MiB" :
 	    textfile_whole(bytes, len, bytes + YAML_SIZE_MAX + 1, &len);
-	const bool is_done = !problem && redis_conf_convert(path, bytes + YAML_SIZE_MAX + 1, yaml, notes);
+	const enum redis_conf_result result = problem ? REDIS_CONF_NONE :
+	    redis_conf_convert(path, bytes + YAML_SIZE_MAX + 1, yaml, notes);
 
 	if (problem)
 		fprintf(notes, "%s: %s\n", path, problem);
 	if (file && file != stdin)
 		fclose(file);
 	free(bytes);
-	return is_done;
+	return result;
 }
 
 bool
@@ -248,7 +284,7 @@ redis_conf_is_one(const char *path)
 	/* A pipe cannot be read a second time. */
 	if (stat(path, &file) != 0 || !S_ISREG(file.st_mode) || !(nowhere = fopen("/dev/null", "we")))
 		return false;
-	is_conf = redis_conf_convert_file(path, nowhere, nowhere);
+	is_conf = redis_conf_convert_file(path, nowhere, nowhere) != REDIS_CONF_NONE;
 	fclose(nowhere);
 	return is_conf;
 }

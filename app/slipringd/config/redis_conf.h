@@ -10,14 +10,17 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-/*
- * Prints the YAML, and lists in `notes` what it has not carried over. `text` is changed.
- * Returns false, and prints no YAML, if the text is no redis.conf.
- */
-bool redis_conf_convert(const char *name, char *text, FILE *yaml, FILE *notes);
+enum redis_conf_result {
+	REDIS_CONF_CONVERTED,
+	REDIS_CONF_REFUSED, /* it has a line that is wrong, or that a node must not do without */
+	REDIS_CONF_NONE,    /* it cannot be read, or is no redis.conf */
+};
+
+/* Prints the YAML only if it is converted. Lists in `notes` what it has not carried over. `text` is changed. */
+enum redis_conf_result redis_conf_convert(const char *name, char *text, FILE *yaml, FILE *notes);
 /* The same for a file, however an editor has saved it. */
-bool redis_conf_convert_file(const char *path, FILE *yaml, FILE *notes);
-/* Whether the converter would accept this file. */
+enum redis_conf_result redis_conf_convert_file(const char *path, FILE *yaml, FILE *notes);
+/* Whether this file has Redis' directives. */
 bool redis_conf_is_one(const char *path);
 
 #endif

@@ -95,21 +95,29 @@ take_choice(const struct taking *taking)
 	return refuse_value(taking, "one of its values");
 }
 
-/* In Redis, 1m is a million and 1mb is 2^20. A node needs a limit, so none becomes half of the memory. */
-static enum directive_fate
-take_memory(const struct taking *taking)
+/* In Redis, 1m is a million and 1mb is 2^20. */
+static bool
+read_size(const char *text, uint64_t *bytes)
 {
 	static const char *const units[] = { "", "b", "k", "kb", "m", "mb", "g", "gb" };
 	static const uint64_t factors[] = { 1, 1, 1000, 1 << 10, 1000000, 1 << 20, 1000000000, 1 << 30 };
 	const char *unit;
+	const bool is_number = read_number(text, bytes, &unit);
+
+	for (size_t i = 0; is_number && i < sizeof units / sizeof *units; i++)
+		if (strcasecmp(unit, units[i]) == 0)
+			return !__builtin_mul_overflow(*bytes, factors[i], bytes);
+	return false;
+}
+
+/* A node needs a limit, so none becomes half of the memory. */
+static enum directive_fate
+take_memory(const struct taking *taking)
+{
 	uint64_t bytes;
 	char text[32];
-	size_t i = 0;
-	const bool is_number = read_number(taking->words[0], &bytes, &unit);
 
-	while (i < sizeof units / sizeof *units && strcasecmp(unit, units[i]) != 0)
-		i++;
-	if (!is_number || i == sizeof units / sizeof *units || __builtin_mul_overflow(bytes, factors[i], &bytes))
+	if (!read_size(taking->words[0], &bytes))
 		return refuse_value(taking, "a size such as 512mb or 4gb");
 	snprintf(text, sizeof text, bytes % (1 << 20) == 0 ? "%lluM" : "%llu",
 	    (unsigned long long)(bytes % (1 << 20) == 0 ? bytes >> 20 : bytes));
@@ -137,6 +145,29 @@ take_addresses(const struct taking *taking)
 	return put(taking, text);
 }
 
+/* Connecting takes the right to write. 0 leaves the mode to the umask, which usually gives that only to the owner. */
+static enum directive_fate
+take_socket_mode(const struct taking *taking)
+{
+	char *end;
+	const unsigned long mode = strtoul(taking->words[0], &end, 8);
+
+	if (*end || end == taking->words[0] || mode > 0777)
+		return refuse_value(taking, "an octal mode such as 700");
+	return put(taking, (mode & 022) == 022 ? "all" : mode & 020 ? "group" : "owner");
+}
+
+/* One value has all versions, with blanks between them. Those below 1.2 are never spoken. */
+static enum directive_fate
+take_tls_versions(const struct taking *taking)
+{
+	const bool has_2 = strcasestr(taking->words[0], "TLSv1.2"), has_3 = strcasestr(taking->words[0], "TLSv1.3");
+
+	if (!has_2 && !has_3 && !is(taking, ""))
+		return refuse_value(taking, "a list with TLSv1.2 or TLSv1.3");
+	return put(taking, has_2 == has_3 ? "all" : has_2 ? "1.2" : "1.3");
+}
+
 /* --- directives that are joined --------------------------------------------------------------- */
 
 static enum directive_fate
@@ -157,6 +188,15 @@ take_password(const struct taking *taking)
 	}
 	memcpy(taking->settings->password, password, strlen(password) + 1);
 	return DIRECTIVE_TAKEN;
+}
+
+static enum directive_fate
+take_protected_mode(const struct taking *taking)
+{
+	taking->settings->is_unprotected = is(taking, "no");
+	if (is(taking, "yes"))
+		return put(taking, "false");
+	return is(taking, "no") ? DIRECTIVE_TAKEN : refuse_value(taking, "yes or no");
 }
 
 static enum directive_fate
@@ -202,6 +242,7 @@ take_save(const struct taking *taking)
 static enum directive_fate
 take_auth_clients(const struct taking *taking)
 {
+	taking->settings->needs_certificates = is(taking, "yes");
 	taking->settings->spares_certificates = !is(taking, "yes");
 	if (is(taking, "yes") || is(taking, "no"))
 		return DIRECTIVE_TAKEN;
@@ -239,9 +280,30 @@ refuse_yes(const struct taking *taking)
 }
 
 static enum directive_fate
+refuse_nonzero(const struct taking *taking)
+{
+	return is(taking, "0") ? DIRECTIVE_NEEDLESS : refuse(taking);
+}
+
+static enum directive_fate
+refuse_stock_yes(const struct taking *taking)
+{
+	return refuse_yes(taking) == DIRECTIVE_NEEDLESS ? DIRECTIVE_NEEDLESS : DIRECTIVE_STOCK;
+}
+
+static enum directive_fate
 take_databases(const struct taking *taking)
 {
-	return strtoul(taking->words[0], NULL, 10) <= DATABASE_COUNT ? DIRECTIVE_NEEDLESS : drop(taking);
+	return strtoul(taking->words[0], NULL, 10) == DATABASE_COUNT ? DIRECTIVE_NEEDLESS : drop(taking);
+}
+
+/* A limit below the node's own would not hold. */
+static enum directive_fate
+take_string_limit(const struct taking *taking)
+{
+	uint64_t bytes;
+
+	return read_size(taking->words[0], &bytes) && bytes >= STRING_LEN_MAX ? drop(taking) : refuse(taking);
 }
 
 static const char replicates[] = "copies are those of a cluster: --join and cluster.replication_factor. "
@@ -265,7 +327,7 @@ static const struct directive directives[] = {
 	{ "notify-keyspace-events", take_text, NULL, CONFIG_resp_notify_keyspace_events, false },
 	{ "pidfile", take_text, NULL, CONFIG_pid_file, false },
 	{ "port", take_port, NULL, CONFIG_resp_port, false },
-	{ "protected-mode", take_choice, "yes=false no=true ", CONFIG_sockets_insecure, false },
+	{ "protected-mode", take_protected_mode, NULL, CONFIG_sockets_insecure, false },
 	{ "requirepass", take_password, NULL, 0, false },
 	{ "save", take_save, NULL, 0, true },
 	{ "slowlog-log-slower-than", take_duration, "us", CONFIG_resp_slow_log_time, false },
@@ -277,39 +339,45 @@ static const struct directive directives[] = {
 	{ "tls-cert-file", take_text, NULL, CONFIG_tls_cert, false },
 	{ "tls-key-file", take_text, NULL, CONFIG_tls_key, false },
 	{ "tls-port", take_text, NULL, CONFIG_resp_tls_port, false },
+	{ "tls-protocols", take_tls_versions, NULL, CONFIG_tls_versions, false },
 	{ "unixsocket", take_text, NULL, CONFIG_resp_socket, false },
+	{ "unixsocketperm", take_socket_mode, NULL, CONFIG_sockets_unix_access, false },
 #define OTHER(name, take, text) { name, take, text, 0, true }
 	OTHER("cluster-enabled", refuse_yes, "a cluster is formed by --join. For cluster clients, set resp.cluster"),
-	OTHER("daemonize", refuse_yes, "a node stays in the foreground; use its systemd unit"),
+	OTHER("daemonize", refuse_stock_yes, "a node stays in the foreground; use its systemd unit"),
 	OTHER("include", refuse, "join the files with cat first"),
 	OTHER("loadmodule", refuse, "a node has no modules"),
+	OTHER("min-*-to-write", refuse_nonzero, "a cluster refuses writes by cluster.write_consistency, with "
+	    "cluster.replication_factor copies"),
+	OTHER("proto-max-bulk-len", take_string_limit, "a string has at most 64 MiB, and that cannot be changed"),
 	OTHER("rename-command", refuse, "forbid commands in auth.users_file instead"),
 	OTHER("replicaof", refuse, replicates),
 	OTHER("slaveof", refuse, replicates),
+	OTHER("stop-writes-on-bgsave-error", refuse_stock_yes, "a node refuses writes only while its log fails; set "
+	    "persistence.mode to batch or always for that"),
 	OTHER("tls-ca-cert-dir", refuse, "put the authorities into one file, for tls.client_ca"),
+	OTHER("tls-cipher*", refuse, "the ciphers are fixed: ECDHE with AES-GCM or ChaCha20-Poly1305"),
 	OTHER("tls-key-file-pass", refuse, "decrypt the key, for tls.key, and let only the node read it"),
 	OTHER("user", refuse, "put these lines into the file of auth.users_file"),
 	OTHER("client-output-buffer-limit", drop, "see resp.subscriber_memory and tcp.memory"),
 	OTHER("databases", take_databases, "a node has 16"),
 	OTHER("io-threads", drop, "see the setting workers"),
-	OTHER("min-*-to-write", drop, "see cluster.write_consistency"),
-	OTHER("proto-max-bulk-len", drop, "a string has at most 64 MiB"),
-	OTHER("tls-cipher*", drop, "GnuTLS chooses among its strong ciphers"),
-	OTHER("tls-protocols", drop, "a node speaks TLS 1.2 and 1.3"),
-	OTHER("unixsocketperm", drop, "the socket is for the node's user and group"),
 #undef OTHER
 };
 
+/* No pattern may match a mistyped flag of our own, such as --tls-client-ca. */
 static const char *const needless[] = {
-	"acllog-max-len", "active*", "always-show-logo", "aof-*", "appenddirname", "appendfilename", "auto-aof-*",
-	"busy-reply-threshold", "dbfilename", "disable-thp", "dynamic-hz", "enable-debug-command",
-	"enable-module-command", "enable-protected-configs", "*-max-listpack-*", "*-max-ziplist-*",
-	"hll-sparse-max-bytes", "hz", "io-threads-do-reads", "jemalloc-bg-thread", "lazyfree-*", "lfu-*",
-	"list-compress-depth", "locale-collate", "lua-time-limit", "maxmemory-samples", "no-appendfsync-on-rewrite",
-	"oom-score-adj*", "proc-title-template", "rdb*", "repl-*", "replica-*", "set-max-intset-entries",
-	"set-proc-title", "stop-writes-on-bgsave-error", "stream-node-max-*", "supervised", "tcp-backlog",
-	"tls-client-*", "tls-cluster", "tls-dh-params-file", "tls-prefer-server-ciphers", "tls-replication",
-	"tls-session-*",
+	"acl-pubsub-default", "acllog-max-len", "active*", "always-show-logo", "aof-*", "appenddirname",
+	"appendfilename", "array-*", "auto-aof-*", "busy-reply-threshold", "cluster-config-file",
+	"cluster-node-timeout", "commandlog-*", "crash-*", "dbfilename", "disable-thp", "dynamic-hz",
+	"enable-debug-command", "enable-module-command", "enable-protected-configs", "*-max-listpack-*",
+	"*-max-ziplist-*", "hll-sparse-max-bytes", "hz", "ignore-warnings", "io-threads-do-reads", "jemalloc-bg-thread",
+	"latency-tracking*", "lazyfree-*", "lfu-*", "list-compress-depth", "locale-collate", "lua-time-limit",
+	"masterauth", "masteruser", "maxmemory-eviction-tenacity", "maxmemory-samples", "min-*-max-lag",
+	"no-appendfsync-on-rewrite", "oom-score-adj*", "primaryauth", "primaryuser", "proc-title-template", "rdb*",
+	"repl-*", "replica-*", "set-max-intset-entries", "set-proc-title", "slave-*", "stream-node-max-*", "supervised",
+	"tcp-backlog", "tls-client-cert-file", "tls-client-key-file*", "tls-cluster", "tls-dh-params-file",
+	"tls-prefer-server-ciphers", "tls-replication", "tls-session-*",
 };
 
 static const struct directive *
@@ -330,6 +398,12 @@ bool
 directive_is_known(const char *name)
 {
 	return find_directive(name) != NULL;
+}
+
+bool
+directive_has_password(const char *name)
+{
+	return fnmatch("@(requirepass|masterauth|primaryauth|tls-*-file-pass)", name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 enum directive_fate
@@ -371,8 +445,6 @@ redis_settings_finish(struct redis_settings *settings, struct why *why)
 	    (settings->keeps_keys || settings->appends || settings->save_s > 0);
 	if (settings->spares_certificates)
 		settings->is_set[CONFIG_tls_client_ca] = false;
-	if (*settings->password) /* or else memcached and native clients would get the same keys without it */
-		redis_settings_set(settings, CONFIG_auth_required, "true");
 	if (settings->has_no_port && settings->is_set[CONFIG_resp_tls_port])
 		redis_settings_set(settings, CONFIG_tls_only, "true");
 	return !settings->has_no_port || settings->is_set[CONFIG_resp_tls_port] ||

@@ -16,6 +16,7 @@ enum directive_fate {
 	DIRECTIVE_TAKEN,
 	DIRECTIVE_NEEDLESS, /* it tunes what a node does not have */
 	DIRECTIVE_DROPPED,  /* a node works without it, but differently */
+	DIRECTIVE_STOCK,    /* refused as a flag, but only dropped from a file: the packaged redis.conf has it */
 	DIRECTIVE_REFUSED,  /* ignoring it would be unsafe, or its value is wrong */
 };
 
@@ -25,12 +26,16 @@ struct redis_settings {
 	char values[CONFIG_KEY_COUNT][VALUE_TEXT_SIZE]; /* as flags would give them */
 	char password[LOGIN_PASSWORD_MAX + 1];
 	bool keeps_keys; /* they ask for a limit or a disk, but name no policy, and Redis' default is not to evict */
+	bool is_unprotected; /* protected-mode no, which speaks only for the Redis ports */
+	bool needs_certificates; /* tls-auth-clients yes */
 	/* private */
 	bool has_persistence, appends, syncs_always, has_no_port, spares_certificates;
 	uint64_t save_s;
 };
 
 bool directive_is_known(const char *name);
+/* Whether its value must not be shown, even if a node has no use for it. */
+bool directive_has_password(const char *name);
 /* `why` is for a person, unless the directive is taken or needless. It never has a password. */
 enum directive_fate redis_settings_take(struct redis_settings *settings, const char *name, const char *const *words,
     uint32_t count, struct why *why);

@@ -54,7 +54,7 @@ parse(char *text, const char *path, const uint8_t *shared, uint32_t shared_count
 struct keyring *
 user_keys_read(const char *path, const uint8_t *shared, uint32_t shared_count, struct error *error)
 {
-	char *text = *path ? secret_file_read_users(setting, path, NULL, error) : NULL;
+	char *text = *path ? secret_file_read_users(setting, path, error) : NULL;
 	struct keyring *keyring = text || !*path ? parse(text, path, shared, shared_count, error) : NULL;
 
 	secret_file_free(text);

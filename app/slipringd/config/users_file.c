@@ -4,6 +4,7 @@
 
 #include "control/secret_file.h"
 #include "proto/resp/access/categories.h"
+#include "slipringd/config/ports.h"
 
 static const char setting[] = "auth.users_file";
 
@@ -15,16 +16,19 @@ users_file_openness(const struct acl_users *users)
 	    "Give it a password, or make its line: user default off";
 }
 
-/* A users file opens the ports that a password would open, so it must then ask for one. */
-static const char *
-find_need_of_password(const struct config *config)
+/* Finds a port that relies on the default user's password, and that the user has not left open. */
+static bool
+find_need_of_password(const struct config *config, struct door *door)
 {
-	if (config->tls_only && *config->tls_client_ca)
-		return NULL;
-	if (config->auth_required)
-		return "auth.required is set";
-	return config_is_loopback(config) || config->sockets_insecure ? NULL :
-	    "other machines can reach sockets.bind, while sockets.insecure is false";
+	if (!config->auth_required && (!config_is_exposed(config) || config->sockets_insecure))
+		return false;
+	for (enum door_id id = 0; id < DOOR_CLIENT_PORTS; id++) {
+		*door = ports_door(config, id);
+		if (door->guard == GUARD_USERS && door->reach == REACH_NETWORK &&
+		    !ports_is_left_open(config, door->protocol))
+			return true;
+	}
+	return false;
 }
 
 static struct acl_users *
@@ -44,26 +48,22 @@ parse_text(const struct config *config, const char *text, struct error *error)
 	return users;
 }
 
-/* Redis saves a file that everybody may read, but with hashes only. */
 static bool
-check_users(const struct config *config, const struct acl_users *users, bool is_exposed, struct problems *problems)
+check_users(const struct config *config, const struct acl_users *users, struct problems *problems)
 {
-	const char *path = config->auth_users_file, *need = find_need_of_password(config);
-	const uint32_t errors = problems->errors;
-	struct error typo;
+	struct door door;
 
-	if (is_exposed)
-		problems_add(problems, !users->had_clear_passwords,
-		    "%s %s: others may read its %s: chmod 600 %s (or 640, with a group of this process)", setting, path,
-		    users->had_clear_passwords ? "passwords" : "hashes of passwords", path);
-	if (need && acl_users_stranger(users)->is_on)
-		problems_add(problems, false, "%s %s: the default user needs no password, and %s. Give it a password, "
-		    "or make its line: user default off", setting, path, need);
-	else if (users_file_openness(users))
+	if (acl_users_stranger(users)->is_on && find_need_of_password(config, &door)) {
+		problems_add(problems, false, "%s %s: the default user needs no password, and %s %s. Give it a "
+		    "password, or make its line: user default off%s%s", setting, config->auth_users_file,
+		    config->auth_required ? "auth.required is set for" : "other machines can reach", door.setting,
+		    config->auth_required ? "" : ". To leave that port open, add to auth.open: ",
+		    config->auth_required ? "" : door.protocol);
+		return false;
+	}
+	if (users_file_openness(users))
 		problems_add(problems, true, "%s", users_file_openness(users));
-	if (acl_users_find_typo(users, NULL, &typo))
-		problems_add(problems, true, "%s %s: %s", setting, path, typo.text);
-	return problems->errors == errors;
+	return true;
 }
 
 struct acl_users *
@@ -71,8 +71,7 @@ users_file_read(const struct config *config, struct problems *problems)
 {
 	struct acl_users *users;
 	struct error error;
-	bool is_exposed;
-	char *text = secret_file_read_users(setting, config->auth_users_file, &is_exposed, &error);
+	char *text = secret_file_read_users(setting, config->auth_users_file, &error);
 
 	if (!text) {
 		problems_add(problems, false, "%s", error.text);
@@ -82,7 +81,7 @@ users_file_read(const struct config *config, struct problems *problems)
 	secret_file_free(text);
 	if (!users)
 		problems_add(problems, false, "%s %s: %s", setting, config->auth_users_file, error.text);
-	else if (check_users(config, users, is_exposed, problems))
+	else if (check_users(config, users, problems))
 		return users;
 	acl_users_free(users);
 	return NULL;

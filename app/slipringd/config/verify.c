@@ -178,10 +178,6 @@ verify_tls(const struct verify *verify)
 		complain(verify, CONFIG_tls_only, "tls.cert is empty, so no Redis or memcached client could connect");
 	if (config->tls_only && config->memcached_udp)
 		complain(verify, CONFIG_memcached_udp, "these datagrams are clear text, and tls.only is set");
-	if (config->tls_only && config_has_tls(config) && !config->native_require_auth && !*config->auth_users_file &&
-	    (config_has_card(config) || (config->sockets_insecure && !config_is_loopback(config))))
-		problems_add(verify->problems, true, "tls.only does not close native.port, where anyone can read and "
-		    "write all keys in clear text; set native.require_sealed");
 	verify_tls_ports(verify);
 }
 
@@ -265,24 +261,50 @@ verify_access(const struct verify *verify)
 }
 
 static void
-verify_auth_required(const struct verify *verify)
+verify_open(const struct verify *verify)
 {
 	const struct config *config = verify->config;
-	const struct client_ports plain = ports_plain(config), tls = ports_tls(config);
 
-	if (!config->auth_required)
-		return;
-	if (config->cluster_enabled && config->cluster_insecure)
+	for (uint32_t i = 0; i < config->auth_open.count; i++)
+		if (!ports_is_protocol(config->auth_open.values[i]))
+			complain(verify, CONFIG_auth_open, "'%s' is not one of resp, memcached, memcached_udp and native",
+			    config->auth_open.values[i]);
+	if (config->auth_required && config->auth_open.count > 0)
+		complain(verify, CONFIG_auth_open, "auth.required allows no open port; use only one of the two");
+	else if (config->native_require_auth && ports_is_left_open(config, "native"))
+		complain(verify, CONFIG_auth_open, "native is listed, but native.require_%s demands a key; use only one "
+		    "of the two", config->native_require_sealed ? "sealed" : "auth");
+	if (config->auth_required && config->cluster_enabled && config->cluster_insecure)
 		complain(verify, CONFIG_cluster_insecure, "anyone could join, and auth.required is set; use "
 		    "cluster.key_file");
-	if (config->cluster_witness)
-		return;
-	if (config->memcached_udp)
-		complain(verify, CONFIG_memcached_udp, "these datagrams carry no password, and auth.required is set");
-	if (!plain.resp && !plain.memcached && !tls.resp && !tls.memcached && !ports_serve_native(config) &&
-	    !*config->resp_socket && !*config->memcached_socket)
-		complain(verify, CONFIG_auth_required, "no protocol has a secret, so no client could connect; set "
-		    "resp.password_file, memcached.password_file, native.shared_key_file or tls.client_ca");
+}
+
+static bool
+serves_clients(const struct config *config)
+{
+	for (enum door_id id = 0; id < DOOR_CLIENT_PORTS; id++)
+		if (ports_door(config, id).reach != REACH_NOBODY)
+			return true;
+	return *config->resp_socket || *config->memcached_socket;
+}
+
+/* ports.h keeps every such node safe. These rules refuse one that would not serve those whom it is meant for. */
+static void
+verify_reach(const struct verify *verify)
+{
+	const struct config *config = verify->config;
+
+	if (config->memcached_udp && ports_door(config, DOOR_MEMCACHED_UDP).reach == REACH_NOBODY)
+		complain(verify, CONFIG_memcached_udp, "these datagrams carry no password, and other clients need a "
+		    "secret; turn them off, or add memcached_udp to auth.open");
+	if (!serves_clients(config))
+		complain(verify, CONFIG_auth_required, "no protocol has a secret and is enabled, so no client could "
+		    "connect; set resp.password_file, memcached.password_file, native.shared_key_file or tls.client_ca");
+	else if (config_is_exposed(config) && !ports_have_secret(config) && !config->auth_required &&
+	    !config->sockets_insecure && config->auth_open.count == 0)
+		complain(verify, config_has_card(config) ? CONFIG_ipv4 : CONFIG_sockets_bind, "other machines can reach "
+		    "this address, and no protocol has a password; set resp.password_file, or, on a network that you "
+		    "trust, add this line to the configuration: sockets.insecure: true");
 }
 
 /* A wildcard has every address of its family, and the kernel lets no port be bound twice. */
@@ -320,15 +342,10 @@ static void
 verify_sockets(const struct verify *verify)
 {
 	const struct config *c = verify->config;
-	bool guarded = (c->resp_enabled && config_guards_resp(c)) ||
-	    (c->memcached_tcp && config_guards_memcached(c)) || c->native_require_auth || c->memcached_udp ||
-	    *c->tls_client_ca;
 
 	if (!verify_bind(verify) || c->cluster_witness)
 		return;
-	if (!config_is_loopback(c) && !guarded && !c->sockets_insecure)
-		complain(verify, CONFIG_sockets_bind, "other machines can reach this address, and no protocol has a "
-		    "password; set resp.password_file, or sockets.insecure: true on a network that you trust");
+	verify_reach(verify);
 	if (*c->resp_socket && !c->resp_enabled)
 		complain(verify, CONFIG_resp_socket, "resp.enabled is false, so no client would be answered");
 	if (*c->resp_socket && strcmp(c->resp_socket, c->memcached_socket) == 0)
@@ -619,7 +636,7 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_interfaces(&verify);
 	verify_spare(&verify);
 	verify_access(&verify);
-	verify_auth_required(&verify);
+	verify_open(&verify);
 	verify_sockets(&verify);
 	verify_keyspace_events(&verify);
 	verify_test_networks(&verify);

@@ -92,7 +92,7 @@ def test_a_cluster_with_such_a_member_refuses_large_strings(machine, monkeypatch
 def test_its_library_signs_and_todays_command_line_seals_where_it_can(machine, monkeypatch, tmp_path):
     key = secret(tmp_path / "key", KEY.hex())
     cluster = Cluster(machine)
-    cluster.start(1, 2, options=(f"--native.shared-key-file={key}",))
+    cluster.start(1, 2, options=(f"--native.shared-key-file={key}", "--auth.open=resp"))
     with monkeypatch.context() as earlier:
         earlier.setattr(local, "BUILD", BEFORE)
         cluster.start(3, options=(f"--native.shared-key-file={key}",))

@@ -44,14 +44,17 @@ def changed_by(*flags):
     ("--save 900 1 20 5 --appendonly no",
      {"persistence.mode": "snapshot", "persistence.snapshot_interval": "20s", "eviction": "none"}),
     ("--save --daemonize no --hz 10 --io-threads 4", {}),
-    ("--bind * -::* --protected-mode no", {"sockets.bind": ["0.0.0.0"], "sockets.insecure": True}),
+    ("--bind * -::* --protected-mode no", {"sockets.bind": ["0.0.0.0"], "auth.open": ["resp"]}),
+    ("--auth.open native --protected-mode no", {"auth.open": ["native", "resp"]}),
+    ("--requirepass a --auth.open memcached --protected-mode no", {"auth.open": ["memcached"]}),
+    ("--min-replicas-to-write 0 --unixsocketperm 770 --tls-protocols TLSv1.3", {"tls.versions": 1.3}),
     ("--aclfile /users.acl --slowlog-log-slower-than -1",
      {"auth.users_file": "/users.acl", "resp.slow_log_time": "24h"}),
     ("--port 0 --tls-port 6379 --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",
      {"tls.only": True, "resp.tls_port": 6379, "tls.cert": "/c", "tls.key": "/k", "tls.client_ca": "/a"}),
     ("--tls-auth-clients no --tls-cert-file /c --tls-key-file /k --tls-ca-cert-file /a",
      {"tls.cert": "/c", "tls.key": "/k"}),
-    ("--requirepass --secret", {"auth.required": True, "native.require_auth": True}),
+    ("--requirepass --secret", {"auth.required": True}),
     ("--pidfile /run/a.pid", {"pid_file": "/run/a.pid"}),
     ("-vv -P /run/b.pid", {"log_level": "debug", "pid_file": "/run/b.pid"}),
     ("-v -m 64", {"memory": "64M"}),
@@ -68,7 +71,12 @@ def test_flags_become_settings(flags, settings):
     ("--port http", "resp.port"), ("--maxmemory 1tb", "such as 512mb"), ("--port 0", "needs tls-port"),
     ("--rename-command FLUSHALL x", "auth.users_file"), ("--replicaof host 6379", "slipring migrate"),
     ("--save 60", "pairs"), ("--appendonly", "a value must follow"), ("redis.conf", "--convert-redis-conf redis.conf"),
-    ("--requirepass a --resp.password-file /b", "only one"), ("-m", "a value must follow")])
+    ("--requirepass a --resp.password-file /b", "only one"), ("-m", "a value must follow"),
+    ("--min-replicas-to-write 1", "cluster.write_consistency"), ("--tls-ciphers HIGH", "ciphers are fixed"),
+    ("--tls-protocols TLSv1", "TLSv1.2 or TLSv1.3"), ("--unixsocketperm 800", "octal"),
+    ("--proto-max-bulk-len 1mb", "64 MiB"), ("--stop-writes-on-bgsave-error yes", "persistence.mode"),
+    ("--tls-client-ca /a", "did you mean --tls.client-ca"),
+    ("--tls-auth-clients yes --tls-cert-file /c --tls-key-file /k", "--tls-ca-cert-file")])
 def test_other_flags_get_advice(flags, advice):
     result = slipringd("--check-config", *flags.split())
     assert result.returncode == 2 and advice in result.stderr
@@ -173,10 +181,9 @@ save 900 1
 save 300 10
 dir "/var/lib/my \\x72edis"
 logfile ''
-rename-command CONFIG ""
+daemonize yes
 hash-max-listpack-entries 128
-made-up yes
-timeout never
+io-threads 4
 pidfile /run/redis.pid
 """
 
@@ -189,11 +196,34 @@ def test_a_redis_conf_is_converted(tmp_path, encoding, newline):
     assert changed_by("--config", tmp_path / "ours.yaml") == {
         "sockets.bind": ["127.0.0.1"], "resp.port": 7000, "memory": "2G", "eviction": "none",
         "state_dir": "/var/lib/my redis", "persistence.mode": "snapshot", "persistence.snapshot_interval": "5m",
-        "auth.required": True, "native.require_auth": True, "resp.password_file": "/etc/slipring/redis.password"}
+        "resp.password_file": "/etc/slipring/redis.password"}
     assert re.findall(r":(\d+): not carried over: ([\w-]+)", result.stderr) == [
-        ("10", "rename-command"), ("12", "made-up"), ("13", "timeout")]
+        ("10", "daemonize"), ("12", "io-threads")]
     assert "not carried over: pidfile" in result.stderr
     assert result.returncode == 0 and "requirepass" in result.stderr and "cret" not in result.stdout + result.stderr
+
+
+@pytest.mark.parametrize("line", [
+    "include more.conf", 'rename-command FLUSHALL ""', "requirepass two secret", 'requirepass "secret',
+    "requirpass secret", "min-replicas-to-write 1", "port 0", "bind cache.example\nmaxclients many", "timeout never",
+    "aclfile /users.acl\nuser default off", "tls-cert-file /c\ntls-auth-clients yes"])
+def test_nothing_is_converted_if_a_line_would_be_lost(tmp_path, line):
+    (tmp_path / "redis.conf").write_text(f"port 6379\n{line}\n")
+    result = slipringd("--convert-redis-conf", tmp_path / "redis.conf")
+    assert (result.returncode, result.stdout) == (2, "") and ": refused: " in result.stderr
+    assert "secret" not in result.stderr
+
+
+def test_the_files_that_come_with_redis_are_converted():
+    paths = [path for path in (pathlib.Path("/etc/redis/redis.conf"), *pathlib.Path(ROOT).glob(
+        "build/clients/*/etc/redis.conf")) if os.access(path, os.R_OK)]
+    if not paths:
+        pytest.skip("needs redis-server")
+    for path in paths:
+        text = re.sub(r"(?m)^dir .*", "dir /data", path.read_text())  # a checkout's path may be too long for state_dir
+        result = subprocess.run([f"{local.BUILD}/slipringd", "--convert-redis-conf", "-"], input=text, text=True,
+                                capture_output=True)
+        assert result.returncode == 0 and "sockets:" in result.stdout, result.stderr
 
 
 def test_the_word_null_stays_text(tmp_path):

@@ -32,7 +32,7 @@ def refused(node, *parts, times=1):
     yield
     wait_for(lambda: count() >= before + times, PATIENCE, f"the refusal {parts}")
     assert count() == before + times and (not parts or lines(node, *parts)), node.log()
-    assert "secret" not in node.log()
+    assert "secret" not in node.log().replace("needs no secret", "")
 
 
 def lines(node, *parts):

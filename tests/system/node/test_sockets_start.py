@@ -124,22 +124,22 @@ def test_make_cluster_stops_leftover_nodes_and_limits_the_replication_factor():
 
 
 def test_a_wildcard_of_ipv6_does_not_need_its_loopback_address():
-    output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
-                     "2>log & " + WAIT + "cat log", setup="ip address del ::1/128 dev lo\n")
-    assert "memcached.port: listening on 127.0.0.1:11211\n" in output and " ready: " in output, output
+    output = as_user("slipringd --bind 0.0.0.0,:: --protected-mode no 2>log & " + WAIT + "cat log",
+                     setup="ip address del ::1/128 dev lo\n")
+    assert "memcached.port: listening on 127.0.0.1:11211;" in output and " ready: " in output, output
 
 
 def test_another_address_needs_a_password_or_an_explicit_setting():
     output = as_user("slipringd --bind 0.0.0.0; echo status $?")
-    assert "set resp.password_file, or sockets.insecure: true" in output and "status 2" in output
+    assert "configuration: sockets.insecure: true" in output and "status 2" in output
 
 
-def test_only_protocols_with_a_password_leave_loopback():
-    output = as_user("(umask 77; echo secret >password); slipringd --bind 0.0.0.0,:: --resp.password-file password "
-                     "2>log & " + WAIT + "slipring sockets; redis-cli -h 192.0.2.1 get a; cat log")
+def test_protected_mode_speaks_only_for_the_redis_ports():
+    output = as_user("slipringd --bind 0.0.0.0,:: --protected-mode no 2>log & " + WAIT +
+                     "slipring sockets; redis-cli -h 192.0.2.1 ping")
     listed = set(re.findall(r"^(?:tcp|udp) +(\S+)", output, re.M))
     assert listed == {"0.0.0.0:6379", "[::]:6379", "127.0.0.1:11211", "[::1]:11211", "127.0.0.1:7411", "[::1]:7411"}
-    assert "NOAUTH" in output and "memcached clients are served on loopback at most" in output
+    assert "PONG" in output
 
 
 def test_a_wildcard_answers_from_the_address_that_was_asked():

@@ -6,7 +6,7 @@ import pytest
 
 from test_cluster_persistence import ALL, Cluster
 from test_persistence import fill, start
-from users import ADMIN, KEY, Link, write_users
+from users import ADMIN, KEY, OPEN, Link, write_users
 
 TWO = ("--workers=2", "--float-lcores")
 STRICT = "--resp.non-atomic=none"  # so whatever runs is atomic
@@ -117,7 +117,7 @@ def test_rights_hold_within_the_transaction(machine):
 
 @pytest.mark.parametrize("writers", ["one", "all"])
 def test_a_login_gives_the_rest_of_the_step_its_rights(machine, writers):
-    users = write_users(f"{machine.dir}/users", ADMIN, "user app on >pw ~{l}app +@all -select -flushdb")
+    users = write_users(f"{machine.dir}/users", ADMIN, OPEN, "user app on >pw ~{l}app +@all -select -flushdb")
     start(machine, "off", *TWO, STRICT, f"--writers={writers}", users)
     link = Link((machine.address, 6379), "admin")
     script = ["EVAL", "return redis.call('scard', 'l')", 1, "{l}app"]
@@ -132,7 +132,7 @@ def test_a_login_gives_the_rest_of_the_step_its_rights(machine, writers):
 
 
 def test_a_wrong_password_is_counted_although_the_step_fails(machine):
-    start(machine, "off", write_users(f"{machine.dir}/users", ADMIN))
+    start(machine, "off", write_users(f"{machine.dir}/users", ADMIN, OPEN))
     link = Link((machine.address, 6379), "admin")
     link.ask_all([["WATCH", "l"], ["SET", "l", 1]])
     assert run(link, ["AUTH", "admin", "wrong"], ["GET", "l"]) is None

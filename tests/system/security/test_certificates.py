@@ -26,7 +26,8 @@ mount -t overlay none -o lowerdir=/etc,upperdir=layer/upper,workdir=layer/work /
 for folder in /etc/slipring /etc/prometheus; do mkdir -p $folder; mount -t tmpfs none $folder; done
 echo '127.0.0.1 localhost {HOST}' >hosts; mount --bind hosts /etc/hosts
 {{ cat '{ROOT}/scripts/slipring.yaml'
-  echo 'ipv4: 10.9.0.1/24'; echo 'interfaces: [e0]'; }} >/etc/slipring/slipring.yaml
+  echo 'ipv4: 10.9.0.1/24'; echo 'interfaces: [e0]'
+  echo 'sockets.insecure: true'; }} >/etc/slipring/slipring.yaml
 echo up; read -r
 """
 

@@ -80,9 +80,9 @@ def warnings(machine):
 
 
 def guide_settings(folder):
-    """Runs the commands of the guide's sixth step in `folder`, and returns the settings that follow them."""
+    """Runs the commands of the guide's third step in `folder`, and returns the settings that follow them."""
     with open(f"{rack.ROOT}/doc/operate/CARD.md") as guide:
-        step = guide.read().split("\n## 6.")[1].replace("/etc/slipring", str(folder))
+        step = guide.read().split("\n## 3.")[1].replace("/etc/slipring", str(folder))
     commands, settings = (re.search(f"```{kind}\n(.*?)```", step, re.S)[1] for kind in ("sh", "yaml"))
     subprocess.run(["sh", "-ec", commands], check=True)
     return {f"{group}.{key}": str(value).replace("True", "true")
@@ -117,26 +117,27 @@ def test_the_production_guide_leaves_no_port_open(fresh, tmp_path, left_out):
 
 
 def test_open_ports_are_named_until_they_are_closed(machine, tmp_path):
-    password = f"--resp.password-file={secret(tmp_path / 'resp', 'pw')}"
-    node = machine.start(password).ready()
+    password, left_open = f"--resp.password-file={secret(tmp_path / 'resp', 'pw')}", "--auth.open=memcached,native"
+    node = machine.start(password, left_open).ready()
     found = warnings(machine)
     assert [text.split(" asks")[0] for text in found] == ["memcached.port (TCP 11211)", "native.port (UDP 7411)"]
     config = tmp_path / "slipring.yaml"
-    config.write_text(f"resp: {{password_file: {tmp_path}/resp}}\nrun_dir: {tmp_path}\n")
+    config.write_text(f"resp: {{password_file: {tmp_path}/resp}}\nrun_dir: {tmp_path}\n"
+                      "auth: {open: [memcached, native]}\n")
     doctor = machine.cli("doctor", "--config", config).stdout
     for text in found:
-        assert "auth.required: true" in text and text in node.log() and text in doctor
-    assert "PROBLEM  open ports" in doctor and found[0] in check_config(machine, password)[1]
+        assert "out of auth.open" in text and text in node.log() and text in doctor
+    assert "PROBLEM  open ports" in doctor and found[0] in check_config(machine, password, left_open)[1]
     of_running_node = machine.cli("doctor").stdout
     assert all(text in of_running_node for text in found)
     node.kill()
-    node = machine.start(password, "--auth.required", f"--memcached.socket={tmp_path}/m").ready()
+    node = machine.start(password, f"--memcached.socket={tmp_path}/m").ready()
     assert warnings(machine) == [] and "native port closed" in node.log() and redis_admits(machine, "pw")
     assert "open ports" not in machine.cli("doctor").stdout
     listening = json.loads(machine.cli("sockets", "--json").stdout)
     assert {port["local"] for port in listening} == {f"{tmp_path}/m", f"{machine.address}:6379",
                                                      f"{machine.dir}/n1.sock"}
-    assert "native.require_auth" in machine.cli("get", "key").stderr
+    assert "native.shared_key_file" in machine.cli("get", "key").stderr
 
 
 @pytest.mark.parametrize("flags, message", (
@@ -264,7 +265,7 @@ def test_export_and_import_find_the_control_plane_of_a_default_node(machine):
     assert json.loads(machine.cli("export", "--database", 3, "-", input="b\n").stdout)["value"] == "x"
 
 
-def test_a_service_becomes_its_user_unless_that_would_lock_it_out(machine):
+def test_a_service_becomes_its_user_or_does_not_start(machine):
     rack.need_root()
     password, nobody = f"{machine.dir}/password", pwd.getpwnam("nobody").pw_uid
     os.chmod(machine.dir, 0o755)
@@ -273,24 +274,32 @@ def test_a_service_becomes_its_user_unless_that_would_lock_it_out(machine):
     own = f"{machine.dir}/own"
     os.mkdir(own, 0o700)
 
-    def start(groups=(), **variables):
-        node = machine.start(f"--resp.password-file={password}", "--persistence.mode=always", "--state-dir", own,
-                             "--run-dir", own, extra_groups=groups,
-                             variables={"SLIPRING_USER": "nobody", **variables}).ready()
-        assert machine.cli("-U", f"{own}/n1.sock", "reload").returncode == 0
-        count = redis.Redis(machine.address, password="pw").incr("starts")
-        with open(f"/proc/{node.pid}/status") as status:
-            uids = set(re.search(r"Uid:(.*)", status.read())[1].split())
-        node.kill()
-        return count, uids, node.log()
+    def launch(*flags, groups=(), **variables):
+        return machine.start(f"--resp.password-file={password}", "--persistence.mode=always", "--state-dir", own,
+                             "--run-dir", own, *flags, extra_groups=groups,
+                             variables={"SLIPRING_SERVICE_USER": "nobody", **variables})
 
-    count, uids, log = start(STATE_DIRECTORY=own)
-    assert (count, uids) == (1, {"0"}) and f"not as user nobody: resp.password_file {password}: Permission" in log
+    def uids_of(node):
+        with open(f"/proc/{node.pid}/status") as status:
+            return set(map(int, re.search(r"Uid:(.*)", status.read())[1].split()))
+
+    def start(*flags, **how):
+        node = launch(*flags, **how).ready()
+        assert machine.cli("-U", f"{own}/n1.sock", "reload").returncode == 0
+        found = redis.Redis(machine.address, password="pw").incr("starts"), uids_of(node)
+        node.kill()
+        return found
+
+    assert start("--user=root") == (1, {0})
+    assert f"as user nobody: resp.password_file {password}: Permission" in launch(STATE_DIRECTORY=own).refused()
     os.chown(password, nobody, 0)
-    count, uids, log = start()
-    assert (count, uids) == (2, {"0"}) and f"state_dir {own} is missing, or holds files of another user" in log
-    assert start(STATE_DIRECTORY=own)[:2] == (3, {str(nobody)})
-    assert start()[:2] == (4, {str(nobody)})
+    assert f"state_dir {own} is missing, or holds files of another user" in launch().refused()
+    assert start(STATE_DIRECTORY=own) == (2, {nobody})
+    assert start() == (3, {nobody})
+    assert "there is no user nobdy" in launch("--user=nobdy").refused()
+    assert "huge_pages needs root" in launch("--huge-pages=auto").refused()
+    assert "a card cannot change its user" in launch("--user=nobody", "--profile=ring", "--ipv4=192.0.2.1/24").refused()
     os.chown(password, 0, 4242)
     os.chmod(password, 0o640)
-    assert start(groups=[4242])[:2] == (5, {str(nobody)})
+    assert start(groups=[4242]) == (4, {nobody})
+    assert uids_of(launch("--witness", f"--join={machine.address}:7947", groups=[4242]).ready()) == {nobody}

@@ -158,7 +158,7 @@ def test_other_frames_are_refused(machine, start):
 
 
 def test_without_the_setting_all_kinds_are_served(machine, start):
-    start("--native.require-sealed=false")
+    start("--native.require-sealed=false", "--auth.open=native")
     with cache_of(machine.address) as cache, slipring.Cache(machine.address, key=KEY, sealed=False) as signed:
         cache["k"] = b"v"
         assert signed["k"] == machine.client().get(b"k") == b"v"
@@ -221,7 +221,8 @@ def test_a_wrong_file_of_keys(machine, key_file, tmp_path, text, mode, cause):
 def relayed(machine, key_file):
     """A node with one worker behind a relay. The topology names the node's own port, so the two differ in the host."""
     def launch():
-        return machine.start(f"--native.shared-key-file={key_file}", "--persistence.mode=always").ready()
+        return machine.start(f"--native.shared-key-file={key_file}", "--persistence.mode=always",
+                             "--auth.open=native").ready()
     node = launch()
 
     def restart():
@@ -328,7 +329,8 @@ def test_a_write_that_is_replayed_after_a_restart_is_not_repeated(relayed):
 
 def test_a_cluster_answers_through_any_node_and_makes_a_backup(machine, key_file, tmp_path):
     cluster = Cluster(machine)
-    cluster.settings.update({"workers": 2, "native.shared-key-file": key_file, "native.require-sealed": "true"})
+    cluster.settings.update({"workers": 2, "native.shared-key-file": key_file, "native.require-sealed": "true",
+                             "auth.open": "resp"})
     cluster.found()
     client, values = client_of(machine), {b"%d" % i: os.urandom(1290) for i in range(30)}
     for key, value in values.items():

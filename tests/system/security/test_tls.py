@@ -54,8 +54,8 @@ def tls_node(transport, folder, **settings):
     authority = Authority(folder)
     authority.issue("server", "placeholder")
     authority.issue("client")
-    with clients.node(transport, "tls", **authority.settings(**{"tls.client_ca": authority.pem}, **settings)) as end, \
-            clients.surviving(end):
+    settings = {"tls.client_ca": authority.pem, "auth.open": "resp,memcached,memcached_udp,native", **settings}
+    with clients.node(transport, "tls", **authority.settings(**settings)) as end, clients.surviving(end):
         authority.issue("server", end.host)
         reload(end.lab)
         yield TlsNode(end, authority)

@@ -178,7 +178,7 @@ def test_tls_alone_does_not_open_a_port_to_other_machines(machine, authority, gu
     clients.have("unshare")
     if subprocess.run(["unshare", "-rn", "true"], check=False).returncode != 0:
         pytest.skip("no network namespace can be made")
-    options = flags(authority.settings(**{"memcached.udp": "true", "memcached.allow": "127.0.0.0/8"}, **guard))
+    options = flags(authority.settings(**{"auth.open": "native"}, **guard))
     daemon = [f"{local.BUILD}/slipringd", "--config", "/dev/null", "--run-dir", machine.dir, "--bind", "0.0.0.0"]
     with subprocess.Popen(["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "-", *daemon, *options],
                           cwd=machine.dir, stderr=subprocess.PIPE, text=True) as process:
@@ -187,7 +187,7 @@ def test_tls_alone_does_not_open_a_port_to_other_machines(machine, authority, gu
             lines.append(line)
         process.kill()
     assert f"resp.tls_port: listening on {address}:{RESP}" in "".join(lines)
-    assert "resp.port: listening on 127.0.0.1:6379" in "".join(lines)
+    assert ("resp.port: closed" if guard else "resp.port: listening on 127.0.0.1:6379") in "".join(lines)
 
 
 # --- a cluster ----------------------------------------------------------------------------------

@@ -19,9 +19,9 @@ from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO, run
 from test_logins import slipring, warnings
 from test_passwords import answer, binary, secret
-from users import ABORTED, ADMIN, DATABASE, KEY, Error, Link, pairs, write_users
+from users import ABORTED, ADMIN, DATABASE, KEY, OFF, OPEN, Error, Link, pairs, write_users
 
-OFF, TEAM = "user default off", "user team on >pw ~own:* &own:* +@all"
+TEAM = "user team on >pw ~own:* &own:* +@all"
 DENIED, SHARED_KEY = 28, "ab" * 32
 
 
@@ -271,7 +271,7 @@ def test_a_reload_applies_at_once_and_closes_what_it_no_longer_allows(machine):
         return f"user {name} on >pw {rules}"
 
     names = ("removed", "off", "narrowed", "kept")
-    _, admin = start(machine, *(line(name, "~* &* +@all") for name in names))
+    _, admin = start(machine, OPEN, *(line(name, "~* &* +@all") for name in names))
     stranger, ends = link(machine), {name: [link(machine, name) for _ in range(8)] for name in names}
     assert stranger.ask("GET", "other:1") == "1"
     for idle, own, listening, blocked, blocked_on_own, queued, monitor, tracking in ends.values():
@@ -332,50 +332,36 @@ def test_files_that_would_leave_keys_open(machine):
         return done.returncode == 0, done.stderr
 
     for options in (["--auth.required"], ["--bind=0.0.0.0"]):
-        assert check(OFF, TEAM, options=options)[0]
-        is_valid, said = check(TEAM, options=options)
+        assert check(OFF, TEAM, options=options)[0] and check(TEAM, options=options)[0]
+        is_valid, said = check(OPEN, TEAM, options=options)
         assert not is_valid and "user default off" in said
     hashed = f"user team on #{'ab' * 32} ~own:*"
-    for lines, mode, expected, text in (([TEAM], 0o600, True, "default user of auth.users_file needs no password"),
-                                        ([OFF, TEAM], 0o644, False, "chmod 600"), ([OFF, hashed], 0o644, True,
-                                                                                   "chmod 600"),
-                                        ([OFF, hashed], 0o666, False, "may write"),
-                                        ([OFF, TEAM + " -flushal"], 0o600, True, "('-flushal') denies")):
+    for lines, mode, expected, text in (([OPEN], 0o600, True, "default user of auth.users_file needs no password"),
+                                        ([OFF, TEAM], 0o644, False, "chmod 600"),
+                                        ([OFF, hashed], 0o644, False, "chmod 600"),
+                                        ([OFF, hashed], 0o660, False, "may write")):
         is_valid, said = check(*lines, mode=mode)
         assert is_valid == expected and text in said, said
 
 
-EVIDENT = ["-flushall,flushdb", "-flushall, -flushdb", "-flushdb\u00a0-flushall", "-flushall\u00a0", "-dangerous",
-           "+get,-flushall", "-json.set,flushall", "-FLUSHALL.", "-get;@dangerous", "-all",
-           "resetchannels &c\u00a0-flushall"]
+MISTYPED = ["-flushall,flushdb", "-flushall, -flushdb", "-flushdb\u00a0-flushall", "-flushall\u00a0", "-dangerous",
+            "+get,-flushall", "-json.set,flushall", "-FLUSHALL.", "-get;@dangerous", "-all", "+select|1,-flushall",
+            "resetchannels &c\u00a0-flushall", "-flushal", "-config|sett", ">my -secret"]
 
 
-def test_a_reload_refuses_a_new_denial_of_an_unknown_name(machine):
-    _, admin = start(machine, OFF)
-    for rules in *EVIDENT, "-flushal", "-config|sett", ">my -secret":
+def test_a_mistyped_denial_stops_a_reload_and_a_start(machine):
+    node, admin = start(machine, OFF)
+    for rules in MISTYPED:
         write_users(f"{machine.dir}/users", ADMIN, OFF, f"user app on >pw ~* +@all {rules}")
-        assert re.search(r"line 3, word \d .*denies an unknown command", said := admin.ask("ACL", "LOAD")), rules
+        said = admin.ask("ACL", "LOAD")
+        assert re.search("line 3, .*(denies an unknown command|hides a denial)", said), rules
     done = machine.cli("reload")
     assert done.returncode != 0 and "line 3" in done.stderr and "secret" not in said + done.stderr
     assert admin.ask("ACL", "USERS") == ["admin", "default"]
     reload(machine, OFF, "user app on >pw ~* +@all -SHUTDOWN -function|flush -cluster|meet -json.set -@json +nosuch")
-    assert "unknown command" not in machine.cli("status", "--json").stdout
-
-
-def test_a_start_enforces_evident_denials_and_warns(machine):
-    lines = [f"user u{i} on >pw ~* +@all {rules}" for i, rules in enumerate(EVIDENT)]
-    _, admin = start(machine, OFF, *lines, "user few on >pw ~* -set,+get")
-    for i, rules in enumerate(EVIDENT):
-        flushed, pinged = link(machine, f"u{i}").ask_all([["FLUSHALL"], ["PING"]])
-        assert flushed.startswith("NOPERM") and (pinged == "PONG") == (rules != "-all"), rules
-    assert link(machine, "few").ask("GET", "own:1").startswith("NOPERM")
-    assert "line 3, word 7 ('-flushall,flushdb')" in machine.cli("status", "--json").stdout
-    reload(machine, OFF, TEAM, lines[3])
-    assert r"line 4, word 7 ('-flushall\\xc2\\xa0')" in machine.cli("status", "--json").stdout
-    write_users(f"{machine.dir}/users", ADMIN, OFF, f"{TEAM} {EVIDENT[3]}", lines[3])
-    assert "line 3" in admin.ask("ACL", "LOAD")
-    reload(machine, OFF)
-    assert "unknown command" not in machine.cli("status", "--json").stdout
+    node.kill()
+    option = write_users(f"{machine.dir}/users", "user app on >pw ~* +@all -flushal")
+    assert "line 1, '-flushal': it denies an unknown command" in machine.start(option).refused()
 
 
 def test_the_slow_log_shows_arguments_only_to_a_user_who_reads_all_keys(machine):

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from rack import ROOT, wait_for
-from users import ADMIN, Error, Link, pairs, samples, write_users
+from users import ADMIN, OPEN, Error, Link, pairs, samples, write_users
 
 PEERS = {"redis": "redis-7.4/bin/redis-server", "valkey": "valkey-9.1/bin/valkey-server"}
 SAMPLES = samples()
@@ -68,7 +68,7 @@ def test_commands_have_the_categories_of_redis(machine):
 @pytest.mark.parametrize("name", PEERS)
 def test_random_rules_mean_the_same_and_saved_files_load(machine, name):
     draw = random.Random(int(os.environ.get("TEST_SEED", "1")))
-    rules, lines = RULES + DATABASE_RULES * (name == "valkey"), [ADMIN]
+    rules, lines = RULES + DATABASE_RULES * (name == "valkey"), [ADMIN, OPEN]
     with peer(machine, name) as theirs:
         while len(lines) < 50:
             words = [f"u{len(lines)}", *draw.choice(([], ["+@all"], ["+@all", "&own:*"])), *draw.sample(rules, 10)]
@@ -94,7 +94,7 @@ def test_random_rules_mean_the_same_and_saved_files_load(machine, name):
         saved = file.read()
     for data in (saved.encode(), b"\xef\xbb\xbf" + saved.replace("\n", "\r\n").encode(), saved.encode("utf-16"),
                  f"# saved\n\n{saved.rstrip()}".encode()):
-        write_users(f"{machine.dir}/users", ADMIN, mode=0o644 if data == saved.encode() else 0o600)
+        write_users(f"{machine.dir}/users", ADMIN)
         with open(f"{machine.dir}/users", "wb") as file:
             file.write(data)
         assert ours.ask("ACL", "LOAD") == "OK" and ours.ask("ACL", "LIST") == listed
@@ -118,7 +118,7 @@ CONVERSATION = [
 @pytest.mark.parametrize("version", (2, 3))
 def test_errors_and_the_log_are_those_of_redis(machine, version):
     with peer(machine, "redis") as admin:
-        write_users(f"{machine.dir}/users", ADMIN, "user app on >pw >second ~app:* &news +@all -del -@admin",
+        write_users(f"{machine.dir}/users", ADMIN, OPEN, "user app on >pw >second ~app:* &news +@all -del -@admin",
                     "user gone off >pw +@all", "user free on nopass +acl|whoami +select|1")
         assert admin.ask("ACL", "LOAD") == "OK"
         start(machine)

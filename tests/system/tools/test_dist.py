@@ -173,6 +173,7 @@ def test_root_installs_the_service_and_it_takes_a_card(system, archive):
     assert "others can change /opt/old/lib/slipring" in debian.run("/opt/old/install.sh", check=False)
     debian.run(f"""chown -R root: /opt/old; /opt/old/install.sh
         sed -i 's|^#ipv4: .*|ipv4: {lab.address()}/24|; s|^#interfaces: .*|interfaces: [e0]|' {CONFIG}
+        echo 'sockets.insecure: true' >>{CONFIG}
         /opt/new/install.sh""")
     assert "is not the installed" in debian.run("/opt/old/install.sh --remove", check=False)
     shutil.rmtree(system / "opt/old")

@@ -265,7 +265,7 @@ def test_a_pause_holds_commands_in_their_order(machine, mode):
 
 def test_a_monitor_sees_all_workers_and_protocols_and_no_password(machine, tmp_path):
     start(machine, "off", *TWO, "--resp.password-file", secret(tmp_path / "password", "sesame"),
-          "--resp.slow-log-time=0s")
+          "--resp.slow-log-time=0s", "--auth.open=memcached,native")
     watcher, links = connection(machine), [connection(machine) for _ in range(8)]
     watcher.ask("AUTH", "sesame")
     assert watcher.ask("MONITOR") == b"OK"

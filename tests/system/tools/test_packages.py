@@ -69,8 +69,9 @@ def wire():
 
 
 def configure(root, wire):
-    """Fills in the two settings that the shipped configuration file asks for."""
+    """Fills in the settings that the shipped configuration file asks for."""
     root.run(f"sed -i 's|^#ipv4: .*|ipv4: {wire.address()}/24|; s|^#interfaces: .*|interfaces: [e0]|' {CONFIG}")
+    root.run(f"sed -i 's|^#sockets|sockets|' {CONFIG}")
     root.run(f"echo {wire.address()} n1 >>/etc/hosts")
 
 

@@ -288,11 +288,11 @@ def check_metric_names(lab, tab):
 def test_a_token_for_metrics_shows_the_ports_without_a_secret(tmp_path):
     password, tokens = secret(tmp_path / "password", "pw"), secret(tmp_path / "tokens", f"viewer metrics {TOKEN}")
     with rack.lab("open", settings={"resp.password_file": password, "control.tokens_file": tokens,
-                                    "control.listen": "127.0.0.1:7480"}) as lab, \
+                                    "control.listen": "127.0.0.1:7480", "auth.open": "[native]"}) as lab, \
             chromium(f"{lab.name}-n1", tmp_path) as tab:
         tab.open(URL)
         log_in(tab)
-        tab.sees("body", r"native\.port \(UDP 7411\) asks for no secret.*auth\.required")
+        tab.sees("body", r"native\.port \(UDP 7411\) asks for no secret.*auth\.open")
         lab.client().set(b"a secret key", b"v")
         tab.sees("#insight-note", "read")
         assert "secret key" not in tab.text("body")

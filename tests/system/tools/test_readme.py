@@ -34,7 +34,8 @@ def test_the_examples_of_the_library():
     expected = re.findall(r"^ *print\(.*\) +# (.*)", "".join(examples), re.M)
     expected += re.findall(r"printf.*/\* (.*) \*/", program)
     output = as_user(f"""{MAKE}umask 077; openssl rand -hex 32 >native.key
-        export SLIPRING_NATIVE__SHARED_KEY_FILE=$PWD/native.key; make cluster NODES=3
+        export SLIPRING_NATIVE__SHARED_KEY_FILE=$PWD/native.key SLIPRING_AUTH__OPEN=resp,native
+        make cluster NODES=3
         slipring -K native.key status --wait --timeout=60s >/dev/null
         export PYTHONPATH=/mnt LD_LIBRARY_PATH=/mnt
         """ + "".join(f"/usr/bin/python3 -B -c {shlex.quote(example)}\n" for example in examples) +
