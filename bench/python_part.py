@@ -76,7 +76,8 @@ def part_python(args: Namespace) -> dict[str, Any]:
     with contextlib.ExitStack() as stack:
         key_file = stack.enter_context(tempfile.NamedTemporaryFile("w"))
         print(KEY, file=key_file, flush=True)
-        own = stack.enter_context(node(BUILD, "--native.shared-key-file", key_file.name, "--auth.open", "native"))
+        own = stack.enter_context(node(BUILD, "--native.shared-key-file", key_file.name,
+                                       "--auth.open", "resp,memcached,native"))
         like_redis = stack.enter_context(redis(peer))
         clients = {OURS: Client("slipring", own, "native", ours),
                    SEALED: Client("slipring", own, "native", ours, (KEY,)),

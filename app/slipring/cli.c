@@ -128,8 +128,8 @@ has_answered(const struct cli *cli)
 static const char *
 hint_for(const struct cli *cli, enum slipring_status status)
 {
-	if (status == SLIPRING_UNREACHABLE && cli->command->way == WAY_BOTH)
-		return "Beyond loopback, or beside another secret, this port needs native.shared_key_file";
+	if (status == SLIPRING_UNREACHABLE && (!cli->port || cli->command->way == WAY_BOTH))
+		return "If the node runs, it may have closed this port, because it has no native.shared_key_file";
 	if (status != SLIPRING_TIMEOUT)
 		return NULL;
 	return cli->key_file ?

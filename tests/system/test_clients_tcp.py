@@ -56,7 +56,8 @@ def with_password(request, tmp_path):
         secret = tmp_path / "password"
         secret.touch(0o600)
         secret.write_text(text)
-        return stack.enter_context(clients.node(request.param, "p", **{f"{protocol}.password_file": secret}))
+        settings = {f"{protocol}.password_file": secret, "memcached.udp": "false"}
+        return stack.enter_context(clients.node(request.param, "p", **settings))
     with contextlib.ExitStack() as stack:
         yield start
 

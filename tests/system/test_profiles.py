@@ -34,7 +34,8 @@ def test_a_profile_is_valid_and_its_drivers_are_linked(path, linked, tmp_path):
     drivers = profile.get("cards", "").split() if profile["driver"] == "pci" else [profile["driver"]]
     assert set(drivers) <= linked
     assert drivers or name == "pci"  # the one for all other cards
-    done = subprocess.run([DAEMON, "--check-config", "--profile", name, "--ipv4", "10.9.0.1/24", "--interfaces", "e0", "--run-dir", tmp_path],
+    done = subprocess.run([DAEMON, "--check-config", "--profile", name, "--ipv4", "10.9.0.1/24", "--interfaces", "e0",
+                           "--run-dir", tmp_path, "--sockets.insecure"],
                           env={"SLIPRING_PROFILES": os.path.dirname(path)}, text=True, capture_output=True, timeout=20)
     assert done.returncode == 0, done.stderr
 

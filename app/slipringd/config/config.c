@@ -58,7 +58,7 @@ is_other_variable(const char *variable)
 {
 	static const char *const patterns[] = {
 		/* The daemon, the command line, the container and the libraries. */
-		"@(CONFIG|PROFILES|SERVICE_USER|HOST|PORT|CONTROL|TOKEN|ROOT|KEY_FILE|?(SENTINEL_)PASSWORD|LIBRARY)=*",
+		"@(CONFIG|PROFILES|SERVICE_USER|HOST|PORT|CONTROL|TOKEN|ROOT|?(SENTINEL_)PASSWORD|LIBRARY)=*",
 		/* The lab, the tests and the build. */
 		"@(LAB|BUILD|BEFORE|IMAGE|PURE|ARM64)=*", "@(LAB|TEST)_*",
 		/* Kubernetes sets these for each Service, such as SLIPRING_RESP_PORT for one named slipring-resp. */

@@ -21,7 +21,7 @@ def check(netns, tmp_path):
     def run(*arguments, run_dir=tmp_path, **environment):
         done = subprocess.run(["ip", "netns", "exec", netns, DAEMON, "--check-machine", "--no-huge", "--float-lcores",
                                "--memory", "16M", "--ipv4", "10.9.0.1/24", "--run-dir", str(run_dir), "--node-id", "n1",
-                               *arguments],
+                               "--sockets.insecure", *arguments],
                               env={**clean, **environment}, text=True, capture_output=True, timeout=20)
         problems = [line.removeprefix("slipringd: ") for line in done.stderr.splitlines()]
         return done.returncode, problems, done.stdout.splitlines()
@@ -131,7 +131,8 @@ def test_a_card_with_compressed_firmware_is_not_ready(tmp_path, file, status):
         machine.nic("use", "eth1", "--yes")
         machine.write(f"lib/firmware/intel/ice/ddp/{file}", "")
         done = subprocess.run(["unshare", "-mn", "sh", "-ec", script, "sh", DAEMON, "--check-machine", "--profile=ice",
-                               "--interfaces=0000:03:00.0", "--ipv4=10.9.0.1/24", f"--run-dir={tmp_path}"],
+                               "--interfaces=0000:03:00.0", "--ipv4=10.9.0.1/24", f"--run-dir={tmp_path}",
+                               "--sockets.insecure"],
                               cwd=tmp_path, text=True, capture_output=True, timeout=20)
     assert done.returncode == status, done.stderr
     assert ("zstd -dc </lib/firmware/intel/ice/ddp/ice.pkg.zst" in done.stderr) == (status != 0)

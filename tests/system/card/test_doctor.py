@@ -40,7 +40,7 @@ def test_without_root_it_names_what_root_would_see(lab):
 def test_a_configuration_is_checked_before_its_node_runs(tmp_path):
     file = tmp_path / "n5.yaml"
     file.write_text(f"node_id: n5\nrun_dir: {tmp_path}\nipv4: 10.9.0.5/24\ninterfaces: [absent0]\n"
-                    "memory: 50%\nexpected_item_size: 16\n")
+                    "memory: 50%\nexpected_item_size: 16\nsockets.insecure: true\n")
     status, report = doctor("--config", str(file))
     checks = found(report)
     assert status == PROBLEMS and (report["node"], report["running"]) == ("n5", False)

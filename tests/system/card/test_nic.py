@@ -38,7 +38,7 @@ def test_as_many_huge_pages_are_reserved_as_the_node_asks_for(machine, workers, 
     suggested = machine.nic("use", "eth1", *size).split("to apply it: slipring nic ")[1].splitlines()[0]
     machine.nic(*suggested.split())
     plan = subprocess.run([DAEMON, "--print-plan", "--profile", "ice", "--interfaces", CARD, "--ipv4", "10.9.0.1/24",
-                           "--float-lcores", *size], text=True, capture_output=True, timeout=20,
+                           "--float-lcores", "--sockets.insecure", *size], text=True, capture_output=True, timeout=20,
                           env=os.environ | preloading("large_machine", machine.root))
     assert plan.returncode == 0, plan.stderr
     needed = json.loads(plan.stdout)["dpdk_bytes"] / (2 << 20)
@@ -74,7 +74,8 @@ def test_a_spare_port_is_prepared_too(machine, spare_group):
     assert f"dpdk-devbind.py -b vfio-pci {SECOND}" in shown and machine.driver(SECOND) == "ice"
     done = machine.nic(*shown.split("to apply it: slipring nic ")[1].splitlines()[0].split())
     assert machine.driver(CARD) == machine.driver(SECOND) == "vfio-pci"
-    machine.write("node.yaml", done.split("that are there\n")[1] + "ipv4: 10.9.0.1/24\nfloat_lcores: true\n")
+    machine.write("node.yaml", done.split("that are there\n")[1] +
+                  "ipv4: 10.9.0.1/24\nfloat_lcores: true\nsockets.insecure: true\n")
     plan = json.loads(subprocess.run([DAEMON, "--print-plan", "--config", machine.path("node.yaml")], check=True,
                                      capture_output=True, timeout=20).stdout)
     assert plan["spare_interface"] == SECOND

@@ -68,7 +68,8 @@ def test_no_request_fails_and_each_is_counted_once(tmp_path):
     key, done, numbers = os.urandom(32).hex(), threading.Event(), {name: [] for name in SERVERS}
     with contextlib.ExitStack() as stack:
         lab = stack.enter_context(rack.lab("web", nodes=3, cluster=True, rf=3,
-                                           settings={"native.shared_key_file": secret(tmp_path / "key", key)}))
+                                           settings={"native.shared_key_file": secret(tmp_path / "key", key),
+                                                     "auth.open": "[native]"}))
         for name in SERVERS:
             stack.enter_context(serving(lab, name, key, tmp_path))
         pool = stack.enter_context(ThreadPoolExecutor(VISITORS * len(SERVERS)))

@@ -11,7 +11,8 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a moun
 
 
 def print_config(wrap, *arguments):
-    return subprocess.run([*wrap, DAEMON, "--print-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0", *arguments],
+    return subprocess.run([*wrap, DAEMON, "--print-config", "--ipv4", "10.9.0.1/24", "--interfaces", "e0",
+                           "--sockets.insecure", *arguments],
                           env={"PATH": os.environ["PATH"]}, text=True, capture_output=True, timeout=20)
 
 

@@ -137,7 +137,8 @@ def test_open_ports_are_named_until_they_are_closed(machine, tmp_path):
     listening = json.loads(machine.cli("sockets", "--json").stdout)
     assert {port["local"] for port in listening} == {f"{tmp_path}/m", f"{machine.address}:6379",
                                                      f"{machine.dir}/n1.sock"}
-    assert "native.shared_key_file" in machine.cli("get", "key").stderr
+    for host in (), ("-H", machine.address):
+        assert "native.shared_key_file" in machine.cli(*host, "get", "key").stderr
 
 
 @pytest.mark.parametrize("flags, message", (

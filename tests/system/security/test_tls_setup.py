@@ -152,7 +152,7 @@ def test_tls_only_on_the_usual_port_with_a_password_and_a_unix_socket(machine, a
     subprocess.run("umask 077; echo secret >password", shell=True, cwd=machine.dir, check=True)
     path = f"{machine.dir}/resp.socket"
     node = machine.start(*flags(authority.settings(**{
-        "tls.only": "true", "resp.tls_port": 6379, "resp.socket": path,
+        "tls.only": "true", "resp.tls_port": 6379, "resp.socket": path, "auth.open": "memcached",
         "resp.password_file": f"{machine.dir}/password"}))).ready()
     for closed in (RESP, 11211):
         with pytest.raises(ConnectionRefusedError):
