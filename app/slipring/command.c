@@ -156,7 +156,8 @@ const struct command commands[] = {
 	{ "reload", command_reload, 0, 0, WAY_CONTROL, "", "", "Reload a node's configuration",
 	  "The settings that `slipringd --help` marks as reloadable, such as secrets and certificates,\n"
 	  "change at once. Other changed settings are listed and need a restart. If a file has an\n"
-	  "error, nothing changes and the exit status is 4." },
+	  "error, nothing changes and the exit status is 4. It is also 4 if a setting that restricts\n"
+	  "access, such as a first password, needs a restart." },
 	{ "stop", command_stop, 0, 0, WAY_NOBODY, "HtU", "", "Stop a node of this machine, and wait for its end",
 	  "Sends SIGTERM to the node's process, so run it as the node's user or as root. The node hands\n"
 	  "over or saves its keys as its settings say, and its log shows whether that succeeded. There is\n"

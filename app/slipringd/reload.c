@@ -252,6 +252,28 @@ read_and_apply(struct reload *reload, struct config_changes *changes, struct pro
 	return good;
 }
 
+/*
+ * A success would tell the operator that the node is protected. The other changes are not held back, because one of
+ * them may revoke a password.
+ */
+static bool
+check_access_is_applied(const struct config_changes *changes, struct problems *problems)
+{
+	struct config_list waiting = {};
+	char text[LIST_SIZE];
+
+	for (uint32_t i = 0; i < changes->restart.count; i++)
+		if (config_restricts_access((enum config_key)changes->restart.keys[i]))
+			waiting.keys[waiting.count++] = changes->restart.keys[i];
+	if (waiting.count == 0)
+		return true;
+	config_list_print(&waiting, text, sizeof text);
+	problems_add(problems, false, "the node cannot change whom it admits while it runs. Restart it to apply %s. "
+	    "What a reload can change has taken effect", text);
+	log_error("reload: these restrictions have not changed, and need a restart: %s", text);
+	return false;
+}
+
 bool
 reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems)
 {
@@ -263,6 +285,7 @@ reload_run(struct reload *reload, struct config_changes *changes, struct problem
 	adopt_client_changes(reload);
 	good = read_and_apply(reload, changes, problems);
 	log_result(reload, good, changes, problems);
+	good = good && check_access_is_applied(changes, problems);
 	pthread_mutex_unlock(&reload->mutex);
 	return good;
 }

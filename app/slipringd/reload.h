@@ -38,7 +38,10 @@ struct reload {
 
 /* Set argc, argv, handshakers and read_stamp first. */
 void reload_init(struct reload *reload, const struct config *config, struct node *node, struct security *security);
-/* Logs the result. On failure returns false, *problems describes the errors, and nothing has changed. */
+/*
+ * Logs the result. Returns false, with the errors in *problems, if a file has an error and so nothing has changed, or
+ * if a setting that restricts access needs a restart.
+ */
 bool reload_run(struct reload *reload, struct config_changes *changes, struct problems *problems);
 /* Implements tls.watch, and follows CONFIG SET (live.h). Call it at least once a second. */
 void reload_watch(struct reload *reload, uint64_t now_ms);

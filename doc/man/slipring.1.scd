@@ -201,7 +201,8 @@ Invalid keys, values and times are refused before anything is sent.
 *reload*
 	Reloads the node's configuration, as SIGHUP does (*slipringd*(8)). It prints which settings
 	were applied and which need a restart. If a file has an error, it prints the error, nothing
-	changes, and the exit status is 4.
+	changes, and the exit status is 4. It is also 4 if a setting that restricts access, such as a
+	first password, needs a restart.
 
 *bench*
 	Measures latency and throughput from this machine; see *BENCH*.

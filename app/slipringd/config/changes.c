@@ -1,5 +1,6 @@
 #include "slipringd/config/changes.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 enum applied { APPLIED_AT_RESTART, APPLIED_AT_RELOAD };
@@ -14,6 +15,16 @@ bool
 config_is_reloadable(enum config_key key)
 {
 	return applied_at[key] == APPLIED_AT_RELOAD;
+}
+
+bool
+config_restricts_access(enum config_key key)
+{
+	const struct schema schema = config_schema(0);
+
+	return fnmatch("@(user|auth.*|sockets.*|native.!(port)|*.password_file|*.insecure|memcached.@(tcp|udp|allow)|"
+	    "resp.@(enabled|scripts)|tls.@(cert|client_ca|only)|control.@(listen|tls_cert|tls_client_ca|host_names))",
+	    schema.keys[key].path, FNM_EXTMATCH) == 0;
 }
 
 /* Compares the printed values, so that unused bytes of a text or a list do not matter. */

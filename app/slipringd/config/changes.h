@@ -22,6 +22,8 @@ struct config_changes {
 };
 
 bool config_is_reloadable(enum config_key key);
+/* Whether the setting decides who is served, or with which rights. */
+bool config_restricts_access(enum config_key key);
 void config_compare(const struct config *before, const struct config *after, struct config_changes *changes);
 /* Copies one key's value and origin from `from` to `config`. */
 void config_take(struct config *config, const struct config *from, enum config_key key);

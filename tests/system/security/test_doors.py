@@ -32,7 +32,7 @@ UDP_HEADER = bytes((0, 1, 0, 0, 0, 1, 0, 0))
 
 def write_secrets(folder, texts):
     for setting, text in texts.items():
-        with open(os.open(f"{folder}/{setting}", os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        with open(os.open(f"{folder}/{setting}", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
             file.write(text or pathlib.Path(folder, "ca.pem").read_text())
     return {setting: f"{folder}/{setting}" for setting in texts}
 
@@ -176,6 +176,30 @@ def test_a_card_has_only_the_ports_that_are_named(fresh):
 def test_settings_that_contradict_each_other_are_refused(flags, message):
     status, said = check(*flags)
     assert status == 2 and message in said
+
+
+def test_a_reload_fails_while_a_new_restriction_has_no_effect(machine, authority):
+    config = pathlib.Path(machine.dir, "slipring.yaml")
+    config.write_text("")
+    machine.start("--config", config, *(f"--{key}={path}" for key, path in authority.settings().items())).ready()
+
+    def reload_with(settings):
+        groups = {}
+        for key, value in settings.items():
+            groups.setdefault(key.split(".")[0], {})[key.split(".")[1]] = value
+        config.write_text(json.dumps(groups))
+        return machine.cli("reload")
+
+    def is_refused(settings):
+        done = reload_with(settings)
+        return done.returncode == 4 and "Restart it" in done.stderr and all(key in done.stderr for key in settings)
+
+    for kind, secrets in SECRETS.items():
+        assert is_refused(write_secrets(machine.dir, secrets)), kind
+    for key, value in {"tls.only": True, "resp.scripts": False, "sockets.unix_access": "owner"}.items():
+        assert is_refused({key: value}), key
+    done = reload_with({"tcp.keepalive": "10s"})
+    assert (done.returncode, done.stdout) == (0, "needs a rolling restart: tcp.keepalive\n")
 
 
 def test_a_printed_configuration_does_not_leave_the_native_port_open(machine):

@@ -221,7 +221,7 @@ def test_a_reload_says_what_it_has_not_applied(machine, tmp_path):
         assert "must hold one line of 1 to 1024" in machine.cli("reload").stderr and redis_admits(machine, "first")
     secret(password, "second")
     config.write_text(f"memcached: {{password_file: {secret(tmp_path / 'memcached', 'app:pw')}}}\n")
-    assert machine.cli("reload").stdout == "needs a rolling restart: memcached.password_file, resp.password_file\n"
+    assert "Restart it to apply memcached.password_file, resp.password_file." in machine.cli("reload").stderr
     assert redis_admits(machine, "second") and not redis_admits(machine, "first")
 
 
