@@ -28,6 +28,11 @@ endif
 CROSS ?=
 SYSROOT ?=
 CC := $(CROSS)gcc
+CLANG := clang-22
+# scripts/toolchain puts GCC and Node.js there if the system's are too old.
+TOOLCHAIN := $(CURDIR)/build/toolchain/bin
+export PATH := $(if $(findstring $(TOOLCHAIN):,$(PATH)),,$(TOOLCHAIN):)$(PATH)
+STANDARD := gnu23
 PKG_CONFIG := $(if $(SYSROOT),PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) \
   PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/$(CROSS:-=)/pkgconfig:$(SYSROOT)/usr/share/pkgconfig) pkg-config
 ARM := $(filter aarch64%,$(or $(CROSS),$(shell uname -m)))
@@ -37,7 +42,8 @@ TARGET_FLAGS := $(if $(ARM),-fsigned-char -moutline-atomics) $(if $(SYSROOT),--s
 PREFIX ?= /usr/local
 LIBDIR ?= $(PREFIX)/lib
 # Warnings are errors with CI's compiler only, and never for the goals of users. WERROR=1 or WERROR= overrides that.
-WERROR ?= $(if $(filter run cluster install install-client,$(MAKECMDGOALS)),,$(filter 12,$(shell $(CC) -dumpversion 2>/dev/null)))
+WERROR ?= $(if $(filter run cluster install install-client,$(MAKECMDGOALS)),,$(filter 16 16.%,$(shell \
+  PATH='$(PATH)' $(CC) -dumpversion 2>/dev/null)))
 export WERROR := $(WERROR)
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla $(if $(WERROR),-Werror)
 # Copies and clears are libc's or written out: what GCC puts in their place for a generic x86-64, rep movs and rep stos, takes longer
@@ -52,7 +58,7 @@ ifeq ($(FLAVOUR),release)
 endif
 # lld links the unit tests' many programs faster than ld.
 ifeq ($(FLAVOUR),asan)
-  CC := clang
+  CC := $(CLANG)
   OPT := -O1 -g1 -fno-omit-frame-pointer
   SAN := -fsanitize=address,undefined -fno-sanitize-recover=undefined
   LINKER := -fuse-ld=lld
@@ -60,12 +66,12 @@ ifeq ($(FLAVOUR),asan)
   export ASAN_OPTIONS ?= clear_shadow_mmap_threshold=1000000000
 endif
 ifeq ($(FLAVOUR),tsan)
-  CC := clang
+  CC := $(CLANG)
   OPT := -O1 -g1 -fno-omit-frame-pointer
   SAN := -fsanitize=thread
 endif
 ifeq ($(FLAVOUR),fuzz)
-  CC := clang
+  CC := $(CLANG)
   OPT := -O1 -g1 -fno-omit-frame-pointer
   SAN := -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 endif
@@ -99,7 +105,7 @@ ifneq ($(if $(SYSROOT),,$(PKG_CONFIG_PATH)$(if $(wildcard /etc/debian_version),,
 endif
 # Fused multiplications would round otherwise than Redis does, in scores and distances.
 # A packager's own flags go into EXTRA_CFLAGS and EXTRA_LDFLAGS. They come last, and so they win.
-CFLAGS := -std=gnu11 -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(TARGET_FLAGS) $(WARN) $(SAN) \
+CFLAGS := -std=$(STANDARD) -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(TARGET_FLAGS) $(WARN) $(SAN) \
   -ffile-prefix-map=$(CURDIR)/= -pipe -fno-strict-aliasing -ffp-contract=off -D_GNU_SOURCE -Ilib \
   $(FOUND_HEADERS) $(EXTRA_CFLAGS)
 LDFLAGS := $(TARGET_FLAGS) $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(FOUND_LIBRARIES) $(EXTRA_LDFLAGS)
@@ -313,7 +319,9 @@ system: $(call needs,$(SYSTEM)) ## all tests with real nodes; those in the lab n
 test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and recovery from a killed node
 	@scripts/tests/run
 
-ARM64 := OUT=$(OUT)/arm64 CROSS=aarch64-linux-gnu- SYSROOT=$(abspath $(OUT))/arm64/root FLAVOUR=dev
+# Debian's GCC for arm64 does not know C23, so it only lends clang its linker and its runtime library.
+ARM64 := OUT=$(OUT)/arm64 CROSS=aarch64-linux-gnu- SYSROOT=$(abspath $(OUT))/arm64/root FLAVOUR=dev \
+  CC='$(CLANG) --target=aarch64-linux-gnu'
 $(OUT)/arm64/root/complete: scripts/deps scripts/arm64-root
 	@scripts/arm64-root $(@D)
 
@@ -404,7 +412,7 @@ chaos-slice: all client
 # --- the rest -----------------------------------------------------------------------
 
 fmt: ## format the lines that have changed since the last commit
-	$(Q)git clang-format --force --quiet --extensions c,h
+	$(Q)git clang-format-22 --force --quiet --extensions c,h
 	$(Q)git diff --stat
 
 bench: ## all benchmarks, with their results in bench/history (root)

@@ -72,13 +72,6 @@ $(BUILD)/gen/page_files.o: scripts/embed-page app/slipringd/api/page.h app/slipr
 	$(Q)scripts/embed-page $(PAGE) >$(@:.o=.c) && $(CC) $(CFLAGS) -Iapp -c $(@:.o=.c) -o $@
 $(LIBPLAIN) $(BUILD)/slipringd: $(BUILD)/gen/page_files.o
 
-# What `slipring setup` writes: app/slipring/setup/templates.h.
-TEMPLATES := app/slipring/setup/slipring.yaml app/slipring/setup/prometheus.yml doc/examples/alerts.yml
-$(BUILD)/gen/templates.o: scripts/embed-texts $(TEMPLATES)
-	$(call say,GEN,$@)
-	$(folder)
-	$(Q)scripts/embed-texts $(TEMPLATES) >$(@:.o=.c) && $(CC) $(CFLAGS) -c $(@:.o=.c) -o $@
-
 # The file changes only with the commit.
 COMMIT_SOURCE := const char build_commit[] = "$(or $(COMMIT),unknown)";
 $(BUILD)/gen/commit.c: FORCE
@@ -277,8 +270,7 @@ $(DPDK_TESTS) $(BENCHES) $(FAILING_CARD): private FAST_LINKER = $(if $(CROSS),,$
 endif
 
 # The core is for rehearsals, which simulate a cluster.
-$(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(BUILD)/gen/templates.o $(LIBMACHINE) \
-  $(LIBCLIENT) $(LIBCORE)
+$(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
 	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lgnutls -lzstd -lz -ljansson $(CORE_LIBS)

@@ -53,11 +53,12 @@ ifneq ($(wildcard $(PYTHON))$(filter-out file,$(origin PYTHONDIR)),)
 	$(Q)install -m 644 $(filter-out %/__pycache__,$(PYTHON_PACKAGE)) $(DESTDIR)$(PYTHONDIR)/slipring
 endif
 
-# A client's machine need not have the processor that a node needs, so this build is for any, in a folder of its own.
+# A client's machine need not have the processor or the compiler that a node needs, so this build is for any, in a
+# folder of its own.
 install-client: ## install only the library and the Python package; needs no DPDK
 	@$(CC) $(TARGET_FLAGS) $(EXTRA_CFLAGS) -E -include sodium.h -xc /dev/null >/dev/null 2>&1 || \
 	  { echo "This needs gcc and libsodium's headers. On Debian: apt-get install gcc libsodium-dev" >&2; exit 1; }
-	@$(MAKE) --no-print-directory OUT=$(OUT)/portable MARCH=$(if $(ARM),armv8-a,x86-64) client-files
+	@$(MAKE) --no-print-directory OUT=$(OUT)/portable MARCH=$(if $(ARM),armv8-a,x86-64) STANDARD=gnu11 client-files
 	$(Q)$(LDCONFIG)
 	@echo "installed the client library below $(DESTDIR)$(PREFIX)"
 ifneq ($(PRIVATE),)

@@ -36,6 +36,7 @@ Requires-External: libsodium
 """.encode()
 CLIENT = ROOT / "lib/client"
 # No -march, because a wheel must run on every processor of its platform. The other flags are as in the Makefile.
+# The compiler is that of an application's machine, which may not know C23.
 CFLAGS = ["-std=gnu11", "-O3", "-fPIC", "-fsigned-char", "-fno-strict-aliasing", "-fno-semantic-interposition",
           "-ffp-contract=off", "-D_GNU_SOURCE", "-Ilib"]
 PROBE = b"#include <sodium.h>\n#include <sys/epoll.h>\nint main(void) { return sodium_init(); }"

@@ -14,8 +14,9 @@ $(BUILD)/obj-slow/%.o: %.c
 	$(Q)$(CC) $(CFLAGS) -I. -DTCP_NO_FASTPATH -MMD -MP -c $< -o $@
 
 # Of the second build only its table of functions is seen (tests/tcp/api.h).
+# Its section groups are dissolved, because the linker would drop those that the first build has too.
 $(TCP_SLOW): $(TCP_CORE:%.c=$(BUILD)/obj-slow/%.o) $(BUILD)/obj-slow/tests/tcp/api.o
-	$(Q)$(CROSS)ld -r -o $@.all $^
+	$(Q)$(CROSS)ld -r --force-group-allocation -o $@.all $^
 	$(Q)$(CROSS)objcopy --keep-global-symbol=tcp_slow_api $@.all $@
 	$(Q)rm -f $@.all
 

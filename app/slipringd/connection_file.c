@@ -12,7 +12,7 @@
 
 enum { ORPHANS_MAX = WORKER_MAX << 20 }; /* the most connections that a node can have */
 
-static const char magic[16] = "slipring conn 1\n";
+[[gnu::nonstring]] static const char magic[16] = "slipring conn 1\n";
 
 struct header {
 	char magic[16];

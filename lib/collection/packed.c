@@ -1,5 +1,7 @@
 #include "collection/packed.h"
 
+#include <math.h>
+
 #include "base/check.h"
 
 bool
@@ -56,7 +58,7 @@ packed_at(const struct packed *packed, uint32_t rank)
 	CHECK(rank < packed->count);
 	if (packed->has_scores)
 		memcpy(&element.score, packed->scores + 8 * rank, 8);
-	if (element.score != element.score) {
+	if (isnan(element.score)) {
 		workspace_fail(packed->space, FAULT_DAMAGED);
 		element.score = 0;
 	}

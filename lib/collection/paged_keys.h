@@ -6,6 +6,7 @@
 #ifndef COLLECTION_PAGED_KEYS_H
 #define COLLECTION_PAGED_KEYS_H
 
+#include <math.h>
 #include <xxhash.h>
 
 #include "collection/order.h"
@@ -104,7 +105,7 @@ read_entry(struct paged *paged, const struct tree *tree, struct entry entry, str
 	if (tree == &paged->by_rank)
 		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
 	memcpy(&read->element.score, &bits, sizeof bits);
-	if (read->element.score != read->element.score)
+	if (isnan(read->element.score))
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 	return paged->pages.space->fault == FAULT_NONE;
 }

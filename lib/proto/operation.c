@@ -8,6 +8,7 @@ op_name(unsigned number)
 #define OPERATION(suffix, code, name, ...) case code: return name;
 #include "proto/operation.def"
 #undef OPERATION
+	default:
+		return "unknown";
 	}
-	return "unknown";
 }

@@ -102,7 +102,7 @@ next_replica(const struct replication *repl, struct repl_repair *repair)
 {
 	const struct ring_table *table = &repl->ring->table;
 
-	for (; repair->rank < ring_places(table, repair->slot); repair->rank++) {
+	for (; repair->rank < (uint8_t)ring_places(table, repair->slot); repair->rank++) {
 		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, repair->slot, repair->rank));
 
 		if (peer && !peer->silent && ring_is_synced(table, repair->slot, repair->rank))

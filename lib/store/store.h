@@ -43,7 +43,7 @@ struct store_config {
 	bool saves_cpu;              /* a few retired items may wait some milliseconds for others (retire_tick) */
 	enum eviction_policy eviction;
 	uint16_t node;               /* node index in versions, 0..1023 */
-	uint8_t secret[16];          /* of the keyed hash; random per process */
+	[[gnu::nonstring]] uint8_t secret[16]; /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
 	uint32_t staged_max;         /* writes of a shard that may be staged at once; 0: there are no replicas to wait for */
 	uint32_t step_keys_max;      /* of a large write set (write_set.h), at most STORE_STEP_KEYS; 0: none */

@@ -7,6 +7,7 @@ sys.dont_write_bytecode = True
 ROOT = os.path.realpath(sys.argv[1]) if len(sys.argv) > 1 else \
     os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 TOP = ("app", "lib", "bench", "tests", "scripts", "drivers-config", "doc", ".ci")
+CLANG, CLANG_TIDY = "clang-22", "clang-tidy-22"
 findings = []
 
 
@@ -38,7 +39,7 @@ def compiler_flags():
     """For gcc and clang: what every source and header compiles with."""
     dpdk = run("pkg-config", "--cflags", "libdpdk").stdout.split()
     target = ["-march=armv8-a+crc", "-fsigned-char"] if os.uname().machine == "aarch64" else ["-march=x86-64-v3"]
-    return ["-std=gnu11", "-D_GNU_SOURCE", *target, "-Wall", "-Wextra",
+    return ["-std=gnu23", "-D_GNU_SOURCE", *target, "-Wall", "-Wextra",
             *(f for f in dpdk if not f.startswith("-march")), "-Ilib", "-Iapp", "-I."]
 
 

@@ -10,7 +10,7 @@ import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
-from common import ROOT, compiler_flags, read, report, run
+from common import CLANG_TIDY, ROOT, compiler_flags, read, report, run
 
 FIRST_RELEASE = os.environ.get("SLIPRING_LINT_SINCE") or "0d21145ecee1c1a5de289d96fcc2ebd4e782c117"
 PASSED = os.path.join(ROOT, "build/lint")
@@ -87,7 +87,7 @@ def tidy_batch(paths: list[str], headers: list[str], checks: str, flags: list[st
     shown = [f"--header-filter=(^|/)({'|'.join(headers)})$"] if headers else []
     # A header's inline functions are called only by the files that include it.
     alone = ["-Wno-unused-function"] if paths[0].endswith(".h") else []
-    done = run("clang-tidy", "--quiet", f"--checks={checks}", *shown, *paths, "--", "-x", "c", *flags, *alone)
+    done = run(CLANG_TIDY, "--quiet", f"--checks={checks}", *shown, *paths, "--", "-x", "c", *flags, *alone)
     if done.returncode:
         found = re.findall(r"^.*: (?:error|warning): .*$", done.stdout, re.M)
         report_findings("\n".join(found) or f"clang-tidy {' '.join(paths)}: {done.stderr[-200:]}",

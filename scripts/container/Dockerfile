@@ -2,13 +2,19 @@
 
 # Any Debian 12 image.
 ARG BASE=debian:bookworm-slim
+# Debian's GCC is too old, so scripts/toolchain fetches conda-forge's with the micromamba of this image.
+ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
+
+FROM ${MICROMAMBA} AS micromamba
 
 FROM ${BASE} AS build
 WORKDIR /src
-COPY scripts/deps scripts/deps
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+COPY --from=micromamba /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY scripts/deps scripts/toolchain scripts/
 RUN scripts/deps build
 COPY Makefile ./
-COPY scripts/*.mk scripts/embed-page scripts/embed-texts scripts/pmds scripts/train scripts/
+COPY scripts/*.mk scripts/embed-page scripts/pmds scripts/train scripts/
 COPY doc/examples/alerts.yml doc/examples/
 COPY lib lib
 COPY bench bench

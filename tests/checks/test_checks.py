@@ -409,6 +409,6 @@ def test_roles(tmp_path, body, expected):
     (tmp_path / "sample.c").write_text(
         f'#include "io/io.h"\nvoid f(struct port *port, struct mailbox *mailbox);\nvoid\n'
         f"f(struct port *port, struct mailbox *mailbox)\n{{\n\t(void)port, (void)mailbox;\n\t{body}\n}}\n")
-    done = subprocess.run(["clang", "-fsyntax-only", "-std=gnu11", "-D_GNU_SOURCE", "-Wthread-safety", "-Werror",
+    done = subprocess.run(["clang-22", "-fsyntax-only", "-std=gnu23", "-D_GNU_SOURCE", "-Wthread-safety", "-Werror",
                            "-I" + os.path.join(ROOT, "lib"), tmp_path / "sample.c"], text=True, capture_output=True)
     assert done.returncode == (1 if expected else 0) and (expected or "") in done.stderr, done.stderr

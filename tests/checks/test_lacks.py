@@ -1,5 +1,6 @@
 """On a machine that lacks packages, make names the script that installs them and does not run the compiler."""
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -16,10 +17,10 @@ def make(goal, **changed):
 
 @pytest.fixture
 def tools(tmp_path):
-    """A folder with all programs of /usr/bin but pkg-config."""
+    """A folder with the current compiler, and all other programs of /usr/bin but pkg-config."""
     for name in os.listdir("/usr/bin"):
         if "pkg-config" not in name and "pkgconf" not in name:
-            os.symlink(f"/usr/bin/{name}", tmp_path / name)
+            os.symlink(shutil.which(name) if name == "gcc" else f"/usr/bin/{name}", tmp_path / name)
     return str(tmp_path)
 
 
@@ -60,6 +61,20 @@ def test_an_unknown_system_needs_only_the_libraries(system, tmp_path):
 def test_ubuntus_packages_are_named_as_untested(system, is_untested, tmp_path):
     status, said = deps_on(system, tmp_path, PKG_CONFIG_LIBDIR="/nonexistent")
     assert status == 1 and "apt-get install" in said and " libdpdk-dev " in said and ("untested" in said) == is_untested
+
+
+@pytest.mark.parametrize("version, status", [("12", 1), ("15.2.0", 1), ("16.2.0", 0), ("17", 0)])
+def test_an_old_compiler_is_named_with_its_remedy(version, status, tools, tmp_path):
+    script = tmp_path / "checkout/scripts/toolchain"  # where no compiler has been fetched
+    script.parent.mkdir(parents=True)
+    shutil.copy(f"{ROOT}/scripts/toolchain", script)
+    (tmp_path / "micromamba").unlink(missing_ok=True)
+    (tmp_path / "gcc").unlink()
+    (tmp_path / "gcc").write_text(f"#!/bin/sh\necho {version}\n")
+    (tmp_path / "gcc").chmod(0o755)
+    done = subprocess.run([script, "gcc"], env={"PATH": tools}, text=True, capture_output=True, timeout=60)
+    assert done.returncode == status
+    assert ("GCC 16 or later is needed" in done.stderr and "install micromamba" in done.stderr) == bool(status)
 
 
 def test_make_help_needs_no_packages():

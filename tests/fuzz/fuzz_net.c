@@ -92,7 +92,7 @@ input(uint64_t now_ns, const uint8_t *bytes, uint16_t len)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const uint8_t secret[16] = "fuzzed fragments";
+	[[gnu::nonstring]] static const uint8_t secret[16] = "fuzzed fragments";
 	static struct frags *frags; /* 6 MiB: what an earlier input left in it is forgotten by its time */
 	static uint64_t now_ns = 1;
 	struct reader in = reader_of(data + 1, size - (size > 0));

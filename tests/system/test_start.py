@@ -120,11 +120,11 @@ def test_two_nodes_of_one_name(start, tmp_path):
     assert first.get("/healthz")["status"] == "ok"
 
 
-@pytest.mark.skipif(not shutil.which("clang"), reason="needs clang")
+@pytest.mark.skipif(not shutil.which("clang-22"), reason="needs clang-22")
 def test_a_strangers_xdp_program_is_left_alone(start, netns, tmp_path):
     source, program = tmp_path / "pass.c", tmp_path / "pass.o"
     source.write_text('__attribute__((section("xdp"), used)) int stranger(void *context) { return 2; }\n')
-    subprocess.run(["clang", "-O2", "-target", "bpf", "-c", source, "-o", program], check=True)
+    subprocess.run(["clang-22", "-O2", "-target", "bpf", "-c", source, "-o", program], check=True)
     ip("-n", netns, "link", "set", "dev", "e0", "xdp", "obj", str(program), "sec", "xdp")
     before = xdp_of(netns)
     refusal = start("--interfaces", "e0").refused()

@@ -11,6 +11,7 @@
 #ifndef TESTS_LOOPBACK_CLUSTER_H
 #define TESTS_LOOPBACK_CLUSTER_H
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"

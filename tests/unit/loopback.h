@@ -177,7 +177,7 @@ submit(struct slipring *cache, const struct slipring_request *request)
 
 	while ((status = slipring_submit(cache, request)) == SLIPRING_WINDOW_FULL)
 		slipring_poll(cache, 1000);
-	assert_int_equal(status, SLIPRING_OK);
+	CHECK(status == SLIPRING_OK);
 }
 
 #endif

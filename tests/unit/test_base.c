@@ -15,8 +15,8 @@
 static void
 a_reader_never_leaves_its_bytes(void **state)
 {
-	const uint8_t bytes[] = { 1, 2, 3 };
-	struct reader r = reader_of(bytes, sizeof bytes);
+	const uint8_t bytes[] = { 1, 2, 3, 4 };
+	struct reader r = reader_of(bytes, 3);
 
 	(void)state;
 	assert_int_equal(reader_le16(&r), 0x0201);

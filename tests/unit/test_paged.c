@@ -522,7 +522,7 @@ the_format_is_as_documented(void **state)
 	static const char head[] = "\xf5TRE\2\1\0\0" "\7\0\0\0\0\0\0\0" "\x13\0\0\0\0\0\0\0" "\2\0\0\0\1\0\0\0\1\0\0\0"
 				   "\0\0\0\0\1\0\0\0";
 	struct paged *paged = page_store_open(&store, TYPE_LIST);
-	uint8_t room[TREE_HEAD_LEN];
+	uint8_t room[TREE_HEAD_LEN_MAX];
 
 	(void)state;
 	paged_insert_at(paged, 0, view_text("c"));

@@ -18,7 +18,17 @@
 #include "base/check.h"
 #include "slipring/setup/certificates.h"
 #include "slipring/setup/hosts.h"
-#include "slipring/setup/templates.h"
+
+/* With the placeholders @NODE_ID@, @HOST@, @NAMES@ and @SEEDS@. */
+static const char template_slipring_yaml[] = {
+#embed "slipring.yaml" suffix(, 0)
+};
+static const char template_prometheus_yml[] = {
+#embed "prometheus.yml" suffix(, 0)
+};
+static const char template_alerts_yml[] = {
+#embed "../../../doc/examples/alerts.yml" suffix(, 0)
+};
 
 enum { SECRET_LEN = 32, SECRET_SIZE = 2 * SECRET_LEN + 1, NAME_SIZE = 2 * HOST_SIZE };
 

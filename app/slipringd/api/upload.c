@@ -1,6 +1,7 @@
 #include "slipringd/api/upload.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -149,7 +150,7 @@ put_piece(struct writer *out, struct view key, const struct cache_op *op)
 	uint8_t room[UPLOAD_KEY_SIZE];
 	const struct view gathered = gathering_key(room, key);
 
-	if (type == TYPE_SORTED_SET && piece.score != piece.score)
+	if (type == TYPE_SORTED_SET && isnan(piece.score))
 		return false;
 	put_count(out, key, op->client_flags, 0);
 	if (!piece.is_last) {

@@ -793,8 +793,8 @@ void resp_note_cached(struct resp_compose *c, const struct resp_run *run);
 /* The connection wants to be told nothing any more. */
 void resp_stop_tracking(struct resp_compose *c);
 /* As stream_protocol says. */
-bool resp_notify(const struct stream_state *state, const struct stream_notice *notice, struct blocks *blocks,
-    struct outq *out);
+bool resp_notify(const struct stream_state *stream_state, const struct stream_notice *notice, struct blocks *blocks,
+    struct outq *queue);
 bool resp_is_between(const struct stream_state *state);
 uint32_t resp_describe(const struct stream_facts *facts, const struct stream_client *client, const struct now *now,
     char line[STREAM_LINE_SIZE]);

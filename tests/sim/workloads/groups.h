@@ -23,7 +23,7 @@ void groups_step(struct sim *sim);
 /* Only reads replies, and the groups. */
 void groups_watch(struct sim *sim);
 /* Sends the group's next script. Returns false if its writer is busy, or has no connection. */
-bool groups_write(struct sim *sim, uint32_t group);
+bool groups_write(struct sim *sim, uint32_t number);
 uint16_t groups_slot(uint32_t group);
 /* In a healthy cluster: waits for all replies, and writes each group once more. */
 void groups_close(struct sim *sim);

@@ -14,10 +14,14 @@ AS_USER = "runuser -u user -- env HOME=/home/user"
 @pytest.fixture(scope="module")
 def root(tmp_path_factory):
     rack.need_root("a chroot")
-    have("mmdebstrap")
+    have("mmdebstrap", "micromamba")
     root = Root(tmp_path_factory.mktemp("debian") / "root", "trixie")
     try:
         shutil.copytree(rack.ROOT, root / "src", symlinks=True, ignore=shutil.ignore_patterns("build", ".*"))
+        assert "GCC 16 or later is needed" in root.run("! /src/scripts/deps build")
+        shutil.copy(shutil.which("micromamba"), root / "usr/local/bin")
+        (root / "etc/ssl/certs").mkdir(parents=True, exist_ok=True)
+        shutil.copy("/etc/ssl/certs/ca-certificates.crt", root / "etc/ssl/certs")
         root.run("/src/scripts/deps build; useradd --create-home user; chown -R user /src")
         yield root
     finally:
@@ -31,7 +35,7 @@ def isolated(root, script, user=""):
 
 
 def test_the_packages_of_all_groups_exist(root):
-    assert "Inst clang " in root.run("apt-get install -s $(/src/scripts/deps --list test drills containers)")
+    assert "Inst clang-22 " in root.run("apt-get install -s $(/src/scripts/deps --list test drills containers)")
 
 
 @pytest.mark.parametrize("user, cli", [(AS_USER, "build/release/slipring"), ("", "scripts/lab exec slipring")],
@@ -66,6 +70,7 @@ def test_a_user_installs_at_home(root):
         echo 'node_id: mine' >>p/etc/slipring/slipring.yaml
         slipringd & slipring status --wait --timeout 60s --json
         make -C /src uninstall PREFIX=$HOME/p; echo left: $(find p ! -type d)""", AS_USER)
+    assert "toolchain" not in root.run("readelf -d /src/build/tuned/slipringd /src/build/tuned/libslipring.so.0")
     assert '"mine"' in output and output.endswith("left: p/etc/slipring/slipring.yaml\n"), output
 
 
