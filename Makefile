@@ -108,9 +108,12 @@ endif
 CFLAGS := -std=$(STANDARD) -g $(OPT) $(LTO) $(PIC) -march=$(MARCH) $(TARGET_FLAGS) $(WARN) $(SAN) \
   -ffile-prefix-map=$(CURDIR)/= -pipe -fno-strict-aliasing -ffp-contract=off -D_GNU_SOURCE -Ilib \
   $(FOUND_HEADERS) $(EXTRA_CFLAGS)
-LDFLAGS := $(TARGET_FLAGS) $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(FOUND_LIBRARIES) $(EXTRA_LDFLAGS)
+# Not every GCC has these defaults. Without them, the daemon needs libraries that it does not use, and a package's
+# debug symbols cannot be found.
+LINK_DEFAULTS := -Wl,--build-id $(if $(SAN),,-Wl,--as-needed)
+LDFLAGS := $(TARGET_FLAGS) $(LINK_DEFAULTS) $(SAN) $(LINKER) $(if $(LTO),-fno-lto) $(FOUND_LIBRARIES) $(EXTRA_LDFLAGS)
 # -w: each file was warned of by itself.
-LDFLAGS_WHOLE := $(TARGET_FLAGS) $(SAN) $(LTO) $(FOUND_LIBRARIES) $(EXTRA_LDFLAGS) $(if $(LTO),-w)
+LDFLAGS_WHOLE := $(TARGET_FLAGS) $(LINK_DEFAULTS) $(SAN) $(LTO) $(FOUND_LIBRARIES) $(EXTRA_LDFLAGS) $(if $(LTO),-w)
 
 include scripts/build.mk
 include scripts/train.mk

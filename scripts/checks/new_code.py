@@ -107,6 +107,7 @@ def tidy(paths: list[str], checks: str, batch_size: int, pairs_headers: bool = F
     """
     flags = [flag.replace("-I/", "-isystem/") for flag in compiler_flags()]
     flags += ["-D__SCE__"]  # clang's immintrin.h then leaves out what -march lacks, which is most of a file with DPDK
+    flags += ["-D__builtin_c23_va_start=__builtin_va_start"]  # the analyzer knows only the latter
     # The examples include <slipring.h>, as applications do. The folder comes last, so that it hides no system header.
     flags.append("-idirafterlib/client")
     flags += [f"-Ibuild/{flavour}/gen" for flavour in ("dev", "release", "tuned")]

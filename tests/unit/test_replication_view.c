@@ -202,7 +202,7 @@ static void
 a_resync_shows_its_progress(void **state)
 {
 	static struct replication_view view;
-	const struct replication_replica *replica = view.replicas;
+	const struct replication_replica *replica;
 	struct repl_peer *peer;
 
 	(void)state;
