@@ -324,7 +324,7 @@ test-cluster: all ## two scripts against a fresh cluster: its HTTP API, and reco
 
 # Debian's GCC for arm64 does not know C23, so it only lends clang its linker and its runtime library.
 ARM64 := OUT=$(OUT)/arm64 CROSS=aarch64-linux-gnu- SYSROOT=$(abspath $(OUT))/arm64/root FLAVOUR=dev \
-  CC='$(CLANG) --target=aarch64-linux-gnu'
+  CC='$(CLANG) --target=aarch64-linux-gnu --gcc-toolchain=/usr'
 $(OUT)/arm64/root/complete: scripts/deps scripts/arm64-root
 	@scripts/arm64-root $(@D)
 
