@@ -60,7 +60,7 @@ def test_redis_clients_get_the_same_answers_and_each_build_opens_the_other_ones_
 def test_native_clients(machine, tmp_path):
     key_file, value = secret(tmp_path / "key", KEY.hex()), random.Random(1).randbytes(100_000)
     with on_arm64():
-        start(machine, "off", *TWO, f"--native.shared-key-file={key_file}")
+        start(machine, "off", *TWO, f"--native.shared-key-file={key_file}", "--auth.open=native,resp")
         run(machine, "-K", key_file, "set", "by", "arm")
     with cache_of(machine.address) as cache:
         cache["large"] = value
