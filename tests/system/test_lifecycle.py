@@ -124,6 +124,7 @@ def test_lab_nodes_float(lab):
 
 
 GOOD = "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\n"
+TRUSTED = "sockets: {insecure: true}\n"
 
 
 @pytest.mark.parametrize("text,words", [
@@ -133,7 +134,8 @@ GOOD = "node_id: n1\ninterfaces: [e0]\nipv4: 10.9.0.1/24\n"
     (GOOD + "memory: 1K\n", [":4", "memory"]),
     (GOOD + "memcached:\n  udp: true\n", ["memcached.allow"]),
     (GOOD + "ipv4: 10.9.0.300/24\n", [":4", "ipv4"]),
-    (GOOD + "profile: no_such\n", ["no_such"]),
+    (GOOD + TRUSTED + "profile: no_such\n", ["no_such"]),
+    (GOOD, [":3", "sockets.insecure: true"]),
     ("interfaces: [e0\n", [":"]),
     ("node_id: n1\ninterfaces: [e0]\n", ["ipv4"]),
 ])
@@ -147,7 +149,7 @@ def test_a_bad_configuration_is_refused(tmp_path, text, words):
 
 
 def test_a_good_configuration_passes(tmp_path):
-    (tmp_path / "good.yaml").write_text(GOOD)
+    (tmp_path / "good.yaml").write_text(GOOD + TRUSTED)
     done = subprocess.run([DAEMON, "--config", tmp_path / "good.yaml", "--check-config"], text=True, capture_output=True,
                           timeout=20, cwd=ROOT)
     assert done.returncode == 0, done.stderr
