@@ -153,11 +153,12 @@ read_irqs(const char *root, const cpu_set_t *watched, struct activity *activity)
 	FILE *file = fopen(path, "re");
 	if (!file)
 		return;
-	if (getline(&line, &size, file) > 0)
+	if (getline(&line, &size, file) > 0) {
 		for (char *at = line; (at = strstr(at, "CPU")) && count < CPU_SETSIZE; at += 3)
 			columns[count++] = atoi(at + 3) % CPU_SETSIZE;
-	while (getline(&line, &size, file) > 0)
-		add_irq(root, line, columns, count, watched, activity);
+		while (getline(&line, &size, file) > 0)
+			add_irq(root, line, columns, count, watched, activity);
+	}
 	free(line);
 	fclose(file);
 }

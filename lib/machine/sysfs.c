@@ -15,7 +15,7 @@ read_line(const char *path, char *text, size_t size)
 	FILE *file = fopen(path, "re");
 
 	if (!file || !fgets(text, (int)size, file))
-		text[0] = '\0';
+		text[0] = '\0'; // NOLINT(clang-analyzer-core.NullDereference): fgets() fails with a valid buffer too
 	text[strcspn(text, "\n")] = '\0';
 	if (file)
 		fclose(file);

@@ -270,7 +270,7 @@ redis_conf_convert_file(const char *path, FILE *yaml, FILE *notes)
 		fprintf(notes, "%s: %s\n", path, problem);
 	if (file && file != stdin)
 		fclose(file);
-	free(bytes);
+	free(bytes); // NOLINT(clang-analyzer-unix.Stream): fopen() never returns stdin
 	return result;
 }
 
