@@ -32,6 +32,7 @@ refusals_report(const struct limit_refusal *refusal)
 		[REMEDY_WORK_LIMIT] = "the setting resp.work_limit raises this limit",
 		[REMEDY_STEP_MEMORY] = "the setting resp.step_memory raises this limit",
 		[REMEDY_MEMORY] = "the setting memory raises this limit",
+		[REMEDY_EVICTION] = "the setting memory raises this limit, and eviction says which keys make room",
 		[REMEDY_TCP_MEMORY] = "the setting tcp.memory raises this limit",
 		[REMEDY_SUBSCRIBER_MEMORY] = "the settings resp.subscriber_memory and tcp.memory raise this limit",
 		[REMEDY_CONNECTIONS] = "the setting tcp.connections raises this limit",

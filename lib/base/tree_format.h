@@ -97,6 +97,14 @@ tree_has_flags(uint32_t flags)
 	}
 }
 
+/* Whether the flags are those of a hash, list, set, sorted set or stream, flat or as a head. */
+static inline bool
+value_has_collection_flags(uint32_t flags)
+{
+	return flags != 0 && flags != STRING_HEAD_FLAGS && flags != STRING_HEAD_FLAGS - 1 &&
+	    (tree_has_flags(flags) || tree_has_flags(flags + 1) || flags == DATED_HASH_FLAGS);
+}
+
 /* Whether a value has the magic, and a number at `at` that is between 1 and the count of elements. */
 static inline bool
 tree_counts_some(struct view value, uint32_t at)

@@ -17,7 +17,7 @@ struct log_stamp
 recorder_stamp(const struct recorder *recorder)
 {
 	return (struct log_stamp){ recorder->now.wall_ms, recorder->now.stepped_ms,
-		store_flush_state(recorder->config.store) };
+		{ .word = recorder->delayed_flush, .floor = store_flush_state(recorder->config.store).floor } };
 }
 
 void
@@ -167,8 +167,8 @@ recorder_mark_patch(const struct recorder *recorder, uint32_t worker, struct cha
 		return;
 	change->state &= ITEM_STATES;
 	if ((recorder->phase != RECORDER_WALKING || MUTATED(&recorder->config, CHECKPOINT_NEEDS_BASES)) &&
-	    shard_is_protected(store_shard(recorder->config.store, worker), change->expiry_ms) &&
-	    change->expiry_ms == 0) /* the expiries that a replica logs for one key differ slightly */
+	    shard_is_protected(store_shard(recorder->config.store, worker), change->key, change->client_flags,
+	    change->expiry_ms) && change->expiry_ms == 0) /* the expiries that a replica logs for one key differ slightly */
 		change->state |= PATCH_NEEDS_BASE;
 }
 
@@ -215,6 +215,8 @@ log_database_fences(struct recorder *recorder)
 bool
 recorder_end_block(struct recorder *recorder)
 {
+	/* Read before the fences, so that a stamp lacks a delayed flush only once the log has its fence. */
+	recorder->delayed_flush = store_flush_state(recorder->config.store).word;
 	if (!recorder_is_recording(recorder))
 		return true;
 	if (!(recorder->config.slots ? log_slot_states(recorder) : log_database_fences(recorder)))
@@ -801,6 +803,7 @@ recorder_create(const struct recorder_config *config, struct log_disk *disk, con
 	recorder->worker_count = store_shard_count(config->store);
 	recorder->snapshot_due_ns = now.mono_ns + config->snapshot_ns;
 	recorder->seal_ns = UINT64_MAX;
+	recorder->delayed_flush = store_flush_state(config->store).word;
 	if (config->written && (!persistence_logs_changes(config->state) || *config->written > end.number))
 		*config->written = UINT64_MAX;
 	for (uint32_t slot = 0; config->slots && slot < SLOT_COUNT; slot++)

@@ -155,7 +155,8 @@ static enum log_read
 refuse_overflow(struct error *error)
 {
 	error_set(error, STATUS_NO_MEMORY, "persistence: the keys that `eviction` protects do not fit into this node; "
-	    "raise `memory` (and `items_max`, if it is set), or lower `expected_item_size`. The data is unchanged");
+	    "raise `memory` (and `items_max`, if it is set), lower `expected_item_size`, or set `eviction: all`. "
+	    "The data is unchanged");
 	return LOG_READ_FAILED;
 }
 

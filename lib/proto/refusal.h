@@ -29,7 +29,7 @@ refusal_note_status(const struct refusal_log *log, uint8_t op, const struct endp
 {
 	if (__builtin_expect(op_status_is_limit(status), 0))
 		refusal_note(log, op == OP_ANSWERED ? "a command" : op_name(op), client, op_status_text(status),
-		    status == OP_STATUS_OUT_OF_MEMORY ? REMEDY_MEMORY : REMEDY_NONE);
+		    status == OP_STATUS_OUT_OF_MEMORY ? REMEDY_EVICTION : REMEDY_NONE);
 	else if (__builtin_expect(status >= OP_STATUS_BUSY, 0))
 		refusal_count(log, busy_cause_of(status));
 }

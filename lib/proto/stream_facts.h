@@ -125,6 +125,7 @@ struct stream_facts {
 	uint16_t boot;          /* boot id */
 	uint64_t memory_bytes;  /* the store's budget */
 	enum eviction_policy eviction;
+	bool may_be_full;       /* a key's owner may refuse writes for its protected keys; follows the store */
 	uint32_t worker, worker_count;
 	bool clustered;         /* also before it has a table */
 	bool one_writer;        /* one worker owns all keys that exist */
@@ -244,7 +245,7 @@ stream_refuse(const struct stream_facts *facts, const char *command, const char 
 static inline bool
 stream_refusal_deletes(const struct stream_facts *facts)
 {
-	return !facts || facts->eviction == EVICTION_ALL;
+	return !facts || eviction_takes_strings(facts->eviction);
 }
 
 /* Where the connection with an id is, if there is one: ids are given so that they tell. */

@@ -1,6 +1,7 @@
 /* The walk of a node that may lack protected keys (reconcile.h). */
 #include "replication/state.h"
 
+#include "proto/peer/feature.h"
 #include "store/protection.h"
 
 #define PAUSE_MIN_NS NS_PER_MS
@@ -14,7 +15,8 @@ reconcile_doubt(struct replication *repl, uint64_t source_complete_under)
 
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		has_lost |= shard_has_lost(store_shard(repl->config.store, w));
-	if (!has_lost || source_complete_under >= repl->reconcile.complete_under)
+	if (!has_lost || source_complete_under >= EVICTION_COUNT ||
+	    eviction_covers(source_complete_under, repl->reconcile.complete_under))
 		return;
 	repl->reconcile.complete_under = (uint8_t)source_complete_under;
 	reconcile_restart(repl);
@@ -257,8 +259,12 @@ reconcile_tick(struct replication *repl)
 {
 	struct repl_reconcile *walk = &repl->reconcile;
 
+	/* Meanwhile a replica frees pages that a PERSIST may protect afterwards (store/nominees.h). */
+	if (walk->complete_under == EVICTION_AUTO && repl->ring && repl->ring->feature_level < FEATURE_RELEASE_0_5)
+		reconcile_doubt(repl, EVICTION_ALL);
 	if (walk->step != RECONCILE_IDLE || !reconcile_is_incomplete(repl) || !repl->named || !repl_is_ready(repl) ||
-	    !repl->cleared || !reconcile_find_goal(repl, &walk->goal) || walk->complete_under >= walk->goal)
+	    !repl->cleared || !reconcile_find_goal(repl, &walk->goal) ||
+	    eviction_covers(walk->complete_under, walk->goal))
 		return;
 	walk->step = RECONCILE_ASKING;
 	next_turn(repl);
@@ -267,5 +273,5 @@ reconcile_tick(struct replication *repl)
 bool
 reconcile_is_incomplete(const struct replication *repl)
 {
-	return repl->reconcile.complete_under < store_eviction(repl->config.store);
+	return !eviction_covers(repl->reconcile.complete_under, store_eviction(repl->config.store));
 }

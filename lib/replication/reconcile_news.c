@@ -88,9 +88,11 @@ reconcile_find_goal(const struct replication *repl, uint8_t *goal)
 		const struct reconcile_member *member = &repl->reconcile_news.members[i];
 
 		is_known &= !member->counts || member->is_heard;
-		if (member->counts && member->is_heard && member->policy < *goal)
+		if (member->counts && member->is_heard && !eviction_covers(member->policy, *goal))
 			*goal = member->policy;
 	}
+	if (*goal == EVICTION_AUTO && repl->ring->feature_level < FEATURE_RELEASE_0_5)
+		*goal = EVICTION_ALL;
 	return is_known;
 }
 
@@ -100,7 +102,7 @@ is_below_goal(const struct replication *repl)
 	uint8_t goal;
 
 	reconcile_find_goal(repl, &goal);
-	return repl->reconcile.complete_under < goal;
+	return !eviction_covers(repl->reconcile.complete_under, goal);
 }
 
 static bool
@@ -135,7 +137,7 @@ reconcile_news_on_record(struct replication *repl, uint64_t from, const struct r
 	member->is_reconciling = record->flags & REPL_RECONCILES;
 	member->lacks_room = record->flags & REPL_FULL;
 	member->has_asked |= record->flags & REPL_ASKS;
-	member->policy = (uint8_t)record->message;
+	member->policy = record->flags & REPL_AUTO ? EVICTION_AUTO : (uint8_t)record->message;
 	member->checked = record->upto;
 	repl->reconcile_news.due_ns = 0;
 }
@@ -143,11 +145,14 @@ reconcile_news_on_record(struct replication *repl, uint64_t from, const struct r
 static void
 post_state(struct replication *repl, uint64_t to, bool asks, struct replication_post *post)
 {
+	const enum eviction_policy policy = store_eviction(repl->config.store);
+
 	repl->posting = (struct repl_posting){ .kind = REPL_PROTECTION };
 	repl_record_compose(&(struct repl_record){ .kind = REPL_PROTECTION, .epoch = repl->epoch,
 	    .flags = (asks ? REPL_ASKS : 0) | (is_below_goal(repl) ? REPL_RECONCILES : 0) |
-		(lacks_room(repl) ? REPL_FULL : 0),
-	    .message = store_eviction(repl->config.store), .upto = repl->reconcile.checked }, repl->scratch);
+		(lacks_room(repl) ? REPL_FULL : 0) | (policy == EVICTION_AUTO ? REPL_AUTO : 0),
+	    .message = policy == EVICTION_AUTO ? EVICTION_ALL : policy, .upto = repl->reconcile.checked },
+	    repl->scratch);
 	*post = (struct replication_post){ .member = to, .head = view_of(repl->scratch, REPL_HEAD_LEN) };
 }
 

@@ -42,7 +42,7 @@ start_listing(struct replication *repl, struct repl_peer *peer, const struct rep
 	struct slot_set slots = repl->synced;
 	struct repl_mail *mail;
 
-	if (peer->reconcile.answer || record->stream >= repl->config.worker_count || record->upto > EVICTION_NONE ||
+	if (peer->reconcile.answer || record->stream >= repl->config.worker_count || record->upto >= EVICTION_COUNT ||
 	    (is_named ? record->body.len - 1 >= NAMES_AT : record->body.len != sizeof slots))
 		return;
 	if (!is_named)

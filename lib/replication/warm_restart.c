@@ -27,7 +27,8 @@ warm_compose_note(struct replication *repl, struct writer *out)
 	const struct repl_absence *absence = &repl->absence;
 	uint8_t complete_under = repl->reconcile.complete_under;
 
-	if (absence->is_restored && absence->complete_under < complete_under) /* its resync has not begun */
+	/* A note is still restored if its resync has not begun. */
+	if (absence->is_restored && !eviction_covers(absence->complete_under, complete_under))
 		complete_under = absence->complete_under;
 	if (!repl->ring || !repl->halts || !repl_is_drained(repl))
 		return false;

@@ -53,7 +53,7 @@ apply_copy_of(const struct now *now, const struct repl_job *job, const struct ch
 static ON_WORKER uint8_t
 drop_misfit(struct serve *serve, const struct now *now, const struct change *change, const struct store_copy *copy)
 {
-	const bool is_gone = change->version < apply_hidden_below(serve, now, change) ||
+	const bool is_gone = change->version < apply_hidden_below(serve, change) ||
 	    (copy->expiry_ms != 0 && copy->expiry_ms <= now->wall_ms);
 	const bool is_futile = key_is_page(copy->key) && shard_has_lost(serve->shard) &&
 	    !shard_now(serve->shard, now, copy->key, copy->digest);
@@ -62,7 +62,7 @@ drop_misfit(struct serve *serve, const struct now *now, const struct change *cha
 		shard_apply_delete(serve->shard, copy->key, copy->digest, copy->version);
 	if (is_gone)
 		return PATCH_DROPPED;
-	if (shard_is_protected(serve->shard, copy->expiry_ms))
+	if (shard_is_protected(serve->shard, copy->key, copy->client_flags, copy->expiry_ms))
 		return PATCH_DROPPED | PATCH_LOST;
 	shard_inherit_evictions(serve->shard);
 	return is_futile ? PATCH_DROPPED : PATCH_DROPPED | PATCH_WANTED;

@@ -33,9 +33,9 @@ apply_is_own(const struct serve *serve, const struct change *change)
 
 /* Versions below this are flushed in the slot and database of a change with a key. */
 static inline uint64_t
-apply_hidden_below(const struct serve *serve, const struct now *now, const struct change *change)
+apply_hidden_below(const struct serve *serve, const struct change *change)
 {
-	return shard_hidden_below(serve->shard, now, key_database(change->key), change->slot);
+	return shard_hidden_below(serve->shard, key_database(change->key), change->slot);
 }
 
 /*

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/mutation.h"
 #include "serve/durable.h"
+#include "serve/flush.h"
 #include "serve/log_wait.h"
 #include "serve/redis/run/long_step.h"
 #include "serve/state.h"
@@ -125,7 +126,8 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 	if (!serve->copied) { /* there are no replicas to wait for */
 		static const struct slot_set none;
 
-		store_flush_as_whole(serve->config.store, now, serve->ring ? &serve->ring->own : &none);
+		store_flush_as_whole(serve->config.store, now, flush_delayed_scope(serve),
+		    serve->ring ? &serve->ring->own : &none);
 		if (serve->config.persistence)
 			return; /* but there is the log */
 		shard_submit(serve->shard);

@@ -34,11 +34,26 @@ is_lasting(const struct now *now, const struct item *item)
 	return item_expiry_ms(item) == 0 || item_expiry_ms(item) > now->wall_ms + COMPARE_LEFT_MS;
 }
 
+/* A COMPARE record's flags name a policy. Other policies than EVICTION_AUTO do not tell collections from strings. */
+static uint32_t
+flags_of_policy(const struct repl_job *job, enum eviction_policy policy)
+{
+	return policy == EVICTION_NONE ? 0 :
+	    policy == EVICTION_AUTO && job->policy == EVICTION_AUTO ? CHANGE_PERMANENT_COLLECTION : CHANGE_PERMANENT;
+}
+
+static enum eviction_policy
+policy_of_flags(uint32_t flags)
+{
+	return flags == CHANGE_PERMANENT ? EVICTION_VOLATILE :
+	    flags == CHANGE_PERMANENT_COLLECTION ? EVICTION_AUTO : EVICTION_NONE;
+}
+
 /* `flags` are those of a COMPARE record about the other owner's item. An earlier release sends none. */
 static bool
 may_have_evicted(const struct serve *serve, const struct repl_job *job, uint32_t flags)
 {
-	return shard_has_lost(serve->shard) && !eviction_protects(job->policy, flags != CHANGE_PERMANENT);
+	return shard_has_lost(serve->shard) && !eviction_covers(job->policy, policy_of_flags(flags));
 }
 
 /*
@@ -53,9 +68,9 @@ compare_key(struct serve *serve, const struct now *now, struct repl_job *job, co
 
 	if (change->version == 0)
 		same = !item || item->version < change->expiry_ms || !is_lasting(now, item) ||
-		    (change->client_flags == CHANGE_PERMANENT && item_expiry_ms(item) != 0);
+		    !eviction_covers(policy_of_flags(change->client_flags), item_protector(item));
 	else if (!item)
-		same = change->expiry_ms < apply_hidden_below(serve, now, change) ||
+		same = change->expiry_ms < apply_hidden_below(serve, change) ||
 		    may_have_evicted(serve, job, change->client_flags);
 	else
 		same = digest_of(item) == change->version;
@@ -70,18 +85,18 @@ compose_digest(struct repl_job *job, struct writer *out, uint16_t slot, const st
 {
 	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = slot, .key = item_key(item),
 	    .version = digest_of(item), .expiry_ms = item->version,
-	    .client_flags = item_expiry_ms(item) == 0 ? CHANGE_PERMANENT : 0 });
+	    .client_flags = flags_of_policy(job, item_protector(item)) });
 	job->keys += !out->failed;
 }
 
 /* Since the replica has named the key, the key may have got an expiry, and been evicted here. */
 static ON_WORKER void
-compose_absence(const struct serve *serve, const struct now *now, struct repl_job *job, struct writer *out,
+compose_absence(const struct serve *serve, struct repl_job *job, struct writer *out,
     const struct change *name)
 {
 	change_compose(out, &(struct change){ .kind = CHANGE_COMPARE, .slot = name->slot, .key = name->key,
-	    .expiry_ms = apply_hidden_below(serve, now, name),
-	    .client_flags = may_have_evicted(serve, job, 0) ? CHANGE_PERMANENT : 0 });
+	    .expiry_ms = apply_hidden_below(serve, name),
+	    .client_flags = may_have_evicted(serve, job, 0) ? flags_of_policy(job, job->policy) : 0 });
 	job->keys += !out->failed;
 }
 
@@ -99,7 +114,7 @@ digest_named(struct serve *serve, const struct now *now, struct repl_job *job, s
 		if (item && is_lasting(now, item))
 			compose_digest(job, out, name.slot, item);
 		else if (ours && !item && !may_have_evicted(serve, job, name.client_flags))
-			compose_absence(serve, now, job, out, &name);
+			compose_absence(serve, job, out, &name);
 		bytes += item ? item->value_len : 0;
 	}
 }
@@ -144,7 +159,7 @@ list_if_protected(const struct now *now, const struct repl_job *job, const struc
 {
 	const uint16_t slot = slot_of_key(item_key(item));
 
-	if (slot_set_has(job->slots, slot) && eviction_protects(job->policy, item_expiry_ms(item) != 0) &&
+	if (slot_set_has(job->slots, slot) && eviction_covers(job->policy, item_protector(item)) &&
 	    is_lasting(now, item) && !(job->without_trees && (item_is_head(item) || item_is_page(item))))
 		change_compose(out, &(struct change){ .kind = CHANGE_DELETE, .slot = slot, .key = item_key(item),
 		    .client_flags = item->value_len });

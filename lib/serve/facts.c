@@ -127,12 +127,24 @@ sum_tracking(struct stream_facts *f, const struct relays *relays)
 		f->tracking_clients += __atomic_load_n(&relays->tracking[i], __ATOMIC_RELAXED);
 }
 
+/* A node knows only its own fullness. Under EVICTION_AUTO that is rare enough to be worth the look. */
+static bool
+may_be_full(const struct serve *serve)
+{
+	const enum eviction_policy policy = serve->facts.facts.eviction;
+
+	if (policy != EVICTION_AUTO)
+		return policy != EVICTION_ALL;
+	return serve->facts.facts.clustered || store_fullness(serve->config.store) != FULLNESS_NONE;
+}
+
 void
 facts_refresh(struct serve *serve, const struct now *now)
 {
 	struct facts *facts = &serve->facts;
 
 	facts->facts.condition = serve_condition(serve);
+	facts->facts.may_be_full = may_be_full(serve);
 	facts->facts.ring = serve->ring ? &serve->ring->snapshot : NULL;
 	facts->facts.databases.are_withheld = serve->ring && !serve->ring->snapshot.has_databases;
 	facts->facts.nodes = serve->ring ? serve->ring->nodes : NULL;
@@ -149,7 +161,7 @@ facts_refresh(struct serve *serve, const struct now *now)
 }
 
 void
-facts_count_keys(struct serve *serve, const struct now *now)
+facts_count_keys(struct serve *serve)
 {
 	/* With one slot a replica counts its copies, as in Redis. Otherwise the counts of all nodes add up. */
 	const struct slot_set *led = serve->ring && !mapping_has_one_slot() ? &serve->ring->own : NULL;
@@ -158,7 +170,7 @@ facts_count_keys(struct serve *serve, const struct now *now)
 		struct store_keys count = { 0, 0 };
 
 		if (condition_refusal(serve) == OP_STATUS_OK)
-			count = store_count_keys(serve->config.store, now, database, led);
+			count = store_count_keys(serve->config.store, database, led);
 		serve->facts.facts.led_keys[database] = count.keys;
 		serve->facts.facts.led_keys_expiring[database] = count.expiring;
 	}

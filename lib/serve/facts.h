@@ -54,7 +54,7 @@ void facts_deinit(struct facts *facts);
 /* Before the turns of a burst. */
 void facts_refresh(struct serve *serve, const struct now *now) ON_WORKER;
 /* Sets led_keys and led_keys_expiring. This reads a counter for each slot, so it is done only on demand. */
-void facts_count_keys(struct serve *serve, const struct now *now) ON_WORKER;
+void facts_count_keys(struct serve *serve) ON_WORKER;
 void facts_open(struct serve *serve, const struct turn *turn, const struct stream_state *state) ON_WORKER;
 void facts_close(struct serve *serve, uint32_t index) ON_WORKER;
 /* The connection is being closed, which its client may delay. Nothing can be redirected to it any more. */

@@ -11,16 +11,27 @@ has_databases(const struct serve *serve)
 	    store_uses_databases(serve->config.store);
 }
 
+uint8_t
+flush_delayed_scope(const struct serve *serve)
+{
+	return has_databases(serve) ? scope_of_database(0) : SCOPE_ALL;
+}
+
 static ON_WORKER bool
 flush_database(struct serve *serve, uint8_t scope)
 {
 	struct slot_set all;
 
 	memset(&all, 0xff, sizeof all);
-	return store_flush_slots(serve->config.store, serve->config.worker, scope,
-	    serve->copied ? &serve->ring->own : &all, 0);
+	if (!store_flush_slots(serve->config.store, serve->config.worker, scope,
+	    serve->copied ? &serve->ring->own : &all, 0))
+		return false;
+	if (scope == scope_of_database(0)) /* the last flush wins */
+		store_cancel_delayed_flush(serve->config.store);
+	return true;
 }
 
+/* Flushes all databases now, or database 0 later. */
 static ON_WORKER enum op_status
 flush_all(struct serve *serve, const struct now *now, uint64_t when_ms)
 {
@@ -61,7 +72,7 @@ flush_execute(struct serve *serve, const struct now *now, const struct request *
 			return OP_STATUS_BUSY_NODE_BEHIND;
 		scope = SCOPE_ALL;
 	}
-	if (scope == SCOPE_ALL)
+	if (scope == SCOPE_ALL || request->expiry_ms > now->wall_ms)
 		status = flush_all(serve, now, request->expiry_ms);
 	else
 		status = flush_database(serve, scope) ? OP_STATUS_OK : OP_STATUS_BUSY_WRITE_BACKLOG;
@@ -88,14 +99,19 @@ flush_if_due(struct serve *serve, const struct now *now)
 {
 	struct flush_checked *checked = &serve->flush_checked;
 	const struct serve_ring *ring = serve->ring;
-	uint64_t expirations, epoch = ring->snapshot.topology.epoch;
+	uint64_t expirations, epoch;
 
+	if (store_flush_is_due(serve->config.store, now))
+		store_run_delayed_flush(serve->config.store, now, flush_delayed_scope(serve));
+	if (__builtin_expect(!serve->copied, 1))
+		return;
+	epoch = ring->snapshot.topology.epoch;
 	if (deadline_is_due(serve->config.store, now))
 		expire_deadlines(serve, now);
 	expirations = deadline_expirations(serve->config.store);
 	if (expirations == 0 ||
 	    (expirations == checked->expirations && epoch == checked->epoch && ring->unfinished == checked->unfinished))
 		return;
-	if (deadline_flush_overdue(serve->config.store, serve->config.worker, &ring->own))
+	if (deadline_flush_overdue(serve->config.store, serve->config.worker, flush_delayed_scope(serve), &ring->own))
 		*checked = (struct flush_checked){ expirations, epoch, ring->unfinished };
 }

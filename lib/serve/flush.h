@@ -4,8 +4,8 @@
  * Purpose: without replication, one atomic word flushes the whole store (store_flush), and that is not a staged write.
  *   With replication, only the slots that this node leads are flushed, by a replicated write. Its answer waits for the
  *   replicas (commit_wait.h), and so does every answer that may have seen the flush.
- *   A delayed flush is two writes: its deadline (store/deadline.h), and later the flush itself.
- *   The flush of a database is never delayed, and raises its fence (store/fence.h), also without replication.
+ *   A delayed flush is for database 0, and is two writes: its deadline (store/deadline.h), and later the flush itself.
+ *   The flush of a database raises its fence (store/fence.h), also without replication.
  * Threads: the worker's lcore; any worker flushes for all of them.
  */
 #ifndef SERVE_FLUSH_H
@@ -20,7 +20,9 @@
  */
 enum op_status flush_execute(struct serve *serve, const struct now *now, const struct request *request,
     uint64_t epoch) ON_WORKER;
-/* With replicas, before the requests of each burst: flushes the slots of this node whose deadline has passed. */
+/* What a delayed flush removes. Where no other database can exist, that needs no scope. */
+uint8_t flush_delayed_scope(const struct serve *serve);
+/* Before the requests of each burst: carries out the delayed flushes whose time has come. */
 void flush_if_due(struct serve *serve, const struct now *now) ON_WORKER;
 
 #endif

@@ -55,21 +55,21 @@ lacks_slots(const struct serve *serve, const struct request *request)
 
 /* Keys of the request's database in the shard, or in one slot. */
 static ON_WORKER uint64_t
-tally(struct serve *serve, const struct now *now, const struct request *request)
+tally(struct serve *serve, const struct request *request)
 {
 	const uint8_t database = key_database(request->key);
 	uint64_t count = 0;
 
 	if (request->options & REQUEST_IN_SLOT)
 		return has_copies(serve, request) && !slot_set_has(&serve->ring->own, request->slot) ? 0 :
-		    shard_live_in(serve->shard, now, database, request->slot);
+		    shard_live_in(serve->shard, database, request->slot);
 	if (!has_copies(serve, request))
-		return shard_live(serve->shard, now, database);
+		return shard_live(serve->shard, database);
 	if (mapping_has_one_slot()) /* only this count includes the writes of a step that is running */
-		return slot_set_has(&serve->ring->own, 0) ? shard_live(serve->shard, now, database) : 0;
+		return slot_set_has(&serve->ring->own, 0) ? shard_live(serve->shard, database) : 0;
 	for (uint32_t slot = serve->first_slot; slot < SLOT_COUNT; slot += serve->writer_count)
 		if (slot_set_has(&serve->ring->own, (uint16_t)slot))
-			count += shard_live_in(serve->shard, now, database, (uint16_t)slot);
+			count += shard_live_in(serve->shard, database, (uint16_t)slot);
 	return count;
 }
 
@@ -201,7 +201,7 @@ static ON_WORKER uint32_t
 choose_near(struct serve *serve, const struct now *now, const struct request *request, uint32_t *steps)
 {
 	uint32_t from = shard_random_position(serve->shard, request->handle), position, nth, count;
-	uint64_t live = tally(serve, now, request), x = request->version;
+	uint64_t live = tally(serve, request), x = request->version;
 
 	if (live <= RANDOM_NEAR && shard_held(serve->shard, SCOPE_ALL) <= *steps)
 		from = 0;
@@ -250,7 +250,7 @@ evict(struct serve *serve, const struct now *now, const struct request *request,
 
 /* Answers a request that looks at no items. Returns false if this one does. */
 static ON_WORKER bool
-answer_at_once(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+answer_at_once(struct serve *serve, const struct request *request, struct response *response)
 {
 	if (request->op == OP_KEYS && request->length == 0)
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
@@ -261,7 +261,7 @@ answer_at_once(struct serve *serve, const struct now *now, const struct request 
 		answer(serve, response, 0, 0);
 		response->status = OP_STATUS_BAD_RANGE;
 	} else if (request->op == OP_KEYS && (request->options & REQUEST_TALLY))
-		answer(serve, response, 0, (uint32_t)tally(serve, now, request));
+		answer(serve, response, 0, (uint32_t)tally(serve, request));
 	else
 		return false;
 	return true;
@@ -271,7 +271,7 @@ uint32_t
 list_page(struct serve *serve, const struct now *now, const struct request *request, uint8_t *page,
     struct response *response)
 {
-	if (answer_at_once(serve, now, request, response))
+	if (answer_at_once(serve, request, response))
 		return 0;
 	return (request->options & REQUEST_RANDOM ? random_key : keys)(serve, now, request, page, response);
 }
@@ -279,7 +279,7 @@ list_page(struct serve *serve, const struct now *now, const struct request *requ
 void
 list_execute(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
-	if (answer_at_once(serve, now, request, response))
+	if (answer_at_once(serve, request, response))
 		return;
 	else if (serve->list_left < LIST_POSITIONS || SCRATCH_SIZE - serve->scratch_used < page_size(request))
 		respond(response, OP_STATUS_BUSY_LISTINGS);

@@ -9,7 +9,7 @@ enum { CLEAR_STEPS = 1024 };
 static bool
 is_gone(const struct serve *serve, const struct now *now, const struct serve_load *load, const struct change *change)
 {
-	return change->version < apply_hidden_below(serve, now, change) ||
+	return change->version < apply_hidden_below(serve, change) ||
 	    (change->expiry_ms != 0 && (load->expiries_passed || change->expiry_ms <= now->wall_ms));
 }
 

@@ -66,7 +66,7 @@ commit(struct serve *serve, const struct now *now, const struct request *request
 	status = write_allowed(serve, request, present);
 	if (status == OP_STATUS_OK) {
 		write_publish(serve, now, item, digest, response);
-		if (response->status != OP_STATUS_OK && present && stream_refusal_deletes(&serve->facts.facts))
+		if (response->status != OP_STATUS_OK && write_refusal_deletes(serve, present))
 			shard_remove(serve->shard, present, digest);
 	} else {
 		shard_give(serve->shard, item);

@@ -71,7 +71,7 @@ apply_and_note(struct serve *serve, const struct now *now, struct repl_job *job,
 	if (misfit != 0)
 		change_set_state(change, misfit);
 	if (!serve_has_journal(serve) || !change_is_store(change->kind) ||
-	    change->version >= apply_hidden_below(serve, now, change) || !apply_is_own(serve, change))
+	    change->version >= apply_hidden_below(serve, change) || !apply_is_own(serve, change))
 		return;
 	item = shard_now(serve->shard, now, change->key, digest);
 	if (item)
@@ -555,7 +555,7 @@ serve_repl_job(struct serve *serve, const struct now *now, struct mail *mail)
 	if (serve->config.ring)
 		serve_see_table(serve, now);
 	run_job(serve, now, job);
-	protection_publish(serve->shard, now);
+	protection_publish(serve->shard);
 	job->requests = counter_read(serve->config.counters, COUNTER_CMD_GET) + shard_written(serve->shard);
 	job->written = shard_written(serve->shard);
 	job->evicted = evicted_mark(serve->shard);

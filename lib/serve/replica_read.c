@@ -129,7 +129,7 @@ may_have_other_version(const struct serve *serve, const struct request *request,
 {
 	const struct shard *shard = store_shard(serve->config.store, serve_owner(serve, request->slot));
 
-	return item->version == shard_hidden_below(shard, &serve->now, key_database(request->key), request->slot);
+	return item->version == shard_hidden_below(shard, key_database(request->key), request->slot);
 }
 
 static inline enum counter

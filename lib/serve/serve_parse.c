@@ -171,8 +171,7 @@ serve_parse(struct serve *serve, struct burst *burst)
 		serve_see_table(serve, &burst->now);
 	else if (__builtin_expect(serve->config.persistence != NULL, 0))
 		serve->strict = see_disk(serve);
-	if (__builtin_expect(serve->copied, 0))
-		flush_if_due(serve, &burst->now);
+	flush_if_due(serve, &burst->now);
 	if (__builtin_expect(notify_is_due(serve), 0))
 		notify_begin_burst(serve, burst);
 	serve->room_kept = 0;

@@ -744,7 +744,7 @@ stream_compose(struct serve *serve, struct burst *burst, struct frame *frame)
 		insight_note_spike(serve->insight, &burst->now, SPIKE_WAIT, reply.waited_ns);
 	}
 	if (__builtin_expect(stream_wants_key_count(&reply), 0))
-		facts_count_keys(serve, &burst->now);
+		facts_count_keys(serve);
 	if (!turn->abort)
 		compose(serve, &reply);
 	if (__builtin_expect(reply.work != 0 || reply.unfinished, 0))

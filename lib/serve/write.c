@@ -153,15 +153,21 @@ write_publish_as(struct serve *serve, const struct now *now, struct item *item, 
 	return response->status == OP_STATUS_OK ? item : NULL;
 }
 
+bool
+write_refusal_deletes(const struct serve *serve, const struct item *old)
+{
+	return old && stream_refusal_deletes(&serve->facts.facts) &&
+	    !shard_is_protected(serve->shard, item_key(old), item_client_flags(old), item_expiry_ms(old));
+}
+
 static ON_WORKER const struct item *
 forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest)
 {
-	struct item *item = NULL;
+	struct item *item = shard_find(serve->shard, now, key, digest);
 
-	if (stream_refusal_deletes(&serve->facts.facts))
-		item = shard_find(serve->shard, now, key, digest);
-	if (item)
-		shard_remove(serve->shard, item, digest);
+	if (!write_refusal_deletes(serve, item))
+		return NULL;
+	shard_remove(serve->shard, item, digest);
 	return item;
 }
 

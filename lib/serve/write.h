@@ -40,6 +40,8 @@ struct item *write_take_value(struct serve *serve, const struct now *now, const 
 /* Stores a SET's value; without room the key is gone. */
 void write_value(struct serve *serve, const struct now *now, const struct request *request, uint64_t expiry_ms,
     struct response *response) ON_WORKER;
+/* Whether a refused SET deletes this item, which may be NULL, so that no client reads the old value. */
+bool write_refusal_deletes(const struct serve *serve, const struct item *old);
 /* Removes what a SET that was refused was to replace. */
 void write_forget(struct serve *serve, const struct now *now, struct view key, uint64_t digest) ON_WORKER;
 /*

@@ -25,7 +25,7 @@ shard_apply(struct shard *shard, const struct now *now, const struct store_copy 
 
 /* Returns false if the page needs a new item. */
 static ON_WORKER bool
-patch_page(struct shard *shard, const struct now *now, const struct store_copy *copy, struct item *page)
+patch_page(struct shard *shard, const struct store_copy *copy, struct item *page)
 {
 	const struct tree_name name = page_key_tree(copy->key);
 	const uint32_t len = patch_result_len(copy->value);
@@ -35,7 +35,7 @@ patch_page(struct shard *shard, const struct now *now, const struct store_copy *
 		return false;
 	patch_apply(copy->value, page_value(page), result);
 	page->page_notes &= (uint16_t)~PAGE_NOTE_SOUND;
-	page_rewrite(page, view_of(result, len), shard_copy_version(shard, now, copy));
+	page_rewrite(page, view_of(result, len), shard_copy_version(shard, copy));
 	shard_follow(shard, page->version);
 	figure_add(&shard->total_items, 1);
 	return true;
@@ -52,13 +52,13 @@ shard_apply_patch(struct shard *shard, const struct now *now, const struct store
 
 	if (!base || shard_gone(shard, base, now->wall_ms) || !patch_fits(copy->value, item_value(base)))
 		return false;
-	if (!is_page || !patch_page(shard, now, copy, base))
+	if (!is_page || !patch_page(shard, copy, base))
 		shard_store_copy(shard, now, copy, base);
 	return true;
 }
 
 bool
-shard_is_protected(const struct shard *shard, uint64_t expiry_ms)
+shard_is_protected(const struct shard *shard, struct view key, uint32_t client_flags, uint64_t expiry_ms)
 {
-	return shard_protects(shard, expiry_ms);
+	return eviction_covers(shard->eviction, eviction_protector(key_is_page(key), client_flags, expiry_ms));
 }

@@ -55,7 +55,7 @@ find_deadline(struct deadlines *all, const struct fence *fence, uint32_t slot)
 {
 	struct slot_deadline *own = &all->slots[slot];
 
-	return own->due_ms != 0 && own->version > fence_since(fence, SCOPE_ALL, (uint16_t)slot) ? own : NULL;
+	return own->due_ms != 0 && own->version > fence_below(fence, 0, (uint16_t)slot) ? own : NULL;
 }
 
 static uint64_t
@@ -308,7 +308,7 @@ find_overdue(struct deadlines *all, const struct fence *fence, const struct slot
 }
 
 bool
-deadline_flush_overdue(struct store *store, uint32_t shard, const struct slot_set *slots)
+deadline_flush_overdue(struct store *store, uint32_t shard, uint8_t scope, const struct slot_set *slots)
 {
 	struct deadlines *all = lock_deadlines(store);
 	struct slot_set left = *slots, overdue;
@@ -316,7 +316,7 @@ deadline_flush_overdue(struct store *store, uint32_t shard, const struct slot_se
 	bool staged = true;
 
 	while (staged && (below = find_overdue(all, fence_of(store), &left, &overdue)) != 0) {
-		staged = store_flush_slots(store, shard, SCOPE_ALL, &overdue, below);
+		staged = store_flush_slots(store, shard, scope, &overdue, below);
 		slot_set_remove_all(&left, &overdue);
 	}
 	unlock_deadlines(all);
@@ -324,7 +324,7 @@ deadline_flush_overdue(struct store *store, uint32_t shard, const struct slot_se
 }
 
 uint64_t
-deadline_take(struct store *store, const struct slot_set *own)
+deadline_take(struct store *store, uint8_t scope, const struct slot_set *own)
 {
 	struct deadlines *all = lock_deadlines(store);
 	struct fence *fence = fence_of(store);
@@ -332,7 +332,7 @@ deadline_take(struct store *store, const struct slot_set *own)
 	uint64_t below, due_ms = all->node_ms, newest = 0;
 
 	while ((below = find_overdue(all, fence, &left, &overdue)) != 0) {
-		fence_flush(fence, SCOPE_ALL, &overdue, below);
+		fence_flush(fence, scope, &overdue, below);
 		slot_set_remove_all(&left, &overdue);
 	}
 	for (uint32_t slot = 0; all->used && slot < SLOT_COUNT; slot++) {

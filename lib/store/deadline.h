@@ -4,7 +4,7 @@
  * Purpose: a delayed flush must happen whichever node leads a slot by then. So its deadline is state of the slot, as
  *   items are: the leader replicates it (CHANGE_FLUSH_LATER), a resync includes it, and every owner keeps it.
  * How: a deadline has a version, taken from the same clock as items and fences. The highest version wins, and a fence
- *   of all databases above it cancels it. So the last flush counts, in whatever order a leader's streams arrive.
+ *   of database 0 above it cancels it. So the last flush counts, in whatever order a leader's streams arrive.
  *   When the time has come, each owner notes the first version that no item has reached, and the slot is overdue. Its
  *   leader flushes below that version before it executes another request. That is an ordinary replicated flush, and its
  *   fence cancels the deadline everywhere. If the leader dies first, the next one finds the slot overdue.
@@ -63,13 +63,14 @@ void deadline_expire(struct store *store, const struct now *now, const struct sl
 /* How often slots have become overdue. Call it after deadline_is_due(). */
 uint64_t deadline_expirations(const struct store *store);
 /* Leader. Flushes those of these slots that are overdue. False: there was no room for the writes; call again. */
-bool deadline_flush_overdue(struct store *store, uint32_t shard, const struct slot_set *slots) MUST_USE ON_WORKER;
+bool deadline_flush_overdue(struct store *store, uint32_t shard, uint8_t scope,
+    const struct slot_set *slots) MUST_USE ON_WORKER;
 
 /*
  * Replication ends, and this node alone has the slots in `own`. Hides what is overdue there, forgets all deadlines, and
  * returns the one that is still to come, for store_flush(); 0: there is none.
  */
-uint64_t deadline_take(struct store *store, const struct slot_set *own);
+uint64_t deadline_take(struct store *store, uint8_t scope, const struct slot_set *own);
 
 /* For store.c. Returns NULL if memory is short. Release it with free(). */
 struct deadlines *deadlines_create(void);

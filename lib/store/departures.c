@@ -9,15 +9,15 @@ shard_report_departures(struct shard *shard, struct departures *departures)
 }
 
 static bool
-is_hidden(const struct shard *shard, const struct now *now, const struct item *item)
+is_hidden(const struct shard *shard, const struct item *item)
 {
-	return shard_hides(shard, item, shard_flushed_below(shard, now->wall_ms));
+	return shard_hides(shard, item, shard_flushed_below(shard));
 }
 
 void
-departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause)
+departures_note(struct shard *shard, const struct item *item, enum departure_cause cause)
 {
-	if (shard->departures && !is_hidden(shard, now, item) && !item_is_page(item) &&
+	if (shard->departures && !is_hidden(shard, item) && !item_is_page(item) &&
 	    slot_set_has(&shard->departures->led, slot_of_key(item_key(item))))
 		event_ring_put(&shard->departures->keys, 0, cause, item_key(item));
 }
@@ -25,7 +25,7 @@ departures_note(struct shard *shard, const struct now *now, const struct item *i
 bool
 departures_is_unreported(const struct shard *shard, const struct now *now, const struct item *item)
 {
-	return shard->departures && !is_hidden(shard, now, item) &&
+	return shard->departures && !is_hidden(shard, item) &&
 	    now->wall_ms < item_expiry_ms(item) + DEPARTURE_WAIT_MS;
 }
 
@@ -54,7 +54,7 @@ shard_take_expired(struct shard *shard, const struct now *now, struct view key, 
 	struct item *item = shard->departures ? staged_find(shard, digest, key, &position) : NULL;
 
 	if (item && item_expired(item, now->wall_ms))
-		evict_gone(shard, now, item, position);
+		evict_gone(shard, item, position);
 }
 
 struct item *
@@ -67,6 +67,6 @@ departures_before_restage(struct shard *shard, const struct now *now, struct vie
 		return NULL;
 	if (!shard->write_set && !slot_set_has(&shard->departures->led, slot_of_key(key)))
 		return item;
-	evict_gone(shard, now, item, position);
+	evict_gone(shard, item, position);
 	return NULL;
 }

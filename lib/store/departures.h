@@ -38,7 +38,7 @@ const struct item *shard_walk_expiring(struct shard *shard, const struct now *no
 
 /* For lib/store. */
 
-void departures_note(struct shard *shard, const struct now *now, const struct item *item, enum departure_cause cause);
+void departures_note(struct shard *shard, const struct item *item, enum departure_cause cause);
 /*
  * A key that seems missing may have expired unreported, and the replicas must not lose it before someone reports it.
  * A leader reports it now. Any other owner, such as one in a takeover, gets the item to stage again. Otherwise NULL.

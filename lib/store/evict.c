@@ -29,11 +29,11 @@ enum {
 };
 
 void
-evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position)
+evict_gone(struct shard *shard, struct item *item, uint32_t position)
 {
 	if (__builtin_expect(shard->hold != NULL, 0))
-		hold_is_broken(shard->hold, now); /* a paused step may refer to a flushed item */
-	departures_note(shard, now, item, DEPARTURE_EXPIRED);
+		hold_is_broken(shard->hold); /* a paused step may refer to a flushed item */
+	departures_note(shard, item, DEPARTURE_EXPIRED);
 	if (item_is_head(item))
 		trees_doom(shard, item);
 	figure_add(&shard->expired_reclaimed, !item_is_page(item));
@@ -58,7 +58,7 @@ evict_expired(struct shard *shard, const struct now *now, uint32_t limit)
 		if (!item || item_expiry_ms(item) == 0)
 			continue;
 		if (evict_is_due(shard, now, item)) {
-			evict_gone(shard, now, item, position);
+			evict_gone(shard, item, position);
 			taken++;
 		} else {
 			expiry_put(&shard->expiry, position, item_expiry_ms(item), now->wall_ms);
@@ -109,9 +109,9 @@ spared(struct shard *shard, const struct s3fifo_entry *entry, struct item *item,
 }
 
 uint64_t
-shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot)
+shard_hidden_below(const struct shard *shard, uint8_t database, uint16_t slot)
 {
-	uint64_t floor = shard_flushed_below(shard, now->wall_ms), since = fence_below(shard->fence, database, slot);
+	uint64_t floor = shard_flushed_below(shard), since = fence_below(shard->fence, database, slot);
 
 	return floor > since ? floor : since;
 }
@@ -145,9 +145,9 @@ may_look(struct shard *shard, uint32_t looks)
 }
 
 void
-evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest)
+evict_item(struct shard *shard, struct item *item, uint32_t position, uint64_t digest)
 {
-	departures_note(shard, now, item, DEPARTURE_EVICTED);
+	departures_note(shard, item, DEPARTURE_EVICTED);
 	if (item_client_flags(item) != 0) /* a string may have taken the key of a queue */
 		queues_note_eviction(&shard->queues, item_key(item), digest);
 	if (item_is_head(item))
@@ -163,7 +163,7 @@ evict_item(struct shard *shard, const struct now *now, struct item *item, uint32
 static bool
 keeps_heads(const struct shard *shard)
 {
-	return __builtin_expect(shard->is_loading, 0) && shard->eviction == EVICTION_VOLATILE &&
+	return __builtin_expect(shard->is_loading, 0) && eviction_is_selective(shard->eviction) &&
 	    shard->trees.queued_heads > 0;
 }
 
@@ -233,7 +233,7 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 		looks++;
 		if (shard_gone(shard, item, now->wall_ms) && !is_held(shard, item)) {
 			s3fifo_drop(&shard->queue, entry.mark & S3FIFO_MARK_MAIN);
-			evict_gone(shard, now, item, entry.position);
+			evict_gone(shard, item, entry.position);
 			return 1 + looks / LOOKS_MAX;
 		}
 		turn = is_staged(shard, entry.position) || is_held(shard, item) ? TURN_STAYS :
@@ -258,7 +258,7 @@ evict_for_bytes(struct shard *shard, const struct now *now, uint64_t more)
 	}
 	if (!last)
 		return shard->queue.items == 0 && reap_evict(shard, true);
-	evict_item(shard, now, last, last_position, last_digest);
+	evict_item(shard, last, last_position, last_digest);
 	shard->looks_owed -= shard->looks_owed < LOOKS_EARNED ? shard->looks_owed : LOOKS_EARNED;
 	return 1 + (looks - 1) / LOOKS_MAX;
 }
@@ -314,7 +314,7 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 			return;
 		shard->expiry.missed = 0;
 		shard->slots.needs_sweep = false;
-		shard_see_flush(shard, now);
+		shard_see_flush(shard);
 	}
 	for (; limit > 0 && shard->sweep_position < shard->entries; limit--) {
 		uint32_t position = taken_next(&shard->taken, shard->sweep_position);
@@ -325,23 +325,23 @@ evict_swept(struct shard *shard, const struct now *now, uint32_t limit)
 		if (!item)
 			continue;
 		if (evict_is_due(shard, now, item))
-			evict_gone(shard, now, item, position);
+			evict_gone(shard, item, position);
 		else if (item_expiry_ms(item) != 0)
 			expiry_put(&shard->expiry, position, item_expiry_ms(item), now->wall_ms);
 	}
 	if (shard->sweep_position == shard->entries) {
 		shard->sweep_position = 0;
 		shard->swept = shard->sweep;
-		if (evict_has_swept(shard, now))
+		if (evict_has_swept(shard))
 			slots_swept(&shard->slots, shard->fence, shard->swept.fence);
 	}
 }
 
 bool
-evict_has_swept(const struct shard *shard, const struct now *now)
+evict_has_swept(const struct shard *shard)
 {
 	return shard->sweep_position == 0 && shard->expiry.missed == 0 && shard->swept.fence == fence_raised(shard->fence) &&
-	    shard->swept.floor == shard_flushed_below(shard, now->wall_ms);
+	    shard->swept.floor == shard_flushed_below(shard);
 }
 
 /* An expired item or an abandoned page may go instead of a live key. Those are no loss, and are not counted. */

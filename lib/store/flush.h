@@ -7,13 +7,9 @@
  *   in the flush's own millisecond before it is gone, and what comes after it
  *   in the same millisecond stays. A clock that had run ahead of the wall (many
  *   writes a millisecond, an earlier flush) is answered by `ahead`.
- *   Workers read their clocks each for itself. A flush of now takes effect
- *   FLUSH_SKEW_MS ago, or a worker whose clock is a millisecond behind would still
- *   publish below the boundary, and its reply "stored" would be followed by a miss.
- *   It also raises `floor` to the boundary: the wall clock may jump back, by more than
- *   `ahead` can say, or to before the flush.
- * Threads: one word, so any thread may set it; the last flush wins. What an
- *   earlier one in effect hid stays hidden by `floor`.
+ * A delayed flush is only for database 0, because only clients that see no other one can ask for it. It waits in
+ *   `word`, and the first worker that finds it due makes its boundary the database's fence (fence.h).
+ * Threads: one word each, so any thread may set them; the last flush wins.
  */
 #ifndef STORE_FLUSH_H
 #define STORE_FLUSH_H
@@ -32,8 +28,8 @@ enum { FLUSH_AHEAD_BITS = 23 };
 enum { FLUSH_SKEW_MS = 1000 };
 
 struct flush {
-	uint64_t word;  /* atomic: the last flush asked for */
-	uint64_t floor; /* atomic: boundary of those before it that were in effect */
+	uint64_t word;  /* atomic: the delayed flush, or FLUSH_NONE */
+	uint64_t floor; /* atomic: the boundary of the last flush of all databases */
 };
 
 static inline uint64_t

@@ -24,7 +24,7 @@ item_begins_period(const struct shard *shard, const struct item *item)
 	const uint8_t before = __atomic_load_n(freq, __ATOMIC_RELAXED);
 	const uint8_t period = __atomic_load_n(&shard->read_period, __ATOMIC_RELAXED);
 
-	if ((before & ITEM_READ_PERIOD) == period || shard_protects(shard, item_expiry_ms(item)))
+	if ((before & ITEM_READ_PERIOD) == period || shard_protects(shard, item))
 		return false;
 	__atomic_store_n(freq, (uint8_t)((before & ~ITEM_READ_PERIOD) | period), __ATOMIC_RELAXED);
 	return true;

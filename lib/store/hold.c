@@ -66,12 +66,12 @@ break_hold(struct hold *hold, bool is_noticed)
 }
 
 bool
-hold_is_broken(struct hold *hold, const struct now *now)
+hold_is_broken(struct hold *hold)
 {
-	if (hold->set && write_set_is_flushed(hold->set, now))
+	if (hold->set && write_set_is_flushed(hold->set))
 		break_hold(hold, !MUTATED(hold, STEP_OUTLIVES_FLUSH));
 	if (hold->set && MUTATED(hold, STEP_OUTLIVES_FLUSH))
-		write_set_forget_flush(hold->set, now);
+		write_set_forget_flush(hold->set);
 	return hold->is_broken;
 }
 

@@ -38,7 +38,7 @@ void hold_key(struct hold *hold, struct view key, uint64_t digest) ON_WORKER;
 void hold_pause(struct hold *hold) ON_WORKER;
 void hold_resume(struct hold *hold) ON_WORKER;
 /* While it is paused. Also notices a flush. */
-bool hold_is_broken(struct hold *hold, const struct now *now);
+bool hold_is_broken(struct hold *hold);
 
 /* For lib/store, with shard->hold. */
 

@@ -18,6 +18,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/eviction_policy.h"
 #include "base/limits.h"
 #include "base/now.h"
 #include "base/tree_format.h"
@@ -305,6 +306,12 @@ static inline uint32_t
 item_client_flags(const struct item *item)
 {
 	return item_has_options(item) ? ((const struct item_options *)item_memory(item))->client_flags : 0;
+}
+
+static inline enum eviction_policy
+item_protector(const struct item *item)
+{
+	return eviction_protector(item_is_page(item), item_client_flags(item), item_expiry_ms(item));
 }
 
 /* Whether it is the head of a large collection. */

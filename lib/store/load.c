@@ -144,8 +144,9 @@ shard_load_overflows(const struct shard *shard, bool is_replica)
 {
 	const struct protection *protection = &shard->protection;
 
-	return protection->has_lost || (!is_replica && protection->bytes > protection->padding +
-	    shard->trees.passing.bytes + protection->empty_limit + (shard->is_loading ? shard->budget_bytes / 4 : 0));
+	return protection->has_lost || (!is_replica && !protection->loads_all && protection->bytes >
+	    protection->padding + shard->trees.passing.bytes + protection->empty_limit +
+	    (shard->is_loading ? shard->budget_bytes / 4 : 0));
 }
 
 void

@@ -28,7 +28,7 @@ nominee_drop(struct nominee_ring *ring)
 struct nominees *
 shard_nominees(struct shard *shard)
 {
-	return shard->eviction == EVICTION_VOLATILE ? &shard->nominees : NULL;
+	return eviction_is_selective(shard->eviction) ? &shard->nominees : NULL;
 }
 
 bool

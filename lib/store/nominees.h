@@ -1,9 +1,11 @@
 /*
  * nominees.h - large values that a replica asks their leaders to evict.
  *
- * Purpose: under EVICTION_VOLATILE only a leader frees pages, because a later PERSIST would protect them (trees.h).
+ * Purpose: under a selective policy only a leader frees pages, because a later PERSIST would protect them (trees.h).
  *   A replica that evicted a head would lose the value and gain nothing. So it *nominates* the value instead, and
- *   counts its pages as leaving for a while. The leader evicts it at all owners if it still has an expiry.
+ *   counts its pages as leaving for a while. The leader evicts it at all owners if it is still not protected.
+ * Evicting alone: below feature level 11, leaders have EVICTION_ALL in the place of EVICTION_AUTO, and take no nominees.
+ *   A replica then frees the pages of unprotected values itself, or a full leader's resync would never fit.
  * How: each shard has one ring to its control core and one from it. The cores pass the names on
  *   (replication/nominations.c). A name that is lost is nominated again.
  * Threads: each ring has one writer and one reader. Memory: part of the shard.
@@ -24,6 +26,7 @@ struct nominee_ring {
 
 struct nominees {
 	struct slot_set foreign; /* whose values are nominated; the owner's */
+	bool evicts_alone;       /* likewise; `foreign` is empty then */
 	struct nominee_ring out, in;
 };
 
@@ -33,7 +36,7 @@ bool nominee_put(struct nominee_ring *ring, const struct tree_name *name);
 const struct tree_name *nominee_peek(const struct nominee_ring *ring);
 void nominee_drop(struct nominee_ring *ring);
 
-/* NULL unless the policy is EVICTION_VOLATILE. Any thread. */
+/* NULL unless the policy is selective. Any thread. */
 struct nominees *shard_nominees(struct shard *shard);
 
 /* For lib/store. */

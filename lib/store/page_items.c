@@ -135,16 +135,17 @@ shard_update_head(struct shard *shard, const struct now *now, struct item *old, 
 	item_set_client_flags(item, item_client_flags(old));
 	item_set_expiry_ms(item, expiry_ms);
 	item->version = shard_fresh_version(shard, now); /* first, as in shard_publish_successor() */
-	if (shard_hides(shard, old, shard_flushed_below(shard, now->wall_ms)) || !item_has_size_of(item, old) ||
+	if (shard_hides(shard, old, shard_flushed_below(shard)) || !item_has_size_of(item, old) ||
 	    keymap_find(shard->map, digest, item_key(old), &position) != old || !retire_has_room(&shard->retired)) {
 		shard_give(shard, item);
 		return false;
 	}
 	item_inherit_use(item, old);
 	CHECK(staged_replace(shard, position, old, item, digest, 0));
-	if (!shard_protects(shard, expiry_ms))
+	if (!shard_protects(shard, item))
 		s3fifo_resize(&shard->queue, item_queue(item), head_weight(&former), head_weight(head));
-	if (head->first_ms != former.first_ms || (expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE)) {
+	if (head->first_ms != former.first_ms ||
+	    (eviction_is_selective(shard->eviction) && !shard_protects(shard, item))) {
 		struct tree_record *record = trees_find(&shard->trees, &head->name);
 
 		record->first_ms = head->first_ms;

@@ -115,7 +115,7 @@ gain_add(struct gain *gain, const struct shard *shard, const struct item *item, 
 	gain->keys += item ? sign : 0;
 	gain->bytes += bytes;
 	gain->data += data;
-	if (item && shard_protects(shard, item_expiry_ms(item))) {
+	if (item && shard_protects(shard, item)) {
 		gain->protected_bytes += bytes;
 		gain->protected_data += data;
 	}
@@ -149,6 +149,13 @@ fits_below(const struct shard *shard, const struct gain *gain, enum mark mark)
 }
 
 bool
+protection_surely_admits(const struct shard *shard, uint32_t keys, uint64_t bytes)
+{
+	return !atomic_load_explicit(&shard->protection.has_full_slots, memory_order_relaxed) &&
+	    fits_below(shard, &(struct gain){ .keys = keys, .bytes = (int64_t)bytes }, MARK_FULL);
+}
+
+bool
 protection_lends(const struct shard *shard, const struct gain *gain)
 {
 	return fits_below(shard, gain, MARK_EXCHANGE);
@@ -170,7 +177,7 @@ can_sweep(const struct shard *shard, int64_t bytes)
 {
 	const struct page_count *passing = &shard->trees.passing;
 
-	return shard->eviction == EVICTION_VOLATILE && passing->pages > 0 &&
+	return eviction_is_selective(shard->eviction) && passing->pages > 0 &&
 	    bytes <= bytes_below(shard, MARK_FULL) + (int64_t)passing->bytes &&
 	    0 < keys_below(shard, MARK_FULL) + (int64_t)passing->pages;
 }
@@ -249,7 +256,7 @@ protection_admits_group(const struct shard *shard, uint32_t stores)
 bool
 protection_rules_out(const struct shard *shard, uint64_t bytes)
 {
-	return shard->eviction == EVICTION_VOLATILE &&
+	return eviction_is_selective(shard->eviction) &&
 	    shard->protection.bytes - shard->trees.passing.bytes + bytes > shard_arena_limit(shard);
 }
 
@@ -279,7 +286,7 @@ is_wanted(const struct shard *shard)
 static void
 want(struct shard *shard, uint64_t bytes, uint64_t keys)
 {
-	if (shard->eviction != EVICTION_VOLATILE ||
+	if (!eviction_is_selective(shard->eviction) ||
 	    (is_wanted(shard) && bytes < shard->protection.wanted_bytes && keys <= shard->protection.wanted_keys))
 		return;
 	shard->protection.wanted_bytes = bytes;
@@ -291,7 +298,7 @@ want(struct shard *shard, uint64_t bytes, uint64_t keys)
 void
 protection_want(struct shard *shard, uint64_t bytes)
 {
-	if (shard->eviction == EVICTION_VOLATILE && (int64_t)bytes > bytes_below(shard, MARK_FULL) &&
+	if (eviction_is_selective(shard->eviction) && (int64_t)bytes > bytes_below(shard, MARK_FULL) &&
 	    (int64_t)bytes <= bytes_below(shard, MARK_EXCHANGE) + (int64_t)shard->trees.passing.bytes)
 		want(shard, bytes, 0);
 }
@@ -340,8 +347,11 @@ gain_of_item(struct shard *shard, const struct item *item, uint64_t digest)
 bool
 protection_has_room_for(struct shard *shard, const struct item *item, uint64_t digest)
 {
-	const struct gain gain = gain_of_item(shard, item, digest);
+	struct gain gain;
 
+	if (__builtin_expect(protection_surely_admits(shard, 1, item_bytes(item)), 1))
+		return true;
+	gain = gain_of_item(shard, item, digest);
 	return protection_admits(shard, &gain, shard->protection.has_full_slots ? slot_of_key(item_key(item)) : 0);
 }
 
@@ -351,7 +361,7 @@ protection_admits_item(struct shard *shard, const struct now *now, const struct 
 	for (uint32_t swept = 0;; swept += SWEEP_STEP) {
 		if (protection_has_room_for(shard, item, digest))
 			return true;
-		if (swept == SWEEP_MAX || evict_has_swept(shard, now))
+		if (swept == SWEEP_MAX || evict_has_swept(shard))
 			break;
 		evict_swept(shard, now, SWEEP_STEP);
 	}
@@ -374,13 +384,10 @@ protection_add(struct shard *shard, const struct item *item, int sign)
 void
 protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item, uint64_t digest)
 {
-	const bool was_protected = shard_protects(shard, item_expiry_ms(old));
-	const bool is_protected = shard_protects(shard, item_expiry_ms(item));
+	const bool was_protected = shard_protects(shard, old);
+	const bool is_protected = shard_protects(shard, item);
 
-	if (!was_protected && !is_protected) {
-		s3fifo_resize(&shard->queue, item_queue(item), item_weight(old), item_weight(item));
-		return;
-	}
+	CHECK(was_protected || is_protected);
 	if (was_protected)
 		protection_add(shard, old, -1);
 	else
@@ -414,7 +421,7 @@ protection_follow_excess(struct shard *shard)
 	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
 
 	follow_overdraft(shard, over + over / RESERVE_PART);
-	figure_set(&protection->evictable_bytes, shard->eviction == EVICTION_VOLATILE ? shard->trees.passing.bytes : 0);
+	figure_set(&protection->evictable_bytes, eviction_is_selective(shard->eviction) ? shard->trees.passing.bytes : 0);
 	if (shard->is_loading)
 		protection->loaded_excess = over;
 	if (over <= protection->excess || over <= protection->loaded_excess ||
@@ -463,7 +470,7 @@ keys_room(const struct shard *shard)
 }
 
 void
-protection_publish(struct shard *shard, const struct now *now)
+protection_publish(struct shard *shard)
 {
 	struct protection *protection = &shard->protection;
 	enum fullness fullness = FULLNESS_NONE;
@@ -471,7 +478,7 @@ protection_publish(struct shard *shard, const struct now *now)
 	if (shard->eviction == EVICTION_ALL)
 		return;
 	protection_follow_excess(shard);
-	if (is_beyond(shard, MARK_NEARLY) && evict_has_swept(shard, now))
+	if (is_beyond(shard, MARK_NEARLY) && evict_has_swept(shard))
 		fullness = is_beyond(shard, MARK_RESYNC) ? FULLNESS_NO_RESYNC :
 		    is_beyond(shard, MARK_FULL) ? FULLNESS_FULL : FULLNESS_NEARLY;
 	atomic_store_explicit(&protection->stays_full, fullness >= FULLNESS_FULL && !can_sweep(shard, 0),

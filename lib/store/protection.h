@@ -1,7 +1,7 @@
 /*
  * protection.h - keys that are never evicted, and what a shard does when they fill it.
  *
- * Purpose: under EVICTION_VOLATILE the items without an expiry are *protected*, and under EVICTION_NONE all. They are
+ * Purpose: the policy says which items are *protected* (base/eviction_policy.h), and they are
  *   in no eviction queue. They may take the shard's memory and table except for a *reserve*, which is used in steps:
  *     none of it       beyond this the shard is *full*. It refuses writes that add data, and says so to leaders
  *     a quarter        the end of writes that put something smaller in the place of a large collection, and of
@@ -30,7 +30,7 @@ enum fullness { FULLNESS_NONE, FULLNESS_NEARLY, FULLNESS_FULL, FULLNESS_NO_RESYN
 
 struct protection {
 	uint64_t items, bytes;         /* figures */
-	uint64_t evictable_bytes;      /* figure: the part of `bytes` that is pages of keys with an expiry */
+	uint64_t evictable_bytes;      /* figure: the part of `bytes` that is pages of evictable keys */
 	uint64_t padding;              /* the part of `bytes` that is ARENA_LARGE_PADDING */
 	uint64_t empty_limit;          /* of the arena, before the tables had grown */
 	uint64_t excess;               /* bytes by which the marks within the reserve are raised */
@@ -38,6 +38,7 @@ struct protection {
 	uint64_t refused;              /* figure: writes */
 	uint64_t wanted_bytes, wanted_keys, wanted_until_ms; /* see protection_want() */
 	bool has_lost;                 /* a load could not store a protected item */
+	bool loads_all;                /* store_config.loads_all */
 	bool overdraws;                /* the item that is being taken may exceed the budget */
 	/* for the control core, as of protection_publish() */
 	_Atomic int64_t room[2];       /* for changes, and for pages of a resync */
@@ -67,6 +68,8 @@ struct page_count protection_lack(const struct shard *shard, const struct room_n
 /* Whether a replica of the slot is full, but only until its nominees are evicted (nominees.h). */
 bool protection_awaits_replica(const struct shard *shard, uint16_t slot);
 bool protection_admits(const struct shard *shard, const struct gain *gain, uint16_t slot);
+/* Whether so many items are admitted even if they replace nothing. That spares the search for what they replace. */
+bool protection_surely_admits(const struct shard *shard, uint32_t keys, uint64_t bytes);
 /* Counts writes that were not admitted, and whether only the table lacked room for them. */
 void protection_count_refusal(struct shard *shard, const struct gain *gain);
 /* Whether they fit into the first quarter of the reserve. */
@@ -100,7 +103,7 @@ bool protection_lets_grow(const struct shard *shard, int64_t bytes);
 void protection_add(struct shard *shard, const struct item *item, int sign);
 void protection_replace(struct shard *shard, uint32_t position, const struct item *old, struct item *item,
     uint64_t digest);
-void protection_publish(struct shard *shard, const struct now *now);
+void protection_publish(struct shard *shard);
 /* Updates the excess, and the shard's overdraft. protection_publish() includes that. */
 void protection_follow_excess(struct shard *shard);
 /* A replica in sync has applied a part of a large group. Its leaders stage no further one once it is full. */

@@ -95,10 +95,10 @@ shard_evict_tree(struct shard *shard, const struct now *now, const struct tree_n
 	if (!head.item)
 		return false;
 	if (shard_gone(shard, head.item, now->wall_ms)) {
-		evict_gone(shard, now, head.item, head.position);
+		evict_gone(shard, head.item, head.position);
 		return true;
 	}
-	evict_item(shard, now, head.item, head.position, head.digest);
+	evict_item(shard, head.item, head.position, head.digest);
 	return true;
 }
 
@@ -206,16 +206,21 @@ reap_head(struct shard *shard, const struct now *now, struct tree_record *record
 
 /* At a replica in sync, a collection with a head lacks pages only while a write to it is being applied. */
 bool
-reap_nominate(struct shard *shard, bool is_in_sync)
+reap_nominate(struct shard *shard, const struct now *now, bool is_in_sync)
 {
 	struct tree_record *record = next_record(shard);
-	const bool is_due = nominees_cover(shard, &record->name) && record->heads > 0 && record->is_passing &&
-	    !record->is_leaving && (tree_is_whole(record) || !is_in_sync) && protection_lacks_room(shard);
+	const bool is_alone = shard->nominees.evicts_alone;
+	const bool is_due = (is_alone || nominees_cover(shard, &record->name)) && record->heads > 0 &&
+	    record->is_passing && !record->is_leaving && (tree_is_whole(record) || !is_in_sync) &&
+	    protection_lacks_room(shard);
 	struct item *head = is_due ? evictable_head(shard, record) : NULL;
 
-	if (head)
+	if (!head)
+		reap_park(shard);
+	else if (is_alone)
+		reap_head(shard, now, record);
+	else
 		return gets_another_turn(shard, record, head) || nominees_add(shard, record);
-	reap_park(shard);
 	return true;
 }
 
@@ -225,7 +230,7 @@ reap_nominee(struct shard *shard, const struct now *now, const struct tree_name 
 	const struct tree_record *record = trees_find(&shard->trees, name);
 	const struct item *head = record ? evictable_head(shard, record) : NULL;
 
-	if (head && !shard_protects(shard, item_expiry_ms(head)))
+	if (head && !shard_protects(shard, head))
 		shard_evict_tree(shard, now, name, item_key(head));
 }
 
@@ -269,13 +274,13 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 		return 1;
 	}
 	record->is_doomed = true;
-	trees_set_leaving(&shard->trees, record, shard->eviction == EVICTION_VOLATILE);
+	trees_set_leaving(&shard->trees, record, eviction_is_selective(shard->eviction));
 	/* The last page takes the record with it. */
 	for (uint32_t left = record->pages; left > 0 && steps < reap_staging_allows(shard, limit); left--, steps++) {
 		const struct located page = locate_any_page(shard, record);
 
 		if (shard_gone(shard, page.item, now->wall_ms))
-			evict_gone(shard, now, page.item, page.position);
+			evict_gone(shard, page.item, page.position);
 		else
 			shard_remove(shard, page.item, page.digest);
 	}
@@ -322,16 +327,28 @@ reap_evict(struct shard *shard, bool is_urgent)
 	return true;
 }
 
+/* Whether a replica may free the pages of a collection that has no head. */
+static bool
+is_abandoned(const struct shard *shard, const struct tree_record *record, bool is_in_sync)
+{
+	const bool is_old = is_in_sync && shard->trees.now_ms >= record->changed_ms + ABANDONED_MS;
+
+	/* The pages count as protected, so they would soon fill the shard. Those of a resync still await their head. */
+	if (shard->nominees.evicts_alone)
+		return is_old || record->is_evictable || record->is_doomed;
+	/* Without evictions its leader has all of these pages, and a takeover may yet bring the head back. */
+	return is_old && shard->eviction == EVICTION_ALL && shard_has_lost(shard) && !record->is_wanted;
+}
+
 uint32_t
-reap_abandoned(struct shard *shard, uint32_t limit)
+reap_abandoned(struct shard *shard, uint32_t limit, bool is_in_sync)
 {
 	struct tree_record *record = next_record(shard);
 	const uint32_t steps = record->pages < limit ? record->pages : limit;
 
-	/* Without evictions its leader has all of these pages, and a takeover may yet bring the head back. */
-	if (shard->eviction != EVICTION_ALL || !shard_has_lost(shard) || record->heads > 0 || record->is_wanted ||
-	    shard->trees.now_ms < record->changed_ms + ABANDONED_MS)
+	if (record->heads > 0 || !is_abandoned(shard, record, is_in_sync))
 		return 0;
+	shard_inherit_evictions(shard);
 	for (uint32_t step = 0; step < steps; step++)
 		evict_page(shard, record);
 	return steps;

@@ -23,7 +23,7 @@ bool shard_evict_tree(struct shard *shard, const struct now *now, const struct t
 
 /* False until the shard has had a head or a page. */
 bool shard_has_trees(const struct shard *shard);
-/* The slot of the next collection that should go: a suspect, or one that EVICTION_VOLATILE needs the memory of. */
+/* The slot of the next collection that should go: a suspect, or one that a selective policy needs the memory of. */
 bool reap_next(const struct shard *shard, uint16_t *slot) ON_WORKER;
 /* Whether other owners may still complete it (wanted.h). */
 bool reap_next_is_wanted(const struct shard *shard) ON_WORKER;
@@ -32,15 +32,15 @@ uint32_t reap_staging_allows(const struct shard *shard, uint32_t limit);
 /* Removes up to `limit` of the next one's items. Returns its steps; 0: too many writes wait for a commit. */
 uint32_t reap_some(struct shard *shard, const struct now *now, uint32_t limit) ON_WORKER;
 /*
- * The same for a replica in sync, if the collection has long been without a head. A leader that has evicted pages
- * sends no deletes for them. Returns 0 if they must stay.
+ * The same for a replica, if no head is expected any more. A leader that has evicted pages sends no deletes for
+ * them. Returns 0 if they must stay.
  */
-uint32_t reap_abandoned(struct shard *shard, uint32_t limit) ON_WORKER;
+uint32_t reap_abandoned(struct shard *shard, uint32_t limit, bool is_in_sync) ON_WORKER;
 /*
  * Sets it aside instead, until it changes or is recalled, and nominates it if the shard needs its memory (nominees.h).
  * Returns false if that must wait.
  */
-bool reap_nominate(struct shard *shard, bool is_in_sync) ON_WORKER;
+bool reap_nominate(struct shard *shard, const struct now *now, bool is_in_sync) ON_WORKER;
 void reap_recall(struct shard *shard) ON_WORKER;
 /* Evicts a collection that a replica has nominated, unless it is protected by now. */
 void reap_nominee(struct shard *shard, const struct now *now, const struct tree_name *name) ON_WORKER;

@@ -125,16 +125,16 @@ judge_protection(struct shard *shard, const struct now *now, struct reservation 
 
 	if (lack.bytes == 0 && lack.pages == 0)
 		return ROOM_GRANTED;
-	if (shard->eviction == EVICTION_VOLATILE) { /* the writes before this one may bring expiries */
+	if (eviction_is_selective(shard->eviction)) { /* the writes before this one may bring expiries */
 		hope.bytes += reserved->protected_bytes;
 		hope.pages += reserved->protected_keys;
 	}
-	if ((lack.bytes > hope.bytes || lack.pages > hope.pages) && evict_has_swept(shard, now))
+	if ((lack.bytes > hope.bytes || lack.pages > hope.pages) && evict_has_swept(shard))
 		return ROOM_REFUSED;
 	if (reserver == RESERVER_QUEUED)
 		return ROOM_PENDING;
 	protection_want_freed(shard, lack);
-	if (reserved->protected_bytes > 0 && shard->eviction == EVICTION_VOLATILE)
+	if (reserved->protected_bytes > 0 && eviction_is_selective(shard->eviction))
 		one->progress_ns = 0;
 	return is_getting_on(one, now, lack.bytes + lack.pages, SWEEP_PATIENCE_MS) ? ROOM_PENDING : ROOM_REFUSED;
 }

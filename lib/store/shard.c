@@ -27,16 +27,9 @@ enum { FREES_PER_STEP = 16 };
 enum { SHRINK_PART = 64 };
 
 uint64_t
-shard_flushed_below(const struct shard *shard, uint64_t wall_ms)
+shard_flushed_below(const struct shard *shard)
 {
-	uint64_t word = __atomic_load_n(&shard->flush->word, __ATOMIC_ACQUIRE);
-	uint64_t floor = figure_read(&shard->floor), earlier = figure_read(&shard->flush->floor);
-
-	if (earlier > floor)
-		floor = earlier;
-	if (flush_active(word, wall_ms) && flush_boundary(word) > floor)
-		floor = flush_boundary(word);
-	return floor;
+	return __atomic_load_n(&shard->flush->floor, __ATOMIC_ACQUIRE);
 }
 
 struct item *
@@ -207,26 +200,26 @@ shard_set_author(struct shard *shard, uint64_t author)
 }
 
 void
-shard_see_flush(struct shard *shard, const struct now *now)
+shard_see_flush(struct shard *shard)
 {
-	hide_flushed(shard, shard_flushed_below(shard, now->wall_ms));
+	hide_flushed(shard, shard_flushed_below(shard));
 }
 
 uint64_t
-shard_live(struct shard *shard, const struct now *now, uint8_t database)
+shard_live(struct shard *shard, uint8_t database)
 {
-	const int64_t growth = shard->write_set ? write_set_growth(shard->write_set, now, database) : 0;
+	const int64_t growth = shard->write_set ? write_set_growth(shard->write_set, database) : 0;
 	uint64_t visible;
 
-	shard_see_flush(shard, now);
+	shard_see_flush(shard);
 	visible = slots_count(&shard->slots, shard->fence, database)->total;
 	return (int64_t)visible + growth > 0 ? visible + (uint64_t)growth : 0; /* an estimate during a sweep */
 }
 
 uint32_t
-shard_live_in(struct shard *shard, const struct now *now, uint8_t database, uint16_t slot)
+shard_live_in(struct shard *shard, uint8_t database, uint16_t slot)
 {
-	shard_see_flush(shard, now);
+	shard_see_flush(shard);
 	return slots_count(&shard->slots, shard->fence, database)->visible[slot];
 }
 
@@ -248,9 +241,9 @@ set_floor(struct shard *shard, uint64_t below)
 
 /* Takes notice of a flush before something is stored. Items below the version that it returns were flushed. */
 static inline uint64_t
-settle_flush(struct shard *shard, const struct now *now)
+settle_flush(struct shard *shard)
 {
-	uint64_t below = shard_flushed_below(shard, now->wall_ms);
+	uint64_t below = shard_flushed_below(shard);
 
 	set_floor(shard, below);
 	hide_flushed(shard, below);
@@ -269,7 +262,7 @@ move_clock(struct shard *shard, uint64_t version)
 static inline __attribute__((always_inline)) uint64_t
 fresh_version(struct shard *shard, const struct now *now)
 {
-	uint64_t below = settle_flush(shard, now), fence = fence_newest(shard->fence), version;
+	uint64_t below = settle_flush(shard), fence = fence_newest(shard->fence), version;
 
 	move_clock(shard, fence > below ? fence : below);
 	version = version_next(&shard->clock, now->wall_ms);
@@ -295,14 +288,15 @@ static inline __attribute__((always_inline)) bool
 replace(struct shard *shard, uint32_t position, struct item *old, struct item *item, uint64_t digest, uint8_t keeps)
 {
 	const bool is_of_tree = item_is_head(item) || item_is_head(old) || item_is_page(item);
+	const bool was_protected = shard_protects(shard, old);
 
 	item_inherit_use(item, old);
 	/* An item that loses its protection needs a place in the queue. */
-	if (__builtin_expect(shard->eviction == EVICTION_VOLATILE, 0) && s3fifo_sweep_due(&shard->queue))
+	if (was_protected && s3fifo_sweep_due(&shard->queue))
 		evict_sweep_queue(shard);
 	if (!staged_replace(shard, position, old, item, digest, keeps))
 		return false;
-	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0)) {
+	if (was_protected || shard_protects(shard, item)) {
 		protection_replace(shard, position, old, item, digest);
 		count_items(shard, 0, (int64_t)item_bytes(item) - (int64_t)item_bytes(old));
 	} else if (is_of_tree || !item_has_size_of(item, old)) {
@@ -342,7 +336,7 @@ insert(struct shard *shard, struct item *item, uint64_t digest, uint8_t keeps, u
 	taken_add(&shard->taken, *position);
 	taken_add(&shard->shown, *position);
 	slots_add(&shard->slots, shard->fence, item);
-	if (shard_protects(shard, item_expiry_ms(item)))
+	if (shard_protects(shard, item))
 		protection_add(shard, item, 1);
 	else if (!item_is_page(item))
 		item_set_queue(item, heat_is_popular(heat) ? s3fifo_insert_main(&shard->queue, *position, weight) :
@@ -388,7 +382,7 @@ shard_publish(struct shard *shard, const struct now *now, struct item *item, uin
 	if (__builtin_expect(shard->write_set != NULL, 0))
 		return write_set_publish(shard->write_set, now, item, digest);
 	item->version = fresh_version(shard, now); /* first, as it takes notice of a flush */
-	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0) && !protection_admits_item(shard, now, item, digest)) {
+	if (shard->eviction != EVICTION_ALL && !protection_admits_item(shard, now, item, digest)) {
 		shard_give(shard, item);
 		return STORE_NO_MEMORY;
 	}
@@ -407,7 +401,7 @@ shard_publish_successor(struct shard *shard, const struct now *now, struct item 
 	CHECK(!shard->write_set);
 	item->version = shard_fresh_version(shard, now);
 	/* After the version is taken, so that a later flush hides what was computed from a flushed item. */
-	if ((!old || !shard_hides(shard, old, shard_flushed_below(shard, now->wall_ms))) &&
+	if ((!old || !shard_hides(shard, old, shard_flushed_below(shard))) &&
 	    (shard->eviction == EVICTION_ALL || protection_has_room_for(shard, item, digest)) &&
 	    shard_put(shard, now, item, digest, 0, 0))
 		return true;
@@ -423,7 +417,7 @@ count_out(struct shard *shard, uint32_t position, const struct item *item)
 
 	if (__builtin_expect(shard->hold != NULL, 0))
 		hold_note_removal(shard->hold, item);
-	if (shard_protects(shard, item_expiry_ms(item)))
+	if (shard_protects(shard, item))
 		protection_add(shard, item, -1);
 	else if (!item_is_page(item))
 		s3fifo_remove(&shard->queue, item_queue(item), item_weight(item));
@@ -505,16 +499,22 @@ put_unstaged(struct shard *shard, struct item *item, uint64_t digest, uint8_t he
  * of the leader told of that.
  */
 uint64_t
-shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy)
+shard_copy_version(struct shard *shard, const struct store_copy *copy)
 {
 	const struct fence *fence = shard->fence;
 	const uint8_t database = key_database(copy->key);
-	uint64_t below = settle_flush(shard, now), since = fence_below(fence, database, copy->slot);
+	uint64_t below = settle_flush(shard), since = fence_below(fence, database, copy->slot);
 
 	if (copy->version < fence_higher(fence, fence->told, database, copy->slot))
 		return copy->version;
 	below = since > below ? since : below;
 	return copy->version > below ? copy->version : below;
+}
+
+static bool
+shard_protects_copy(const struct shard *shard, const struct store_copy *copy)
+{
+	return shard_is_protected(shard, copy->key, copy->client_flags, copy->expiry_ms);
 }
 
 static ON_WORKER enum store_result
@@ -525,7 +525,7 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 	const bool is_reserved = shard->reservations.held != 0 && reservation_use(shard, copy->slot, arena_cost(size));
 	enum store_result result;
 
-	shard->protection.overdraws = is_reserved || shard_protects(shard, copy->expiry_ms) ||
+	shard->protection.overdraws = is_reserved || shard_protects_copy(shard, copy) ||
 	    (arena_active(shard->arena) + 2 * (item_size(copy->key.len, len) + ITEM_EXTRA_SIZE) >
 	    shard_arena_limit(shard) && wanted_may_overdraw(shard, copy, len));
 	if (copy->cas != 0)
@@ -545,9 +545,9 @@ take_for_copy(struct shard *shard, const struct now *now, const struct store_cop
 static ON_WORKER bool
 refuse_copy(struct shard *shard, const struct store_copy *copy)
 {
-	shard->protection.has_lost |= shard_protects(shard, copy->expiry_ms);
+	shard->protection.has_lost |= shard_protects_copy(shard, copy);
 	CHECK(!shard->protection.has_lost || shard->is_loading); /* a replica would acknowledge the write */
-	if (!shard_protects(shard, copy->expiry_ms))
+	if (!shard_protects_copy(shard, copy))
 		shard_inherit_evictions(shard); /* as a later leader, this node must know that it may lack keys */
 	shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 	evicted_count_missed(shard);
@@ -567,7 +567,7 @@ shard_store_copy(struct shard *shard, const struct now *now, const struct store_
 		return refuse_copy(shard, copy);
 	/* An evicted base takes the result with it: the log has the eviction first, so a load would lack the key. */
 	if (base && !key_is_page(copy->key) && !staged_find(shard, copy->digest, copy->key, &position) &&
-	    !shard_protects(shard, copy->expiry_ms)) {
+	    !shard_protects_copy(shard, copy)) {
 		shard_give(shard, item);
 		shard_apply_delete(shard, copy->key, copy->digest, copy->version);
 		return false;
@@ -580,7 +580,7 @@ shard_store_copy(struct shard *shard, const struct now *now, const struct store_
 	item_set_expiry_ms(item, copy->expiry_ms);
 	item->freq = copy->heat & HEAT_COUNT;
 	item_set_state(item, copy->state & ITEM_STATES);
-	item->version = shard_copy_version(shard, now, copy);
+	item->version = shard_copy_version(shard, copy);
 	shard_follow(shard, item->version);
 	forget_staged(shard, copy->key, copy->digest);
 	if (shard->items < shard->items_limit || !staged_find(shard, copy->digest, copy->key, &position))
@@ -598,7 +598,7 @@ shard_store_copy(struct shard *shard, const struct now *now, const struct store_
 bool
 shard_repair(struct shard *shard, const struct now *now, const struct store_copy *copy, uint64_t after)
 {
-	const uint64_t floor = settle_flush(shard, now);
+	const uint64_t floor = settle_flush(shard);
 	const uint64_t since = fence_below(shard->fence, key_database(copy->key), copy->slot);
 	const struct item *item;
 
@@ -693,7 +693,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	    growth_tick(shard, now, steps);
 
 	CHECK(!shard->is_installing);
-	set_floor(shard, shard_flushed_below(shard, now->wall_ms));
+	set_floor(shard, shard_flushed_below(shard));
 	shard_count_tables(shard);
 	shard->trees.now_ms = now->wall_ms;
 	shard->retired.limit -= shard->retired.overdraft;
@@ -719,8 +719,7 @@ shard_tick(struct shard *shard, const struct now *now, uint32_t steps)
 	flush_cache(shard);
 	if (shard->staging)
 		heat_follow_turnover(shard);
-	if (__builtin_expect(shard->eviction != EVICTION_ALL, 0))
-		protection_publish(shard, now);
+	protection_publish(shard);
 	return due || moves || shrinks || grows || shard->sweep_position > 0 || retire_has_free(&shard->retired) ||
 	    shard_is_committing(shard);
 }

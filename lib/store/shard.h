@@ -139,7 +139,7 @@ struct shard {
 	bool is_loading;       /* load.c makes the room */
 	bool sweep_main;       /* which queue is thinned out next */
 	bool cache_flushed;    /* nothing was taken since the arena's cache was emptied */
-	uint32_t page_positions; /* whose bookkeeping is not part of table_bytes (sizing.page_room) */
+	uint32_t uncharged_positions; /* whose bookkeeping is not part of table_bytes (sizing.uncharged) */
 
 	/* figures: owner writes, anyone reads (relaxed) */
 	uint64_t last_clock __attribute__((aligned(64)));
@@ -162,11 +162,11 @@ void shard_deinit(struct shard *shard) ON_MAIN;
 
 struct deadlines *store_deadlines(const struct store *store);
 
-/* Versions below this are flushed at wall_ms. Any thread. */
-uint64_t shard_flushed_below(const struct shard *shard, uint64_t wall_ms);
+/* Versions below this are flushed. Any thread. */
+uint64_t shard_flushed_below(const struct shard *shard);
 
 /* Owner, before it tells what there is: takes notice of a flush. */
-void shard_see_flush(struct shard *shard, const struct now *now);
+void shard_see_flush(struct shard *shard);
 
 /* The entry, unless the item was flushed or fenced: then readers saw nothing before. */
 void shard_write_event(struct shard *shard, uint64_t digest, const struct item *item, uint64_t author) __attribute__((cold));
@@ -192,7 +192,7 @@ bool shard_put(struct shard *shard, const struct now *now, struct item *item, ui
 /* shard_apply(). With a `base`, the copy's value is a patch that fits this item. */
 bool shard_store_copy(struct shard *shard, const struct now *now, const struct store_copy *copy, const struct item *base) ON_WORKER;
 /* The version that a copy gets here. */
-uint64_t shard_copy_version(struct shard *shard, const struct now *now, const struct store_copy *copy);
+uint64_t shard_copy_version(struct shard *shard, const struct store_copy *copy);
 /* Will too few pages be free for `more` bytes, even if retired items free all of theirs? */
 bool shard_lacks_pages(const struct shard *shard, uint64_t more);
 /* The bytes of free blocks that eviction keeps in the slabs on purpose. */
@@ -220,7 +220,7 @@ bool shard_lacks_briefly(const struct shard *shard, uint64_t more);
 /* Like evict(), because the table is full. Returns false if nothing could go. */
 bool evict_for_table(struct shard *shard, const struct now *now);
 /* Evicts the item at a position. */
-void evict_item(struct shard *shard, const struct now *now, struct item *item, uint32_t position, uint64_t digest);
+void evict_item(struct shard *shard, struct item *item, uint32_t position, uint64_t digest);
 /* Whether evict() has anything to take. */
 bool evict_is_possible(const struct shard *shard);
 /* An item of this version was evicted from one of the queues. Spares those that eviction must have passed before. */
@@ -228,7 +228,7 @@ void evict_pass_survivors(struct shard *shard, bool in_main, uint64_t version);
 /* Whether the tick would evict. */
 bool shard_is_overfull(const struct shard *shard);
 /* Takes back an item that has expired or is hidden. */
-void evict_gone(struct shard *shard, const struct now *now, struct item *item, uint32_t position);
+void evict_gone(struct shard *shard, struct item *item, uint32_t position);
 /* Whether an item is gone, and nobody needs it any more. */
 bool evict_is_due(const struct shard *shard, const struct now *now, const struct item *item);
 /* Looks at up to `limit` positions whose time has come; returns how many items it took back. */
@@ -236,7 +236,7 @@ uint32_t evict_expired(struct shard *shard, const struct now *now, uint32_t limi
 /* Takes flushed and forgotten expired items back, `limit` positions a call, when there may be any. */
 void evict_swept(struct shard *shard, const struct now *now, uint32_t limit);
 /* Whether there are none: what has expired since then waits in the wheel. */
-bool evict_has_swept(const struct shard *shard, const struct now *now);
+bool evict_has_swept(const struct shard *shard);
 /* Thins one chunk of a queue out. */
 void evict_sweep_queue(struct shard *shard);
 
@@ -365,18 +365,18 @@ shard_has_place(const struct shard *shard)
 	return shard->items + shard->retired.chain.count < shard->retired.capacity;
 }
 
-/* Whether an item with this expiry is never evicted. */
+/* Whether an item is never evicted. */
 static inline bool
-shard_protects(const struct shard *shard, uint64_t expiry_ms)
+shard_protects(const struct shard *shard, const struct item *item)
 {
-	return eviction_protects(shard->eviction, expiry_ms != 0);
+	return eviction_covers(shard->eviction, item_protector(item));
 }
 
 /* Whether an item is in an eviction queue. */
 static inline bool
 shard_queues(const struct shard *shard, const struct item *item)
 {
-	return !shard_protects(shard, item_expiry_ms(item)) && !item_is_page(item);
+	return !shard_protects(shard, item) && !item_is_page(item);
 }
 
 static inline bool
@@ -398,7 +398,7 @@ shard_hides(const struct shard *shard, const struct item *item, uint64_t flushed
 static inline bool
 shard_gone(const struct shard *shard, const struct item *item, uint64_t wall_ms)
 {
-	return item_expired(item, wall_ms) || shard_hides(shard, item, shard_flushed_below(shard, wall_ms));
+	return item_expired(item, wall_ms) || shard_hides(shard, item, shard_flushed_below(shard));
 }
 
 #endif

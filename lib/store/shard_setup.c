@@ -17,9 +17,9 @@ enum { SHARED_EXTRA = 64 << 20 };
 void
 shard_count_tables(struct shard *shard)
 {
-	const struct taken charged = { .positions = shard->taken.positions - shard->page_positions };
+	const struct taken charged = { .positions = shard->taken.positions - shard->uncharged_positions };
 	const uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&charged);
-	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->page_positions; /* a byte for each position */
+	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->uncharged_positions; /* a byte for each position */
 
 	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
 	    s3fifo_bytes(&shard->queue) + expiry + chain_pool_bytes(&shard->retired.pool) + shard->trees.bytes +
@@ -33,7 +33,7 @@ init_bookkeeping(struct shard *shard, const struct store_config *config, const s
 {
 	bool grows = size->buckets_max > 0;
 	uint32_t all = size->positions_total, most = size->positions_max, expected = sizing_expected_positions(config);
-	uint32_t items_max = grows ? most : size->items_limit - size->page_room.items; /* pages are in no queue */
+	uint32_t items_max = grows ? most : size->items_limit - size->uncharged.items; /* pages are in no queue */
 	uint32_t loan_max = LOAN_GROUPS * config->step_keys_max;
 
 	if (retire_init(&shard->retired, expected, most, config->staged_max + loan_max, error) != STATUS_OK ||
@@ -82,11 +82,12 @@ shard_init(struct shard *shard, const struct store_config *config, const struct 
 	shard->extra_all = config->extra_all;
 	shard->retired.may_gather = config->saves_cpu;
 	shard->eviction = (uint8_t)config->eviction;
+	shard->protection.loads_all = config->loads_all;
 	shard->step_keys_max = config->step_keys_max;
 	shard->step_slice = config->step_slice > 0 ? config->step_slice : STORE_STEP_SLICE;
 	shard->reservations.overhead_max = config->overhead_max > 0 ? config->overhead_max : UINT64_MAX;
 	shard->entries = size.positions;
-	shard->page_positions = size.page_room.positions;
+	shard->uncharged_positions = size.uncharged.positions;
 	shard->items_limit = size.items_limit;
 	shard->budget_max = shard->budget_bytes = shard->budget_goal = config->memory_bytes / sizing_writers(config);
 	shard->map_bytes = size.bytes;

@@ -63,11 +63,12 @@ sizing_expected_positions(const struct store_config *config)
 	return expected_buckets(config) * KEYMAP_BUCKET_POSITIONS;
 }
 
-/* Room beyond the limit of a fixed table, for a replica that may not evict. */
+/* Further room beyond the limit of a fixed table, for a replica that may not evict. A large table has enough. */
 static uint32_t
-spare_keys(const struct store_config *config)
+spare_keys(const struct store_config *config, uint32_t unused)
 {
-	return config->eviction != EVICTION_ALL && config->staged_max > 0 ? PROTECTION_SPARE_KEYS : 0;
+	return config->eviction != EVICTION_ALL && config->staged_max > 0 && unused < 2 * PROTECTION_SPARE_KEYS ?
+	    PROTECTION_SPARE_KEYS : 0;
 }
 
 static struct sizing
@@ -76,12 +77,12 @@ size_rte_hash(const struct store_config *config)
 	uint32_t entries = config->items_max > 0 ?
 	    table_entries_for(sizing_items(expected_buckets(config), SIZING_LOAD_MAX_PERCENT)) :
 	    table_entries_for_budget(config->memory_bytes / sizing_writers(config), expected_item_bytes(config));
-	uint32_t all = entries < TABLE_ENTRIES_MAX - spare_keys(config) ? entries + spare_keys(config) : entries;
+	uint32_t all = entries + spare_keys(config, entries - table_items_in(entries));
 	uint32_t positions = table_power_above(all);
 
 	return (struct sizing){ .entries = all, .positions = positions, .positions_max = positions,
-		.positions_total = positions, .items_limit = table_items_in(entries),
-		.bytes = table_bytes_of(all) };
+		.positions_total = positions, .items_limit = table_items_in(entries), .bytes = table_bytes_of(entries),
+		.uncharged = { table_bytes_of(all) - table_bytes_of(entries), positions - table_power_above(entries) } };
 }
 
 bool
@@ -105,9 +106,9 @@ size_rte_hash_for_pages(const struct store_config *config)
 	of_pages.expected_item_size = config->page_size / 2;
 	size = size_rte_hash(&of_pages);
 	CHECK(size.bytes >= for_keys.bytes && size.items_limit >= for_keys.items_limit);
-	size.page_room.bytes = size.bytes - for_keys.bytes;
-	size.page_room.positions = size.positions - for_keys.positions;
-	size.page_room.items = size.items_limit - for_keys.items_limit;
+	size.uncharged.bytes += size.bytes - for_keys.bytes;
+	size.uncharged.positions = size.positions - (for_keys.positions - for_keys.uncharged.positions);
+	size.uncharged.items = size.items_limit - for_keys.items_limit;
 	size.bytes = for_keys.bytes;
 	return size;
 }
@@ -133,10 +134,14 @@ static struct sizing
 size_fixed(const struct store_config *config)
 {
 	const uint32_t buckets = expected_buckets(config);
-	struct sizing size = size_compact(spare_keys(config) == 0 ? buckets :
-	    keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare_keys(config)));
+	const struct sizing for_keys = size_compact(buckets);
+	const uint32_t spare = spare_keys(config, buckets * KEYMAP_WAYS - for_keys.items_limit);
+	struct sizing size = size_compact(spare == 0 ? buckets : keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare));
 
-	size.items_limit = sizing_items(buckets, SIZING_LOAD_MAX_PERCENT);
+	size.uncharged.bytes = size.bytes - for_keys.bytes;
+	size.uncharged.positions = size.positions - for_keys.positions;
+	size.bytes = for_keys.bytes;
+	size.items_limit = for_keys.items_limit;
 	return size;
 }
 
@@ -186,5 +191,5 @@ store_table_bytes(const struct store_config *config)
 {
 	struct sizing size = sizing_of(config);
 
-	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.page_room.bytes);
+	return size.buckets_max > 0 ? 0 : sizing_writers(config) * (size.bytes + size.uncharged.bytes);
 }

@@ -24,11 +24,14 @@ struct sizing {
 	uint32_t positions_total; /* of all levels together */
 	uint32_t items_limit;     /* at the start */
 	uint64_t bytes;           /* at the start, within the budget */
-	/* By how much an rte_hash is larger for the pages of collections. The budget pays for none of that. */
+	/*
+	 * By how much a fixed table is larger for the pages of collections, and for a replica's protected keys. The
+	 * budget pays for none of that, so a full log fits whatever the policy was.
+	 */
 	struct {
 		uint64_t bytes;
 		uint32_t positions, items;
-	} page_room;
+	} uncharged;
 };
 
 /* How many shards share the budget. */

@@ -19,7 +19,7 @@ lasting_version(const struct shard *shard)
 	if (__atomic_load_n(&shard->fence->choosing, __ATOMIC_ACQUIRE) != 0)
 		return UINT64_MAX;
 	word = __atomic_load_n(&shard->flush->word, __ATOMIC_ACQUIRE);
-	version = shard_flushed_below(shard, 0);
+	version = shard_flushed_below(shard);
 	fence_lift(&version, word != FLUSH_NONE ? flush_boundary(word) : 0); /* it may be due only later */
 	fence_lift(&version, __atomic_load_n(&shard->fence->chosen, __ATOMIC_ACQUIRE));
 	fence_lift(&version, fence_newest(shard->fence));

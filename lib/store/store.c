@@ -105,9 +105,9 @@ store_events(const struct store *store, uint32_t shard)
 }
 
 uint64_t
-store_flush_stamp(const struct store *store, const struct now *now)
+store_flush_stamp(const struct store *store)
 {
-	return shard_flushed_below(&store->shards[0], now->wall_ms) +
+	return shard_flushed_below(&store->shards[0]) +
 	    __atomic_load_n(&store->fence->flushes, __ATOMIC_ACQUIRE);
 }
 
@@ -198,7 +198,7 @@ static void
 check_items(const struct shard *shard, const struct now *now, const struct lookup *lookups,
     const struct group *group, const struct item **items, uint64_t *expired)
 {
-	uint64_t flushed_below = shard_flushed_below(shard, now->wall_ms);
+	uint64_t flushed_below = shard_flushed_below(shard);
 
 	for (uint32_t i = 0; i < group->count; i++) {
 		uint32_t at = group->index[i];
@@ -324,24 +324,47 @@ end_choosing(struct store *store)
 	__atomic_fetch_sub(&store->fence->choosing, 1, __ATOMIC_RELEASE);
 }
 
+/* A delayed flush follows the wall clock. The floor holds for good, wherever that clock jumps. */
 void
 store_flush(struct store *store, const struct now *now, uint64_t when_ms)
 {
-	uint64_t last = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE);
-	uint64_t from = since_epoch(now->wall_ms), before = from;
+	const uint64_t from = since_epoch(when_ms > now->wall_ms ? when_ms : now->wall_ms);
+	uint64_t word = FLUSH_NONE;
 
 	begin_choosing(store);
 	if (when_ms > now->wall_ms)
-		from = before = since_epoch(when_ms);
+		word = flush_word(VERSION_EPOCH_MS + from, latest_clock(store, from) - from);
 	else
-		from -= from > FLUSH_SKEW_MS ? FLUSH_SKEW_MS : from;
-	if (flush_active(last, now->wall_ms))
-		fence_lift(&store->flush.floor, flush_boundary(last));
-	if (when_ms <= now->wall_ms) /* for good, wherever the wall clock jumps, and however far back it has jumped before */
-		fence_lift(&store->flush.floor, flush_boundary_of(latest_clock(store, before)));
-	__atomic_store_n(&store->flush.word,
-	    flush_word(VERSION_EPOCH_MS + from, latest_clock(store, before) - from), __ATOMIC_RELEASE);
+		fence_lift(&store->flush.floor, flush_boundary_of(latest_clock(store, from)));
+	__atomic_store_n(&store->flush.word, word, __ATOMIC_RELEASE);
 	end_choosing(store);
+}
+
+void
+store_cancel_delayed_flush(struct store *store)
+{
+	__atomic_store_n(&store->flush.word, FLUSH_NONE, __ATOMIC_RELEASE);
+	deadline_set_for_node(store, 0);
+}
+
+bool
+store_flush_is_due(const struct store *store, const struct now *now)
+{
+	return flush_active(__atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE), now->wall_ms);
+}
+
+/* The word goes last. So no reader passes the flush before the fence is up, and a log has at least one of the two. */
+void
+store_run_delayed_flush(struct store *store, const struct now *now, uint8_t scope)
+{
+	uint64_t word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE);
+	struct slot_set all;
+
+	if (!flush_active(word, now->wall_ms))
+		return;
+	memset(&all, 0xff, sizeof all);
+	fence_flush(store->fence, scope, &all, flush_boundary(word));
+	__atomic_compare_exchange_n(&store->flush.word, &word, FLUSH_NONE, false, __ATOMIC_RELEASE, __ATOMIC_RELAXED);
 }
 
 bool
@@ -360,17 +383,18 @@ store_flush_staged(struct store *store, uint32_t shard, const struct now *now, u
 struct flush
 store_flush_state(const struct store *store)
 {
-	struct flush flush = { .word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE) };
+	const uint64_t word = __atomic_load_n(&store->flush.word, __ATOMIC_ACQUIRE);
 
-	for (uint32_t i = 0; i < store->shard_count; i++)
-		fence_lift(&flush.floor, shard_flushed_below(&store->shards[i], 0));
-	return flush;
+	return (struct flush){ .word = word, .floor = __atomic_load_n(&store->flush.floor, __ATOMIC_ACQUIRE) };
 }
 
+/* Logs of 0.4.0 and earlier also have a word for a flush that has taken effect. */
 void
 store_restore_flush(struct store *store, struct flush flush)
 {
 	store->flush = flush;
+	if (flush_boundary(flush.word) <= flush.floor)
+		store->flush.word = FLUSH_NONE;
 }
 
 struct deadlines *
@@ -544,12 +568,12 @@ store_flush_by_slots(struct store *store, const struct now *now)
 }
 
 void
-store_flush_as_whole(struct store *store, const struct now *now, const struct slot_set *own)
+store_flush_as_whole(struct store *store, const struct now *now, uint8_t scope, const struct slot_set *own)
 {
-	uint64_t when_ms = deadline_take(store, own);
+	uint64_t when_ms = deadline_take(store, scope, own);
 
-	if (when_ms != 0)
-		store_flush(store, now, when_ms);
+	if (when_ms != 0) /* one that is due stays a delayed flush, which spares the other databases */
+		store_flush(store, now, when_ms > now->wall_ms ? when_ms : now->wall_ms + 1);
 }
 
 /* table_bytes includes queues and the expiry wheel, which for small items are larger than the table itself. */
@@ -585,7 +609,7 @@ shard_trim(struct shard *shard)
 }
 
 struct store_keys
-store_count_keys(struct store *store, const struct now *now, uint8_t database, const struct slot_set *slots)
+store_count_keys(struct store *store, uint8_t database, const struct slot_set *slots)
 {
 	struct store_keys sum = { 0, 0 };
 
@@ -594,7 +618,7 @@ store_count_keys(struct store *store, const struct now *now, uint8_t database, c
 	for (uint32_t i = 0; i < store_shard_count(store); i++) {
 		const struct shard *shard = store_shard(store, i);
 
-		slots_sum(&shard->slots, shard->fence, shard_flushed_below(shard, now->wall_ms), database, slots, &sum);
+		slots_sum(&shard->slots, shard->fence, shard_flushed_below(shard), database, slots, &sum);
 	}
 	return sum;
 }

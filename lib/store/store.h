@@ -42,6 +42,7 @@ struct store_config {
 	bool grows_on_huge_pages;    /* transparent ones */
 	bool saves_cpu;              /* a few retired items may wait some milliseconds for others (retire_tick) */
 	enum eviction_policy eviction;
+	bool loads_all; /* the log may be of a weaker policy, so a load keeps protected items beyond the budget */
 	uint16_t node;               /* node index in versions, 0..1023 */
 	[[gnu::nonstring]] uint8_t secret[16]; /* of the keyed hash; random per process */
 	bool extra_all;              /* every item has a struct item_extra, so that its reads can be noted */
@@ -114,11 +115,15 @@ uint32_t store_find_for(const struct store *store, const struct shard *written, 
 void item_read(const struct item *item) ON_WORKER;
 
 /*
- * Any thread: everything stored before when_ms is gone from then on; 0, or what is past,
- * is now. Then whatever was stored before the call is gone when it returns, and whatever
- * is stored after it stays, though the workers' clocks may differ by FLUSH_SKEW_MS.
+ * Any thread. With a when_ms of 0, or in the past, whatever was stored before the call is gone when it returns, and
+ * whatever is stored after it stays, though the workers' clocks may differ. A later when_ms is a delayed flush.
  */
 void store_flush(struct store *store, const struct now *now, uint64_t when_ms);
+/* Any thread, before it reads. Carries the delayed flush out in this scope, if that is due. */
+bool store_flush_is_due(const struct store *store, const struct now *now);
+void store_run_delayed_flush(struct store *store, const struct now *now, uint8_t scope);
+/* Any thread. Also the node's deadline (deadline.h). */
+void store_cancel_delayed_flush(struct store *store);
 /* Owner of this shard, which stages. The same as a write of the shard, for a log. False: there is no room for it. */
 bool store_flush_staged(struct store *store, uint32_t shard, const struct now *now, uint64_t when_ms) ON_WORKER;
 /* Any thread. The effect of all store_flush() calls so far. */
@@ -231,7 +236,7 @@ bool shard_restage(struct shard *shard, const struct now *now, struct view key, 
 bool shard_restage_tail(struct shard *shard, const struct now *now, struct view key,
     uint64_t digest) MUST_USE ON_WORKER;
 /* Versions below this are flushed in a database and a slot. Any thread. */
-uint64_t shard_hidden_below(const struct shard *shard, const struct now *now, uint8_t database, uint16_t slot);
+uint64_t shard_hidden_below(const struct shard *shard, uint8_t database, uint16_t slot);
 /* Any thread. How many items a shard has evicted. */
 uint64_t store_evictions(const struct store *store, uint32_t shard);
 /* The same, and those that it has deleted for a leader, which may have evicted them. */
@@ -317,7 +322,7 @@ void store_watch(struct store *store, bool on);
 /* Any thread. */
 const struct event_ring *store_events(const struct store *store, uint32_t shard);
 /* Any thread. These numbers change when a flush, or store_fence(), hides items that this node leads. */
-uint64_t store_flush_stamp(const struct store *store, const struct now *now);
+uint64_t store_flush_stamp(const struct store *store);
 uint64_t store_move_stamp(const struct store *store);
 /* Any thread. Whether somebody reads a shard's event ring. */
 bool shard_is_watched(const struct shard *shard);
@@ -346,8 +351,8 @@ struct store_copy {
 bool shard_apply(struct shard *shard, const struct now *now, const struct store_copy *copy) ON_WORKER;
 /* Owner. The same for a copy whose value is a patch (base/patch.h). False: it does not fit, and nothing has changed. */
 bool shard_apply_patch(struct shard *shard, const struct now *now, const struct store_copy *copy) MUST_USE ON_WORKER;
-/* Whether the shard never evicts an item with this expiry. */
-bool shard_is_protected(const struct shard *shard, uint64_t expiry_ms);
+/* Whether the shard never evicts such an item. */
+bool shard_is_protected(const struct shard *shard, struct view key, uint32_t client_flags, uint64_t expiry_ms);
 /* Owner. Starts to load what shard_apply() reads for a key, except for the table. */
 void shard_prefetch_apply(const struct shard *shard, uint64_t digest, uint16_t slot) ON_WORKER;
 /*
@@ -398,7 +403,7 @@ uint64_t store_last_flush(const struct store *store, uint32_t shard);
 /* Any thread. Replication begins: a delayed store_flush() becomes the node's deadline. */
 void store_flush_by_slots(struct store *store, const struct now *now);
 /* Any thread. Replication ends, and this node has the slots in `own`: their deadline becomes a store_flush(). */
-void store_flush_as_whole(struct store *store, const struct now *now, const struct slot_set *own);
+void store_flush_as_whole(struct store *store, const struct now *now, uint8_t scope, const struct slot_set *own);
 
 /*
  * Owner. Walks of all items, a part a call: a position belongs to one key from its first store
@@ -419,9 +424,9 @@ uint32_t shard_random_position(const struct shard *shard, uint64_t random) ON_WO
 /* Owner. The first position from here on that holds an item not flushed, if only one that has expired; shard_positions(): there is none. */
 uint32_t shard_walk_from(const struct shard *shard, uint32_t position) ON_WORKER;
 /* Owner. The keys of a database. Those that have expired count until they are taken back. */
-uint64_t shard_live(struct shard *shard, const struct now *now, uint8_t database) ON_WORKER;
+uint64_t shard_live(struct shard *shard, uint8_t database) ON_WORKER;
 /* ... and of these the ones whose keys are in a slot. */
-uint32_t shard_live_in(struct shard *shard, const struct now *now, uint8_t database, uint16_t slot) ON_WORKER;
+uint32_t shard_live_in(struct shard *shard, uint8_t database, uint16_t slot) ON_WORKER;
 /* Owner. A walk finds at most this many items of a scope. */
 uint64_t shard_held(const struct shard *shard, uint8_t scope) ON_WORKER;
 /* The next live item, or NULL when steps or positions are used up. */
@@ -469,7 +474,7 @@ struct store_keys {
 	uint64_t keys, expiring; /* `expiring` of the keys have an expiry */
 };
 /* Counts a database's keys of some slots (NULL: all). An expired key counts until it is reclaimed. Any thread. */
-struct store_keys store_count_keys(struct store *store, const struct now *now, uint8_t database,
+struct store_keys store_count_keys(struct store *store, uint8_t database,
     const struct slot_set *slots);
 
 /* Any thread. Whether the store has had something that nodes below FEATURE_DATABASES would misread. */

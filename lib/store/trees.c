@@ -210,8 +210,7 @@ trees_file(struct shard *shard, struct tree_record *record)
 	struct trees *trees = &shard->trees;
 
 	CHECK((record->pages == 0) == (record->bytes == 0));
-	set_counted(&trees->passing, record, &record->is_passing,
-	    record->heads == 0 || !shard_protects(shard, record->expiry_ms));
+	set_counted(&trees->passing, record, &record->is_passing, record->heads == 0 || record->is_evictable);
 	record->is_wanted &= !tree_is_whole(record);
 	if (record->is_wanted)
 		tree_link_move(&record->victim, &trees->wanted);
@@ -228,7 +227,7 @@ trees_file(struct shard *shard, struct tree_record *record)
 		give_memory(trees, record, sizeof *record);
 	} else if (!tree_is_whole(record)) {
 		tree_link_move(&record->duty, &trees->suspects);
-	} else if (record->expiry_ms != 0 && shard->eviction == EVICTION_VOLATILE) {
+	} else if (record->is_evictable && eviction_is_selective(shard->eviction)) {
 		tree_link_move(&record->duty, record->is_leaving ? &trees->parked : &trees->expiring);
 	}
 }
@@ -457,7 +456,7 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 		__atomic_store_n(&shard->fence->has_level_10, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
-	record->expiry_ms = item_expiry_ms(item);
+	record->is_evictable = !shard_protects(shard, item);
 	record->first_ms = head.first_ms;
 	memcpy(record->roots, head.roots, sizeof record->roots);
 	record->owes_removal = false;
@@ -478,7 +477,7 @@ remove_head(struct shard *shard, const struct item *item)
 		record->is_wanted = false;
 		remove_link(&record->victim);
 	}
-	trees_set_leaving(&shard->trees, record, shard->eviction == EVICTION_VOLATILE && record->heads == 0);
+	trees_set_leaving(&shard->trees, record, eviction_is_selective(shard->eviction) && record->heads == 0);
 	trees_file(shard, record);
 }
 

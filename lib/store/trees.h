@@ -52,13 +52,13 @@ struct tree_record {
 	uint64_t asked_ms;        /* since when other owners have been asked for its pages in vain; 0: they have not */
 	uint64_t leaving_ms;      /* when it last began to leave, or lost a page */
 	uint64_t bytes;           /* of its pages, as allocated */
-	uint64_t expiry_ms;       /* of the last head, like the next four */
-	uint64_t first_ms;        /* 0: none of its fields expires */
+	uint64_t first_ms;        /* of the last head, like the next three; 0: none of its fields expires */
 	uint32_t roots[2];
 	uint8_t *key;             /* NULL: it has had no head */
 	uint32_t key_len;
 	uint32_t heads, pages, named_pages;
 	uint32_t calendar_place;  /* 0: none */
+	bool is_evictable;        /* its last head was not protected */
 	bool is_wanted;           /* wanted.h */
 	bool is_leaving, is_passing; /* it counts in `leaving`, and in `passing` */
 	bool is_doomed;           /* no head is expected any more */
@@ -79,7 +79,7 @@ struct trees {
 	uint32_t mask;
 	uint8_t secret[16];
 	struct tree_link suspects;
-	struct tree_link expiring; /* whole ones that EVICTION_VOLATILE may evict, in the order of their last writes */
+	struct tree_link expiring; /* whole ones that a selective policy may evict, by their last writes */
 	struct tree_link parked;   /* of those two and the calendar, the ones that must wait, as for another leader */
 	struct tree_link victims;  /* suspects with pages: first the doomed ones, then by `changed_ms` */
 	struct tree_link wanted;   /* the popular suspects instead */
@@ -87,7 +87,7 @@ struct trees {
 	struct snapshot *snapshots; /* snapshot.h */
 	uint64_t kept_bytes;        /* by those */
 	uint64_t reply_bytes;       /* snapshots_note_replies() */
-	struct page_count leaving;  /* with EVICTION_VOLATILE: what the sweep is about to free */
+	struct page_count leaving;  /* with a selective policy: what the sweep is about to free */
 	struct page_count passing;  /* what the sweep can free: it has no head, or one that is not protected */
 	uint64_t queued_heads;      /* in the eviction queues */
 	uint64_t now_ms;           /* of the last tick */

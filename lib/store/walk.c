@@ -72,7 +72,7 @@ shard_walk(struct shard *shard, const struct now *now, uint32_t *position, uint3
 {
 	struct item *item;
 
-	shard_see_flush(shard, now);
+	shard_see_flush(shard);
 	if (shard->write_set)
 		return walk_with_write_set(shard, now, position, steps);
 	while ((item = next_item(shard, &shard->shown, position, steps)))
@@ -87,7 +87,7 @@ shard_walk_unreported(struct shard *shard, const struct now *now, uint32_t *posi
 	struct item *item;
 
 	CHECK(!shard->write_set);
-	shard_see_flush(shard, now);
+	shard_see_flush(shard);
 	while ((item = next_item(shard, &shard->shown, position, steps)))
 		if (!shard_gone(shard, item, now->wall_ms) || departures_is_unreported(shard, now, item))
 			return item;
@@ -141,7 +141,7 @@ pass_over(const struct shard *shard, uint64_t wall_ms, uint32_t *position, uint3
 uint32_t
 shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uint32_t *steps)
 {
-	bool swept = evict_has_swept(shard, now);
+	bool swept = evict_has_swept(shard);
 	uint32_t taken = 0;
 	struct item *item;
 
@@ -153,7 +153,7 @@ shard_expire(struct shard *shard, const struct now *now, uint32_t *position, uin
 			return taken;
 		if (!evict_is_due(shard, now, item))
 			continue;
-		evict_gone(shard, now, item, *position - 1);
+		evict_gone(shard, item, *position - 1);
 		taken++;
 	}
 }
@@ -165,7 +165,7 @@ shard_walk_expiring(struct shard *shard, const struct now *now, uint64_t within_
 	const struct item *item;
 
 	do {
-		if (evict_has_swept(shard, now))
+		if (evict_has_swept(shard))
 			pass_over(shard, until_ms, position, steps);
 		item = shard_walk_unreported(shard, now, position, steps);
 	} while (item && (item_expiry_ms(item) == 0 || item_expiry_ms(item) > until_ms));

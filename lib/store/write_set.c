@@ -49,9 +49,9 @@ write_set_refuse_large(struct write_set *set)
 
 /* Changes with every flush that may hide one of the set's keys, in whatever database. */
 static uint64_t
-flush_stamp(const struct write_set *set, const struct now *now)
+flush_stamp(const struct write_set *set)
 {
-	return shard_hidden_below(set->shard, now, 0, set->slot) +
+	return shard_hidden_below(set->shard, 0, set->slot) +
 	    __atomic_load_n(&set->shard->fence->database_steps, __ATOMIC_ACQUIRE);
 }
 
@@ -68,7 +68,7 @@ write_set_open(struct write_set *set, struct shard *shard, const struct now *now
 	set->verdict = ROOM_PENDING;
 	set->weight.count = 0;
 	set->may_borrow = set->refuses_large = false;
-	set->flush_stamp = flush_stamp(set, now);
+	set->flush_stamp = flush_stamp(set);
 	write_set_attach(set);
 }
 
@@ -88,15 +88,15 @@ write_set_detach(struct write_set *set)
 }
 
 bool
-write_set_is_flushed(const struct write_set *set, const struct now *now)
+write_set_is_flushed(const struct write_set *set)
 {
-	return flush_stamp(set, now) != set->flush_stamp;
+	return flush_stamp(set) != set->flush_stamp;
 }
 
 void
-write_set_forget_flush(struct write_set *set, const struct now *now)
+write_set_forget_flush(struct write_set *set)
 {
-	set->flush_stamp = flush_stamp(set, now);
+	set->flush_stamp = flush_stamp(set);
 }
 
 const struct write_set_usage *
@@ -146,11 +146,11 @@ check_bounds(struct write_set *set, uint64_t keys, uint64_t more)
 }
 
 bool
-write_set_expect(struct write_set *set, const struct now *now, uint64_t bytes)
+write_set_expect(struct write_set *set, uint64_t bytes)
 {
 	check_bounds(set, 0, bytes);
 	if (set->usage.state == WRITE_SET_OK && protection_rules_out(set->shard, set->private_bytes + bytes) &&
-	    evict_has_swept(set->shard, now)) {
+	    evict_has_swept(set->shard)) {
 		write_set_fail(set, WRITE_SET_FULL);
 		protection_count_refusal(set->shard, &(struct gain){ .bytes = (int64_t)bytes });
 	}
@@ -427,9 +427,9 @@ write_set_written(const struct write_set *set, const struct now *now, uint32_t i
 }
 
 int64_t
-write_set_growth(const struct write_set *set, const struct now *now, uint8_t database)
+write_set_growth(const struct write_set *set, uint8_t database)
 {
-	const uint64_t flushed_below = shard_flushed_below(set->shard, now->wall_ms);
+	const uint64_t flushed_below = shard_flushed_below(set->shard);
 	int64_t growth = 0;
 
 	for (const struct entry *entry = set->entries; entry < set->entries + set->count; entry++) {

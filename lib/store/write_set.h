@@ -79,7 +79,7 @@ struct written_key write_set_written(const struct write_set *set, const struct n
 /* The memory of its new items. */
 uint64_t write_set_bytes(const struct write_set *set);
 /* New items of at least so many bytes will follow. Returns false if the set has failed, now or before. */
-bool write_set_expect(struct write_set *set, const struct now *now, uint64_t bytes);
+bool write_set_expect(struct write_set *set, uint64_t bytes);
 /* A full shard admits these writes into a part of its reserve (protection.h). */
 void write_set_lend_reserve(struct write_set *set);
 /* Responses may refer to private items that were replaced since. Call this after FRAME_OPS_MAX writes at most. */
@@ -110,8 +110,8 @@ void write_set_close_slice(struct write_set *set, const struct now *now) ON_WORK
 void write_set_detach(struct write_set *set);
 void write_set_attach(struct write_set *set);
 /* Whether a flush has come since it was opened. Only a deliberate bug forgets that. */
-bool write_set_is_flushed(const struct write_set *set, const struct now *now);
-void write_set_forget_flush(struct write_set *set, const struct now *now);
+bool write_set_is_flushed(const struct write_set *set);
+void write_set_forget_flush(struct write_set *set);
 
 /* For lib/store: what the shard's functions of the same names do while the set is open. */
 
@@ -129,7 +129,7 @@ struct item *write_set_newest(const struct write_set *set, struct item *item);
 /* The item of the key that was written as number `index`, if a walk through the table does not come to that key. */
 struct item *write_set_added(const struct write_set *set, uint32_t index);
 /* By how much the set changes shard_live(). */
-int64_t write_set_growth(const struct write_set *set, const struct now *now, uint8_t database);
+int64_t write_set_growth(const struct write_set *set, uint8_t database);
 /* The shard had no memory for an item of this size. */
 enum store_result write_set_refuse(struct write_set *set, uint64_t bytes);
 

@@ -143,6 +143,16 @@ require_entries(struct write_set *set, const struct now *now)
 	    WRITE_BOUND_TABLE);
 }
 
+/* Whether the keys that would have to leave a fixed table for so many new ones are staged, and so cannot. */
+static bool
+lacks_evictable_keys(const struct shard *shard, int64_t keys)
+{
+	const int64_t staged = shard->staging ? (int64_t)(shard->staging->put - shard->staging->gone) : 0;
+	const int64_t evictable = (int64_t)shard->queue.items > staged ? (int64_t)shard->queue.items - staged : 0;
+
+	return shard->growth.due_at == 0 && keys > 0 && (int64_t)shard->items + keys - evictable > shard->items_limit;
+}
+
 /*
  * While flushed items or pages without a key still take room, the set waits for the sweep.
  * It also waits for a full replica that may have large values evicted (nominees.h).
@@ -151,24 +161,24 @@ static void
 require_admission(struct write_set *set, const struct now *now)
 {
 	struct shard *shard = set->shard;
-	const int64_t staged = shard->staging ? (int64_t)(shard->staging->put - shard->staging->gone) : 0;
-	const int64_t evictable = (int64_t)shard->queue.items > staged ? (int64_t)shard->queue.items - staged : 0;
 	const struct gain *gain = &set->weight.gain;
 
+	if (protection_surely_admits(shard, set->count, set->private_bytes) &&
+	    protection_admits_group(shard, set->count) && !lacks_evictable_keys(shard, set->count))
+		return;
 	weigh_entries(set, now, set->count);
 	if (set->verdict != ROOM_GRANTED && !protection_admits(shard, gain, set->slot) &&
 	    !(set->may_borrow && protection_lends(shard, gain))) {
 		if (gain->protected_bytes > 0 && set->verdict == ROOM_PENDING)
 			protection_want(shard, (uint64_t)gain->protected_bytes);
-		write_set_fail(set, !evict_has_swept(shard, now) || reap_will_free(shard) ? WRITE_SET_BUSY :
+		write_set_fail(set, !evict_has_swept(shard) || reap_will_free(shard) ? WRITE_SET_BUSY :
 		    protection_awaits_replica(shard, set->slot) ? WRITE_SET_NO_MEMORY : WRITE_SET_FULL);
 		return;
 	}
 	if (set->verdict != ROOM_GRANTED && shard->staging && !protection_admits_group(shard, set->weight.stores))
 		write_set_exceed(set, WRITE_BOUND_TABLE);
-	else if (shard->growth.due_at == 0 && gain->keys > 0 &&
-	    (int64_t)shard->items + gain->keys - evictable > shard->items_limit)
-		write_set_fail(set, WRITE_SET_BUSY); /* the keys that must leave the table are staged */
+	else if (lacks_evictable_keys(shard, gain->keys))
+		write_set_fail(set, WRITE_SET_BUSY);
 }
 
 enum write_set_state
@@ -193,7 +203,7 @@ write_set_prepare(struct write_set *set, const struct now *now)
 		set->version = shard_fresh_version(set->shard, now);
 	}
 	/* After the version is taken, so that a later flush hides what was computed from flushed items. */
-	if (write_set_is_flushed(set, now))
+	if (write_set_is_flushed(set))
 		write_set_fail(set, WRITE_SET_BUSY);
 	return set->usage.state;
 }
@@ -231,7 +241,7 @@ commit_store(struct write_set *set, const struct now *now, const struct entry *e
 	entry->item->freq |= heat & HEAT_COUNT;
 	if (shard_put(shard, now, entry->item, entry->digest, entry->keeps, heat))
 		return;
-	CHECK(!shard_protects(shard, item_expiry_ms(entry->item)));
+	CHECK(!shard_protects(shard, entry->item));
 	/* The table is full and no other key can leave it, so the new one is evicted at once. */
 	figure_add(&shard->evictions, 1);
 	figure_add(&shard->evictions_table_full, 1);

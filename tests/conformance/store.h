@@ -267,6 +267,16 @@ a_flush_takes_what_came_before_it_even_in_its_own_millisecond(void **state)
 	store_destroy(store);
 }
 
+/* What a worker does before each burst. */
+static struct now
+run_flush_at(struct store *store, uint64_t ms)
+{
+	const struct now now = at_ms(ms);
+
+	store_run_delayed_flush(store, &now, scope_of_database(0));
+	return now;
+}
+
 static void
 a_flush_in_the_future_waits_for_its_time(void **state)
 {
@@ -277,8 +287,8 @@ a_flush_in_the_future_waits_for_its_time(void **state)
 	assert_int_equal(set(store, now, "a", view_text("1"), 0), STORE_OK);
 	store_flush(store, &now, at_ms(500).wall_ms);
 	assert_int_equal(set(store, at_ms(499), "b", view_text("1"), 0), STORE_OK);
-	assert_true(holds(get(store, at_ms(499), "a"), "1"));
-	assert_null(get(store, at_ms(500), "a"));
+	assert_true(holds(get(store, run_flush_at(store, 499), "a"), "1"));
+	assert_null(get(store, run_flush_at(store, 500), "a"));
 	assert_null(get(store, at_ms(500), "b"));
 	assert_int_equal(set(store, at_ms(500), "c", view_text("1"), 0), STORE_OK);
 	assert_true(holds(get(store, at_ms(500), "c"), "1"));
@@ -314,8 +324,8 @@ a_later_flush_brings_nothing_back(void **state)
 	store_flush(store, &now, at_ms(500).wall_ms);
 	assert_null(get(store, now, "a"));
 	assert_int_equal(set(store, now, "b", view_text("1"), 0), STORE_OK);
-	assert_true(holds(get(store, at_ms(499), "b"), "1"));
-	assert_null(get(store, at_ms(500), "b"));
+	assert_true(holds(get(store, run_flush_at(store, 499), "b"), "1"));
+	assert_null(get(store, run_flush_at(store, 500), "b"));
 	store_destroy(store);
 }
 
@@ -780,7 +790,7 @@ taking_expired_items_back_costs_what_has_expired(void **state)
 	fill(store, now, "hour", 5000, 1, now.wall_ms + 3600000);
 	assert_int_equal(shard_expire(shard, &later, &position, &steps), 20);
 	assert_int_equal(position, shard_positions(shard));
-	assert_int_equal(shard_live(shard, &later, 0), 10000);
+	assert_int_equal(shard_live(shard, 0), 10000);
 	store_flush(store, &later, 0);
 	position = 0;
 	steps = UINT32_MAX;
@@ -818,7 +828,7 @@ the_keys_of_a_slot_are_counted(void **state)
 
 			slot_set_add(&slots, slot);
 			store_fence(store, &slots);
-			assert_int_equal(shard_live_in(shard, &now, 0, slot), 0);
+			assert_int_equal(shard_live_in(shard, 0, slot), 0);
 		}
 		if (i % 100 == 0)
 			settle(store, now);
@@ -828,7 +838,7 @@ the_keys_of_a_slot_are_counted(void **state)
 
 			while ((item = shard_walk(shard, &now, &position, &steps)))
 				count += slot_of_key(item_key(item)) == slot;
-			assert_int_equal(shard_live_in(shard, &now, 0, slot), count);
+			assert_int_equal(shard_live_in(shard, 0, slot), count);
 		}
 	}
 	store_destroy(store);

@@ -45,7 +45,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK(key.data > data && key.data + key.len < data + size);
 	command_run(node->serve, &node->now, &frame, &request, &(struct command_turn){ .granted = true }, &response);
 	if (response.status != OP_STATUS_OK || request.op == OP_QUERY)
-		CHECK(shard_live(node->serve->shard, &node->now, 0) == 0);
+		CHECK(shard_live(node->serve->shard, 0) == 0);
 	clear_node();
 	return 0;
 }

@@ -106,7 +106,7 @@ set_up(void)
 	    .eviction = EVICTION_VOLATILE }, &error);
 	CHECK(config.store && replication_init(&repl, &config));
 	for (uint32_t worker = 0; worker < WORKERS; worker++) /* tells the core that the shard has room */
-		protection_publish(store_shard(config.store, worker), &(struct now){ 0 });
+		protection_publish(store_shard(config.store, worker));
 	publish_table(64);
 	rewind_mark();
 }

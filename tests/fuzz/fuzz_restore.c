@@ -69,7 +69,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	    view_text("+")))
 		check_stored(view_of(payload, (uint32_t)(out.at - payload)));
 	else
-		CHECK(shard_live(node->serve->shard, &node->now, 0) == 0);
+		CHECK(shard_live(node->serve->shard, 0) == 0);
 	node->now.wall_ms += 1;
 	store_flush(node->store, &node->now, 0);
 	for (uint32_t i = 0; i < 4; i++) {

@@ -89,7 +89,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(*skip_value(reply) == 0);
 	free(reply);
 	if (counters_sum(node->facts.counters, 1, COUNTER_DELEGATED_OVER_LIMIT) != limits)
-		CHECK(shard_live(node->serve->shard, &node->now, 0) == 0);
+		CHECK(shard_live(node->serve->shard, 0) == 0);
 	node->now.wall_ms += 10 * MS_PER_SEC;
 	store_flush(node->store, &node->now, 0);
 	serve_tick(node->serve, &node->now, 20000);

@@ -479,9 +479,7 @@ always_empties(struct site *site)
 	site_damage_disk(site, 1);
 	site_await_complete(site);
 	for (uint16_t i = 0; i < site->config.nodes; i++) {
-		const struct now now = sim_now(&sim, i);
-
-		if (store_count_keys(stack_process(&sim, i)->workers.store, &now, 0, NULL).keys > 0)
+		if (store_count_keys(stack_process(&sim, i)->workers.store, 0, NULL).keys > 0)
 			sim_fail(&sim, "n%u has gone on from an older disk", i + 1u);
 	}
 }

@@ -423,8 +423,8 @@ restart_last_in_doubt(const struct plan *plan)
 		for (uint16_t node = 0; node < site->config.nodes; node++) {
 			const struct process *process = stack_process(site->sim, node);
 
-			if (process && process->logic.replication.reconcile.complete_under >=
-			    store_eviction(process->workers.store))
+			if (process && eviction_covers(process->logic.replication.reconcile.complete_under,
+			    store_eviction(process->workers.store)))
 				continue;
 			last = node;
 			in_doubt++;

@@ -392,7 +392,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
     assert status == {"node_id": "n1", "node_count": 1, "peers": [], "dead_nodes": [], "ring_size": 64, "epoch": 0,
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
                       "unready": [], "roles": None, "links": [{"interface": "e0", "link": "up", "active": True}],
-                      "feature_level": 10, "node_feature_level": 10, "min_feature_level": 0, "databases": 16,
+                      "feature_level": 11, "node_feature_level": 11, "min_feature_level": 0, "databases": 16,
                       "streams": True, "large_elements": True}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1
     assert [o["node_id"] for o in get(lab, "n1", "/v1/owners/k")["owners"]] == ["n1"]

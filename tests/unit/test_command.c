@@ -6,6 +6,9 @@
 
 enum { HELD_LEN = 100000, HELD_MAX = 1000 };
 
+#define NO_MEMORY "-OOM command not allowed when used memory > 'maxmemory'. Raise the setting memory, delete keys, " \
+	"or let the setting eviction evict more.\r\n"
+
 static struct item *held[HELD_MAX];
 static uint32_t held_count;
 
@@ -60,7 +63,7 @@ without_memory_a_transaction_waits_and_then_fails_whole(void **state)
 
 		hold_memory(16);
 		queue(s, "SETRANGE large 1000000 x", 2);
-		rig_talk(s, "EXEC\n", "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+		rig_talk(s, "EXEC\n", NO_MEMORY);
 		assert_int_equal(rig_counter(COUNTER_NO_MEMORY), 1);
 		assert_int_equal(rig_counter(COUNTER_CMD_SET), 0);
 		queue(s, "SETRANGE large 1000000 x", 2);
@@ -172,7 +175,7 @@ a_script_cannot_catch_a_lack_of_memory(void **state)
 
 	(void)state;
 	hold_memory(16);
-	rig_talk(s, script, "-OOM command not allowed when used memory > 'maxmemory'.\r\n");
+	rig_talk(s, script, NO_MEMORY);
 	rig_write(s, script);
 	poll_workers(50);
 	hold_memory(HELD_MAX);

@@ -48,7 +48,7 @@ the_digest_tells_equal_tables_from_others(void **state)
 	(void)state;
 	assert_true(members_init(&a, 32) && members_init(&b, 32));
 	for (int i = 0; i < 20; i++) {
-		char id[8];
+		char id[16];
 
 		snprintf(id, sizeof id, "n%d", i);
 		record = record_of(id, 5, 1, PEER_ALIVE);

@@ -572,7 +572,7 @@ all_items_of_some_slots_are_read_out_in_parts(void **state)
 	}
 	for (uint32_t w = 0; w < WORKERS; w++)
 		assert_true(resync_to(w, &slots, replica, w == 0 ? 1 : 64 << 10) > (w == 0 ? COUNT / 8 : 1));
-	assert_true(shard_live(store_shard(replica, 0), &rig.now, 0) >= expected);
+	assert_true(shard_live(store_shard(replica, 0), 0) >= expected);
 	store_destroy(replica);
 }
 

@@ -103,7 +103,7 @@ keys_with_staged_writes_are_evicted_only_after_the_commit(void **state)
 	assert_int_equal(set(store, now, "k3", view_text("newer"), 0), STORE_OK);
 	assert_int_equal(shard_evict(shard, &now, SHARD_EVICT_MAX), 9);
 	assert_true(holds(get(store, now, "k3"), "value") && holds(owner_get(store, now, "k3"), "newer"));
-	assert_int_equal(shard_live(shard, &now, 0), 31);
+	assert_int_equal(shard_live(shard, 0), 31);
 	shard_commit(shard, shard_written(shard));
 	assert_int_equal(shard_evict(shard, &now, SHARD_EVICT_MAX), 31);
 	settle(store, now);
@@ -303,7 +303,7 @@ a_replicated_change_is_visible_at_once(void **state)
 	assert_true(!get(store, now, "k") && !owner_get(store, now, "k"));
 	shard_commit(shard, 3);
 	assert_null(get(store, now, "k"));
-	assert_int_equal(shard_live(shard, &now, 0), 1);
+	assert_int_equal(shard_live(shard, 0), 1);
 	assert_int_equal(set(store, now, "k", view_text("last"), 0), STORE_OK);
 	assert_true(owner_get(store, now, "k")->version > copy.version + (1 << 20));
 	shard_commit(shard, 4);
@@ -359,12 +359,12 @@ a_key_that_is_newer_than_a_late_flush_is_counted(void **state)
 	assert_true(shard_apply(shard, &now, &new));
 	store_fence_below(replica, SCOPE_ALL, &ours, 2000);
 	settle(replica, now);
-	assert_int_equal(shard_live_in(shard, &now, 0, new.slot), 1);
+	assert_int_equal(shard_live_in(shard, 0, new.slot), 1);
 	assert_true(shard_apply(shard, &now, &old)); /* hidden on arrival */
-	assert_int_equal(shard_live_in(shard, &now, 0, new.slot), 1);
+	assert_int_equal(shard_live_in(shard, 0, new.slot), 1);
 	settle(replica, now);
-	assert_int_equal(shard_live(shard, &now, 0), 1);
-	assert_int_equal(store_count_keys(replica, &now, 0, NULL).keys, 1);
+	assert_int_equal(shard_live(shard, 0), 1);
+	assert_int_equal(store_count_keys(replica, 0, NULL).keys, 1);
 	store_destroy(replica);
 }
 
@@ -384,14 +384,14 @@ a_flush_counts_though_another_leader_flushed_at_a_higher_version(void **state)
 	assert_true(shard_apply(shard, &now, &copy));
 	store_fence_below(replica, SCOPE_ALL, &others, 9000);
 	settle(replica, now);
-	assert_int_equal(shard_live_in(shard, &now, 0, copy.slot), 1);
+	assert_int_equal(shard_live_in(shard, 0, copy.slot), 1);
 	store_fence_below(replica, SCOPE_ALL, &ours, 2000);
-	assert_int_equal(shard_live_in(shard, &now, 0, copy.slot), 0);
+	assert_int_equal(shard_live_in(shard, 0, copy.slot), 0);
 	settle(replica, now);
 	shard_stats(shard, &stats);
 	assert_int_equal(stats.items, 0);
 	assert_true(shard_apply(shard, &now, &copy)); /* arrives after the flush */
-	assert_int_equal(shard_live_in(shard, &now, 0, copy.slot), 0);
+	assert_int_equal(shard_live_in(shard, 0, copy.slot), 0);
 	store_destroy(replica);
 }
 
@@ -436,7 +436,7 @@ a_flush_of_slots_is_a_write_and_holds_everywhere(void **state)
 	assert_null(get(replica, now, "k"));
 	assert_true(shard_apply(store_shard(replica, 0), &now, &copy));
 	assert_true(holds(get(replica, now, "k"), "new"));
-	assert_int_equal(shard_live(store_shard(replica, 0), &now, 0), 1);
+	assert_int_equal(shard_live(store_shard(replica, 0), 0), 1);
 	shard_commit(shard, shard_written(shard));
 	settle(store, now);
 	settle(replica, now);
@@ -700,7 +700,7 @@ clear(struct world *world, const struct slot_set *slots)
 	}
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		if (slot_set_has(slots, (uint16_t)slot))
-			assert_int_equal(shard_live_in(world->shard, &world->now, 0, (uint16_t)slot), 0);
+			assert_int_equal(shard_live_in(world->shard, 0, (uint16_t)slot), 0);
 }
 
 static void
@@ -742,6 +742,7 @@ pass_time(struct world *world)
 	}
 	world->now.wall_ms += ms;
 	world->now.mono_ns += ms * NS_PER_MS;
+	store_run_delayed_flush(world->store, &world->now, scope_of_database(0));
 	reclaim_quiescent();
 	shard_tick(world->shard, &world->now, 1 + prng_below(&world->prng, 100));
 }
@@ -764,8 +765,8 @@ count_all(struct world *world)
 	while (shard_walk(world->shard, &world->now, &position, &steps))
 		walked++;
 	assert_int_equal(walked, exists);
-	assert_int_equal(shard_live(world->shard, &world->now, 0), exists);
-	assert_int_equal(shard_live_in(world->shard, &world->now, 0, slot), in_slot);
+	assert_int_equal(shard_live(world->shard, 0), exists);
+	assert_int_equal(shard_live_in(world->shard, 0, slot), in_slot);
 }
 
 static void

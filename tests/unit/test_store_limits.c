@@ -383,7 +383,7 @@ a_replica_that_a_group_has_overfilled_takes_further_changes(void **state)
 			apply_copy(store, view_text(key), view_of(value, sizeof value), 0);
 			if (is_group)
 				protection_follow_group(shard);
-			protection_publish(shard, &now);
+			protection_publish(shard);
 		}
 		assert_int_equal(store_copy_room(store, 0, false) >= 0, is_group);
 		assert_true(store_fullness(store) >= FULLNESS_FULL);

@@ -142,7 +142,7 @@ a_flush_hides_all_of_a_set_or_makes_it_start_again(void **state)
 	write_set_commit(set, &rig.now);
 	expect(1, 0, 0);
 	expect(2, 0, 0);
-	assert_int_equal(shard_live(shard, &rig.now, 0), 0);
+	assert_int_equal(shard_live(shard, 0), 0);
 }
 
 static enum write_set_state

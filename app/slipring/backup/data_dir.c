@@ -45,8 +45,8 @@ is_flushed(const struct log_reader *reader, const struct change *change)
 {
 	const struct flush *flush = &reader->stamp.flush;
 
-	return change->version < flush->floor ||
-	    (flush_active(flush->word, reader->stamp.wall_ms) && change->version < flush_boundary(flush->word));
+	return change->version < flush->floor || (key_database(change->key) == 0 &&
+	    flush_active(flush->word, reader->stamp.wall_ms) && change->version < flush_boundary(flush->word));
 }
 
 static const char *

@@ -116,10 +116,11 @@ warn_of_fullness(const struct api_config *config, json_t *warnings)
 	const char *remedy = stats.tables_full > 0 ? "enlarge its hash table" : "raise its memory setting";
 	if (store_fullness(store) == FULLNESS_NO_RESYNC)
 		json_array_append_new(warnings, json_sprintf("Protected keys fill this node, so it cannot hold all its "
-		    "replicas, and writes that add data are refused. Delete keys, or %s.", remedy));
+		    "replicas, and writes that add data are refused. Delete keys, change `eviction`, or %s.",
+		    remedy));
 	else if (store_fullness(store) != FULLNESS_NONE)
 		json_array_append_new(warnings, json_sprintf("Protected keys fill this node, or nearly so. It refuses "
-		    "writes that add data then. Delete keys, or %s.", remedy));
+		    "writes that add data then. Delete keys, change `eviction`, or %s.", remedy));
 }
 
 static void
@@ -234,7 +235,7 @@ api_warnings(const struct api_view *view)
 			    slots[i], peer->memory_mib, slots[larger]);
 		json_array_append_new(warnings, json_sprintf("%s has less memory than %s (%s), so it %s earlier. Raise "
 		    "its memory setting%s.", member->id, peer->id, sizes,
-		    store_eviction(store) == EVICTION_ALL ? "evicts keys" : "is full",
+		    eviction_takes_strings(store_eviction(store)) ? "evicts keys" : "is full",
 		    weight_helps ? ", or lower its cluster.virtual_nodes" : ""));
 	}
 	return warnings;

@@ -333,8 +333,10 @@ static void
 parse_flush(struct parser *p)
 {
 	uint64_t when = p->header.extras_len > 0 ? expiry_of(p, p->extras) : 0;
+	struct request *request = add(p, OP_FLUSH);
 
-	add(p, OP_FLUSH)->expiry_ms = when > p->pass->now->wall_ms ? when : 0;
+	request->expiry_ms = when > p->pass->now->wall_ms ? when : 0;
+	request->client_flags = scope_of_database(0);
 }
 
 /* One command whose header, extras and key are there. False: its value is not. */

@@ -410,8 +410,10 @@ parse_flush(struct memcached_parser *p, const struct memcached_tokens *tokens)
 	if (exptime > 0)
 		when = memcached_text_expiry(exptime, p->now);
 	request = memcached_parser_add(p, OP_FLUSH, VERB_FLUSH | (quiet ? VERB_QUIET : 0));
-	if (request)
-		request->expiry_ms = when > p->now->wall_ms ? when : 0;
+	if (!request)
+		return;
+	request->expiry_ms = when > p->now->wall_ms ? when : 0;
+	request->client_flags = scope_of_database(0);
 }
 
 enum kind {

@@ -25,7 +25,8 @@
  *   COMPARE      Version is a digest of value and flags, and expiry is the item's version. If the sender has no item,
  *                version is 0, and expiry is the version below which it has flushed. The worker that applies the
  *                record sets state to 1 if its own item differs. With client flags of CHANGE_PERMANENT the item has
- *                no expiry; or, without an item, the sender may have evicted one that has an expiry.
+ *                no expiry; or, without an item, the sender may have evicted one that has an expiry. With
+ *                CHANGE_PERMANENT_COLLECTION it is also a collection; or the sender may have evicted any other item.
  * Versions: a reader skips a kind that it does not know, by the record's length. It also skips a reserved key whose
  *   byte 31 is 0: a client of a release without databases has made that up.
  * Threads: any. Memory: borrowed; views die with the bytes. Pure.
@@ -49,7 +50,7 @@ enum {
 	CHANGE_MARK_OF_PAGE = 128,
 	CHANGE_LEN_MAX = 2 * CHANGE_HEADER_LEN + STORED_KEY_LEN_MAX + VALUE_LEN_MAX,
 };
-enum { CHANGE_SOURCE_EVICTED = 1, CHANGE_PERMANENT = 1 };
+enum { CHANGE_SOURCE_EVICTED = 1, CHANGE_PERMANENT = 1, CHANGE_PERMANENT_COLLECTION = 2 };
 
 enum patch_state {
 	PATCH_NEEDS_BASE = 0x01, /* in a log: the key is protected, and the log has its previous value */

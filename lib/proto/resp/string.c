@@ -494,7 +494,7 @@ resp_refuse_bad_key(struct resp_parse *p)
 static bool
 wants_rollback(const struct resp_parse *p, uint32_t pairs)
 {
-	return pairs > 1 && p->pass->facts->eviction != EVICTION_ALL;
+	return pairs > 1 && p->pass->facts->may_be_full;
 }
 
 static void

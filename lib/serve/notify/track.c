@@ -418,7 +418,7 @@ set_watching(struct serve *serve, const struct now *now, bool on)
 	store_watch(serve->config.store, on);
 	for (uint32_t i = 0; i < serve->config.worker_count; i++)
 		tracks->at[i] = event_ring_end(store_events(serve->config.store, i));
-	tracks->flush_stamp = store_flush_stamp(serve->config.store, now);
+	tracks->flush_stamp = store_flush_stamp(serve->config.store);
 	tracks->move_stamp = store_move_stamp(serve->config.store);
 	tracks->sweep_left = 0;
 	if (tracks->epoch != epoch_now(serve))
@@ -450,7 +450,7 @@ static ON_WORKER struct unnamed
 read_own_changes(struct serve *serve, const struct now *now)
 {
 	struct tracks *tracks = &serve->tracks;
-	uint64_t flush_stamp = store_flush_stamp(serve->config.store, now);
+	uint64_t flush_stamp = store_flush_stamp(serve->config.store);
 	uint64_t move_stamp = store_move_stamp(serve->config.store);
 	bool leased = has_lease(serve, now);
 	struct unnamed unnamed = { .flush = flush_stamp != tracks->flush_stamp,
@@ -593,10 +593,10 @@ update_tracker(struct serve *serve, struct tracker *tracker)
 
 /* Handles a flush since the beginning of this round. Any read of the round may be older or newer than it. */
 static ON_WORKER void
-check_late_flush(struct serve *serve, const struct now *now)
+check_late_flush(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	uint64_t flush_stamp = store_flush_stamp(serve->config.store, now);
+	uint64_t flush_stamp = store_flush_stamp(serve->config.store);
 
 	if (flush_stamp == tracks->flush_stamp)
 		return;
@@ -613,7 +613,7 @@ track_reply(struct serve *serve, const struct stream_reply *reply, uint32_t conn
 	struct tracker *tracker = &tracks->trackers[connection];
 
 	if (tracker->at)
-		check_late_flush(serve, reply->now);
+		check_late_flush(serve);
 	track_keys_of_reply(serve, tracker, reply, since);
 	if (!reply->tracks)
 		return;

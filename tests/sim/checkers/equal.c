@@ -4,6 +4,7 @@
 
 #include "ring/in_sync.h"
 #include "ring/slot.h"
+#include "store/protection.h"
 
 enum { NODES = 64 };
 
@@ -48,12 +49,13 @@ equal_record(struct sim *sim, uint16_t node, struct workers *workers, bool versi
 
 			if (!item || item_expiry_ms(item) != 0)
 				continue;
-			sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
+			if (store_eviction(workers->store) != EVICTION_AUTO || item_protector(item) == EVICTION_AUTO)
+				sums[node][slot_of_key(item_key(item))] += hash_item(item, versions);
 			listed += !item_is_page(item);
 		}
 	}
 	for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
-		const struct store_keys part = store_count_keys(workers->store, &now, database, NULL);
+		const struct store_keys part = store_count_keys(workers->store, database, NULL);
 
 		counted.keys += part.keys;
 		counted.expiring += part.expiring;

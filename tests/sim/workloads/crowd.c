@@ -58,7 +58,7 @@ crowd_open(uint64_t seed)
 
 	memset(&state, 0, sizeof state);
 	state.prng.state = seed ^ 0xc20d;
-	state.policy = policies[seed % 3];
+	state.policy = seed % 6 == 1 ? EVICTION_AUTO : policies[seed % 3];
 	state.workers = 1 + (draw(4) == 0);
 	state.is_unreserved = state.policy == EVICTION_NONE && seed / 3 % 3 == 2;
 	process_set_attempt_work(SLICE_WORK);
@@ -87,7 +87,8 @@ crowd_packets_per_s(void)
 static bool
 is_protected(const struct value *value)
 {
-	return state.policy == EVICTION_NONE || (state.policy == EVICTION_VOLATILE && !value->expires);
+	return eviction_covers(state.policy,
+	    value->expires ? EVICTION_NONE : value->kind == LIST ? EVICTION_AUTO : EVICTION_VOLATILE);
 }
 
 static struct value *
@@ -299,8 +300,8 @@ probe_eviction(struct site *site, enum form kind)
 			was_shared[node][v] = agrees_with_leader(site, node, v, true);
 	for (uint32_t i = 0; i < shards; i++)
 		before[i] = shard_of(site, i)->item_bytes - shard_of(site, i)->trees.leaving.bytes;
-	/* With `volatile`, the smallest owner decides how many large values all of them keep. */
-	for (uint32_t i = 0; i < shards * shards && state.policy == EVICTION_VOLATILE; i++)
+	/* With a selective policy, the smallest owner decides how many large values all of them keep. */
+	for (uint32_t i = 0; i < shards * shards && eviction_is_selective(state.policy); i++)
 		if (before[i / shards] > before[i % shards])
 			before[i / shards] = before[i % shards];
 	insist(site, TASK_STORE, value);

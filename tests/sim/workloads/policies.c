@@ -12,7 +12,7 @@ static struct {
 	struct prng prng;
 	enum eviction_policy policy;
 	struct caller caller;
-	bool is_quiet;
+	bool is_quiet, tries_auto;
 } state;
 
 static void
@@ -28,6 +28,7 @@ policies_open(uint64_t seed)
 {
 	memset(&state, 0, sizeof state);
 	state.prng.state = seed ^ 0x901c;
+	state.tries_auto = seed % 4 == 2;
 	process_set_page_size(64);
 	choose_policy(draw(4) == 0 ? EVICTION_VOLATILE : EVICTION_ALL);
 }
@@ -54,12 +55,18 @@ policies_is_outdated(const struct sim *sim, uint16_t node)
 
 /* --- checks ----------------------------------------------------------------------------------- */
 
-/* The strings with odd numbers have an expiry. */
+/* The strings with odd numbers have an expiry. For EVICTION_AUTO, every fourth one is a hash instead. */
 static struct view
 name_string(uint32_t number, char name[NAME_SIZE])
 {
 	snprintf(name, NAME_SIZE, "s%u", number);
 	return view_text(name);
+}
+
+static enum eviction_policy
+protector_of(uint32_t number)
+{
+	return number % 2 ? EVICTION_NONE : state.tries_auto && number % 4 == 0 ? EVICTION_AUTO : EVICTION_VOLATILE;
 }
 
 static uint32_t
@@ -88,10 +95,11 @@ check_reports(struct sim *sim)
 		return 0;
 	for (uint16_t node = 0; node < sim->node_count; node++) {
 		reports += replication_find_doubt(&stack_process(sim, node)->logic.replication).id == 0;
-		weakest = policy_of(sim, node) < weakest ? policy_of(sim, node) : weakest;
+		weakest = eviction_covers(policy_of(sim, node), weakest) ? weakest : policy_of(sim, node);
 	}
 	for (uint32_t i = 0; i < STRINGS && reports > 0; i++) {
-		const uint32_t copies = eviction_protects(weakest, i % 2) ? count_copies(sim, name_string(i, name)) : 0;
+		const uint32_t copies =
+		    eviction_covers(weakest, protector_of(i)) ? count_copies(sim, name_string(i, name)) : 0;
 
 		if (copies != 0 && copies != stack_ring(sim)->snapshot.table.owner_count)
 			sim_fail(sim, "%u nodes report all copies, but the protected key %s has %u", reports,
@@ -165,14 +173,18 @@ policies_begin_round(struct site *site)
 	if (site->sim->failure[0])
 		return;
 	for (uint32_t i = 0; i < STRINGS; i++)
-		caller_say(&state.caller, "SET s%u %u%s\n", i, draw(1000), i % 2 ? " EX 9999" : "");
+		caller_say(&state.caller, protector_of(i) == EVICTION_AUTO ? "HSET s%u f %u%s\n" : "SET s%u %u%s\n", i,
+		    draw(1000), i % 2 ? " EX 9999" : "");
 	caller_send(site->sim, &state.caller);
 	await_caller(site);
 	state.is_quiet = false;
 	site_run(site, 50 * SITE_STEP_NS);
 	for (uint16_t node = 0; node < site->config.nodes; node++)
 		evict_some(site->sim, node, draw(STRINGS / 6));
-	choose_policy((state.policy + 1 + draw(2)) % (EVICTION_NONE + 1));
+	if (state.tries_auto && state.policy != EVICTION_AUTO)
+		choose_policy(EVICTION_AUTO);
+	else
+		choose_policy((state.policy + 1 + draw(2)) % (EVICTION_NONE + 1));
 }
 
 /* --- the end of a round ----------------------------------------------------------------------- */
@@ -182,7 +194,7 @@ lose_protected_copy(struct site *site)
 {
 	struct sim *sim = site->sim;
 	char name[NAME_SIZE];
-	const struct view key = name_string(2 * draw(STRINGS / 2), name);
+	const struct view key = name_string(2 * draw(STRINGS / 2) & (state.tries_auto ? ~3u : ~0u), name);
 	const uint16_t node = (uint16_t)draw(sim->node_count);
 	const struct workers *workers = &stack_process(sim, node)->workers;
 	const struct item *item = stack_item(sim, node, key);

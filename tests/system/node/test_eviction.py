@@ -1,4 +1,4 @@
-"""The settings `eviction: volatile` and `none` on real nodes: refusals, logs, smaller replicas and resyncs."""
+"""The settings `eviction: auto`, `volatile` and `none` on real nodes: refusals, logs, smaller replicas and resyncs."""
 import contextlib
 import json
 
@@ -121,6 +121,90 @@ def test_small_collections_stay_whole_in_a_full_cache(machine, policy, mode, wri
     assert client.lpop(whole[-1]) == element and client.llen(whole[-1]) == 1
 
 
+def store_collections(client):
+    """Stores one small and one large collection of each type, and returns a function that reads them all."""
+    for size in 3, 2000:
+        members = {f"member{i:020}": i for i in range(size)}
+        client.rpush(f"list{size}", *members)
+        client.sadd(f"set{size}", *members)
+        client.zadd(f"zset{size}", members)
+        client.hset(f"hash{size}", mapping=members)
+        client.xadd(f"stream{size}", members)
+    names = [f"{kind}{size}" for size in (3, 2000) for kind in ("list", "set", "zset", "hash", "stream")]
+    return lambda client: [client.dump(name) or pytest.fail(f"{name} is gone") for name in names]
+
+
+def overfill(client, megabytes, size=10_000, **options):
+    """Uses each key three times, or it would leave before it has displaced any older one."""
+    for first in range(0, megabytes * MIB // size, step := max(1, MIB // size)):
+        keys = [f"page{size}:{i}" for i in range(first, first + step)]
+        assert store(client, keys, bytes(size), **options) == [True] * step
+        client.mget(keys)
+        client.mget(keys)
+
+
+@pytest.mark.parametrize("mode, options", [("off", ()), ("batch", (*TWO, "--writers=all", "--table=rte_hash"))])
+def test_by_default_strings_and_expiring_keys_are_evicted_and_other_collections_stay(machine, mode, options):
+    node, client = start(machine, mode, "--memory=48M", *options)
+    read = store_collections(client)
+    before = read(client)
+    client.mset({"string": VALUE, "large string": bytes(2 * MIB)})
+    client.rpush("small", 1)
+    client.rpush("large", *[VALUE] * 1000)
+    assert client.expire("small", 999) and client.expire("large", 999)
+    overfill(client, 60)
+    overfill(client, 60, 1500_000)
+    overfill(client, 60, 1000, ex=999)
+    assert client.exists("string", "large string", "small", "large") == 0 and read(client) == before
+    if mode == "batch":
+        node.kill()
+        assert read(start(machine, mode, "--memory=48M", *options)[1]) == before
+
+
+def test_by_default_mode_always_evicts_only_keys_with_an_expiry(machine):
+    _, client = start(machine, "always", "--memory=32M")
+    client.mset({"string": VALUE, "large string": bytes(2 * MIB)})
+    client.rpush("list", 1)
+    overfill(client, 64, ex=999)
+    assert client.exists("string", "large string", "list") == 3 and client.info()["evicted_keys"] > 0
+
+
+def fill_with_hashes(client, count):
+    pipeline = client.pipeline(transaction=False)
+    for i in range(count):
+        pipeline.hset(f"hash{i}", "field", VALUE)
+    return pipeline.execute(raise_on_error=False)
+
+
+def test_by_default_a_node_full_of_collections_names_the_setting_and_changes_nothing(machine):
+    node, client = start(machine, "off", "--memory=32M")
+    overfill(client, 40)
+    client.set("{a}counter", 1)
+    replies = fill_with_hashes(client, 40_000)
+    assert is_full(replies[-1]) and "setting eviction" in str(replies[-1]) and "eviction says" in node.log()
+    assert count_present(client, [f"hash{i}" for i in range(40_000)]) == replies.count(1) > 18_000
+    with refused():
+        client.set("hash0", bytes(200_000))
+    assert client.hget("hash0", "field") == VALUE
+    client.delete("hash1", "hash2")
+    client.set("{a}counter", 1)
+    with refused():
+        client.mset({"{a}counter": 2, "{a}new": bytes(100_000)})
+    assert client.get("{a}counter") == b"1" and "`eviction`" in machine.cli("status").stdout
+
+
+@pytest.mark.parametrize("options", [(), ("--table=rte_hash",), ("--items-max=5000",)], ids=" ".join)
+def test_by_default_the_log_of_a_full_cache_is_loaded_whole(machine, options):
+    node, client = start(machine, "batch", "--memory=32M", "--eviction=all", *options)
+    fill_with_hashes(client, 60_000)
+    keys = client.keys()
+    stop(node)
+    _, client = start(machine, "batch", "--memory=32M", *options)
+    assert count_present(client, keys) == len(keys) >= 5000
+    with refused():
+        client.hset("new", "field", VALUE)
+
+
 def test_volatile_evicts_only_keys_with_an_expiry(machine):
     _, client = start(machine, "off", *TWO, "--memory=32M", "--eviction=volatile")
     kept, freed = [f"kept{i}" for i in range(4000)], [f"freed{i}" for i in range(12000)]
@@ -217,3 +301,19 @@ def test_a_resync_that_does_not_fit_never_ends(machine):
     cluster.settle()
     cluster.nodes[1].kill()
     assert cluster.retry(lambda client: count_present(client, keys), node=3) == len(kept)
+
+
+def test_by_default_the_collections_of_a_full_cluster_survive_a_resync_and_a_failover(machine):
+    cluster = Cluster(machine)
+    cluster.settings = {"cluster.replication-factor": 3, "memory": "48M"}
+    cluster.start(1, 2, 3)
+    cluster.settle()
+    read = store_collections(cluster.client())
+    before = read(cluster.client())
+    overfill(cluster.client(), 60)
+    overfill(cluster.client(), 60, 1500_000)
+    cluster.nodes[3].kill()
+    cluster.start(3)
+    cluster.settle()
+    cluster.nodes[1].kill()
+    assert cluster.retry(read, node=3) == before

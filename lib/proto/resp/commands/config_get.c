@@ -23,7 +23,8 @@ resp_maxmemory(const struct stream_facts *facts)
 const char *
 resp_maxmemory_policy(const struct stream_facts *facts)
 {
-	static const char *const names[] = { "allkeys-lfu", "volatile-lfu", "noeviction" };
+	static const char *const names[] = { "allkeys-lfu", "volatile-lfu", "noeviction",
+		[EVICTION_AUTO] = "allkeys-lfu" /* a client must not take a lock without an expiry for safe */ };
 
 	return names[facts->eviction];
 }

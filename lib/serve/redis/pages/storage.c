@@ -53,7 +53,7 @@ expect_pages(struct page_source *source, uint64_t bytes)
 {
 	const struct storage *storage = (struct storage *)(void *)source;
 
-	return write_set_expect(storage->writes, storage->now, bytes);
+	return write_set_expect(storage->writes, bytes);
 }
 
 /* The workspace's seed shows in the replies of commands such as SRANDMEMBER. */
@@ -205,7 +205,7 @@ storage_admits_string(struct workspace *space, uint64_t bytes)
 
 	if (!serve_may_store_streams(storage->serve))
 		workspace_fail(space, FAULT_TOO_LARGE);
-	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, storage->now, bytes))
+	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, bytes))
 		workspace_fail(space, FAULT_CALLER);
 	return space->fault == FAULT_NONE;
 }

@@ -5,6 +5,7 @@
 #include "serve/level.h"
 #include "serve/route.h"
 #include "store/nominees.h"
+#include "store/protection.h"
 #include "store/reap.h"
 
 enum { STEPS_PER_TICK = 64, RECALL_MS = 250 };
@@ -33,12 +34,12 @@ awaits_pages(const struct serve *serve)
 }
 
 static ON_WORKER uint32_t
-leave_to_leader(struct serve *serve, uint16_t slot, uint32_t limit)
+leave_to_leader(struct serve *serve, const struct now *now, uint16_t slot, uint32_t limit)
 {
 	const bool is_in_sync = serve->ring && level_is_replica(serve->ring, slot);
-	const uint32_t steps = is_in_sync ? reap_abandoned(serve->shard, limit) : 0;
+	const uint32_t steps = reap_abandoned(serve->shard, limit, is_in_sync);
 
-	return steps > 0 ? steps : reap_nominate(serve->shard, is_in_sync);
+	return steps > 0 ? steps : reap_nominate(serve->shard, now, is_in_sync);
 }
 
 /* Before its first table, a node of a cluster leads nothing. Leaders of earlier releases take no nominees. */
@@ -50,8 +51,10 @@ sweep_see_slots(struct serve *serve)
 
 	if (!nominees || !serve->config.ring)
 		return;
-	memset(&nominees->foreign, !ring || (ring->copied && ring->snapshot.feature_level >= FEATURE_RELEASE_0_4) ?
-	    0xff : 0, sizeof nominees->foreign);
+	nominees->evicts_alone = ring && ring->snapshot.feature_level < FEATURE_RELEASE_0_5 &&
+	    store_eviction(serve->config.store) == EVICTION_AUTO;
+	memset(&nominees->foreign, !ring || (ring->copied && ring->snapshot.feature_level >= FEATURE_RELEASE_0_4 &&
+	    !nominees->evicts_alone) ? 0xff : 0, sizeof nominees->foreign);
 	if (ring)
 		slot_set_remove_all(&nominees->foreign, &ring->own);
 }
@@ -87,7 +90,7 @@ sweep_tick(struct serve *serve, const struct now *now)
 	for (; steps < STEPS_PER_TICK && taken > 0 && reap_next(serve->shard, &slot); steps += taken)
 		taken = may_sweep(serve, slot) && !awaits_pages(serve) ?
 		    reap_some(serve->shard, now, STEPS_PER_TICK - steps) :
-		    leave_to_leader(serve, slot, STEPS_PER_TICK - steps);
+		    leave_to_leader(serve, now, slot, STEPS_PER_TICK - steps);
 	if (steps > 0)
 		shard_submit(serve->shard); /* the next round tells the core */
 	return steps > 0;

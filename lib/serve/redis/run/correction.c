@@ -59,7 +59,7 @@ end_mark(struct attempt *attempt, int64_t work)
 enum op_status
 correction_mark_count(struct attempt *attempt, uint8_t database)
 {
-	put_mark(attempt, (struct mark){ .growth = (int32_t)write_set_growth(attempt->writes, attempt->now, database),
+	put_mark(attempt, (struct mark){ .growth = (int32_t)write_set_growth(attempt->writes, database),
 	    .database = database, .is_count = true });
 	return end_mark(attempt, (int64_t)write_set_count(attempt->writes) * WORK_PER_WALKED);
 }
@@ -144,7 +144,7 @@ correction_finish(struct attempt *attempt)
 			continue;
 		}
 		if (!is_known[mark.database])
-			growth[mark.database] = (int32_t)write_set_growth(attempt->writes, attempt->now, mark.database);
+			growth[mark.database] = (int32_t)write_set_growth(attempt->writes, mark.database);
 		is_known[mark.database] = true;
 		fill_line(line, ':', mark.growth - growth[mark.database]);
 	}

@@ -224,14 +224,14 @@ read_conditions(const struct serve *serve)
 }
 
 static ON_WORKER void
-cancel_if_outdated(struct long_step *step, const struct now *now)
+cancel_if_outdated(struct long_step *step)
 {
 	const struct serve *serve = step->serve;
 	const bool is_lost =
 	    !route_is_ours(serve, step->request.slot) && !MUTATED(&serve->config, STEP_OUTLIVES_TAKEOVER);
 
 	if (is_lost || step_room_is_void(&step->room, serve) || (step->stage != STAGE_WAITING &&
-	    (hold_is_broken(&step->hold, now) || step->conditions != read_conditions(serve))))
+	    (hold_is_broken(&step->hold) || step->conditions != read_conditions(serve))))
 		step->is_cancelled = true;
 }
 
@@ -511,7 +511,7 @@ long_step_tick(struct serve *serve, const struct now *now)
 		close_slice(serve, now);
 		return true;
 	}
-	cancel_if_outdated(step, now);
+	cancel_if_outdated(step);
 	if (step->stage == STAGE_WAITING && !step->is_cancelled && !start_running(step, now))
 		return false;
 	if (step->stage == STAGE_RUNNING && is_slice_due(step, now))
@@ -539,7 +539,7 @@ long_step_claim(struct serve *serve, const struct now *now, const struct mail *m
 	if (!step_queue_is_owner(serve, mail))
 		return NULL;
 	CHECK(step->stage == STAGE_SENT);
-	cancel_if_outdated(step, now);
+	cancel_if_outdated(step);
 	if (must_restart(step) || request->index != step->request.index) {
 		restart(step, now);
 		return NULL;
