@@ -57,6 +57,7 @@ struct cli {
 	const char *config;   /* doctor */
 	bool wait;            /* status */
 	const char *keep;     /* recover */
+	bool force;           /* stop, cluster stop */
 	bool accept_loss;     /* recover */
 	bool follow;          /* events */
 	uint64_t limit;       /* keys */

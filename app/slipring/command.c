@@ -128,9 +128,10 @@ const struct command commands[] = {
 	{ "resume", command_resume, 0, 0, WAY_CONTROL, "", "", "Resume a node's paused resyncs", "" },
 	{ "undrain", command_undrain, 0, 0, WAY_CONTROL, "", "", "Let a drained node own keys again", "" },
 	{ "probe", command_probe, 1, 1, WAY_CONTROL, "", "NODE", "Make a node ping another node now", "" },
-	{ "cluster", command_cluster, 1, 1, WAY_CONTROL, "", "stop", "Stop all nodes of a cluster, and keep its data",
-	  "It needs persistence on all nodes. The cluster agrees to stop serving, and then each node\n"
-	  "saves its data and exits with status 0. The command returns when the cluster has agreed.\n"
+	{ "cluster", command_cluster, 1, 1, WAY_CONTROL, "+", "stop", "Stop all nodes of a cluster, and keep its data",
+	  "It needs persistence on all nodes. Each node saves its data, the cluster agrees to stop serving,\n"
+	  "and the nodes add their last writes and exit. The command returns when the cluster has agreed.\n"
+	  "If a node cannot save, the exit status is 4, and nothing stops unless you give --force.\n"
 	  "Start the nodes as usual: the keys are served again as soon as a majority runs.\n"
 	  "A witness keeps running." },
 	{ "recover", command_recover, 0, 0, WAY_CONTROL, "46", "", "Explain or end the wait for a disk or a choice",
@@ -158,10 +159,11 @@ const struct command commands[] = {
 	  "change at once. Other changed settings are listed and need a restart. If a file has an\n"
 	  "error, nothing changes and the exit status is 4. It is also 4 if a setting that restricts\n"
 	  "access, such as a first password, needs a restart." },
-	{ "stop", command_stop, 0, 0, WAY_NOBODY, "HtU", "", "Stop a node of this machine, and wait for its end",
+	{ "stop", command_stop, 0, 0, WAY_NOBODY, "HtU+", "", "Stop a node of this machine, and wait for its end",
 	  "Sends SIGTERM to the node's process, so run it as the node's user or as root. The node hands\n"
-	  "over or saves its keys as its settings say, and its log shows whether that succeeded. There is\n"
-	  "no time limit unless you give --timeout; exit status 1 then means that the node still runs.\n"
+	  "over or saves its keys as its settings say. If it cannot save them, the exit status is 4, and it\n"
+	  "goes on running unless you give --force. There is no time limit unless you give --timeout;\n"
+	  "exit status 1 then means that the node still runs.\n"
 	  "`slipring cluster stop` stops all nodes of a cluster." },
 	{ "bench", command_bench, 0, 0, WAY_NODE, "qdnvbgozPNeDIlS", "", "Measure latency and throughput from here",
 	  "Stores --keys values, then runs three measurements: a closed loop with one operation at a\n"

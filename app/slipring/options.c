@@ -86,6 +86,7 @@ static const struct option_spec specs[] = {
 	{ 'y', 'y', "yes", NULL, "make the changes instead of only showing them" },
 	{ '3', 'R', "rollback", NULL, "keep what precedes the damage, although old values then return" },
 	{ '4', 'L', "accept-loss", NULL, "stop waiting for missing disks: roll dormant slots back, or empty them" },
+	{ '+', 'F', "force", NULL, "stop even if the data cannot be saved" },
 	{ '6', 'P', "keep", "HISTORY", "keep this history of the cluster; other nodes set their data aside" },
 	{ 'G', 'c', "config", "FILE", "the node's configuration; default: the running node's, else the installed one" },
 };
@@ -336,6 +337,7 @@ take_control(struct cli *cli, int letter, const char *text)
 	case '2': return cli->wait = true;
 	case '3': return cli->rollback = true;
 	case '4': return cli->accept_loss = true;
+	case '+': return cli->force = true;
 	case '6': cli->keep = text; return true;
 	case 'L': return cli->follow = true;
 	case 'G': cli->config = text; return true;

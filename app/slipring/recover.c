@@ -5,6 +5,7 @@
 
 #include "clock.h"
 #include "control.h"
+#include "last_save.h"
 
 enum {
 	OUTCOME_MS = 35000, /* a node drops an order that has had no effect for 30 s */
@@ -99,6 +100,20 @@ report_stop(const struct cli *cli, long long epoch, json_t *unreached)
 		printf("%s does not answer. If it is running, stop it there.\n", json_string_value(name));
 }
 
+/* A log has all writes already, so only snapshots depend on a release that can prepare. */
+static int
+prepare_nodes(struct cli *cli, const json_t *disks)
+{
+	const char *mode = json_text(disks, "mode");
+	bool is_unknown = false;
+	const int code = cli->force || strcmp(mode, "off") == 0 ? EXIT_OK : last_save_prepare(cli, true, &is_unknown);
+
+	if (code != EXIT_OK || !is_unknown || strcmp(mode, "snapshot") != 0)
+		return code;
+	return cli_fail(cli, EXIT_REFUSED, "a node has an earlier release, which cannot say whether it can save its "
+	    "data. Check that all disks have room, and use --force");
+}
+
 int
 command_cluster(struct cli *cli, int argc, char **argv)
 {
@@ -113,8 +128,9 @@ command_cluster(struct cli *cli, int argc, char **argv)
 		return code;
 	/* Taken before the order, because afterwards the nodes that have obeyed are silent too. */
 	unreached = list_unreached(status.json);
+	code = prepare_nodes(cli, disks_of(&status));
 	control_free(&status);
-	if ((code = order_and_wait(cli, "/cluster/stop", NULL, has_stopped, &status)) == EXIT_OK) {
+	if (code == EXIT_OK && (code = order_and_wait(cli, "/cluster/stop", NULL, has_stopped, &status)) == EXIT_OK) {
 		report_stop(cli, number_of(status.json, "epoch"), unreached);
 		control_free(&status);
 	}

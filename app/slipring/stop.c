@@ -1,5 +1,5 @@
 /*
- * slipring stop: sends SIGTERM to a node of this machine, and waits until its process has ended.
+ * slipring stop: has a node of this machine save its data, sends it SIGTERM, and waits until its process has ended.
  *
  * The kernel says which process listens on the control socket, so this needs no pid file and works with every release.
  */
@@ -13,6 +13,7 @@
 
 #include "clock.h"
 #include "control.h"
+#include "last_save.h"
 #include "machine/sysfs.h"
 
 enum { POLL_US = 20000, PROGRESS_MS = 5000 };
@@ -77,6 +78,54 @@ wait_for_end(const struct cli *cli, pid_t pid)
 	return EXIT_OK;
 }
 
+static int
+signal_node(const struct cli *cli, pid_t pid, int number)
+{
+	return kill(pid, number) == 0 ? EXIT_OK : cli_fail(cli, EXIT_REFUSED, "cannot signal process %d: %s; run this "
+	    "as the node's user or as root", (int)pid, strerror(errno));
+}
+
+/* A forced stop must also end a node that does not answer. */
+static int
+prepare_stop(struct cli *cli, pid_t pid, int *directory)
+{
+	struct complaint ignored = { .hold = true };
+	bool is_unprepared; /* then only the directory tells */
+	int code;
+
+	if (cli->force) {
+		cli->complaint = &ignored;
+		last_save_find(cli, pid, directory);
+		cli->complaint = NULL;
+		return EXIT_OK;
+	}
+	code = last_save_find(cli, pid, directory);
+	if (code == EXIT_OK && *directory >= 0)
+		code = last_save_prepare(cli, false, &is_unprepared);
+	if (code == EXIT_UNREACHABLE)
+		cli_warn("nothing was stopped; --force also signals a node that does not answer");
+	return code;
+}
+
+static int
+stop_node(struct cli *cli, pid_t pid)
+{
+	int directory = -1, code = signal_node(cli, pid, 0);
+
+	if (code == EXIT_OK)
+		code = prepare_stop(cli, pid, &directory);
+	if (code == EXIT_OK)
+		code = signal_node(cli, pid, SIGTERM);
+	if (code == EXIT_OK)
+		code = wait_for_end(cli, pid);
+	if (code == EXIT_OK && directory >= 0 && !last_save_is_whole(directory))
+		code = cli_fail(cli, EXIT_REFUSED, "process %d has stopped without saving its latest data. Its log has "
+		    "the cause", (int)pid);
+	if (directory >= 0)
+		close(directory);
+	return code;
+}
+
 int
 command_stop(struct cli *cli, int argc, char **argv)
 {
@@ -100,10 +149,7 @@ command_stop(struct cli *cli, int argc, char **argv)
 	if (pid == 0)
 		return cli_fail(cli, EXIT_REFUSED, "%s: the node runs in another container; stop that container",
 		    place);
-	if (kill(pid, SIGTERM) != 0)
-		return cli_fail(cli, EXIT_REFUSED, "cannot signal process %d: %s; run this as the node's user or as "
-		    "root", (int)pid, strerror(errno));
-	code = wait_for_end(cli, pid);
+	code = stop_node(cli, pid);
 	if (code == EXIT_OK && cli->json)
 		json_print(json_pack("{s:b, s:i}", "stopped", true, "pid", (int)pid));
 	else if (code == EXIT_OK)

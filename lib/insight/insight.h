@@ -32,7 +32,11 @@ enum live_setting {
 enum pause_mode { PAUSE_NONE, PAUSE_WRITES, PAUSE_ALL, PAUSE_MODES };
 
 /* What an OP_INSIGHT asks for in its `client_flags`, besides an enum hot_list. The number travels between nodes. */
-enum { INSIGHT_SLOW_LOG = 16, INSIGHT_NODE_STATS, INSIGHT_WORKER_PLACES, INSIGHT_WORKER_LOADS, INSIGHT_TOPIC_END };
+enum {
+	INSIGHT_SLOW_LOG = 16, INSIGHT_NODE_STATS, INSIGHT_WORKER_PLACES, INSIGHT_WORKER_LOADS, INSIGHT_STATS_END,
+	INSIGHT_PREPARE_STOP = INSIGHT_STATS_END, /* from feature level 11 on */
+	INSIGHT_TOPIC_END,
+};
 /* Likewise, what an OP_CLIENTS does. */
 enum clients_action { CLIENTS_LIST_REDIS = 0, CLIENTS_LIST = 1, CLIENTS_KILL = 2, CLIENTS_UNBLOCK = 3 };
 

@@ -238,6 +238,7 @@ on_published(struct recorder *recorder)
 	state->saved_ms = recorder->writer.manifest.saved_ms;
 	recorder->has_lost_files = false;
 	state->checkpoints++;
+	state->open_ticket = 0;
 	recorder->wakes_core = recorder->config.slots != NULL;
 	state->failed = state->checkpointing = state->checkpoint_failed = false;
 	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].done, checkpoint->ticket);
@@ -284,6 +285,30 @@ checkpoint_await_end(struct recorder *recorder)
 	return true;
 }
 
+/* Whether a snapshot that has all items should wait for the stop. That must hold up neither writes nor a SAVE. */
+static bool
+stays_open(const struct recorder *recorder)
+{
+	const struct persistence_state *state = recorder->config.state;
+
+	return !persistence_logs_changes(state) && !recorder->stopping && state->stop_ticket != 0 &&
+	    state->stop_ticket == recorder->checkpoint.ticket && recorder->now.mono_ns < state->stop_until_ns &&
+	    !checkpoint_is_asked_for(recorder) && !checkpoint_is_behind(recorder);
+}
+
+/* Some file systems report a lack of space only at the sync. */
+static bool
+leave_open(struct recorder *recorder)
+{
+	if (recorder->config.state->open_ticket != 0)
+		return true;
+	if (log_writer_sync(&recorder->writer, &recorder->error) != STATUS_OK)
+		return false;
+	recorder_on_all_synced(recorder);
+	recorder->config.state->open_ticket = recorder->checkpoint.ticket;
+	return true;
+}
+
 bool
 checkpoint_continue(struct recorder *recorder)
 {
@@ -303,7 +328,7 @@ checkpoint_continue(struct recorder *recorder)
 		if (!shard->away && !is_disk_busy)
 			recorder_send_job(recorder, w);
 	}
-	return !is_complete || publish(recorder);
+	return !is_complete || (stays_open(recorder) ? leave_open(recorder) : publish(recorder));
 }
 
 void
@@ -320,6 +345,7 @@ checkpoint_abandon(struct recorder *recorder)
 	    now_earlier(recorder->retry_pause_ns ? 2 * recorder->retry_pause_ns : RETRY_MIN_NS, RETRY_MAX_NS);
 	recorder->retry_ns = recorder->now.mono_ns + recorder->retry_pause_ns;
 	recorder->has_ended = recorder->stopping;
+	state->open_ticket = 0;
 	state->checkpointing = false;
 	state->checkpoint_failed = true;
 	recorder_answer(recorder, &state->tickets[PERSISTENCE_CHECKPOINT].refused, recorder->checkpoint.ticket);

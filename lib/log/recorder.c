@@ -687,14 +687,17 @@ recorder_on_mail(struct recorder *recorder, const struct mail *mail)
 void
 recorder_stop(struct recorder *recorder)
 {
+	const bool is_open = recorder->config.state->open_ticket != 0;
+
+	CHECK(!is_open || (recorder->phase == RECORDER_WALKING && !recorder_is_any_away(recorder)));
 	for (uint32_t w = 0; w < recorder->worker_count; w++)
 		recorder->shards[w].away = recorder->shards[w].has_page = false;
-	if (!recorder->writer.attached)
+	if (!recorder->writer.attached && !is_open)
 		log_writer_detach(&recorder->writer);
 	reload_end(recorder);
-	if (recorder->phase != RECORDER_PUBLISHING)
+	if (recorder->phase != RECORDER_PUBLISHING && !is_open)
 		recorder->phase = RECORDER_IDLE;
-	recorder->config.state->checkpointing = recorder->phase == RECORDER_PUBLISHING;
+	recorder->config.state->checkpointing = recorder->phase != RECORDER_IDLE;
 	recorder->sending = 0;
 	recorder->check_ns = 0;
 	recorder->stopping = true;
@@ -725,10 +728,6 @@ take_over_snapshot(struct recorder *recorder, struct error *error)
 {
 	struct log_manifest manifest = recorder->writer.manifest;
 
-	if (recorder->config.snapshot_ns == 0) {
-		manifest.first = (struct log_place){ 0 };
-		manifest.last_segment = 0;
-	}
 	manifest.flags &= LOG_LACKS_BASES;
 	recorder_release_workers(recorder);
 	return log_writer_set_manifest(&recorder->writer, &manifest, error);

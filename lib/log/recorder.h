@@ -20,6 +20,7 @@
  *           +--- due, detached ---> MEETING --- all workers --+
  *                                               have answered
  *
+ *   The snapshot that prepares a stop stays in WALKING until that stop (proto/persistence.h).
  *   Changes go on in PUBLISHING. A detached log skips it, and waits for its manifest.
  *   While nothing is logged, workers commit by themselves. MEETING proves that they have stopped doing so.
  * Disk errors: a snapshot is abandoned. In the other modes writes are refused (persistence_state.failed), and the
@@ -162,8 +163,7 @@ struct recorder {
 
 /*
  * Takes over the log that has been loaded into the store: `manifest` and `end` are the reader's. Call it before any
- * worker runs. In mode snapshot without an interval, it retires the snapshot, so that a crash cannot bring back the
- * state of an earlier run. Returns NULL with *error.
+ * worker runs. A snapshot stays until a newer one is whole. Returns NULL with *error.
  */
 struct recorder *recorder_create(const struct recorder_config *config, struct log_disk *disk,
     const struct log_manifest *manifest, struct log_place end, struct now now, struct error *error) MUST_USE;

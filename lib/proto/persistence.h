@@ -5,7 +5,9 @@
  *   raises `done` or `refused` to that ticket when it has finished work that it began afterwards.
  * Durable writes: a worker raises its entry of `durable` to the number of such a write before it submits the write.
  *   The recorder then syncs at once, and commits the write only when it is synced.
- * Threads: workers write `asked` and `durable`, and the recorder all the rest. Any thread reads. Memory: the node's.
+ * Preparing a stop: a worker asks for a checkpoint, and names it in `stop_ticket`. If that is a snapshot, the recorder
+ *   leaves it open until `stop_until_ns`, so that the stop only has to add the latest writes.
+ * Threads: workers write `asked`, `durable` and those two, and the recorder all the rest. Any thread reads. Memory: the node's.
  */
 #ifndef PROTO_PERSISTENCE_H
 #define PROTO_PERSISTENCE_H
@@ -38,6 +40,8 @@ struct persistence_state {
 	_Atomic uint64_t beats;     /* rises while the recorder runs and its syncs end */
 	struct persistence_tickets tickets[PERSISTENCE_TASKS];
 	_Atomic uint64_t durable[WORKER_MAX]; /* each worker's last write that must be synced before its commit */
+	_Atomic uint64_t stop_ticket, stop_until_ns;
+	_Atomic uint64_t open_ticket;         /* of the snapshot that has all items and is left open; or 0 */
 	/* figures */
 	atomic_bool checkpointing, checkpoint_failed; /* one is running; the last one has failed */
 	_Atomic uint64_t saved_ms;                    /* date of the last checkpoint; 0: there was none */

@@ -24,5 +24,7 @@ log_wait_is_wanted(const struct request *request)
 /* If so, sets the response's status. */
 bool log_wait_is_over(const struct serve *serve, const struct now *now, const struct request *request,
     struct response *response);
+/* Begins the save for a stop, unless it has begun. Returns "saving", "ready" or "failed". */
+const char *log_wait_prepare_stop(struct serve *serve, const struct now *now) ON_WORKER;
 
 #endif

@@ -377,6 +377,7 @@ inquire(void *context, const struct http_request *request, struct http_reply *re
 	static const struct inquiry_kind *const kinds[ROUTE_COUNT] = {
 		[ROUTE_HOT] = &inquiry_hot, [ROUTE_SLOW] = &inquiry_slow, [ROUTE_CLIENTS] = &inquiry_clients,
 		[ROUTE_CLIENTS_KILL] = &inquiry_kill, [ROUTE_CLUSTER_STATS] = &inquiry_stats,
+		[ROUTE_PREPARE_STOP] = &inquiry_save,
 	};
 	struct api *api = context;
 
@@ -443,6 +444,7 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_SLOW] = inquire,
 	[ROUTE_CLIENTS] = inquire,
 	[ROUTE_CLIENTS_KILL] = inquire,
+	[ROUTE_PREPARE_STOP] = inquire,
 	[ROUTE_PROGRESS] = post_progress,
 };
 

@@ -135,7 +135,8 @@ finish_inquiry(struct inquiry *inquiry)
 {
 	const struct http_request *request = inquiry->request;
 
-	inquiry->kind->end(&inquiry->findings);
+	if (inquiry->kind->end)
+		inquiry->kind->end(&inquiry->findings);
 	json_object_set_new(inquiry->findings.object, "absent", list_absent(inquiry));
 	inquiry->reply->json = json_incref(inquiry->findings.object);
 	free_inquiry(inquiry);

@@ -1,6 +1,6 @@
 /*
- * inquiry.h - asks every node about its counters, hot keys, slow commands or clients, and merges the answers; private
- *   to the control plane.
+ * inquiry.h - asks every node about its counters, hot keys, slow commands, clients or last save, and merges the
+ *   answers; private to the control plane.
  *
  * How: in rounds of one page from each node and topic. A node that is dead, silent or of an older release is listed in
  *   `absent`, and the reply has what the others know. This node answers even without a majority.
@@ -36,10 +36,10 @@ struct inquiry_kind {
 	    struct http_reply *reply);
 	/* Returns false if the page is malformed. */
 	bool (*take)(struct findings *findings, const char *node, uint32_t topic, struct view page);
-	void (*end)(struct findings *findings);
+	void (*end)(struct findings *findings); /* may be NULL */
 };
 
-extern const struct inquiry_kind inquiry_hot, inquiry_slow, inquiry_clients, inquiry_kill, inquiry_stats;
+extern const struct inquiry_kind inquiry_hot, inquiry_slow, inquiry_clients, inquiry_kill, inquiry_stats, inquiry_save;
 
 void inquiry_start(const struct inquiry_kind *kind, struct api_view *view, struct cache *cache,
     const struct http_request *request, struct http_reply *reply);

@@ -77,12 +77,6 @@ take_lines(struct findings *findings, const char *name, uint32_t topic, struct v
 	return true;
 }
 
-static void
-end_stats(struct findings *findings)
-{
-	(void)findings;
-}
-
 const struct inquiry_kind inquiry_stats = {
-	OP_INSIGHT, INSIGHT_NODE_STATS, INSIGHT_TOPIC_END - INSIGHT_NODE_STATS, 1, 1, begin_stats, take_lines, end_stats
+	OP_INSIGHT, INSIGHT_NODE_STATS, INSIGHT_STATS_END - INSIGHT_NODE_STATS, 1, 1, begin_stats, take_lines, NULL
 };

@@ -1,5 +1,6 @@
 #include "serve/insight/report.h"
 
+#include "serve/log_wait.h"
 #include "serve/stats.h"
 
 _Static_assert((int)HOT_REPORT_SIZE <= (int)KEYS_WIDE_MAX && (int)RECORD_SIZE <= (int)KEYS_WIDE_MAX, "they fit a page");
@@ -46,6 +47,8 @@ report_execute(struct serve *serve, const struct now *now, const struct request 
 	out = writer_of(page, KEYS_WIDE_MAX);
 	if (request->client_flags == INSIGHT_SLOW_LOG)
 		write_slow_log(serve->insight->slow_log, &out);
+	else if (request->client_flags == INSIGHT_PREPARE_STOP)
+		writer_text(&out, log_wait_prepare_stop(serve, now));
 	else if (request->client_flags > INSIGHT_SLOW_LOG)
 		stats_report(serve, now, request->client_flags, &out);
 	else

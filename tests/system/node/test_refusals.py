@@ -146,7 +146,7 @@ def test_a_full_cache_names_the_setting_in_every_protocol(machine):
             for i in range(100000):
                 client.set(f"{size}:{i}", bytes(size))
     text = b"set secret 0 0 %d noreply\r\n%s\r\nmn\r\n"
-    with refused(node, "set of client", "no room even after evicting", "the setting memory", times=5):
+    with refused(node, "set of client", "memory and eviction", "the setting memory", times=5):
         send(machine, text % (1000, bytes(1000)))
         send(machine, text % (500000, bytes(500000)))
         send(machine, binary(1, b"secret", bytes(1000), bytes(8)))

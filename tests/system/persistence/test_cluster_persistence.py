@@ -277,6 +277,47 @@ def a_node_with_a_full_disk_leaves_its_slots_to_the_others(cluster: Cluster) -> 
         assert cluster.ask("DBSIZE") == 20 and cluster.losses() == (0, 0)
 
 
+def a_node_that_cannot_save_keeps_the_cluster_running(cluster: Cluster) -> None:
+    cluster.settings.update({"persistence.mode": "snapshot", "cluster.replication-factor": 1})
+    with mounted(cluster.machine, "-t", "tmpfs", "-o", "size=40M", "tmpfs") as folder:
+        options = ("--state-dir", folder, "--cluster.key-file", f"{cluster.machine.dir}/cluster.key")
+        cluster.start(1, 2)
+        cluster.start(3, options=options)
+        cluster.settle()
+        for i in range(150):
+            cluster.ask("SET", f"large{i}", bytes(200_000))
+        fill_volume(folder)
+        result = cluster.cli("cluster", "stop")
+        assert result.returncode == 4 and "n3 cannot save" in result.stderr, result
+        cluster.ask("MSET", *(word for item in ITEMS.items() for word in item))
+        os.unlink(f"{folder}/other")
+        cluster.stop()
+        cluster.start(1, 2)
+        cluster.start(3, options=options)
+        cluster.check_items()
+        assert cluster.ask("DBSIZE") == len(ITEMS) + 150 and cluster.losses() == (0, 0)
+
+
+def an_old_snapshot_serves_only_if_no_copy_is_newer(cluster: Cluster) -> None:
+    cluster.settings["persistence.mode"] = "snapshot"
+    cluster.found()
+    cluster.ask("SET", "value", "old")
+    cluster.stop()
+    cluster.start(*ALL)
+    cluster.settle()
+    cluster.ask("SET", "value", "new")
+    cluster.nodes[1].kill()
+    cluster.start(1)
+    cluster.settle()
+    assert cluster.cli("get", "--local", "value").stdout == "new" and cluster.losses() == (0, 0)
+    cluster.ask("SAVE", node=2)
+    cluster.kill()
+    cluster.start(*ALL)
+    cluster.settle()
+    cluster.check_items()
+    assert [cluster.cli("get", "--local", "value", node=n).stdout for n in ALL] == ["new"] * 3
+
+
 def a_rolling_restart_turns_persistence_on(cluster: Cluster) -> None:
     cluster.settings["persistence.mode"] = "off"
     cluster.found()
@@ -322,6 +363,8 @@ def the_files_of_format_2_are_shown_and_loaded(cluster: Cluster) -> None:
 SCENARIOS: dict[str, Callable[[Cluster], None]] = {
     "stop-without-replicas": partial(a_stopped_cluster_starts_warm_in_each_mode, factor=1),
     "stop-with-replicas": partial(a_stopped_cluster_starts_warm_in_each_mode, factor=3),
+    "stop-with-full-disk": a_node_that_cannot_save_keeps_the_cluster_running,
+    "old-snapshot": an_old_snapshot_serves_only_if_no_copy_is_newer,
     "rolling-restart": a_rolling_restart_turns_persistence_on,
     "power-loss": a_power_loss_is_a_rollback_that_may_empty_the_slots,
     "missing-disk": slots_wait_for_a_missing_disk_until_the_loss_is_accepted,

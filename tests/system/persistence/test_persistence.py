@@ -415,8 +415,40 @@ def test_a_stop_that_cannot_save_says_so(machine):
             client.save()
         assert client.set("still", "accepted")
         client.close()
-        stop(node, 6)
+        for _ in range(2):
+            result = machine.cli("stop")
+            assert result.returncode == 4 and "n1 cannot save" in result.stderr and client.dbsize() == 1001
+        result = machine.cli("stop", "--force")
+        assert result.returncode == 4 and "stopped without saving" in result.stderr and node.process.wait(60) == 6
         assert "without having saved" in node.log()
+
+
+@pytest.mark.parametrize("options", [(), ("--workers=2", "--float-lcores", "--writers=all")], ids=" ".join)
+def test_a_prepared_stop_adds_the_latest_writes_and_needs_no_room_for_a_second_snapshot(machine, options):
+    def state():
+        command = ["curl", "-sXPOST", "--unix-socket", f"{machine.dir}/n1.sock", "http://localhost/v1/prepare-stop"]
+        return json.loads(subprocess.check_output(command))["nodes"][0]["state"]
+
+    with mounted(machine, "-t", "tmpfs", "-o", "size=24M", "tmpfs") as folder:
+        node, client = start(machine, "snapshot", "--state-dir", folder, *options)
+        fill(client, 7000, bytes(2000))
+        wait_for(lambda: state() == "ready", 60, "the save")
+        assert client.set("later", 1) and client.delete("key7") and client.rpush("list", 1, 2)
+        assert machine.cli("stop").returncode == 0 and node.process.poll() == 0
+        node, client = start(machine, "snapshot", "--state-dir", folder, *options)
+        assert client.dbsize() == 7001 and client.mget("later", "key7") == [b"1", None] and client.llen("list") == 2
+        assert "did not stop cleanly" not in node.log()
+
+
+def test_a_snapshot_stays_until_a_newer_one_is_whole(machine):
+    node, client = start(machine, "snapshot")
+    fill(client, 100)
+    assert client.save()
+    stop(node)
+    for _ in range(2):
+        node, client = start(machine, "snapshot")
+        assert client.dbsize() == 100 and client.set("unsaved", 1)
+        node.kill()
 
 
 @pytest.mark.parametrize("mode", ["batch", "always"])
