@@ -85,18 +85,19 @@ struct cli {
 	uint32_t window;      /* operations in flight */
 	uint32_t interval_ms;
 	bool once;
-	bool overwrite;       /* restore, migrate */
+	bool overwrite;       /* import, restore, migrate */
+	bool wants_all_new;   /* import has set `add` by itself, and fails if that has left a key out */
 	struct cli_input input;
 	/* the commands of migrate/migrate.h */
 	const char *node_url;
-	bool rdb, dry_run, skip_unsupported, mirror, finish, verify, insecure;
+	bool rdb, dry_run, skip_unsupported, mirror, finish, verify, insecure, own_keys;
 	const char *sni, *sentinel_master;
 	bool has_one_database; /* migrate keeps to `database` */
 	uint32_t rdb_version; /* 0: the oldest that has the data */
 	uint32_t database;    /* keys, export, migrate */
 	bool lacks_native;    /* a transfer cannot reach the native port, so `cache` stays NULL */
 	bool was_denied;      /* a request has failed for lack of rights, so a repetition would fail too */
-	bool node_knows_databases; /* its control plane has said so */
+	uint8_t node_level;   /* the feature level that its control plane has named; 0: it was not asked */
 	/* nic */
 	const char *profile, *spare;
 	uint32_t workers;

@@ -33,7 +33,7 @@ const struct command commands[] = {
 	  "For each key found: the key, a space, the length of the value, a newline, the\n"
 	  "value's bytes and a newline. Keys not found are named on standard error, and the\n"
 	  "exit status is then 1." },
-	{ "import", command_import, 1, 1, WAY_NODE, "fwaUkAEY@%0!", "FILE|-",
+	{ "import", command_import, 1, 1, WAY_NODE, "fwa5UkAEY@%0!", "FILE|-",
 	  "Store many keys from JSON lines, or from Redis' dump.rdb",
 	  "An RDB file of Redis or Valkey goes to the node's Redis port; a password for that comes from\n"
 	  "--node or $SLIPRING_PASSWORD. A regular file is checked first, so nothing is stored if it is\n"
@@ -42,17 +42,19 @@ const struct command commands[] = {
 	  "ttl_ms, expires_at_ms and database, as `slipring export` writes them. Expired lines are\n"
 	  "skipped. Up to --window writes are in flight at once. Keys over 250 bytes, and those outside\n"
 	  "database 0, go through the node's control plane.\n"
-	  "With --add, existing keys are not changed. The import stops at the first line that cannot\n"
-	  "be read or stored, and prints the --from value to resume with: all earlier lines were stored.\n\n"
+	  "The import stops at the first line that cannot be read or stored, and prints the --from value\n"
+	  "to resume with: all earlier lines were stored.\n\n"
+	  "Existing keys keep their values, unless you give --overwrite. The command then fails, unless you\n"
+	  "give --add. It also fails if a node has evicted keys or restarted meanwhile.\n\n"
 	  "  slipring export keys | slipring -H n2 import -" },
-	{ "export", command_export, 1, 1, WAY_NODE, "fx7UkAEY@%8", "KEYFILE|-",
+	{ "export", command_export, 1, 1, WAY_NODE, "fx7UkAEY@%8*", "KEYFILE|-",
 	  "Print many keys as JSON lines, or save all as an RDB file",
 	  "With --rdb, the argument is the file to write, or - for standard output.\n\n"
 	  "KEYFILE has one key per line (hexadecimal with --hex); empty lines are skipped. The output\n"
 	  "is in the order of the keys and includes the remaining TTL and the expiry time.\n"
 	  "Keys not found are named on standard error, and the exit status is then 1. Keys over\n"
 	  "250 bytes, and those outside database 0, go through the node's control plane." },
-	{ "migrate", command_migrate, 1, 1, WAY_NOBODY, "HUkAEY@5=.?!0#&^~", "redis://HOST[:PORT]",
+	{ "migrate", command_migrate, 1, 1, WAY_NOBODY, "HUkAEY@5=.?!0#&^~*", "redis://HOST[:PORT]",
 	  "Copy a running Redis or Valkey, and follow its changes",
 	  "The source may be a Sentinel, or any node of a Redis Cluster. The address may have USER:PASSWORD@\n"
 	  "before the host, and rediss:// for TLS. Passwords can also come from $REDISCLI_AUTH for the\n"
@@ -68,7 +70,7 @@ const struct command commands[] = {
 	  "The target may have any size. Nothing is stored unless the whole archive is intact and the\n"
 	  "target is empty. With --add or --overwrite the target may have keys: --add keeps their values,\n"
 	  "and --overwrite prefers those of the archive. Items that have expired are skipped.\n"
-	  "Exit status 1: the target has evicted or refused items." },
+	  "Exit status 1: the target has evicted or refused items, or may have." },
 	{ "top", command_top, 0, 0, WAY_EITHER, "iO", "", "Watch a node: workers, operations, hits, memory, drops",
 	  "On a terminal it redraws the screen until q or Ctrl-C; elsewhere it prints one table\n"
 	  "after the other. --json prints one object per line. Rates cover the last interval." },

@@ -10,17 +10,25 @@
 
 enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 192, HEADER_SIZE = 48 };
 
+static int
+learn_level(struct cli *cli)
+{
+	struct control_answer answer = { 0 };
+	const int code = cli->node_level != 0 ? EXIT_OK : control_ask(cli, "GET", "/cluster/status", NULL, &answer);
+
+	if (answer.json)
+		cli->node_level = (uint8_t)json_integer_value(json_object_get(answer.json, "node_feature_level"));
+	control_free(&answer);
+	return code;
+}
+
 /* An older release ignores the parameter, and would take the key for one of database 0. */
 static int
 require_databases(struct cli *cli)
 {
-	struct control_answer answer = { 0 };
-	int code = control_ask(cli, "GET", "/cluster/status", NULL, &answer);
+	const int code = learn_level(cli);
 
-	cli->node_knows_databases = code == EXIT_OK &&
-	    json_integer_value(json_object_get(answer.json, "node_feature_level")) >= FEATURE_DATABASES;
-	control_free(&answer);
-	if (code != EXIT_OK || cli->node_knows_databases)
+	if (code != EXIT_OK || cli->node_level >= FEATURE_DATABASES)
 		return code;
 	return cli_fail(cli, EXIT_REFUSED, "the node's release has only database 0; upgrade it");
 }
@@ -42,7 +50,7 @@ begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was
 		return code;
 	snprintf(number, sizeof number, "%u", database);
 	CHECK(control_query(path, PATH_SIZE, "database", number, strlen(number)));
-	return cli->node_knows_databases ? EXIT_OK : require_databases(cli);
+	return require_databases(cli);
 }
 
 static void
@@ -101,7 +109,7 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		snprintf(why, EXPLAIN_SIZE, "%.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && record->database != 0)
 		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
-		    cli->node_knows_databases ? "" : " needs the control plane (--control SOCKET|URL)",
+		    cli->node_level >= FEATURE_DATABASES ? "" : " needs the control plane (--control SOCKET|URL)",
 		    cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && record_is_dated_hash(record))
 		snprintf(why, EXPLAIN_SIZE, "a hash with fields that expire needs the control plane (--control "
@@ -250,7 +258,7 @@ judge_item(struct cli *cli, const json_t *item, bool writes, struct record *reco
 {
 	if (strcmp(json_text(item, "status"), "ok") == 0)
 		return writes ? EXIT_OK : take_item(cli, item, record);
-	return !writes && strcmp(json_text(item, "status"), "not_found") == 0 ? EXIT_NO : EXIT_REFUSED;
+	return strcmp(json_text(item, "status"), writes ? "not_stored" : "not_found") == 0 ? EXIT_NO : EXIT_REFUSED;
 }
 
 static void
@@ -264,7 +272,8 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 
 	CHECK(count >= 1 && count <= DETOUR_BATCH_MAX);
 	/* An earlier release ignores `brief`, and its answer has the same fields among others. */
-	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true&brief=true", writes ? "put" : "get");
+	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true&brief=true%s", writes ? "put" : "get",
+	    writes && cli->add ? "&add=true" : "");
 	if (!writes)
 		add_read_level(cli, path);
 	for (uint32_t i = 0; i < count; i++) {
@@ -272,6 +281,9 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 		json_array_append_new(items, item_of(records[i], writes));
 	}
 	code = begin_request(cli, records[0]->database, path, &was_held);
+	/* It would ignore `add` too, and replace values. The caller then stores the records one by one. */
+	if (code == EXIT_OK && writes && cli->add && (learn_level(cli) != EXIT_OK || cli->node_level < FEATURE_RELEASE_0_5))
+		code = EXIT_REFUSED;
 	if (code == EXIT_OK)
 		code = control_ask(cli, "POST", path, json_pack("{s:O}", "items", items), &answer);
 	for (uint32_t i = 0; i < count; i++)

@@ -54,7 +54,7 @@ struct detour_upload {
 };
 int detour_upload(struct cli *cli, const struct record *record, struct detour_upload *upload, char why[EXPLAIN_SIZE]);
 
-/* These set codes[i] to EXIT_OK, to EXIT_NO if a key that is read is missing, or else to EXIT_REFUSED. */
+/* These set codes[i] to EXIT_OK, to EXIT_NO as for one record, or else to EXIT_REFUSED. */
 void detour_get_batch(struct cli *cli, struct record *const *records, uint32_t count, int *codes);
 void detour_set_batch(struct cli *cli, struct record *const *records, uint32_t count, int *codes);
 

@@ -4,14 +4,17 @@
  */
 #include <string.h>
 
+#include "control.h"
 #include "migrate/migrate.h"
 #include "put.h"
+#include "watch.h"
 
 struct import {
 	struct cli *cli;
 	struct lines lines;
 	struct progress progress;
 	struct put put;
+	struct watch_totals before; /* the first record */
 	bool any; /* a line was a record */
 };
 
@@ -22,6 +25,19 @@ parse(const struct lines *lines, struct record *record, char problem[PROBLEM_SIZ
 	size_t mark = lines->len >= 3 && memcmp(lines->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 
 	return record_parse(lines->text + mark, lines->len - mark, record, problem);
+}
+
+/* A failure only makes them partial. If the node is out of reach, the records say so. */
+static void
+take_totals(struct cli *cli, struct watch_totals *totals)
+{
+	struct complaint ignored = { .hold = true }, *complaint = cli->complaint;
+
+	cli->complaint = &ignored;
+	*totals = (struct watch_totals){ .is_partial = true };
+	if (cli->cache || cli->control || control_open_beside_cache(cli) == EXIT_OK)
+		watch_take_totals(cli, totals);
+	cli->complaint = complaint;
 }
 
 /* Parses the line read into a free entry and sends it. */
@@ -39,6 +55,8 @@ take_line(struct import *import)
 		put_fail(&import->put, import->lines.number, EXIT_USAGE, import->any ? problem : text);
 		return;
 	}
+	if (!import->any)
+		take_totals(import->cli, &import->before);
 	import->any = true;
 	put_submit(&import->put, import->lines.number);
 }
@@ -107,18 +125,28 @@ report_failure(const struct import *import)
 static int
 report(const struct import *import)
 {
+	struct watch_totals after = { 0 };
 	json_t *object;
+	int code;
 
 	if (import->put.failed_line)
 		return report_failure(import);
+	if (import->put.stored > 0)
+		take_totals(import->cli, &after);
 	if (import->cli->json) {
 		object = json_object();
 		set_counts(import, object);
-		return json_print(object);
+		json_set_number(object, "evictions", watch_count_evictions(&import->before, &after));
+		json_print(object);
+	} else {
+		put_print_counts(&import->put);
+		putchar('\n');
+		fflush(stdout);
 	}
-	put_print_counts(&import->put);
-	putchar('\n');
-	return EXIT_OK;
+	code = put_judge_skipped(import->cli, import->put.skipped);
+	return import->put.stored > 0 &&
+	    watch_judge_totals(&import->before, &after, import->put.stored - import->put.matched) != EXIT_OK ?
+	    EXIT_NO : code;
 }
 
 int
@@ -127,6 +155,10 @@ command_import(struct cli *cli, int argc, char **argv)
 	struct import *import = cli_alloc(cli, sizeof *import);
 
 	(void)argc;
+	if (cli->add && cli->overwrite)
+		return cli_fail(cli, EXIT_USAGE, "--add and --overwrite exclude each other");
+	cli->wants_all_new = !cli->add && !cli->overwrite;
+	cli->add = !cli->overwrite;
 	if (cli->rdb)
 		return import_rdb(cli, argv[0]);
 	import->cli = cli;

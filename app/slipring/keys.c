@@ -9,6 +9,7 @@ struct output {
 	json_t *absent; /* {"n4": true} */
 	json_t *all;    /* --json: every key */
 	uint64_t count;
+	bool lacks_empty_key;
 	struct record record; /* for its key */
 };
 
@@ -31,6 +32,7 @@ print_key(struct output *output, json_t *entry)
 		json_array_append(output->all, entry);
 	} else if (record->key_len == 0) { /* export would skip its line without a word */
 		fprintf(stderr, "slipring: the empty key exists too; backup and export --rdb save it\n");
+		output->lacks_empty_key = true;
 	} else {
 		print_bytes(output->listing.cli, record->key, record->key_len);
 		putchar('\n');
@@ -73,7 +75,7 @@ static int
 finish_output(const struct cli *cli, struct output *output)
 {
 	json_t *names = json_array(), *value;
-	bool whole = json_object_size(output->absent) == 0;
+	bool whole = json_object_size(output->absent) == 0 && !output->lacks_empty_key;
 	const char *name;
 
 	json_object_foreach(output->absent, name, value) {

@@ -89,7 +89,7 @@ run(struct cli *cli, int argc, char **argv)
 	slipring_close(cli->cache);
 	control_close(cli);
 	cli_free(cli);
-	if (fflush(stdout) != 0 && code == EXIT_OK)
+	if ((fflush(stdout) != 0 || ferror(stdout)) && code == EXIT_OK)
 		code = cli_fail(cli, EXIT_REFUSED, "cannot write the output: %s", strerror(errno));
 	return code;
 }

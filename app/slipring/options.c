@@ -71,6 +71,7 @@ static const struct option_spec specs[] = {
 	{ '8', 'V', "rdb-version", "N", "10, 11, 12, 14 for Redis 7.0, 7.2, 7.4, 8.8; 80 for Valkey 9; default: the oldest" },
 	{ '0', 'n', "dry-run", NULL, "store nothing; list what cannot be stored, and the memory needed" },
 	{ '!', 'S', "skip-unsupported", NULL, "leave out what cannot be stored, instead of stopping" },
+	{ '*', 'W', "own-keys", NULL, "accept that a node shows a restricted user only a part of its keys" },
 	{ '=', 'M', "mirror", NULL, "like --overwrite, and delete the keys that the source lacks" },
 	{ '.', 'F', "finish", NULL, "exit as soon as it is safe to switch" },
 	{ '?', 'v', "verify", NULL, "change nothing, and compare all keys of both sides" },
@@ -296,6 +297,7 @@ take_redis(struct cli *cli, int letter, const char *text)
 	case '%': return cli->rdb = true;
 	case '0': return cli->dry_run = true;
 	case '!': return cli->skip_unsupported = true;
+	case '*': return cli->own_keys = true;
 	case '=': return cli->mirror = true;
 	case '.': return cli->finish = true;
 	case '?': return cli->verify = true;

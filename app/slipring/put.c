@@ -2,13 +2,14 @@
 
 #include <stdlib.h>
 
+#include "base/view.h"
 #include "clock.h"
 
 enum { WINDOW = 256, BYTES_MAX = 16 << 20 /* of values in flight */, POLL_US = 1000000 };
 
 struct put_entry {
 	struct put *put;
-	struct put_entry *next; /* in the list of vacant ones */
+	struct put_entry *next; /* in the list of vacant ones, or of those whose keys exist */
 	struct record record;
 	uint64_t line;
 };
@@ -52,6 +53,58 @@ put_fail(struct put *put, uint64_t line, int code, const char *why)
 	snprintf(put->why, sizeof put->why, "%s", why);
 }
 
+/* Once one key differs, the import fails anyway, so the others are only counted. */
+static void
+note_existing(struct put_entry *entry)
+{
+	struct put *put = entry->put;
+
+	if (put->cli->wants_all_new && put->skipped == 0) {
+		entry->next = put->existing;
+		put->existing = entry;
+	} else {
+		put->skipped++;
+		release_entry(entry);
+	}
+}
+
+static bool
+has_same_value(struct cli *cli, const struct record *record)
+{
+	struct record live = *record;
+	struct slipring_result result;
+	char why[EXPLAIN_SIZE];
+	bool is_same;
+
+	live.value = NULL;
+	if (detour_is_needed(cli, record)) {
+		result.status = detour_get(cli, &live, why) == EXIT_OK ? SLIPRING_OK : SLIPRING_NOT_FOUND;
+		result = (struct slipring_result){ result.status, live.value, live.value_len, .flags = live.flags };
+	} else {
+		slipring_get(cli->cache, record->key, record->key_len, &result);
+	}
+	is_same = result.status == SLIPRING_OK && result.flags == record->flags &&
+	    view_equal(view_of(result.value, (uint32_t)result.value_len),
+	    view_of(record->value, (uint32_t)record->value_len));
+	free(live.value);
+	return is_same;
+}
+
+/* A key that has the record's value is no conflict. An interrupted import leaves such keys behind its last line. */
+static void
+compare_existing(struct put *put)
+{
+	for (struct put_entry *entry; (entry = put->existing) != NULL; release_entry(entry)) {
+		put->existing = entry->next;
+		if (put->skipped == 0 && has_same_value(put->cli, &entry->record)) {
+			put->stored++;
+			put->matched++;
+		} else {
+			put->skipped++;
+		}
+	}
+}
+
 static void
 on_stored(void *context, const struct slipring_result *result)
 {
@@ -62,7 +115,8 @@ on_stored(void *context, const struct slipring_result *result)
 	if (status == SLIPRING_OK) {
 		put->stored++;
 	} else if (status == SLIPRING_NOT_STORED && put->cli->add) {
-		put->skipped++;
+		note_existing(entry);
+		return;
 	} else if ((status == SLIPRING_OUT_OF_MEMORY || status == SLIPRING_TOO_LARGE) && put->skips_refused) {
 		put->refused++;
 	} else {
@@ -82,10 +136,12 @@ store_by_detour(struct put *put, struct put_entry *entry)
 	bool has_no_room;
 	int code = detour_set(put->cli, &entry->record, &has_no_room, why);
 
+	if (code == EXIT_NO) {
+		note_existing(entry);
+		return;
+	}
 	if (code == EXIT_OK)
 		put->stored++;
-	else if (code == EXIT_NO)
-		put->skipped++;
 	else if (has_no_room && put->skips_refused)
 		put->refused++;
 	else
@@ -126,6 +182,8 @@ store_batch(struct put *put)
 		put->stored += codes[i] == EXIT_OK;
 		if (codes[i] == EXIT_OK || is_behind_failure)
 			release_entry(put->batch[i]);
+		else if (codes[i] == EXIT_NO)
+			note_existing(put->batch[i]);
 		else if (apply_date(put, put->batch[i]))
 			store_by_detour(put, put->batch[i]);
 	}
@@ -139,11 +197,10 @@ fits_batch(const struct put *put, const struct record *record)
 	    (put->batch_count == 0 || put->batch[0]->record.database == record->database);
 }
 
-/* A batch has no conditions, so --add goes record by record. */
 static void
 add_to_batch(struct put *put, struct put_entry *entry)
 {
-	if (put->cli->add || !fits_batch(put, &entry->record)) {
+	if (!fits_batch(put, &entry->record)) {
 		store_by_detour(put, entry);
 		return;
 	}
@@ -172,7 +229,7 @@ put_vacant(struct put *put)
 {
 	if (!put->vacant)
 		store_batch(put);
-	while (!put->vacant || put->bytes > BYTES_MAX)
+	for (compare_existing(put); !put->vacant || put->bytes > BYTES_MAX; compare_existing(put))
 		slipring_poll(put->cli->cache, POLL_US);
 	return put->failed_line ? NULL : &put->vacant->record;
 }
@@ -204,6 +261,7 @@ put_flush(struct put *put)
 {
 	store_batch(put);
 	cli_flush(put->cli);
+	compare_existing(put);
 }
 
 void
@@ -218,8 +276,18 @@ void
 put_print_counts(const struct put *put)
 {
 	printf("%llu stored", (unsigned long long)put->stored);
-	if (put->cli->add)
+	if (put->cli->add && (put->skipped > 0 || !put->cli->wants_all_new))
 		printf(", %llu already existed", (unsigned long long)put->skipped);
 	if (put->expired > 0)
 		printf(", %llu had expired", (unsigned long long)put->expired);
+}
+
+int
+put_judge_skipped(const struct cli *cli, uint64_t skipped)
+{
+	if (!cli->wants_all_new || skipped == 0)
+		return EXIT_OK;
+	cli_warn("%llu keys exist already, and have kept their values. Repeat with --overwrite to replace these, or "
+	    "with --add to accept them", (unsigned long long)skipped);
+	return EXIT_NO;
 }

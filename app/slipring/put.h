@@ -13,14 +13,15 @@
 struct put {
 	struct cli *cli;
 	bool skips_refused; /* an item for which the node has no room is counted, and is no failure */
-	uint64_t stored, skipped, expired, refused; /* skipped: existed already, with --add */
+	uint64_t stored, skipped, expired, refused; /* skipped: existed already */
+	uint64_t matched; /* of `stored`: they had that value already */
 	/* the failure with the lowest line */
 	uint64_t failed_line; /* 0: none */
 	int code;
 	enum slipring_status status; /* SLIPRING_OK if the library has not reported the failure */
 	char why[EXPLAIN_SIZE];
 	/* private */
-	struct put_entry *vacant;
+	struct put_entry *vacant, *existing;
 	size_t bytes; /* of values in flight */
 	struct put_entry *batch[DETOUR_BATCH_MAX]; /* of one database; they wait for a detour */
 	uint32_t batch_count;
@@ -40,5 +41,7 @@ void put_fail(struct put *put, uint64_t line, int code, const char *why);
 void put_set_counts(const struct put *put, json_t *object);
 /* Prints them for people, without a newline. */
 void put_print_counts(const struct put *put);
+/* Complains if an import has left keys out that its user has not allowed for, and returns what to exit with. */
+int put_judge_skipped(const struct cli *cli, uint64_t skipped);
 
 #endif

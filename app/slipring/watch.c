@@ -170,6 +170,16 @@ watch_check(struct cli *cli, struct watch *watch, enum watch_change *change)
 /* --- totals ----------------------------------------------------------------------------------- */
 
 static void
+add_stats(struct watch_totals *totals, const json_t *stats)
+{
+	totals->nodes += stats != NULL;
+	totals->items += number_of(stats, "items");
+	totals->stores += number_of(stats, "total_items");
+	totals->evictions += number_of(stats, "evictions");
+	totals->uptime_s += number_of(stats, "uptime_seconds");
+}
+
+static void
 add_figures(const struct cli *cli, const struct slipring_node *node, struct watch_totals *totals)
 {
 	struct cli one = { .options = cli->options };
@@ -178,10 +188,9 @@ add_figures(const struct cli *cli, const struct slipring_node *node, struct watc
 
 	one.options.port = node->port;
 	one.cache = slipring_open(node->host, &one.options);
-	store = one.cache ? stats_object(&one, "store", &status) : NULL;
+	store = one.cache ? stats_object(&one, "", &status) : NULL;
 	totals->is_partial |= !store;
-	totals->items += number_of(store, "items");
-	totals->evictions += number_of(store, "evictions");
+	add_stats(totals, store);
 	json_decref(store);
 	slipring_close(one.cache);
 }
@@ -223,8 +232,7 @@ take_control_totals(struct cli *cli, struct watch_totals *totals)
 
 		totals->is_partial |= !json_object_get(stats, "evictions") &&
 		    strcmp(json_text(node, "status"), "Dead") != 0;
-		totals->items += number_of(stats, "items");
-		totals->evictions += number_of(stats, "evictions");
+		add_stats(totals, stats);
 	}
 	json_decref(answer);
 }
@@ -232,8 +240,39 @@ take_control_totals(struct cli *cli, struct watch_totals *totals)
 void
 watch_take_totals(struct cli *cli, struct watch_totals *totals)
 {
+	const uint64_t asked_ns = clock_ns();
+
 	if (cli->cache)
 		take_native_totals(cli, totals);
 	else
 		take_control_totals(cli, totals);
+	totals->asked_ns = asked_ns;
+	totals->answered_ns = clock_ns();
+}
+
+/* A restart resets a node's figures. The margin allows for rounding, and for the clocks. */
+static bool
+may_have_restarted(const struct watch_totals *before, const struct watch_totals *after, uint64_t stored)
+{
+	const uint64_t passed_s = (after->asked_ns - before->answered_ns) / NS_PER_SEC;
+
+	return after->nodes != before->nodes || after->stores < before->stores + stored ||
+	    after->uptime_s + after->nodes < before->uptime_s + after->nodes * (passed_s - passed_s / 100);
+}
+
+int
+watch_judge_totals(const struct watch_totals *before, const struct watch_totals *after, uint64_t stored)
+{
+	if (watch_count_evictions(before, after) > 0)
+		cli_warn("the target has evicted %llu items meanwhile, replicas included, so keys are missing; give it "
+		    "more memory or more nodes", (unsigned long long)watch_count_evictions(before, after));
+	else if (before->is_partial || after->is_partial)
+		cli_warn("keys may be missing, because a node does not say whether it has evicted any. It must answer, "
+		    "and a user needs the right +info. Then repeat with --add");
+	else if (may_have_restarted(before, after, stored))
+		cli_warn("keys may be missing, because a node has restarted, joined or left meanwhile. Repeat with "
+		    "--add");
+	else
+		return EXIT_OK;
+	return EXIT_NO;
 }

@@ -1,5 +1,5 @@
 /*
- * watch.h - notices what happens to a cluster during a backup or restore: restarts, lost slots and evictions.
+ * watch.h - notices what happens to a cluster during a backup, restore or import: restarts, lost slots and evictions.
  *
  * Purpose: a node that has restarted accepts the cursor of a listing, although its keys are gone or have other
  *   positions. So a walk counts only if no node has restarted between its first and its last page.
@@ -33,10 +33,20 @@ uint64_t watch_count_copies(const struct watch *watch);
 
 /* The sum of all nodes' figures. */
 struct watch_totals {
-	uint64_t items, evictions; /* with replicas */
-	bool is_partial;           /* a node that is not known to be dead has not answered */
+	uint64_t items, stores, evictions; /* with replicas */
+	uint64_t nodes, uptime_s;
+	uint64_t asked_ns, answered_ns;
+	bool is_partial;                   /* a node that is not known to be dead has not answered */
 };
 
 void watch_take_totals(struct cli *cli, struct watch_totals *totals);
+/* EXIT_OK if the nodes still have the items that were stored in between. Otherwise it complains, and is EXIT_NO. */
+int watch_judge_totals(const struct watch_totals *before, const struct watch_totals *after, uint64_t stored);
+
+static inline uint64_t
+watch_count_evictions(const struct watch_totals *before, const struct watch_totals *after)
+{
+	return after->evictions > before->evictions ? after->evictions - before->evictions : 0;
+}
 
 #endif

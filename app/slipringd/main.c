@@ -26,6 +26,7 @@
 #include "slipringd/memory.h"
 #include "slipringd/neighbour.h"
 #include "slipringd/persistence/persistence.h"
+#include "slipringd/persistence/redis_files.h"
 #include "slipringd/pid_file.h"
 #include "slipringd/plan.h"
 #include "slipringd/port_log.h"
@@ -133,6 +134,7 @@ start(struct daemon *d, struct error *error)
 	    api_security(&d->config, &d->security, error) != STATUS_OK ||
 	    users_open(&d->config, &d->acl, error) != STATUS_OK ||
 	    preflight_run(&d->preflight, &d->config, &d->profile, error) != STATUS_OK ||
+	    redis_files_refuse(&d->config, error) != STATUS_OK ||
 	    persistence_open(&d->config, &d->persistence, error) != STATUS_OK ||
 	    compose_node(&d->config, &d->profile, d->persistence, &d->node_config, error) != STATUS_OK)
 		return error->status;

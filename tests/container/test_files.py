@@ -59,6 +59,22 @@ def test_the_entry_point_keeps_what_a_file_sets(settings_of, tmp_path, given, bi
     assert settings["tcp"]["stop_timeout"] == "20s" and not (tmp_path / "password").exists()
 
 
+def test_as_redis_the_entry_point_keeps_the_data_in_its_volume_unless_the_node_has_older_data(settings_of, tmp_path):
+    script = (FILES / "slipring-entrypoint").read_text().replace("/var/lib/slipring", str(tmp_path))
+
+    def state_dir(*command, **environment):
+        return settings_of("sh", "-c", script, "entrypoint", *command, **environment)["state_dir"]
+
+    assert state_dir("redis-server") == state_dir("valkey-server", "--appendonly", "yes") == "/data"
+    assert state_dir("--save", "60", "1") == "/data" and state_dir("redis-server", "--dir", "/mine") == "/mine"
+    assert state_dir("slipringd") == state_dir("--persistence.mode", "batch") == str(tmp_path)
+    assert state_dir("redis-server", SLIPRING_STATE_DIR=f"{tmp_path}/") == f"{tmp_path}/"
+    (tmp_path / "n1.data").mkdir()
+    (tmp_path / "n1.data/manifest").touch()
+    assert state_dir("redis-server", "--appendonly", "yes") == str(tmp_path)
+    assert state_dir("redis-server", "--node-id", "n2") == "/data"
+
+
 def test_compose_publishes_the_ports_that_its_nodes_listen_on(settings_of):
     services = yaml.safe_load((FILES / "compose.yaml").read_text())["services"]
     for i in range(1, 6):

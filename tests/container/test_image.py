@@ -41,11 +41,12 @@ def test_a_plain_run_needs_the_password_that_it_generated(sandbox):
 
 def test_the_command_line_of_redis_works(sandbox):
     node = start_single(sandbox, command=["redis-server", "--requirepass", "given", "--appendonly", "yes",
-                                          "--dir", "/data", "--maxmemory", "64mb"])
+                                          "--maxmemory", "64mb"])
     assert "docker exec" not in node.log_file.read_text()
     assert redis.Redis("127.0.0.1", password="given").set("key", "value")
     assert node.execute("slipring", "export", "--rdb", "--node", "redis://:given@127.0.0.1",
                         "/data/out.rdb").stdout.startswith("1 exported")
+    assert "manifest" in node.execute("ls", "/data/n1.data").stdout
 
 
 def test_the_image_trusts_public_authorities(sandbox):

@@ -60,20 +60,21 @@ backup_file_rewind(const struct cli *cli, struct backup_file *file)
 	return EXIT_OK;
 }
 
-/* The archive has its name by now, so a failure is only a warning. */
-static void
-sync_directory(const char *path)
+/* A directory that may be written but not read cannot be opened, so then its whole file system is synced. */
+static int
+sync_directory(const struct cli *cli, const struct backup_file *file)
 {
 	char copy[PATH_MAX];
-	int fd;
+	int fd, code = EXIT_OK;
 
-	snprintf(copy, sizeof copy, "%s", path);
+	snprintf(copy, sizeof copy, "%s", file->path);
 	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0 || (fsync(fd) != 0 && errno != EINVAL))
-		fprintf(stderr, "slipring: cannot sync the directory, so a power loss may undo the backup: %s\n",
-		    strerror(errno));
+	if (fd < 0 ? syncfs(fileno(file->stream)) != 0 : fsync(fd) != 0 && errno != EINVAL)
+		code = cli_fail(cli, EXIT_REFUSED, "%s is written, but a power loss may undo that, because its "
+		    "directory cannot be synced: %s", file->path, strerror(errno));
 	if (fd >= 0)
 		close(fd);
+	return code;
 }
 
 int
@@ -82,8 +83,7 @@ backup_file_commit(const struct cli *cli, struct backup_file *file)
 	if (fsync(fileno(file->stream)) != 0 || rename(file->partial_path, file->path) != 0)
 		return fail_errno(cli, EXIT_REFUSED, file->path);
 	file->partial_path[0] = '\0';
-	sync_directory(file->path);
-	return EXIT_OK;
+	return sync_directory(cli, file);
 }
 
 void

@@ -19,8 +19,8 @@ struct restore {
 	struct put put;
 	struct restore_parts parts;
 	uint64_t size;      /* of the archive */
-	uint64_t evictions; /* by all nodes, while items were stored */
-	bool are_evictions_partial, has_begun;
+	struct watch_totals before, after; /* the items were stored */
+	bool has_begun;
 	struct archive archive;
 };
 
@@ -115,7 +115,6 @@ static int
 run_restore(struct restore *restore)
 {
 	struct cli *cli = restore->cli;
-	struct watch_totals before, after;
 	enum watch_change change;
 	int code = watch_begin(cli, &restore->watch);
 
@@ -125,15 +124,12 @@ run_restore(struct restore *restore)
 		code = verify_archive(restore);
 	if (code != EXIT_OK)
 		return code;
-	watch_take_totals(cli, &before);
+	watch_take_totals(cli, &restore->before);
 	code = store_items(restore);
 	if (code != EXIT_OK)
 		return code;
-	watch_take_totals(cli, &after);
-	code = watch_check(cli, &restore->watch, &change);
-	restore->evictions = after.evictions > before.evictions ? after.evictions - before.evictions : 0;
-	restore->are_evictions_partial = before.is_partial || after.is_partial || change != WATCH_NONE;
-	return code;
+	watch_take_totals(cli, &restore->after);
+	return watch_check(cli, &restore->watch, &change);
 }
 
 static int
@@ -146,7 +142,7 @@ report_restore(const struct restore *restore)
 		object = json_object();
 		put_set_counts(put, object);
 		json_set_number(object, "refused", put->refused);
-		json_set_number(object, "evictions", restore->evictions);
+		json_set_number(object, "evictions", watch_count_evictions(&restore->before, &restore->after));
 		json_object_set_new(object, "seconds", json_real(task_seconds(&restore->task)));
 		json_print(object);
 	} else {
@@ -157,12 +153,8 @@ report_restore(const struct restore *restore)
 	if (put->refused > 0)
 		fprintf(stderr, "slipring: the target has refused %llu items, because it has no room for them\n",
 		    (unsigned long long)put->refused);
-	if (restore->evictions > 0)
-		fprintf(stderr, "slipring: the target has evicted %llu items meanwhile, replicas included, so keys are "
-		    "missing; give it more memory or more nodes\n", (unsigned long long)restore->evictions);
-	if (restore->are_evictions_partial)
-		fprintf(stderr, "slipring: a node has restarted or does not answer, so its evictions are not known\n");
-	return put->refused > 0 || restore->evictions > 0 ? EXIT_NO : EXIT_OK;
+	return watch_judge_totals(&restore->before, &restore->after, put->stored) != EXIT_OK || put->refused > 0 ?
+	    EXIT_NO : EXIT_OK;
 }
 
 int

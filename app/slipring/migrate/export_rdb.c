@@ -227,6 +227,9 @@ export_rdb(struct cli *cli, const char *path)
 	export->version = cli->rdb_version ? cli->rdb_version : RDB_VERSION_REDIS_5;
 	export->database = UINT64_MAX;
 	code = open_own_server(cli, &export->server, "the node");
+	if (code == EXIT_OK)
+		code = server_require_all_keys(&export->server);
+	export->server.restart_problem = "it has restarted, and may have lost keys; nothing was written";
 	interrupt_catch();
 	if (code == EXIT_OK)
 		code = strcmp(path, "-") == 0 ? export_to_output(export) : export_to_file(export);

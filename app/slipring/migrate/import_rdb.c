@@ -11,6 +11,7 @@
 #include "slipring/migrate/import_input.h"
 #include "slipring/migrate/loader.h"
 #include "slipring/migrate/migrate.h"
+#include "slipring/put.h"
 #include "slipring/transfer.h"
 
 enum { END_MARK_LEN = 40, PROGRESS_KEYS = 256 };
@@ -185,17 +186,21 @@ static int
 store_all(struct rdb_import *import)
 {
 	struct server *target = &import->target;
-	const uint64_t evicted = server_evictions(target, false);
-	const int code = run_pass(import, target);
+	uint64_t upsets = target->upsets, evicted;
+	int code;
 
+	server_begin_evictions(target);
+	code = run_pass(import, target);
 	if (code != EXIT_OK)
 		return code;
-	if (!server_refresh(target) || target->upsets > 0)
-		cli_warn("a node has stopped, or the cluster has changed. Unless it has replicas, keys may be "
-		    "missing; to be sure, import the file again");
-	if (server_evictions(target, true) > evicted)
+	evicted = server_count_evictions(target, true);
+	if (evicted > 0)
 		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but the node is full and has "
-		    "evicted some. Raise its setting memory; --dry-run says how much the file needs",
+		    "evicted %llu. Raise its setting memory; --dry-run says how much the file needs",
+		    (unsigned long long)import->loader.stored, (unsigned long long)evicted);
+	if (!server_refresh(target) || target->upsets != upsets)
+		return cli_fail(import->cli, EXIT_REFUSED, "%llu keys were stored, but some may be missing, because a "
+		    "node has stopped or the cluster has changed. Repeat with --add",
 		    (unsigned long long)import->loader.stored);
 	return EXIT_OK;
 }
@@ -209,7 +214,7 @@ import_rdb(struct cli *cli, const char *name)
 	int code;
 
 	if (cli->from > 0)
-		return cli_fail(cli, EXIT_USAGE, "--from: an RDB file has no lines; importing it again does no harm");
+		return cli_fail(cli, EXIT_USAGE, "--from: an RDB file has no lines; import it again with --add");
 	import->cli = import->loader.cli = cli;
 	import->name = strcmp(name, "-") == 0 ? "standard input" : name;
 	problem = import_input_open(&import->input, &cli->input);
@@ -222,6 +227,9 @@ import_rdb(struct cli *cli, const char *name)
 		code = store_all(import);
 	if (code == EXIT_OK)
 		code = loader_report(&import->loader, began_ns);
+	fflush(stdout);
+	if (code == EXIT_OK)
+		code = put_judge_skipped(cli, import->loader.existed);
 	server_close(&import->target);
 	loader_free(&import->loader);
 	import_input_close(&import->input);

@@ -86,7 +86,7 @@ loader_report(const struct loader *loader, uint64_t began_ns)
 		return code;
 	}
 	printf("%llu %s", (unsigned long long)loader->stored, is_dry ? "can be stored" : "stored");
-	if (loader->cli->add && !is_dry)
+	if (loader->cli->add && !is_dry && (loader->existed > 0 || !loader->cli->wants_all_new))
 		printf(", %llu already existed", (unsigned long long)loader->existed);
 	if (loader->expired > 0)
 		printf(", %llu had expired", (unsigned long long)loader->expired);

@@ -202,7 +202,7 @@ note_target_upsets(struct migration *migration)
 	if (migration->target_upsets == migration->target.upsets)
 		return;
 	migration->target_upsets = migration->target.upsets;
-	migration->evicted = server_evictions(&migration->target, false);
+	server_begin_evictions(&migration->target);
 	changes_want_all(changes,
 	    databases != 0 ? changes->removal : "a node of the target has left, joined or restarted");
 	if (migration->cli->overwrite)
@@ -391,7 +391,7 @@ migrate(struct migration *migration)
 	migration->source.restart_problem = "it has restarted, and may have lost keys. The target keeps them; "
 	    "--mirror begins again, and deletes them there too";
 	migration->began_ns = clock_ns();
-	migration->evicted = server_evictions(&migration->target, false);
+	server_begin_evictions(&migration->target);
 	migration->loader.cli = cli;
 	migration->loader.batch.server = &migration->target;
 	migration->loader.follows = true;

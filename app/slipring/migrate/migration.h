@@ -58,7 +58,7 @@ struct migration {
 	uint64_t current_ns;        /* until this time, the clients' writes are known to have reached the source */
 	uint64_t noted_ns;          /* all changes before this time are in the backlog, or copied */
 	uint64_t oldest_ns;         /* of the backlog's marks */
-	uint64_t lag_ns, evicted;
+	uint64_t lag_ns;
 	/* for the reports */
 	uint64_t began_ns, shown_ns, total;
 	enum migration_stage shown_stage;

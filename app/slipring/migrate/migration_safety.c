@@ -147,18 +147,15 @@ find_stage(const struct migration *migration, bool has_target)
 static int
 require_room(struct migration *migration, bool waits)
 {
-	if (server_evictions(&migration->target, waits) <= migration->evicted)
+	if (server_count_evictions(&migration->target, waits) == 0)
 		return EXIT_OK;
 	return cli_fail(migration->cli, EXIT_REFUSED, "the target is full, and has evicted keys. Raise its setting "
 	    "memory, and begin again with %s", loader_option_to_repeat(migration->cli));
 }
 
-/* One copy by SCAN is never called safe, and without --finish it may be made under writes to warm a cache. */
 static int
 report_differences(struct migration *migration)
 {
-	static const char changed[] = "not safe to switch: keys have changed during the copy. Stop the writers, and "
-	    "repeat with";
 	const char *again = loader_option_to_repeat(migration->cli);
 
 	comparison_name_suspects(&migration->audit.comparison);
@@ -166,11 +163,8 @@ report_differences(struct migration *migration)
 		return cli_fail(migration->cli, EXIT_REFUSED, "not safe to switch: keys differ that the source has not "
 		    "reported as changed. Make sure that nothing else writes to the target, that none of its nodes "
 		    "evicts keys, and that the clocks agree. Then begin again with %s", again);
-	if (migration->cli->finish)
-		return cli_fail(migration->cli, EXIT_REFUSED, "%s %s", changed, again);
-	cli_warn("%s %s", changed, again);
-	migration->audit.result = AUDIT_PASSED;
-	return EXIT_OK;
+	return cli_fail(migration->cli, EXIT_REFUSED, "not safe to switch: keys have changed during the copy. Stop the "
+	    "writers, and repeat with %s", again);
 }
 
 /* The audit gives its result only in a step after its last try, so the source was asked once more in between. */

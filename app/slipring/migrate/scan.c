@@ -143,6 +143,7 @@ ask_for_page(struct scan *scan, struct server_node *node)
 		return RETRY;
 	/* It lacks the database, or would list database 0 again. Any other refusal may hide keys. */
 	if (server->is_slipring && (token_is_error(&reply, "ERR DB index") ||
+	    (server->cli->own_keys && token_is_denial(&reply)) ||
 	    (scan->database != 0 && scan->database == server->alias))) {
 		scan->cursor[0] = '\0';
 		return EXIT_OK;

@@ -21,18 +21,61 @@ server_info(struct server *server, struct server_node *node, const char *section
 	return reply.kind == '$' || conn_fail(&node->conn, "%.*s", TOKEN_TEXT(&reply));
 }
 
+static void
+find_peers(struct server *server)
+{
+	struct view info, row;
+	uint64_t position;
+
+	if (server->is_slipring && !server->is_cluster && server_info(server, server->guide, "peers", &info))
+		while (info_next_row(&info, "peer", &position, &row))
+			server_node_at(server, row_value(row, "ip"), (uint16_t)row_number(row, "port"));
+}
+
+/*
+ * Other nodes evict too, although one node takes all commands. This machine may have no way to those, so one that has
+ * not answered at the beginning is not asked again.
+ */
+void
+server_begin_evictions(struct server *server)
+{
+	struct view info;
+
+	find_peers(server);
+	for (uint32_t i = 0; i < server->node_count; i++) {
+		struct server_node *node = server->nodes[i];
+
+		node->is_mute = !server_info(server, node, "stats", &info);
+		node->evicted = node->is_mute ? 0 : info_number(info, "evicted_keys");
+	}
+}
+
 uint64_t
-server_evictions(struct server *server, bool waits)
+server_count_evictions(struct server *server, bool waits)
 {
 	struct view info;
 	uint64_t sum = 0;
 
 	if (waits)
 		poll(NULL, 0, FIGURES_MS);
-	for (uint32_t i = 0; i < server->node_count; i++)
-		if (server->nodes[i]->is_primary && server_info(server, server->nodes[i], "stats", &info))
-			sum += info_number(info, "evicted_keys");
+	for (uint32_t i = 0; i < server->node_count; i++) {
+		struct server_node *node = server->nodes[i];
+
+		if (node->is_mute && !node->is_primary)
+			continue;
+		node->is_mute = !server_info(server, node, "stats", &info);
+		if (!node->is_mute && info_number(info, "evicted_keys") > node->evicted)
+			sum += info_number(info, "evicted_keys") - node->evicted;
+	}
 	return sum;
+}
+
+int
+server_require_all_keys(const struct server *server)
+{
+	return !server->hides_keys || server->cli->own_keys ? EXIT_OK : cli_fail(server->cli, EXIT_REFUSED, "%s, %s, "
+	    "shows this user only a part of its keys. Use a user with %%R~*, or ask for that part with --own-keys",
+	    server->role, server->guide->name);
 }
 
 /* --- nodes ------------------------------------------------------------------------------------ */
@@ -177,6 +220,7 @@ ask_guide(struct server *server)
 		return conn_fail(conn, "it is a Sentinel, which has no keys");
 	server->is_cluster = info_number(token_view(&reply), "cluster_enabled") == 1;
 	server->is_slipring = info_value(token_view(&reply), "slipring_version").data;
+	server->hides_keys = info_says(token_view(&reply), "slipring_hides_keys", "1");
 	server->alias = info_number(token_view(&reply), "slipring_database_alias");
 	epoch = info_number(token_view(&reply), "slipring_epoch");
 	server->upsets += epoch != server->epoch;

@@ -19,6 +19,8 @@ struct server_node {
 	struct conn conn;
 	uint64_t database; /* that the connection has selected */
 	bool is_primary;   /* it has slots */
+	bool is_mute;      /* it has not told its evictions */
+	uint64_t evicted;  /* at server_begin_evictions() */
 	char run_id[RUN_ID_SIZE];
 };
 
@@ -33,6 +35,7 @@ struct server {
 	const char *restart_problem; /* unless NULL: a primary that has restarted is refused with this text */
 	bool is_cluster;  /* otherwise one node answers for all keys */
 	bool is_slipring;
+	bool hides_keys;  /* a Slipring lists only the keys that the user may read */
 	uint64_t alias;   /* a Slipring's second number for database 0, or 0 */
 	uint64_t layout;  /* changes with the slots' nodes */
 	uint64_t upsets;  /* counts restarts of nodes, and changes of a Slipring cluster: data may have been lost */
@@ -74,7 +77,10 @@ void server_works(struct server *server);
 
 /* Asks for a section of INFO. After a failure, the node's connection has the problem. */
 bool server_info(struct server *server, struct server_node *node, const char *section, struct view *info);
-/* The keys that the answering primaries have evicted. To count the last moments too, it has to wait a little. */
-uint64_t server_evictions(struct server *server, bool waits);
+/* The keys that the answering nodes have evicted since the beginning. To count the last moments, it waits a little. */
+void server_begin_evictions(struct server *server);
+uint64_t server_count_evictions(struct server *server, bool waits);
+/* Fails if a listing would leave out other users' keys, unless the options ask for that. */
+int server_require_all_keys(const struct server *server);
 
 #endif

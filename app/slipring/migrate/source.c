@@ -31,7 +31,7 @@ source_open(struct server *source, struct cli *cli, const char *url)
 	if (code == EXIT_OK && cli->sentinel_master && !source->sentinel)
 		return cli_fail(cli, EXIT_USAGE, "--sentinel-master: the source, %s, is no Sentinel",
 		    source->guide->name);
-	return code;
+	return code == EXIT_OK ? server_require_all_keys(source) : code;
 }
 
 /* --- warnings --------------------------------------------------------------------------------- */

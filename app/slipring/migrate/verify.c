@@ -15,6 +15,7 @@ struct verification {
 	struct comparison comparison;
 	struct key_set seen;
 	struct progress progress;
+	bool lacks_functions;
 };
 
 static int
@@ -58,8 +59,8 @@ compare_all(struct verification *verification, struct server *source, struct ser
 static int
 name_library(void *context, const char *what)
 {
-	(void)context;
-	cli_warn("only keys are compared, and the target lacks %s", what);
+	((struct verification *)context)->lacks_functions = true;
+	cli_warn("the target lacks %s; --skip-unsupported accepts that", what);
 	return EXIT_OK;
 }
 
@@ -81,7 +82,7 @@ report(const struct cli *cli, const struct verification *verification)
 	} else {
 		printf("%llu compared, %llu different. Keys that are being written can differ\n", compared, different);
 	}
-	return different == 0 ? EXIT_OK : EXIT_NO;
+	return different == 0 && (!verification->lacks_functions || cli->skip_unsupported) ? EXIT_OK : EXIT_NO;
 }
 
 int
@@ -91,7 +92,7 @@ verify_servers(struct cli *cli, struct server *source, struct server *target)
 	int code = source_require_current(source, true);
 
 	if (code == EXIT_OK)
-		code = source_list_libraries(source, name_library, NULL);
+		code = source_list_libraries(source, name_library, verification);
 	if (code == EXIT_OK)
 		code = compare_all(verification, source, target);
 	if (code == EXIT_OK)

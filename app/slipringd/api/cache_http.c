@@ -679,12 +679,13 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 	json_t *body, *items;
 	uint32_t ops = 0;
 	size_t count;
-	bool here = false, long_keys, brief;
+	bool here = false, adds = false, long_keys, brief;
 	uint8_t database;
 	uint32_t flags;
 
 	if (!read_consistency(request, reply, &flags) || !read_flag(request, reply, "brief", &brief) ||
-	    (request->route == ROUTE_BATCH_GET && !read_flag(request, reply, "local", &here)))
+	    (request->route == ROUTE_BATCH_GET && !read_flag(request, reply, "local", &here)) ||
+	    (request->route == ROUTE_BATCH_PUT && !read_flag(request, reply, "add", &adds)))
 		return;
 	if (!read_flag(request, reply, "long_keys", &long_keys) || !api_read_database(request, reply, &database) ||
 	    !api_require_database(view, database, request->route == ROUTE_BATCH_PUT, reply) ||
@@ -715,7 +716,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 		errand->ops[ops].here = here;
 		errand->ops[ops].long_key = long_keys;
 		errand->ops[ops].database = database;
-		errand->ops[ops].flags = flags;
+		errand->ops[ops].flags = flags | (adds ? REQUEST_ADD : 0);
 		if (errand->refused[i])
 			errand->ops[ops] = (struct cache_op){ 0 };
 		else

@@ -9,14 +9,13 @@ static bool
 begin_save(struct findings *findings, const struct api_view *view, const struct http_request *request,
     struct http_reply *reply)
 {
-	char all[8] = "false";
+	bool is_for_all = false;
 
-	if (http_has_query(request, "all") &&
-	    (!http_query(request, "all", all, sizeof all) || (strcmp(all, "true") != 0 && strcmp(all, "false") != 0))) {
+	if (!http_query_flag(request, "all", &is_for_all)) {
 		http_refuse(reply, REFUSAL_BAD_REQUEST, "all must be true or false");
 		return false;
 	}
-	if (strcmp(all, "true") != 0)
+	if (!is_for_all)
 		snprintf(findings->node, sizeof findings->node, "%s", view->config->config->node_id);
 	json_object_set_new(findings->object, "nodes", json_array());
 	return true;

@@ -50,6 +50,11 @@ enum config_on_rollback { ROLLBACK_KEEP = 0, ROLLBACK_EMPTY };
 enum config_unix_access { ACCESS_OWNER = 0, ACCESS_GROUP, ACCESS_ALL };
 enum config_huge_pages { HUGE_PAGES_AUTO = 0, HUGE_PAGES_YES, HUGE_PAGES_NO };
 
+/* The names that Redis' flags give its files. An empty one has Redis' default. */
+struct redis_files {
+	char dump[64], log[64], log_folder[64];
+};
+
 struct config {
 #define KEY(field, path, kind, preset, min, max, more, applied, help) FIELD_##kind(field);
 #include "slipringd/config/config.def"
@@ -57,6 +62,7 @@ struct config {
 	struct origin origins[CONFIG_KEY_COUNT];
 	char file[VALUE_TEXT_SIZE]; /* the YAML file read, or "" */
 	char resp_password[LOGIN_PASSWORD_MAX + 1]; /* of --requirepass; it is no setting, so nothing prints it */
+	struct redis_files redis_files;
 	bool is_exact_port[CONFIG_KEY_COUNT]; /* given by a flag of Redis or memcached, so port_offset leaves it alone */
 	/* Defaults that config_derive() has chosen. */
 	bool binds_by_default; /* to loopback; a machine without IPv6 does without ::1 */

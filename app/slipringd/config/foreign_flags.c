@@ -1,7 +1,6 @@
 #include "slipringd/config/foreign_flags.h"
 
 #include <string.h>
-#include <unistd.h>
 
 #include "slipringd/config/ports.h"
 
@@ -117,27 +116,6 @@ foreign_flag_password(const char *previous, const char *argument)
 	    argument + len + 1 : "");
 }
 
-static bool
-has_file(const char *dir, const char *name)
-{
-	char path[VALUE_TEXT_SIZE + 16];
-
-	snprintf(path, sizeof path, "%s/%s", dir, name);
-	return access(path, F_OK) == 0;
-}
-
-/* A dump.rdb beside an append-only log is older than the log. */
-static void
-warn_of_redis_files(const char *dir, struct problems *problems)
-{
-	if (has_file(dir, "appendonlydir") || has_file(dir, "appendonly.aof"))
-		problems_add(problems, true, "a node does not load Redis' append-only files in %s. To get those keys, "
-		    "start Redis there on another port, and run: slipring migrate --finish localhost:PORT", dir);
-	else if (has_file(dir, "dump.rdb"))
-		problems_add(problems, true, "a node does not load Redis' files by itself. To get those keys, run: "
-		    "slipring import %s/dump.rdb", dir);
-}
-
 /* The flag adds to the user's list. It is common beside a password, and then means nothing, as in Redis. */
 static void
 leave_resp_open(struct config *config)
@@ -170,8 +148,7 @@ foreign_flags_apply(struct redis_settings *settings, const struct schema *schema
 	}
 	if (*settings->password && config->auth_open.count == 0) /* it guards the Sentinel port too */
 		redis_settings_set(settings, CONFIG_auth_required, "true");
-	if (settings->is_set[CONFIG_state_dir])
-		warn_of_redis_files(settings->values[CONFIG_state_dir], problems);
+	config->redis_files = settings->files;
 	for (uint32_t key = 0; key < CONFIG_KEY_COUNT; key++) {
 		if (!settings->is_set[key] || config->origins[key].source == SOURCE_FLAG)
 			continue;

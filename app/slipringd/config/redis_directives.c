@@ -297,6 +297,20 @@ take_databases(const struct taking *taking)
 	return strtoul(taking->words[0], NULL, 10) == DATABASE_COUNT ? DIRECTIVE_NEEDLESS : drop(taking);
 }
 
+/* A node has no such files, but must not overlook those of Redis. */
+static enum directive_fate
+take_file_name(const struct taking *taking)
+{
+	struct redis_files *files = &taking->settings->files;
+	const char *directive = taking->directive->name;
+	char *name = strcmp(directive, "dbfilename") == 0 ? files->dump :
+	    strcmp(directive, "appendfilename") == 0 ? files->log : files->log_folder;
+
+	if (snprintf(name, sizeof files->dump, "%s", taking->words[0]) >= (int)sizeof files->dump)
+		return refuse_value(taking, "a name of at most 63 bytes");
+	return DIRECTIVE_NEEDLESS;
+}
+
 /* A limit below the node's own would not hold. */
 static enum directive_fate
 take_string_limit(const struct taking *taking)
@@ -312,9 +326,12 @@ static const char replicates[] = "copies are those of a cluster: --join and clus
 /* The first that matches counts. */
 static const struct directive directives[] = {
 	{ "aclfile", take_text, NULL, CONFIG_auth_users_file, false },
+	{ "appenddirname", take_file_name, NULL, 0, false },
+	{ "appendfilename", take_file_name, NULL, 0, false },
 	{ "appendfsync", take_appendfsync, NULL, 0, false },
 	{ "appendonly", take_appendonly, NULL, 0, false },
 	{ "bind", take_addresses, NULL, CONFIG_sockets_bind, true },
+	{ "dbfilename", take_file_name, NULL, 0, false },
 	{ "dir", take_text, NULL, CONFIG_state_dir, false },
 	{ "latency-monitor-threshold", take_duration, "ms", CONFIG_resp_latency_time, false },
 	{ "logfile", take_text, NULL, CONFIG_log_file, false },
@@ -367,9 +384,9 @@ static const struct directive directives[] = {
 
 /* No pattern may match a mistyped flag of our own, such as --tls-client-ca. */
 static const char *const needless[] = {
-	"acl-pubsub-default", "acllog-max-len", "active*", "always-show-logo", "aof-*", "appenddirname",
-	"appendfilename", "array-*", "auto-aof-*", "busy-reply-threshold", "cluster-config-file",
-	"cluster-node-timeout", "commandlog-*", "crash-*", "dbfilename", "disable-thp", "dynamic-hz",
+	"acl-pubsub-default", "acllog-max-len", "active*", "always-show-logo", "aof-*",
+	"array-*", "auto-aof-*", "busy-reply-threshold", "cluster-config-file",
+	"cluster-node-timeout", "commandlog-*", "crash-*", "disable-thp", "dynamic-hz",
 	"enable-debug-command", "enable-module-command", "enable-protected-configs", "*-max-listpack-*",
 	"*-max-ziplist-*", "hll-sparse-max-bytes", "hz", "ignore-warnings", "io-threads-do-reads", "jemalloc-bg-thread",
 	"latency-tracking*", "lazyfree-*", "lfu-*", "list-compress-depth", "locale-collate", "lua-time-limit",

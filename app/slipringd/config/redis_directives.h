@@ -25,6 +25,7 @@ struct redis_settings {
 	bool is_set[CONFIG_KEY_COUNT];
 	char values[CONFIG_KEY_COUNT][VALUE_TEXT_SIZE]; /* as flags would give them */
 	char password[LOGIN_PASSWORD_MAX + 1];
+	struct redis_files files;
 	bool keeps_keys; /* they ask for a limit or a disk, but name no policy, and Redis' default is not to evict */
 	bool is_unprotected; /* protected-mode no, which speaks only for the Redis ports */
 	bool needs_certificates; /* tls-auth-clients yes */

@@ -7,6 +7,7 @@
 #include "proto/resp/commands/pubsub.h"
 #include "proto/resp/commands/role.h"
 #include "proto/resp/script_cache.h"
+#include "proto/rights.h"
 
 /* --- INFO --------------------------------------------------------------------------- */
 
@@ -100,6 +101,8 @@ server(struct info *info)
 		line(info, "slipring_epoch", info->facts->ring->topology.epoch);
 	if (info->facts->databases.alias != 0)
 		line(info, "slipring_database_alias", info->facts->databases.alias);
+	if (!acl_allows_all_keys(stream_user(info->facts), ACL_READ)) /* an export would be incomplete */
+		line(info, "slipring_hides_keys", 1);
 	line(info, "tcp_port", info->facts->resp_port ? info->facts->resp_port : info->facts->resp_tls_port);
 	line(info, "server_time_usec", now_date_of(info->now, info->now->wall_ms) * 1000);
 	line(info, "uptime_in_seconds", uptime_s(info));
@@ -278,6 +281,20 @@ cluster(struct info *info)
 	line(info, "cluster_enabled", resp_is_cluster(info->facts));
 }
 
+/* For tools that must ask every node, also where CLUSTER SLOTS is refused. */
+static void
+peers(struct info *info)
+{
+	const struct stream_facts *facts = info->facts;
+	char host[RESP_HOST_SIZE];
+
+	for (uint16_t i = 0; facts->ring && i < facts->ring->topology.count; i++)
+		if (i != facts->self && ring_state_owns(facts->ring->topology.members[i].state) &&
+		    stream_port(facts, &facts->nodes[i]) != 0)
+			resp_format(&info->out, "peer%u:ip=%s,port=%u\r\n", i, resp_endpoint(&facts->nodes[i], host),
+			    stream_port(facts, &facts->nodes[i]));
+}
+
 /* Tools add these numbers up over all nodes, so replicas' copies are left out. */
 static void
 keyspace(struct info *info)
@@ -303,6 +320,7 @@ static const struct {
 	{ "commandstats", "Commandstats", command_stats, false },
 	{ "errorstats", "Errorstats", error_stats, true }, { "latencystats", "Latencystats", latency_stats, false },
 	{ "cluster", "Cluster", cluster, true }, { "keyspace", "Keyspace", keyspace, true },
+	{ "peers", "Peers", peers, false },
 };
 
 static bool

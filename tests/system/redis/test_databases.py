@@ -6,6 +6,7 @@ import shutil
 import socket
 import struct
 import subprocess
+import time
 import urllib.parse
 
 import pytest
@@ -14,7 +15,7 @@ import redis
 import clients
 import native
 from rack import ROOT, wait_for
-from test_cluster_persistence import ALL, PATIENCE
+from test_cluster_persistence import ALL, PATIENCE, Cluster
 from test_collections import TWO, found_cluster, run
 from test_persistence import data, fill, memcached, start
 
@@ -209,3 +210,53 @@ def test_no_protocol_takes_the_stored_key_of_another_database(machine):
     imported = machine.cli("import", "-", input=json.dumps({"key_base64": text.decode(), "value": "x"}))
     assert imported.returncode == 2 and "reserved" in imported.stderr
     assert (first.keys(), first.get("name"), client.dbsize()) == ([b"name"], b"secret", 0)
+
+
+def flush_all_spares_other_databases(machine, restart):
+    def store():
+        for number in 0, 1, 15:
+            database(machine, number).set("cart", "value")
+
+    def find():
+        return [database(machine, number).exists("cart") for number in (0, 1, 15)]
+
+    store()
+    assert memcached(machine, b"flush_all\r\n") == b"OK\r\n" and find() == [0, 1, 1]
+    store()
+    with machine.connect(11211) as sock:
+        sock.sendall(struct.pack(">BBHBBHIIQ", 0x80, 8, 0, 0, 0, 0, 0, 0, 0))
+        assert sock.recv(24)[6:8] == b"\0\0" and find() == [0, 1, 1]
+    assert memcached(machine, b"flush_all 2\r\n") == b"OK\r\n"
+    store()
+    restart()
+    wait_for(lambda: find()[0] == 0, PATIENCE, "the delayed flush")
+    assert find() == [0, 1, 1] and database(machine, 0).set("later", 1)
+    restart()
+    assert find() == [0, 1, 1] and database(machine, 0).exists("later")
+    assert memcached(machine, b"flush_all 1\r\nflush_all\r\n", 2) == b"OK\r\n" * 2  # the last one counts
+    store()
+    time.sleep(2)
+    assert find() == [1, 1, 1]
+
+
+def test_flush_all_of_a_single_node_spares_other_databases(machine):
+    def restart():
+        machine.nodes[-1].kill()
+        start(machine, "batch", *TWO)
+
+    start(machine, "batch", *TWO)
+    flush_all_spares_other_databases(machine, restart)
+
+
+@pytest.mark.parametrize("copies", [pytest.param(1, marks=pytest.mark.long), 3])
+def test_flush_all_of_a_cluster_spares_other_databases(machine, copies):
+    def restart():
+        cluster.nodes[2].kill()
+        cluster.start(2)
+        cluster.settle()
+
+    cluster = Cluster(machine)
+    cluster.settings["cluster.replication-factor"] = copies
+    cluster.start(*ALL)
+    cluster.settle()
+    flush_all_spares_other_databases(machine, restart)

@@ -17,7 +17,6 @@ from redis_peers import FAR, PROGRAMS, Peer, assert_equal, collections, contents
 from test_cluster_persistence import ALL, Cluster
 from test_collections import TWO
 from test_large_strings import link_to
-from test_redis_flags import slipringd
 
 ROOMY = ("--memory", "512M")
 # A bloom filter of a module, with a number, a float, a double and a string.
@@ -249,8 +248,6 @@ def test_no_file_of_an_append_only_folder_is_taken_for_all_keys(machine, name):
     result = machine.cli("import", "--skip-unsupported", base)
     assert succeed(result) == "1 stored\n" and "since its rewrite are left out" in result.stderr
     assert succeed(machine.cli("import", source.save())) == "2 stored\n"
-    said = slipringd("--print-config", "--appendonly", "yes", "--dir", source.dir).stderr
-    assert "does not load Redis' append-only files" in said and "dump.rdb" not in said
 
 
 def capped(mib):
