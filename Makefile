@@ -347,6 +347,7 @@ drill-upgrade: all $(CLIENT_SO) ## rolling upgrades and downgrades under load, w
 	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade downgrade downgrade-new
 	@SLIPRING_BEFORE=$$(scripts/build-release 55b20bd) $(PYTEST) tests/system/cluster/test_earlier_release.py
 	@SLIPRING_BEFORE=$$(scripts/build-release b9634ef2) $(PYTEST) tests/system/cluster/test_level_10.py
+	@SLIPRING_BEFORE=$$(scripts/build-release d9c2079c) $(PYTEST) tests/system/cluster/test_level_11.py
 
 pure: $(call obj,$(pure_src))
 

@@ -58,7 +58,7 @@ struct node_config {
 	uint16_t echo_port;        /* 0: off */
 	struct tcp_config tcp;     /* each worker's; listen_count 0: no TCP on the card. The secret is drawn */
 	struct node_tls tls;
-	char data_dir[PERSISTENCE_PATH_SIZE];
+	char data_dir[CONFIG_DATA_PATH_SIZE];
 	struct persistence *persistence; /* opened by the caller (persistence.h); NULL: it is off */
 	bool cluster;              /* core below counts */
 	struct core_config core;   /* MAC and boot are filled in */

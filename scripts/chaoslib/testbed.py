@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import http.client
+import itertools
 import json
 import os
 import random
@@ -137,6 +138,8 @@ class Testbed:
             waited += (now - last) / min(max(1, load / len(os.sched_getaffinity(0))), OVERLOAD_FACTOR_MAX)
             last = now
             if waited > RECOVERY_S:
+                for node, path in itertools.product(self.nodes, ("/cluster/status", "/stats")):
+                    self.note(f"{path} of {node}: {json.dumps(self.ask(node, path))}")
                 raise self.fail(Violation(f"after {now - begin:.0f} s at a load average of {load:.0f}: {text}"))
 
     def command(self, *arguments: object, check: bool = True) -> None:

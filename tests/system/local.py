@@ -21,11 +21,11 @@ def own_address():
 
 
 class Node:
-    def __init__(self, machine, name, arguments, **how):
+    def __init__(self, machine, name, arguments, memory="64M", **how):
         self.machine, self.name = machine, name
         self.log_path = f"{machine.dir}/{name}.log"
         self.command = [f"{BUILD}/slipringd", "--config", "/dev/null", "--run-dir", machine.dir, "--state-dir",
-                        machine.dir, "--memory", "64M", *map(str, arguments)]
+                        machine.dir, *(("--memory", memory) if memory else ()), *map(str, arguments)]
         environment = {k: v for k, v in os.environ.items() if not k.startswith("SLIPRING_")}
         environment.update(how.pop("variables", {}))
         with open(self.log_path, "w") as log:

@@ -7,6 +7,7 @@
 #define CLUSTER "cluster:\n  enabled: true\n"
 
 static struct cgroup_limits limits;
+static bool loads_earlier_data;
 
 /* Applies the limits as the daemon does at startup. */
 static void
@@ -15,7 +16,7 @@ fit(const char *yaml, uint64_t limit_mib, uint64_t cpu_millis)
 	limits = (struct cgroup_limits){ .memory_bytes = limit_mib * MIB, .cpu_millis = cpu_millis };
 	read_text(yaml);
 	assert_int_equal(problems.count, 0);
-	limits_fit(&limits, &config, &problems);
+	limits_fit(&limits, &config, loads_earlier_data, &problems);
 	if (!problems.errors)
 		limits_warn(&limits, &config, &problems);
 }
@@ -36,17 +37,15 @@ defaults_shrink_to_fit_and_given_values_stay(void **state)
 		const char *yaml;
 		uint64_t limit_mib, memory_mib, tcp_mib;
 	} cases[] = {
-		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 368, 256, 24 }, { "", 128, 64, 16 },
-		{ "workers: 2\n", 128, 35, 16 }, { CARD, 128, 42, 16 },
-		{ "memory: 32M\ntcp:\n  memory: 8M\n", 128, 32, 8 }, { "tcp:\n  out_of_order: 32M\n", 128, 64, 64 },
+		{ "", 0, 256, 64 }, { "", 1024, 256, 64 }, { "", 400, 256, 24 }, { "", 256, 135, 17 },
+		{ "", 128, 35, 17 }, { "workers: 2\n", 256, 92, 16 }, { CARD, 256, 113, 17 }, { CLUSTER, 256, 71, 17 },
+		{ "memory: 32M\ntcp:\n  memory: 8M\n", 128, 32, 8 }, { "tcp:\n  out_of_order: 32M\n", 128, 35, 64 },
 	};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
 		fit(cases[i].yaml, cases[i].limit_mib, 0);
-		assert_int_equal(problems.errors, 0);
-		/* A lowered default leaves no room for the peaks. */
-		assert_int_equal(problems.count, cases[i].memory_mib < 256 && !strstr(cases[i].yaml, "memory: 32M"));
+		assert_int_equal(problems.count, 0);
 		assert_int_equal(config.memory, cases[i].memory_mib * MIB);
 		assert_int_equal(config.tcp_memory, cases[i].tcp_mib * MIB);
 	}
@@ -78,7 +77,7 @@ a_budget_that_cannot_fit_is_refused(void **state)
 	assert_int_equal(problems.errors, 1);
 	assert_problem(0, "f:1:9: memory: 256M does not fit into the limit of 256M that the container or cgroup sets, "
 	    "because the rest of the process takes about 104M under load; raise the limit to 360M, "
-	    "or set memory to 163M");
+	    "or set memory to 135M");
 	fit("", 32, 0);
 	assert_int_equal(problems.errors, 1);
 	assert_problem(0, "memory: 16M does not fit into the limit of 32M");
@@ -110,16 +109,19 @@ a_cluster_node_asks_for_room_for_its_peaks(void **state)
 {
 	(void)state;
 	fit("memory: 128M\nworkers: 2\n" CLUSTER, 304, 0);
-	assert_non_null(strstr(problems.list[0].text, "raise the limit to 368M, or set memory to 71M"));
+	assert_non_null(strstr(problems.list[0].text, "raise the limit to 368M, or set memory to 42M"));
 	fit("memory: 128M\nworkers: 2\n" CLUSTER, 368, 0);
 	assert_int_equal(problems.count, 0);
 	assert_int_equal(config.tcp_memory, 16 * MIB); /* the room is not given to connections */
 }
 
 static void
-the_default_budget_of_a_cluster_node_is_that_of_earlier_releases(void **state)
+data_of_an_earlier_release_keeps_its_default_budget(void **state)
 {
 	(void)state;
+	loads_earlier_data = true;
+	fit("", 256, 0);
+	assert_int_equal(config.memory, 177 * MIB);
 	fit(CLUSTER, 256, 0);
 	assert_int_equal(config.memory, 142 * MIB);
 	assert_int_equal(problems.errors, 0);
@@ -127,6 +129,7 @@ the_default_budget_of_a_cluster_node_is_that_of_earlier_releases(void **state)
 	fit(CLUSTER, 432, 0);
 	assert_int_equal(config.memory, 256 * MIB);
 	assert_int_equal(problems.count, 0);
+	loads_earlier_data = false;
 }
 
 static void
@@ -195,7 +198,7 @@ main(void)
 		cmocka_unit_test(a_budget_that_cannot_fit_is_refused),
 		cmocka_unit_test(a_tight_limit_gets_a_warning),
 		cmocka_unit_test(a_cluster_node_asks_for_room_for_its_peaks),
-		cmocka_unit_test(the_default_budget_of_a_cluster_node_is_that_of_earlier_releases),
+		cmocka_unit_test(data_of_an_earlier_release_keeps_its_default_budget),
 		cmocka_unit_test(a_cpu_quota_gets_a_warning_where_it_stalls_the_node),
 		cmocka_unit_test(huge_pages_are_used_where_there_is_room),
 		cmocka_unit_test(a_step_gets_a_quarter_of_the_memory_or_what_the_limit_leaves),

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/check.h"
 #include "slipring/machine/doctor.h"
 
 enum { MIB = 1 << 20 };
@@ -31,7 +32,7 @@ put(const char *path, const char *format, ...)
 	snprintf(command, sizeof command, "mkdir -p $(dirname %s)", name);
 	assert_int_equal(system(command), 0);
 	FILE *file = fopen(name, "w");
-	assert_non_null(file);
+	CHECK(file);
 	va_start(arguments, format);
 	vfprintf(file, format, arguments);
 	va_end(arguments);

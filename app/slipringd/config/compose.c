@@ -477,7 +477,7 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	fill_address(config, node);
 	if (secrets_clients(config, &node->secrets, error) != STATUS_OK)
 		return error->status;
-	persistence_path(config, node->data_dir);
+	config_data_path(config, node->data_dir);
 	node->persistence = persistence;
 	node->serve.persistence = persistence ? persistence_state(persistence) : NULL;
 	node->store_makes_patches = compose_makes_patches(config, node->serve.persistence);

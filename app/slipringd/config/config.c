@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "log/format.h"
 #include "machine/user_dirs.h"
 #include "slipringd/config/defaults.h"
 #include "slipringd/config/foreign_flags.h"
@@ -358,6 +359,29 @@ adopt_service_user(struct config *config, char *const *environment)
 }
 
 void
+config_data_path(const struct config *config, char path[CONFIG_DATA_PATH_SIZE])
+{
+	snprintf(path, CONFIG_DATA_PATH_SIZE, "%.80s/%s.data", config->state_dir, config->node_id);
+}
+
+static bool
+has_data_file(const struct config *config, const char *name)
+{
+	char directory[CONFIG_DATA_PATH_SIZE], path[2 * CONFIG_DATA_PATH_SIZE];
+
+	config_data_path(config, directory);
+	snprintf(path, sizeof path, "%s/%s", directory, name);
+	return access(path, F_OK) == 0;
+}
+
+static bool
+loads_earlier_data(const struct config *config)
+{
+	return config->persistence_mode != PERSISTENCE_OFF && has_data_file(config, LOG_MANIFEST_NAME) &&
+	    !has_data_file(config, LOG_FITTED_NAME);
+}
+
+void
 config_load(struct config *config, int argc, char *const *argv, char *const *environment,
     enum config_action *action, struct problems *problems)
 {
@@ -389,7 +413,7 @@ config_load(struct config *config, int argc, char *const *argv, char *const *env
 	adopt_service_user(config, environment);
 	if (!problems->errors)
 		config_derive(config, problems);
-	limits_fit(&limits, config, problems);
+	limits_fit(&limits, config, loads_earlier_data(config), problems);
 	schema.ram_bytes = ram_bytes; /* limits_fit has checked the budget against the cgroup */
 	config_verify(&schema, config, problems);
 }

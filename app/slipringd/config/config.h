@@ -146,6 +146,9 @@ config_is_exposed(const struct config *config)
 {
 	return config_has_card(config) || !config_is_loopback(config);
 }
+enum { CONFIG_DATA_PATH_SIZE = 224 };
+/* The node's data directory. */
+void config_data_path(const struct config *config, char path[CONFIG_DATA_PATH_SIZE]);
 /* resp.notify_keyspace_events as enum keyspace_flag. */
 uint32_t config_keyspace_events(const struct config *config);
 

@@ -112,16 +112,25 @@ fitting_bytes(const struct cgroup_limits *limits, const struct config *config, u
 	return clamp(budget_mib << 20, key->min, key->max);
 }
 
-static void
-lower_defaults(const struct cgroup_limits *limits, struct config *config)
+/* A long command or a script can take the smallest step's memory. A node that is smaller still holds no such values. */
+static uint64_t
+step_room_mib(const struct cgroup_limits *limits)
 {
-	/* The peaks get only a warning: the stored data of 0.3.0 would not fit into a smaller default budget. */
-	const uint64_t rest_mib = fixed_mib(config) - peaks_mib(config);
+	return clamp(mib(limits->memory_bytes) / SLACK_PART, 0, STEP_MIB_MIN);
+}
 
-	if (config->origins[CONFIG_memory].source == SOURCE_DEFAULT)
+static void
+lower_defaults(const struct cgroup_limits *limits, struct config *config, bool loads_earlier_data)
+{
+	const bool is_default = config->origins[CONFIG_memory].source == SOURCE_DEFAULT;
+	const uint64_t step_mib = is_default && !loads_earlier_data ? step_room_mib(limits) : 0;
+	const uint64_t rest_mib = fixed_mib(config) + step_mib - (loads_earlier_data ? peaks_mib(config) : 0);
+
+	if (is_default)
 		config->memory = clamp(fitting_bytes(limits, config, rest_mib), 0, config->memory);
 	if (config->origins[CONFIG_tcp_memory].source == SOURCE_DEFAULT) {
-		uint64_t extra_mib = spare_mib(limits, mib(config->memory) + loaded_mib(config)) / config->workers;
+		const uint64_t used_mib = mib(config->memory) + loaded_mib(config) + step_mib;
+		uint64_t extra_mib = spare_mib(limits, used_mib) / config->workers;
 		uint64_t bytes = (TCP_MIB + extra_mib) << 20;
 
 		if (bytes < config->tcp_memory && bytes >= config->tcp_out_of_order)
@@ -134,7 +143,7 @@ static void
 report_memory(const struct cgroup_limits *limits, const struct config *config, bool warning, struct problems *problems)
 {
 	const struct schema schema = config_schema(0);
-	unsigned long long fitting_mib = mib(fitting_bytes(limits, config, fixed_mib(config)));
+	unsigned long long fitting_mib = mib(fitting_bytes(limits, config, fixed_mib(config) + step_room_mib(limits)));
 	unsigned long long budget_mib = mib(config->memory), rest_mib = loaded_mib(config);
 	char place[PLACE_SIZE] = "", other[48] = "";
 
@@ -149,11 +158,12 @@ report_memory(const struct cgroup_limits *limits, const struct config *config, b
 }
 
 void
-limits_fit(const struct cgroup_limits *limits, struct config *config, struct problems *problems)
+limits_fit(const struct cgroup_limits *limits, struct config *config, bool loads_earlier_data,
+    struct problems *problems)
 {
 	if (!limits->memory_bytes || config->cluster_witness)
 		return;
-	lower_defaults(limits, config);
+	lower_defaults(limits, config, loads_earlier_data);
 	if (mib(config->memory) + idle_mib(config) > mib(limits->memory_bytes))
 		report_memory(limits, config, false, problems);
 }

@@ -16,8 +16,12 @@
 /* The memory that percentages refer to: the machine's RAM or the limit, whichever is lower. */
 uint64_t limits_ram_bytes(const struct cgroup_limits *limits, uint64_t machine_bytes);
 
-/* Lowers `memory` and `tcp.memory` if they were not given. Adds an error if a full cache cannot fit. */
-void limits_fit(const struct cgroup_limits *limits, struct config *config, struct problems *problems);
+/*
+ * Lowers `memory` and `tcp.memory` if they were not given. Adds an error if a full cache cannot fit. A data directory
+ * of a release before 0.5.0 may be full of that release's larger default, so with one, `memory` is lowered no further.
+ */
+void limits_fit(const struct cgroup_limits *limits, struct config *config, bool loads_earlier_data,
+    struct problems *problems);
 
 /* Adds warnings about a memory limit that load may exceed and about a CPU quota. */
 void limits_warn(const struct cgroup_limits *limits, const struct config *config, struct problems *problems);

@@ -58,12 +58,6 @@ struct persistence {
 
 /* --- opening ---------------------------------------------------------------------------------- */
 
-void
-persistence_path(const struct config *config, char path[PERSISTENCE_PATH_SIZE])
-{
-	snprintf(path, PERSISTENCE_PATH_SIZE, "%.80s/%s.data", config->state_dir, config->node_id);
-}
-
 enum status
 persistence_mark_outdated(const char *path, bool *marked, struct error *error)
 {
@@ -126,14 +120,14 @@ has_lost_cluster_manifest(const struct persistence *persistence)
 	    !log_file_is_missing(persistence->disk, LOG_VOTES_NAME);
 }
 
-/* No earlier release has used a new directory, so its log may have patches. Without the mark it only grows faster. */
+/* No earlier release has used a new directory. A node works without these marks, only less well. */
 static void
-mark_for_patches(struct log_disk *disk)
+mark_new(struct log_disk *disk, const char *name, const char *otherwise)
 {
 	struct error error;
 
-	if (log_small_file_replace(disk, LOG_PATCHES_NAME, view_text("\n"), &error) != STATUS_OK)
-		log_warn("persistence: %s; the log gets whole values instead of patches", error.text);
+	if (log_small_file_replace(disk, name, view_text("\n"), &error) != STATUS_OK)
+		log_warn("persistence: %s; %s", error.text, otherwise);
 }
 
 /* An error must not count as the mark, because patches would shut out the release that has created the directory. */
@@ -175,6 +169,7 @@ open_directory(struct persistence *persistence, const struct config *config, con
 		log_info("persistence: %s has no data yet", path);
 		unused_warn_of_other_places(config, path);
 		persistence->is_new = true;
+		mark_new(persistence->disk, LOG_FITTED_NAME, "in a small container, set `memory` yourself");
 	}
 	return STATUS_OK;
 }
@@ -229,12 +224,12 @@ enum status
 persistence_open(const struct config *config, struct persistence **result, struct error *error)
 {
 	struct persistence *persistence;
-	char path[PERSISTENCE_PATH_SIZE];
+	char path[CONFIG_DATA_PATH_SIZE];
 
 	*result = NULL;
 	if (config->persistence_mode == PERSISTENCE_OFF)
 		return STATUS_OK;
-	persistence_path(config, path);
+	config_data_path(config, path);
 	*result = persistence = calloc(1, sizeof *persistence);
 	if (!persistence)
 		return error_set(error, STATUS_NO_MEMORY, "no memory for persistence");
@@ -248,7 +243,7 @@ persistence_open(const struct config *config, struct persistence **result, struc
 	if (open_log(persistence, config, path, error) != STATUS_OK)
 		return error->status;
 	if (persistence->is_new)
-		mark_for_patches(persistence->disk);
+		mark_new(persistence->disk, LOG_PATCHES_NAME, "the log gets whole values instead of patches");
 	persistence->state.takes_patches = is_marked_for_patches(persistence->disk);
 	return STATUS_OK;
 }

@@ -15,10 +15,6 @@
 
 struct persistence;
 
-enum { PERSISTENCE_PATH_SIZE = 224 };
-
-/* The node's data directory. */
-void persistence_path(const struct config *config, char path[PERSISTENCE_PATH_SIZE]);
 /* Marks the log of earlier runs, if any, as outdated. The next start with persistence sets it aside. */
 enum status persistence_mark_outdated(const char *path, bool *marked, struct error *error) MUST_USE ON_MAIN;
 /* The same with messages, for a node without persistence that is about to serve. */

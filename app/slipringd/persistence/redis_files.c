@@ -39,8 +39,7 @@ exists_in(const char *dir, const char *name)
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof path, "%s/%s", dir, name);
-	return access(path, F_OK) == 0;
+	return snprintf(path, sizeof path, "%s/%s", dir, name) < (int)sizeof path && access(path, F_OK) == 0;
 }
 
 static bool
@@ -90,10 +89,10 @@ enum status
 redis_files_refuse(const struct config *config, struct error *error)
 {
 	const struct redis_files *names = &config->redis_files;
-	char own[PERSISTENCE_PATH_SIZE], dir[PATH_MAX];
+	char own[CONFIG_DATA_PATH_SIZE], dir[PATH_MAX];
 	struct steps steps;
 
-	persistence_path(config, own);
+	config_data_path(config, own);
 	if ((config->persistence_mode != PERSISTENCE_OFF && exists_in(own, LOG_MANIFEST_NAME)) ||
 	    !realpath(config->state_dir, dir))
 		return STATUS_OK;

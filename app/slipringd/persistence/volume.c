@@ -30,13 +30,13 @@ void
 volume_warn(const struct config *config, uint64_t memory_bytes, struct problems *problems)
 {
 	const uint64_t needed = memory_bytes * 5 / 2;
-	char path[PERSISTENCE_PATH_SIZE];
+	char path[CONFIG_DATA_PATH_SIZE];
 	struct statvfs volume;
 	uint64_t room;
 
 	if (config->persistence_mode == PERSISTENCE_OFF)
 		return;
-	persistence_path(config, path);
+	config_data_path(config, path);
 	room = measure_files(path);
 	if (room >= needed)
 		return;
