@@ -181,7 +181,7 @@ report_evicted_queue(const struct node *node)
 		return false;
 	record_quote(&out, name);
 	log_warn("the full cache has evicted a queue that clients wait on, with all its entries. Set eviction to "
-	    "volatile or none, give queues no expiry, or raise memory. The key was %.*s",
+	    "auto, volatile or none, give queues no expiry, or raise memory. The key was %.*s",
 	    (int)(out.at - (uint8_t *)quoted), quoted);
 	return true;
 }

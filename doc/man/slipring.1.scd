@@ -128,7 +128,8 @@ Invalid keys, values and times are refused before anything is sent.
 	Lists a database's keys, one per line, in no order. A key that exists during the whole
 	listing is printed at least once; a key that is added or removed meanwhile may be missing.
 	If slots change their leader, the listing starts again and keys repeat. Leaders that do not
-	answer are named on standard error, and the exit status is then 1.
+	answer are named on standard error, and the exit status is then 1. The same holds if the empty
+	key has to be left out.
 
 *hot*
 	Lists the cluster's keys with the most requests and with the most bytes, and the hosts that
@@ -168,12 +169,15 @@ Invalid keys, values and times are refused before anything is sent.
 	Sends SIGTERM to a node of this machine, and waits until its process has ended. Run it as the
 	node's user or as root. With *--timeout*, exit status 1 means that the node still runs.
 
+	A node with _persistence.mode_ first saves its data while it serves. If it cannot, the exit
+	status is 4, and it goes on running unless you give *--force*.
+
 *cluster stop*
 	Stops all nodes of a cluster with _persistence.mode_, and keeps its data. The cluster agrees
 	to stop serving; then each node saves its data and exits with status 0, so systemd does not
 	restart it. A witness keeps running. The command returns when the cluster has agreed, and
 	names the nodes that did not answer. It is refused if a node runs without persistence, or
-	without a majority.
+	without a majority. It is also refused if a node cannot save its data, unless you give *--force*.
 
 *recover* *--keep* _HISTORY_
 	Nodes that start with empty disks may begin a second history of the cluster. *recover* then
@@ -227,7 +231,8 @@ Invalid keys, values and times are refused before anything is sent.
 *restore* _FILE_
 	Stores the items of an archive with ordinary writes, in a node or cluster of any size. Nothing
 	is stored unless the whole archive is intact and the target is empty; see *--add* and
-	*--overwrite*. Expired items are skipped. Exit status 1: the target has evicted or refused items.
+	*--overwrite*. Expired items are skipped. Exit status 1: the target has evicted or refused items,
+	or cannot say whether it has.
 
 	*backup* and *restore* need the control plane of a node, and from another machine also the
 	native protocol. *status* shows their progress on that node.
@@ -403,7 +408,13 @@ scheme explicitly, for example for a node with _control.insecure_.
 	are limited to about 16 MiB.
 
 *-O*, *--overwrite*
-	*restore*, *migrate*: the target may have keys, and the new values replace theirs.
+	*import*, *restore*, *migrate*: the target may have keys, and the new values replace theirs.
+
+*-F*, *--force*
+	*stop*, *cluster stop*: stops even if the data cannot be saved.
+
+*-W*, *--own-keys*
+	*export --rdb*, *migrate*: accepts that a node shows a restricted user only a part of its keys.
 
 *-i*, *--interval* _TIME_
 	*top*: refresh interval, 100ms to 1h; 1s by default.
@@ -438,7 +449,8 @@ scheme explicitly, for example for a node with _control.insecure_.
 
 *-v*, *--verify*
 	*migrate*: changes nothing, and compares the values and expiries of all keys. Exits with 1 if
-	some still differ after three tries. With *--overwrite*, the target may have further keys.
+	some still differ after three tries, or if the target lacks functions and *--skip-unsupported* is
+	not given. With *--overwrite*, the target may have further keys.
 
 *-d*, *--database* _N_
 	*migrate*: keeps to this database on both sides. The others are not copied, deleted or compared,
@@ -494,10 +506,14 @@ begin like a byte-order mark.
 *import* stores the items with a window of operations in flight. At the first line that cannot be
 read or stored, it stops reading, waits for the operations in flight, and prints the number of the
 first line that was not stored. All earlier lines are stored, and some later ones may be. Resume
-with *--from* and that line number. Storing an item twice is harmless, so this is also safe after
-exit status 5. Ctrl-C stops the import in the same way, with status 130. On a terminal, standard
+with *--from* and that line number. A key that already has the line's value counts as stored, so this
+is also safe after exit status 5. Ctrl-C stops the import in the same way, with status 130. On a terminal, standard
 error shows a progress bar. With *--json* the result is an object with _stored_, _skipped_,
-_expired_ and _seconds_, and after a failure also _line_, _error_ and _exit_.
+_expired_, _evictions_ and _seconds_, and after a failure also _line_, _error_ and _exit_.
+
+Keys that exist with another value keep it and are counted. The exit status is then 1, unless you give
+*--add* to accept that, or *--overwrite* to replace them. It is also 1 if a node has evicted keys or
+restarted meanwhile, or does not say whether it has. A user therefore needs the right *+info*.
 
 # REDIS
 
@@ -512,8 +528,9 @@ a node with _resp.database_, and *export* writes that database as number 0.
 
 A node cannot store a module's type, an array, a library of functions, a database above 15, or what
 exceeds the limits of a key, a string or an element. A large collection travels in pieces, so clients can see it
-grow. If a node evicts keys meanwhile, the command fails. With _resp.cluster_ off, only the node that is
-asked counts; _eviction_ none refuses at every node.
+grow. If a node evicts keys or restarts meanwhile, *import* fails. It leaves the keys that exist, and then
+fails too, unless you give *--add* or *--overwrite*. If a node shows the user only a part of its keys,
+*export* and *migrate* from it fail, unless you give *--own-keys*.
 
 *import* reads RDB versions from 5 on, with or without gzip, and stops only at a type that it does not
 know. It knows those of Redis 8.8 and Valkey 9.1. Entries that *XNACK* has released go to a consumer with
