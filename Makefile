@@ -410,7 +410,7 @@ endurance: all ## a full cluster under changing load for ENDURANCE_SECONDS (3600
 chaos-slice: all client
 	@scripts/chaos --large-writes --seconds 45 --pieces 3
 	@scripts/chaos --seconds 60 --pieces 2 --jobs 2 --transport card sockets --persistence none batch \
-	  --eviction all none --writers all
+	  --eviction auto none --writers all
 	@scripts/chaos --seconds 30 --writers one
 
 # --- the rest -----------------------------------------------------------------------

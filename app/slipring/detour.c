@@ -282,7 +282,8 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 	}
 	code = begin_request(cli, records[0]->database, path, &was_held);
 	/* It would ignore `add` too, and replace values. The caller then stores the records one by one. */
-	if (code == EXIT_OK && writes && cli->add && (learn_level(cli) != EXIT_OK || cli->node_level < FEATURE_RELEASE_0_5))
+	if (code == EXIT_OK && writes && cli->add &&
+	    (learn_level(cli) != EXIT_OK || cli->node_level < FEATURE_RELEASE_0_5))
 		code = EXIT_REFUSED;
 	if (code == EXIT_OK)
 		code = control_ask(cli, "POST", path, json_pack("{s:O}", "items", items), &answer);

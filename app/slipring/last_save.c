@@ -59,8 +59,8 @@ wait_for_node(struct cli *cli, const char *name, uint64_t waited_ms, uint64_t *p
 		return cli_fail(cli, EXIT_NO, "%s has not saved its data after %s, so nothing was stopped", name,
 		    cli->timeout);
 	if (waited_ms >= *progress_ms) {
-		cli_warn("waiting for %s to save its data, for %llu s now. It still serves; --force does not wait", name,
-		    (unsigned long long)waited_ms / MS_PER_SEC);
+		cli_warn("waiting for %s to save its data, for %llu s now. It still serves; --force does not wait",
+		    name, (unsigned long long)waited_ms / MS_PER_SEC);
 		*progress_ms *= 2;
 	}
 	usleep(POLL_US);

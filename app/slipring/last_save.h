@@ -1,8 +1,8 @@
 /*
  * last_save.h - makes sure that nodes save their data when they stop.
  *
- * Purpose: a node whose workers have ended cannot go on if its save fails. So it writes nearly all of that save while it
- *   still serves, and is only stopped if that has worked. Afterwards its manifest shows whether the rest has.
+ * Purpose: a node whose workers have ended cannot go on if its save fails. So it writes nearly all of that save while
+ *   it still serves, and is only stopped if that has worked. Afterwards its manifest shows whether the rest has.
  * Threads: one.
  */
 #ifndef SLIPRING_LAST_SAVE_H

@@ -167,8 +167,8 @@ recorder_mark_patch(const struct recorder *recorder, uint32_t worker, struct cha
 		return;
 	change->state &= ITEM_STATES;
 	if ((recorder->phase != RECORDER_WALKING || MUTATED(&recorder->config, CHECKPOINT_NEEDS_BASES)) &&
-	    shard_is_protected(store_shard(recorder->config.store, worker), change->key, change->client_flags,
-	    change->expiry_ms) && change->expiry_ms == 0) /* the expiries that a replica logs for one key differ slightly */
+	    change->expiry_ms == 0 && /* the expiries that a replica logs for one key differ slightly */
+	    shard_is_protected(store_shard(recorder->config.store, worker), change->key, change->client_flags, 0))
 		change->state |= PATCH_NEEDS_BASE;
 }
 

@@ -7,7 +7,8 @@
  *   The recorder then syncs at once, and commits the write only when it is synced.
  * Preparing a stop: a worker asks for a checkpoint, and names it in `stop_ticket`. If that is a snapshot, the recorder
  *   leaves it open until `stop_until_ns`, so that the stop only has to add the latest writes.
- * Threads: workers write `asked`, `durable` and those two, and the recorder all the rest. Any thread reads. Memory: the node's.
+ * Threads: workers write `asked`, `durable` and those two, and the recorder all the rest. Any thread reads.
+ * Memory: the node's.
  */
 #ifndef PROTO_PERSISTENCE_H
 #define PROTO_PERSISTENCE_H

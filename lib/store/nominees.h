@@ -4,8 +4,8 @@
  * Purpose: under a selective policy only a leader frees pages, because a later PERSIST would protect them (trees.h).
  *   A replica that evicted a head would lose the value and gain nothing. So it *nominates* the value instead, and
  *   counts its pages as leaving for a while. The leader evicts it at all owners if it is still not protected.
- * Evicting alone: below feature level 11, leaders have EVICTION_ALL in the place of EVICTION_AUTO, and take no nominees.
- *   A replica then frees the pages of unprotected values itself, or a full leader's resync would never fit.
+ * Evicting alone: below feature level 11, leaders have EVICTION_ALL in the place of EVICTION_AUTO, and take no
+ *   nominees. A replica then frees the pages of unprotected values itself, or a full leader's resync would never fit.
  * How: each shard has one ring to its control core and one from it. The cores pass the names on
  *   (replication/nominations.c). A name that is lost is nominated again.
  * Threads: each ring has one writer and one reader. Memory: part of the shard.

@@ -421,7 +421,8 @@ protection_follow_excess(struct shard *shard)
 	const uint64_t over = positive(-stored_bytes_below(shard, MARK_FULL));
 
 	follow_overdraft(shard, over + over / RESERVE_PART);
-	figure_set(&protection->evictable_bytes, eviction_is_selective(shard->eviction) ? shard->trees.passing.bytes : 0);
+	figure_set(&protection->evictable_bytes,
+	    eviction_is_selective(shard->eviction) ? shard->trees.passing.bytes : 0);
 	if (shard->is_loading)
 		protection->loaded_excess = over;
 	if (over <= protection->excess || over <= protection->loaded_excess ||

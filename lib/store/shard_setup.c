@@ -19,7 +19,7 @@ shard_count_tables(struct shard *shard)
 {
 	const struct taken charged = { .positions = shard->taken.positions - shard->uncharged_positions };
 	const uint64_t bitmaps = (shard->staged ? 3 : 2) * taken_bytes(&charged);
-	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->uncharged_positions; /* a byte for each position */
+	const uint64_t expiry = expiry_bytes(&shard->expiry) - shard->uncharged_positions; /* a byte per position */
 
 	figure_set(&shard->table_bytes, shard->map_bytes + growth_charge(shard) + bitmaps + SLOTS_BYTES +
 	    s3fifo_bytes(&shard->queue) + expiry + chain_pool_bytes(&shard->retired.pool) + shard->trees.bytes +

@@ -82,7 +82,8 @@ size_rte_hash(const struct store_config *config)
 
 	return (struct sizing){ .entries = all, .positions = positions, .positions_max = positions,
 		.positions_total = positions, .items_limit = table_items_in(entries), .bytes = table_bytes_of(entries),
-		.uncharged = { table_bytes_of(all) - table_bytes_of(entries), positions - table_power_above(entries) } };
+		.uncharged = { .bytes = table_bytes_of(all) - table_bytes_of(entries),
+		    .positions = positions - table_power_above(entries) } };
 }
 
 bool
@@ -136,7 +137,8 @@ size_fixed(const struct store_config *config)
 	const uint32_t buckets = expected_buckets(config);
 	const struct sizing for_keys = size_compact(buckets);
 	const uint32_t spare = spare_keys(config, buckets * KEYMAP_WAYS - for_keys.items_limit);
-	struct sizing size = size_compact(spare == 0 ? buckets : keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare));
+	struct sizing size =
+	    size_compact(spare == 0 ? buckets : keymap_buckets((uint64_t)buckets * KEYMAP_WAYS + spare));
 
 	size.uncharged.bytes = size.bytes - for_keys.bytes;
 	size.uncharged.positions = size.positions - for_keys.positions;

@@ -110,6 +110,8 @@ class CrowdedRun(Run):
         return self.try_freely(write.remove())[0] is Outcome.DONE
 
     def is_protected(self, write: LargeWrite) -> bool:
+        if self.policy == "auto":
+            return bool(write.ttl_s == 0 and write.is_one_key and write.kind != "string")
         return self.policy == "none" or (self.policy == "volatile" and write.ttl_s == 0)
 
     def may_exist(self, write: LargeWrite) -> bool:
@@ -181,10 +183,10 @@ class CrowdedRun(Run):
         self.expect(self.outcomes["done"] > done, "no large write succeeded under faults")
 
     def keep_writing(self, rng: random.Random, kept: list[LargeWrite], stop: threading.Event) -> None:
-        """`kept` has this writer's protected values. Under `volatile` it keeps one."""
+        """`kept` has this writer's protected values. Under `auto` and `volatile` it keeps one."""
         while not stop.wait(rng.uniform(0.1, 1)):
             write = self.write(rng.choice(("string", "string", *KINDS)), rng.randint(MIB, 5 * MIB),
-                               rng.choice((0, 9999, 9999, 9999)) if self.policy != "volatile" or not kept else 9999)
+                               rng.choice((0, 9999, 9999, 9999)) if self.policy == "none" or not kept else 9999)
             if self.is_protected(write) and self.may_exist(write):
                 kept.append(write)
             self.try_freely(("LPOP", "jobs"))

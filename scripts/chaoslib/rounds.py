@@ -56,7 +56,7 @@ class Run:
         self.answered: Counter[str] = Counter()  # during faults, by protocol and by load
         self.round_of: dict[str, Loads] = {}  # for each name in `answered`, the first round that has it
         self.full_rounds = self.exact_rounds = 0  # the latter have no evictions; rounds of one load are neither
-        self.evicts = bed.shape.eviction == "all"
+        self.evicts = bed.shape.eviction != "none"
 
     def count_evictions(self, counted: Counter[str]) -> int:
         """In a cache that evicts, a write that is refused for lack of memory removes the old value."""

@@ -23,7 +23,7 @@ from history import Violation
 
 COPIES = 3
 TRANSPORTS = ("card", "sockets", "mixed")
-EVICTION_POLICIES = ("all", "none")
+EVICTION_POLICIES = ("auto", "all", "none")
 MEMORY = 48 << 20  # of each node
 CHECKPOINT_SIZE = "16M"  # small, so that faults meet checkpoints
 TINY_PAGE_SIZE = 240
@@ -56,7 +56,7 @@ class Shape:
         rng = random.Random(seed)
         workers, core = ((1, "worker"), (2, "thread"), (1, "thread"), (2, "worker"))[seed % 4]
         return Shape(rng.choice((3, 4, 5)), workers, core, rng.random() < 0.3, TRANSPORTS[seed % 3],
-                     eviction=rng.choices(EVICTION_POLICIES, (2, 1))[0], has_users=seed % 5 > 0,
+                     eviction=rng.choice(EVICTION_POLICIES), has_users=seed % 5 > 0,
                      writers=rng.choices(("all", "one"), (3, 1))[0], has_tiny_pages=rng.random() < 0.4)
 
     def socket_nodes(self) -> list[str]:

@@ -21,6 +21,7 @@ struct transfer {
 	uint64_t last_date_ms; /* and those of the next piece too */
 	uint64_t upsets;       /* of the target, at the start */
 	bool has_ended;        /* its other pieces are not wanted */
+	bool is_own;           /* the target's key consists of the pieces that were sent */
 };
 
 static struct view
@@ -226,6 +227,7 @@ take_piece(void *context, const struct outcome_of_job *outcome)
 	struct loader *loader = transfer->loader;
 	const bool is_gone = token_is_error(&outcome->reply, "NOPIECES");
 
+	transfer->is_own = outcome->reply.kind != '-' || (transfer->is_own && token_is_error(&outcome->reply, "OOM"));
 	if (outcome->reply.kind != '-')
 		return EXIT_OK;
 	transfer->has_ended = true;
@@ -270,10 +272,13 @@ remove_part(struct transfer *transfer)
 {
 	struct loader *loader = transfer->loader;
 
-	if (transfer->position > 0 && !(transfer->has_ended && loader->cli->add) &&
-	    loader->batch.server->failing_since_ns == 0 &&
-	    loader_delete(loader, transfer->key->database, transfer->key->name) == EXIT_OK)
-		loader_flush(loader);
+	if (transfer->position == 0 || (transfer->has_ended && loader->cli->add && !transfer->is_own))
+		return;
+	if (loader->batch.server->failing_since_ns != 0 ||
+	    loader_delete(loader, transfer->key->database, transfer->key->name) != EXIT_OK ||
+	    loader_flush(loader) != EXIT_OK)
+		cli_warn("%s may be incomplete. Delete it before you repeat with --add",
+		    key_shown(transfer->key->database, transfer->key->name));
 }
 
 static int

@@ -116,7 +116,7 @@ enum repl_flag {
 	REPL_NO_BASE = 1,  /* DIFFERS: patches of these keys did not fit */
 	REPL_RECONCILES = 2, /* DIFFERS, PROTECTION: the sender may lack keys that were evicted under another policy */
 	REPL_ASKS = 1,     /* PROTECTION: the sender wants such a record in return */
-	REPL_AUTO = 8,     /* PROTECTION: the policy is EVICTION_AUTO. `message` is EVICTION_ALL, which level 10 knows */
+	REPL_AUTO = 8,     /* PROTECTION: the policy is EVICTION_AUTO. `message` is EVICTION_ALL, for level 10 */
 	REPL_NAMED = 1,    /* LIST: the body has records of a REPL_LISTED instead, and only these keys count */
 	REPL_NO_TREES = 2, /* LIST: without the heads and pages of large values */
 	REPL_GRANT = 1,    /* MAY_READ: the sender wants a grant. READ_GRANT: it gets one */

@@ -30,8 +30,8 @@ def test_the_disks_of_a_new_cluster_go_to_the_earlier_release_and_back(machine):
     cluster = Cluster(machine)
     cluster.found()
     cluster.ask("XADD", "stream", "1-1", "f", "v")
-    wait_for(lambda: levels(cluster) == (10, 9), PATIENCE, "the minimum for streams")
-    for start_nodes, level in (start_earlier, 9), (Cluster.start, 10):
+    wait_for(lambda: levels(cluster) == (11, 9), PATIENCE, "the minimum for streams")
+    for start_nodes, level in (start_earlier, 9), (Cluster.start, 11):
         cluster.stop()
         start_nodes(cluster, *ALL)
         cluster.settle()
@@ -60,15 +60,15 @@ def test_the_minimum_waits_for_the_earlier_release_and_then_shuts_it_out(machine
     cluster.terminate(2)
     cluster.start(2, options=("--cluster.min-feature-level=10",))
     cluster.settle()
-    assert levels(cluster) == (9, 0) and "for level 10, upgrade n3" in cluster.cli("status").stdout
+    assert levels(cluster) == (9, 0) and "for level 11, upgrade n3" in cluster.cli("status").stdout
     cluster.terminate(3)
     cluster.start(3)
     cluster.settle()
-    wait_for(lambda: levels(cluster) == (10, 10), PATIENCE, "the minimum")
+    wait_for(lambda: levels(cluster) == (11, 10), PATIENCE, "the minimum")
     cluster.terminate(3)
     start_earlier(cluster, 3)
     wait_for(lambda: "minimum feature level" in cluster.nodes[1].log(), PATIENCE, "the warning")
-    assert cluster.ask("SET", "key", 1) and levels(cluster) == (10, 10)
+    assert cluster.ask("SET", "key", 1) and levels(cluster) == (11, 10)
     cluster.await_error("CLUSTERDOWN", "GET", "key", node=3)
 
 
@@ -181,6 +181,6 @@ def test_a_cluster_with_such_a_member_refuses_both_until_its_minimum_is_10(machi
     cluster.terminate(3)
     cluster.start(3)
     cluster.settle()
-    wait_for(lambda: levels(cluster) == (10, 10), PATIENCE, "the minimum")
+    wait_for(lambda: levels(cluster) == (11, 10), PATIENCE, "the minimum")
     assert cluster.status()["large_elements"] and "set cluster.min_feature_level" not in cluster.cli("status").stdout
     assert cluster.ask("RPUSH", "", large) == 1 and cluster.ask("LPOP", "", node=3) == large

@@ -1,4 +1,4 @@
-"""Default settings in full memory, beside the real release 0.4.0. `make drill-upgrade` builds it and runs these tests."""
+"""Default settings in full memory, beside the real release 0.4.0. `make drill-upgrade` runs these tests."""
 import contextlib
 
 import pytest

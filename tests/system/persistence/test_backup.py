@@ -55,7 +55,7 @@ def test_the_longest_key_with_the_largest_value(lab):
         value = random.Random(node).randbytes(1 << 20)
         line = {"key_base64": base64.b64encode(key).decode(), "value_base64": base64.b64encode(value).decode(),
                 "flags": 7}
-        lab.cli("-H", node, "import", "-", input=json.dumps(line))
+        lab.cli("-H", node, "import", "--overwrite", "-", input=json.dumps(line))
         assert json.loads(lab.cli("-H", node, "export", "--hex", "-", input=key.hex()).stdout) == line
     assert json.loads(backup(lab, "large:")) == line
 

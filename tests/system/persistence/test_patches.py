@@ -249,7 +249,7 @@ def test_a_log_that_lacks_a_base_is_refused_while_the_key_is_protected(machine):
     assert verified.returncode == 1 and "previous value is not in the log" in verified.stderr
     message = launch(machine, "batch", "--eviction", "none").refused()
     assert "the log is damaged" in message and "eviction: all" in message
-    node, client = start(machine, "batch")
+    node, client = start(machine, "batch", "--eviction", "all")
     assert client.keys() == [b"last"] and client.save()
     stop(node)
     assert data(machine, "verify").returncode == 0

@@ -97,5 +97,6 @@ def test_it_is_kept_and_other_protocols_do_not_list_it(machine):
         check()
     link_to(machine).ask_all([["SELECT", 3], ["FLUSHDB"]])
     listed = machine.cli("keys")
-    assert listed.stdout == "other\n" and "the empty key" in listed.stderr
-    assert machine.cli("import", "-", input='{"key": "", "value": "new"}').returncode == 0 and client.get("") == b"new"
+    assert listed.stdout == "other\n" and "the empty key" in listed.stderr and listed.returncode == 1
+    assert machine.cli("import", "--overwrite", "-", input='{"key": "", "value": "new"}').returncode == 0
+    assert client.get("") == b"new"

@@ -261,7 +261,7 @@ def test_a_rename_that_finds_no_room_keeps_its_source(machine, kind):
 
 
 def test_a_full_cache_evicts_whole_hashes_and_purges_the_others(machine):
-    start(machine, "off", "--memory=32M")
+    start(machine, "off", "--memory=32M", "--eviction=all")
     link = link_to(machine)
     for number in range(200):
         store(link, f"k{number}", range(100), "PXAT", FAR, width=3000)

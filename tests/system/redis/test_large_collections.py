@@ -239,7 +239,7 @@ def test_rename_and_copy(machine, writers):
 @pytest.mark.parametrize("options", [
     ("--writers=one",), pytest.param(("--writers=all", "--table=rte_hash"), marks=pytest.mark.long)], ids=" ".join)
 def test_a_full_cache_evicts_whole_collections_and_keeps_the_used_one(machine, options):
-    _, client = start(machine, "batch", *TWO, "--memory=64M", *options)
+    _, client = start(machine, "batch", *TWO, "--memory=64M", "--eviction=all", *options)
     grow(client, "hash", "hot", 20000)
     for number in range(60):
         grow(client, TYPES[number % 4], f"cold{number}", 2000, 400)

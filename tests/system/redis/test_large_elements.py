@@ -192,7 +192,7 @@ def test_what_can_be_pushed_can_be_popped(machine):
 @pytest.mark.parametrize("options", [(), (*TWO, "--writers=one", "--table=rte_hash"),
                                      pytest.param(("--persistence.mode=batch",), marks=pytest.mark.long)])
 def test_a_full_cache_makes_room_and_evicts_whole_hashes(machine, options):
-    machine.start("--memory=128M", *options).ready()
+    machine.start("--memory=128M", "--eviction=all", *options).ready()
     link, sizes = link_to(machine), {f"large{i}": (2, 24, 5, 13)[i % 4] * MIB for i in range(24)}
     for first in range(0, 150_000, 5000):
         link.ask("MSET", *(word for i in range(first, first + 5000) for word in (f"small{i}", VALUE[:1000])))

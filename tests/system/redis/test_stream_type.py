@@ -180,7 +180,7 @@ def test_consumers_drain_a_full_node(machine, policy, options):
 
 
 def test_a_full_cache_evicts_whole_streams_and_keeps_the_used_one(machine):
-    _, client = start(machine, "off", "--memory=32M")
+    _, client = start(machine, "off", "--memory=32M", "--eviction=all")
     for number in range(150):
         grow(client, f"cold{number}", 100, 3000)
         grow(client, "hot", 10 * number + 10, first=10 * number + 1)

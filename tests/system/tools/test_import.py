@@ -78,7 +78,8 @@ def test_evictions_at_a_node_that_was_not_asked_fail_the_import(machine):
     client = start(machine, *flags, "--memory=256M")
     start(machine, *flags, "--port-offset=1", "--memory=24M")
     wait_for(lambda: machine.cli("-H", "n2", "status", "--wait").returncode == 0 and all(
-        member["slots_in_sync"] > 0 for member in json.loads(machine.cli("-H", "n2", "ring", "--json").stdout)["members"]
+        member["slots_in_sync"] > 0
+        for member in json.loads(machine.cli("-H", "n2", "ring", "--json").stdout)["members"]
     ) and client.info("peers"), 60, "both nodes")
     result = machine.cli("-H", "n1", "import", write_rdb(machine, [f"key{i}" for i in range(60_000)], "x" * 1000))
     assert result.returncode == 4 and "has evicted" in result.stderr and client.info()["evicted_keys"] == 0, result

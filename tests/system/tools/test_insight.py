@@ -321,7 +321,7 @@ def test_config_set_holds_until_a_reload(machine):
 
 @pytest.mark.parametrize("kind", ["list", "stream"])
 def test_the_first_eviction_of_a_queue_is_logged(machine, kind):
-    node, client = start(machine, "off", *TWO)
+    node, client = start(machine, "off", *TWO, "--eviction=all")
     client.rpush("plain list", 1)
     fill(client, 70_000, b"v" * 1000)
     assert not client.exists("plain list") and machine.counters()["evicted_queues"] == 0

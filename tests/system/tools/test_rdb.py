@@ -247,7 +247,7 @@ def test_no_file_of_an_append_only_folder_is_taken_for_all_keys(machine, name):
         assert code == 2 and "start Redis on these files" in said and link.ask("DBSIZE") == 0, path
     result = machine.cli("import", "--skip-unsupported", base)
     assert succeed(result) == "1 stored\n" and "since its rewrite are left out" in result.stderr
-    assert succeed(machine.cli("import", source.save())) == "2 stored\n"
+    assert succeed(machine.cli("import", "--overwrite", source.save())) == "2 stored\n"
 
 
 def capped(mib):
