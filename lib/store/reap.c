@@ -13,6 +13,7 @@ enum {
 	LEAVING_MS = 1000, /* a replica counts on its leader's sweep for so long */
 	/* Other writes are committed behind the sweep's. It takes only a few steps while so many wait. */
 	STAGED_MAX = 1024, STEPS_BEHIND = 4,
+	KEYS_PER_HEAD_MAX = 16, /* in the eviction queues, for the sweep to follow these */
 	PAGE_POSITION_BYTES = 16, /* about what a page takes of the table */
 };
 
@@ -204,6 +205,17 @@ reap_head(struct shard *shard, const struct now *now, struct tree_record *record
 		shard_evict_tree(shard, now, &name, item_key(head));
 }
 
+/*
+ * The eviction queues choose better than the sweep's one list. But each small key that they take first frees no page,
+ * so they are asked only if they have few of those. Returns whether they have made progress.
+ */
+static ON_WORKER bool
+evict_by_queues(struct shard *shard, const struct now *now, const struct tree_record *record)
+{
+	return tree_is_whole(record) && shard->queue.items / KEYS_PER_HEAD_MAX < shard->trees.queued_heads &&
+	    evict(shard, now) > 0;
+}
+
 /* At a replica in sync, a collection with a head lacks pages only while a write to it is being applied. */
 bool
 reap_nominate(struct shard *shard, const struct now *now, bool is_in_sync)
@@ -257,7 +269,8 @@ reap_some(struct shard *shard, const struct now *now, uint32_t limit)
 		return 1;
 	}
 	if (record->heads > 0) {
-		reap_head(shard, now, record);
+		if (!evict_by_queues(shard, now, record))
+			reap_head(shard, now, record);
 		return 1;
 	}
 	if (record->owes_removal) { /* first, so that no replica keeps a head without its pages */

@@ -1,6 +1,7 @@
 """The settings `eviction: auto`, `volatile` and `none` on real nodes: refusals, logs, smaller replicas and resyncs."""
 import contextlib
 import json
+import random
 
 import pytest
 import redis
@@ -317,3 +318,24 @@ def test_by_default_the_collections_of_a_full_cluster_survive_a_resync_and_a_fai
     cluster.settle()
     cluster.nodes[1].kill()
     assert cluster.retry(read, node=3) == before
+
+
+@pytest.mark.parametrize("size, keys, requests, loss", [(5000, 60_000, 60_000, 0.005), (1_500_000, 200, 2000, 0.05)])
+def test_the_default_policy_has_the_hit_rate_of_a_plain_cache(machine, size, keys, requests, loss):
+    """Large strings cannot use the reserve, which is a seventh of such a small node."""
+    trace = random.Random(1).choices(range(keys), [(rank + 1) ** -0.9 for rank in range(keys)], k=requests)
+    batch, rates = 1 + 500_000 // size, {}
+    for policy in "auto", "all":
+        node, client = start(machine, "off", f"--eviction={policy}")
+        misses = 0
+        for first in range(0, requests, batch):
+            pipeline = client.pipeline(transaction=False)
+            for key in trace[first:first + batch]:
+                pipeline.getrange(key, 0, 0)
+            missing = [key for key, found in zip(trace[first:first + batch], pipeline.execute()) if not found]
+            misses += store(client, missing, bytes(size)).count(True)
+        rates[policy] = 1 - misses / requests
+        assert client.info()["evicted_keys"] > 0
+        client.close()
+        stop(node)
+    assert 0.4 < rates["all"] - loss < rates["auto"] < 0.9, rates
