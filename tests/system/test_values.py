@@ -24,12 +24,13 @@ def test_sizes_around_every_edge(lab, tmp_path, size):
 def test_a_mebibyte_at_loss(lab, tmp_path, percent):
     """The nft rule on the switch drops this share of frames, each way."""
     lab("loss", "n1", f"{percent}%")
-    for n in range(3):
+    for n in range(40):  # one direction has few frames, so by chance it may lose none at first
         round_trip(lab, tmp_path, MIB, f"loss:{n}")
-    if percent:
-        rules = lab("in", "sw", "nft", "list", "table", "bridge", "lab").stdout
+        rules = lab("in", "sw", "nft", "list", "table", "bridge", "lab").stdout if percent else ""
         lost = [int(w.split()[0]) for w in rules.split("packets ")[1:]]
-        assert len(lost) == 2 and all(n > 0 for n in lost), "the link lost nothing:\n" + rules
+        if n >= 2 and all(lost):
+            break
+    assert not percent or (len(lost) == 2 and all(lost)), "the link lost nothing:\n" + rules
 
 
 def test_a_mebibyte_over_a_slow_link_that_reorders(lab, tmp_path):
