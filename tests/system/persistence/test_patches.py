@@ -148,7 +148,7 @@ def test_a_replica_that_has_evicted_a_key_gets_it_again(machine):
 
     cluster = Cluster(machine)
     cluster.settings.update({"persistence.mode": "off", "cluster.lease-time": "500ms",
-                             "cluster.gossip-interval": "500ms"})
+                             "cluster.gossip-interval": "500ms", "eviction": "all"})
     cluster.start(1, 2, options=("--memory", "256M"))
     cluster.start(3, options=("--memory", "32M"))
     cluster.settle()

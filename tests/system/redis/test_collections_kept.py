@@ -245,7 +245,8 @@ def test_a_small_replica_fetches_a_large_collection_that_has_become_hot(machine)
         return client.zcard(key) == 100000 and pages(machine, 3) == count
 
     cluster = Cluster(machine)
-    cluster.settings.update({"persistence.mode": "batch", "resp.cluster": "redirect", "resp.cluster-port": 6379})
+    cluster.settings.update({"persistence.mode": "batch", "resp.cluster": "redirect", "resp.cluster-port": 6379,
+                             "eviction": "all"})
     cluster.start(1, 2, options=("--memory=512M",))
     cluster.start(3, options=("--memory=64M",))
     cluster.settle()

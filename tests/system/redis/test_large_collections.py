@@ -138,12 +138,12 @@ def test_all_types_survive_a_kill_a_checkpoint_and_a_backup(machine):
 
 @pytest.mark.long
 def test_a_restore_that_does_not_fit_leaves_no_part(machine):
-    node, client = start(machine, "off")
+    node, client = start(machine, "off", "--memory=96M")
     grow(client, "list", "list", 50000, 1000)
     client.set("small", 1)
     run(machine, "backup", f"{machine.dir}/backup")
     stop(node)
-    for policy in ("none", "all"):
+    for policy in ("none", "auto", "all"):
         node, client = start(machine, "off", "--memory=32M", f"--eviction={policy}")
         result = machine.cli("restore", f"{machine.dir}/backup")
         assert result.returncode == 1 and set(client.keys()) <= {b"small"}, result

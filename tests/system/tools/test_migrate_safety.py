@@ -381,12 +381,12 @@ def test_a_large_cache_with_expiry_and_skipped_keys_needs_only_counts_and_a_samp
 
 
 @pytest.mark.long
-def test_one_copy_under_writes_warms_a_cache_but_does_not_finish(machine):
+def test_one_copy_under_writes_fails(machine):
     source, _ = server(machine, 7000, "--rename-command", "PSYNC", ""), node_of(machine)
     with repeating(lambda: source.link.ask("INCR", "orders")):
-        for options, code in ((), 0), (("--finish",), 4):
+        for options in (), ("--finish",):
             result = machine.cli("migrate", "--mirror", *options, source.url)
-            assert result.returncode == code and "keys have changed during the copy" in result.stderr
+            assert result.returncode == 4 and "keys have changed during the copy" in result.stderr
             assert SAFE not in result.stdout
 
 

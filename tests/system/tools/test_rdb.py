@@ -307,7 +307,7 @@ def test_add_keeps_existing_keys(machine):
     link.ask("MSET", *(word for key in kept for word in (key, "mine")))
     assert ", 3 already existed" in succeed(machine.cli("import", "--add", source.save()))
     assert link.ask("MGET", *kept) == [b"mine"] * 3
-    succeed(machine.cli("import", source.dump))
+    succeed(machine.cli("import", "--overwrite", source.dump))
     assert_equal(contents(link), contents(source.link))
 
 
