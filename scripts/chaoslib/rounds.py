@@ -97,7 +97,7 @@ class Run:
         before = bed.totals()
         if Filler in loads and not self.evicts:
             loads = (*ROOMY, Hoard)
-        if HotHash in loads and not self.evicts:
+        if HotHash in loads and bed.shape.eviction != "all":
             loads = (ProtectedHash,)
         self.loads = [load(number, len(bed.nodes), bed.shape.workers) for load in loads]
         self.outages = outages

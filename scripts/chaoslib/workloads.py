@@ -325,7 +325,7 @@ class HotHash(Load):
 
 
 class ProtectedHash(HotHash):
-    """Without eviction a shard keeps a reserve, beside which a node on a card has no room for a HotHash."""
+    """Where a hash is protected, a shard keeps a reserve, beside which a node on a card has no room for a HotHash."""
 
     key_count = 3000
 
