@@ -109,7 +109,7 @@ a_log_that_the_node_has_served_without_is_not_loaded(void **state)
 }
 
 static void
-the_snapshot_of_a_stop_is_loaded_only_once(void **state)
+the_snapshot_of_a_stop_outlives_a_power_loss_in_the_next_run(void **state)
 {
 	(void)state;
 	start(PERSISTENCE_SNAPSHOT);
@@ -120,11 +120,11 @@ the_snapshot_of_a_stop_is_loaded_only_once(void **state)
 	node_kill();
 	disk_lose_power(&disk);
 	start(PERSISTENCE_SNAPSHOT);
-	node_talk("GET a\r\n", "$-1\r\n");
+	node_talk("GET a\r\n", "$3\r\nold\r\n");
 }
 
 static void
-a_save_does_not_outlive_the_next_run(void **state)
+a_save_stays_until_the_next_one(void **state)
 {
 	(void)state;
 	start(PERSISTENCE_SNAPSHOT);
@@ -132,6 +132,9 @@ a_save_does_not_outlive_the_next_run(void **state)
 	node_kill();
 	start(PERSISTENCE_SNAPSHOT);
 	node_talk("GETDEL a\r\n", "$3\r\nold\r\n");
+	node_kill();
+	start(PERSISTENCE_SNAPSHOT);
+	node_talk("GETDEL a\r\nSAVE\r\n", "$3\r\nold\r\n+OK\r\n");
 	node_kill();
 	start(PERSISTENCE_SNAPSHOT);
 	node_talk("GET a\r\n", "$-1\r\n");
@@ -537,8 +540,8 @@ main(void)
 		TEST(a_delayed_flush_happens_after_a_restart_unless_a_later_one_replaced_it),
 		TEST(a_write_that_missed_an_evicted_key_keeps_it_from_returning),
 		TEST(a_log_that_the_node_has_served_without_is_not_loaded),
-		TEST(the_snapshot_of_a_stop_is_loaded_only_once),
-		TEST(a_save_does_not_outlive_the_next_run),
+		TEST(the_snapshot_of_a_stop_outlives_a_power_loss_in_the_next_run),
+		TEST(a_save_stays_until_the_next_one),
 		TEST(a_checkpoint_makes_up_for_evictions_that_the_log_has_missed),
 		TEST(a_kill_at_any_step_of_a_checkpoint_leaves_whole_transactions),
 		TEST(writes_wait_for_a_sync_that_is_a_second_late_and_reads_do_not),
