@@ -74,7 +74,7 @@ choose_in_sync(const struct authority *authority, const struct owner_sets *sets,
 		return connected;
 	if (heard)
 		return heard;
-	/* This may undo unacknowledged writes that clients have read, so a short stall is no reason for it. */
+	/* The stalled node would need a resync, and release 0.4.0 lets clients read writes that only it has. */
 	if ((eligible & ~sets->absent) && !(complete & sets->suspect))
 		return eligible & ~sets->absent;
 	if (complete & ~sets->no_data)

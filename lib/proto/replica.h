@@ -26,10 +26,7 @@
 #include "base/limits.h"
 #include "base/quick_hash.h"
 
-enum {
-	REPLICA_CELLS = 1 << 15,
-	REPLICA_FROZEN = 1 << 15, /* in a source: the slot has an eligible replica, so only level one is answered */
-};
+enum { REPLICA_CELLS = 1 << 15 };
 
 struct replica_leader {
 	_Atomic uint64_t oldest;     /* UINT64_MAX: all of its messages are committed */
@@ -38,7 +35,7 @@ struct replica_leader {
 };
 
 struct replica_reads {
-	/* By slot: 1 plus the leader's index in `leaders`. 0: this node is not in sync, or a takeover runs. */
+	/* By slot: 1 plus the leader's index in `leaders`. 0: this node is not in sync, or the slot is not ready. */
 	_Atomic uint16_t sources[SLOT_COUNT];
 	_Atomic uint64_t cells[REPLICA_CELLS];
 	struct replica_leader *leaders;
@@ -65,7 +62,7 @@ replica_take_mark(const struct replica_reads *reads, uint16_t slot, uint32_t cel
 	mark->cell = cell;
 	mark->source = atomic_load_explicit(&reads->sources[slot], memory_order_acquire);
 	mark->serial = atomic_load_explicit(&reads->cells[cell], memory_order_acquire);
-	return mark->source != 0 ? &reads->leaders[(mark->source & ~REPLICA_FROZEN) - 1] : NULL;
+	return mark->source != 0 ? &reads->leaders[mark->source - 1] : NULL;
 }
 
 /* Call before the lookup. */

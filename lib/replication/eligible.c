@@ -5,6 +5,7 @@
  * - Writes of the default level are refused there anyway (serve/level.h).
  * - Writes that were uncommitted when the slot froze cannot be taken back. The leader takes the slot over from itself,
  *   which ends their wait without an acknowledgement. A repetition is answered OUTCOME_UNKNOWN (serve/owner.c).
+ *   Their keys answer no read (serve/doubt.h).
  * - The owners may differ in the keys of these writes. All of them keep the keys among the orphans while the slot is
  *   frozen. When an eligible replica returns, the leader takes the slot over again and replicates these keys.
  *   The replica needs no other items, and may lead only after that.

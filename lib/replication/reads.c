@@ -86,7 +86,8 @@ find_source(const struct replication *repl, uint16_t slot)
 
 	if (!leader || !leader->ready || !slot_set_has(&repl->complete, slot) || !slot_set_has(&repl->synced, slot))
 		return 0;
-	return (uint16_t)((leader - repl->peers + 1) | (slot_set_has(&repl->frozen, slot) ? REPLICA_FROZEN : 0));
+	/* In a frozen slot, only the leader knows which keys may be read (serve/doubt.h). */
+	return slot_set_has(&repl->frozen, slot) ? 0 : (uint16_t)(leader - repl->peers + 1);
 }
 
 void

@@ -13,8 +13,8 @@
  * Eligible replicas: an owner that leaves the in-sync set while less than a majority stays in it is listed as eligible.
  *   No write is acknowledged in a slot that has an eligible replica (the slot is "frozen"), so this replica keeps every
  *   acknowledged write and may lead later. Kafka's eligible leader replicas (KIP-966) follow the same idea.
- * Returning replicas: an eligible replica may lack unacknowledged writes that clients have read at the leader. So it
- *   returns in two epochs. In the first one it is in sync, but does not lead, and the leader sends it these keys.
+ * Returning replicas: an eligible replica may lack unacknowledged writes, which clients can read once the slot is not
+ *   frozen. So it returns in two epochs. In the first it is in sync but does not lead, and gets these keys.
  * Dormant slots: with persistence, a slot that no running node has waits for its owners' disks (cluster/dormant.h). Its
  *   in-sync set is empty, and the owners whose disks may be chosen are its candidates.
  * Threads: none of its own. Memory: the caller's. Pure.

@@ -256,6 +256,8 @@ answer_at_once(struct serve *serve, const struct request *request, struct respon
 		respond(response, OP_STATUS_BAD_REQUEST); /* it would not get anywhere */
 	else if (lacks_slots(serve, request))
 		respond(response, OP_STATUS_BUSY_SLOTS_MOVING);
+	else if (doubt_hides_listing(&serve->doubts, request))
+		respond(response, OP_STATUS_BUSY_KEY_IN_DOUBT);
 	else if (request->op != OP_EVICT && !(request->options & REQUEST_RANDOM) &&
 	    request->handle >= shard_positions(serve->shard)) {
 		answer(serve, response, 0, 0);

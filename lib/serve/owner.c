@@ -112,6 +112,20 @@ write_pages(struct serve *serve, const struct now *now, const struct request *re
 	write_replicate_miss(serve, now, request->key, request->digest, written, response);
 }
 
+/*
+ * A write of level one ends the eligibility of the replicas before it is answered. One that changes nothing does not,
+ * and neither does a guard, so their results would show a key in doubt.
+ */
+static ON_WORKER void __attribute__((noinline, cold))
+write_in_doubt(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
+{
+	const uint64_t written = shard_written(serve->shard);
+
+	write_execute_staged(serve, now, request, response);
+	if (shard_written(serve->shard) == written)
+		respond(response, OP_STATUS_BUSY_KEY_IN_DOUBT);
+}
+
 static ON_WORKER void
 execute(struct serve *serve, const struct now *now, const struct frame *frame,
     const struct request *request, struct response *response)
@@ -125,10 +139,12 @@ execute(struct serve *serve, const struct now *now, const struct frame *frame,
 		go_on(serve, now, frame, request, response);
 	else if (__builtin_expect(request->flags & REQUEST_PAGED, 0))
 		write_pages(serve, now, request, response);
-	else if (__builtin_expect(serve->commit_wait != NULL, 0))
-		write_execute_staged(serve, now, request, response);
-	else
+	else if (__builtin_expect(serve->commit_wait == NULL, 1))
 		write_execute(serve, now, request, response);
+	else if (doubt_hides(&serve->doubts, request->digest) && !op_writes_in_attempt(request->op))
+		write_in_doubt(serve, now, request, response);
+	else
+		write_execute_staged(serve, now, request, response);
 }
 
 static void __attribute__((noinline, cold))

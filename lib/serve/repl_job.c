@@ -364,9 +364,12 @@ restage_name(struct serve *serve, const struct now *now, const struct repl_job *
 		return true;
 	done = change->kind == CHANGE_OUTCOME ? restage_outcome(serve, now, change) :
 	    (taking_over ? shard_restage_tail : shard_restage)(serve->shard, now, change->key, digest);
-	if (done && taking_over)
-		seen_add(&serve->restaged, job->epoch, digest);
-	return done;
+	if (!done || !taking_over)
+		return done;
+	seen_add(&serve->restaged, job->epoch, digest);
+	if (change->kind != CHANGE_OUTCOME)
+		doubt_note(serve, change->slot, digest);
+	return true;
 }
 
 static ON_WORKER void

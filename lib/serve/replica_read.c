@@ -106,8 +106,8 @@ judge_key(const struct serve *serve, const struct request *request, struct repli
 
 	if (!leader)
 		return COUNTER_FORWARDED_READS_NOT_READY;
-	if (request_level(request) != LEVEL_ONE && ((mark->source & REPLICA_FROZEN) ||
-	    serve->now.mono_ns >= atomic_load_explicit(&leader->granted_ns, memory_order_acquire)))
+	if (request_level(request) != LEVEL_ONE &&
+	    serve->now.mono_ns >= atomic_load_explicit(&leader->granted_ns, memory_order_acquire))
 		return COUNTER_FORWARDED_READS_NOT_READY;
 	*margin_ms = atomic_load_explicit(&leader->margin_ms, memory_order_relaxed);
 	return replica_is_committed(leader, mark) ? STAYS : COUNTER_FORWARDED_READS_IN_DOUBT;

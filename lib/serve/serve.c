@@ -161,6 +161,7 @@ serve_destroy(struct serve *serve)
 		insight_destroy(serve->insight);
 	uploads_deinit(&serve->uploads);
 	seen_clear(&serve->restaged);
+	seen_clear(&serve->doubts.keys);
 	sessions_destroy(serve->sessions);
 	once_destroy(serve->once);
 	mail_pool_deinit(&serve->mails);

@@ -50,6 +50,7 @@ struct serve_ring {
 	bool copied;    /* as in snapshot.table */
 	bool unfinished; /* this node leads slots, too, that are not in `own` yet */
 	bool dormant;   /* some slots are (ring/in_sync.h) */
+	bool frozen;    /* likewise */
 	bool strict;    /* there are slots in `scant` */
 	uint8_t write_level; /* enum level of writes that name none */
 	struct lineage lineage; /* whose writes this node remembers */
@@ -63,7 +64,7 @@ struct serve_ring {
 	uint8_t topology[TOPOLOGY_SIZE_MAX]; /* rule 2: what TOPOLOGY answers */
 };
 
-/* Sets `self`, `copied`, `dormant` and `own` of a whole snapshot. Any thread, before it is published. */
+/* Sets `self`, `copied`, `dormant`, `frozen` and `own` of a whole snapshot. Any thread, before it is published. */
 void serve_ring_own(struct serve_ring *ring, uint64_t id);
 /*
  * In which slots writes are refused that name no level (level.h). The core, before it publishes a table; `before`: the one in force, or NULL. write: the level

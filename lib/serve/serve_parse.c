@@ -105,6 +105,8 @@ serve_see_table(struct serve *serve, const struct now *now)
 	serve->repairs = repair_is_due(serve);
 	if (__builtin_expect(serve->restaged.count > 0, 0) && serve->ring && !serve->ring->unfinished)
 		seen_clear(&serve->restaged);
+	if (doubt_has_any(&serve->doubts))
+		doubt_see_epoch(&serve->doubts, serve->ring ? serve->ring->snapshot.topology.epoch : 0);
 	if (serve->config.commit && serve->copied != (serve->ring && serve->ring->copied))
 		commit_wait_switch(serve, now);
 	if (__builtin_expect(serve->ring && serve->ring->serial != serve->ring_serial, 0)) {

@@ -8,9 +8,11 @@ serve_ring_own(struct serve_ring *ring, uint64_t id)
 {
 	ring->self = ring_find_id(&ring->snapshot.topology, id);
 	ring->copied = ring->snapshot.table.copied;
-	ring->dormant = false;
-	for (uint16_t slot = 0; ring->copied && slot < SLOT_COUNT; slot++)
+	ring->dormant = ring->frozen = false;
+	for (uint16_t slot = 0; ring->copied && slot < SLOT_COUNT; slot++) {
 		ring->dormant |= ring_is_dormant(&ring->snapshot.table, slot);
+		ring->frozen |= ring_is_frozen(&ring->snapshot.table, slot);
+	}
 	ring->own = (struct slot_set){ .bits = { 0 } };
 	for (uint32_t slot = 0; ring->self != RING_NOBODY && slot < SLOT_COUNT; slot++)
 		if (ring_executor(&ring->snapshot.table, (uint16_t)slot) == ring->self)

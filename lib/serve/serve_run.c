@@ -601,6 +601,12 @@ may_be_written(const struct run *run, const struct request *request)
 	    (run->written == UINT64_MAX || serve_owner(run->serve, request->slot) == run->serve->config.worker);
 }
 
+static inline bool
+has_frozen_slots(const struct serve *serve)
+{
+	return __builtin_expect(serve->copied && serve->ring->frozen, 0);
+}
+
 /* The rare turns of a read. False: it was mailed, or is answered. */
 static ON_WORKER bool
 read_again(struct run *run, struct request *request, const struct item **item, struct response *response)
@@ -632,6 +638,13 @@ read_again(struct run *run, struct request *request, const struct item **item, s
 	}
 	if (!*item && run->serve->copied && run->serve->reads_others && !is_of_this_node(run))
 		note_overlaps(run, isolation_doubts_miss(run->serve, request));
+	if (has_frozen_slots(run->serve) && level_is_frozen(run->serve, request->slot) && !is_of_this_node(run)) {
+		note_overlaps(run, 1u << serve_owner(run->serve, request->slot)); /* only the owner knows its doubts */
+		if (doubt_hides(&run->serve->doubts, request->digest)) {
+			respond(response, OP_STATUS_BUSY_KEY_IN_DOUBT);
+			return false;
+		}
+	}
 	if ((run->overlapped >> serve_owner(run->serve, request->slot) & 1) || /* isolation.h */
 	    (shard_is_installing(run->serve->shard) && step_queue_delays(run->serve, request, 1))) {
 		read_at_owner(run, request, response);
@@ -811,7 +824,7 @@ run_batch(struct run *run, uint32_t first, uint32_t n)
 
 	run->written = 0;
 	run->careful = run->overlapped | run->serve->config.notes_reads | run->serve->steps.is_closed |
-	    run->serve->versions.count |
+	    run->serve->versions.count | has_frozen_slots(run->serve) |
 	    (__builtin_expect(run->serve->commit_wait != NULL, 0) && serve_waits(run->serve));
 	look_up(run, requests, n, &batch);
 	for (uint32_t i = 0; i < n; i++) {

@@ -16,6 +16,7 @@
 #include "serve/ask.h"
 #include "serve/budget.h"
 #include "serve/commit_wait.h"
+#include "serve/doubt.h"
 #include "serve/facts.h"
 #include "serve/hot_keys.h"
 #include "serve/insight/monitor.h"
@@ -131,6 +132,7 @@ struct serve {
 	struct previous_cache previous;
 	struct hot_reads hot_reads;
 	struct seen restaged; /* keys and outcomes that the current takeover has staged again */
+	struct doubts doubts;
 };
 
 /* The worker that owns a slot; its shard has the same number. */

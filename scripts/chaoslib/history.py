@@ -148,19 +148,3 @@ def by_key(ops: Iterable[Op]) -> dict[bytes, list[Op]]:
     for op in ops:
         histories[op.key].append(op)
     return histories
-
-
-def without_reads_in_doubt(ops: list[Op]) -> list[Op]:
-    """Drops the reads of one key that may have seen a write before it was acknowledged, except for the last read."""
-    changes = [op for op in ops if op.kind not in READS and op.outcome is not Outcome.REFUSED]
-
-    def may_have_seen(read: Op, change: Op) -> bool:
-        if change.end < read.start or read.end < change.start:
-            return False
-        if read.kind is Kind.GET and read.hit:
-            return change.serial == read.result
-        return change.kind in REMOVALS or change.kind is Kind.INCR or change.ttl_s > 0
-
-    last = max(ops, key=lambda op: op.start)
-    return [op for op in ops
-            if op.kind not in READS or op is last or not any(may_have_seen(op, change) for change in changes)]

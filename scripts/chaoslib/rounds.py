@@ -44,7 +44,6 @@ class Plan:
     seconds: float
     faults: list[str]
     sabotage: str | None
-    allow_undo: bool
 
 
 class Run:
@@ -193,9 +192,6 @@ class Run:
         if not self.evicts:
             violations += self.check_refusals(evictions)
         for load in self.loads:
-            # An eligible replica has all acknowledged writes, but perhaps no others. Its disk may be the chosen one.
-            if counted["cluster_slots_restored"] or self.outages or self.plan.allow_undo:
-                load.forget_reads_in_doubt()
             violations += load.check(evicting=evictions > 0 or emptied)
             if not self.outages:  # a disk does not tell which keys are hot
                 violations += load.check_evictions()

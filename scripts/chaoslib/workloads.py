@@ -10,7 +10,7 @@ from check_queue import check_queue
 from check_register import check_register
 from check_rename import check_rename
 from connection import Connection
-from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key, without_reads_in_doubt
+from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
 from proto_compound import AllFields, DatedFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan
@@ -70,9 +70,6 @@ class Load(abc.ABC):
     def histories(self) -> Iterable[list[Op]]:
         """Returns for each key the operations that concern it."""
         return by_key(self.history).values()
-
-    def forget_reads_in_doubt(self) -> None:
-        self.history = list(dict.fromkeys(op for ops in self.histories() for op in without_reads_in_doubt(ops)))
 
     def check(self, evicting: bool) -> Iterator[Violation]:
         return filter(None, (check_register(ops, evicting) for ops in self.histories()))
@@ -366,11 +363,6 @@ class LargeSet(Load):
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return self.mix(rng, {Kind.TOUCH: 2, Kind.ADD: 1, Kind.DELETE: 1}, rng.choice((1, 20, 60)), (0,))
 
-    def forget_reads_in_doubt(self) -> None:
-        """These reads do not name the write that they saw."""
-        in_doubt = {op.key for op in self.history if op.kind is not Kind.TOUCH and op.outcome is Outcome.UNKNOWN}
-        self.history = [op for op in self.history if op.kind is not Kind.TOUCH or op.key not in in_doubt]
-
     def check(self, evicting: bool) -> Iterator[Violation]:
         """An evicted set may return after a read has missed it."""
         histories = ([op for op in ops if not (evicting and op.kind is Kind.TOUCH and op.hit is False)]
@@ -495,9 +487,6 @@ class Renames(Load):
         names = dict.fromkeys((op.key, op.target) for op in sorted(self.history, key=lambda op: op.target != b""))
         return [Op(Kind.GET, key, target=target) for key, target in names]
 
-    def forget_reads_in_doubt(self) -> None:
-        """Nothing is read before the cluster has recovered."""
-
     def check(self, evicting: bool) -> Iterator[Violation]:
         return filter(None, (check_rename(ops, evicting) for ops in self.histories()))
 
@@ -512,9 +501,6 @@ class Queues(Load):
 
     def draw(self, rng: random.Random, protocol: type[Connection]) -> list[Op]:
         return self.mix(rng, {rng.choice((Kind.PUSH, Kind.POP)): 1}, rng.choice((1, 1, 4)), ())
-
-    def forget_reads_in_doubt(self) -> None:
-        """A pop is a write, and nothing is read before the cluster has recovered."""
 
     def check(self, evicting: bool) -> Iterator[Violation]:
         return filter(None, (check_queue(ops, evicting) for ops in self.histories()))
@@ -535,9 +521,6 @@ class Feeds(Load):
         weights = {Kind.APPEND: 10, Kind.CONSUME: 4, Kind.ACK: 4, Kind.CLAIM: 1, Kind.JOIN: 1}
         return self.mix(rng, weights, rng.choice((1, 1, 8)), ())
 
-    def forget_reads_in_doubt(self) -> None:
-        """A delivery is a write, and nothing is read before the cluster has recovered."""
-
     def check(self, evicting: bool) -> Iterator[Violation]:
         return (violation for ops in self.histories() for violation in check_feed(ops, evicting))
 
@@ -556,9 +539,6 @@ class Messages(Load):
 
     def final_reads(self) -> list[Op]:
         return []
-
-    def forget_reads_in_doubt(self) -> None:
-        """A message is not stored."""
 
     def check(self, evicting: bool) -> Iterator[Violation]:
         return check_messages(self.history)

@@ -15,7 +15,7 @@ from check_queue import check_queue  # noqa: E402
 from check_register import check_register  # noqa: E402
 from check_rename import check_rename  # noqa: E402
 from history import (REMOVALS, STORES, VALUE_MAX, BadReply, Entry, Kind, Op, Outcome, compose_value,  # noqa: E402
-                     parse_value, without_reads_in_doubt)
+                     parse_value)
 from workloads import Cold, HotHash, Leaderboard  # noqa: E402
 
 
@@ -139,17 +139,16 @@ def test_a_correct_rename_raises_no_alarm(text):
     assert not check_rename(history(text), evicting=False)
 
 
-@pytest.mark.parametrize("check, text, allowed", [
-    (check_register, "set 1, set 2 ?, get 2, get 1", True),
-    (check_register, "set 1, delete ?, get miss, get 1", True),
-    (check_counter, "incr ?, count 1, count 0", True),
-    (check_register, "set 1, set 2, set 3 ?, get 1, get 2", False),
-    (check_register, "set 1, set 2 ?, get miss", False),
-    (check_counter, "incr 1, incr ?, count 0", False),
+@pytest.mark.parametrize("check, text", [
+    (check_register, "set 1, set 2 ?, get 2, get 1"),
+    (check_register, "set 1, delete ?, get miss, get 1"),
+    (check_counter, "incr ?, count 1, count 0"),
+    (check_register, "set 1, set 2, set 3 ?, get 1, get 2"),
+    (check_register, "set 1, set 2 ?, get miss"),
+    (check_counter, "incr 1, incr ?, count 0"),
 ])
-def test_an_eligible_replica_may_undo_only_unacknowledged_writes(check, text, allowed):
+def test_a_write_of_unknown_outcome_excuses_no_step_back(check, text):
     assert check(history(text), False)
-    assert (not check(without_reads_in_doubt(history(text)), False)) == allowed
 
 
 def test_a_damaged_value_is_found():

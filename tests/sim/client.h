@@ -168,7 +168,7 @@ const struct item *stack_copy(const struct sim *sim, uint16_t node, const char *
 const struct serve_ring *stack_ring(const struct sim *sim);
 /*
  * Whether all replicas in sync have this version of a key, or a later one, or none any more. A returning replica does
- * not count: it may still lack a write that was read while the slot was frozen (ring/in_sync.h).
+ * not count: it gets the keys in doubt only with the takeover (ring/in_sync.h).
  */
 bool stack_is_everywhere(const struct sim *sim, struct view key, uint64_t version);
 /* Whether one of the node's workers stood still for long, within so many nanoseconds or shortly before. */

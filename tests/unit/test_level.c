@@ -367,9 +367,6 @@ a_default_read_is_forwarded_at_any_doubt(void **state)
 	leader_state.margin_ms = 60000;
 	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_EXPIRING);
 	leader_state.margin_ms = 10000;
-	set_sources(1 | REPLICA_FROZEN);
-	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_NOT_READY);
-	set_sources(1);
 	lease_ns = 0;
 	expect_forwarded(rig_request(OP_GET, key), COUNTER_FORWARDED_READS_NOT_READY);
 	lease_ns = UINT64_MAX;

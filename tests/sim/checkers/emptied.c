@@ -48,7 +48,7 @@ emptied_update(struct emptied *emptied, const struct authority_table *decided, c
 		restored = replaced && !is_emptied(emptied->eligible[slot], instances, &had_eligible);
 		if (replaced && had && !restored && !emptied->held)
 			slot_set_add(&emptied->slots, (uint16_t)slot);
-		count += restored || (replaced && !emptied->held);
+		count += replaced && !restored && !emptied->held;
 		for (unsigned n = 0; n < RING_OWNERS_MAX; n++) {
 			/* A returning replica may still lack unacknowledged writes, like an eligible one. */
 			bool returning = table->copied && (table->returning[slot] >> n & 1);

@@ -20,10 +20,7 @@ struct emptied {
 	bool held;                                       /* no further slot may be emptied */
 };
 
-/*
- * Call when a node publishes a new table. Returns the number of slots whose histories must restart: slots that were
- * emptied, and slots that an eligible replica took over, where unacknowledged writes may have been undone.
- */
+/* Call when a node publishes a new table. Returns the number of slots that were emptied. */
 uint32_t emptied_update(struct emptied *emptied, const struct authority_table *decided, const struct ring_table *table);
 /* From now on any data loss fails the run, even in slots with a single owner. */
 void emptied_hold(struct emptied *emptied);

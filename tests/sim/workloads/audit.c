@@ -219,7 +219,6 @@ audit_table(struct audit *audit, const struct ring_in_sync *in_sync, bool has_ro
 		    rolled_back && audit->may_use_older_disk && !(in_sync->synced[client->slot] & client->candidates);
 		client->candidates = in_sync->eligible[client->slot] & RING_OWNER_BITS;
 		client->is_dormant = is_dormant;
-		client->was_frozen |= !is_dormant && in_sync->eligible[client->slot] != 0;
 	}
 	return any_emptied;
 }
@@ -237,10 +236,6 @@ note_loss(struct sim *sim, struct audit_client *client, struct audit_write *writ
 {
 	struct audit *audit = sim->watcher;
 
-	if (write->done_ns == 0 && client->was_frozen) { /* it was read, but never acknowledged (ring/in_sync.h) */
-		write->fate = AUDIT_UNKNOWN;
-		return;
-	}
 	if (!client->rolled_back && !client->emptied)
 		sim_fail(sim, "the %s of %s is lost without a declared rollback", what, name);
 	if (!client->emptied && !is_unbounded(audit, client) && write->durable)

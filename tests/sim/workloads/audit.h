@@ -38,7 +38,7 @@ struct audit_client {
 	uint16_t node;                 /* that has the pending write */
 	bool wants_durability;
 	bool was_overtaken;            /* by a rollback, so that its answer says nothing */
-	bool is_dormant, was_frozen;
+	bool is_dormant;
 	uint8_t candidates;            /* while it is dormant */
 	bool is_from_older_disk;       /* the rollback may lead to any earlier state */
 	bool rolled_back, emptied;     /* by a table, since the slot was last checked */

@@ -327,7 +327,6 @@ audit_pending(struct sim *sim, uint32_t feed)
 static void
 judge_entry(struct sim *sim, const struct feed_entry *entry)
 {
-	/* A write without a known outcome may be undone after it was read (doc/reference/FAILURES.md). */
 	if (!entry->is_stored && (entry->fate == DONE || entry->is_delivered))
 		sim_fail(sim, "entry %td is lost", entry - state.entries);
 	if (entry->is_stored && !entry->is_pending && entry->ack_fate == REFUSED)

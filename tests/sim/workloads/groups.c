@@ -27,8 +27,9 @@ enum { WRITE_GAP_STEPS = 15, COPIES_PER_SEC_MAX = 30, STEP_MS = 10, PATIENCE_STE
 struct group {
 	struct caller writer, reader;
 	uint32_t keys, padding;
-	long acknowledged; /* the latest generation. One that was only read may be undone (doc/reference/FAILURES.md) */
-	long at_read;      /* the same when the reader's request was sent */
+	long acknowledged; /* the latest generation that a write has returned */
+	long read;         /* the same for reads */
+	long at_read;      /* the later of the two when the reader's request was sent */
 	long possible;     /* scripts that were not refused */
 	uint32_t done;
 };
@@ -91,7 +92,7 @@ send_reads(struct sim *sim, uint32_t number)
 {
 	struct group *group = &state.groups[number];
 
-	group->at_read = group->acknowledged;
+	group->at_read = group->acknowledged > group->read ? group->acknowledged : group->read;
 	for (uint32_t i = 0; i < 3; i++)
 		caller_say(&group->reader, "GETRANGE {%u}%u 0 7\n", number, i == 1 ? group->keys : 1);
 	caller_send(sim, &group->reader);
@@ -140,7 +141,7 @@ note_reads(struct sim *sim, struct group *group, const char *line)
 		if (line[0] == '$') {
 			line = caller_next_line(line);
 			check_generation(sim, group, strtol(line, NULL, 10), least);
-			least = strtol(line, NULL, 10);
+			group->read = least = strtol(line, NULL, 10);
 		} else if (fate_of(line) == SENT) {
 			sim_fail(sim, "unexpected reply to a read: %.80s", line);
 		}

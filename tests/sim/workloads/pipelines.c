@@ -179,8 +179,7 @@ check_reply(struct sim *sim, const struct loader *loader, const struct sent *com
 		sim_fail(sim, "a pipeline at n%u got %u for %s %s after %u writes; it had got %u before",
 		    loader->caller.socket.node + 1u, value, command->is_read ? "reading" : "writing", key->name,
 		    command->number, key->acknowledged);
-	if (!command->is_read) /* a failed write may be undone after it was read */
-		key->acknowledged = value;
+	key->acknowledged = value;
 }
 
 /* Returns what follows the reply, or NULL if that is incomplete. */

@@ -268,6 +268,10 @@ execute_request(struct attempt *attempt, const struct request *request, struct r
 		return !allowance_holds(&attempt->allowance) || limits_end_at_refusal(attempt, request->local) ?
 		    OP_STATUS_OVER_LIMIT : OP_STATUS_OK;
 	}
+	if (op_has_key(request->op) && doubt_hides(&attempt->serve->doubts, request->digest)) {
+		respond(response, OP_STATUS_BUSY_KEY_IN_DOUBT);
+		return OP_STATUS_BUSY_KEY_IN_DOUBT;
+	}
 	hold_for_step(attempt, request->key, request->digest);
 	attempt->read_staged |= shard_is_staged(attempt->serve->shard, request->digest);
 	if (op_is_read(request->op))
@@ -301,6 +305,8 @@ attempt_find(struct attempt *attempt, struct view key, const struct item **item)
 
 	if (!admit_key(attempt, key, &digest))
 		return OP_STATUS_BAD_REQUEST;
+	if (doubt_hides(&serve->doubts, digest))
+		return OP_STATUS_BUSY_KEY_IN_DOUBT;
 	attempt->allowance.left -= WORK_PER_REQUEST;
 	hold_for_step(attempt, key, digest);
 	if (__builtin_expect(attempt->delegation.takes_accesses, 0) && attempt->only_reads)

@@ -226,6 +226,8 @@ judge_abort(struct attempt *attempt, enum op_status status)
 	const enum op op = attempt->request->op;
 	bool lacks_room;
 
+	if (status == OP_STATUS_BUSY_KEY_IN_DOUBT)
+		return status;
 	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts &&
 	    long_reply_is_crowded(attempt->serve))
 		status = OP_STATUS_BUSY_LONG_REPLIES;

@@ -95,7 +95,7 @@ direct_prepare(struct attempt *attempt, struct direct *direct)
 	struct collection *collection;
 	bool has_pages;
 
-	if (!is_everyday(attempt) || !node_allows(attempt))
+	if (!is_everyday(attempt) || !node_allows(attempt) || doubt_has_any(&attempt->serve->doubts))
 		return false;
 	direct->found = shard_find(attempt->serve->shard, attempt->now, request->key, request->digest);
 	direct->changed = NULL;
