@@ -55,7 +55,7 @@ struct cli {
 	struct complaint *complaint; /* the control plane's last one, when the command could talk to either */
 	const char *control_at, *token_file, *ca_file, *cert_file, *cert_key_file;
 	const char *config;   /* doctor */
-	bool wait;            /* status */
+	bool wait, is_rolling; /* status */
 	const char *keep;     /* recover */
 	bool force;           /* stop, cluster stop */
 	bool accept_loss;     /* recover */

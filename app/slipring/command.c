@@ -82,12 +82,14 @@ const struct command commands[] = {
 	{ "workers", command_workers, 0, 0, WAY_EITHER, "", "", "List the workers: lcore, port, queue, load", "" },
 	{ "sockets", command_sockets, 0, 0, WAY_EITHER, "", "", "List the node's listening ports",
 	  "With a network card the node bypasses the kernel, so ss(8) does not show its ports." },
-	{ "status", command_status, 0, 0, WAY_CONTROL, "2", "", "Show the cluster's status as one node sees it",
+	{ "status", command_status, 0, 0, WAY_CONTROL, "2<", "", "Show the cluster's status as one node sees it",
 	  "With --wait it first waits until the node is ready, every key has all its copies, no slots\n"
 	  "are moving and no node is suspected. Then the next node can be restarted. The node need not\n"
 	  "be running yet. --timeout limits the whole wait (default 10m). After that the reason is\n"
 	  "printed, and the exit status is 1, or 3 if the node does not answer.\n\n"
-	  "  systemctl restart slipring && slipring status --wait --timeout 1h" },
+	  "It also waits while the cluster keeps less than the settings of a node promise. A rolling\n"
+	  "restart that changes such a setting needs --rolling, except after the last node.\n\n"
+	  "  systemctl restart slipring && slipring status --wait --rolling --timeout 1h" },
 	{ "members", command_members, 0, 0, WAY_CONTROL, "", "", "List the cluster's nodes with their addresses", "" },
 	{ "ring", command_ring, 0, 0, WAY_CONTROL, "", "", "Show each node's share of the keys", "" },
 	{ "owners", command_owners, 1, 1, WAY_CONTROL, "x", "KEY", "List the owners of a key in rank order",

@@ -61,6 +61,7 @@ static const struct option_spec specs[] = {
 	{ 'E', 'E', "cert", "FILE", "client certificate for a control plane that requires one, PEM" },
 	{ 'Y', 'Y', "key", "FILE", "private key of --cert, PEM; default: in the same file" },
 	{ '2', 'w', "wait", NULL, "first wait until the node is ready and all copies are complete" },
+	{ '<', 'R', "rolling", NULL, "like --wait, but accept that the nodes' settings differ" },
 	{ 'L', 'f', "follow", NULL, "keep printing new events until Ctrl-C" },
 	{ '7', 'n', "database", "N", "the database of Redis clients, 0 to 15; default 0" },
 	{ 'm', 'm', "limit", "N", "list at most N entries" },
@@ -337,6 +338,7 @@ take_control(struct cli *cli, int letter, const char *text)
 	case 'E': cli->cert_file = text; return true;
 	case 'Y': cli->cert_key_file = text; return true;
 	case '2': return cli->wait = true;
+	case '<': return cli->is_rolling = cli->wait = true;
 	case '3': return cli->rollback = true;
 	case '4': return cli->accept_loss = true;
 	case '+': return cli->force = true;

@@ -101,6 +101,16 @@ check_dormant(struct cli *cli, const json_t *disks)
 	return EXIT_OK;
 }
 
+static int
+check_shortfall(struct cli *cli, const json_t *status)
+{
+	const char *shortfall = json_text(status, "shortfall");
+
+	if (shortfall[0] && !cli->is_rolling)
+		return cli_fail(cli, EXIT_NO, "%s. While you change it node by node, wait with --rolling", shortfall);
+	return EXIT_OK;
+}
+
 /* On EXIT_OK the caller must free *status. */
 static int
 check_node(struct cli *cli, struct control_answer *status)
@@ -114,8 +124,9 @@ check_node(struct cli *cli, struct control_answer *status)
 	if (!json_object_get(status->json, "epoch"))
 		code = cli_fail(cli, EXIT_REFUSED, "%s is not a Slipring control plane", control_place(cli));
 	else if ((code = check_dormant(cli, json_object_get(status->json, "persistence"))) == EXIT_OK &&
-	    (code = check_copies(cli, json_object_get(status->json, "copies"))) == EXIT_OK)
-		code = check_peers(cli, status->json);
+	    (code = check_copies(cli, json_object_get(status->json, "copies"))) == EXIT_OK &&
+	    (code = check_peers(cli, status->json)) == EXIT_OK)
+		code = check_shortfall(cli, status->json);
 	if (code != EXIT_OK)
 		control_free(status);
 	return code;

@@ -294,7 +294,7 @@ give_up_history(const struct daemon *d)
 	bool marked;
 
 	log_warn("persistence: another history of the cluster is kept. This node starts again, and joins it");
-	if (floor_write(d->node_config.core.floor_file, 0, &error) == STATUS_OK &&
+	if (floor_write(d->node_config.core.floor_file, &(struct cluster_memo){}, &error) == STATUS_OK &&
 	    persistence_mark_outdated(d->node_config.data_dir, &marked, &error) == STATUS_OK)
 		return START_AGAIN;
 	log_error("%s", error.text);

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "base/now.h"
 #include "cluster/authority_state.h"
+#include "cluster/factor.h"
 #include "cluster/history.h"
 #include "cluster/recovery.h"
 #include "cluster/sync.h"
@@ -47,6 +48,7 @@ authority_init(struct authority *authority, const struct authority_config *confi
 	authority->start_ns = now_ns;
 	authority->floor = config->epoch_floor;
 	authority->known = config->epoch_known;
+	authority->trace = config->trace;
 	authority->founding_digest = founders_digest(config);
 	authority->committed.ring.replication = config->replication;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
@@ -182,6 +184,24 @@ had_our_vote(const struct authority *authority, const struct authority_table *ta
 	    authority->accepted_first == table->digest && !authority->accepted_others;
 }
 
+/*
+ * Whether no table that this node has missed can have taken its process for lost. The voters of a recovery may have said
+ * so. And it takes dead_delay, in which the node would have had no lease.
+ */
+static bool
+keeps_tenure(const struct authority *authority, const struct authority_table *table)
+{
+	if (authority->follows != 0)
+		return true;
+	if (MUTATED(&authority->config, TRACE_IGNORED))
+		return false;
+	if (authority->accepted_ballot.round != 0 && authority->accepted.digest == table->digest &&
+	    authority->accepted_intact)
+		return true;
+	return authority->leased_ns != 0 &&
+	    authority->now_ns < authority->leased_ns + authority->config.dead_delay_ns / 2;
+}
+
 static void
 adopt(struct authority *authority, const struct authority_table *table, bool is_decided_here, struct authority_out *out)
 {
@@ -198,6 +218,10 @@ adopt(struct authority *authority, const struct authority_table *table, bool is_
 		authority->levels = authority_levels_after(authority);
 	authority->doubt = (struct authority_doubt){ 0 };
 	authority->follows = table->ring.epoch <= now->epoch + 1 || had_our_vote(authority, table) ? now->epoch : 0;
+	if (!keeps_tenure(authority, table))
+		authority->tenure_from = table->ring.epoch;
+	authority->has_founded = now->epoch == 0 && authority->accepted_first == table->digest;
+	trace_on_table(authority, table);
 	authority->accepted_first = 0;
 	authority->accepted_others = false;
 	authority->slots_emptied += authority_count_lost(authority, table);
@@ -207,8 +231,6 @@ adopt(struct authority *authority, const struct authority_table *table, bool is_
 	authority_table_copy(&authority->committed, table);
 	if (table->ring.epoch > authority->floor)
 		authority->floor = table->ring.epoch;
-	if (table->ring.epoch > authority->known)
-		authority->known = table->ring.epoch;
 	if (authority->config.sync)
 		sync_begin(authority);
 	authority->phase = AUTHORITY_IDLE;
@@ -230,6 +252,7 @@ authority_heard(struct authority *authority, uint64_t now_ns, uint64_t from, uin
 
 	if (epoch == 0 || (older && (!MUTATED(&authority->config, EPOCH_GOES_BACK) || digest == authority->committed.digest)))
 		return;
+	authority->now_ns = now_ns;
 	table = authority_content(authority, epoch, digest);
 	if (table)
 		adopt(authority, table, false, out);
@@ -278,7 +301,12 @@ acceptor_answer(struct authority *authority, const struct members *members, uint
 	    (asked->kind == PEER_PREPARE || authority_content(authority, asked->epoch, asked->digest));
 	if (asked->kind == PEER_PREPARE) {
 		authority->promised = number;
+		/* Without a disk no later process votes on the very next epoch, so that promise need not be stored. */
+		if (asked->epoch != asked->base + 1 || asked->base == 0 || config->disk != 0)
+			authority->voted = asked->epoch;
 		answer.kind = PEER_PROMISE;
+		if (authority->known > authority->committed.ring.epoch)
+			answer.trace = trace_for_promise(authority);
 		answer.accepted_round = authority->accepted_ballot.round;
 		answer.accepted_proposer = authority->accepted_ballot.proposer;
 		answer.accepted_digest = authority->accepted_ballot.round ? authority->accepted.digest : 0;
@@ -291,13 +319,15 @@ acceptor_answer(struct authority *authority, const struct members *members, uint
 		authority->waiting_from = from;
 		return (struct peer_ballot){ 0 };
 	}
+	if (authority->accepted_ballot.round == 0 || authority->accepted.digest != table->digest)
+		trace_on_vote(authority, table);
 	authority->promised = authority->accepted_ballot = number;
+	authority->voted = asked->epoch;
+	authority->accepted_intact = trace_lists(&asked->trace, ring_find_id(&authority->committed.ring, config->id));
 	if (authority->accepted_first == 0)
 		authority->accepted_first = table->digest;
 	authority->accepted_others |= authority->accepted_first != table->digest || asked->floor > authority->committed.ring.epoch;
 	authority_table_copy(&authority->accepted, table);
-	if (asked->epoch > authority->known)
-		authority->known = asked->epoch;
 	authority->accepted_ns = now_ns;
 	answer.kind = PEER_ACCEPTED;
 	answer.digest = asked->digest;
@@ -345,6 +375,8 @@ ballot_in_progress(const struct authority *authority)
 	    authority->proposal.ring.epoch, authority->ballot);
 
 	ballot.digest = accepting ? authority->proposal.digest : 0;
+	if (accepting && ballot.epoch != ballot.base + 1)
+		ballot.trace = authority->holders;
 	return ballot;
 }
 
@@ -424,14 +456,12 @@ proposer_start(struct authority *authority, const struct members *members, uint6
 	authority->phase = AUTHORITY_PREPARING;
 	authority->round_ns = now_ns;
 	authority->voted_ns = authority->told = 0;
+	authority->holders = trace_of_all();
 	votes_clear(authority);
 	proposer_send(authority, members, now_ns, out);
 }
 
-/*
- * A recovery may start from a table that is not the last one. Then nobody here knows who was in sync by the last one, and whoever was by this one may have
- * missed writes since.
- */
+/* A recovery may start from a table that is not the last one. Whoever is in sync by it may have missed writes since. */
 static bool
 is_outdated(const struct authority *authority)
 {
@@ -463,7 +493,7 @@ proposer_promised(struct authority *authority, const struct members *members, ui
 		if (step != RECOVERY_PROPOSE)
 			return;
 	} else if (is_outdated(authority)) {
-		sync_forget(&authority->proposal);
+		sync_rebuild_table(authority, members, &authority->holders, &authority->proposal);
 	}
 	authority->phase = AUTHORITY_ACCEPTING;
 	votes_clear(authority);
@@ -515,8 +545,12 @@ proposer_hear(struct authority *authority, const struct members *members, uint64
 		return;
 	if (authority->votes[position / 64] >> position % 64 & 1 && !MUTATED(&authority->config, VOTES_COUNTED_TWICE))
 		return;
-	if (authority->told < (answer->known ? answer->known : answer->floor))
-		authority->told = answer->known ? answer->known : answer->floor;
+	const uint64_t told = answer->known ? answer->known : answer->floor;
+
+	if (authority->told < told)
+		authority->told = told;
+	if (asked == AUTHORITY_PREPARING && told > authority->committed.ring.epoch)
+		trace_intersect(&authority->holders, &answer->trace);
 	authority->votes[position / 64] |= 1ull << position % 64;
 	authority->vote_count++;
 	authority->round_ns = now_ns;
@@ -631,6 +665,8 @@ authority_tick(struct authority *authority, const struct members *members, uint6
 	if (now_ns < authority->next_ns)
 		return;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
+	if (authority->committed.ring.epoch == 0)
+		authority->founds_inherited = factor_is_inherited(members);
 	authority->alone = !authority_sees_majority(authority, members);
 	if (authority->alone || authority->is_disputed) /* it proposes nothing then, and its waits begin again */
 		authority->alone_ns = now_ns;

@@ -19,7 +19,7 @@
  *   epoch n's members may decide, still by a majority of them all, but under a number at
  *   least AUTHORITY_RECOVERY_SKIP further on, so that an epoch that the forgotten ones may have
  *   decided is not given twice. Numbers of recoveries depend on the table they start
- *   from (recovery_class): who votes on one number is of one electorate.
+ *   from (recovery_class): who votes on one number is of one electorate. trace.h says whose keys outlast it.
  * Disks: a node with a disk saves its votes before it answers (votes.c). If a table names its disk, it keeps its vote
  *   across restarts, so a power loss of all nodes needs no recovery. See also recovery.h and history.h.
  * Founding: epoch 0 has no voters; there the configured seeds and the node itself stand
@@ -43,6 +43,7 @@
 
 #include "base/prng.h"
 #include "cluster/member.h"
+#include "cluster/trace.h"
 #include "proto/peer/in_sync.h"
 #include "proto/peer/peer.h"
 #include "ring/table.h"
@@ -60,7 +61,7 @@ struct authority_config {
 	uint64_t id, boot; /* of this node */
 	struct peer_address founders[AUTHORITY_FOUNDERS_MAX]; /* seeds and the node itself, each once */
 	uint8_t founder_count;
-	uint8_t replication;
+	uint8_t replication;        /* of a first table, unless the members ask for another */
 	bool removal;               /* false: monitor only */
 	bool witness;               /* this node votes, and proposes only if no other does */
 	bool knows_runs;            /* false: this node takes only tables of version 1 */
@@ -70,13 +71,15 @@ struct authority_config {
 	uint64_t found_delay_ns;    /* after start: found a cluster, vote with a new life */
 	uint64_t epoch_floor;       /* highest epoch known from former lives; 0: none */
 	uint64_t epoch_known;       /* highest one that was in force in a former life, or had its vote */
+	struct table_trace trace;   /* of that one */
+	uint16_t former_owners;     /* in the last table of the former life */
 	struct sync *sync;          /* NULL: this node keeps no copies, and takes no table with them */
 	uint64_t silence_ns;        /* who lives and is within reach has been heard after so long */
 	uint64_t lease_wait_ns;     /* no lease lasts longer (lease.h) */
 	uint64_t disk;              /* as in struct peer_record */
 	uint32_t starts;            /* of processes with this disk */
-	uint64_t recovery_wait_ns;  /* these three: dormant.h */
-	bool empties_on_rollback, never_empties;
+	uint64_t recovery_wait_ns;  /* these four: dormant.h */
+	bool empties_on_rollback, syncs_always, saves_snapshots;
 	uint32_t mutation;
 };
 
@@ -119,6 +122,11 @@ struct authority {
 	uint64_t follows; /* the epoch in force before; 0: something may have been decided in between that this node does not know */
 	uint64_t start_ns, floor, founding_digest, conflicts;
 	uint64_t known; /* highest epoch that was in force here, or has this node's vote, in this life or a former one */
+	struct table_trace trace; /* of that epoch */
+	uint64_t tenure_from; /* since this epoch, no table has taken this process for lost */
+	uint64_t leased_ns;   /* the end of its lease (lease.h) */
+	bool has_founded;     /* the current table is the cluster's first, and has had this node's vote */
+	bool founds_inherited; /* a first table would continue a cluster of an earlier release (factor.h) */
 	uint64_t slots_emptied; /* slots that lost their data, as all who were in sync are gone */
 	uint64_t slots_restored; /* slots that eligible replicas took over from the last in-sync nodes */
 	bool has_seen_loss;      /* slots were emptied or rolled back since this process had its first table */
@@ -132,10 +140,12 @@ struct authority {
 	struct authority_doubt doubt;
 	/* acceptor of epoch `instance` */
 	uint64_t instance;
+	uint64_t voted; /* the highest epoch on which a later process of this node must not vote again */
 	struct authority_ballot promised, accepted_ballot;
 	struct authority_table accepted;
 	uint64_t accepted_first; /* digest of the first table accepted since that in force; 0: none */
 	bool accepted_others;    /* and others after it, or for somebody who knows of a higher epoch than that in force */
+	bool accepted_intact;    /* the proposer of the last one has found that this process holds all its slots */
 	struct peer_ballot waiting; /* an ACCEPT whose table is on its way here, and whose it is; digest 0: none */
 	uint64_t waiting_from;
 	uint64_t changes, saved; /* with a disk: of votes and tables; how many of them are on it */
@@ -150,6 +160,7 @@ struct authority {
 	uint64_t best_digest, best_from;
 	uint64_t decided_at; /* SAVING: the count of `changes` that includes the proposal */
 	uint64_t told; /* highest epoch that a voter knows of */
+	struct peer_trace holders; /* what all promises say (trace.h) */
 	struct authority_table proposal;
 	uint64_t votes[RING_MEMBERS_MAX / 64];
 	uint32_t vote_count, round_seen;
@@ -234,9 +245,11 @@ static inline struct peer_levels
 authority_levels_after(const struct authority *authority)
 {
 	struct peer_levels levels = authority->levels;
+	const uint8_t level =
+	    authority->founds_inherited && levels.own > FEATURE_RELEASE_0_4 ? FEATURE_RELEASE_0_4 : levels.own;
 
-	if (authority->committed.ring.epoch == 0 && levels.own > levels.founder)
-		levels.founder = levels.own;
+	if (authority->committed.ring.epoch == 0 && level > levels.founder)
+		levels.founder = level;
 	return levels;
 }
 

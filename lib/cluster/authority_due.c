@@ -149,7 +149,7 @@ is_our_turn(const struct authority *authority, const struct members *members, ui
 	if (authority_is_early(authority, members, now_ns) || other_round_is_running(authority, members, now_ns))
 		return false;
 	if (authority->saved != authority->changes || is_uninformed(authority, members, now_ns) ||
-	    recovery_waits(authority, members, now_ns))
+	    recovery_waits(authority, members))
 		return false;
 	rank = rank_of(authority, members);
 	return rank >= 0 && now_ns >= authority->retry_ns && authority->alone_ns < now_ns && /* a majority is in view */

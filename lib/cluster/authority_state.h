@@ -92,7 +92,7 @@ uint8_t authority_stage_wanted(const struct authority *authority, const struct m
 
 /* --- loss.c */
 
-/* Slots that lose their keys when `next` replaces the current table. authority->follows must be set for `next`. */
+/* Slots that lose their keys when `next` replaces the current table. `follows` and `tenure_from` must be set for it. */
 uint32_t authority_count_lost(const struct authority *authority, const struct authority_table *next);
 
 /* How long a ballot may go without a new vote. */

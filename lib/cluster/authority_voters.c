@@ -154,6 +154,23 @@ awaits_table(const struct authority *authority, const struct members *members)
 	return false;
 }
 
+/*
+ * Whether this node was in a cluster, and some of its owners are missing. One of them may only be stalled or cut off,
+ * and a new cluster would discard its keys. After dead_delay it counts as dead, as it does for a running cluster.
+ */
+static bool
+awaits_former_owners(const struct authority *authority, const struct members *members, uint64_t now_ns)
+{
+	const struct authority_config *config = &authority->config;
+	uint32_t present = 0;
+
+	if (authority->committed.ring.epoch != 0 || now_ns >= authority->start_ns + config->dead_delay_ns)
+		return false;
+	for (uint16_t i = 0; i < members->count; i++)
+		present += members_at(members, i)->record.state == PEER_ALIVE;
+	return present < config->former_owners && !MUTATED(config, FOUNDS_AGAIN_AT_ONCE);
+}
+
 /* With replication a restarted node also waits until all leases that it granted before have expired (lease.h). */
 bool
 authority_is_early(const struct authority *authority, const struct members *members, uint64_t now_ns)
@@ -162,6 +179,6 @@ authority_is_early(const struct authority *authority, const struct members *memb
 	uint64_t delay_ns = config->sync && config->found_delay_ns < config->lease_wait_ns ? config->lease_wait_ns :
 	    config->found_delay_ns;
 
-	return awaits_table(authority, members) ||
+	return awaits_table(authority, members) || awaits_former_owners(authority, members, now_ns) ||
 	    (now_ns < authority->start_ns + delay_ns && authority_recovers(authority, members));
 }

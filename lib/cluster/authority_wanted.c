@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mutation.h"
+#include "cluster/factor.h"
 #include "cluster/sync.h"
 
 bool
@@ -182,51 +183,28 @@ member_known(const struct authority *authority, const struct members *members, c
 	return memcmp(&before, entry, sizeof before) != 0 || boot_before != *boot;
 }
 
-/*
- * Owners a slot that more than half of the table's owners are configured with; otherwise it stays as it is. So two
- * proposers never want it to and fro: what one has not heard yet only lacks in its count.
- */
-static uint8_t
-replication_wanted(const uint16_t votes[RING_OWNERS_MAX + 1], uint32_t owning, uint8_t now)
-{
-	for (uint8_t i = 1; i <= RING_OWNERS_MAX; i++)
-		if (votes[i] * 2u > owning)
-			return i;
-	return now;
-}
-
 bool
 authority_wanted(const struct authority *authority, const struct members *members, uint64_t now_ns,
     struct authority_table *wanted)
 {
-	uint16_t votes[RING_OWNERS_MAX + 1] = { 0 }; /* for so many owners a slot */
-	uint32_t owning = 0;
 	bool changed = false;
 
 	authority_members_copy(wanted, &authority->committed);
 	for (uint16_t i = 0; i < members->count; i++) {
 		const struct member *member = members_at(members, i);
 		uint16_t position = ring_find_id(&wanted->ring, member->id);
-		bool owns = false;
 
-		if (position != RING_NOBODY) {
+		if (position != RING_NOBODY)
 			changed |= member_known(authority, members, member, wanted, position, now_ns);
-			owns = ring_state_owns(wanted->ring.members[position].state);
-		} else if (is_welcome(authority, member)) {
-			changed |= owns = member_new(authority, members, member, wanted);
-			owns &= !member_is_witness(member);
-		}
-		if (owns && member->record.replication <= RING_OWNERS_MAX)
-			votes[member->record.replication]++;
+		else if (is_welcome(authority, member))
+			changed |= member_new(authority, members, member, wanted);
 	}
-	for (uint16_t i = 0; i < wanted->ring.count; i++)
-		owning += ring_state_owns(wanted->ring.members[i].state);
-	wanted->ring.replication = replication_wanted(votes, owning, wanted->ring.replication);
+	wanted->ring.replication = factor_wanted(authority, members, &wanted->ring);
 	changed |= wanted->ring.replication != authority->committed.ring.replication;
 	if (authority->config.knows_runs)
 		wanted->ring.stage = authority_stage_wanted(authority, members, &wanted->ring, changed);
 	changed |= wanted->ring.stage != authority->committed.ring.stage;
 	if (authority->config.sync)
 		changed = sync_needs_table(authority, members, now_ns, wanted, changed);
-	return changed && owning > 0;
+	return changed && sync_owner_count(&wanted->ring) > 0;
 }

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
+#include "cluster/factor.h"
 #include "cluster/recovery.h"
 
 static uint64_t
@@ -79,16 +80,17 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 	const struct cluster_config *config = &c->config;
 
 	*out = (struct authority_config){
-		.id = c->self->id, .boot = config->boot, .replication = config->replication,
+		.id = c->self->id, .boot = config->boot, .replication = factor_at_start(config),
 		.removal = config->dead_node_removal_enabled, .dead_delay_ns = config->dead_delay_ns,
 		.restart_delay_ns = config->restart_delay_ns,
 		.settle_ns = config->settle_ns, .found_delay_ns = config->found_delay_ns,
-		.epoch_floor = config->epoch_floor,
-		.epoch_known = config->epoch_known ? config->epoch_known : config->epoch_floor, .mutation = config->mutation, .sync = c->sync,
+		.epoch_floor = config->memo.floor, .trace = config->memo.trace, .former_owners = config->memo.owners,
+		.epoch_known = config->memo.known ? config->memo.known : config->memo.floor, .mutation = config->mutation, .sync = c->sync,
 		.silence_ns = 2 * config->heartbeat_ns, .lease_wait_ns = lease_outlast_ns(c, CLUSTER_LEASE_MAX_NS),
 		.witness = config->witness,
 		.disk = config->disk, .starts = config->starts, .recovery_wait_ns = config->recovery_wait_ns,
-		.empties_on_rollback = config->empties_on_rollback, .never_empties = config->never_empties };
+		.empties_on_rollback = config->empties_on_rollback, .syncs_always = config->syncs_always,
+		.saves_snapshots = config->saves_snapshots };
 	out->knows_runs = c->sync && config->runs != CLUSTER_RUNS_UNKNOWN;
 	out->founder_count = founders_of(config, out->founders);
 }
@@ -122,7 +124,7 @@ own_record(const struct cluster_config *config, uint8_t state)
 {
 	struct peer_record record = { .boot = config->boot, .incarnation = 1, .rack = config->rack,
 		.address = config->address, .api = config->api, .weight = config->weight, .workers = config->workers,
-		.replication = config->replication, .abilities = abilities_of(config), .state = state };
+		.replication = factor_announced(config), .abilities = abilities_of(config), .state = state };
 
 	record.clients = config->clients;
 	record.clients.known |= config->disk != 0 || config->feature_level != 0; /* these follow them on the wire */
@@ -134,6 +136,8 @@ own_record(const struct cluster_config *config, uint8_t state)
 		record.abilities |= PEER_HAS_CLUSTER_PORT;
 	if (config->feature_level >= FEATURE_RELEASE_0_4)
 		record.abilities |= PEER_HAS_ALL_ABILITIES;
+	if (config->feature_level >= FEATURE_RELEASE_0_5 && config->memo.is_inherited)
+		record.abilities |= PEER_INHERITS;
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
 	memcpy(record.id, config->id, record.id_len);
 	return record;
@@ -260,12 +264,12 @@ static void
 table_begins(struct cluster *c)
 {
 	action_add(c, CLUSTER_TOPOLOGY);
+	lease_begin(c);
 	if (!c->authority.committed.copied)
 		return;
 	for (uint16_t i = 0; i < c->members.count; i++)
 		if (members_at(&c->members, i)->record.state == PEER_SUSPECTED)
 			members_at(&c->members, i)->unmarked_ns = c->now_ns;
-	lease_begin(c);
 	gossip_hurry(c);
 }
 
@@ -392,6 +396,7 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 		messages_receive(arrival->c, arrival->member, section->body);
 		break;
 	case PEER_LEVELS: /* read with the header */
+	case PEER_TERMS:
 		break;
 	default:
 		arrival->c->counters.unknown_sections++;
@@ -493,6 +498,8 @@ packet_read(struct arrival *arrival, struct reader *in)
 	if (__builtin_expect(c->authority.levels.minimum != FEATURE_NONE, 0) && !levels_admit(arrival, *in))
 		return true;
 	if (data_read(arrival, in))
+		return true;
+	if (!arrival->member && !terms_admit(arrival, *in))
 		return true;
 	if (!dispute_admit(arrival, *in)) {
 		sender_strange(arrival);
@@ -747,15 +754,30 @@ cluster_deadline(const struct cluster *c)
 uint64_t
 cluster_epoch_floor(const struct cluster *c)
 {
-	bool voted = c->authority.promised.round > 0 && c->authority.instance > c->authority.floor;
-
-	return voted ? c->authority.instance : c->authority.floor;
+	return c->authority.voted > c->authority.floor ? c->authority.voted : c->authority.floor;
 }
 
-uint64_t
-cluster_epoch_known(const struct cluster *c)
+struct cluster_memo
+cluster_memo(const struct cluster *c)
 {
-	return c->authority.known;
+	struct cluster_memo memo = c->config.memo;
+
+	memo.floor = cluster_epoch_floor(c);
+	memo.known = c->authority.known;
+	memo.trace = c->authority.trace;
+	if (cluster_topology(c)->epoch != 0) {
+		memo.owners = (uint16_t)sync_owner_count(cluster_topology(c));
+		memo.factor = cluster_topology(c)->replication;
+		memo.is_inherited |= c->authority.levels.founder < FEATURE_RELEASE_0_5;
+	}
+	return memo;
+}
+
+bool
+cluster_memo_equal(const struct cluster_memo *a, const struct cluster_memo *b)
+{
+	return a->floor == b->floor && a->known == b->known && memcmp(&a->trace, &b->trace, sizeof a->trace) == 0 &&
+	    a->owners == b->owners && a->factor == b->factor && a->is_inherited == b->is_inherited;
 }
 
 /* --- looking in ---------------------------------------------------------------------- */
@@ -778,10 +800,9 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 	view->stopped = c->authority.committed.stopped;
 	view->rollbacks = c->authority.committed.rollbacks;
 	view->recovery_ns = view->has_disks ? authority_recovery_deadline(&c->authority) : 0;
-	view->awaits_table = c->authority.doubt.accepts_loss ||
-	    recovery_waits(&c->authority, &c->members, now.mono_ns);
+	view->awaits_table = c->authority.doubt.accepts_loss || recovery_waits(&c->authority, &c->members);
 	if (view->awaits_table)
-		view->recovery_ns = recovery_deadline(&c->authority);
+		view->recovery_ns = UINT64_MAX;
 	view->is_disputed = c->authority.is_disputed;
 	view->history = c->authority.history;
 	view->min_feature_level = c->authority.levels.minimum;
@@ -801,6 +822,8 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->clients = member->record.clients;
 		out->witness = member_is_witness(member);
 		out->feature_level = member->record.feature_level;
+		out->replication = member == c->self ? c->config.replication :
+		    member->record.abilities & PEER_INHERITS ? 0 : member->record.replication;
 		out->was_stopped = member_was_stopped(member);
 		out->awaited_ns = authority_awaits_ns(&c->authority, &c->members, member, now.mono_ns);
 		out->has_disk = member->record.disk != 0;
@@ -836,7 +859,7 @@ const char *
 cluster_news_name(enum cluster_news news)
 {
 	static const char *const names[] = { "none", "state", "restarted", "forgotten", "duplicate", "refused", "paused",
-		"left", "probed", "too_old" };
+		"left", "probed", "too_old", "weaker" };
 
-	return names[news <= CLUSTER_TOO_OLD ? news : 0];
+	return names[news <= CLUSTER_WEAKER ? news : 0];
 }

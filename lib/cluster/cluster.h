@@ -57,6 +57,17 @@ enum cluster_runs {
 	CLUSTER_RUNS_WANTED,
 };
 
+/* What a node keeps for its next process, with or without a disk. It must be stored before a step's packets leave. */
+struct cluster_memo {
+	uint64_t floor; /* cluster_epoch_floor() */
+	/* The highest epoch that was in force here, or has this node's vote. The floor also counts mere promises. */
+	uint64_t known;
+	struct table_trace trace; /* of that epoch */
+	uint16_t owners;          /* the members that own slots in the last table; 0: not known */
+	uint8_t factor;           /* its replication factor, likewise */
+	bool is_inherited;        /* cluster/factor.h */
+};
+
 struct cluster_config {
 	char id[PEER_ID_MAX + 1];
 	uint64_t boot;             /* nonce of this life, never used before: cluster_boot() */
@@ -64,7 +75,7 @@ struct cluster_config {
 	struct peer_clients clients;      /* how Redis clients reach this node */
 	struct peer_address seeds[CLUSTER_SEEDS_MAX];
 	uint8_t seed_count;
-	uint8_t replication;       /* owners wanted a slot; what most members are configured with holds */
+	uint8_t replication;       /* owners wanted a slot; 0: auto (cluster/factor.h) */
 	uint16_t weight;           /* virtual_nodes */
 	uint8_t workers;           /* native ports from api.port on */
 	uint32_t rack;
@@ -90,13 +101,15 @@ struct cluster_config {
 	uint8_t min_feature_level; /* the cluster's minimum is raised to it when all members have it. May change */
 	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */
 	struct peer_settings settings; /* likewise */
+	/* Whether a node with the first settings promises its clients less than one with the second. May be NULL. */
+	bool (*is_weaker)(const struct peer_settings *own, const struct peer_settings *other);
 	uint64_t lease_ns;         /* the length of this node's leases */
-	uint64_t epoch_floor;
-	uint64_t epoch_known;      /* cluster_epoch_known() of the former life; 0: it was not kept, and epoch_floor stands for it */
+	bool serves_cut_off;       /* without replication, this node needs no lease and waits for none */
+	struct cluster_memo memo;  /* of the former process; zero: there was none */
 	uint64_t disk;             /* id of the disk that keeps this node's votes; 0: it has none */
 	uint32_t starts;           /* of processes with that disk */
-	uint64_t recovery_wait_ns; /* these three: dormant.h */
-	bool empties_on_rollback, never_empties;
+	uint64_t recovery_wait_ns; /* these four: dormant.h */
+	bool empties_on_rollback, syncs_always, saves_snapshots;
 	uint8_t keys[ENVELOPE_KEYS_MAX][AEAD_CLUSTER_KEY_LEN];
 	uint8_t key_count;
 	uint8_t algorithm;         /* enum aead_algorithm; AEAD_NONE: the best */
@@ -151,6 +164,7 @@ enum cluster_news {
 	CLUSTER_LEFT,         /* this node has left: stop calling */
 	CLUSTER_PROBED,       /* the member that was to be probed answered, after ns */
 	CLUSTER_TOO_OLD,      /* the process at `to` is below the minimum feature level, and is ignored */
+	CLUSTER_WEAKER,       /* this new node does not join, as the process at `to` has the settings `stricter` */
 };
 
 struct cluster_action {
@@ -205,6 +219,7 @@ struct cluster {
 	struct member *self;
 	uint8_t standing;      /* enum peer_state that this node claims when nobody contradicts */
 	bool begun, refused, left;
+	struct peer_settings stricter; /* of the last CLUSTER_WEAKER */
 	struct cluster_counters counters;
 	double quantile_probe, quantile_suspect;
 	uint32_t health;       /* 0: fine; up to CLUSTER_HEALTH_MAX: doubt yourself first */
@@ -215,6 +230,7 @@ struct cluster {
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
 	uint64_t too_old_ns;   /* the next CLUSTER_TOO_OLD is not before this */
+	uint64_t weaker_ns;    /* the same for CLUSTER_WEAKER */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
 	uint64_t clients_learned; /* times that a known member got its `clients` or level; no action reports that */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
@@ -240,6 +256,7 @@ struct cluster_member_view {
 	struct peer_settings settings;
 	uint16_t weight;
 	uint8_t feature_level;
+	uint8_t replication; /* the factor that it is known to be configured with, or 0 */
 	bool self, watched; /* watched: this node judges its heartbeats */
 	bool able;          /* it says that it can keep copies */
 	bool witness;       /* it votes and owns nothing */
@@ -263,7 +280,7 @@ struct cluster_view {
 	bool stopped;           /* the operator has stopped the cluster */
 	uint64_t rollbacks;     /* slots that were rolled back since tables name disks */
 	uint64_t recovery_ns;   /* mono_ns at which dormant slots stop waiting for missing candidates */
-	bool awaits_table;      /* a missing disk may have a later table (recovery.h); recovery_ns is for that wait */
+	bool awaits_table;      /* a missing disk may have a later table (recovery.h); that wait has no end */
 	bool is_disputed;       /* the node refuses requests because of rivals (dispute.h) */
 	struct peer_history history;
 	struct dispute_rival rivals[DISPUTE_RIVALS_MAX];
@@ -351,6 +368,10 @@ void cluster_running_boots(const struct cluster *cluster, uint16_t boots[RING_ME
  */
 uint64_t cluster_lease_ns(const struct cluster *cluster);
 uint64_t cluster_lease_wait_ns(const struct cluster *cluster);
+/* The same wait, or a longer one while leases of a table without replication may be running. */
+uint64_t cluster_takeover_wait_ns(const struct cluster *cluster);
+/* Whether this node may answer only under a lease. */
+bool cluster_needs_lease(const struct cluster *cluster);
 /* The levels of the processes that the current table names, if it is replicated. */
 enum named_levels cluster_named_levels(const struct cluster *cluster);
 /* Whether this process can get leases. It must not enter an in-sync set before that is known. */
@@ -442,18 +463,17 @@ cluster_follows(const struct cluster *cluster, uint64_t epoch)
 	return epoch == cluster->authority.follows || epoch == cluster->authority.committed.ring.epoch;
 }
 
-/*
- * What to keep for the next life's epoch_floor: the highest epoch in force or voted on here.
- * Kept before packets of the step are sent, it makes votes outlive a restart.
- */
-uint64_t cluster_epoch_floor(const struct cluster *cluster);
+/* The same, or at least no table since has taken this process for lost (ring/tenure.h). */
+static inline bool
+cluster_keeps_tenure(const struct cluster *cluster, uint64_t epoch)
+{
+	return cluster->authority.tenure_from <= epoch;
+}
 
-/*
- * With copies, to be kept in the same way for the next life's epoch_known: the highest epoch in force here, or for which this node gave its vote. The floor
- * may be above it, as it also counts votes that led to nothing. Without this number a cluster that lost most of its voters at such a moment would
- * have to take all its data for outdated.
- */
-uint64_t cluster_epoch_known(const struct cluster *cluster);
+/* The highest epoch in force or voted on here. A later process of this node votes only above it. */
+uint64_t cluster_epoch_floor(const struct cluster *cluster);
+struct cluster_memo cluster_memo(const struct cluster *cluster);
+bool cluster_memo_equal(const struct cluster_memo *a, const struct cluster_memo *b);
 
 /* With a disk: whether the votes have changed since CLUSTER_SAVED. No vote leaves before it is saved. */
 static inline bool

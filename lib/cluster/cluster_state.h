@@ -143,6 +143,12 @@ void join_tick(struct cluster *c);
 /* A packet of another process with this node's id, meant for this life: both live. */
 void join_duplicate(struct arrival *arrival);
 
+/* terms.c */
+/* Writes this node's terms before a HELLO. `id` is that of the receiver, or 0 if it is not known. */
+void terms_compose(const struct cluster *c, struct writer *out, uint64_t id);
+/* Whether this node may get to know a packet's sender. `in` is at its first section. */
+bool terms_admit(struct arrival *arrival, struct reader in);
+
 /* farewell.c */
 void farewell_send(struct cluster *c);
 void farewell_receive(const struct arrival *arrival);

@@ -197,16 +197,13 @@ judge(const struct authority *authority, uint16_t slot, const struct dormant_own
 		return SLEEP;
 	if ((candidates & ~reported) && !dormant->waited && !accepts_loss)
 		return SLEEP;
-	/* In mode always a candidate has every acknowledged write, and only the operator lets another disk count. */
-	if (config->never_empties && (best->candidate || (accepts_loss && config->empties_on_rollback)))
-		return best->candidate ? ROLL_BACK : EMPTY;
-	if (accepts_loss)
-		return has_offer ? ROLL_BACK : EMPTY;
+	/* In mode always a candidate has every acknowledged write. */
 	if (best->candidate)
-		return config->empties_on_rollback && !MUTATED(config, ROLLBACK_KEPT) ? EMPTY : ROLL_BACK;
-	if (config->never_empties && !MUTATED(config, EMPTIED_UNASKED))
-		return SLEEP;
-	if (!dormant->waited && (has_offer || (owners_among(sync, slot, dormant->same_disk) & ~reported)))
+		return config->empties_on_rollback && !config->syncs_always && !accepts_loss &&
+		    !MUTATED(config, ROLLBACK_KEPT) ? EMPTY : ROLL_BACK;
+	/* Only snapshots can be missing from a sound disk, when a node has crashed before it had saved one. */
+	if (!accepts_loss && !MUTATED(config, EMPTIED_UNASKED) && (!config->saves_snapshots || candidates == 0 ||
+	    (owners_among(sync, slot, dormant->same_disk) & ~reported) || (has_offer && !dormant->waited)))
 		return SLEEP;
 	return has_offer && !config->empties_on_rollback && !MUTATED(config, OLDER_COPY_IGNORED) ? ROLL_BACK : EMPTY;
 }

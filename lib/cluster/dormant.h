@@ -12,8 +12,8 @@
  *      the owners whose logs end at the same exact position.
  *   5. Otherwise the candidate with the latest position does, when all have reported or after recovery_wait_ns. That is
  *      a *rollback*, and the table counts it.
- *   6. Without a usable candidate, the latest of the other owners does so after recovery_wait_ns. If no owner has the
- *      slot, it is declared empty. With `never_empties` both take the operator's word.
+ *   6. Without a usable candidate, the latest of the other owners does so. If no owner has the slot, it is declared
+ *      empty. Both take the operator's word, unless the nodes save snapshots and all their disks are present.
  *
  *                      no owner in sync is heard, or the operator stops the cluster
  *          in sync ----------------------------------------------------------------> dormant

@@ -13,6 +13,7 @@ join_send(struct cluster *c, const struct peer_address *to, uint64_t to_boot)
 	draft_open(&draft, c, to, to_boot, NULL);
 	if (!draft.packet)
 		return;
+	terms_compose(c, &draft.out, 0);
 	section = peer_section_begin(&draft.out, PEER_HELLO, PEER_REPLY_WANTED);
 	peer_record_compose(&draft.out, &record);
 	peer_section_end(&draft.out, section);
@@ -102,6 +103,7 @@ answer_hello(struct arrival *arrival)
 	struct draft *answer = &arrival->answer;
 	uint8_t *section;
 
+	terms_compose(arrival->c, &answer->out, arrival->header.sender);
 	if (writer_left(&answer->out) < PEER_SECTION_LEN + peer_record_len(&arrival->c->self->record))
 		return;
 	section = peer_section_begin(&answer->out, PEER_HELLO, arrival->for_us ? 0 : PEER_REPLY_WANTED);

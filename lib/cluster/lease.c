@@ -7,19 +7,33 @@
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
 
+static uint16_t
+named_position(const struct cluster *c, uint64_t id, uint64_t boot)
+{
+	const struct authority_table *table = &c->authority.committed;
+	uint16_t position = ring_find_id(&table->ring, id);
+
+	return position != RING_NOBODY && table->boots[position] == boot ? position : RING_NOBODY;
+}
+
 uint16_t
 lease_position(const struct cluster *c, uint64_t id, uint64_t boot)
 {
-	const struct authority_table *table = &c->authority.committed;
-	uint16_t position = table->copied ? ring_find_id(&table->ring, id) : RING_NOBODY;
+	return c->authority.committed.copied ? named_position(c, id, boot) : RING_NOBODY;
+}
 
-	return position != RING_NOBODY && table->boots[position] == boot ? position : RING_NOBODY;
+/* Whether this node takes part in leases under the current table. It does so before they are needed. */
+static bool
+has_leases(const struct cluster *c)
+{
+	return c->authority.committed.copied ||
+	    (c->sync && c->config.feature_level >= FEATURE_RELEASE_0_5 && cluster_topology(c)->epoch != 0);
 }
 
 static uint16_t
 own_position(const struct cluster *c)
 {
-	return lease_position(c, c->self->id, c->config.boot);
+	return has_leases(c) ? named_position(c, c->self->id, c->config.boot) : RING_NOBODY;
 }
 
 /* Such a member has seen a table only when its disk has (dormant.h). */
@@ -70,7 +84,12 @@ lease_begin(struct cluster *c)
 	struct lease *lease = &c->lease;
 	uint64_t voters = voters_digest(&c->authority.committed);
 
-	memset(lease->granted_ns, 0, sizeof lease->granted_ns);
+	if (!has_leases(c))
+		return;
+	memset(lease->rounds, 0, sizeof lease->rounds);
+	lease->asked = 0;
+	/* A new leader waits only for a lease of the present length. */
+	lease->until_ns = now_earlier(lease->until_ns, c->now_ns + lease_length_ns(c));
 	memset(lease->expired_by, 0, sizeof lease->expired_by);
 	memset(lease->reported, 0, sizeof lease->reported);
 	lease->reported_ns = 0;
@@ -84,7 +103,7 @@ lease_begin(struct cluster *c)
 uint64_t
 lease_deadline(const struct cluster *c)
 {
-	return c->authority.committed.copied ? c->lease.next_ns : UINT64_MAX;
+	return has_leases(c) ? c->lease.next_ns : UINT64_MAX;
 }
 
 /* Counts a lease that expired before it was renewed. */
@@ -97,27 +116,37 @@ count_expiry(struct cluster *c)
 	c->lease.expired++;
 }
 
-/* Extends the lease from the latest send time for which a majority of the voters has granted a request (rule 1). */
-static void
-count_grants(struct cluster *c)
+static uint32_t
+count_needed_grants(const struct cluster *c)
 {
-	uint32_t needed = MUTATED(&c->config, LEASE_OF_ONE) ? 1 : authority_majority(&c->authority);
-	uint64_t agreed_ns = 0;
+	const struct authority *authority = &c->authority;
 
-	for (uint32_t i = 0; i < SYNC_VOTERS_MAX; i++) {
-		uint32_t as_late = 0;
+	if (MUTATED(&c->config, LEASE_OF_ONE))
+		return 1;
+	if (authority->committed.copied && authority->committed.ring.replication > 1)
+		return authority_majority(authority);
+	return authority_voter_count(authority) - authority_majority(authority) + 1;
+}
 
-		for (uint32_t k = 0; k < SYNC_VOTERS_MAX; k++)
-			as_late += c->lease.granted_ns[k] >= c->lease.granted_ns[i];
-		if (as_late >= needed && c->lease.granted_ns[i] > agreed_ns)
-			agreed_ns = c->lease.granted_ns[i];
-	}
-	CHECK(c->authority.committed.copied && needed >= 1 && needed <= SYNC_VOTERS_MAX);
-	CHECK(agreed_ns <= c->now_ns || MUTATED(&c->config, WALL_CLOCK)); /* no lease is longer than lease_ns */
+/* Extends the lease from the latest send time for which enough voters have granted a request (rule 1). */
+static void
+count_grant(struct cluster *c, uint16_t voter, uint64_t stamp_ns)
+{
+	const uint32_t needed = count_needed_grants(c);
+	struct lease *lease = &c->lease;
+
+	CHECK(needed >= 1 && (stamp_ns <= c->now_ns || MUTATED(&c->config, WALL_CLOCK)));
 	count_expiry(c);
-	if (agreed_ns && agreed_ns + c->config.lease_ns > c->lease.until_ns) {
-		c->lease.until_ns = agreed_ns + c->config.lease_ns;
-		c->lease.over = c->lease.over && c->now_ns >= c->lease.until_ns;
+	for (struct lease_round *round = lease->rounds; round < lease->rounds + LEASE_ROUNDS; round++) {
+		const uint64_t from_ns = MUTATED(&c->config, LEASE_FROM_GRANT) ? c->now_ns : round->stamp_ns;
+
+		if (round->stamp_ns == 0 || round->stamp_ns > stamp_ns || sync_has(round->granted, voter))
+			continue;
+		sync_add(round->granted, voter);
+		if (++round->count < needed || from_ns + lease_length_ns(c) <= lease->until_ns)
+			continue;
+		c->authority.leased_ns = lease->until_ns = from_ns + lease_length_ns(c);
+		lease->over = lease->over && c->now_ns >= lease->until_ns;
 	}
 }
 
@@ -141,7 +170,8 @@ write_claims(const struct cluster *c, uint16_t self, struct writer *out)
 static void
 request_lease(struct cluster *c, uint16_t self, struct member *voter)
 {
-	const struct peer_lease lease = { .stamp = c->now_ns, .lease_us = (uint32_t)(c->config.lease_ns / NS_PER_US) };
+	const struct peer_lease lease = { .stamp = c->lease.rounds[0].stamp_ns,
+		.lease_us = (uint32_t)(lease_length_ns(c) / NS_PER_US) };
 	struct draft draft;
 
 	CHECK(voter != c->self && self != RING_NOBODY && !c->config.witness);
@@ -153,33 +183,52 @@ request_lease(struct cluster *c, uint16_t self, struct member *voter)
 	draft_send(&draft);
 }
 
+static void
+begin_round(struct cluster *c, uint16_t self)
+{
+	const struct authority_table *table = &c->authority.committed;
+	struct lease_round *rounds = c->lease.rounds;
+
+	memmove(rounds + 1, rounds, (LEASE_ROUNDS - 1) * sizeof *rounds);
+	rounds[0] = (struct lease_round){ .stamp_ns = c->now_ns };
+	count_expiry(c);
+	if (!may_grant(c))
+		return;
+	count_grant(c, self, c->now_ns);
+	if (table->copied)
+		lease_note_expired(c, voter_rank(table, self), lease_expired_members(c));
+}
+
 void
 lease_tick(struct cluster *c)
 {
 	const struct authority_table *table = &c->authority.committed;
+	struct lease *lease = &c->lease;
 	uint16_t self = own_position(c);
 
-	c->lease.over |= self == RING_NOBODY;
-	if (!table->copied || c->now_ns < c->lease.next_ns)
+	lease->over |= self == RING_NOBODY;
+	if (!has_leases(c) || c->now_ns < lease->next_ns)
 		return;
-	c->lease.next_ns = c->now_ns + c->config.lease_ns / 4;
+	lease->next_ns = c->now_ns + (table->copied ? c->config.lease_ns : CLUSTER_LEASE_MAX_NS) / LEASE_ROUNDS;
 	lease_times_update(c);
 	if (self == RING_NOBODY || c->config.witness) /* a witness leads nothing, and so needs no lease */
 		return;
 	if (!reports_disk(table, self))
 		sync_add(c->authority.config.sync->seen, self);
-	for (uint16_t i = 0; i < table->ring.count; i++) {
+	if (lease->asked == 0)
+		begin_round(c, self);
+	for (uint32_t left = LEASE_ASKED_MAX; left > 0 && lease->asked < table->ring.count; lease->asked++) {
+		const uint16_t i = lease->asked;
 		struct member *voter = authority_votes(table, i) && i != self ?
 		    members_find(&c->members, table->ring.members[i].id) : NULL;
 
-		if (i == self && may_grant(c)) {
-			c->lease.granted_ns[voter_rank(table, i)] = c->now_ns;
-			lease_note_expired(c, voter_rank(table, i), lease_expired_members(c));
-		} else if (voter && voter->record.boot == table->boots[i]) {
+		if (voter && voter->record.boot == table->boots[i]) {
 			request_lease(c, self, voter);
+			left--;
 		}
 	}
-	count_grants(c);
+	if (lease->asked == table->ring.count)
+		lease->asked = 0;
 }
 
 /* --- at a voter --------------------------------------------------------------------------------- */
@@ -192,7 +241,7 @@ sender_position(const struct arrival *arrival)
 
 	if (arrival->header.epoch != table->ring.epoch || arrival->header.epoch_digest != table->digest)
 		return RING_NOBODY;
-	return lease_position(arrival->c, arrival->header.sender, arrival->boot);
+	return has_leases(arrival->c) ? named_position(arrival->c, arrival->header.sender, arrival->boot) : RING_NOBODY;
 }
 
 static void
@@ -220,7 +269,8 @@ grant_lease(struct arrival *arrival, struct peer_lease lease)
 	CHECK(end_ns - c->now_ns >= lease_ns || MUTATED(&c->config, LEASES_END_AT_ONCE));
 	if (end_ns > arrival->member->leased_ns)
 		arrival->member->leased_ns = end_ns;
-	lease.quiet = lease_expired_members(c);
+	if (c->authority.committed.copied)
+		lease.quiet = lease_expired_members(c);
 	peer_lease_compose(&arrival->answer.out, &lease, 0);
 }
 
@@ -238,20 +288,15 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 	}
 	if (position == RING_NOBODY)
 		return; /* one node lacks the newest table */
-	if (lease.lease_us != c->config.lease_ns / NS_PER_US && !c->lease.times.may_differ)
+	if (table->copied && lease.lease_us != c->config.lease_ns / NS_PER_US && !c->lease.times.may_differ)
 		return;
 	if (section->flags & PEER_REPLY_WANTED) {
 		note_seen(c, position);
 		grant_lease(arrival, lease);
 	} else if (authority_votes(table, position) && lease.stamp <= c->now_ns) {
-		uint64_t *granted_ns = &c->lease.granted_ns[voter_rank(table, position)];
-
-		if (MUTATED(&c->config, LEASE_FROM_GRANT))
-			*granted_ns = c->now_ns;
-		if (lease.stamp > *granted_ns)
-			*granted_ns = lease.stamp;
-		lease_note_expired(c, voter_rank(table, position), lease.quiet);
-		count_grants(c);
+		count_grant(c, position, lease.stamp);
+		if (table->copied)
+			lease_note_expired(c, voter_rank(table, position), lease.quiet);
 	}
 }
 
@@ -271,7 +316,7 @@ lease_claims(struct arrival *arrival, struct view body)
 	struct reader in = reader_of(body.data, body.len);
 	uint32_t count = 0;
 
-	if (position == RING_NOBODY)
+	if (position == RING_NOBODY || !c->authority.committed.copied)
 		return;
 	while (reader_left(&in) >= 2 && count < CLAIMS_OF_ONE_MAX) {
 		uint16_t claim = reader_le16(&in);
@@ -304,10 +349,16 @@ cluster_lease_ns(const struct cluster *c)
 bool
 cluster_is_named(const struct cluster *c)
 {
-	const struct authority_table *table = &c->authority.committed;
-	uint16_t position = ring_find_id(&table->ring, c->self->id);
+	return named_position(c, c->self->id, c->config.boot) != RING_NOBODY;
+}
 
-	return position != RING_NOBODY && table->boots[position] == c->config.boot;
+bool
+cluster_needs_lease(const struct cluster *c)
+{
+	if (c->authority.committed.copied)
+		return true;
+	return has_leases(c) && !c->config.serves_cut_off && cluster_known_feature_level(c) >= FEATURE_RELEASE_0_5 &&
+	    !MUTATED(&c->config, ONE_COPY_UNLEASED);
 }
 
 bool

@@ -40,6 +40,10 @@
  *   grant lists the members for which all of this voter's grants have run out. If a majority lists A,
  *   all of A's leases have expired, and B need not wait (cluster_lease_has_expired, lease_expiry.c).
  * New tables: a running lease stays valid when the table changes. A node that takes a slot over waits for it anyway.
+ * One copy: no replica waits for a failover, so half of the voters suffice for rule 1, the node itself included. The
+ *   others are no majority then. So of two nodes each goes on alone.
+ * Without replication: all owners vote, and a slot changes hands only when its owner has restarted or is long dead. So
+ *   these leases are long (lease_length_ns), and outlast short stalls. They need feature level 11 at all members.
  * Claims: lease requests also carry the leader's claims (claims.h), because the voters propose the next table.
  *
  * Threads: none. Memory: by value.
@@ -47,7 +51,7 @@
  *      that it voted for a newer table.
  *   2. Reports of expired leases count only when the voters have been the same for cluster_lease_wait_ns(). Then any
  *      lease that is still running has a grant from at least one member of the reporting majority.
- * Bounds: a node sends SYNC_VOTERS_MAX packets every quarter of a lease, and none without replication.
+ * Bounds: a node sends at most LEASE_ASKED_MAX requests at a time. More voters take several turns, and a longer lease.
  */
 #ifndef CLUSTER_LEASE_H
 #define CLUSTER_LEASE_H
@@ -57,6 +61,8 @@
 
 #include "cluster/sync.h"
 #include "proto/peer/feature.h"
+
+enum { LEASE_ROUNDS = 4 /* of requests in the length of a lease */, LEASE_ASKED_MAX = 32 };
 
 enum lease_prospect {
 	LEASE_POSSIBLE, /* or not needed */
@@ -69,14 +75,23 @@ struct lease_times {
 	uint64_t longest_ns;           /* the same, but it falls only when the leases of former tables have expired */
 	uint64_t lenient_ns;           /* a lease that ends later was granted while lease times had to be equal */
 	uint64_t asking_ns;            /* since when this process asks a majority in vain for such a lease, or 0 */
+	uint64_t long_end_ns;          /* by then the leases of the last table without replication have expired */
 	enum named_levels levels;
 	bool has_unknown;              /* the table names a process whose record this node never had */
 	bool may_differ;               /* all members have FEATURE_DELEGATION */
 };
 
+/* One request to every voter. */
+struct lease_round {
+	uint64_t stamp_ns;                       /* when the first one was sent; 0: the entry is unused */
+	uint64_t granted[RING_MEMBERS_MAX / 64]; /* by position: the voter has granted this request, or a later one */
+	uint32_t count;
+};
+
 struct lease {
 	struct lease_times times;
-	uint64_t granted_ns[SYNC_VOTERS_MAX]; /* by voter: send time of the last request granted in this epoch, or 0 */
+	struct lease_round rounds[LEASE_ROUNDS]; /* of this epoch, newest first */
+	uint16_t asked;                         /* the position from which the newest round goes on; 0: it is over */
 	uint64_t until_ns;                      /* end of the lease; 0 before the first one */
 	uint64_t next_ns;                       /* when the next requests are sent */
 	uint64_t begun_ns;                      /* when the current table was adopted */
@@ -94,6 +109,8 @@ struct peer_section;
 
 /* A process's position in the current table; RING_NOBODY if the table has another boot id or no replication. */
 uint16_t lease_position(const struct cluster *c, uint64_t id, uint64_t boot);
+/* The length of this node's leases under the current table. */
+uint64_t lease_length_ns(const struct cluster *c);
 /* The time on this node's clock after which another node's lease of this length has expired. */
 uint64_t lease_outlast_ns(const struct cluster *c, uint64_t lease_ns);
 /* Updates c->lease.times from the current table and the members' records. */
@@ -102,7 +119,7 @@ void lease_times_update(struct cluster *c);
 void lease_begin(struct cluster *c);
 /* Sends lease requests to the voters when they are due. */
 void lease_tick(struct cluster *c);
-/* When lease_tick() is due next; UINT64_MAX without replication. */
+/* When lease_tick() is due next; UINT64_MAX if the table has no leases. */
 uint64_t lease_deadline(const struct cluster *c);
 /* Handles a PEER_LEASE section, which is a request or a grant. */
 void lease_section(struct arrival *arrival, const struct peer_section *section);

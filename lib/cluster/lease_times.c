@@ -9,6 +9,15 @@ lease_outlast_ns(const struct cluster *c, uint64_t lease_ns)
 	return MUTATED(&c->config, LEASES_END_AT_ONCE) ? 0 : lease_ns * 8 / 5;
 }
 
+/* Members that have left count too, so that no later table has shorter leases. */
+uint64_t
+lease_length_ns(const struct cluster *c)
+{
+	const uint32_t turns = (cluster_topology(c)->count + LEASE_ASKED_MAX - 1u) / LEASE_ASKED_MAX;
+
+	return c->authority.committed.copied ? c->config.lease_ns : turns * CLUSTER_LEASE_MAX_NS;
+}
+
 /* Remembers the lease time of the named process, because a restart replaces its record. Returns whether it is new. */
 static bool
 note_named(struct member *member, uint64_t boot)
@@ -81,6 +90,8 @@ lease_times_update(struct cluster *c)
 	struct lease_times *times = &c->lease.times;
 	const uint64_t named_ns = find_longest_named(c, &times->has_unknown);
 
+	if (!c->authority.committed.copied) /* until the next tick at most, this node keeps the table */
+		times->long_end_ns = c->now_ns + lease_outlast_ns(c, lease_length_ns(c)) + CLUSTER_LEASE_MAX_NS / 4;
 	if (named_ns != times->named_ns)
 		times->changed_ns = c->now_ns;
 	times->named_ns = named_ns;
@@ -104,6 +115,23 @@ cluster_lease_wait_ns(const struct cluster *c)
 	if (lease_ns < c->config.lease_ns || MUTATED(&c->config, OWN_LEASE_TIME_AWAITED))
 		lease_ns = c->config.lease_ns;
 	return lease_outlast_ns(c, lease_ns);
+}
+
+/*
+ * Without replication there is nobody to wait for in the first table, whose voters have waited before they founded it.
+ * Nor is there with two members, because neither decides a table without the other.
+ */
+uint64_t
+cluster_takeover_wait_ns(const struct cluster *c)
+{
+	const struct authority *authority = &c->authority;
+	const uint64_t wait_ns = cluster_lease_wait_ns(c), long_end_ns = c->lease.times.long_end_ns;
+
+	if (authority->committed.copied)
+		return long_end_ns > c->now_ns + wait_ns ? long_end_ns - c->now_ns : wait_ns;
+	if (authority->has_founded || authority->committed.ring.epoch == 1 || authority->committed.ring.count <= 2)
+		return 0;
+	return lease_outlast_ns(c, lease_length_ns(c));
 }
 
 enum named_levels

@@ -37,7 +37,7 @@ count_unreplicated(const struct authority *authority, const struct authority_tab
 	/* Otherwise this node missed tables, under which the keys may have moved in an orderly way. */
 	bool is_successor = authority->follows != 0 || voted_for(authority, next);
 	/* A node that cannot rule out a missed table discards its own keys (ring/tenure.h). */
-	bool discards = authority->follows == 0 && !authority->committed.copied;
+	bool discards = authority->tenure_from == next->ring.epoch && !authority->committed.copied;
 	uint32_t count = 0;
 
 	sync_owners(authority);

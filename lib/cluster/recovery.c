@@ -49,29 +49,18 @@ count_needed(const struct authority *authority)
 	return authority_voter_count(authority) - authority_majority(authority) + 1;
 }
 
-uint64_t
-recovery_deadline(const struct authority *authority)
-{
-	const uint64_t since_ns = authority->doubt.since_ns;
-
-	if (authority->config.never_empties)
-		return UINT64_MAX;
-	return (since_ns > authority->alone_ns ? since_ns : authority->alone_ns) + authority->config.recovery_wait_ns;
-}
-
 bool
-recovery_waits(const struct authority *authority, const struct members *members, uint64_t now_ns)
+recovery_waits(const struct authority *authority, const struct members *members)
 {
 	const struct authority_doubt *doubt = &authority->doubt;
 	struct turnout turnout;
 
-	if (doubt->since_ns == 0 || doubt->accepts_loss || now_ns >= recovery_deadline(authority) ||
-	    MUTATED(&authority->config, LATE_DISK_NOT_AWAITED))
+	if (doubt->since_ns == 0 || doubt->accepts_loss || MUTATED(&authority->config, LATE_DISK_NOT_AWAITED))
 		return false;
 	turnout = count_turnout(authority, members);
 	if (turnout.vouching > doubt->vouching) /* another ballot may clear the doubt */
 		return false;
-	return turnout.absent > 0 || (authority->config.never_empties && doubt->is_outdated && turnout.replaced > 0);
+	return turnout.absent > 0 || (doubt->is_outdated && turnout.replaced > 0);
 }
 
 enum recovery_step
@@ -91,9 +80,9 @@ recovery_on_promises(struct authority *authority, const struct members *members)
 	if (doubt->since_ns == 0)
 		doubt->since_ns = authority->now_ns;
 	doubt->vouching = turnout.vouching;
-	if (recovery_waits(authority, members, authority->now_ns))
+	if (recovery_waits(authority, members))
 		return RECOVERY_WAIT;
-	if (authority->config.empties_on_rollback && (!doubt->accepts_loss || authority->config.never_empties)) {
+	if (authority->config.empties_on_rollback) {
 		sync_forget(&authority->proposal);
 		return RECOVERY_PROPOSE;
 	}

@@ -7,8 +7,8 @@
  *   1. A voter *vouches* if it knows the highest epoch that it has voted for: it is the process or has the disk that
  *      the table names, or it never had a disk and has kept its epoch file.
  *   2. The table is *in doubt* if a voter knows of a later one, or if those that do not vouch are a majority.
- *   3. Then the recovery waits for every member whose disk is absent, because that may bring the later table. It waits
- *      for recovery_wait_ns, and with `never_empties` for the operator.
+ *   3. Then the recovery waits for every member whose disk is absent, because that may bring the later table. Only the
+ *      operator ends that wait.
  *   4. Then it goes on from the table that it has, and declares all slots rolled back, or empty. That forks the history
  *      (history.h), so a disk with a later table keeps its keys when it returns.
  *   5. A voter without a disk remembers only the number of a table. So the proposer saves a decided table before
@@ -29,9 +29,7 @@ enum recovery_step {
 /* A majority has promised to vote on a recovery epoch. */
 enum recovery_step recovery_on_promises(struct authority *authority, const struct members *members);
 /* Rule 3. */
-bool recovery_waits(const struct authority *authority, const struct members *members, uint64_t now_ns);
-/* When that wait ends; UINT64_MAX: when the operator says so. */
-uint64_t recovery_deadline(const struct authority *authority);
+bool recovery_waits(const struct authority *authority, const struct members *members);
 /* Whether rule 5 applies to the proposal. */
 bool recovery_needs_table(const struct authority *authority);
 

@@ -144,37 +144,61 @@ sync_owners(const struct authority *authority)
 
 /* --- what has changed ------------------------------------------------------------------------- */
 
-bool
-sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_member *entry)
+uint32_t
+sync_owner_count(const struct ring_topology *ring)
 {
+	uint32_t owners = 0;
+
+	for (uint16_t i = 0; i < ring->count; i++)
+		owners += ring_state_owns(ring->members[i].state);
+	return owners;
+}
+
+/* Whether the drained members of a topology stand in for a witness. An earlier release would want another table. */
+static bool
+do_drained_vote(const struct members *members, const struct ring_topology *ring)
+{
+	for (uint16_t i = 0; i < ring->count; i++) {
+		const struct member *member = members_find(members, ring->members[i].id);
+
+		if (ring->members[i].state != RING_LEFT && member && member->record.feature_level < FEATURE_RELEASE_0_5)
+			return false;
+	}
+	return sync_owner_count(ring) == SYNC_OWNERS_MIN - 1;
+}
+
+bool
+sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_topology *ring,
+    uint16_t position)
+{
+	const struct ring_member *entry = &ring->members[position];
 	const struct authority_table *table = &authority->committed;
 	const struct member *member = members_find(members, entry->id);
 	uint16_t was = ring_find_id(&table->ring, entry->id);
 
 	if (entry->state != RING_LEAVING)
 		return false;
-	return member ? member_is_witness(member) : was != RING_NOBODY && table->copied && authority_votes(table, was);
+	if (!member)
+		return was != RING_NOBODY && table->copied && authority_votes(table, was);
+	return member_is_witness(member) || do_drained_vote(members, ring);
 }
 
-/*
- * Replication is on if the agreed factor is at least 2, there are enough nodes, and all owners support it. Two owners
- * and a witness are enough, because any two of them can decide.
- */
-static bool
-wants_replication(const struct authority *authority, const struct members *members, const struct ring_topology *ring)
+/* Two owners and a witness are enough, because any two of them can decide. */
+bool
+sync_can_replicate(const struct authority *authority, const struct members *members, const struct ring_topology *ring)
 {
 	uint32_t owners = 0;
 	bool witness = false;
 
 	for (uint16_t i = 0; i < ring->count; i++) {
-		witness |= sync_is_witness(authority, members, &ring->members[i]);
+		witness |= sync_is_witness(authority, members, ring, i);
 		if (!ring_state_owns(ring->members[i].state))
 			continue;
 		owners++;
 		if (!authority_is_able(authority, members_find(members, ring->members[i].id)))
 			return false;
 	}
-	return ring->replication >= 2 && owners >= 2 && owners + witness >= SYNC_OWNERS_MIN;
+	return owners >= 2 && owners + witness >= SYNC_OWNERS_MIN;
 }
 
 /* Whether a member has sent nothing for longer than a live one would, and no other node reaches it for us. */
@@ -372,14 +396,15 @@ sync_needs_table(const struct authority *authority, const struct members *member
 
 	CHECK(wanted != &authority->committed); /* only a vote changes the current table */
 	changed |= dormant_name_disks(authority, members, wanted);
-	wanted->copied = wanted->has_disks || wants_replication(authority, members, &wanted->ring);
+	wanted->copied = wanted->has_disks ||
+	    (wanted->ring.replication >= 2 && sync_can_replicate(authority, members, &wanted->ring));
 	sync->urgent = sync->completes = sync->unclear = sync->forced = false;
 	sync->dead_voters = 0;
 	memset(sync->unheard, 0, sizeof sync->unheard);
 	memset(sync->suspect, 0, sizeof sync->suspect);
 	sync->moves = changed && !wanted->copied && !authority->committed.copied && authority->committed.ring.epoch > 0;
 	if (!wanted->copied && !authority->committed.copied && !sync->moves)
-		return changed;
+		return changed || is_stuck(authority, now_ns);
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		assess_member(authority, members, now_ns, wanted, i);
 	sync->urgent |= is_silence_claimed(&sync->claims) ||

@@ -79,6 +79,7 @@ struct sync {
 	/* Hash of all inputs of the next table, and its value when a build last produced no change. */
 	uint64_t key, unchanged_key;
 	uint32_t dead_voters;                    /* voters that are Dead, and should be replaced */
+	const struct peer_trace *holders;        /* during sync_rebuild_table() */
 	void *scratch;                           /* for ring_build() */
 	struct dormant dormant;
 };
@@ -115,8 +116,19 @@ void sync_destroy(struct sync *sync);
 bool sync_needs_table(const struct authority *authority, const struct members *members, uint64_t now_ns,
     struct authority_table *wanted, bool changed);
 
-/* Whether a table's entry is a witness. For a member that is no longer known, the current table decides. */
-bool sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_member *entry);
+/* The members of a topology that own slots. */
+uint32_t sync_owner_count(const struct ring_topology *ring);
+
+/*
+ * Whether a member of the next topology is a witness, or is drained and can be the third voter beside two owners. For a
+ * member that is no longer known, the current table decides.
+ */
+bool sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_topology *ring,
+    uint16_t position);
+
+/* Whether the next topology has enough voters for replication, and all its owners support it. */
+bool sync_can_replicate(const struct authority *authority, const struct members *members,
+    const struct ring_topology *ring);
 
 /* Whether all members of a topology that have not left are known to have an ability (enum peer_ability). */
 bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint32_t ability);
@@ -129,6 +141,10 @@ void sync_owners(const struct authority *authority);
 
 /* Completes *wanted, whose members are set, and computes its digest. Returns false if no new table is needed. */
 bool sync_build_table(const struct authority *authority, const struct members *members, struct authority_table *wanted);
+
+/* Builds *wanted again. Owners count as gone in the slots that they do not hold by `holders` (trace.h). */
+void sync_rebuild_table(const struct authority *authority, const struct members *members,
+    const struct peer_trace *holders, struct authority_table *wanted);
 
 /* Empties all in-sync sets of a table, because a newer table that nobody remembers may have been committed. */
 void sync_forget(struct authority_table *table);

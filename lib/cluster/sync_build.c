@@ -221,7 +221,7 @@ best_witness(const struct authority *authority, const struct members *members, c
 				(was == RING_NOBODY || !authority->committed.copied ||
 				    !authority_votes(&authority->committed, was));
 
-		if (cost < best_cost && sync_is_witness(authority, members, &wanted->ring.members[i])) {
+		if (cost < best_cost && sync_is_witness(authority, members, &wanted->ring, i)) {
 			best = i;
 			best_cost = cost;
 		}
@@ -316,6 +316,18 @@ sync_build_table(const struct authority *authority, const struct members *member
 		return true;
 	sync->unchanged_key = sync->key;
 	return false;
+}
+
+void
+sync_rebuild_table(const struct authority *authority, const struct members *members,
+    const struct peer_trace *holders, struct authority_table *wanted)
+{
+	struct sync *sync = authority->config.sync;
+
+	sync->holders = holders;
+	sync->forced = true;
+	sync_build_table(authority, members, wanted);
+	sync->holders = NULL;
 }
 
 void

@@ -40,6 +40,7 @@ sort_owners(const struct sync *sync, uint16_t slot)
 			sets.silent |= claim >= CLAIM_SILENT ? bit : 0;
 		}
 		sets.gone |= sync->status[owner] == SYNC_GONE ? bit : 0;
+		sets.gone |= sync->holders && !trace_holds(sync->holders, before, slot, n) ? bit : 0;
 		sets.absent |= sync->status[owner] == SYNC_ABSENT ? bit : 0;
 		sets.suspect |= sync_has(sync->suspect, owner) ? bit : 0;
 		sets.unheard |= sync_has(sync->unheard, owner) ? bit : 0;

@@ -46,7 +46,7 @@ enum {
 struct node_votes {
 	uint8_t *bytes;         /* room for CLUSTER_VOTES_LEN_MAX */
 	uint32_t len;
-	uint64_t floor;         /* cluster_epoch_floor(), which must be on the disk too */
+	struct cluster_memo memo; /* must be on the disk too */
 	_Atomic uint64_t wanted, saved;
 };
 

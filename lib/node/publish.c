@@ -80,7 +80,8 @@ find_condition(const struct node_logic *logic)
 		return NODE_NOT_JOINED;
 	if (cluster->authority.is_disputed)
 		return NODE_DISPUTED;
-	if (cluster_hears_majority(cluster) || cluster_lease_ns(cluster) > logic->now.mono_ns)
+	if (cluster_hears_majority(cluster) ||
+	    (cluster_marks(cluster) && cluster_lease_ns(cluster) > logic->now.mono_ns))
 		return NODE_SERVING;
 	return NODE_NO_MAJORITY;
 }

@@ -91,6 +91,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	ring->snapshot.has_streams = cluster_may_store(cluster, FEATURE_RELEASE_0_3);
 	ring->snapshot.has_level_10 = cluster_may_store(cluster, FEATURE_RELEASE_0_4);
 	serve_ring_own(ring, cluster->self->id);
+	ring->leased = cluster_needs_lease(cluster);
 	topology_describe(logic, ring);
 }
 
@@ -98,7 +99,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 static bool
 is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
-	return a && a->epoch == b->epoch && a->snapshot.exact == b->snapshot.exact &&
+	return a && a->epoch == b->epoch && a->leased == b->leased && a->snapshot.exact == b->snapshot.exact &&
 	    a->snapshot.feature_level == b->snapshot.feature_level &&
 	    a->snapshot.has_databases == b->snapshot.has_databases && a->snapshot.has_pages == b->snapshot.has_pages &&
 	    a->snapshot.has_streams == b->snapshot.has_streams &&
@@ -113,6 +114,12 @@ static bool
 follows(const struct node_logic *logic, const struct serve_ring *before)
 {
 	return before && cluster_follows(logic->config.cluster, before->snapshot.topology.epoch);
+}
+
+static bool
+keeps_tenure(const struct node_logic *logic, const struct serve_ring *before)
+{
+	return before && cluster_keeps_tenure(logic->config.cluster, before->snapshot.topology.epoch);
 }
 
 /* In an epoch that this node has missed, a slot may have gone to another leader and come back. */
@@ -134,12 +141,12 @@ static ON_CORE void
 fence_moved_slots(struct node_logic *logic, const struct serve_ring *before, const struct serve_ring *ring,
     const struct slot_set *complete)
 {
-	struct slot_set broken = ring->own;
+	struct slot_set broken = logic->replication.complete; /* all of its slots */
 
 	if (ring->snapshot.table.copied)
 		return; /* lib/replication knows what this node has */
 	if (!before || !before->snapshot.table.copied)
-		ring_tenure(before ? &before->snapshot : NULL, &ring->snapshot, follows(logic, before),
+		ring_tenure(before ? &before->snapshot : NULL, &ring->snapshot, keeps_tenure(logic, before),
 		    logic->config.cluster->self->id, &broken);
 	else if (MUTATED(&logic->config.cluster->config, UNSYNCED_SLOT_KEPT))
 		return;
@@ -155,8 +162,9 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 {
 	const struct cluster *cluster = logic->config.cluster;
 	struct replication_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
-		.follows = follows(logic, before), .lease_wait_ns = cluster_lease_wait_ns(cluster),
-		.levels = cluster_named_levels(cluster) };
+		.follows = follows(logic, before), .lease_wait_ns = cluster_takeover_wait_ns(cluster),
+		.levels = cluster_named_levels(cluster), .leased = ring->leased,
+		.keeps_tenure = keeps_tenure(logic, before) };
 	struct shard_stats stats;
 
 	store_stats(logic->config.store, &stats);

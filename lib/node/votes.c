@@ -21,7 +21,7 @@ votes_step(struct node_logic *logic, struct node_action *action)
 	id = cluster_votes_compose(cluster, &out);
 	CHECK(!out.failed);
 	votes->len = (uint32_t)(out.at - votes->bytes);
-	votes->floor = cluster_epoch_floor(cluster);
+	votes->memo = cluster_memo(cluster);
 	votes->wanted = id;
 	action->kind = NODE_SAVE_VOTES;
 }

@@ -12,6 +12,7 @@ census_take(const struct ring_snapshot *ring, const struct ring_presence *presen
 		uint8_t synced = presence ? presence_synced(presence, table, slot) : table->synced[slot];
 
 		census->under_replicated += __builtin_popcount(synced) < ring->topology.replication;
+		census->alone += __builtin_popcount(table->synced[slot]) == 1 && table->owner_count > 1;
 		census->moving += ring_places(table, slot) > table->owner_count;
 		census->vacant += ring_is_emptied(table, slot);
 		census->dormant += ring_is_dormant(table, slot);

@@ -15,6 +15,7 @@
 /* All zero for a table without replication. */
 struct census {
 	uint32_t under_replicated;    /* slots with fewer owners in sync than the replication factor */
+	uint32_t alone;    /* slots with several owners, of which only one is in sync */
 	uint32_t moving;   /* slots that a former owner keeps until the new ones are in sync */
 	uint32_t vacant;   /* slots with no owner in sync: their data is lost, and they will begin empty */
 	uint32_t dormant;  /* slots that wait for their owners' disks */

@@ -369,16 +369,25 @@ static void
 classify_unreplicated(struct replication *repl)
 {
 	repl->complete = repl->own;
+	slot_set_add_all(&repl->complete, &repl->pending);
 	memset(&repl->blank, 0xff, sizeof repl->blank);
 	memset(&repl->no_data, 0, sizeof repl->no_data);
 	memset(&repl->eligible, 0, sizeof repl->eligible);
 	memset(&repl->frozen, 0, sizeof repl->frozen);
 }
 
+/* Whether a slot of a table without replication must wait. `had`: this node executed it under the former table. */
+static bool
+awaits_former_owner(const struct replication_table *table, bool had)
+{
+	return table->leased && (!table->named || (table->lease_wait_ns > 0 && !(had && table->keeps_tenure)));
+}
+
 static void
-classify_slots(struct replication *repl, uint16_t self, bool follows)
+classify_slots(struct replication *repl, uint16_t self, const struct replication_table *table)
 {
 	const struct slot_set own = repl->own;
+	const bool follows = table->follows;
 
 	memset(&repl->own, 0, sizeof repl->own);
 	memset(&repl->pending, 0, sizeof repl->pending);
@@ -389,7 +398,8 @@ classify_slots(struct replication *repl, uint16_t self, bool follows)
 		if (repl->replicated)
 			classify_slot(repl, slot, self, follows && slot_set_has(&own, slot));
 		else if (self != RING_NOBODY && ring_executor(&repl->ring->table, slot) == self)
-			slot_set_add(&repl->own, slot);
+			slot_set_add(awaits_former_owner(table, slot_set_has(&own, slot)) ? &repl->pending : &repl->own,
+			    slot);
 	}
 	if (!repl->replicated)
 		classify_unreplicated(repl);
@@ -521,7 +531,7 @@ replication_on_table(struct replication *repl, struct now now, const struct repl
 		memset(table->vacant ? &repl->complete : &repl->held, 0xff, sizeof repl->complete);
 	if (repl->config.persistence)
 		durable_before_table(repl, self, &table->emptied);
-	classify_slots(repl, self, table->follows);
+	classify_slots(repl, self, table);
 	reads_stop(repl);
 	readers_on_table(repl, now, former_ring, table);
 	peers_sweep(repl);
@@ -743,6 +753,8 @@ replication_tick(struct replication *repl, struct now now)
 		repair_tick(repl, now);
 		claim_finished_resyncs(repl, now);
 		reads_update_ready(repl);
+	} else {
+		takeover_tick_unreplicated(repl, now);
 	}
 	send_advance_commit(repl);
 	if (repl->config.persistence)
@@ -787,7 +799,7 @@ replication_deadline(const struct replication *repl, struct now now)
 	    repl->room.grant_count > 0)
 		return now.mono_ns + TICK_NS;
 	if (!repl->replicated)
-		return UINT64_MAX;
+		return repl->any_pending && repl->named ? repl->leases_end_ns : UINT64_MAX;
 	for (uint32_t w = 0; w < repl->config.worker_count; w++)
 		for (uint16_t i = 0; i < repl->peer_count; i++)
 			if (repl->peers[i].id != 0 && repl->peers[i].busy_ns <= now.mono_ns &&

@@ -107,6 +107,8 @@ struct replication_table {
 	const struct ring_snapshot *ring; /* must stay valid until the next table */
 	bool named;              /* the table names this process, not an earlier one of the same node */
 	bool follows;            /* this node has missed no epoch since the former table */
+	bool leased;             /* without replication: slots that change hands wait for the former owner's lease */
+	bool keeps_tenure;       /* likewise: this node's slots cannot have had another owner since the former table */
 	bool vacant;             /* the store has no items at all */
 	enum named_levels levels; /* of the processes that the table names, as far as they are known yet */
 	uint64_t lease_wait_ns;  /* after this time all leases of older tables have expired */

@@ -452,8 +452,8 @@ is_restage_committed(const struct replication *repl)
 static void
 finish_takeover(struct replication *repl)
 {
-	CHECK(repl->settled && repl->cleared && repl->reported);
-	CHECK(!repl->restage.first && slot_set_any(&repl->pending));
+	CHECK(!repl->replicated || (repl->settled && repl->cleared && repl->reported && !repl->restage.first));
+	CHECK(slot_set_any(&repl->pending));
 	slot_set_add_all(&repl->own, &repl->pending);
 	memset(&repl->pending, 0, sizeof repl->pending);
 	repl->any_pending = false;
@@ -526,4 +526,11 @@ takeover_tick(struct replication *repl, struct now now)
 	    !repl->readers.is_waiting && is_restage_committed(repl))
 		finish_takeover(repl);
 	takeover_sweep_orphans(repl);
+}
+
+void
+takeover_tick_unreplicated(struct replication *repl, struct now now)
+{
+	if (repl->any_pending && repl->named && now.mono_ns >= repl->leases_end_ns)
+		finish_takeover(repl);
 }

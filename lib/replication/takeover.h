@@ -52,6 +52,8 @@ void takeover_begin(struct replication *repl, uint64_t leases_end_ns, bool unfin
 /* Adds this node's uncommitted writes in slots that it no longer executes to the orphans. */
 void takeover_on_settled(struct replication *repl);
 void takeover_tick(struct replication *repl, struct now now);
+/* Without replication the slots begin empty, and a takeover only waits for the former owner's lease. */
+void takeover_tick_unreplicated(struct replication *repl, struct now now);
 
 /* The new leader */
 

@@ -118,6 +118,25 @@ epoch_of(const struct serve_ring *ring)
 	return ring ? ring->snapshot.topology.epoch : 0;
 }
 
+static void
+turn_on(struct serve *serve)
+{
+	if (serve->commit_wait)
+		return;
+	serve->commit_wait = serve->commit_wait_spare;
+	serve->commit_wait_spare = NULL;
+	serve->commit_wait->epoch = epoch_of(serve->ring);
+}
+
+/* The table is loaded after the lease, as in step_replicated(). */
+void
+commit_wait_guard(struct serve *serve, const struct burst *burst)
+{
+	if (serve_lacks_lease(serve, burst->ran_ns) ||
+	    epoch_of(atomic_load_explicit(serve->config.ring, memory_order_acquire)) != epoch_of(serve->ring))
+		turn_on(serve);
+}
+
 void
 commit_wait_switch(struct serve *serve, const struct now *now)
 {
@@ -137,11 +156,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 		return;
 	}
 	store_flush_by_slots(serve->config.store, now);
-	if (!serve->commit_wait) {
-		serve->commit_wait = serve->commit_wait_spare;
-		serve->commit_wait_spare = NULL;
-		serve->commit_wait->epoch = epoch_of(serve->ring);
-	}
+	turn_on(serve);
 	if (!serve->config.persistence) /* else it is on, and writes may be staged */
 		shard_stage(serve->shard, true);
 }
@@ -268,7 +283,7 @@ is_lease_valid(const struct commit_wait *wait, const struct burst *burst)
 static bool
 lease_covers_read(const struct serve *serve, const struct burst *burst, const struct serve_ring *newest)
 {
-	if (!serve->copied)
+	if (!serve_ring_needs_lease(serve->ring))
 		return true;
 	return is_lease_valid(serve->commit_wait, burst) && epoch_of(newest) == epoch_of(serve->ring);
 }
@@ -625,7 +640,7 @@ step_replicated(struct serve *serve, struct burst *burst)
 		hold_ticketed(serve, burst);
 	hold_frames(serve, burst, is_committed, wait->are_reads_safe);
 	follow_topology(serve, newest);
-	if (!newest || !newest->copied)
+	if (!serve_ring_needs_lease(newest))
 		wait->lease_ns = UINT64_MAX;
 	if (__builtin_expect(wait->ticketed.first != NULL, 0))
 		follow_tickets(serve, &burst->now);

@@ -27,7 +27,7 @@
  *   (log/recorder.h) takes the place of the control core. It has no lease and no topology, and when its log fails, all
  *   waiting frames time out at once. Frames that wait for a ticket (log_wait.h) have a queue of their own, so that they
  *   delay no other.
- * Cost without replicas: one branch per burst.
+ * Cost without replicas: a look at the lease after each burst of a cluster's node.
  * Threads: the worker's lcore.
  * Memory: COMMIT_WAIT_BYTES for datagrams and mails. A connection's ask is in the connection's own memory.
  * Bounds: a frame times out after COMMIT_WAIT_MS, or at once if there is no memory to queue it. A write is then
@@ -88,6 +88,8 @@ void commit_wait_destroy(struct serve *serve) ON_WORKER;
 
 /* Call when replication starts or ends. Starts to stage writes, or commits all of them and stops staging. */
 void commit_wait_switch(struct serve *serve, const struct now *now) ON_WORKER;
+/* Without replicas: turns the queue on if the lease has not covered the burst. It turns itself off again. */
+void commit_wait_guard(struct serve *serve, const struct burst *burst);
 /* Takes frames that must wait out of the burst, and adds those that may leave now. */
 void commit_wait_burst(struct serve *serve, struct burst *burst) ON_WORKER;
 /* Whether another node has led the slot since a result was remembered, so that the write may be lost. */

@@ -12,7 +12,8 @@ condition_refusal(const struct serve *serve)
 	case NODE_LEFT:
 		return OP_STATUS_HAS_LEFT;
 	case NODE_NO_MAJORITY:
-		return serve->ring->copied ? OP_STATUS_NO_MAJORITY : OP_STATUS_OK;
+		return serve->ring->copied || serve_lacks_lease(serve, serve->now.mono_ns) ? OP_STATUS_NO_MAJORITY :
+		    OP_STATUS_OK;
 	case NODE_DISPUTED:
 		return OP_STATUS_DISPUTED;
 	case NODE_SERVING:
@@ -46,7 +47,7 @@ condition_refuse(const struct serve *serve, struct request *requests, struct res
 static bool
 is_lease_expired(const struct serve *serve)
 {
-	return serve->copied && serve->now.mono_ns >= serve->commit_wait->lease_ns;
+	return serve->commit_wait && serve->now.mono_ns >= serve->commit_wait->lease_ns;
 }
 
 static bool

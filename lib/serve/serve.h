@@ -48,10 +48,12 @@ struct serve_ring {
 	uint32_t epoch; /* what native frames carry: low 32 bits of the topology's */
 	uint64_t serial; /* counts the tables that this node has published, from 1 */
 	bool copied;    /* as in snapshot.table */
+	bool leased;    /* answers need a lease even without copies */
 	bool unfinished; /* this node leads slots, too, that are not in `own` yet */
 	bool dormant;   /* some slots are (ring/in_sync.h) */
 	bool frozen;    /* likewise */
 	bool strict;    /* there are slots in `scant` */
+	bool lacks_nodes; /* all are, because the cluster is too small for its replication factor */
 	uint8_t write_level; /* enum level of writes that name none */
 	struct lineage lineage; /* whose writes this node remembers */
 	struct slot_set own; /* slots that this node owns: 2 KiB, which stay in the cache where 32 of the table do not */
@@ -64,11 +66,17 @@ struct serve_ring {
 	uint8_t topology[TOPOLOGY_SIZE_MAX]; /* rule 2: what TOPOLOGY answers */
 };
 
-/* Sets `self`, `copied`, `dormant`, `frozen` and `own` of a whole snapshot. Any thread, before it is published. */
+static inline bool
+serve_ring_needs_lease(const struct serve_ring *ring)
+{
+	return ring && (ring->copied || ring->leased);
+}
+
+/* Sets `self`, `own` and what follows from the in-sync sets of a whole snapshot. Any thread, before it is published. */
 void serve_ring_own(struct serve_ring *ring, uint64_t id);
 /*
  * In which slots writes are refused that name no level (level.h). The core, before it publishes a table; `before`: the one in force, or NULL. write: the level
- * of the configuration; LEVEL_DEFAULT: quorum where each key is to be on three nodes or more, else one, and only while there are copies.
+ * of the configuration; LEVEL_DEFAULT: quorum where each key is to be on three nodes or more, else one. A cluster that is too small for its factor then takes no writes.
  */
 void serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum level write);
 

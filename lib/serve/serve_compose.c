@@ -182,6 +182,8 @@ serve_compose(struct serve *serve, struct burst *burst)
 	struct unprotected unprotected;
 
 	unprotected.count = 0;
+	if (serve->commit_wait_spare && serve->ring && serve->ring->leased && burst->frame_count > 0)
+		commit_wait_guard(serve, burst);
 	if (__builtin_expect(serve->commit_wait != NULL, 0))
 		commit_wait_burst(serve, burst);
 	for (uint32_t i = 0; i < burst->frame_count; i++) {

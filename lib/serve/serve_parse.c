@@ -100,8 +100,8 @@ serve_see_table(struct serve *serve, const struct now *now)
 	}
 	serve->epoch = serve->ring ? serve->ring->epoch : 0;
 	serve->strict = (serve->config.persistence && see_disk(serve)) || (serve->ring && serve->ring->strict);
-	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->now = *now;
+	serve->refusal = (uint8_t)condition_refusal(serve);
 	serve->repairs = repair_is_due(serve);
 	if (__builtin_expect(serve->restaged.count > 0, 0) && serve->ring && !serve->ring->unfinished)
 		seen_clear(&serve->restaged);

@@ -19,12 +19,28 @@ serve_ring_own(struct serve_ring *ring, uint64_t id)
 			slot_set_add(&ring->own, (uint16_t)slot);
 }
 
+/*
+ * Whether the keys are to have several copies, and the cluster has too few nodes to keep them. A table that replicates
+ * only while slots move does not count. With disks, two nodes do keep two copies, and need each other for everything.
+ */
+static bool
+lacks_nodes(const struct ring_snapshot *ring)
+{
+	uint32_t members = 0;
+
+	for (uint16_t i = 0; i < ring->topology.count; i++)
+		members += ring->topology.members[i].state != RING_LEFT;
+	return ring->topology.replication >= 2 &&
+	    (!ring->table.copied || ring->table.owner_count < 2 || (members < 3 && !ring->has_disks));
+}
+
 static enum level
 level_of_writes(const struct serve_ring *ring, enum level write)
 {
 	if (write != LEVEL_DEFAULT)
 		return write;
-	return ring->copied && ring->snapshot.topology.replication >= 3 ? LEVEL_QUORUM : LEVEL_ONE;
+	return ring->lacks_nodes || (ring->copied && ring->snapshot.topology.replication >= 3) ? LEVEL_QUORUM :
+	    LEVEL_ONE;
 }
 
 void
@@ -34,8 +50,9 @@ serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum 
 	bool moved = !before || before->snapshot.topology.epoch != ring->snapshot.topology.epoch;
 	bool named = write != LEVEL_DEFAULT;
 
+	ring->lacks_nodes = !named && lacks_nodes(&ring->snapshot);
 	ring->write_level = (uint8_t)level_of_writes(ring, write);
-	if (!moved && before->write_level == ring->write_level) {
+	if (!moved && before->write_level == ring->write_level && before->lacks_nodes == ring->lacks_nodes) {
 		ring->scant = before->scant;
 		ring->strict = before->strict;
 		return;
@@ -50,7 +67,7 @@ serve_ring_level(const struct serve_ring *before, struct serve_ring *ring, enum 
 		bool reached = named || (unsigned)__builtin_popcount(complete) >= wants || (before && before->copied &&
 		    (slot_set_has(&before->scant, (uint16_t)slot) || level_synced(before, (uint16_t)slot) >= wants));
 
-		if (level_synced(ring, (uint16_t)slot) >= wants || !reached)
+		if (!ring->lacks_nodes && (level_synced(ring, (uint16_t)slot) >= wants || !reached))
 			continue;
 		slot_set_add(&ring->scant, (uint16_t)slot);
 		ring->strict = true;

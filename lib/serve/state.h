@@ -193,6 +193,14 @@ serve_condition(const struct serve *serve)
 	return serve->config.ring && !serve->ring && condition != NODE_LEFT ? NODE_NOT_JOINED : condition;
 }
 
+/* Whether this node needs a lease, and has none at that time. */
+static inline bool
+serve_lacks_lease(const struct serve *serve, uint64_t mono_ns)
+{
+	return serve->config.lease_ns && serve_ring_needs_lease(serve->ring) &&
+	    mono_ns >= atomic_load_explicit(serve->config.lease_ns, memory_order_acquire);
+}
+
 /* A mail that is done goes home, or is free if this is its home. */
 void serve_send_home(struct serve *serve, struct burst *burst, struct mail *mail) ON_WORKER;
 

@@ -334,7 +334,7 @@ sim_stepped(struct sim *sim, uint16_t node)
 	sim->steps++;
 	actions_run(sim, node);
 	n->floor = cluster_epoch_floor(&n->cluster);
-	n->known = cluster_epoch_known(&n->cluster);
+	n->memo = cluster_memo(&n->cluster);
 	if (sim->watch->stepped)
 		sim->watch->stepped(sim, node);
 }
@@ -469,8 +469,7 @@ sim_start(struct sim *sim, uint16_t node)
 	n->lives++;
 	n->config.boot = cluster_boot(prng_next(&sim->prng), (uint16_t)(n->lives * 64 + node + 1));
 	n->config.assembles_parts = true;
-	n->config.epoch_floor = n->floor;
-	n->config.epoch_known = sim->driver ? 0 : n->known; /* the daemon does not keep it */
+	n->config.memo = n->floor == n->memo.floor ? n->memo : (struct cluster_memo){ .floor = n->floor };
 	n->started_ns = n->anchor_ns = sim->now_ns;
 	n->mono_base = prng_below(&sim->prng, 1000000 * NS_PER_SEC);
 	n->timer_ns = n->epoch = 0;

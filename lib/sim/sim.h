@@ -56,7 +56,7 @@ struct sim_node {
 	uint64_t epoch;     /* current epoch at this process's last step */
 	uint64_t highest;   /* highest epoch, across restarts, since it lost its floor */
 	uint64_t floor;     /* cluster_epoch_floor(), kept over restarts, unless a fault takes it away */
-	uint64_t known;     /* cluster_epoch_known(), likewise */
+	struct cluster_memo memo; /* likewise; it counts only with that floor */
 	uint64_t probed;    /* probe replies that it has reported */
 	struct assemblies *assemblies; /* link/parts.h; NULL: no part has arrived in this life */
 	struct sim_packet *held; /* arrived and not taken yet, oldest first */

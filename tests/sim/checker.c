@@ -708,6 +708,8 @@ checker_quiet(struct sim *sim, uint64_t ns)
 			allowed += seconds * 24 * (sim->node_count - 1);
 		if (cluster_marks(cluster)) /* questions for leases, and answers */
 			allowed += seconds * 2 * 40 * (sim->node_count - 1) * 1.2; /* at the shortest lease time */
+		else if (cluster->config.copies)
+			allowed += seconds * 2 * 8 * (sim->node_count - 1) * 1.2;
 
 		if (!sim->nodes[i].up || cluster->left)
 			continue;

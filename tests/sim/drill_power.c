@@ -381,10 +381,28 @@ persistence_off(struct site *site)
 	site->machines[0].runs_without_persistence = true;
 	site_start(site, 0);
 	run_ms(site, 1500);
+	site_order(site, 1, REPL_ACCEPT_LOSS);
 	write_for(site, 300);
 	site_kill(site, 0);
 	site->machines[0].runs_without_persistence = false;
 	expect_loss(site);
+}
+
+/* The only copy is away for much longer than every delay, and then its volume is not mounted at first. */
+static void
+long_absence(struct site *site)
+{
+	site_kill(site, 0);
+	expect_no_loss(site);
+	run_ms(site, 8000);
+	site_swap_disk(site, 0);
+	expect_no_loss(site);
+	site_start(site, 0);
+	run_ms(site, 3000);
+	if (!site_is_dormant(site))
+		sim_fail(&sim, "the slots do not wait for their only disk");
+	site_kill(site, 0);
+	site_swap_disk(site, 0);
 }
 
 /* A node starts without its volume, and has it again at the next start. */
@@ -706,6 +724,7 @@ static const struct {
 	{ "clock-jump", clock_jump, { SITE(3, 3, BATCH) } },
 	{ "persistence-off", persistence_off, { SITE(3, 1, BATCH) } },
 	{ "missing-volume", missing_volume, { SITE(3, 1, BATCH) } },
+	{ "long-absence", long_absence, { SITE(3, 1, BATCH), .recovery_wait_ns = NS_PER_SEC } },
 	{ "corrupt-block", corrupt_block, { SITE(3, 3, BATCH) } },
 	{ "failed-sync", failed_sync, { SITE(3, 1, ALWAYS) } },
 	{ "hung-disk", hung_disk, { SITE(3, 3, BATCH) } },

@@ -152,6 +152,8 @@ draw_config(uint64_t seed, uint32_t mutation)
 
 	config.nodes = node_counts[prng_below(&prng, sizeof node_counts / sizeof *node_counts)];
 	config.replication = prng_below(&prng, 2) ? 3 : (uint8_t)(1 + prng_below(&prng, 2));
+	if (config.nodes == 1) /* it would refuse all writes */
+		config.replication = 1;
 	config.snapshot_ns = config.mode == PERSISTENCE_SNAPSHOT && prng_below(&prng, 3) ? 400 * NS_PER_MS : 0;
 	config.recovery_wait_ns = prng_below(&prng, 5) ? 0 : NS_PER_SEC;
 	config.checkpoint_bytes = prng_below(&prng, 2) ? 0 : 256 << 10;

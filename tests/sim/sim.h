@@ -126,6 +126,8 @@ bool volumes_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose
 bool drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t size);
 
 /* versions.c: a cluster with stores and clients moves to version 2 of the table and back. */
+bool defaults_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+
 bool versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* scenario.c: the measured promises; number that failed. */

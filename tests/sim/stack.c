@@ -392,14 +392,14 @@ answered(struct sim *sim, uint32_t node, struct call *call, const struct native_
 
 /* --- a node's rounds -------------------------------------------------------------------------- */
 
-/* A node's slots that it may answer for now; NULL: none, or there are no copies. */
+/* A node's slots that it may answer for now; NULL: none, or it needs no lease. */
 static const struct slot_set *
 answers_for(const struct sim *sim, uint16_t node)
 {
 	const struct stack_node *n = sim->stack->nodes[node];
 	const struct serve_ring *ring = n ? node_logic_table(&n->process.logic) : NULL;
 
-	return ring && ring->copied && now_of(sim, node).mono_ns < atomic_load(&n->process.logic.published.lease_ns) ?
+	return serve_ring_needs_lease(ring) && now_of(sim, node).mono_ns < atomic_load(&n->process.logic.published.lease_ns) ?
 	    &ring->own : NULL;
 }
 
@@ -415,7 +415,7 @@ stack_leader(const struct sim *sim, uint16_t slot)
 	return SIM_NOBODY;
 }
 
-/* With copies no two nodes may answer for a slot. To be called when what answers_for() says of a node has grown. */
+/* Under leases no two nodes may answer for a slot. To be called when what answers_for() says of a node has grown. */
 static void
 check_alone(struct sim *sim, uint16_t node)
 {
@@ -885,6 +885,11 @@ stack_verify(struct sim *sim)
 			continue;
 		sim_command(sim, writer, CLUSTER_TICK);
 		sim_run(sim, sim->now_ns + 50 * NS_PER_MS);
+		if (stack_ring(sim)->lacks_nodes) {
+			if (sim->stack->ops[number].status != OP_STATUS_NO_QUORUM)
+				sim_fail(sim, "n%u takes a write, although too few nodes are left for its copies", writer + 1u);
+			continue;
+		}
 		if (!sim->stack->ops[number].answers || sim->stack->ops[number].status != OP_STATUS_OK)
 			sim_fail(sim, "a write at n%u in a healthy cluster: %s", writer + 1u, sim->stack->ops[number].answers ?
 			    op_status_name(sim->stack->ops[number].status) : "no answer");

@@ -191,7 +191,7 @@ start(struct sim *sim, struct mix *mix, uint16_t a)
 		sim->nodes[a].config.replication = (uint8_t)(1 + prng_below(&mix->settings, 3));
 	}
 	if (mix->forget && chance(sim, 0.5) && may_forget(sim, a))
-		sim->nodes[a].floor = sim->nodes[a].known = sim->nodes[a].highest = 0;
+		sim->nodes[a].floor = sim->nodes[a].highest = 0;
 	sim_start(sim, a);
 }
 

@@ -24,6 +24,7 @@ the_status_is_what_people_expect(void **state)
 	    "{\"node_id\": \"n1\", \"version\": \"" SLIPRING_VERSION "\", \"commit\": \"0123abcd\","
 	    " \"node_count\": 4, \"dead_nodes\": [\"n4\"], \"ring_size\": 256, \"epoch\": 7,"
 	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"progress\": [],"
+	    " \"shortfall\": null,"
 	    " \"feature_level\": 0, \"node_feature_level\": 11, \"min_feature_level\": 0,"
 	    " \"databases\": 1, \"streams\": false, \"large_elements\": false, \"roles\": null, \"unready\": [],"
 	    " \"links\": [{\"interface\": \"e0\", \"link\": \"up\", \"active\": true}], \"peers\": ["

@@ -377,7 +377,8 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	expect_rule(GOOD "cluster:\n  enabled: true\n", "f:4:12: cluster.enabled: cluster.key_file is empty, so anybody could join");
 	expect_rule(CLUSTER "  key_file: k\n", "f:5:13: cluster.insecure: cluster.key_file is also set");
 	expect_rule(CLUSTER "  previous_key_file: k\n", "f:6:22: cluster.previous_key_file: cluster.key_file is empty");
-	expect_rule(CLUSTER "  read_repair_enabled: true\n", "f:6:24: cluster.read_repair_enabled: read repair needs replicas");
+	expect_rule(CLUSTER "  read_repair_enabled: true\n  replication_factor: 1\n",
+	    "f:6:24: cluster.read_repair_enabled: read repair needs replicas");
 	expect_rule(CLUSTER "  seed_nodes: ['n2@', b]\n", "f:6:15: cluster.seed_nodes: 'n2@' is not a node such as");
 	expect_rule(CLUSTER "  seed_nodes: ['n2:99999']\n", "f:6:15: cluster.seed_nodes: port 99999 is not 1..65535");
 	expect_rule(CLUSTER "  seed_nodes: ['-x@n2']\n", "f:6:15: cluster.seed_nodes: '-x' has a character");
@@ -401,7 +402,7 @@ a_cluster_that_cannot_be_is_refused_with_what_to_change(void **state)
 	expect_rule(GOOD "routes: ['fd09::/64@10.9.0.2']\n", "f:3:9: routes: 'fd09::/64' is not an IPv4 network");
 	expect_rule(GOOD "routes: ['10.20.0.0/16@10.8.0.2']\n", "f:3:9: routes: the router of '10.20.0.0/16@10.8.0.2' is not");
 	expect_rule(GOOD "routes: ['10.20.0.0/16@10.9.0.1']\n", "f:3:9: routes: the router of '10.20.0.0/16@10.9.0.1' is not");
-	expect_rule(CLUSTER "  replication_factor: 6\n", "f:6:23: cluster.replication_factor: 6 is out of range (allowed: 1..5)");
+	expect_rule(CLUSTER "  replication_factor: 6\n", "f:6:23: cluster.replication_factor: 6 is out of range (allowed: 1..5, or auto)");
 	expect_rule(CLUSTER "  virtual_nodes: 0\n", "f:6:18: cluster.virtual_nodes: 0 is out of range (allowed: 1..65535)");
 	expect_rule(CLUSTER "  phi_threshold: 0\n", "f:6:18: cluster.phi_threshold: 0 is out of range (allowed: 1..16)");
 #undef CLUSTER

@@ -415,9 +415,9 @@ whose_only_peer_knows_of_a_higher_epoch_may_have_missed_something(void **state)
 
 	(void)state;
 	cluster_deinit(&nodes[1]);
-	common.epoch_floor = epoch + 100;
+	common.memo.floor = epoch + 100;
 	start(1, 5);
-	common.epoch_floor = 0;
+	common.memo.floor = 0;
 	pass(8000);
 	assert_true(cluster_topology(&nodes[0])->epoch > epoch + 100);
 	assert_false(cluster_follows(&nodes[0], epoch));

@@ -296,12 +296,74 @@ missing_abilities_are_fetched_from_the_member(void **state)
 }
 
 static void
-two_nodes_do_not_replicate_and_ask_for_no_leases(void **state)
+of_two_nodes_each_keeps_its_lease_alone(void **state)
 {
 	(void)state;
 	assert_null(cluster_marks(&nodes[0]));
-	assert_int_equal(cluster_lease_ns(&nodes[0]), 0);
-	assert_in_range(lease_packets(0, 1000), 10, 40); /* heartbeats */
+	assert_in_range(lease_packets(0, 1000), 10, 40 + 2 * 8); /* heartbeats, and leases both ways */
+	isolated[1] = true;
+	for (int ms = 0; ms < 8000; ms++) {
+		pass(1);
+		assert_true(has_lease(0));
+	}
+}
+
+static void
+begin_with_one_copy(int n)
+{
+	teardown(NULL);
+	common.members_max = 2 * MANY;
+	common.replication = 1;
+	count = n;
+	begin();
+	assert_null(cluster_marks(&nodes[0]));
+	assert_true(cluster_needs_lease(&nodes[0]));
+}
+
+/* Half of the nodes suffice, because the others are no majority. */
+static void
+with_one_copy_a_lease_ends_when_the_others_could_be_a_majority(void **state)
+{
+	(void)state;
+	for (int n = 3; n <= MANY; n += n < 5 ? 1 : MANY - 5) {
+		int last = n - 1;
+
+		begin_with_one_copy(n);
+		for (; last >= (n + 1) / 2; last--)
+			isolated[last] = true;
+		pass(1000);
+		assert_true(has_lease(0));
+		isolated[last] = true;
+		pass(300);
+		assert_true(has_lease(0)); /* a short stall */
+		pass(200);
+		assert_false(has_lease(0));
+	}
+}
+
+static void
+with_one_copy_a_restarted_node_outlasts_the_lease_of_its_former_process(void **state)
+{
+	(void)state;
+	begin_with_one_copy(3);
+	assert_int_equal(cluster_takeover_wait_ns(&nodes[2]), 0);
+	cluster_deinit(&nodes[2]);
+	start(2, 999);
+	pass(2000);
+	assert_true(cluster_is_named(&nodes[2]));
+	assert_true(cluster_takeover_wait_ns(&nodes[2]) >= lease_length_ns(&nodes[2]) * 3 / 2);
+}
+
+static void
+an_earlier_release_grants_no_lease_for_one_copy_so_none_is_needed(void **state)
+{
+	(void)state;
+	begin_with_one_copy(3);
+	cluster_deinit(&nodes[2]);
+	common.feature_level = FEATURE_RELEASE_0_4;
+	start(2, 999);
+	pass(2000);
+	assert_false(cluster_needs_lease(&nodes[0]) || cluster_needs_lease(&nodes[2]));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_three, teardown)
@@ -323,7 +385,10 @@ main(void)
 		TEST(new_leaders_wait_for_the_longest_lease_time),
 		TEST(lease_times_must_be_equal_beside_an_older_release),
 		TEST(missing_abilities_are_fetched_from_the_member),
-		cmocka_unit_test_setup_teardown(two_nodes_do_not_replicate_and_ask_for_no_leases, setup_pair, teardown),
+		TEST(with_one_copy_a_lease_ends_when_the_others_could_be_a_majority),
+		TEST(with_one_copy_a_restarted_node_outlasts_the_lease_of_its_former_process),
+		TEST(an_earlier_release_grants_no_lease_for_one_copy_so_none_is_needed),
+		cmocka_unit_test_setup_teardown(of_two_nodes_each_keeps_its_lease_alone, setup_pair, teardown),
 	};
 
 	return seal_start() ? cmocka_run_group_tests(tests, NULL, NULL) : 1;

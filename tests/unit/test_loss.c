@@ -26,7 +26,7 @@ restart(int node)
 {
 	uint64_t boot = nodes[node].config.boot + 100;
 
-	common.epoch_floor = cluster_epoch_floor(&nodes[node]);
+	common.memo = cluster_memo(&nodes[node]);
 	cluster_deinit(&nodes[node]);
 	start(node, boot);
 }
@@ -74,15 +74,46 @@ a_restart_loses_slots_only_with_one_copy(void **state)
 	}
 }
 
+/* The others return one by one, much later than dead_delay, so the recovery needs the survivor's vote. */
 static void
 with_one_copy_a_recovery_loses_the_slots_of_the_restarted(void **state)
 {
+	uint64_t epoch;
+	uint32_t own;
+
 	(void)state;
 	found_cluster(1);
+	epoch = cluster_topology(&nodes[0])->epoch;
+	own = slots_of(0);
+	isolated[1] = isolated[2] = true;
+	pass(5000);
 	restart(1);
-	restart(2);
+	isolated[1] = false;
+	pass(1500);
+	assert_true(cluster_is_named(&nodes[1]) && cluster_topology(&nodes[0])->epoch > epoch + 1);
+	assert_int_equal(nodes[0].authority.slots_emptied, SLOT_COUNT - own);
+	assert_true(cluster_keeps_tenure(&nodes[0], epoch));
+	teardown(NULL);
+}
+
+/* It may have been overwritten elsewhere, under a table that only the restarted nodes had. */
+static void
+a_node_that_a_forgotten_table_has_removed_keeps_nothing(void **state)
+{
+	uint64_t epoch;
+
+	(void)state;
+	found_cluster(1);
+	epoch = cluster_topology(&nodes[0])->epoch;
+	isolated[0] = true;
 	pass(4000);
-	assert_true(nodes[0].authority.slots_emptied >= slots_of(1) + slots_of(2));
+	assert_false(ring_is_owner(cluster_topology(&nodes[1]), nodes[0].self->id));
+	isolated[2] = true;
+	restart(1);
+	isolated[0] = false;
+	pass(4000);
+	assert_true(cluster_topology(&nodes[0])->epoch > epoch + 1);
+	assert_false(cluster_keeps_tenure(&nodes[0], epoch));
 	teardown(NULL);
 }
 
@@ -175,6 +206,7 @@ main(void)
 		cmocka_unit_test(a_restart_of_all_nodes_loses_all_slots),
 		cmocka_unit_test(a_restart_loses_slots_only_with_one_copy),
 		cmocka_unit_test(with_one_copy_a_recovery_loses_the_slots_of_the_restarted),
+		cmocka_unit_test(a_node_that_a_forgotten_table_has_removed_keeps_nothing),
 		cmocka_unit_test(with_one_copy_a_death_loses_its_slots),
 		cmocka_unit_test(a_planned_move_loses_nothing),
 		cmocka_unit_test(presence_follows_the_process_that_a_table_names),

@@ -9,6 +9,7 @@
 #include "slipringd/api/replication.h"
 #include "slipringd/api/json.h"
 #include "slipringd/api/roles.h"
+#include "slipringd/api/shortfall.h"
 #include "slipringd/api/warnings.h"
 
 /* It has no lease and hears half of the members at most, so it refuses every key. A lease that is only late makes no node unready. */
@@ -168,7 +169,8 @@ api_cluster_status(struct api_view *view)
 			json_array_append_new(dead, json_string(member->id));
 	}
 	return json_pack(
-	    "{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:b, s:o, s:o, s:o, s:o}",
+	    "{s:s, s:s, s:s, s:i, s:o, s:o, s:i, s:I, s:i, s:b, s:i, s:i, s:i, s:i, s:b, s:b, s:o, s:o, s:o, s:o, "
+	    "s:o}",
 	    "node_id", view->config->config->node_id, "version", SLIPRING_VERSION, "commit", view->config->commit,
 	    "node_count", count, "peers", peers, "dead_nodes", dead, "ring_size", (int)cluster->ring_size, "epoch",
 	    (json_int_t)cluster->epoch, "replication_factor", cluster->replication_factor, "read_repair_enabled",
@@ -178,7 +180,8 @@ api_cluster_status(struct api_view *view)
 	    "databases", view->placed && view->snapshot.has_databases ? DATABASE_COUNT : 1,
 	    "streams", view->placed && view->snapshot.has_streams,
 	    "large_elements", view->placed && view->snapshot.has_level_10, "roles", api_roles(view), "copies",
-	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view));
+	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view),
+	    "shortfall", api_shortfall(view));
 }
 
 /* --- members and heartbeat ------------------------------------------------------------- */

@@ -86,7 +86,7 @@ api_disks_status(const struct api_view *view)
 	    cluster->recovery_ns != UINT64_MAX;
 	char advice[ADVICE_TEXT_SIZE] = "";
 
-	if (view->core && persistence_status_dormant(&view->now, &view->snapshot.topology, mode_of(view), advice) == 0)
+	if (view->core && persistence_status_dormant(&view->now, &view->snapshot.topology, advice) == 0)
 		persistence_status_diskless(cluster, mode_of(view), advice);
 	return json_pack("{s:s, s:b, s:s?, s:b, s:I, s:I, s:o, s:o, s:o, s:o, s:b, s:o}", "mode", modes[mode_of(view)],
 	    "in_effect", view->core ? cluster->has_disks : mode_of(view) != PERSISTENCE_OFF,

@@ -147,11 +147,8 @@ fill_store(const struct config *config, struct store_config *store)
 	store->one_writer = has_one_writer(config);
 	store->memory_bytes = config->memory;
 	store->extra_all = config->memcached_last_access;
-	store->eviction = (enum eviction_policy)config->eviction;
-	store->loads_all = store->eviction == EVICTION_AUTO;
-	/* Nobody syncs each write of a value that may then be evicted. */
-	if (store->eviction == EVICTION_AUTO && config->persistence_mode == PERSISTENCE_ALWAYS)
-		store->eviction = EVICTION_VOLATILE;
+	store->eviction = config_eviction_policy(config->eviction, config->persistence_mode);
+	store->loads_all = config->eviction == EVICTION_AUTO;
 	store->items_max = config->items_max;
 	store->expected_item_size = config->expected_item_size;
 	store->page_size = config->resp_enabled ? config->resp_page_size : 0;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <arpa/inet.h>
 
+#include "cluster/factor.h"
 #include "slipringd/config/compared.h"
 #include "slipringd/config/compose_addresses.h"
 #include "slipringd/config/secrets.h"
@@ -21,10 +22,10 @@ enum status
 compose_check_floor(const struct config *config, struct error *error)
 {
 	char path[VALUE_TEXT_SIZE + VALUE_NAME_SIZE + 8];
-	uint64_t epoch;
+	struct cluster_memo memo;
 
 	name_floor(config, path, sizeof path);
-	if (config->cluster_enabled && floor_read(path, &epoch, error) == STATUS_INVALID)
+	if (config->cluster_enabled && floor_read(path, &memo, error) == STATUS_INVALID)
 		return STATUS_INVALID;
 	return STATUS_OK; /* a state_dir that cannot be used is reported elsewhere, with its own advice */
 }
@@ -66,13 +67,17 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	snprintf(cluster->name, sizeof cluster->name, "%s", config->cluster_name);
 	cluster->weight = (uint16_t)config->cluster_virtual_nodes;
 	cluster->workers = (uint8_t)config->workers;
-	cluster->replication = (uint8_t)config->cluster_replication_factor;
+	cluster->replication = config->cluster_replication_factor == NUMBER_AUTO ? (uint8_t)FACTOR_AUTO :
+	    (uint8_t)config->cluster_replication_factor;
+	cluster->serves_cut_off = config->cluster_serve_when_cut_off;
+	cluster->is_weaker = compared_is_weaker;
 	cluster->witness = config->cluster_witness;
 	cluster->memory_mib = config->cluster_witness ? 0 : (uint32_t)(config->memory >> 20);
 	cluster->settings = compared_settings(config, 0);
 	cluster->copies = true; /* even a factor of 1 replicates while slots move */
 	cluster->recovery_wait_ns = config->persistence_recovery_wait;
-	cluster->never_empties = config->persistence_mode == PERSISTENCE_ALWAYS;
+	cluster->syncs_always = config->persistence_mode == PERSISTENCE_ALWAYS;
+	cluster->saves_snapshots = config->persistence_mode == PERSISTENCE_SNAPSHOT;
 	cluster->empties_on_rollback = config->persistence_on_rollback == ROLLBACK_EMPTY;
 	cluster->min_feature_level = (uint8_t)config->cluster_min_feature_level;
 	cluster->runs = config->cluster_table_version == 1 ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_WANTED;

@@ -14,6 +14,7 @@
 
 #include <stdio.h>
 
+#include "base/eviction_policy.h"
 #include "proto/login.h"
 #include "proto/persistence.h"
 #include "ring/table.h"
@@ -170,5 +171,13 @@ void config_print(const struct config *config, FILE *out);
 void config_print_help(FILE *out);
 /* scdoc source of slipring.yaml(5). */
 void config_print_manual(FILE *out);
+
+/* What `eviction` means in a mode of persistence. Nobody syncs each write of a value that may then be evicted. */
+static inline enum eviction_policy
+config_eviction_policy(uint32_t eviction, uint32_t persistence_mode)
+{
+	return eviction == EVICTION_AUTO && persistence_mode == PERSISTENCE_ALWAYS ? EVICTION_VOLATILE :
+	    (enum eviction_policy)eviction;
+}
 
 #endif

@@ -232,10 +232,10 @@ init_core(struct core *core, const struct senders *senders, struct error *error)
 		.cards_know_items = core->config.cards_know_items, .hosted = core->config.on_worker,
 		.backlog_bytes = core->config.backlog_bytes };
 
-	if (floor_read(core->config.floor_file, &core->floor, error) != STATUS_OK ||
-	    floor_write(core->config.floor_file, core->floor, error) != STATUS_OK)
+	if (floor_read(core->config.floor_file, &core->memo, error) != STATUS_OK ||
+	    floor_write(core->config.floor_file, &core->memo, error) != STATUS_OK)
 		return false;
-	config->epoch_floor = core->floor;
+	config->memo = core->memo;
 	config->assembles_parts = true; /* peer_io.h */
 	config->boot = cluster_boot(seal_number(), core->config.boot);
 	if (persistence)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "slipringd/config/compared.h"
 #include "slipringd/log.h"
 
 #define JOINING_LOG_NS (5 * NS_PER_SEC)
@@ -79,6 +80,8 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 	case CLUSTER_PAUSED:
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));
 		break;
+	case CLUSTER_WEAKER:
+		break; /* event_log_weaker() */
 	case CLUSTER_LEFT:
 		break; /* logged by the code that requested the leave */
 	case CLUSTER_PROBED:
@@ -203,4 +206,17 @@ event_log_unreadable(const struct cluster_config *config, enum envelope_verdict 
 		return;
 	peer_text_print(from, address);
 	log_warn("cluster %s: packets from %s %s", config->name, address, why);
+}
+
+void
+event_log_weaker(const struct cluster *cluster, const struct core_event *event)
+{
+	struct setting_difference found;
+	char address[PEER_TEXT_SIZE];
+
+	if (!compared_find_weakness(&cluster->config.settings, &cluster->stricter, &found))
+		return;
+	peer_text_print(&event->address, address);
+	log_error("cluster: this node does not join, because it would weaken what the cluster promises: %s is %s here, "
+	    "but %s on the node at %s. Give all nodes the same value", found.name, found.own, found.other, address);
 }

@@ -32,5 +32,7 @@ void event_log_unreadable(const struct cluster_config *config, enum envelope_ver
  */
 void event_log_joining(
     const struct cluster *cluster, const char hosts[RESOLVER_NAMES_MAX][VALUE_ITEM_SIZE], uint64_t *due_ns);
+/* For CLUSTER_WEAKER: names the setting. */
+void event_log_weaker(const struct cluster *cluster, const struct core_event *event);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include "ring/mapping.h"
 
-enum { PATH_SIZE = 256, TEXT_SIZE = 48 };
+enum { PATH_SIZE = 256, TEXT_SIZE = 512 };
 
 #define ONE_SLOT_MARK " writers=one"
 
@@ -24,29 +24,75 @@ refuse_other_mapping(const char *path, bool had_one_slot, struct error *error)
 	    had_one_slot ? "with" : "without", path);
 }
 
+/* The second line has these numbers in hexadecimal. A later release may append others. */
+enum {
+	AT_KNOWN, AT_OWNERS, AT_FACTOR, AT_INHERITED, AT_SHAPE, AT_INTACT, AT_HOLDING,
+	WORDS = AT_HOLDING + PEER_TRACE_WORDS,
+};
+
+static bool
+parse_second_line(char *line, struct cluster_memo *memo)
+{
+	uint64_t words[WORDS];
+
+	if (*line == '\0') {
+		memo->known = memo->floor;
+		memo->is_inherited = memo->floor != 0;
+		return true;
+	}
+	for (uint32_t i = 0; i < WORDS; i++) {
+		const char *begin = line;
+
+		words[i] = strtoull(begin, &line, 16);
+		if (line == begin || (*line != ' ' && *line != '\n'))
+			return false;
+	}
+	memo->known = words[AT_KNOWN];
+	memo->owners = (uint16_t)words[AT_OWNERS];
+	memo->factor = (uint8_t)words[AT_FACTOR];
+	memo->is_inherited = words[AT_INHERITED] != 0;
+	memo->trace = (struct table_trace){ .shape = words[AT_SHAPE], .owners.intact = words[AT_INTACT] };
+	memcpy(memo->trace.owners.holding, words + AT_HOLDING, sizeof memo->trace.owners.holding);
+	return words[AT_OWNERS] <= RING_MEMBERS_MAX && words[AT_FACTOR] <= RING_OWNERS_MAX;
+}
+
+static void
+compose_text(const struct cluster_memo *memo, char text[TEXT_SIZE])
+{
+	uint64_t words[WORDS] = { [AT_KNOWN] = memo->known, [AT_OWNERS] = memo->owners, [AT_FACTOR] = memo->factor,
+		[AT_INHERITED] = memo->is_inherited, [AT_SHAPE] = memo->trace.shape,
+		[AT_INTACT] = memo->trace.owners.intact };
+	int len = snprintf(text, TEXT_SIZE, "%" PRIu64 "%s\n", memo->floor, mapping_has_one_slot() ? ONE_SLOT_MARK : "");
+
+	memcpy(words + AT_HOLDING, memo->trace.owners.holding, sizeof memo->trace.owners.holding);
+	for (uint32_t i = 0; i < WORDS; i++)
+		len += snprintf(text + len, TEXT_SIZE - (size_t)len, "%" PRIx64 "%c", words[i], i + 1 < WORDS ? ' ' : '\n');
+}
+
 enum status
-floor_read(const char *path, uint64_t *epoch, struct error *error)
+floor_read(const char *path, struct cluster_memo *memo, struct error *error)
 {
 	char text[TEXT_SIZE] = "", *end;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	bool had_one_slot;
 	ssize_t len;
 
-	*epoch = 0;
+	*memo = (struct cluster_memo){};
 	if (fd < 0)
 		return errno == ENOENT ? STATUS_OK : error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
 	len = read(fd, text, sizeof text - 1);
 	close(fd);
 	errno = 0;
-	*epoch = strtoull(text, &end, 10);
+	memo->floor = strtoull(text, &end, 10);
 	had_one_slot = strncmp(end, ONE_SLOT_MARK, strlen(ONE_SLOT_MARK)) == 0;
 	end += had_one_slot ? strlen(ONE_SLOT_MARK) : 0;
-	if (len <= 0 || text[0] < '0' || text[0] > '9' || *end != '\n' || errno != 0)
+	if (len <= 0 || text[0] < '0' || text[0] > '9' || *end != '\n' || errno != 0 ||
+	    !parse_second_line(end + 1, memo))
 		return error_set(error, STATUS_INVALID,
 		    "state_dir: %s does not contain an epoch number; remove it if no other node of the cluster is "
 		    "older than this one", path);
 	/* A node that knows no epoch has not joined, as when it was started with the wrong setting. */
-	if (*epoch != 0 && had_one_slot != mapping_has_one_slot())
+	if (memo->floor != 0 && had_one_slot != mapping_has_one_slot())
 		return refuse_other_mapping(path, had_one_slot, error);
 	return STATUS_OK;
 }
@@ -77,14 +123,14 @@ sync_directory(const char *path)
 }
 
 enum status
-floor_write(const char *path, uint64_t epoch, struct error *error)
+floor_write(const char *path, const struct cluster_memo *memo, struct error *error)
 {
 	char fresh[PATH_SIZE], text[TEXT_SIZE];
 	bool good;
 	int fd;
 
 	snprintf(fresh, sizeof fresh, "%s.new", path);
-	snprintf(text, sizeof text, "%" PRIu64 "%s\n", epoch, mapping_has_one_slot() ? ONE_SLOT_MARK : "");
+	compose_text(memo, text);
 	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	good = fd >= 0 && write_all(fd, text);
 	if (fd >= 0)

@@ -16,7 +16,7 @@ log_dormant(struct core *core, const struct core_view *view)
 {
 	struct core_persistence_logged *logged = &core->persistence_logged;
 	char advice[ADVICE_TEXT_SIZE];
-	uint64_t hash = persistence_status_dormant(view, cluster_topology(&core->cluster), mode_of(core), advice);
+	uint64_t hash = persistence_status_dormant(view, cluster_topology(&core->cluster), advice);
 
 	if (view->census.dormant > 0 && logged->dormant == 0)
 		log_info("persistence: %u slots are dormant: no running node serves them until a disk is chosen",

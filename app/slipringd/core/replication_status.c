@@ -1,6 +1,7 @@
 #include "slipringd/core/replication_status.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "cluster/sync.h"
 #include "ring/mapping.h"
@@ -83,8 +84,8 @@ static void
 advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADVICE_TEXT_SIZE])
 {
 	int used = snprintf(text, ADVICE_TEXT_SIZE,
-	    "each key has one copy, although replication_factor is %u: replication needs %d nodes that own keys, and "
-	    "there %s %u. ",
+	    "each key has one copy, although replication_factor is %u, so writes are refused unless their level is "
+	    "one: replication needs %d nodes that own keys, and there %s %u. ",
 	    cluster->replication_factor, SYNC_OWNERS_MIN, owners == 1 ? "is" : "are", owners);
 
 	snprintf(text + used, ADVICE_TEXT_SIZE - (size_t)used, "%s",
@@ -181,6 +182,9 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	else
 		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u copies, and are being resynced",
 		    lacking.text, wanted);
+	if (wanted == 2 && census->alone > 0)
+		snprintf(text + strlen(text), ADVICE_TEXT_SIZE - strlen(text),
+		    ". Meanwhile their writes are acknowledged with one copy, unless their level forbids that");
 	return owners < wanted;
 }
 

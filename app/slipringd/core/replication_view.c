@@ -271,6 +271,8 @@ log_expired_lease(struct core *core, const struct cluster_view *cluster)
 	if (cluster->leases_expired == core->replication_logged.leases)
 		return;
 	core->replication_logged.leases = cluster->leases_expired;
+	if (!cluster_needs_lease(&core->cluster))
+		return;
 	log_limited(&limit, LOG_LEVEL_WARN,
 	    "replication: this node's lease expired, as too few nodes answered in time; until they do, it does not "
 	    "serve the keys that it leads");
@@ -305,6 +307,11 @@ log_refused_writes(struct core *core)
 	core->replication_logged.strict = ring->strict;
 	if (!ring->strict) {
 		log_info("replication: writes are no longer refused for lack of replicas");
+		return;
+	}
+	if (ring->lacks_nodes) {
+		log_warn("replication: writes are refused, as replication_factor %u needs three nodes, or two and a "
+		    "witness (slipringd --witness)", ring->snapshot.topology.replication);
 		return;
 	}
 	name_missing(ring, missing, sizeof missing);
@@ -362,7 +369,7 @@ core_replication_view(struct core *core, struct core_view *view)
 	view->census = survey->census;
 	view->census_epoch = survey->epoch;
 	view->readiness = (struct readiness_report){ .readiness = survey->readiness,
-		.first_start = core->cluster.config.epoch_floor == 0, .places = survey->stake.places,
+		.first_start = core->cluster.config.memo.floor == 0, .places = survey->stake.places,
 		.lacking = survey->stake.lacking, .dormant = survey->census.dormant, .pages = counters->resync_pages_in,
 		.bytes = counters->resync_bytes_in, .has_lost_slots = core->cluster.authority.has_seen_loss,
 		.is_disputed = core->cluster.authority.is_disputed, .had_no_room = counters->resyncs_refused > 0,

@@ -116,7 +116,7 @@ struct core {
 	uint64_t boots_digest; /* of the members whose boot ids the workers have */
 	uint64_t view_ns;      /* next refresh */
 	uint64_t joining_log_ns;      /* when to log the next warning while joining; 0: not set yet */
-	uint64_t floor;        /* on disk */
+	struct cluster_memo memo; /* on disk */
 	uint64_t partial_logged, partial_log_ns; /* partial flushes logged so far; earliest next line */
 	struct core_replication_logged replication_logged;
 	struct core_persistence_logged persistence_logged;

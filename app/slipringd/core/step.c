@@ -8,17 +8,18 @@ static void
 persist_floor(struct core *core)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
-	uint64_t floor = cluster_epoch_floor(&core->cluster);
+	const struct cluster_memo memo = cluster_memo(&core->cluster);
 	struct error error;
 
-	if (floor <= core->floor)
+	if (cluster_memo_equal(&memo, &core->memo))
 		return;
-	core->floor = floor;
-	if (floor_write(core->config.floor_file, floor, &error) == STATUS_OK)
+	core->memo = memo;
+	if (floor_write(core->config.floor_file, &memo, &error) == STATUS_OK)
 		return;
 	/* Continue anyway: this epoch could only be reused if all nodes restarted at once. */
 	counter_add(core->counters, COUNTER_CLUSTER_FLOOR_FAILURES, 1);
-	log_limited(&limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)floor, error.text);
+	log_limited(&limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)memo.floor,
+	    error.text);
 }
 
 void

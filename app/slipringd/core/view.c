@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cluster/factor.h"
 #include "slipringd/core/event_log.h"
 #include "slipringd/core/seeds.h"
 #include "slipringd/core/state.h"
@@ -74,6 +75,8 @@ core_view_add_event(struct core *core, const struct cluster_action *action)
 
 	event_log_convert(event, &core->cluster, action);
 	event_log_write(&core->config.cluster, event);
+	if (event->news == CLUSTER_WEAKER)
+		event_log_weaker(&core->cluster, event);
 	event_log_check_address(&core->config, event);
 	if ((event->news == CLUSTER_STATE && event->state_before == 0) || event->news == CLUSTER_RESTARTED)
 		tell_misnamed(core, event);
@@ -96,6 +99,8 @@ tell_replication(struct core *core)
 {
 	uint8_t here = core->config.cluster.replication, table = cluster_topology(&core->cluster)->replication;
 
+	if (here == FACTOR_AUTO)
+		return;
 	if (here != table && !core->factor_mismatch_logged)
 		log_warn(
 		    "cluster: replication_factor is %u in this node's configuration and %u in the table, which uses "

@@ -93,7 +93,7 @@ advise_on_dispute(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE
 
 uint64_t
 persistence_status_dormant(const struct core_view *view, const struct ring_topology *topology,
-    enum persistence_mode mode, char text[ADVICE_TEXT_SIZE])
+    char text[ADVICE_TEXT_SIZE])
 {
 	const unsigned long long wait_s = (persistence_status_wait_ms(view) + MS_PER_SEC - 1) / MS_PER_SEC;
 	const uint32_t dormant = view->census.dormant;
@@ -126,13 +126,13 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 		else
 			snprintf(text, ADVICE_TEXT_SIZE, "%s are dormant while the nodes compare their disks. "
 			    "If this lasts, no disk is known to have their last writes, and only `slipring recover "
-			    "--accept-loss` wakes them at once", replication_status_slots(dormant).text);
+			    "--accept-loss` wakes them", replication_status_slots(dormant).text);
 	}
 	len = strlen(text);
 	hash = XXH3_64bits(text, len);
 	if (names[0] && wait_s > 0)
-		snprintf(text + len, ADVICE_TEXT_SIZE - len, ". The wait ends in %llu s%s", wait_s,
-		    mode == PERSISTENCE_ALWAYS ? " for slots of which another node has a usable copy" : "");
+		snprintf(text + len, ADVICE_TEXT_SIZE - len, ". Slots of which a running node has a recent copy wake in "
+		    "%llu s", wait_s);
 	return hash;
 }
 

@@ -27,7 +27,7 @@ const struct cluster_member_view *persistence_status_find_diskless(const struct 
  * is this node's. The first one returns a hash of the text without its countdown, or 0.
  */
 uint64_t persistence_status_dormant(const struct core_view *view, const struct ring_topology *topology,
-    enum persistence_mode mode, char text[ADVICE_TEXT_SIZE]);
+    char text[ADVICE_TEXT_SIZE]);
 void persistence_status_diskless(const struct cluster_view *cluster, enum persistence_mode mode,
     char text[ADVICE_TEXT_SIZE]);
 

@@ -46,11 +46,12 @@ save(struct votes_writer *writer)
 	memcpy(writer->file.bytes + LOG_VOTES_HEADER_LEN, shared->bytes, shared->len);
 	/* On a full disk the votes use the reserve, and their former file leaves room for the floor. */
 	if (log_votes_write(writer->disk, &writer->file, &error) != STATUS_OK ||
-	    (shared->floor > writer->floor && floor_write(writer->floor_file, shared->floor, &error) != STATUS_OK)) {
+	    (!cluster_memo_equal(&shared->memo, &writer->memo) &&
+	    floor_write(writer->floor_file, &shared->memo, &error) != STATUS_OK)) {
 		log_limited(&limit, LOG_LEVEL_ERROR, "persistence: %s; this node cannot vote meanwhile", error.text);
 		return;
 	}
-	writer->floor = shared->floor;
+	writer->memo = shared->memo;
 	shared->saved = wanted;
 	mailbox_kick(writer->core);
 }

@@ -21,7 +21,7 @@ struct votes_writer {
 	struct log_votes file;
 	struct log_disk *disk;
 	const char *floor_file;
-	uint64_t floor;           /* in that file; 0: not known */
+	struct cluster_memo memo; /* in that file; zero: not known */
 	struct mailbox *core;
 	pthread_t thread;
 	sem_t wanted;

@@ -43,7 +43,7 @@ struct witness {
 	struct witness_socket packets;
 	int signals;               /* a signalfd */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
-	uint64_t floor;            /* on disk */
+	struct cluster_memo memo;  /* on disk */
 	uint64_t joining_ns;       /* state of event_log_joining() */
 	uint64_t alive_ns;         /* time of the last watchdog message */
 	enum vote vote;
@@ -75,15 +75,15 @@ static void
 persist_floor(struct witness *w)
 {
 	static struct log_limit limit = LOG_LIMIT(10000);
-	uint64_t floor = cluster_epoch_floor(&w->cluster);
+	const struct cluster_memo memo = cluster_memo(&w->cluster);
 	struct error error;
 
-	if (floor <= w->floor)
+	if (cluster_memo_equal(&memo, &w->memo))
 		return;
-	w->floor = floor;
-	if (floor_write(w->config.floor_file, floor, &error) != STATUS_OK)
-		log_limited(
-		    &limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)floor, error.text);
+	w->memo = memo;
+	if (floor_write(w->config.floor_file, &memo, &error) != STATUS_OK)
+		log_limited(&limit, LOG_LEVEL_ERROR, "epoch %llu is not on disk: %s", (unsigned long long)memo.floor,
+		    error.text);
 }
 
 static void
@@ -286,10 +286,10 @@ start_cluster(struct witness *w, struct error *error)
 {
 	struct cluster_config *config = &w->config.cluster;
 
-	if (floor_read(w->config.floor_file, &w->floor, error) != STATUS_OK ||
-	    floor_write(w->config.floor_file, w->floor, error) != STATUS_OK)
+	if (floor_read(w->config.floor_file, &w->memo, error) != STATUS_OK ||
+	    floor_write(w->config.floor_file, &w->memo, error) != STATUS_OK)
 		return error->status;
-	config->epoch_floor = w->floor;
+	config->memo = w->memo;
 	config->boot = seal_number();
 	clock_read(w);
 	if (!cluster_init(&w->cluster, config, w->now, seal_number()))
@@ -361,5 +361,5 @@ witness_run(const struct config *config, struct reload *reload, enum witness_end
 	if (*end != WITNESS_YIELDED)
 		return STATUS_OK;
 	log_warn("another history of the cluster is kept. This witness starts again, and joins it");
-	return floor_write(w.config.floor_file, 0, error);
+	return floor_write(w.config.floor_file, &(struct cluster_memo){}, error);
 }

@@ -352,20 +352,46 @@ peer_digest_compose(struct writer *out, const struct peer_digest *entry)
 }
 
 bool
+peer_settings_parse(struct reader *in, struct peer_settings *settings)
+{
+	settings->count = reader_left(in) > 4 ? reader_u8(in) : 0;
+	if (settings->count > PEER_SETTINGS_MAX)
+		settings->count = PEER_SETTINGS_MAX; /* a newer release compares more */
+	for (uint32_t i = 0; i < settings->count; i++)
+		settings->values[i] = reader_le32(in);
+	return !in->failed;
+}
+
+static void
+settings_compose(struct writer *out, const struct peer_settings *settings)
+{
+	if (settings->count)
+		writer_u8(out, (uint8_t)settings->count);
+	for (uint32_t i = 0; i < settings->count; i++)
+		writer_le32(out, settings->values[i]);
+}
+
+void
+peer_terms_compose(struct writer *out, const struct peer_settings *settings, uint8_t flags)
+{
+	uint8_t *section;
+
+	if (!fits(out, PEER_SECTION_LEN + 1 + 4 * settings->count))
+		return;
+	section = peer_section_begin(out, PEER_TERMS, flags);
+	settings_compose(out, settings);
+	peer_section_end(out, section);
+}
+
+bool
 peer_heartbeat_parse(struct view body, struct peer_heartbeat *heartbeat)
 {
 	struct reader in = reader_of(body.data, body.len);
-	struct peer_settings *settings = &heartbeat->settings;
 
 	heartbeat->sequence = reader_le64(&in);
 	heartbeat->interval_us = reader_le32(&in);
 	heartbeat->memory_mib = reader_left(&in) >= 4 ? reader_le32(&in) : 0;
-	settings->count = reader_left(&in) > 4 ? reader_u8(&in) : 0;
-	if (settings->count > PEER_SETTINGS_MAX)
-		settings->count = PEER_SETTINGS_MAX; /* a newer release compares more */
-	for (uint32_t i = 0; i < settings->count; i++)
-		settings->values[i] = reader_le32(&in);
-	return !in.failed;
+	return peer_settings_parse(&in, &heartbeat->settings);
 }
 
 void
@@ -381,10 +407,7 @@ peer_heartbeat_compose(struct writer *out, const struct peer_heartbeat *heartbea
 	writer_le32(out, heartbeat->interval_us);
 	if (heartbeat->memory_mib || count)
 		writer_le32(out, heartbeat->memory_mib);
-	if (count)
-		writer_u8(out, (uint8_t)count);
-	for (uint32_t i = 0; i < count; i++)
-		writer_le32(out, heartbeat->settings.values[i]);
+	settings_compose(out, &heartbeat->settings);
 	peer_section_end(out, section);
 }
 
@@ -456,15 +479,22 @@ peer_ballot_parse(struct view body, struct peer_ballot *ballot)
 	ballot->floor = reader_le64(&in);
 	ballot->accepted_round = reader_le32(&in);
 	ballot->known = reader_left(&in) >= 8 ? reader_le64(&in) : 0;
+	ballot->trace = (struct peer_trace){};
+	if (reader_left(&in) >= sizeof ballot->trace) {
+		ballot->trace.intact = reader_le64(&in);
+		for (uint32_t i = 0; i < PEER_TRACE_WORDS; i++)
+			ballot->trace.holding[i] = reader_le64(&in);
+	}
 	return !in.failed && ballot->kind >= PEER_PREPARE && ballot->kind <= PEER_REJECT && ballot->epoch > ballot->base;
 }
 
 void
 peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot)
 {
+	const bool has_trace = ballot->known && memcmp(&ballot->trace, &(struct peer_trace){}, sizeof ballot->trace);
 	uint8_t *section;
 
-	if (!fits(out, PEER_SECTION_LEN + 84 + (ballot->known ? 8 : 0)))
+	if (!fits(out, PEER_SECTION_LEN + 84 + (ballot->known ? 8 : 0) + (has_trace ? sizeof ballot->trace : 0)))
 		return;
 	section = peer_section_begin(out, PEER_BALLOT, 0);
 	writer_u8(out, ballot->kind);
@@ -481,6 +511,10 @@ peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot)
 	writer_le32(out, ballot->accepted_round);
 	if (ballot->known)
 		writer_le64(out, ballot->known);
+	if (has_trace)
+		writer_le64(out, ballot->trace.intact);
+	for (uint32_t i = 0; has_trace && i < PEER_TRACE_WORDS; i++)
+		writer_le64(out, ballot->trace.holding[i]);
 	peer_section_end(out, section);
 }
 

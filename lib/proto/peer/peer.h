@@ -83,11 +83,14 @@ enum peer_section_type {
 	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
 	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; see peer_levels_compose() */
 	PEER_DISMISSAL = 21, /* u64 id, u64 boot: the operator has said that this stopped member will not return */
+	PEER_TERMS = 22,     /* struct peer_settings, before a HELLO: what the sender promises its clients */
 };
 
 enum peer_flag {
 	PEER_REPLY_WANTED = 1, /* HELLO, DIGEST, LEASE */
 	PEER_COMMITTED = 2,    /* TABLE_PART, MARKS: decided, not only proposed */
+	PEER_HAS_TABLE = 4,    /* TERMS: the sender has one, */
+	PEER_LISTS_YOU = 8,    /* and the receiver's id is in it */
 };
 
 /* What a node can do, in its record. */
@@ -105,6 +108,7 @@ enum peer_ability {
 	/* Nodes below FEATURE_RELEASE_0_4 pass a record on with only the abilities above. */
 	PEER_FIRST_ABILITIES = 255,
 	PEER_HAS_ALL_ABILITIES = 1 << 8, /* no such node has cut this record */
+	PEER_INHERITS = 1 << 9, /* it has been in a cluster that a release before 0.5.0 has founded (cluster/factor.h) */
 };
 
 /* What a table says of copies, in each part. */
@@ -188,7 +192,7 @@ struct peer_record {
 	uint16_t weight;
 	uint8_t state;        /* enum peer_state */
 	uint8_t workers;      /* 1..; its native ports are api.port .. api.port + workers - 1; behind the id on the wire */
-	uint8_t replication;  /* owners a slot that it is configured with; behind `workers`; 0: it did not say */
+	uint8_t replication;  /* owners a slot that it is configured with; behind `workers`; 0: it did not say, or has `auto` */
 	/*
 	 * enum peer_ability. The low byte follows `replication`, if it is not 0 or `clients` follows. With
 	 * PEER_HAS_ALL_ABILITIES, the whole number follows the ports for TLS, which are then always sent.
@@ -241,6 +245,14 @@ enum peer_ballot_kind {
 	PEER_REJECT = 5,
 };
 
+enum { PEER_TRACE_WORDS = 8 };
+
+/* Which owners of a table have missed no write (cluster/trace.h). All zero: none is known to. */
+struct peer_trace {
+	uint64_t intact;                    /* by position: in all its slots */
+	uint64_t holding[PEER_TRACE_WORDS]; /* by trace_class(): in these slots */
+};
+
 /* A step of deciding `epoch` on top of `base` (cluster/authority.h). */
 struct peer_ballot {
 	uint64_t base, base_digest;
@@ -251,6 +263,7 @@ struct peer_ballot {
 	uint64_t accepted_digest;
 	uint64_t floor;             /* highest epoch known from former lives */
 	uint64_t known;             /* highest epoch that the sender had in force or voted for; 0: it keeps no copies, and does not say */
+	struct peer_trace trace;    /* PROMISE, ACCEPT: about the base. If it is not zero, it follows `known` */
 	uint32_t round, accepted_round;
 	uint8_t kind;               /* enum peer_ballot_kind */
 };
@@ -292,6 +305,7 @@ bool peer_section_next(struct reader *in, struct peer_section *section);
 bool peer_record_parse(struct reader *in, struct peer_record *record);
 bool peer_digest_parse(struct reader *in, struct peer_digest *entry);
 bool peer_heartbeat_parse(struct view body, struct peer_heartbeat *heartbeat);
+bool peer_settings_parse(struct reader *in, struct peer_settings *settings);
 bool peer_probe_parse(struct view body, struct peer_probe *probe);
 bool peer_conflict_parse(struct view body, struct peer_conflict *conflict);
 bool peer_ballot_parse(struct view body, struct peer_ballot *ballot);
@@ -311,6 +325,7 @@ void peer_section_end(struct writer *out, uint8_t *section);
 void peer_record_compose(struct writer *out, const struct peer_record *record);
 void peer_digest_compose(struct writer *out, const struct peer_digest *entry);
 void peer_heartbeat_compose(struct writer *out, const struct peer_heartbeat *heartbeat);
+void peer_terms_compose(struct writer *out, const struct peer_settings *settings, uint8_t flags);
 void peer_probe_compose(struct writer *out, enum peer_section_type type, const struct peer_probe *probe);
 void peer_conflict_compose(struct writer *out, enum peer_section_type type, const struct peer_conflict *conflict);
 void peer_ballot_compose(struct writer *out, const struct peer_ballot *ballot);

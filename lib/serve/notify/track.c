@@ -402,13 +402,6 @@ digest_leaders(const struct serve *serve)
 	return digest;
 }
 
-static bool
-has_lease(const struct serve *serve, const struct now *now)
-{
-	return !serve->copied || !serve->config.lease_ns ||
-	    now->mono_ns < atomic_load_explicit(serve->config.lease_ns, memory_order_acquire);
-}
-
 static void
 set_watching(struct serve *serve, const struct now *now, bool on)
 {
@@ -424,7 +417,7 @@ set_watching(struct serve *serve, const struct now *now, bool on)
 	if (tracks->epoch != epoch_now(serve))
 		tracks->leaders_digest = digest_leaders(serve);
 	tracks->epoch = epoch_now(serve);
-	tracks->leased = has_lease(serve, now);
+	tracks->leased = !serve_lacks_lease(serve, now->mono_ns);
 	tracks->lost_changes = __atomic_load_n(&tracks->relays->lost_changes, __ATOMIC_ACQUIRE);
 	tracks->remote_at = event_ring_end(tracks->relays->remote_events);
 	tracks->settled = serve->config.worker_count == 1;
@@ -452,7 +445,7 @@ read_own_changes(struct serve *serve, const struct now *now)
 	struct tracks *tracks = &serve->tracks;
 	uint64_t flush_stamp = store_flush_stamp(serve->config.store);
 	uint64_t move_stamp = store_move_stamp(serve->config.store);
-	bool leased = has_lease(serve, now);
+	bool leased = !serve_lacks_lease(serve, now->mono_ns);
 	struct unnamed unnamed = { .flush = flush_stamp != tracks->flush_stamp,
 		.unknown = move_stamp != tracks->move_stamp || (tracks->leased && !leased) };
 

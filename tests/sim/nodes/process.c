@@ -97,7 +97,8 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	    prng_first(sim->seed ^ 0x7264) % 2 != 0 : replica_reads == REPLICA_READS_ALWAYS);
 	struct node_logic_config logic = { .cluster = cluster, .actions = &sim->actions, .counters = &process->counters,
 		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16,
-		.replica_reads = reads_at_replicas };
+		.replica_reads = reads_at_replicas,
+		.write_level = cluster->config.copies ? LEVEL_DEFAULT : LEVEL_ONE }; /* it has one copy with any factor */
 	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)cluster->config.boot,
 		.start_wall_ms = sim_now(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated",
 		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies && !reads_at_replicas,

@@ -50,7 +50,7 @@ is_bootstrap(const struct sim *sim, const struct authority_table *table)
 static bool
 may_use_older_disk(const struct site *site)
 {
-	return site->config.recovery_wait_ns != 0 && site->config.mode != PERSISTENCE_ALWAYS &&
+	return site->config.recovery_wait_ns != 0 && site->config.mode == PERSISTENCE_SNAPSHOT &&
 	    !site->config.empties_on_rollback && site->may_empty;
 }
 
@@ -73,8 +73,8 @@ on_table(struct sim *sim, const struct authority *authority)
 	site->epoch = table->ring.epoch;
 	site->rollbacks = table->rollbacks;
 	if (audit_table(&site->audit, table->marks, has_rollbacks) && site->audit.acknowledged > 0 && !accepts_loss &&
-	    ((site->config.mode == PERSISTENCE_ALWAYS && !is_bootstrap(sim, table)) ||
-	    !(site->may_empty || (site->may_roll_back && empties_on_rollback))))
+	    !(site->may_empty && (site->config.mode == PERSISTENCE_SNAPSHOT || is_bootstrap(sim, table))) &&
+	    !((site->may_empty || site->may_roll_back) && empties_on_rollback))
 		sim_fail(sim, "epoch %llu declares a slot empty without cause", (unsigned long long)site->epoch);
 	site->was_dormant |= site->audit.clients[0].is_dormant;
 	if (has_rollbacks && !accepts_loss && (!site->may_roll_back || empties_on_rollback))
@@ -454,7 +454,6 @@ site_run(struct site *site, uint64_t ns)
 		if (sim->now_ns > site->incomplete_ns + CAUSES_LAPSE_NS && sim->now_ns > site->troubled_ns &&
 		    site->stall_gap_ns == 0)
 			site->may_roll_back = site->may_empty = site->audit.accepts_loss = false;
-		site->may_empty |= site->config.recovery_wait_ns != 0 && site->incomplete_ns == sim->now_ns;
 	}
 }
 
@@ -525,7 +524,8 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	cluster.dead_delay_ns = 4 * NS_PER_SEC;
 	cluster.restart_delay_ns = config->restart_delay_ns;
 	cluster.recovery_wait_ns = config->recovery_wait_ns ? config->recovery_wait_ns : 300 * NS_PER_SEC;
-	cluster.never_empties = config->mode == PERSISTENCE_ALWAYS;
+	cluster.syncs_always = config->mode == PERSISTENCE_ALWAYS;
+	cluster.saves_snapshots = config->mode == PERSISTENCE_SNAPSHOT;
 	cluster.empties_on_rollback = config->empties_on_rollback;
 	sim_open(sim, seed, config->nodes, &cluster);
 	sim->watcher = site;

@@ -210,8 +210,8 @@ write_votes(struct storage *storage, struct workers *workers)
 	struct error error;
 
 	process->votes_file.body_len = process->votes.len;
-	if (process->votes.floor > storage->floor)
-		storage->floor = process->votes.floor;
+	if (process->votes.memo.floor > storage->floor)
+		storage->floor = process->votes.memo.floor;
 	process->votes_due_ns = process->now_ns + NS_PER_SEC;
 	if (log_votes_write(&storage->disk.ops, &process->votes_file, &error) != STATUS_OK)
 		return;
