@@ -144,7 +144,7 @@ const struct command commands[] = {
 	  "Exit status 1: there are dormant slots, or two histories.\n\n"
 	  "With --accept-loss each of them returns to the newest state on a running node's disk, or is\n"
 	  "emptied if there is none. This cannot be undone, so start the missing nodes if you can.\n"
-	  "In mode always with on_rollback: empty, only a disk that was in sync counts.\n\n"
+	  "With on_rollback: empty, only a disk that was in sync counts.\n\n"
 	  "Nodes that start with empty disks may begin a second history of the cluster. This command\n"
 	  "then lists both. With --keep the nodes of the other one set their data aside, and join." },
 	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]",

@@ -88,7 +88,7 @@ Invalid keys, values and times are refused before anything is sent.
 	Lists the node's listening ports. With a network card the node bypasses the kernel, so
 	*ss*(8) does not show them.
 
-*status* [*--wait*]
+*status* [*--wait* | *--rolling*]
 	Shows the cluster as the node sees it: the number of nodes, the epoch, and each peer's
 	status and phi. With replication it also shows whether all copies are complete, what to do
 	if they are not, and the lag or resync progress of each replica of the node's slots. It
@@ -101,6 +101,10 @@ Invalid keys, values and times are refused before anything is sent.
 	be running yet. A terminal shows on standard error what the command is waiting for.
 	*--timeout* then limits the whole wait, up to 7d; the default is 10m. After the timeout, the
 	reason is printed and the exit status is 1, or 3 if the node does not answer.
+
+	*--wait* also waits while the cluster keeps less than the settings of a node promise, as
+	when one node has no persistence. *-R*, *--rolling* waits in the same way, but accepts that.
+	Use it in a rolling restart that changes such a setting, except after the last node.
 
 	While a node loads its data, *status* shows only the progress, and exits with 4.
 
@@ -190,7 +194,7 @@ Invalid keys, values and times are refused before anything is sent.
 	If no slot is dormant yet, the command names the nodes that do not answer.
 	With *-L*, *--accept-loss* each of them returns to the newest state on a running node's disk,
 	or is emptied if there is none, and the command reports both counts. This cannot be undone.
-	In mode always with _persistence.on_rollback_ empty, only a disk that was in sync counts.
+	With _persistence.on_rollback_ empty, only a disk that was in sync counts.
 
 *dismiss* _NODE_
 	Ends the wait for a node that was stopped for good, so that other nodes get its slots. With
@@ -853,7 +857,7 @@ slipring -H n1 export keys | slipring -H n2 import -
 slipring backup cache.backup && slipring -H n2 restore cache.backup
 slipring top --once --json | jq .hit_ratio
 slipring status -H n1
-systemctl restart slipring && slipring status --wait --timeout 1h
+systemctl restart slipring && slipring status --wait --rolling --timeout 1h
 slipring keys --hex user: | slipring export --hex - > users.jsonl
 slipring -H cache1 -k token -A ca.pem events --follow --json
 slipring -H cache1 -A ca.pem -E me.pem -Y me.key drain

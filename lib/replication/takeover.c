@@ -164,8 +164,9 @@ orphan_lost_writes(struct replication *repl, uint32_t worker, uint64_t number, u
 	}
 	record.body.len = (uint32_t)(out.at - repl->scratch);
 	CHECK(!out.failed && (number > upto || record.body.len > 0)); /* any write fits an empty block */
-	batch = record.body.len > 0 ? repl_batch_take(repl, &record) : NULL;
-	if (batch) {
+	if (record.body.len > 0) {
+		batch = repl_batch_take(repl, &record);
+		CHECK(batch); /* a node that forgot these keys would differ from the other owners unnoticed */
 		batch->epoch = repl->epoch - 1;
 		batch->lacks_flushes = lacks_flushes;
 		repl_list_add(&repl->orphans, batch);

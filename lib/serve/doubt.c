@@ -1,5 +1,6 @@
 #include "serve/doubt.h"
 
+#include "base/check.h"
 #include "base/mutation.h"
 #include "serve/level.h"
 
@@ -11,6 +12,7 @@ doubt_note(struct serve *serve, uint16_t slot, uint64_t digest)
 	if (!level_is_frozen(serve, slot) || MUTATED(&serve->config, DOUBT_IS_READ))
 		return;
 	seen_add(&doubts->keys, serve->ring->snapshot.topology.epoch, digest);
+	CHECK(doubt_hides(doubts, digest)); /* without memory for it, the key would be read */
 	slot_set_add(&doubts->slots, slot);
 }
 

@@ -27,11 +27,12 @@ class Nemesis:
     def __init__(self, bed: Testbed, stop: threading.Event, counts: Counter[str], outages: tuple[Outage, ...]) -> None:
         self.bed, self.stop, self.counts, self.outages = bed, stop, counts, outages
         self.nodes_are_free = threading.Event()  # the outages are over, so single nodes may restart
+        self.fault_begins = threading.Event()  # of the network, or a restart
 
     def start(self, seed: str, kinds: list[str]) -> list[threading.Thread]:
         """The threads end after `stop` is set, with all nodes running and the network healed."""
-        lanes = {"stalls": [self.single_stalls, self.stall_chains], "network": [self.network_faults],
-                 "restarts": [self.restarts]}
+        lanes = {"stalls": [self.single_stalls, self.stall_chains, self.overlapping_stalls],
+                 "network": [self.network_faults], "restarts": [self.restarts]}
         outages = self.bed.start_thread(self.all_outages, random.Random(f"{seed} outages"), "restarts" in kinds)
         return [outages, *(self.bed.start_thread(lane, random.Random(f"{seed} {lane.__name__}"))
                            for kind in kinds for lane in lanes[kind])]
@@ -67,6 +68,15 @@ class Nemesis:
             for thread in threads:
                 thread.join()
 
+    def overlapping_stalls(self, rng: random.Random) -> None:
+        """Stalls a node right after another fault. Slots then lack two owners, and have writes in doubt."""
+        while not self.stop.is_set():
+            if self.fault_begins.wait(0.1):
+                self.fault_begins.clear()
+                time.sleep(rng.uniform(0, 0.3))
+                self.counts["stalls"] += 1
+                self.bed.stall(rng.choice(self.bed.nodes), rng.uniform(0.2, 0.7))
+
     def network_faults(self, rng: random.Random) -> None:
         while not self.stop.wait(rng.uniform(2, 7)):
             for _ in range(rng.randint(1, 2)):
@@ -89,6 +99,7 @@ class Nemesis:
         self.counts[name] += 1
         self.bed.command(*command)
         self.bed.note(" ".join(command))
+        self.fault_begins.set()
 
     def restarts(self, rng: random.Random) -> None:
         self.nodes_are_free.wait()
@@ -127,6 +138,7 @@ class Nemesis:
     def restart(self, node: str, number: signal.Signals, outage_s: float) -> int:
         """Returns the highest epoch that was known before the new process started."""
         self.bed.end([node], number)
+        self.fault_begins.set()
         self.stop.wait(outage_s)
         epoch = self.bed.highest_epoch()
         self.bed.start(node)

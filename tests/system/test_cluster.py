@@ -246,7 +246,7 @@ def test_an_epoch_outlives_kill_9_of_the_whole_cluster(three):
     epoch, _ = wait_for(lambda: agreed(three, ["n1", "n2", "n3"]), 5, "agreement")
     for node in ("n1", "n2", "n3"):
         three("kill", node, "-9")
-    kept = [int(open(f"/run/slipring-lab/{three.name}/state/{node}.epoch").read()) for node in ("n1", "n2", "n3")]
+    kept = [int(open(f"/run/slipring-lab/{three.name}/state/{node}.epoch").readline()) for node in ("n1", "n2", "n3")]
     assert sum(floor >= epoch for floor in kept) >= 2  # a majority has it on disk
     for node in ("n1", "n2", "n3"):
         three("start", node)

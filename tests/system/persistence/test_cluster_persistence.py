@@ -33,13 +33,13 @@ class Cluster:
         self.seeds: tuple[int, ...] = (1,)
         self.settings: dict[str, Any] = {"persistence.mode": "batch", "cluster.replication-factor": 3}
 
-    def start(self, *which: int, options: tuple[Any, ...] = (), **how: Any) -> None:
+    def start(self, *which: int, options: tuple[Any, ...] = (), wait: bool = True, **how: Any) -> None:
         for n in which:
             self.nodes[n] = self.machine.start(
                 "--port-offset", n - 1, "--node-id", f"n{n}",
                 "--join", ",".join(f"{self.machine.address}:{7945 + seed}" for seed in self.seeds),
                 *(f"--{name}={value}" for name, value in self.settings.items()), *options, **how)
-        for n in which:
+        for n in which if wait else ():
             self.nodes[n].ready()
 
     def cli(self, *arguments: Any, node: int = 1) -> Any:
@@ -63,7 +63,7 @@ class Cluster:
             settled = (len(members) == len(self.nodes) and all(m["slots_in_sync"] == m["slots"] > 0 for m in members)
                        and (copies["lease_held"] or not ring["copied"]) and ring["epoch"] == status["epoch"]
                        and not copies["slots_taking_over"] and not copies["slots_moving"]
-                       and self.cli("status", "--wait", "--timeout=1ms", node=n).returncode == 0)
+                       and self.cli("status", "--rolling", "--timeout=1ms", node=n).returncode == 0)
             return int(status["epoch"]) if settled else -n
         wait_for(lambda: min(epochs := [epoch_if_settled(n) for n in self.nodes]) == max(epochs) > 0, PATIENCE,
                  "a settled cluster")
@@ -197,7 +197,7 @@ def slots_wait_for_a_missing_disk_until_the_loss_is_accepted(cluster: Cluster) -
     cluster.cut_power()
     cluster.start(1, 2)
     cluster.await_disks(lambda disks: disks["waiting_for"] == [{"node_id": "n3", "slots": SLOTS}], "dormant slots")
-    result = wait_for(lambda: "The wait ends in" in (r := cluster.cli("recover")).stdout and r, PATIENCE)
+    result = wait_for(lambda: "a recent copy wake in" in (r := cluster.cli("recover")).stdout and r, PATIENCE)
     assert result.returncode == 1 and "0-16383" in result.stdout and "n3, which may have" in result.stdout
     assert f"slipring_cluster_dormant_slots {SLOTS}\n" in cluster.cli("metrics").stdout
     for command in ("GET", "key1"), ("SET", "key1", 0), ("DBSIZE",), ("KEYS", "*"), ("SCAN", 0):
@@ -255,6 +255,9 @@ def the_only_log_is_written_again_if_removed_and_kept_if_damaged(cluster: Cluste
     cluster.terminate(1)
     flip_bit(max(glob.glob(f"{directory}/*.log")))
     cluster.start(1)
+    wait_for(lambda: "only `slipring recover --accept-loss`" in cluster.nodes[1].log(), PATIENCE, "the advice")
+    cluster.await_error("CLUSTERDOWN the slot is dormant", "GET", "first")
+    assert cluster.cli("recover", "--accept-loss").returncode == 0
     wait_for(lambda: "the damaged log stays" in cluster.nodes[1].log(), PATIENCE, "the warning")
     folder, = glob.glob(f"{directory}/damaged-*")
     assert "\tset\tfirst\t" in cluster.machine.cli("data", "dump", folder).stdout and cluster.losses() == (0, SLOTS)

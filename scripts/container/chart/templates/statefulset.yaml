@@ -133,7 +133,7 @@ spec:
                 - |
                   slipring-health readyz
                   grep -sqxF "$POD_REVISION" "$SLIPRING_STATE_DIR/revision" && exit
-                  slipring status --wait --timeout 1s >/dev/null
+                  slipring status --wait --rolling --timeout 1s >/dev/null
                   echo "$POD_REVISION" >"$SLIPRING_STATE_DIR/revision"
             periodSeconds: 2
             timeoutSeconds: 10
