@@ -376,7 +376,7 @@ ballot_in_progress(const struct authority *authority)
 
 	ballot.digest = accepting ? authority->proposal.digest : 0;
 	if (accepting && ballot.epoch != ballot.base + 1)
-		ballot.trace = authority->holders;
+		ballot.trace = trace_is_refuted(authority) ? trace_of_all() : authority->holders;
 	return ballot;
 }
 
@@ -457,6 +457,7 @@ proposer_start(struct authority *authority, const struct members *members, uint6
 	authority->round_ns = now_ns;
 	authority->voted_ns = authority->told = 0;
 	authority->holders = trace_of_all();
+	authority->refuting = 0;
 	votes_clear(authority);
 	proposer_send(authority, members, now_ns, out);
 }
@@ -466,7 +467,8 @@ static bool
 is_outdated(const struct authority *authority)
 {
 	return authority->proposal.copied && authority->proposal.ring.epoch != authority->committed.ring.epoch + 1 &&
-	    authority->told > authority->committed.ring.epoch && !MUTATED(&authority->config, OUTDATED_MARKS);
+	    authority->told > authority->committed.ring.epoch && !trace_is_refuted(authority) &&
+	    !MUTATED(&authority->config, OUTDATED_MARKS);
 }
 
 /* A majority promised: propose what one of them may have accepted already, or else what is wanted. */
@@ -492,6 +494,8 @@ proposer_promised(struct authority *authority, const struct members *members, ui
 			proposer_give_up(authority, now_ns);
 		if (step != RECOVERY_PROPOSE)
 			return;
+	} else if (trace_awaits_promises(authority, members)) {
+		return;
 	} else if (is_outdated(authority)) {
 		sync_rebuild_table(authority, members, &authority->holders, &authority->proposal);
 	}
@@ -549,8 +553,8 @@ proposer_hear(struct authority *authority, const struct members *members, uint64
 
 	if (authority->told < told)
 		authority->told = told;
-	if (asked == AUTHORITY_PREPARING && told > authority->committed.ring.epoch)
-		trace_intersect(&authority->holders, &answer->trace);
+	if (asked == AUTHORITY_PREPARING)
+		trace_on_promise(authority, members_find(members, from), position, told, &answer->trace);
 	authority->votes[position / 64] |= 1ull << position % 64;
 	authority->vote_count++;
 	authority->round_ns = now_ns;

@@ -111,6 +111,7 @@ enum authority_phase {
 struct authority_doubt {
 	uint64_t since_ns; /* 0: no ballot has shown that */
 	uint32_t vouching; /* voters, at the last ballot */
+	uint64_t refuting_ns; /* since when ballots wait for voters that have not had the next table (trace.h), or 0 */
 	bool is_outdated;  /* a voter knows of a later epoch */
 	bool accepts_loss; /* the operator has ended the wait */
 };
@@ -161,6 +162,7 @@ struct authority {
 	uint64_t decided_at; /* SAVING: the count of `changes` that includes the proposal */
 	uint64_t told; /* highest epoch that a voter knows of */
 	struct peer_trace holders; /* what all promises say (trace.h) */
+	uint32_t refuting; /* promises of voters that are sure to have voted for no later table */
 	struct authority_table proposal;
 	uint64_t votes[RING_MEMBERS_MAX / 64];
 	uint32_t vote_count, round_seen;

@@ -50,6 +50,8 @@ authority_votes(const struct authority_table *table, uint16_t position)
 
 uint32_t authority_voter_count(const struct authority *authority);
 uint32_t authority_majority(const struct authority *authority);
+/* So many voters share one with every majority. */
+uint32_t authority_veto_count(const struct authority *authority);
 /* So many voters live a new life, or none, that those who remember are no majority any more. */
 bool authority_recovers(const struct authority *authority, const struct members *members);
 /* The number to decide next. Once a vote was given on a recovery there is no way back below it. */

@@ -22,6 +22,12 @@ authority_majority(const struct authority *authority)
 	return MUTATED(&authority->config, HALF_IS_MAJORITY) ? (count + 1) / 2 : count / 2 + 1;
 }
 
+uint32_t
+authority_veto_count(const struct authority *authority)
+{
+	return authority_voter_count(authority) - authority_majority(authority) + 1;
+}
+
 /* Whether a member runs the process that the table names, or a later one with its disk. */
 static bool
 has_votes(const struct authority *authority, const struct member *member, uint16_t position)

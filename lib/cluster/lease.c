@@ -125,7 +125,7 @@ count_needed_grants(const struct cluster *c)
 		return 1;
 	if (authority->committed.copied && authority->committed.ring.replication > 1)
 		return authority_majority(authority);
-	return authority_voter_count(authority) - authority_majority(authority) + 1;
+	return authority_veto_count(authority);
 }
 
 /* Extends the lease from the latest send time for which enough voters have granted a request (rule 1). */

@@ -9,8 +9,8 @@ struct turnout {
 	uint32_t absent, replaced;   /* disks that the table names */
 };
 
-static bool
-vouches(const struct authority *authority, const struct member *member, uint16_t position)
+bool
+recovery_vouches(const struct authority *authority, const struct member *member, uint16_t position)
 {
 	const struct authority_table *table = &authority->committed;
 	const uint8_t flags = member->id == authority->config.id ? authority->history.flags : member->history_flags;
@@ -32,7 +32,7 @@ count_turnout(const struct authority *authority, const struct members *members)
 
 		if (!member || member->record.state >= PEER_SUSPECTED) {
 			turnout.absent += has_disk;
-		} else if (!vouches(authority, member, i)) {
+		} else if (!recovery_vouches(authority, member, i)) {
 			turnout.replaced += has_disk;
 		} else if (authority_votes(table, i)) {
 			turnout.vouching++;
@@ -40,13 +40,6 @@ count_turnout(const struct authority *authority, const struct members *members)
 		}
 	}
 	return turnout;
-}
-
-/* So many voters share one with every majority. */
-static uint32_t
-count_needed(const struct authority *authority)
-{
-	return authority_voter_count(authority) - authority_majority(authority) + 1;
 }
 
 bool
@@ -71,11 +64,11 @@ recovery_on_promises(struct authority *authority, const struct members *members)
 
 	doubt->is_outdated = authority->told > authority->committed.ring.epoch;
 	if (!doubt->is_outdated &&
-	    (turnout.promised >= count_needed(authority) || MUTATED(&authority->config, NEW_DISK_VOUCHES))) {
+	    (turnout.promised >= authority_veto_count(authority) || MUTATED(&authority->config, NEW_DISK_VOUCHES))) {
 		doubt->since_ns = 0;
 		return RECOVERY_PROPOSE;
 	}
-	if (!doubt->is_outdated && turnout.vouching >= count_needed(authority))
+	if (!doubt->is_outdated && turnout.vouching >= authority_veto_count(authority))
 		return RECOVERY_LISTEN;
 	if (doubt->since_ns == 0)
 		doubt->since_ns = authority->now_ns;

@@ -28,6 +28,8 @@ enum recovery_step {
 
 /* A majority has promised to vote on a recovery epoch. */
 enum recovery_step recovery_on_promises(struct authority *authority, const struct members *members);
+/* Rule 1, for the member at a position of the current table. */
+bool recovery_vouches(const struct authority *authority, const struct member *member, uint16_t position);
 /* Rule 3. */
 bool recovery_waits(const struct authority *authority, const struct members *members);
 /* Whether rule 5 applies to the proposal. */

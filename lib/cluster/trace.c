@@ -4,6 +4,7 @@
 
 #include "base/mutation.h"
 #include "cluster/authority_state.h"
+#include "cluster/recovery.h"
 #include "cluster/sync.h"
 #include "ring/score.h"
 
@@ -124,4 +125,78 @@ trace_for_promise(const struct authority *authority)
 	if (authority->trace.shape != shape_of(&authority->committed) || MUTATED(&authority->config, TRACE_IGNORED))
 		return (struct peer_trace){};
 	return authority->trace.owners;
+}
+
+/* --- the proposer of a recovery --------------------------------------------------------------- */
+
+void
+trace_on_promise(struct authority *authority, const struct member *voter, uint16_t position, uint64_t told,
+    const struct peer_trace *trace)
+{
+	const uint64_t base = authority->committed.ring.epoch;
+
+	if (told > base)
+		trace_intersect(&authority->holders, trace);
+	else if (base != 0 && voter && recovery_vouches(authority, voter, position))
+		authority->refuting++;
+}
+
+/* Other voters may have decided a later number, in a recovery from an earlier table. */
+static bool
+is_refutable(const struct authority *authority)
+{
+	const uint64_t next = authority->committed.ring.epoch + 1;
+
+	return authority->config.sync && next > 1 && authority->told == next && authority->proposal.ring.epoch != next;
+}
+
+bool
+trace_is_refuted(const struct authority *authority)
+{
+	return is_refutable(authority) && authority->refuting >= authority_veto_count(authority);
+}
+
+/* Whether the traces rule out all processes that hold some slot and have not restarted. */
+static bool
+would_empty(const struct authority *authority, const struct members *members)
+{
+	const struct authority_table *table = &authority->committed;
+	const struct ring_table *owners = &authority->config.sync->before;
+	uint64_t running[RING_MEMBERS_MAX / 64] = {};
+
+	for (uint16_t i = 0; i < table->ring.count; i++) {
+		const struct member *member = members_find(members, table->ring.members[i].id);
+
+		if (member && member->record.boot == table->boots[i])
+			sync_add(running, i);
+	}
+	sync_owners(authority);
+	for (uint16_t slot = 0; slot < (uint16_t)SLOT_COUNT; slot++) {
+		bool is_held = false, is_kept = false;
+
+		for (unsigned n = 0; n < ring_places(owners, slot); n++) {
+			const bool holds = sync_has(running, owners->owners[n][slot]) &&
+			    (ring_has_all(owners, slot, n) || (table->copied && ring_is_eligible(owners, slot, n)));
+
+			is_held |= holds;
+			is_kept |= holds && trace_holds(&authority->holders, owners, slot, n);
+		}
+		if (is_held && !is_kept)
+			return true;
+	}
+	return false;
+}
+
+bool
+trace_awaits_promises(struct authority *authority, const struct members *members)
+{
+	const uint32_t missing = authority_voter_count(authority) - authority->vote_count;
+	struct authority_doubt *doubt = &authority->doubt;
+
+	if (!is_refutable(authority) || trace_is_refuted(authority) ||
+	    authority->refuting + missing < authority_veto_count(authority) || !would_empty(authority, members))
+		return false;
+	if (doubt->refuting_ns == 0)
+		doubt->refuting_ns = authority->now_ns;
+	return authority->now_ns < doubt->refuting_ns + authority->config.dead_delay_ns;
 }

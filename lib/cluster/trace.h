@@ -10,6 +10,9 @@
  *   same order. If that table has other owners or voters than the recovery's base, the promise lists nothing.
  * Why that suffices: any later table has had the vote of one of the promising majority, as long as the voters are the
  *   same. And a process gets back into an in-sync set only if it learns of the table that has removed it.
+ * Refutation: a ballot for the very next table may have ended without a majority. That is certain once enough voters
+ *   promise without knowing of it, and then no trace counts. A recovery that would otherwise empty a slot waits for
+ *   their promises, for dead_delay at most.
  * Threads: none. Memory: by value.
  * Bounds: only the first 64 members are listed by themselves. With more than five members or three copies, classes
  *   share their bits, so an owner that lacks some slots may be taken to lack others too.
@@ -22,6 +25,8 @@
 
 struct authority;
 struct authority_table;
+struct member;
+struct members;
 
 struct table_trace {
 	uint64_t shape; /* a digest of the table's topology and voters */
@@ -46,5 +51,13 @@ void trace_on_vote(struct authority *authority, const struct authority_table *ta
 void trace_on_table(struct authority *authority, const struct authority_table *table);
 /* For a promise of a node that knows of a later table than its current one. */
 struct peer_trace trace_for_promise(const struct authority *authority);
+
+/* For the proposer. `told` is the highest epoch that the voter knows of. */
+void trace_on_promise(struct authority *authority, const struct member *voter, uint16_t position, uint64_t told,
+    const struct peer_trace *trace);
+/* Whether the promises show that the table which some voters know of was not decided. */
+bool trace_is_refuted(const struct authority *authority);
+/* Whether a recovery that has a majority of promises must wait for further ones. */
+bool trace_awaits_promises(struct authority *authority, const struct members *members);
 
 #endif

@@ -80,7 +80,7 @@ def test_a_full_directory_opens_whole_in_a_small_container(machine, limited):
 @pytest.mark.parametrize("copies, mode", [(1, "off"), (1, "batch"), (3, "off"), (3, "batch")])
 def test_a_full_cluster_takes_writes_throughout_an_upgrade_and_then_keeps_its_queues(machine, copies, mode):
     cluster = Cluster(machine)
-    cluster.settings.update({"persistence.mode": mode, "cluster.replication-factor": copies})
+    cluster.settings = {"persistence.mode": mode, **({"cluster.replication-factor": copies} if copies > 1 else {})}
 
     def overfill(prefix, node):
         def attempt():
@@ -106,3 +106,27 @@ def test_a_full_cluster_takes_writes_throughout_an_upgrade_and_then_keeps_its_qu
         overfill(f"new{node}:", node)
     assert all(cluster.ask("LRANGE", queue, 0, -1) == JOBS for queue in queues)
     assert all(cluster.retry(lambda client: client.info()["evicted_keys"], node) > 0 for node in ALL)
+    assert cluster.status()["replication_factor"] == copies
+
+
+@pytest.mark.parametrize("mode", ["off", "batch"])
+@pytest.mark.parametrize("is_rolling", [True, False])
+def test_a_cluster_of_the_earlier_release_keeps_one_copy_through_restarts_of_all_nodes(machine, mode, is_rolling):
+    cluster = Cluster(machine)
+    cluster.settings = {"persistence.mode": mode}
+    start_earlier(cluster, *ALL)
+    cluster.settle()
+    for node in ALL if is_rolling else ():
+        cluster.terminate(node)
+        cluster.start(node)
+        cluster.settle()
+        assert cluster.cli("status", "--wait", node=node).returncode == 0  # the changed defaults are no difference
+        assert "eviction" not in cluster.cli("status", node=node).stdout
+    for _ in range(2):
+        cluster.kill()
+        cluster.start(*ALL)
+        cluster.settle()
+        assert (levels(cluster)[0], cluster.status()["replication_factor"]) == (11, 1)
+    cluster.start(4)
+    cluster.settle()
+    assert cluster.status()["replication_factor"] == 1
