@@ -319,7 +319,11 @@ emptied_disk(struct site *site)
 	site_damage_disk(site, 0);
 	site_damage_disk(site, 1);
 	delay_syncs(site, 2);
+	for_all(site, site_start);
+	run_ms(site, 150);
+	site_order(site, 1, REPL_ACCEPT_LOSS);
 	expect_loss(site);
+	site->audit.accepts_loss = false; /* that excuses nothing in the next outage */
 	for_all(site, site_cut_power);
 	for (uint16_t i = 0; i < site->config.nodes; i++)
 		site->config.empties_on_rollback = sim.nodes[i].config.empties_on_rollback = false;
