@@ -554,6 +554,7 @@ increments_execute_once_while_slots_change_hands(void **state)
 		unknown += tallies[k].unknown;
 	}
 	print_message("%u executed, %u unknown\n", total, unknown);
+	/* Rounds end by the clock, so a stall lowers `total`, but not the number of writes that a new table finds. */
 	assert_in_range(unknown, 0, total / (timing_is_checked() ? 20 : 2));
 }
 
