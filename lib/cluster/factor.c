@@ -63,8 +63,8 @@ factor_wanted(const struct authority *authority, const struct members *members, 
 		    record->replication > fallback)
 			fallback = record->replication;
 	}
-	for (uint8_t factor = 1; factor <= RING_OWNERS_MAX; factor++)
+	for (uint32_t factor = 1; factor <= RING_OWNERS_MAX; factor++)
 		if (2 * votes[factor] > owners)
-			return factor;
+			return (uint8_t)factor;
 	return fallback;
 }

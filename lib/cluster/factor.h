@@ -6,9 +6,9 @@
  * Auto: a node without a setting announces 0. That is a vote for as many copies as there are owners, up to three, once
  *   the cluster has enough voters to replicate. Dead nodes stay owners while too few would be left, so only the
  *   operator makes this number fall.
- * Inherited clusters: before 0.5.0 the default was one copy, and three need more memory than such a cluster may have. So
- *   in a cluster whose founder had an earlier feature level, 0 is no vote. Without disks, a restart of all nodes founds
- *   the cluster again. So its nodes also remember that it is inherited, and announce the factor that it last had.
+ * Inherited clusters: before 0.5.0 the default was one copy, and three need more memory than such a cluster may have.
+ *   So in a cluster whose founder had an earlier feature level, 0 is no vote. Without disks, a restart of all nodes
+ *   founds the cluster again. So its nodes also remember that it is inherited, and announce its last factor.
  * Threads: none. Memory: none. Pure.
  */
 #ifndef CLUSTER_FACTOR_H

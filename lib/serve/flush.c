@@ -1,6 +1,7 @@
 #include "serve/flush.h"
 
 #include "base/check.h"
+#include "serve/durable.h"
 #include "store/deadline.h"
 
 /* The store has used databases before the table says so. */
@@ -114,4 +115,21 @@ flush_if_due(struct serve *serve, const struct now *now)
 		return;
 	if (deadline_flush_overdue(serve->config.store, serve->config.worker, flush_delayed_scope(serve), &ring->own))
 		*checked = (struct flush_checked){ expirations, epoch, ring->unfinished };
+}
+
+void
+flush_answer(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
+    struct response *response)
+{
+	const struct mail *mail = frame->datagram->mail;
+	enum op_status status;
+
+	if (!durable_admit(serve, request)) {
+		respond(response, OP_STATUS_NO_DURABILITY);
+		return;
+	}
+	status = flush_execute(serve, now, request, mail ? mail->flush_epoch : 0);
+	serve_count(serve, COUNTER_CMD_FLUSH);
+	frame->uncommitted |= serve_shares_writes(serve);
+	respond(response, request->local ? request->local : status); /* what it came to on other nodes comes first */
 }

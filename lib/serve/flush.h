@@ -20,6 +20,9 @@
  */
 enum op_status flush_execute(struct serve *serve, const struct now *now, const struct request *request,
     uint64_t epoch) ON_WORKER;
+/* The same for a client's request in a frame. */
+void flush_answer(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
+    struct response *response) ON_WORKER;
 /* What a delayed flush removes. Where no other database can exist, that needs no scope. */
 uint8_t flush_delayed_scope(const struct serve *serve);
 /* Before the requests of each burst: carries out the delayed flushes whose time has come. */

@@ -4,7 +4,6 @@
 #include "ring/slot.h"
 #include "serve/ask.h"
 #include "serve/batch.h"
-#include "serve/durable.h"
 #include "serve/flush.h"
 #include "serve/hand_over.h"
 #include "serve/insight/clients.h"
@@ -678,23 +677,6 @@ run_read(struct run *run, struct request *request, uint32_t place, const struct 
 }
 
 static ON_WORKER void
-run_flush(struct run *run, const struct request *request, struct response *response)
-{
-	const struct mail *mail = run->frame->datagram->mail;
-	enum op_status status;
-
-	if (!durable_admit(run->serve, request)) {
-		respond(response, OP_STATUS_NO_DURABILITY);
-		return;
-	}
-	status = flush_execute(run->serve, run->now, request, mail ? mail->flush_epoch : 0);
-	serve_count(run->serve, COUNTER_CMD_FLUSH);
-	run->frame->uncommitted |= serve_shares_writes(run->serve);
-	run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */
-	respond(response, request->local ? request->local : status); /* what it came to on other nodes comes first */
-}
-
-static ON_WORKER void
 run_other(struct run *run, struct request *request, uint32_t place, struct response *response)
 {
 	switch (request->op) {
@@ -702,7 +684,8 @@ run_other(struct run *run, struct request *request, uint32_t place, struct respo
 		respond(response, request->local);
 		break;
 	case OP_FLUSH:
-		run_flush(run, request, response);
+		flush_answer(run->serve, run->now, run->frame, request, response);
+		run->written = UINT64_MAX; /* whatever this batch has looked up may be flushed */
 		break;
 	case OP_ANSWERED:
 		break;

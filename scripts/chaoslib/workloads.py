@@ -10,7 +10,7 @@ from check_queue import check_queue
 from check_register import check_register
 from check_rename import check_rename
 from connection import Connection
-from history import STORES, VALUE_MAX, Kind, Op, Outcome, Violation, by_key
+from history import STORES, VALUE_MAX, Kind, Op, Violation, by_key
 from proto_bank import Teller
 from proto_cluster import NodeScan, Routing
 from proto_compound import AllFields, DatedFields, Fields, FieldScan, Flushing, MultiKey, Racing, Scan

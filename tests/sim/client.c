@@ -278,7 +278,7 @@ clients_drain(struct sim *sim)
 	sim_run(sim, sim->now_ns + 2 * NS_PER_SEC);
 	each(sim, check_ended);
 	for (uint16_t i = 0; i < sim->node_count && !sim->failure[0]; i++) {
-		const char *leak = stack_ready(sim, i) ? stack_leak(sim, i) : NULL;
+		const char *leak = stack_ready(sim, i) ? process_leak(stack_process(sim, i)) : NULL;
 
 		if (leak)
 			sim_fail(sim, "n%u without connections still has %s", i + 1u, leak);

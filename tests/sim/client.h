@@ -157,8 +157,6 @@ bool stack_connect(const struct sim *sim, uint16_t node, uint8_t service, uint16
 /* The connection at the node, and all those of its worker; NULL: it is gone. */
 struct pipe *stack_pipe(const struct sim *sim, const struct client_socket *socket);
 struct pipes *stack_pipes(const struct sim *sim, const struct client_socket *socket);
-/* What a node that has no connections may not have; NULL: nothing. */
-const char *stack_leak(const struct sim *sim, uint16_t node);
 bool stack_ready(const struct sim *sim, uint16_t node);
 /* The newest number of a key, at whatever node, as its leader may have evicted it; 0: none. *whole: at all times somebody had everything that was acknowledged in its slot. */
 uint64_t stack_number(struct sim *sim, const char *key, bool *whole);

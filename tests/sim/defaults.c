@@ -153,7 +153,7 @@ lose_majority_in_ballot(struct sim *sim)
 		end_faults(sim);
 	}
 	sim_run(sim, sim->now_ns + draw_ms(sim, 0, 6));
-	for (uint16_t i = 1; i <= (count + 1) / 2; i++)
+	for (int i = 1; i <= (count + 1) / 2; i++)
 		kill_node(sim, (uint16_t)((survivor + i) % count), draw_ms(sim, 0, 500));
 }
 

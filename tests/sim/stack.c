@@ -558,34 +558,6 @@ stack_issue(struct sim *sim)
 
 /* --- in the end ---------------------------------------------------------------------------- */
 
-/* Bytes of pieces that the worker has let go of, which are taken back when there is need. */
-static uint64_t
-lent_bytes(const struct forward *forward)
-{
-	uint64_t bytes = 0;
-
-	for (uint32_t i = 0; i < FORWARD_LENT_MAX; i++)
-		for (const struct forward_piece *p = forward->lents[i].pieces; p && !forward->lents[i].out; p = p->next)
-			bytes += blocks_rounded(p->size);
-	return bytes;
-}
-
-const char *
-stack_leak(const struct sim *sim, uint16_t node)
-{
-	struct stack_node *n = sim->stack->nodes[node];
-	const struct forward *forward = &n->process.logic.forward;
-	uint32_t calls = 0;
-
-	for (const struct forward_call *call = forward->free_calls; call; call = call->next)
-		calls++;
-	if (workers_leak(&n->process.workers))
-		return workers_leak(&n->process.workers);
-	return forward->first_job ? "a job" : calls != FORWARD_CALLS_MAX ? "a call" : forward->mails.out > 0 ? "another node's slot" :
-	    forward->asks.first || forward->asks_aside.first || forward->asks_held.first ? "another node's requests" :
-	    forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
-}
-
 const struct item *
 stack_item(const struct sim *sim, uint16_t node, struct view key)
 {

@@ -80,8 +80,7 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 	case CLUSTER_PAUSED:
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));
 		break;
-	case CLUSTER_WEAKER:
-		break; /* event_log_weaker() */
+	case CLUSTER_WEAKER: /* event_log_weaker() */
 	case CLUSTER_LEFT:
 		break; /* logged by the code that requested the leave */
 	case CLUSTER_PROBED:

@@ -131,8 +131,8 @@ persistence_status_dormant(const struct core_view *view, const struct ring_topol
 	len = strlen(text);
 	hash = XXH3_64bits(text, len);
 	if (names[0] && wait_s > 0)
-		snprintf(text + len, ADVICE_TEXT_SIZE - len, ". Slots of which a running node has a recent copy wake in "
-		    "%llu s", wait_s);
+		snprintf(text + len, ADVICE_TEXT_SIZE - len,
+		    ". Slots of which a running node has a recent copy wake in %llu s", wait_s);
 	return hash;
 }
 

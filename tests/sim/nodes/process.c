@@ -98,7 +98,8 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	struct node_logic_config logic = { .cluster = cluster, .actions = &sim->actions, .counters = &process->counters,
 		.hosted = config->hosted, .changes_bytes = 16 << 20, .backlog_bytes = 1 << 16,
 		.replica_reads = reads_at_replicas,
-		.write_level = cluster->config.copies ? LEVEL_DEFAULT : LEVEL_ONE }; /* it has one copy with any factor */
+		/* Otherwise it has one copy with any factor. */
+		.write_level = cluster->config.copies ? LEVEL_DEFAULT : LEVEL_ONE };
 	struct serve_config serve = { .native_port = NATIVE_PORT, .boot = (uint16_t)cluster->config.boot,
 		.start_wall_ms = sim_now(sim, node).wall_ms, .cookie_secret = "cookie's secret", .version = "simulated",
 		.mutation = cluster->config.mutation, .read_repair = cluster->config.copies && !reads_at_replicas,
@@ -521,4 +522,32 @@ bool
 process_was_detached(const struct process *process, uint64_t since_ns)
 {
 	return process->detached_ns + NS_PER_SEC >= since_ns;
+}
+
+/* Bytes of pieces that the worker has let go of, which are taken back when there is need. */
+static uint64_t
+lent_bytes(const struct forward *forward)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = 0; i < FORWARD_LENT_MAX; i++)
+		for (const struct forward_piece *p = forward->lents[i].pieces; p && !forward->lents[i].out; p = p->next)
+			bytes += blocks_rounded(p->size);
+	return bytes;
+}
+
+const char *
+process_leak(struct process *process)
+{
+	const struct forward *forward = &process->logic.forward;
+	uint32_t calls = 0;
+
+	for (const struct forward_call *call = forward->free_calls; call; call = call->next)
+		calls++;
+	if (workers_leak(&process->workers))
+		return workers_leak(&process->workers);
+	return forward->first_job ? "a job" : calls != FORWARD_CALLS_MAX ? "a call" :
+	    forward->mails.out > 0 ? "another node's slot" :
+	    forward->asks.first || forward->asks_aside.first || forward->asks_held.first ? "another node's requests" :
+	    forward->blocks.used != lent_bytes(forward) ? "a batch's block" : NULL;
 }

@@ -100,5 +100,7 @@ uint32_t process_thread_count(const struct process *process);
 struct thread *process_thread(struct process *process, uint32_t index);
 /* Whether the node has been detached (serve/notify/detached.h) since about that time of the simulator. */
 bool process_was_detached(const struct process *process, uint64_t since_ns);
+/* What an idle process has not given back, or NULL. */
+const char *process_leak(struct process *process);
 
 #endif

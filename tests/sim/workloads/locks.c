@@ -161,8 +161,8 @@ check_lock(struct sim *sim, const struct lock *lock)
 	if (lock->losses > LOSSES_MAX || linear_check(lock->ops, lock->count) != LINEAR_WRONG)
 		return;
 	for (const struct linear_op *op = lock->ops; sim->verbose && op < lock->ops + lock->count; op++)
-		printf("  %6" PRIu64 " to %6" PRId64 " %s %" PRIu64 ": %" PRIu64 "\n", op->called, (int64_t)op->answered,
-		    op->expected ? "loss" : names[op->kind], op->value, op->result);
+		printf("  %6" PRIu64 " to %6" PRId64 " %s %" PRIu64 ": %" PRIu64 "\n", op->called,
+		    (int64_t)op->answered, op->expected ? "loss" : names[op->kind], op->value, op->result);
 	sim_fail(sim, "the history of %s in slot %u is not linearizable", lock->name,
 	    slot_of_key(view_text(lock->name)));
 }
