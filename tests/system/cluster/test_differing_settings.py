@@ -69,8 +69,10 @@ def test_a_node_with_another_name_or_key_stays_out_and_names_the_setting(cluster
 
 def test_durable_writes_are_refused_until_all_nodes_have_persistence(cluster):
     """Until then a restart of all nodes does not use their logs."""
-    cluster.start(1, options=("--persistence.mode=off",))
-    cluster.start(2, 3)
+    cluster.start(*ALL, options=("--persistence.mode=off",))
+    cluster.settle()
+    for node in 2, 3:
+        restart(cluster, node, {})
     cluster.settle()
     for i in range(20):
         assert "on all nodes" in cluster.cli("set", "--durable", f"key{i}", "value").stderr

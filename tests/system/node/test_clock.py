@@ -146,7 +146,8 @@ def test_versions_grow_over_a_restart_with_an_earlier_clock(wall, fresh):
     lab("kill", "n1", "-9")
     wall.set(-HOURS)
     lab("start", "n1")
-    wait_for(lab.client().topology, what="a table")  # until then the node is busy
+    wait_for(lambda: lab.client().call(native.GET, b"a").status in (native.OK, native.NOT_FOUND),
+             what="the end of the former process's lease")
     assert lab.client().set(b"a", b"2") > before
     lab.env.pop("LD_PRELOAD")
     node = Node(lab)
