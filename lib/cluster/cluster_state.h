@@ -144,7 +144,11 @@ void join_tick(struct cluster *c);
 void join_duplicate(struct arrival *arrival);
 
 /* terms.c */
-/* Writes this node's terms before a HELLO. `id` is that of the receiver, or 0 if it is not known. */
+enum { TERMS_LEN_MAX = PEER_SECTION_LEN + 1 + 4 * PEER_SETTINGS_MAX };
+/*
+ * Writes this node's terms after a HELLO, which a node of another history looks for only in the first section.
+ * `id` is that of the receiver, or 0 if it is not known.
+ */
 void terms_compose(const struct cluster *c, struct writer *out, uint64_t id);
 /* Whether this node may get to know a packet's sender. `in` is at its first section. */
 bool terms_admit(struct arrival *arrival, struct reader in);

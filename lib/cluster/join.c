@@ -13,10 +13,10 @@ join_send(struct cluster *c, const struct peer_address *to, uint64_t to_boot)
 	draft_open(&draft, c, to, to_boot, NULL);
 	if (!draft.packet)
 		return;
-	terms_compose(c, &draft.out, 0);
 	section = peer_section_begin(&draft.out, PEER_HELLO, PEER_REPLY_WANTED);
 	peer_record_compose(&draft.out, &record);
 	peer_section_end(&draft.out, section);
+	terms_compose(c, &draft.out, 0);
 	draft_send(&draft);
 }
 
@@ -103,12 +103,12 @@ answer_hello(struct arrival *arrival)
 	struct draft *answer = &arrival->answer;
 	uint8_t *section;
 
-	terms_compose(arrival->c, &answer->out, arrival->header.sender);
-	if (writer_left(&answer->out) < PEER_SECTION_LEN + peer_record_len(&arrival->c->self->record))
+	if (writer_left(&answer->out) < PEER_SECTION_LEN + peer_record_len(&arrival->c->self->record) + TERMS_LEN_MAX)
 		return;
 	section = peer_section_begin(&answer->out, PEER_HELLO, arrival->for_us ? 0 : PEER_REPLY_WANTED);
 	peer_record_compose(&answer->out, &arrival->c->self->record);
 	peer_section_end(&answer->out, section);
+	terms_compose(arrival->c, &answer->out, arrival->header.sender);
 }
 
 /* What a newcomer should know first: its own former life, then some of the others. */

@@ -26,9 +26,8 @@ terms_compose(const struct cluster *c, struct writer *out, uint64_t id)
 {
 	const struct ring_topology *ring = cluster_topology(c);
 
-	if (c->config.is_weaker)
-		peer_terms_compose(out, find_terms(c), (ring->epoch != 0 ? PEER_HAS_TABLE : 0) |
-		    (ring_find_id(ring, id) != RING_NOBODY ? PEER_LISTS_YOU : 0));
+	peer_terms_compose(out, find_terms(c), (ring->epoch != 0 ? PEER_HAS_TABLE : 0) |
+	    (ring_find_id(ring, id) != RING_NOBODY ? PEER_LISTS_YOU : 0));
 }
 
 /* A cluster of one may be joining another cluster, but a node that joins it is not compared in its place. */

@@ -17,7 +17,7 @@ NODES = ["n1", "n2", "n3"]
 FIELDS = {"node_id", "node_count", "peers", "dead_nodes", "ring_size", "epoch", "replication_factor",
           "read_repair_enabled", "copies", "persistence", "warnings", "progress", "feature_level", "node_feature_level",
           "min_feature_level", "databases", "streams", "large_elements", "version", "commit", "unready", "roles",
-          "links"}
+          "links", "shortfall"}
 PEER = {"node_id", "api_addr", "phi", "status", "incarnation", "feature_level"}
 
 
@@ -393,7 +393,7 @@ def test_a_node_by_itself_is_a_cluster_of_one(lab):
                       "replication_factor": 1, "read_repair_enabled": False, "warnings": [], "progress": [],
                       "unready": [], "roles": None, "links": [{"interface": "e0", "link": "up", "active": True}],
                       "feature_level": 11, "node_feature_level": 11, "min_feature_level": 0, "databases": 16,
-                      "streams": True, "large_elements": True}
+                      "streams": True, "large_elements": True, "shortfall": None}
     assert get(lab, "n1", "/cluster/ring")["members"][0]["share"] == 1
     assert [o["node_id"] for o in get(lab, "n1", "/v1/owners/k")["owners"]] == ["n1"]
     for path in ("/cluster/join", "/cluster/leave", "/cluster/drain", "/cluster/probe"):

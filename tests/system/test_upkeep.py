@@ -155,7 +155,7 @@ def test_a_seed_under_another_name_than_it_has_is_told(three):
     assert three.counters("n3")["cluster_seeds_misnamed"] == 1
 
 
-def test_a_replication_factor_above_the_cluster_is_told_and_served():
+def test_a_replication_factor_above_the_cluster_is_told_and_refuses_writes():
     """Two nodes of which each key should have four owners: it has two, the log says so, and the table is one."""
     with cluster.cluster("rf", nodes=2, settings={"cluster.replication_factor": "4"}) as lab:
         lab.await_settled(30)
@@ -163,8 +163,9 @@ def test_a_replication_factor_above_the_cluster_is_told_and_served():
         assert {(ring["replication_factor"], ring["owners"], ring["table_digest"]) for ring in rings} == {(4, 2, rings[0]["table_digest"])}
         for node in lab.nodes():
             assert re.search(r"WARN \S+ cluster: replication_factor is 4, and 2 nodes own slots: each key has 2 owners", lab.log(node))
-        lab.client("n1").set(b"k", b"v")
-        assert lab.client("n2").get(b"k") == b"v"
+        with pytest.raises(AssertionError, match="status 24"):  # NO_QUORUM
+            lab.client("n1").set(b"k", b"v")
+        assert lab.client("n2").get(b"k") is None
 
 
 def test_slow_heartbeats_do_not_make_slow_starts():

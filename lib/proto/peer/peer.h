@@ -83,7 +83,7 @@ enum peer_section_type {
 	PEER_FAREWELL = 19,  /* empty: the sender was asked to stop */
 	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; see peer_levels_compose() */
 	PEER_DISMISSAL = 21, /* u64 id, u64 boot: the operator has said that this stopped member will not return */
-	PEER_TERMS = 22,     /* struct peer_settings, before a HELLO: what the sender promises its clients */
+	PEER_TERMS = 22,     /* struct peer_settings, after a HELLO: what the sender promises its clients */
 };
 
 enum peer_flag {

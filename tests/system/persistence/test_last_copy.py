@@ -200,6 +200,8 @@ def test_a_log_counts_until_its_resync_is_complete(cluster):
     unmount(cluster, 2)
     cluster.start(2)
     assert cluster.cli("resume").returncode == 0
+    wait_for(lambda: "only `slipring recover --accept-loss`" in cluster.nodes[1].log(), PATIENCE, "the advice")
+    assert cluster.cli("recover", "--accept-loss").returncode == 0
     cluster.settle()
     cluster.check_items()
     rolled_back, emptied = cluster.losses()
