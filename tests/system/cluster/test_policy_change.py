@@ -59,8 +59,8 @@ def check_copies(cluster):
     assert cluster.ask("EXISTS", *KEYS) == len(copies)
 
 
-def await_status(cluster, node):
-    assert cluster.cli("status", "--wait", f"--timeout={PATIENCE}s", node=node).returncode == 0
+def await_status(cluster, node, option="--wait"):
+    assert cluster.cli("status", option, f"--timeout={PATIENCE}s", node=node).returncode == 0
 
 
 @pytest.mark.parametrize("before, after, mode", [
@@ -87,7 +87,7 @@ def test_a_rolling_change_does_so_too(machine, after):
             overfill(cluster)
         cluster.terminate(node)
         cluster.start(node)
-        await_status(cluster, node)
+        await_status(cluster, node, "--wait" if node == ALL[-1] else "--rolling")
     check_copies(cluster)
 
 
