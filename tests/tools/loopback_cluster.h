@@ -230,7 +230,7 @@ core_start(struct node *node)
 {
 	const struct node_logic_config logic = { .cluster = &node->cluster, .actions = &all.actions,
 		.store = node->store, .relays = node->relays, .counters = &node->core_counters,
-		.replica_reads = true };
+		.replica_reads = true, .write_level = LEVEL_ONE }; /* it keeps one copy with any factor */
 	struct cluster_config config;
 
 	cluster_config_default(&config);

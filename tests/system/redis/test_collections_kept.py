@@ -199,7 +199,8 @@ def test_memory_usage_counts_the_pages_as_they_are_allocated(machine):
 
 
 @pytest.mark.long
-def test_hot_collections_survive_a_slow_resync_into_a_full_cache(machine):
+@pytest.mark.parametrize("eviction", ["auto", "all"])
+def test_hot_collections_survive_a_slow_resync_into_a_full_cache(machine, eviction):
     def count_hot(client):
         return sum(length == 4 for length in run_all(client, [("LLEN", key) for key in hot], False))
 
@@ -211,7 +212,7 @@ def test_hot_collections_survive_a_slow_resync_into_a_full_cache(machine):
         while not done.wait(0.1):
             cluster.retry(write_cold_keys, node=2)
 
-    cluster = found_cluster(machine, **{"cluster.dead-delay": "300s"})
+    cluster = found_cluster(machine, eviction=eviction, **{"cluster.dead-delay": "300s"})
     hot, numbers, done = [f"hot{i}" for i in range(300)], iter(range(10**9)), threading.Event()
     run_all(cluster.client(), [("RPUSH", key, *[bytes(1500)] * 4) for key in hot], False)
     for _ in range(50):
