@@ -150,7 +150,7 @@ def test_a_restarted_majority_waits_for_the_stalled_node_that_has_the_keys(clust
     key = key_of(cluster, 1)
     with frozen(cluster, 1):
         for n in 2, 3:
-            cluster.nodes[n].process.kill()
+            cluster.nodes[n].kill()
         cluster.start(2, 3, wait=False)
         time.sleep(6)  # a new cluster is founded after 4 s
     assert cluster.ask("GET", key, node=2) == ITEMS[key]
