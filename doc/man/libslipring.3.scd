@@ -135,7 +135,7 @@ SLIPRING_STALE_EPOCH. Only one such request is in flight at a time.
 
 If a node does not answer, its operations are sent through another node with the same sequence
 numbers. The library probes the node with PING, first after 100 ms and then at intervals of up to
-3.2 s.
+3.2 s. If no node answers, it asks each of them for the topology in turn.
 
 With replication, a replica takes over from a dead leader within a fraction of a second, and
 operations wait for that. The new leader knows the results of its predecessor's writes, so a retried

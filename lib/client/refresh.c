@@ -73,19 +73,42 @@ on_page(struct slipring *handle, const struct completion *completion)
 	}
 }
 
-/* The one that knows more, else home, else any that is up. */
+/* The node after the one that was asked last. That is the same one again if there is no other. */
+static struct node *
+next_in_turn(const struct slipring *handle)
+{
+	for (uint32_t i = 1; i <= handle->node_count; i++) {
+		struct node *node = handle->nodes[(handle->refresh.turn + i) % handle->node_count];
+
+		if (node->known && node->reachable)
+			return node;
+	}
+	return handle->home;
+}
+
+/*
+ * The one that knows more, else home, else any that is up. Otherwise the nodes take turns: nothing else asks a node
+ * that has no operations of its own, and it may only have been silent because it waited for a dead owner.
+ */
 static struct node *
 whom(struct slipring *handle)
 {
 	struct node *source = handle->refresh.source, *home = handle_home(handle);
-	struct node *other;
 
 	if (source && node_is_up(source))
 		return source;
-	if (node_is_up(home))
-		return home;
-	other = node_instead(handle, home, SLOT_COUNT);
-	return other ? other : home;
+	return node_is_up(home) ? home : next_in_turn(handle);
+}
+
+/* Whether no node is up, and this question has found its own one silent. The next one needs time to answer. */
+static bool
+is_turn_over(const struct slipring *handle, uint64_t now_ns)
+{
+	const struct lane *lane = handle->refresh.lane;
+
+	return lane && lane_busy(lane) && lane->direct.waits >= PATH_SILENT_WAITS - 1 && !node_is_up(lane->node) &&
+	    next_in_turn(handle) != lane->node &&
+	    now_ns + handle->options.try_timeout_us * NS_PER_US < handle->refresh.deadline_ns;
 }
 
 static void
@@ -102,11 +125,11 @@ close_lane(struct slipring *handle)
 
 /* The next page, or the first. */
 static void
-ask(struct slipring *handle, uint64_t now_ns)
+ask(struct slipring *handle, uint64_t now_ns, uint64_t deadline_ns)
 {
 	struct refresh *refresh = &handle->refresh;
 	const struct request request = { .op = OP_TOPOLOGY, .offset = refresh->len };
-	const struct lane_order order = { .run = on_page };
+	const struct lane_order order = { .run = on_page, .deadline_ns = deadline_ns };
 
 	if (refresh->len == 0 || !refresh->lane) {
 		close_lane(handle);
@@ -117,7 +140,11 @@ ask(struct slipring *handle, uint64_t now_ns)
 			return;
 		}
 		refresh->lane->own = true;
+		for (uint32_t i = 0; i < handle->node_count; i++)
+			if (handle->nodes[i] == refresh->lane->node)
+				refresh->turn = i;
 	}
+	refresh->deadline_ns = deadline_ns;
 	lane_queue(refresh->lane, &request, &order, now_ns);
 }
 
@@ -163,13 +190,16 @@ refresh_step(struct slipring *handle, uint64_t now_ns)
 	if (lane && lane_busy(lane) && !node_is_up(lane->node) && node_is_up(whom(handle))) {
 		close_lane(handle);
 		refresh->next_ns = now_ns;
+	} else if (is_turn_over(handle, now_ns)) {
+		close_lane(handle);
+		ask(handle, now_ns, refresh->deadline_ns); /* a caller waits for the end of all turns */
 	}
 	if (refresh->lane && lane_busy(refresh->lane))
 		return;
 	if (!refresh->wanted)
 		close_lane(handle);
 	else if (refresh->len > 0 || now_ns >= refresh->next_ns)
-		ask(handle, now_ns);
+		ask(handle, now_ns, handle_deadline_ns(handle, now_ns));
 }
 
 uint64_t
@@ -177,7 +207,7 @@ refresh_deadline(const struct slipring *handle)
 {
 	const struct refresh *refresh = &handle->refresh;
 
-	if (refresh->complete)
+	if (refresh->complete || is_turn_over(handle, handle_now_ns()))
 		return 0;
 	if (!refresh->wanted || (refresh->lane && lane_busy(refresh->lane)))
 		return UINT64_MAX;

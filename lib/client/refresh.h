@@ -6,7 +6,7 @@
  *   them: REFRESH_GAP_MS after an answer, doubling up to REFRESH_GAP_MS_MAX after
  *   failures. It goes to the node that showed the epoch, else to any that is up, on
  *   a lane of its own, so that it waits behind nothing. A topology over one frame is
- *   read in pages, all of one epoch.
+ *   read in pages, all of one epoch. While no node is up, it goes to each of them in turn.
  *   An older epoch than ours is a node that is behind, and not asked about; unless for
  *   REFRESH_DOUBT_MS nobody confirmed ours: then the cluster was started anew.
  * Threads: the handle's. Memory: the topology's bytes while they come, 1 MiB at most.
@@ -34,7 +34,9 @@ struct refresh {
 	bool complete;         /* bytes hold a whole topology, to be adopted at the next round */
 	bool learned;          /* there was one, ever */
 	uint32_t gap_ms;
+	uint32_t turn;         /* where the node that was asked last is in handle->nodes */
 	uint64_t next_ns;      /* not before */
+	uint64_t deadline_ns;  /* of the question that is being asked */
 	uint64_t confirmed_ns; /* when a reply last had our epoch */
 	uint64_t finished;     /* attempts that ended, well or not */
 	uint64_t adopted;      /* topologies that took effect */

@@ -296,17 +296,18 @@ count_outcome(void *context, const struct slipring_result *result)
 		tally->none++; /* certainly not executed */
 }
 
+/* Does nothing if the key's window is full. That may last until the caller ends a fault, so it must not wait. */
 static void
 increment(struct fixture *f, struct tally *tallies, unsigned k)
 {
 	char key[16];
-	enum slipring_status status;
 	const struct slipring_request request = { .op = SLIPRING_OP_INCR, .mode = SLIPRING_CREATE, .key = key,
 		.key_len = (size_t)snprintf(key, sizeof key, "n%u", k), .delta = 1, .initial = 1, .done = count_outcome,
 		.context = &tallies[k] };
+	const enum slipring_status status = slipring_submit(f->cache, &request);
 
-	while ((status = slipring_submit(f->cache, &request)) == SLIPRING_WINDOW_FULL)
-		slipring_poll(f->cache, 1000);
+	if (status == SLIPRING_WINDOW_FULL)
+		return;
 	assert_int_equal(status, SLIPRING_OK);
 	tallies[k].submitted++;
 }
