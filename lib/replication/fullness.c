@@ -5,6 +5,9 @@
  * to its slots, so a cluster is full when one of its owners is. Changes that do not fit are neither applied nor
  * acknowledged. A resync that does not fit is aborted, and tried again after a pause. That can go on for ever, so the
  * pages of such repetitions are no progress that a start or a stop would wait for.
+ *
+ * A group needs a free position in a fixed table for each of its items, because the core cannot tell which keys are
+ * new. No reservation covers that, so the worker evicts while the group waits.
  */
 #include "replication/state.h"
 
@@ -41,10 +44,14 @@ has_room(const struct replication *repl, const struct repl_peer *peer, const str
 	return true;
 }
 
+enum group_fit { GROUP_FITS, GROUP_WAITS, GROUP_EXCEEDS_TABLE };
+
 /* A group that has begun cannot be held back any more, so its size counts too. Workers may have earlier changes. */
-static bool
-has_room_for_all(const struct replication *repl, const struct repl_batch *first, const struct repl_batch *last)
+static enum group_fit
+fit_group(struct replication *repl, const struct repl_batch *first, const struct repl_batch *last)
 {
+	enum group_fit fit = GROUP_FITS;
+
 	for (uint32_t worker = 0; worker < store_writer_count(repl->config.store); worker++) {
 		uint64_t items = 0, bytes = 0;
 
@@ -52,16 +59,36 @@ has_room_for_all(const struct replication *repl, const struct repl_batch *first,
 			items += batch->workers >> worker & 1 ? batch->items : 0;
 			bytes += batch->workers >> worker & 1 ? batch->item_bytes : 0;
 		}
-		if (items > PROTECTION_SPARE_KEYS)
-			items += repl->fullness.applying[worker] / CHANGE_HEADER_LEN;
-		if (!store_takes_group(repl->config.store, worker, items, bytes))
-			return false;
+		const uint64_t earlier = items > PROTECTION_SPARE_KEYS ? repl->fullness.applying[worker] : 0;
+		if (store_takes_group(repl->config.store, worker, items + earlier / CHANGE_HEADER_LEN, bytes))
+			continue;
+		if (!store_may_take_group(repl->config.store, worker, items))
+			return GROUP_EXCEEDS_TABLE;
+		if (items > repl->fullness.group_items[worker])
+			repl->fullness.group_items[worker] = items;
+		fit = GROUP_WAITS;
 	}
-	return true;
+	return fit;
+}
+
+static void
+ask_for_evictions(struct replication *repl)
+{
+	struct repl_fullness *fullness = &repl->fullness;
+	const uint32_t told = fullness->evicting;
+
+	fullness->evicting = 0;
+	for (uint32_t worker = 0; worker < store_writer_count(repl->config.store); worker++) {
+		fullness->evicting |= (uint32_t)(fullness->group_items[worker] > 0) << worker;
+		if ((told | fullness->evicting) >> worker & 1)
+			store_want_group(repl->config.store, worker, fullness->group_items[worker]);
+		fullness->group_items[worker] = 0;
+	}
+	repl->wake |= fullness->evicting;
 }
 
 bool
-fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t stream, const struct repl_batch *first)
+fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t stream, struct repl_batch *first)
 {
 	struct repl_inflow *inflow = &peer->in[stream];
 	const struct repl_batch *batch = first;
@@ -69,11 +96,17 @@ fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t strea
 	if (!protects(repl) || MUTATED(&repl->config, FULL_REPLICA_APPLIES))
 		return true;
 	while (has_room(repl, peer, batch)) {
-		if (!batch->more && has_room_for_all(repl, first, batch))
+		if (batch->more) {
+			batch = batch->next;
+			continue;
+		}
+		const enum group_fit fit = fit_group(repl, first, batch);
+		if (fit == GROUP_FITS)
 			return true;
-		if (!batch->more)
-			break;
-		batch = batch->next;
+		/* A tail repeats keys that this node mostly has, and no takeover could end without it. It goes in parts. */
+		if (fit == GROUP_EXCEEDS_TABLE && first->is_takeover)
+			first->more = false;
+		break;
 	}
 	repl->fullness.holds_changes = true;
 	if (batch->page && peer->resyncs_us && inflow->refused_run != inflow->run &&
@@ -165,8 +198,10 @@ void
 fullness_tick(struct replication *repl, struct now now)
 {
 	repl->fullness.holds_changes = false; /* until receive_resume() finds some again */
-	if (protects(repl))
+	if (protects(repl)) {
+		ask_for_evictions(repl);
 		tell_leaders(repl, now);
+	}
 	if (repl->fullness.has_full_peer)
 		publish_full_slots(repl, now);
 }

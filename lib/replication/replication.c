@@ -479,6 +479,7 @@ peers_on_table(struct replication *repl, struct now now, bool follows)
 		for (uint32_t w = 0; w < repl->config.worker_count; w++) {
 			send_restart_stream(repl, now, peer, w);
 			peer->out[w].waiting = peer->out[w].behind = false;
+			peer->out[w].held_since_ns = 0;
 		}
 		peer->report_expected = peer->was_leader = peer->lease_expired = false;
 		peer->ready = peer->sent_before_ready = peer->ready_sent = peer->silent = false;

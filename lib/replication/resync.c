@@ -32,6 +32,7 @@ resync_abort(struct replication *repl, struct now now, struct repl_peer *peer)
 		pace_on_timeout(&peer->out[w].pace);
 		send_restart_stream(repl, now, peer, w);
 		peer->out[w].waiting = false;
+		peer->out[w].held_since_ns = 0;
 	}
 	peer->resync = RESYNC_NONE;
 	peer->resync_due_ns = now.mono_ns + ABORT_RETRY_NS;

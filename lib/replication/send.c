@@ -127,6 +127,8 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 
 		if (sent->more)
 			progress_note_replica(store_progress(repl->config.store));
+		else if (!sent->page) /* a page may go ahead of the group in each run */
+			stream->held_since_ns = 0;
 		repl->counters.resync_pages_out += sent->page && peer->resync == RESYNC_READING && !peer->has_no_room;
 		/* A sync is no queue, and the smallest window for each sync would never end a resync. */
 		acknowledge_message(stream, now, sent, peer->resync == RESYNC_READING ? record->committed : 0);
@@ -587,11 +589,17 @@ wait_start_ns(const struct repl_peer *peer, uint64_t since_ns, uint64_t limit_ns
 	return peer->bulk_ns > since_ns ? now_earlier(peer->bulk_ns, since_ns + limit_ns) : since_ns;
 }
 
+static uint64_t
+silence_ns(const struct replication *repl)
+{
+	return repl->config.silent_ns * (repl->ring->has_disks ? REPL_DISK_FACTOR : 1);
+}
+
 static bool
 is_silent(const struct replication *repl, struct now now, const struct repl_peer *peer,
     const struct repl_stream *stream)
 {
-	uint64_t silent_ns = repl->config.silent_ns * (repl->ring->has_disks ? REPL_DISK_FACTOR : 1);
+	const uint64_t silent_ns = silence_ns(repl);
 
 	return now.mono_ns >=
 	    wait_start_ns(peer, stream->waiting_since_ns, (REPL_BUSY_FACTOR - 1) * silent_ns) + silent_ns;
@@ -610,6 +618,25 @@ is_retry_due(const struct replication *repl, struct now now, const struct repl_p
 	return now.mono_ns >= wait_start_ns(peer, stream->retry_since_ns, limit_ns) + retry_timeout_ns(repl, stream);
 }
 
+/* Whether the oldest message in flight has changes, and is no page. */
+static bool
+awaits_applying(const struct repl_stream *stream)
+{
+	return has_in_flight(stream) && !stream->sent[(stream->acked + 1) % REPL_WINDOW].page;
+}
+
+/*
+ * Whether the replica keeps holding back a group that it has no room for. In each retransmission it acknowledges the
+ * arrival of all messages but the last, so is_silent() would never be true.
+ */
+static bool
+holds_back(const struct replication *repl, struct now now, const struct repl_peer *peer,
+    const struct repl_stream *stream)
+{
+	return stream->held_since_ns != 0 && awaits_applying(stream) && is_retry_due(repl, now, peer, stream) &&
+	    now.mono_ns >= stream->held_since_ns + REPL_BUSY_FACTOR * silence_ns(repl);
+}
+
 void
 send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 {
@@ -620,7 +647,8 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 			stream->waiting = false; /* only digests were in flight, and these are not retransmitted */
 		if (!has_in_flight(stream) && !is_stuck(repl, peer, w))
 			continue;
-		if (is_silent(repl, now, peer, stream) && !peer->silent && commit_waits_for(repl, peer)) {
+		if ((is_silent(repl, now, peer, stream) || holds_back(repl, now, peer, stream)) && !peer->silent &&
+		    commit_waits_for(repl, peer)) {
 			if (!peer->synced && peer->resync != RESYNC_DONE) {
 				resync_abort(repl, now, peer);
 				return;
@@ -630,6 +658,8 @@ send_tick(struct replication *repl, struct now now, struct repl_peer *peer)
 		}
 		if (!has_in_flight(stream) || !is_retry_due(repl, now, peer, stream))
 			continue;
+		if (stream->held_since_ns == 0 && awaits_applying(stream))
+			stream->held_since_ns = now.mono_ns;
 		stream->retry_ns = 2 * stream->retry_ns < REPL_RETRY_MAX_NS ? 2 * stream->retry_ns : REPL_RETRY_MAX_NS;
 		pace_on_timeout(&stream->pace);
 		send_restart_stream(repl, now, peer, w);

@@ -77,6 +77,7 @@ struct repl_stream {
 	uint64_t commit_sent;      /* the last commit point sent to the replica */
 	uint64_t retry_since_ns;   /* the last acknowledgement, or the latest transmission of the oldest message */
 	uint64_t waiting_since_ns; /* the same, but its first transmission; decides when the replica is silent */
+	uint64_t held_since_ns;    /* the first timeout of changes since some were last applied; 0: none */
 	bool waiting;              /* an acknowledgement is outstanding, from this run or an earlier one */
 	uint64_t retry_ns;         /* the current retransmission timeout */
 	bool behind;               /* the replica has answered that it does not have this table yet */
@@ -161,6 +162,8 @@ struct repl_list { struct repl_batch *first, *last; };
 
 struct repl_fullness {
 	uint64_t applying[WORKER_MAX]; /* bytes of the batches that each worker has not returned */
+	uint64_t group_items[WORKER_MAX]; /* of the largest group that was held back since the last tick */
+	uint32_t evicting;             /* bit w: that worker was last told of such a group */
 	uint64_t repeat_ns;
 	bool is_full, holds_changes;   /* this node */
 	bool has_full_peer, peers_sweep; /* peers_sweep: each such peer has said REPL_SWEEPS */

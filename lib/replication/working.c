@@ -67,5 +67,6 @@ working_on_ack(struct replication *repl, struct now now, struct repl_peer *peer,
 	if (!(record->flags & REPL_WORKING) || record->run != stream->run || record->upto <= stream->acked)
 		return;
 	stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
+	stream->held_since_ns = 0;
 	progress_note_replica(store_progress(repl->config.store));
 }

@@ -293,6 +293,10 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		return long_step_tick(serve, now); /* nothing else may change the shard */
 	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;
+	if (__builtin_expect(serve->commit_wait != NULL, 0) && shard_evict_for_group(serve->shard, now, steps)) {
+		progress_note_own(store_progress(serve->config.store));
+		is_due = true;
+	}
 	if (__builtin_expect(shard_has_trees(serve->shard), 0))
 		is_due |= sweep_tick(serve, now) || (purge_is_due(serve, now) && reap_staging_allows(serve->shard, 1) > 0);
 	if (__builtin_expect(serve->notifies, 0))

@@ -459,6 +459,12 @@ copy_room(const struct shard *shard, enum mark mark)
 	return least(least(bytes_below(shard, mark), unretired) >> 1, places * CHANGE_LEN_MIN);
 }
 
+static int64_t
+keys_room_max(const struct shard *shard)
+{
+	return shard->growth.due_at != 0 ? INT64_MAX : keys_in_table_below(shard, MARK_CHANGES) + PROTECTION_SPARE_KEYS;
+}
+
 /* A table that can grow does so for a group even beyond the budget. */
 static int64_t
 keys_room(const struct shard *shard)
@@ -466,8 +472,7 @@ keys_room(const struct shard *shard)
 	const struct retire_list *retired = &shard->retired;
 	const int64_t places = (int64_t)(retired->capacity - retired->loan - shard->items - retired->chain.count);
 
-	return shard->growth.due_at != 0 ? places : least(least(places, keymap_room(shard->map)),
-	    keys_in_table_below(shard, MARK_CHANGES) + PROTECTION_SPARE_KEYS);
+	return shard->growth.due_at != 0 ? places : least(least(places, keymap_room(shard->map)), keys_room_max(shard));
 }
 
 void
@@ -490,6 +495,7 @@ protection_publish(struct shard *shard)
 	atomic_store_explicit(&protection->room[0], copy_room(shard, MARK_CHANGES), memory_order_relaxed);
 	atomic_store_explicit(&protection->room[1], copy_room(shard, MARK_RESYNC), memory_order_relaxed);
 	atomic_store_explicit(&protection->keys_room, keys_room(shard), memory_order_relaxed);
+	atomic_store_explicit(&protection->keys_room_max, keys_room_max(shard), memory_order_relaxed);
 }
 
 enum eviction_policy
@@ -537,6 +543,18 @@ store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t 
 	return (items == 0 || (int64_t)items <= own->protection.keys_room) &&
 	    (bytes <= 2 * WRITE_SET_BYTES_MAX || bytes <= shard_budget(own) / 2 ||
 	    (int64_t)bytes <= own->protection.room[0]);
+}
+
+bool
+store_may_take_group(struct store *store, uint32_t shard, uint64_t items)
+{
+	return (int64_t)items <= store_shard(store, shard)->protection.keys_room_max;
+}
+
+void
+store_want_group(struct store *store, uint32_t shard, uint64_t items)
+{
+	atomic_store_explicit(&store_shard(store, shard)->protection.group_items, (int64_t)items, memory_order_relaxed);
 }
 
 void

@@ -43,10 +43,12 @@ struct protection {
 	/* for the control core, as of protection_publish() */
 	_Atomic int64_t room[2];       /* for changes, and for pages of a resync */
 	_Atomic int64_t keys_room;     /* for the items of one group */
+	_Atomic int64_t keys_room_max; /* the same once all keys that may be evicted are gone */
 	_Atomic uint8_t fullness;
 	_Atomic bool fills_table;      /* the table causes that fullness, and not memory */
 	_Atomic bool stays_full;       /* no eviction of large values would end that */
 	/* from it */
+	_Atomic int64_t group_items;   /* of the largest group that waits for keys_room; 0: none does */
 	_Atomic bool replicas_sweep;   /* no replica stays full */
 	_Atomic bool has_full_slots;
 	struct slot_set full_slots;    /* atomic words */
@@ -120,6 +122,10 @@ bool store_stays_full(struct store *store);
 int64_t store_copy_room(struct store *store, uint32_t shard, bool is_resync);
 /* Whether that group may store so many items and bytes. Any of its items may be new. */
 bool store_takes_group(struct store *store, uint32_t shard, uint64_t items, uint64_t bytes);
+/* Whether evictions can make room in the table for a group of so many items. */
+bool store_may_take_group(struct store *store, uint32_t shard, uint64_t items);
+/* One thread. Has shard_evict_for_group() make that room, until the next call. */
+void store_want_group(struct store *store, uint32_t shard, uint64_t items);
 /* One thread. The slots that have a full replica; writes that add data to them are refused. */
 void store_set_full_slots(struct store *store, const struct slot_set *slots, bool replicas_sweep);
 

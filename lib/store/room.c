@@ -10,6 +10,8 @@
 /* A sweep and the passes that follow it have pauses, for a commit or a grace period. */
 #define FREEING_NS (300 * NS_PER_MS)
 
+enum { GROUP_EVICTIONS_PER_STEP = 16 }; /* all writes of a leader wait meanwhile */
+
 /*
  * Bytes of active pages that are kept free of live items. New items take these blocks while evicted ones wait for their
  * grace period. Otherwise a burst of writes adds pages above the limit, and eviction must go on until whole slabs are
@@ -208,6 +210,22 @@ shard_make_places(struct shard *shard, const struct now *now, uint32_t keys)
 		evict_for_table(shard, now);
 	keymap_tick(shard->map, SHARD_EVICT_MAX);
 	return false;
+}
+
+/* The group may use the table's spare keys. Half of them are left for the changes of other leaders. */
+bool
+shard_evict_for_group(struct shard *shard, const struct now *now, uint32_t steps)
+{
+	const int64_t wanted = atomic_load_explicit(&shard->protection.group_items, memory_order_relaxed);
+	const int64_t goal = (int64_t)shard->items_limit + PROTECTION_SPARE_KEYS / 2 - wanted;
+	const uint64_t before = shard->items;
+
+	if (wanted == 0 || wanted <= shard->protection.keys_room || shard->growth.due_at != 0)
+		return false;
+	for (uint32_t done = 0; done < steps * GROUP_EVICTIONS_PER_STEP && (int64_t)shard->items > goal; done++)
+		if (!evict_for_table(shard, now))
+			break;
+	return shard->items < before;
 }
 
 bool

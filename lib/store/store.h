@@ -164,6 +164,8 @@ uint64_t shard_room(const struct shard *shard);
 bool shard_make_room(struct shard *shard, const struct now *now, uint64_t bytes) MUST_USE ON_WORKER;
 /* The same for so many new keys, in a table whose positions are free only after a grace period. */
 bool shard_make_places(struct shard *shard, const struct now *now, uint32_t keys) MUST_USE ON_WORKER;
+/* Frees some positions for a leader's group that waits for them (protection.h). False: it has freed none. */
+bool shard_evict_for_group(struct shard *shard, const struct now *now, uint32_t steps) ON_WORKER;
 /* Whether eviction, a sweep, a commit or a grace period may still free memory. */
 bool shard_may_gain_room(const struct shard *shard) ON_WORKER;
 /* Whether it has just been defragmenting, sweeping evicted pages, or evicting for a write that still has to wait. */

@@ -1,5 +1,7 @@
 """Large steps and values in full nodes with three copies (doc/internals/STORE.md, Full memory)."""
+import contextlib
 import signal
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -166,3 +168,72 @@ def test_a_large_write_is_refused_if_an_owner_does_not_answer(machine):
     cluster.nodes[3].process.send_signal(signal.SIGCONT)
     assert cluster.ask("GET", key) == b"old"
     wait_for(lambda: store(cluster.client(), [key], bytes(2 * MIB)) == [True], PATIENCE, "the next try")
+
+
+# --- tables of fixed size, which are the default on a card ----------------------------------------------------------
+
+def make_fixed_cluster(machine, policy):
+    """The tables hold 235,000 keys. Returns the cluster and its nodes, the leader first."""
+    cluster = make_cluster(machine, policy)
+    cluster.settings.update({"table": "rte_hash", "writers": "one"})
+    cluster.start(*ALL)
+    cluster.settle()
+    return cluster, cluster.owners("any")
+
+
+def tiny_keys(name, count, ttl_s=9999):
+    return LargeWrite("tiny keys", f"{{{name}}}", count * KINDS["tiny keys"][1], ttl_s)
+
+
+def test_replicas_with_full_tables_take_a_step_that_rewrites_many_keys(machine):
+    cluster, _ = make_fixed_cluster(machine, "auto")
+    for number in range(25):
+        cluster.ask(*tiny_keys(number, 10_000).store())
+    write = tiny_keys("again", 60_000)
+    cluster.ask(*write.store())
+    epoch = cluster.status()["epoch"]
+    cluster.ask(*write.store())
+    assert cluster.ask(*write.measure()) == write.count and cluster.status()["epoch"] == epoch
+    assert all(figure(cluster, n, "items") > 170_000 for n in ALL)
+
+
+@pytest.mark.long
+def test_a_resync_into_a_table_that_is_too_small_for_a_step_holds_up_no_write(machine):
+    """A replica in sync would refuse the step's reservation, but this one is not asked."""
+    def keep_writing():
+        with cluster.client(leader) as client:
+            while not done.is_set():
+                with contextlib.suppress(redis.ResponseError):
+                    client.execute_command(*tiny_keys("again", 150_000).store())
+
+    def count(name):
+        return figure(cluster, leader, f"copies_{name}")
+
+    def restart_meets_a_step():
+        done_before, broken_before = count("filled"), count("fills_broken")
+        cluster.terminate(replica)
+        cluster.start(replica, options=("--items-max=80000",))
+        wait_for(lambda: count("filled") > done_before or count("fills_broken") > broken_before, PATIENCE, "its end")
+        return count("fills_broken") > broken_before
+
+    cluster, (leader, _, replica) = make_fixed_cluster(machine, "auto")
+    done = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(keep_writing)
+        try:
+            wait_for(restart_meets_a_step, 2 * PATIENCE, "a step during a resync")
+        finally:
+            done.set()
+    cluster.settle()
+    assert cluster.ask("SET", "later", 1)
+
+
+def test_a_takeover_repeats_more_protected_keys_than_the_tables_have_room_for(machine):
+    cluster, (leader, first, second) = make_fixed_cluster(machine, "none")
+    write = tiny_keys("once", 150_000, 0)
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(cluster.client(leader).execute_command, *write.store())
+        wait_for(lambda: min(figure(cluster, n, "items") for n in (first, second)) > 0, PATIENCE, "the first keys")
+        cluster.nodes[leader].kill()
+    assert cluster.ask(*write.measure(), node=first) in (0, write.count)
+    assert cluster.ask("SET", "later", 1, node=second)

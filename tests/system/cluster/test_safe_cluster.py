@@ -1,6 +1,5 @@
 """Clusters whose user has set nothing but the addresses. A stopped process stands for one that is cut off."""
 import contextlib
-import re
 import signal
 import time
 
@@ -31,13 +30,8 @@ def frozen(cluster, *which):
             cluster.nodes[n].process.send_signal(signal.SIGCONT)
 
 
-def owners(cluster, key):
-    """The leader comes first."""
-    return [int(number) for number in re.findall(r"\bn(\d)\b", cluster.cli("owners", key).stdout)]
-
-
 def key_of(cluster, node):
-    return next(key for key in ITEMS if owners(cluster, key)[0] == node)
+    return next(key for key in ITEMS if cluster.owners(key)[0] == node)
 
 
 def complaint(cluster, node=1, *options):
@@ -124,7 +118,7 @@ def test_a_write_that_too_few_replicas_have_is_not_read(cluster, writers):
     wait_for(lambda: cluster.status()["node_count"] == 5 and not any(complaint(cluster, n) for n in cluster.nodes),
              PATIENCE, "all copies")
     cluster.ask("SET", "{order}:state", "old")
-    leader, *replicas = owners(cluster, "{order}")
+    leader, *replicas = cluster.owners("{order}")
     with frozen(cluster, *replicas), cluster.client(leader) as client:
         with pytest.raises(redis.ResponseError, match="may have happened"):
             client.set("{order}:lock", "first", nx=True)

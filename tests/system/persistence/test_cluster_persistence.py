@@ -51,6 +51,10 @@ class Cluster:
     def status(self, node: int = 1) -> Any:
         return json.loads(self.cli("status", "--json", "--timeout=60s", node=node).stdout)
 
+    def owners(self, key: str) -> list[int]:
+        """The leader comes first."""
+        return [int(owner["node_id"][1]) for owner in json.loads(self.cli("owners", key, "--json").stdout)["owners"]]
+
     def await_disks(self, condition: Callable[[Any], Any], what: str) -> None:
         wait_for(lambda: condition(self.status()["persistence"]), PATIENCE, what)
 
