@@ -103,7 +103,7 @@ fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t strea
 		const enum group_fit fit = fit_group(repl, first, batch);
 		if (fit == GROUP_FITS)
 			return true;
-		/* A tail repeats keys that this node mostly has, and no takeover could end without it. It goes in parts. */
+		/* A tail mostly repeats keys that this node has, and the takeover needs it. So it goes in parts. */
 		if (fit == GROUP_EXCEEDS_TABLE && first->is_takeover)
 			first->more = false;
 		break;

@@ -441,7 +441,7 @@ void view_count_under_replicated(struct replication *repl, uint32_t worker, uint
 
 /* --- fullness.c ------------------------------------------------------------------------------- */
 
-/* Whether the workers have room for the whole group that begins with this batch. */
+/* Whether the workers have room for the whole group that begins with this batch. It may split a takeover's tail. */
 bool fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t stream, struct repl_batch *first);
 uint8_t fullness_ack_flags(const struct replication *repl, const struct repl_inflow *inflow);
 void fullness_on_ack(struct replication *repl, struct now now, struct repl_peer *peer,
