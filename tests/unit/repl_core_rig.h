@@ -91,10 +91,10 @@ table(uint64_t lacking, bool vacant)
 
 /*
  * Returns how many jobs of `kind` the workers get now. Completes all jobs at once, except that a job of `kept_kind` is
- * returned unfinished in *kept.
+ * returned unfinished in *kept. Each kind is an enum repl_job_kind, or 0 for none.
  */
 static inline uint32_t
-run_jobs(enum repl_job_kind kind, enum repl_job_kind kept_kind, struct mail **kept)
+run_jobs(uint8_t kind, uint8_t kept_kind, struct mail **kept)
 {
 	struct mail *mail;
 	uint32_t count = 0;

@@ -16,6 +16,7 @@
 
 #include "app/slipringd/config/config.h"
 #include "app/slipringd/reload.h"
+#include "base/check.h"
 #include "seal/seal.h"
 #include "store/store.h"
 
@@ -86,7 +87,7 @@ write_file(const char *path, const char *text)
 {
 	FILE *out = fopen(path, "w");
 
-	assert_non_null(out);
+	CHECK(out);
 	fputs(text, out);
 	assert_int_equal(fclose(out), 0);
 	assert_int_equal(chmod(path, 0600), 0);

@@ -9,7 +9,7 @@
 static struct repl_record
 unsolicited_ack(void)
 {
-	uint8_t body[4096];
+	static uint8_t body[4096];
 
 	repl_peer_of(&repl, LEADER)->acks_due |= 1;
 	return next_posted(REPL_APPLIED, body);
