@@ -43,6 +43,7 @@
 
 #include "base/prng.h"
 #include "cluster/member.h"
+#include "cluster/owner_set.h"
 #include "cluster/trace.h"
 #include "proto/peer/in_sync.h"
 #include "proto/peer/peer.h"
@@ -72,7 +73,7 @@ struct authority_config {
 	uint64_t epoch_floor;       /* highest epoch known from former lives; 0: none */
 	uint64_t epoch_known;       /* highest one that was in force in a former life, or had its vote */
 	struct table_trace trace;   /* of that one */
-	uint16_t former_owners;     /* in the last table of the former life */
+	struct owner_set former_owners; /* in the last table of the former life */
 	struct sync *sync;          /* NULL: this node keeps no copies, and takes no table with them */
 	uint64_t silence_ns;        /* who lives and is within reach has been heard after so long */
 	uint64_t lease_wait_ns;     /* no lease lasts longer (lease.h) */

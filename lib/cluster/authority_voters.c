@@ -173,8 +173,9 @@ awaits_former_owners(const struct authority *authority, const struct members *me
 	if (authority->committed.ring.epoch != 0 || now_ns >= authority->start_ns + config->dead_delay_ns)
 		return false;
 	for (uint16_t i = 0; i < members->count; i++)
-		present += members_at(members, i)->record.state == PEER_ALIVE;
-	return present < config->former_owners && !MUTATED(config, FOUNDS_AGAIN_AT_ONCE);
+		present += members_at(members, i)->record.state == PEER_ALIVE &&
+		    owner_set_may_have(&config->former_owners, members_at(members, i)->id);
+	return present < config->former_owners.count && !MUTATED(config, FOUNDS_AGAIN_AT_ONCE);
 }
 
 /* With replication a restarted node also waits until all leases that it granted before have expired (lease.h). */

@@ -17,6 +17,9 @@ authority_is_lost(const struct authority *authority, const struct member *member
 	/* When the halves of a cluster meet again, each still holds the other for Dead, and has for long. */
 	if (since < authority->alone_ns && !MUTATED(config, ALONE_COUNTS))
 		since = authority->alone_ns;
+	/* A process that has just started may have that age from such a half. */
+	if (since < authority->start_ns)
+		since = authority->start_ns;
 	return member->record.state == PEER_DEAD && (config->removal || MUTATED(config, REMOVAL_FORCED)) && now_ns >= since + delay;
 }
 

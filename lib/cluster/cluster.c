@@ -766,7 +766,7 @@ cluster_memo(const struct cluster *c)
 	memo.known = c->authority.known;
 	memo.trace = c->authority.trace;
 	if (cluster_topology(c)->epoch != 0) {
-		memo.owners = (uint16_t)sync_owner_count(cluster_topology(c));
+		memo.owners = owner_set_of(cluster_topology(c));
 		memo.factor = cluster_topology(c)->replication;
 		memo.is_inherited |= c->authority.levels.founder < FEATURE_RELEASE_0_5;
 	}
@@ -777,7 +777,8 @@ bool
 cluster_memo_equal(const struct cluster_memo *a, const struct cluster_memo *b)
 {
 	return a->floor == b->floor && a->known == b->known && memcmp(&a->trace, &b->trace, sizeof a->trace) == 0 &&
-	    a->owners == b->owners && a->factor == b->factor && a->is_inherited == b->is_inherited;
+	    memcmp(&a->owners, &b->owners, sizeof a->owners) == 0 && a->factor == b->factor &&
+	    a->is_inherited == b->is_inherited;
 }
 
 /* --- looking in ---------------------------------------------------------------------- */

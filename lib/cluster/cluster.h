@@ -63,8 +63,8 @@ struct cluster_memo {
 	/* The highest epoch that was in force here, or has this node's vote. The floor also counts mere promises. */
 	uint64_t known;
 	struct table_trace trace; /* of that epoch */
-	uint16_t owners;          /* the members that own slots in the last table; 0: not known */
-	uint8_t factor;           /* its replication factor, likewise */
+	struct owner_set owners;  /* of the last table */
+	uint8_t factor;           /* its replication factor; 0: not known */
 	bool is_inherited;        /* cluster/factor.h */
 };
 

@@ -39,13 +39,14 @@ what_is_written_is_read(void **state)
 static void
 the_whole_memo_is_kept_behind_a_first_line_that_earlier_releases_read(void **state)
 {
-	struct cluster_memo memo = { .floor = UINT64_MAX, .known = UINT64_MAX - 1, .owners = RING_MEMBERS_MAX,
+	struct cluster_memo memo = { .floor = UINT64_MAX, .known = UINT64_MAX - 1, .owners.count = RING_MEMBERS_MAX,
 		.factor = RING_OWNERS_MAX, .is_inherited = true }, read;
 	char line[48];
 	FILE *file;
 
 	(void)state;
 	memset(&memo.trace, 0xfe, sizeof memo.trace);
+	memset(memo.owners.filter, 0xfd, sizeof memo.owners.filter);
 	assert_int_equal(floor_write(scratch_path("n1.epoch"), &memo, &error), STATUS_OK);
 	assert_int_equal(floor_read(scratch_path("n1.epoch"), &read, &error), STATUS_OK);
 	assert_true(cluster_memo_equal(&memo, &read));
@@ -73,7 +74,7 @@ static void
 what_is_no_number_is_refused(void **state)
 {
 	static const char *const texts[] = { "", "\n", "twelve\n", "12", "12 \n", "-3\n", "99999999999999999999\n",
-		"12\n12 3\n", "12\n1 3 6 0 0 0 0 0 0 0 0 0 0 0\n" };
+		"12\n12 3\n", "12\n1 3 6 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n" };
 	struct cluster_memo memo;
 
 	(void)state;

@@ -27,7 +27,8 @@ refuse_other_mapping(const char *path, bool had_one_slot, struct error *error)
 /* The second line has these numbers in hexadecimal. A later release may append others. */
 enum {
 	AT_KNOWN, AT_OWNERS, AT_FACTOR, AT_INHERITED, AT_SHAPE, AT_INTACT, AT_HOLDING,
-	WORDS = AT_HOLDING + PEER_TRACE_WORDS,
+	AT_FILTER = AT_HOLDING + PEER_TRACE_WORDS,
+	WORDS = AT_FILTER + OWNER_SET_WORDS,
 };
 
 static bool
@@ -48,7 +49,8 @@ parse_second_line(char *line, struct cluster_memo *memo)
 			return false;
 	}
 	memo->known = words[AT_KNOWN];
-	memo->owners = (uint16_t)words[AT_OWNERS];
+	memo->owners.count = words[AT_OWNERS];
+	memcpy(memo->owners.filter, words + AT_FILTER, sizeof memo->owners.filter);
 	memo->factor = (uint8_t)words[AT_FACTOR];
 	memo->is_inherited = words[AT_INHERITED] != 0;
 	memo->trace = (struct table_trace){ .shape = words[AT_SHAPE], .owners.intact = words[AT_INTACT] };
@@ -59,12 +61,13 @@ parse_second_line(char *line, struct cluster_memo *memo)
 static void
 compose_text(const struct cluster_memo *memo, char text[TEXT_SIZE])
 {
-	uint64_t words[WORDS] = { [AT_KNOWN] = memo->known, [AT_OWNERS] = memo->owners, [AT_FACTOR] = memo->factor,
-		[AT_INHERITED] = memo->is_inherited, [AT_SHAPE] = memo->trace.shape,
+	uint64_t words[WORDS] = { [AT_KNOWN] = memo->known, [AT_OWNERS] = memo->owners.count,
+		[AT_FACTOR] = memo->factor, [AT_INHERITED] = memo->is_inherited, [AT_SHAPE] = memo->trace.shape,
 		[AT_INTACT] = memo->trace.owners.intact };
 	int len = snprintf(text, TEXT_SIZE, "%" PRIu64 "%s\n", memo->floor, mapping_has_one_slot() ? ONE_SLOT_MARK : "");
 
 	memcpy(words + AT_HOLDING, memo->trace.owners.holding, sizeof memo->trace.owners.holding);
+	memcpy(words + AT_FILTER, memo->owners.filter, sizeof memo->owners.filter);
 	for (uint32_t i = 0; i < WORDS; i++)
 		len += snprintf(text + len, TEXT_SIZE - (size_t)len, "%" PRIx64 "%c", words[i], i + 1 < WORDS ? ' ' : '\n');
 }
