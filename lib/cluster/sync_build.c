@@ -138,13 +138,29 @@ first_owners_suffice(const struct sync *sync)
 }
 
 /*
+ * Whether a member is known to lack an ability. A proposer that has just restarted may not have heard of every member
+ * yet, and no slot may lose its data because of that.
+ */
+static bool
+any_lacks(const struct members *members, const struct ring_topology *ring, uint32_t ability)
+{
+	for (uint16_t i = 0; i < ring->count; i++) {
+		const struct member *member = members_find(members, ring->members[i].id);
+
+		if (ring->members[i].state != RING_LEFT && member && !(member->record.abilities & ability))
+			return true;
+	}
+	return false;
+}
+
+/*
  * Whether a table that needs no copies must replicate nevertheless, until the future single owners have their data.
  * With a member that cannot replicate, slots move without their data.
  */
 static bool
 must_move_data(const struct sync *sync, const struct members *members, const struct ring_topology *ring)
 {
-	if (sync->moves && !sync_all_can(members, ring, PEER_KEEPS_COPIES | PEER_WITNESS))
+	if (sync->moves && any_lacks(members, ring, PEER_KEEPS_COPIES | PEER_WITNESS))
 		return false;
 	return !first_owners_suffice(sync);
 }
@@ -304,7 +320,7 @@ sync_build_table(const struct authority *authority, const struct members *member
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
 	/* With two copies, writes continue on one of them by default. Freezing slots would only delay that. */
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
-	    sync_all_can(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
+	    !any_lacks(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
 	if (!wanted->copied && !MUTATED(&authority->config, COPIES_END_EARLY))
 		wanted->copied = must_move_data(sync, members, &wanted->ring);
 	if (wanted->copied) {
