@@ -344,10 +344,8 @@ drill-slice: all $(CLIENT_SO)
 	@scripts/drill slice
 
 drill-upgrade: all $(CLIENT_SO) ## rolling upgrades and downgrades under load, with the latest release or RELEASE=commit
-	@before=$$(scripts/build-release $(RELEASE)) && SLIPRING_BEFORE=$$before scripts/drill upgrade downgrade downgrade-new
-	@SLIPRING_BEFORE=$$(scripts/build-release 55b20bd) $(PYTEST) tests/system/cluster/test_earlier_release.py
-	@SLIPRING_BEFORE=$$(scripts/build-release b9634ef2) $(PYTEST) tests/system/cluster/test_level_10.py
-	@SLIPRING_BEFORE=$$(scripts/build-release d9c2079c) $(PYTEST) tests/system/cluster/test_level_11.py
+	@set -e; SLIPRING_BEFORE=$$(scripts/build-release $(RELEASE)); SLIPRING_TOO_OLD=$$(scripts/build-release b9634ef2); \
+	  export SLIPRING_BEFORE SLIPRING_TOO_OLD; scripts/drill upgrade downgrade; $(PYTEST) tests/system/cluster/test_level_11.py
 
 pure: $(call obj,$(pure_src))
 

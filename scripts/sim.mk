@@ -27,16 +27,6 @@ KIND ?= membership
 sim: $(SIM) ## a simulated cluster: KIND=stalls SEED=7, or N=20 seeds
 	@$(SIM) $(KIND) $(SEED) $(if $(filter file,$(origin N)),-v,$(N))
 
-# Former names. scripts/checks/docs does not know them, so the manual cannot use them.
-SIM_TRACED := $(addprefix sim-,copies witness replicas transactions pubsub queues feeds databases collections patches \
-  steps groups dates strings stalls power volumes versions traffic streams)
-SIM_MANY := sim-many sim-stalls-many sim-power-many
-.PHONY: $(SIM_TRACED) $(SIM_MANY)
-$(SIM_TRACED): sim-%: $(SIM)
-	@$(SIM) $* $(SEED) -v
-$(SIM_MANY): sim-%: $(SIM)
-	@$(SIM) $(*:-many=) $(SEED) $(N)
-
 sim-mutants: $(SIM) ## every deliberate protocol bug must be found by the simulator
 	@scripts/run-mutants $(SIM)
 

@@ -233,7 +233,7 @@ json_t *stats_control_object(struct cli *cli, const char *group, enum slipring_s
 json_t *stats_control_workers(struct cli *cli, enum slipring_status *status);
 json_t *stats_control_sockets(struct cli *cli, enum slipring_status *status); /* as `slipring sockets --json` has them */
 enum slipring_status stats_control_ping(struct cli *cli);
-/* All nodes of a cluster, as top_nodes_look() has them. NULL for a single node, and for releases up to 0.3.0. */
+/* All nodes of a cluster, as top_nodes_look() has them. NULL for a single node. */
 json_t *stats_control_nodes(struct cli *cli, enum slipring_status *status);
 /* Explains the `status` of a node that an answer lists as absent (insight.c). */
 const char *absence_text(const char *status);

@@ -137,7 +137,6 @@ print_replicas(const json_t *status, const json_t *copies)
 	}
 }
 
-/* Nodes of older releases say nothing of copies. */
 static void
 print_copies(const json_t *copies, bool has_one_slot)
 {
@@ -211,7 +210,6 @@ print_links(const json_t *links)
 		    json_is_true(json_object_get(link, "active")) ? ", in use" : ", spare");
 }
 
-/* A node that reports no level has level 0. */
 static void
 print_feature_level(const json_t *status)
 {
@@ -231,16 +229,6 @@ print_feature_level(const json_t *status)
 	}
 	if (number_of(status, "min_feature_level") > 0)
 		printf("; nodes below %lld are ignored", number_of(status, "min_feature_level"));
-	if (level >= FEATURE_DATABASES && number_of(status, "databases") == 1)
-		printf("; for databases other than 0%s, set cluster.min_feature_level to %lld",
-		    level > FEATURE_PAGES ? ", large values and streams" :
-		    level == FEATURE_PAGES ? " and large collections" : "",
-		    level < FEATURE_RELEASE_0_3 ? level : FEATURE_RELEASE_0_3);
-	else if (level >= FEATURE_RELEASE_0_3 && json_is_false(json_object_get(status, "streams")))
-		printf("; for streams, large strings and fields that expire, set cluster.min_feature_level to %d", FEATURE_RELEASE_0_3);
-	else if (level >= FEATURE_RELEASE_0_4 && json_is_false(json_object_get(status, "large_elements")))
-		printf("; for large elements and the empty key, set cluster.min_feature_level to %d",
-		    FEATURE_RELEASE_0_4);
 	putchar('\n');
 }
 
@@ -254,8 +242,7 @@ print_status(const json_t *status)
 	json_array_foreach(json_object_get(status, "unready"), index, warning)
 		if (json_is_string(warning))
 			printf("NOT READY          %s\n", json_string_value(warning));
-	if (json_object_get(status, "version")) /* releases 0.1 do not report it */
-		printf("version            %s (%s)\n", text_of(status, "version"), text_of(status, "commit"));
+	printf("version            %s (%s)\n", text_of(status, "version"), text_of(status, "commit"));
 	printf("nodes              %lld\nepoch              %lld\nreplication factor %lld\n"
 	    "ring size          %lld\nread repair        %s\n", number_of(status, "node_count"),
 	    number_of(status, "epoch"), number_of(status, "replication_factor"), number_of(status, "ring_size"),

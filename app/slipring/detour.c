@@ -22,17 +22,6 @@ learn_level(struct cli *cli)
 	return code;
 }
 
-/* An older release ignores the parameter, and would take the key for one of database 0. */
-static int
-require_databases(struct cli *cli)
-{
-	const int code = learn_level(cli);
-
-	if (code != EXIT_OK || cli->node_level >= FEATURE_DATABASES)
-		return code;
-	return cli_fail(cli, EXIT_REFUSED, "the node's release has only database 0; upgrade it");
-}
-
 /* Adds the database to the path. Until finish_request(), error messages are stored in cli->complaint. */
 static int
 begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was_held)
@@ -50,7 +39,7 @@ begin_request(struct cli *cli, uint8_t database, char path[PATH_SIZE], bool *was
 		return code;
 	snprintf(number, sizeof number, "%u", database);
 	CHECK(control_query(path, PATH_SIZE, "database", number, strlen(number)));
-	return require_databases(cli);
+	return EXIT_OK;
 }
 
 static void
@@ -82,8 +71,7 @@ begin_collection_request(struct cli *cli, const struct record *record, char path
 
 /* Maps a response to an exit code. The error code `negative` is not a failure and gives EXIT_NO. */
 static int
-judge_answer(struct cli *cli, const struct record *record, const struct control_answer *answer, const char *negative,
-    int timeout_exit)
+judge_answer(struct cli *cli, const struct control_answer *answer, const char *negative, int timeout_exit)
 {
 	const char *code = json_string_value(json_object_get(answer->json, "code"));
 	const char *error = json_string_value(json_object_get(answer->json, "error"));
@@ -94,10 +82,6 @@ judge_answer(struct cli *cli, const struct record *record, const struct control_
 		return cli_fail(cli, EXIT_REFUSED, "it answers HTTP %ld", answer->status);
 	if (strcmp(code, negative) == 0)
 		return EXIT_NO;
-	if (strcmp(code, "unknown_path") == 0 ||
-	    (strcmp(code, "bad_key") == 0 && !strstr(error, "min_feature_level") &&
-	    !key_is_reserved(view_of(record->key, (uint32_t)record->key_len))))
-		return cli_fail(cli, EXIT_REFUSED, "the node's release cannot do that; upgrade it");
 	return cli_fail(cli, strstr(code, "timeout") ? timeout_exit : EXIT_REFUSED, "%s", error);
 }
 
@@ -109,12 +93,11 @@ finish_request(struct cli *cli, const struct record *record, bool was_held, int 
 		snprintf(why, EXPLAIN_SIZE, "%.500s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && record->database != 0)
 		snprintf(why, EXPLAIN_SIZE, "database %u%s: %.500s", record->database,
-		    cli->node_level >= FEATURE_DATABASES ? "" : " needs the control plane (--control SOCKET|URL)",
+		    cli->control ? "" : " needs the control plane (--control SOCKET|URL)",
 		    cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && record_is_dated_hash(record))
 		snprintf(why, EXPLAIN_SIZE, "a hash with fields that expire needs the control plane (--control "
-		    "SOCKET|URL), and an upgraded cluster must set cluster.min_feature_level to 9: %.400s",
-		    cli->complaint->text);
+		    "SOCKET|URL): %.400s", cli->complaint->text);
 	else if (code != EXIT_OK && code != EXIT_NO && !detour_is_needed(cli, record))
 		snprintf(why, EXPLAIN_SIZE, "a value that keeps changing needs the control plane (--control "
 		    "SOCKET|URL): %.500s", cli->complaint->text);
@@ -155,7 +138,7 @@ detour_get_part(struct cli *cli, struct record *record, char cursor[DETOUR_CURSO
 	if (code == EXIT_OK)
 		code = control_send(cli, &(struct control_request){ .method = "GET", .path = path }, &answer);
 	if (code == EXIT_OK)
-		code = judge_answer(cli, record, &answer, "not_found", EXIT_UNREACHABLE);
+		code = judge_answer(cli, &answer, "not_found", EXIT_UNREACHABLE);
 	if (code == EXIT_OK)
 		code = take_item(cli, answer.json, record);
 	if (code == EXIT_OK && cursor)
@@ -201,7 +184,7 @@ detour_upload(struct cli *cli, const struct record *record, struct detour_upload
 	if (code == EXIT_OK)
 		code = control_send(cli, &request, &answer);
 	if (code == EXIT_OK)
-		code = judge_answer(cli, record, &answer, "not_stored", EXIT_UNKNOWN);
+		code = judge_answer(cli, &answer, "not_stored", EXIT_UNKNOWN);
 	upload->has_no_room = strcmp(json_text(answer.json, "code"), "out_of_memory") == 0 ||
 	    (upload->step && strcmp(json_text(answer.json, "code"), "not_found") == 0); /* it was evicted */
 	upload->before = (uint64_t)json_integer_value(json_object_get(answer.json, "elements_before"));
@@ -271,7 +254,7 @@ run_batch(struct cli *cli, bool writes, struct record *const *records, uint32_t 
 	int code;
 
 	CHECK(count >= 1 && count <= DETOUR_BATCH_MAX);
-	/* An earlier release ignores `brief`, and its answer has the same fields among others. */
+	/* Release 0.4.0 ignores `brief`, and its answer has the same fields among others. */
 	snprintf(path, sizeof path, "/v1/cache/batch/%s?long_keys=true&brief=true%s", writes ? "put" : "get",
 	    writes && cli->add ? "&add=true" : "");
 	if (!writes)

@@ -288,21 +288,6 @@ add_filters(const struct cli *cli, int argc, char **argv, char path[PATH_SIZE])
 	return true;
 }
 
-/* Releases up to 0.3.0 ignore this filter, so they would list or close the connections of other users too. */
-static int
-require_user_filter(struct cli *cli)
-{
-	struct control_answer answer;
-	int code = control_ask(cli, "GET", "/v1/clients?limit=1&user=-", NULL, &answer);
-
-	if (code != EXIT_OK)
-		return code;
-	if (!json_object_get(answer.json, "user"))
-		code = cli_fail(cli, EXIT_REFUSED, "this node's release cannot filter by user; ask an upgraded node");
-	control_free(&answer);
-	return code;
-}
-
 int
 command_clients(struct cli *cli, int argc, char **argv)
 {
@@ -312,11 +297,5 @@ command_clients(struct cli *cli, int argc, char **argv)
 	snprintf(path, sizeof path, "/v1/clients%s", kills ? "/kill" : "");
 	if (!add_filters(cli, argc - kills, argv + kills, path))
 		return EXIT_USAGE;
-	for (int i = 0; i < argc; i++) {
-		const int code = strncmp(argv[i], "user=", 5) == 0 ? require_user_filter(cli) : EXIT_OK;
-
-		if (code != EXIT_OK)
-			return code;
-	}
 	return inquire(cli, kills ? "POST" : "GET", path, kills ? print_killed : print_listed);
 }

@@ -1,12 +1,9 @@
 #include "key_file.h"
 
-#include <stdio.h>
 #include <string.h>
 
-enum { QUESTION_US = 300000 };
-
-static bool
-read_key(struct cli *cli, struct slipring_options *options)
+bool
+key_file_apply(struct cli *cli, struct slipring_options *options)
 {
 	char text[SMALL_TEXT_SIZE];
 	uint8_t keys[2][SLIPRING_SHARED_KEY_LEN] = { { 0 } }; /* a node's file has two while one replaces the other */
@@ -18,33 +15,4 @@ read_key(struct cli *cli, struct slipring_options *options)
 	explicit_bzero(keys, sizeof keys);
 	explicit_bzero(text, sizeof text);
 	return good;
-}
-
-static bool
-is_earlier_release(const char *host, struct slipring_options options)
-{
-	struct slipring *cache;
-	bool is_earlier;
-
-	if (options.deadline_us > QUESTION_US)
-		options.deadline_us = QUESTION_US;
-	options.may_sign = true;
-	cache = slipring_open(host, &options);
-	is_earlier = cache && slipring_ping(cache, 0) == SLIPRING_OK &&
-	    slipring_protection(cache) == SLIPRING_PROTECTION_SIGNED;
-	slipring_close(cache);
-	return is_earlier;
-}
-
-bool
-key_file_apply(struct cli *cli, struct slipring_options *options)
-{
-	if (!read_key(cli, options))
-		return false;
-	if (is_earlier_release(cli->host, *options)) {
-		fprintf(stderr, "slipring: %s is of an earlier release, so frames are signed, but not encrypted\n",
-		    cli->host);
-		options->sealed = false;
-	}
-	return true;
 }

@@ -11,9 +11,7 @@ enum { PATH_SIZE = 2048, STALL_PAUSE_US = 20000, STALL_SECONDS = 10 };
 static int
 take_page(struct listing *listing, const json_t *page)
 {
-	/* An older release has listed database 0 instead, and has no other. */
-	const bool is_missing = listing->database != 0 && !json_object_get(page, "database");
-	const char *cursor = is_missing ? "" : json_text(page, "cursor");
+	const char *cursor = json_text(page, "cursor");
 
 	listing->keys = json_object_get(page, "keys");
 	listing->absent = json_object_get(page, "absent");
@@ -21,10 +19,6 @@ take_page(struct listing *listing, const json_t *page)
 	if (!json_is_array(listing->keys))
 		return cli_fail(listing->cli, EXIT_REFUSED, "%s does not answer with a list of keys",
 		    control_place(listing->cli));
-	if (is_missing) {
-		json_array_clear(listing->keys);
-		json_array_clear(listing->absent);
-	}
 	if (!cursor[0] || strcmp(cursor, listing->cursor) != 0)
 		listing->stalled_ns = 0;
 	else if (listing->stalled_ns == 0)
@@ -37,7 +31,7 @@ take_page(struct listing *listing, const json_t *page)
 	memcpy(listing->previous_cursor, listing->cursor, sizeof listing->cursor);
 	snprintf(listing->cursor, sizeof listing->cursor, "%s", cursor);
 	listing->has_ended_database = !cursor[0];
-	listing->ended = !cursor[0] && (!listing->goes_on || is_missing || listing->database == DATABASE_COUNT - 1);
+	listing->ended = !cursor[0] && (!listing->goes_on || listing->database == DATABASE_COUNT - 1);
 	return EXIT_OK;
 }
 

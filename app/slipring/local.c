@@ -38,8 +38,7 @@ command_get_local(struct cli *cli, const char *text)
 		return code;
 	value.data = cli_alloc(cli, json_string_length(json_object_get(answer.json, "value")) + 1);
 	if (!control_item_value(answer.json, value.data, &value.len)) {
-		code = cli_fail(cli, EXIT_REFUSED, "%s: the answer is not an item; does the node run an older release?",
-		    control_place(cli));
+		code = cli_fail(cli, EXIT_REFUSED, "%s: the answer is not an item", control_place(cli));
 	} else if (cli->json) {
 		code = print_object(&key, &value, answer.json);
 	} else {

@@ -14,9 +14,6 @@ struct put_entry {
 	uint64_t line;
 };
 
-static const char no_streams[] =
-    "the cluster cannot store streams yet; upgrade all its nodes, and set cluster.min_feature_level to 9";
-
 static void
 release_entry(struct put_entry *entry)
 {
@@ -120,9 +117,7 @@ on_stored(void *context, const struct slipring_result *result)
 	} else if ((status == SLIPRING_OUT_OF_MEMORY || status == SLIPRING_TOO_LARGE) && put->skips_refused) {
 		put->refused++;
 	} else {
-		put_fail(put, entry->line, exit_code_of(status),
-		    status == SLIPRING_BAD_REQUEST && record_is_stream(&entry->record) ? no_streams :
-		    cli_why_native(put->cli, status));
+		put_fail(put, entry->line, exit_code_of(status), cli_why_native(put->cli, status));
 		if (put->failed_line == entry->line)
 			put->status = status;
 	}

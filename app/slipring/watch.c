@@ -36,10 +36,9 @@ count_slots(const struct watch *watch, const char *name)
 int
 watch_begin(struct cli *cli, struct watch *watch)
 {
-	json_t *stats = NULL;
 	int code;
 
-	*watch = (struct watch){ .asked_ns = clock_ns() };
+	*watch = (struct watch){};
 	code = get_json(cli, "/cluster/status", &watch->status);
 	if (code == EXIT_OK && !json_object_get(watch->status, "epoch"))
 		code = cli_fail(cli, EXIT_REFUSED, "%s is not a Slipring control plane", control_place(cli));
@@ -48,11 +47,6 @@ watch_begin(struct cli *cli, struct watch *watch)
 		    (unsigned long long)count_slots(watch, "slots_dormant"));
 	if (code == EXIT_OK)
 		code = get_json(cli, "/cluster/members", &watch->members);
-	if (code == EXIT_OK)
-		code = get_json(cli, "/stats", &stats);
-	watch->uptime_s = number_of(stats, "uptime_seconds");
-	watch->answered_ns = clock_ns();
-	json_decref(stats);
 	return code;
 }
 
@@ -90,15 +84,6 @@ has_other_boot(const struct watch *before, const json_t *member)
 	return false;
 }
 
-/* A standalone node of an earlier release has no boot id. The margin allows for rounding, and for the two clocks. */
-static bool
-has_lost_uptime(const struct watch *before, const struct watch *now)
-{
-	uint64_t passed_s = (now->asked_ns - before->answered_ns) / NS_PER_SEC;
-
-	return now->uptime_s < before->uptime_s || now->uptime_s + 1 < before->uptime_s + passed_s - passed_s / 100;
-}
-
 /* The name of a node that has restarted, or NULL. The control plane's own node goes first. */
 static const char *
 find_restarted(const struct watch *before, const struct watch *now)
@@ -107,8 +92,6 @@ find_restarted(const struct watch *before, const struct watch *now)
 	json_t *member;
 	size_t index;
 
-	if (has_lost_uptime(before, now))
-		return json_text(now->status, "node_id");
 	json_array_foreach(json_object_get(now->members, "members"), index, member)
 		if (!json_is_true(json_object_get(member, "witness")) && has_other_boot(before, member) &&
 		    (!found || json_is_true(json_object_get(member, "self"))))

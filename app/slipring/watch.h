@@ -13,7 +13,6 @@
 /* The cluster as the control plane's node saw it. */
 struct watch {
 	json_t *status, *members; /* answers of /cluster/status and /cluster/members */
-	uint64_t uptime_s, asked_ns, answered_ns;
 };
 
 enum watch_change {

@@ -453,7 +453,6 @@ start(struct node *node, struct error *error)
 	io_allocate_for_control(&node->config.io);
 	if (!node->store)
 		return error->status;
-	store_make_patches(node->store, node->config.store_makes_patches);
 	node->relays = relays_create(node->config.io.worker_count, node->config.serve.connections_max);
 	node->config.serve.relays = node->relays;
 	node->scripts = script_cache_create();

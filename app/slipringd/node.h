@@ -39,7 +39,6 @@ struct node_config {
 	enum arena_huge transparent_huge; /* what is placed on transparent huge pages */
 	struct io_config io;
 	struct store_config store; /* shard_count is set from io.worker_count, secret is drawn */
-	bool store_makes_patches;  /* compose_makes_patches() */
 	struct serve_config serve; /* what operators set: auth, allow-list, native_port; the rest is filled in */
 	struct serve_secrets secrets; /* of the start */
 	enum worker_idle idle;

@@ -38,7 +38,6 @@ refusals_report(const struct limit_refusal *refusal)
 		[REMEDY_CONNECTIONS] = "the setting tcp.connections raises this limit",
 		[REMEDY_PER_SOURCE] = "the setting tcp.per_source raises this limit",
 		[REMEDY_OPEN_FILES] = "ulimit -n, or LimitNOFILE= of the service, raises this limit",
-		[REMEDY_FEATURE_LEVEL] = "the setting cluster.min_feature_level raises this limit",
 		[REMEDY_WRITERS] = "the setting writers: one lets a request use any keys",
 		[REMEDY_BY_ERROR] = "only a setting that the error names can raise this limit",
 	};

@@ -175,8 +175,6 @@ apply_to_node(struct reload *reload, struct config *next, struct core_settings *
 		config_defer(changes, CONFIG_memory);
 	}
 	node_reload(reload->node, compose_read_level(next), next->resp_non_atomic, config_keyspace_events(next));
-	store_make_patches(node_store(reload->node),
-	    compose_makes_patches(next, node_config(reload->node)->serve.persistence));
 	reload->core = *core;
 	tell_core(reload, next);
 }

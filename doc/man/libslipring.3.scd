@@ -161,14 +161,13 @@ the reads are hedged.
 In a cluster with replication, *slipring_levels* sets the levels of the handle's reads and writes
 from then on: SLIPRING_LEVEL_ONE, _QUORUM or _ALL replicas. Every write waits for all replicas in
 sync; with fewer than its level requires, it ends as SLIPRING_NO_QUORUM or SLIPRING_NOT_ALL_IN_SYNC,
-nothing was executed, and *slipring_error* names the nodes that are missing. Releases without
-consistency levels refuse an operation that has a level.
+nothing was executed, and *slipring_error* names the nodes that are missing.
 
 ## Durable writes
 
 After *slipring_durable*(_handle_, true), the handle's writes complete only when they are synced to
 the node's disk. A node whose *persistence.mode* is neither *batch* nor *always* refuses them as
-SLIPRING_NO_DURABILITY, and a release without durable writes as SLIPRING_BAD_REQUEST. Nothing was
+SLIPRING_NO_DURABILITY. Nothing was
 executed then.
 
 ## Users
@@ -186,9 +185,8 @@ detected before anything is sent.
 
 *slipring_options_seal*(_options_, _key_) makes a handle encrypt every frame, with the shared key or the key
 of a user. No frame can then be changed or replayed. A write that may have been executed is repeated for at
-most 30 seconds. A node without keys, or of release 0.2 or earlier, gives *SLIPRING_UNSUPPORTED_VERSION*.
-With _may_sign_, the handle signs instead once a signed answer has proved such a release;
-*slipring_protection* tells whether it does.
+most 30 seconds. A node without keys gives *SLIPRING_UNSUPPORTED_VERSION*. The handle never falls back to
+clear text. *slipring_protection* tells how its frames are protected, and _may_sign_ has no effect.
 
 With only _authenticate_ and _shared_key_ every frame carries a tag of 16 bytes, and
 answers without a valid tag are ignored. A node drops frames with a wrong tag, so a wrong key

@@ -315,8 +315,7 @@ with *-*.
 
 *-K*, *--key-file* _FILE_
 	Encrypts every frame with the key in _FILE_, 64 hexadecimal digits: the shared key, or that of
-	a user. Of a file with two keys, the first is used. If the node proves to be of release 0.2 or
-	earlier, frames are only signed, and a warning says so.
+	a user. Of a file with two keys, the first is used.
 
 *-s*, *--spin*
 	Busy-polls the socket. This lowers latency but uses a whole CPU.
@@ -479,20 +478,19 @@ One JSON object per line:
 ```
 
 A key or value that is not UTF-8 goes in _key_base64_ or _value_base64_ (RFC 4648, with padding).
-_flags_ and _database_ default to 0; an older release refuses a line with _database_.
-A Redis stream has the _type_ "stream", and a hash with fields that expire "hash"; older releases
-refuse those too. Importing such a hash needs the control plane.
+_flags_ and _database_ default to 0.
+A Redis stream has the _type_ "stream", and a hash with fields that expire "hash".
+Importing such a hash needs the control plane.
 Numbers must be whole, but may be written as 7.0. Other fields are refused. A
 line has at most 8 MiB; blank lines are skipped. Files may be UTF-8, with or without a byte-order
-mark, or UTF-16, with any line endings. For a CSV file or a JSON array, *import* prints a command
+mark, or UTF-16 with one, with any line endings. For a CSV file or a JSON array, *import* prints a command
 that converts it.
 
 _ttl_ms_ is the remaining TTL at the time of the export. _expires_at_ms_ is the expiry time, in
 milliseconds since 1970 by the clock of the machine that ran *export*. An imported item expires at
 the earlier of the two, or never if it has neither. *import* skips and counts lines whose expiry
-time has passed. To store those too, remove the field: *jq -c 'del(.expires_at_ms)'*. This is also
-needed to import with an older release that does not know the field. Files from such releases have
-only _ttl_ms_, which counts from the import.
+time has passed. To store those too, remove the field: *jq -c 'del(.expires_at_ms)'*.
+Without it, _ttl_ms_ counts from the import.
 
 Redis clients can store keys of up to 8192 bytes. Keys over 250 bytes and those outside database 0
 do not fit the native protocol, so both commands send them through the node's control

@@ -108,7 +108,6 @@ struct mail {
 	uint8_t home;        /* a worker, or one of the MAIL_HOME_ constants */
 	bool proven;         /* cookie, tag and source were checked */
 	bool forwarded;      /* sent by another node: the frame is not forwarded again */
-	bool inner;          /* forwarded: the client speaks memcached (proto/native/native.h, inner flags) */
 	bool near;           /* SERVICE_ASK: it went to a worker, not to the control core (serve/ask.h) */
 	bool slots_true;     /* the slots that the frame names for `ops` are those of the keys */
 	bool repaired;       /* forwarded: read repair has already asked the replicas for missing keys */
@@ -164,7 +163,7 @@ mail_reset(struct mail *mail)
 	mail->payload_len = 0;
 	mail->first_op = mail->reply_state = mail->key.algorithm = 0;
 	mail->budget = MAIL_RUNNING;
-	mail->done = mail->local = mail->forwarded = mail->inner = mail->near = mail->slots_true = false;
+	mail->done = mail->local = mail->forwarded = mail->near = mail->slots_true = false;
 	mail->repaired = mail->answered = mail->flush_failed = false;
 	mail->proven = true;
 }

@@ -5,8 +5,8 @@
  *   was executed (deduplication, as in RIFL). So the outcome travels with the change that the write made
  *   (store/store.h, proto/peer/change.h), and all owners of the slot keep it in their deduplication table
  *   (serve/once.h).
- * Floors: an outcome whose sequence is below its floor only tells that floor, for all slots. Earlier releases raise the
- *   floor to the sequence, and remember the result, which is OUTCOME_UNKNOWN. A resync ends with one for each client.
+ * Floors: an outcome whose sequence is below its floor only tells that floor, for all slots.
+ *   Its result is OUTCOME_UNKNOWN. A resync ends with one for each client.
  * Threads: none. Memory: the caller's.
  */
 #ifndef BASE_OUTCOME_H

@@ -22,7 +22,6 @@ enum refusal_remedy {
 	REMEDY_CONNECTIONS,
 	REMEDY_PER_SOURCE,
 	REMEDY_OPEN_FILES,
-	REMEDY_FEATURE_LEVEL,
 	REMEDY_WRITERS,
 	REMEDY_BY_ERROR, /* one of the settings that the error names */
 	REMEDY_COUNT,

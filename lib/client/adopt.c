@@ -369,8 +369,7 @@ adopt_tidy(struct slipring *handle)
 		struct node *node = handle->nodes[i];
 
 		if (node->known || node->lane_count > 0 || node->detours > 0 || node == handle->home ||
-		    (handle->refresh.lane && handle->refresh.lane->node == node) ||
-		    (handle->downgrade.lane && handle->downgrade.lane->node == node))
+		    (handle->refresh.lane && handle->refresh.lane->node == node))
 			handle->nodes[kept++] = node;
 		else
 			free_node(handle, node);

@@ -44,14 +44,12 @@ static void
 do_chores(struct slipring *handle, uint64_t now_ns)
 {
 	seed_step(handle, now_ns);
-	downgrade_step(handle, now_ns);
 	refresh_step(handle, now_ns);
 	if (handle->crowded) {
 		route_close_lanes(handle);
 		adopt_tidy(handle);
 	}
-	handle->chores = handle->crowded || handle->refresh.wanted || handle->refresh.lane || handle->lost ||
-	    handle->downgrade.wanted || handle->downgrade.lane;
+	handle->chores = handle->crowded || handle->refresh.wanted || handle->refresh.lane || handle->lost;
 }
 
 /* The first half of a round. Returns when the next one is due, even if nothing comes. */
@@ -94,8 +92,6 @@ send_all(struct slipring *handle)
 		timer_ns = large_held_until(handle);
 	if (handle->chores && refresh_deadline(handle) < timer_ns)
 		timer_ns = refresh_deadline(handle);
-	if (handle->chores && downgrade_deadline(handle) < timer_ns)
-		timer_ns = downgrade_deadline(handle);
 	if (handle->lost && seed_deadline(handle, now_ns) < timer_ns)
 		timer_ns = seed_deadline(handle, now_ns);
 	return timer_ns;

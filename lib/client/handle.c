@@ -109,7 +109,7 @@ enum slipring_protection
 slipring_protection(const struct slipring *handle)
 {
 	if (handle->options.sealed)
-		return handle->options.may_sign ? SLIPRING_PROTECTION_UNDECIDED : SLIPRING_PROTECTION_SEALED;
+		return SLIPRING_PROTECTION_SEALED;
 	return handle->options.authenticate ? SLIPRING_PROTECTION_SIGNED : SLIPRING_PROTECTION_NONE;
 }
 

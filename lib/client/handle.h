@@ -10,7 +10,7 @@
  *   port_search                                 finds source ports that lead to the right workers
  *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
- *   refresh  seed  downgrade  pause             HANDLE: the topology, the hosts, earlier releases, new identities
+ *   refresh  seed  pause                        HANDLE: the topology, the hosts, new identities
  *   adopt  lookup                               takes over a new topology
  *   route                                       ROUTE: the lane that an operation takes
  *   lane  lane_send  lane_receive  hedge        LANE: operations in flight at one worker of a node
@@ -39,7 +39,6 @@
 
 #include "base/now.h"
 #include "base/prng.h"
-#include "client/downgrade.h"
 #include "client/hedge.h"
 #include "client/lane.h"
 #include "client/large.h"
@@ -58,7 +57,7 @@ enum {
 	RECEIVE_TIMEOUT_US = 4000,
 	LANES_KEPT = 128,  /* idle lanes beyond it are closed */
 	LANES_MAX = 512,   /* beyond it operations share the lanes there are: any node takes any */
-	LANES_OWN = 2,     /* beside these: the refresh's and the downgrade's */
+	LANES_OWN = 1,     /* beside these: the refresh's */
 };
 
 /* A host as it was given at open. */
@@ -79,7 +78,6 @@ struct slipring {
 	uint64_t failovers, hedges, hedge_wins;
 	char error[512];
 	struct guarantees guarantees; /* of the operations to come */
-	struct downgrade downgrade;
 	struct pause pause;
 	uint64_t heard_ns;       /* when a node last answered; 0: never */
 	bool refused;            /* the network has refused for a whole timeout, so operations fail at once */

@@ -97,7 +97,7 @@ lane_explain(const struct lane *lane, enum slipring_status status)
 		return handle_fail(handle, status, "%s: %s", way, text);
 	case SLIPRING_UNSUPPORTED_VERSION:
 		return handle_fail(handle, status, "%s: %s", way, handle->options.sealed ?
-		    "the node takes no sealed frames: it has no native.shared_key_file, or is of an earlier release" :
+		    "the node takes no sealed frames: it has no native.shared_key_file" :
 		    handle->options.authenticate ? "the node takes only sealed frames, or speaks another version" : text);
 	default:
 		/* Of one node there is nothing to tell apart. */

@@ -122,7 +122,7 @@ struct lane {
 	uint16_t boot;        /* of the owner, as its cookie or its refusal last had it; 0 unknown */
 	bool active;          /* in the handle's list of lanes to look at */
 	bool restless;        /* its path was found dead: another is to be had at once */
-	bool own;             /* the refresh's or the downgrade's: not the application's */
+	bool own;             /* the refresh's: not the application's */
 	bool retired;         /* it gets no new operations, and is closed when idle (pause.h) */
 	uint8_t expired;      /* how the last operation ended that reached its deadline, as a read; 0: answered since */
 	uint8_t last_busy; /* the last BUSY with its cause (proto/busy.h), for the message; 0: none */

@@ -267,17 +267,12 @@ static bool
 open_sealed(struct path *path, uint8_t *payload, uint32_t *len, struct native_header *header, struct arrival *arrival,
     uint64_t now_ns)
 {
-	struct slipring *handle = path->lane->handle;
-
 	if (session_is_unsupported(path->session, view_of(payload, *len))) {
 		socket_failed(path, EPROTONOSUPPORT); /* no more than a hint, like an ICMP error */
-		if (handle->options.may_sign)
-			handle->downgrade.wanted = handle->chores = true;
 		return false;
 	}
 	if (!session_open(path->session, path->lane->client, payload, *len, header, &arrival->counter))
 		return false;
-	handle->options.may_sign = false; /* a node can seal, so no later answer is a reason for clear text */
 	if (header->flags & NATIVE_FLAG_CHALLENGE)
 		arrival->safe_ns = session_take_challenge(path->session, payload, arrival->counter, now_ns, header);
 	*len -= NATIVE_TAG_LEN;
@@ -304,7 +299,7 @@ take_results(struct path *path, const struct native_header *header, const uint8_
 	path->lane->handle->counters.bad_frames += in.failed;
 }
 
-/* The version in the answer to a probe is the uptime in ms. Earlier releases give 0, which proves nothing. */
+/* The version in the answer to a probe is the uptime in ms. */
 static void
 take_probe(struct path *path, const uint8_t *payload, uint32_t len, uint64_t now_ns)
 {

@@ -120,7 +120,6 @@ slipring_close(struct slipring *handle)
 	handle->ready = SLIPRING_CANCELLED; /* completions that submit again get this */
 	waitlist_close(handle);
 	refresh_close(handle);
-	downgrade_close(handle);
 	seed_close(handle);
 	for (uint32_t i = 0; i < handle->lane_count; i++)
 		lane_destroy(handle->lanes[i]);

@@ -29,7 +29,7 @@ enum {
 /* What the last answer to a probe has said. */
 struct path_met {
 	bool is_known;
-	uint8_t worker, workers; /* the one that received the probe, of so many; an earlier release says 0 of 0 */
+	uint8_t worker, workers; /* the one that received the probe, of so many; 0 of 0 if the answer was unusable */
 };
 
 struct path {

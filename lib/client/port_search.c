@@ -40,7 +40,6 @@ check_direct_path(struct lane *lane, uint64_t now_ns)
 	if (lane->counter < search->due_frame || lane->node->worker_count == 1 || !may_search(lane))
 		return;
 	if (met.is_known) {
-		/* Earlier releases report no workers. */
 		if (met.worker == lane->worker || lane->worker >= met.workers)
 			rest(lane);
 		else

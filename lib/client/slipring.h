@@ -121,8 +121,7 @@ struct slipring_options {
 	bool authenticate;         /* default false: sign frames with shared_key, and demand it back */
 	uint8_t shared_key[SLIPRING_SHARED_KEY_LEN];
 	bool sealed;               /* set by slipring_options_seal */
-	bool may_sign;             /* default false: a sealing handle signs instead, in clear text, once a signed answer
-	                              has proved that its node is of release 0.2 or earlier (slipring_protection) */
+	bool may_sign;             /* has no effect */
 	uint64_t seed;             /* of retry jitter; default 0: random */
 	uint32_t hedge_percent;    /* 0..50, default 0: at most so many reads in a hundred are asked of a second
 	                              node as well, when the first is late; the first answer counts */
@@ -133,8 +132,7 @@ struct slipring_options {
 void slipring_options_init(struct slipring_options *options);
 /*
  * Makes the handle encrypt all frames. `key` has SLIPRING_SHARED_KEY_LEN bytes, and is the shared key or a user's.
- * Without may_sign, the handle never falls back to clear text: a node without keys, or of release 0.2 or earlier,
- * gives SLIPRING_UNSUPPORTED_VERSION.
+ * The handle never falls back to clear text: a node without keys gives SLIPRING_UNSUPPORTED_VERSION.
  */
 void slipring_options_seal(struct slipring_options *options, const void *key);
 
@@ -166,7 +164,7 @@ enum slipring_protection {
 	SLIPRING_PROTECTION_NONE = 0,
 	SLIPRING_PROTECTION_SIGNED = 1,
 	SLIPRING_PROTECTION_SEALED = 2,
-	SLIPRING_PROTECTION_UNDECIDED = 3 /* with may_sign, until a node has answered; frames are sealed meanwhile */
+	SLIPRING_PROTECTION_UNDECIDED = 3 /* never returned */
 };
 enum slipring_protection slipring_protection(const struct slipring *handle);
 
@@ -449,15 +447,14 @@ enum slipring_level {
 	SLIPRING_LEVEL_ALL = 3      /* read: the leader answers when all replicas in sync have confirmed that it leads; write: all replicas */
 };
 /*
- * The levels of operations from now on, until the next call: those in flight keep theirs. BAD_ARGUMENT: there is no such level. Nodes of releases before levels
- * refuse operations that have one, as BAD_REQUEST.
+ * The levels of operations from now on, until the next call: those in flight keep theirs. BAD_ARGUMENT: there is no such level.
  */
 enum slipring_status slipring_levels(struct slipring *handle, enum slipring_level reads, enum slipring_level writes);
 
 /*
  * Whether writes from now on are durable; those in flight stay as they are. A durable write completes only when it is
- * synced to the node's disk. That needs persistence.mode batch or always; other nodes refuse it as NO_DURABILITY, and
- * earlier releases as BAD_REQUEST. Returns SLIPRING_OK.
+ * synced to the node's disk. That needs persistence.mode batch or always; other nodes refuse it as NO_DURABILITY.
+ * Returns SLIPRING_OK.
  */
 enum slipring_status slipring_durable(struct slipring *handle, bool durable);
 

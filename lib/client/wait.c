@@ -178,7 +178,7 @@ slipring_fd(struct slipring *handle)
 		handle_fail(handle, SLIPRING_UNREACHABLE, "cannot make a descriptor: %s", strerror(errno));
 		return -1;
 	}
-	is_watched = watch_lane(handle->refresh.lane) && watch_lane(handle->downgrade.lane);
+	is_watched = watch_lane(handle->refresh.lane);
 	for (uint32_t i = 0; i < handle->lane_count && is_watched; i++)
 		is_watched = watch_lane(handle->lanes[i]);
 	if (!is_watched) {

@@ -52,7 +52,7 @@ authority_init(struct authority *authority, const struct authority_config *confi
 	authority->founding_digest = founders_digest(config);
 	authority->committed.ring.replication = config->replication;
 	authority->next_ns = now_ns + AUTHORITY_TICK_NS;
-	authority->history = (struct peer_history){ .is_known = config->knows_runs,
+	authority->history = (struct peer_history){ .is_known = config->sync != nullptr,
 		.flags = (config->disk != 0 ? PEER_HAS_DISK : 0) | (config->epoch_floor == 0 ? PEER_NO_FLOOR : 0) };
 	if (config->sync) {
 		authority->committed.marks = &config->sync->marks[0];

@@ -65,7 +65,6 @@ struct authority_config {
 	uint8_t replication;        /* of a first table, unless the members ask for another */
 	bool removal;               /* false: monitor only */
 	bool witness;               /* this node votes, and proposes only if no other does */
-	bool knows_runs;            /* false: this node takes only tables of version 1 */
 	uint64_t dead_delay_ns;     /* Dead so long, and a majority in view: its slots move */
 	uint64_t restart_delay_ns;  /* the same for a member with a disk that was stopped, if it is longer */
 	uint64_t settle_ns;         /* nothing new for so long: propose */
@@ -243,6 +242,13 @@ const struct authority_table *authority_find(const struct authority *authority, 
 /* Whether the cluster is to move to another version of the table, or is on its way there. */
 bool authority_changes_version(const struct authority *authority, const struct members *members);
 
+/* Whether the cluster may still have nodes below FEATURE_FLOOR. The tests' models of earlier releases never ask. */
+static inline bool
+authority_is_below_floor(const struct authority *authority)
+{
+	return authority->levels.minimum < FEATURE_FLOOR && authority->levels.own > FEATURE_FLOOR;
+}
+
 /* The levels once this node has decided a table. Whoever decides the first one is the founder. */
 static inline struct peer_levels
 authority_levels_after(const struct authority *authority)
@@ -251,8 +257,12 @@ authority_levels_after(const struct authority *authority)
 	const uint8_t level =
 	    authority->founds_inherited && levels.own > FEATURE_RELEASE_0_4 ? FEATURE_RELEASE_0_4 : levels.own;
 
-	if (authority->committed.ring.epoch == 0 && level > levels.founder)
+	if (authority->committed.ring.epoch != 0)
+		return levels;
+	if (level > levels.founder)
 		levels.founder = level;
+	if (authority_is_below_floor(authority))
+		levels.minimum = FEATURE_FLOOR;
 	return levels;
 }
 

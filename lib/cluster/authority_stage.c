@@ -15,16 +15,15 @@ enum { RUNS_BEGIN_OWNERS_MAX = 24, RUNS_KEEP_OWNERS_MAX = 32 };
 /* A summary of the members of a topology that have not left. */
 struct stage_facts {
 	uint32_t owners;
-	bool unable;    /* a running member can read only version 1 */
-	bool held_back; /* a member is configured with version 1 */
-	bool all_able;
+	bool held_back; /* a member of release 0.4.0 is configured with version 1 */
+	bool all_known;
 	bool all_up;
 };
 
 static struct stage_facts
 gather_facts(const struct members *members, const struct ring_topology *ring)
 {
-	struct stage_facts facts = { .all_able = sync_all_can(members, ring, PEER_KNOWS_RUNS), .all_up = true };
+	struct stage_facts facts = { .all_known = true, .all_up = true };
 
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(members, ring->members[i].id);
@@ -33,10 +32,8 @@ gather_facts(const struct members *members, const struct ring_topology *ring)
 			continue;
 		facts.owners += ring_state_owns(ring->members[i].state);
 		facts.all_up &= member && (member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING);
-		if (!member)
-			continue;
-		facts.unable |= member->record.state < PEER_DEAD && !(member->record.abilities & PEER_KNOWS_RUNS);
-		facts.held_back |= (member->record.abilities & PEER_DECLINES_RUNS) != 0;
+		facts.all_known &= member != nullptr;
+		facts.held_back |= member && (member->record.abilities & PEER_DECLINES_RUNS);
 	}
 	return facts;
 }
@@ -44,9 +41,9 @@ gather_facts(const struct members *members, const struct ring_topology *ring)
 static uint8_t
 goal_of(const struct stage_facts *facts, uint8_t stage)
 {
-	if (facts->unable || facts->held_back || facts->owners > RUNS_KEEP_OWNERS_MAX)
+	if (facts->held_back || facts->owners > RUNS_KEEP_OWNERS_MAX)
 		return 0;
-	return stage > 0 || (facts->all_able && facts->owners <= RUNS_BEGIN_OWNERS_MAX) ? RING_STAGE_LAST : 0;
+	return stage > 0 || (facts->all_known && facts->owners <= RUNS_BEGIN_OWNERS_MAX) ? RING_STAGE_LAST : 0;
 }
 
 /*
@@ -85,8 +82,8 @@ authority_stage_wanted(const struct authority *authority, const struct members *
 	const struct stage_facts facts = gather_facts(members, ring);
 	const uint8_t goal = goal_of(&facts, ring->stage);
 
-	/* A first table has no keys to move. A member that cannot read the stages would never complete one. */
-	if (goal == ring->stage || authority->committed.ring.epoch == 0 || facts.unable)
+	/* A first table has no keys to move. */
+	if (goal == ring->stage || authority->committed.ring.epoch == 0)
 		return goal;
 	if (changed || !facts.all_up || !is_step_complete(authority, members))
 		return ring->stage;

@@ -83,8 +83,6 @@ bool authority_is_lost(const struct authority *authority, const struct member *m
 /* How much longer a member that was stopped keeps its slots, because it may be restarting. 0: it is not awaited. */
 uint64_t authority_awaits_ns(const struct authority *authority, const struct members *members,
     const struct member *member, uint64_t now_ns);
-/* Whether a member can keep copies; NULL: one that only the table in force knows. */
-bool authority_is_able(const struct authority *authority, const struct member *member);
 
 /* --- authority_stage.c */
 

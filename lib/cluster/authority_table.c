@@ -241,8 +241,8 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 	struct peer_voter voter;
 
 	if (part->count > RING_MEMBERS_MAX || is_older_epoch(authority, part->epoch) ||
-	    part->copies > PEER_COPIES_MARKED || (part->copies && !authority->config.sync) ||
-	    ((part->stage || part->has_disks) && !authority->config.knows_runs) || (part->has_disks && !part->copies))
+	    part->copies > PEER_COPIES_MARKED || ((part->copies || part->stage) && !authority->config.sync) ||
+	    (part->has_disks && !part->copies))
 		return false;
 	if (!begin_receiving(authority, part->epoch, part->digest, committed))
 		return false;

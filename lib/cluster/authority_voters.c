@@ -178,6 +178,14 @@ awaits_former_owners(const struct authority *authority, const struct members *me
 	return present < config->former_owners.count && !MUTATED(config, FOUNDS_AGAIN_AT_ONCE);
 }
 
+/* A first table needs no minimum level, because its founder sets it. */
+static bool
+awaits_floor(const struct authority *authority, const struct members *members)
+{
+	return authority_is_below_floor(authority) &&
+	    (authority->committed.ring.epoch != 0 || members_lowest_level(members) < FEATURE_FLOOR);
+}
+
 /* With replication a restarted node also waits until all leases that it granted before have expired (lease.h). */
 bool
 authority_is_early(const struct authority *authority, const struct members *members, uint64_t now_ns)
@@ -186,6 +194,7 @@ authority_is_early(const struct authority *authority, const struct members *memb
 	uint64_t delay_ns = config->sync && config->found_delay_ns < config->lease_wait_ns ? config->lease_wait_ns :
 	    config->found_delay_ns;
 
-	return awaits_table(authority, members) || awaits_former_owners(authority, members, now_ns) ||
+	return awaits_floor(authority, members) || awaits_table(authority, members) ||
+	    awaits_former_owners(authority, members, now_ns) ||
 	    (now_ns < authority->start_ns + delay_ns && authority_recovers(authority, members));
 }

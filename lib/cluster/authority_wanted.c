@@ -54,12 +54,6 @@ is_needed(const struct authority *authority, const struct members *members, cons
 	return authority->committed.copied && owners <= SYNC_OWNERS_MIN && !MUTATED(&authority->config, THREE_TO_TWO);
 }
 
-bool
-authority_is_able(const struct authority *authority, const struct member *member)
-{
-	return member ? member->record.abilities & PEER_KEEPS_COPIES : authority->committed.copied;
-}
-
 /* Whether the slots of a stopped member can do without it for long, and its disk may spare it a full resync. */
 static bool
 may_wait_for(const struct authority *authority, const struct member *member)
@@ -97,7 +91,7 @@ state_wanted(const struct authority *authority, const struct members *members, c
 {
 	switch (member->record.state) {
 	case PEER_ALIVE:
-		return authority->committed.copied && !authority_is_able(authority, member) ? RING_JOINING : RING_ALIVE;
+		return RING_ALIVE;
 	case PEER_LEAVING:
 		return RING_LEAVING;
 	case PEER_LEFT:
@@ -142,11 +136,7 @@ left_forget(struct authority_table *wanted, const struct members *members)
 static bool
 is_welcome(const struct authority *authority, const struct member *member)
 {
-	if (!member_stays(member))
-		return false;
-	if (member_is_witness(member))
-		return authority->config.sync != NULL;
-	return !authority->committed.copied || authority_is_able(authority, member);
+	return member_stays(member) && (!member_is_witness(member) || authority->config.sync);
 }
 
 static bool
@@ -204,7 +194,7 @@ authority_wanted(const struct authority *authority, const struct members *member
 	}
 	wanted->ring.replication = factor_wanted(authority, members, &wanted->ring);
 	changed |= wanted->ring.replication != authority->committed.ring.replication;
-	if (authority->config.knows_runs)
+	if (authority->config.sync)
 		wanted->ring.stage = authority_stage_wanted(authority, members, &wanted->ring, changed);
 	changed |= wanted->ring.stage != authority->committed.ring.stage;
 	if (authority->config.sync)

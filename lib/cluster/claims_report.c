@@ -38,7 +38,7 @@ is_in_scope(const struct cluster *c, uint16_t self, uint16_t position, const str
 }
 
 static uint8_t
-claim_about_self(const struct cluster *c, uint8_t claim)
+claim_about_self(uint8_t claim)
 {
 	switch (claim) {
 	case CLUSTER_SILENT:
@@ -46,9 +46,6 @@ claim_about_self(const struct cluster *c, uint8_t claim)
 	case CLUSTER_UNFREEZE:
 		return CLAIM_UNFREEZE;
 	case CLUSTER_NO_DATA:
-		/* Older releases reject this claim. CLAIM_SILENT makes them remove the node as well. */
-		if (!sync_all_can(&c->members, &c->authority.committed.ring, PEER_KNOWS_ELIGIBLE))
-			return CLAIM_SILENT;
 		return CLAIM_NO_DATA;
 	default:
 		return CLAIM_NONE;
@@ -84,7 +81,7 @@ cluster_report(struct cluster *c, struct now now, const struct cluster_report *r
 		if (position == RING_NOBODY || !is_in_scope(c, self, position, &reports[i]))
 			continue;
 		if (position == self)
-			claims[self] |= claim_about_self(c, reports[i].claim);
+			claims[self] |= claim_about_self(reports[i].claim);
 		else
 			claims[position] = claim_about_replica(sync, position, reports[i].claim);
 	}

@@ -40,8 +40,7 @@ cluster_config_default(struct cluster_config *config)
 	memset(config, 0, sizeof *config);
 	cluster_config_interval(config, 50 * NS_PER_MS);
 	config->replication = 3;
-	config->runs = CLUSTER_RUNS_WANTED;
-	config->feature_level = FEATURE_LATEST;
+	config->feature_level = config->min_feature_level = FEATURE_LATEST;
 	config->weight = RING_WEIGHT_DEFAULT;
 	config->workers = 1;
 	config->members_max = CLUSTER_MEMBERS_MAX;
@@ -91,7 +90,6 @@ authority_config_of(const struct cluster *c, struct authority_config *out)
 		.disk = config->disk, .starts = config->starts, .recovery_wait_ns = config->recovery_wait_ns,
 		.empties_on_rollback = config->empties_on_rollback, .syncs_always = config->syncs_always,
 		.saves_snapshots = config->saves_snapshots };
-	out->knows_runs = c->sync && config->runs != CLUSTER_RUNS_UNKNOWN;
 	out->founder_count = founders_of(config, out->founders);
 }
 
@@ -110,13 +108,12 @@ alone(const struct cluster_config *config)
 static uint32_t
 abilities_of(const struct cluster_config *config)
 {
-	uint32_t tables = PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE;
+	const uint32_t tables = PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE | PEER_KNOWS_RUNS |
+	    (config->declines_runs ? PEER_DECLINES_RUNS : 0);
 
-	if (config->runs != CLUSTER_RUNS_UNKNOWN)
-		tables |= PEER_KNOWS_RUNS | (config->runs == CLUSTER_RUNS_DECLINED ? PEER_DECLINES_RUNS : 0);
 	if (config->witness)
-		return PEER_WITNESS | tables;
-	return config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | tables : 0;
+		return PEER_HAS_ALL_ABILITIES | PEER_WITNESS | tables;
+	return PEER_HAS_ALL_ABILITIES | (config->copies ? PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | tables : 0);
 }
 
 static struct peer_record
@@ -127,15 +124,13 @@ own_record(const struct cluster_config *config, uint8_t state)
 		.replication = factor_announced(config), .abilities = abilities_of(config), .state = state };
 
 	record.clients = config->clients;
-	record.clients.known |= config->disk != 0 || config->feature_level != 0; /* these follow them on the wire */
+	record.clients.known = true;
 	record.feature_level = config->feature_level;
-	if (config->feature_level >= FEATURE_DELEGATION && !config->witness)
+	if (!config->witness)
 		record.lease_us = (uint32_t)(config->lease_ns / NS_PER_US);
 	record.disk = config->disk;
 	if (config->clients.resp_cluster_port != 0)
 		record.abilities |= PEER_HAS_CLUSTER_PORT;
-	if (config->feature_level >= FEATURE_RELEASE_0_4)
-		record.abilities |= PEER_HAS_ALL_ABILITIES;
 	if (config->feature_level >= FEATURE_RELEASE_0_5 && config->memo.is_inherited)
 		record.abilities |= PEER_INHERITS;
 	record.id_len = (uint8_t)strnlen(config->id, PEER_ID_MAX);
@@ -171,7 +166,7 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 		envelope_deinit(&c->envelope);
 		return false;
 	}
-	c->link.accepts_bundles = config->assembles_parts && config->feature_level >= FEATURE_RELEASE_0_4;
+	c->link.accepts_bundles = config->assembles_parts;
 	c->members.mutation = config->mutation;
 	c->prng.state = seed;
 	c->now_ns = c->last_ns = c->deadline_ns = MUTATED(config, WALL_CLOCK) ? now.wall_ms * NS_PER_MS : now.mono_ns;
@@ -182,7 +177,9 @@ cluster_init(struct cluster *c, const struct cluster_config *config, struct now 
 	c->quantile_probe = phi_quantile(config->phi_threshold / 2);
 	authority_config_of(c, &authority);
 	authority_init(&c->authority, &authority, c->now_ns, prng_next(&c->prng));
-	c->authority.levels.own = config->feature_level >= FEATURE_DATABASES ? config->feature_level : FEATURE_NONE;
+	if (config->copies) /* else its packets have no history, and so no levels */
+		c->authority.levels.own = config->feature_level;
+	c->has_floor = !authority_is_below_floor(&c->authority) || MUTATED(config, SERVES_BELOW_FLOOR);
 	c->heartbeat_next_ns = c->now_ns + prng_below(&c->prng, config->heartbeat_ns);
 	c->gossip_next_ns = c->now_ns + prng_below(&c->prng, config->gossip_ns);
 	c->watch_next_ns = c->now_ns + config->heartbeat_ns;
@@ -437,6 +434,8 @@ sender_heard(struct arrival *arrival)
 	probe_heard(c, member);
 	member->table_digest = arrival->header.table_digest;
 	member->epoch = arrival->header.epoch;
+	if (arrival->header.levels.own != FEATURE_NONE) /* data has no levels */
+		member->minimum_level = arrival->header.levels.minimum;
 	record.incarnation = arrival->header.incarnation;
 	record.state = arrival->header.state;
 	record.accuser = 0;
@@ -495,7 +494,7 @@ packet_read(struct arrival *arrival, struct reader *in)
 	arrival->member = member_of(c, arrival->header.sender);
 	if (arrival->member && (arrival->member->record.boot != arrival->boot || arrival->member == c->self))
 		arrival->member = NULL;
-	if (__builtin_expect(c->authority.levels.minimum != FEATURE_NONE, 0) && !levels_admit(arrival, *in))
+	if (!levels_admit(arrival, *in))
 		return true;
 	if (data_read(arrival, in))
 		return true;
@@ -689,7 +688,6 @@ timers(struct cluster *c)
 		probe_watch(c);
 		c->watch_next_ns = c->now_ns;
 	}
-	levels_tick(c);
 	dispute_tick(c);
 	probe_tick(c);
 	heartbeats(c);
@@ -698,6 +696,7 @@ timers(struct cluster *c)
 	join_tick(c);
 	leave_tick(c);
 	authority_time(c);
+	levels_tick(c);
 	lease_tick(c);
 	if (c->watch_dirty)
 		probe_watch(c);
@@ -840,7 +839,6 @@ cluster_view(const struct cluster *c, struct now now, struct cluster_view *view)
 		out->settings = out->self ? c->config.settings : member->settings;
 		if (!out->self && !member->watched)
 			out->settings.count = 0;
-		out->able = member->record.abilities & PEER_KEEPS_COPIES;
 		out->phi = member->watched ? phi_value(&member->phi, &phi, now.mono_ns) : 0;
 	}
 }
@@ -860,7 +858,7 @@ const char *
 cluster_news_name(enum cluster_news news)
 {
 	static const char *const names[] = { "none", "state", "restarted", "forgotten", "duplicate", "refused", "paused",
-		"left", "probed", "too_old", "weaker" };
+		"left", "probed", "too_old", "weaker", "below_floor" };
 
-	return names[news <= CLUSTER_WEAKER ? news : 0];
+	return names[news <= CLUSTER_BELOW_FLOOR ? news : 0];
 }

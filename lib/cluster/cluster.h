@@ -50,13 +50,6 @@ enum {
 };
 #define CLUSTER_LEASE_MAX_NS (500 * NS_PER_MS)
 
-/* A node's attitude to version 2 of the table (ring/table.h). */
-enum cluster_runs {
-	CLUSTER_RUNS_UNKNOWN = 0, /* it cannot read such a table, like an earlier release; for the simulator */
-	CLUSTER_RUNS_DECLINED,    /* it keeps the cluster at version 1, or moves it back there */
-	CLUSTER_RUNS_WANTED,
-};
-
 /* What a node keeps for its next process, with or without a disk. It must be stored before a step's packets leave. */
 struct cluster_memo {
 	uint64_t floor; /* cluster_epoch_floor() */
@@ -94,9 +87,9 @@ struct cluster_config {
 	uint64_t tombstone_ns;     /* Dead and Left are remembered so long, and while they own slots */
 	uint64_t settle_ns, found_delay_ns; /* authority.h */
 	uint64_t leave_ns;         /* a leaving node waits so long for an epoch without it */
-	bool copies;               /* this node can keep copies (lib/replication); tables have them only when all owners can */
+	bool copies;               /* false only in models of membership alone, for all their nodes */
 	bool witness;              /* this node votes and grants leases, and never owns slots; wants `copies`, too */
-	uint8_t runs;              /* enum cluster_runs; without `copies` a node knows only version 1 */
+	bool declines_runs;        /* for models of release 0.4.0 with cluster.table_version: 1 */
 	uint8_t feature_level;     /* that this node announces; tests lower it to act as an earlier release */
 	uint8_t min_feature_level; /* the cluster's minimum is raised to it when all members have it. May change */
 	uint32_t memory_mib;       /* of the cache, for others to compare; 0: none. May change between two steps */
@@ -165,6 +158,7 @@ enum cluster_news {
 	CLUSTER_PROBED,       /* the member that was to be probed answered, after ns */
 	CLUSTER_TOO_OLD,      /* the process at `to` is below the minimum feature level, and is ignored */
 	CLUSTER_WEAKER,       /* this new node does not join, as the process at `to` has the settings `stricter` */
+	CLUSTER_BELOW_FLOOR,  /* this node cannot run beside the member `id` (FEATURE_FLOOR): stop calling */
 };
 
 struct cluster_action {
@@ -219,6 +213,7 @@ struct cluster {
 	struct member *self;
 	uint8_t standing;      /* enum peer_state that this node claims when nobody contradicts */
 	bool begun, refused, left;
+	bool has_floor;        /* all running members know that FEATURE_FLOOR is the minimum, so this node may serve */
 	struct peer_settings stricter; /* of the last CLUSTER_WEAKER */
 	struct cluster_counters counters;
 	double quantile_probe, quantile_suspect;
@@ -230,9 +225,10 @@ struct cluster {
 	uint64_t heard_ns;     /* last packet of any member; 0: none yet */
 	uint64_t former_ns;    /* last asked whether a former life of this node lives */
 	uint64_t too_old_ns;   /* the next CLUSTER_TOO_OLD is not before this */
+	uint64_t echo_ns;      /* when members are asked next for their minimum feature level */
 	uint64_t weaker_ns;    /* the same for CLUSTER_WEAKER */
 	uint64_t peers_digest; /* members.digest when the link was last told who can be reached */
-	uint64_t clients_learned; /* times that a known member got its `clients` or level; no action reports that */
+	uint64_t clients_learned; /* changes of levels or of a restored record; no action reports them */
 	uint64_t digest_from;  /* id where the next comparison of tables begins */
 	uint16_t hot_from;     /* position where passing on goes on */
 	uint16_t recent;       /* place of the member that was asked for last */
@@ -258,7 +254,6 @@ struct cluster_member_view {
 	uint8_t feature_level;
 	uint8_t replication; /* the factor that it is known to be configured with, or 0 */
 	bool self, watched; /* watched: this node judges its heartbeats */
-	bool able;          /* it says that it can keep copies */
 	bool witness;       /* it votes and owns nothing */
 	bool has_disk;      /* it runs with persistence */
 	bool was_stopped;   /* it is Suspected or Dead, and had said that it would stop */
@@ -337,10 +332,6 @@ uint8_t cluster_feature_level(const struct cluster *cluster);
  * level: should such an owner be older, it refuses what it does not know, like one that has just joined.
  */
 uint8_t cluster_known_feature_level(const struct cluster *cluster);
-/* Whether clients may store data that nodes below this level would misread. */
-bool cluster_may_store(const struct cluster *cluster, uint8_t level);
-/* This node has such data, so the level is the cluster's minimum from now on. */
-void cluster_require_level(struct cluster *cluster, uint8_t level);
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */
@@ -372,10 +363,6 @@ uint64_t cluster_lease_wait_ns(const struct cluster *cluster);
 uint64_t cluster_takeover_wait_ns(const struct cluster *cluster);
 /* Whether this node may answer only under a lease. */
 bool cluster_needs_lease(const struct cluster *cluster);
-/* The levels of the processes that the current table names, if it is replicated. */
-enum named_levels cluster_named_levels(const struct cluster *cluster);
-/* Whether this process can get leases. It must not enter an in-sync set before that is known. */
-enum lease_prospect cluster_lease_prospect(const struct cluster *cluster);
 
 /*
  * True: no lease is left that this member got under older tables, so that a new leader need not wait for it any longer. Known soon after a new table, and only of

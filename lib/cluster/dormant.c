@@ -41,8 +41,7 @@ dormant_name_disks(const struct authority *authority, const struct members *memb
 		any |= wanted->disks[i] != 0 && wanted->ring.members[i].state != RING_LEFT;
 		all &= wanted->disks[i] != 0 || !ring_state_owns(wanted->ring.members[i].state);
 	}
-	wanted->has_disks = current->has_disks ? any || authority->config.sync->dormant.any :
-	    any && all && sync_all_can(members, &wanted->ring, PEER_KNOWS_DISKS);
+	wanted->has_disks = current->has_disks ? any || authority->config.sync->dormant.any : any && all;
 	return wanted->has_disks != current->has_disks;
 }
 

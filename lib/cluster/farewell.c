@@ -2,7 +2,7 @@
  * farewell.c - a node that is asked to stop tells all members, so that they can tell its end from a failure.
  *
  * With disks they then wait longer before they move its slots (authority_awaits_ns), until the operator *dismisses* it.
- * The packets are not acknowledged, and older releases skip them. Any voter that does not wait proposes the move, so a
+ * The packets are not acknowledged. Any voter that does not wait proposes the move, so a
  * lost farewell costs a full resync at worst, and a dismissal needs to reach only one voter.
  */
 #include "cluster/cluster_state.h"

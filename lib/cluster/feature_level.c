@@ -1,7 +1,12 @@
-/* The cluster's feature level and its minimum (proto/peer/feature.h). */
+/*
+ * The cluster's feature level and its minimum (proto/peer/feature.h).
+ *
+ * This release cannot run beside nodes below FEATURE_FLOOR. Nodes of that level refuse some data, and take FLUSHDB for
+ * FLUSHALL, until the floor is the minimum. So in a cluster with a lower minimum, a node neither votes nor serves. It
+ * ends if it meets a node below the floor. Otherwise it raises the minimum, and serves when the others have echoed that.
+ */
+#include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"
-
-#include "base/check.h"
 
 #define TOO_OLD_PAUSE_NS (10 * NS_PER_SEC)
 
@@ -10,14 +15,10 @@ static uint8_t
 lowest_level(const struct cluster *c, uint8_t if_unknown)
 {
 	const struct ring_topology *ring = cluster_topology(c);
-	uint8_t level = c->self->record.feature_level;
+	uint8_t level = members_lowest_level(&c->members);
 
-	for (uint16_t i = 0; i < c->members.count; i++) {
-		const struct peer_record *record = &members_at(&c->members, i)->record;
-
-		if (record->state < PEER_DEAD && record->feature_level < level)
-			level = record->feature_level;
-	}
+	if (level > c->config.feature_level) /* this node has left */
+		level = c->config.feature_level;
 	for (uint16_t i = 0; i < ring->count; i++) {
 		const struct member *member = members_find(&c->members, ring->members[i].id);
 		uint8_t announced = member ? member->record.feature_level : if_unknown;
@@ -40,65 +41,163 @@ cluster_known_feature_level(const struct cluster *c)
 	return lowest_level(c, UINT8_MAX);
 }
 
-/* --- the minimum ------------------------------------------------------------------------------ */
+/* --- the floor -------------------------------------------------------------------------------- */
 
-bool
-cluster_may_store(const struct cluster *c, uint8_t level)
+/*
+ * Nodes below the floor would store a higher minimum for good, and then ignore each other. So this node must know all
+ * that its peers know of the members. The dead do not count, or an old record on a disk would block the start.
+ */
+static bool
+may_raise_to_floor(const struct cluster *c)
 {
-	const struct peer_levels *levels = &c->authority.levels;
+	const struct ring_topology *ring = cluster_topology(c);
 
-	return levels->minimum >= level || (levels->founder >= level && cluster_known_feature_level(c) >= level);
+	if (ring->epoch == 0) /* the founder sets the minimum */
+		return false;
+	if (MUTATED(&c->config, FLOOR_TOLD_EARLY))
+		return true;
+	if (c->now_ns < c->authority.start_ns + c->config.found_delay_ns ||
+	    !authority_sees_majority(&c->authority, &c->members))
+		return false;
+	for (uint16_t i = 0; i < c->members.count; i++) {
+		const struct member *member = members_at(&c->members, i);
+
+		if (member != c->self && member->watched && member_live(member) &&
+		    member->table_digest != c->members.digest)
+			return false;
+	}
+	return (MUTATED(&c->config, FLOOR_COUNTS_DEAD) ? cluster_feature_level(c) :
+	    members_lowest_level(&c->members)) >= FEATURE_FLOOR;
 }
 
-/* A node that acts as an earlier release knows neither level. */
+/* Later releases need not echo, because they never serve below the floor. */
+static bool
+owes_echo(const struct member *member)
+{
+	return member->record.state < PEER_DEAD && member->record.feature_level == FEATURE_FLOOR &&
+	    member->minimum_level < FEATURE_FLOOR;
+}
+
+/*
+ * A node that learns the minimum before it knows any member waits for nobody: every packet that tells of this process
+ * then has the minimum too.
+ */
+static void
+note_floor(struct cluster *c)
+{
+	if (c->has_floor || c->authority.levels.minimum < FEATURE_FLOOR)
+		return;
+	for (uint16_t i = 0; i < c->members.count; i++)
+		if (members_at(&c->members, i) != c->self && owes_echo(members_at(&c->members, i)))
+			return;
+	c->has_floor = true;
+	c->clients_learned++;
+}
+
+/* In a large cluster, most members send this node no heartbeats. */
+static void
+ask_for_echoes(struct cluster *c)
+{
+	if (c->now_ns < c->echo_ns)
+		return;
+	c->echo_ns = c->now_ns + c->config.heartbeat_ns;
+	for (uint16_t i = 0, asked = 0; i < c->members.count && asked < CLUSTER_PACKETS_MAX / 4; i++) {
+		const struct member *member = members_at(&c->members, i);
+
+		if (member != c->self && owes_echo(member)) {
+			join_send(c, &member->record.address, member->record.boot);
+			asked++;
+		}
+	}
+}
+
+/* An old packet proves nothing. A HELLO without the sender's boot gets a fresh answer, and changes nothing there. */
+static void
+meet_below_floor(struct arrival *arrival, const struct peer_section *first)
+{
+	struct cluster *c = arrival->c;
+	struct reader in = reader_of(first->body.data, first->body.len);
+	const struct member *member = members_find(&c->members, arrival->header.sender);
+	struct peer_record record;
+
+	if (!arrival->for_us) {
+		join_send(c, &arrival->from, 0);
+		return;
+	}
+	if (!member && first->type == PEER_HELLO && peer_record_parse(&in, &record) &&
+	    ring_member_id(record.id, record.id_len) == arrival->header.sender)
+		member = members_add(&c->members, &record, c->now_ns); /* for its name */
+	if (!member)
+		return;
+	c->refused = true;
+	news_conflict(c, CLUSTER_BELOW_FLOOR, member, &arrival->from);
+}
+
+/* --- the minimum ------------------------------------------------------------------------------ */
+
 void
 levels_adopt(struct cluster *c, const struct peer_levels *told)
 {
 	struct peer_levels *levels = &c->authority.levels;
 
-	if (levels->own == FEATURE_NONE || (told->minimum <= levels->minimum && told->founder <= levels->founder))
+	if (told->minimum <= levels->minimum && told->founder <= levels->founder)
 		return;
 	levels->minimum = told->minimum > levels->minimum ? told->minimum : levels->minimum;
 	levels->founder = told->founder > levels->founder ? told->founder : levels->founder;
 	c->authority.changes += c->config.disk != 0;
 	c->clients_learned++;
+	note_floor(c);
 }
 
-void
-cluster_require_level(struct cluster *c, uint8_t level)
-{
-	levels_adopt(c, &(struct peer_levels){ .minimum = level });
-}
-
-/* So the setting may come with the upgrade: it does not cut off the nodes that still wait for theirs. */
-void
-levels_tick(struct cluster *c)
+/*
+ * The setting waits for the last member, so it cuts off no node that waits for its upgrade. A cluster of one waits too,
+ * because it may be a restarted node that its cluster has not found yet.
+ */
+static bool
+may_raise_to_setting(const struct cluster *c)
 {
 	const uint8_t wanted = c->config.min_feature_level;
 
-	CHECK(wanted == FEATURE_NONE || wanted >= FEATURE_DATABASES);
-	if (wanted > c->authority.levels.minimum && cluster_topology(c)->epoch != 0 &&
-	    cluster_feature_level(c) >= wanted)
-		cluster_require_level(c, wanted);
+	return wanted > c->authority.levels.minimum && wanted <= c->authority.levels.own &&
+	    cluster_topology(c)->count > 1 && cluster_feature_level(c) >= wanted;
 }
 
-/* The sender gets no answer, because older releases would report any refusal as a duplicate node id. */
+void
+levels_tick(struct cluster *c)
+{
+	if (c->has_floor) {
+		if (may_raise_to_setting(c))
+			levels_adopt(c, &(struct peer_levels){ .minimum = c->config.min_feature_level });
+		return;
+	}
+	if (c->authority.levels.minimum < FEATURE_FLOOR && may_raise_to_floor(c))
+		levels_adopt(c, &(struct peer_levels){ .minimum = FEATURE_FLOOR });
+	note_floor(c);
+	if (!c->has_floor && c->authority.levels.minimum >= FEATURE_FLOOR)
+		ask_for_echoes(c);
+}
+
+/* The sender gets no answer, because it would report any refusal as a duplicate node id. */
 bool
 levels_admit(struct arrival *arrival, struct reader in)
 {
 	struct cluster *c = arrival->c;
-	struct peer_section first;
+	const struct peer_levels *levels = &c->authority.levels;
+	const uint8_t least = authority_is_below_floor(&c->authority) ? (uint8_t)FEATURE_FLOOR : levels->minimum;
+	struct peer_section first = {};
 	struct cluster_action *news;
 
 	if (peer_section_next(&in, &first) && first.type == PEER_LINK) /* such a header has no levels */
-		return !arrival->member || arrival->member->record.feature_level >= c->authority.levels.minimum;
-	if (arrival->header.levels.own >= c->authority.levels.minimum)
+		return !arrival->member || arrival->member->record.feature_level >= least;
+	if (arrival->header.levels.own >= least)
 		return true;
 	/* A full packet has no room for the whole level. */
 	if (arrival->header.levels.own == PEER_HEADER_LEVEL_MAX && arrival->member &&
-	    arrival->member->record.feature_level >= c->authority.levels.minimum)
+	    arrival->member->record.feature_level >= least)
 		return true;
-	if (c->now_ns >= c->too_old_ns && (news = action_add(c, CLUSTER_NEWS)) != NULL) {
+	if (least > levels->minimum) {
+		meet_below_floor(arrival, &first);
+	} else if (c->now_ns >= c->too_old_ns && (news = action_add(c, CLUSTER_NEWS)) != NULL) {
 		news->news = CLUSTER_TOO_OLD;
 		news->id = arrival->header.sender;
 		news->to = arrival->from;

@@ -233,41 +233,6 @@ death_doubtful(const struct cluster *c, const struct member *member)
 	    (member->record.state == PEER_SUSPECTED && c->now_ns < member->since_ns + patience_ns(c));
 }
 
-/*
- * Nodes of older releases pass records on without `clients` or the fields after it. These are constant for one
- * boot, so any record of that boot may supply them, even an outdated one.
- */
-static void
-clients_merge(struct cluster *c, struct member *member, struct peer_record *record)
-{
-	if (record->boot != member->record.boot)
-		return;
-	if (!record->clients.known) {
-		record->disk = member->record.disk;
-	} else if (!member->record.clients.known) {
-		member->record.clients = record->clients;
-		member->record.disk = record->disk;
-		c->clients_learned++;
-	}
-	if (record->feature_level > member->record.feature_level) {
-		member->record.feature_level = record->feature_level;
-		member->record.lease_us = record->lease_us;
-		c->clients_learned++;
-	}
-	if (record->clients.resp_tls_port != 0 && member->record.clients.resp_tls_port == 0) {
-		member->record.clients = record->clients;
-		c->clients_learned++;
-	}
-	if (record->abilities & ~member->record.abilities & PEER_HAS_ALL_ABILITIES) {
-		member->record.abilities = record->abilities;
-		c->clients_learned++;
-	}
-	record->abilities |= member->record.abilities & ~PEER_FIRST_ABILITIES;
-	record->clients = member->record.clients;
-	record->feature_level = member->record.feature_level;
-	record->lease_us = member->record.lease_us;
-}
-
 void
 gossip_learn(struct arrival *arrival, const struct peer_record *record)
 {
@@ -285,9 +250,6 @@ gossip_learn(struct arrival *arrival, const struct peer_record *record)
 		learn_unknown(c, record, arrival->member);
 		return;
 	}
-	if (taken.abilities == 0 && arrival->header.sender != id)
-		taken.abilities = member->record.abilities & PEER_FIRST_ABILITIES; /* release 0d21145 drops them */
-	clients_merge(c, member, &taken);
 	newer = member_compare(record, &member->record);
 	if (MUTATED(&c->config, RANK_REVERSED) && record->incarnation == member->record.incarnation &&
 	    record->boot == member->record.boot)
@@ -479,40 +441,6 @@ partner(struct cluster *c)
 	return differing ? differing : any;
 }
 
-/* Asks a member that seems to be of an earlier release for its own record: others may have dropped its end. */
-static void
-abilities_ask(struct cluster *c)
-{
-	struct member *asked = NULL;
-	struct draft draft;
-	uint32_t count = 0;
-	uint8_t expected = c->authority.config.knows_runs ? PEER_KNOWS_RUNS : UINT8_MAX;
-
-	for (uint16_t i = 0; i < c->members.count; i++) {
-		struct member *member = members_at(&c->members, i);
-		bool incomplete = (c->config.copies && !(member->record.abilities & expected)) ||
-		    member->record.feature_level < c->config.feature_level ||
-		    (c->self->record.abilities & ~member->record.abilities & PEER_HAS_ALL_ABILITIES) ||
-		    (c->config.clients.known && !member->record.clients.known) ||
-		    (c->config.clients.resp_tls_port != 0 && member->record.clients.resp_tls_port == 0 &&
-		    !member_is_witness(member));
-
-		if ((member->record.state == PEER_ALIVE || member->record.state == PEER_LEAVING) && incomplete &&
-		    prng_below(&c->prng, ++count) == 0)
-			asked = member;
-	}
-	if (!asked)
-		return;
-	draft_open_member(&draft, c, asked);
-	if (draft.packet) {
-		uint8_t *section = peer_section_begin(&draft.out, PEER_WANT, 0);
-
-		writer_le64(&draft.out, asked->id);
-		peer_section_end(&draft.out, section);
-	}
-	draft_send(&draft);
-}
-
 void
 gossip_tick(struct cluster *c)
 {
@@ -524,7 +452,6 @@ gossip_tick(struct cluster *c)
 	c->gossip_next_ns = c->now_ns + c->config.gossip_ns - prng_below(&c->prng, c->config.gossip_ns / 8);
 	if (c->standing == PEER_JOINING)
 		return;
-	abilities_ask(c);
 	member = partner(c);
 	if (!member || (member->table_digest == c->members.digest && member->watching))
 		return; /* heartbeats tell it the same */

@@ -10,8 +10,8 @@
  *      disk that has gone beyond that epoch does not belong to it (recovery.h).
  *   3. Every packet but those of the link names the sender's history. Nodes that are not related exchange only
  *      greetings (dispute.h).
- * Earlier releases name no history, so the digests of tables leave it out, and their packets always pass. A cluster
- *   that they have founded has HISTORY_UNNAMED. That is related to a named history only if such a node has shared it.
+ * Release 0.1.0 named no history, so the digests of tables leave it out. A cluster
+ *   that it has founded has HISTORY_UNNAMED. That is related to a named history only if such a node has shared it.
  * Threads: none. Memory: the authority's. Pure.
  */
 #ifndef CLUSTER_HISTORY_H

@@ -288,8 +288,6 @@ lease_section(struct arrival *arrival, const struct peer_section *section)
 	}
 	if (position == RING_NOBODY)
 		return; /* one node lacks the newest table */
-	if (table->copied && lease.lease_us != c->config.lease_ns / NS_PER_US && !c->lease.times.may_differ)
-		return;
 	if (section->flags & PEER_REPLY_WANTED) {
 		note_seen(c, position);
 		grant_lease(arrival, lease);

@@ -34,8 +34,7 @@
  *   to 20 % fast or slow: a slow A stretches 100 ms to 125 ms, and a fast B shortens 160 ms to 133 ms. A clock that
  *   stands still, as in some paused virtual machines, breaks the guarantee.
  *
- * Lease times: each process announces its own in its record, so they may differ (lease_times.c). A node of an older
- *   release waits only for its own. While there is one, voters therefore grant only leases of their own length.
+ * Lease times: each process announces its own in its record, so they may differ (lease_times.c).
  * Shorter wait: a dead leader has usually requested nothing for a while. So for one second after a new table, each
  *   grant lists the members for which all of this voter's grants have run out. If a majority lists A,
  *   all of A's leases have expired, and B need not wait (cluster_lease_has_expired, lease_expiry.c).
@@ -64,21 +63,11 @@
 
 enum { LEASE_ROUNDS = 4 /* of requests in the length of a lease */, LEASE_ASKED_MAX = 32 };
 
-enum lease_prospect {
-	LEASE_POSSIBLE, /* or not needed */
-	LEASE_UNTRIED,  /* lease times must be equal, and this process has had no lease since */
-	LEASE_REFUSED,  /* the same, although it has asked for long enough */
-};
-
 struct lease_times {
 	uint64_t named_ns, changed_ns; /* the longest of the processes that the table names, and when that changed */
 	uint64_t longest_ns;           /* the same, but it falls only when the leases of former tables have expired */
-	uint64_t lenient_ns;           /* a lease that ends later was granted while lease times had to be equal */
-	uint64_t asking_ns;            /* since when this process asks a majority in vain for such a lease, or 0 */
 	uint64_t long_end_ns;          /* by then the leases of the last table without replication have expired */
-	enum named_levels levels;
 	bool has_unknown;              /* the table names a process whose record this node never had */
-	bool may_differ;               /* all members have FEATURE_DELEGATION */
 };
 
 /* One request to every voter. */

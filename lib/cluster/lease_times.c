@@ -1,8 +1,6 @@
 /* Members may have different lease times. This finds the one that a new leader must wait for (lease.h, rule 3). */
 #include "cluster/cluster_state.h"
 
-#define REFUSED_NS NS_PER_SEC /* at least eight requests */
-
 uint64_t
 lease_outlast_ns(const struct cluster *c, uint64_t lease_ns)
 {
@@ -28,7 +26,6 @@ note_named(struct member *member, uint64_t boot)
 		return false;
 	member->named_boot = boot;
 	member->named_lease_us = member->record.lease_us;
-	member->named_level = member->record.feature_level;
 	return is_new;
 }
 
@@ -54,36 +51,6 @@ find_longest_named(struct cluster *c, bool *has_unknown)
 	return longest_us * NS_PER_US;
 }
 
-/* Call after find_longest_named(). The gossiped level would not do, because it is that of a member's latest process. */
-static enum named_levels
-find_named_levels(const struct cluster *c)
-{
-	const struct authority_table *table = &c->authority.committed;
-	enum named_levels levels = NAMED_CURRENT;
-
-	for (uint16_t i = 0; i < table->ring.count; i++) {
-		const struct member *member = members_find(&c->members, table->ring.members[i].id);
-
-		if (table->ring.members[i].state == RING_LEFT)
-			continue;
-		if (!member || member->named_boot != table->boots[i])
-			levels = NAMED_UNKNOWN;
-		else if (member->named_level < FEATURE_RELEASE_0_4)
-			return NAMED_OLDER;
-	}
-	return c->config.feature_level < FEATURE_RELEASE_0_4 ? NAMED_OLDER : levels;
-}
-
-/* A lease proves nothing if it was granted before the voters can have heard of an older member. */
-static bool
-is_untried(const struct cluster *c)
-{
-	const struct lease *lease = &c->lease;
-
-	return !lease->times.may_differ && c->authority.committed.copied && lease->until_ns <= c->now_ns &&
-	    lease->until_ns <= lease->times.lenient_ns;
-}
-
 void
 lease_times_update(struct cluster *c)
 {
@@ -95,16 +62,8 @@ lease_times_update(struct cluster *c)
 	if (named_ns != times->named_ns)
 		times->changed_ns = c->now_ns;
 	times->named_ns = named_ns;
-	times->levels = find_named_levels(c);
 	if (named_ns > times->longest_ns || c->now_ns >= times->changed_ns + lease_outlast_ns(c, times->longest_ns))
 		times->longest_ns = named_ns;
-	times->may_differ = cluster_feature_level(c) >= FEATURE_DELEGATION;
-	if (times->may_differ)
-		times->lenient_ns = c->now_ns + c->config.suspicion_max_ns + c->config.lease_ns;
-	if (!is_untried(c) || !cluster_is_named(c) || !cluster_hears_majority(c))
-		times->asking_ns = 0;
-	else if (times->asking_ns == 0)
-		times->asking_ns = c->now_ns;
 }
 
 uint64_t
@@ -132,20 +91,4 @@ cluster_takeover_wait_ns(const struct cluster *c)
 	if (authority->has_founded || authority->committed.ring.epoch == 1 || authority->committed.ring.count <= 2)
 		return 0;
 	return lease_outlast_ns(c, lease_length_ns(c));
-}
-
-enum named_levels
-cluster_named_levels(const struct cluster *c)
-{
-	return c->lease.times.levels;
-}
-
-enum lease_prospect
-cluster_lease_prospect(const struct cluster *c)
-{
-	const uint64_t asking_ns = c->lease.times.asking_ns;
-
-	if (!is_untried(c))
-		return LEASE_POSSIBLE;
-	return asking_ns != 0 && c->now_ns >= asking_ns + REFUSED_NS ? LEASE_REFUSED : LEASE_UNTRIED;
 }

@@ -195,3 +195,17 @@ members_check(const struct members *members)
 	}
 	CHECK(digest == members->digest && hot_count == members->hot_count);
 }
+
+uint8_t
+members_lowest_level(const struct members *members)
+{
+	uint8_t level = UINT8_MAX;
+
+	for (uint16_t i = 0; i < members->count; i++) {
+		const struct peer_record *record = &members_at(members, i)->record;
+
+		if (record->state < PEER_DEAD && record->feature_level < level)
+			level = record->feature_level;
+	}
+	return level;
+}

@@ -35,7 +35,6 @@ struct member {
 	uint64_t leased_ns;    /* by then all leases that this node has granted it have expired */
 	uint64_t named_boot;   /* its last process that a table named and whose record this node had; 0: none */
 	uint32_t named_lease_us; /* from that record, */
-	uint8_t named_level;     /* and its feature level */
 	uint64_t table_digest; /* what it last said it believes */
 	uint64_t epoch;        /* of its table, as of its last packet that was not data */
 	uint64_t interval_ns;  /* of its heartbeats */
@@ -51,6 +50,7 @@ struct member {
 	uint32_t memory_mib;   /* as in its last heartbeat */
 	struct peer_settings settings; /* likewise */
 	uint8_t history_flags; /* enum peer_history_flag, as in that packet */
+	uint8_t minimum_level; /* likewise the cluster's minimum feature level */
 	uint8_t accuser_count;
 	uint8_t hot;           /* how often its record is still to be passed on */
 	bool used;
@@ -78,7 +78,7 @@ member_was_stopped(const struct member *member)
 	    member->farewell_boot == member->record.boot;
 }
 
-/* It votes, and owns nothing. To nodes of older releases it looks like one that was drained. */
+/* It votes, and owns nothing. */
 static inline bool
 member_is_witness(const struct member *member)
 {
@@ -108,6 +108,9 @@ int member_compare(const struct peer_record *a, const struct peer_record *b);
 
 /* A member by id, or NULL. */
 struct member *members_find(const struct members *members, uint64_t id);
+
+/* The lowest feature level of the members that run. */
+uint8_t members_lowest_level(const struct members *members);
 
 /* Position in the order of the first member whose id is at least `id`; count when there is none. */
 uint16_t members_position(const struct members *members, uint64_t id);

@@ -84,18 +84,6 @@ sync_restored(const struct authority_table *from, const struct authority_table *
 	return count;
 }
 
-bool
-sync_all_can(const struct members *members, const struct ring_topology *ring, uint32_t ability)
-{
-	for (uint16_t i = 0; i < ring->count; i++) {
-		const struct member *member = members_find(members, ring->members[i].id);
-
-		if (ring->members[i].state != RING_LEFT && !(member && member->record.abilities & ability))
-			return false;
-	}
-	return true;
-}
-
 /* --- the current table ------------------------------------------------------------------------- */
 
 /* Notes which members are in some in-sync set, which of them another replica could replace, and which are missed. */
@@ -154,7 +142,7 @@ sync_owner_count(const struct ring_topology *ring)
 	return owners;
 }
 
-/* Whether the drained members of a topology stand in for a witness. An earlier release would want another table. */
+/* Whether the drained members of a topology stand in for a witness. Release 0.4.0 would want another table. */
 static bool
 do_drained_vote(const struct members *members, const struct ring_topology *ring)
 {
@@ -192,11 +180,7 @@ sync_can_replicate(const struct authority *authority, const struct members *memb
 
 	for (uint16_t i = 0; i < ring->count; i++) {
 		witness |= sync_is_witness(authority, members, ring, i);
-		if (!ring_state_owns(ring->members[i].state))
-			continue;
-		owners++;
-		if (!authority_is_able(authority, members_find(members, ring->members[i].id)))
-			return false;
+		owners += ring_state_owns(ring->members[i].state);
 	}
 	return owners >= 2 && owners + witness >= SYNC_OWNERS_MIN;
 }

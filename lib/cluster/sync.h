@@ -126,12 +126,10 @@ uint32_t sync_owner_count(const struct ring_topology *ring);
 bool sync_is_witness(const struct authority *authority, const struct members *members, const struct ring_topology *ring,
     uint16_t position);
 
-/* Whether the next topology has enough voters for replication, and all its owners support it. */
+/* Whether the next topology has enough voters for replication. */
 bool sync_can_replicate(const struct authority *authority, const struct members *members,
     const struct ring_topology *ring);
 
-/* Whether all members of a topology that have not left are known to have an ability (enum peer_ability). */
-bool sync_all_can(const struct members *members, const struct ring_topology *ring, uint32_t ability);
 
 /* sync_slot.c: sets sync->next_in_sync, sync->next_eligible and sync->returning for one slot. */
 void sync_slot_decide(const struct authority *authority, uint16_t slot);

@@ -137,34 +137,6 @@ first_owners_suffice(const struct sync *sync)
 	return true;
 }
 
-/*
- * Whether a member is known to lack an ability. A proposer that has just restarted may not have heard of every member
- * yet, and no slot may lose its data because of that.
- */
-static bool
-any_lacks(const struct members *members, const struct ring_topology *ring, uint32_t ability)
-{
-	for (uint16_t i = 0; i < ring->count; i++) {
-		const struct member *member = members_find(members, ring->members[i].id);
-
-		if (ring->members[i].state != RING_LEFT && member && !(member->record.abilities & ability))
-			return true;
-	}
-	return false;
-}
-
-/*
- * Whether a table that needs no copies must replicate nevertheless, until the future single owners have their data.
- * With a member that cannot replicate, slots move without their data.
- */
-static bool
-must_move_data(const struct sync *sync, const struct members *members, const struct ring_topology *ring)
-{
-	if (sync->moves && any_lacks(members, ring, PEER_KEEPS_COPIES | PEER_WITNESS))
-		return false;
-	return !first_owners_suffice(sync);
-}
-
 /* --- voters --------------------------------------------------------------------------------------- */
 
 /*
@@ -319,10 +291,9 @@ sync_build_table(const struct authority *authority, const struct members *member
 	positions_map(authority, wanted);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
 	/* With two copies, writes continue on one of them by default. Freezing slots would only delay that. */
-	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL) &&
-	    !any_lacks(members, &wanted->ring, PEER_KNOWS_ELIGIBLE);
+	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL);
 	if (!wanted->copied && !MUTATED(&authority->config, COPIES_END_EARLY))
-		wanted->copied = must_move_data(sync, members, &wanted->ring);
+		wanted->copied = !first_owners_suffice(sync); /* until the future single owners have their data */
 	if (wanted->copied) {
 		for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 			set_in_sync_set(authority, slot, wanted);

@@ -420,7 +420,7 @@ needs_pages(const struct collection *collection)
 {
 	if (collection->paged ||
 	    collection_size(collection->type, collection->count, collection->flat_len) > COLLECTION_SIZE_MAX)
-		return collection->paged || collection->is_temporary || collection->space->source->may_store;
+		return true;
 	return !collection->is_temporary && paged_is_due(collection->space->source, collection->type,
 	    collection->count, collection->flat_len, collection->written_len, collection->value.len);
 }
@@ -483,18 +483,6 @@ len_of(const struct collection *collection, struct view member)
 	return paged_element_len(collection->type, &(struct paged_element){ .element.member = member });
 }
 
-static bool
-has_room(const struct collection *collection, struct view member)
-{
-	struct workspace *space = collection->space;
-
-	if (!collection->paged && !collection->is_temporary && !space->source->may_store &&
-	    collection_size(collection->type, collection->count + 1,
-	    collection->flat_len + len_of(collection, member)) > COLLECTION_SIZE_MAX)
-		workspace_fail(space, FAULT_TOO_LONG);
-	return space->fault == FAULT_NONE;
-}
-
 /* Unlike ==, this tells -0 from 0. */
 static bool
 is_same_score(double a, double b)
@@ -516,8 +504,6 @@ collection_put(struct collection *collection, struct view member, double score)
 	    (state.is_present && is_same_score(state.element.score, score)))
 		return false;
 	is_new = !state.is_present;
-	if (is_new && !has_room(collection, member))
-		return false;
 	state.element.score = score;
 	state.is_present = true;
 	if (!note_edit(collection, &state) || !is_new)
@@ -727,7 +713,7 @@ collection_insert(struct collection *list, uint32_t rank, struct view member)
 	const struct edit state = { .element = { member, .score = 1 }, .old_rank = PACKED_NO_RANK, .before = rank,
 		.is_present = true };
 
-	if (!has_room(list, member) || !append_edit(list, state))
+	if (!append_edit(list, state))
 		return;
 	CHECK(rank <= list->applied_count && !type_has(list->type, TRAIT_MEMBERS));
 	list->count++;
@@ -753,7 +739,7 @@ collection_add(struct collection *collection, struct element element)
 		.element = { element.member, .score = collection->packed.has_scores ? element.score : 1 } };
 
 	CHECK(collection->applied_count == 0 && !collection->edits && !type_has(collection->type, TRAIT_VALUES));
-	if (!has_room(collection, element.member) || !append_edit(collection, state))
+	if (!append_edit(collection, state))
 		return;
 	collection->count++;
 	collection->flat_len += len_of(collection, element.member);

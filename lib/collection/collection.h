@@ -9,7 +9,7 @@
  *   A list has no find and no rank. Its elements are inserted and removed at ranks, which are those of the last merge.
  *   A field's value or a list's element that is read may lack its bytes. element_bytes() (overflow.h) loads them.
  * Threads: one worker. Memory: the workspace (workspace.h). The value and all members are borrowed for the command.
- * Bounds: those of paged.h. Where no pages may be stored, a put beyond COLLECTION_SIZE_MAX is FAULT_TOO_LONG.
+ * Bounds: those of paged.h.
  */
 #ifndef COLLECTION_COLLECTION_H
 #define COLLECTION_COLLECTION_H

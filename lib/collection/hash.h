@@ -2,7 +2,7 @@
  * hash.h - how a small Redis hash is stored in an item's value, and how its fields are found.
  *
  * Purpose: a hash is an ordinary item with its own client flags. So code that knows nothing about hashes
- *   replicates, forwards, evicts and exports it, even on nodes of older releases.
+ *   replicates, forwards, evicts and exports it.
  *   Rejected: a bit in the item's header. It would have to be added to every format between nodes, to the native
  *   protocol and to export files.
  * Format: alternating names and values, in the order in which the fields were added. Each is a RESP bulk string:

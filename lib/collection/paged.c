@@ -31,7 +31,7 @@ bool
 paged_is_due(const struct page_source *source, enum value_type type, uint32_t count, uint64_t len, uint64_t written,
     uint64_t old_len)
 {
-	if (!source->may_store || len <= paged_len_min(source) || len < old_len || count == 0)
+	if (len <= paged_len_min(source) || len < old_len || count == 0)
 		return false;
 	if (source->stays_flat || (count == 1 && len > PAGED_ELEMENT_MAX / 2))
 		return len > VALUE_LEN_MAX;

@@ -14,7 +14,7 @@ paged_admits(enum value_type type, const struct paged_element *element)
 bool
 paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element)
 {
-	if (!source->may_overflow || !type_has(type, TRAIT_OVERFLOWS))
+	if (!type_has(type, TRAIT_OVERFLOWS))
 		return false;
 	if (paged_element_len(type, element) > PAGED_ELEMENT_MAX)
 		return true;

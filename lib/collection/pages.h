@@ -54,8 +54,6 @@ struct page_source {
 	uint64_t room;      /* bytes still allowed for smaller copies that replace large collections */
 	uint32_t removable_pages; /* about how many pages one step may change */
 	uint32_t page_size; /* a page with several entries is split when it exceeds this size */
-	bool may_store;     /* false: no further collection may be converted to pages */
-	bool may_overflow;  /* false: no further element may get overflow pages */
 	bool stays_flat;    /* convert a collection to pages only if it no longer fits into a flat value */
 	bool has_created;   /* a collection has been converted to pages */
 };

@@ -139,17 +139,6 @@ first_unit(const struct ask *ask, uint64_t ops)
 	return size_of(ask, step) <= BODY_MAX ? step : group;
 }
 
-static uint64_t
-find_ordered(const struct ask *ask, uint64_t ops)
-{
-	uint64_t ordered = 0;
-
-	for (; ops != 0; ops &= ops - 1)
-		if (ask->requests[__builtin_ctzll(ops)].flags & REQUEST_AFTER)
-			ordered |= ops & -ops;
-	return ordered;
-}
-
 /*
  * As many as a message holds. Messages may overtake each other on the link, so the next one is asked for when this one
  * has been answered.
@@ -160,10 +149,6 @@ forward_ask_member(struct forward *forward, struct forward_job *job, uint64_t me
 	uint64_t batch = 0, size = 0, left = ops;
 	struct forward_call *call;
 
-	if (forward->ring->feature_level < FEATURE_RELEASE_0_4) { /* an older node would ignore their predecessors */
-		left &= ~find_ordered(job->ask, ops);
-		forward_fail(job, ops & ~left, OP_STATUS_BUSY_PREDECESSOR);
-	}
 	while (left != 0) {
 		uint64_t group = first_unit(job->ask, left);
 		uint64_t more = size_of(job->ask, group);

@@ -18,7 +18,6 @@
  *                                     <-   CALL_BATCH_ANSWER with 4 values
  *
  *   A node with only one job allows the first message in advance (CALL_EAGER), which saves the first round trip.
- *   Owners of older releases ignore the flags and send everything at once.
  * Memory: a pass is answered as a whole, so its values stay in the core's blocks until the last one has arrived. If
  *   all jobs pulled in turns, they could fill the blocks before any of them is complete. So above a quarter of the
  *   blocks only one job, the favoured one, continues to pull, and so do jobs that lack only one message.

@@ -17,7 +17,6 @@ forward_slot_take(struct forward *forward, uint64_t from, const struct call_reco
 	if (!mail)
 		return NULL;
 	mail->forwarded = true;
-	mail->inner = record->flags & CALL_INNER;
 	mail->service = record->kind == CALL_BATCH ? SERVICE_ASK : SERVICE_NATIVE;
 	if (record->kind != CALL_BATCH) {
 		mail->payload_len = (uint16_t)record->body.len;

@@ -3,7 +3,7 @@
  *
  * Only a node whose own limit differs from the standard one asks. Its first probe is short, and the reply has the
  * peer's limit. If both allow longer packets, the next probe is padded to the smaller limit, and only the reply to that
- * probe makes segments longer. So older releases, which do not reply, and switches without jumbo frames never get a
+ * probe makes segments longer. So switches without jumbo frames never get a
  * segment that they would drop.
  */
 #include "link/state.h"

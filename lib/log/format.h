@@ -16,7 +16,6 @@
 #include "ring/slot.h"
 #include "store/flush.h"
 
-#define LOG_PATCHES_NAME "patches" /* exists if a single node may log patches without being told to */
 #define LOG_FITTED_NAME "fitted" /* exists if the data fits the default budget that leaves room for peaks */
 #define LOG_MANIFEST_NAME "manifest"
 #define LOG_SEGMENT_SUFFIX ".log"

@@ -228,7 +228,6 @@ bool
 recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 {
 	const struct journal *journal = recorder->config.state->journal;
-	const bool takes_patches = !journal || recorder->config.state->takes_patches; /* else the store decides */
 	struct recorder_shard *shard = &recorder->shards[worker];
 
 	for (; shard->logged.write < upto; shard->logged.write++) {
@@ -240,7 +239,7 @@ recorder_log_writes(struct recorder *recorder, uint32_t worker, uint64_t upto)
 		recorder->flushed |= write.kind == CHANGE_FLUSH_SLOTS;
 		if (write.kind != CHANGE_SET && write.kind != CHANGE_DELETE && write.kind != CHANGE_FLUSH_LATER)
 			continue;
-		change = staged_change_of(&write, takes_patches);
+		change = staged_change_of(&write, true);
 		recorder_mark_patch(recorder, worker, &change);
 		if (!recorder_put_change(recorder, &change))
 			return false;

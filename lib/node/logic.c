@@ -88,6 +88,7 @@ dispatch_action(struct node_logic *logic, const struct cluster_action *action)
 	logic->table_dirty |= action->kind == CLUSTER_NEWS || action->kind == CLUSTER_TOPOLOGY;
 	if (action->kind == CLUSTER_NEWS)
 		logic->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT ||
+		    action->news == CLUSTER_BELOW_FLOOR ||
 		    (action->news == CLUSTER_WEAKER && logic->config.cluster->refused);
 	if (!tracking_on_action(logic, action) && !broadcasting_on_action(logic, action) &&
 	    !disks_on_action(logic, action) && !replication_on_action(logic, action))

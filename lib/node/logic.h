@@ -170,7 +170,6 @@ struct node_logic { // NOLINT(clang-analyzer-optin.performance.Padding): one per
 	/* the round */
 	uint8_t step;                    /* the next one (round.c) */
 	uint8_t ticks;                   /* of the cluster in this round */
-	uint8_t lease_prospect;          /* enum lease_prospect */
 	bool table_dirty;                /* something has happened that may change the table */
 	uint32_t outgoing_homes;         /* bit i: outgoing[i] is not empty */
 	struct mail_line outgoing[MAIL_HOMES];

@@ -19,7 +19,7 @@ _Static_assert((int)REPL_CLAIM_RESYNCED == CLUSTER_RESYNCED && (int)REPL_CLAIM_S
     (int)REPL_CLAIM_NO_DATA == CLUSTER_NO_DATA && (int)REPL_CLAIM_UNFREEZE == CLUSTER_UNFREEZE,
     "lib/replication and lib/cluster number claims alike");
 
-/* Reports the state of this leader's replicas, again in each epoch, and that the node stops or gets no lease. */
+/* Reports the state of this leader's replicas, again in each epoch, and that the node stops. */
 static ON_CORE void
 report_claims(struct node_logic *logic, struct node_action *action)
 {
@@ -37,8 +37,7 @@ report_claims(struct node_logic *logic, struct node_action *action)
 		if (claims[i].kind == REPL_CLAIM_SILENT)
 			*action = (struct node_action){ .kind = NODE_SILENT, .member = claims[i].id };
 	}
-	if (logic->lease_prospect == LEASE_REFUSED ||
-	    (logic->replication.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE))
+	if (logic->replication.halts && atomic_load_explicit(&logic->halt, memory_order_relaxed) != HALT_DONE)
 		reports[count++] = (struct cluster_report){ .id = cluster->self->id, .claim = CLUSTER_SILENT,
 			.epoch = cluster_topology(cluster)->epoch };
 	cluster_report(cluster, logic->now, reports, count);
@@ -65,16 +64,6 @@ note_expired_leases(struct node_logic *logic)
 			replication_on_lease_expired(&logic->replication, id);
 			leaver = 0; /* the list has changed */
 		}
-}
-
-static ON_CORE void
-note_lease_prospect(struct node_logic *logic)
-{
-	const enum lease_prospect prospect = cluster_lease_prospect(logic->config.cluster);
-
-	logic->replication.reports_due |= prospect != logic->lease_prospect;
-	logic->replication.cannot_lead = prospect != LEASE_POSSIBLE;
-	logic->lease_prospect = prospect;
 }
 
 /* A replica whose link is busy is not silent. */
@@ -133,10 +122,7 @@ replication_step(struct node_logic *logic, struct node_action *action)
 
 	if (!repl->ring)
 		return;
-	if (node_logic_is_current(logic))
-		replication_on_levels(repl, cluster_named_levels(logic->config.cluster));
 	note_expired_leases(logic);
-	note_lease_prospect(logic);
 	note_busy_links(logic);
 	replication_tick(repl, logic->now);
 	while (replication_post(repl, logic->now, &post)) {

@@ -28,22 +28,6 @@ enum step {
 	STEP_END,
 };
 
-/* A replica logs what it receives, and earlier releases refuse a log with patches. So a log needs the minimum level. */
-static void
-allow_patches(struct node_logic *logic)
-{
-	struct cluster *cluster = logic->config.cluster;
-	struct persistence_state *log = logic->config.persistence;
-
-	if (log && store_has_patches(logic->config.store) && cluster_may_store(cluster, FEATURE_RELEASE_0_3))
-		cluster_require_level(cluster, FEATURE_RELEASE_0_3);
-	if ((log ? cluster->authority.levels.minimum : cluster->config.feature_level) < FEATURE_RELEASE_0_3)
-		return;
-	logic->replication.takes_patches = true;
-	if (log)
-		log->takes_patches = true;
-}
-
 void
 node_logic_begin(struct node_logic *logic, struct now now)
 {
@@ -51,16 +35,6 @@ node_logic_begin(struct node_logic *logic, struct now now)
 	logic->step = STEP_PACKETS;
 	logic->ticks = 0;
 	logic->busy = false;
-	if (store_uses_databases(logic->config.store)) /* before any packet, since a log may have brought them */
-		cluster_require_level(logic->config.cluster, FEATURE_DATABASES);
-	if (store_uses_pages(logic->config.store))
-		cluster_require_level(logic->config.cluster, FEATURE_PAGES);
-	if (store_uses_streams(logic->config.store))
-		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_3);
-	if (store_uses_level_10(logic->config.store))
-		cluster_require_level(logic->config.cluster, FEATURE_RELEASE_0_4);
-	if (!logic->replication.takes_patches)
-		allow_patches(logic);
 }
 
 /* The cluster's time starts with its first step. Packets sent before the network is up would be lost. */

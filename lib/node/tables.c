@@ -86,10 +86,6 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	}
 	ring->epoch = (uint32_t)topology->epoch;
 	ring->snapshot.feature_level = cluster_known_feature_level(cluster);
-	ring->snapshot.has_databases = cluster_may_store(cluster, FEATURE_DATABASES);
-	ring->snapshot.has_pages = cluster_may_store(cluster, FEATURE_PAGES);
-	ring->snapshot.has_streams = cluster_may_store(cluster, FEATURE_RELEASE_0_3);
-	ring->snapshot.has_level_10 = cluster_may_store(cluster, FEATURE_RELEASE_0_4);
 	serve_ring_own(ring, cluster->self->id);
 	ring->leased = cluster_needs_lease(cluster);
 	topology_describe(logic, ring);
@@ -101,9 +97,6 @@ is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
 	return a && a->epoch == b->epoch && a->leased == b->leased && a->snapshot.exact == b->snapshot.exact &&
 	    a->snapshot.feature_level == b->snapshot.feature_level &&
-	    a->snapshot.has_databases == b->snapshot.has_databases && a->snapshot.has_pages == b->snapshot.has_pages &&
-	    a->snapshot.has_streams == b->snapshot.has_streams &&
-	    a->snapshot.has_level_10 == b->snapshot.has_level_10 &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0 &&
 	    memcmp(&a->lineage, &b->lineage, sizeof a->lineage) == 0;
@@ -163,8 +156,7 @@ begin_epoch(struct node_logic *logic, const struct serve_ring *before, const str
 	const struct cluster *cluster = logic->config.cluster;
 	struct replication_table table = { .ring = &ring->snapshot, .boots = boots, .named = cluster_is_named(cluster),
 		.follows = follows(logic, before), .lease_wait_ns = cluster_takeover_wait_ns(cluster),
-		.levels = cluster_named_levels(cluster), .leased = ring->leased,
-		.keeps_tenure = keeps_tenure(logic, before) };
+		.leased = ring->leased, .keeps_tenure = keeps_tenure(logic, before) };
 	struct shard_stats stats;
 
 	store_stats(logic->config.store, &stats);
@@ -215,7 +207,8 @@ must_outlast_readers(struct node_logic *logic)
 bool
 tables_wait(const struct node_logic *logic)
 {
-	return logic->table_dirty && cluster_topology(logic->config.cluster)->epoch != 0;
+	return logic->table_dirty && cluster_topology(logic->config.cluster)->epoch != 0 &&
+	    logic->config.cluster->has_floor;
 }
 
 struct node_table *

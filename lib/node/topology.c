@@ -88,7 +88,6 @@ name_ports(bool first_redirects, uint16_t first, uint16_t second, uint16_t *lead
 		*replica = first_redirects ? second : first;
 }
 
-/* A member of an older release announces no ports; it is assumed to have this node's, but none for TLS. */
 static void
 name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t position)
 {
@@ -118,8 +117,6 @@ name_node(const struct node_logic *logic, struct serve_ring *ring, uint16_t posi
 	}
 	name_ports(clients->resp_redirects, clients->resp_tls_port, clients->resp_tls_cluster_port, &node->tls_port,
 	    &node->tls_replica_port);
-	if (!clients->known)
-		clients = &logic->config.cluster->config.clients;
 	name_ports(clients->resp_redirects, clients->resp_port,
 	    known->record.abilities & PEER_HAS_CLUSTER_PORT ? clients->resp_cluster_port : 0, &node->port,
 	    &node->replica_port);

@@ -4,7 +4,7 @@
  * Purpose: the owner answers them with a flat value and its flags. So composers, other protocols and export files need
  *   not know of pages. A key without pages is read as ever, on any worker.
  * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
- *   protocol wants FLAT_WHOLE. Earlier releases ignore all this.
+ *   protocol wants FLAT_WHOLE.
  * A read of a hash also names its command in `offset`. If its fields do not fit into a flat value, an owner with
  *   feature level 10 composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts (part.h).
  * META with REQUEST_FLAT gets the bytes that the pages take as its `number`, if the key has any.

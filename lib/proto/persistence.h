@@ -37,7 +37,6 @@ struct persistence_state {
 	atomic_bool failed;         /* the log cannot be written, so writes are refused */
 	atomic_bool full;           /* the log has only the disk's reserve left, so all but flushes are refused */
 	atomic_bool hung;           /* the disk does not answer, so writes wait. Set by log/hang.h */
-	atomic_bool takes_patches;  /* no release below level 9 needs to read the log. A cluster's core sets it */
 	_Atomic uint64_t beats;     /* rises while the recorder runs and its syncs end */
 	struct persistence_tickets tickets[PERSISTENCE_TASKS];
 	_Atomic uint64_t durable[WORKER_MAX]; /* each worker's last write that must be synced before its commit */

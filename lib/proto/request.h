@@ -129,7 +129,7 @@ enum listing_option {
 	REQUEST_HELD = 1 << 28,    /* also copies of what other nodes lead */
 	REQUEST_HASHES = 1 << 29,  /* only those of hashes */
 	REQUEST_STRINGS = 1 << 30, /* only those of strings */
-	REQUEST_TYPED = 3 << 29,   /* only those of enum value_type `client_flags`; older nodes list none */
+	REQUEST_TYPED = 3 << 29,   /* only those of enum value_type `client_flags` */
 };
 
 /* Bytes of a page of KEYS with REQUEST_WIDE: a key of RESP_KEY_LEN_MAX fits. */
@@ -235,7 +235,7 @@ request_names_worker(const struct request *request)
 	return op_is_shard_job(request->op) && !(request->options & REQUEST_IN_SLOT);
 }
 
-/* Whether an OP_META is for OBJECT FREQ. Older nodes answer it like any other. */
+/* Whether an OP_META is for OBJECT FREQ. */
 static inline bool
 request_wants_frequency(const struct request *request)
 {
@@ -263,7 +263,6 @@ enum response_state {
 	RESPONSE_STALE = 2,
 	RESPONSE_TOKEN_SENT = 4, /* another reader was told to refill it */
 	RESPONSE_WON = 8,        /* this one is */
-	RESPONSE_MADE = 16,      /* INCR, DECR: it was not there. Nodes of earlier releases look at it */
 	RESPONSE_COLLECTION = 32, /* META: it is no string for Redis clients (collection/type.h) */
 };
 

@@ -7,7 +7,7 @@
  *   epoch: any epoch in which that leader led the slot will do.
  * Exact positions: two logs with the same exact position have the same writes and flushes of the slot. A flush, a
  *   takeover or a resync makes a position inexact, and the leader's next baseline exact again (replication/baseline.c).
- *   The low byte of `leader` is odd if it is inexact, as always in earlier releases, and else names that baseline.
+ *   The low byte of `leader` is odd if it is inexact, and else names that baseline.
  * Format, little-endian, one entry after the other:
  *    0 u16 slot; with bit 15 set the entry ends here, and has the state of the entry before it
  *    2 u8 grade   3 u32 leader   7 u64 epoch   15 u64 number

@@ -97,7 +97,6 @@ enum non_atomic { NON_ATOMIC_PLAIN = 0, NON_ATOMIC_ALL, NON_ATOMIC_NONE };
 /* What SELECT accepts. */
 struct database_rules {
 	uint16_t alias;    /* resp.database: clients know database 0 by this number too */
-	bool are_withheld; /* the cluster has only database 0 (ring_snapshot.has_databases) */
 };
 
 /* The number by which clients are told of a database. */
@@ -134,7 +133,7 @@ struct stream_facts {
 	uint16_t resp_port, memcached_port; /* 0: not served */
 	uint16_t resp_tls_port; /* likewise */
 	uint8_t ip[16];         /* of the node, as clients reach it */
-	struct database_rules databases; /* `are_withheld` follows the ring */
+	struct database_rules databases;
 	const struct stream_usage *usage; /* NULL: not known */
 	const struct persistence_state *persistence; /* NULL: it is off */
 	bool standalone;        /* Redis clients get the answers of a Redis without cluster support */

@@ -80,7 +80,7 @@ walk_ask(struct walk *walk, const struct stream_facts *facts, enum walk_scope sc
 		request->delta = ring->topology.members[position].id;
 }
 
-/* Whether the node has answered by a table with other leaders. Earlier releases do not send their epoch. */
+/* Whether the node has answered by a table with other leaders. */
 static bool
 is_of_other_leaders(const struct ring_snapshot *ring, const struct response *page)
 {

@@ -6,7 +6,7 @@
  * owners in sync have the writes up to it, and move their positions there. A replica that misses it needs a resync at
  * the next cold start, and nothing worse.
  *
- * Format, in the body of a commit notice, which earlier releases ignore: 0 u64 a version above all flushes so far
+ * Format, in the body of a commit notice: 0 u64 a version above all flushes so far
  *   8 u8 generation   9 a u64 for each worker.
  */
 #include "replication/state.h"

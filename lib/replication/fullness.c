@@ -121,8 +121,8 @@ fullness_admits(struct replication *repl, struct repl_peer *peer, uint32_t strea
 uint8_t
 fullness_ack_flags(const struct replication *repl, const struct repl_inflow *inflow)
 {
-	const bool sweeps = repl->fullness.is_full && repl->ring->feature_level >= FEATURE_RELEASE_0_4 &&
-	    eviction_is_selective(store_eviction(repl->config.store)) && !store_stays_full(repl->config.store);
+	const bool sweeps = repl->fullness.is_full && eviction_is_selective(store_eviction(repl->config.store)) &&
+	    !store_stays_full(repl->config.store);
 
 	return (uint8_t)((repl->fullness.is_full ? REPL_FULL : 0) | (sweeps ? REPL_SWEEPS : 0) |
 	    (inflow->run != 0 && inflow->refused_run == inflow->run ? REPL_NO_ROOM : 0));

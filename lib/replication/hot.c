@@ -206,7 +206,7 @@ report_key(struct replication *repl, const struct hot_key *hot)
 	for (unsigned n = 0; n < ring_places(table, hot->slot); n++) {
 		struct repl_peer *peer = repl_peer_at(repl, ring_owner(table, hot->slot, n));
 
-		/* An unresponsive peer, such as an earlier release, gets one message per timeout. */
+		/* An unresponsive peer gets one message per timeout. */
 		if (peer && (!peer->hot.unresponsive || peer->hot.reports.len < HOT_LIST_LEN))
 			queue_add(repl, &peer->hot.reports, hot);
 	}

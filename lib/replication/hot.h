@@ -10,8 +10,7 @@
  *   ordered with writes. A leader that lacks one fetches it by read repair (repair.c). 4. After a new table one sweep
  *   reports every hot key, read lately or not, because a new leader or replica may lack it.
  *   5. The lists also name the pages that hot collections lack here (serve/redis/pages/fetch.h), for step 3.
- *   All of these are hints: any message may be lost, and a key that is still read is reported again. Earlier releases
- *   skip these messages.
+ *   All of these are hints: any message may be lost, and a key that is still read is reported again.
  * Rejected: letting leaders choose what replicas evict. A shard holds slots of many leaders within one budget, and
  *   must free memory without waiting for them.
  * Threads: the control core's. Memory: queues are taken from the pool for received changes while they hold keys.

@@ -19,7 +19,7 @@ post_record(struct replication *repl, struct repl_peer *peer, const struct repl_
 static bool
 takes_patches(const struct replication *repl)
 {
-	return repl->takes_patches && !reconcile_is_incomplete(repl);
+	return !reconcile_is_incomplete(repl);
 }
 
 /* Puts all acknowledgements for a peer into one message. */

@@ -5,16 +5,16 @@
 
 /* Whether any replica may take the table for one that allows reads. */
 static bool
-may_have_readers(const struct ring_snapshot *ring, enum named_levels levels)
+may_have_readers(const struct ring_snapshot *ring)
 {
-	return ring && ring->table.copied && ring->topology.replication > 1 && levels != NAMED_OLDER;
+	return ring && ring->table.copied && ring->topology.replication > 1;
 }
 
+/* While the table names a dead owner below the floor, a leader of release 0.4.0 keeps no barrier. */
 bool
 readers_are_allowed(const struct replication *repl)
 {
-	return repl->named && may_have_readers(repl->ring, repl->readers.levels) &&
-	    repl->readers.levels == NAMED_CURRENT;
+	return repl->named && may_have_readers(repl->ring) && repl->ring->feature_level >= FEATURE_FLOOR;
 }
 
 static bool
@@ -26,13 +26,7 @@ has_leavers(const struct repl_readers *readers)
 bool
 replication_may_have_readers(const struct replication *repl)
 {
-	return may_have_readers(repl->ring, repl->readers.levels) || has_leavers(&repl->readers);
-}
-
-void
-replication_on_levels(struct replication *repl, enum named_levels levels)
-{
-	repl->readers.levels = (uint8_t)(MUTATED(&repl->config, READS_BESIDE_OLDER) ? NAMED_CURRENT : levels);
+	return may_have_readers(repl->ring) || has_leavers(&repl->readers);
 }
 
 /* --- leavers ---------------------------------------------------------------------------------- */
@@ -77,24 +71,12 @@ position_of_process(const struct replication *repl, const struct ring_snapshot *
 	return position != RING_NOBODY && repl->ring->boots[position] == former->boots[before] ? position : RING_NOBODY;
 }
 
-/* A process that the former table named too cannot have changed its level. */
-static bool
-keeps_readers(const struct replication *repl, const struct ring_snapshot *former)
-{
-	uint32_t same = 0;
-
-	for (uint16_t i = 0; i < former->topology.count; i++)
-		same += position_of_process(repl, former, i) != RING_NOBODY;
-	return may_have_readers(repl->ring, repl->readers.levels) &&
-	    (repl->readers.levels == NAMED_CURRENT || same == repl->ring->topology.count);
-}
-
 /* Sets has_left[] by the positions in the former table, and adds the slots to readers.left. */
 static void
 find_leavers(struct replication *repl, const struct ring_snapshot *former, bool has_left[RING_MEMBERS_MAX])
 {
 	const struct ring_table *table = &repl->ring->table;
-	const bool keeps = keeps_readers(repl, former);
+	const bool keeps = may_have_readers(repl->ring);
 
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)
 		for (unsigned n = 0; n < ring_places(&former->table, slot); n++) {
@@ -159,13 +141,12 @@ readers_on_table(struct replication *repl, struct now now, const struct ring_sna
 {
 	struct repl_readers *readers = &repl->readers;
 	const uint64_t end_ns = now.mono_ns + table->lease_wait_ns;
-	const bool had_readers = may_have_readers(former, readers->levels);
+	const bool had_readers = may_have_readers(former);
 	bool must_tell = readers->untold_count > 0;
 
-	replication_on_levels(repl, table->levels);
 	if (had_readers && table->follows) {
 		must_tell |= add_leavers(repl, former, end_ns);
-	} else if (former && !table->follows && (had_readers || may_have_readers(repl->ring, readers->levels))) {
+	} else if (former && !table->follows && (had_readers || may_have_readers(repl->ring))) {
 		memset(&readers->left, 0xff, sizeof readers->left);
 		readers->unnamed_end_ns = end_ns > readers->unnamed_end_ns ? end_ns : readers->unnamed_end_ns;
 		must_tell = true;

@@ -11,9 +11,7 @@
  *   3. lease_wait_ns have passed since this node learned of the table.
  * New leaders: every node keeps the list of leavers, because it may lead their slots before they have stopped. The
  *   barrier also delays the end of a takeover, and the claim that a resync has finished.
- * Earlier releases have no barrier. So replicas read only under a table whose processes all have feature level 10. If
- *   a table names another process, all replicas are leavers, and that process cannot enter an in-sync set before they
- *   have stopped. The same applies when the replication factor falls to 1.
+ * If the replication factor falls to 1, all replicas are leavers.
  * Threads: the control core's. Memory: part of struct replication.
  * Bounds: beyond READERS_MAX leavers, and after a missed epoch, only the time ends the barrier.
  */
@@ -33,7 +31,6 @@ struct reader_process {
 };
 
 struct repl_readers {
-	uint8_t levels;       /* enum named_levels of the current table */
 	bool is_waiting;      /* the barrier is up */
 	struct slot_set left; /* the slots that the leavers have left */
 	uint64_t unnamed_end_ns; /* the end of the wait for leavers that are not listed; 0: there are none */

@@ -33,7 +33,6 @@ struct readiness_report {
 	enum readiness readiness;
 	bool first_start;         /* this node has never been in a cluster */
 	bool is_disputed;         /* it refuses requests, even if it was ready (cluster/dispute.h) */
-	bool is_lease_refused;    /* its lease time differs where it may not (cluster/lease.h) */
 	bool is_in_sync;          /* it is ready, and in sync in every slot that it owns */
 	bool has_lost_slots;      /* it has seen slots emptied or rolled back */
 	bool had_no_room;         /* it has refused a resync of protected keys, so further pages are no progress */

@@ -12,17 +12,10 @@
 #define ASK_NS (20 * NS_PER_MS)
 #define ASK_AGAIN_NS (100 * NS_PER_MS)
 
-/* A member of an earlier release would never answer. */
-static bool
-is_possible(const struct replication *repl)
-{
-	return repl->replicated && repl->ring->feature_level >= FEATURE_RELEASE_0_4;
-}
-
 static uint16_t
 member_count(const struct replication *repl)
 {
-	return is_possible(repl) ? repl->ring->topology.count : 0;
+	return repl->replicated ? repl->ring->topology.count : 0;
 }
 
 static bool
@@ -37,7 +30,7 @@ must_ask(const struct replication *repl, uint16_t self)
 {
 	const bool is_member = self != RING_NOBODY && repl->ring->topology.members[self].state != RING_LEFT;
 
-	return is_possible(repl) &&
+	return repl->replicated &&
 	    (store_eviction(repl->config.store) != EVICTION_ALL || (is_member && !slot_set_any(&repl->synced)));
 }
 
@@ -61,7 +54,7 @@ reconcile_news_on_table(struct replication *repl, uint16_t self)
 static struct reconcile_member *
 find_member(struct replication *repl, uint64_t id)
 {
-	const uint16_t position = is_possible(repl) ? ring_find_id(&repl->ring->topology, id) : RING_NOBODY;
+	const uint16_t position = repl->replicated ? ring_find_id(&repl->ring->topology, id) : RING_NOBODY;
 
 	return position == RING_NOBODY ? NULL : &repl->reconcile_news.members[position];
 }
@@ -83,7 +76,7 @@ reconcile_find_goal(const struct replication *repl, uint8_t *goal)
 {
 	bool is_known = true;
 
-	*goal = is_possible(repl) ? (uint8_t)store_eviction(repl->config.store) : EVICTION_ALL;
+	*goal = repl->replicated ? (uint8_t)store_eviction(repl->config.store) : EVICTION_ALL;
 	for (uint16_t i = 0; i < member_count(repl); i++) {
 		const struct reconcile_member *member = &repl->reconcile_news.members[i];
 

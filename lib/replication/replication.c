@@ -221,7 +221,7 @@ peer_reset(struct replication *repl, struct repl_peer *peer)
 	peer->clearing = peer->cleared = peer->clear_run = peer->complete_run = peer->void_run = 0;
 	peer->sealing = peer->sealed = peer->unknown_run = 0;
 	peer->acks_due = 0;
-	peer->takes_large = peer->takes_patches = false;
+	peer->takes_patches = false;
 }
 
 /* Returns the peer with this id, which is added if necessary. NULL: there is no room. */

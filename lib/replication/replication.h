@@ -110,7 +110,6 @@ struct replication_table {
 	bool leased;             /* without replication: slots that change hands wait for the former owner's lease */
 	bool keeps_tenure;       /* likewise: this node's slots cannot have had another owner since the former table */
 	bool vacant;             /* the store has no items at all */
-	enum named_levels levels; /* of the processes that the table names, as far as they are known yet */
 	uint64_t lease_wait_ns;  /* after this time all leases of older tables have expired */
 	/* Boot ids that clients know, by position. 0: unknown, or the member replicates no outcomes. NULL: all 0. */
 	const uint16_t *boots;
@@ -125,8 +124,6 @@ void replication_on_table_moved(struct replication *repl, const struct ring_snap
 void replication_on_processes(struct replication *repl, const uint16_t *boots);
 /* No worker is still in a round that began under an older table. Only the first call for each table has an effect. */
 void replication_on_settled(struct replication *repl);
-/* More has become known about the levels of the processes that the current table names. */
-void replication_on_levels(struct replication *repl, enum named_levels levels);
 /* Whether replicas may still answer reads under the current table or an earlier one. */
 bool replication_may_have_readers(const struct replication *repl);
 
@@ -254,10 +251,8 @@ struct replication {
 	bool replicated, named; /* the table has replicas; it names this process */
 	bool was_named;         /* the former table named this process */
 	bool halts;             /* set by the caller: this node is about to stop, so it must refuse resyncs */
-	bool cannot_lead;       /* set by the caller: this node may never get a lease, so it must refuse them too */
 	bool log_failed;        /* its log cannot be written */
 	bool withdraws;         /* this node must not stay in sync, because of its disk */
-	bool takes_patches;     /* set by the caller: leaders may send them, and so the log may get them */
 	bool lacks_base;        /* a patch of a protected key did not fit, so this node follows no leader (patches.c) */
 	bool paused;            /* set by the caller: resyncs send no items for now */
 	bool settled;           /* no worker is still in a round that began under an older table */

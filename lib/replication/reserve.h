@@ -17,8 +17,8 @@
  *       REPL_RELEASE        ->     ------------>
  *
  * Failures: the leader repeats its request and renews its grants, which lapse otherwise. A new table voids a
- *   reservation that no write uses yet. No write is lost for lack of one: takeovers and leaders of earlier releases
- *   have none, and may take a replica over its budget (store/protection.h).
+ *   reservation that no write uses yet. No write is lost for lack of one: a takeover has none, and
+ *   may take a replica over its budget (store/protection.h).
  * Threads: the control core's. Memory: struct replication's.
  */
 #ifndef REPLICATION_RESERVE_H

@@ -360,7 +360,7 @@ begin_resync(struct replication *repl, struct now now, struct repl_peer *peer, c
 void
 resync_on_request(struct replication *repl, struct now now, struct repl_peer *peer, const struct repl_record *record)
 {
-	if (!repl_is_drained(repl) || repl->halts || repl->withdraws || repl->cannot_lead)
+	if (!repl_is_drained(repl) || repl->halts || repl->withdraws)
 		return; /* the leader will ask again */
 	if (record->run < peer->clearing)
 		return; /* a late request of an earlier resync would remove the items of this one */

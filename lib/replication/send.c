@@ -113,8 +113,6 @@ send_on_ack(struct replication *repl, struct now now, struct repl_peer *peer, co
 		stream->behind = true;
 		return;
 	}
-	if (record->message > record->upto)
-		return; /* after a new table, releases up to 55b20bd may report the count of the former run */
 	if (record->upto > stream->received && record->upto <= stream->message) {
 		stream->received = record->upto;
 		stream->retry_since_ns = stream->waiting_since_ns = now.mono_ns;
@@ -244,10 +242,9 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 	const struct repl_stream *stream = &peer->out[worker];
 	/* The end of a long group gets a message of its own. */
 	const uint8_t *enough = out->at + (stream->group_bytes > 0 ? 0 : target_len(stream));
-	uint64_t number = stream->next, cut = 0; /* cut: the number after the last change with a key, or 0 */
+	uint64_t number = stream->next;
 	const uint64_t patches_from = patches_first(repl, peer, worker);
 	uint64_t weight = 0;
-	uint8_t *cut_at = NULL;
 
 	for (; number <= upto; number++) {
 		struct store_change write;
@@ -259,16 +256,8 @@ compose_changes(const struct replication *repl, const struct repl_peer *peer, ui
 		joined = groups_is_joined(repl, worker, number, &write);
 		if (((out->at > enough || weight > REPL_MESSAGE_WEIGHT) && !joined) ||
 		    !compose_write(&write, number >= patches_from, out)) {
-			*more = joined && (peer->takes_large || stream->group_bytes < REPL_GROUP_BYTES || cut == 0);
-			if (!joined || *more)
-				break;
-			/* A long group is cut here. Outcomes of merged writes (staged.h) must stay with their item. */
-			out->at = cut_at;
-			return cut;
-		}
-		if (write.kind != CHANGE_OUTCOME) {
-			cut = number + 1;
-			cut_at = out->at;
+			*more = joined;
+			break;
 		}
 		weight += write.recipe ? write.item->value_len : 0;
 	}

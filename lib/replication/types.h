@@ -27,7 +27,6 @@ enum {
 	REPL_WINDOW = 64,              /* unacknowledged messages of a stream */
 	REPL_MESSAGE_LEN = 128 << 10,  /* of a message with several changes; a single change may be longer */
 	REPL_MESSAGE_WEIGHT = 1 << 20, /* the same for the values that its patches make a replica allocate */
-	REPL_GROUP_BYTES = 8 << 20,    /* a replica without REPL_LARGE gets a longer group (groups.c) in parts */
 	REPL_GROUP_WINDOW = 4 << 20,   /* bytes of a group that are on their way to a replica */
 	REPL_EARLY_MAX = 64,           /* messages of a stream that are buffered because they arrived out of order */
 #ifdef MUTATIONS
@@ -325,7 +324,6 @@ struct repl_peer {
 	bool sweeps;            /* REPL_SWEEPS */
 	bool synced;            /* it is in sync in some slots that this node leads */
 	bool leads;             /* it leads slots in which this node is complete or was the leader */
-	bool takes_large;       /* REPL_LARGE */
 	bool takes_patches;     /* REPL_PATCHES */
 	bool needs_resync;      /* it is out of sync, or returning, in some slots that this node leads */
 	struct slot_set led;    /* the slots that it leads */

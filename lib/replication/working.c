@@ -61,7 +61,6 @@ working_on_ack(struct replication *repl, struct now now, struct repl_peer *peer,
 {
 	struct repl_stream *stream = &peer->out[record->stream];
 
-	peer->takes_large = record->flags & REPL_LARGE;
 	peer->takes_patches = record->flags & REPL_PATCHES;
 	/* A replica that lacks a message will not get further by working. */
 	if (!(record->flags & REPL_WORKING) || record->run != stream->run || record->upto <= stream->acked)

@@ -86,10 +86,6 @@ struct ring_snapshot {
 	struct ring_table table;
 	bool exact; /* with copies: all owners remember each other's writes, so that one that may have been executed can be asked for again at a new leader */
 	uint8_t feature_level; /* the lowest of all members (proto/peer/feature.h) */
-	bool has_databases; /* other than database 0: cluster_may_store(FEATURE_DATABASES) */
-	bool has_pages;     /* of large collections, likewise */
-	bool has_streams;   /* likewise */
-	bool has_level_10;  /* likewise for overflow pages and the empty key */
 	bool has_disks; /* the table names the members' disks, so persistence is in effect */
 	uint64_t boots[RING_MEMBERS_MAX]; /* by position: boot nonce of the process that this epoch names */
 	uint64_t leaders_epoch; /* no slot has changed its leader since this epoch, as far as this node knows */

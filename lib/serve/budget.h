@@ -16,7 +16,7 @@
  * Replies wait as asks with all their responses, and the protocol composes the rest later (stream_reply.unfinished).
  * A connection that waits is paused. Its input is not parsed, and its receive window closes.
  * Atomicity: a slice ends only before a write with REQUEST_MAY_PAUSE, or before any write of a datagram. So a
- *   command, or a pass of a transaction, is never divided. Neither is a batch from a node of an earlier release.
+ *   command, or a pass of a transaction, is never divided.
  * Rejected: measuring time. Pure code has no clock, and a write cannot be interrupted once it has begun.
  * Threads: the worker's lcore. Memory: none of its own; the queues link mails and asks.
  * Bounds: a slice has at least one command or transaction, unless that is a long step (redis/run/long_step.h). Writes

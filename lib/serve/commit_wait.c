@@ -145,7 +145,7 @@ commit_wait_switch(struct serve *serve, const struct now *now)
 	if (!serve->copied) { /* there are no replicas to wait for */
 		static const struct slot_set none;
 
-		store_flush_as_whole(serve->config.store, now, flush_delayed_scope(serve),
+		store_flush_as_whole(serve->config.store, now, FLUSH_DELAYED_SCOPE,
 		    serve->ring ? &serve->ring->own : &none);
 		if (serve->config.persistence)
 			return; /* but there is the log */

@@ -49,7 +49,7 @@ policy_of_flags(uint32_t flags)
 	    flags == CHANGE_PERMANENT_COLLECTION ? EVICTION_AUTO : EVICTION_NONE;
 }
 
-/* `flags` are those of a COMPARE record about the other owner's item. An earlier release sends none. */
+/* `flags` are those of a COMPARE record about the other owner's item. */
 static bool
 may_have_evicted(const struct serve *serve, const struct repl_job *job, uint32_t flags)
 {

@@ -146,7 +146,6 @@ facts_refresh(struct serve *serve, const struct now *now)
 	facts->facts.condition = serve_condition(serve);
 	facts->facts.may_be_full = may_be_full(serve);
 	facts->facts.ring = serve->ring ? &serve->ring->snapshot : NULL;
-	facts->facts.databases.are_withheld = serve->ring && !serve->ring->snapshot.has_databases;
 	facts->facts.nodes = serve->ring ? serve->ring->nodes : NULL;
 	facts->facts.self = serve->ring ? serve->ring->self : RING_NOBODY;
 	facts->facts.ring_text = serve->ring ? serve->ring->ring_text : NULL;

@@ -4,20 +4,6 @@
 #include "serve/durable.h"
 #include "store/deadline.h"
 
-/* The store has used databases before the table says so. */
-static bool
-has_databases(const struct serve *serve)
-{
-	return !serve->config.ring || (serve->ring && serve->ring->snapshot.has_databases) ||
-	    store_uses_databases(serve->config.store);
-}
-
-uint8_t
-flush_delayed_scope(const struct serve *serve)
-{
-	return has_databases(serve) ? scope_of_database(0) : SCOPE_ALL;
-}
-
 static ON_WORKER bool
 flush_database(struct serve *serve, uint8_t scope)
 {
@@ -59,7 +45,7 @@ flush_all(struct serve *serve, const struct now *now, uint64_t when_ms)
 enum op_status
 flush_execute(struct serve *serve, const struct now *now, const struct request *request, uint64_t epoch)
 {
-	uint8_t scope = (uint8_t)request->client_flags;
+	const uint8_t scope = (uint8_t)request->client_flags;
 	enum op_status status;
 
 	CHECK(request->client_flags < SCOPE_COUNT);
@@ -67,12 +53,6 @@ flush_execute(struct serve *serve, const struct now *now, const struct request *
 		return OP_STATUS_DISK_FAILED;
 	if (serve->copied && serve->ring->unfinished)
 		return OP_STATUS_BUSY_SLOTS_MOVING;
-	/* Older nodes know no scopes, and all their keys are in database 0. Otherwise the news is on its way. */
-	if (scope != SCOPE_ALL && !has_databases(serve)) {
-		if (scope != scope_of_database(0))
-			return OP_STATUS_BUSY_NODE_BEHIND;
-		scope = SCOPE_ALL;
-	}
 	if (scope == SCOPE_ALL || request->expiry_ms > now->wall_ms)
 		status = flush_all(serve, now, request->expiry_ms);
 	else
@@ -103,7 +83,7 @@ flush_if_due(struct serve *serve, const struct now *now)
 	uint64_t expirations, epoch;
 
 	if (store_flush_is_due(serve->config.store, now))
-		store_run_delayed_flush(serve->config.store, now, flush_delayed_scope(serve));
+		store_run_delayed_flush(serve->config.store, now, FLUSH_DELAYED_SCOPE);
 	if (__builtin_expect(!serve->copied, 1))
 		return;
 	epoch = ring->snapshot.topology.epoch;
@@ -113,7 +93,7 @@ flush_if_due(struct serve *serve, const struct now *now)
 	if (expirations == 0 ||
 	    (expirations == checked->expirations && epoch == checked->epoch && ring->unfinished == checked->unfinished))
 		return;
-	if (deadline_flush_overdue(serve->config.store, serve->config.worker, flush_delayed_scope(serve), &ring->own))
+	if (deadline_flush_overdue(serve->config.store, serve->config.worker, FLUSH_DELAYED_SCOPE, &ring->own))
 		*checked = (struct flush_checked){ expirations, epoch, ring->unfinished };
 }
 

@@ -23,8 +23,8 @@ enum op_status flush_execute(struct serve *serve, const struct now *now, const s
 /* The same for a client's request in a frame. */
 void flush_answer(struct serve *serve, const struct now *now, struct frame *frame, const struct request *request,
     struct response *response) ON_WORKER;
-/* What a delayed flush removes. Where no other database can exist, that needs no scope. */
-uint8_t flush_delayed_scope(const struct serve *serve);
+/* What a delayed flush removes. */
+#define FLUSH_DELAYED_SCOPE scope_of_database(0)
 /* Before the requests of each burst: carries out the delayed flushes whose time has come. */
 void flush_if_due(struct serve *serve, const struct now *now) ON_WORKER;
 

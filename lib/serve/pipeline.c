@@ -17,8 +17,7 @@ _Static_assert(NUMBERS_MAX - 1 <= UINT16_MAX, "request.after reaches every unset
 static bool
 leaders_keep_order(const struct serve *serve)
 {
-	return serve->copied && serve->ring->snapshot.exact &&
-	    serve->ring->snapshot.feature_level >= FEATURE_RELEASE_0_4;
+	return serve->copied && serve->ring->snapshot.exact;
 }
 
 /* Notices and messages have their own order with replies, which looks only at one pass. */

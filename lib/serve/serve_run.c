@@ -314,15 +314,10 @@ may_defer(const struct run *run, uint32_t place)
 {
 	const struct frame *frame = run->frame;
 	const struct request *request = &run->burst->requests[place];
-	const struct serve_ring *ring = run->serve->ring;
 
 	if (frame->service != SERVICE_RESP && frame->service != SERVICE_ASK)
 		return false;
-	if (place == frame->first)
-		return true;
-	if (ring && ring->snapshot.feature_level == FEATURE_NONE) /* the sender may not mark its steps */
-		return request->options & REQUEST_MAY_PAUSE;
-	return !(request[-1].options & REQUEST_JOINS_NEXT);
+	return place == frame->first || !(request[-1].options & REQUEST_JOINS_NEXT);
 }
 
 /* Returns false if the request must wait without a try. */

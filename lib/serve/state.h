@@ -230,18 +230,6 @@ serve_type_of(const struct item *item)
 	return type_of(item_client_flags(item), item_value(item));
 }
 
-static inline bool
-serve_may_store_streams(const struct serve *serve)
-{
-	return !serve->config.ring || (serve->ring && serve->ring->snapshot.has_streams);
-}
-
-static inline bool
-serve_may_store_level_10(const struct serve *serve)
-{
-	return !serve->config.ring || (serve->ring && serve->ring->snapshot.has_level_10);
-}
-
 /* An answer about an item; the value is left out. Views live as long as the burst. */
 static inline void
 respond_item(struct response *response, const struct item *item)

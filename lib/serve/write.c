@@ -89,30 +89,14 @@ write_take_value(struct serve *serve, const struct now *now, const struct reques
 	return check_taken(serve, result, item, response);
 }
 
-/*
- * An import can bring a stream as a value. Members of earlier releases would take it for a string. A hash with dates
- * must get pages (serve/redis/run/hash_operation.h).
- */
-static ON_WORKER bool __attribute__((noinline))
-admits_flat(struct serve *serve, const struct item *item)
-{
-	if (value_is_dated_hash(item_client_flags(item), item_value(item)))
-		return false;
-	if (!value_is_stream(item_client_flags(item), item_value(item)))
-		return true;
-	if (serve_may_store_streams(serve))
-		store_note_stream(serve->config.store);
-	return serve_may_store_streams(serve);
-}
-
 void
 write_publish(struct serve *serve, const struct now *now, struct item *item, uint64_t digest,
     struct response *response)
 {
 	const uint32_t flags = item_client_flags(item);
 
-	if (__builtin_expect(flags != 0, 0) && (flags == XSTREAM_FLAGS || flags == DATED_HASH_FLAGS) &&
-	    !admits_flat(serve, item)) {
+	/* An import can bring a hash with dates as a value, but it must get pages (serve/redis/run/hash_operation.h). */
+	if (__builtin_expect(flags == DATED_HASH_FLAGS, 0) && value_is_dated_hash(flags, item_value(item))) {
 		shard_give(serve->shard, item);
 		respond(response, OP_STATUS_BAD_REQUEST);
 	} else if (shard_publish(serve->shard, now, item, digest) == STORE_OK) {
@@ -342,7 +326,6 @@ create_number(struct serve *serve, const struct now *now, const struct request *
 	memcpy(item_value_room(item), text, len);
 	write_publish_as(serve, now, item, request->digest, request_new_cas(request), response);
 	response->number = request->initial;
-	response->state = RESPONSE_MADE;
 }
 
 /* memcached's arithmetic: INCR wraps at 2^64, DECR stops at 0. */

@@ -8,7 +8,7 @@
  *   When the time has come, each owner notes the first version that no item has reached, and the slot is overdue. Its
  *   leader flushes below that version before it executes another request. That is an ordinary replicated flush, and its
  *   fence cancels the deadline everywhere. If the leader dies first, the next one finds the slot overdue.
- * Earlier releases do not replicate deadlines. But every node gets the command, so it also keeps the time as the node's
+ * Every node gets the command, so it also keeps the time as the node's
  *   deadline. That applies to the slots that the node leads at that time and that have no deadline of their own.
  * Threads: any worker. A burst only reads two atomic words, which show that nothing is to be done.
  *   The rest is under a spin lock, so that no worker passes a deadline while another one is still flushing.

@@ -31,11 +31,6 @@ struct fence {
 	uint64_t choosing, chosen;  /* atomic: threads that are choosing a flush's version; the highest one so far */
 	uint64_t database_steps;    /* atomic: rises before and after each fence of a database */
 	uint32_t scopes;            /* atomic: a bit for each scope that has had a fence, or a key outside database 0 */
-	bool has_pages;             /* atomic: store_uses_pages() */
-	bool makes_patches;         /* atomic: store_make_patches() */
-	bool has_patches;           /* atomic: store_has_patches() */
-	bool has_streams;           /* atomic: store_uses_streams() */
-	bool has_level_10;          /* atomic: store_uses_level_10() */
 	uint64_t newest_in[SCOPE_COUNT], raised_in[SCOPE_COUNT]; /* atomic: like `newest` and `raised` */
 	uint64_t since[SCOPE_COUNT][SLOT_COUNT]; /* atomic: versions below it are gone */
 	/* atomic: the same, as leaders of the slot said: what they tell below it is gone, however late it comes */

@@ -123,8 +123,6 @@ slots_add(struct slot_counts *slots, struct fence *fence, const struct item *ite
 
 	if (database != 0)
 		fence_use_scope(fence, scope_of_database(database));
-	if (key_has_empty_name(item_key(item)))
-		__atomic_store_n(&fence->has_level_10, true, __ATOMIC_RELEASE);
 	if (!visible)
 		slots->needs_sweep = true; /* a leader may send an item after the flush that hides it */
 	counts->items++;

@@ -86,8 +86,6 @@ patch_batch(struct shard *shard, const uint64_t *numbers, uint32_t count, uint64
 		if (!bases[i] || bases[i]->version < lasting)
 			continue;
 		write->patched = make_recipe(staged_recipe_at(staged, numbers[i]), bases[i], write->item);
-		if (write->patched && !__atomic_load_n(&shard->fence->has_patches, __ATOMIC_RELAXED))
-			__atomic_store_n(&shard->fence->has_patches, true, __ATOMIC_RELAXED);
 	}
 }
 
@@ -95,12 +93,10 @@ void
 staged_patch(struct shard *shard, uint64_t after)
 {
 	struct staged *staged = shard->staging;
-	uint64_t lasting, numbers[PATCH_BATCH];
+	const uint64_t lasting = lasting_version(shard);
+	uint64_t numbers[PATCH_BATCH];
 	uint32_t count = 0;
 
-	if (!__atomic_load_n(&shard->fence->makes_patches, __ATOMIC_RELAXED))
-		return;
-	lasting = lasting_version(shard);
 	for (uint64_t number = (after > staged->gone ? after : staged->gone) + 1; number <= staged->put; number++) {
 		const struct staged_write *write = staged_write_at(staged, number);
 

@@ -477,42 +477,6 @@ store_scopes(const struct store *store)
 	return fence_scopes(store->fence);
 }
 
-bool
-store_uses_pages(const struct store *store)
-{
-	return __atomic_load_n(&store->fence->has_pages, __ATOMIC_ACQUIRE);
-}
-
-bool
-store_uses_streams(const struct store *store)
-{
-	return __atomic_load_n(&store->fence->has_streams, __ATOMIC_ACQUIRE);
-}
-
-bool
-store_uses_level_10(const struct store *store)
-{
-	return __atomic_load_n(&store->fence->has_level_10, __ATOMIC_ACQUIRE);
-}
-
-void
-store_make_patches(struct store *store, bool on)
-{
-	__atomic_store_n(&store->fence->makes_patches, on, __ATOMIC_RELAXED);
-}
-
-bool
-store_has_patches(const struct store *store)
-{
-	return __atomic_load_n(&store->fence->has_patches, __ATOMIC_RELAXED);
-}
-
-void
-store_note_stream(struct store *store)
-{
-	__atomic_store_n(&store->fence->has_streams, true, __ATOMIC_RELEASE);
-}
-
 /* Readers may act on a fence as soon as `newest` has it, which is before it is counted. */
 uint64_t
 store_fence_stamp(const struct store *store)

@@ -285,10 +285,6 @@ struct store_change {
 	const struct outcome *outcome; /* of the numbered write that made the change; NULL: it had no number. OUTCOME: that is all there is to tell */
 	const struct patch_recipe *recipe; /* SET: how the value follows from the key's previous one; or NULL */
 };
-/* Any thread. Whether staged updates of collections get patches (staged_patch.h); at first they do not. */
-void store_make_patches(struct store *store, bool on);
-/* Any thread. Whether one has got a patch. */
-bool store_has_patches(const struct store *store);
 /* Owner, right after a write: what became of it, if its client has numbered it. */
 void shard_outcome(struct shard *shard, const struct outcome *outcome) ON_WORKER;
 /* Owner. Tells replicas an outcome by itself, which is a write as any. False: there is no room. While staging is off, nothing happens. */
@@ -478,20 +474,5 @@ struct store_keys {
 /* Counts a database's keys of some slots (NULL: all). An expired key counts until it is reclaimed. Any thread. */
 struct store_keys store_count_keys(struct store *store, uint8_t database,
     const struct slot_set *slots);
-
-/* Any thread. Whether the store has had something that nodes below FEATURE_DATABASES would misread. */
-static inline bool
-store_uses_databases(const struct store *store)
-{
-	return (store_scopes(store) & ~(1u << SCOPE_ALL)) != 0;
-}
-
-/* The same for FEATURE_PAGES. */
-bool store_uses_pages(const struct store *store);
-/* The same for streams. The store knows their heads by itself, but must be told of a flat one. */
-bool store_uses_streams(const struct store *store);
-void store_note_stream(struct store *store);
-/* Likewise for overflow pages and the empty key, which need feature level 10. */
-bool store_uses_level_10(const struct store *store);
 
 #endif

@@ -380,8 +380,6 @@ add_page(struct shard *shard, const struct item *page)
 	record->asked_ms = 0;
 	count_pages(&shard->trees, record, 1, (int64_t)item_bytes(page));
 	figure_add(&shard->trees.pages, 1);
-	if (!__atomic_load_n(&shard->fence->has_pages, __ATOMIC_RELAXED))
-		__atomic_store_n(&shard->fence->has_pages, true, __ATOMIC_RELEASE);
 	note_addition(shard, record);
 }
 
@@ -450,10 +448,6 @@ add_head(struct shard *shard, const struct item *item, uint32_t more)
 		record->key = memcpy(take_memory(&shard->trees, key.len), key.data, key.len);
 		record->key_len = key.len;
 	}
-	if ((more > 0 || head.expiring > 0) && value_needs_level_9(item_client_flags(item), item_value(item)))
-		__atomic_store_n(&shard->fence->has_streams, true, __ATOMIC_RELEASE);
-	if (head.overflows > 0)
-		__atomic_store_n(&shard->fence->has_level_10, true, __ATOMIC_RELEASE);
 	record->heads += more;
 	record->named_pages = head.pages > 0 ? head.pages : UINT32_MAX;
 	record->is_evictable = !shard_protects(shard, item);

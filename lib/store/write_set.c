@@ -22,7 +22,6 @@ write_set_create(void)
 	memset(set, 0, offsetof(struct write_set, own_entries));
 	set->index = set->own_index;
 	set->entries = set->own_entries;
-	write_set_bound(set, false, false);
 	return set;
 }
 
@@ -35,10 +34,9 @@ write_set_destroy(struct write_set *set)
 }
 
 void
-write_set_bound(struct write_set *set, bool is_long, bool is_large)
+write_set_make_long(struct write_set *set)
 {
-	set->is_long = is_long;
-	set->is_large = is_large;
+	set->is_long = true;
 }
 
 void
@@ -122,7 +120,7 @@ write_set_bytes(const struct write_set *set)
 static bool
 is_large(const struct write_set *set)
 {
-	return set->is_large && set->shard->step_keys_max > 0;
+	return set->is_long && set->shard->step_keys_max > 0;
 }
 
 static uint32_t

@@ -64,8 +64,8 @@ struct write_set;
 struct write_set *write_set_create(void) MUST_USE;
 void write_set_destroy(struct write_set *set);
 
-/* For the next times that it is opened: whether it may close in slices, and whether it has the large bounds. */
-void write_set_bound(struct write_set *set, bool is_long, bool is_large);
+/* From now on it may close in slices, and has the large bounds. */
+void write_set_make_long(struct write_set *set);
 /* In a cluster, all keys of the set belong to `slot`. */
 void write_set_open(struct write_set *set, struct shard *shard, const struct now *now, uint16_t slot) ON_WORKER;
 /* A large write (base/room_need.h) is too large for the open set, which could not wait for a reservation. */

@@ -41,7 +41,7 @@ struct write_set {
 	uint32_t count, replaced_count;
 	uint32_t mask;          /* of the part of the index that is used */
 	uint16_t slot;
-	bool is_long, is_large; /* write_set_bound() */
+	bool is_long;           /* write_set_make_long() */
 	bool refuses_large;     /* write_set_refuse_large() */
 	uint8_t verdict;        /* enum room_verdict */
 	uint8_t heat;           /* with which its new keys begin */

@@ -39,14 +39,13 @@ def test_ci_has_the_sanitizers_and_the_essentials():
 def test_the_help_fits_one_screen_and_the_rest_is_listed_too():
     short, full = (run("make", target).stdout.splitlines() for target in ("help", "help-all"))
     assert 10 < len(short) <= 23 and max(map(len, short)) <= 80
-    assert set(short[:-2]) < set(full) and not any("sim-stalls" in line for line in full)
+    assert set(short[:-2]) < set(full)
 
 
 @pytest.mark.parametrize("arguments, command", [
-    ("sim", "membership 7 -v"), ("sim KIND=power N=20", "power 7 20"), ("sim-stalls", "stalls 7 -v"),
-    ("sim-many", "many 7 1000"), ("sim-power-many N=5", "power 7 5"),
+    ("sim", "membership 7 -v"), ("sim KIND=power N=20", "power 7 20"),
 ])
-def test_the_simulator_runs_by_its_present_and_former_targets(arguments, command):
+def test_the_simulator_runs_by_its_target(arguments, command):
     assert plan("SEED=7", *arguments.split()).endswith(f"/sim {command}\n")
 
 

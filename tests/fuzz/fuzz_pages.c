@@ -21,7 +21,7 @@ put(struct paged *paged, uint8_t number)
 {
 	static const uint8_t zeros[256];
 	const uint8_t name[3] = { number, number, number };
-	const bool overflows = store.source.may_overflow && number % 8 == 5;
+	const bool overflows = number % 8 == 5;
 	const struct view member = view_of(name, 1 + number % 3), large = view_of(zeros, number | PAGE_SIZE);
 
 	if (paged->type == TYPE_LIST)
@@ -144,7 +144,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	type = TYPE_HASH + data[0] % 4;
 	has_dates = type == TYPE_HASH && data[0] & 8;
 	page_store_clear(&store, PAGE_SIZE);
-	store.source.may_overflow = data[0] & 16;
 	paged = page_store_open(&store, type);
 	for (uint32_t i = 0; i < ELEMENTS; i++)
 		put(paged, (uint8_t)i);

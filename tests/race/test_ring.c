@@ -59,7 +59,7 @@ topology_set(uint64_t epoch)
 		    .index = i, .weight = 64, .state = RING_ALIVE }));
 	topology->epoch = epoch;
 	/* Answers take long to compose under the sanitizer. */
-	cluster.config.clients.resp_port = epoch % 15 == 1 ? 6379 : 0;
+	cluster.self->record.clients.resp_port = epoch % 15 == 1 ? 6379 : 0;
 	logic.table_dirty = true;
 }
 
@@ -155,7 +155,6 @@ start(void **state)
 	cluster_config_default(&config);
 	memcpy(config.id, "n1", 3);
 	config.boot = 1;
-	config.feature_level = FEATURE_NONE; /* so the record has no ports, and config.clients names them */
 	config.address.port = 7946;
 	config.api.port = 7411;
 	config.members_max = 8;

@@ -408,38 +408,13 @@ drill_outdated(uint64_t seed, uint32_t mutation)
 	await_agreement(10000, "after recovery from an outdated table");
 }
 
-/* Rolling upgrade from a release without replication. Replication must start after the last node is upgraded. */
-static void
-drill_upgrade(uint64_t seed, uint32_t mutation)
-{
-	open_replicated(seed, mutation, 4, 3);
-	for (uint16_t i = 0; i < 4; i++) {
-		sim.nodes[i].config.copies = false;
-		sim_start(&sim, i);
-	}
-	await_agreement(5000, "after the start");
-	for (uint16_t i = 0; i < 4 && !sim.failure[0]; i++) {
-		if (cluster_marks(&sim.nodes[(i + 1) % 4].cluster))
-			sim_fail(&sim, "replication is on although n%u does not support it", i + 1u);
-		crash(i);
-		sim.nodes[i].config.copies = true;
-		run_ms(50);
-		restart(i);
-		await_agreement(8000, "during an upgrade");
-	}
-	run_ms(2000);
-	await_agreement(8000, "after an upgrade");
-	if (!sim.failure[0] && !cluster_marks(&sim.nodes[0].cluster))
-		sim_fail(&sim, "replication is off although all nodes support it");
-}
-
 bool
 drills_replication_run(uint64_t seed, uint32_t mutation, char *failure, size_t size)
 {
 	static void (*const drills[])(uint64_t, uint32_t) = { drill_death, drill_two_deaths, drill_quick_restarts,
 		drill_death_after_resync, drill_single_links, drill_leaving, drill_glitch, drill_growth, drill_factor,
 		drill_power, drill_old_leader, drill_flapping, drill_late_grants, drill_three, drill_outdated,
-		drill_upgrade, drill_lease_times, drill_intervals };
+		drill_lease_times, drill_intervals };
 
 	return run_drills(drills, sizeof drills / sizeof drills[0], seed, mutation, "replication", failure, size);
 }

@@ -12,7 +12,7 @@
 enum { NODES = 5, TEXT_SIZE = 64 << 10, ANSWER_MS = 100, FAILOVER_MS = 1000, RESYNC_MS = 3000 };
 
 static void
-open_cluster_with(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_t running, enum cluster_runs runs)
+open_cluster_with(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_t running, bool declines_runs)
 {
 	struct cluster_config config;
 
@@ -20,7 +20,7 @@ open_cluster_with(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_
 	config.mutation = mutation;
 	config.copies = true;
 	config.replication = replication;
-	config.runs = (uint8_t)runs;
+	config.declines_runs = declines_runs;
 	config.link_bytes = 4 << 20;
 	sim_open(&sim, seed, NODES, &config);
 	stack_open_clients(&sim);
@@ -35,7 +35,7 @@ open_cluster_with(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_
 static void
 open_cluster(uint64_t seed, uint32_t mutation, uint8_t replication, uint16_t running)
 {
-	open_cluster_with(seed, mutation, replication, running, CLUSTER_RUNS_WANTED);
+	open_cluster_with(seed, mutation, replication, running, false);
 }
 
 /* Returns the node with this rank among the owners of a key. Rank 0 is the leader. */
@@ -425,7 +425,7 @@ source_dies_while_slots_are_cleared(uint64_t seed, uint32_t mutation)
 	struct client_socket writers[WRITERS];
 	uint32_t stored = 0;
 
-	open_cluster_with(seed, mutation, 1, SOURCE, CLUSTER_RUNS_DECLINED); /* the timing is for table version 1 */
+	open_cluster_with(seed, mutation, 1, SOURCE, true); /* the timing is for table version 1 */
 	set_keys(0, "outdated", KEYS);
 	restart(SOURCE);
 	for (uint32_t ms = 0; ms < RESYNC_MS && !sim.failure[0] && !stack_ring(&sim)->copied; ms += 10)

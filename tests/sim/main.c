@@ -36,7 +36,7 @@ static const struct kind {
 	{ "strings", promise_run_strings }, { "dates", promise_run_dates },
 	{ "patches", promise_run_patches }, { "crowd", power_run_crowd }, { "policies", power_run_policies },
 	{ "reads", promise_run_reads }, { "pipelines", promise_run_pipelines }, { "restarts", restarts_run },
-	{ "defaults", defaults_run }, { "membership", swarm_run },
+	{ "defaults", defaults_run }, { "floor", floor_run }, { "membership", swarm_run },
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
@@ -367,7 +367,7 @@ main(int argc, char **argv)
 	    "    mutants FIRST TRIES [BUG]\n"
 	    "KIND: membership, copies, witness, traffic, streams, replicas, stalls, versions, power, volumes, transactions,\n"
 	    "      pubsub, queues, feeds, databases, collections, steps, groups, strings, dates, patches, crowd,\n"
-	    "      policies, sentinel, reads, pipelines, restarts, defaults\n"
+	    "      policies, sentinel, reads, pipelines, restarts, defaults, floor\n"
 	    "      or counts\n"
 	    "DRILLS: drills, copies-drills, witness-drills, power-drills, mistakes or in-sync\n"
 	    "BUG: the number of a deliberate bug in lib/base/mutation.def, from 1\n");

@@ -486,9 +486,6 @@ run_scenario(const struct scenario *scenario, uint64_t seed, uint32_t mutation, 
 	config.copies = true;
 	config.replication = scenario->single ? 1 : 3;
 	config.link_bytes = 4 << 20;
-	/* These cover transactions that are not delegated; bank.h has the others. */
-	if (scenario->run == executed_twice || scenario->run == torn_transaction || scenario->run == repeated_changes)
-		config.feature_level = FEATURE_NONE;
 	sim_open(&sim, seed, scenario->run == counted_twice ? (uint16_t)(3 + seed % 3) : NODES, &config);
 	sim.verbose = verbose;
 	stack_open_clients(&sim);

@@ -531,8 +531,6 @@ run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enu
 	stack_quiet(sim);
 	stack_accept_connections(sim, is_small ? COLLECTIONS_SMALL_SHARD : 0);
 	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
-	if (company == PATCHES_EARLIER_MEMBER)
-		patches_add_earlier_member(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		sim_start(sim, i);
 	await_complete(sim);
@@ -823,8 +821,6 @@ promise_run_reads(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbos
 	stack_quiet(sim);
 	if (company == READS_EVICTION)
 		stack_accept_connections(sim, READS_SMALL_SHARD);
-	if (seed % 32 == 8 && !mapping_has_one_slot()) /* a cluster with one slot admits no earlier release */
-		sim->nodes[0].config.feature_level = FEATURE_RELEASE_0_3;
 	draw_clocks(sim);
 	reads_open(sim, company);
 	run_reads(sim, company);

@@ -129,6 +129,8 @@ bool drills_power_run(uint64_t seed, uint32_t mutation, char *failure, size_t si
 bool defaults_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 bool versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
+/* floor.c */
+bool floor_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose);
 
 /* scenario.c: the measured promises; number that failed. */
 int scenarios_run(uint64_t seed, bool quick);

@@ -1,8 +1,8 @@
 /*
- * A cluster with stores and clients moves to table version 2 and back. The seed decides the number of nodes, the
- *   replication factor, the racks, the faults during each move, and whether the move back is planned or forced by a
- *   node of an earlier release. No acknowledged write may be lost. Without faults, no slot may ever have fewer in-sync
- *   owners than before.
+ * A cluster with stores and clients moves to table version 2 and back, as a member of release 0.4.0 asks by its setting
+ *   cluster.table_version. The seed decides the number of nodes, the replication factor, the racks, and the faults
+ *   during each move. No acknowledged write may be lost. Without faults, no slot may ever have fewer in-sync owners
+ *   than before.
  */
 #include "tests/sim/sim.h"
 #include "tests/sim/stack.h"
@@ -53,7 +53,7 @@ await_complete(struct sim *sim)
 
 /* Restarts the last node with another table version setting. Without replication, the node is drained first. */
 static void
-restart_last(struct sim *sim, enum cluster_runs runs)
+restart_last(struct sim *sim, bool declines_runs)
 {
 	const uint16_t last = (uint16_t)(sim->node_count - 1);
 
@@ -65,7 +65,7 @@ restart_last(struct sim *sim, enum cluster_runs runs)
 	if (sim->failure[0])
 		return;
 	sim_crash(sim, last);
-	sim->nodes[last].config.runs = (uint8_t)runs;
+	sim->nodes[last].config.declines_runs = declines_runs;
 	sim_start(sim, last);
 }
 
@@ -128,15 +128,14 @@ follow_move(struct sim *sim, uint8_t goal, enum fault fault, bool keeps_copies)
 }
 
 static void
-move_by_restart(struct sim *sim, enum cluster_runs runs)
+move_by_restart(struct sim *sim, bool declines_runs)
 {
-	const bool forced = runs == CLUSTER_RUNS_UNKNOWN; /* in one step, and while under-replicated */
-	enum fault fault = (enum fault)prng_below(&sim->prng, table_of(sim, 0)->copied && !forced ? 3 : 2);
+	enum fault fault = (enum fault)prng_below(&sim->prng, table_of(sim, 0)->copied ? 3 : 2);
 
 	if (is_calm(sim->seed))
 		fault = NO_FAULT;
-	restart_last(sim, runs);
-	follow_move(sim, runs == CLUSTER_RUNS_WANTED ? RING_STAGE_LAST : 0, fault, is_calm(sim->seed) && !forced);
+	restart_last(sim, declines_runs);
+	follow_move(sim, declines_runs ? 0 : RING_STAGE_LAST, fault, is_calm(sim->seed));
 }
 
 bool
@@ -159,7 +158,7 @@ versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 		stack_open_clients(sim);
 	else
 		stack_open(sim);
-	sim->nodes[sim->node_count - 1].config.runs = CLUSTER_RUNS_UNKNOWN;
+	sim->nodes[sim->node_count - 1].config.declines_runs = true;
 	for (uint16_t i = 0; i < sim->node_count; i++) {
 		sim->nodes[i].config.rack = racks ? 1 + i % racks : 0;
 		sim_start(sim, i);
@@ -168,9 +167,9 @@ versions_run(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 	stack_hold(sim);
 	sim_run(sim, sim->now_ns + NS_PER_SEC);
 	if (table_of(sim, 0)->ring.stage != 0)
-		sim_fail(sim, "the table has left version 1, although a member cannot read any other");
-	move_by_restart(sim, CLUSTER_RUNS_WANTED);
-	move_by_restart(sim, prng_below(&prng, 2) ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_UNKNOWN);
+		sim_fail(sim, "the table has left version 1, although a member declines any other");
+	move_by_restart(sim, false);
+	move_by_restart(sim, true);
 	stack_quiet(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		if (sim->nodes[i].up && sim->nodes[i].cluster.authority.slots_emptied > 0)

@@ -43,7 +43,7 @@ struct rig {
 	uint32_t dropped;
 	uint64_t link_bytes;
 	uint16_t packet_max[RIG_NODES];  /* of a node's next start; 0: the standard one */
-	bool is_older[RIG_NODES];        /* likewise: it acts as a release without bundles */
+	bool lacks_bundles[RIG_NODES];   /* likewise: it assembles no parts, like a witness */
 	struct assemblies assemblies[RIG_NODES];
 	uint64_t datagrams, parts;       /* of the link; those of them that were parts of bundles */
 	uint16_t path_max;               /* longer packets are dropped; 0: none is */
@@ -80,9 +80,7 @@ rig_start(struct rig *rig, int node)
 	config.members_max = 8;
 	config.key_count = 1;
 	config.link_bytes = rig->link_bytes;
-	config.assembles_parts = true;
-	if (rig->is_older[node])
-		config.feature_level = FEATURE_RELEASE_0_3;
+	config.assembles_parts = !rig->lacks_bundles[node];
 	if (rig->packet_max[node])
 		config.packet_max = rig->packet_max[node];
 	for (uint16_t i = 0; i < RIG_NODES; i++)

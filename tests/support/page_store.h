@@ -65,7 +65,7 @@ page_store_clear(struct page_store *store, uint32_t page_size)
 	store->is_damaged = false;
 	store->head = (struct tree_head){ 0 };
 	store->source = (struct page_source){ .find = page_store_find, .find_bytes = page_store_find_bytes,
-		.page_size = page_size, .may_store = true };
+		.page_size = page_size };
 }
 
 /* Begins a command. */

@@ -89,7 +89,6 @@ fleet_publish(unsigned node, uint64_t epoch, uint32_t count, const uint8_t *stat
 		ring->nodes[ring_find_id(&ring->snapshot.topology, fleet.ids[i])].name = (const char *[]){ "n1", "n2", "n3" }[i];
 	serve_ring_own(ring, fleet.ids[node]);
 	ring->snapshot.feature_level = FEATURE_LATEST;
-	ring->snapshot.has_databases = true;
 	ring->epoch = (uint32_t)epoch;
 	atomic_store(&fleet.published[node], ring);
 	rig_node = node;

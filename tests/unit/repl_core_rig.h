@@ -25,7 +25,6 @@ static struct replication repl;
 static struct store *store;
 static struct now now;
 static uint64_t epoch;
-static enum named_levels levels; /* of the next table */
 static struct slot_set emptied; /* declared empty before the next table */
 static struct slot_set spared;  /* in the next table, `lacking` stays in sync in these */
 
@@ -44,7 +43,6 @@ start(void **state)
 	numbered_ring(&all, 0, NODES, 3);
 	now = (struct now){ .mono_ns = NS_PER_SEC, .wall_ms = 1700000000000 };
 	epoch = 0;
-	levels = NAMED_OLDER;
 	assert_true(replication_init(&repl, &config));
 	return 0;
 }
@@ -76,8 +74,7 @@ table_after(uint32_t missed, uint64_t lacking, bool vacant)
 				in_sync.synced[slot] &= (uint8_t)~(1u << n);
 	ring_lead(&ring->table, &in_sync);
 	replication_on_table(&repl, now, &(struct replication_table){ .ring = ring, .named = true,
-	    .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied,
-	    .levels = levels });
+	    .follows = missed == 0, .vacant = vacant, .lease_wait_ns = 160 * NS_PER_MS, .emptied = emptied });
 	memset(&emptied, 0, sizeof emptied);
 	memset(&spared, 0, sizeof spared);
 	replication_on_settled(&repl);

@@ -36,7 +36,6 @@ publish(uint64_t epoch, bool copied, uint32_t except_slot)
 	memset(ring, 0, sizeof *ring);
 	ring->snapshot.topology.epoch = epoch;
 	ring->snapshot.feature_level = FEATURE_LATEST;
-	ring->snapshot.has_databases = true;
 	ring->epoch = (uint32_t)epoch;
 	ring->copied = copied;
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++)

@@ -94,6 +94,10 @@ resp_send(struct rig_stream *s, const char *format, ...)
 
 		snprintf(head, sizeof head, "$%u\r\n", len);
 		rig_write(s, head);
+		for (; len > sizeof filler; len -= VALUE_LEN_MAX) { /* the input has no room for all of it */
+			rig_put(s, filler, VALUE_LEN_MAX);
+			fleet_settle();
+		}
 		rig_put(s, word[0] == '#' ? filler : word, len);
 		rig_write(s, "\r\n");
 	}

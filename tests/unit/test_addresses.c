@@ -16,7 +16,6 @@ start_at(int place, int who, uint64_t boot, const char *host)
 	config.address.port = (uint16_t)(place + 1);
 	config.clients = (struct peer_clients){ .known = host != NULL, .resp_port = host ? (uint16_t)(6379 + who) : 0 };
 	config.clients.resp_tls_port = host ? (uint16_t)(6579 + who) : 0;
-	config.feature_level = host ? FEATURE_LATEST : FEATURE_NONE;
 	snprintf(config.clients.host, sizeof config.clients.host, "%s", host ? host : "");
 	for (int i = 0; i < FEW; i++)
 		config.seeds[config.seed_count++].port = (uint16_t)(i + 1);
@@ -68,67 +67,6 @@ record_at(int observer, const char *id)
 
 	assert_non_null(member);
 	return &member->record;
-}
-
-/* n2 passes a record on to n1 as an older release does. */
-static void
-pass_on_shortened(struct peer_record record)
-{
-	const struct peer_header header = { .sender = nodes[1].self->id, .to_boot = nodes[0].config.boot,
-		.incarnation = nodes[1].self->record.incarnation, .state = PEER_ALIVE };
-	uint8_t packet[UDP_PAYLOAD_MAX], *section;
-	struct writer out = writer_of(packet + ENVELOPE_HEADER_LEN, PEER_PAYLOAD_MAX);
-	struct cluster_event event = { .kind = CLUSTER_PACKET, .from = { .port = 2 }, .data = packet };
-
-	record.clients.known = false;
-	peer_header_compose(&out, &header);
-	section = peer_section_begin(&out, PEER_RECORDS, 0);
-	peer_record_compose(&out, &record);
-	peer_section_end(&out, section);
-	event.len = envelope_seal(&nodes[1].envelope, packet, (size_t)(out.at - packet) - ENVELOPE_HEADER_LEN,
-	    ENVELOPE_CONTROL);
-	cluster_step(&nodes[0], (struct now){ .mono_ns = now_ns }, &event, &actions);
-}
-
-static void
-a_record_without_host_and_ports_does_not_erase_them(void **state)
-{
-	struct peer_record record = *record_at(0, "n3");
-
-	(void)state;
-	record.state = PEER_SUSPECTED;
-	pass_on_shortened(record);
-	assert_int_equal(record_at(0, "n3")->state, PEER_SUSPECTED);
-	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
-	assert_int_equal(record_at(0, "n3")->clients.resp_port, 6381);
-	assert_int_equal(record_at(0, "n3")->clients.resp_tls_port, 6581);
-}
-
-static void
-a_member_is_asked_for_what_an_older_release_dropped(void **state)
-{
-	uint64_t learned = nodes[0].clients_learned;
-
-	(void)state;
-	pass(3000); /* nobody passes its record on any more */
-	record_at(0, "n3")->clients = (struct peer_clients){ .known = false };
-	pass(500);
-	assert_string_equal(record_at(0, "n3")->clients.host, "cache3");
-	assert_int_equal(nodes[0].clients_learned, learned + 1);
-	record_at(0, "n3")->clients.resp_tls_port = 0;
-	pass(500);
-	assert_int_equal(record_at(0, "n3")->clients.resp_tls_port, 6581);
-	assert_int_equal(nodes[0].clients_learned, learned + 2);
-}
-
-static void
-a_member_that_is_rolled_back_loses_its_host_and_ports(void **state)
-{
-	(void)state;
-	start_at(2, 2, 200, NULL);
-	pass(2000);
-	assert_int_equal(record_at(0, "n3")->boot, 200);
-	assert_false(record_at(0, "n3")->clients.known);
 }
 
 static void
@@ -214,9 +152,6 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(a_record_without_host_and_ports_does_not_erase_them, setup_named),
-		TEST(a_member_is_asked_for_what_an_older_release_dropped, setup_named),
-		TEST(a_member_that_is_rolled_back_loses_its_host_and_ports, setup_named),
 		TEST(a_node_that_restarts_at_once_at_another_address_rejoins, setup_named),
 		TEST(a_second_process_with_the_same_id_and_name_is_refused, setup_named),
 		TEST(founders_agree_when_their_seeds_resolve_late, setup_unfounded),

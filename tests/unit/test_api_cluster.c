@@ -26,7 +26,7 @@ the_status_is_what_people_expect(void **state)
 	    " \"replication_factor\": 2, \"read_repair_enabled\": false, \"warnings\": [], \"progress\": [],"
 	    " \"shortfall\": null,"
 	    " \"feature_level\": 0, \"node_feature_level\": 11, \"min_feature_level\": 0,"
-	    " \"databases\": 1, \"streams\": false, \"large_elements\": false, \"roles\": null, \"unready\": [],"
+	    " \"databases\": 16, \"streams\": true, \"large_elements\": true, \"roles\": null, \"unready\": [],"
 	    " \"links\": [{\"interface\": \"e0\", \"link\": \"up\", \"active\": true}], \"peers\": ["
 	    "{\"node_id\": \"n2\", \"api_addr\": \"10.9.0.2:7411\", \"phi\": 0.25, \"status\": \"Alive\","
 	    " \"incarnation\": 2, \"feature_level\": 0},"
@@ -72,8 +72,6 @@ fill_copies(void)
 {
 	struct replication_view *copies = &fixed_view.copies;
 
-	for (int i = 0; i < MEMBERS; i++)
-		fixed_view.cluster.members[i].able = true;
 	fixed_view.cluster.copied = true;
 	fixed_view.cluster.lease_ns = fixed_view.mono_ns + NS_PER_MS;
 	fixed_view.cluster.leases_expired = 1;

@@ -135,46 +135,12 @@ in_a_cluster_the_scope_is_a_slot(void **state)
 }
 
 static void
-send_pairs(struct rig_stream *s, const char *command, uint32_t count)
-{
-	char pairs[1024], *at = pairs;
-
-	for (uint32_t i = 0; i < count; i++)
-		at += sprintf(at, " {a}%u 1", i);
-	resp_send(s, "%s%s", command, pairs);
-}
-
-static void
 send_transaction(struct rig_stream *s, bool watches, const char *command, uint32_t count)
 {
 	rig_write(s, watches ? "WATCH a\nMULTI\nSET a 1\n" : "MULTI\nSET a 1\n");
 	for (uint32_t i = 0; i < count; i++)
 		resp_send(s, "%s", command);
 	rig_write(s, "EXEC\n");
-}
-
-static void
-beside_an_older_node_a_step_is_one_pass(void **state)
-{
-	struct rig_stream *s = resp_connect(0);
-
-	(void)state;
-	is_clustered = true;
-	for (uint32_t i = 0; i < 12; i++) {
-		bool is_conditional = i % 2, is_older = i < 6;
-		const char *error = forbids(s, settings[i / 2 % 3], is_conditional) && is_older ? TOO_LONG : NULL;
-
-		fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level =
-		    is_older ? FEATURE_NONE : FEATURE_DELEGATION;
-		for (uint32_t more = 0; more <= 1; more++) {
-			send_pairs(s, is_conditional ? "MSETNX" : "MSET", (is_conditional ? 32 : 64) + more);
-			expect_outcome(s, more ? error : NULL);
-			send_transaction(s, is_conditional, "INCR a", 62 + more);
-			expect_outcome(s, more ? error : NULL);
-		}
-		send_transaction(s, is_conditional, "RENAME a {a}b", 1);
-		expect_outcome(s, error);
-	}
 }
 
 static void
@@ -237,7 +203,6 @@ main(void)
 		cmocka_unit_test(with_several_writers_the_scope_is_a_slot),
 		cmocka_unit_test(what_exceeds_a_step_is_refused),
 		cmocka_unit_test(a_step_may_be_longer_than_a_connections_input),
-		RESP_FLEET_TEST(beside_an_older_node_a_step_is_one_pass),
 		RESP_FLEET_TEST(in_a_cluster_the_scope_is_a_slot),
 		RESP_FLEET_TEST(forwarding_does_not_split_a_command),
 	};

@@ -50,6 +50,7 @@ store_large_items(void)
 	struct rig_stream *s = open_stream(owner(), 0, SERVICE_RESP);
 	char head[80];
 
+	serve_of(owner())->config.page_size = VALUE_LEN_MAX; /* the hash stays flat, so each write copies it */
 	memset(large, 'v', LARGE_LEN);
 	for (uint32_t i = 0; i <= 8; i++) {
 		if (i < 8)
@@ -135,44 +136,27 @@ many_clients_share_the_bound_and_take_turns(void **state)
 }
 
 static void
-check_transaction(uint32_t staged)
+a_transaction_is_not_divided_and_stages_its_last_version_only(void **state)
 {
 	struct rig_stream *s = store_large_items();
 	uint64_t before = written();
+	struct store_change change;
 
+	(void)state;
 	rig_write(s, "MULTI\r\n");
 	send_times(s, "HINCRBY {a}h n 1\r\n", 10);
 	poll_all(5);
 	rig_read(s);
 	rig_write(s, "EXEC\r\n");
 	poll_all(5);
-	assert_int_equal(written() - before, staged);
-	for (uint32_t i = 1; i <= staged; i++) {
-		struct store_change change;
-
-		store_change(rig.store, owner(), before + i, &change);
-		assert_int_equal(change.kind, i < staged ? CHANGE_NOTHING : CHANGE_SET);
-	}
+	assert_int_equal(written() - before, 1);
+	store_change(rig.store, owner(), before + 1, &change);
+	assert_int_equal(change.kind, CHANGE_SET);
 	settle();
 	assert_string_equal(skip_counts(rig_read(s) + strlen("*10\r\n"), 1, 10), "");
 	rig_write(s, "HGET {a}h n\r\n");
 	settle();
 	assert_string_equal(rig_read(s), "$2\r\n10\r\n");
-}
-
-static void
-a_transaction_is_not_divided_and_stages_its_last_version_only(void **state)
-{
-	(void)state;
-	check_transaction(1);
-}
-
-static void
-so_is_one_that_cannot_be_delegated(void **state)
-{
-	(void)state;
-	rings[turn % 2].snapshot.feature_level = FEATURE_NONE;
-	check_transaction(10);
 }
 
 static void
@@ -430,7 +414,6 @@ main(void)
 		TEST(a_pipeline_stages_one_slice_until_that_is_committed),
 		TEST(many_clients_share_the_bound_and_take_turns),
 		TEST(a_transaction_is_not_divided_and_stages_its_last_version_only),
-		TEST(so_is_one_that_cannot_be_delegated),
 		TEST(commands_of_all_types_share_a_pass_and_its_commit),
 		TEST(an_item_that_grows_within_the_pass_counts),
 		TEST(memcached_connections_have_the_same_bound),

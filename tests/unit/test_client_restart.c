@@ -1,4 +1,4 @@
-/* libslipring and a node that has stopped, has restarted, or is of an earlier release. */
+/* libslipring and a node that has stopped, has restarted, or refuses sealed frames. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -153,108 +153,36 @@ calls_to_a_stopped_node_fail_at_once_after_one_timeout(void **state)
 	loopback_kill(&node, SIGTERM);
 }
 
-/* --- earlier releases ------------------------------------------------------------------------- */
-
-/* A node that refuses sealed frames, or an intruder in front of one that does not. */
-struct earlier {
-	struct puppet puppet;
-	const char *pages[2]; /* of statistics, with one line each */
-	struct seal_key tag_key;
-	unsigned clear_gets;
-};
-
-static void
-answer_signed(struct earlier *node, const uint8_t *request)
-{
-	const uint8_t op = request[NATIVE_HEADER_LEN];
-	const char *page = op == OP_STATS ? node->pages[request[NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN] % 2] : "";
-	uint8_t bytes[256] = { 0 }, *result = bytes + NATIVE_HEADER_LEN;
-	size_t len = NATIVE_HEADER_LEN + NATIVE_RESPONSE_OP_LEN;
-
-	compose_header(&node->puppet, OP_STATUS_OK, 1, bytes);
-	bytes[3] |= NATIVE_FLAG_AUTH;
-	result[0] = op;
-	result[1] = op == OP_GET ? OP_STATUS_NOT_FOUND : op == OP_TOPOLOGY ? OP_STATUS_UNKNOWN_OP : OP_STATUS_OK;
-	if (op == OP_STATS) {
-		result[3] = 4;
-		store_le32(result + 4, (uint32_t)strlen(page));
-		store_le32(bytes + len, 2);
-		len = (size_t)((uint8_t *)mempcpy(bytes + len + 4, page, strlen(page)) - bytes);
-	}
-	seal_tag(&node->tag_key, bytes, len, bytes + len);
-	puppet_say(&node->puppet, bytes, len + NATIVE_TAG_LEN);
-	node->clear_gets += op == OP_GET;
-}
-
-static void
-serve_earlier(struct earlier *node)
-{
-	struct puppet *puppet = &node->puppet;
-	uint8_t request[2048];
-
-	while (recv(puppet->fd, request, sizeof request, MSG_PEEK | MSG_DONTWAIT) > 0 && puppet_hear(puppet, 0))
-		if (request[2] == SEALED_VERSION)
-			puppet_refuse(puppet, OP_STATUS_UNSUPPORTED_VERSION);
-		else
-			answer_signed(node, request);
-}
-
-static void
-seal_hastily(struct slipring_options *options)
-{
-	seal(options);
-	hasty(options);
-}
-
-static void
-seal_or_sign_hastily(struct slipring_options *options)
-{
-	seal_hastily(options);
-	options->may_sign = true;
-}
-
 static void
 seal_or_sign(struct slipring_options *options)
 {
 	seal(options);
+	hasty(options);
 	options->may_sign = true;
 }
 
+/* Anybody can forge this refusal. */
 static void
-only_a_signed_proof_leads_to_clear_text(void **state)
+a_refusal_of_sealed_frames_never_leads_to_clear_text(void **state)
 {
-	static const uint8_t other_key[SLIPRING_SHARED_KEY_LEN] = { 1 };
-	static const struct {
-		void (*options)(struct slipring_options *);
-		const char *last_line;
-		const uint8_t *key;
-		enum slipring_protection protection;
-	} cases[] = {
-		{ seal_or_sign, "cmd_set 0\n", shared_key, SLIPRING_PROTECTION_SIGNED },
-		{ seal_or_sign_hastily, "sealed_frames 0\n", shared_key, SLIPRING_PROTECTION_UNDECIDED },
-		{ seal_or_sign_hastily, "cmd_set 0\n", other_key, SLIPRING_PROTECTION_UNDECIDED },
-		{ seal_hastily, "cmd_set 0\n", shared_key, SLIPRING_PROTECTION_SEALED },
-	};
+	struct puppet puppet = puppet_open();
+	struct slipring *cache = loopback_handle(puppet.port, seal_or_sign);
+	uint8_t request[2048];
+	int outcome = NOTHING;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-		struct earlier node = { .puppet = puppet_open(), .pages = { "cmd_get 0\n", cases[i].last_line } };
-		struct slipring *cache = loopback_handle(node.puppet.port, cases[i].options);
-		const bool signs = cases[i].protection == SLIPRING_PROTECTION_SIGNED;
-		int outcome = NOTHING;
-
-		seal_tag_key(&node.tag_key, cases[i].key);
-		submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_GET, .key = "k", .key_len = 1, .done = note,
-		    .context = &outcome });
-		while (slipring_poll(cache, 1000) > 0)
-			serve_earlier(&node);
-		assert_int_equal(slipring_protection(cache), cases[i].protection);
-		assert_int_equal(node.clear_gets > 0, signs);
-		if (signs || timing_is_checked())
-			assert_int_equal(outcome, signs ? SLIPRING_NOT_FOUND : SLIPRING_UNSUPPORTED_VERSION);
-		slipring_close(cache);
-		close(node.puppet.fd);
-	}
+	submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_GET, .key = "k", .key_len = 1, .done = note,
+	    .context = &outcome });
+	while (slipring_poll(cache, 1000) > 0)
+		while (recv(puppet.fd, request, sizeof request, MSG_PEEK | MSG_DONTWAIT) > 0 && puppet_hear(&puppet, 0)) {
+			assert_int_equal(request[2], SEALED_VERSION);
+			puppet_refuse(&puppet, OP_STATUS_UNSUPPORTED_VERSION);
+		}
+	assert_int_equal(slipring_protection(cache), SLIPRING_PROTECTION_SEALED);
+	if (timing_is_checked())
+		assert_int_equal(outcome, SLIPRING_UNSUPPORTED_VERSION);
+	slipring_close(cache);
+	close(puppet.fd);
 }
 
 int
@@ -264,7 +192,7 @@ main(void)
 		cmocka_unit_test(only_a_boot_that_ran_at_the_first_send_gets_the_write),
 		cmocka_unit_test(a_lost_datagram_after_a_real_restart_costs_no_outcome),
 		cmocka_unit_test(calls_to_a_stopped_node_fail_at_once_after_one_timeout),
-		cmocka_unit_test(only_a_signed_proof_leads_to_clear_text),
+		cmocka_unit_test(a_refusal_of_sealed_frames_never_leads_to_clear_text),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -27,7 +27,7 @@ static uint32_t stored_len;
 static struct collection
 open_stored(enum value_type type)
 {
-	static struct page_source no_pages = { .page_size = PAGE_SIZE_DEFAULT };
+	static struct page_source no_pages = { .page_size = PAGE_SIZE_DEFAULT, .stays_flat = true };
 
 	allowance.left = WORK;
 	space = (struct workspace){ .region = writer_of(region, sizeof region), .allowance = &allowance,

@@ -1,6 +1,8 @@
 /* Delegated commands at their owner: waiting, failing as a whole, and stored replies (serve/redis/run). */
 #include "tests/unit/resp_fleet_rig.h"
 
+#include "proto/resp/delegate/single.h"
+
 #include "base/prng.h"
 #include "serve/redis/run/replies.h"
 
@@ -213,13 +215,6 @@ in_a_cluster_a_script_has_the_slot_of_its_keys(void **state)
 	    "*2\r\n-ERR syntax error\r\n:7\r\n");
 }
 
-static void
-set_feature_level(uint8_t level)
-{
-	for (uint32_t node = 0; node < fleet.node_count; node++)
-		fleet.rings[node][fleet.turns[node] % 2].snapshot.feature_level = level;
-}
-
 static uint64_t
 delegated_runs(void)
 {
@@ -232,74 +227,49 @@ delegated_runs(void)
 }
 
 static void
-beside_an_older_node_only_known_scripts_run(void **state)
-{
-	static const char known[] = "EVAL \"return redis.call('incrby', KEYS[1], ARGV[1])\" 1 n 1\n";
-	struct rig_stream *s = resp_connect(0);
-
-	(void)state;
-	fleet.rings[0][fleet.turns[0] % 2].snapshot.feature_level = FEATURE_NONE;
-	expect_part(s, known, ":1\r\n");
-	rig_write(s, "WATCH n\nMULTI\n");
-	rig_write(s, known);
-	expect_part(s, "EXEC\n", "*1\r\n:2\r\n");
-	expect_part(s, "EVAL \"return 1\" 0\n", "until all nodes of the cluster are upgraded");
-	expect_part(s, "SCRIPT LOAD \"return 1\"\n", "until all nodes of the cluster are upgraded");
-	assert_int_equal(delegated_runs(), 0);
-}
-
-static void
-beside_an_older_node_no_command_makes_a_set(void **state)
-{
-	static const char *const commands[] = { "SADD s m\n", "MULTI\nZADD z 1 m\nEXEC\n" };
-	struct rig_stream *s = resp_connect(0);
-
-	(void)state;
-	set_feature_level(FEATURE_NONE);
-	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
-		expect_part(s, commands[i], "needs feature level 6; upgrade all nodes");
-	expect_part(s, "EXISTS s z\n", ":0\r\n");
-}
-
-static void
 a_new_command_waits_for_its_level(void **state)
 {
-	static const char *const commands[] = { "MOVE k 1\n", "MULTI\nMOVE k 1\nEXEC\n",
-		"EVAL \"return redis.call('move', KEYS[1], 1)\" 1 k\n" };
-	struct rig_stream *s = resp_connect(0);
+	const struct resp_command command = { .level = FEATURE_LATEST };
+	static struct ring_snapshot ring;
 
 	(void)state;
-	set_feature_level(FEATURE_PAGES);
-	for (uint32_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
-		expect_part(s, commands[i], "needs feature level 9; upgrade all nodes");
+	ring.feature_level = FEATURE_LATEST - 1;
+	assert_int_equal(resp_handler_refusal(&command, &ring), RESP_REPLY_NEEDS_UPGRADE);
+	ring.feature_level = FEATURE_LATEST;
+	assert_int_equal(resp_handler_refusal(&command, &ring), RESP_REPLY_COMPOSED);
 }
 
 /* The keys have leaders on all nodes. */
 static void
 writes_to_a_hash_have_the_same_replies_as_operations(void **state)
 {
-	static const uint8_t levels[] = { FEATURE_NONE, FEATURE_PAGES, FEATURE_LATEST };
 	static const char *const script[][2] = { { "HSET %u a 1 b 2 a 3", ":2" }, { "HMSET %u c x b 9", "+OK" },
 		{ "HSETNX %u a 0", ":0" }, { "HSETNX %u d 0", ":1" }, { "HINCRBY %u a -5", ":-2" },
 		{ "HINCRBY %u c 1", "-ERR hash value is not an integer" }, { "HDEL %u c c none", ":1" },
 		{ "HINCRBY %u b 9223372036854775807", "-ERR increment or decrement would overflow" },
 		{ "HMSET %u a 1 b", "-ERR wrong number of arguments for 'hmset' command" },
-		{ "HSET %u e #600000", ":1" }, { "HSET %u f #600000", "-ERR a hash has 1048576 bytes at most" },
-		{ "HDEL %u e", ":1" }, { "HVALS %u", "*3\r\n$2\r\n-2\r\n$1\r\n9\r\n$1\r\n0" },
+		{ "HVALS %u", "*3\r\n$2\r\n-2\r\n$1\r\n9\r\n$1\r\n0" },
 		{ "HDEL %u a b d", ":3" }, { "HDEL %u a", ":0" }, { "SETNX %u text", ":1" },
 		{ "HSET %u a 1", "-WRONGTYPE" }, { "DEL %u", ":1" } };
 	struct rig_stream *s = resp_connect(0);
 
 	(void)state;
-	for (uint32_t run = 0; run < 8 * sizeof levels; run++) {
-		set_feature_level(levels[run / 8]);
-		for (uint32_t i = 0; i < sizeof script / sizeof script[0]; i++) {
-			const char *word = strchr(script[i][0], '%');
+	for (uint32_t run = 0; run < 16; run++) {
+		const bool is_joined = run < 8;
 
+		for (uint32_t i = 0; i < sizeof script / sizeof script[0]; i++) {
+			const char *word = strchr(script[i][0], '%'), *replies;
+			const char *before = is_joined ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR syntax error\r\n" : "";
+
+			/* A cluster cannot delegate a flush. */
+			rig_write(s, is_joined ? "MULTI\r\nFLUSHDB bad\r\n" : "");
 			resp_send(s, "%.*s%u%s", (int)(word - script[i][0]), script[i][0], run % 8, word + 2);
-			assert_memory_equal(resp_replies(s), script[i][1], strlen(script[i][1]));
+			rig_write(s, is_joined ? "EXEC\r\n" : "");
+			replies = resp_replies(s);
+			assert_memory_equal(replies, before, strlen(before));
+			assert_memory_equal(replies + strlen(before), script[i][1], strlen(script[i][1]));
 		}
-		assert_int_equal(delegated_runs() > 0, levels[run / 8] == FEATURE_LATEST);
+		assert_int_equal(delegated_runs() > 0, !is_joined);
 	}
 }
 
@@ -359,8 +329,6 @@ main(void)
 		cmocka_unit_test(pipelined_scripts_take_turns_and_keep_their_order),
 		cmocka_unit_test(a_script_cannot_catch_a_lack_of_memory),
 		RESP_FLEET_TEST(in_a_cluster_a_script_has_the_slot_of_its_keys),
-		RESP_FLEET_TEST(beside_an_older_node_only_known_scripts_run),
-		RESP_FLEET_TEST(beside_an_older_node_no_command_makes_a_set),
 		RESP_FLEET_TEST(a_new_command_waits_for_its_level),
 		RESP_FLEET_TEST(writes_to_a_hash_have_the_same_replies_as_operations),
 		cmocka_unit_test(wherever_its_light_work_ends_a_command_waits_for_its_turn),

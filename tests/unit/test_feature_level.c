@@ -15,6 +15,17 @@ restart(int node, uint8_t level)
 }
 
 static void
+found_with(uint8_t level, uint8_t setting)
+{
+	teardown(NULL);
+	common.copies = true;
+	common.replication = 1;
+	common.feature_level = level;
+	common.min_feature_level = setting;
+	begin();
+}
+
+static void
 expect_level(uint8_t level)
 {
 	for (int i = 0; i < count; i++)
@@ -25,49 +36,29 @@ static void
 the_lowest_level_counts(void **state)
 {
 	(void)state;
+	found_with(FEATURE_LATEST, FEATURE_FLOOR);
 	expect_level(FEATURE_LATEST);
 	for (int i = 0; i < count; i++) {
 		restart(i, FEATURE_LATEST + 1);
 		expect_level(FEATURE_LATEST + (i == count - 1));
 	}
-	restart(1, FEATURE_NONE);
-	expect_level(FEATURE_NONE);
+	restart(1, FEATURE_FLOOR);
+	expect_level(FEATURE_FLOOR);
 }
 
 static void
 a_dead_member_counts_until_its_slots_have_moved(void **state)
 {
 	(void)state;
-	restart(2, FEATURE_NONE);
+	found_with(FEATURE_LATEST, FEATURE_FLOOR);
+	restart(2, FEATURE_FLOOR);
 	isolated[2] = true;
 	for (int ms = 0; ms < 10000 && state_of(0, 2) != PEER_DEAD; ms++)
 		pass(1);
 	assert_int_equal(state_of(0, 2), PEER_DEAD);
-	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
+	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_FLOOR);
 	pass(5000);
 	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_LATEST);
-}
-
-static void
-a_level_that_an_older_node_has_dropped_is_fetched(void **state)
-{
-	(void)state;
-	members_find(&nodes[0].members, nodes[1].self->id)->record.feature_level = FEATURE_NONE;
-	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
-	pass(400);
-	expect_level(FEATURE_LATEST);
-}
-
-static void
-abilities_that_an_older_node_has_dropped_are_fetched(void **state)
-{
-	struct peer_record *record = &members_find(&nodes[0].members, nodes[1].self->id)->record;
-
-	(void)state;
-	nodes[1].self->record.abilities |= 1 << 20;
-	record->abilities &= PEER_FIRST_ABILITIES;
-	pass(400);
-	assert_int_equal(record->abilities, nodes[1].self->record.abilities);
 }
 
 static void
@@ -77,8 +68,8 @@ an_owner_without_a_record_lowers_only_the_certain_level(void **state)
 	members_remove(&nodes[0].members, members_find(&nodes[0].members, nodes[1].self->id));
 	assert_int_equal(cluster_feature_level(&nodes[0]), FEATURE_NONE);
 	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_LATEST);
-	members_find(&nodes[0].members, nodes[2].self->id)->record.feature_level = FEATURE_DELEGATION;
-	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_DELEGATION);
+	members_find(&nodes[0].members, nodes[2].self->id)->record.feature_level = FEATURE_FLOOR;
+	assert_int_equal(cluster_known_feature_level(&nodes[0]), FEATURE_FLOOR);
 }
 
 static void
@@ -115,88 +106,59 @@ the_level_follows_the_disk(void **state)
 /* --- the minimum ------------------------------------------------------------------------------ */
 
 static void
-found_with(uint8_t level)
+expect_minimum(uint8_t minimum)
 {
-	teardown(NULL);
-	common.copies = true;
-	common.feature_level = level;
-	begin();
-}
-
-static void
-expect_databases(bool available, uint8_t minimum)
-{
-	for (int i = 0; i < count; i++) {
-		assert_int_equal(cluster_may_store(&nodes[i], FEATURE_DATABASES), available);
-		assert_int_equal(nodes[i].authority.levels.minimum, minimum);
-	}
-}
-
-static void
-a_new_cluster_admits_older_nodes_until_it_uses_databases(void **state)
-{
-	(void)state;
-	found_with(FEATURE_DATABASES);
-	expect_databases(true, FEATURE_NONE);
-	restart(1, FEATURE_DELEGATION);
-	assert_int_equal(state_of(0, 1), PEER_ALIVE);
-	expect_databases(false, FEATURE_NONE);
-	restart(1, FEATURE_DATABASES);
-	expect_databases(true, FEATURE_NONE);
-
-	cluster_require_level(&nodes[2], FEATURE_DATABASES);
-	pass(200);
-	expect_databases(true, FEATURE_DATABASES);
-	restart(1, FEATURE_DELEGATION);
-	assert_int_not_equal(state_of(0, 1), PEER_ALIVE);
-	assert_int_equal(cluster_topology(&nodes[1])->epoch, 0);
-	restart(1, FEATURE_DATABASES);
-	assert_int_equal(state_of(0, 1), PEER_ALIVE);
-	expect_databases(true, FEATURE_DATABASES);
-}
-
-static void
-an_upgraded_cluster_needs_the_setting(void **state)
-{
-	(void)state;
-	found_with(FEATURE_DELEGATION);
-	for (int i = 0; i < count; i++) {
-		restart(i, FEATURE_DATABASES);
-		expect_databases(false, FEATURE_NONE);
-	}
-	nodes[1].config.min_feature_level = FEATURE_DATABASES;
-	pass(200);
-	expect_databases(true, FEATURE_DATABASES);
-	restart(1, FEATURE_DATABASES);
-	expect_databases(true, FEATURE_DATABASES);
-}
-
-static void
-the_setting_waits_for_the_last_upgrade(void **state)
-{
-	(void)state;
-	found_with(FEATURE_DELEGATION);
-	common.min_feature_level = FEATURE_DATABASES;
-	for (int i = 0; i < count; i++) {
-		expect_databases(false, FEATURE_NONE);
-		restart(i, FEATURE_DATABASES);
-		assert_int_equal(state_of(i, count - 1), PEER_ALIVE);
-	}
-	expect_databases(true, FEATURE_DATABASES);
-}
-
-static void
-a_founder_of_the_last_release_allows_no_newer_data(void **state)
-{
-	(void)state;
-	found_with(FEATURE_RELEASE_0_3);
 	for (int i = 0; i < count; i++)
-		restart(i, FEATURE_RELEASE_0_4);
-	expect_level(FEATURE_RELEASE_0_4);
-	for (int i = 0; i < count; i++) {
-		assert_true(cluster_may_store(&nodes[i], FEATURE_RELEASE_0_3));
-		assert_false(cluster_may_store(&nodes[i], FEATURE_RELEASE_0_4));
+		assert_int_equal(nodes[i].authority.levels.minimum, minimum);
+}
+
+static void
+the_minimum_rises_with_the_last_upgrade_unless_the_setting_holds_it(void **state)
+{
+	static const uint8_t settings[] = { FEATURE_LATEST, FEATURE_FLOOR, FEATURE_NONE };
+
+	(void)state;
+	for (size_t k = 0; k < sizeof settings; k++) {
+		const bool is_held = settings[k] != FEATURE_LATEST;
+
+		found_with(FEATURE_FLOOR, FEATURE_NONE);
+		common.min_feature_level = settings[k];
+		for (int i = 0; i < count; i++) {
+			expect_minimum(i == 0 ? FEATURE_NONE : FEATURE_FLOOR);
+			restart(i, FEATURE_LATEST);
+			assert_true(nodes[i].has_floor && state_of(i, count - 1) == PEER_ALIVE);
+		}
+		expect_minimum(is_held ? FEATURE_FLOOR : FEATURE_LATEST);
+		restart(1, FEATURE_FLOOR);
+		assert_int_equal(state_of(0, 1) == PEER_ALIVE, is_held);
 	}
+}
+
+static void
+a_stray_node_below_the_floor_ends_no_member(void **state)
+{
+	(void)state;
+	found_with(FEATURE_LATEST, FEATURE_NONE);
+	expect_minimum(FEATURE_FLOOR);
+	restart(1, FEATURE_FLOOR - 1);
+	assert_false(nodes[0].refused || nodes[2].refused || state_of(0, 1) == PEER_ALIVE);
+	assert_int_equal(cluster_topology(&nodes[1])->epoch, 0);
+}
+
+/* It may be a restarted member, which the others have not found yet. */
+static void
+a_cluster_of_one_keeps_the_floor(void **state)
+{
+	struct cluster_config config = nodes[0].config;
+
+	teardown(state);
+	count = 1;
+	config.seed_count = 0;
+	config.copies = true;
+	assert_true(cluster_init(&nodes[0], &config, (struct now){ .mono_ns = now_ns }, 1));
+	pass(3000);
+	assert_true(cluster_topology(&nodes[0])->epoch != 0 && nodes[0].has_floor);
+	expect_minimum(FEATURE_FLOOR);
 }
 
 static void
@@ -206,17 +168,13 @@ levels_beyond_the_header_spread_and_shut_out_lower_ones(void **state)
 
 	(void)state;
 	for (size_t k = 0; k < sizeof levels; k++) {
-		found_with(levels[k]);
-		for (int i = 0; i < count; i++)
-			assert_true(cluster_may_store(&nodes[i], levels[k]));
-		cluster_require_level(&nodes[2], levels[k]);
-		pass(200);
+		found_with(levels[k], levels[k]);
 		restart(1, levels[k] - 1);
 		assert_int_not_equal(state_of(0, 1), PEER_ALIVE);
 		restart(1, levels[k]);
 		assert_int_equal(state_of(0, 1), PEER_ALIVE);
 		assert_int_equal(cluster_topology(&nodes[1])->epoch, cluster_topology(&nodes[0])->epoch);
-		expect_databases(true, levels[k]);
+		expect_minimum(levels[k]);
 		assert_int_equal(nodes[0].counters.unknown_sections, 0);
 	}
 }
@@ -263,6 +221,7 @@ the_disk_keeps_whole_levels(void **state)
 	teardown(state);
 	common.copies = true;
 	common.feature_level = 40;
+	common.min_feature_level = 30;
 	for (int i = 0; i < count; i++) {
 		common.disk = (uint64_t)(count - i);
 		start(i, 500 + common.disk);
@@ -270,7 +229,6 @@ the_disk_keeps_whole_levels(void **state)
 	for (int ms = 0; ms < 3000; ms++, pass(1))
 		if (cluster_has_unsaved_votes(&nodes[ms % count]))
 			save_votes(ms % count);
-	cluster_require_level(&nodes[2], 30);
 	votes = save_votes(2);
 	cluster_deinit(&nodes[2]);
 	start(2, 600);
@@ -287,14 +245,11 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_lowest_level_counts),
 		TEST(a_dead_member_counts_until_its_slots_have_moved),
-		TEST(a_level_that_an_older_node_has_dropped_is_fetched),
-		TEST(abilities_that_an_older_node_has_dropped_are_fetched),
 		TEST(an_owner_without_a_record_lowers_only_the_certain_level),
 		TEST(the_level_follows_the_disk),
-		TEST(a_new_cluster_admits_older_nodes_until_it_uses_databases),
-		TEST(an_upgraded_cluster_needs_the_setting),
-		TEST(the_setting_waits_for_the_last_upgrade),
-		TEST(a_founder_of_the_last_release_allows_no_newer_data),
+		TEST(the_minimum_rises_with_the_last_upgrade_unless_the_setting_holds_it),
+		TEST(a_stray_node_below_the_floor_ends_no_member),
+		TEST(a_cluster_of_one_keeps_the_floor),
 		TEST(levels_beyond_the_header_spread_and_shut_out_lower_ones),
 		TEST(a_full_packet_has_the_highest_levels_that_fit),
 		TEST(the_disk_keeps_whole_levels),

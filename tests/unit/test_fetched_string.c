@@ -32,7 +32,6 @@ store_with_gap(struct rig_stream *s)
 	struct store_copy copy;
 	struct tree_head head;
 
-	rings[turn % 2].snapshot.has_pages = rings[turn % 2].snapshot.has_streams = true;
 	assert_string_equal(ask(s, "SETRANGE %s 1100000 x\r\n"), ":1100001\r\n");
 	head = item_head(find(key));
 	copy = (struct store_copy){ .key = page_key(page_name, &head.name, head.last_page), .slot = slot_of_key(key) };

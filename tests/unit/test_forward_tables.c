@@ -455,60 +455,6 @@ a_node_without_a_table_is_busy(void **state)
 	    "SERVER_ERROR busy: this node has not joined its cluster yet\r\nOK\r\n");
 }
 
-/* Sends n2 one operation as earlier releases forward a memcached command, with `inner` flags. Returns its result. */
-static struct native_result
-inner_call(struct request request, uint8_t inner)
-{
-	static uint8_t answer[512];
-	uint8_t message[256] = { 0 }, *frame = message + CALL_RECORD_LEN;
-	struct writer out = writer_of(frame + NATIVE_HEADER_LEN, sizeof message - CALL_RECORD_LEN - NATIVE_HEADER_LEN);
-	struct call_record record = { .kind = CALL_ASK, .flags = CALL_INNER, .hops = 1, .call = 7, .epoch = 1,
-		.ops = 1 };
-	const size_t result_at = CALL_RECORD_LEN + 2 + NATIVE_HEADER_LEN;
-	struct native_result result;
-	struct reader in;
-
-	request.slot = slot_of_key(request.key);
-	native_header_compose(&(struct native_header){ .version = NATIVE_VERSION, .op_count = 1 }, frame);
-	native_request_compose(&out, &request);
-	frame[NATIVE_HEADER_LEN + 1] |= inner;
-	record.body = view_of(frame, (uint32_t)(out.at - frame));
-	call_record_compose(&record, message);
-	rig_node = 1;
-	forward_message(&fleet.forwards[1], rig.now, fleet.ids[0], view_of(message, (uint32_t)(out.at - message)));
-	while (fleet.message_count == 0) {
-		rig_settle();
-		fleet_core();
-	}
-	assert_in_range(fleet.messages[0].len, result_at, sizeof answer);
-	memcpy(answer, fleet.messages[0].bytes, fleet.messages[0].len);
-	in = reader_of(answer + result_at, fleet.messages[0].len - result_at);
-	fleet_forget_messages();
-	assert_true(native_result_parse(&in, &result));
-	return result;
-}
-
-static void
-memcached_commands_of_earlier_releases_are_still_answered(void **state)
-{
-	const char *key = fleet_key_of(1, 0);
-	struct request set = rig_set(key, "100"), get = rig_request(OP_GET, key), decrement = rig_request(OP_DECR, key);
-	struct native_result result;
-
-	(void)state;
-	set.expiry_ms = 90000;
-	decrement.delta = 1;
-	assert_status(inner_call(set, 0), OP_STATUS_OK);
-	assert_int_equal(inner_call(decrement, NATIVE_OP_KEEP_WIDTH).number, 99);
-	result = inner_call(get, NATIVE_OP_NO_BUMP);
-	assert_value(result, "99 ");
-	assert_int_equal(result.ttl_ms, 90000);
-	result = inner_call(get, NATIVE_OP_NO_VALUE);
-	assert_true(result.status == OP_STATUS_OK && result.value.len == 0);
-	assert_status(inner_call(rig_set(key, "x"), NATIVE_OP_EXPIRED), OP_STATUS_OK);
-	assert_status(inner_call(get, 0), OP_STATUS_NOT_FOUND);
-}
-
 int
 main(void)
 {
@@ -526,7 +472,6 @@ main(void)
 		FLEET_TEST(a_repeated_command_that_lacks_replicas_may_have_happened),
 		FLEET_TEST(newer_meta_flags_of_a_datagram_reach_the_owner),
 		FLEET_TEST(a_memcached_datagram_is_asked_for_again_and_counts_once),
-		FLEET_TEST(memcached_commands_of_earlier_releases_are_still_answered),
 		FLEET_TEST(what_was_forwarded_more_than_once_is_not_run),
 		FLEET_TEST(what_has_become_our_own_is_run_here),
 		FLEET_TEST(a_memcached_frame_whose_owner_changes_is_asked_of_the_next_one),

@@ -163,21 +163,16 @@ a_claim_counts_only_for_its_epoch_and_its_slots(void **state)
 }
 
 static void
-a_node_without_data_is_removed_also_among_older_releases(void **state)
+a_node_without_data_is_removed(void **state)
 {
-	(void)state;
-	for (int older = 0; older < 2; older++) {
-		uint16_t self = ring_find_id(cluster_topology(&nodes[1]), nodes[1].self->id);
+	const uint16_t self = ring_find_id(cluster_topology(&nodes[1]), nodes[1].self->id);
 
-		if (older)
-			members_find(&nodes[1].members, nodes[2].self->id)->record.abilities &= ~PEER_KNOWS_ELIGIBLE;
-		report(1, 1, CLUSTER_NO_DATA);
-		assert_int_equal(claims_find(&nodes[1].authority.config.sync->claims, self, self),
-		    older ? CLAIM_SILENT : CLAIM_NO_DATA);
-		pass(20);
-		assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
-		assert_int_equal(nodes[0].counters.malformed + nodes[2].counters.malformed, 0);
-	}
+	(void)state;
+	report(1, 1, CLUSTER_NO_DATA);
+	assert_int_equal(claims_find(&nodes[1].authority.config.sync->claims, self, self), CLAIM_NO_DATA);
+	pass(20);
+	assert_int_equal(in_sync(0), 2 * SLOT_COUNT);
+	assert_int_equal(nodes[0].counters.malformed + nodes[2].counters.malformed, 0);
 }
 
 static void
@@ -266,36 +261,6 @@ new_leaders_wait_for_the_longest_lease_time(void **state)
 }
 
 static void
-lease_times_must_be_equal_beside_an_older_release(void **state)
-{
-	(void)state;
-	restart_with(0, 100, FEATURE_NONE);
-	restart_with(2, 200, FEATURE_LATEST);
-	assert_true(has_lease(0) && has_lease(1) && !has_lease(2));
-	assert_int_equal(cluster_lease_prospect(&nodes[1]), LEASE_POSSIBLE);
-	assert_int_equal(cluster_lease_prospect(&nodes[2]), LEASE_REFUSED);
-	restart_with(0, 100, FEATURE_LATEST);
-	assert_true(has_lease(2) && cluster_lease_prospect(&nodes[2]) == LEASE_POSSIBLE);
-	restart_with(0, 100, FEATURE_NONE); /* a downgrade */
-	assert_int_equal(cluster_lease_prospect(&nodes[1]), LEASE_POSSIBLE);
-	assert_int_equal(cluster_lease_prospect(&nodes[2]), LEASE_REFUSED);
-}
-
-/* An older release drops the fields that it does not know when it passes a record on. */
-static void
-missing_abilities_are_fetched_from_the_member(void **state)
-{
-	struct member *member = members_find(&nodes[0].members, nodes[1].self->id);
-
-	(void)state;
-	member->record.abilities = 0;
-	pass(400);
-	assert_int_equal(member->record.abilities, PEER_KEEPS_COPIES | PEER_TELLS_OUTCOMES | PEER_KEEPS_BESIDE |
-	    PEER_KNOWS_ELIGIBLE | PEER_KNOWS_RUNS | PEER_HAS_ALL_ABILITIES);
-	assert_int_equal(in_sync(0), 3 * SLOT_COUNT);
-}
-
-static void
 of_two_nodes_each_keeps_its_lease_alone(void **state)
 {
 	(void)state;
@@ -358,6 +323,7 @@ static void
 an_earlier_release_grants_no_lease_for_one_copy_so_none_is_needed(void **state)
 {
 	(void)state;
+	common.min_feature_level = FEATURE_RELEASE_0_4;
 	begin_with_one_copy(3);
 	cluster_deinit(&nodes[2]);
 	common.feature_level = FEATURE_RELEASE_0_4;
@@ -377,14 +343,12 @@ main(void)
 		TEST(the_lease_of_a_dead_node_is_known_to_have_expired),
 		TEST(leaders_decide_when_a_replica_is_in_sync),
 		TEST(a_claim_counts_only_for_its_epoch_and_its_slots),
-		TEST(a_node_without_data_is_removed_also_among_older_releases),
+		TEST(a_node_without_data_is_removed),
 		TEST(slots_that_were_declared_empty_are_reported_once),
 		TEST(a_node_that_stops_hands_over_at_once),
 		TEST(a_restarted_node_gets_no_lease_before_the_table_names_it),
 		TEST(a_node_that_voted_for_a_newer_table_grants_no_lease),
 		TEST(new_leaders_wait_for_the_longest_lease_time),
-		TEST(lease_times_must_be_equal_beside_an_older_release),
-		TEST(missing_abilities_are_fetched_from_the_member),
 		TEST(with_one_copy_a_lease_ends_when_the_others_could_be_a_majority),
 		TEST(with_one_copy_a_restarted_node_outlasts_the_lease_of_its_former_process),
 		TEST(an_earlier_release_grants_no_lease_for_one_copy_so_none_is_needed),

@@ -503,10 +503,10 @@ a_long_transfer_needs_few_acknowledgements(void **state)
 /* --- bundles ------------------------------------------------------------------------- */
 
 static void
-restart_as_older(int node)
+restart_without_bundles(int node)
 {
 	rig_stop(&rig, node);
-	rig.is_older[node] = true;
+	rig.lacks_bundles[node] = true;
 	rig_start(&rig, node);
 	run(3 * NS_PER_SEC);
 }
@@ -544,13 +544,13 @@ many_short_messages_fit_the_receivers_step(void **state)
 }
 
 static void
-an_older_release_gets_no_bundles(void **state)
+a_node_that_cannot_assemble_gets_no_bundles(void **state)
 {
 	(void)state;
 	post(0, 1, 100000);
 	run(100 * NS_PER_MS);
 	assert_true(rig.parts > 0);
-	restart_as_older(1);
+	restart_without_bundles(1);
 	rig.parts = 0;
 	post(0, 1, 100000);
 	post(1, 0, 100000);
@@ -604,7 +604,7 @@ goodput_under_loss_is_that_of_single_packets(void **state)
 	static const double losses[] = { 0.001, 0.01, 0.05 };
 
 	(void)state;
-	restart_as_older(2);
+	restart_without_bundles(2);
 	rig.delay_max_ns = rig.delay_min_ns = 250 * NS_PER_US;
 	for (size_t i = 0; i < sizeof losses / sizeof *losses; i++)
 		for (uint32_t depth = 1; depth <= 16; depth *= 16) {
@@ -820,7 +820,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_long_transfer_needs_few_acknowledgements, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_long_transfer_takes_few_seals, setup, teardown),
 		cmocka_unit_test_setup_teardown(many_short_messages_fit_the_receivers_step, setup, teardown),
-		cmocka_unit_test_setup_teardown(an_older_release_gets_no_bundles, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_node_that_cannot_assemble_gets_no_bundles, setup, teardown),
 		cmocka_unit_test_setup_teardown(bundles_end_under_loss_and_return_afterwards, setup, teardown),
 		cmocka_unit_test_setup_teardown(goodput_under_loss_is_that_of_single_packets, setup, teardown),
 		cmocka_unit_test_setup_teardown(packets_keep_to_the_routes_mtu, setup, teardown),

@@ -22,7 +22,6 @@ static void
 begin(uint32_t page_size, struct prng *prng)
 {
 	page_store_clear(&store, page_size);
-	store.source.may_overflow = true;
 	memset(model, 0, sizeof model);
 	list_len = 0;
 	for (uint32_t i = 0; i < NOISE_LEN; i++)
@@ -176,20 +175,17 @@ a_run_of_numbers_does_not_wrap_around(void **state)
 }
 
 static void
-only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed(void **state)
+only_an_element_beyond_a_leaf_overflows(void **state)
 {
 	struct paged *list;
 
 	(void)state;
-	for (uint32_t turn = 0; turn < 4; turn++) {
-		const bool is_large = turn % 2, is_allowed = turn / 2;
-
+	for (uint32_t is_large = 0; is_large < 2; is_large++) {
 		begin(PAGE_SIZE_DEFAULT, &(struct prng){ 1 });
-		store.source.may_overflow = is_allowed;
 		list = page_store_open(&store, TYPE_LIST);
 		paged_insert_at(list, 0, view_of(noise, PAGED_ELEMENT_MAX - 4 + is_large));
-		assert_int_equal(store.space.fault, is_large && !is_allowed ? FAULT_TOO_LARGE : FAULT_NONE);
-		assert_int_equal(list->pages.head.overflows, is_large && is_allowed);
+		assert_int_equal(store.space.fault, FAULT_NONE);
+		assert_int_equal(list->pages.head.overflows, is_large);
 	}
 }
 
@@ -256,7 +252,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(random_changes_agree_with_a_model_and_leave_no_page),
 		cmocka_unit_test(a_run_of_numbers_does_not_wrap_around),
-		cmocka_unit_test(only_an_element_beyond_a_leaf_overflows_and_only_where_that_is_allowed),
+		cmocka_unit_test(only_an_element_beyond_a_leaf_overflows),
 		cmocka_unit_test(a_large_member_is_found_by_its_stem_and_leaves_no_page),
 		cmocka_unit_test(a_head_with_overflow_pages_has_a_length_of_its_own),
 	};

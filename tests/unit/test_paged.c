@@ -88,10 +88,12 @@ change_list(struct paged *paged, struct prng *prng, bool removes, uint32_t index
 }
 
 static void
-compare_element(struct paged *paged, const struct paged_element *element, uint32_t rank)
+compare_element(struct paged *paged, struct paged_element *element, uint32_t rank)
 {
-	const uint32_t index = index_of(element->element.member);
 	struct paged_element found = { 0 };
+
+	assert_true(paged_load(paged, element));
+	const uint32_t index = index_of(element->element.member);
 
 	if (paged->type == TYPE_LIST) {
 		assert_int_equal(index, list[rank]);
@@ -310,7 +312,8 @@ static bool
 passes(void *context, const struct paged_element *element)
 {
 	struct sieve *sieve = context;
-	const uint32_t index = index_of(element->element.member);
+	const bool overflows = !element->element.member.data; /* only in a list */
+	const uint32_t index = overflows ? list[sieve->asked] : index_of(element->element.member);
 
 	if (sieve->asked % sieve->run == 0)
 		sieve->removes = prng_below(sieve->prng, 8) < sieve->removals_in_8;

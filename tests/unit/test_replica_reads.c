@@ -9,7 +9,7 @@ static int
 start_reading(void **state)
 {
 	start(state);
-	levels = NAMED_CURRENT;
+	all.feature_level = FEATURE_LATEST;
 	repl.config.replica_reads = true;
 	for (uint32_t i = 0; i < NODES; i++)
 		all.boots[i] = 1;
@@ -179,21 +179,6 @@ a_leaver_tells_the_leaders(void **state)
 	assert_int_equal(repl.readers.untold_count, 0);
 }
 
-/* The process of an earlier release could lead later, and would wait for no replica. */
-static void
-all_replicas_leave_when_a_table_names_an_earlier_release(void **state)
-{
-	(void)state;
-	take_over(LEAVER, true);
-	stage_write(change_at(SELF).key);
-	all.boots[ring_find_id(&all.topology, LEAVER)]++;
-	levels = NAMED_OLDER;
-	table(LEAVER, true);
-	assert_false(commits());
-	now.mono_ns += 160 * NS_PER_MS;
-	assert_true(commits());
-}
-
 /* --- grants ----------------------------------------------------------------------------------- */
 
 static uint64_t
@@ -356,7 +341,6 @@ main(void)
 		TEST(a_commit_waits_until_the_leaver_has_the_table),
 		TEST(a_table_that_loses_no_replica_delays_no_commit),
 		TEST(a_leaver_tells_the_leaders),
-		TEST(all_replicas_leave_when_a_table_names_an_earlier_release),
 		TEST(a_grant_lasts_from_its_question_and_ends_with_its_generation_or_table),
 		TEST(the_margin_covers_the_offset_and_the_drift_of_the_leaders_clock),
 		TEST(a_leader_grants_nothing_with_the_setting_off_or_before_pruning),

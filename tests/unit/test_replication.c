@@ -691,6 +691,8 @@ a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
 	stage_write(change.key);
 	table_with_one(SELF, true);
 	assert_false(slot_set_has(&repl.own, change.slot)); /* so the first write is not acknowledged */
+	now.mono_ns += 160 * NS_PER_MS; /* the others may have answered reads until then */
+	replication_tick(&repl, now);
 	run_jobs(0, 0, NULL);
 	assert_true(repl.commit[0] == 1 && own_claim() == 0);
 	shard_commit(store_shard(store, 0), 1);
@@ -704,32 +706,6 @@ a_write_in_a_frozen_slot_waits_for_the_next_table(void **state)
 	run_jobs(0, 0, NULL);
 	assert_true(repl.commit[0] == 2 && own_claim() == 0 && slot_set_has(&repl.own, change.slot));
 	shard_commit(store_shard(store, 0), 2);
-}
-
-static void
-a_long_group_is_not_cut_between_outcome_and_item(void **state)
-{
-	struct shard *shard = store_shard(store, 0);
-	struct change change;
-	struct item *item;
-
-	(void)state;
-	take_over(0, true);
-	deliver(0);
-	change = change_at(SELF);
-	assert_int_equal(shard_take(shard, &now, change.key, VALUE_LEN_MAX, &item), STORE_OK);
-	assert_int_equal(shard_publish(shard, &now, item, store_digest(store, change.key)), STORE_OK);
-	shard_stage(shard, true);
-	shard_group(shard, true);
-	stage_write(change.key);
-	assert_true(shard_stage_outcome(shard, change.slot, &(struct outcome){ .client = 1, .kind = OUTCOME_DONE }));
-	assert_true(shard_restage(shard, &now, change.key, store_digest(store, change.key)));
-	shard_submit(shard);
-	for (uint16_t i = 0; i < repl.peer_count; i++)
-		repl.peers[i].out[0].group_bytes = REPL_GROUP_BYTES;
-	assert_true(replication_post(&repl, now, &(struct replication_post){ 0 }));
-	assert_true(repl.posting.numbered && repl.posting.next == 2 && !repl.posting.more);
-	shard_commit(shard, 3);
 }
 
 static void
@@ -826,7 +802,6 @@ main(void)
 		TEST(an_eligible_replica_keeps_its_items_and_can_lead),
 		TEST(a_write_in_a_frozen_slot_waits_for_the_next_table),
 		TEST(a_busy_replica_is_silent_only_after_a_longer_time),
-		TEST(a_long_group_is_not_cut_between_outcome_and_item),
 		TEST(half_a_group_is_never_applied),
 		TEST(replicas_of_the_same_slots_share_an_encoded_message),
 		TEST(a_resync_survives_the_next_table_but_not_a_missed_one),

@@ -63,32 +63,6 @@ the_start_of_a_group_is_not_acknowledged_as_applied(void **state)
 	assert_int_equal(ack.message, 0);
 }
 
-/* All peers answer the message in flight to them: `message` is applied, and `upto` has arrived. */
-static void
-acknowledge(uint64_t message, uint64_t upto)
-{
-	for (uint64_t id = 2; id <= NODES; id++)
-		receive_record(id, (struct repl_record){ .kind = REPL_APPLIED, .flags = REPL_FULL,
-		    .run = repl_peer_of(&repl, id)->out[0].run, .message = message, .upto = upto }, NULL);
-	replication_tick(&repl, now);
-}
-
-/* Releases up to 55b20bd keep the count of the former run. */
-static void
-a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived(void **state)
-{
-	(void)state;
-	take_over(0, true);
-	stage_write(change_at(SELF).key);
-	for (struct replication_post post; replication_post(&repl, now, &post);)
-		replication_posted(&repl, now, true);
-	acknowledge(1, 0);
-	assert_int_equal(repl.commit[0], 0);
-	acknowledge(1, 1);
-	assert_int_equal(repl.commit[0], 1);
-	shard_commit(store_shard(store, 0), 1);
-}
-
 static _Atomic uint64_t logged;
 static _Atomic bool is_logging;
 
@@ -135,7 +109,6 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(dropped_messages_are_not_acknowledged),
 		TEST(the_start_of_a_group_is_not_acknowledged_as_applied),
-		TEST(a_leader_ignores_the_acknowledgement_of_a_message_that_has_not_arrived),
 		TEST(the_thread_of_the_log_cannot_commit_a_write_that_replicas_lack),
 	};
 

@@ -247,7 +247,7 @@ an_under_replicated_cluster_gets_advice(void **state)
 	(void)state;
 	cluster = (struct cluster_view){ .epoch = 1, .replication_factor = 1, .count = 2 };
 	for (int i = 0; i < 4; i++) {
-		cluster.members[i] = (struct cluster_member_view){ .state = PEER_ALIVE, .able = true };
+		cluster.members[i] = (struct cluster_member_view){ .state = PEER_ALIVE };
 		snprintf(cluster.members[i].id, sizeof cluster.members[i].id, "n%d", i + 1);
 	}
 	expect_advice(0, REPLICATION_STATUS_NONE, false, NULL);
@@ -265,12 +265,7 @@ an_under_replicated_cluster_gets_advice(void **state)
 	expect_advice(0, REPLICATION_STATUS_KEPT, false, NULL);
 	cluster.members[1].state = PEER_DEAD;
 	expect_advice(0, REPLICATION_STATUS_KEPT, true, "the witness n2 is dead");
-	cluster.members[1] = (struct cluster_member_view){ .id = "n2", .state = PEER_ALIVE, .able = true };
-	cluster.copied = false;
-	cluster.count = 3;
-	cluster.members[1].able = false;
-	expect_advice(0, REPLICATION_STATUS_WAITING, true, "n2 does not replicate");
-	cluster.members[1].able = cluster.copied = true;
+	cluster.members[1] = (struct cluster_member_view){ .id = "n2", .state = PEER_ALIVE };
 	expect_advice(0, REPLICATION_STATUS_KEPT, false, NULL);
 	expect_advice(7, REPLICATION_STATUS_KEPT, false, "7 slots have fewer than 2 copies, and are being resynced");
 	cluster.members[2].state = PEER_SUSPECTED;

@@ -93,22 +93,6 @@ a_step_waits_for_every_member_and_every_replica(void **state)
 }
 
 static void
-an_earlier_release_counts_until_it_has_left(void **state)
-{
-	struct member *member;
-
-	(void)state;
-	begin(6, 3, RING_STAGE_LAST);
-	member = members_find(&members, ring->members[2].id);
-	member->record.abilities = PEER_KEEPS_COPIES;
-	assert_int_equal(move_to(0), 1);
-	member->record.state = PEER_DEAD;
-	assert_int_equal(move_to(0), 0);
-	ring->members[2].state = RING_LEFT;
-	assert_int_equal(next_stage(), 1);
-}
-
-static void
 large_clusters_use_version_1(void **state)
 {
 	(void)state;
@@ -137,7 +121,6 @@ main(void)
 		cmocka_unit_test(a_cluster_moves_in_steps_and_one_member_takes_it_back),
 		cmocka_unit_test(one_step_is_enough_without_keys_to_move),
 		cmocka_unit_test(a_step_waits_for_every_member_and_every_replica),
-		cmocka_unit_test(an_earlier_release_counts_until_it_has_left),
 		cmocka_unit_test(large_clusters_use_version_1),
 	};
 

@@ -56,8 +56,7 @@ only_a_collection_whose_base_lasts_gets_a_patch(void **state)
 	const struct now now = at_ms(0), later = at_ms(5), last = at_ms(HOUR_MS - 1000);
 
 	(void)state;
-	assert_false(is_patched(store, now, HASH_FLAGS, 0) || is_patched(store, now, HASH_FLAGS, 0));
-	store_make_patches(store, true);
+	assert_false(is_patched(store, now, HASH_FLAGS, 0)); /* it has no base */
 	assert_true(is_patched(store, now, HASH_FLAGS, 0));
 	assert_false(is_patched(store, now, 0, 0) || is_patched(store, now, 0, 0)); /* a string */
 	assert_false(is_patched(store, now, HASH_FLAGS, 0));
@@ -85,7 +84,6 @@ a_patch_skips_the_version_that_its_group_has_dropped(void **state)
 	struct change change;
 
 	(void)state;
-	store_make_patches(store, true);
 	stage_update(store, now, HASH_FLAGS, 1, 0);
 	shard_group(shard, true);
 	assert_int_equal(set(store, now, "k", view_of(first, PATCHED_LEN - 1), 0), STORE_OK);

@@ -40,7 +40,7 @@ begin(uint16_t nodes, uint8_t replication)
 	for (uint16_t i = 0; i < nodes; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64,
 			.replication = replication,
-			.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE | PEER_KNOWS_ELIGIBLE,
+			.abilities = PEER_KEEPS_COPIES | PEER_DECLINES_RUNS, /* the counts below are those of version 1 */
 			.address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
 
 		record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%d", i + 1);
@@ -473,18 +473,6 @@ a_lost_single_copy_is_not_waited_for(void **state)
 	assert_false(authority.committed.copied || next_table());
 }
 
-/* Older releases cannot replicate a slot with a single owner, so slots move without their data. */
-static void
-a_single_copy_is_not_moved_if_an_older_release_is_a_member(void **state)
-{
-	(void)state;
-	setup_single(3);
-	member_of(1)->record.abilities = 0;
-	join("another");
-	assert_true(next_table());
-	assert_false(authority.committed.copied || next_table());
-}
-
 static void
 shrinking_to_two_nodes_ends_replication_without_loss(void **state)
 {
@@ -501,17 +489,6 @@ shrinking_to_two_nodes_ends_replication_without_loss(void **state)
 	assert_true(next_table());
 	assert_true(authority.committed.copied && next_table());
 	assert_false(authority.committed.copied);
-}
-
-static void
-a_node_that_cannot_replicate_has_no_slots(void **state)
-{
-	(void)state;
-	member_of(4)->record.abilities = 0;
-	member_of(4)->record.boot = 2;
-	assert_true(next_table());
-	assert_int_equal(authority.committed.ring.members[4].state, RING_JOINING);
-	assert_true(authority.committed.copied && vacant() == 0);
 }
 
 static uint32_t
@@ -834,13 +811,9 @@ a_node_that_stops_is_not_eligible(void **state)
 }
 
 static void
-older_releases_and_two_copies_get_no_eligible_replicas(void **state)
+two_copies_get_no_eligible_replicas(void **state)
 {
 	(void)state;
-	watch_slot();
-	member_of(0)->record.abilities = PEER_KEEPS_COPIES | PEER_KEEPS_BESIDE;
-	set_owners(B | C, PEER_SUSPECTED);
-	assert_next(A, 0);
 	teardown(NULL);
 	setup_synced(5, 2);
 	watch_slot();
@@ -866,9 +839,7 @@ main(void)
 		TEST(no_replica_is_dropped_before_its_successor_is_complete),
 		TEST(a_single_copy_moves_before_its_owner_goes),
 		TEST(a_lost_single_copy_is_not_waited_for),
-		TEST(a_single_copy_is_not_moved_if_an_older_release_is_a_member),
 		TEST(shrinking_to_two_nodes_ends_replication_without_loss),
-		TEST(a_node_that_cannot_replicate_has_no_slots),
 		TEST(seven_voters_are_chosen_and_stay_until_they_die),
 		TEST(a_table_with_more_voters_is_not_taken),
 		TEST(a_leader_that_reaches_neither_replica_is_removed_itself),
@@ -881,7 +852,7 @@ main(void)
 		TEST(a_waiting_write_ends_eligibility),
 		TEST(a_node_without_data_is_never_eligible),
 		TEST(a_node_that_stops_is_not_eligible),
-		TEST(older_releases_and_two_copies_get_no_eligible_replicas),
+		TEST(two_copies_get_no_eligible_replicas),
 		cmocka_unit_test(claims_replace_each_other),
 	};
 

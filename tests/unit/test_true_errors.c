@@ -8,12 +8,10 @@
 #define REFUSED "-CLUSTERDOWN " DEAD "; nothing was executed\r\n"
 #define UNAVAILABLE "-ERR unavailable: " DEAD "; nothing was executed\r\n"
 #define SILENT "the key's owner did not answer in time"
-/* The fleet is below feature level 9, so a string has 1 MiB at most. */
-#define LARGE "string exceeds maximum allowed size: 1 MiB in this cluster. For 64 MiB, upgrade all its nodes, " \
-	"and set cluster.min_feature_level to 9"
+#define LARGE "string exceeds maximum allowed size (proto-max-bulk-len)"
 #define KEPT "-ERR string exceeds maximum allowed size (proto-max-bulk-len), and the old value may still be there\r\n"
 #define PARTLY(changed, doubt) "-ERR partly executed (keys changed: " #changed ", in doubt: " #doubt "): "
-#define OVERSIZED "#1048577"
+#define OVERSIZED "#67108865"
 
 static const char *
 key(unsigned node)

@@ -140,18 +140,6 @@ a_witness_votes_only_where_that_helps(void **state)
 	assert_int_equal(voters_of(0), 31);
 }
 
-/* Older releases see the witness as a drained node. */
-static void
-older_releases_give_a_witness_no_slots(void **state)
-{
-	(void)state;
-	begin_with(2, false);
-	assert_int_equal(state_of(0, 2), PEER_LEAVING);
-	assert_int_equal(position_of(2), RING_NOBODY);
-	assert_int_equal(ring_size(cluster_topology(&nodes[1])), 2 * RING_WEIGHT_DEFAULT);
-	assert_int_equal(cluster_topology(&nodes[2])->epoch, cluster_topology(&nodes[0])->epoch);
-}
-
 int
 main(void)
 {
@@ -161,7 +149,6 @@ main(void)
 		cmocka_unit_test_setup_teardown(nothing_stops_without_the_witness, setup_pair, teardown),
 		cmocka_unit_test_setup_teardown(a_witness_never_owns_anything, setup_pair, teardown),
 		cmocka_unit_test_teardown(a_witness_votes_only_where_that_helps, teardown),
-		cmocka_unit_test_teardown(older_releases_give_a_witness_no_slots, teardown),
 	};
 
 	if (!seal_start())

@@ -198,7 +198,7 @@ static void
 open_large(uint32_t count, uint32_t len)
 {
 	shard->step_slice = SLICE;
-	write_set_bound(set, true, true);
+	write_set_make_long(set);
 	write_set_open(set, shard, &rig.now, 0);
 	for (uint32_t key = 0; key < count; key++)
 		put(key, len);

@@ -18,18 +18,6 @@ dumps_init(struct dumps *dumps, struct server *server)
 	    !token_is_denial(&reply);
 }
 
-/* Below feature level 10, the expiry takes a command of its own, and may be that of an earlier version. */
-void
-dumps_choose_version(struct dumps *dumps, const char *version)
-{
-	struct server_node *node = dumps->batch.server->of_slot[slot_of_key(view_text("key"))];
-	struct token reply;
-
-	dumps->version = version;
-	dumps->exports = server_connect(dumps->batch.server, node) &&
-	    conn_ask(&node->conn, &reply, "SLIPRING.EXPORT key 0") && token_is_error(&reply, "ERR the RDB version");
-}
-
 void
 dumps_free(struct dumps *dumps)
 {
@@ -46,17 +34,13 @@ void
 dumps_add(struct dumps *dumps, uint64_t database, struct view key)
 {
 	dumps->batch.database = database;
-	if (dumps->exports) {
+	if (dumps->version) {
 		batch_add(&dumps->batch,
 		    (struct view[]){ view_text("SLIPRING.EXPORT"), key, view_text(dumps->version) }, 3);
 		return;
 	}
 	batch_add(&dumps->batch, (struct view[]){ view_text(dumps->knows_dates ? "PEXPIRETIME" : "PTTL"), key }, 2);
-	if (dumps->version)
-		batch_extend(&dumps->batch,
-		    (struct view[]){ view_text("SLIPRING.DUMP"), key, view_text(dumps->version) }, 3);
-	else
-		batch_extend(&dumps->batch, (struct view[]){ view_text("DUMP"), key }, 2);
+	batch_extend(&dumps->batch, (struct view[]){ view_text("DUMP"), key }, 2);
 }
 
 static bool
@@ -87,7 +71,7 @@ take_dump(void *context, const struct outcome_of_job *outcome)
 		return batch_fail(&dumps->batch, outcome);
 	if (dumped.exists && outcome->number == NO_KEY) /* it was made between the two commands */
 		return BATCH_AGAIN;
-	if (dumps->exports && payload.kind == '$' && payload.len >= sizeof dumped.expiry_ms) {
+	if (dumps->version && payload.kind == '$' && payload.len >= sizeof dumped.expiry_ms) {
 		dumped.expiry_ms = load_le64(payload.bytes);
 		payload.bytes += sizeof dumped.expiry_ms;
 		payload.len -= sizeof dumped.expiry_ms;
@@ -95,7 +79,7 @@ take_dump(void *context, const struct outcome_of_job *outcome)
 	if (dumped.exists && !open_payload(&payload, &dumped))
 		return cli_fail(server->cli, EXIT_REFUSED, "%s: the reply of %s to DUMP has a wrong checksum",
 		    key_shown(dumped.database, dumped.key), server->role);
-	if (!dumps->exports && outcome->number > NO_EXPIRY)
+	if (!dumps->version && outcome->number > NO_EXPIRY)
 		dumped.expiry_ms = (uint64_t)outcome->number + (dumps->knows_dates ? 0 : clock_date_ms());
 	dumps->bytes += outcome->reply.len;
 	return dumps->handle(dumps->context, &dumped);

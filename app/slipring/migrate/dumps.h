@@ -28,9 +28,9 @@ typedef int dump_handler(void *context, const struct dumped *dumped);
 
 struct dumps {
 	struct batch batch;
-	const char *version; /* not NULL: Slipring's own commands are sent with it */
+	const char *version; /* for a Slipring node: the RDB version of its payloads */
 	/* private */
-	bool knows_dates, exports; /* the server has PEXPIRETIME; SLIPRING.EXPORT */
+	bool knows_dates; /* the server has PEXPIRETIME */
 	uint32_t wanted;
 	uint64_t bytes;
 	dump_handler *handle;
@@ -38,8 +38,6 @@ struct dumps {
 };
 
 void dumps_init(struct dumps *dumps, struct server *server);
-/* For a Slipring node: asks for payloads of this RDB version. */
-void dumps_choose_version(struct dumps *dumps, const char *version);
 void dumps_free(struct dumps *dumps);
 /* Whether a key may join those that are waiting. Their number depends on how large the last values were. */
 bool dumps_have_room(const struct dumps *dumps, uint64_t database);

@@ -152,7 +152,7 @@ write_file(struct rdb_export *export, FILE *copy)
 
 	snprintf(version, sizeof version, "%u", export->cli->rdb_version ? export->version : RDB_VERSION_REDIS_7_0);
 	dumps_init(&export->dumps, &export->server);
-	dumps_choose_version(&export->dumps, version);
+	export->dumps.version = version;
 	fwrite(no_header, 1, sizeof no_header, export->stream);
 	code = write_keys(export);
 	export->dumps.version = NULL;

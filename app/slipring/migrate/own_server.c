@@ -7,7 +7,6 @@ open_own_server(struct cli *cli, struct server *server, const char *role)
 {
 	struct server_node *node;
 	struct address address;
-	struct token reply;
 	int code;
 
 	if (!address_of_node(cli, &address))
@@ -19,11 +18,8 @@ open_own_server(struct cli *cli, struct server *server, const char *role)
 	if (!server->is_slipring)
 		return cli_fail(cli, EXIT_USAGE, "%s, %s, is no Slipring node. Name one with --node redis://HOST:PORT",
 		    role, server->guide->name);
-	if (!server_connect(server, node) || !conn_ask(&node->conn, &reply, "SLIPRING.LOAD"))
+	if (!server_connect(server, node))
 		return server->is_cluster && node != server->guide && !node->conn.is_refused ? EXIT_OK :
 		    cli_fail(cli, EXIT_UNREACHABLE, "%s, %s: %s", role, node->name, node->conn.problem);
-	if (token_is_error(&reply, "ERR unknown command"))
-		return cli_fail(cli, EXIT_REFUSED, "%s, %s, has an earlier release than this command; upgrade it", role,
-		    node->name);
 	return EXIT_OK;
 }

@@ -62,7 +62,7 @@ compose_config(struct cluster_config *config)
 	config->link_bytes = 1 << 20;
 	config->replication = facts->replication;
 	config->copies = true;
-	config->runs = facts->runs ? CLUSTER_RUNS_WANTED : CLUSTER_RUNS_DECLINED;
+	config->declines_runs = !facts->runs;
 	config->lease_ns = facts->lease_ns;
 	config->phi_threshold = facts->phi_threshold;
 	config->dead_delay_ns = facts->dead_delay_ns;

@@ -226,7 +226,7 @@ api_read_durable(const struct http_request *request, struct http_reply *reply, u
 		return false;
 	}
 	*flags |= REQUEST_DURABLE;
-	http_reply_header(reply, "Slipring-Durable", "true"); /* earlier releases ignore unknown headers */
+	http_reply_header(reply, "Slipring-Durable", "true");
 	return true;
 }
 
@@ -268,7 +268,7 @@ errand_of_key(const struct api_view *view, const struct http_request *request, s
 	errand->ops[0].long_key = long_key;
 	errand->ops[0].database = database;
 	if (api_path_key(request, reply, errand->values, len_max, &errand->ops[0].key) &&
-	    api_require_key(view, &errand->ops[0], reply) && api_allows_op(view, request, &errand->ops[0], reply))
+	    api_allows_op(view, request, &errand->ops[0], reply))
 		return errand;
 	free_errand(errand);
 	return NULL;
@@ -723,8 +723,7 @@ api_cache_batch(struct cache *cache, const struct api_view *view, const struct h
 			ops++;
 	}
 	for (uint32_t i = 0; i < ops; i++) {
-		if (!api_require_key(view, &errand->ops[i], reply) ||
-		    !api_allows_op(view, request, &errand->ops[i], reply)) {
+		if (!api_allows_op(view, request, &errand->ops[i], reply)) {
 			free_errand(errand);
 			return;
 		}

@@ -177,16 +177,14 @@ api_cluster_status(struct api_view *view)
 	    view->config->config->cluster_read_repair_enabled,
 	    "feature_level", view->placed ? view->snapshot.feature_level : FEATURE_NONE,
 	    "node_feature_level", FEATURE_LATEST, "min_feature_level", cluster->min_feature_level,
-	    "databases", view->placed && view->snapshot.has_databases ? DATABASE_COUNT : 1,
-	    "streams", view->placed && view->snapshot.has_streams,
-	    "large_elements", view->placed && view->snapshot.has_level_10, "roles", api_roles(view), "copies",
+	    "databases", DATABASE_COUNT, "streams", true, "large_elements", true, "roles", api_roles(view), "copies",
 	    api_replication_status(view), "persistence", api_disks_status(view), "warnings", api_warnings(view),
 	    "shortfall", api_shortfall(view));
 }
 
 /* --- members and heartbeat ------------------------------------------------------------- */
 
-/* Null if the member does not serve RESP, or is of an older release and does not say where. */
+/* Null if the member does not serve RESP. */
 static json_t *
 resp_addr_json(const struct cluster_member_view *member)
 {

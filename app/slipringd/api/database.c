@@ -25,23 +25,10 @@ api_require_database(const struct api_view *view, uint8_t database, bool writes,
 		return true;
 	if (!view->placed)
 		http_refuse(reply, REFUSAL_NO_TOPOLOGY, "the cluster has no partition table yet; see /cluster/status");
-	else if (!view->snapshot.has_databases)
-		http_refuse(reply, REFUSAL_NO_DATABASE, "this cluster has only database 0; upgrade all its nodes, and "
-		    "set cluster.min_feature_level to 7");
 	else if (writes && database == view->config->config->resp_database)
 		http_refuse(reply, REFUSAL_NO_DATABASE, "resp.database gives this database's number to database 0, so "
 		    "no client could select it; remove that setting");
 	else
 		return true;
-	return false;
-}
-
-bool
-api_require_key(const struct api_view *view, const struct cache_op *op, struct http_reply *reply)
-{
-	if (op->key.len > 0 || !op->long_key || (view->placed && view->snapshot.has_level_10))
-		return true;
-	http_refuse(reply, REFUSAL_BAD_KEY, "this cluster lacks the empty key; upgrade all its nodes, and set "
-	    "cluster.min_feature_level to 10");
 	return false;
 }

@@ -14,7 +14,5 @@
 bool api_read_database(const struct http_request *request, struct http_reply *reply, uint8_t *database);
 /* Whether clients can use the database, so that a key may be stored there. False: the reply is a refusal. */
 bool api_require_database(const struct api_view *view, uint8_t database, bool writes, struct http_reply *reply);
-/* Likewise for the empty key, which has a database's prefix too. */
-bool api_require_key(const struct api_view *view, const struct cache_op *op, struct http_reply *reply);
 
 #endif

@@ -282,8 +282,6 @@ fill(struct listing *listing, const struct api_view *view)
 	if (listing->restarted)
 		listing->place = (struct place){ 0 };
 	listing->parts = api_parts_take(view, API_PARTS_LEADERS, &listing->part_count);
-	if (listing->database != 0 && !view->snapshot.has_databases)
-		listing->part_count = 0; /* it is empty, and older members would refuse the question */
 	listing->keys = json_array();
 	listing->absent = json_array();
 	listing->until_ms = clock_ms() + API_KEYS_MS;

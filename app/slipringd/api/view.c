@@ -38,8 +38,6 @@ fill_alone(struct api_view *view)
 	ring_topology_add(&view->snapshot.topology, &(struct ring_member){ .id = ring_member_id(self->id, strlen(self->id)),
 	    .weight = weight, .state = RING_ALIVE });
 	view->snapshot.feature_level = self->feature_level = FEATURE_LATEST;
-	view->snapshot.has_databases = view->snapshot.has_pages = view->snapshot.has_streams = true;
-	view->snapshot.has_level_10 = true;
 	table->digest = view->snapshot.topology.digest;
 	table->owner_count = table->member_count = 1;
 	memset(table->owners[1], 0xff, sizeof table->owners - sizeof table->owners[0]);

@@ -64,7 +64,7 @@ warn_of_settings(const struct cluster_view *cluster, const struct cluster_member
 		}
 }
 
-/* A member's settings come with its first heartbeat, and those of release 0.1 never. */
+/* A member's settings come with its first heartbeat. */
 static void
 warn_of_users(const struct cluster_view *cluster, const struct cluster_member_view *self, json_t *warnings)
 {
@@ -75,7 +75,7 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 		const uint32_t digest = compared_users(&at->settings);
 
 		if (at->witness || at->state != PEER_ALIVE ||
-		    (at->settings.count == 0 && at->feature_level >= FEATURE_RELEASE_0_3))
+		    (at->settings.count == 0))
 			continue;
 		if (digest == 0)
 			without = without ? without : at;
@@ -86,7 +86,7 @@ warn_of_users(const struct cluster_view *cluster, const struct cluster_member_vi
 	}
 	if (with && without)
 		json_array_append_new(warnings, json_sprintf("%s has users, but %s enforces none, so its clients can "
-		    "use all keys. Set auth.users_file on all nodes, and upgrade those of older releases.",
+		    "use all keys. Set auth.users_file on all nodes.",
 		    with->id, without->id));
 	if (other)
 		json_array_append_new(warnings, json_sprintf("%s and %s have different users. Give all nodes the same "

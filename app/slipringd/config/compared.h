@@ -19,7 +19,7 @@ struct setting_difference {
 
 /* `users_digest` is that of the users file (acl/users.h), or 0. */
 struct peer_settings compared_settings(const struct config *config, uint32_t users_digest);
-/* That digest. It is 0 for a node of an older release too. */
+/* That digest. */
 uint32_t compared_users(const struct peer_settings *settings);
 
 /* Whether both nodes use the setting at this index, with different values. Fills *difference if so. */

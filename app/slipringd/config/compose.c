@@ -477,7 +477,6 @@ compose_node(const struct config *config, const struct io_profile *profile, stru
 	config_data_path(config, node->data_dir);
 	node->persistence = persistence;
 	node->serve.persistence = persistence ? persistence_state(persistence) : NULL;
-	node->store_makes_patches = compose_makes_patches(config, node->serve.persistence);
 	node->cluster = config->cluster_enabled;
 	if (node->cluster && (compose_cluster(config, &node->core, error) != STATUS_OK ||
 	    compose_floor(config, &node->core, error) != STATUS_OK))

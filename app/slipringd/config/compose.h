@@ -14,14 +14,6 @@
 #include "slipringd/config/config.h"
 #include "slipringd/node.h"
 
-/* A single node needs a new data directory, or the operator's word that no earlier release is to read its log. */
-static inline bool
-compose_makes_patches(const struct config *config, const struct persistence_state *log)
-{
-	return config->cluster_enabled || config->cluster_min_feature_level >= FEATURE_RELEASE_0_3 ||
-	    (log && log->takes_patches);
-}
-
 /* The read level for struct serve_config, where LEVEL_DEFAULT means quorum. */
 static inline enum level
 compose_read_level(const struct config *config)

@@ -80,7 +80,6 @@ compose_settings(const struct config *config, struct cluster_config *cluster)
 	cluster->saves_snapshots = config->persistence_mode == PERSISTENCE_SNAPSHOT;
 	cluster->empties_on_rollback = config->persistence_on_rollback == ROLLBACK_EMPTY;
 	cluster->min_feature_level = (uint8_t)config->cluster_min_feature_level;
-	cluster->runs = config->cluster_table_version == 1 ? CLUSTER_RUNS_DECLINED : CLUSTER_RUNS_WANTED;
 	cluster->lease_ns = config->cluster_lease_time;
 	cluster->phi_threshold = config->cluster_phi_threshold;
 	cluster->dead_node_removal_enabled = config->cluster_dead_node_removal_enabled;

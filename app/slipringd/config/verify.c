@@ -91,17 +91,6 @@ verify_cpus(const struct verify *verify)
 }
 
 static void
-verify_min_level(const struct verify *verify)
-{
-	const uint32_t level = verify->config->cluster_min_feature_level;
-
-	if (level != FEATURE_NONE && level < FEATURE_DATABASES)
-		complain(verify, CONFIG_cluster_min_feature_level, "no feature needs a minimum of %u; give %d for "
-		    "databases, %d for large collections too, %d for all types, or 0", level,
-		    FEATURE_DATABASES, FEATURE_PAGES, FEATURE_RELEASE_0_3);
-}
-
-static void
 verify_mtu(const struct verify *verify)
 {
 	const struct config *config = verify->config;
@@ -643,7 +632,6 @@ config_verify(const struct schema *schema, struct config *config, struct problem
 	verify_control(&verify);
 	verify_cpus(&verify);
 	verify_mtu(&verify);
-	verify_min_level(&verify);
 	verify_memory(&verify);
 	verify_tcp(&verify);
 	verify_ports(&verify);

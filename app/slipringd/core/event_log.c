@@ -75,7 +75,11 @@ event_log_write(const struct cluster_config *config, const struct core_event *e)
 		break;
 	case CLUSTER_TOO_OLD:
 		log_error("cluster: the node at %s is ignored, because its release is below the cluster's minimum "
-		    "feature level and would mix up databases; upgrade it", address);
+		    "feature level; upgrade it", address);
+		break;
+	case CLUSTER_BELOW_FLOOR:
+		log_error("cluster: %s, at %s, runs a release before 0.4.0, so this node cannot join it. Upgrade all "
+		    "nodes to 0.4.0 first, or stop them all and start them with this release", e->id, address);
 		break;
 	case CLUSTER_PAUSED:
 		log_warn("cluster: this process was stopped for %llu ms", (unsigned long long)(e->ns / NS_PER_MS));

@@ -50,23 +50,15 @@ is_owner(const struct cluster_member_view *member)
 	return !member->witness && (member->state == PEER_ALIVE || member->state == PEER_SUSPECTED);
 }
 
-/* Returns a data node that does not support replication, or NULL. Sets *owners to the number of live data nodes. */
-static const struct cluster_member_view *
-find_unable(const struct cluster_view *cluster, uint32_t *owners)
+/* The live data nodes. */
+static uint32_t
+count_owners(const struct cluster_view *cluster)
 {
-	const struct cluster_member_view *unable = NULL;
+	uint32_t owners = 0;
 
-	*owners = 0;
-	for (uint16_t i = 0; i < cluster->count; i++) {
-		const struct cluster_member_view *member = &cluster->members[i];
-
-		if (!is_owner(member))
-			continue;
-		++*owners;
-		if (!member->able && !unable)
-			unable = member;
-	}
-	return unable;
+	for (uint16_t i = 0; i < cluster->count; i++)
+		owners += is_owner(&cluster->members[i]);
+	return owners;
 }
 
 /* Returns a witness in this state, or NULL. */
@@ -97,20 +89,14 @@ advise_growth(const struct cluster_view *cluster, uint32_t owners, char text[ADV
 static bool
 advise_waiting(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 {
-	uint32_t owners, enough = find_witness(cluster, PEER_ALIVE) ? SYNC_OWNERS_MIN - 1 : SYNC_OWNERS_MIN;
-	const struct cluster_member_view *unable = find_unable(cluster, &owners);
-	unsigned wanted = cluster->replication_factor;
+	const uint32_t owners = count_owners(cluster);
+	const uint32_t enough = find_witness(cluster, PEER_ALIVE) ? SYNC_OWNERS_MIN - 1 : SYNC_OWNERS_MIN;
 
-	if (unable)
-		snprintf(text, ADVICE_TEXT_SIZE,
-		    "each key has one copy, although replication_factor is %u: %s does not replicate. Upgrade it if "
-		    "its release is older than this node's, and set cluster.replication_factor to %u there",
-		    wanted, unable->id, wanted);
-	else if (owners < enough)
+	if (owners < enough)
 		advise_growth(cluster, owners, text);
 	else
 		snprintf(text, ADVICE_TEXT_SIZE, "each key has one copy until the next epoch, which is due");
-	return unable || owners < enough;
+	return owners < enough;
 }
 
 /* Returns a member in this state that is not a witness, or NULL. */
@@ -158,9 +144,8 @@ advise_kept(const struct cluster_view *cluster, const struct census *census, cha
 	const struct cluster_member_view *awaited = replication_status_awaited(cluster);
 	const struct slots_name lacking = replication_status_slots(census->under_replicated);
 	unsigned wanted = cluster->replication_factor;
-	uint32_t owners;
+	const uint32_t owners = count_owners(cluster);
 
-	find_unable(cluster, &owners);
 	if (replication_status_awaits_disks(cluster, census))
 		snprintf(text, ADVICE_TEXT_SIZE, "%s have fewer than %u running copies, and wait for disks",
 		    lacking.text, wanted);
@@ -193,9 +178,8 @@ static bool
 advise_witness(const struct cluster_view *cluster, char text[ADVICE_TEXT_SIZE])
 {
 	const struct cluster_member_view *witness = find_witness(cluster, PEER_DEAD);
-	uint32_t owners;
+	const uint32_t owners = count_owners(cluster);
 
-	find_unable(cluster, &owners);
 	if (!witness || owners >= SYNC_OWNERS_MIN || find_witness(cluster, PEER_ALIVE))
 		return false;
 	snprintf(text, ADVICE_TEXT_SIZE,
@@ -243,9 +227,6 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 {
 	if (report->is_disputed)
 		snprintf(text, ADVICE_TEXT_SIZE, "disputed: the nodes have two histories; see slipring recover");
-	else if (report->is_lease_refused)
-		snprintf(text, ADVICE_TEXT_SIZE, "no lease: while a member runs an older release, cluster.lease_time "
-		    "must be the same on all nodes. Restart this node with their value");
 	else if (report->readiness == READINESS_JOINING)
 		snprintf(text, ADVICE_TEXT_SIZE, "joining: the cluster has not admitted this process yet");
 	else if (report->readiness == READINESS_RESYNCING && report->dormant > 0)
@@ -253,5 +234,5 @@ replication_status_unready(const struct readiness_report *report, char text[ADVI
 		    replication_status_slots(report->dormant).text);
 	else if (report->readiness == READINESS_RESYNCING)
 		describe_resync(report, text);
-	return report->readiness != READINESS_READY || report->is_disputed || report->is_lease_refused;
+	return report->readiness != READINESS_READY || report->is_disputed;
 }

@@ -152,7 +152,7 @@ log_without_data(struct core *core, const struct replication_view *copies)
 	core->replication_logged.without_data += count;
 	log_error("replication: the cluster lists this node as in sync in %llu slots whose data it does not have. It "
 		  "leaves them to the other in-sync nodes and asks for a resync; a slot without another one starts "
-		  "empty. Upgrade nodes of older releases; if there are none, please report this",
+		  "empty. Please report this",
 	    (unsigned long long)count);
 }
 
@@ -325,11 +325,6 @@ log_refused_writes(struct core *core)
 static void
 log_readiness(struct core *core, const struct readiness_report *report)
 {
-	static struct log_limit limit = LOG_LIMIT(30000);
-	char reason[ADVICE_TEXT_SIZE];
-
-	if (report->is_lease_refused && replication_status_unready(report, reason))
-		log_limited(&limit, LOG_LEVEL_ERROR, "replication: %s", reason);
 	if (report->readiness == READINESS_READY && core->replication_logged.readiness == READINESS_RESYNCING)
 		log_info("replication: this node is in sync, and now passes /readyz");
 	core->replication_logged.readiness = report->readiness;
@@ -373,6 +368,5 @@ core_replication_view(struct core *core, struct core_view *view)
 		.lacking = survey->stake.lacking, .dormant = survey->census.dormant, .pages = counters->resync_pages_in,
 		.bytes = counters->resync_bytes_in, .has_lost_slots = core->cluster.authority.has_seen_loss,
 		.is_disputed = core->cluster.authority.is_disputed, .had_no_room = counters->resyncs_refused > 0,
-		.is_lease_refused = core->logic.lease_prospect == LEASE_REFUSED,
 		.is_in_sync = survey->readiness == READINESS_READY && survey->stake.held == survey->stake.places };
 }

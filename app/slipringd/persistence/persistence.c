@@ -40,7 +40,6 @@ struct persistence {
 	struct mailbox *mailbox;
 	struct recorder *recorder;
 	struct log_hang hang;
-	bool is_new;            /* the directory has no manifest */
 	bool was_full;          /* as last reported */
 	/* in a cluster */
 	struct votes_writer votes;
@@ -120,26 +119,14 @@ has_lost_cluster_manifest(const struct persistence *persistence)
 	    !log_file_is_missing(persistence->disk, LOG_VOTES_NAME);
 }
 
-/* No earlier release has used a new directory. A node works without these marks, only less well. */
+/* No earlier release has used a new directory. A node works without the mark, only less well. */
 static void
-mark_new(struct log_disk *disk, const char *name, const char *otherwise)
+mark_new(struct log_disk *disk)
 {
 	struct error error;
 
-	if (log_small_file_replace(disk, name, view_text("\n"), &error) != STATUS_OK)
-		log_warn("persistence: %s; %s", error.text, otherwise);
-}
-
-/* An error must not count as the mark, because patches would shut out the release that has created the directory. */
-static bool
-is_marked_for_patches(struct log_disk *disk)
-{
-	struct log_file file;
-	struct error error;
-	const enum status status = disk->open(disk, LOG_PATCHES_NAME, LOG_OPEN_READ, &file, &error);
-
-	disk->close(disk, &file);
-	return status == STATUS_OK;
+	if (log_small_file_replace(disk, LOG_FITTED_NAME, view_text("\n"), &error) != STATUS_OK)
+		log_warn("persistence: %s; in a small container, set `memory` yourself", error.text);
 }
 
 static enum status
@@ -168,8 +155,7 @@ open_directory(struct persistence *persistence, const struct config *config, con
 	} else if (log_file_is_missing(persistence->disk, LOG_MANIFEST_NAME)) {
 		log_info("persistence: %s has no data yet", path);
 		unused_warn_of_other_places(config, path);
-		persistence->is_new = true;
-		mark_new(persistence->disk, LOG_FITTED_NAME, "in a small container, set `memory` yourself");
+		mark_new(persistence->disk);
 	}
 	return STATUS_OK;
 }
@@ -240,12 +226,7 @@ persistence_open(const struct config *config, struct persistence **result, struc
 		.checkpoint_bytes = config->persistence_checkpoint_size, .page_bytes = PAGE_BYTES };
 	if (config->cluster_enabled)
 		return open_in_cluster(persistence, config, path, error);
-	if (open_log(persistence, config, path, error) != STATUS_OK)
-		return error->status;
-	if (persistence->is_new)
-		mark_new(persistence->disk, LOG_PATCHES_NAME, "the log gets whole values instead of patches");
-	persistence->state.takes_patches = is_marked_for_patches(persistence->disk);
-	return STATUS_OK;
+	return open_log(persistence, config, path, error);
 }
 
 static void

@@ -147,7 +147,7 @@ persistence_status_diskless(const struct cluster_view *cluster, enum persistence
 		    "restart. Set the same persistence.mode on all nodes", diskless->id);
 	else if (diskless && mode != PERSISTENCE_OFF)
 		snprintf(text, ADVICE_TEXT_SIZE, "not in effect, as %s runs without it: a restart of all nodes loses "
-		    "the keys. Set the same persistence.mode on all nodes, and upgrade those of older releases",
+		    "the keys. Set the same persistence.mode on all nodes",
 		    diskless->id);
 }
 

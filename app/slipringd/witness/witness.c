@@ -112,8 +112,8 @@ on_cluster_event(struct witness *w, const struct cluster_action *action)
 	event_log_convert(&event, &w->cluster, action);
 	event_log_write(&w->config.cluster, &event);
 	event_log_check_address(&w->config, &event);
-	w->refused |= action->news == CLUSTER_REFUSED;
-	w->over |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_LEFT;
+	w->refused |= action->news == CLUSTER_REFUSED || action->news == CLUSTER_BELOW_FLOOR;
+	w->over |= w->refused || action->news == CLUSTER_LEFT;
 }
 
 static void

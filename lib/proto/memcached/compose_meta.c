@@ -41,7 +41,7 @@ put_ttl(struct memcached_composer *c, uint64_t expiry_ms)
 		put_flag(c, 't', (left + MS_PER_SEC - 1) / MS_PER_SEC);
 }
 
-/* Seconds since it was last used. Nodes of earlier releases do not tell; versions are times. */
+/* Seconds since it was last used. If the response does not tell, the version is a time too. */
 static uint64_t
 age_of(const struct memcached_composer *c, const struct response *response)
 {

@@ -82,7 +82,7 @@ put_page(struct memcached_composer *c, const struct response *response)
 	}
 }
 
-/* A dump that lacks some node's keys ends with an error instead of END. Earlier releases send no details. */
+/* A dump that lacks some node's keys ends with an error instead of END. */
 bool
 memcached_dump_compose(struct stream_reply *reply)
 {

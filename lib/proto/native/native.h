@@ -88,16 +88,6 @@ enum native_op_flag {
 	NATIVE_OP_CAS = 4,
 	NATIVE_OP_CREATE = 8,
 	NATIVE_OP_RANGE = 16,
-	/*
-	 * Only other nodes may send these flags (mail->inner). Earlier releases forward memcached datagrams with them,
-	 * so they are needed during a rolling upgrade. The answers to their GET and GAT have eight more bytes of
-	 * extras: the time left, as in META.
-	 */
-	NATIVE_OP_NO_VALUE = 32,   /* GET */
-	NATIVE_OP_EXPIRED = 32,    /* SET, TOUCH, GAT: the item has expired already */
-	NATIVE_OP_KEEP_WIDTH = 64, /* INCR, DECR */
-	NATIVE_OP_NO_BUMP = 128,   /* GET */
-	NATIVE_OP_INNER = 32 | 64 | 128,
 };
 
 enum { NATIVE_DURABLE = 128 }; /* in an operation's level byte */
@@ -219,7 +209,7 @@ struct native_result {
 	uint64_t version;
 	struct view value;
 	uint32_t client_flags, total_len; /* total_len: GET, GAT, META, TOPOLOGY in bytes, STATS in lines; KEYS...: below */
-	uint64_t ttl_ms; /* META, and inner GET and GAT; UINT64_MAX never */
+	uint64_t ttl_ms; /* META; UINT64_MAX never */
 	uint64_t number; /* INCR, DECR, UPLOAD_BEGIN */
 	/* KEYS, EVICT, EXPIRE: number is the next cursor, total_len the items, client_flags the node's shards. */
 };

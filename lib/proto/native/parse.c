@@ -76,13 +76,6 @@ is_plain_frame(const uint8_t *payload, uint16_t len, uint64_t start)
 	    is_plain_get(op) && len == NATIVE_HEADER_LEN + NATIVE_REQUEST_OP_LEN + load_le16(op + 4);
 }
 
-/* Whether the mail asks for the one operation of such a frame, without flags that only nodes send. */
-static inline bool
-asks_for_it(const struct mail *mail)
-{
-	return mail->ops == 1 && !mail->inner;
-}
-
 /* Checks a frame's header. lengths_add_up checks the operations behind it. */
 static enum native_verdict
 judge_header(const uint8_t *header, uint16_t len)
@@ -210,13 +203,13 @@ execution_flags(const uint8_t *op, uint64_t client)
 	    (client != 0 && op_is_once(op[0]) ? REQUEST_ONCE : 0));
 }
 
-/* Reads the operation at `op`, whose lengths have been checked. read_inner reads the flags in `inner`. */
+/* Reads the operation at `op`, whose lengths have been checked. */
 static void
-read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t floor, uint8_t inner,
-    const struct now *now, struct request *request)
+read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t floor, const struct now *now,
+    struct request *request)
 {
 	const uint8_t *key = op + NATIVE_REQUEST_OP_LEN + op[6];
-	uint8_t flags = op[1] & (uint8_t)~inner;
+	uint8_t flags = op[1];
 	enum op_status wrong;
 
 	if (is_plain_get(op)) {
@@ -249,21 +242,6 @@ read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t f
 	}
 }
 
-/* Reads the flags with which another node forwards a memcached command. */
-static void
-read_inner(uint8_t flags, struct request *request)
-{
-	if (native_rule(request->op)->answer == NATIVE_ANSWER_ITEM)
-		request->flags |= REQUEST_WITH_TTL;
-	if (request->op == OP_GET)
-		request->flags |= (uint32_t)((flags & NATIVE_OP_NO_VALUE ? REQUEST_NO_VALUE : 0) |
-		    (flags & NATIVE_OP_NO_BUMP ? REQUEST_NO_BUMP : 0));
-	else if (request->op == OP_INCR || request->op == OP_DECR)
-		request->flags |= flags & NATIVE_OP_KEEP_WIDTH ? REQUEST_KEEP_WIDTH : 0;
-	else if (flags & NATIVE_OP_EXPIRED)
-		request->expiry_ms = 1;
-}
-
 static enum native_verdict
 parse_ops(struct frame *frame, const struct now *now, struct request *requests, uint32_t size)
 {
@@ -273,7 +251,6 @@ parse_ops(struct frame *frame, const struct now *now, struct request *requests, 
 	uint64_t floor = frame->sequence > window ? frame->sequence - window : 0;
 	uint64_t wanted = datagram->mail ? datagram->mail->ops : ~0ull;
 	uint32_t tag_len = frame->authenticated ? NATIVE_TAG_LEN : 0;
-	uint8_t inner = datagram->mail && datagram->mail->inner ? NATIVE_OP_INNER : 0;
 	const uint8_t *op = datagram->payload + NATIVE_HEADER_LEN;
 
 	CHECK(size >= FRAME_OPS_MAX);
@@ -282,9 +259,7 @@ parse_ops(struct frame *frame, const struct now *now, struct request *requests, 
 		return NATIVE_MALFORMED;
 	for (uint32_t i = 0; i < count; i++) {
 		if (wanted >> i & 1)
-			read_op(op, i, frame, floor, inner, now, &requests[frame->count++]);
-		if (inner && wanted >> i & 1)
-			read_inner(op[1], &requests[frame->count - 1]);
+			read_op(op, i, frame, floor, now, &requests[frame->count++]);
 		op += NATIVE_REQUEST_OP_LEN + op[6] + load_le16(op + 4) + load_le32(op + 8);
 	}
 	return NATIVE_OK;
@@ -378,7 +353,7 @@ native_parse(struct datagram *datagram, const struct now *now, struct frame *fra
 
 	start_frame(frame, datagram);
 	if (__builtin_expect(!is_plain_frame(payload, datagram->payload_len, PLAIN_ONE_OP) ||
-	    (datagram->mail && !asks_for_it(datagram->mail)), 0))
+	    (datagram->mail && datagram->mail->ops != 1), 0))
 		return parse_general(frame, now, requests, size);
 	read_identity(frame, payload);
 	read_plain_get(payload + NATIVE_HEADER_LEN, 0, requests);

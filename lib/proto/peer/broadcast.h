@@ -9,7 +9,7 @@
  *   24 u64 position in the publishing node's ring. BATCH: of its first record; ACK: of the first that is missing
  *   32 u32 u32      BATCH: how often the node has lost messages before publishing them, by enum message_loss
  *   40 BATCH: records (pubsub/message.h), perhaps none
- *   EVENTS and EVENTS_ACK have only the sender's broker.client_events, as the position. Release 0.2 ignores them.
+ *   EVENTS and EVENTS_ACK have only the sender's broker.client_events, as the position.
  *   It begins like a call (call.h), so that nodes which do not know it skip it.
  * Threads: any. Memory: borrowed; views die with the message.
  */

@@ -48,7 +48,6 @@ enum call_kind {
 };
 
 enum call_flag {
-	CALL_INNER = 1, /* ask: a memcached datagram as native operations (native.h); only earlier releases send it */
 	CALL_PACED = 2, /* batch: the asker pulls large values, and reads responses that share a value (batch.h) */
 	CALL_EAGER = 4, /* paced batch: the first message needs no pull */
 	CALL_KEEP = 8,  /* pull: send nothing yet, but keep the responses */

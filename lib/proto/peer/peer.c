@@ -7,7 +7,7 @@ state_known(uint8_t state)
 }
 
 /* One byte was all that a packet had left, beside a range of in_sync.h. */
-enum { LEVEL_BASE = FEATURE_DELEGATION, FOUNDER_LEVEL_MAX = LEVEL_BASE + 3, LEVELS_LEN = 3 };
+enum { LEVEL_BASE = FEATURE_FIRST, FOUNDER_LEVEL_MAX = LEVEL_BASE + 3, LEVELS_LEN = 3 };
 _Static_assert(PEER_HEADER_LEVEL_MAX == LEVEL_BASE + 7, "three bits");
 
 static uint8_t
@@ -202,7 +202,7 @@ peer_host_is_valid(struct view host)
 	return host.len <= PEER_HOST_MAX;
 }
 
-/* Records of older releases end before this part. */
+/* Old records on a disk may end before this part. */
 static bool
 clients_parse(struct reader *in, struct peer_clients *clients)
 {
@@ -260,7 +260,7 @@ record_body(struct reader *in, struct peer_record *record)
 		return false;
 	memset(record->id, 0, sizeof record->id);
 	memcpy(record->id, id.data, id.len);
-	record->workers = reader_left(in) ? reader_u8(in) : 1; /* older nodes do not tell */
+	record->workers = reader_left(in) ? reader_u8(in) : 1;
 	record->replication = reader_left(in) ? reader_u8(in) : 0;
 	record->abilities = reader_left(in) ? reader_u8(in) : 0;
 	if (record->workers == 0 || !clients_parse(in, &record->clients))
@@ -268,8 +268,8 @@ record_body(struct reader *in, struct peer_record *record)
 	has_disk = record->clients.known && reader_left(in) >= 8;
 	record->disk = has_disk ? reader_le64(in) : 0;
 	record->feature_level = has_disk && reader_left(in) ? reader_u8(in) : FEATURE_NONE;
-	record->lease_us = record->feature_level >= FEATURE_DELEGATION ? reader_le32(in) : 0;
-	if (record->feature_level >= FEATURE_DELEGATION && reader_left(in) >= 4) {
+	record->lease_us = record->feature_level >= FEATURE_FIRST ? reader_le32(in) : 0;
+	if (record->feature_level >= FEATURE_FIRST && reader_left(in) >= 4) {
 		record->clients.resp_tls_port = reader_le16(in);
 		record->clients.resp_tls_cluster_port = reader_le16(in);
 	}
@@ -319,7 +319,7 @@ peer_record_compose(struct writer *out, const struct peer_record *record)
 		writer_le64(out, record->disk);
 	if (record->feature_level)
 		writer_u8(out, record->feature_level);
-	if (record->feature_level < FEATURE_DELEGATION)
+	if (record->feature_level < FEATURE_FIRST)
 		return;
 	writer_le32(out, record->lease_us);
 	if (record->clients.resp_tls_port == 0 && !(record->abilities & PEER_HAS_ALL_ABILITIES))

@@ -96,18 +96,13 @@ enum peer_flag {
 /* What a node can do, in its record. */
 enum peer_ability {
 	PEER_KEEPS_COPIES = 1, /* it replicates, and the last 16 bits of its boot are the boot id that clients know */
-	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives, so that older releases give it none */
-	/* Always sent with PEER_KEEPS_COPIES, which implies both. Releases 0.1 look for them. */
-	PEER_TELLS_OUTCOMES = 4, /* it replicates the outcomes of numbered writes */
-	PEER_KEEPS_BESIDE = 8,   /* it knows keepers that rank after a slot's owners; a witness sends it too */
-	PEER_KNOWS_ELIGIBLE = 16, /* it knows tables with eligible replicas, and the claims that came with them */
-	PEER_KNOWS_RUNS = 32, /* it knows version 2 of the table, and the stages that lead there (ring/table.h) */
-	PEER_KNOWS_DISKS = PEER_KNOWS_RUNS, /* it knows tables that name disks, which came with the same release */
-	PEER_DECLINES_RUNS = 64, /* it is configured to keep the cluster at version 1 */
+	PEER_WITNESS = 2, /* it votes, and never owns slots: it is Leaving as long as it lives */
+	/* These four are always sent, because release 0.4.0 reads them. */
+	PEER_TELLS_OUTCOMES = 4, PEER_KEEPS_BESIDE = 8, PEER_KNOWS_ELIGIBLE = 16, PEER_KNOWS_RUNS = 32,
+	PEER_DECLINES_RUNS = 64, /* it runs release 0.4.0, and is configured to keep the table at version 1 */
 	PEER_HAS_CLUSTER_PORT = 128, /* it serves RESP on resp.cluster_port too */
-	/* Nodes below FEATURE_RELEASE_0_4 pass a record on with only the abilities above. */
-	PEER_FIRST_ABILITIES = 255,
-	PEER_HAS_ALL_ABILITIES = 1 << 8, /* no such node has cut this record */
+	PEER_FIRST_ABILITIES = 255, /* those above have a byte of their own in the record too */
+	PEER_HAS_ALL_ABILITIES = 1 << 8, /* always set, except in old records on a disk */
 	PEER_INHERITS = 1 << 9, /* it has been in a cluster that a release before 0.5.0 has founded (cluster/factor.h) */
 };
 
@@ -146,7 +141,7 @@ struct peer_history {
 	bool is_known;               /* false: the header ends before it */
 };
 
-/* Feature levels (feature.h). Each is 0, or at least FEATURE_DATABASES. */
+/* Feature levels (feature.h). A header has 0 for a level up to FEATURE_FIRST. */
 struct peer_levels {
 	uint8_t own;
 	uint8_t minimum, founder; /* of the cluster; they never fall */
@@ -172,7 +167,7 @@ enum peer_clients_flag { PEER_RESP_REDIRECTS = 1, PEER_RESP_SENTINEL = 2 };
  * On the wire: 0 u8 flags  1 u16 resp_port  3 u16 resp_cluster_port  5 u8 host_len  6 host[host_len].
  */
 struct peer_clients {
-	bool known;                 /* false: the member, or a node that passed its record on, is of an older release */
+	bool known;                 /* false: the record ends before this part */
 	bool resp_redirects;        /* resp_port answers MOVED, and resp_cluster_port forwards; false: the reverse */
 	bool has_sentinel;          /* resp_port forwards, and resp_cluster_port is the Sentinel port */
 	uint16_t resp_port;         /* 0: it does not serve RESP */
@@ -203,7 +198,7 @@ struct peer_record {
 	struct peer_clients clients; /* follows `abilities` on the wire, if it is known */
 	uint64_t disk;        /* random id of its data directory; 0: it has none. If not 0, it follows `clients` */
 	uint8_t feature_level; /* enum feature_level. If not 0, it follows `disk`, which is then always sent */
-	uint32_t lease_us;     /* the length of its leases. It follows from FEATURE_DELEGATION on, and is 0 before */
+	uint32_t lease_us;     /* the length of its leases. It follows from FEATURE_FIRST on, and is 0 before */
 };
 
 struct peer_digest {
@@ -214,14 +209,14 @@ struct peer_digest {
 
 /* Settings that nodes compare for the operator. Only the daemon knows what the numbers mean. */
 struct peer_settings {
-	uint32_t count; /* 0: none, as from an older release */
+	uint32_t count; /* 0: none */
 	uint32_t values[PEER_SETTINGS_MAX];
 };
 
 struct peer_heartbeat {
 	uint64_t sequence; /* from 1, per receiver */
 	uint32_t interval_us;
-	uint32_t memory_mib; /* the sender's `memory`; 0: not sent, as by witnesses and older releases */
+	uint32_t memory_mib; /* the sender's `memory`; 0: not sent, as by witnesses */
 	struct peer_settings settings; /* if there are any, they follow memory_mib as a u8 count and the values */
 };
 
@@ -345,7 +340,7 @@ peer_record_len(const struct peer_record *record)
 	uint32_t len = PEER_RECORD_LEN_MIN - 1u + record->id_len;
 	uint32_t end_len = record->feature_level ? 9 : record->disk ? 8 : 0;
 
-	if (record->feature_level >= FEATURE_DELEGATION)
+	if (record->feature_level >= FEATURE_FIRST)
 		end_len += record->abilities & PEER_HAS_ALL_ABILITIES ? 12 : record->clients.resp_tls_port ? 8 : 4;
 	if (record->clients.known)
 		return len + 1 + PEER_CLIENTS_LEN_MIN + (uint32_t)strlen(record->clients.host) + end_len;

@@ -44,7 +44,7 @@ enum repl_kind {
 	/*
 	 * Leader to owner: a resync begins, so clear the leader's slots. upto: drop changes of runs up to this one.
 	 * With REPL_KEEP, an owner that was last in sync in epoch `message` may keep its items instead; committed:
-	 * the milliseconds since then, or 0 from an earlier release. Without the flag, `message` is an enum full_cause.
+	 * the milliseconds since then. Without the flag, `message` is an enum full_cause.
 	 */
 	REPL_CLEAR = 19,
 	/*
@@ -103,13 +103,13 @@ enum repl_flag {
 	REPL_READY = 1,  /* CHANGES: the leader's takeover has finished in all its slots */
 	REPL_KEEP = 1,   /* CLEAR, CLEARED: the resync is partial */
 	REPL_BEHIND = 2, /* APPLIED: the replica does not have this epoch yet; retransmit soon */
-	REPL_MORE = 4,   /* CHANGES: the group continues, so wait for the next message. Earlier releases do not wait */
+	REPL_MORE = 4,   /* CHANGES: the group continues, so wait for the next message */
 	REPL_FULL = 4,   /* APPLIED: the replica is full of protected keys (store/protection.h). Also in PROTECTION */
 	REPL_NO_ROOM = 8, /* APPLIED: so full that it takes no more pages of this run's resync */
 	REPL_PAGE = 8,   /* CHANGES: items read from the shard, which may be newer than change `upto` */
 	REPL_DURABLE = 16, /* CHANGES: acknowledge it when it is synced to disk, with all earlier changes */
 	REPL_WORKING = 16, /* APPLIED: a large group or the disk delays the acknowledgements, and makes progress */
-	REPL_LARGE = 32,   /* APPLIED: the replica takes groups beyond 8 MiB. Earlier releases need them in parts */
+	REPL_LARGE = 32,   /* APPLIED: always set, or release 0.4.0 would send groups beyond 8 MiB in parts */
 	REPL_FLUSHING = 32, /* CHANGES: a flush is uncommitted in some stream, so `committed` allows no reads yet */
 	REPL_PATCHES = 64, /* APPLIED: the replica takes patches, and so does its log */
 	REPL_SWEEPS = 128, /* APPLIED: it is FULL only until its nominees are evicted */

@@ -3,7 +3,7 @@
  *
  * Format, little-endian; a message is one record:
  *    0 u32 length, this head of 40 bytes included  4 u8 version (1)  5 u8 kind (8)  6 u8 what
- *    7 u8 flags   CHANGED: bit 0, each empty key below means a flush. Older releases send 0 and ignore it
+ *    7 u8 flags   CHANGED: bit 0, each empty key below means a flush
  *    8 u64 run    BEGUN, CHANGED: a new number whenever invalidations may have been lost
  *   16 24 bytes 0
  *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys. From feature

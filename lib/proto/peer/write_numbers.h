@@ -3,7 +3,7 @@
  *
  * Purpose: with it, all owners log the same position for the same last write of a slot (proto/slot_state.h).
  * Format, little-endian: the header of change.h with kind CHANGE_NUMBERS and nothing else. Then for each SET and
- *   DELETE: 0 u16 slot   2 u32 how far its number is below the message's `upto`. Earlier releases skip the record.
+ *   DELETE: 0 u16 slot   2 u32 how far its number is below the message's `upto`.
  * Threads: any. Memory: borrowed. Pure.
  */
 #ifndef PROTO_PEER_WRITE_NUMBERS_H

@@ -15,8 +15,6 @@ resp_database_of(const struct database_rules *rules, int64_t number, uint8_t *da
 		number = 0;
 	if (number < 0 || number >= DATABASE_COUNT)
 		return RESP_REPLY_BAD_DB;
-	if (number != 0 && rules->are_withheld)
-		return RESP_REPLY_DATABASES_LATER;
 	*database = (uint8_t)number;
 	return RESP_REPLY_OK;
 }

@@ -17,21 +17,6 @@ enum resp_reply_code resp_database_of(const struct database_rules *rules, int64_
 /* The database that is selected after the commands of a transaction. */
 uint8_t resp_database_after(const struct database_rules *rules, struct view commands, uint8_t database);
 
-/* Whether the command would use a database that the cluster has ceased to offer, because an older node has joined. */
-static inline bool
-resp_lacks_database(const struct resp_parse *p)
-{
-	return p->state->database != 0 && p->pass->facts->databases.are_withheld &&
-	    (p->command->flags & (RESP_FLAG_READ | RESP_FLAG_WRITE | RESP_FLAG_SCRIPT));
-}
-
-/* Whether the cluster may not store the empty key yet. */
-static inline bool
-resp_lacks_empty_key(const struct stream_facts *facts)
-{
-	return facts->ring && !facts->ring->has_level_10;
-}
-
 /* Of a command that is not whole, only the first key counts. */
 bool resp_names_empty_key(const struct resp_command *command, const struct resp_args *args, bool is_whole);
 

@@ -83,7 +83,7 @@ take_input(struct resp_parse *p, uint32_t len)
 static enum resp_reply_code
 judge_length(const struct resp_parse *p, uint64_t before, uint32_t len, struct view key)
 {
-	enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, len);
+	enum resp_reply_code refusal = resp_length_refusal(p->command, len);
 	const uint64_t size = before + len + LINE_END_LEN;
 
 	if (refusal == RESP_REPLY_COMPOSED)

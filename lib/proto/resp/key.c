@@ -162,7 +162,7 @@ void
 resp_compose_memory_usage(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct response *response = run->responses;
-	/* Without pages, and from an earlier release, `number` is only a count of reads up to 3. */
+	/* Without pages, `number` is only a count of reads up to 3. */
 	const uint64_t len = response->number > ITEM_OVERHEAD ? response->number : response->total_len;
 
 	if (!is_missing(c, response))

@@ -1,6 +1,5 @@
 #include "proto/resp/length.h"
 
-#include "proto/peer/feature.h"
 #include "ring/slot.h"
 
 enum { STEP_SHARE = 4 }; /* of a worker's memory, as in store/write_set.h */
@@ -29,7 +28,7 @@ seeks_elements(enum resp_verb verb)
 }
 
 enum resp_reply_code
-resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command, uint32_t argument_len)
+resp_length_refusal(const struct resp_command *command, uint32_t argument_len)
 {
 	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
 	    command->verb == RESP_SLIPRING_LOAD;
@@ -44,15 +43,13 @@ resp_length_refusal(const struct stream_facts *facts, const struct resp_command 
 	if (takes_elements && argument_len > STRING_LEN_MAX)
 		return RESP_REPLY_COLLECTION_TOO_LARGE;
 	if (takes_elements)
-		return facts->ring && !facts->ring->has_level_10 ? RESP_REPLY_ELEMENT_LATER : RESP_REPLY_COMPOSED;
+		return RESP_REPLY_COMPOSED;
 	if (!takes_strings)
 		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
 		    RESP_REPLY_ARGUMENT_TOO_LARGE;
 	if (restores && argument_len > PAYLOAD_LEN_MAX)
 		return RESP_REPLY_PAYLOAD_TOO_LARGE;
-	if (!restores && argument_len > STRING_LEN_MAX)
-		return RESP_REPLY_TOO_LARGE;
-	return resp_has_older_members(facts) ? RESP_REPLY_STRING_LATER : RESP_REPLY_COMPOSED;
+	return !restores && argument_len > STRING_LEN_MAX ? RESP_REPLY_TOO_LARGE : RESP_REPLY_COMPOSED;
 }
 
 /* Another node may have more memory. */
@@ -63,16 +60,8 @@ resp_room_refusal(const struct stream_facts *facts, const struct resp_command *c
 
 	if (len <= VALUE_LEN_MAX || !(stores_strings(command->verb) || stores_elements(command->verb)))
 		return RESP_REPLY_COMPOSED;
-	if (facts->ring && !facts->ring->has_streams)
-		return RESP_REPLY_STRING_LATER;
 	if (facts->clustered &&
 	    (!facts->ring || key.len == 0 || ring_executor(&facts->ring->table, slot_of_key(key)) != facts->self))
 		return RESP_REPLY_COMPOSED;
 	return len > share ? RESP_REPLY_STRING_NO_ROOM : RESP_REPLY_COMPOSED;
-}
-
-uint32_t
-resp_delegation_len_max(const struct stream_facts *facts)
-{
-	return resp_has_older_members(facts) ? VALUE_LEN_MAX : LONG_TEXT_MAX;
 }

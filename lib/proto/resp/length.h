@@ -7,14 +7,7 @@
 #ifndef PROTO_RESP_LENGTH_H
 #define PROTO_RESP_LENGTH_H
 
-#include "proto/peer/feature.h"
 #include "proto/resp/resp.h"
-
-static inline bool
-resp_has_older_members(const struct stream_facts *facts)
-{
-	return facts->ring && facts->ring->feature_level < FEATURE_RELEASE_0_3;
-}
 
 static inline bool
 resp_is_long(const struct resp_args *args)
@@ -23,15 +16,12 @@ resp_is_long(const struct resp_args *args)
 }
 
 /* Why a command may not have an argument of this length, or COMPOSED. With 0: why it may not be long at all. */
-enum resp_reply_code resp_length_refusal(const struct stream_facts *facts, const struct resp_command *command,
-    uint32_t argument_len);
+enum resp_reply_code resp_length_refusal(const struct resp_command *command, uint32_t argument_len);
 /*
  * Why this node cannot store a value of this length, as far as that is known before it has come; or COMPOSED.
  * The key may be empty if it is not known.
  */
 enum resp_reply_code resp_room_refusal(const struct stream_facts *facts, const struct resp_command *command,
     struct view key, uint32_t len);
-/* The most that one delegated request may have. */
-uint32_t resp_delegation_len_max(const struct stream_facts *facts);
 
 #endif

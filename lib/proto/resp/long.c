@@ -67,7 +67,7 @@ resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 		if (!is_large)
 			return false;
 	} else if (is_large) {
-		refused.error = resp_length_refusal(p->pass->facts, p->command, hole->arg_len);
+		refused.error = resp_length_refusal(p->command, hole->arg_len);
 	}
 	p->retry = p->pass->count > 0; /* what stands before it has a pass of its own */
 	if (p->retry)
@@ -77,14 +77,6 @@ resp_long_begin(struct resp_parse *p, const struct resp_hole *hole)
 	begin_items(p, refused.error);
 	p->pass->consumed += (uint32_t)(args->at[0].data + args->at[0].len + 2 - args->text.data);
 	return true;
-}
-
-static enum resp_reply_code
-key_refusal(const struct resp_parse *p, struct view key)
-{
-	if (key.len == 0 && resp_lacks_empty_key(p->pass->facts))
-		return RESP_REPLY_EMPTY_KEY_LATER;
-	return resp_is_key(key) ? RESP_REPLY_COMPOSED : resp_key_error(key);
 }
 
 /* The item that `bytes` begin with, and how long it is. */
@@ -102,8 +94,8 @@ read_item(struct resp_parse *p, struct view bytes, uint32_t step, struct resp_ho
 		found = resp_read_bulk(bytes, len, i, RESP_FROM_CLIENT, args, hole);
 		if (found != RESP_WHOLE)
 			return found;
-		if (i == 0 && key_refusal(p, args->at[0]) != RESP_REPLY_COMPOSED) {
-			*hole = (struct resp_hole){ .error = key_refusal(p, args->at[0]), .consumed = *len };
+		if (i == 0 && !resp_is_key(args->at[0])) {
+			*hole = (struct resp_hole){ .error = resp_key_error(args->at[0]), .consumed = *len };
 			return LIMIT_REFUSALS;
 		}
 	}
@@ -161,7 +153,7 @@ resp_long_refuse_gathered(struct resp_parse *p, const struct resp_hole *hole)
 	/* Only the first keys were judged. */
 	walk = resp_walk_from(&p->args, 1);
 	for (uint32_t i = 1; i < hole->arg && resp_walk_next(&walk, &value); i++)
-		if (i % 2 == 1 && (key_refusal(p, value) != RESP_REPLY_COMPOSED || !resp_permits_item(p, value)))
+		if (i % 2 == 1 && (!resp_is_key(value) || !resp_permits_item(p, value)))
 			return false;
 	begin_items(p, hole->error);
 	walk = resp_walk_from(&p->args, 1);

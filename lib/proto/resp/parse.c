@@ -266,7 +266,7 @@ find_objection(struct resp_parse *p, bool is_whole)
 	if (!is_whole && resp_has_movable_keys(p->command))
 		return RESP_REPLY_TOO_LONG;
 	if (is_whole && resp_is_long(&p->args)) {
-		const enum resp_reply_code refusal = resp_length_refusal(p->pass->facts, p->command, p->args.longest);
+		const enum resp_reply_code refusal = resp_length_refusal(p->command, p->args.longest);
 
 		if (refusal != RESP_REPLY_COMPOSED)
 			return refusal;
@@ -281,10 +281,6 @@ find_objection(struct resp_parse *p, bool is_whole)
 		if (refusal != RESP_REPLY_COMPOSED)
 			return refusal;
 	}
-	if (resp_lacks_database(p))
-		return RESP_REPLY_DATABASES_LATER;
-	if (resp_lacks_empty_key(p->pass->facts) && resp_names_empty_key(p->command, &p->args, is_whole))
-		return RESP_REPLY_EMPTY_KEY_LATER;
 	if (is_elsewhere(p))
 		return RESP_REPLY_MOVED;
 	return is_silent(p) ? RESP_REPLY_SILENT : RESP_REPLY_COMPOSED;
@@ -796,7 +792,7 @@ static void __attribute__((noinline))
 parse_with_prefixes(struct stream_pass *pass)
 {
 	struct resp_state *state = resp_state(pass->state);
-	const bool is_done = state->database != 0 && !pass->facts->databases.are_withheld && resp_plain_parse(pass);
+	const bool is_done = state->database != 0 && resp_plain_parse(pass);
 
 	resp_trim_keys(state->memory, pass->blocks);
 	for (uint32_t i = 0; state->database != 0 && i < pass->count; i++)

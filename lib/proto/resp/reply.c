@@ -363,8 +363,6 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 {
 	if (code == RESP_REPLY_OWNER_TIMEOUT && !resp_may_write(c->run))
 		code = RESP_REPLY_READ_TIMEOUT;
-	if (code == RESP_REPLY_TOO_LARGE && c->reply->facts->ring && !c->reply->facts->ring->has_streams)
-		code = RESP_REPLY_STRING_LATER;
 	if (code == RESP_REPLY_NULL_BULK) {
 		resp_null(c);
 	} else if (code == RESP_REPLY_NULL_ARRAY) {
@@ -381,7 +379,7 @@ resp_reply(struct resp_compose *c, enum resp_reply_code code)
 static bool
 refuses_value(enum resp_reply_code code)
 {
-	return code == RESP_REPLY_TOO_LARGE || code == RESP_REPLY_STRING_LATER || code == RESP_REPLY_STRING_NO_ROOM ||
+	return code == RESP_REPLY_TOO_LARGE || code == RESP_REPLY_STRING_NO_ROOM ||
 	    code == RESP_REPLY_TEXT_TOO_LONG || code == RESP_REPLY_TEXT_NO_MEMORY;
 }
 

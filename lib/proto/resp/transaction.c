@@ -4,8 +4,8 @@
  * MULTI queues commands as they came, in one piece; EXEC makes them the connection's text and runs it. It asks by
  * guards whether the watched keys (watch.c) still have their versions.
  * EXEC makes the transaction one step at the owner of its keys if it can (delegate/step_text.h). Otherwise it runs in
- * passes. A single pass within the scope is joined (atomic.h), and so still atomic: older members and a flush before
- * the last key need that. Any other transaction is refused, or if resp.non_atomic allows it, has its guards in passes
+ * passes. A single pass within the scope is joined (atomic.h), and so still atomic: known scripts while Lua is off,
+ * and a flush before the last key, need that. Any other transaction is refused, or if resp.non_atomic allows it, has its guards in passes
  * of their own, and others' commands may come between. Commands are always run in order, and all of them or, when a
  * guard fails, none.
  */

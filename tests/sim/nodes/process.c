@@ -126,7 +126,6 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	process->node = node;
 	cluster->config.workers = (uint8_t)config->worker_count;
 	logic.store = create_store(process, cluster->config.copies);
-	store_make_patches(logic.store, cluster->config.feature_level >= FEATURE_RELEASE_0_3);
 	logic.relays = serve.relays = config->connections ? relays_create(config->worker_count, PIPES_MAX) : NULL;
 	if (config->storage)
 		storage_connect(config->storage, &logic);

@@ -527,6 +527,8 @@ site_open(struct sim *sim, uint64_t seed, const struct site_config *config)
 	cluster.syncs_always = config->mode == PERSISTENCE_ALWAYS;
 	cluster.saves_snapshots = config->mode == PERSISTENCE_SNAPSHOT;
 	cluster.empties_on_rollback = config->empties_on_rollback;
+	if (config->feature_level != 0)
+		cluster.feature_level = config->feature_level;
 	sim_open(sim, seed, config->nodes, &cluster);
 	sim->watcher = site;
 	site->sim = sim;

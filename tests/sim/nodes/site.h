@@ -35,6 +35,7 @@ struct site_config {
 	bool has_connections;      /* nodes accept them; is_full implies it */
 	bool has_witness;          /* the last node is one */
 	struct custody *custody;   /* it replaces the checks that assume one history at a time; or NULL */
+	uint8_t feature_level;     /* of the founders; 0: the latest */
 	uint32_t mutation;
 };
 

@@ -45,7 +45,6 @@ static struct {
 	struct prng prng;
 	enum eviction_policy policy;
 	uint32_t workers; /* 0: no run is open */
-	bool is_unreserved;
 	struct writer_state writers[WRITERS];
 	struct value values[VALUES_MAX];
 	uint32_t count, oldest;
@@ -60,7 +59,6 @@ crowd_open(uint64_t seed)
 	state.prng.state = seed ^ 0xc20d;
 	state.policy = seed % 6 == 1 ? EVICTION_AUTO : policies[seed % 3];
 	state.workers = 1 + (draw(4) == 0);
-	state.is_unreserved = state.policy == EVICTION_NONE && seed / 3 % 3 == 2;
 	process_set_attempt_work(SLICE_WORK);
 	for (uint32_t node = 0, small = draw(3); node < SITE_NODES_MAX; node++)
 		process_set_shards(node, (struct process_shards){ state.workers, (node == small ? 14 : 18) * MIB,
@@ -372,21 +370,14 @@ crowd_probe(struct site *site)
 void
 crowd_begin(struct site *site)
 {
-	const int64_t room = state.is_unreserved ? 900000 : (1 + draw(5)) * (int64_t)MIB;
+	const int64_t room = (1 + draw(5)) * (int64_t)MIB;
 
-	if (state.is_unreserved) {
-		site_kill(site, 0);
-		site->sim->nodes[0].config.feature_level = FEATURE_RELEASE_0_3;
-		site_await_complete(site);
-	}
 	await_writers(site);
 	insist(site, TASK_STORE, add_value(LIST, false));
 	for (uint32_t n = 18 * state.workers; n > 0 && (state.policy != EVICTION_NONE || least_room(site) > room); n--)
 		try_request(site, TASK_STORE, add_value(FILLING, true));
 	crowd_probe(site);
-	if (state.is_unreserved)
-		crowd_restart(site);
-	else if (least_room(site) < -MIB / 8)
+	if (least_room(site) < -MIB / 8)
 		sim_fail(site->sim, "large writes have overfilled a node by %lld bytes", (long long)-least_room(site));
 }
 

@@ -36,22 +36,12 @@ patches_begin(uint64_t seed)
 	return state.company;
 }
 
-void
-patches_add_earlier_member(struct sim *sim)
-{
-	if (mapping_has_one_slot())
-		return; /* such a cluster admits no earlier release */
-	sim->nodes[prng_below(&state.prng, sim->node_count)].config.feature_level = FEATURE_PAGES;
-}
-
 static void
 check_node(struct sim *sim, uint16_t node, const struct replication_counters *counters)
 {
-	state.has_patched |= counters->patches_in > 0 || store_has_patches(stack_process(sim, node)->workers.store);
+	state.has_patched |= counters->patches_in > 0;
 	if (counters->misfits > 0 && !state.may_miss)
 		sim_fail(sim, "a patch did not fit at n%u, which has evicted nothing", node + 1u);
-	if (counters->patches_in > 0 && sim->nodes[node].config.feature_level < FEATURE_RELEASE_0_3)
-		sim_fail(sim, "n%u got a patch, which its release would skip", node + 1u);
 }
 
 void

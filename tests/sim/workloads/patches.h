@@ -16,7 +16,7 @@ enum patches_company {
 	PATCHES_FAULTS,
 	PATCHES_POWER, /* with many checkpoints */
 	PATCHES_EVICTION,
-	PATCHES_EARLIER_MEMBER,
+	PATCHES_MORE_FAULTS,
 	PATCHES_DAMAGE,
 	PATCHES_POWER_AND_EVICTION,
 	PATCHES_TAKEOVER,
@@ -25,8 +25,6 @@ enum patches_company {
 
 /* Before the simulation is opened: chooses the page size, and whether keys are protected. */
 enum patches_company patches_begin(uint64_t seed);
-/* Before the nodes start: one of them acts as 55b20bd. */
-void patches_add_earlier_member(struct sim *sim);
 /* Includes collections_step(), with pipelines. */
 void patches_step(struct sim *sim);
 /* In a complete cluster: changes a value at the replica that would lead next, and then kills the leader. */

@@ -444,15 +444,6 @@ check_key_stays(struct sim *sim, struct caller *leader, struct caller *replica)
 	}
 }
 
-static bool
-has_earlier_release(const struct sim *sim)
-{
-	for (uint16_t node = 0; node < sim->node_count; node++)
-		if (sim->nodes[node].config.feature_level < FEATURE_RELEASE_0_4)
-			return true;
-	return false;
-}
-
 static struct caller *
 caller_at_owner(struct sim *sim, unsigned rank)
 {
@@ -481,9 +472,9 @@ reads_check_calm(struct sim *sim)
 		sim_run(sim, sim->now_ns + 200 * NS_PER_MS);
 		local = count_local(sim, replica, "GET {calm}\n");
 	}
-	if ((local == 0) != has_earlier_release(sim))
-		sim_fail(sim, local ? "a replica answers reads beside an earlier release" : "no replica answers reads");
-	if (local == 0 || sim->failure[0])
+	if (local == 0)
+		sim_fail(sim, "no replica answers reads");
+	if (sim->failure[0])
 		return;
 	check_which_reads_stay(sim, leader, replica);
 	if (run.company == READS_EVICTION)

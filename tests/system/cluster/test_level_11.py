@@ -1,24 +1,36 @@
-"""Default settings in full memory, beside the real release 0.4.0. `make drill-upgrade` runs these tests."""
+"""Upgrades from the real releases 0.4.0 and 0.3.0. `make drill-upgrade` builds them, and runs these tests."""
 import contextlib
+import json
+import os
 
 import pytest
 
 import local
 from rack import wait_for
 from test_cluster_persistence import ALL, PATIENCE, Cluster
-from test_earlier_release import BEFORE, pytestmark  # noqa: F401
 from test_eviction import MIB, count_present, refused, store
-from test_level_10 import levels, start_earlier
 from test_persistence import connect, start, stop
 
+BEFORE, TOO_OLD = os.environ.get("SLIPRING_BEFORE"), os.environ.get("SLIPRING_TOO_OLD")
+pytestmark = pytest.mark.skipif(not BEFORE, reason="needs the programs of earlier releases: make drill-upgrade")
 JOBS = [b"%01000d" % i for i in range(1000)]
 
 
 @contextlib.contextmanager
-def earlier_release():
+def earlier_release(folder=BEFORE):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(local, "BUILD", BEFORE)
+        patch.setattr(local, "BUILD", folder)
         yield
+
+
+def start_earlier(cluster, *nodes, folder=BEFORE, **how):
+    with earlier_release(folder):
+        cluster.start(*nodes, **how)
+
+
+def levels(cluster, node=1):
+    status = cluster.status(node)
+    return status["feature_level"], status["min_feature_level"]
 
 
 def write_pages(client, prefix, mib):
@@ -130,3 +142,65 @@ def test_a_cluster_of_the_earlier_release_keeps_one_copy_through_restarts_of_all
     cluster.start(4)
     cluster.settle()
     assert cluster.status()["replication_factor"] == 1
+
+
+@pytest.mark.parametrize("mode", ["off", "batch"])
+@pytest.mark.parametrize("node", [1, 3])
+def test_a_node_exits_beside_nodes_below_the_floor_and_leaves_them_as_they_are(machine, mode, node):
+    """The first node has no seed but itself."""
+    cluster, other = Cluster(machine), 4 - node
+    cluster.settings["persistence.mode"] = mode
+    with earlier_release(TOO_OLD):
+        cluster.found()
+    cluster.terminate(node)
+    cluster.start(node, wait=False)
+    assert cluster.nodes[node].process.wait(PATIENCE) != 0
+    assert "runs a release before 0.4.0" in cluster.nodes[node].log()
+    assert any(f"cluster: n{n}, at " in cluster.nodes[node].log() for n in (2, other))
+    assert levels(cluster, 2) == levels(cluster, other) == (9, 0)
+    cluster.check_items(other)
+    start_earlier(cluster, node)
+    cluster.settle()
+    cluster.check_items(node)
+    assert cluster.losses() == (0, 0)
+
+
+def test_the_minimum_waits_for_the_last_node_and_then_shuts_earlier_ones_out(machine):
+    cluster = Cluster(machine)
+    with earlier_release():
+        cluster.found()
+    for node in ALL:
+        assert levels(cluster)[0] == 10
+        cluster.terminate(node)
+        cluster.start(node)
+        cluster.settle()
+        assert node != 2 or levels(cluster) == (10, 10) and "for level 11, upgrade n3" in cluster.cli("status").stdout
+    wait_for(lambda: levels(cluster) == (11, 11), PATIENCE, "the minimum")
+    for folder in BEFORE, TOO_OLD:
+        cluster.nodes[3].kill()
+        cluster.replace_disk(3)
+        start_earlier(cluster, 3, folder=folder)
+        wait_for(lambda: "minimum feature level" in cluster.nodes[1].log(), PATIENCE, "the warning")
+        cluster.await_error("CLUSTERDOWN", "GET", "key1", node=3)
+        cluster.check_items()
+
+
+def test_a_table_of_version_1_moves_on_after_the_last_node_that_declines(machine):
+    """Uses one copy of each key, so that no replica can hide a key that was not moved."""
+    def version():
+        assert cluster.cli("status", "--wait", "--timeout=80s").returncode == 0
+        return json.loads(cluster.cli("ring", "--json").stdout)["table_version"]
+
+    cluster = Cluster(machine)
+    cluster.settings = {"persistence.mode": "batch", "cluster.table-version": 1}
+    with earlier_release():
+        cluster.found()
+    del cluster.settings["cluster.table-version"]
+    for node in ALL:
+        assert version() == 1
+        cluster.terminate(node)
+        cluster.start(node)
+        cluster.settle()
+    wait_for(lambda: version() == 2, PATIENCE, "version 2")
+    cluster.check_items()
+    assert cluster.losses() == (0, 0)

@@ -124,7 +124,7 @@ def test_a_cluster_has_transactions_within_a_slot_and_a_feature_level(machine):
     cluster = Cluster(machine)
     cluster.settings = {"workers": 2, "cluster.replication-factor": 3, "cluster.lease-time": "500ms"}
     cluster.found()
-    assert "\nfeature level      11\n" in cluster.cli("status").stdout
+    assert "\nfeature level      11; nodes below 11 are ignored\n" in cluster.cli("status").stdout
     assert [peer["feature_level"] for peer in json.loads(cluster.cli("status", "--json").stdout)["peers"]] == [11, 11]
     with pytest.raises(redis.ResponseError, match="hash tag"):
         cluster.client().msetnx(dict.fromkeys(APART, 1))

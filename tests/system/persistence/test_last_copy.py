@@ -216,19 +216,3 @@ def test_a_cluster_of_release_72ea2e8_opens_whole(cluster):
         assert cluster.ask("MGET", "deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
         assert history(cluster) == "00000001"
         cluster.kill()
-    cluster.start(*ALL)
-    cluster.settle()
-    cluster.await_error("set cluster.min_feature_level to 7", "SELECT", 1)
-    cluster.terminate(1)
-    cluster.start(1, options=("--cluster.min-feature-level=7",))
-    assert cluster.ask("SELECT", 1, node=2)
-    cluster.settle()  # the level reaches the disks with the votes on the next epoch, at the latest
-    cluster.kill()
-    cluster.start(*ALL)  # the disks have the level
-    cluster.settle()
-    assert cluster.ask("COPY", "key:0", "key:0", "DB", 1) and cluster.ask("DBSIZE") == 308
-    assert cluster.ask("RPUSH", "list", *[bytes(1000)] * 600) == 600
-    cluster.await_error("min_feature_level", "RPUSH", "list", *[bytes(1000)] * 600)
-    cluster.terminate(1)
-    cluster.start(1, options=("--cluster.min-feature-level=8",))
-    assert cluster.ask("RPUSH", "list", *[bytes(1000)] * 600, node=2) == 1200

@@ -15,7 +15,6 @@ from test_persistence import data, fill, flip_bit, launch, segments, start, stop
 from test_pubsub import metrics_of
 
 SAMPLES = f"{ROOT}/tests/released/patches-1"
-PATCHES = ("--cluster.min-feature-level", 9)
 TWO = ("--workers", 2, "--float-lcores")
 
 
@@ -104,7 +103,6 @@ def test_a_replica_and_its_log_get_only_the_change(machine):
     model = cluster.retry(Model)
     for key in model.keys:
         assert any(all(10 < cost < (1200 if "zset" in key else 500) for cost in costs(key)) for _ in range(10)), key
-    assert cluster.status()["min_feature_level"] == 9
 
 
 @pytest.mark.long
@@ -162,14 +160,9 @@ def test_a_replica_that_has_evicted_a_key_gets_it_again(machine):
 
 
 @pytest.mark.parametrize("mode", ["batch", "snapshot"])
-def test_an_earlier_directory_gets_patches_only_with_the_minimum_level(machine, mode):
+def test_an_earlier_directory_gets_patches(machine, mode):
     shutil.copytree(f"{ROOT}/tests/released/log-1/n1.data", f"{machine.dir}/n1.data")
-    stop(launch(machine, mode).ready())
-    node, client = start(machine, mode)
-    Model(client).update(100)
-    stop(node)
-    assert kinds(machine)["patch"] == 0
-    node, client = start(machine, mode, *PATCHES, *TWO, "--eviction", "none")
+    node, client = start(machine, mode, *TWO, "--eviction", "none")
     model = Model(client).update(500)
     client.bgsave()
     model.update(2000)
@@ -181,30 +174,8 @@ def test_an_earlier_directory_gets_patches_only_with_the_minimum_level(machine, 
     assert data(machine, "verify").returncode == 0
 
 
-def test_a_new_directory_gets_patches_at_every_start(machine):
-    for reloads in False, False, True:
-        node, client = start(machine, "batch")
-        assert not reloads or machine.cli("reload").returncode == 0
-        client.hset("hash", mapping={f"field{i}": "v" * 24 for i in range(100)})
-        for i in range(100):
-            client.hset("hash", "field5", i)
-        client.close()
-        stop(node)
-    assert kinds(machine)["patch"] >= 300 and kinds(machine)["set"] <= 3
-
-
-def test_a_mark_that_cannot_be_opened_permits_no_patches(machine):
-    shutil.copytree(f"{ROOT}/tests/released/log-1/n1.data", f"{machine.dir}/n1.data")
-    os.symlink("patches", f"{machine.dir}/n1.data/patches")
-    node, client = start(machine, "batch")
-    Model(client).update(100)
-    client.close()
-    stop(node)
-    assert kinds(machine)["patch"] == 0
-
-
 def test_an_update_does_not_depend_on_a_value_that_expires_or_is_flushed(machine):
-    node, client = start(machine, "batch", *PATCHES, "--eviction", "none")
+    node, client = start(machine, "batch", "--eviction", "none")
     fields = {b"field%d" % i: b"value" for i in range(50)}
     client.hset("flushed", mapping=fields)
     client.flushall()
@@ -219,7 +190,7 @@ def test_an_update_does_not_depend_on_a_value_that_expires_or_is_flushed(machine
 
 
 def test_a_repair_drops_the_keys_whose_bases_it_cuts_off(machine):
-    options = (*PATCHES, "--eviction", "none")
+    options = ("--eviction", "none")
     node, client = start(machine, "batch", *options)
     model = Model(client, sizes=(100,))
     client.set("middle", 1)

@@ -3,19 +3,31 @@ import json
 import re
 import shutil
 import subprocess
+import tarfile
 import time
 from pathlib import Path
 
 import pytest
 
 import local
-from rack import ROOT
-from test_cluster_persistence import ALL, Cluster
+from rack import ROOT, wait_for
+from test_cluster_persistence import PATIENCE, Cluster
 from test_collections import run
+from test_one_leader import OneLeader
 from test_persistence import start, stop
 
 SAMPLES = Path(ROOT, "tests/released")
-KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316, "b9634ef2": 321}
+KEY_COUNTS = {"72ea2e8": 308, "55b20bd": 316, "b9634ef2": 321, "d9c2079c": 325}
+WITH_TYPES_OF_0_3 = "b9634ef2", "d9c2079c"
+
+
+@pytest.fixture(scope="module")
+def samples(tmp_path_factory):
+    """The folder of each release. The logs of 0.4.0 take 44 MB, so its files are packed."""
+    unpacked = tmp_path_factory.mktemp("d9c2079c")
+    with tarfile.open(SAMPLES / "d9c2079c.tar.xz") as archive:
+        archive.extractall(unpacked)
+    return {release: SAMPLES / release for release in KEY_COUNTS} | {"d9c2079c": unpacked}
 
 
 def version_of(program):
@@ -66,59 +78,73 @@ def check_large_string(client):
     assert client.get("string:large") == b"start".ljust(2_000_000, b"\0") + b"end"
 
 
-def check_sample_keys(machine, client, release):
+def check_types_of_0_4(client):
+    large = [client.lrange("job:large", 0, -1), client.hvals("element:large"), client.zrange("member:large", 0, -1)]
+    assert [max(map(len, elements)) for elements in large] == [1_200_000] * 3 and client.exists("")
+
+
+def check_keys(client, release):
     assert client.mget("deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
     assert client.dbsize() == KEY_COUNTS[release]
     if release != "72ea2e8":
         check_collections_and_databases(client)
-    if release == "b9634ef2":
+    if release in WITH_TYPES_OF_0_3:
         check_types_of_0_3(client)
         check_large_string(client)
-    check_export(machine, release)
+    if release == "d9c2079c":
+        check_types_of_0_4(client)
 
 
-def check_export(machine, release):
+def check_export(machine, folder):
     def items(text):
         return {line["key"]: (line.get("value"), line.get("value_base64"), line.get("flags"), "ttl_ms" in line)
                 for line in map(json.loads, text.splitlines()) if line["key"] != "dated"}  # its fields have no order
-    written = items((SAMPLES / release / "export.jsonl").read_text())
+    written = items((folder / "export.jsonl").read_text())
     keys = Path(machine.dir, "keys")
     keys.write_text("".join(f"{key}\n" for key in written))
     assert items(machine.cli("export", keys).stdout) == written
 
 
 @pytest.mark.parametrize("release", KEY_COUNTS)
-def test_a_single_node_opens_whole(machine, release):
-    shutil.copytree(SAMPLES / release / "single", machine.dir, dirs_exist_ok=True)
+def test_a_single_node_opens_whole(machine, samples, release):
+    shutil.copytree(samples[release] / "single", machine.dir, dirs_exist_ok=True)
     for _ in range(2):
         node, client = start(machine, "batch")
-        check_sample_keys(machine, client, release)
+        check_keys(client, release)
+        check_export(machine, samples[release])
         stop(node)
 
 
 @pytest.mark.parametrize("release", KEY_COUNTS)
-def test_a_backup_is_restored_whole(machine, release):
+def test_a_backup_is_restored_whole(machine, samples, release):
     _, client = start(machine, "off")
-    run(machine, "restore", shutil.copy(SAMPLES / release / "cache.backup", machine.dir))
-    check_sample_keys(machine, client, release)
+    run(machine, "restore", shutil.copy(samples[release] / "cache.backup", machine.dir))
+    check_keys(client, release)
+    check_export(machine, samples[release])
 
 
-@pytest.mark.parametrize("release", ["55b20bd", "b9634ef2"])
-def test_a_cluster_opens_whole(machine, release):
-    shutil.copytree(SAMPLES / release, machine.dir, dirs_exist_ok=True)
-    cluster = Cluster(machine)
-    cluster.start(*ALL)
+@pytest.mark.parametrize("is_one_missing", [False, True])
+@pytest.mark.parametrize("release, kind", [*((release, "cluster") for release in KEY_COUNTS), ("d9c2079c", "one-leader")])
+def test_a_cluster_opens_whole(machine, samples, release, kind, is_one_missing):
+    for folder in (samples[release] / kind).glob("n?") if release == "d9c2079c" else [samples[release]]:
+        shutil.copytree(folder, machine.dir, dirs_exist_ok=True)
+    cluster = OneLeader(machine) if kind == "one-leader" else Cluster(machine)
+    if is_one_missing:
+        cluster.settings["persistence.recovery-wait"] = "1s"
+    cluster.start(1, 3)
+    if is_one_missing:
+        cluster.retry(lambda client: check_keys(client, release))
+    cluster.start(2)
     cluster.settle()
-    assert cluster.ask("MGET", "deleted", *(f"key:{i}" for i in range(300))) == [None, b"newer", *[b"value"] * 299]
-    assert cluster.ask("DBSIZE") == KEY_COUNTS[release]
-    cluster.retry(check_collections_and_databases)
-    if release == "b9634ef2":
-        cluster.retry(check_types_of_0_3)
-        cluster.retry(check_large_string)
+    cluster.retry(lambda client: check_keys(client, release), node=2)
+    assert cluster.ask("XADD", "new", "1-1", "f", "v") and cluster.ask("COPY", "key:0", "key:0", "DB", 1)
+    wait_for(lambda: cluster.status()["min_feature_level"] == cluster.status()["node_feature_level"], PATIENCE,
+             "the minimum level")
 
 
-def test_an_export_of_0_3_is_imported_whole(machine):
+@pytest.mark.parametrize("release", WITH_TYPES_OF_0_3)
+def test_an_export_is_imported_whole(machine, samples, release):
     _, client = start(machine, "off")
-    run(machine, "import", SAMPLES / "b9634ef2/export.jsonl")
+    run(machine, "import", samples[release] / "export.jsonl")
     check_types_of_0_3(client)
-    check_export(machine, "b9634ef2")
+    check_export(machine, samples[release])

@@ -102,12 +102,10 @@ def test_earlier_files_go_into_database_0(machine, release):
 @pytest.mark.long
 def test_a_cluster_keeps_databases_apart_through_failovers_and_restarts(machine):
     cluster = found_cluster(machine)
-    assert (cluster.status()["databases"], cluster.status()["min_feature_level"]) == (16, 0)
     cluster.ask("FLUSHALL")
     store_samples(machine)
     fill(database(machine, 7, 2), 2000)
     fill(database(machine, 8, 3), 2000)
-    wait_for(lambda: cluster.status(3)["min_feature_level"] == 7, PATIENCE, "the minimum")
     run(machine, "-H", "n2", "backup", f"{machine.dir}/cache.backup")
 
     def check(node, counts):

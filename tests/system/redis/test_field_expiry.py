@@ -303,22 +303,6 @@ def test_dates_survive_failovers_and_a_resync_and_each_leader_purges(machine):
     assert [dates(link, key) for key in keys] == [expected((range(300), FAR))] * len(keys)
 
 
-@pytest.mark.long
-def test_an_upgraded_cluster_lets_fields_expire_only_with_its_minimum_level(machine):
-    shutil.copytree(f"{ROOT}/tests/released/55b20bd", machine.dir, dirs_exist_ok=True)
-    cluster = Cluster(machine)
-    cluster.start(*ALL)
-    cluster.settle()
-    assert cluster.ask("HSET", "dated", "f", "v") == 1 and cluster.ask("HTTL", "dated", "FIELDS", 1, "f") == [-1]
-    cluster.await_error("set cluster.min_feature_level to 9", "HEXPIRE", "dated", 900, "FIELDS", 1, "f")
-    for words in ("import", f"{SAMPLES}/export.jsonl"), ("restore", f"{SAMPLES}/cache.backup", "--add"):
-        result = cluster.cli(*words)
-        assert result.returncode != 0 and "cluster.min_feature_level to 9" in result.stderr
-    cluster.terminate(1)
-    cluster.start(1, options=("--cluster.min-feature-level=9",))
-    assert cluster.ask("HEXPIRE", "dated", 900, "FIELDS", 1, "f", node=2) == [1]
-
-
 def test_a_damaged_hash_that_cannot_be_purged_is_named(machine):
     """A copy of the log's head, with a root that does not exist, stands for the damage."""
     node, client = start(machine, "batch")

@@ -317,7 +317,6 @@ def test_they_survive_the_loss_of_each_node_and_its_disk(machine):
     cluster = found_cluster(machine)
     cluster.ask("FLUSHALL")
     store_samples(link_to(machine), value := VALUE[:2 * MIB])
-    wait_for(lambda: cluster.status()["min_feature_level"] == 10, PATIENCE, "the minimum level")
     for victim in ALL:
         cluster.nodes[victim].kill()
         shutil.rmtree(f"{machine.dir}/n{victim}.data")

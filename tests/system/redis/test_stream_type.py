@@ -213,7 +213,6 @@ def test_bullmq_in_a_cluster(machine):
     clients.have("npm:bullmq")
     cluster = found_cluster(machine)
     run_program(machine, "bullmq.js", 6379, 6380, 6381)
-    assert cluster.status()["min_feature_level"] == 10  # one job is large
     run_program(machine, "socket_io.js", 6379, 6380, 6381, "streams")
 
 
@@ -275,19 +274,3 @@ def test_readers_and_a_group_go_on_through_failovers_and_a_resync(machine):
         assert cluster.retry(lambda client, key=key: client.xpending(key, "g"))["pending"] == 700
         cluster.ask("XADD", f"{{{key}}}idle", 5, "f", "v")
         assert waiter.read_response()[0][1] == [[b"5-0", [b"f", b"v"]]]
-
-
-@pytest.mark.long
-def test_an_upgraded_cluster_stores_streams_only_with_its_minimum_level(machine):
-    shutil.copytree(f"{ROOT}/tests/released/55b20bd", machine.dir, dirs_exist_ok=True)
-    cluster = Cluster(machine)
-    cluster.start(*ALL)
-    cluster.settle()
-    cluster.await_error("set cluster.min_feature_level to 9", "XADD", "stream", "*", "f", "v")
-    for command in ("import", f"{SAMPLES}/export.jsonl"), ("restore", f"{SAMPLES}/cache.backup", "--add"):
-        result = cluster.cli(*command)
-        assert result.returncode != 0 and "set cluster.min_feature_level to 9" in result.stderr
-    assert "fields that expire, set cluster.min_feature_level to 9" in cluster.cli("status").stdout
-    cluster.terminate(1)
-    cluster.start(1, options=("--cluster.min-feature-level=9",))
-    assert cluster.ask("XADD", "stream", 1, "f", "v", node=2) == b"1-0"

@@ -256,16 +256,14 @@ def test_nothing_travels_in_clear_text_although_packets_are_damaged(relayed, key
 
 
 def test_a_forged_refusal_makes_no_client_send_clear_text(relayed, key_file, machine):
-    def pose_as_earlier_release(packet):
-        if packet[2] == 1:
-            return packet
+    def refuse(packet):
         client = next(client for client, back in relayed.backs.items() if back is relayed.last)
         relayed.front.sendto(b"SR\1\1\0\x13\0\0" + packet[8:24] + bytes(16), client)
-    relayed.pass_up = pose_as_earlier_release
+    relayed.pass_up = refuse
     assert machine.cli("-H", relayed.host, "-K", key_file, "--timeout=1s", "set", "k", "CONFIDENTIAL").returncode
     with slipring.Cache(relayed.host, key=KEY, timeout=0.5) as cache, pytest.raises(slipring.Error):
         cache.set("k", "CONFIDENTIAL")
-    assert any(packet[2] == 1 for packet in relayed.requests)
+    assert {packet[2] for packet in relayed.requests} == {2}
     assert not any(b"CONFIDENTIAL" in packet for packet in relayed.requests)
 
 

@@ -28,7 +28,6 @@ def _protect(options: c.Options, key: Union[bytes, str, None], sealed: Optional[
             raise BadArgument("sealed needs a key")
     elif sealed or sealed is None:
         load().slipring_options_seal(options, _shared_key(key))
-        options.may_sign = sealed is None
     else:
         options.shared_key[:] = _shared_key(key)
         options.authenticate = True

@@ -94,8 +94,6 @@ class Driver:
             self.begin_closing()
             return
         self._schedule(self._c.slipring_timeout_ms(handle.pointer))
-        if handle.is_undecided and self._pool.has_begun_signing(handle):
-            self._pool.warn()
 
     def _finish(self, batch: c.Batch, future: "asyncio.Future[Any]", read: Callable[[c.Batch, Any], Any],
                 keys: Any) -> None:

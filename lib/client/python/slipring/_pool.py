@@ -4,14 +4,13 @@ Only one thread may use a handle at a time. So a call takes an idle handle or op
 list.pop() and list.append() are atomic, and so there is no lock, which a child of fork() could also inherit locked.
 """
 import ctypes
-import warnings
 from contextlib import suppress
 from contextvars import ContextVar
 from operator import attrgetter
 from typing import List, NamedTuple, Optional, Tuple
 
 from . import _library as c
-from ._library import Level, Protection, Status, load
+from ._library import Level, Status, load
 from ._records import Cluster, Counters
 from .errors import Error, error_of
 
@@ -28,13 +27,12 @@ _DEFAULT = Guarantees()
 
 class Handle:
     """A struct slipring."""
-    __slots__ = ("_c", "pointer", "result", "guarantees", "is_undecided", "counters", "cluster")
+    __slots__ = ("_c", "pointer", "result", "guarantees", "counters", "cluster")
 
     def __init__(self, host: str, options: c.Options) -> None:
         self._c = load()
         self.result = c.Result()  # reused by the fastest calls
         self.guarantees: Optional[Guarantees] = _DEFAULT
-        self.is_undecided = bool(options.may_sign)
         self.counters, self.cluster = c.Counters(), c.Cluster()  # as of the last count()
         self.pointer = ctypes.c_void_p(self._c.slipring_open(host.encode(), options))
         if not self.pointer:
@@ -71,7 +69,6 @@ class Pool:
         self._idle: List[Handle] = []
         self._all: List[Handle] = []
         self._c, self._host, self._options = load(), host, options
-        self._has_warned = False
         self.guarantees = ContextVar("slipring.guarantees", default=_DEFAULT)
         self.is_closed = False
 
@@ -92,12 +89,9 @@ class Pool:
         return handle
 
     def give(self, handle: Handle) -> None:
-        is_signing = handle.is_undecided and self.has_begun_signing(handle)
         self._idle.append(handle)
         if self.is_closed:
             self.close()
-        if is_signing:
-            self.warn()
 
     def open(self) -> Handle:
         """A new handle. Resolving the hosts' names may take a while."""
@@ -111,17 +105,6 @@ class Pool:
         with suppress(ValueError):  # garbage is finalized in any order
             self._all.remove(handle)
         handle.close()
-
-    def has_begun_signing(self, handle: Handle) -> bool:
-        protection = self._c.slipring_protection(handle.pointer)
-        handle.is_undecided = protection == Protection.UNDECIDED
-        return bool(protection == Protection.SIGNED)
-
-    def warn(self) -> None:
-        if not self._has_warned:
-            self._has_warned = True
-            warnings.warn(f"{self._host} is of an earlier release of Slipring, so frames are signed, but not "
-                          "encrypted. Upgrade it, and then restart this program", RuntimeWarning, stacklevel=2)
 
     def sum_up(self) -> Tuple[Counters, Cluster]:
         """The figures of all handles. A handle that is in a call cannot be read, and so has those of an earlier sum."""

@@ -31,9 +31,8 @@ class Cache(Client):
     port: UDP port of the first worker, of hosts without one.
     timeout: seconds after which an operation gives up, 0.0001 to 4294; for values over one frame
       (about 1400 bytes): seconds without progress.
-    key: the shared key or a user's, 32 bytes or 64 hexadecimal digits: frames are encrypted. Only if a
-      node proves that it is of release 0.2 or earlier, they are signed instead, with a RuntimeWarning.
-      sealed: True never falls back to signing; False always signs, which needs the shared key.
+    key: the shared key or a user's, 32 bytes or 64 hexadecimal digits: frames are encrypted.
+      sealed: False only signs them, which needs the shared key.
     try_timeout: seconds until the first repeat, 0.0001 to 60; measured round
       trips shorten it. window: operations in flight per worker, 1 to 4096. spin: wait by asking
       the socket again and again, for the lowest latency and a whole CPU. seed: of retry jitter;

@@ -38,13 +38,13 @@ judge_letters(const struct stream_facts *facts, struct view letters, uint32_t *f
 		return RESP_REPLY_KEYSPACE_LETTERS;
 	if (*flags == 0 && facts->keyspace_events != 0)
 		return RESP_REPLY_KEYSPACE_CONFIGURED;
-	if (facts->pubsub && (!facts->clustered || (resp_can_share(facts) && facts->condition == NODE_SERVING)))
+	if (facts->pubsub && (!facts->clustered || facts->condition == NODE_SERVING))
 		return RESP_REPLY_COMPOSED;
 	if (!(*flags & ~facts->keyspace_events) && resp_keyspace_events(facts) == facts->keyspace_events)
 		return RESP_REPLY_OK;
 	if (facts->condition != NODE_SERVING)
 		return resp_condition_error(facts);
-	return facts->pubsub ? RESP_REPLY_KEYSPACE_LATER : RESP_REPLY_NO_PUBSUB;
+	return RESP_REPLY_NO_PUBSUB;
 }
 
 /* --- values ----------------------------------------------------------------------------------- */

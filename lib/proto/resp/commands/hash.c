@@ -42,14 +42,6 @@ resp_parse_hash_read(struct resp_parse *p)
 	}
 }
 
-static bool
-owner_takes_any_names(const struct resp_parse *p)
-{
-	const struct ring_snapshot *ring = p->pass->facts->ring;
-
-	return !resp_may_be_joined(p) && (!ring || ring->feature_level >= FEATURE_RELEASE_0_4);
-}
-
 /* With more names than one message holds, the command is delegated. Where it cannot be, it gets the whole hash. */
 void
 resp_parse_hmget(struct resp_parse *p)
@@ -61,10 +53,10 @@ resp_parse_hmget(struct resp_parse *p)
 			want_fields(p, request, FLAT_FIELDS, FLAT_HMGET);
 	} else if (p->state->mode & RESP_MODE_NESTED) {
 		resp_parse_nested_single(p);
-	} else if (owner_takes_any_names(p)) {
+	} else if (!resp_may_be_joined(p)) {
 		resp_delegate_handled(p);
 	} else if ((request = resp_key_request(p, OP_GET, p->args.at[1])) != NULL) {
-		request_want_flat(request, resp_has_older_members(p->pass->facts) ? FLAT_OR_HEAD : FLAT_SHORT_HASH);
+		request_want_flat(request, FLAT_SHORT_HASH);
 	}
 }
 
@@ -73,7 +65,7 @@ resp_parse_hlen(struct resp_parse *p)
 {
 	struct request *request = resp_key_request(p, OP_GET, p->args.at[1]);
 
-	if (request && !resp_has_older_members(p->pass->facts))
+	if (request)
 		request_want_flat(request, FLAT_COUNT);
 }
 

@@ -64,11 +64,7 @@ resp_forget_hash_list(struct resp_compose *c, const struct resp_run *run)
 bool
 resp_needs_hash_operation(const struct resp_parse *p)
 {
-	const struct ring_snapshot *ring = p->pass->facts->ring;
-
-	return (p->command->flags & RESP_FLAG_HASH_WRITE) &&
-	    ((ring && ring->feature_level < FEATURE_RELEASE_0_3) ||
-	    (resp_may_be_joined(p) && p->args.text.len <= VALUE_LEN_MAX));
+	return (p->command->flags & RESP_FLAG_HASH_WRITE) && resp_may_be_joined(p) && p->args.text.len <= VALUE_LEN_MAX;
 }
 
 void

@@ -1,9 +1,8 @@
 /*
  * hash_operation.h - sends a write to a hash as OP_HSET, OP_HDEL or OP_HINCR, where it cannot be delegated.
  *
- * Purpose: earlier releases expect these operations. Also, only operations can be part of a transaction's joined pass
- *   (transaction.c), or stand for a known script (script.c). The owner runs the command's handler for them
- *   too (serve/redis/run/hash_operation.h).
+ * Purpose: only operations can be part of a transaction's joined pass (transaction.c), or stand for a known script
+ *   (script.c). The owner runs the command's handler for them too (serve/redis/run/hash_operation.h).
  * Threads: the connection's worker. Memory: the input, or the connection's piece `made`.
  */
 #ifndef PROTO_RESP_COMMANDS_HASH_OPERATION_H

@@ -118,7 +118,6 @@ resp_parse_pubsub_numsub(struct resp_parse *p)
 	const struct stream_facts *facts = p->pass->facts;
 
 	if (resp_goes_on(p)) {
-		/* A pass of its own, because an older node refuses the whole batch. */
 		if (!resp_is_over(p) && resp_room(p, FRAME_OPS_MAX))
 			ask_cluster(p);
 	} else if (facts->pubsub && is_asked_as_replica(p)) {

@@ -333,7 +333,6 @@ choose_type(struct resp_scan *scan, struct view name)
 {
 	for (scan->type = 0; scan->type < TYPE_COUNT && !resp_is(name, type_facts(scan->type)->name);)
 		scan->type++;
-	/* Earlier releases know the first two options. */
 	scan->only = scan->type == TYPE_STRING ? REQUEST_STRINGS :
 	    scan->type == TYPE_HASH ? REQUEST_HASHES : REQUEST_TYPED;
 	scan->nothing = scan->type == TYPE_COUNT;

@@ -1,7 +1,7 @@
 /*
  * members.h - asks all other members of a cluster for a number, in a command that goes on (resp_go_on).
  *
- * Each pass begins with a request of the command's own, and has no other command: an older node refuses a whole batch.
+ * Each pass begins with a request of the command's own, and has no other command.
  * Threads: the connection's worker. Memory: `cursor`, `sum` and `failed` of the connection.
  */
 #ifndef PROTO_RESP_COMMANDS_MEMBERS_H

@@ -292,8 +292,6 @@ on_read(struct resp_compose *c, const struct resp_run *run)
 		memory->phase = CONFIRMING_MISS;
 	else if (view_equal(args.at[1], args.at[2]))
 		end_with_reply(c, RESP_REPLY_OK);
-	else if (rename->is_large && resp_has_older_members(c->reply->facts))
-		fail_rename(c, RESP_REPLY_RENAME_LATER);
 	else if (!keep_item(c, &memory->made, run->responses, rename->is_large ? RENAME_ASKING_LEN : 0))
 		fail_rename(c, RESP_REPLY_NO_BLOCK);
 	else if (run->count > 1)

@@ -9,12 +9,6 @@
 /* The `length` of a pass's first request, which is empty. */
 enum share_pass { SHARE_NOT, SHARE_GOES_ON, SHARE_ENDS };
 
-bool
-resp_can_share(const struct stream_facts *facts)
-{
-	return facts->ring && facts->ring->feature_level >= FEATURE_RELEASE_0_3;
-}
-
 void
 resp_share(struct resp_parse *p, enum shared what, struct view value, uint64_t version)
 {

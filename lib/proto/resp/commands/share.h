@@ -20,8 +20,6 @@ enum shared {
 	SHARED_KEYSPACE_EVENTS = 3, /* `version` is as broker.client_events */
 };
 
-/* Whether there may be other members, and all of them know OP_SHARE. */
-bool resp_can_share(const struct stream_facts *facts);
 /* Makes the next pass of a command that goes on, or ends the command after its last one. */
 void resp_share(struct resp_parse *p, enum shared what, struct view value, uint64_t version);
 /* For the command's composer: whether this run is the last one, which has the reply. */

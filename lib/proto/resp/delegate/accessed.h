@@ -34,7 +34,7 @@ void accessed_add(struct accessed *accessed, enum access access, struct view nam
 /* Puts the records in front of the reply that begins at `reply` and ends at out->at. Returns the bytes added. */
 uint32_t accessed_prepend(const struct accessed *accessed, struct writer *out, uint8_t *reply);
 
-/* Takes the records off a reply. Their `data` is NULL if it has none, as from an older release. */
+/* Takes the records off a reply. Their `data` is NULL if it has none. */
 struct view accessed_take(struct view *reply);
 /* Returns false at the end. A malformed record is an ACCESS_UNKNOWN. */
 bool accessed_next(struct reader *in, enum access *access, struct view *name);

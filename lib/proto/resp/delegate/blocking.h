@@ -8,7 +8,7 @@
  *   waiter has to check, in their order, until one has an element.
  * Reply of a check that has taken nothing: an integer, which no pop replies. It is the command's timeout in
  *   milliseconds, 0 for none, or TRY_HAS_SEEN if a TRY_LOOK has found an element. A later try replies
- *   TRY_HAS_OTHER_TYPE in place of the timeout if a key has such a value, which release 0.2 takes for empty.
+ *   TRY_HAS_OTHER_TYPE in place of the timeout if a key has such a value.
  * XREAD with `$`: all its ids follow that integer, with the present last one for each `$`. Later checks use those.
  * Failures: a later try that fails without an effect is repeated until the timeout.
  * Threads: the connection's worker.

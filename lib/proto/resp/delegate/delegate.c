@@ -63,15 +63,10 @@ resp_survey_command(struct resp_survey *survey, const struct resp_parse *p)
 bool
 resp_can_delegate(const struct resp_parse *p, const struct resp_survey *survey, uint32_t len)
 {
-	const struct ring_snapshot *ring = p->pass->facts->ring;
-
 	/* A node that has no table yet delegates too, so that it refuses the transaction as a whole. */
-	if (ring && ring->feature_level < FEATURE_DELEGATION)
+	if (survey->has_scripts ? p->pass->facts->scripts_off : survey->keys == 0 && !survey->lists && !survey->flushes)
 		return false;
-	if (survey->has_scripts ? !resp_runs_lua(p->pass->facts) :
-	    survey->keys == 0 && !survey->lists && !survey->flushes)
-		return false;
-	return !survey->crosses_slots && !survey->must_stay && len <= resp_delegation_len_max(p->pass->facts);
+	return !survey->crosses_slots && !survey->must_stay && len <= LONG_TEXT_MAX;
 }
 
 bool
@@ -122,9 +117,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	delegation.takes_messages = p->pass->facts->pubsub != NULL;
 	delegation.takes_accesses = survey->has_scripts && (p->state->shown & RESP_SHOWN_TRACKS);
 	delegation.takes_calls = survey->has_scripts && meter_has_monitors(&p->pass->facts->meter);
-	/* Older nodes would take a report with an author for a key (serve/notify/track.c). */
-	if (delegation.takes_accesses && p->pass->facts->ring &&
-	    p->pass->facts->ring->feature_level >= FEATURE_RELEASE_0_3)
+	if (delegation.takes_accesses && p->pass->facts->ring)
 		delegation.author = stream_client_token(p->pass->facts, p->pass->facts->client->id);
 	if (survey->has_scripts || survey->lists)
 		delegation.user = stream_script_user(p->pass->facts);

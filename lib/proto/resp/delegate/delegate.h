@@ -12,7 +12,7 @@
  * Threads: the connection's worker. Memory: the connection's text.
  * Invariants: 1. The pass executes no other request, unless this is one of single.h.
  *   2. Nothing falls back after an attempt in doubt (ask_doubt).
- * Bounds: the value has at most resp_delegation_len_max() bytes. The reply has VALUE_LEN_MAX, unless it may come in
+ * Bounds: the value has at most LONG_TEXT_MAX bytes. The reply has VALUE_LEN_MAX, unless it may come in
  *   parts.
  */
 #ifndef PROTO_RESP_DELEGATE_DELEGATE_H

@@ -41,7 +41,7 @@ struct delegation {
 };
 
 enum delegation_bit {
-	DELEGATION_WITHHELD = 16, DELEGATION_PARTS, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
+	DELEGATION_PARTS = 17, DELEGATION_ONE, DELEGATION_NO_LIMIT, DELEGATION_FEEDS,
 	DELEGATION_ACCESSES, DELEGATION_VERSION, DELEGATION_CALLS, DELEGATION_AUTHOR = 64 - STREAM_TOKEN_BITS,
 };
 
@@ -58,7 +58,7 @@ delegation_of(const struct request *request)
 		return (struct delegation){ 0 };
 	return (struct delegation){ .commands = view_of(request->value.data, request->offset),
 		.watched = view_after(request->value, request->offset), .key_count = request->length,
-		.rules = { .alias = (uint16_t)bits, .are_withheld = bits >> DELEGATION_WITHHELD & 1 },
+		.rules = { .alias = (uint16_t)bits },
 		.try = request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE,
 		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
@@ -86,7 +86,6 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	request->client_flags = delegation->resp3 ? 3 : 2;
 	request->delta = delegation->takes_messages;
 	request->handle = delegation->rules.alias | delegation->author << DELEGATION_AUTHOR |
-	    delegation_flag(delegation->rules.are_withheld, DELEGATION_WITHHELD) |
 	    delegation_flag(delegation->takes_parts, DELEGATION_PARTS) |
 	    delegation_flag(delegation->is_one_command, DELEGATION_ONE) |
 	    delegation_flag(delegation->has_no_work_limit, DELEGATION_NO_LIMIT) |

@@ -232,25 +232,15 @@ resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *scripts, co
 
 /* --- delegating ------------------------------------------------------------------------------- */
 
-bool
-resp_runs_lua(const struct stream_facts *facts)
-{
-	/* An older node would not judge the script's commands. */
-	return !facts->scripts_off && !(facts->ring &&
-	    facts->ring->feature_level < (stream_script_user(facts) != 0 ? FEATURE_RELEASE_0_3 : FEATURE_DELEGATION));
-}
-
 /* Why Lua cannot run the command at hand, or COMPOSED. */
 static enum resp_reply_code
 find_obstacle(const struct resp_parse *p, const struct resp_survey *survey, const struct source *source)
 {
-	const struct stream_facts *facts = p->pass->facts;
-
-	if (!resp_runs_lua(facts))
-		return facts->scripts_off ? RESP_REPLY_SCRIPTS_OFF : RESP_REPLY_SCRIPTS_LATER;
+	if (p->pass->facts->scripts_off)
+		return RESP_REPLY_SCRIPTS_OFF;
 	if (survey->crosses_slots)
 		return RESP_REPLY_SCRIPT_CROSS_SLOT;
-	return expanded_len(p->command, &p->args, source) > resp_delegation_len_max(facts) ?
+	return expanded_len(p->command, &p->args, source) > LONG_TEXT_MAX ?
 	    RESP_REPLY_SCRIPT_TOO_LONG : RESP_REPLY_COMPOSED;
 }
 
@@ -448,7 +438,7 @@ resp_parse_script_load(struct resp_parse *p)
 {
 	if (p->state->mode & RESP_MODE_NESTED)
 		parse_nested(p);
-	else if (!resp_goes_on(p) && resp_can_share(p->pass->facts))
+	else if (!resp_goes_on(p) && p->pass->facts->ring)
 		resp_go_on(p);
 	else if (resp_goes_on(p) && p->state->memory->phase == LOAD_SHARES)
 		resp_share(p, SHARED_SCRIPT, p->args.at[2], 0);
@@ -539,7 +529,7 @@ resp_parse_script_flush(struct resp_parse *p)
 		return;
 	if (good)
 		script_cache_clear(p->pass->facts->scripts);
-	if (good && resp_can_share(p->pass->facts))
+	if (good && p->pass->facts->ring)
 		resp_go_on(p);
 	else
 		resp_refuse(p, good ? RESP_REPLY_OK : RESP_REPLY_BAD_SCRIPT_FLUSH);

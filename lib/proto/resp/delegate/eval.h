@@ -6,11 +6,11 @@
  *   script becomes "?", or empty if it is no digest.
  *   SCRIPT LOAD and FLUSH then tell all other nodes (proto/resp/commands/share.h).
  *   Outside a cluster, an EVALSHA mostly stays as it is, because all workers share one cache of scripts.
- *   Where Lua cannot run a script, script.c may still recognize it: in a cluster with older members, with
+ *   Where Lua cannot run a script, script.c may still recognize it: with
  *   resp.scripts off, for keys beyond the scope, for arguments that are too long, and in a transaction that must stay.
  * Threads: the connection's worker; resp_eval_read() at the owner.
  * Memory: the connection's piece `expanded`, until the pass is answered.
- * Bounds: a script has at most VALUE_LEN_MAX bytes, and an expanded command resp_delegation_len_max().
+ * Bounds: a script has at most VALUE_LEN_MAX bytes, and an expanded command LONG_TEXT_MAX.
  */
 #ifndef PROTO_RESP_DELEGATE_EVAL_H
 #define PROTO_RESP_DELEGATE_EVAL_H
@@ -41,8 +41,6 @@ struct resp_eval {
 /* The lower-case hexadecimal digits of a SHA-1, without a NUL. */
 void resp_digest_text(const uint8_t sha1[RESP_SHA1_LEN], char digest[RESP_DIGEST_LEN]);
 
-/* Whether this node may delegate scripts now. */
-bool resp_runs_lua(const struct stream_facts *facts);
 /* Appends a transaction's script, expanded, to the connection's piece. False: no memory, or too long. */
 bool resp_expand_queued(struct resp_parse *p, struct resp_queued_scripts *scripts, const struct resp_command *command,
     const struct resp_args *args);

@@ -20,19 +20,10 @@ rewrite_inline(struct resp_parse *p)
 	return view_of(piece->bytes + start, piece->len - start);
 }
 
-static enum resp_reply_code
-level_error(const struct resp_command *command)
-{
-	CHECK(command->level <= FEATURE_LATEST);
-	if (command->level <= FEATURE_DELEGATION)
-		return RESP_REPLY_NEEDS_DELEGATION;
-	return RESP_REPLY_NEEDS_DELEGATION + (command->level - FEATURE_DELEGATION);
-}
-
 enum resp_reply_code
 resp_handler_refusal(const struct resp_command *command, const struct ring_snapshot *ring)
 {
-	return ring && ring->feature_level < command->level ? level_error(command) : RESP_REPLY_COMPOSED;
+	return ring && ring->feature_level < command->level ? RESP_REPLY_NEEDS_UPGRADE : RESP_REPLY_COMPOSED;
 }
 
 struct request *
@@ -48,7 +39,7 @@ resp_delegate_handled(struct resp_parse *p)
 		resp_survey_command(&survey, p);
 	if (survey.crosses_slots) {
 		resp_refuse(p, RESP_REPLY_HANDLED_CROSS_SLOT);
-	} else if (p->args.text.len > resp_delegation_len_max(p->pass->facts)) {
+	} else if (p->args.text.len > LONG_TEXT_MAX) {
 		resp_refuse(p, RESP_REPLY_HANDLED_TOO_LONG);
 	} else if (resp_single_admit(p, is_inline ? resp_single_len(&p->args) : 0)) {
 		return resp_delegate_single(p, &survey, resp_any_key(p->command, &p->args),
@@ -109,7 +100,7 @@ resp_compose_handled(struct resp_compose *c, const struct resp_run *run)
 	else if (response->status == OP_STATUS_OVER_LIMIT)
 		resp_reply(c, resp_describe_limit(run));
 	else if (response->status == OP_STATUS_BAD_REQUEST) /* an older node has just joined */
-		resp_reply(c, level_error(run->command));
+		resp_reply(c, RESP_REPLY_NEEDS_UPGRADE);
 	else if (!resp_failed(c, response))
 		put_reply(c, response);
 }

@@ -133,11 +133,9 @@ find_refusal(struct resp_parse *p, const struct resp_call_rules *rules)
 	if (!resp_is_listing(command) &&
 	    (!resp_may_delegate(command) || (command->flags & RESP_FLAG_SCRIPT) || command->verb == RESP_UNWATCH))
 		return RESP_REPLY_CALL_FORBIDDEN;
-	if (resp_is_long(&p->args) && (refusal = resp_length_refusal(p->pass->facts, command, p->args.longest)) !=
+	if (resp_is_long(&p->args) && (refusal = resp_length_refusal(command, p->args.longest)) !=
 	    RESP_REPLY_COMPOSED)
 		return refusal;
-	if (resp_lacks_empty_key(nested_of(p)->node) && resp_names_empty_key(command, &p->args, true))
-		return RESP_REPLY_EMPTY_KEY_LATER;
 	if (p->pass->facts->script_user != 0 && !resp_permits(p))
 		return RESP_REPLY_DENIED;
 	if (resp_is_listing(command))

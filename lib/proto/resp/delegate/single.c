@@ -95,7 +95,6 @@ resp_read_single(struct resp_parse *p, const struct request *request, const stru
 	struct resp_hole hole;
 
 	if (!delegation->is_one_command || delegation->watched.len > 0 ||
-	    (delegation->rules.are_withheld && key_database(request->key) != 0) ||
 	    resp_read(delegation->commands, NULL, &p->args, &hole) != RESP_WHOLE || p->args.is_inline ||
 	    p->args.count == 0 || p->args.text.len != delegation->commands.len)
 		return false;

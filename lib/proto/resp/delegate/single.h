@@ -8,7 +8,7 @@
  *   transaction, is the only request of a nested pass.
  * Threads: the connection's worker, and the owner.
  * Memory: a command that has to be rewritten stands in the connection's piece `expanded` until its pass is answered.
- * Bounds: a command has at most resp_delegation_len_max() bytes.
+ * Bounds: a command has at most LONG_TEXT_MAX bytes.
  */
 #ifndef PROTO_RESP_DELEGATE_SINGLE_H
 #define PROTO_RESP_DELEGATE_SINGLE_H

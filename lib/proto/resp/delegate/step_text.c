@@ -142,7 +142,7 @@ resp_make_step_text(struct resp_parse *p, struct view queue, uint32_t more_len)
 	CHECK(piece->len == 0);
 	while (fits && (command = resp_next_queued(&queue, &args)) != NULL)
 		fits = add_command(p, &scripts, command, &args) &&
-		    piece->len + more_len <= resp_delegation_len_max(p->pass->facts);
+		    piece->len + more_len <= LONG_TEXT_MAX;
 	/* A step that only checks watched keys needs a command too. Nobody reads its reply. */
 	if (fits && piece->len == 0)
 		fits = append(p, view_text("*1\r\n$4\r\nPING\r\n"));

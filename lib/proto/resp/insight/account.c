@@ -240,7 +240,7 @@ is_rejected(const struct resp_run *run)
 	const enum resp_reply_code code = run->requests->local;
 
 	return code == RESP_REPLY_ARITY || code == RESP_REPLY_NO_AUTH || code == RESP_REPLY_MOVED ||
-	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DATABASES_LATER || code == RESP_REPLY_DENIED;
+	    code == RESP_REPLY_SILENT || code == RESP_REPLY_DENIED;
 }
 
 /* Whether no later pass has more of this command. */

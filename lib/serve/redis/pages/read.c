@@ -132,9 +132,7 @@ paged_read(struct attempt *attempt, const struct request *request, struct respon
 		attempt->needs_handler = attempt_is_sound(attempt, &space, response);
 		return;
 	}
-	/* The head is of no use to an HMGET of an earlier release, and within a script that limit must end the step. */
-	if (!attempt_is_sound(attempt, &space, response) ||
-	    (!fits && wish == FLAT_OR_HEAD && !(attempt->is_in_script && request->verb == RESP_HMGET)))
+	if (!attempt_is_sound(attempt, &space, response) || (!fits && wish == FLAT_OR_HEAD))
 		return;
 	if (!fits) {
 		respond(response, OP_STATUS_TOO_LARGE);

@@ -68,9 +68,7 @@ struct page_source
 storage_source(const struct serve *serve)
 {
 	return (struct page_source){ .find = find_page, .find_bytes = find_bytes, .hints = &serve->tree_hints,
-		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
-		.may_store = !serve->config.ring || (serve->ring && serve->ring->snapshot.has_pages),
-		.may_overflow = serve_may_store_level_10(serve) };
+		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT };
 }
 
 void
@@ -81,7 +79,7 @@ storage_begin(struct storage *storage, struct serve *serve, const struct now *no
 	storage->source.expect = writes ? expect_pages : NULL;
 	storage->source.conceal = conceal_id;
 	storage->source.removable_pages =
-	    (limits_allow_large_writes(serve) ? STORE_STEP_KEYS : WRITE_SET_KEYS_MAX) / 4;
+	    STORE_STEP_KEYS / 4;
 	storage->source.date_ms = now_date(now);
 	storage->writes = writes;
 	storage->source.room = protection_exchange_room(serve->shard);
@@ -203,9 +201,7 @@ storage_admits_string(struct workspace *space, uint64_t bytes)
 {
 	struct storage *storage = storage_of(space);
 
-	if (!serve_may_store_streams(storage->serve))
-		workspace_fail(space, FAULT_TOO_LARGE);
-	else if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, bytes))
+	if (space->fault == FAULT_NONE && !write_set_expect(storage->writes, bytes))
 		workspace_fail(space, FAULT_CALLER);
 	return space->fault == FAULT_NONE;
 }

@@ -39,7 +39,7 @@ struct tree_head storage_head(struct workspace *space, struct view key, struct v
  */
 struct view storage_write(struct paged *paged, struct view key, uint8_t room[TREE_HEAD_LEN_MAX]) ON_WORKER;
 
-/* For string.c. These fail the workspace, with FAULT_TOO_LARGE if the cluster may not store large strings yet. */
+/* For string.c. These fail the workspace. */
 bool storage_admits_string(struct workspace *space, uint64_t bytes);
 struct tree_name storage_new_name(struct workspace *space, struct view key);
 struct item *storage_take_page(struct workspace *space, const struct tree_name *name, uint32_t number,

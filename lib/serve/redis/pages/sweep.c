@@ -42,7 +42,7 @@ leave_to_leader(struct serve *serve, const struct now *now, uint16_t slot, uint3
 	return steps > 0 ? steps : reap_nominate(serve->shard, now, is_in_sync);
 }
 
-/* Before its first table, a node of a cluster leads nothing. Leaders of earlier releases take no nominees. */
+/* Before its first table, a node of a cluster leads nothing. */
 void
 sweep_see_slots(struct serve *serve)
 {
@@ -53,8 +53,8 @@ sweep_see_slots(struct serve *serve)
 		return;
 	nominees->evicts_alone = ring && ring->snapshot.feature_level < FEATURE_RELEASE_0_5 &&
 	    store_eviction(serve->config.store) == EVICTION_AUTO;
-	memset(&nominees->foreign, !ring || (ring->copied && ring->snapshot.feature_level >= FEATURE_RELEASE_0_4 &&
-	    !nominees->evicts_alone) ? 0xff : 0, sizeof nominees->foreign);
+	memset(&nominees->foreign, !ring || (ring->copied && !nominees->evicts_alone) ? 0xff : 0,
+	    sizeof nominees->foreign);
 	if (ring)
 		slot_set_remove_all(&nominees->foreign, &ring->own);
 }

@@ -185,7 +185,7 @@ call_find_named(struct call *call, struct view name)
 	struct found found = { .value = view_text("") };
 	uint8_t room[STORED_KEY_LEN_MAX];
 
-	if (resp_is_key(name) && (name.len > 0 || serve_may_store_level_10(call->attempt->serve)))
+	if (resp_is_key(name))
 		find(call, key_in_database(room, call->database, name), &found);
 	return found;
 }

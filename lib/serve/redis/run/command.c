@@ -353,7 +353,7 @@ allow_work(struct attempt *attempt)
 
 	attempt->has_more_memory = config->steps && request_may_take_long(attempt->request) && !attempt->must_run;
 	attempt->has_more_work = attempt->has_more_memory && limit > attempt_work_max(config);
-	attempt->has_more_writes = attempt->has_more_memory && limits_allow_large_writes(attempt->serve);
+	attempt->has_more_writes = attempt->has_more_memory;
 	if (!attempt->has_turn)
 		return WORK_LIGHT;
 	return attempt->has_more_work ? attempt_work_max(config) : limit;

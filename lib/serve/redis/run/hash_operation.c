@@ -33,7 +33,7 @@ respond_line(struct response *response, struct view line)
 {
 	static const uint16_t errors[][2] = { { RESP_REPLY_WRONG_TYPE, OP_STATUS_WRONG_TYPE },
 		{ RESP_REPLY_FIELD_NOT_INTEGER, OP_STATUS_NOT_A_NUMBER }, { RESP_REPLY_OVERFLOW, OP_STATUS_BAD_RANGE },
-		{ RESP_REPLY_HASH_TOO_LARGE, OP_STATUS_TOO_LARGE }, { RESP_REPLY_ELEMENT_LATER, OP_STATUS_TOO_LARGE },
+		{ RESP_REPLY_HASH_TOO_LARGE, OP_STATUS_TOO_LARGE },
 		{ RESP_REPLY_COLLECTION_TOO_LARGE, OP_STATUS_TOO_LARGE } };
 	int64_t number;
 
@@ -79,8 +79,7 @@ hash_operation_load(struct attempt *attempt, const struct request *request, stru
 	struct paged *hash;
 
 	workspace_charge(&space, request->value.len);
-	if (!serve_may_store_streams(attempt->serve) || (request->options & REQUEST_ITEM) ||
-	    dated_hash_count(request->value) == 0) {
+	if ((request->options & REQUEST_ITEM) || dated_hash_count(request->value) == 0) {
 		respond(response, OP_STATUS_BAD_REQUEST);
 		return;
 	}

@@ -77,7 +77,7 @@ name_write_limit(const struct attempt *attempt)
 		[WRITE_BOUND_TABLE] = STEP_LIMIT_TABLE, [WRITE_BOUND_UNRESERVED] = STEP_LIMIT_WRITES };
 	const struct write_set_usage *usage = write_set_usage(attempt->writes);
 
-	return usage->state == WRITE_SET_TOO_LARGE && limits_allow_large_writes(attempt->serve) ? limits[usage->bound] :
+	return usage->state == WRITE_SET_TOO_LARGE ? limits[usage->bound] :
 	    STEP_LIMIT_WRITES;
 }
 
@@ -87,12 +87,9 @@ limits_exceeded(const struct attempt *attempt)
 	const enum step_limit limit =
 	    attempt->lacks_memory && attempt->limit == STEP_WITHIN_LIMITS ? STEP_LIMIT_MEMORY : attempt->limit;
 	const bool is_of_one = limit == STEP_LIMIT_MEMORY || limit == STEP_LIMIT_DEPTH || limit == STEP_LIMIT_COMMAND;
-	const struct serve_ring *ring = attempt->serve->ring;
 
-	/* An older node would run the transaction's commands one by one after a limit that it does not know. */
 	if (limit == STEP_LIMIT_KILLED)
-		return ring && ring->snapshot.feature_level < FEATURE_RELEASE_0_3 && has_several_commands(attempt) ?
-		    STEP_LIMIT_COMMAND : limit;
+		return limit;
 	if (is_of_one && has_several_commands(attempt))
 		return STEP_LIMIT_COMMAND;
 	if (attempt->data_lead > 0 && has_several_commands(attempt))

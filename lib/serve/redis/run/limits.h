@@ -15,13 +15,6 @@
 #include "proto/peer/feature.h"
 #include "serve/redis/run/attempt.h"
 
-/* An earlier release would drop a large group for lack of memory, or restage it in parts. */
-static inline bool
-limits_allow_large_writes(const struct serve *serve)
-{
-	return !serve->config.ring || (serve->ring && serve->ring->snapshot.feature_level >= FEATURE_RELEASE_0_3);
-}
-
 /* A command has met a size limit of its own. Returns whether the attempt must end, because it has other commands. */
 bool limits_end_at_command(struct attempt *attempt);
 /* The same if a script's call is refused with this code, and that names such a limit. */

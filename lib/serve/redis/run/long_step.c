@@ -338,7 +338,7 @@ start_running(struct long_step *step, const struct now *now)
 	attempt->delegation = delegation_of(&step->request);
 	attempt->is_single = resp_read_single(&attempt->nested.parse, &step->request, &attempt->delegation);
 	attempt->has_more_memory = !step->has_memory;
-	write_set_bound(attempt->writes, true, limits_allow_large_writes(serve));
+	write_set_make_long(attempt->writes);
 	attempt->read_staged = false;
 	step->allowed = tries_work_limit(attempt) - (int64_t)step->history.work;
 	return true;

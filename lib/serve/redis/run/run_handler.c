@@ -65,16 +65,12 @@ execute(struct call *call)
 static const char *
 describe_fault(const struct call *call)
 {
-	if (call->type == TYPE_HASH && call->space.fault == FAULT_TOO_LONG)
-		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
-	if (call->type == TYPE_STRING && call->space.fault == FAULT_TOO_LARGE)
-		return resp_reply_text(RESP_REPLY_STRING_LATER);
 	switch (call->space.fault) {
 	case FAULT_TOO_LONG:
-		return resp_reply_text(RESP_REPLY_FLAT_TOO_LONG);
+		return resp_reply_text(RESP_REPLY_HASH_TOO_LARGE);
 	case FAULT_TOO_LARGE:
-		return resp_reply_text(call->space.source->may_overflow ? RESP_REPLY_COLLECTION_TOO_LARGE :
-		    RESP_REPLY_ELEMENT_LATER);
+		return resp_reply_text(call->type == TYPE_STRING ? RESP_REPLY_TOO_LARGE :
+		    RESP_REPLY_COLLECTION_TOO_LARGE);
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a collection, but not its format; "
 		    "delete the key";

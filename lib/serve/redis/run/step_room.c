@@ -4,12 +4,10 @@
 #include "proto/peer/feature.h"
 #include "store/reservation.h"
 
-/* Earlier releases would not answer. */
 static bool
 asks_owners(const struct serve *serve)
 {
-	return serve->copied && serve->ring->snapshot.feature_level >= FEATURE_RELEASE_0_4 &&
-	    !MUTATED(&serve->config, ROOM_AT_LEADER_ONLY);
+	return serve->copied && !MUTATED(&serve->config, ROOM_AT_LEADER_ONLY);
 }
 
 static bool

@@ -34,8 +34,6 @@ may_store(struct call *call, uint32_t key, const struct resp_set_options *option
 {
 	if (!resp_is_key(call->args[key]))
 		call_refuse(call, resp_key_error(call->args[key]));
-	if (call->args[key + 1].len > VALUE_LEN_MAX && !serve_may_store_streams(call->attempt->serve))
-		call_refuse(call, RESP_REPLY_STRING_LATER);
 	return (!options->nx && !options->xx) || call_find(call, key).exists == options->xx;
 }
 

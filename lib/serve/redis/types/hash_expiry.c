@@ -158,8 +158,6 @@ expire_field(struct call *call, struct collection *hash, struct view name, uint6
 		collection_remove(hash, name);
 		return DELETED;
 	}
-	if (!serve_may_store_streams(serve))
-		call_refuse(call, RESP_REPLY_FIELD_EXPIRY_LATER);
 	collection_set_expiry(hash, name, date_ms);
 	serve->purge_credit++;
 	return CHANGED;

@@ -216,8 +216,6 @@ store_string(struct loading *loading, uint64_t expiry_ms)
 		call_write(call, 1, (struct request){ .op = OP_SET, .value = bytes, .expiry_ms = expiry_ms });
 		return;
 	}
-	if (!serve_may_store_streams(call->attempt->serve))
-		call_refuse(call, RESP_REPLY_STRING_LATER);
 	call_prepare_string(call, 1, &string, bytes.len, bytes.len);
 	string_write(&string, 0, bytes);
 	call_write_string(call, call->database, 1, &string, (struct request){ .op = OP_SET, .expiry_ms = expiry_ms });

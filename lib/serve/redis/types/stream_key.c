@@ -27,8 +27,6 @@ stream_store(struct call *call, struct stream_key *key)
 
 	if (!key->stream.has_changed || call_has_failed(call))
 		return;
-	if (!serve_may_store_streams(attempt->serve))
-		call_refuse(call, RESP_REPLY_STREAMS_LATER);
 	if (!call->direct && attempt->is_single && helps_to_drain(call))
 		write_set_lend_reserve(attempt->writes);
 	xstream_close(&key->stream, key->collection);
