@@ -57,8 +57,9 @@ heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round, uint16
 	snprintf(pair->second, sizeof pair->second, "{heavy-%u}second", round);
 	pair->leader = leader_of(sim, pair->first);
 	snprintf(change, sizeof change, "SETRANGE {heavy-%u} %u x\r\n", round, len);
-	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nEXEC\r\n", pair->first,
-	    change, change, change, change, change, round, pair->second);
+	/* A delegated transaction would stage only its last value, and a cluster cannot delegate a flush. */
+	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nFLUSHDB bad\r\nEXEC\r\n",
+	    pair->first, change, change, change, change, change, round, pair->second);
 	for (uint16_t port = 1; port <= count; port++)
 		if (stack_connect(sim, pair->leader, SERVICE_RESP, port, &pair->socket))
 			send_text(sim, &pair->socket, text);
