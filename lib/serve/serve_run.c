@@ -102,7 +102,6 @@ static ON_WORKER void
 look_up(struct run *run, struct request *requests, uint32_t n, struct batch *batch)
 {
 	const struct store *store = run->serve->config.store;
-	const struct shard *written = NULL;
 	uint64_t expired = 0;
 	uint32_t wanted = 0;
 
@@ -117,14 +116,12 @@ look_up(struct run *run, struct request *requests, uint32_t n, struct batch *bat
 		}
 		if (!prepare(run, request, &owner))
 			continue;
-		if (!op_is_read(request->op))
-			written = run->serve->shard;
 		batch->places[wanted] = (uint8_t)i;
 		batch->lookups[wanted++] = (struct lookup){ request->key, request->digest, owner };
 	}
 	if (wanted == 0)
 		return;
-	note_overlaps(run, store_find_for(store, written, run->now, batch->lookups, wanted, batch->found, &expired));
+	note_overlaps(run, store_find(store, run->now, batch->lookups, wanted, batch->found, &expired));
 	for (uint32_t i = 0; i < wanted; i++) {
 		const struct item *item = batch->found[i];
 

@@ -381,15 +381,6 @@ keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t
 	}
 }
 
-void
-keymap_guess_own(struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[])
-{
-	if (map->ops)
-		map->ops->guess_own(map->other, digests, n, items);
-	else
-		keymap_guess(map, digests, n, items);
-}
-
 static inline struct item *
 find_in_level(const struct keymap *map, struct level level, uint64_t digest, struct view key, uint32_t *position)
 {
@@ -529,11 +520,7 @@ keymap_at(const struct keymap *map, uint32_t position)
 void
 keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n)
 {
-	if (map->ops) {
-		map->ops->prefetch(map->other, positions, n);
-		return;
-	}
-	for (uint32_t i = 0; i < n; i++)
+	for (uint32_t i = 0; !map->ops && i < n; i++)
 		prefetch_read(keymap_at(map, positions[i]));
 }
 

@@ -56,13 +56,11 @@ struct keymap_ops {
 	void *(*create)(uint32_t entries, struct error *error);
 	void (*destroy)(void *table);
 	void (*guess)(const void *table, const uint64_t *const digests[], uint32_t n, struct item *items[]);
-	void (*guess_own)(void *table, const uint64_t *const digests[], uint32_t n, struct item *items[]);
 	struct item *(*find)(const void *table, uint64_t digest, struct view key, uint32_t *position);
 	bool (*put)(void *table, uint64_t digest, const struct item *item, uint32_t *position);
 	void (*replace)(void *table, uint32_t position, uint64_t digest, const struct item *item);
 	void (*remove)(void *table, uint32_t position, uint64_t digest);
 	struct item *(*at)(const void *table, uint32_t position);
-	void (*prefetch)(const void *table, const uint32_t *positions, uint32_t n);
 	void (*tick)(void *table, uint32_t limit);
 	uint32_t (*room)(const void *table);
 };
@@ -88,8 +86,6 @@ void keymap_digest_four(const uint8_t secret[16], const struct view keys[4], uin
  * another one, keymap_find tells.
  */
 void keymap_guess(const struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[]);
-/* Owner. The same before writes. A table may remember the positions, so that keymap_find() need not search again. */
-void keymap_guess_own(struct keymap *map, const uint64_t *const digests[], uint32_t n, struct item *items[]);
 /* Reader. The item of a key and its position, or NULL. */
 struct item *keymap_find(const struct keymap *map, uint64_t digest, struct view key, uint32_t *position);
 
@@ -102,7 +98,7 @@ void keymap_remove(struct keymap *map, uint32_t position, uint64_t digest);
 
 /* Owner. What stands at a position: an item, keymap_nothing or NULL. */
 struct item *keymap_at(const struct keymap *map, uint32_t position);
-/* Owner. Lets the cache misses of keymap_at() and its items overlap, for 1 <= n <= LOOKUP_BATCH_MAX taken positions. */
+/* Owner. Starts to load the items at some taken positions of a compact table. */
 void keymap_prefetch(const struct keymap *map, const uint32_t *positions, uint32_t n);
 /* Owner. Starts to load the bucket that a search reads first, in a compact table that is not growing. */
 void keymap_prefetch_home(const struct keymap *map, uint64_t digest);

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/prefetch.h"
 #include "base/race.h"
 #include "base/table_size.h"
 #include "store/chain.h"
@@ -16,7 +15,6 @@
 enum {
 	FREE_SLOTS_MIN = TABLE_SPARE_MIN / 4, /* with fewer, writes wait for a grace period */
 	FREES_PER_PUT = 4,
-	HINTS = 256,
 };
 
 _Static_assert(LOOKUP_BATCH_MAX < 64, "a bulk lookup of 64 keys can report no hits at all");
@@ -26,8 +24,6 @@ struct table {
 	struct rte_hash *hash;
 	uint32_t entries;
 	uint32_t mask, factor, inverse; /* position = slot * factor & mask */
-	uint8_t *keys;                  /* the key of slot 0, if rte_hash has the expected array; else NULL */
-	uint32_t key_stride;
 	uint32_t ordinal_max;           /* atomic: the highest ordinal that was ever used */
 	/* owner */
 	uint32_t free_slots __attribute__((aligned(64)));
@@ -35,8 +31,6 @@ struct table {
 	uint64_t stamp;
 	struct chain removed;           /* slots that wait for a grace period, oldest first */
 	struct chain_pool pool;
-	/* Atomic, and written by the owner. By a digest's low bits: its upper half, and its slot + 1; or 0. */
-	uint64_t hints[HINTS] __attribute__((aligned(64)));
 };
 
 /* rte_hash's hash function. Callers pass the same value as the signature. */
@@ -79,49 +73,6 @@ slot_at(const struct table *table, uint32_t position)
 	return position * table->inverse & table->mask;
 }
 
-/* Where rte_hash keeps a slot's data. Needs table->keys. */
-static struct item **
-data_of(const struct table *table, uint32_t slot)
-{
-	return (struct item **)(void *)(table->keys + (size_t)slot * table->key_stride) - 1;
-}
-
-/* Stores a key for a moment, to see whether data_of() is right for this release of DPDK. */
-static bool
-has_data_before_keys(const struct table *table)
-{
-	const uint64_t key = 1;
-	bool is_right;
-	int32_t slot;
-
-	CHECK(rte_hash_add_key_data(table->hash, &key, keymap_needs_find()) == 0);
-	slot = rte_hash_del_key(table->hash, &key);
-	CHECK(slot >= 0);
-	is_right = *data_of(table, (uint32_t)slot) == keymap_needs_find();
-	CHECK(rte_hash_free_key_with_position(table->hash, slot) == 0);
-	return is_right;
-}
-
-/* rte_hash gives a slot's key and data only together with a lookup, which waits for two cache misses. */
-static void
-find_key_array(struct table *table)
-{
-	const uint32_t last = table->entries - 1;
-	void *keys[3] = { NULL };
-	uintptr_t stride;
-
-	rte_hash_get_key_with_position(table->hash, 0, &keys[0]);
-	rte_hash_get_key_with_position(table->hash, 1, &keys[1]);
-	rte_hash_get_key_with_position(table->hash, (int32_t)last, &keys[2]);
-	stride = (uintptr_t)keys[1] - (uintptr_t)keys[0];
-	if (!keys[0] || stride > UINT32_MAX || (uintptr_t)keys[2] != (uintptr_t)keys[0] + last * stride)
-		return;
-	table->keys = keys[0];
-	table->key_stride = (uint32_t)stride;
-	if (!has_data_before_keys(table))
-		table->keys = NULL;
-}
-
 static void
 destroy_table(void *state)
 {
@@ -157,7 +108,6 @@ create_table(uint32_t entries, struct error *error)
 		    (unsigned long long)(table_bytes_of(entries) >> 20));
 	} else if (chain_pool_init(&table->pool, entries, 1, 1, error) == STATUS_OK) {
 		rte_hash_set_cmp_func(table->hash, keys_differ);
-		find_key_array(table);
 		return table;
 	}
 	destroy_table(table);
@@ -206,51 +156,10 @@ guess_items(const void *state, const uint64_t *const digests[], uint32_t n, stru
 }
 
 static struct item *
-item_in(const struct table *table, uint32_t slot)
-{
-	struct item *item = __atomic_load_n(data_of(table, slot), __ATOMIC_ACQUIRE);
-
-	RACE_ACQUIRE(item);
-	return item;
-}
-
-static void
-guess_own_items(void *state, const uint64_t *const digests[], uint32_t n, struct item *items[])
-{
-	struct table *table = state;
-	hash_sig_t signatures[LOOKUP_BATCH_MAX];
-	int32_t slots[LOOKUP_BATCH_MAX];
-
-	CHECK(n > 0 && n <= LOOKUP_BATCH_MAX);
-	if (!table->keys || table->ordinal_max > 0) {
-		guess_items(table, digests, n, items);
-		return;
-	}
-	for (uint32_t i = 0; i < n; i++)
-		signatures[i] = (uint32_t)*digests[i];
-	rte_hash_lookup_with_hash_bulk(table->hash, (const void **)(uintptr_t)digests, signatures, n, slots);
-	for (uint32_t i = 0; i < n; i++) {
-		items[i] = slots[i] >= 0 ? item_in(table, (uint32_t)slots[i]) : NULL;
-		if (items[i])
-			__atomic_store_n(&table->hints[signatures[i] % HINTS],
-			    *digests[i] >> 32 << 32 | ((uint32_t)slots[i] + 1), __ATOMIC_RELEASE);
-	}
-}
-
-static struct item *
 find_item(const void *state, uint64_t digest, struct view key, uint32_t *position)
 {
 	const struct table *table = state;
-	const uint64_t hint = __atomic_load_n(&table->hints[digest % HINTS], __ATOMIC_ACQUIRE);
 
-	if (hint >> 32 == digest >> 32 && hint != 0) {
-		struct item *item = item_in(table, (uint32_t)hint - 1);
-
-		if (item_has_key(item, key)) {
-			*position = position_of(table, (int32_t)hint - 1);
-			return item;
-		}
-	}
 	for (uint32_t ordinal = 0; ordinal <= __atomic_load_n(&table->ordinal_max, __ATOMIC_ACQUIRE); ordinal++) {
 		struct item *item;
 		int32_t slot = look_up(table, key_for(digest, ordinal), &item);
@@ -336,13 +245,7 @@ replace_item(void *state, uint32_t position, uint64_t digest, const struct item 
 {
 	struct table *table = state;
 
-	if (!table->keys) {
-		CHECK(store_item(table, table->ordinal_max == 0 ? digest : key_at(table, position), item));
-		return;
-	}
-	/* rte_hash would make the same store, after it has searched the key again. */
-	RACE_RELEASE(item);
-	__atomic_store_n(data_of(table, slot_at(table, position)), (struct item *)(uintptr_t)item, __ATOMIC_RELEASE);
+	CHECK(store_item(table, table->ordinal_max == 0 ? digest : key_at(table, position), item));
 }
 
 static void
@@ -352,7 +255,6 @@ remove_item(void *state, uint32_t position, uint64_t digest)
 	uint64_t key = table->ordinal_max == 0 ? digest : key_at(table, position);
 	uint32_t slot = slot_at(table, position);
 
-	__atomic_store_n(&table->hints[digest % HINTS], 0, __ATOMIC_RELEASE); /* the slot keeps its key and item */
 	CHECK(rte_hash_del_key_with_hash(table->hash, &key, (uint32_t)key) == (int32_t)slot);
 	CHECK(chain_push(&table->pool, &table->removed, &slot));
 }
@@ -366,28 +268,7 @@ item_at(const void *state, uint32_t position)
 	return key != 0 && look_up(state, key, &item) >= 0 ? item : NULL;
 }
 
-/* A bulk lookup loads the keys and their buckets. Nothing depends on its results. */
-static void
-prefetch_items(const void *state, const uint32_t *positions, uint32_t n)
-{
-	const struct table *table = state;
-	const void *keys[LOOKUP_BATCH_MAX];
-	void *items[LOOKUP_BATCH_MAX];
-	uint64_t hits = 0;
-
-	if (!table->keys)
-		return;
-	for (uint32_t i = 0; i < n; i++) {
-		keys[i] = table->keys + (size_t)slot_at(table, positions[i]) * table->key_stride;
-		prefetch_read(keys[i]);
-	}
-	rte_hash_lookup_bulk_data(table->hash, keys, n, &hits, items);
-	for (; hits != 0; hits &= hits - 1)
-		prefetch_read(items[__builtin_ctzll(hits)]);
-}
-
 const struct keymap_ops keymap_rte_hash = {
-	.create = create_table, .destroy = destroy_table, .guess = guess_items, .guess_own = guess_own_items,
-	.find = find_item, .put = put_item, .replace = replace_item, .remove = remove_item, .at = item_at,
-	.prefetch = prefetch_items, .tick = free_removed, .room = count_room,
+	.create = create_table, .destroy = destroy_table, .guess = guess_items, .find = find_item, .put = put_item,
+	.replace = replace_item, .remove = remove_item, .at = item_at, .tick = free_removed, .room = count_room,
 };

@@ -6,14 +6,10 @@
  *   change. The number is scrambled, so that keys are spread over all positions as in the compact table.
  *   Keys with the same digest are stored under the digest plus a small ordinal. Until that happens for the first time,
  *   a lookup tries only ordinal 0.
- *   A write would search its key three times: in its batch, when it is executed, and to replace the item. So the
- *   owner's batches leave *hints* with the slots of their keys, and the item is read and replaced in rte_hash's array
- *   of slots. That array is not a part of DPDK's interface. A table tests its layout at creation, and searches if the
- *   test fails.
+ *   A write searches its key up to three times: in its batch, when it is executed, and to replace the item.
  * Threads: as in keymap.h.
  * Memory: all taken from EAL at creation (base/table_size.h). The table does not grow.
- * Invariants: 1. The slot of a removed key is reused only after a grace period (reclaim.h), as rte_hash requires.
- *   2. No hint names the slot of a removed key.
+ * Invariant: the slot of a removed key is reused only after a grace period (reclaim.h), as rte_hash requires.
  */
 #ifndef STORE_KEYMAP_RTE_H
 #define STORE_KEYMAP_RTE_H

@@ -219,13 +219,10 @@ check_items(const struct shard *shard, const struct now *now, const struct looku
 
 static void
 find_group(const struct shard *shard, const struct now *now, const struct lookup *lookups,
-    struct group *group, bool is_written, const struct item **items, uint64_t *expired)
+    struct group *group, const struct item **items, uint64_t *expired)
 {
 	/* In two halves, the second's lookups under the first's misses, it measured slower. */
-	if (is_written)
-		keymap_guess_own(shard->map, group->digests, group->count, group->items);
-	else
-		keymap_guess(shard->map, group->digests, group->count, group->items);
+	keymap_guess(shard->map, group->digests, group->count, group->items);
 	for (uint32_t i = 0; i < group->count; i++)
 		prefetch_item(group->items[i], lookups[group->index[i]].key.len);
 	check_items(shard, now, lookups, group, items, expired);
@@ -251,8 +248,8 @@ gather(const struct lookup *lookups, uint64_t *waiting, struct group *group)
 }
 
 uint32_t
-store_find_for(const struct store *store, const struct shard *written, const struct now *now,
-    const struct lookup *lookups, uint32_t n, const struct item **items, uint64_t *expired)
+store_find(const struct store *store, const struct now *now, const struct lookup *lookups, uint32_t n,
+    const struct item **items, uint64_t *expired)
 {
 	uint64_t waiting = (1ull << n) - 1;
 	uint32_t overlapped = 0;
@@ -266,19 +263,11 @@ store_find_for(const struct store *store, const struct shard *written, const str
 
 		CHECK(shard < store->shard_count);
 		begun = sequence_read_begin(&store->shards[shard].steps);
-		find_group(&store->shards[shard], now, lookups, &group, &store->shards[shard] == written, items,
-		    expired);
+		find_group(&store->shards[shard], now, lookups, &group, items, expired);
 		if (__builtin_expect(sequence_read_overlaps(&store->shards[shard].steps, begun), 0))
 			overlapped |= 1u << shard;
 	}
 	return overlapped;
-}
-
-uint32_t
-store_find(const struct store *store, const struct now *now, const struct lookup *lookups,
-    uint32_t n, const struct item **items, uint64_t *expired)
-{
-	return store_find_for(store, NULL, now, lookups, n, items, expired);
 }
 
 void

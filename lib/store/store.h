@@ -107,9 +107,6 @@ struct lookup {
  */
 uint32_t store_find(const struct store *store, const struct now *now, const struct lookup *lookups,
     uint32_t n, const struct item **items, uint64_t *expired) ON_WORKER;
-/* The same for the owner of shard `written`, which will write some of these keys next. `written` may be NULL. */
-uint32_t store_find_for(const struct store *store, const struct shard *written, const struct now *now,
-    const struct lookup *lookups, uint32_t n, const struct item **items, uint64_t *expired) ON_WORKER;
 
 /* Reader. Counts a read for eviction: one relaxed store below saturation, else nothing. */
 void item_read(const struct item *item) ON_WORKER;

@@ -152,18 +152,6 @@ race_tell(struct racer *me, _Atomic uint64_t *known, uint64_t sequence)
 	me->staged_count = 0;
 }
 
-/* As a worker does before it executes a write. */
-static void
-race_look_ahead(struct race *race, const struct shard *shard, uint32_t number, struct view key)
-{
-	const struct lookup lookup = { key, store_digest(race->store, key), number % RACE_SHARDS };
-	const struct now now = race_now(race);
-	const struct item *item;
-	uint64_t expired;
-
-	store_find_for(race->store, shard, &now, &lookup, 1, &item, &expired);
-}
-
 static void
 race_set(struct racer *me, struct shard *shard, uint32_t number, uint64_t sequence, struct prng *prng)
 {
@@ -177,7 +165,6 @@ race_set(struct racer *me, struct shard *shard, uint32_t number, uint64_t sequen
 
 	race_key(number, text);
 	key = view_text(text);
-	race_look_ahead(race, shard, number, key);
 	if (shard_take(shard, &now, key, len, &item) != STORE_OK) {
 		/* All memory waits for a reader that is not running: let it run. */
 		atomic_fetch_add(&race->refused, 1);

@@ -69,15 +69,17 @@ static void
 guess_some(struct keymap *map, struct key keys[KEYS], struct prng *prng)
 {
 	const uint32_t n = 1 + (uint32_t)prng_below(prng, LOOKUP_BATCH_MAX);
-	struct item *by_owner[LOOKUP_BATCH_MAX], *by_reader[LOOKUP_BATCH_MAX];
 	const uint64_t *digests[LOOKUP_BATCH_MAX];
+	const struct key *asked[LOOKUP_BATCH_MAX];
+	struct item *guesses[LOOKUP_BATCH_MAX];
 
+	for (uint32_t i = 0; i < n; i++) {
+		asked[i] = &keys[prng_below(prng, KEYS)];
+		digests[i] = &asked[i]->digest;
+	}
+	keymap_guess(map, digests, n, guesses);
 	for (uint32_t i = 0; i < n; i++)
-		digests[i] = &keys[prng_below(prng, KEYS)].digest;
-	keymap_guess_own(map, digests, n, by_owner);
-	keymap_guess(map, digests, n, by_reader);
-	for (uint32_t i = 0; i < n; i++)
-		assert_ptr_equal(by_owner[i], by_reader[i]);
+		assert_true(guesses[i] || !asked[i]->stored); /* a guess may be wrong, but no miss is */
 }
 
 static void
