@@ -147,8 +147,7 @@ DPDK_WHOLE = $(call installed,bus_vdev bus_pci bus_auxiliary bus_vmbus mempool_r
 DPDK_GROUP = $(call installed,vhost cryptodev dmadev hash rcu ethdev mbuf mempool ring eal argparse log telemetry \
   kvargs net meter pci gso security ip_frag timer bpf cmdline metrics cfgfile sched bitratestats)
 IPSEC_MB := $(if $(ARM),,-lIPSec_MB )
-# lib/io/tsc_rate.c replaces a function of EAL.
-DPDK_LIBS = $(FAST_LINKER) -Wl,--wrap=get_tsc_freq,--undefined=__wrap_get_tsc_freq \
+DPDK_LIBS = $(FAST_LINKER) \
   -Wl,--whole-archive $(DPDK_WHOLE:%=-l:librte_%.a) -Wl,--no-whole-archive \
   -Wl,--start-group $(DPDK_GROUP:%=-l:librte_%.a) -Wl,--end-group $(if $(call installed,net_mana),-lmana) \
   -lmlx5 -lmlx4 -libverbs -lxdp -lbpf -lelf -lz -lnuma -lfdt -lbsd -lcrypto -ljansson -lm -ldl -lpthread -latomic \

@@ -41,17 +41,6 @@ tsc_clock_is_due(const struct tsc_clock *clock, uint64_t tsc)
 	return tsc - clock->tsc >= clock->valid_cycles;
 }
 
-/* Keeps three digits of a measured rate. EAL rounds to 10 MHz, but ARM's counter may run at only 25 MHz. */
-static inline uint64_t
-tsc_round_hz(uint64_t hz)
-{
-	uint64_t unit = 1;
-
-	while (hz / unit >= 1000)
-		unit *= 10;
-	return (hz + unit / 2) / unit * unit;
-}
-
 /*
  * The kernel's clock showed kernel_ns between the TSC values `before` and `after`; the TSC runs at about `hz`.
  * If the thread was interrupted in between, the time is used once, for `before`, and the next refresh is due at once.

@@ -130,15 +130,6 @@ durations_in_cycles_are_never_negative(void **state)
 	assert_int_equal(tsc_cycles_read(&cycles, 60), 1050);
 }
 
-static void
-a_slow_counter_keeps_its_rate(void **state)
-{
-	(void)state;
-	assert_int_equal(tsc_round_hz(2599871234), 2600000000);
-	assert_int_equal(tsc_round_hz(24998765), 25000000);
-	assert_int_equal(tsc_round_hz(121875000), 122000000);
-}
-
 int
 main(void)
 {
@@ -147,7 +138,6 @@ main(void)
 		cmocka_unit_test_setup(the_kernel_is_asked_once_in_a_refresh_interval, start),
 		cmocka_unit_test_setup(a_tsc_that_steps_does_not_move_the_clock, start),
 		cmocka_unit_test(a_small_step_back_stops_the_clock_until_it_is_made_up),
-		cmocka_unit_test(a_slow_counter_keeps_its_rate),
 		cmocka_unit_test(durations_in_cycles_are_never_negative),
 	};
 
