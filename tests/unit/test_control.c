@@ -7,7 +7,6 @@
 
 #include "api_rig.h"
 #include "base/release.h"
-#include "control/base64.h"
 
 /* --- who may -------------------------------------------------------------------------- */
 
@@ -660,26 +659,6 @@ an_answer_to_one_who_hung_up_is_freed(void **state)
 }
 
 static void
-base64_is_canonical_or_refused(void **state)
-{
-	static const char *const bad[] = { "A", "AA", "AA=", "A===", "AB==", "AAB=", "AA=A", "A=AA", "AA==AAAA", "A-AA", "AA\nA" };
-	uint8_t bytes[256], out[256];
-	char text[BASE64_LEN(256) + 1];
-
-	(void)state;
-	for (size_t i = 0; i < sizeof bytes; i++)
-		bytes[i] = (uint8_t)(i * 37);
-	for (size_t len = 0; len < sizeof bytes; len++) {
-		base64_encode(bytes, len, text);
-		assert_int_equal(base64_decode(text, BASE64_LEN(len), out), len);
-		assert_memory_equal(out, bytes, len);
-	}
-	for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-		if (base64_decode(bad[i], strlen(bad[i]), out) != BASE64_BAD)
-			fail_msg("%s was taken", bad[i]);
-}
-
-static void
 percent_encoding_is_undone_or_refused(void **state)
 {
 	uint8_t out[8];
@@ -721,7 +700,6 @@ main(void)
 		cmocka_unit_test(every_error_is_told_with_its_status_where_it_comes),
 		cmocka_unit_test(headers_become_conditions_and_items_headers),
 		cmocka_unit_test(an_answer_to_one_who_hung_up_is_freed),
-		cmocka_unit_test(base64_is_canonical_or_refused),
 		cmocka_unit_test(percent_encoding_is_undone_or_refused),
 	};
 

@@ -152,7 +152,7 @@ base64_goes_there_and_back(void **state)
 	static const char *const bad[] = { "", "Z", "Zg", "Zg=", "====", "Z===", "!!!!", "Zm9vZ" };
 	struct prng prng = { 9 };
 	uint8_t bytes[250], back[256];
-	char text[336];
+	char text[337];
 
 	(void)state;
 	for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {

@@ -1,12 +1,12 @@
 #include "slipringd/api/cache_http.h"
 
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/now.h"
-#include "control/base64.h"
 #include "proto/busy.h"
 #include "proto/level.h"
 #include "proto/refusal.h"
@@ -577,10 +577,11 @@ read_bytes(const json_t *text, const json_t *encoding, uint8_t *room, struct vie
 		*bytes = view_of(json_string_value(text), (uint32_t)len);
 		return true;
 	}
-	len = strcmp(json_string_value(encoding), "base64") == 0 ?
-	    base64_decode(json_string_value(text), len, room) : BASE64_BAD;
+	if (strcmp(json_string_value(encoding), "base64") != 0 || sodium_base642bin(room, len / 4 * 3,
+	    json_string_value(text), len, NULL, &len, NULL, sodium_base64_VARIANT_ORIGINAL) != 0)
+		return false;
 	*bytes = view_of(room, (uint32_t)len);
-	return len != BASE64_BAD;
+	return true;
 }
 
 /* null is what an item without it is answered with. */

@@ -1,10 +1,10 @@
 #include "slipringd/api/json.h"
 
 #include <stdio.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/base64.h"
 #include "control/percent.h"
 
 /* A text where the bytes are UTF-8, else base64; *encoding says which. */
@@ -12,17 +12,18 @@ static json_t *
 bytes_json(struct view bytes, const char **encoding)
 {
 	json_t *text = json_stringn(bytes.len ? (const char *)bytes.data : "", bytes.len);
+	const size_t size = sodium_base64_ENCODED_LEN(bytes.len, sodium_base64_VARIANT_ORIGINAL);
 	char *encoded;
 
 	*encoding = "utf-8";
 	if (text)
 		return text;
 	*encoding = "base64";
-	encoded = malloc(BASE64_LEN((size_t)bytes.len) + 1);
+	encoded = malloc(size);
 	if (!encoded)
 		return json_null();
-	base64_encode(bytes.data, bytes.len, encoded);
-	text = json_stringn_nocheck(encoded, BASE64_LEN((size_t)bytes.len));
+	sodium_bin2base64(encoded, size, bytes.data, bytes.len, sodium_base64_VARIANT_ORIGINAL);
+	text = json_stringn_nocheck(encoded, size - 1);
 	free(encoded);
 	return text;
 }

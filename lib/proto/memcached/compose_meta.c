@@ -70,7 +70,7 @@ put_item_flag(struct memcached_composer *c, uint8_t letter, const struct respons
 static void
 put_base64(struct memcached_composer *c, struct view key)
 {
-	char text[(KEY_LEN_MAX + 2) / 3 * 4];
+	char text[(KEY_LEN_MAX + 2) / 3 * 4 + 1];
 
 	memcached_stream_put(&c->stream, view_of(text, memcached_text_base64(key, text)));
 }

@@ -1,5 +1,7 @@
 #include "proto/memcached/text.h"
 
+#include <sodium.h>
+
 #include "base/check.h"
 #include "base/release.h"
 #include "proto/request.h"
@@ -185,17 +187,8 @@ memcached_text_unbase64(struct view text, uint8_t *out)
 uint32_t
 memcached_text_base64(struct view bytes, char *out)
 {
-	uint32_t len = 0;
+	const size_t size = sodium_base64_ENCODED_LEN(bytes.len, sodium_base64_VARIANT_ORIGINAL);
 
-	for (uint32_t i = 0; i < bytes.len; i += 3) {
-		uint32_t left = bytes.len - i, group = (uint32_t)bytes.data[i] << 16;
-
-		group |= left > 1 ? (uint32_t)bytes.data[i + 1] << 8 : 0;
-		group |= left > 2 ? bytes.data[i + 2] : 0;
-		out[len++] = base64_digits[group >> 18];
-		out[len++] = base64_digits[group >> 12 & 63];
-		out[len++] = left > 1 ? base64_digits[group >> 6 & 63] : '=';
-		out[len++] = left > 2 ? base64_digits[group & 63] : '=';
-	}
-	return len;
+	sodium_bin2base64(out, size, bytes.data, bytes.len, sodium_base64_VARIANT_ORIGINAL);
+	return (uint32_t)size - 1;
 }

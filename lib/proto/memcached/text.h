@@ -66,7 +66,7 @@ uint64_t memcached_text_expiry(int32_t exptime, const struct now *now);
  * padding is). `out` has room for 3 bytes out of 4. Returns how many; 0: not base64.
  */
 uint32_t memcached_text_unbase64(struct view text, uint8_t *out);
-/* `out` has room for 4 bytes out of 3, rounded up. Returns how many. */
+/* Writes 4 characters for each 3 bytes, and a NUL. Returns the number of characters. */
 uint32_t memcached_text_base64(struct view bytes, char *out);
 
 static inline bool
