@@ -95,7 +95,7 @@ everyday_lock_digest(void)
 		return digest;
 	for (char *blank = text; (blank = strchr(blank, '~')) != NULL;)
 		*blank = ' ';
-	resp_sha1(view_text(text), sha1);
+	seal_sha1(view_text(text), sha1);
 	resp_digest_text(sha1, digest);
 	return digest;
 }

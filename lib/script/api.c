@@ -196,7 +196,7 @@ api_sha1hex(lua_State *lua)
 		return raise_error(lua, "ERR wrong number of arguments");
 	text = vm_string(lua, 1);
 	meter_charge(lua, (text.len + 64) * (int64_t)WORK_PER_HASHED_BYTE);
-	resp_sha1(text, sha1);
+	seal_sha1(text, sha1);
 	resp_digest_text(sha1, digest);
 	lua_pushlstring(lua, digest, sizeof digest);
 	return 1;

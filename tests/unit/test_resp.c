@@ -84,7 +84,7 @@ expect_sha1(const char *text, const char *expected)
 	uint8_t digest[RESP_SHA1_LEN];
 	char hex[2 * RESP_SHA1_LEN + 1];
 
-	resp_sha1(view_text(text), digest);
+	seal_sha1(view_text(text), digest);
 	for (uint32_t i = 0; i < RESP_SHA1_LEN; i++)
 		snprintf(hex + 2 * i, 3, "%02x", digest[i]);
 	assert_string_equal(hex, expected);

@@ -21,7 +21,7 @@ script_of(uint32_t number)
 {
 	struct cached_script script = { .known = (uint8_t)number, .len = (uint32_t)(prng_first(number) % LEN_MAX) };
 
-	resp_sha1(view_of(&number, sizeof number), script.sha1);
+	seal_sha1(view_of(&number, sizeof number), script.sha1);
 	return script;
 }
 

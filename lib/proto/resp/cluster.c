@@ -20,7 +20,7 @@ resp_id_of(const char *name, char id[RESP_ID_SIZE])
 {
 	uint8_t digest[RESP_SHA1_LEN];
 
-	resp_sha1(view_text(name), digest);
+	seal_sha1(view_text(name), digest);
 	resp_digest_text(digest, id);
 	id[RESP_DIGEST_LEN] = 0;
 }

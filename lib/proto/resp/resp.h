@@ -30,6 +30,7 @@
 #include "proto/stream_facts.h"
 #include "proto/stream_text.h"
 #include "proto/walk.h"
+#include "seal/sha1.h"
 
 /* What HELLO and INFO say: some clients ask for no more than this version knows. */
 #define RESP_REDIS_VERSION "7.4.0" /* redis-py caches only with this version or a later one */
@@ -43,7 +44,7 @@ enum {
 	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis' default of proto-max-bulk-len; more ends the connection */
 	RESP_NAME_MAX = 128,
 	RESP_VERB_NAME_SIZE = 32,
-	RESP_SHA1_LEN = 20,
+	RESP_SHA1_LEN = SEAL_SHA1_LEN,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
 	/* Of a gathered command (gather.h), or a transaction. It leaves room for a script's source, or watched keys. */
 	RESP_TEXT_MAX = LONG_TEXT_MAX - VALUE_LEN_MAX,
@@ -825,7 +826,6 @@ const struct stream_node *resp_elsewhere(const struct stream_facts *facts, uint1
 
 /* --- scripts ------------------------------------------------------------------------ */
 
-void resp_sha1(struct view bytes, uint8_t digest[RESP_SHA1_LEN]);
 
 static inline bool
 resp_is_read_only_script(const struct resp_command *command)

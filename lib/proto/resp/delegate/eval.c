@@ -54,7 +54,7 @@ static void
 describe_text(const struct stream_facts *facts, struct view text, struct source *source)
 {
 	source->text = text.data;
-	resp_sha1(text, source->script.sha1);
+	seal_sha1(text, source->script.sha1);
 	if (!script_cache_find(facts->scripts, &source->script))
 		source->script.known = text.len <= RESP_SCRIPT_LEN_MAX ? resp_script_of(text) : 0;
 	source->script.len = text.len;
