@@ -156,7 +156,7 @@ LEAF_LIBS := -lurcu-qsbr -lurcu-common -ljemalloc
 # lib/script/intern.c replaces a function of Lua, which is therefore static.
 LUA_LIBS := -l:liblua5.1-cjson.a -l:liblua5.1-bitop.a -l:liblua5.1.a -Wl,--wrap=luaS_newlstr
 # The last two are for lib/seal/gcm.h and sha1.h, and only programs that use those load them.
-CORE_LIBS := $(LUA_LIBS) -llzf -lsodium -lxxhash -lpthread -lm \
+CORE_LIBS := $(LUA_LIBS) -llzf -lmnl -lsodium -lxxhash -lpthread -lm \
   -Wl,--push-state,--as-needed $(IPSEC_MB) -lnettle -Wl,--pop-state
 CONTROL_LIBS := -lmicrohttpd -lgnutls -ljansson
 

@@ -20,95 +20,88 @@ struct listing {
 	bool no_memory;
 };
 
-static int
-number_of(const struct rtattr *a)
+static void
+read_kind(struct link *link, const struct nlattr *nested)
 {
-	int number = 0;
+	const struct nlattr *a;
 
-	memcpy(&number, RTA_DATA(a), RTA_PAYLOAD(a) < sizeof number ? RTA_PAYLOAD(a) : sizeof number);
-	return number;
+	mnl_attr_for_each_nested(a, nested)
+		if (mnl_attr_get_type(a) == IFLA_INFO_KIND)
+			snprintf(link->kind, sizeof link->kind, "%s", mnl_attr_get_str(a));
 }
 
 static void
-read_kind(struct link *link, const struct rtattr *nested)
+read_xdp(struct link *link, const struct nlattr *nested)
 {
-	int len = (int)RTA_PAYLOAD(nested);
+	const struct nlattr *a;
 
-	for (const struct rtattr *a = RTA_DATA(nested); RTA_OK(a, len); a = RTA_NEXT(a, len))
-		if (a->rta_type == IFLA_INFO_KIND)
-			snprintf(link->kind, sizeof link->kind, "%.*s", (int)RTA_PAYLOAD(a), (const char *)RTA_DATA(a));
+	mnl_attr_for_each_nested(a, nested)
+		if (mnl_attr_get_type(a) == IFLA_XDP_PROG_ID)
+			link->xdp_program = mnl_attr_get_u32(a);
 }
 
 static void
-read_xdp(struct link *link, const struct rtattr *nested)
+read_attribute(struct link *link, const struct nlattr *a)
 {
-	int len = (int)RTA_PAYLOAD(nested);
-
-	for (const struct rtattr *a = RTA_DATA(nested); RTA_OK(a, len); a = RTA_NEXT(a, len))
-		if (a->rta_type == IFLA_XDP_PROG_ID)
-			link->xdp_program = (uint32_t)number_of(a);
-}
-
-static void
-read_attribute(struct link *link, const struct rtattr *a)
-{
-	switch (a->rta_type & NLA_TYPE_MASK) {
+	switch (mnl_attr_get_type(a)) {
 	case IFLA_IFNAME:
-		snprintf(link->name, sizeof link->name, "%.*s", (int)RTA_PAYLOAD(a), (const char *)RTA_DATA(a));
+		snprintf(link->name, sizeof link->name, "%s", mnl_attr_get_str(a));
 		break;
 	case IFLA_ADDRESS:
-		if (RTA_PAYLOAD(a) == sizeof link->mac)
-			memcpy(link->mac, RTA_DATA(a), sizeof link->mac);
+		if (mnl_attr_get_payload_len(a) == sizeof link->mac)
+			memcpy(link->mac, mnl_attr_get_payload(a), sizeof link->mac);
 		break;
-	case IFLA_MTU: link->mtu = (uint32_t)number_of(a); break;
-	case IFLA_CARRIER: link->carrier = number_of(a) != 0; break;
-	case IFLA_NUM_RX_QUEUES: link->queues = link->queues_max = (uint32_t)number_of(a); break;
-	case IFLA_MASTER: link->master = number_of(a); break;
-	case IFLA_LINK: link->below = number_of(a); break;
+	case IFLA_MTU: link->mtu = mnl_attr_get_u32(a); break;
+	case IFLA_CARRIER: link->carrier = mnl_attr_get_u8(a) != 0; break;
+	case IFLA_NUM_RX_QUEUES: link->queues = link->queues_max = mnl_attr_get_u32(a); break;
+	case IFLA_MASTER: link->master = (int)mnl_attr_get_u32(a); break;
+	case IFLA_LINK: link->below = (int)mnl_attr_get_u32(a); break;
 	case IFLA_LINKINFO: read_kind(link, a); break;
 	case IFLA_XDP: read_xdp(link, a); break;
 	case IFLA_STATS64: /* struct rtnl_link_stats64, which begins with rx_packets */
-		if (RTA_PAYLOAD(a) >= sizeof link->received)
-			memcpy(&link->received, RTA_DATA(a), sizeof link->received);
+		if (mnl_attr_get_payload_len(a) >= sizeof link->received)
+			memcpy(&link->received, mnl_attr_get_payload(a), sizeof link->received);
 		break;
 	default: break;
 	}
 }
 
-static void
+static int
 parse_link(const struct nlmsghdr *message, void *context)
 {
-	const struct ifinfomsg *facts = NLMSG_DATA(message);
+	const struct ifinfomsg *facts = mnl_nlmsg_get_payload(message);
 	struct link *link = context;
-	int len = (int)IFLA_PAYLOAD(message);
+	const struct nlattr *a;
 
 	*link = (struct link){ .index = facts->ifi_index, .ethernet = facts->ifi_type == ARPHRD_ETHER,
 		.loopback = facts->ifi_flags & IFF_LOOPBACK, .up = facts->ifi_flags & IFF_UP };
-	for (const struct rtattr *a = IFLA_RTA(facts); RTA_OK(a, len); a = RTA_NEXT(a, len))
+	mnl_attr_for_each(a, message, sizeof(struct ifinfomsg))
 		read_attribute(link, a);
 	if (strcmp(link->kind, "veth") == 0) /* IFLA_LINK is the other end there */
 		link->below = 0;
+	return MNL_CB_OK;
 }
 
-static void
+static int
 append_link(const struct nlmsghdr *message, void *context)
 {
 	struct listing *listing = context;
 
 	if (message->nlmsg_type != RTM_NEWLINK || listing->no_memory)
-		return;
+		return MNL_CB_OK;
 	if (listing->count == listing->size) {
 		size_t size = listing->size ? 2 * listing->size : 16;
 		struct link *links = realloc(listing->links, size * sizeof *links);
 
 		if (!links) {
 			listing->no_memory = true;
-			return;
+			return MNL_CB_OK;
 		}
 		listing->links = links;
 		listing->size = size;
 	}
 	parse_link(message, &listing->links[listing->count++]);
+	return MNL_CB_OK;
 }
 
 /* SIOCETHTOOL; 0 or errno. */
@@ -169,9 +162,11 @@ link_list(struct link **links, size_t *count)
 		struct ifinfomsg facts;
 	} request = { { .nlmsg_len = sizeof request, .nlmsg_type = RTM_GETLINK, .nlmsg_flags = NLM_F_DUMP }, { 0 } };
 	struct listing listing = { 0 };
-	int failed = netlink_request(&request.header, append_link, &listing);
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int failed, fd;
 
+	while ((failed = netlink_request(&request.header, append_link, &listing)) == EINTR)
+		listing.count = 0;
+	fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (!failed && (listing.no_memory || fd < 0))
 		failed = listing.no_memory ? ENOMEM : errno;
 	for (size_t i = 0; !failed && i < listing.count; i++) {
@@ -228,14 +223,13 @@ change_link(const char *name, unsigned flags, unsigned changed, unsigned short t
 		struct nlmsghdr header;
 		struct ifinfomsg facts;
 		char attributes[16];
-	} request = { .header = { .nlmsg_len = NLMSG_LENGTH(sizeof request.facts), .nlmsg_type = RTM_NEWLINK,
-		.nlmsg_flags = NLM_F_ACK },
+	} request = { .header = { .nlmsg_len = NLMSG_LENGTH(sizeof request.facts), .nlmsg_type = RTM_NEWLINK },
 		.facts = { .ifi_index = (int)if_nametoindex(name), .ifi_flags = flags, .ifi_change = changed } };
 
 	if (!request.facts.ifi_index)
 		return errno;
 	if (type)
-		netlink_put(&request.header, type, data, len);
+		mnl_attr_put(&request.header, type, len, data);
 	return netlink_request(&request.header, NULL, NULL);
 }
 

@@ -1,6 +1,7 @@
 #include "machine/needs.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <dirent.h>
 #include <ifaddrs.h>
 #include <limits.h>
@@ -58,18 +59,14 @@ struct route_request {
 static void
 each_route_device(const struct nlmsghdr *message, void (*note)(struct device *device), const struct devices *devices)
 {
-	const struct rtmsg *route = NLMSG_DATA(message);
-	int len = (int)RTM_PAYLOAD(message), index;
+	const struct nlattr *a;
 
-	for (const struct rtattr *a = RTM_RTA(route); RTA_OK(a, len); a = RTA_NEXT(a, len)) {
-		int hops_len = a->rta_type == RTA_MULTIPATH ? (int)RTA_PAYLOAD(a) : 0;
+	mnl_attr_for_each(a, message, sizeof(struct rtmsg)) {
+		int hops_len = mnl_attr_get_type(a) == RTA_MULTIPATH ? mnl_attr_get_payload_len(a) : 0;
 
-		if (a->rta_type == RTA_OIF) {
-			memcpy(&index, RTA_DATA(a), sizeof index);
-			if (of_index(devices, index))
-				note(of_index(devices, index));
-		}
-		for (const struct rtnexthop *hop = RTA_DATA(a); hops_len && RTNH_OK(hop, hops_len);
+		if (mnl_attr_get_type(a) == RTA_OIF && of_index(devices, (int)mnl_attr_get_u32(a)))
+			note(of_index(devices, (int)mnl_attr_get_u32(a)));
+		for (const struct rtnexthop *hop = mnl_attr_get_payload(a); hops_len && RTNH_OK(hop, hops_len);
 		     hops_len -= RTNH_ALIGN(hop->rtnh_len), hop = RTNH_NEXT(hop))
 			if (of_index(devices, hop->rtnh_ifindex))
 				note(of_index(devices, hop->rtnh_ifindex));
@@ -80,14 +77,15 @@ static void note_default(struct device *device) { device->needs.default_route = 
 static void note_ssh(struct device *device) { device->needs.ssh = true; }
 static void note_storage(struct device *device) { device->needs.storage = true; }
 
-static void
+static int
 on_default_route(const struct nlmsghdr *message, void *context)
 {
-	const struct rtmsg *route = NLMSG_DATA(message);
+	const struct rtmsg *route = mnl_nlmsg_get_payload(message);
 
 	if (message->nlmsg_type == RTM_NEWROUTE && route->rtm_dst_len == 0 && route->rtm_type == RTN_UNICAST &&
 	    !(route->rtm_flags & RTM_F_CLONED))
 		each_route_device(message, note_default, context);
+	return MNL_CB_OK;
 }
 
 static void
@@ -98,7 +96,8 @@ note_default_routes(struct devices *devices)
 			.nlmsg_type = RTM_GETROUTE, .nlmsg_flags = NLM_F_DUMP },
 			.route = { .rtm_family = i ? AF_INET6 : AF_INET } };
 
-		netlink_request(&request.header, on_default_route, devices);
+		while (netlink_request(&request.header, on_default_route, devices) == EINTR)
+			continue;
 	}
 }
 
@@ -107,13 +106,14 @@ struct way {
 	void (*note)(struct device *device);
 };
 
-static void
+static int
 on_route(const struct nlmsghdr *message, void *context)
 {
 	const struct way *way = context;
 
 	if (message->nlmsg_type == RTM_NEWROUTE)
 		each_route_device(message, way->note, way->devices);
+	return MNL_CB_OK;
 }
 
 /* Calls `note` for the interface through which the machine reaches an address. An invalid address is ignored. */
@@ -129,7 +129,7 @@ note_route_to(const char *address, struct devices *devices, void (*note)(struct 
 	request.route.rtm_dst_len = request.route.rtm_family == AF_INET6 ? 128 : 32;
 	if (inet_pton(request.route.rtm_family, address, bytes) != 1)
 		return;
-	netlink_put(&request.header, RTA_DST, bytes, request.route.rtm_dst_len / 8);
+	mnl_attr_put(&request.header, RTA_DST, request.route.rtm_dst_len / 8, bytes);
 	netlink_request(&request.header, on_route, &way);
 }
 

@@ -6,67 +6,33 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 enum { REPLY_SIZE = 32768 }; /* the largest part of a dump that the kernel sends at once */
 
-void
-netlink_put(struct nlmsghdr *message, unsigned short type, const void *data, unsigned short len)
-{
-	struct rtattr *attribute = (struct rtattr *)((char *)message + NLMSG_ALIGN(message->nlmsg_len));
-
-	attribute->rta_type = type;
-	attribute->rta_len = (unsigned short)RTA_LENGTH(len);
-	memcpy(RTA_DATA(attribute), data, len);
-	message->nlmsg_len = NLMSG_ALIGN(message->nlmsg_len) + RTA_ALIGN(attribute->rta_len);
-}
-
-/* Reads one datagram of the reply. Returns true after the last one, with the result in *failed. */
-static bool
-read_some(int fd, bool dump, netlink_each *each, void *context, int *failed)
-{
-	_Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
-	ssize_t got = recv(fd, reply, sizeof reply, 0);
-	unsigned len = got > 0 ? (unsigned)got : 0;
-
-	*failed = got < 0 ? errno : 0;
-	if (got <= 0)
-		return errno != EINTR || got == 0;
-	for (struct nlmsghdr *m = (struct nlmsghdr *)reply; NLMSG_OK(m, len); m = NLMSG_NEXT(m, len)) {
-		if (m->nlmsg_type == NLMSG_DONE)
-			return true;
-		if (m->nlmsg_type == NLMSG_ERROR) {
-			*failed = -((const struct nlmsgerr *)NLMSG_DATA(m))->error;
-			return true;
-		}
-		if (each)
-			each(m, context);
-	}
-	return !dump;
-}
-
 static int
-exchange(int protocol, struct nlmsghdr *message, netlink_each *each, void *context)
+exchange(int protocol, struct nlmsghdr *message, mnl_cb_t each, void *context)
 {
-	const struct sockaddr_nl kernel = { .nl_family = AF_NETLINK };
 	const struct timeval timeout = { .tv_sec = 10 };
-	int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), failed = 0;
+	struct mnl_socket *kernel = mnl_socket_open2(protocol, SOCK_CLOEXEC);
+	_Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 
-	if (fd < 0)
+	if (!kernel)
 		return errno;
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-	message->nlmsg_flags |= NLM_F_REQUEST;
-	if (sendto(fd, message, message->nlmsg_len, 0, (const struct sockaddr *)&kernel, sizeof kernel) < 0)
-		failed = errno;
-	else
-		while (!read_some(fd, (message->nlmsg_flags & NLM_F_DUMP) == NLM_F_DUMP, each, context, &failed))
-			;
-	close(fd);
+	setsockopt(mnl_socket_get_fd(kernel), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+	message->nlmsg_flags |= NLM_F_REQUEST | NLM_F_ACK; /* so that a reply of one message has an end too */
+	int state = mnl_socket_sendto(kernel, message, message->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+	while (state == MNL_CB_OK) {
+		const ssize_t got = TEMP_FAILURE_RETRY(mnl_socket_recvfrom(kernel, reply, sizeof reply));
+
+		state = got < 0 ? MNL_CB_ERROR : mnl_cb_run(reply, (size_t)got, 0, 0, each, context);
+	}
+	const int failed = state == MNL_CB_ERROR ? errno : 0;
+	mnl_socket_close(kernel);
 	return failed;
 }
 
 int
-netlink_request(struct nlmsghdr *message, netlink_each *each, void *context)
+netlink_request(struct nlmsghdr *message, mnl_cb_t each, void *context)
 {
 	return exchange(NETLINK_ROUTE, message, each, context);
 }
@@ -77,17 +43,18 @@ struct wanted_attribute {
 	bool is_found;
 };
 
-static void
+static int
 copy_attribute(const struct nlmsghdr *message, void *context)
 {
 	struct wanted_attribute *wanted = context;
-	const struct rtattr *a = (const struct rtattr *)((const char *)NLMSG_DATA(message) + GENL_HDRLEN);
+	const struct nlattr *a;
 
-	for (int len = (int)NLMSG_PAYLOAD(message, GENL_HDRLEN); RTA_OK(a, len); a = RTA_NEXT(a, len))
-		if (a->rta_type == wanted->type && RTA_PAYLOAD(a) == wanted->size) {
-			memcpy(wanted->value, RTA_DATA(a), wanted->size);
+	mnl_attr_for_each(a, message, GENL_HDRLEN)
+		if (mnl_attr_get_type(a) == wanted->type && mnl_attr_get_payload_len(a) == wanted->size) {
+			memcpy(wanted->value, mnl_attr_get_payload(a), wanted->size);
 			wanted->is_found = true;
 		}
+	return MNL_CB_OK;
 }
 
 static int
@@ -103,7 +70,7 @@ ask_by_id(unsigned short family, const struct netlink_query *query, void *answer
 
 	if (query->key_len > GENL_NAMSIZ)
 		return EINVAL;
-	netlink_put((struct nlmsghdr *)&request, query->key_type, query->key, query->key_len);
+	mnl_attr_put(&request.header, query->key_type, query->key_len, query->key);
 	const int failed = exchange(NETLINK_GENERIC, &request.header, copy_attribute, &wanted);
 	return failed || wanted.is_found ? failed : ENODATA;
 }

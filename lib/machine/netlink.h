@@ -1,23 +1,19 @@
 /*
- * netlink.h - sends netlink requests, and passes each message of the reply to a callback.
+ * netlink.h - sends netlink requests with libmnl, and passes each message of the reply to a callback.
  *
  * Threads: any; each request has its own socket. Memory: a message is valid until the callback returns.
  */
 #ifndef MACHINE_NETLINK_H
 #define MACHINE_NETLINK_H
 
-#include <linux/netlink.h>
+#include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 
-typedef void netlink_each(const struct nlmsghdr *message, void *context);
-
-/* Appends an attribute to the message, which must have room for it. */
-void netlink_put(struct nlmsghdr *message, unsigned short type, const void *data, unsigned short len);
 /*
- * Sends a query (NLM_F_DUMP for a list) or a command (NLM_F_ACK), and calls `each`, unless it is NULL, for every
- * message of the reply. Returns 0 or an errno.
+ * Sends a query (NLM_F_DUMP for a list) or a command, and calls `each`, unless it is NULL, for every message of the
+ * reply. Returns 0 or an errno. EINTR means that the list has changed meanwhile, and is to be asked for again.
  */
-int netlink_request(struct nlmsghdr *message, netlink_each *each, void *context);
+int netlink_request(struct nlmsghdr *message, mnl_cb_t each, void *context);
 
 /* A request of generic netlink with one attribute, whose reply has the wanted attribute. */
 struct netlink_query {

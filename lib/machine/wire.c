@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -26,24 +27,25 @@ add_loss(struct wire *wire, const char *name, uint64_t count)
 
 /* --- the kernel's counters ------------------------------------------------------------ */
 
-static void
+static int
 parse_statistics(const struct nlmsghdr *message, void *context)
 {
 	struct rtnl_link_stats64 statistics = { 0 };
 	struct wire *wire = context;
-	int len = (int)IFLA_PAYLOAD(message);
+	const struct nlattr *a;
 
 	if (message->nlmsg_type != RTM_NEWLINK)
-		return;
-	for (const struct rtattr *a = IFLA_RTA(NLMSG_DATA(message)); RTA_OK(a, len); a = RTA_NEXT(a, len))
-		if (a->rta_type == IFLA_STATS64)
-			memcpy(&statistics, RTA_DATA(a),
-			    RTA_PAYLOAD(a) < sizeof statistics ? RTA_PAYLOAD(a) : sizeof statistics);
+		return MNL_CB_OK;
+	mnl_attr_for_each(a, message, sizeof(struct ifinfomsg))
+		if (mnl_attr_get_type(a) == IFLA_STATS64)
+			memcpy(&statistics, mnl_attr_get_payload(a),
+			    MIN(mnl_attr_get_payload_len(a), sizeof statistics));
 	wire->received = statistics.rx_packets;
 	add_loss(wire, "rx_missed", statistics.rx_missed_errors);
 	add_loss(wire, "rx_dropped", statistics.rx_dropped);
 	add_loss(wire, "rx_crc_errors", statistics.rx_crc_errors);
 	add_loss(wire, "rx_fifo_errors", statistics.rx_fifo_errors);
+	return MNL_CB_OK;
 }
 
 static void

@@ -40,7 +40,7 @@ FROM ${BASE}
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       ca-certificates curl ibverbs-providers libatomic1 libbpf1 libbsd0 libjansson4 libjemalloc2 libmicrohttpd12 \
-      liblzf1 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 libnettle8 \
+      liblzf1 libmnl0 libnuma1 libsodium23 liburcu8 libxdp1 libxxhash0 libyaml-0-2 libzstd1 libnettle8 \
       $([ "$(uname -m)" != x86_64 ] || echo libipsec-mb1) \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 10001 slipring \
