@@ -268,11 +268,11 @@ ifeq ($(FLAVOUR),release)
 $(DPDK_TESTS) $(BENCHES) $(FAILING_CARD): private FAST_LINKER = $(if $(CROSS),,$(if $(shell command -v ld.lld),-fuse-ld=lld))
 endif
 
-# The core is for rehearsals, which simulate a cluster.
+# The core is for rehearsals, which calculate tables.
 $(BUILD)/slipring: $(call obj,$(call in,app/slipring)) $(BUILD)/gen/commit.o $(LIBMACHINE) $(LIBCLIENT) $(LIBCORE)
 	$(call say,LD,$@)
 	$(folder)
-	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build -o $@ $^ -lcurl -lgnutls -lzstd -lz -ljansson $(CORE_LIBS)
+	$(Q)$(CC) $(LDFLAGS) -o $@ $^ -lcurl -lgnutls -lzstd -lz -ljansson $(CORE_LIBS)
 
 .PRECIOUS: $(BUILD)/%.o $(BUILD)/%.a
 .SECONDARY:

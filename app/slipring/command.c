@@ -148,11 +148,11 @@ const struct command commands[] = {
 	  "Nodes that start with empty disks may begin a second history of the cluster. This command\n"
 	  "then lists both. With --keep the nodes of the other one set their data aside, and join." },
 	{ "rehearse", command_rehearse, 1, 2, WAY_NOBODY, OPTIONS_CONTROL "SJX1", "OPERATION [NODE]",
-	  "Simulate what an operation would do to the cluster",
-	  "Reads the cluster's state from a node's control plane and runs the operation --seeds times in\n"
-	  "simulated copies of the cluster. Each run adds a failure at a random moment: another node dies,\n"
-	  "a link is cut, or packets are lost. It reports how long the operation takes, how long a slot\n"
-	  "cannot be written, and whether acknowledged writes are lost. The live cluster is not changed.\n\n"
+	  "Calculate what an operation would do to the cluster",
+	  "Reads the cluster's state from a node's control plane, and calculates the tables that the\n"
+	  "operation leads to. Each further run lets another node die in one of its phases. It reports how\n"
+	  "long the operation takes, how long a slot cannot be written, and whether acknowledged writes\n"
+	  "are lost. The live cluster is not changed.\n\n"
 	  "  slipring rehearse drain n3          n3's keys move to other nodes\n"
 	  "  slipring rehearse kill n3           n3 fails permanently\n"
 	  "  slipring rehearse join n6           a new node joins\n"

@@ -204,7 +204,7 @@ Invalid keys, values and times are refused before anything is sent.
 	Makes the node ping another node now; *events* shows the answer.
 
 *rehearse* *drain* _NODE_|*kill* _NODE_|*join* _NODE_|*upgrade*
-	Simulates what the operation would do to the live cluster; see *REHEARSALS*.
+	Calculates what the operation would do to the live cluster; see *REHEARSALS*.
 
 *reload*
 	Reloads the node's configuration, as SIGHUP does (*slipringd*(8)). It prints which settings
@@ -583,8 +583,8 @@ with 0 only in it.
 
 *slipring rehearse* predicts what an operation will do to the cluster. It reads members, owners,
 settings, sizes and rates from one node's control plane, and changes nothing there. With
-_writers: one_, that node must be the leader. Then it runs the
-operation 1000 times in simulated copies of the cluster:
+_writers: one_, that node must be the leader. Then it calculates
+the tables that the operation leads to:
 
 [[ *drain* _NODE_
 :- the node's keys move to other nodes, and it stays a member
@@ -595,9 +595,8 @@ operation 1000 times in simulated copies of the cluster:
 |  *upgrade*
 :  all nodes are stopped and started, one after the other, each when all copies are complete again
 
-Each run adds a second failure at a random moment: another node fails permanently, a link between
-two nodes is cut for 1 to 10 seconds, or 5 to 30 % of all packets are lost for that long. For each
-kind of second failure, and for a run without one, the table shows
+The first run has no second failure. In each further run, one more node dies as a phase begins: the
+operation itself, a resync, or a wait. For both kinds of run, the table shows
 
 - how long it takes until all nodes that are up have all keys they should have,
 - the longest time in which some slot could not be written,
@@ -606,22 +605,20 @@ kind of second failure, and for a run without one, the table shows
 
 Ctrl-C stops the rehearsal and reports the runs so far.
 
-The simulation runs the nodes' real code for membership, epochs, ownership and leases. Keys are only
-modelled, as sizes, and 64 slots represent all slots. A resync runs at the rate of the last resync
-that the queried node sent; if it has sent none, links of 1 Gbit/s are assumed. Packets take 0.1 to
-0.5 ms, a stopped node is back after 5 seconds, and all nodes have the size and load of the queried
-node. The output lists these figures. Times are therefore estimates, useful for comparing options
-and finding what can go wrong. A node that is short of CPU or memory takes longer.
+The daemon's own functions decide each table, and whether a majority is left. Times are estimates. A
+resync runs at the rate of the last resync that the queried node sent; if it has sent none, links of
+1 Gbit/s are assumed. A stopped node is back after 5 seconds, and all nodes have the size of the
+queried node. The output lists these figures. Disks are left out, so with persistence a resync may be
+shorter, and keys that count as lost return with their node.
 
 *-n*, *--seeds* _N_
-	Runs, 1000 by default.
+	The most runs, 1000 by default.
 
 *-S*, *--seed* _N_
-	Seed of the first run, 1 by default. Everything random in a run follows from its seed. The run with seed 0 is the one
-	without a second failure.
+	Number of the first run, 1 by default. Run 0 is the one without a second failure.
 
 *-v*, *--verbose*
-	Simulates only the run of *--seed* and prints each step.
+	Calculates only the run of *--seed* and prints each step.
 
 *-c*, *--cluster* _FILE_
 	If _FILE_ does not exist, saves the live cluster's state in it. Otherwise reads the state

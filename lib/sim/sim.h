@@ -3,7 +3,7 @@
  *
  * Purpose: runs N real cluster cores under simulated time. The same seed always gives the same run, and `trace` is a
  *   hash of all delivered packets and all events. The caller injects faults by setting the fields of these structs. The
- *   tests in tests/sim check the cores with it, and `slipring rehearse` tries out an operator's plan.
+ *   tests in tests/sim check the cores with it.
  * Threads: none. Memory: grows with the packets in flight; freed by sim_close().
  * Invariants: 1. only the seed and the caller determine what happens. 2. observers use their own random number
  *   generators.

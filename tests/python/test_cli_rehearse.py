@@ -12,7 +12,7 @@ from slipring import ring
 OK, NO, USAGE, UNREACHABLE, REFUSED = range(5)
 PROGRAM = os.path.join(BUILD, "slipring")
 SETTINGS = {"cluster.gossip_interval": "50ms", "cluster.lease_time": "100ms", "cluster.dead_delay": "2s",
-            "cluster.phi_threshold": "8", "cluster.dead_node_removal_enabled": "true"}
+            "cluster.dead_node_removal_enabled": "true"}
 
 
 def live(count, copies, dead=(), slot_bytes=10000):
@@ -33,8 +33,7 @@ def live(count, copies, dead=(), slot_bytes=10000):
             "ring": {"epoch": 7, "replication_factor": copies, "copied": copies > 1, "members": entries,
                      "slots": ranks},
             "config": [{"key": key, "value": value} for key, value in SETTINGS.items()],
-            "stats": {"counters": {"cmd_set": 100}, "store": {"items": 10 * slots, "item_bytes": slot_bytes * slots}},
-            "stats_later": {"counters": {"cmd_set": 600}, "store": {}}}
+            "stats": {"counters": {"cmd_set": 100}, "store": {"items": 10 * slots, "item_bytes": slot_bytes * slots}}}
 
 
 def run(*arguments, **environment):
@@ -66,16 +65,15 @@ def test_a_death_with_three_copies(clusters):
     """Another node leads within half a second, and slots move after cluster.dead_delay."""
     code, answer, results = rehearse(clusters[5, 3], "kill", "n2")
     assert code == OK and answer["based_on"]["slots_that_differ"] == 0 and answer["node_id"] == "n2"
-    assert results["any"]["runs"] == 12 and results["any"]["runs_with_lost_keys"] == results["any"]["runs_broken"] == 0
+    assert results["any"]["runs"] == 12 and results["any"]["runs_with_lost_keys"] == 0
     assert 0.1 < results["none"]["seconds_without_writes"]["worst"] < 0.5
     assert 2 < results["none"]["seconds"]["worst"] < 6
 
 
-@pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"),
-                                   pytest.param(("upgrade",), marks=pytest.mark.long)))
+@pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"), ("upgrade",)))
 def test_operations_come_to_an_end(clusters, order):
     code, _, results = rehearse(clusters[5, 3], *order, seeds=6)
-    assert code == OK and results["any"]["runs_without_end"] == results["any"]["runs_broken"] == 0
+    assert code == OK and results["any"]["runs_without_end"] == 0
     assert results["none"]["seconds_without_writes"]["worst"] < 0.5
     assert results["none"]["seconds"]["worst"] > (25 if order == ("upgrade",) else 0.2)  # each of five is away for 5 s
 
@@ -92,19 +90,17 @@ def test_a_death_with_one_copy(clusters):
 @pytest.mark.parametrize("order", (("drain", "n3"), ("join", "n6"), ("upgrade",)))
 def test_a_planned_change_keeps_the_only_copy(clusters, order):
     _, _, results = rehearse(clusters[5, 1], *order, seeds=6)
-    for failure in ("none", "a link is cut", "packets are lost"):
-        assert results[failure]["runs"] > 0 and results[failure]["runs_with_lost_keys"] == 0, failure
+    assert results["none"]["runs_with_lost_keys"] == results["none"]["runs_without_end"] == 0
+    assert results["any"]["runs_with_lost_keys"] > 0
 
 
-@pytest.mark.long
 def test_two_deaths_of_three_nodes(clusters):
     """No majority is left, and the rehearsal reports that."""
     code, _, results = rehearse(clusters[3, 3], "kill", "n1")
     assert code == NO and results["another node dies"]["runs_without_end"] == results["another node dies"]["runs"] > 0
-    assert results["a link is cut"]["runs_with_lost_keys"] == results["packets are lost"]["runs_with_lost_keys"] == 0
+    assert results["none"]["runs_with_lost_keys"] == results["none"]["runs_without_end"] == 0
 
 
-@pytest.mark.long
 def test_two_nodes_and_a_witness(tmp_path):
     """Either node may die. No other node can take its slots."""
     cluster = live(2, 2)
@@ -134,7 +130,6 @@ def test_a_measured_resync_rate(tmp_path):
     assert 10 < results["none"]["seconds"]["worst"] < 16  # about half of the slots, 820 MB
 
 
-@pytest.mark.long
 def test_a_witness_adds_nothing_to_the_resync_rate(tmp_path):
     cluster = live(2, 2)
     cluster["ring"]["members"].append({"node_id": "w3", "status": "Leaving", "weight": 64, "rack": 0, "first_slots": 0,
@@ -168,7 +163,6 @@ class Plane(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         answers, asked = self.server.answers, self.server.asked
         name = {"/config": "config", "/stats": "stats"}.get(self.path) or self.path.split("?")[0].rpartition("/")[2]
-        name += "_later" if name == "stats" and "stats" in asked else ""
         asked.append(name)
         refused = answers is None or self.headers["Authorization"] != "Bearer secret"
         body = json.dumps({"code": "unauthenticated", "error": "a token is needed"} if refused
@@ -199,8 +193,8 @@ def test_a_live_cluster_is_asked_once(plane, tmp_path, clusters):
     where = "--control", f"http://127.0.0.1:{plane.server_port}"
     file = tmp_path / "kept.json"
     done = run("drain", "n3", *where, "-c", file, "-n", 2, "-j", SLIPRING_TOKEN="secret")
-    assert done.returncode == OK and len(plane.asked) == 7
-    assert run("drain", "n3", "-c", file, "-n", 2, "-j").stdout == done.stdout and len(plane.asked) == 7
+    assert done.returncode == OK and len(plane.asked) == 5
+    assert run("drain", "n3", "-c", file, "-n", 2, "-j").stdout == done.stdout and len(plane.asked) == 5
 
 
 def test_errors(plane, tmp_path, clusters):
@@ -214,10 +208,6 @@ def test_errors(plane, tmp_path, clusters):
     assert "n2 is a member already" in error_of("join", "n2", "-c", clusters[5, 3])
     assert "drain which node?" in error_of("drain", "-c", clusters[5, 3])
     assert "burn: unknown operation" in error_of("burn", "n1", "-c", clusters[5, 3])
-    older = json.loads(clusters[5, 3].read_text())
-    del older["ring"]["copied"]
-    plane.answers = older
-    assert "needs a node of a newer release" in error_of("drain", "n3", *where, SLIPRING_TOKEN="secret")
     alone = tmp_path / "alone.json"
     alone.write_text(json.dumps({"status": {"node_id": "n1"}, "ring": {"epoch": 0}}))
     assert "n1 runs by itself" in error_of("kill", "n1", "-c", alone)
@@ -225,8 +215,7 @@ def test_errors(plane, tmp_path, clusters):
     assert "alone.json: line 1: " in error_of("kill", "n1", "-c", alone)
 
 
-@pytest.mark.parametrize("encoding", ("utf-8-sig", "utf-16", "utf-16-be"))
-@pytest.mark.long
+@pytest.mark.parametrize("encoding", ("utf-8-sig", "utf-16"))
 def test_a_kept_file_as_editors_save_it(tmp_path, clusters, encoding):
     file = tmp_path / "cluster.json"
     text = json.dumps(json.loads(clusters[3, 3].read_text()), indent=1)
@@ -246,8 +235,7 @@ def test_an_endless_file_is_refused():
     ('"n3"', '""', "needs a node_id"),
     ('"n3"', '"n2"', "two members named n2"),
     ('"50ms"', '"1h"', "gossip_interval must be from 5ms to 10s"),
-    ('"100ms"', '"1h"', "lease_time must be from 10ms to 500ms"),
-    ('"value": "8"', '"value": "x"', "phi_threshold must be from 1 to 16")))
+    ('"100ms"', '"1h"', "lease_time must be from 10ms to 500ms")))
 def test_a_kept_file_that_was_edited_wrongly(tmp_path, clusters, before, after, words):
     file = tmp_path / "edited.json"
     file.write_text(clusters[3, 3].read_text().replace(before, after))

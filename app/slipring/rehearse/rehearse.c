@@ -1,12 +1,12 @@
-/* slipring rehearse: predicts the effect of an operation on the live cluster from many simulated runs. */
+/* slipring rehearse: predicts the effect of an operation on the live cluster from the tables that it leads to. */
 #include "rehearse.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "slipring/control.h"
-#include "seal/seal.h"
 
 static const char *const kinds[] = {
 	[REHEARSE_DRAIN] = "drain", [REHEARSE_KILL] = "kill", [REHEARSE_JOIN] = "join", [REHEARSE_UPGRADE] = "upgrade"
@@ -69,7 +69,7 @@ parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operatio
 
 	while (kind < KIND_COUNT && strcmp(kinds[kind], argv[0]) != 0)
 		kind++;
-	*operation = (struct rehearse_operation){ (enum rehearse_kind)kind, SIM_NOBODY };
+	*operation = (struct rehearse_operation){ (enum rehearse_kind)kind, REHEARSE_NOBODY };
 	if (kind == KIND_COUNT)
 		return cli_fail(
 		    cli, EXIT_USAGE, "%s: unknown operation; use drain NODE, kill NODE, join NODE or upgrade", argv[0]);
@@ -82,28 +82,14 @@ parse_operation(struct cli *cli, int argc, char **argv, struct rehearse_operatio
 
 /* --- running ------------------------------------------------------------------------------------- */
 
-/* Builds the cluster that each run forks. Returns EXIT_OK, or prints an error and returns the exit code. */
-static int
-prepare_cluster(struct cli *cli, const struct rehearse_facts *facts)
+/* Seeds from 1 on go through all phases with the first node as the victim, then with the second, and so on. */
+static void
+play_seed(const struct rehearse_facts *facts, const struct rehearse_operation *operation,
+    const struct rehearse_outcome *baseline, uint64_t seed, bool is_verbose, struct rehearse_outcome *outcome)
 {
-	const char *pending;
-
-	if (!seal_start())
-		return cli_fail(cli, EXIT_REFUSED, "libsodium cannot be used");
-	pending = rehearse_prepare(facts);
-	return pending ? cli_fail(cli, EXIT_REFUSED, "the simulated cluster does not reach a stable state: %s", pending)
-		       : EXIT_OK;
-}
-
-static int
-play_one(
-    const struct rehearse_facts *facts, const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns)
-{
-	struct rehearse_outcome outcome;
-
-	rehearse_play(operation, seed, baseline_ns, true, &outcome);
-	rehearse_print_one(facts, &outcome);
-	return rehearse_is_bad(&outcome) ? EXIT_NO : EXIT_OK;
+	*outcome = (struct rehearse_outcome){ .seed = seed,
+		.victim = (uint16_t)((seed - 1) / baseline->phases % facts->node_count) };
+	rehearse_play(facts, operation, seed == 0 ? 0 : 1 + (uint32_t)((seed - 1) % baseline->phases), is_verbose, outcome);
 }
 
 static int
@@ -113,14 +99,18 @@ play_many(struct cli *cli, const struct rehearse_facts *facts, const struct rehe
 	struct rehearse_outcome *outcomes = cli_alloc(cli, cli->seeds * sizeof *outcomes);
 	struct rehearsal rehearsal = { .facts = facts, .operation = operation, .name = kinds[operation->kind],
 		.saved = cli->saved, .baseline = baseline, .outcomes = outcomes };
+	const uint32_t cases = baseline->phases * facts->node_count;
 	bool bad = rehearse_is_bad(baseline);
 
-	rehearsal.count = rehearse_many(operation, cli->seed, cli->seeds, baseline->took_ns, outcomes);
-	if (rehearsal.count == 0)
-		return interrupted() ? EXIT_INTERRUPTED
-				     : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
-	for (uint32_t i = 0; i < rehearsal.count; i++)
-		bad |= rehearse_is_bad(&outcomes[i]);
+	for (uint32_t i = 0; i < cases && rehearsal.count < cli->seeds && !interrupted(); i++) {
+		if (isatty(STDERR_FILENO))
+			fprintf(stderr, "%u of %u runs\r", rehearsal.count, cases < cli->seeds ? cases : cli->seeds);
+		play_seed(facts, operation, baseline, cli->seed + i, false, &outcomes[rehearsal.count]);
+		if (outcomes[rehearsal.count].has_fault)
+			bad |= rehearse_is_bad(&outcomes[rehearsal.count++]);
+	}
+	if (isatty(STDERR_FILENO))
+		fputs("\033[K", stderr);
 	if (cli->json)
 		json_print(rehearse_json(&rehearsal));
 	else
@@ -132,7 +122,7 @@ int
 command_rehearse(struct cli *cli, int argc, char **argv)
 {
 	struct rehearse_facts *facts = cli_alloc(cli, sizeof *facts);
-	struct rehearse_outcome baseline;
+	struct rehearse_outcome baseline = {}, one;
 	struct rehearse_operation operation;
 	int code = parse_operation(cli, argc, argv, &operation);
 
@@ -144,18 +134,13 @@ command_rehearse(struct cli *cli, int argc, char **argv)
 		code = rehearse_read_facts(cli, facts);
 	if (code == EXIT_OK && argc > 1)
 		code = find_node(cli, facts, argv[1], &operation);
-	if (code == EXIT_OK)
-		code = prepare_cluster(cli, facts);
 	if (code != EXIT_OK)
 		return code;
 	interrupt_catch();
-	if (rehearse_many(&operation, 0, 1, 0, &baseline) == 0)
-		code =
-		    interrupted() ? EXIT_INTERRUPTED : cli_fail(cli, EXIT_REFUSED, "cannot start a process for a run");
-	else if (cli->verbose)
-		code = play_one(facts, &operation, cli->seed, cli->seed ? baseline.took_ns : 0);
-	else
-		code = play_many(cli, facts, &operation, &baseline);
-	rehearse_close();
-	return code;
+	rehearse_play(facts, &operation, 0, false, &baseline);
+	if (!cli->verbose)
+		return play_many(cli, facts, &operation, &baseline);
+	play_seed(facts, &operation, &baseline, cli->seed, true, &one);
+	rehearse_print_one(facts, &one);
+	return rehearse_is_bad(&one) ? EXIT_NO : EXIT_OK;
 }

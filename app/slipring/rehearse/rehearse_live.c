@@ -8,10 +8,8 @@
 #include "slipring/control.h"
 #include "rehearse.h"
 
-enum { SAMPLE_MS = 1000 };      /* between two readings of the counters */
 enum { SAVED_MAX = 8 << 20 };   /* size limit of the file */
 #define LINK_RATE 125e6         /* 1 Gbit/s: the resync rate if none has been measured */
-#define DEAD_DELAY_MAX_NS (20 * NS_PER_SEC) /* the cluster is idle meanwhile, and simulating it is slow */
 #define RESYNC_BYTES_MIN 1e6      /* a smaller resync gives no meaningful rate */
 
 static double
@@ -28,15 +26,12 @@ ask_all(struct cli *cli, json_t *live)
 	static const struct {
 		const char *name, *path;
 	} answers[] = { { "status", "/cluster/status" }, { "members", "/cluster/members" },
-		{ "ring", "/cluster/ring?slots=true" }, { "config", "/config" }, { "stats", "/stats" },
-		{ "stats_later", "/stats" }, { "status_later", "/cluster/status" } };
+		{ "ring", "/cluster/ring?slots=true" }, { "config", "/config" }, { "stats", "/stats" } };
 	int code = control_open(cli);
 
 	for (size_t i = 0; i < sizeof answers / sizeof answers[0] && code == EXIT_OK; i++) {
 		struct control_answer answer;
 
-		if (strcmp(answers[i].name, "stats_later") == 0)
-			usleep(1000 * SAMPLE_MS);
 		code = control_ask(cli, "GET", answers[i].path, NULL, &answer);
 		if (code != EXIT_OK)
 			break;
@@ -84,38 +79,28 @@ setting(const json_t *live, const char *key)
 	return NULL;
 }
 
-static bool
-setting_time(const json_t *live, const char *key, uint64_t *ns)
+static uint64_t
+setting_time(const json_t *live, const char *key, uint64_t otherwise_ns)
 {
 	const char *text = setting(live, key);
 	uint64_t ms;
 
-	if (!text || !duration_parse(text, &ms) || ms == 0)
-		return false;
-	*ns = ms * NS_PER_MS;
-	return true;
+	return text && duration_parse(text, &ms) ? ms * NS_PER_MS : otherwise_ns;
 }
 
 static void
 read_settings(const json_t *live, struct rehearse_facts *facts)
 {
+	const char *removal = setting(live, "cluster.dead_node_removal_enabled");
 	struct cluster_config config;
-	const char *phi = setting(live, "cluster.phi_threshold"),
-		   *removal = setting(live, "cluster.dead_node_removal_enabled");
 
 	cluster_config_default(&config);
-	facts->gossip_ns = config.heartbeat_ns;
-	facts->lease_ns = config.lease_ns;
-	facts->dead_delay_ns = config.dead_delay_ns;
-	facts->phi_threshold = phi ? strtod(phi, NULL) : config.phi_threshold;
 	facts->removes_dead = !removal || strcmp(removal, "false") != 0;
-	facts->settings_known = setting_time(live, "cluster.gossip_interval", &facts->gossip_ns);
-	facts->settings_known &= setting_time(live, "cluster.lease_time", &facts->lease_ns);
-	facts->settings_known &= setting_time(live, "cluster.dead_delay", &facts->dead_delay_ns);
-	if (facts->dead_delay_ns > DEAD_DELAY_MAX_NS) {
-		facts->left_out_ns = facts->dead_delay_ns - DEAD_DELAY_MAX_NS;
-		facts->dead_delay_ns = DEAD_DELAY_MAX_NS;
-	}
+	facts->gossip_ns = setting_time(live, "cluster.gossip_interval", config.heartbeat_ns);
+	facts->lease_ns = setting_time(live, "cluster.lease_time", config.lease_ns);
+	facts->dead_delay_ns = setting_time(live, "cluster.dead_delay", config.dead_delay_ns);
+	cluster_config_interval(&config, facts->gossip_ns);
+	facts->settle_ns = config.settle_ns;
 }
 
 /* --- members and slots ------------------------------------------------------------------------- */
@@ -159,7 +144,7 @@ read_nodes(struct cli *cli, const json_t *live, struct rehearse_facts *facts, ui
 	size_t i;
 
 	for (i = 0; i < RING_MEMBERS_MAX; i++)
-		numbers[i] = SIM_NOBODY;
+		numbers[i] = REHEARSE_NOBODY;
 	json_array_foreach(json_object_get(json_object_get(live, "ring"), "members"), i, entry) {
 		const json_t *member = find_named(members, json_text(entry, "node_id"));
 		struct rehearse_node *node = &facts->nodes[facts->node_count];
@@ -191,7 +176,7 @@ read_owners(const json_t *live, struct rehearse_facts *facts, const uint16_t num
 			json_int_t position = owner ? json_integer_value(owner) : RING_NOBODY;
 
 			facts->owners[i][rank] =
-			    position >= 0 && position < RING_MEMBERS_MAX ? numbers[position] : SIM_NOBODY;
+			    position >= 0 && position < RING_MEMBERS_MAX ? numbers[position] : REHEARSE_NOBODY;
 		}
 }
 
@@ -206,36 +191,20 @@ rounded(double number)
 	return floor(number / unit + 0.5) * unit;
 }
 
-static double
-writes_of(const json_t *stats)
-{
-	static const char *const names[] = { "cmd_set", "cmd_delete", "cmd_touch", "incr_hits", "incr_misses",
-		"decr_hits", "decr_misses" };
-	double sum = 0;
-
-	for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-		sum += number_of(json_object_get(stats, "counters"), names[i]);
-	return sum;
-}
-
 /* Extrapolates from the queried node, because keys are spread evenly over slots. */
 static void
 read_sizes(const json_t *live, struct rehearse_facts *facts)
 {
 	const json_t *ring = json_object_get(live, "ring"), *own,
 		     *store = json_object_get(json_object_get(live, "stats"), "store");
-	double slots, firsts, seconds = SAMPLE_MS / 1000.0, writes;
+	double slots;
 
 	own = find_named(json_object_get(ring, "members"), facts->asked);
 	slots = number_of(own, facts->copied ? "slots" : "first_slots");
-	firsts = number_of(own, "first_slots");
-	writes = writes_of(json_object_get(live, "stats_later")) - writes_of(json_object_get(live, "stats"));
 	if (slots > 0) {
 		facts->slot_bytes = rounded(number_of(store, "item_bytes") / slots);
 		facts->slot_items = rounded(number_of(store, "items") / slots);
 	}
-	if (firsts > 0 && writes > 0)
-		facts->writes = rounded(writes / seconds * SLOT_COUNT / firsts);
 }
 
 /*
@@ -268,17 +237,6 @@ read_resync_rate(const json_t *live, struct rehearse_facts *facts)
 	}
 }
 
-/* Whether a lease expired or the epoch changed between the two status queries. */
-static bool
-is_unstable(const json_t *live)
-{
-	const json_t *before = json_object_get(live, "status"), *after = json_object_get(live, "status_later");
-
-	return after && (number_of(before, "epoch") != number_of(after, "epoch") ||
-			    number_of(json_object_get(before, "copies"), "leases_expired") !=
-				number_of(json_object_get(after, "copies"), "leases_expired"));
-}
-
 /* Users edit the saved file to try a different cluster, so check it against the limits of a node's settings. */
 static int
 check_facts(struct cli *cli, const struct rehearse_facts *facts, double replication)
@@ -292,8 +250,6 @@ check_facts(struct cli *cli, const struct rehearse_facts *facts, double replicat
 		return cli_fail(cli, EXIT_USAGE, "%s: cluster.gossip_interval must be from 5ms to 10s", from);
 	if (facts->lease_ns < 10 * NS_PER_MS || facts->lease_ns > CLUSTER_LEASE_MAX_NS)
 		return cli_fail(cli, EXIT_USAGE, "%s: cluster.lease_time must be from 10ms to 500ms", from);
-	if (!(facts->phi_threshold >= 1 && facts->phi_threshold <= 16))
-		return cli_fail(cli, EXIT_USAGE, "%s: cluster.phi_threshold must be from 1 to 16", from);
 	for (uint16_t i = 0; i < facts->node_count; i++) {
 		const struct rehearse_node *node = &facts->nodes[i];
 
@@ -334,10 +290,6 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	if (facts->epoch == 0)
 		return cli_fail(cli, EXIT_USAGE,
 		    "%s runs by itself or has not joined yet: there is no cluster to rehearse with", facts->asked);
-	if (!json_is_array(json_object_get(ring, "members")) || !json_object_get(ring, "copied"))
-		return cli_fail(cli, EXIT_USAGE,
-		    "%s does not report the replicas of its slots: a rehearsal needs a node of a newer release",
-		    facts->asked);
 	facts->copied = json_is_true(json_object_get(ring, "copied"));
 	read_settings(live, facts);
 	mapping_set_one_slot(json_is_array(json_object_get(ring, "roles")));
@@ -353,7 +305,6 @@ read_live(struct cli *cli, const json_t *live, struct rehearse_facts *facts)
 	read_owners(live, facts, numbers);
 	read_sizes(live, facts);
 	read_resync_rate(live, facts);
-	facts->unstable = is_unstable(live);
 	return EXIT_OK;
 }
 

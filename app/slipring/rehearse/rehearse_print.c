@@ -5,11 +5,9 @@
 
 #include "rehearse.h"
 
-static const char *const faults[FAULT_COUNT] = { "none", "another node dies", "a link is cut", "packets are lost" };
-
-/* Statistics over the runs with one kind of second failure, or over all runs. */
+/* Statistics over some runs. */
 struct summary {
-	uint32_t runs, lost, stuck, broken;
+	uint32_t runs, lost, stuck;
 	bool any_ended;
 	uint64_t took_median_ns, took_worst_ns, gap_median_ns, gap_worst_ns;
 };
@@ -25,7 +23,7 @@ by_value(const void *a, const void *b)
 bool
 rehearse_is_bad(const struct rehearse_outcome *outcome)
 {
-	return outcome->lost > 0 || outcome->broken || !outcome->ended;
+	return outcome->lost > 0 || !outcome->ended;
 }
 
 static void
@@ -36,25 +34,19 @@ set_times(uint64_t *times, uint32_t count, uint64_t *median_ns, uint64_t *worst_
 	*worst_ns = count ? times[count - 1] : 0;
 }
 
-/* Pass FAULT_COUNT to include all runs. */
 static struct summary
-summarize(const struct rehearsal *rehearsal, uint32_t fault)
+summarize(const struct rehearse_outcome *outcomes, uint32_t count)
 {
-	uint64_t *took = calloc(2 * rehearsal->count + 1, sizeof *took), *gaps = took + rehearsal->count;
+	uint64_t *took = calloc(2 * (size_t)count + 1, sizeof *took), *gaps = took + count;
 	struct summary summary = { 0 };
 	uint32_t ended = 0;
 
 	if (!took)
 		abort();
-	for (uint32_t i = 0; i < rehearsal->count; i++) {
-		const struct rehearse_outcome *outcome = &rehearsal->outcomes[i];
-
-		if (fault != FAULT_COUNT && outcome->fault != fault)
-			continue;
+	for (const struct rehearse_outcome *outcome = outcomes; outcome < outcomes + count; outcome++) {
 		gaps[summary.runs++] = outcome->gap_ns;
 		summary.lost += outcome->lost > 0;
-		summary.broken += outcome->broken;
-		summary.stuck += !outcome->ended && !outcome->broken;
+		summary.stuck += !outcome->ended;
 		if (outcome->ended)
 			took[ended++] = outcome->took_ns;
 	}
@@ -65,12 +57,10 @@ summarize(const struct rehearsal *rehearsal, uint32_t fault)
 	return summary;
 }
 
-/* From worst to least bad: an inconsistent run, lost keys, a timeout, a long write gap. */
+/* From worst to least bad: lost keys, no recovery, a long write gap. */
 static bool
 is_worse(const struct rehearse_outcome *a, const struct rehearse_outcome *b)
 {
-	if (a->broken != b->broken)
-		return a->broken;
 	if (a->lost != b->lost)
 		return a->lost > b->lost;
 	if (a->ended != b->ended)
@@ -81,9 +71,9 @@ is_worse(const struct rehearse_outcome *a, const struct rehearse_outcome *b)
 static const struct rehearse_outcome *
 worst_of(const struct rehearsal *rehearsal)
 {
-	const struct rehearse_outcome *worst = rehearsal->outcomes;
+	const struct rehearse_outcome *worst = rehearsal->baseline;
 
-	for (uint32_t i = 1; i < rehearsal->count; i++)
+	for (uint32_t i = 0; i < rehearsal->count; i++)
 		if (is_worse(&rehearsal->outcomes[i], worst))
 			worst = &rehearsal->outcomes[i];
 	return worst;
@@ -103,7 +93,7 @@ print_roles(const struct rehearse_facts *facts)
 {
 	const uint16_t *owners = facts->owners[0];
 
-	for (unsigned rank = 0; rank < RING_OWNERS_MAX && owners[rank] != SIM_NOBODY; rank++)
+	for (unsigned rank = 0; rank < RING_OWNERS_MAX && owners[rank] != REHEARSE_NOBODY; rank++)
 		printf(rank == 0 ? "  roles      %s leads all keys" : ", %s is a replica",
 		    facts->nodes[owners[rank]].id);
 	for (uint16_t node = 0; node < facts->node_count; node++) {
@@ -122,37 +112,27 @@ print_basis(const struct rehearsal *rehearsal)
 {
 	const struct rehearse_facts *facts = rehearsal->facts;
 	uint16_t node = rehearsal->operation->node;
-	uint32_t differ = rehearse_differs();
+	uint32_t differ = rehearsal->baseline->differ;
 
-	printf("%s%s%s, in simulated clusters like the live one at epoch %" PRIu64 ":\n", rehearsal->name,
-	    node == SIM_NOBODY ? "" : " ", node == SIM_NOBODY ? "" : facts->nodes[node].id, facts->epoch);
-	printf("  simulated  %u nodes that agree on members, owners and leaders as real ones do%s\n", facts->node_count,
-	    facts->settings_known ? ", with the settings of the cluster"
-				  : "; the node does not report all settings, so some are defaults");
+	printf("%s%s%s, calculated for the cluster at epoch %" PRIu64 ":\n", rehearsal->name,
+	    node == REHEARSE_NOBODY ? "" : " ", node == REHEARSE_NOBODY ? "" : facts->nodes[node].id, facts->epoch);
 	if (mapping_has_one_slot())
 		print_roles(facts);
-	if (facts->owners_known && differ > 0 && mapping_has_one_slot())
-		printf("             the simulated cluster has other replicas or another leader\n");
-	else if (facts->owners_known && differ > 0)
+	if (differ > 0 && mapping_has_one_slot())
+		printf("             the calculated cluster has other replicas or another leader\n");
+	else if (differ > 0)
 		printf("             of %d sampled slots, %u have different owners or a different leader in the live "
 		       "cluster\n",
 		    REHEARSE_SLOTS, differ);
-	printf("  measured   %.0f keys with %.0f MB in the whole cluster, and %.0f writes a second, %s %s\n",
-	    facts->slot_items * SLOT_COUNT, facts->slot_bytes * SLOT_COUNT / 1e6, facts->writes,
+	printf("  measured   %.0f keys with %.0f MB in the whole cluster, %s %s\n",
+	    facts->slot_items * SLOT_COUNT, facts->slot_bytes * SLOT_COUNT / 1e6,
 	    mapping_has_one_slot() ? "at" : "if all nodes are like", facts->asked);
 	if (facts->copied)
 		printf("  %s   a node resyncs at %.3g MB a second%s\n",
 		    facts->resync_measured ? "measured" : "assumed ", facts->resync_rate / 1e6,
 		    facts->resync_measured ? "" : " (links of 1 Gbit/s; no recent resync to measure)");
-	printf("  assumed    packets take 0.1 to 0.5 ms%s\n",
-	    rehearsal->operation->kind == REHEARSE_UPGRADE ? "; a node that was stopped is up again after 5 s" : "");
-	if (facts->left_out_ns > 0)
-		printf("  left out   %.0f s of cluster.dead_delay: a node that dies keeps its %s that much longer\n",
-		    seconds(facts->left_out_ns), mapping_has_one_slot() ? "place" : "slots");
-	if (facts->unstable)
-		printf("The live cluster is not stable: its epoch changed or a lease expired within a second. Nodes "
-		       "short of CPU, or a bad network, make everything below\n"
-		       "take longer than this rehearsal predicts.\n");
+	if (rehearsal->operation->kind == REHEARSE_UPGRADE)
+		printf("  assumed    a node that was stopped is up again after 5 s, and gets a full resync\n");
 	if (!facts->copied)
 		printf("Each key has one copy: a planned change moves the keys, but the keys of a node that dies are "
 		       "lost.\n");
@@ -170,14 +150,6 @@ print_row(const char *name, const struct summary *summary)
 	    summary->lost, summary->stuck);
 }
 
-/* The summary of the single run without a second failure. */
-static struct summary
-summary_of(const struct rehearse_outcome *baseline)
-{
-	return (struct summary){ 1, baseline->lost > 0, !baseline->ended && !baseline->broken, baseline->broken,
-		baseline->ended, baseline->took_ns, baseline->took_ns, baseline->gap_ns, baseline->gap_ns };
-}
-
 static const char *
 written_name(void)
 {
@@ -187,58 +159,38 @@ written_name(void)
 static void
 print_table(const struct rehearsal *rehearsal)
 {
-	struct summary summary = summary_of(rehearsal->baseline);
+	const struct summary none = summarize(rehearsal->baseline, 1);
+	const struct summary deaths = summarize(rehearsal->outcomes, rehearsal->count);
 
 	printf("\n%-22s %6s %19s %21s %10s %9s\n%-22s %6s %9s %9s %11s %9s %10s %9s\n", "", "", "takes, seconds",
 	    "no writes, seconds", "runs that", "runs with", "SECOND FAILURE", "RUNS", "MEDIAN", "WORST", "MEDIAN",
 	    "WORST", "LOST KEYS", "NO END");
-	print_row(faults[FAULT_NONE], &summary);
-	for (uint32_t fault = FAULT_NONE + 1; fault < FAULT_COUNT; fault++) {
-		summary = summarize(rehearsal, fault);
-		if (summary.runs > 0)
-			print_row(faults[fault], &summary);
-	}
-	summary = summarize(rehearsal, FAULT_COUNT);
-	print_row("all with a failure", &summary);
+	print_row("none", &none);
+	print_row("another node dies", &deaths);
 	printf("\n\"No writes\" is the longest time in which %s could not be written.\n", written_name());
 	if (rehearsal->baseline->dead_keeps_slots && !rehearsal->baseline->lost)
 		printf("Too few nodes are left to take a dead node's %s: they are under-replicated until it is "
 		       "back.\n", mapping_has_one_slot() ? "keys" : "slots");
-	if (summary.broken > 0)
-		printf(
-		    "In %u runs the simulated nodes became inconsistent. This should not happen: please report it.\n",
-		    summary.broken);
-}
-
-static void
-print_fault(const struct rehearse_facts *facts, const struct rehearse_outcome *outcome)
-{
-	const char *a = outcome->fault_a == SIM_NOBODY ? "" : facts->nodes[outcome->fault_a].id;
-	const char *b = outcome->fault_b == SIM_NOBODY ? "" : facts->nodes[outcome->fault_b].id;
-
-	if (outcome->fault == FAULT_DEATH)
-		printf("%s dies after %.1f s", a, seconds(outcome->fault_ns));
-	else if (outcome->fault == FAULT_LINK)
-		printf("the link between %s and %s is cut after %.1f s", a, b, seconds(outcome->fault_ns));
-	else if (outcome->fault == FAULT_LOSS)
-		printf("packets are lost after %.1f s", seconds(outcome->fault_ns));
-	else
-		printf("the operation finished before a second failure");
 }
 
 void
 rehearse_print_one(const struct rehearse_facts *facts, const struct rehearse_outcome *outcome)
 {
 	printf("\nseed %" PRIu64 ": ", outcome->seed);
-	print_fault(facts, outcome);
-	printf(outcome->ended ? "; recovered after %.1f s" : "; timed out after %.1f s", seconds(outcome->took_ns));
-	if (!outcome->ended)
-		printf(": %s", outcome->pending);
-	printf("; %s could not be written for %.2f s; ", written_name(), seconds(outcome->gap_ns));
+	if (outcome->has_fault)
+		printf("%s dies after %.1f s", facts->nodes[outcome->victim].id, seconds(outcome->fault_ns));
+	else
+		printf("no second failure");
+	if (outcome->ended)
+		printf("; recovered after %.1f s", seconds(outcome->took_ns));
+	else
+		printf("; too few nodes are left to recover");
+	printf("; %s could not be written for %s%.2f s; ", written_name(), outcome->ended ? "" : "more than ",
+	    seconds(outcome->gap_ns));
 	if (outcome->lost > 0 && mapping_has_one_slot())
 		printf("all keys were lost\n");
 	else if (outcome->lost > 0)
-		printf("%.0f %% of the slots lost their keys\n", 100.0 * outcome->lost / REHEARSE_SLOTS);
+		printf("%.0f %% of the slots lost their keys\n", 100.0 * outcome->lost / SLOT_COUNT);
 	else
 		printf("no acknowledged write was lost\n");
 }
@@ -254,7 +206,7 @@ rehearse_print(const struct rehearsal *rehearsal)
 	printf("\nThe worst run:");
 	rehearse_print_one(rehearsal->facts, worst);
 	printf("Step by step:  slipring rehearse %s%s%s%s%s --seed %" PRIu64 " --verbose\n", rehearsal->name,
-	    node == SIM_NOBODY ? "" : " ", node == SIM_NOBODY ? "" : rehearsal->facts->nodes[node].id,
+	    node == REHEARSE_NOBODY ? "" : " ", node == REHEARSE_NOBODY ? "" : rehearsal->facts->nodes[node].id,
 	    rehearsal->saved ? " --cluster " : "", rehearsal->saved ? rehearsal->saved : "", worst->seed);
 }
 
@@ -263,7 +215,7 @@ rehearse_print(const struct rehearsal *rehearsal)
 static json_t *
 summary_json(const char *fault, const struct summary *summary)
 {
-	return json_pack("{s:s, s:I, s:{s:f, s:f}, s:{s:f, s:f}, s:I, s:I, s:I}",
+	return json_pack("{s:s, s:I, s:{s:f, s:f}, s:{s:f, s:f}, s:I, s:I}",
 	    "second_failure", fault,
 	    "runs", (json_int_t)summary->runs,
 	    "seconds", "median", seconds(summary->took_median_ns),
@@ -271,27 +223,21 @@ summary_json(const char *fault, const struct summary *summary)
 	    "seconds_without_writes", "median", seconds(summary->gap_median_ns),
 	    "worst", seconds(summary->gap_worst_ns),
 	    "runs_with_lost_keys", (json_int_t)summary->lost,
-	    "runs_without_end", (json_int_t)summary->stuck,
-	    "runs_broken", (json_int_t)summary->broken);
+	    "runs_without_end", (json_int_t)summary->stuck);
 }
 
 json_t *
 rehearse_json(const struct rehearsal *rehearsal)
 {
 	const struct rehearse_facts *facts = rehearsal->facts;
-	struct summary summary = summary_of(rehearsal->baseline);
-	json_t *list = json_array();
+	const struct summary none = summarize(rehearsal->baseline, 1);
+	const struct summary deaths = summarize(rehearsal->outcomes, rehearsal->count);
+	json_t *list = json_pack("[o, o, o]", summary_json("none", &none), summary_json("another node dies", &deaths),
+	    summary_json("any", &deaths));
 
-	json_array_append_new(list, summary_json("none", &summary));
-	for (uint32_t fault = FAULT_NONE + 1; fault <= FAULT_COUNT; fault++) {
-		summary = summarize(rehearsal, fault);
-		if (summary.runs > 0)
-			json_array_append_new(
-			    list, summary_json(fault == FAULT_COUNT ? "any" : faults[fault], &summary));
-	}
-	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:f, s:b, s:b, s:I}}",
+	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:b, s:I}}",
 	    "operation", rehearsal->name,
-	    "node_id", rehearsal->operation->node == SIM_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id,
+	    "node_id", rehearsal->operation->node == REHEARSE_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id,
 	    "epoch", (json_int_t)facts->epoch,
 	    "results", list,
 	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed,
@@ -299,9 +245,7 @@ rehearse_json(const struct rehearsal *rehearsal)
 	    "based_on", "nodes", (json_int_t)facts->node_count,
 	    "copied", facts->copied,
 	    "slot_bytes", facts->slot_bytes,
-	    "writes_per_second", facts->writes,
 	    "fill_bytes_per_second", facts->resync_rate,
 	    "fill_measured", facts->resync_measured,
-	    "at_rest", !facts->unstable,
-	    "slots_that_differ", (json_int_t)rehearse_differs());
+	    "slots_that_differ", (json_int_t)rehearsal->baseline->differ);
 }

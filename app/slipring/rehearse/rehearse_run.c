@@ -1,411 +1,195 @@
-/* One run: a simulated cluster like the live one, the operation, and a second failure at some moment of it. */
+/* One run: the operation, and perhaps the death of another node in one of its phases. */
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "rehearse.h"
 
-#define STEP_NS (5 * NS_PER_MS)
-#define RESTART_NS (5 * NS_PER_SEC)  /* assumed time from a process's exit until the node is up again */
-
-struct fault {
-	enum rehearse_fault kind;
-	uint64_t at_ns, end_ns; /* since the operation began; end_ns is 0 until the fault starts */
-	uint16_t a, b;
-};
+#define RESTART_NS (5 * NS_PER_SEC) /* assumed time from a process's exit until the node is up again */
+#define URGENT_TABLE_NS (10 * NS_PER_MS)
 
 struct run {
-	const struct rehearse_operation *operation;
+	const struct rehearse_facts *facts;
 	struct rehearse_outcome *outcome;
-	struct fault fault;
-	struct prng prng;
-	uint64_t deadline_ns; /* in simulated time */
-	uint16_t busy;              /* the node being restarted, or the target of the operation */
-	bool last;                  /* this is the last step, so the run must wait for the second failure */
+	struct slot_set lost;
+	uint64_t now_ns, begun_ns, blocked_ns; /* blocked_ns: since when some writes wait, or 0 */
+	uint32_t fatal_phase;                  /* in which the victim dies; 0: none */
+	bool is_begun, is_verbose;
 };
 
-static struct sim sim;
-static struct rehearse_model *model;
-static const struct rehearse_facts *facts;
-
-/* The cluster detects a failure within this time. */
-static uint64_t
-notice_ns(void)
+static void __attribute__((format(printf, 2, 3)))
+trace(const struct run *run, const char *format, ...)
 {
-	return NS_PER_SEC + 10 * facts->gossip_ns;
-}
+	va_list arguments;
 
-/* A dead node that is going to lose its slots does so within this time. A suspicion lasts 24 heartbeats at most. */
-static uint64_t
-removal_ns(void)
-{
-	return notice_ns() + (facts->removes_dead ? facts->dead_delay_ns + 2 * NS_PER_SEC + 40 * facts->gossip_ns : 0);
-}
-
-/* A cluster that has not recovered within this time counts as stuck. */
-static uint64_t
-recovery_timeout_ns(void)
-{
-	return 30 * NS_PER_SEC + 100 * facts->gossip_ns + 2 * facts->dead_delay_ns;
-}
-
-/* --- a cluster like the live one ------------------------------------------------------------ */
-
-static void
-compose_config(struct cluster_config *config)
-{
-	cluster_config_default(config);
-	cluster_config_interval(config, facts->gossip_ns);
-	config->members_max = 2 * REHEARSE_NODES_MAX;
-	config->insecure = true; /* simulated packets need no encryption */
-	snprintf(config->name, sizeof config->name, "rehearsal");
-	config->link_bytes = 1 << 20;
-	config->replication = facts->replication;
-	config->copies = true;
-	config->declines_runs = !facts->runs;
-	config->lease_ns = facts->lease_ns;
-	config->phi_threshold = facts->phi_threshold;
-	config->dead_delay_ns = facts->dead_delay_ns;
-	config->dead_node_removal_enabled = facts->removes_dead;
-}
-
-/* The existing nodes are the seeds and founders. A joining node uses the same seeds. */
-static void
-compose_node(uint16_t node)
-{
-	struct cluster_config *config = &sim.nodes[node].config;
-
-	sim_name(&sim, node, facts->nodes[node].id);
-	config->weight = facts->nodes[node].weight;
-	config->rack = facts->nodes[node].rack;
-	config->witness = facts->nodes[node].witness;
-	config->copies |= config->witness;
-	config->seed_count = 0;
-	for (uint16_t i = 0; i < facts->node_count && config->seed_count < 5; i++)
-		if (facts->nodes[i].state != REHEARSE_ABSENT)
-			config->seeds[config->seed_count++] = sim_address(i);
-}
-
-/* Runs until the cluster is stable. Returns NULL, or what it was still waiting for at the timeout. */
-static const char *
-run_until_stable(void)
-{
-	const char *pending = "";
-
-	for (uint64_t end_ns = sim.now_ns + recovery_timeout_ns(); pending && sim.now_ns < end_ns && !sim.failure[0];) {
-		sim_run(&sim, sim.now_ns + 50 * NS_PER_MS);
-		rehearse_model_skip(model, UINT64_MAX);
-		pending = rehearse_model_pending(model);
-	}
-	return sim.failure[0] ? sim.failure : pending;
-}
-
-const char *
-rehearse_prepare(const struct rehearse_facts *given)
-{
-	struct cluster_config config;
-	const char *pending;
-
-	facts = given;
-	compose_config(&config);
-	sim_create(&sim, 1, facts->node_count, &config, &rehearse_watch);
-	model = rehearse_model_open(&sim, facts);
-	for (uint16_t node = 0; node < facts->node_count; node++)
-		compose_node(node);
-	for (uint16_t node = 0; node < facts->node_count; node++)
-		if (facts->nodes[node].state != REHEARSE_ABSENT)
-			sim_start(&sim, node);
-	pending = run_until_stable();
-	for (uint16_t node = 0; node < facts->node_count && !pending; node++)
-		if (facts->nodes[node].state == REHEARSE_DRAINED && !facts->nodes[node].witness) {
-			sim_command(&sim, node, CLUSTER_DRAIN);
-			pending = run_until_stable();
-		}
-	return pending;
-}
-
-uint32_t
-rehearse_differs(void)
-{
-	return rehearse_model_differ(model);
-}
-
-void
-rehearse_close(void)
-{
-	sim_close(&sim);
-}
-
-/* Crashes the nodes that are dead in the live cluster, and restarts those that are resyncing there. */
-static void
-reproduce_failures(void)
-{
-	for (uint16_t node = 0; node < facts->node_count; node++)
-		if (facts->nodes[node].state == REHEARSE_DEAD || facts->nodes[node].state == REHEARSE_BEHIND)
-			sim_crash(&sim, node);
-	sim_run(&sim, sim.now_ns + 300 * NS_PER_MS);
-	for (uint16_t node = 0; node < facts->node_count; node++)
-		if (facts->nodes[node].state == REHEARSE_BEHIND)
-			sim_start(&sim, node);
-	sim_run(&sim, sim.now_ns + 700 * NS_PER_MS);
-}
-
-/* --- the second failure ----------------------------------------------------------------------- */
-
-/* Picks a random live node other than run->busy and `other`. Returns SIM_NOBODY if there is none. */
-static uint16_t
-draw_node(struct run *run, uint16_t other)
-{
-	uint16_t found = SIM_NOBODY, count = 0;
-
-	for (uint16_t node = 0; node < sim.node_count; node++)
-		if (sim.nodes[node].up && node != run->busy && node != other && prng_below(&run->prng, ++count) == 0)
-			found = node;
-	return found;
-}
-
-static void
-set_link_cut(uint16_t a, uint16_t b, bool is_cut)
-{
-	sim_pair(&sim, a, b)->cut = sim_pair(&sim, b, a)->cut = is_cut;
-}
-
-static void
-fault_begin(struct run *run)
-{
-	struct fault *fault = &run->fault;
-	uint64_t lasts_ns = NS_PER_SEC + prng_below(&run->prng, 9 * NS_PER_SEC);
-
-	fault->end_ns = rehearse_model_ns(model) + lasts_ns;
-	fault->a = draw_node(run, SIM_NOBODY);
-	fault->b = fault->kind == FAULT_LINK ? draw_node(run, fault->a) : SIM_NOBODY;
-	if (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY && run->busy != SIM_NOBODY && sim.nodes[run->busy].up)
-		fault->b = run->busy;
-	if (fault->a == SIM_NOBODY || (fault->kind == FAULT_LINK && fault->b == SIM_NOBODY))
-		fault->kind = FAULT_LOSS; /* too few nodes are left for another fault */
-	if (fault->kind == FAULT_LOSS) {
-		sim.network.loss = 0.05 + 0.25 * prng_unit(&run->prng);
-		rehearse_model_trace(model, "SECOND FAILURE: %.0f %% of all packets are lost for %.1f s",
-		    100 * sim.network.loss, (double)lasts_ns / 1e9);
-	} else if (fault->kind == FAULT_LINK) {
-		set_link_cut(fault->a, fault->b, true);
-		rehearse_model_trace(model, "SECOND FAILURE: the link between %s and %s is cut for %.1f s",
-		    facts->nodes[fault->a].id, facts->nodes[fault->b].id, (double)lasts_ns / 1e9);
-	} else {
-		sim_crash(&sim, fault->a);
-		rehearse_model_trace(model, "SECOND FAILURE: %s dies", facts->nodes[fault->a].id);
-	}
-	run->outcome->fault = fault->kind;
-	run->outcome->fault_ns = rehearse_model_ns(model);
-	run->outcome->fault_a = fault->a;
-	run->outcome->fault_b = fault->b;
-	run->deadline_ns += fault->kind == FAULT_DEATH ? facts->dead_delay_ns : lasts_ns;
-}
-
-static void
-fault_end(struct run *run)
-{
-	struct fault *fault = &run->fault;
-
-	if (fault->kind == FAULT_LOSS) {
-		sim.network.loss = 0;
-		rehearse_model_trace(model, "no packets are lost any more");
-	} else if (fault->kind == FAULT_LINK) {
-		set_link_cut(fault->a, fault->b, false);
-		rehearse_model_trace(model, "the link is restored");
-	}
-	fault->kind = FAULT_NONE;
-}
-
-/* --- advancing time ------------------------------------------------------------------------------ */
-
-static bool
-has_time_left(const struct run *run)
-{
-	return sim.now_ns < run->deadline_ns && !sim.failure[0];
-}
-
-/* Advances one step, or starts or ends the second failure. Resyncs are fast-forwarded while nothing else happens. */
-static void
-advance(struct run *run)
-{
-	struct fault *fault = &run->fault;
-	uint64_t now_ns = rehearse_model_ns(model);
-	uint64_t next_ns = fault->kind == FAULT_NONE ? UINT64_MAX : fault->end_ns ? fault->end_ns : fault->at_ns;
-
-	if (now_ns >= next_ns) {
-		if (fault->end_ns)
-			fault_end(run);
-		else
-			fault_begin(run);
+	if (!run->is_verbose || !run->is_begun)
 		return;
-	}
-	if ((!fault->end_ns || fault->kind == FAULT_NONE || fault->kind == FAULT_DEATH) &&
-	    !rehearse_model_awaits_removal(model, removal_ns()))
-		next_ns -= rehearse_model_skip(model, next_ns - now_ns);
-	sim_run(&sim, sim.now_ns + (next_ns - now_ns < STEP_NS ? next_ns - now_ns : STEP_NS));
+	printf("%8.2f s  ", (double)(run->now_ns - run->begun_ns) / 1e9);
+	va_start(arguments, format);
+	vprintf(format, arguments);
+	va_end(arguments);
+	putchar('\n');
 }
 
+/* Call this after each change of a member or of the table. */
 static void
-run_for(struct run *run, uint64_t ns)
+survey(struct run *run)
 {
-	for (uint64_t end_ns = rehearse_model_ns(model) + ns; rehearse_model_ns(model) < end_ns && has_time_left(run);)
-		advance(run);
+	const struct rehearse_survey found = tables_survey(&run->lost);
+
+	if (run->blocked_ns != 0 && run->now_ns - run->blocked_ns > run->outcome->gap_ns)
+		run->outcome->gap_ns = run->now_ns - run->blocked_ns;
+	run->blocked_ns = !found.blocks_writes ? 0 : run->blocked_ns != 0 ? run->blocked_ns : run->now_ns;
+	run->outcome->dead_keeps_slots = found.has_dead_owner;
 }
 
-/* Whether the second failure has had its full effect, or may still wait for a later step of the operation. */
-static bool
-is_over(const struct run *run)
+/* A failover waits for four missed heartbeats, and for the end of the dead node's lease (cluster/lease.h). */
+static void
+kill_node(struct run *run, uint16_t node)
 {
-	const struct fault *fault = &run->fault;
-
-	if (fault->kind == FAULT_NONE || !fault->end_ns)
-		return fault->kind == FAULT_NONE || !run->last;
-	return rehearse_model_ns(model) >= run->outcome->fault_ns + notice_ns();
+	tables_set(node, PEER_DEAD, run->now_ns);
+	survey(run);
+	run->now_ns += MAX(4 * run->facts->gossip_ns, run->facts->lease_ns * 8 / 5);
 }
 
-/* Runs until every live node is in sync. Returns false on a timeout. */
+/* Returns false if the victim dies as this phase begins, which is the worst moment of it. */
 static bool
-settle(struct run *run)
+begin_phase(struct run *run)
 {
-	uint64_t settled_ns = 0;
+	struct rehearse_outcome *outcome = run->outcome;
 
-	while (has_time_left(run)) {
-		const char *pending = rehearse_model_pending(model);
-
-		if (pending)
-			settled_ns = 0;
-		else if (settled_ns == 0)
-			settled_ns = rehearse_model_ns(model);
-		if (settled_ns && !rehearse_model_awaits_removal(model, removal_ns()) && is_over(run)) {
-			run->outcome->took_ns = settled_ns;
-			return true;
-		}
-		advance(run);
-	}
+	if (!run->is_begun || ++outcome->phases != run->fatal_phase || !tables_is_up(outcome->victim))
+		return true;
+	trace(run, "SECOND FAILURE: %s dies", run->facts->nodes[outcome->victim].id);
+	outcome->has_fault = true;
+	outcome->fault_ns = run->now_ns - run->begun_ns;
+	kill_node(run, outcome->victim);
 	return false;
 }
 
-/* --- operations ------------------------------------------------------------------------------------ */
-
-/* A graceful stop. Other nodes first take over the leadership of the slots or, without replication, their data. */
+/* Lets the cluster work until end_ns, or until it has nothing left to do. */
 static void
-stop_node(struct run *run, uint16_t node)
+settle(struct run *run, uint64_t end_ns)
 {
-	const struct cluster *cluster = &sim.nodes[node].cluster;
-	uint64_t bound_ns = cluster->config.leave_ns + NS_PER_SEC, end_ns = rehearse_model_ns(model) + bound_ns;
-	/* With a replication factor of 1, in-sync sets exist only while slots move. */
-	bool copied = cluster_marks(cluster) != NULL && cluster_topology(cluster)->replication > 1;
+	while (run->now_ns < end_ns) {
+		bool is_urgent;
 
-	rehearse_model_trace(model, "%s is asked to stop", facts->nodes[node].id);
-	if (facts->nodes[node].witness)
-		return; /* a witness has no slots to hand over */
-	if (copied)
-		rehearse_model_halt(model, node);
-	else
-		sim_command(&sim, node, CLUSTER_LEAVE);
-	while (rehearse_model_ns(model) < end_ns && has_time_left(run) &&
-	       !(copied ? rehearse_model_is_idle(model, node) : cluster->left)) {
-		advance(run);
-		if (cluster_keeps(cluster)) /* other nodes are resyncing data that only this node has */
-			end_ns = rehearse_model_ns(model) + bound_ns;
+		if (tables_decide(run->now_ns, &is_urgent)) {
+			run->now_ns += is_urgent ? URGENT_TABLE_NS : run->facts->settle_ns;
+			trace(run, "the cluster decides a new table");
+			survey(run);
+			continue;
+		}
+		const uint32_t slots = tables_have_majority(run->now_ns) ? tables_resync(false) : 0;
+		const double bytes = slots * run->facts->slot_bytes;
+		const uint64_t resynced_ns =
+		    slots > 0 ? run->now_ns + (uint64_t)(bytes / run->facts->resync_rate * 1e9) : UINT64_MAX;
+		const uint64_t next_ns = now_earlier(now_earlier(resynced_ns, tables_removal_ns(run->now_ns)), end_ns);
+
+		if (next_ns == UINT64_MAX)
+			return;
+		if (!begin_phase(run))
+			continue;
+		if (slots > 0)
+			trace(run, "a resync begins, with up to %.0f MB for one node", bytes / 1e6);
+		else if (next_ns < end_ns)
+			trace(run, "the cluster waits for cluster.dead_delay");
+		run->now_ns = next_ns;
+		if (next_ns == resynced_ns)
+			tables_resync(true);
 	}
 }
 
-static bool
+static void
+found(struct run *run)
+{
+	const struct rehearse_facts *facts = run->facts;
+
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		if (facts->nodes[node].state != REHEARSE_ABSENT)
+			tables_set(node, PEER_ALIVE, run->now_ns);
+	settle(run, UINT64_MAX);
+	for (uint16_t node = 0; node < facts->node_count; node++)
+		if (facts->nodes[node].state == REHEARSE_DRAINED)
+			tables_set(node, PEER_LEAVING, run->now_ns);
+	settle(run, UINT64_MAX);
+	run->outcome->differ = tables_differ();
+	run->lost = (struct slot_set){};
+	for (uint16_t node = 0; node < facts->node_count; node++) /* one that is behind counts as restarted */
+		if (facts->nodes[node].state == REHEARSE_DEAD || facts->nodes[node].state == REHEARSE_BEHIND)
+			tables_set(node, facts->nodes[node].state == REHEARSE_DEAD ? PEER_DEAD : PEER_ALIVE, run->now_ns);
+	for (bool is_urgent; tables_decide(run->now_ns, &is_urgent);)
+		survey(run);
+	run->begun_ns = run->now_ns;
+	run->blocked_ns = run->outcome->gap_ns = 0;
+	run->is_begun = true;
+}
+
+/* Other nodes first take over the leadership of the slots or, with one copy of each key, their data. */
+static void
 restart(struct run *run, uint16_t node)
 {
-	run->busy = node;
-	if (sim.nodes[node].up) {
-		stop_node(run, node);
-		sim_crash(&sim, node);
-		rehearse_model_trace(
-		    model, "%s is down, and restarts after %.0f s", facts->nodes[node].id, (double)RESTART_NS / 1e9);
-		run_for(run, RESTART_NS);
+	bool is_urgent;
+
+	trace(run, "%s is stopped, and starts again", run->facts->nodes[node].id);
+	if (tables_hand_over(node)) {
+		tables_decide(run->now_ns, &is_urgent);
+		tables_set(node, PEER_DEAD, run->now_ns);
+	} else {
+		tables_set(node, PEER_LEAVING, run->now_ns);
+		settle(run, UINT64_MAX);
+		tables_set(node, PEER_LEFT, run->now_ns);
 	}
-	sim_start(&sim, node);
-	return settle(run);
+	survey(run);
+	settle(run, run->now_ns + RESTART_NS);
+	tables_set(node, PEER_ALIVE, run->now_ns);
+	settle(run, UINT64_MAX);
 }
 
 static int
-by_name(const void *a, const void *b)
+by_name(const void *a, const void *b, void *nodes)
 {
-	return strverscmp(facts->nodes[*(const uint16_t *)a].id, facts->nodes[*(const uint16_t *)b].id);
+	const struct rehearse_node *named = nodes;
+
+	return strverscmp(named[*(const uint16_t *)a].id, named[*(const uint16_t *)b].id);
 }
 
-static bool
+static void
 upgrade(struct run *run)
 {
-	uint16_t nodes[REHEARSE_NODES_MAX];
+	const uint16_t count = run->facts->node_count;
+	uint16_t order[REHEARSE_NODES_MAX];
 
-	for (uint16_t i = 0; i < sim.node_count; i++)
-		nodes[i] = i;
-	qsort(nodes, sim.node_count, sizeof nodes[0], by_name);
-	for (uint16_t i = 0; i < sim.node_count; i++) {
-		uint16_t node = nodes[i];
-
-		run->last = i + 1 == sim.node_count;
-		run->deadline_ns = sim.now_ns + RESTART_NS + recovery_timeout_ns();
-		if (facts->nodes[node].state != REHEARSE_DEAD && !restart(run, node))
-			return false;
-	}
-	return true;
-}
-
-static bool
-execute_operation(struct run *run)
-{
-	uint16_t node = run->operation->node;
-
-	switch (run->operation->kind) {
-	case REHEARSE_DRAIN: sim_command(&sim, node, CLUSTER_DRAIN); break;
-	case REHEARSE_KILL: sim_crash(&sim, node); break;
-	case REHEARSE_JOIN: sim_start(&sim, node); break;
-	default: return upgrade(run);
-	}
-	return settle(run);
-}
-
-/* Derives all randomness of a run from its seed. */
-static void
-seed_run(struct run *run, uint64_t seed, uint64_t baseline_ns)
-{
-	run->prng.state = prng_first(seed);
-	sim.prng.state = prng_next(&run->prng);
-	for (uint16_t node = 0; node < sim.node_count; node++)
-		if (sim.nodes[node].up)
-			sim.nodes[node].cluster.prng.state = prng_next(&run->prng);
-	run->fault.kind = baseline_ns
-			      ? (enum rehearse_fault)(FAULT_DEATH + prng_below(&run->prng, FAULT_COUNT - FAULT_DEATH))
-			      : FAULT_NONE;
-	run->fault.at_ns = baseline_ns ? prng_below(&run->prng, baseline_ns) : 0;
-	sim_run(&sim, sim.now_ns + prng_below(&run->prng, NS_PER_SEC));
+	for (uint16_t i = 0; i < count; i++)
+		order[i] = i;
+	qsort_r(order, count, sizeof order[0], by_name, (void *)(uintptr_t)run->facts->nodes);
+	for (uint16_t i = 0; i < count && tables_have_majority(run->now_ns); i++)
+		if (tables_is_up(order[i]))
+			restart(run, order[i]);
 }
 
 void
-rehearse_play(const struct rehearse_operation *operation, uint64_t seed, uint64_t baseline_ns, bool verbose,
-    struct rehearse_outcome *outcome)
+rehearse_play(const struct rehearse_facts *facts, const struct rehearse_operation *operation, uint32_t phase,
+    bool is_verbose, struct rehearse_outcome *outcome)
 {
-	struct run run = { .operation = operation, .outcome = outcome, .busy = operation->node, .last = true };
+	struct run run = { .facts = facts, .outcome = outcome, .now_ns = NS_PER_SEC, .fatal_phase = phase,
+		.is_verbose = is_verbose };
 
-	*outcome = (struct rehearse_outcome){ .seed = seed, .fault_a = SIM_NOBODY, .fault_b = SIM_NOBODY };
-	reproduce_failures();
-	seed_run(&run, seed, baseline_ns);
-	rehearse_model_begin(model);
-	sim.verbose = verbose;
-	run.deadline_ns = sim.now_ns + recovery_timeout_ns();
-	outcome->ended = execute_operation(&run);
-	rehearse_model_end(model);
-	outcome->gap_ns = rehearse_model_gap_ns(model);
-	outcome->lost = rehearse_model_lost(model);
-	outcome->broken = sim.failure[0] != '\0';
-	outcome->dead_keeps_slots = rehearse_model_awaits_removal(model, UINT64_MAX / 2);
-	if (!outcome->ended) {
-		const char *pending = outcome->broken ? sim.failure : rehearse_model_pending(model);
-
-		outcome->took_ns = rehearse_model_ns(model);
-		snprintf(outcome->pending, sizeof outcome->pending, "%.79s",
-		    pending ? pending : "a dead node still owns slots");
-	}
-	sim.verbose = false;
+	tables_open(facts);
+	found(&run);
+	if (operation->kind == REHEARSE_KILL)
+		kill_node(&run, operation->node);
+	else if (operation->kind != REHEARSE_UPGRADE)
+		tables_set(operation->node, operation->kind == REHEARSE_JOIN ? PEER_ALIVE : PEER_LEAVING, run.now_ns);
+	begin_phase(&run);
+	if (operation->kind == REHEARSE_UPGRADE)
+		upgrade(&run);
+	settle(&run, UINT64_MAX);
+	survey(&run);
+	outcome->ended = run.blocked_ns == 0 && tables_have_majority(run.now_ns);
+	outcome->took_ns = run.now_ns - run.begun_ns;
+	outcome->lost = slot_set_count(&run.lost);
+	tables_close();
 }
