@@ -59,6 +59,9 @@ main(int argc, char **argv)
 	/* libxdp reads its BPF programs from files, and would look for them where Debian has them. */
 	snprintf(objects, sizeof objects, "%.*s../lib/slipring/bpf", folder_len, self);
 	setenv("LIBXDP_OBJECT_PATH", objects, 1);
+	/* The host's modules of iconv belong to another C library, if it has any. */
+	snprintf(objects, sizeof objects, "%.*s../lib/slipring/gconv", folder_len, self);
+	setenv("GCONV_PATH", objects, 1);
 	/* The loader would split an absolute path at a colon. It replaces $ORIGIN, the program's folder, after that. */
 	memcpy(arguments, (char *[]){ argv[0], "--library-path", "$ORIGIN/../../../lib/slipring", "--argv0", self },
 	    LOADER_ARGUMENTS * sizeof *arguments);

@@ -85,8 +85,7 @@ refill(struct lines *lines, char problem[PROBLEM_SIZE])
 		lines->at += (size_t)count;
 		lines->ended = count == 0;
 		lines->end = textfile_decode(&lines->file, lines->bytes, (size_t)count, lines->ended, lines->input);
-		if (lines->file.broken)
-			wrong = "the file starts as UTF-16 but is not valid UTF-16";
+		wrong = wrong ? wrong : lines->file.problem;
 	}
 	if (!wrong)
 		return lines->end ? LINE_READ : LINE_END;

@@ -1,141 +1,88 @@
 #include "base/textfile.h"
 
+#include <errno.h>
+#include <iconv.h>
+#include <sodium.h>
 #include <string.h>
 
-enum { HIGH_FIRST = 0xd800, LOW_FIRST = 0xdc00, LOW_LAST = 0xdfff, NO_CHARACTER = 0xfffd };
+static const char damaged[] = "damaged: it begins as UTF-16, but is not valid UTF-16";
 
-/* --- out: line ends, and UTF-8 ------------------------------------------------------------- */
-
-static char *
-put_held_cr(struct textfile *file, char *to)
+/* Appends the text at *to. Returns how many bytes are left, because they are the beginning of a character. */
+static size_t
+convert(struct textfile *file, const uint8_t *bytes, size_t len, char **to)
 {
-	if (file->cr)
-		*to++ = file->raw ? '\r' : '\n';
-	file->cr = false;
-	return to;
-}
+	char *from = (char *)(uintptr_t)bytes;
+	size_t room = TEXTFILE_ROOM(len);
 
-static char *
-put_byte(struct textfile *file, uint8_t byte, char *to)
-{
-	if (byte == '\n')
-		file->cr = false; /* CR LF is a single line end */
-	to = put_held_cr(file, to);
-	if (byte == '\r')
-		file->cr = true;
-	else
-		*to++ = (char)byte;
-	return to;
-}
-
-static char *
-put_character(struct textfile *file, uint32_t c, char *to)
-{
-	if (c < 0x80)
-		return put_byte(file, (uint8_t)c, to);
-	to = put_held_cr(file, to);
-	if (c < 0x800) {
-		*to++ = (char)(0xc0 | c >> 6);
-	} else if (c < 0x10000) {
-		*to++ = (char)(0xe0 | c >> 12);
-		*to++ = (char)(0x80 | (c >> 6 & 0x3f));
-	} else {
-		*to++ = (char)(0xf0 | c >> 18);
-		*to++ = (char)(0x80 | (c >> 12 & 0x3f));
-		*to++ = (char)(0x80 | (c >> 6 & 0x3f));
+	if (file->code == TEXTFILE_BYTES) {
+		*to = mempcpy(*to, bytes, len);
+		return 0;
 	}
-	*to++ = (char)(0x80 | (c & 0x3f));
-	return to;
-}
-
-/* --- in: two bytes at a time, or one ---------------------------------------------------------- */
-
-static char *
-put_broken(struct textfile *file, char *to)
-{
-	file->broken = true;
-	file->high = 0;
-	return put_character(file, NO_CHARACTER, to);
-}
-
-/* RFC 2781 2.2. */
-static char *
-put_unit(struct textfile *file, uint16_t unit, char *to)
-{
-	bool low = unit >= LOW_FIRST && unit <= LOW_LAST;
-	uint32_t high = file->high;
-
-	if (low && high) {
-		file->high = 0;
-		return put_character(file, 0x10000 + ((high - HIGH_FIRST) << 10) + (unit - (uint32_t)LOW_FIRST), to);
+	const iconv_t decoder = iconv_open("UTF-8", file->code == TEXTFILE_UTF16_LE ? "UTF-16LE" : "UTF-16BE");
+	if ((intptr_t)decoder == -1) {
+		file->problem = "in UTF-16, which this machine's iconv cannot read; save it as UTF-8";
+		return 0;
 	}
-	if (low || high)
-		to = put_broken(file, to);
-	if (low)
-		return to;
-	if (unit >= HIGH_FIRST && unit < LOW_FIRST) {
-		file->high = unit;
-		return to;
-	}
-	return put_character(file, unit, to);
+	if (iconv(decoder, &from, &len, to, &room) == (size_t)-1 && errno != EINVAL)
+		file->problem = damaged;
+	iconv_close(decoder);
+	return file->problem ? 0 : len;
 }
 
-static char *
-put_utf16(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
+/* Sets the encoding by the BOM, and returns its length. The encoding stays unknown while more bytes are needed. */
+static uint8_t
+read_mark(struct textfile *file, bool last)
 {
-	int first = file->code == TEXTFILE_UTF16_BE ? 8 : 0;
+	static const char *const marks[] = { [TEXTFILE_BYTES] = "\xef\xbb\xbf", [TEXTFILE_UTF16_LE] = "\xff\xfe",
+		[TEXTFILE_UTF16_BE] = "\xfe\xff" };
 
-	for (size_t i = 0; i < len; i++) {
-		if (file->held_len == 0) {
-			file->held[file->held_len++] = bytes[i];
+	for (enum textfile_code code = TEXTFILE_BYTES; code <= TEXTFILE_UTF16_BE; code++) {
+		if (file->held_len > strlen(marks[code]) || memcmp(file->held, marks[code], file->held_len) != 0)
 			continue;
+		if (file->held_len == strlen(marks[code])) {
+			file->code = code;
+			return file->held_len;
 		}
-		file->held_len = 0;
-		to = put_unit(file, (uint16_t)(file->held[0] << first | bytes[i] << (8 - first)), to);
+		if (!last)
+			return 0;
 	}
-	return to;
+	file->code = TEXTFILE_BYTES;
+	return 0;
 }
 
-static char *
-put_bytes(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
+static void
+convert_and_hold(struct textfile *file, const uint8_t *bytes, size_t len, char **to)
 {
-	if (len > 0 && !file->cr && !memchr(bytes, '\r', len)) {
-		memcpy(to, bytes, len);
-		return to + len;
-	}
-	for (size_t i = 0; i < len; i++)
-		to = put_byte(file, bytes[i], to);
-	return to;
+	file->held_len = (uint8_t)convert(file, bytes, len, to);
+	memmove(file->held, bytes + len - file->held_len, file->held_len);
 }
 
-static char *
-put_decoded(struct textfile *file, const uint8_t *bytes, size_t len, char *to)
+static void
+convert_held(struct textfile *file, bool last, char **to)
 {
-	return file->code == TEXTFILE_BYTES ? put_bytes(file, bytes, len, to) : put_utf16(file, bytes, len, to);
+	const uint8_t mark = file->code == TEXTFILE_UNKNOWN ? read_mark(file, last) : 0;
+
+	if (file->code != TEXTFILE_UNKNOWN)
+		convert_and_hold(file, file->held + mark, file->held_len - mark, to);
 }
 
-/* --- detecting the encoding ---------------------------------------------------------------------- */
-
-/* Decides from the first bytes, and sets *mark to the length of the BOM. TEXTFILE_UNKNOWN: more bytes are needed. */
-static enum textfile_code
-detect_encoding(const struct textfile *file, bool last, uint32_t *mark)
+/* Replaces CR LF by LF, and a lone CR too unless the text is raw. A CR at the end waits for the next part. */
+static size_t
+end_lines(struct textfile *file, char *text, size_t len, bool last)
 {
-	static const uint8_t utf8[3] = { 0xef, 0xbb, 0xbf };
-	const uint8_t *b = file->held;
-	uint32_t len = file->held_len;
+	char *to = memchr(text, '\r', len);
 
-	*mark = 0;
-	if (len >= 2 && ((b[0] == 0xff && b[1] == 0xfe) || (b[0] == 0xfe && b[1] == 0xff))) {
-		*mark = 2;
-		return b[0] == 0xff ? TEXTFILE_UTF16_LE : TEXTFILE_UTF16_BE;
+	if (!to)
+		return len;
+	for (const char *from = to, *end = text + len; from < end; from++) {
+		if (*from != '\r')
+			*to++ = *from;
+		else if (from + 1 == end && !last)
+			file->cr = true;
+		else if (from + 1 == end || from[1] != '\n')
+			*to++ = file->raw ? '\r' : '\n';
 	}
-	if (len >= 2 && !file->raw && !b[0] != !b[1])
-		return b[0] ? TEXTFILE_UTF16_LE : TEXTFILE_UTF16_BE;
-	if (len == 3 && memcmp(b, utf8, 3) == 0)
-		*mark = 3;
-	else if (!last && (len < 2 || (len == 2 && memcmp(b, utf8, 2) == 0)))
-		return TEXTFILE_UNKNOWN;
-	return TEXTFILE_BYTES;
+	return (size_t)(to - text);
 }
 
 size_t
@@ -143,27 +90,23 @@ textfile_decode(struct textfile *file, const void *bytes, size_t len, bool last,
 {
 	const uint8_t *from = bytes, *end = from + len;
 	char *at = to;
-	uint32_t mark;
 
-	while (file->code == TEXTFILE_UNKNOWN && (from < end || last)) {
-		uint8_t first[sizeof file->held];
-		uint32_t count;
-
-		if (from < end)
-			file->held[file->held_len++] = *from++;
-		file->code = detect_encoding(file, last && from == end, &mark);
-		if (file->code == TEXTFILE_UNKNOWN)
-			continue;
-		count = file->held_len;
-		memcpy(first, file->held, sizeof first);
-		file->held_len = 0;
-		at = put_decoded(file, first + mark, count - mark, at);
+	if (file->cr)
+		*at++ = '\r';
+	file->cr = false;
+	while (from < end && !file->problem && (file->code == TEXTFILE_UNKNOWN || file->held_len > 0)) {
+		file->held[file->held_len++] = *from++;
+		convert_held(file, false, &at);
 	}
-	if (from < end)
-		at = put_decoded(file, from, (size_t)(end - from), at);
-	if (last && (file->held_len > 0 || file->high))
-		at = put_broken(file, at);
-	return (size_t)((last ? put_held_cr(file, at) : at) - to);
+	if (from < end && !file->problem)
+		convert_and_hold(file, from, (size_t)(end - from), &at);
+	if (last && file->code == TEXTFILE_UNKNOWN)
+		convert_held(file, true, &at);
+	if (last && file->held_len > 0)
+		file->problem = damaged;
+	if (!file->raw && !file->problem && memchr(to, '\0', (size_t)(at - to)))
+		file->problem = "not text, because it has NUL bytes. If it is in UTF-16, save it as UTF-8";
+	return end_lines(file, to, (size_t)(at - to), last);
 }
 
 /* --- files that are not text ------------------------------------------------------------------------ */
@@ -200,37 +143,19 @@ textfile_whole(const void *bytes, size_t len, char *to, size_t *to_len)
 
 	*to_len = foreign ? 0 : textfile_decode(&file, bytes, len, true, to);
 	to[*to_len] = '\0';
-	if (foreign)
-		return foreign;
-	if (file.broken)
-		return "damaged: it begins as UTF-16, but is not valid UTF-16";
-	return NULL;
-}
-
-static int
-digit_of(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+	return foreign ? foreign : file.problem;
 }
 
 bool
 textfile_key(const char *text, uint8_t *key, size_t key_len)
 {
 	static const char blanks[] = " \t\r\n";
+	const char *end;
+	size_t len;
 
 	text += strspn(text, blanks);
-	for (size_t i = 0; i < key_len; i++, text += 2) {
-		int high = digit_of(text[0]), low = high < 0 ? -1 : digit_of(text[1]);
-
-		if (low < 0)
-			return false;
-		key[i] = (uint8_t)(high << 4 | low);
-	}
-	return text[strspn(text, blanks)] == '\0';
+	return sodium_hex2bin(key, key_len, text, strlen(text), NULL, &len, &end) == 0 && len == key_len &&
+	    end[strspn(end, blanks)] == '\0';
 }
 
 uint32_t

@@ -1,11 +1,10 @@
 /*
- * textfile.h - decodes a text file, however an editor or a spreadsheet saved it.
+ * textfile.h - decodes a text file, however an editor or a spreadsheet saved it (leaf: iconv).
  *
  * Purpose: all files that people write (settings, secrets, lists to import) are decoded here, so that every reader
- *   accepts the same input: UTF-8 with or without a byte-order mark (BOM), UTF-16 in both byte orders, and lines that
+ *   accepts the same input: UTF-8 with or without a byte-order mark (BOM), UTF-16 with one, and lines that
  *   end with LF, CR LF or CR. The output is UTF-8 with LF. Bytes of other encodings pass through unchanged.
- * How: UTF-16 is recognised by its BOM, or by the NUL byte in its first character, which UTF-8 text does not have. A
- *   file may be passed in parts of any size.
+ * How: a file may be passed in parts of any size.
  * Threads: any, on the caller's objects. Memory: the caller's.
  * Bounds: `len` bytes of input produce at most TEXTFILE_ROOM(len) bytes.
  */
@@ -23,13 +22,12 @@ enum textfile_code { TEXTFILE_UNKNOWN, TEXTFILE_BYTES, TEXTFILE_UTF16_LE, TEXTFI
 
 /* Initialise to zero, except for `raw`. */
 struct textfile {
-	bool raw;        /* lines may hold any bytes: a CR inside one stays, and UTF-16 needs its BOM */
-	bool broken;     /* invalid UTF-16 was found and replaced by U+FFFD */
+	bool raw;        /* lines may hold any bytes: a NUL is no problem, and a CR inside one stays */
 	bool cr;         /* a CR is held back until the next byte is known */
 	uint8_t held_len;
 	uint8_t held[4]; /* bytes of the BOM or of an incomplete character */
-	uint16_t high;   /* first half of a surrogate pair; 0 none */
 	enum textfile_code code;
+	const char *problem; /* why the text is unusable, to print after the file's name; or NULL */
 };
 
 /* Decodes the next part into `to`; `last` when no other follows. Returns the bytes written. */

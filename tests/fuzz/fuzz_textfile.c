@@ -45,7 +45,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		len = decode_in_parts(data + 1, size - 1, raw, 1 + data[0] / 2 % 7, parts);
 		whole_len = textfile_decode(&file, data + 1, size - 1, true, whole);
-		CHECK(len == whole_len && memcmp(whole, parts, len) == 0);
+		CHECK(file.problem || (len == whole_len && memcmp(whole, parts, len) == 0));
 	}
 	textfile_whole(data, size, whole, &whole_len);
 	CHECK(whole_len < room && whole[whole_len] == '\0' && !memchr(whole, '\r', whole_len));

@@ -33,7 +33,7 @@ expect(const struct saved *saved, bool raw)
 	len += textfile_decode(&parts, "", 0, true, text + len);
 	assert_int_equal(len, saved->text_len);
 	assert_memory_equal(text, saved->text, len);
-	assert_int_equal(whole.broken, parts.broken);
+	assert_ptr_equal(whole.problem, parts.problem);
 }
 
 static void
@@ -44,8 +44,7 @@ a_text_is_the_same_however_it_was_saved(void **state)
 		{ BYTES("\xef\xbb\xbf"), BYTES("") }, { BYTES("\xef\xbb"), BYTES("\xef\xbb") },
 		{ BYTES("\xef\xbb\xbf" "a\r\nb\r\n"), BYTES("a\nb\n") }, { BYTES("a\rb\r"), BYTES("a\nb\n") },
 		{ BYTES("\r\r\n\n"), BYTES("\n\n\n") }, { BYTES("\xff\xfe" "a\0\r\0\n\0b\0"), BYTES("a\nb") },
-		{ BYTES("\xfe\xff\0a\0\r\0\n\0b"), BYTES("a\nb") }, { BYTES("a\0b\0"), BYTES("ab") },
-		{ BYTES("\0a\0b"), BYTES("ab") },
+		{ BYTES("\xfe\xff\0a\0\r\0\n\0b"), BYTES("a\nb") },
 		{ BYTES("\xff\xfe\xfc\0\xac\x20\x3d\xd8\0\xde"), BYTES("\u00fc\u20ac\U0001f600") },
 		{ BYTES("gr\xfc\xdf"), BYTES("gr\xfc\xdf") }, { BYTES("\xff\xfe"), BYTES("") },
 	};
@@ -72,10 +71,10 @@ static void
 a_truncated_character_is_reported(void **state)
 {
 	static const struct saved all[] = {
-		{ BYTES("\xff\xfe" "a\0b"), BYTES("a\xef\xbf\xbd") },
-		{ BYTES("\xff\xfe\x3d\xd8"), BYTES("\xef\xbf\xbd") },
-		{ BYTES("\xff\xfe\x3d\xd8" "a\0"), BYTES("\xef\xbf\xbd" "a") },
-		{ BYTES("\xff\xfe\0\xde"), BYTES("\xef\xbf\xbd") },
+		{ BYTES("\xff\xfe" "a\0b"), BYTES("a") },
+		{ BYTES("\xff\xfe\x3d\xd8"), BYTES("") },
+		{ BYTES("\xff\xfe\x3d\xd8" "a\0"), BYTES("") },
+		{ BYTES("\xff\xfe\0\xde"), BYTES("") },
 	};
 	char text[64];
 	size_t len;
@@ -98,6 +97,7 @@ unsupported_formats_are_named(void **state)
 	assert_int_equal(len, 0);
 	assert_non_null(strstr(textfile_whole(BYTES("PK\3\4...."), text, &len), ".xlsx"));
 	assert_non_null(strstr(textfile_whole(BYTES("\xff\xfe\0\0a\0\0\0"), text, &len), "UTF-32"));
+	assert_non_null(strstr(textfile_whole(BYTES("a\0b\0"), text, &len), "UTF-16"));
 	assert_null(textfile_whole(BYTES("PK"), text, &len));
 	assert_string_equal(text, "PK");
 }
