@@ -33,7 +33,7 @@ PLAIN := $(API:app/slipringd/%.c=%) log notify watchdog busy usocket facts nic p
 LIBSETTINGS := $(BUILD)/libsettings.a
 LIBPLAIN := $(BUILD)/libplain.a
 $(LIBSETTINGS): $(call obj,$(SETTINGS:%=app/slipringd/%.c) lib/control/listen.c lib/sock/address.c \
-  lib/machine/cgroup.c lib/machine/self.c lib/machine/sysfs.c lib/machine/user_dirs.c)
+  lib/machine/cgroup.c lib/machine/replace.c lib/machine/self.c lib/machine/sysfs.c lib/machine/user_dirs.c)
 $(LIBPLAIN): $(call obj,$(PLAIN:%=app/slipringd/%.c))
 
 $(LIBCORE): $(call obj,$(pure_src))

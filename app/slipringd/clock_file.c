@@ -10,9 +10,10 @@
 
 #include "base/now.h"
 #include "base/version.h"
+#include "machine/replace.h"
 #include "slipringd/clock.h"
 
-enum { PATH_SIZE = 256, TEXT_SIZE = 96 };
+enum { TEXT_SIZE = 96 };
 
 /* Versions have 51 bits of microseconds. A time near the end of that range cannot come from a real clock. */
 #define LATEST_MS (VERSION_EPOCH_MS + (1ull << 51) / 1000 * 9 / 10)
@@ -66,18 +67,11 @@ clock_file_read(const char *path, uint64_t *least_ms, struct error *error)
 enum status
 clock_file_write(const char *path, uint64_t boot_ms, uint64_t wall_ms, struct error *error)
 {
-	char fresh[PATH_SIZE], text[TEXT_SIZE], boot[CLOCK_FILE_BOOT_SIZE];
-	bool good;
-	int fd;
+	char text[TEXT_SIZE], boot[CLOCK_FILE_BOOT_SIZE];
 
 	clock_file_boot_id(boot);
-	snprintf(fresh, sizeof fresh, "%s.new", path);
 	snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %s\n", wall_ms, boot_ms, boot);
-	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	good = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-	if (fd >= 0)
-		close(fd);
-	if (!good || rename(fresh, path) != 0)
+	if (!replace_with_text(path, text, 0))
 		return error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
 	return STATUS_OK;
 }

@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "machine/replace.h"
 #include "slipringd/log.h"
 
 enum { ORPHANS_MAX = WORKER_MAX << 20 }; /* the most connections that a node can have */
@@ -109,66 +110,58 @@ read_orphans(const struct node_config *config)
 	return orphans;
 }
 
-/* Creates a file of zeros and maps it. On failure returns NULL and sets errno. */
+/* Fills a file with zeros and maps it. On failure returns NULL and sets errno. */
 static void *
-map_new_file(const char *path, size_t size)
+map_new_file(int fd, size_t size)
 {
 	void *map = MAP_FAILED;
-	int fd, failure;
 
-	unlink(path);
-	fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return NULL;
 	errno = posix_fallocate(fd, 0, (off_t)size);
 	if (errno == 0)
 		map = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	failure = errno;
-	close(fd);
-	errno = failure;
 	return map == MAP_FAILED ? NULL : map;
 }
 
 /* On failure returns false and sets errno. */
 static bool
 replace_file(struct connection_file *file, const struct node_config *config, const struct orphans *orphans,
-    const char *temporary)
+    struct replacement *fresh)
 {
 	size_t first_orphan = worker_record_count(config);
 
 	file->size = sizeof(struct header) + (first_orphan + orphans->count) * sizeof(struct tcp_peer);
-	file->map = map_new_file(temporary, file->size);
+	if (replacement_open(fresh, config->connection_file, 0))
+		file->map = map_new_file(fileno(fresh->stream), file->size);
 	if (!file->map)
 		return false;
 	*(struct header *)file->map = header_of(config);
 	file->orphan_count = orphans->count;
 	if (orphans->count > 0)
 		memcpy(records_of(file) + first_orphan, orphans->peers, orphans->count * sizeof *orphans->peers);
-	return rename(temporary, config->connection_file) == 0;
+	return replacement_commit(fresh);
 }
 
 void
 connection_file_open(struct connection_file *file, const struct node_config *config)
 {
-	char temporary[sizeof config->connection_file + sizeof ".new"];
+	struct replacement fresh;
 	struct orphans orphans;
 
 	*file = (struct connection_file){ 0 };
 	if (!*config->connection_file || config->tcp.listen_count == 0)
 		return;
-	snprintf(temporary, sizeof temporary, "%s.new", config->connection_file);
 	orphans = read_orphans(config);
-	if (!replace_file(file, config, &orphans, temporary)) {
+	if (!replace_file(file, config, &orphans, &fresh)) {
 		log_warn("%s (%zu bytes): %s; after a crash, TCP clients will wait until their timeout. "
 		    "Check run_dir, or lower tcp.connections", config->connection_file, file->size, strerror(errno));
 		if (file->map)
 			munmap(file->map, file->size);
 		file->map = NULL;
-		unlink(temporary);
 	} else if (orphans.count > 0) {
 		log_info("resetting %u TCP connection%s that the former process left open", orphans.count,
 		    orphans.count == 1 ? "" : "s");
 	}
+	replacement_close(&fresh);
 	free(orphans.peers);
 }
 

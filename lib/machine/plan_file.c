@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "machine/plan.h"
+#include "machine/replace.h"
 
 /* Releases up to 0.3.0 refuse a plan with an unknown setting. So later settings begin as a comment does. */
 #define LATER_PREFIX "#+ "
@@ -65,23 +66,15 @@ write_plan(const char *root, FILE *file, const struct plan *plan)
 enum status
 plan_save(const char *root, const struct plan *plan, struct error *error)
 {
-	char path[PATH_MAX], fresh[PATH_MAX + 4];
+	struct replacement file;
+	char path[PATH_MAX];
 
 	path_of(root, plan, path, sizeof path);
-	snprintf(fresh, sizeof fresh, "%s.new", path);
-	FILE *file = fopen(fresh, "we");
-	if (!file)
-		return error_set(error, STATUS_IO, "%s: %s", fresh, strerror(errno));
-	write_plan(root, file, plan);
-	int why = fflush(file) == 0 && fsync(fileno(file)) == 0 ? 0 : errno;
-	if (fclose(file) != 0 && why == 0)
-		why = errno;
-	if (why == 0 && rename(fresh, path) != 0)
-		why = errno;
-	if (why == 0)
-		return STATUS_OK;
-	unlink(fresh);
-	return error_set(error, STATUS_IO, "%s: %s", path, strerror(why));
+	if (replacement_open(&file, path, REPLACE_DURABLY | REPLACE_PUBLIC))
+		write_plan(root, file.stream, plan);
+	const bool is_saved = file.stream && replacement_commit(&file);
+	replacement_close(&file);
+	return is_saved ? STATUS_OK : error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
 }
 
 enum status

@@ -37,7 +37,7 @@ struct backup {
 	uint32_t passes;
 	bool has_lost_part;       /* that has ended the last pass */
 	char cursor[DETOUR_CURSOR_SIZE]; /* of the next part of the first place's key; empty: it has no more */
-	struct backup_file file;
+	struct replacement file;
 	struct fetch fetch;
 	struct archive archive;
 };
@@ -221,7 +221,7 @@ static int
 run_pass(struct backup *backup)
 {
 	struct cli *cli = backup->cli;
-	struct backup_file *file = &backup->file;
+	struct replacement *file = &backup->file;
 	struct error error;
 	int code = backup_file_rewind(cli, file);
 
@@ -329,7 +329,7 @@ command_backup(struct cli *cli, int argc, char **argv)
 		code = prepare_backup(backup);
 	if (code == EXIT_OK)
 		code = run_passes(backup);
-	backup_file_close(&backup->file);
+	replacement_close(&backup->file);
 	watch_end(&backup->watch);
 	why = task_end(&backup->task);
 	return code == EXIT_OK ? report_backup(backup) : cli_fail(cli, code, "%s. No archive was written", why);

@@ -1,8 +1,6 @@
 #include "slipring/backup/backup_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,73 +26,40 @@ require_regular(const struct cli *cli, const char *path)
 }
 
 int
-backup_file_create(const struct cli *cli, struct backup_file *file, const char *path)
+backup_file_create(const struct cli *cli, struct replacement *file, const char *path)
 {
-	int code = require_regular(cli, path), fd;
+	const int code = require_regular(cli, path);
+	char target[PATH_MAX];
 
 	file->stream = NULL;
 	if (code != EXIT_OK)
 		return code;
-	if (!realpath(path, file->path) && (errno != ENOENT || !path[0] ||
-	    snprintf(file->path, sizeof file->path, "%s", path) >= (int)sizeof file->path))
+	const bool exists = realpath(path, target);
+	if (!exists && (errno != ENOENT || !path[0]))
 		return fail_errno(cli, EXIT_USAGE, path);
-	snprintf(file->partial_path, sizeof file->partial_path, "%s.partial-XXXXXX", file->path);
-	fd = mkostemp(file->partial_path, O_CLOEXEC);
-	if (fd < 0)
+	if (!replacement_open(file, exists ? target : path, REPLACE_DURABLY | REPLACE_SHARED))
 		return cli_fail(cli, EXIT_USAGE, "cannot create a file beside %s: %s", path, strerror(errno));
 	signal(SIGXFSZ, SIG_IGN); /* a limit on the size of files then is an error like a full disk */
-	file->stream = fdopen(fd, "w");
-	if (file->stream)
-		return EXIT_OK;
-	code = fail_errno(cli, EXIT_REFUSED, path);
-	close(fd);
-	unlink(file->partial_path);
-	return code;
+	return EXIT_OK;
 }
 
 int
-backup_file_rewind(const struct cli *cli, struct backup_file *file)
+backup_file_rewind(const struct cli *cli, struct replacement *file)
 {
 	if (fseeko(file->stream, 0, SEEK_SET) != 0 || ftruncate(fileno(file->stream), 0) != 0)
 		return fail_errno(cli, EXIT_REFUSED, file->path);
 	return EXIT_OK;
 }
 
-/* A directory that may be written but not read cannot be opened, so then its whole file system is synced. */
-static int
-sync_directory(const struct cli *cli, const struct backup_file *file)
-{
-	char copy[PATH_MAX];
-	int fd, code = EXIT_OK;
-
-	snprintf(copy, sizeof copy, "%s", file->path);
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0 ? syncfs(fileno(file->stream)) != 0 : fsync(fd) != 0 && errno != EINVAL)
-		code = cli_fail(cli, EXIT_REFUSED, "%s is written, but a power loss may undo that, because its "
-		    "directory cannot be synced: %s", file->path, strerror(errno));
-	if (fd >= 0)
-		close(fd);
-	return code;
-}
-
 int
-backup_file_commit(const struct cli *cli, struct backup_file *file)
+backup_file_commit(const struct cli *cli, struct replacement *file)
 {
-	if (fsync(fileno(file->stream)) != 0 || rename(file->partial_path, file->path) != 0)
+	if (replacement_commit(file))
+		return EXIT_OK;
+	if (!file->is_renamed)
 		return fail_errno(cli, EXIT_REFUSED, file->path);
-	file->partial_path[0] = '\0';
-	return sync_directory(cli, file);
-}
-
-void
-backup_file_close(struct backup_file *file)
-{
-	if (!file->stream)
-		return;
-	fclose(file->stream);
-	file->stream = NULL;
-	if (file->partial_path[0])
-		unlink(file->partial_path);
+	return cli_fail(cli, EXIT_REFUSED, "%s is written, but a power loss may undo that, because its directory cannot "
+	    "be synced: %s", file->path, strerror(errno));
 }
 
 int

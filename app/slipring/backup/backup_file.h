@@ -9,23 +9,14 @@
 #ifndef SLIPRING_BACKUP_FILE_H
 #define SLIPRING_BACKUP_FILE_H
 
-#include <limits.h>
-#include <stdio.h>
-
+#include "machine/replace.h"
 #include "slipring/cli.h"
 
-struct backup_file {
-	FILE *stream;
-	char path[PATH_MAX], partial_path[PATH_MAX + 32];
-};
-
-int backup_file_create(const struct cli *cli, struct backup_file *file, const char *path);
+int backup_file_create(const struct cli *cli, struct replacement *file, const char *path);
 /* Discards what has been written. */
-int backup_file_rewind(const struct cli *cli, struct backup_file *file);
-/* Syncs the flushed stream, and gives the file its name. */
-int backup_file_commit(const struct cli *cli, struct backup_file *file);
-/* Removes the file unless it was committed. */
-void backup_file_close(struct backup_file *file);
+int backup_file_rewind(const struct cli *cli, struct replacement *file);
+/* Syncs the stream, and gives the file its name. replacement_close() must follow in any case. */
+int backup_file_commit(const struct cli *cli, struct replacement *file);
 
 /* Opens a regular file for reading. */
 int backup_file_open(const struct cli *cli, const char *path, FILE **stream, uint64_t *size);

@@ -201,7 +201,7 @@ export_to_output(struct rdb_export *export)
 static int
 export_to_file(struct rdb_export *export)
 {
-	struct backup_file file;
+	struct replacement file;
 	int code = backup_file_create(export->cli, &file, export->path);
 
 	export->stream = file.stream;
@@ -209,7 +209,7 @@ export_to_file(struct rdb_export *export)
 		code = write_file(export, NULL);
 	if (code == EXIT_OK)
 		code = backup_file_commit(export->cli, &file);
-	backup_file_close(&file);
+	replacement_close(&file);
 	return code == EXIT_OK ? report(export) : code;
 }
 

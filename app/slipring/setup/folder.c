@@ -1,18 +1,18 @@
 #include "slipring/setup/folder.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "machine/replace.h"
 #include "machine/user_dirs.h"
 
 static const char *
-path_of(const struct folder *folder, const char *name, const char *suffix, char path[PATH_MAX])
+path_of(const struct folder *folder, const char *name, char path[PATH_MAX])
 {
-	snprintf(path, PATH_MAX, "%s/%s%s", folder->path, name, suffix);
+	snprintf(path, PATH_MAX, "%s/%s", folder->path, name);
 	return path;
 }
 
@@ -30,33 +30,19 @@ folder_has(const struct folder *folder, const char *name)
 {
 	char path[PATH_MAX];
 
-	return access(path_of(folder, name, "", path), F_OK) == 0;
-}
-
-static bool
-write_file(const char *path, const char *text)
-{
-	const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	const bool is_written = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
-	const int failure = errno;
-
-	if (fd >= 0)
-		close(fd);
-	errno = failure;
-	return is_written;
+	return access(path_of(folder, name, path), F_OK) == 0;
 }
 
 bool
 folder_replace(struct folder *folder, const char *name, const char *text)
 {
-	char path[PATH_MAX], temporary[PATH_MAX], directory[PATH_MAX];
+	char path[PATH_MAX], directory[PATH_MAX];
 
 	if (folder->has_failed)
 		return false;
-	path_of(folder, name, "", directory);
+	path_of(folder, name, directory);
 	*strrchr(directory, '/') = '\0';
-	if (!user_make_dirs(directory) || !write_file(path_of(folder, name, ".new", temporary), text) ||
-	    rename(temporary, path_of(folder, name, "", path)) != 0)
+	if (!user_make_dirs(directory) || !replace_with_text(path_of(folder, name, path), text, REPLACE_DURABLY))
 		return folder_fail(folder, name, strerror(errno));
 	folder->written++;
 	return true;
@@ -74,7 +60,7 @@ folder_read(struct folder *folder, const char *name, char text[SMALL_TEXT_SIZE])
 	char path[PATH_MAX];
 
 	folder->has_failed =
-	    folder->has_failed || !small_text_read(folder->cli, "setup:", path_of(folder, name, "", path), text);
+	    folder->has_failed || !small_text_read(folder->cli, "setup:", path_of(folder, name, path), text);
 	if (folder->has_failed)
 		text[0] = '\0';
 	return !folder->has_failed;

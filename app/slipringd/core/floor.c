@@ -3,15 +3,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "machine/replace.h"
 #include "ring/mapping.h"
 
-enum { PATH_SIZE = 256, TEXT_SIZE = 512 };
+enum { TEXT_SIZE = 512 };
 
 #define ONE_SLOT_MARK " writers=one"
 
@@ -100,45 +100,13 @@ floor_read(const char *path, struct cluster_memo *memo, struct error *error)
 	return STATUS_OK;
 }
 
-static bool
-write_all(int fd, const char *text)
-{
-	size_t len = strlen(text);
-
-	return write(fd, text, len) == (ssize_t)len && fdatasync(fd) == 0;
-}
-
-/* The directory's entry must be on disk too. */
-static bool
-sync_directory(const char *path)
-{
-	char copy[PATH_SIZE];
-	bool good;
-	int fd;
-
-	snprintf(copy, sizeof copy, "%s", path);
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	good = fsync(fd) == 0;
-	close(fd);
-	return good;
-}
-
 enum status
 floor_write(const char *path, const struct cluster_memo *memo, struct error *error)
 {
-	char fresh[PATH_SIZE], text[TEXT_SIZE];
-	bool good;
-	int fd;
+	char text[TEXT_SIZE];
 
-	snprintf(fresh, sizeof fresh, "%s.new", path);
 	compose_text(memo, text);
-	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	good = fd >= 0 && write_all(fd, text);
-	if (fd >= 0)
-		close(fd);
-	if (!good || rename(fresh, path) != 0 || !sync_directory(path))
+	if (!replace_with_text(path, text, REPLACE_DURABLY))
 		return error_set(error, STATUS_IO, "state_dir: %s: %s", path, strerror(errno));
 	return STATUS_OK;
 }
