@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <iconv.h>
-#include <sodium.h>
 #include <string.h>
 
 static const char damaged[] = "damaged: it begins as UTF-16, but is not valid UTF-16";
@@ -18,7 +17,7 @@ convert(struct textfile *file, const uint8_t *bytes, size_t len, char **to)
 		*to = mempcpy(*to, bytes, len);
 		return 0;
 	}
-	const iconv_t decoder = iconv_open("UTF-8", file->code == TEXTFILE_UTF16_LE ? "UTF-16LE" : "UTF-16BE");
+	iconv_t decoder = iconv_open("UTF-8", file->code == TEXTFILE_UTF16_LE ? "UTF-16LE" : "UTF-16BE");
 	if ((intptr_t)decoder == -1) {
 		file->problem = "in UTF-16, which this machine's iconv cannot read; save it as UTF-8";
 		return 0;
@@ -144,33 +143,4 @@ textfile_whole(const void *bytes, size_t len, char *to, size_t *to_len)
 	*to_len = foreign ? 0 : textfile_decode(&file, bytes, len, true, to);
 	to[*to_len] = '\0';
 	return foreign ? foreign : file.problem;
-}
-
-bool
-textfile_key(const char *text, uint8_t *key, size_t key_len)
-{
-	static const char blanks[] = " \t\r\n";
-	const char *end;
-	size_t len;
-
-	text += strspn(text, blanks);
-	return sodium_hex2bin(key, key_len, text, strlen(text), NULL, &len, &end) == 0 && len == key_len &&
-	    end[strspn(end, blanks)] == '\0';
-}
-
-uint32_t
-textfile_keys(char *text, uint8_t *keys, size_t key_len, uint32_t max)
-{
-	uint32_t count = 0;
-
-	for (char *line = text, *end; line; line = end ? end + 1 : NULL) {
-		end = strchr(line, '\n');
-		if (end)
-			*end = '\0';
-		if (line[strspn(line, " \t\r\v\f")] == '\0')
-			continue;
-		if (count == max || !textfile_key(line, keys + count++ * key_len, key_len))
-			return 0;
-	}
-	return count;
 }

@@ -3,7 +3,7 @@
  *
  * This release cannot run beside nodes below FEATURE_FLOOR. Nodes of that level refuse some data, and take FLUSHDB for
  * FLUSHALL, until the floor is the minimum. So in a cluster with a lower minimum, a node neither votes nor serves. It
- * ends if it meets a node below the floor. Otherwise it raises the minimum, and serves when the others have echoed that.
+ * ends if it meets a node below the floor. Otherwise it raises the minimum, and serves when the others echo that.
  */
 #include "cluster/authority_state.h"
 #include "cluster/cluster_state.h"

@@ -13,7 +13,7 @@
 
 enum replace_flag {
 	REPLACE_DURABLY = 1, /* the new file also survives a power loss */
-	/* Several processes may write at once. Each uses PATH.partial-XXXXXX, which no later one removes after a crash. */
+	/* Several processes may write at once. Each uses PATH.partial-XXXXXX, which a crash leaves behind. */
 	REPLACE_SHARED = 2,
 	REPLACE_PUBLIC = 4, /* others may read the file; without this flag only its owner may */
 };

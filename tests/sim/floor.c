@@ -89,9 +89,9 @@ upgrade_one_by_one(struct site *site)
 {
 	struct sim *sim = site->sim;
 
-	for (uint8_t level = FEATURE_FLOOR; level <= FEATURE_LATEST; level++)
+	for (int level = FEATURE_FLOOR; level <= FEATURE_LATEST; level++)
 		for (uint16_t i = 0; i < sim->node_count; i++) {
-			restart_as(site, i, level);
+			restart_as(site, i, (uint8_t)level);
 			site_await_complete(site);
 		}
 	site_run(site, NS_PER_SEC);

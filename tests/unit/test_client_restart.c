@@ -174,7 +174,8 @@ a_refusal_of_sealed_frames_never_leads_to_clear_text(void **state)
 	submit(cache, &(struct slipring_request){ .op = SLIPRING_OP_GET, .key = "k", .key_len = 1, .done = note,
 	    .context = &outcome });
 	while (slipring_poll(cache, 1000) > 0)
-		while (recv(puppet.fd, request, sizeof request, MSG_PEEK | MSG_DONTWAIT) > 0 && puppet_hear(&puppet, 0)) {
+		while (recv(puppet.fd, request, sizeof request, MSG_PEEK | MSG_DONTWAIT) > 0 &&
+		    puppet_hear(&puppet, 0)) {
 			assert_int_equal(request[2], SEALED_VERSION);
 			puppet_refuse(&puppet, OP_STATUS_UNSUPPORTED_VERSION);
 		}

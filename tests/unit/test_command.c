@@ -259,7 +259,8 @@ writes_to_a_hash_have_the_same_replies_as_operations(void **state)
 
 		for (uint32_t i = 0; i < sizeof script / sizeof script[0]; i++) {
 			const char *word = strchr(script[i][0], '%'), *replies;
-			const char *before = is_joined ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR syntax error\r\n" : "";
+			const char *before =
+			    is_joined ? "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR syntax error\r\n" : "";
 
 			/* A cluster cannot delegate a flush. */
 			rig_write(s, is_joined ? "MULTI\r\nFLUSHDB bad\r\n" : "");

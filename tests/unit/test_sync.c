@@ -40,7 +40,7 @@ begin(uint16_t nodes, uint8_t replication)
 	for (uint16_t i = 0; i < nodes; i++) {
 		struct peer_record record = { .boot = 1, .incarnation = 1, .state = PEER_ALIVE, .weight = 64,
 			.replication = replication,
-			.abilities = PEER_KEEPS_COPIES | PEER_DECLINES_RUNS, /* the counts below are those of version 1 */
+			.abilities = PEER_KEEPS_COPIES | PEER_DECLINES_RUNS, /* the counts are those of version 1 */
 			.address = { .port = (uint16_t)(i + 1) }, .rack = i / 2u };
 
 		record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%d", i + 1);

@@ -58,8 +58,8 @@ backup_file_commit(const struct cli *cli, struct replacement *file)
 		return EXIT_OK;
 	if (!file->is_renamed)
 		return fail_errno(cli, EXIT_REFUSED, file->path);
-	return cli_fail(cli, EXIT_REFUSED, "%s is written, but a power loss may undo that, because its directory cannot "
-	    "be synced: %s", file->path, strerror(errno));
+	return cli_fail(cli, EXIT_REFUSED, "%s is written, but a power loss may undo that, because its directory "
+	    "cannot be synced: %s", file->path, strerror(errno));
 }
 
 int

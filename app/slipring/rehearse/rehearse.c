@@ -89,7 +89,8 @@ play_seed(const struct rehearse_facts *facts, const struct rehearse_operation *o
 {
 	*outcome = (struct rehearse_outcome){ .seed = seed,
 		.victim = (uint16_t)((seed - 1) / baseline->phases % facts->node_count) };
-	rehearse_play(facts, operation, seed == 0 ? 0 : 1 + (uint32_t)((seed - 1) % baseline->phases), is_verbose, outcome);
+	rehearse_play(facts, operation, seed == 0 ? 0 : 1 + (uint32_t)((seed - 1) % baseline->phases), is_verbose,
+	    outcome);
 }
 
 static int

@@ -79,7 +79,7 @@ void tables_close(void);
 /* PEER_ALIVE starts a new process. */
 void tables_set(uint16_t node, enum peer_state state, uint64_t now_ns);
 bool tables_is_up(uint16_t node);
-/* The node asks to leave its in-sync sets. Returns false if it must leave the cluster, because it has the only copies. */
+/* The node asks to leave its in-sync sets. Returns false if it has the only copies, and must leave the cluster. */
 bool tables_hand_over(uint16_t node);
 bool tables_have_majority(uint64_t now_ns);
 /* Returns whether a new table was needed, and could be decided. An urgent one does not wait for further changes. */

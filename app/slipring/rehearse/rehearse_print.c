@@ -237,7 +237,8 @@ rehearse_json(const struct rehearsal *rehearsal)
 
 	return json_pack("{s:s, s:s?, s:I, s:o, s:I, s:b, s:{s:I, s:b, s:f, s:f, s:b, s:I}}",
 	    "operation", rehearsal->name,
-	    "node_id", rehearsal->operation->node == REHEARSE_NOBODY ? NULL : facts->nodes[rehearsal->operation->node].id,
+	    "node_id", rehearsal->operation->node == REHEARSE_NOBODY ? NULL :
+		facts->nodes[rehearsal->operation->node].id,
 	    "epoch", (json_int_t)facts->epoch,
 	    "results", list,
 	    "worst_seed", (json_int_t)worst_of(rehearsal)->seed,

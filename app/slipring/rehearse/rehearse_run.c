@@ -119,7 +119,8 @@ found(struct run *run)
 	run->lost = (struct slot_set){};
 	for (uint16_t node = 0; node < facts->node_count; node++) /* one that is behind counts as restarted */
 		if (facts->nodes[node].state == REHEARSE_DEAD || facts->nodes[node].state == REHEARSE_BEHIND)
-			tables_set(node, facts->nodes[node].state == REHEARSE_DEAD ? PEER_DEAD : PEER_ALIVE, run->now_ns);
+			tables_set(node, facts->nodes[node].state == REHEARSE_DEAD ? PEER_DEAD : PEER_ALIVE,
+			    run->now_ns);
 	for (bool is_urgent; tables_decide(run->now_ns, &is_urgent);)
 		survey(run);
 	run->begun_ns = run->now_ns;

@@ -53,7 +53,8 @@ tables_set(uint16_t node, enum peer_state state, uint64_t now_ns)
 	struct peer_record record = { .boot = member ? member->record.boot : 0, .incarnation = 1,
 		.state = given->witness && state == PEER_ALIVE ? PEER_LEAVING : state, .weight = given->weight,
 		.rack = given->rack, .replication = facts->replication, .feature_level = FEATURE_LATEST,
-		.abilities = (given->witness ? PEER_WITNESS : PEER_KEEPS_COPIES) | (facts->runs ? 0 : PEER_DECLINES_RUNS),
+		.abilities = (given->witness ? PEER_WITNESS : PEER_KEEPS_COPIES) |
+		    (facts->runs ? 0 : PEER_DECLINES_RUNS),
 		.id_len = (uint8_t)strlen(given->id) };
 
 	memcpy(record.id, given->id, record.id_len);

@@ -58,7 +58,8 @@ heavy_pair_send(struct sim *sim, struct heavy_pair *pair, uint32_t round, uint16
 	pair->leader = leader_of(sim, pair->first);
 	snprintf(change, sizeof change, "SETRANGE {heavy-%u} %u x\r\n", round, len);
 	/* A delegated transaction would stage only its last value, and a cluster cannot delegate a flush. */
-	snprintf(text, sizeof text, "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nFLUSHDB bad\r\nEXEC\r\n",
+	snprintf(text, sizeof text,
+	    "MULTI\r\nINCR %s\r\n%s%s%s%s%sDEL {heavy-%u}\r\nINCR %s\r\nFLUSHDB bad\r\nEXEC\r\n",
 	    pair->first, change, change, change, change, change, round, pair->second);
 	for (uint16_t port = 1; port <= count; port++)
 		if (stack_connect(sim, pair->leader, SERVICE_RESP, port, &pair->socket))

@@ -1,7 +1,6 @@
 """Updates of collections that are replicated and logged as patches, on real nodes."""
 import collections
 import json
-import os
 import random
 import shutil
 import time

@@ -124,7 +124,8 @@ def test_a_backup_is_restored_whole(machine, samples, release):
 
 
 @pytest.mark.parametrize("is_one_missing", [False, True])
-@pytest.mark.parametrize("release, kind", [*((release, "cluster") for release in KEY_COUNTS), ("d9c2079c", "one-leader")])
+@pytest.mark.parametrize("release, kind",
+                         [*((release, "cluster") for release in KEY_COUNTS), ("d9c2079c", "one-leader")])
 def test_a_cluster_opens_whole(machine, samples, release, kind, is_one_missing):
     for folder in (samples[release] / kind).glob("n?") if release == "d9c2079c" else [samples[release]]:
         shutil.copytree(folder, machine.dir, dirs_exist_ok=True)

@@ -8,7 +8,7 @@ import pytest
 
 from large_strings import Error, command
 from rack import ROOT, wait_for
-from test_cluster_persistence import ALL, PATIENCE, Cluster
+from test_cluster_persistence import PATIENCE, Cluster
 from test_collections import TWO, run
 from test_eviction import fill_up
 from test_large_collections import await_no_pages, pages

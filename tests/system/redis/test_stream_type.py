@@ -211,7 +211,7 @@ def test_bullmq_and_rq_on_a_node(machine):
 @pytest.mark.long
 def test_bullmq_in_a_cluster(machine):
     clients.have("npm:bullmq")
-    cluster = found_cluster(machine)
+    found_cluster(machine)
     run_program(machine, "bullmq.js", 6379, 6380, 6381)
     run_program(machine, "socket_io.js", 6379, 6380, 6381, "streams")
 
