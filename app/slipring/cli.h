@@ -203,7 +203,6 @@ bool text_read(const struct cli *cli, const char *option, const char *path, size
 bool number_parse(const char *text, uint64_t max, uint64_t *number);
 /* "90", "90s", "15m", "12h", "7d", "500ms" */
 bool duration_parse(const char *text, uint64_t *ms);
-int hex_digit(char c);
 
 /* Output (print.c). Bytes are text when they are UTF-8, hexadecimal otherwise. */
 void json_set_bytes(json_t *object, const char *name, const void *data, size_t len);

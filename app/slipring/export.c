@@ -4,6 +4,7 @@
  * Lines come out in the order of the keys. A line that holds no key ends the reading; it is reported when those before
  * it are out.
  */
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -39,16 +40,10 @@ take_key(struct export *export, struct record *record)
 		memcpy(record->key, lines->text, len);
 		return true;
 	}
-	for (size_t i = 0; i < len; i++) {
-		int high = hex_digit(lines->text[2 * i]), low = hex_digit(lines->text[2 * i + 1]);
-
-		if (lines->len % 2 != 0 || high < 0 || low < 0) {
-			snprintf(export->problem, PROBLEM_SIZE, "with --hex a key is an even number of hexadecimal digits");
-			return false;
-		}
-		record->key[i] = (uint8_t)(high << 4 | low);
-	}
-	return true;
+	if (sodium_hex2bin(record->key, len, lines->text, lines->len, NULL, NULL, NULL) == 0)
+		return true;
+	snprintf(export->problem, PROBLEM_SIZE, "with --hex a key is an even number of hexadecimal digits");
+	return false;
 }
 
 /* Of digits, blanks at the end are no part; of a key they may be. */

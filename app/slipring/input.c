@@ -1,37 +1,16 @@
 /* Arguments: keys, values, numbers, durations, hosts with a port. */
 #include <errno.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli.h"
 
-int
-hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static bool
 hex_decode(const char *text, struct bytes *out)
 {
-	size_t len = strlen(text);
-
-	if (len % 2 != 0)
-		return false;
-	for (size_t i = 0; i < len; i += 2) {
-		int high = hex_digit(text[i]), low = hex_digit(text[i + 1]);
-
-		if (high < 0 || low < 0)
-			return false;
-		out->data[i / 2] = (uint8_t)(high << 4 | low);
-	}
-	out->len = len / 2;
-	return true;
+	return sodium_hex2bin(out->data, strlen(text) / 2, text, strlen(text), NULL, &out->len, NULL) == 0;
 }
 
 static bool

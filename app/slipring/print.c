@@ -1,4 +1,5 @@
 /* Output: bytes as they are or as hexadecimal digits, and JSON. */
+#include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,18 +13,11 @@
 static char *
 hex_text(const void *data, size_t len)
 {
-	static const char digits[] = "0123456789abcdef";
-	const uint8_t *from = data;
 	char *text = malloc(2 * len + 1);
 
 	if (!text)
 		abort();
-	for (size_t i = 0; i < len; i++) {
-		text[2 * i] = digits[from[i] >> 4];
-		text[2 * i + 1] = digits[from[i] & 15];
-	}
-	text[2 * len] = '\0';
-	return text;
+	return sodium_bin2hex(text, 2 * len + 1, data, len);
 }
 
 static bool

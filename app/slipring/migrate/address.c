@@ -1,5 +1,6 @@
 #include "slipring/migrate/address.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,12 +26,12 @@ decode(struct cli *cli, const char *from, const char *end)
 {
 	char *text = cli_alloc(cli, (size_t)(end - from) + 1), *at = text;
 
-	for (; from < end; from++) {
-		const bool is_escape = *from == '%' && end - from > 2 && hex_digit(from[1]) >= 0 &&
-		    hex_digit(from[2]) >= 0;
-
-		*at++ = is_escape ? (char)(hex_digit(from[1]) << 4 | hex_digit(from[2])) : *from;
-		from += is_escape ? 2 : 0;
+	for (; from < end; from++, at++) {
+		if (*from == '%' && end - from > 2 &&
+		    sodium_hex2bin((uint8_t *)at, 1, from + 1, 2, NULL, NULL, NULL) == 0)
+			from += 2;
+		else
+			*at = *from;
 	}
 	return text;
 }
