@@ -2,7 +2,7 @@
 # A lib folder becomes one archive; leaves (LAYERS) go into libleaf.a, their C11
 # models (tests/model) into libmodel.a, and a program links one of the two.
 
-LIBS := sim node log forward replication cluster link serve script net tcp proto pubsub insight acl rdb collection \
+LIBS := node log forward replication cluster link serve script net tcp proto pubsub insight acl rdb collection \
   store ring wire seal base
 LEAVES := lib/store/hugemem.c lib/store/keymap_rte.c lib/store/arena.c lib/store/reclaim.c
 MODELS := $(wildcard tests/model/*.c)

@@ -1,13 +1,13 @@
 /*
- * sim.h - simulated clusters (lib/sim/sim.h) as tests use them: judged at every step.
+ * sim.h - simulated clusters (engine/sim.h) as tests use them: judged at every step.
  *
  * Purpose: faults (swarm.c, scenario.c) set what stands in struct sim; checkers (checker.c) only look.
- * Threads: none. Memory: that of lib/sim/sim.h.
+ * Threads: none. Memory: that of engine/sim.h.
  */
 #ifndef TESTS_SIM_SIM_H
 #define TESTS_SIM_SIM_H
 
-#include "sim/sim.h"
+#include "tests/sim/engine/sim.h"
 
 struct sim_epoch {
 	uint64_t epoch, digest, first_ns;

@@ -1,6 +1,6 @@
 /*
  * Caches recently built tables, because all nodes of a simulated cluster build the same ones. The linker wraps
- * ring_build() with this function (scripts/sim.mk, build.mk).
+ * ring_build() with this function (scripts/sim.mk).
  */
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* The engine: a queue of events, links, clocks, lives. */
-#include "sim/sim.h"
+#include "tests/sim/engine/sim.h"
 
 #include <stdarg.h>
 #include <stdio.h>

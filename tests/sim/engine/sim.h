@@ -9,8 +9,8 @@
  *   generators.
  * Bounds: SIM_NODES_MAX nodes.
  */
-#ifndef SIM_SIM_H
-#define SIM_SIM_H
+#ifndef TESTS_SIM_ENGINE_SIM_H
+#define TESTS_SIM_ENGINE_SIM_H
 
 #include <stdbool.h>
 #include <stdint.h>
