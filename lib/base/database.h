@@ -3,7 +3,7 @@
  *
  * Purpose: a key outside database 0 is stored behind a reserved prefix. Lookup, forwarding, replication and repair
  *   identify a key by its bytes, so they cannot confuse databases. The key without the prefix is its *name*.
- *   The empty name has the prefix in database 0 too, so that no stored key is empty. It needs feature level 10.
+ *   The empty name has the prefix in database 0 too, so that no stored key is empty.
  * Format: six fixed bytes, a kind (0; pages have 1, see tree_format.h), and the database's number. The fixed bytes are
  *   not UTF-8. They contain a blank, so no key of memcached's text protocol has them, and a '{', so slot_of_key() looks
  *   for them only in tagged keys.

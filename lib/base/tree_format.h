@@ -121,7 +121,7 @@ tree_is_dated_head(uint32_t client_flags, struct view value)
 	    tree_counts_some(value, TREE_HEAD_LEN);
 }
 
-/* Whether it is the head of a collection with overflow pages. Releases below feature level 10 would see a string. */
+/* Whether it is the head of a collection with overflow pages. */
 static inline bool
 tree_is_overflow_head(uint32_t client_flags, struct view value)
 {

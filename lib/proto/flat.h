@@ -5,8 +5,8 @@
  *   not know of pages. A key without pages is read as ever, on any worker.
  * Request: GET or GAT with REQUEST_FLAT, and one of these wishes in `client_flags`. Every GET and GAT of the native
  *   protocol wants FLAT_WHOLE.
- * A read of a hash also names its command in `offset`. If its fields do not fit into a flat value, an owner with
- *   feature level 10 composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts (part.h).
+ * A read of a hash also names its command in `offset`. If its fields do not fit into a flat value, the owner
+ *   composes the whole reply. That response has FLAT_REPLY_FLAGS, and may go on in parts (part.h).
  * META with REQUEST_FLAT gets the bytes that the pages take as its `number`, if the key has any.
  * Threads: any. Memory: none.
  */
@@ -25,7 +25,6 @@ enum flat_wish {
 	FLAT_FIELDS = 4,   /* those that it lists, as HDEL does; or TOO_LARGE */
 	FLAT_SCAN = 5,     /* about `delta` fields from the cursor `handle` on; the response's `offset` is the next */
 	FLAT_HASH = 6,     /* all fields; in parts if they exceed one value */
-	/* From feature level 9 on. */
 	FLAT_SHORT_HASH = 7, /* all fields, or TOO_LARGE */
 	FLAT_COUNT = 8,    /* the head; the response's `offset` is how many of its fields have expired */
 };

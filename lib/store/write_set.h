@@ -23,7 +23,7 @@
 
 enum {
 	WRITE_SET_KEYS_MAX = 16384,
-	WRITE_SET_BYTES_MAX = 8 << 20, /* replicas below feature level 9 apply no more as one group */
+	WRITE_SET_BYTES_MAX = 8 << 20, /* of a set that may not be large */
 	WRITE_SET_LARGE_BYTES_MAX = 256 << 20,
 };
 

@@ -6,8 +6,7 @@
 /* The flags that one node sends to another with a request. The others are the sender's own. */
 enum {
 	FLAGS = REQUEST_ADD | REQUEST_REPLACE | REQUEST_CAS | REQUEST_CREATE | REQUEST_RANGE | REQUEST_NO_VALUE |
-	    REQUEST_KEEP_WIDTH | REQUEST_NO_BUMP | REQUEST_STATE |
-	    REQUEST_LEVEL, /* nodes below feature level 9 ignore it, and take their configured level */
+	    REQUEST_KEEP_WIDTH | REQUEST_NO_BUMP | REQUEST_STATE | REQUEST_LEVEL,
 };
 
 /*

@@ -15,7 +15,7 @@
  *   Behind the requests, for each write that its sender has numbered (serve/number.h), 32 bytes; nodes of earlier
  *   releases do not look there:
  *    0 u64 client  8 u64 sequence  16 u64 floor  24 u8 index  25 u8 0  26 u16 after  28 u32 0
- *   From level 10 on, an `after` other than 0 names the write's predecessor (REQUEST_AFTER).
+ *   An `after` other than 0 names the write's predecessor (REQUEST_AFTER).
  *   Response:
  *    0 u32 length of the record, these 48 bytes included
  *    4 u8 index  5 u8 status  6 u8 has_item  7 u8 state  8 u64 version  16 u64 expiry  24 u64 number

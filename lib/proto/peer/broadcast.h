@@ -10,7 +10,7 @@
  *   32 u32 u32      BATCH: how often the node has lost messages before publishing them, by enum message_loss
  *   40 BATCH: records (pubsub/message.h), perhaps none
  *   EVENTS and EVENTS_ACK have only the sender's broker.client_events, as the position.
- *   It begins like a call (call.h), so that nodes which do not know it skip it.
+ *   It begins like a call (call.h).
  * Threads: any. Memory: borrowed; views die with the message.
  */
 #ifndef PROTO_PEER_BROADCAST_H

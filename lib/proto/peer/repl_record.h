@@ -69,7 +69,7 @@ enum repl_kind {
 	REPL_REPORT = 30,       /* member to voter, with enum repl_report_flag and slot states (slot_state.h) */
 	REPL_SYNC = 31,         /* member to member: sync the log. run numbers the request */
 	REPL_SYNCED = 32,       /* the answer */
-	/* From feature level 10 on. `run` numbers a reservation, for a large write of the leader's `stream`. */
+	/* `run` numbers a reservation, for a large write of the leader's `stream`. */
 	REPL_RESERVE = 33,      /* leader to owner, repeated. The body is a room need; without one it is a renewal */
 	REPL_RESERVED = 34,     /* the answer. message: enum room_verdict */
 	REPL_RELEASE = 35,      /* leader to owner: the write is committed, or was given up */

@@ -6,9 +6,9 @@
  *    7 u8 flags   CHANGED: bit 0, each empty key below means a flush
  *    8 u64 run    BEGUN, CHANGED: a new number whenever invalidations may have been lost
  *   16 24 bytes 0
- *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys. From feature
- *      level 9 on, a key may follow the prefix of database 0 and the u64 token of its writer (serve/notify/track.h)
- *   It begins like a call (call.h), so that nodes which do not know it skip it.
+ *   40 CHANGED: keys, each preceded by its u16 length; an empty one invalidates all keys. A key
+ *      may follow the prefix of database 0 and the u64 token of its writer (serve/notify/track.h)
+ *   It begins like a call (call.h).
  * Threads: any. Memory: borrowed; views die with the message.
  */
 #ifndef PROTO_PEER_WATCH_H
