@@ -107,6 +107,7 @@ def test_every_function_is_called_by_the_package():
         with open(os.path.join(os.path.dirname(slipring.__file__), name)) as f:
             source += f.read()
     assert [name for name in c.PROTOTYPES if not re.search(rf"\.{name}\b", source)] == [
+        "slipring_protection",  # it only repeats the options, which the package has set
         "slipring_submit", "slipring_flush", "slipring_mget"]  # batches do their work without calls back into Python
 
 

@@ -71,12 +71,13 @@ def test_a_group_of_the_process_may_read_a_secret(key, secret, tmp_path):
 def test_a_file_is_read_however_an_editor_saved_it(key, secret, tmp_path):
     around, good, _, _ = CASES[key]
     path = secret("")
-    for saved in (good.encode("utf-8-sig"), good.encode("utf-16"), good.encode("utf-16-be"), b"\xfe\xff" + good.encode("utf-16-be"),
+    for saved in (good.encode("utf-8-sig"), good.encode("utf-16"), b"\xfe\xff" + good.encode("utf-16-be"),
                   good.replace("\n", "\r\n").encode("utf-8-sig"), good.replace("\n", "\r").encode(), f"\n\n{good}\n\n".encode()):
         with open(path, "wb") as file:
             file.write(saved)
         assert check(*around, key, path) == (0, []), saved
-    for saved, why in ((gzip.compress(good.encode()), "compressed with gzip"), (b"ab\0c\n", "not a text")):
+    for saved, why in ((gzip.compress(good.encode()), "compressed with gzip"), (b"ab\0c\n", "not text"),
+                       (good.encode("utf-16-be"), "save it as UTF-8")):
         with open(path, "wb") as file:
             file.write(saved)
         status, lines = check(*around, key, path)

@@ -95,6 +95,14 @@ class Level(IntEnum):
     ALL = 3      # read: the leader, when all replicas in sync have confirmed that it leads; write: all replicas
 
 
+class Protection(IntEnum):
+    """How a handle's frames are protected."""
+    NONE = 0
+    SIGNED = 1
+    SEALED = 2
+    UNDECIDED = 3
+
+
 class Options(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("port", c_uint16), ("try_timeout_us", c_uint32), ("deadline_us", c_uint32),
                 ("window", c_uint32), ("spin", c_bool), ("authenticate", c_bool),
@@ -153,7 +161,8 @@ class Counters(ctypes.Structure):
 STRUCTURES = {"slipring_options": Options, "slipring_result": Result, "slipring_topology": Topology,
               "slipring_request": Request, "slipring_item": Item, "slipring_counters": Counters,
               "slipring_cluster": Cluster, "slipring_node": Node, "slipring_batch": Batch}
-ENUMS = {"slipring_status": Status, "slipring_op": Op, "slipring_mode": Mode, "slipring_level": Level}
+ENUMS = {"slipring_status": Status, "slipring_op": Op, "slipring_mode": Mode, "slipring_level": Level,
+         "slipring_protection": Protection}
 
 _HANDLE, _KEY, _RESULT = [c_void_p], [c_char_p, c_size_t], [POINTER(Result)]
 _STORE = _HANDLE + _KEY + [c_char_p, c_size_t, c_uint32, c_uint64]
@@ -167,6 +176,7 @@ PROTOTYPES = {
     "slipring_ready": (c_int, _HANDLE),
     "slipring_close": (None, _HANDLE),
     "slipring_error": (c_char_p, _HANDLE),
+    "slipring_protection": (c_int, _HANDLE),
     "slipring_get": (c_int, _HANDLE + _KEY + _RESULT),
     "slipring_gat": (c_int, _HANDLE + _KEY + [c_uint64] + _RESULT),
     "slipring_set": (c_int, _STORE + _RESULT),
@@ -208,7 +218,7 @@ PROTOTYPES = {
 }
 
 # These never wait, as the package calls them. So they keep the GIL, which another thread might not give back for 5 ms.
-QUICK = {f"slipring_{name}" for name in """ready error levels durable poll timeout_ms batch_submit
+QUICK = {f"slipring_{name}" for name in """ready error protection levels durable poll timeout_ms batch_submit
     batch_cancel batch_next batch_join batch_free counters cluster nodes slot""".split()}
 
 _HOW_TO_INSTALL = ("install a C compiler and libsodium's headers (Debian: gcc, libsodium-dev) and let pip install this "
