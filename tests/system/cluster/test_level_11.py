@@ -150,8 +150,8 @@ def test_a_node_exits_beside_nodes_below_the_floor_and_leaves_them_as_they_are(m
     """The first node has no seed but itself."""
     cluster, other = Cluster(machine), 4 - node
     cluster.settings["persistence.mode"] = mode
-    with earlier_release(TOO_OLD):
-        cluster.found()
+    start_earlier(cluster, *ALL, folder=TOO_OLD)
+    cluster.fill()
     cluster.terminate(node)
     cluster.start(node, wait=False)
     assert cluster.nodes[node].process.wait(PATIENCE) != 0
@@ -167,8 +167,8 @@ def test_a_node_exits_beside_nodes_below_the_floor_and_leaves_them_as_they_are(m
 
 def test_the_minimum_waits_for_the_last_node_and_then_shuts_earlier_ones_out(machine):
     cluster = Cluster(machine)
-    with earlier_release():
-        cluster.found()
+    start_earlier(cluster, *ALL)
+    cluster.fill()
     for node in ALL:
         assert levels(cluster)[0] == 10
         cluster.terminate(node)
@@ -193,8 +193,8 @@ def test_a_table_of_version_1_moves_on_after_the_last_node_that_declines(machine
 
     cluster = Cluster(machine)
     cluster.settings = {"persistence.mode": "batch", "cluster.table-version": 1}
-    with earlier_release():
-        cluster.found()
+    start_earlier(cluster, *ALL)
+    cluster.fill()
     del cluster.settings["cluster.table-version"]
     for node in ALL:
         assert version() == 1

@@ -74,6 +74,9 @@ class Cluster:
 
     def found(self) -> None:
         self.start(*ALL)
+        self.fill()
+
+    def fill(self) -> None:
         self.settle()
         self.ask("MSET", *(word for item in ITEMS.items() for word in item), "deleted", 1)
         self.ask("DEL", "deleted")
