@@ -2,7 +2,6 @@
 import contextlib
 import json
 import os
-import pathlib
 import random
 import re
 import shutil
@@ -54,10 +53,6 @@ class OneLeader(Cluster):
 
     def forwarded(self):
         return [self.machine.counters(native.PORT + 2 * (n - 1))["forward_sent"] for n in ALL]
-
-    def replace_disk(self, n):
-        pathlib.Path(f"{self.machine.dir}/n{n}.epoch").unlink(missing_ok=True)
-        shutil.rmtree(f"{self.machine.dir}/n{n}.data", ignore_errors=True)
 
 
 @pytest.fixture(scope="module")

@@ -6,6 +6,7 @@ import contextlib
 import glob
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -130,6 +131,10 @@ class Cluster:
             node.process.kill()
         for node in self.nodes.values():
             node.process.wait()
+
+    def replace_disk(self, n: int) -> None:
+        pathlib.Path(f"{self.machine.dir}/n{n}.epoch").unlink(missing_ok=True)
+        shutil.rmtree(f"{self.machine.dir}/n{n}.data", ignore_errors=True)
 
     def cut_power(self) -> None:
         """Without its tail file a node cannot know that its log is whole."""
