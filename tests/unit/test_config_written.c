@@ -19,7 +19,7 @@ a_file_is_the_same_however_an_editor_saved_it(void **state)
 		SAVED("\r\rresp:\r  port: 7000\rworkers: 2\r"),
 		SAVED("\xff\xfer\0e\0s\0p\0:\0\r\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0" "0\0\r\0\n\0"
 		    "w\0o\0r\0k\0e\0r\0s\0:\0 \0" "2\0"),
-		SAVED("\0r\0e\0s\0p\0:\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0"
+		SAVED("\xfe\xff\0r\0e\0s\0p\0:\0\n\0 \0p\0o\0r\0t\0:\0 \0" "7\0" "0\0" "0\0"
 		    "0\0\n\0w\0o\0r\0k\0e\0r\0s\0:\0 \0" "2"),
 		SAVED("resp:\n  port:\t7000\t\n \t\nworkers: 2  \n\n"),
 	};
@@ -37,6 +37,8 @@ a_file_is_the_same_however_an_editor_saved_it(void **state)
 	assert_non_null(strstr(problems.list[0].text, "; save the file as UTF-8"));
 	expect_yaml_problem("workers:\u00a02\nmemory: 64M\n", "f:2:7: not valid YAML: ");
 	assert_non_null(strstr(problems.list[0].text, "no-break spaces"));
+	read_bytes("\0w\0x\0:\0 \0" "1", 10);
+	assert_problem(0, "f: not text, because it has NUL bytes. If it is in UTF-16, save it as UTF-8");
 	read_bytes("\x1f\x8b\x08", 3);
 	assert_problem(0, "f: compressed with gzip; unpack it first");
 }
