@@ -15,7 +15,7 @@ $(BUILD)/obj-sim/%.o: %.c
 $(SIM): $(SIM_OBJ) $(LIBCORE) $(LIBMODEL)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS) -Wl,--wrap=ring_build,--wrap=store_fence,--wrap=evicted_put,--wrap=shard_apply \
-	  -o $@ $(SIM_OBJ) $(LIBCORE) $(LIBMODEL) $(LIBCORE) $(CORE_LIBS)
+	  -Wl,--wrap=repl_record_compose -o $@ $(SIM_OBJ) $(LIBCORE) $(LIBMODEL) $(LIBCORE) $(CORE_LIBS)
 
 # The unit test of what judges histories.
 $(BUILD)/tests/unit/test_linear: $(BUILD)/obj-sim/tests/sim/checkers/linear.o

@@ -531,6 +531,8 @@ run_patches(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose, enu
 	stack_quiet(sim);
 	stack_accept_connections(sim, is_small ? COLLECTIONS_SMALL_SHARD : 0);
 	collections_open(sim, is_small ? CACHE_SMALL : CACHE_ROOMY);
+	if (company == PATCHES_DECLINED)
+		patches_choose_decliner(sim);
 	for (uint16_t i = 0; i < sim->node_count; i++)
 		sim_start(sim, i);
 	await_complete(sim);

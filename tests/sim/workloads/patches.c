@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proto/peer/feature.h"
+#include "proto/peer/repl_record.h"
 #include "ring/mapping.h"
 #include "tests/sim/workloads/collections.h"
 #include "tests/sim/client.h"
@@ -19,7 +19,26 @@ static struct {
 	struct prng prng;
 	enum patches_company company;
 	bool may_miss, has_patched;
+	struct sim *sim; /* NULL unless a node declines patches */
+	uint16_t decliner;
 } state;
+
+// NOLINTBEGIN(bugprone-reserved-identifier): the linker's names (scripts/sim.mk)
+__typeof__(repl_record_compose) __real_repl_record_compose, __wrap_repl_record_compose;
+
+/* Only the buffer tells which node is composing the record. */
+void
+__wrap_repl_record_compose(const struct repl_record *record, uint8_t out[REPL_HEAD_LEN])
+{
+	const struct process *decliner = state.sim ? stack_process(state.sim, state.decliner) : NULL;
+	struct repl_record sent = *record;
+
+	if (decliner && sent.kind == REPL_APPLIED &&
+	    (uintptr_t)out - (uintptr_t)decliner->logic.replication.scratch < LINK_MESSAGE_MAX)
+		sent.flags &= ~REPL_PATCHES;
+	__real_repl_record_compose(&sent, out);
+}
+// NOLINTEND(bugprone-reserved-identifier)
 
 enum patches_company
 patches_begin(uint64_t seed)
@@ -36,12 +55,21 @@ patches_begin(uint64_t seed)
 	return state.company;
 }
 
+void
+patches_choose_decliner(struct sim *sim)
+{
+	state.sim = sim;
+	state.decliner = (uint16_t)prng_below(&state.prng, sim->node_count);
+}
+
 static void
 check_node(struct sim *sim, uint16_t node, const struct replication_counters *counters)
 {
 	state.has_patched |= counters->patches_in > 0;
 	if (counters->misfits > 0 && !state.may_miss)
 		sim_fail(sim, "a patch did not fit at n%u, which has evicted nothing", node + 1u);
+	if (counters->patches_in > 0 && state.sim && node == state.decliner)
+		sim_fail(sim, "n%u got a patch, although it declines them", node + 1u);
 }
 
 void
@@ -157,6 +185,7 @@ patches_end(struct sim *sim)
 	if (!state.has_patched && !sim->failure[0] && state.company != PATCHES_POWER &&
 	    state.company != PATCHES_POWER_AND_EVICTION) /* there an outage may leave the clients no time */
 		sim_fail(sim, "no update has become a patch");
+	state.sim = NULL;
 	process_set_page_size(0);
 	for (uint32_t node = 0; node < NODES_MAX; node++)
 		process_protect_keys(node, 0);

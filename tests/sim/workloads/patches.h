@@ -1,7 +1,7 @@
 /*
  * patches.h - what happens around the clients of collections.h in the runs for patches (replication/patches.c).
  *
- * Checks: 1. A patch fits, unless a cache is small or a replica was damaged. 2. A member of an earlier release gets
+ * Checks: 1. A patch fits, unless a cache is small or a replica was damaged. 2. A replica that declines them gets
  *   none. 3. A replica drops a value that a patch does not fit, and a failover to that replica loses nothing.
  *   4. Patches were sent at all.
  * Threads: none. Memory: static.
@@ -16,7 +16,7 @@ enum patches_company {
 	PATCHES_FAULTS,
 	PATCHES_POWER, /* with many checkpoints */
 	PATCHES_EVICTION,
-	PATCHES_MORE_FAULTS,
+	PATCHES_DECLINED, /* by one replica, as by a node of release 0.4.0 that has not learned the minimum level */
 	PATCHES_DAMAGE,
 	PATCHES_POWER_AND_EVICTION,
 	PATCHES_TAKEOVER,
@@ -25,6 +25,8 @@ enum patches_company {
 
 /* Before the simulation is opened: chooses the page size, and whether keys are protected. */
 enum patches_company patches_begin(uint64_t seed);
+/* Before the nodes start: the acknowledgements of one of them will lack REPL_PATCHES. */
+void patches_choose_decliner(struct sim *sim);
 /* Includes collections_step(), with pipelines. */
 void patches_step(struct sim *sim);
 /* In a complete cluster: changes a value at the replica that would lead next, and then kills the leader. */
