@@ -494,8 +494,10 @@ packet_read(struct arrival *arrival, struct reader *in)
 	arrival->member = member_of(c, arrival->header.sender);
 	if (arrival->member && (arrival->member->record.boot != arrival->boot || arrival->member == c->self))
 		arrival->member = NULL;
-	if (!levels_admit(arrival, *in))
+	if (!levels_admit(arrival, *in)) {
+		c->counters.former_life += !arrival->for_us;
 		return true;
+	}
 	if (data_read(arrival, in))
 		return true;
 	if (!arrival->member && !terms_admit(arrival, *in))
