@@ -53,7 +53,8 @@ DEVIATIONS = [
     Deviation("quiet-count", b"ma made N0 q\r\nmn\r\n", rb"HD\r\nMN\r\n", rb"MN\r\n"),
     Deviation("administration", b"cache_memlimit 64\r\n", rb"OK\r\n", rb"ERROR\r\n"),
     Deviation("watch", b"watch fetchers\r\n", None, rb"SERVER_ERROR there is no log to watch\r\n"),
-    Deviation("debug-figures", b"me a\r\n", rb"ME a exp=-1 la=0 cas=\d+ fetch=no cls=1 size=\d\d\r\n",
+    # memcached's clock may tick between the two commands.
+    Deviation("debug-figures", b"me a\r\n", rb"ME a exp=-1 la=\d+ cas=\d+ fetch=no cls=1 size=\d\d\r\n",
               rb"ME a exp=-1 la=0 cas=\d+ fetch=no cls=0 size=2\r\n", (b"set a 0 0 1\r\n5\r\n",)),
     Deviation("meta-binary-key", b"mg YQ== b v\r\n", rb"VA 1\r\n5\r\n", rb"CLIENT_ERROR invalid flag\r\n", (b"set a 0 0 1\r\n5\r\n",), udp_only=True),
     Deviation("bad-key-keeps-replies", b"mg a\r\nget " + b"k" * 251 + b"\r\n", rb"CLIENT_ERROR bad command line format\r\n",
