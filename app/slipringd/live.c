@@ -1,5 +1,6 @@
 #include "slipringd/live.h"
 
+#include "proto/peer/feature.h"
 #include "proto/relay.h"
 #include "slipringd/log.h"
 
@@ -29,6 +30,7 @@ live_publish(const struct node *node, const struct config *config)
 	insight_set(insight, LIVE_SLOW_COUNT, config->resp_slow_log_length);
 	insight_set(insight, LIVE_SPIKE_MS, (int64_t)((config->resp_latency_time + NS_PER_MS - 1) / NS_PER_MS));
 	insight_set(insight, LIVE_MEMORY, (int64_t)config->memory);
+	insight_set(insight, LIVE_KEEPS_LEVEL_10, config->cluster_min_feature_level < FEATURE_RELEASE_0_5);
 	live_publish_log_level(node);
 }
 

@@ -5,7 +5,8 @@
  *   file has what the store must know of them. collection/entries.h has the contents of a page.
  * Formats, little-endian. Logs contain them, so they never change; a new format would get other flags.
  *   Page key:  the six fixed bytes of base/database.h, the kind (1), u8 database, u16 tag, u64 id, u32 number.
- *   Head:      u32 magic, u16 tag, u16 0, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page, u32 roots[2].
+ *   Head:      u32 magic, u16 tag, u16 stem_len, u64 id, u64 flat_len, u32 count, u32 pages, u32 last_page,
+ *     u32 roots[2].
  *     Its client flags are those of the flat form (value_type.def), with a '2' in place of the '1'.
  *   A hash with fields that expire has 20 bytes more: u32 expiring, u64 first_ms, u64 last_ms.
  *   A collection with overflow pages (collection/overflow.h) ends with 4 bytes more: u32 overflows.
@@ -25,8 +26,6 @@
 #define XSTREAM_FLAGS 0x53544d31u /* as in value_type.def */
 #define STRING_HEAD_FLAGS 0x53545232u /* STR2 */
 #define HASH_HEAD_FLAGS 0x48534832u /* HSH2 */
-#define LIST_HEAD_FLAGS 0x4c535432u /* LST2 */
-#define SORTED_SET_HEAD_FLAGS 0x5a535432u /* ZST2 */
 #define DATED_HASH_FLAGS 0x48535831u /* HSX1; collection/dated_hash.h */
 #define DATED_HASH_MAGIC "+dated\r\n"
 #define FIELD_DATE_MAX ((1ull << 46) - 1) /* as in Redis */
@@ -50,6 +49,7 @@ struct tree_head {
 	uint32_t roots[2];  /* page numbers; 0: the type has no such tree */
 	uint32_t expiring;  /* fields of a hash that have dates (collection/field_expiry.h) */
 	uint32_t overflows; /* elements that have overflow pages */
+	uint32_t stem_len;  /* collection/stem.h; 0 until the collection uses a format of feature level 11 */
 	uint64_t first_ms, last_ms; /* of the fields' dates, or 0 */
 };
 
@@ -127,8 +127,8 @@ tree_is_overflow_head(uint32_t client_flags, struct view value)
 {
 	if (__builtin_expect(value.len != TREE_HEAD_LEN + OVERFLOWS_LEN, 1))
 		return value.len == TREE_HEAD_LEN_MAX && tree_is_dated_head(client_flags, value);
-	return (client_flags == HASH_HEAD_FLAGS || client_flags == LIST_HEAD_FLAGS ||
-	    client_flags == SORTED_SET_HEAD_FLAGS) && tree_counts_some(value, TREE_HEAD_LEN);
+	return client_flags != STRING_HEAD_FLAGS && tree_has_flags(client_flags) &&
+	    tree_counts_some(value, TREE_HEAD_LEN);
 }
 
 static inline bool
@@ -185,6 +185,13 @@ value_needs_level_9(uint32_t client_flags, struct view value)
 	    tree_is_dated_head(client_flags, value);
 }
 
+/* Whether releases below feature level 11 would misread the pages of a value. */
+static inline bool
+value_needs_level_11(uint32_t client_flags, struct view value)
+{
+	return tree_is_head(client_flags, value) && load_le16(value.data + 6) != 0;
+}
+
 /* `value` is a head, under a key of this database. */
 static inline struct tree_head
 tree_head_read(struct view value, uint8_t database)
@@ -192,7 +199,8 @@ tree_head_read(struct view value, uint8_t database)
 	const uint8_t *at = value.data;
 	struct tree_head head = { .name = { load_le64(at + 8), load_le16(at + 4), database },
 		.flat_len = load_le64(at + 16), .count = load_le32(at + 24), .pages = load_le32(at + 28),
-		.last_page = load_le32(at + 32), .roots = { load_le32(at + 36), load_le32(at + 40) } };
+		.last_page = load_le32(at + 32), .roots = { load_le32(at + 36), load_le32(at + 40) },
+		.stem_len = load_le16(at + 6) };
 
 	if (__builtin_expect(value.len == TREE_HEAD_LEN, 1))
 		return head;
@@ -217,7 +225,7 @@ static inline struct view
 tree_head_write(uint8_t *room, const struct tree_head *head)
 {
 	store_le32(room, TREE_MAGIC);
-	store_le32(room + 4, head->name.tag);
+	store_le32(room + 4, head->name.tag | head->stem_len << 16);
 	store_le64(room + 8, head->name.id);
 	store_le64(room + 16, head->flat_len);
 	store_le32(room + 24, head->count);

@@ -332,6 +332,8 @@ uint8_t cluster_feature_level(const struct cluster *cluster);
  * level: should such an owner be older, it refuses what it does not know, like one that has just joined.
  */
 uint8_t cluster_known_feature_level(const struct cluster *cluster);
+/* The highest level whose formats may be stored. */
+uint8_t cluster_stored_level(const struct cluster *cluster);
 /* Fills ring->boots and ring->has_disks, for a snapshot of the current topology. */
 void cluster_boots(const struct cluster *cluster, struct ring_snapshot *ring);
 /* Finds out which of the processes that a snapshot names are still running. The snapshot may be of an older epoch. */

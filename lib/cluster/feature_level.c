@@ -41,6 +41,16 @@ cluster_known_feature_level(const struct cluster *c)
 	return lowest_level(c, UINT8_MAX);
 }
 
+/* A cluster of one does not raise its minimum, so it follows the setting, as a single node does. */
+uint8_t
+cluster_stored_level(const struct cluster *c)
+{
+	const uint8_t minimum = c->authority.levels.minimum, wanted = c->config.min_feature_level;
+
+	return cluster_topology(c)->count == 1 && wanted > minimum && cluster_feature_level(c) >= wanted ? wanted :
+	    minimum;
+}
+
 /* --- the floor -------------------------------------------------------------------------------- */
 
 /*

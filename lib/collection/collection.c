@@ -344,7 +344,7 @@ edit_pages(const struct collection *collection, struct paged *paged)
 
 		if (type_has(collection->type, TRAIT_MEMBERS) && edit->is_present)
 			paged_put(paged, &(struct paged_element){ edit->element,
-			    has_value(collection, edit) ? *edit->value : none });
+			    has_value(collection, edit) ? *edit->value : none, NULL });
 		else if (type_has(collection->type, TRAIT_MEMBERS))
 			paged_remove(paged, edit->element.member);
 		else if (edit->is_present)
@@ -592,7 +592,7 @@ collection_remove(struct collection *collection, struct view member)
 		return false;
 	collection->count--;
 	collection->flat_len -=
-	    paged_element_len(collection->type, &(struct paged_element){ state.element, value.member });
+	    paged_element_len(collection->type, &(struct paged_element){ state.element, value.member, NULL });
 	return true;
 }
 
@@ -673,7 +673,7 @@ collection_next(struct collection_iterator *iterator, struct element *element)
 uint64_t
 collection_expiry(struct collection *hash, struct view name)
 {
-	return hash->paged ? field_expiry_of(hash->paged, name) : 0;
+	return hash->paged ? field_expiry_of(hash->paged, &(struct paged_element){ .element.member = name }) : 0;
 }
 
 void

@@ -9,7 +9,8 @@
  *   u32 others       with `implicit`: the elements below all other children; 0 in a leaf
  *   u32 ends[count]  where each entry ends
  *   entries          u8 length of the value, or 255 and a u32; the key; the value
- * A value of REFERENCE_LEN bytes whose length has the long form is a *reference* to overflow pages (overflow.h).
+ * A value of 12 to 24 bytes whose length has the long form ends with one or two *references* to overflow pages
+ * (overflow.h), as many as fit.
  * In an inner page a value is u32 page and u32 elements below it, and the first key has no meaning.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: all functions need a page that page_is_sound(), and an index below its count. Keys may be in any order.
@@ -25,10 +26,13 @@ struct entry {
 	struct view key, value;
 };
 
+struct overflow;
+
 /* A key in two parts, so that nobody has to join them. */
 struct entry_key {
 	struct view front, rest;
-	bool has_reference; /* for writers: the entry's value is one */
+	bool has_reference;           /* for writers: the entry's value has one */
+	const struct overflow *whole; /* for searches: `rest` is only the stem of this (stem.h); or NULL */
 };
 
 static inline uint32_t
@@ -76,7 +80,7 @@ entries_at(struct view page, uint32_t index)
 static inline bool
 entry_has_reference(struct entry entry)
 {
-	return __builtin_expect(entry.value.len == REFERENCE_LEN && entry.key.data[-1] == 0, 0);
+	return __builtin_expect(entry.value.len - REFERENCE_LEN <= REFERENCE_LEN && entry.key.data[-1] == 0, 0);
 }
 
 /* For writing an entry of a leaf again. */

@@ -16,9 +16,25 @@ date_key(uint8_t room[DATE_LEN], uint64_t date_ms, struct view name)
 }
 
 static struct entry_key
-name_key(uint8_t room[DATE_LEN], const struct paged *hash, struct view name)
+field_key(uint8_t room[DATE_LEN], uint64_t front, const struct paged_element *field)
 {
-	return date_key(room, BY_NAME | digest_of(hash, name), name);
+	struct entry_key key = date_key(room, front, field->element.member);
+
+	key.whole = field->whole;
+	return key;
+}
+
+static struct entry_key
+name_key(uint8_t room[DATE_LEN], const struct paged *hash, const struct paged_element *field)
+{
+	return field_key(room, BY_NAME | digest_of_read(hash, field), field);
+}
+
+/* The first `len` bytes of `room`, and the reference of a stem. */
+static struct view
+field_value(uint8_t *room, uint32_t len, const struct paged_element *field)
+{
+	return view_of(room, len + (field->whole ? overflow_reference(field->whole, room + len).len : 0));
 }
 
 /* Returns 0, with a fault, unless it is a date. */
@@ -32,25 +48,27 @@ check_date(const struct paged *hash, uint64_t date_ms)
 
 /* Passes a field in the order of dates, and returns its date; 0 after a fault. */
 static uint64_t
-next_date(const struct paged *hash, struct tree_place *place, struct view *name)
+next_date(struct paged *hash, struct tree_place *place, struct paged_element *field)
 {
 	struct entry entry;
 
 	if (!tree_next(place, &entry) || entry.key.len < DATE_LEN)
 		return check_date(hash, 0);
-	*name = view_after(entry.key, DATE_LEN);
+	*field = (struct paged_element){ .element.member = view_after(entry.key, DATE_LEN) };
+	if (entry.value.len >= REFERENCE_LEN)
+		read_stem(hash, stem_reference(place->tree, entry), field);
 	return check_date(hash, load_be64(entry.key.data));
 }
 
 static uint64_t
-date_at(struct paged *hash, uint32_t rank, struct view *name)
+date_at(struct paged *hash, uint32_t rank, struct paged_element *field)
 {
 	struct tree_place place;
 
 	if (hash->pages.space->fault != FAULT_NONE)
 		return 0;
 	tree_seek_rank(&place, &hash->by_rank, rank);
-	return next_date(hash, &place, name);
+	return next_date(hash, &place, field);
 }
 
 /* Goes to a field's entry by name, and returns its date, or 0. */
@@ -62,7 +80,7 @@ seek_name(struct paged *hash, struct tree_place *place, const struct entry_key *
 	if (!tree_seek(place, &hash->by_rank, key))
 		return 0;
 	value = tree_entry(place).value;
-	return check_date(hash, value.len == DATE_LEN ? load_le64(value.data) : 0);
+	return check_date(hash, value.len >= DATE_LEN ? load_le64(value.data) : 0);
 }
 
 uint32_t
@@ -79,7 +97,7 @@ field_expiry_count_due(struct paged *hash, uint64_t date_ms)
 }
 
 uint64_t
-field_expiry_of(struct paged *hash, struct view name)
+field_expiry_of(struct paged *hash, const struct paged_element *field)
 {
 	uint8_t room[DATE_LEN];
 	struct tree_place place;
@@ -87,24 +105,24 @@ field_expiry_of(struct paged *hash, struct view name)
 
 	if (hash->pages.head.expiring == 0)
 		return 0;
-	key = name_key(room, hash, name);
+	key = name_key(room, hash, field);
 	return seek_name(hash, &place, &key);
 }
 
 bool
-field_expiry_hides(struct paged *hash, struct view name)
+field_expiry_hides(struct paged *hash, const struct paged_element *field)
 {
-	const uint64_t date_ms = field_expiry_of(hash, name);
+	const uint64_t date_ms = field_expiry_of(hash, field);
 
 	return date_ms != 0 && date_ms <= hash->date_ms;
 }
 
 /* Adds a field's entry by date, with `sign` 1, or removes it, with -1. */
 static void
-change_date(struct paged *hash, struct view name, uint64_t date_ms, int sign)
+change_date(struct paged *hash, const struct paged_element *field, uint64_t date_ms, int sign)
 {
-	uint8_t room[DATE_LEN];
-	const struct entry_key key = date_key(room, date_ms, name);
+	uint8_t room[DATE_LEN], value[REFERENCE_LEN];
+	const struct entry_key key = field_key(room, date_ms, field);
 	const bool is_hidden = date_ms <= hash->date_ms;
 	struct tree_place place;
 
@@ -114,7 +132,7 @@ change_date(struct paged *hash, struct view name, uint64_t date_ms, int sign)
 	if (hash->pages.space->fault != FAULT_NONE)
 		return;
 	if (sign > 0)
-		tree_insert(&place, &key, view_of(NULL, 0));
+		tree_insert(&place, &key, field_value(value, 0, field));
 	else
 		tree_remove(&place);
 	hash->pages.head.expiring += (uint32_t)sign;
@@ -126,7 +144,7 @@ static void
 note_dates(struct paged *hash, uint64_t old_ms, uint64_t date_ms)
 {
 	struct tree_head *head = &hash->pages.head;
-	struct view name;
+	struct paged_element field;
 
 	if (head->expiring == 0) {
 		head->first_ms = head->last_ms = 0;
@@ -135,18 +153,18 @@ note_dates(struct paged *hash, uint64_t old_ms, uint64_t date_ms)
 	if (date_ms != 0 && (date_ms <= head->first_ms || head->first_ms == 0))
 		head->first_ms = date_ms;
 	else if (old_ms == head->first_ms)
-		head->first_ms = date_at(hash, 0, &name);
+		head->first_ms = date_at(hash, 0, &field);
 	if (date_ms >= head->last_ms)
 		head->last_ms = date_ms;
 	else if (old_ms == head->last_ms)
-		head->last_ms = date_at(hash, head->expiring - 1, &name);
+		head->last_ms = date_at(hash, head->expiring - 1, &field);
 }
 
 uint64_t
-field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms)
+field_expiry_change(struct paged *hash, const struct paged_element *field, uint64_t date_ms)
 {
-	uint8_t room[DATE_LEN], date[DATE_LEN];
-	const struct entry_key key = name_key(room, hash, name);
+	uint8_t room[DATE_LEN], date[DATE_LEN + REFERENCE_LEN];
+	const struct entry_key key = name_key(room, hash, field);
 	struct tree_place place;
 	const uint64_t old_ms = seek_name(hash, &place, &key);
 
@@ -157,13 +175,24 @@ field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms)
 	if (date_ms == 0)
 		tree_remove(&place);
 	else
-		(old_ms == 0 ? tree_insert : tree_replace)(&place, &key, view_of(date, DATE_LEN));
+		(old_ms == 0 ? tree_insert : tree_replace)(&place, &key, field_value(date, DATE_LEN, field));
 	if (old_ms != 0)
-		change_date(hash, name, old_ms, -1);
+		change_date(hash, field, old_ms, -1);
 	if (date_ms != 0)
-		change_date(hash, name, date_ms, 1);
+		change_date(hash, field, date_ms, 1);
 	note_dates(hash, old_ms, date_ms);
 	return old_ms;
+}
+
+uint64_t
+field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms)
+{
+	const uint32_t stem_len = hash->pages.head.stem_len;
+	struct paged_element field = { .element.member = name };
+
+	if (stem_len != 0 && name.len > stem_len)
+		paged_as_stored(hash, &field);
+	return field_expiry_change(hash, &field, date_ms);
 }
 
 /* Each element's score is its date, which a double holds exactly. */
@@ -194,6 +223,7 @@ field_expiry_copy(struct paged *to, struct paged *from)
 	const struct tree_head *head = &from->pages.head;
 	struct element *all = workspace_take(to->pages.space, head->expiring, sizeof *all);
 	struct ordered *fields = workspace_take(to->pages.space, head->expiring, 2 * sizeof *fields);
+	struct paged_element field;
 	struct tree_filler filler;
 	struct tree_place place;
 	uint8_t room[DATE_LEN];
@@ -203,10 +233,10 @@ field_expiry_copy(struct paged *to, struct paged *from)
 		return;
 	tree_seek_rank(&place, &from->by_rank, 0);
 	tree_fill_begin(&filler, &to->by_rank);
-	for (uint32_t i = 0; i < head->expiring && (date_ms = next_date(from, &place, &all[i].member)) != 0; i++) {
-		const struct entry_key key = date_key(room, date_ms, all[i].member);
+	for (uint32_t i = 0; i < head->expiring && (date_ms = next_date(from, &place, &field)) != 0; i++) {
+		const struct entry_key key = date_key(room, date_ms, field.element.member);
 
-		all[i].score = (double)date_ms;
+		all[i] = (struct element){ field.element.member, .score = (double)date_ms };
 		fields[i] = (struct ordered){ digest_of(to, all[i].member), &all[i] };
 		tree_fill_add(&filler, &key, view_of(NULL, 0));
 	}
@@ -229,11 +259,14 @@ field_expiry_purge(struct paged *hash, uint64_t date_ms, uint32_t most)
 	CHECK(hash->date_ms == 0);
 	for (; count < most && tree_has_due_fields(head, date_ms) && flat_len - head->flat_len < PURGED_LEN_MAX;
 	    count++) {
-		struct view name = view_text("");
-		const bool is_first = date_at(hash, 0, &name) == head->first_ms;
-		uint8_t *copy = workspace_take(space, name.len, 1);
+		struct paged_element field = { .element.member = view_text("") };
+		struct view *name = &field.element.member;
+		const bool is_first = date_at(hash, 0, &field) == head->first_ms;
+		uint8_t *copy = workspace_take(space, name->len, 1);
 
-		if (!copy || !is_first || !paged_remove(hash, view_of(memcpy(copy, name.data, name.len), name.len))) {
+		if (copy)
+			name->data = memcpy(copy, name->data, name->len);
+		if (!copy || !is_first || !paged_remove_read(hash, &field)) {
 			workspace_fail(space, FAULT_DAMAGED);
 			break;
 		}

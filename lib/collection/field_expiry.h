@@ -4,6 +4,7 @@
  * Format: the hash's second tree has two entries for each such field, so its first tree is that of any hash.
  *     u64 date, name                   These come first, so a rank is a number of fields that have expired.
  *     u64 2^63 + digest, name -> u64 date
+ *   For a name with a stem (stem.h), both values end with its reference.
  *   The head has the number of these fields, and the first and the last date (base/tree_format.h).
  * Dates are milliseconds since 1970 by the wall clock. Pages are copied between nodes as they are, so they cannot have
  *   times of a node's own clock.
@@ -28,12 +29,14 @@ field_expiry_hide(struct paged *paged, uint64_t date_ms)
 		paged->hidden = field_expiry_count_due(paged, date_ms);
 }
 
-/* 0: the field is missing, or never expires. */
-uint64_t field_expiry_of(struct paged *hash, struct view name);
-bool field_expiry_hides(struct paged *hash, struct view name);
-/* Of a field that exists, or has just been removed. 0 removes its date. Returns the former one. */
+/* Of a field that was read, or that has just a name. 0: it is missing, or never expires. */
+uint64_t field_expiry_of(struct paged *hash, const struct paged_element *field);
+bool field_expiry_hides(struct paged *hash, const struct paged_element *field);
+/* Of a field that exists. 0 removes its date. Returns the former one. */
 uint64_t field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms);
-/* Gives a copy of a hash the dates of its original. */
+/* The same for a field as it is stored, but whose name is not in the memory of a page. It may have just been removed. */
+uint64_t field_expiry_change(struct paged *hash, const struct paged_element *field, uint64_t date_ms);
+/* Gives a copy of a hash the dates of its original. Neither has stems. */
 void field_expiry_copy(struct paged *to, struct paged *from);
 /* Removes fields that have expired by a date, up to `most`, and fewer if they are large. Returns how many. */
 uint32_t field_expiry_purge(struct paged *hash, uint64_t date_ms, uint32_t most);

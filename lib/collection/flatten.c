@@ -25,6 +25,8 @@ flatten_fits(enum value_type type, const struct tree_head *head)
 {
 	if (head->expiring > 0)
 		return head->flat_len <= VALUE_LEN_MAX && dated_hash_len(head) <= VALUE_LEN_MAX;
+	if (type_has(type, TRAIT_IDS) && head->overflows > 0)
+		return false;
 	return type != TYPE_STRING && head->flat_len <= VALUE_LEN_MAX &&
 	    collection_size(type, head->count, head->flat_len) <= COLLECTION_SIZE_MAX;
 }
@@ -41,7 +43,7 @@ take_next(struct paged_walk *walk, bool is_first, uint32_t *len_left, struct pag
 	}
 	len = paged_element_len(walk->paged->type, element);
 	if (has_dates(walk->paged))
-		len += dated_date_len(field_expiry_of(walk->paged, element->element.member) != 0);
+		len += dated_date_len(field_expiry_of(walk->paged, element) != 0);
 	if (len > *len_left && !is_first) {
 		paged_next(walk, true, element);
 		return false;
@@ -67,9 +69,10 @@ flatten_fields(struct paged_walk *walk, uint32_t *count, uint32_t len)
 	for (*count = 0; value && *count < most && paged_pass_hidden(walk, &hidden_left) &&
 	    take_next(walk, *count == 0, &len, &field); ++*count) {
 		const struct view name = field.element.member;
+		const uint64_t date_ms = is_dated ? field_expiry_of(walk->paged, &field) : 0;
 
 		workspace_charge(space, WORK_PER_FIELD + (name.len + field.value.len) / 4);
-		at = is_dated ? dated_hash_put(at, &(struct dated_field){ field, field_expiry_of(walk->paged, name) }) :
+		at = is_dated ? dated_hash_put(at, &(struct dated_field){ field, date_ms }) :
 		    hash_put_string(hash_put_string(at, name), field.value);
 	}
 	return view_of(value, space->fault == FAULT_NONE ? (uint32_t)(at - value) : 0);

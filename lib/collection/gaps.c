@@ -10,7 +10,7 @@ gaps_begin(struct gap_walk *walk, const struct tree_name *name, const uint32_t r
 	memcpy(walk->roots, roots, sizeof walk->roots);
 	walk->unseen = roots[0] == 0 && roots[1] == 0 && pages <= STRING_LEN_MAX / PAGE_SIZE_DEFAULT ? pages : 0;
 	walk->first = 1;
-	walk->depth = 0;
+	walk->depth = walk->second = 0;
 }
 
 /* The first entry from `index` on that has a reference, or the leaf's count. */
@@ -22,12 +22,15 @@ find_reference(struct view leaf, uint32_t index)
 	return index;
 }
 
+/* Enters the next reference of a value, and passes its entry if that was the last one. */
 static void
-enter_overflow(struct gap_walk *walk, struct view reference)
+enter_overflow(struct gap_walk *walk, struct gap_step *step, struct view value)
 {
 	struct overflow overflow;
 
-	if (!overflow_parse(reference, &overflow))
+	walk->second = value.len == 2 * REFERENCE_LEN && !walk->second;
+	step->index += !walk->second;
+	if (!overflow_parse(view_after(value, walk->second ? 0 : value.len - REFERENCE_LEN), &overflow))
 		return;
 	walk->first = overflow.first;
 	walk->unseen = overflow_page_count(&overflow);
@@ -44,7 +47,7 @@ next_child(struct gap_walk *walk, struct page_source *source)
 		return entries_child(page, step->index++);
 	if (page.len > 0 && entries_level(page) == 0 &&
 	    (step->index = find_reference(page, step->index)) < entries_count(page))
-		enter_overflow(walk, entries_at(page, step->index++).value);
+		enter_overflow(walk, step, entries_at(page, step->index).value);
 	else
 		walk->depth--;
 	return 0;

@@ -17,6 +17,7 @@ struct gap_walk {
 	uint32_t roots[2];   /* that it has not entered yet */
 	uint32_t unseen;     /* pages of a string or of a large element, */
 	uint32_t first;      /* from this number on */
+	uint32_t second;     /* 1: the innermost entry has had the first of its two references */
 	uint32_t depth;
 	struct gap_step {
 		uint32_t number, level; /* of a page */

@@ -1,10 +1,13 @@
 #include "collection/overflow.h"
 
+#define XXH_STATIC_LINKING_ONLY /* for a state on the stack */
+#include <xxhash.h>
+
 #include "base/check.h"
 
 enum { BYTES_PER_WORK = 4, WORK_PER_WRITTEN_PAGE = 400, TINY_PAGES_MAX = 16, PAGES_MAX = 1 << 16 };
 
-_Static_assert(STRING_LEN_MAX / OVERFLOW_PAGE_LEN < PAGES_MAX, "the longest value");
+_Static_assert(OVERFLOW_LEN_MAX / OVERFLOW_PAGE_LEN < PAGES_MAX, "the longest value");
 
 /* A step that cannot finish so much work in this round should not begin it. Returns false after a fault. */
 static bool
@@ -18,12 +21,12 @@ overflow_parse(struct view reference, struct overflow *overflow)
 {
 	*overflow = (struct overflow){ .len = load_le32(reference.data), .first = load_le32(reference.data + 4),
 		.page_len = load_le32(reference.data + 8) };
-	return overflow->len - 1 < STRING_LEN_MAX && overflow->page_len > 0 && overflow->first > 0 &&
+	return overflow->len - 1 < OVERFLOW_LEN_MAX && overflow->page_len > 0 && overflow->first > 0 &&
 	    overflow_page_count(overflow) <= PAGES_MAX &&
 	    overflow_page_count(overflow) - 1 <= UINT32_MAX - overflow->first;
 }
 
-const struct overflow *
+struct overflow *
 overflow_open(struct pages *pages, struct view reference)
 {
 	struct overflow *overflow = workspace_take(pages->space, 1, sizeof *overflow);
@@ -41,6 +44,15 @@ overflow_open(struct pages *pages, struct view reference)
 /* --- writing ---------------------------------------------------------------------------------- */
 
 struct view
+overflow_reference(const struct overflow *overflow, uint8_t room[REFERENCE_LEN])
+{
+	store_le32(room, overflow->len);
+	store_le32(room + 4, overflow->first);
+	store_le32(room + 8, overflow->page_len);
+	return view_of(room, REFERENCE_LEN);
+}
+
+struct view
 overflow_write(struct pages *pages, struct view bytes, uint8_t room[REFERENCE_LEN])
 {
 	struct workspace *space = pages->space;
@@ -52,12 +64,9 @@ overflow_write(struct pages *pages, struct view bytes, uint8_t room[REFERENCE_LE
 		workspace_fail(space, FAULT_CALLER);
 	if (!may_begin(space, bytes.len / BYTES_PER_WORK + (uint64_t)(bytes.len / page_len) * WORK_PER_WRITTEN_PAGE))
 		return view_of(memset(room, 0, REFERENCE_LEN), REFERENCE_LEN);
-	CHECK(bytes.data && bytes.len - 1 < STRING_LEN_MAX);
-	store_le32(room, bytes.len);
-	store_le32(room + 4, pages_add_overflow(pages, bytes, page_len));
-	store_le32(room + 8, page_len);
-	pages->head.overflows++;
-	return view_of(room, REFERENCE_LEN);
+	CHECK(bytes.data && bytes.len - 1 < OVERFLOW_LEN_MAX);
+	return overflow_reference(&(struct overflow){ .len = bytes.len, .page_len = page_len,
+	    .first = pages_add_overflow(pages, bytes, page_len) }, room);
 }
 
 /* A damaged reference may name a page of the tree, which the command's other changes rely on. */
@@ -74,14 +83,12 @@ overflow_free(const struct overflow *overflow)
 		else
 			pages_free(pages, overflow->first + i);
 	}
-	pages->head.overflows--;
 }
 
 /* --- reading ---------------------------------------------------------------------------------- */
 
-/* Up to `len` bytes from `offset` on that lie together, which are paid for. Empty after a fault. */
-static struct view
-bytes_at(const struct overflow *overflow, uint32_t offset, uint32_t len)
+struct view
+overflow_bytes_at(const struct overflow *overflow, uint32_t offset, uint32_t len)
 {
 	const uint32_t index = offset / overflow->page_len, start = index * overflow->page_len;
 	const uint32_t left = overflow->len - start, page_len = left < overflow->page_len ? left : overflow->page_len;
@@ -105,7 +112,7 @@ overflow_read(const struct overflow *overflow, uint32_t offset, uint32_t len, st
 	CHECK(offset <= overflow->len && len <= overflow->len - offset);
 	if (!to || !may_begin(overflow->pages->space, len / BYTES_PER_WORK))
 		return;
-	for (uint32_t done = 0; done < len && (part = bytes_at(overflow, offset + done, len - done)).len > 0;
+	for (uint32_t done = 0; done < len && (part = overflow_bytes_at(overflow, offset + done, len - done)).len > 0;
 	    done += part.len)
 		memcpy(to + done, part.data, part.len);
 }
@@ -118,7 +125,7 @@ overflow_equals(const struct overflow *overflow, struct view bytes)
 
 	if (bytes.len != overflow->len)
 		return false;
-	while (at < bytes.len && (part = bytes_at(overflow, at, bytes.len - at)).len > 0 &&
+	while (at < bytes.len && (part = overflow_bytes_at(overflow, at, bytes.len - at)).len > 0 &&
 	    memcmp(part.data, bytes.data + at, part.len) == 0)
 		at += part.len;
 	return at == bytes.len;
@@ -133,4 +140,18 @@ overflow_load(const struct overflow *overflow)
 
 	overflow_read(overflow, 0, overflow->len, &out);
 	return space->fault == FAULT_NONE ? view_of(room, overflow->len) : view_text("");
+}
+
+uint64_t
+overflow_hash(const struct overflow *overflow, uint64_t seed)
+{
+	XXH3_state_t state;
+	struct view part;
+
+	XXH3_INITSTATE(&state);
+	XXH3_64bits_reset_withSeed(&state, seed);
+	for (uint32_t at = 0; at < overflow->len && (part = overflow_bytes_at(overflow, at, overflow->len - at)).len > 0;
+	    at += part.len)
+		XXH3_64bits_update(&state, part.data, part.len);
+	return XXH3_64bits_digest(&state);
 }

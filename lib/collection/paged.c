@@ -64,16 +64,18 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 	paged->sought.len = UINT32_MAX;
 	paged->ranked.place.levels = 0;
 	pages_open(&paged->pages, space, head, is_stored);
-	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count };
+	paged->by_member = (struct tree){ &paged->pages, &paged->pages.head.roots[0], .count = head->count,
+		.stems = type_has(type, TRAIT_VALUES) ? STEMS_BEHIND_VALUE : STEMS_BY_LENGTH };
 	paged->by_rank = (struct tree){ &paged->pages, &paged->pages.head.roots[1],
-		type == TYPE_HASH ? 2 * head->expiring : head->count, .is_counted = true };
+		type == TYPE_HASH ? 2 * head->expiring : head->count, .is_counted = true,
+		.stems = type_has(type, TRAIT_MEMBERS) ? STEMS_BY_LENGTH : STEMS_NONE };
 	return paged;
 }
 
 struct paged *
 paged_open(struct workspace *space, enum value_type type, const struct tree_head *head)
 {
-	if (head->count > PAGED_COUNT_MAX)
+	if (head->count > PAGED_COUNT_MAX || head->stem_len - 1 < TINY_STEM_LEN - 1)
 		workspace_fail(space, FAULT_DAMAGED);
 	return open_head(space, type, head, true);
 }
@@ -112,18 +114,41 @@ paged_create(struct workspace *space, enum value_type type, struct view flat)
 uint32_t
 paged_element_len(enum value_type type, const struct paged_element *element)
 {
+	const struct view member = paged_member(element).member;
+
 	if (type_has(type, TRAIT_VALUES))
-		return hash_string_size(element->element.member) + hash_string_size(element->value);
-	return (uint32_t)packed_tables_end(1, type_has(type, TRAIT_SCORES)) - PACKED_HEADER_LEN +
-	    (paged_is_stem(type, element) ? load_le32(element->value.data) : element->element.member.len);
+		return hash_string_size(member) + hash_string_size(element->value);
+	return (uint32_t)packed_tables_end(1, type_has(type, TRAIT_SCORES)) - PACKED_HEADER_LEN + member.len;
 }
 
-/* Sets paged->sought, and returns whether the member or stem is there. */
+/* These set paged->sought, and return whether the member is there. */
+
+static inline bool
+seek_digest(struct paged *paged, uint32_t digest, struct view member, const struct overflow *whole)
+{
+	struct entry_key key = digest_key(paged->sought.digest, digest, member);
+
+	key.whole = whole;
+	return paged->sought.is_found = tree_seek(&paged->sought.place, &paged->by_member, &key);
+}
+
+/* A missing member gets the place at which it would be added. */
 static bool
-seek_key(struct paged *paged, struct view member)
+seek_long_member(struct paged *paged, struct view member)
+{
+	const struct pages *pages = &paged->pages;
+	const bool is_at_level_10 = stem_len_for(pages->space->source, &pages->head) == 0;
+
+	if ((is_at_level_10 || pages->head.overflows > 0) &&
+	    seek_digest(paged, digest_of(paged, view_of(member.data, LONG_STEM_LEN)), member, NULL))
+		return true;
+	return !is_at_level_10 && seek_digest(paged, digest_of(paged, member), member, NULL);
+}
+
+static bool
+seek_member(struct paged *paged, struct view member)
 {
 	struct sought *sought = &paged->sought;
-	struct entry_key key;
 
 	if (sought->len == member.len && sought->edits == paged->pages.edits &&
 	    paged->pages.space->fault == FAULT_NONE && view_equal(member, view_of(sought->member, sought->len)))
@@ -132,119 +157,154 @@ seek_key(struct paged *paged, struct view member)
 	sought->len = member.len > 0 && member.len <= sizeof sought->member ? member.len : UINT32_MAX;
 	if (sought->len == member.len)
 		memcpy(sought->member, member.data, member.len);
-	key = member_key(sought->digest, paged, member);
-	return sought->is_found = tree_seek(&sought->place, &paged->by_member, &key);
+	else if (member.len >= LONG_STEM_LEN && type_has(paged->type, TRAIT_SCORES))
+		return seek_long_member(paged, member);
+	return seek_digest(paged, digest_of(paged, member), member, NULL);
 }
 
-/* Likewise for a whole member. If another member has its stem, the result is false, but `sought.is_found` is true. */
-static inline bool
-seek_member(struct paged *paged, struct view member)
+static bool
+seek_read(struct paged *paged, const struct paged_element *element)
 {
-	if (!needs_stem(paged, member))
-		return seek_key(paged, member);
-	return seek_key(paged, keyed_part(paged, member)) && completes_stem(paged, &paged->sought.place, member);
+	if (!element->whole)
+		return seek_member(paged, element->element.member);
+	paged->sought.len = UINT32_MAX;
+	return seek_digest(paged, digest_of_stem(paged, element), element->element.member, element->whole);
 }
 
 static inline bool
-is_hidden(struct paged *paged, struct view member)
+is_hidden(struct paged *paged, const struct paged_element *field)
 {
-	return __builtin_expect(paged->hidden > 0, 0) && field_expiry_hides(paged, member);
+	return __builtin_expect(paged->hidden > 0, 0) && field_expiry_hides(paged, field);
+}
+
+static inline bool
+read_sought(struct paged *paged, struct paged_element *found)
+{
+	return read_entry(paged, &paged->by_member, tree_entry(&paged->sought.place), found);
 }
 
 bool
 paged_find(struct paged *paged, struct view member, struct paged_element *found)
 {
-	return seek_member(paged, member) && !is_hidden(paged, member) &&
-	    read_entry(paged, &paged->by_member, tree_entry(&paged->sought.place), found);
+	return seek_member(paged, member) && read_sought(paged, found) && !is_hidden(paged, found);
 }
 
-/* Adds a sorted set's member to the tree of ranks, or without a value removes it there. */
-static void
-change_rank(struct paged *paged, struct view member, double score, const struct view *added_value)
+bool
+paged_as_stored(struct paged *paged, struct paged_element *element)
 {
-	uint8_t room[SCORE_LEN];
-	struct entry_key key = score_key(room, order_number_of(score), keyed_part(paged, member));
-	const bool adds = added_value != NULL;
+	struct paged_element stored;
+
+	if (!seek_member(paged, element->element.member) || !read_sought(paged, &stored))
+		return false;
+	element->element.member.len = stored.element.member.len;
+	element->whole = stored.whole;
+	return true;
+}
+
+/* Adds a sorted set's member to the tree of ranks, or removes it there. */
+static void
+change_rank(struct paged *paged, const struct paged_element *element, double score, bool adds)
+{
+	uint8_t room[SCORE_LEN], reference[REFERENCE_LEN];
+	struct entry_key key = score_key(room, order_number_of(score), element->element.member);
 	struct tree_place place;
 
-	key.has_reference = adds && added_value->len > 0; /* so that gaps.h finds the overflow pages */
+	key.whole = element->whole;
+	key.has_reference = element->whole != NULL;
 	if (tree_seek(&place, &paged->by_rank, &key) == adds)
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 	else if (adds)
-		tree_insert(&place, &key, *added_value);
+		tree_insert(&place, &key, key.whole ? overflow_reference(key.whole, reference) : view_of(NULL, 0));
 	else
 		tree_remove(&place);
 }
 
-/* Takes the member at a place out of the counts, and gives its score. Returns false after a fault. */
+/* The sought member gets a new version. It keeps its stem and its overflow pages. Returns false after a fault. */
 static bool
-forget_member(struct paged *paged, const struct tree_place *place, double *score)
+succeed_sought(struct paged *paged, struct paged_element *element, double *old_score)
 {
 	struct paged_element old;
 
-	if (!read_entry(paged, &paged->by_member, tree_entry(place), &old))
+	if (!read_sought(paged, &old))
 		return false;
-	discard_element(paged, &old);
-	*score = old.element.score;
+	discard_element(paged, &old, true);
+	*old_score = old.element.score;
+	element->element.member.len = old.element.member.len;
+	element->whole = old.whole;
 	return paged->pages.space->fault == FAULT_NONE;
 }
 
 /* Here and below, no place is kept across a change of the other tree, because damaged trees may share pages. */
 bool
-paged_put(struct paged *paged, const struct paged_element *element)
+paged_put(struct paged *paged, const struct paged_element *given)
 {
-	uint8_t room[SCORE_LEN + REFERENCE_LEN];
-	const struct view member = element->element.member;
-	struct entry_key key = { view_of(paged->sought.digest, DIGEST_LEN), .rest = keyed_part(paged, member) };
-	struct view value = { 0 }, reference = { 0 };
-	struct tree_place *place = &paged->sought.place;
+	struct paged_element element = { given->element, given->value, NULL };
+	struct entry_key key = { .front = view_of(paged->sought.digest, DIGEST_LEN) };
+	uint8_t room[2 * REFERENCE_LEN];
+	struct view value = { 0 };
 	double old_score = 0;
 	bool is_new;
 
-	if (is_hidden(paged, member))
-		paged_remove(paged, member);
-	is_new = !seek_member(paged, member);
-	if (needs_stem(paged, member) && is_new && paged->sought.is_found) {
-		workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
+	if (is_hidden(paged, &element))
+		paged_remove(paged, element.element.member);
+	is_new = !seek_member(paged, element.element.member);
+	if (!is_new && !succeed_sought(paged, &element, &old_score))
 		return false;
-	}
-	if (!is_new && !forget_member(paged, place, &old_score))
+	count_element(paged, &element);
+	if (is_new && may_be_large(paged, &element) && needs_stem(paged, &element) && !write_stem(paged, &element))
 		return false;
-	count_element(paged, element);
-	if (type_has(paged->type, TRAIT_SCORES)) {
-		memcpy(room, &element->element.score, SCORE_LEN);
-		if (needs_stem(paged, member))
-			reference = write_large_value(paged, element, &(struct entry_key){ 0 }, room + SCORE_LEN);
-		value = view_of(room, SCORE_LEN + reference.len);
-	} else if (type_has(paged->type, TRAIT_VALUES)) {
-		value = entry_value(paged, element, &key, room);
-	}
-	(is_new ? tree_insert : tree_replace)(place, &key, value);
+	key.rest = element.element.member;
+	if (type_has(paged->type, TRAIT_SCORES))
+		value = view_of(memcpy(room, &element.element.score, SCORE_LEN), SCORE_LEN);
+	if (element.whole)
+		value = write_stem_value(paged, &element, &key, room);
+	else if (type_has(paged->type, TRAIT_VALUES))
+		value = entry_value(paged, &element, &key, room);
+	(is_new ? tree_insert : tree_replace)(&paged->sought.place, &key, value);
 	if (!type_has(paged->type, TRAIT_SCORES))
 		return is_new;
 	paged->by_rank.is_moving = !is_new;
 	if (!is_new)
-		change_rank(paged, member, old_score, NULL);
-	change_rank(paged, member, element->element.score, &reference);
+		change_rank(paged, &element, old_score, false);
+	change_rank(paged, &element, element.element.score, true);
 	paged->by_rank.is_moving = false;
 	return is_new;
+}
+
+/* The overflow pages go last, because the searches in the other tree may read them. */
+static bool
+remove_sought(struct paged *paged, struct view member)
+{
+	struct paged_element old;
+
+	if (!read_sought(paged, &old))
+		return false;
+	if (old.element.member.len > member.len) {
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+		return false;
+	}
+	old.element.member.data = member.data; /* the bytes of the leaf are about to move */
+	tree_remove(&paged->sought.place);
+	if (type_has(paged->type, TRAIT_SCORES))
+		change_rank(paged, &old, old.element.score, false);
+	else if (paged->pages.head.expiring > 0)
+		field_expiry_change(paged, &old, 0);
+	discard_element(paged, &old, false);
+	if (paged->pages.head.expiring > paged->pages.head.count)
+		workspace_fail(paged->pages.space, FAULT_DAMAGED);
+	return paged->pages.space->fault == FAULT_NONE;
 }
 
 bool
 paged_remove(struct paged *paged, struct view member)
 {
-	double score;
+	return seek_member(paged, member) && remove_sought(paged, member);
+}
 
-	if (!seek_member(paged, member) || !forget_member(paged, &paged->sought.place, &score))
-		return false;
-	tree_remove(&paged->sought.place);
-	if (type_has(paged->type, TRAIT_SCORES))
-		change_rank(paged, member, score, NULL);
-	else if (paged->pages.head.expiring > 0)
-		field_expiry_set(paged, member, 0);
-	if (paged->pages.head.expiring > paged->pages.head.count)
-		workspace_fail(paged->pages.space, FAULT_DAMAGED);
-	return true;
+bool
+paged_remove_read(struct paged *paged, const struct paged_element *element)
+{
+	return seek_read(paged, element) && remove_sought(paged, element->element.member);
 }
 
 /* The gaps between digests differ widely, so this goes on for a random number of members, as if they were a ring. */
@@ -265,7 +325,9 @@ paged_sample(struct paged *paged, uint64_t random, struct paged_element *found)
 			if (!tree_next(&place, &entry))
 				return false;
 		}
-		left -= entry.key.len < DIGEST_LEN || !is_hidden(paged, view_after(entry.key, DIGEST_LEN));
+		if (paged->hidden > 0 && !read_entry(paged, &paged->by_member, entry, found))
+			return false;
+		left -= !is_hidden(paged, found);
 	}
 	return read_entry(paged, &paged->by_member, entry, found);
 }
@@ -289,13 +351,9 @@ paged_rank(struct paged *paged, const struct bound *bound)
 	}
 	key = bound->by == BOUND_SCORE ?
 	    score_key(room, order_number_of(bound->at.score) + bound->is_behind, view_text("")) :
-	    score_key(room, order_number_of(first.element.score), keyed_part(paged, bound->at.member));
-	if (tree_seek(&walk.place, &paged->by_rank, &key) && bound->by != BOUND_SCORE) {
-		const int order = needs_stem(paged, bound->at.member) ?
-		    compare_with_stem(paged, &walk.place, bound->at.member) : 0;
-
-		walk.place.path[0].index += order > 0 || (order == 0 && bound->is_behind);
-	}
+	    score_key(room, order_number_of(first.element.score), bound->at.member);
+	if (tree_seek(&walk.place, &paged->by_rank, &key) && bound->by != BOUND_SCORE)
+		walk.place.path[0].index += bound->is_behind;
 	return tree_rank(&walk.place);
 }
 
@@ -341,7 +399,7 @@ paged_remove_at(struct paged *paged, uint32_t rank)
 
 	if (!place || place->levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(place), &old))
 		return;
-	discard_element(paged, &old);
+	discard_element(paged, &old, false);
 	tree_remove(place);
 }
 
@@ -355,7 +413,7 @@ remove_member_at(struct paged *paged, uint32_t rank)
 	tree_seek_rank(&place, &paged->by_rank, rank);
 	if (place.levels == 0 || !read_entry(paged, &paged->by_rank, tree_entry(&place), &old))
 		return;
-	if (seek_key(paged, old.element.member))
+	if (seek_read(paged, &old))
 		tree_remove(&paged->sought.place);
 	else
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
@@ -369,7 +427,9 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 	struct tree_place place;
 
 	CHECK(space->fault != FAULT_NONE || rank + count <= paged_count(paged));
-	if (type_has(paged->type, TRAIT_MEMBERS) && paged_prefers_filter(paged, count) && !space->fault)
+	/* The filter compares members, so it needs them whole. */
+	if (type_has(paged->type, TRAIT_MEMBERS) && paged_prefers_filter(paged, count) && !space->fault &&
+	    paged->pages.head.overflows == 0)
 		paged_filter_members(paged, rank, count);
 	else
 		for (uint32_t i = 0; type_has(paged->type, TRAIT_MEMBERS) && i < count && !space->fault; i++)
@@ -382,7 +442,7 @@ paged_remove_range(struct paged *paged, uint32_t rank, uint32_t count)
 		workspace_charge(space, (uint64_t)run * WORK_PER_STEP);
 		for (uint32_t i = place.path[0].index; i < place.path[0].index + run; i++)
 			if (read_entry(paged, &paged->by_rank, entries_at(place.path[0].page, i), &old))
-				discard_element(paged, &old);
+				discard_element(paged, &old, false);
 		tree_remove_run(&place, run);
 	}
 }
@@ -436,7 +496,7 @@ bool
 paged_next(struct paged_walk *walk, bool backwards, struct paged_element *element)
 {
 	while (pass_element(walk, backwards, element))
-		if (!is_hidden(walk->paged, element->element.member))
+		if (!is_hidden(walk->paged, element))
 			return true;
 	return false;
 }
@@ -447,7 +507,7 @@ paged_pass_hidden(struct paged_walk *walk, uint32_t *most)
 	struct paged_element field;
 
 	for (; walk->paged->hidden > 0 && *most > 0 && pass_element(walk, false, &field); --*most)
-		if (!is_hidden(walk->paged, field.element.member))
+		if (!is_hidden(walk->paged, &field))
 			return pass_element(walk, true, &field);
 	return *most > 0;
 }
@@ -491,7 +551,7 @@ bool
 paged_scan_next(struct paged_scan *scan, struct paged_element *element)
 {
 	while (scan_element(scan, element))
-		if (!is_hidden(scan->walk.paged, element->element.member))
+		if (!is_hidden(scan->walk.paged, element))
 			return true;
 	return false;
 }

@@ -9,9 +9,9 @@
  *   list                                        -> element
  *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
  *   inner pages short, and is the cursor of a scan.
- *   A sorted set's member of PAGED_STEM_LEN bytes or more is in overflow pages. Both keys have its *stem*, which is so
- *   many of its first bytes, and both values end with the reference. No two members have the same stem, so the stems
- *   have the order of the members.
+ *   A member that is too large for a leaf has overflow pages (overflow.h). Its keys have only its stem (stem.h), and its
+ *   values end with the reference. In a hash, a reference to the field's value comes first, or zeros for an empty one.
+ *   A member whose stem has LONG_STEM_LEN bytes has the digest of that stem.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
  * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes beside what it has in overflow pages (overflow.h).
  *   Beyond them: FAULT_TOO_LARGE.
@@ -19,14 +19,12 @@
 #ifndef COLLECTION_PAGED_H
 #define COLLECTION_PAGED_H
 
-#include "collection/overflow.h"
-#include "collection/tree.h"
+#include "collection/stem.h"
 #include "collection/type.h"
 
 enum {
 	PAGED_COUNT_MAX = INT32_MAX,
 	PAGED_ELEMENT_MAX = VALUE_LEN_MAX - 1024, /* so that it fits into a part of a reply, and a step of a restore */
-	PAGED_STEM_LEN = PAGED_ELEMENT_MAX - 13,  /* the shortest member of a sorted set that exceeds that limit */
 	PAGED_SCAN_LEN = 128 << 10, /* of the elements of one call, whatever its count is */
 	PAGED_SOUGHT_MAX = 128,
 };
@@ -57,24 +55,25 @@ struct paged {
 struct paged_element {
 	struct element element;
 	struct view value;
+	const struct overflow *whole; /* NULL, unless it has only the stem of its member */
 };
 
-/* Whether an element that was read has only the stem of its member. `value` is the reference then. */
-static inline bool
-paged_is_stem(enum value_type type, const struct paged_element *element)
+/* The member of an element, which may be in overflow pages. It has no score then. */
+static inline struct element
+paged_member(const struct paged_element *element)
 {
-	return __builtin_expect(element->value.len == REFERENCE_LEN && type_has(type, TRAIT_SCORES), 0);
+	if (__builtin_expect(element->whole != NULL, 0))
+		return (struct element){ view_of(NULL, element->whole->len), .overflow = element->whole };
+	return element->element;
 }
 
-/* The part of an element that may be in overflow pages: a field's value, or else the member. Not for stems. */
+/* Likewise a field's value, or else the member. */
 static inline struct element
 paged_content(enum value_type type, const struct paged_element *element)
 {
-	struct element content = element->element;
-
 	if (type_has(type, TRAIT_VALUES))
-		content.member = element->value;
-	return content;
+		return (struct element){ element->value, .overflow = element->element.overflow };
+	return paged_member(element);
 }
 
 struct paged_walk {
@@ -114,6 +113,8 @@ paged_count(const struct paged *paged)
 bool paged_find(struct paged *paged, struct view member, struct paged_element *found);
 bool paged_put(struct paged *paged, const struct paged_element *element);
 bool paged_remove(struct paged *paged, struct view member);
+/* The same for an element that was read, and whose member is no longer in the memory of a page. */
+bool paged_remove_read(struct paged *paged, const struct paged_element *element);
 /* Any member, each with about the same chance; not for lists. Returns false after a fault. */
 bool paged_sample(struct paged *paged, uint64_t random, struct paged_element *found);
 /* How many elements of a sorted set are in front of a bound. */
@@ -143,23 +144,24 @@ struct paged_scan {
 void paged_scan(struct paged_scan *scan, struct paged *paged, uint64_t cursor, uint64_t count);
 bool paged_scan_next(struct paged_scan *scan, struct paged_element *element);
 
-/* Like paged_content(), also for a stem. The result has no score then. */
-struct element paged_open_content(struct paged *paged, const struct paged_element *element);
 /* Gives an element that was read all its bytes. Returns false after a fault. */
 bool paged_load(struct paged *paged, struct paged_element *element);
 /* Whether a new element would get overflow pages. These borrow its bytes until the command ends. */
 bool paged_overflows(const struct page_source *source, enum value_type type, const struct paged_element *element);
-/* Whether an element is within the limits of its type, if overflow pages are allowed. */
+/* Whether an element is within the limits of its type, at the latest feature level. */
 bool paged_admits(enum value_type type, const struct paged_element *element);
 
 /* What an element adds to a flat value. */
 uint32_t paged_element_len(enum value_type type, const struct paged_element *element);
 
-/* Like paged_load(), but only for a stem. */
+/* The slow path of paged_load_member(). */
+bool paged_load_stem(struct paged *paged, struct paged_element *element);
+
+/* Like paged_load(), but not for the value of a field or the element of a list. */
 static inline bool
 paged_load_member(struct paged *paged, struct paged_element *element)
 {
-	return !paged_is_stem(paged->type, element) || paged_load(paged, element);
+	return __builtin_expect(!element->whole, 1) || paged_load_stem(paged, element);
 }
 
 #endif

@@ -83,20 +83,24 @@ fill_by_member(struct paged *paged, struct ordered *elements, struct ordered *sp
 	tree_fill_end(&filler);
 }
 
-/* Returns false if no member needs a stem. Two trees share the reference of a stem, so they cannot be filled apart. */
+/* Returns false if no member needs a stem. Trees share the reference of a stem, so they cannot be filled apart. */
 static bool
 put_with_stems(struct paged *paged, const struct ordered *elements, uint32_t count)
 {
-	uint32_t i = 0;
+	bool has_stem = false;
 
-	while (i < count && !needs_stem(paged, elements[i].element->member))
-		i++;
-	if (i == count)
-		return false;
-	for (i = 0; i < count && paged->pages.space->fault == FAULT_NONE; i++)
-		if (!paged_put(paged, &(struct paged_element){ .element = *elements[i].element }))
+	for (uint32_t i = 0; i < count && !has_stem; i++) {
+		const struct paged_element element = element_of(paged, &elements[i]);
+
+		has_stem = may_be_large(paged, &element) && needs_stem(paged, &element);
+	}
+	for (uint32_t i = 0; has_stem && i < count && paged->pages.space->fault == FAULT_NONE; i++) {
+		const struct paged_element element = element_of(paged, &elements[i]);
+
+		if (!paged_put(paged, &element))
 			workspace_fail(paged->pages.space, FAULT_DAMAGED); /* the members are distinct */
-	return true;
+	}
+	return has_stem;
 }
 
 void
@@ -107,7 +111,7 @@ paged_fill(struct paged *paged, struct ordered *elements, uint32_t count)
 	struct ordered *spare = has_members ? workspace_take(space, count, sizeof *spare) : NULL;
 
 	CHECK(paged_count(paged) == 0);
-	if (type_has(paged->type, TRAIT_SCORES) && put_with_stems(paged, elements, count))
+	if (has_members && put_with_stems(paged, elements, count))
 		return;
 	for (uint32_t i = 0; i < count && workspace_charge(space, 4); i++) {
 		const struct paged_element element = element_of(paged, &elements[i]);
@@ -144,8 +148,11 @@ paged_copy(struct paged *from)
 		paged_fill(to, elements, count);
 	else
 		workspace_fail(space, FAULT_DAMAGED);
-	if (from->pages.head.expiring > 0)
+	if (from->pages.head.expiring > 0 && from->pages.head.stem_len == 0 && to->pages.head.stem_len == 0)
 		field_expiry_copy(to, from);
+	else /* the dates of a name with a stem refer to its overflow pages */
+		for (uint32_t i = 0; from->pages.head.expiring > 0 && i < count && !space->fault; i++)
+			field_expiry_set(to, all[i].element.member, field_expiry_of(from, &all[i]));
 	return space->fault == FAULT_NONE ? to : NULL;
 }
 
@@ -166,7 +173,7 @@ element_stays(void *context, struct entry entry)
 
 	if (!read_entry(filter->paged, filter->tree, entry, &element) || filter->stays(filter->context, &element))
 		return true;
-	discard_element(filter->paged, &element);
+	discard_element(filter->paged, &element, false);
 	return false;
 }
 

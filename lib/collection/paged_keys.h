@@ -34,10 +34,13 @@ digest_of(const struct paged *paged, struct view member)
 	return digest_in(paged->pages.head.name.id, member);
 }
 
-static inline struct entry_key
-member_key(uint8_t room[DIGEST_LEN], const struct paged *paged, struct view member)
+/* The slow path of digest_of_read(). */
+uint32_t digest_of_stem(const struct paged *paged, const struct paged_element *element);
+
+static inline uint32_t
+digest_of_read(const struct paged *paged, const struct paged_element *element)
 {
-	return digest_key(room, digest_of(paged, member), member);
+	return element->whole ? digest_of_stem(paged, element) : digest_of(paged, element->element.member);
 }
 
 static inline struct entry_key
@@ -47,27 +50,29 @@ score_key(uint8_t room[SCORE_LEN], uint64_t ordered, struct view member)
 	return (struct entry_key){ .front = view_of(room, SCORE_LEN), .rest = member };
 }
 
-/* Whether the trees have only the stem of such a member. */
+/* Whether an element is long enough for the functions of paged_large.c to matter. */
 static inline bool
-needs_stem(const struct paged *paged, struct view member)
+may_be_large(const struct paged *paged, const struct paged_element *element)
 {
-	return __builtin_expect(member.len >= PAGED_STEM_LEN, 0) && type_has(paged->type, TRAIT_SCORES);
+	return __builtin_expect(element->element.member.len + element->value.len > PAGED_ELEMENT_MAX / 2 ||
+	    paged->pages.space->source->page_size < PAGE_SIZE_ORDINARY, 0);
 }
 
-/* What the keys have of a member. */
-static inline struct view
-keyed_part(const struct paged *paged, struct view member)
-{
-	return needs_stem(paged, member) ? view_of(member.data, PAGED_STEM_LEN) : member;
-}
-
-/* The entry at `place` has the stem of `member`. Whether the entry has this member; how `member` compares with its. */
-bool completes_stem(struct paged *paged, const struct tree_place *place, struct view member);
-int compare_with_stem(struct paged *paged, const struct tree_place *place, struct view member);
+/* Leaves an element that the collection has with the stem that it has there, if any. Returns false if it is missing. */
+bool paged_as_stored(struct paged *paged, struct paged_element *element);
+/* Whether a new member would get a stem. */
+bool needs_stem(const struct paged *paged, const struct paged_element *element);
+/* Gives such a member overflow pages, and leaves the element with its stem. Returns false after a fault. */
+bool write_stem(struct paged *paged, struct paged_element *element);
+/* The value for an entry by member of an element with a stem. `room` begins with the score, if there is one. */
+struct view write_stem_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
+    uint8_t room[2 * REFERENCE_LEN]);
+/* Frees the overflow pages of an element that was read. */
+void free_overflows(struct paged *paged, const struct paged_element *element, bool keeps_member);
 
 /* The slow paths of read_entry() and entry_value(). */
-void read_stem(struct paged *paged, uint32_t score_len, struct paged_element *read);
-bool read_reference(struct paged *paged, struct view reference, struct paged_element *read);
+bool read_stem(struct paged *paged, struct view reference, struct paged_element *read);
+bool read_references(struct paged *paged, const struct tree *tree, struct entry entry, struct paged_element *read);
 struct view write_large_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
     uint8_t room[REFERENCE_LEN]);
 
@@ -76,8 +81,7 @@ static inline struct view
 entry_value(struct paged *paged, const struct paged_element *element, struct entry_key *key,
     uint8_t room[REFERENCE_LEN])
 {
-	if (__builtin_expect(element->element.member.len + element->value.len > PAGED_ELEMENT_MAX / 2 ||
-	    paged->pages.space->source->page_size < PAGE_SIZE_ORDINARY, 0))
+	if (may_be_large(paged, element))
 		return write_large_value(paged, element, key, room);
 	return paged_content(paged->type, element).member;
 }
@@ -96,11 +100,11 @@ read_entry(struct paged *paged, const struct tree *tree, struct entry entry, str
 		return false;
 	}
 	*read = (struct paged_element){ { front_len > 0 ? view_after(entry.key, front_len) : entry.value, .score = 1 },
-		entry.value };
+		entry.value, NULL };
 	if (!is_scored)
-		return !entry_has_reference(entry) || read_reference(paged, entry.value, read);
-	if (__builtin_expect(entry.value.len != score_len, 0))
-		read_stem(paged, score_len, read);
+		return !entry_has_reference(entry) || read_references(paged, tree, entry, read);
+	if (__builtin_expect(entry.value.len != score_len, 0) && !read_references(paged, tree, entry, read))
+		return false;
 	bits = tree == &paged->by_member ? load_le64(entry.value.data) : load_be64(entry.key.data);
 	if (tree == &paged->by_rank)
 		bits = bits >> 63 ? bits ^ 1ull << 63 : ~bits;
@@ -122,18 +126,24 @@ count_element(struct paged *paged, const struct paged_element *element)
 		workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
 }
 
-/* An element that was read is removed, with its overflow pages. */
-static inline void
-discard_element(struct paged *paged, const struct paged_element *element)
+static inline bool
+has_overflows(const struct paged *paged, const struct paged_element *element)
 {
-	const struct element content = paged_is_stem(paged->type, element) ? paged_open_content(paged, element) :
-	    paged_content(paged->type, element);
+	const struct element content = paged_content(paged->type, element);
+
+	return __builtin_expect(element->whole || element_overflow(&content), 0);
+}
+
+/* An element that was read is removed, with its overflow pages. Those of its member may stay for its next version. */
+static inline void
+discard_element(struct paged *paged, const struct paged_element *element, bool keeps_member)
+{
 	struct tree_head *head = &paged->pages.head;
 
 	head->flat_len -= paged_element_len(paged->type, element);
-	if (element_overflow(&content))
-		overflow_free(content.overflow);
-	if (--head->count > PAGED_COUNT_MAX || head->overflows > head->count)
+	if (has_overflows(paged, element))
+		free_overflows(paged, element, keeps_member);
+	if (--head->count > PAGED_COUNT_MAX || head->overflows > head->count + keeps_member)
 		workspace_fail(paged->pages.space, FAULT_DAMAGED);
 }
 

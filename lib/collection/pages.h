@@ -55,6 +55,7 @@ struct page_source {
 	uint32_t removable_pages; /* about how many pages one step may change */
 	uint32_t page_size; /* a page with several entries is split when it exceeds this size */
 	bool stays_flat;    /* convert a collection to pages only if it no longer fits into a flat value */
+	bool has_level_11;  /* the formats of that feature level may be stored (stem.h) */
 	bool has_created;   /* a collection has been converted to pages */
 };
 

@@ -2,6 +2,7 @@
 #include "collection/tree.h"
 
 #include "base/check.h"
+#include "collection/stem.h"
 
 static bool
 fail_place(struct tree_place *place)
@@ -45,6 +46,20 @@ enter_child(struct tree_place *place, uint32_t level)
 	return true;
 }
 
+static __attribute__((cold)) bool
+seek_long_key(struct tree_place *place, const struct entry_key *key)
+{
+	bool is_equal;
+
+	for (uint32_t level = place->levels - 1; level > 0; level--) {
+		place->path[level].index = stem_search_child(place->tree, place->path[level].page, key);
+		if (!enter_child(place, level))
+			return false;
+	}
+	place->path[0].index = stem_search(place->tree, place->path[0].page, key, &is_equal);
+	return is_equal;
+}
+
 bool
 tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *key)
 {
@@ -55,6 +70,8 @@ tree_seek(struct tree_place *place, struct tree *tree, const struct entry_key *k
 
 	if (!enter_root(place, tree))
 		return false;
+	if (stem_may_matter(tree, key))
+		return seek_long_key(place, key);
 	for (uint32_t level = place->levels - 1; level > 0; level--) {
 		struct tree_step *step = &place->path[level];
 

@@ -10,8 +10,7 @@
  *   larger than a page has a leaf to itself.
  * Threads: one worker. Memory: the workspace.
  * Bounds: a page has at most VALUE_LEN_MAX bytes, and a tree TREE_LEVELS_MAX levels. Beyond them: FAULT_TOO_LARGE.
- *   An inner page must hold five separators before it can be split. So keys that have more than their first 200 KiB in
- *   common may exceed the first bound.
+ *   An inner page must hold five separators before it can be split, so long ones are cut (stem.h).
  */
 #ifndef COLLECTION_TREE_H
 #define COLLECTION_TREE_H
@@ -20,12 +19,20 @@
 
 enum { TREE_LEVELS_MAX = 20, TREE_CHILDREN_MIN = 3 /* of an inner page that is split off, or filled */ };
 
+/* Which entries have only the stem of their key (stem.h). */
+enum tree_stems : uint8_t {
+	STEMS_NONE,
+	STEMS_BY_LENGTH,    /* those whose value is long enough for a reference */
+	STEMS_BEHIND_VALUE, /* those with two references */
+};
+
 struct tree {
 	struct pages *pages;
 	uint32_t *root; /* 0: the tree is empty */
 	uint32_t count;
 	bool is_counted;
 	bool is_moving; /* an insertion will make up for a removal, so the counts above both should stay as they are */
+	enum tree_stems stems;
 };
 
 /* A place in front of an entry, or at the end of a leaf. A change of the tree ends all places. */

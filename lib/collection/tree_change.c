@@ -6,6 +6,7 @@
 #include "collection/tree.h"
 
 #include "base/check.h"
+#include "collection/stem.h"
 
 enum {
 	LONE_MERGE_LEN = 2048, /* an inner page with one child joins a small one, however small pages should be */
@@ -156,7 +157,8 @@ link_pair(struct tree_place *place, uint32_t level, struct tree_step left, struc
 
 	CHECK(left.number != right.number && entries_level(left.page) == level && entries_level(right.page) == level);
 	if (level == 0)
-		separator = entries_separator(entries_at(left.page, entries_count(left.page) - 1).key, separator);
+		separator =
+		    stem_separator(place->tree, entries_at(left.page, entries_count(left.page) - 1).key, separator);
 	if ((level + 1 == place->levels && !add_root(place)) ||
 	    !(parent = settle_step(place, step, child_len(separator))))
 		return;
@@ -209,13 +211,37 @@ split_page(struct tree_place *place, uint32_t level)
 	link_pair(place, level, left, (struct tree_step){ page_bytes(right), right->number, 0, moved });
 }
 
+/* A changed inner page may be too long for an item, but too short to be split, if it dates from feature level 10. */
+static void
+cut_separators(struct tree_place *place, struct tree_step *step)
+{
+	const uint32_t len = stem_begin(place->tree->pages);
+	uint8_t *copy = workspace_take(space_of(place), len, 1);
+	struct page_copy *page = copy ? settle_step(place, step, 0) : NULL;
+
+	for (uint32_t i = 0; page && i < entries_count(step->page); i++) {
+		const struct view separator = entries_at(step->page, i).key;
+		const uint32_t child = entries_child(step->page, i), below = entries_below(step->page, i, step->total);
+
+		if (separator.len <= len)
+			continue;
+		memcpy(copy, separator.data, len);
+		entries_remove(page, i);
+		insert_child(page, i, view_of(copy, len), child, below);
+		step->page = page_bytes(page);
+	}
+}
+
 /* Splits what has become too large, from a level upwards. */
 static void
 split_from(struct tree_place *place, uint32_t level)
 {
 	for (bool has_split = true; has_split && level < place->levels; level++) {
-		const struct tree_step *step = &place->path[level];
+		struct tree_step *step = &place->path[level];
 
+		if (level > 0 && step->page.len > VALUE_LEN_MAX &&
+		    (entries_count(step->page) < 2 * TREE_CHILDREN_MIN || space_of(place)->source->has_level_11))
+			cut_separators(place, step);
 		for (has_split = false; step->page.len > page_size(place) && !has_failed(place) &&
 		    entries_count(step->page) >= 2 * entries_min(step->page); has_split = true)
 			split_page(place, level);

@@ -1,6 +1,7 @@
 #include "collection/tree_fill.h"
 
 #include "base/check.h"
+#include "collection/stem.h"
 
 enum { WORK_PER_ENTRY = 24, WORK_PER_FILTERED = 12, ENTRY_LEN_MIN = 5 };
 
@@ -94,7 +95,7 @@ add_leaf(struct tree_filler *filler, uint32_t number, struct view leaf)
 {
 	const uint32_t count = entries_count(leaf);
 
-	add_child(filler, 1, entries_separator(filler->last_key, entries_at(leaf, 0).key), number, count);
+	add_child(filler, 1, stem_separator(filler->tree, filler->last_key, entries_at(leaf, 0).key), number, count);
 	filler->last_key = entries_at(leaf, count - 1).key;
 	filler->count += count;
 }

@@ -30,7 +30,6 @@ enum type_trait {
 	TRAIT_PACKED = 16,  /* the flat form is that of packed.h */
 	TRAIT_AWAITED = 32, /* blocking commands wait for such a key */
 	TRAIT_IDS = 64,     /* its elements are entries with ids, and it has the operations of xstream.h instead */
-	TRAIT_OVERFLOWS = 128, /* its values, or else its elements, may have overflow pages (overflow.h) */
 };
 
 struct type_facts {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "collection/tree_fill.h"
+#include "collection/xstream_large.h"
 #include "collection/xstream_trees.h"
 
 enum {
@@ -155,8 +156,11 @@ copy_tree(struct tree *to, struct tree *from, uint32_t rank)
 
 	tree_fill_begin(&filler, to);
 	for (tree_seek_rank(&place, from, rank); rank < from->count && xstream_pass(&place, false, &entry); rank++) {
-		const struct entry_key key = { .front = entry.key };
+		const struct entry_key key = entry_key_of(entry);
+		uint8_t room[LARGE_ENTRY_LEN];
 
+		if (key.has_reference)
+			entry.value = xstream_copy_text(to->pages, from->pages, entry.value, room);
 		head->count++;
 		head->flat_len += entry_len(&key, entry.value);
 		tree_fill_add(&filler, &key, entry.value);
@@ -320,7 +324,12 @@ read_entry(struct xstream *stream, struct entry stored, struct xstream_entry *en
 	uint32_t number;
 
 	entry->rest = stored.value;
-	if (!xid_read_key(stored.key, &entry->id) || !take_number(&entry->rest, &number))
+	entry->text = NULL;
+	if (!xid_read_key(stored.key, &entry->id))
+		return xstream_is_damaged(stream);
+	if (entry_has_reference(stored))
+		return xstream_read_large(stream->entries.pages, stored.value, entry);
+	if (!take_number(&entry->rest, &number))
 		return xstream_is_damaged(stream);
 	entry->count = number / 2;
 	entry->names = number % 2 ? view_of(stream->usual, stream->usual_len) : view_of(NULL, 0);
@@ -440,7 +449,19 @@ xstream_next(struct xstream *stream, struct tree_place *walk, bool backwards, st
 /* --- changing --------------------------------------------------------------------------------- */
 
 void
-xstream_add(struct xstream *stream, struct xid id, const struct view *fields, uint32_t count)
+xstream_add_text(struct xstream *stream, struct xid id, struct view text, uint32_t count)
+{
+	uint8_t room[XID_KEY_MAX], value[LARGE_ENTRY_LEN];
+	struct entry_key key = key_of(room, id);
+
+	key.has_reference = true;
+	xstream_write_text(stream->entries.pages, text, count, value);
+	if (stream->space->fault == FAULT_NONE)
+		xstream_insert(seek_end(stream), &key, view_of(value, sizeof value));
+}
+
+void
+xstream_add(struct xstream *stream, struct xid id, const struct view *fields, uint32_t count, struct view command)
 {
 	uint8_t room[XID_KEY_MAX];
 	const struct entry_key key = key_of(room, id);
@@ -449,9 +470,16 @@ xstream_add(struct xstream *stream, struct xid id, const struct view *fields, ui
 	if (stream->space->fault != FAULT_NONE)
 		return;
 	CHECK(stream->has_changed && count > 0);
+	value = xstream_text_of(stream->entries.pages, fields, count, command);
+	if (value.len > 0) {
+		xstream_add_text(stream, id, value, count);
+		return;
+	}
 	if (stream->usual_len == 0 && xstream_added(stream) >= USUAL_AFTER)
 		choose_usual_names(stream, fields, count);
 	value = write_fields(stream, fields, count);
+	if (entry_len(&key, value) > PAGED_ELEMENT_MAX)
+		workspace_fail(stream->space, FAULT_LEVEL);
 	xstream_insert(seek_end(stream), &key, value);
 }
 
@@ -485,7 +513,7 @@ may_copy_rest(struct xstream *stream, uint32_t dropped)
 	/* Headers and size classes add up to half. */
 	const uint64_t bytes = pages->head.flat_len / pages->head.count * rest * 3 / 2;
 
-	if (pages->head.pages < COPY_AFTER || rest >= dropped || bytes > source->room)
+	if (pages->head.pages < COPY_AFTER || pages->head.overflows > 0 || rest >= dropped || bytes > source->room)
 		return false;
 	source->room -= bytes;
 	return true;

@@ -5,6 +5,8 @@
  *   roots[1]  *entries*: id (xstream_id.h) -> fields. A number is LEB128, and a string is its length and its bytes.
  *             The fields are twice their count, plus 1 if they have the usual names. Then come the name, unless it is
  *             a usual one, and the value of each.
+ *             A *large* entry has the u32 count of its fields instead, and a reference to overflow pages (overflow.h).
+ *             These have its *text*: the names and values as RESP has them, so that a reply can copy them.
  *   roots[0]  *records*, whose keys begin with a u64 *section*, big-endian. The only one of section 0 is the *state*:
  *             the usual names -> last id, highest deleted id, u64 removed, u64 last number, u32 records.
  *             xstream_groups.h has the others.
@@ -46,6 +48,7 @@ struct xstream_entry {
 	uint32_t count;    /* of its fields that are left */
 	struct view names; /* the usual ones that are left; no data if it has its own */
 	struct view rest;
+	const struct overflow *text; /* of a large entry, which has nothing in `rest`; or NULL */
 };
 
 /* The struct must not move afterwards. After a fault the stream is missing. */
@@ -85,11 +88,25 @@ bool xstream_find(struct xstream *stream, struct xid id, struct xstream_entry *e
 void xstream_walk(struct tree_place *walk, struct xstream *stream, uint32_t rank);
 /* The caller knows that there is an entry, so this returns false only after a fault. */
 bool xstream_next(struct xstream *stream, struct tree_place *walk, bool backwards, struct xstream_entry *entry);
-/* Takes the next of an entry's fields. Returns false at their end, and after a fault. */
+/* Takes the next field of an entry that is not large. Returns false at their end, and after a fault. */
 bool xstream_next_field(struct xstream *stream, struct xstream_entry *entry, struct view *name, struct view *value);
 
-/* `id` is above the last one. `fields` are `count` names, each followed by its value. */
-void xstream_add(struct xstream *stream, struct xid id, const struct view *fields, uint32_t count);
+/* The length of a name or value whose head is at *at in a large entry's text. Moves *at to its first byte. */
+uint32_t xstream_next_len(const struct overflow *text, uint32_t *at);
+/* About the length of an entry's reply. */
+static inline uint32_t
+xstream_entry_len(const struct xstream_entry *entry)
+{
+	return entry->text ? entry->text->len : entry->names.len + entry->rest.len + 16 * entry->count + 48;
+}
+
+/*
+ * `id` is above the last one. `fields` are `count` names, each followed by its value. If they are the end of `command`,
+ * which lasts until the command ends, a large entry needs no copy.
+ */
+void xstream_add(struct xstream *stream, struct xid id, const struct view *fields, uint32_t count, struct view command);
+/* The same for a large entry's text, which is borrowed. */
+void xstream_add_text(struct xstream *stream, struct xid id, struct view text, uint32_t count);
 /* These two begin a change themselves if they make one. The first returns whether the entry was there. */
 bool xstream_delete(struct xstream *stream, struct xid id);
 /* Removes the first `count` entries, or with `whole_pages` those that fill pages of their own. Returns how many. */

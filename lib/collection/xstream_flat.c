@@ -28,7 +28,8 @@ write_leaf(struct flattening *flat, struct tree *tree, uint32_t rank)
 		const struct entry_key key = { .front = entry.key };
 		const uint32_t len = entry_len(&key, entry.value);
 
-		if ((len > flat->len_left && flat->count > 0) || !workspace_charge(tree->pages->space, len / 4))
+		if (entry_has_reference(entry) || (len > flat->len_left && flat->count > 0) ||
+		    !workspace_charge(tree->pages->space, len / 4))
 			break;
 		entries_gather(&leaf, flat->ends, &key, entry.value);
 		flat->len_left -= len < flat->len_left ? len : flat->len_left;

@@ -11,7 +11,7 @@
 
 #include "collection/xstream.h"
 
-/* As flatten_walk() (flatten.h), for the elements from rank `first` on. */
+/* As flatten_walk() (flatten.h), for the elements from rank `first` on. It ends in front of a large entry. */
 struct view xstream_flatten(struct paged *paged, uint32_t first, uint32_t *count, uint32_t len);
 
 /*

@@ -1,6 +1,7 @@
 #include "collection/xstream_trees.h"
 
 #include "base/check.h"
+#include "collection/xstream_large.h"
 
 void
 xstream_insert(struct tree_place *place, const struct entry_key *key, struct view value)
@@ -22,6 +23,9 @@ xstream_remove_run(struct tree_place *place, uint32_t count)
 
 	if (!workspace_charge(pages->space, WORK_PER_STREAM_STEP))
 		return;
+	for (uint32_t i = leaf->index; pages->head.overflows > 0 && i < leaf->index + count; i++)
+		if (entry_has_reference(entries_at(leaf->page, i)))
+			xstream_free_text(pages, entries_at(leaf->page, i).value);
 	pages->head.count -= count;
 	pages->head.flat_len -= 4ull * count + entries_start(leaf->page, leaf->index + count) -
 	    entries_start(leaf->page, leaf->index);

@@ -25,6 +25,7 @@ enum live_setting {
 	LIVE_SPIKE_MS,      /* 0: no event is recorded */
 	LIVE_MEMORY,        /* bytes; 0: not known */
 	LIVE_LOG_LEVEL,     /* in the order of the setting log_level */
+	LIVE_KEEPS_LEVEL_10, /* 1: a single node stores only what release 0.4.0 can read. Clients cannot set it */
 	LIVE_SETTINGS,
 };
 

@@ -71,10 +71,8 @@ log_block_len(struct view bytes)
 static bool
 is_known_database(uint8_t kind, uint8_t database)
 {
-	if (change_is_write(kind))
-		return (database & ~(CHANGE_MARK_OF_PAGE | CHANGE_MARK_OF_STREAM | CHANGE_MARK_OF_LEVEL_10)) <
-		    DATABASE_COUNT;
-	return database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
+	/* The four bits above a key's database are marks, which change_next() checks. */
+	return change_is_write(kind) || database < (kind == CHANGE_FLUSH_SLOTS ? SCOPE_COUNT : 1);
 }
 
 bool

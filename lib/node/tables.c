@@ -86,6 +86,7 @@ ring_make(struct node_logic *logic, const struct serve_ring *before, struct serv
 	}
 	ring->epoch = (uint32_t)topology->epoch;
 	ring->snapshot.feature_level = cluster_known_feature_level(cluster);
+	ring->snapshot.stored_level = cluster_stored_level(cluster);
 	serve_ring_own(ring, cluster->self->id);
 	ring->leased = cluster_needs_lease(cluster);
 	topology_describe(logic, ring);
@@ -97,6 +98,7 @@ is_same(const struct serve_ring *a, const struct serve_ring *b)
 {
 	return a && a->epoch == b->epoch && a->leased == b->leased && a->snapshot.exact == b->snapshot.exact &&
 	    a->snapshot.feature_level == b->snapshot.feature_level &&
+	    a->snapshot.stored_level == b->snapshot.stored_level &&
 	    a->topology_len == b->topology_len && a->write_level == b->write_level && topology_has_same_nodes(a, b) &&
 	    memcmp(a->topology, b->topology, b->topology_len) == 0 && memcmp(&a->own, &b->own, sizeof a->own) == 0 &&
 	    memcmp(&a->lineage, &b->lineage, sizeof a->lineage) == 0;

@@ -264,8 +264,12 @@ rdb_element_fits(const struct rdb_value *value, const struct rdb_element *elemen
 {
 	if (value->type == TYPE_STRING)
 		return element->len <= STRING_LEN_MAX;
-	return element->len <= PAGED_ELEMENT_MAX || (element->part == RDB_MEMBER && value->input->passed_len == 0 &&
-	    element->len + RDB_OVERHEAD_MAX <= PAYLOAD_LEN_MAX && paged_admits(value->type, &element->field));
+	if (element->len <= PAGED_ELEMENT_MAX || value->input->passed_len > 0)
+		return element->len <= PAGED_ELEMENT_MAX;
+	if (element->part == RDB_ENTRY)
+		return element->len <= OVERFLOW_LEN_MAX && element->field_count < RDB_FIELDS_MAX;
+	return element->part == RDB_MEMBER && element->len + RDB_OVERHEAD_MAX <= PAYLOAD_LEN_MAX &&
+	    paged_admits(value->type, &element->field);
 }
 
 void

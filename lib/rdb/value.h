@@ -13,6 +13,9 @@
 #include "collection/xstream_groups.h"
 #include "rdb/container.h"
 
+/* Of a stream's entry. No command has arguments for so many. */
+enum { RDB_FIELDS_MAX = 1 << 20 };
+
 enum rdb_part { RDB_MEMBER, RDB_ENTRY, RDB_STATE, RDB_GROUP, RDB_CONSUMER, RDB_PENDING };
 
 struct rdb_stream_state {

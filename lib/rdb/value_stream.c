@@ -10,13 +10,7 @@
  */
 #include "rdb/value.h"
 
-#include "base/limits.h"
-
-enum {
-	ID_LEN = 16,
-	FIELD_OVERHEAD = 12,                          /* the least of a name and a value in a reply */
-	FIELDS_MAX = VALUE_LEN_MAX / FIELD_OVERHEAD,
-};
+enum { ID_LEN = 16 };
 
 static struct xid
 id_of_bytes(const uint8_t *bytes)
@@ -72,14 +66,14 @@ open_node(struct rdb_value *value)
 	rdb_container_number(input, &value->container);
 }
 
-/* Keeps no more than FIELDS_MAX, but `len` counts all. */
+/* Keeps no more than RDB_FIELDS_MAX, but `len` counts all. */
 static void
 read_fields(struct rdb_value *value, struct rdb_element *element, bool shares_names)
 {
 	struct rdb_input *input = value->input;
 	struct rdb_container names = value->stream.names, *items = &value->container;
 	const uint64_t count = shares_names ? value->stream.name_count : (uint64_t)rdb_container_number(input, items);
-	const size_t kept = 2 * (count < FIELDS_MAX ? count : FIELDS_MAX);
+	const size_t kept = 2 * (count < RDB_FIELDS_MAX ? count : RDB_FIELDS_MAX);
 	uint8_t *decimals, spare[RDB_DECIMAL_SIZE];
 	struct view *fields;
 

@@ -92,13 +92,10 @@ has_values(enum rdb_form form)
 }
 
 void
-rdb_begin_member(struct writer *out, enum rdb_form form, struct view name, uint32_t len, uint64_t date_ms)
+rdb_begin_member(struct writer *out, enum rdb_form form, uint64_t date_ms)
 {
 	if (form == RDB_FORM_DATED_HASH)
 		rdb_write_length(out, date_ms == 0 ? 0 : date_ms - BASE_DATE_MS + 1);
-	if (has_values(form))
-		rdb_write_string(out, name);
-	rdb_write_length(out, len);
 }
 
 void
@@ -113,10 +110,10 @@ rdb_end_member(struct writer *out, enum rdb_form form, const struct paged_elemen
 void
 rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms)
 {
-	const struct view bytes = has_values(form) ? field->value : field->element.member;
-
-	rdb_begin_member(out, form, field->element.member, bytes.len, date_ms);
-	writer_bytes(out, bytes.data, bytes.len);
+	rdb_begin_member(out, form, date_ms);
+	rdb_write_string(out, field->element.member);
+	if (has_values(form))
+		rdb_write_string(out, field->value);
 	rdb_end_member(out, form, field, date_ms);
 }
 
@@ -144,16 +141,42 @@ write_number(struct writer *out, struct rdb_node *node, int64_t number)
 	end_item(out, node, 1 + len);
 }
 
+static uint32_t
+tag_len_of(uint32_t len)
+{
+	return len < 1 << 6 ? 1 : len < 1 << 12 ? 2 : 5;
+}
+
+uint32_t
+rdb_text_size(uint32_t len, bool pads)
+{
+	len += tag_len_of(len);
+	return len + listpack_back_len(len) + (pads && listpack_may_pad(len));
+}
+
+void
+rdb_begin_text(struct writer *out, uint32_t len)
+{
+	const uint32_t tag_len = tag_len_of(len);
+
+	writer_u8(out, (uint8_t)(tag_len == 1 ? LISTPACK_TEXT_6 | len :
+	    tag_len == 2 ? LISTPACK_TEXT_12 | len >> 8 : LISTPACK_TEXT_32));
+	writer_bytes(out, &len, tag_len - 1);
+}
+
+void
+rdb_end_text(struct writer *out, uint32_t len, bool pads)
+{
+	end_item(out, &(struct rdb_node){ .pads = pads }, (uint64_t)tag_len_of(len) + len);
+}
+
 static void
 write_text(struct writer *out, struct rdb_node *node, struct view text)
 {
-	const uint32_t tag_len = text.len < 1 << 6 ? 1 : text.len < 1 << 12 ? 2 : 5;
-
-	writer_u8(out, (uint8_t)(tag_len == 1 ? LISTPACK_TEXT_6 | text.len :
-	    tag_len == 2 ? LISTPACK_TEXT_12 | text.len >> 8 : LISTPACK_TEXT_32));
-	writer_bytes(out, &text.len, tag_len - 1);
+	rdb_begin_text(out, text.len);
 	writer_bytes(out, text.data, text.len);
-	end_item(out, node, (uint64_t)tag_len + text.len);
+	rdb_end_text(out, text.len, node->pads);
+	node->items++;
 }
 
 bool
@@ -218,23 +241,54 @@ rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, const 
 	node->entries++;
 }
 
+/* `more` bytes are still to follow. */
+static void
+complete_header(const struct writer *out, const struct rdb_node *node, uint32_t more)
+{
+	const uint32_t len = (uint32_t)(out->at - node->start) + more;
+
+	CHECK(node->entries <= NODE_ENTRIES_MAX); /* so the count is one byte */
+	if (out->failed)
+		return;
+	store_be32(node->start - sizeof len, len);
+	store_le32(node->start, len);
+	store_le16(node->start + 4, (uint16_t)(node->items < UINT16_MAX ? node->items : UINT16_MAX));
+	node->start[LISTPACK_HEADER_LEN] = (uint8_t)node->entries;
+}
+
 void
 rdb_end_node(struct writer *out, struct rdb_node *node)
 {
-	uint32_t len;
-
 	if (!node->start)
 		return;
 	writer_u8(out, CONTAINER_END);
-	len = (uint32_t)(out->at - node->start);
-	CHECK(node->entries <= NODE_ENTRIES_MAX); /* so the count is one byte */
-	if (!out->failed) {
-		store_be32(node->start - sizeof len, len);
-		store_le32(node->start, len);
-		store_le16(node->start + 4, (uint16_t)(node->items < UINT16_MAX ? node->items : UINT16_MAX));
-		node->start[LISTPACK_HEADER_LEN] = (uint8_t)node->entries;
-	}
+	complete_header(out, node, 0);
 	*node = (struct rdb_node){ 0 };
+}
+
+void
+rdb_end_lone_entry(struct writer *out, uint32_t count)
+{
+	write_number(out, &(struct rdb_node){ 0 }, 4 + 2 * (int64_t)count);
+	writer_u8(out, CONTAINER_END);
+}
+
+/* The node has no shared names. */
+void
+rdb_begin_lone_entry(struct writer *out, struct xid id, uint32_t count, uint32_t texts_size)
+{
+	uint8_t room[16];
+	struct writer end = writer_of(room, sizeof room);
+	struct rdb_node node;
+
+	begin_node(out, &node, id, NULL, 0, false);
+	for (uint32_t i = 0; i < 3; i++) /* its flags, and its id's distances from the node's */
+		write_number(out, &node, 0);
+	write_number(out, &node, count);
+	node.entries = 1;
+	node.items += 2 * count + 1;
+	rdb_end_lone_entry(&end, count);
+	complete_header(out, &node, texts_size + (uint32_t)(end.at - room));
 }
 
 /* --- its state and groups --------------------------------------------------------------------- */

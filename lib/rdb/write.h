@@ -23,8 +23,8 @@ uint32_t rdb_version_of(enum rdb_form form);
 /* Begins a collection of `count` elements, or a stream of `count` nodes. Its length does not depend on the count. */
 void rdb_write_head(struct writer *out, enum rdb_form form, uint32_t count);
 void rdb_write_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
-/* The same around the `len` bytes of a field's value or an element, which the caller writes. */
-void rdb_begin_member(struct writer *out, enum rdb_form form, struct view name, uint32_t len, uint64_t date_ms);
+/* The same around the member and a field's value, which the caller writes as strings. */
+void rdb_begin_member(struct writer *out, enum rdb_form form, uint64_t date_ms);
 void rdb_end_member(struct writer *out, enum rdb_form form, const struct paged_element *field, uint64_t date_ms);
 
 /* A stream's node that is being written. All zero: none. */
@@ -42,8 +42,18 @@ void rdb_write_entry(struct writer *out, struct rdb_node *node, struct xid id, c
     uint32_t count, bool pads);
 void rdb_end_node(struct writer *out, struct rdb_node *node);
 
-/* The only length of a name or value in a stream's entry that makes `pads` matter. */
-enum { RDB_PADDED_TEXT_LEN = 16378 };
+/*
+ * A node of one entry with `count` fields, around its names and values. The caller writes the bytes of each one between
+ * the next two functions. `texts_size` is the sum of their rdb_text_size().
+ */
+void rdb_begin_lone_entry(struct writer *out, struct xid id, uint32_t count, uint32_t texts_size);
+void rdb_end_lone_entry(struct writer *out, uint32_t count);
+void rdb_begin_text(struct writer *out, uint32_t len);
+void rdb_end_text(struct writer *out, uint32_t len, bool pads);
+uint32_t rdb_text_size(uint32_t len, bool pads);
+
+/* The only lengths of a name or value in a stream's entry that make `pads` matter. */
+enum { RDB_PADDED_TEXT_LEN = 16378, RDB_LONG_PADDED_TEXT_LEN = 2097146 };
 
 void rdb_write_state(struct writer *out, const struct rdb_stream_state *state, uint64_t entries, struct xid first,
     uint64_t groups);

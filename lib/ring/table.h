@@ -86,6 +86,7 @@ struct ring_snapshot {
 	struct ring_table table;
 	bool exact; /* with copies: all owners remember each other's writes, so that one that may have been executed can be asked for again at a new leader */
 	uint8_t feature_level; /* the lowest of all members (proto/peer/feature.h) */
+	uint8_t stored_level; /* up to which formats may be stored */
 	bool has_disks; /* the table names the members' disks, so persistence is in effect */
 	uint64_t boots[RING_MEMBERS_MAX]; /* by position: boot nonce of the process that this epoch names */
 	uint64_t leaders_epoch; /* no slot has changed its leader since this epoch, as far as this node knows */

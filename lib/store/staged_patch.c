@@ -51,6 +51,9 @@ make_recipe(struct patch_recipe *recipe, const struct item *base, const struct i
 	/* Only a whole head marks the log for earlier releases (proto/peer/change.h). */
 	if (base->value_len != item->value_len && tree_is_overflow_head(item_client_flags(item), item_value(item)))
 		return false;
+	if (value_needs_level_11(item_client_flags(item), item_value(item)) &&
+	    !value_needs_level_11(item_client_flags(base), item_value(base)))
+		return false;
 	from = source_of(base);
 	to = source_of(item);
 	return patch_make(recipe, &from, &to);

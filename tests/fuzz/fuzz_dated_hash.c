@@ -25,6 +25,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	CHECK(flat.len == dated_hash_len(&hash->pages.head) && dated_hash_count(flat) == paged_count(hash));
 	for (flat = view_after(flat, DATED_MAGIC_LEN); dated_hash_next(&flat, &dated);)
-		CHECK(dated.date_ms == field_expiry_of(hash, dated.field.element.member));
+		CHECK(dated.date_ms == field_expiry_of(hash, &dated.field));
 	return 0;
 }

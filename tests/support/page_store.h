@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "collection/gaps.h"
 #include "collection/paged.h"
 
 enum { PAGE_STORE_PAGES = 1 << 20, PAGE_STORE_REGION_LEN = 32 << 20 };
@@ -95,6 +96,35 @@ page_store_save(struct page_store *store, const struct paged *paged)
 		store->written += store->pages[page->number].len;
 	}
 	store->head = paged->pages.head;
+}
+
+/* The number of the only page that a walk misses, or 0. */
+static inline uint32_t
+page_store_find_gap(struct page_store *store)
+{
+	uint32_t gap = 0, number;
+	struct gap_walk walk;
+
+	for (gaps_begin(&walk, &store->head.name, store->head.roots, store->head.pages); !gaps_have_ended(&walk);)
+		if ((number = gaps_step(&walk, &store->source)) != 0) {
+			CHECK(gap == 0);
+			gap = number;
+		}
+	return gap;
+}
+
+/* A page that no tree or reference names would not be missed. */
+static inline void
+page_store_check_names(struct page_store *store)
+{
+	CHECK(store->head.pages == store->count && page_store_find_gap(store) == 0);
+	for (uint32_t number = 1; number <= store->highest; number++) {
+		const struct view page = store->pages[number];
+
+		store->pages[number] = view_of(NULL, 0);
+		CHECK(!page.data || page_store_find_gap(store) == number);
+		store->pages[number] = page;
+	}
 }
 
 #endif

@@ -63,7 +63,7 @@ class Link:
             if self.file.read(2) != b"\r\n":
                 raise ConnectionResetError
             return value
-        if kind in "*>%":
+        if kind in "*>%~":
             return [self.read() for _ in range(int(text) * (2 if kind == "%" else 1))]
         return {":": int, ",": float, "-": Error, "+": str}[kind](text)
 

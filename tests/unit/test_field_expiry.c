@@ -26,6 +26,12 @@ static struct {
 	bool is_stored; /* it may have expired */
 } model[FIELDS];
 
+static uint64_t
+date_of(struct paged *hash, uint32_t number)
+{
+	return field_expiry_of(hash, &(struct paged_element){ .element.member = view_text(names[number]) });
+}
+
 static uint32_t
 draw(uint32_t below)
 {
@@ -75,7 +81,7 @@ check_reads(struct paged *hash, uint64_t date_ms)
 	for (uint32_t i = 0; i < FIELDS; i++) {
 		visible += is_visible(i, date_ms);
 		assert_int_equal(paged_find(hash, view_text(names[i]), &field), is_visible(i, date_ms));
-		assert_int_equal(field_expiry_of(hash, view_text(names[i])), model[i].is_stored ? model[i].date_ms : 0);
+		assert_int_equal(date_of(hash, i), model[i].is_stored ? model[i].date_ms : 0);
 	}
 	for (paged_walk(&scan.walk, hash, 0); paged_next(&scan.walk, false, &field); walked++)
 		assert_true(is_visible(number_of(&field), date_ms));
@@ -119,7 +125,7 @@ purge_some(uint64_t date_ms, uint32_t most)
 	for (uint32_t i = 0; i < FIELDS; i++) {
 		if (!model[i].is_stored || is_visible(i, date_ms))
 			continue;
-		model[i].is_stored = field_expiry_of(hash, view_text(names[i])) != 0;
+		model[i].is_stored = date_of(hash, i) != 0;
 		left += model[i].is_stored;
 		most -= !model[i].is_stored;
 		purged -= !model[i].is_stored;

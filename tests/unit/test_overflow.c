@@ -6,7 +6,6 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "collection/gaps.h"
 #include "collection/paged_bulk.h"
 #include "tests/support/page_store.h"
 #include "tests/support/seed.h"
@@ -77,7 +76,7 @@ compare_with_model(struct paged *paged)
 		expected += model[i].data != NULL;
 	for (paged_walk(&walk, paged, 0); paged_next(&walk, false, &next); count++) {
 		const struct view wanted = model[paged->type == TYPE_HASH ? next.element.member.data[0] : count];
-		const struct element content = paged_open_content(paged, &next);
+		const struct element content = paged_content(paged->type, &next);
 
 		assert_true(wanted.data && view_equal(element_bytes(&content), wanted));
 		assert_int_equal(element_overflow(&content) != NULL, wanted.len > PAGE_SIZE / 2);
@@ -92,36 +91,6 @@ compare_with_model(struct paged *paged)
 	assert_int_equal(paged->pages.head.overflows, overflows);
 	assert_int_equal(store.space.fault, FAULT_NONE);
 	return pages;
-}
-
-/* The number of the only page that the walk misses, or 0. */
-static uint32_t
-find_gap(void)
-{
-	uint32_t gap = 0, number;
-	struct gap_walk walk;
-
-	for (gaps_begin(&walk, &store.head.name, store.head.roots, store.head.pages); !gaps_have_ended(&walk);)
-		if ((number = gaps_step(&walk, &store.source)) != 0) {
-			assert_int_equal(gap, 0);
-			gap = number;
-		}
-	return gap;
-}
-
-/* A page that no tree or reference names would not be missed. */
-static void
-check_that_each_page_is_named(void)
-{
-	assert_int_equal(store.head.pages, store.count);
-	assert_int_equal(find_gap(), 0);
-	for (uint32_t number = 1; number <= store.highest; number++) {
-		const struct view page = store.pages[number];
-
-		store.pages[number] = view_of(NULL, 0);
-		assert_true(!page.data || find_gap() == number);
-		store.pages[number] = page;
-	}
 }
 
 static void
@@ -148,7 +117,7 @@ random_changes_agree_with_a_model_and_leave_no_page(void **state)
 			page_store_save(&store, paged);
 			if (command % 40 != 0 || store.head.count == 0)
 				continue;
-			check_that_each_page_is_named();
+			page_store_check_names(&store);
 			assert_int_equal(compare_with_model(paged_copy(page_store_open(&store, type))),
 			    compare_with_model(page_store_open(&store, type)));
 		}
@@ -198,7 +167,7 @@ put_member(struct paged *sorted, uint32_t start, uint32_t len, double score)
 static void
 a_large_member_is_found_by_its_stem_and_leaves_no_page(void **state)
 {
-	const uint32_t lens[] = { PAGED_STEM_LEN - 1, PAGED_STEM_LEN, VALUE_LEN_MAX + 5 };
+	const uint32_t lens[] = { LONG_STEM_LEN - 1, LONG_STEM_LEN, VALUE_LEN_MAX + 5 };
 	struct paged_element found;
 	struct paged_walk walk;
 	struct paged *sorted;
@@ -211,10 +180,10 @@ a_large_member_is_found_by_its_stem_and_leaves_no_page(void **state)
 		page_store_save(&store, sorted);
 	}
 	assert_int_equal(store.head.overflows, 2);
-	check_that_each_page_is_named();
+	page_store_check_names(&store);
 	for (uint32_t i = 0; i < 3; i++) {
 		paged_walk(&walk, sorted = page_store_open(&store, TYPE_SORTED_SET), 0);
-		assert_true(paged_next(&walk, false, &found) && paged_is_stem(TYPE_SORTED_SET, &found) == (i > 0));
+		assert_true(paged_next(&walk, false, &found) && (found.whole != NULL) == (i > 0));
 		assert_int_equal(paged_element_len(TYPE_SORTED_SET, &found) > PAGED_ELEMENT_MAX, i > 0);
 		assert_true(paged_load(sorted, &found) && found.element.score == 3 + i);
 		assert_true(view_equal(found.element.member, view_of(noise + i, lens[i])));
@@ -241,8 +210,8 @@ a_head_with_overflow_pages_has_a_length_of_its_own(void **state)
 		    read.overflows == head.overflows);
 		assert_int_equal(tree_is_dated_head(HASH_HEAD_FLAGS, value), head.expiring > 0);
 		assert_int_equal(tree_is_overflow_head(HASH_HEAD_FLAGS, value), head.overflows > 0);
-		assert_int_equal(tree_is_head(LIST_HEAD_FLAGS, value), head.expiring == 0);
-		assert_int_equal(tree_is_head(type_head_flags(TYPE_SET), value), turn == 0);
+		assert_int_equal(tree_is_head(type_head_flags(TYPE_LIST), value), head.expiring == 0);
+		assert_int_equal(tree_is_head(STRING_HEAD_FLAGS, value), turn == 0);
 	}
 }
 

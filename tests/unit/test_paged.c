@@ -248,7 +248,7 @@ the_undo_log_restores_the_pages_after_a_fault_at_any_point(void **state)
 			while (store.space.fault == FAULT_NONE) {
 				const struct paged_element element = { { view_text(names[prng_below(&prng, MEMBERS)]),
 					.score = (double)prng_below(&prng, 40) },
-					view_text(type == TYPE_HASH ? "1234" : "") };
+					view_text(type == TYPE_HASH ? "1234" : ""), NULL };
 
 				if (type >= TYPE_SORTED_SET && prng_below(&prng, 4) == 0 && paged_count(paged) > 9)
 					paged_remove_range(paged, (uint32_t)prng_below(&prng, paged_count(paged) - 9),

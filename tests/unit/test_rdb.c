@@ -137,7 +137,7 @@ written_collections_are_read_back(void **state)
 		{ TYPE_LIST, 9, 0, "m;" }, { TYPE_SET, 9, 0, "m;" }, { TYPE_SORTED_SET, 9, 0, "m -0.25;" },
 		{ TYPE_HASH, 9, 0, "mv;" }, { TYPE_HASH, RDB_VERSION_REDIS_7_4, 77, "mv until 77;" },
 		{ TYPE_HASH, RDB_VERSION_VALKEY_9, 77, "mv until 77;" } };
-	const struct paged_element field = { { .member = view_text("m"), .score = -0.25 }, view_text("v") };
+	const struct paged_element field = { { .member = view_text("m"), .score = -0.25 }, view_text("v"), NULL };
 
 	(void)state;
 	for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

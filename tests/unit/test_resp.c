@@ -370,7 +370,7 @@ test_mget_fails_as_a_whole_or_not(void **state)
 static void
 test_a_pass_is_full_when_what_is_skipped_breaks(void **state)
 {
-	static const char refused[] = "*400000\r\n$5\r\nHMGET\r\n$1\r\na\r\nxyz\r\n";
+	static const char refused[] = "*400000\r\n$5\r\nWATCH\r\n$1\r\na\r\nxyz\r\n";
 	static const char told[] = "-ERR command is too large: 2031616 bytes at most for a command of this kind\r\n"
 	    "-ERR Protocol error: invalid bulk length\r\n";
 

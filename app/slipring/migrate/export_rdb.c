@@ -40,16 +40,16 @@ fail_write(const struct rdb_export *export)
 
 /* No listpack with such a text suits all servers (rdb/container.h). */
 static void
-warn_of_padding(struct rdb_export *export, const struct dumped *dumped)
+warn_of_padding(struct rdb_export *export, const struct dumped *dumped, int len)
 {
-	static const uint8_t tag[] = { LISTPACK_TEXT_32, RDB_PADDED_TEXT_LEN & 0xff, RDB_PADDED_TEXT_LEN >> 8, 0, 0 };
+	const uint8_t tag[] = { LISTPACK_TEXT_32, (uint8_t)len, (uint8_t)(len >> 8), (uint8_t)(len >> 16), 0 };
 
 	if (export->has_warned || (dumped->form != RDB_FORM_STREAM_2 && dumped->form != RDB_FORM_STREAM_3) ||
 	    !memmem(dumped->value, dumped->value_len, tag, sizeof tag))
 		return;
 	export->has_warned = true;
 	cli_warn("%s has a field of %d bytes, which servers encode in two ways. %s",
-	    key_shown(dumped->database, dumped->key), RDB_PADDED_TEXT_LEN, export->version >= RDB_VERSION_REDIS_8_8 ?
+	    key_shown(dumped->database, dumped->key), len, export->version >= RDB_VERSION_REDIS_8_8 ?
 	    "This file has the way of Redis 8.8 and Valkey 9.1; for older servers, leave out --rdb-version" :
 	    "This file suits Redis up to 8.6; Redis 8.8 needs --rdb-version 14, and Valkey 9.1 needs 80");
 }
@@ -67,7 +67,8 @@ write_key(void *context, const struct dumped *dumped)
 		return cli_fail(export->cli, EXIT_REFUSED, "%s has fields that expire, which need --rdb-version 12 for "
 		    "Redis, or 80 for Valkey", key_shown(dumped->database, dumped->key));
 	export->version = dumped->version > export->version ? dumped->version : export->version;
-	warn_of_padding(export, dumped);
+	warn_of_padding(export, dumped, RDB_PADDED_TEXT_LEN);
+	warn_of_padding(export, dumped, RDB_LONG_PADDED_TEXT_LEN);
 	if (dumped->database != export->database) {
 		writer_u8(&out, RDB_OPCODE_DATABASE);
 		rdb_write_length(&out, export->database = dumped->database);

@@ -72,13 +72,10 @@ judge_element(struct judgement *judgement, const struct rdb_element *element)
 		object(judgement, "it has %llu bytes, and a string may have 64 MiB", (unsigned long long)element->len);
 	else if (!rdb_element_fits(judgement->value, element))
 		object(judgement, "an element has %llu bytes, and the limit is %s", (unsigned long long)element->len,
-		    judgement->type == TYPE_HASH ? "64 MiB for a value and 1023 KiB for a name" :
-		    judgement->type == TYPE_LIST || judgement->type == TYPE_SORTED_SET ? "64 MiB" : "1023 KiB");
+		    element->part <= RDB_ENTRY ? "64 MiB" : "1023 KiB");
 	judgement->count++;
 	if (element->len > PAGED_ELEMENT_MAX && judgement->type != TYPE_STRING)
 		judgement->overflow_bytes += element->len;
-	if (element->len >= PAGED_STEM_LEN && judgement->type == TYPE_SORTED_SET)
-		judgement->bytes += PAGED_STEM_LEN;
 	judgement->bytes += element->len + (element->part > RDB_STATE ? 80 : 0);
 	if (element->part == RDB_MEMBER && element->date_ms != 0) {
 		judgement->has_dates = true;

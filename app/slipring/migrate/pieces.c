@@ -95,13 +95,12 @@ add_group(struct pieces *pieces, const struct xgroup *group)
 void
 pieces_add(struct pieces *pieces, const struct rdb_element *element)
 {
+	if (element->len > PAGED_ELEMENT_MAX) { /* it has a piece to itself */
+		CHECK(!pieces->has_news);
+		pieces->out = writer_of(buffer_room(&pieces->body, element->len + BODY_SIZE), element->len + BODY_SIZE);
+	}
 	switch (element->part) {
 	case RDB_MEMBER:
-		if (element->len > PAGED_ELEMENT_MAX) { /* it has a piece to itself */
-			CHECK(!pieces->has_news);
-			pieces->out = writer_of(buffer_room(&pieces->body, element->len + RDB_OVERHEAD_MAX),
-			    element->len + RDB_OVERHEAD_MAX);
-		}
 		rdb_write_member(&pieces->out, pieces->form, &element->field, element->date_ms);
 		pieces->count++;
 		break;

@@ -142,6 +142,25 @@ put_count(struct writer *out, struct view key, uint32_t client_flags, uint32_t m
 		begin_command(out, type_facts(type_of_flags(client_flags))->count, key, 0);
 }
 
+static void
+put_adoption(struct writer *out, struct view gathered, struct view key, enum value_type type, const struct piece *last)
+{
+	begin_command(out, "SLIPRING.ADOPT", gathered,
+	    last->is_tail ? 6 : type == TYPE_HASH ? 4 : type == TYPE_SORTED_SET ? 3 : 2);
+	resp_write_bulk(out, key);
+	put_number(out, last->offset);
+	if (last->is_tail || type == TYPE_HASH) {
+		resp_write_bulk(out, last->bytes);
+		put_number(out, last->first);
+	} else if (type == TYPE_SORTED_SET) {
+		put_score(out, last->score);
+	}
+	if (last->is_tail) {
+		put_number(out, last->second);
+		resp_write_bulk(out, view_text(type_facts(type)->name));
+	}
+}
+
 static bool
 put_piece(struct writer *out, struct view key, const struct cache_op *op)
 {
@@ -158,20 +177,12 @@ put_piece(struct writer *out, struct view key, const struct cache_op *op)
 		resp_write_bulk(out, piece.bytes);
 		put_expiry(out, gathered, IDLE_MS);
 	} else {
-		begin_command(out, "SLIPRING.ADOPT", gathered, type == TYPE_HASH ? 4 : type == TYPE_SORTED_SET ? 3 : 2);
-		resp_write_bulk(out, key);
-		put_number(out, piece.offset);
-		if (type == TYPE_HASH) {
-			resp_write_bulk(out, piece.bytes);
-			put_number(out, piece.date_ms);
-		} else if (type == TYPE_SORTED_SET) {
-			put_score(out, piece.score);
-		}
+		put_adoption(out, gathered, key, type, &piece);
 		begin_command(out, "DEL", gathered, 0);
 	}
 	put_expiry(out, key, IDLE_MS);
 	put_count(out, key, op->client_flags, piece.is_last);
-	return type_has(type, TRAIT_OVERFLOWS) && !tree_has_flags(op->client_flags);
+	return type != TYPE_STRING && !tree_has_flags(op->client_flags);
 }
 
 static bool

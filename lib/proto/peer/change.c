@@ -47,12 +47,13 @@ mark_of_key(struct view key)
 	    (key_has_empty_name(key) ? CHANGE_MARK_OF_LEVEL_10 : 0);
 }
 
-/* Likewise for the value of a SET, and releases below feature level 9 or 10. */
+/* Likewise for the value of a SET, and releases below feature level 9, 10 or 11. */
 static uint8_t
 mark_of_value(uint32_t client_flags, struct view value)
 {
 	return (value_needs_level_9(client_flags, value) ? CHANGE_MARK_OF_STREAM : 0) |
-	    (tree_is_overflow_head(client_flags, value) ? CHANGE_MARK_OF_LEVEL_10 : 0);
+	    (tree_is_overflow_head(client_flags, value) ? CHANGE_MARK_OF_LEVEL_10 : 0) |
+	    (value_needs_level_11(client_flags, value) ? CHANGE_MARK_OF_LEVEL_11 : 0);
 }
 
 bool

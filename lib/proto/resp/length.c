@@ -17,14 +17,20 @@ stores_elements(enum resp_verb verb)
 {
 	return verb == RESP_HSET || verb == RESP_HMSET || verb == RESP_HSETNX || verb == RESP_HSETEX ||
 	    verb == RESP_LPUSH || verb == RESP_RPUSH || verb == RESP_LPUSHX || verb == RESP_RPUSHX ||
-	    verb == RESP_LSET || verb == RESP_LINSERT || verb == RESP_ZADD || verb == RESP_ZINCRBY;
+	    verb == RESP_LSET || verb == RESP_LINSERT || verb == RESP_ZADD || verb == RESP_ZINCRBY ||
+	    verb == RESP_SADD || verb == RESP_XADD;
 }
 
+/* The scans take patterns, and a blocking command is kept by its connection. */
 static bool
-seeks_elements(enum resp_verb verb)
+takes_elements(const struct resp_command *command)
 {
-	return verb == RESP_LREM || verb == RESP_LPOS || verb == RESP_ZREM || verb == RESP_ZSCORE ||
-	    verb == RESP_ZMSCORE || verb == RESP_ZRANK || verb == RESP_ZREVRANK;
+	const enum resp_verb verb = command->verb;
+
+	if ((command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) != RESP_FLAG_HANDLED)
+		return resp_reads_named_fields(verb);
+	return verb == RESP_PFADD || (command->type != TYPE_STRING && command->type != TYPE_ANY &&
+	    verb != RESP_SSCAN && verb != RESP_ZSCAN && verb != RESP_SLIPRING_XLOAD && verb != RESP_SLIPRING_HLOAD);
 }
 
 enum resp_reply_code
@@ -32,18 +38,15 @@ resp_length_refusal(const struct resp_command *command, uint32_t argument_len)
 {
 	const bool restores = command->verb == RESP_RESTORE || command->verb == RESP_RESTORE_ASKING ||
 	    command->verb == RESP_SLIPRING_LOAD;
-	const bool takes_elements = stores_elements(command->verb) || seeks_elements(command->verb);
 	const bool takes_strings = restores || stores_strings(command->verb) || command->verb == RESP_DELIFEQ ||
 	    command->verb == RESP_DELEX || (command->flags & RESP_FLAG_SCRIPT);
 
 	if (argument_len <= VALUE_LEN_MAX)
-		return takes_strings || command->parse == resp_parse_each ||
+		return takes_strings || takes_elements(command) || command->parse == resp_parse_each ||
 		    (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED ?
 		    RESP_REPLY_COMPOSED : RESP_REPLY_TOO_LONG;
-	if (takes_elements && argument_len > STRING_LEN_MAX)
-		return RESP_REPLY_COLLECTION_TOO_LARGE;
-	if (takes_elements)
-		return RESP_REPLY_COMPOSED;
+	if (takes_elements(command))
+		return argument_len > STRING_LEN_MAX ? RESP_REPLY_COLLECTION_TOO_LARGE : RESP_REPLY_COMPOSED;
 	if (!takes_strings)
 		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
 		    RESP_REPLY_ARGUMENT_TOO_LARGE;

@@ -52,6 +52,28 @@ def check_samples(link, value, has_members=True):
     assert abs(expiry - FAR) < 60_000
 
 
+def store_long_members(link, value):
+    """What needs feature level 11."""
+    alike = value[:-1] + b"?"
+    replies = link.ask_all([["SELECT", 5], ["ZADD", "sorted", 1, value], ["ZADD", "sorted", 1, alike],
+                            ["SADD", "set", value, "a"], ["HSET", "hash", value, "", "a", 1], ["HSET", "hash", alike, 2],
+                            ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 1, value, value[:MIB - 2000]],
+                            ["XADD", "stream", 1, "f", value], ["XADD", "stream", 2, "f", "small"],
+                            ["XADD", "stream", 3, alike, ""], ["XGROUP", "CREATE", "stream", "g", 1], ["SELECT", 0]])
+    assert not any(isinstance(reply, Error) for reply in replies), replies
+
+
+def check_long_members(link, value):
+    alike = value[:-1] + b"?"
+    replies = link.ask_all([["SELECT", 5], ["ZRANGE", "sorted", 0, -1], ["SISMEMBER", "set", value], ["SCARD", "set"],
+                            ["HMGET", "hash", value, "a"], ["HGET", "hash", alike], ["HGETALL", "dated"],
+                            ["HPEXPIRETIME", "dated", "FIELDS", 1, value], ["XRANGE", "stream", "-", "+"], ["DBSIZE"],
+                            ["SELECT", 0]])
+    assert brief(replies[1:-1]) == brief([
+        sorted([value, alike]), 1, 2, [b"", b"1"], b"2", [value, value[:MIB - 2000]], [FAR],
+        [[b"1-0", [b"f", value]], [b"2-0", [b"f", b"small"]], [b"3-0", [alike, b""]]], 5])
+
+
 # --- readers and writers --------------------------------------------------------------------------------------------
 
 def check_one_version(writer, reader):
@@ -110,6 +132,37 @@ def test_each_transport_carries_them_with_and_without_tls(transport, tmp_path):
             commands = ["HSET", "h", "f", VALUE], ["HGET", "h", "f"], ["LPUSH", "l", VALUE], ["RPOP", "l"]
             replies = [link.ask(*words) for words in commands]  # two threads must not share a TLS socket
             assert brief(replies[1::2]) == brief([VALUE, VALUE])
+
+
+def test_a_consumer_gets_a_backlog_that_exceeds_one_reply(machine):
+    start(machine, "off", "--memory=128M")
+    link, job = link_to(machine), VALUE[:6 * MIB]
+    link.ask_all([["XGROUP", "CREATE", "x", "g", 0, "MKSTREAM"], *[["XADD", "x", i + 1, "f", job] for i in range(8)]])
+    entries = [[b"%d-0" % (i + 1), [b"f", job]] for i in range(8)]
+    for read in (lambda last: link.ask("XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">")[0][1],
+                 lambda last: link.ask("XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", last)[0][1],
+                 lambda last: link.ask("XREAD", "BLOCK", 100, "STREAMS", "x", "none", last, 0)[0][1],
+                 lambda last: link.ask("XAUTOCLAIM", "x", "g", "d", 0, b"(" + last)[1]):
+        taken = []
+        while len(taken) < len(entries):
+            taken += read(taken[-1][0] if taken else b"0")
+        assert brief(taken) == brief(entries)
+    assert brief(link.ask("XREAD", "STREAMS", "x", 0)) == brief([[b"x", entries]])
+
+
+def test_the_way_back_to_level_10_stays_open_until_the_setting_goes(machine):
+    with open(f"{machine.dir}/level.yaml", "w") as file:
+        file.write("cluster: {min_feature_level: 10}\n")
+    start(machine, "off", f"--config={file.name}")
+    link, value = link_to(machine), VALUE[:2 * MIB]
+    assert link.ask("ZADD", "sorted", 1, value) == 1
+    refused = [["ZADD", "sorted", 2, value + b"x"], ["SADD", "set", value], ["HSET", "hash", value, 1],
+               ["XADD", "stream", 1, "f", value]]
+    assert all("remove the setting cluster.min_feature_level" in link.ask(*words) for words in refused)
+    with open(file.name, "w") as file:
+        file.write("cluster: {}\n")
+    run(machine, "reload")
+    assert link.ask_all([*refused, ["ZRANK", "sorted", value]]) == [1, 1, 1, b"1-0", 0]
 
 
 def test_other_protocols_read_only_what_fits_into_a_value(machine):
@@ -243,15 +296,18 @@ def test_they_survive_a_kill_a_backup_and_an_export(machine, size, pages_before)
     client.hset("hash", "large", noise(size, 1))
     client.save()
     store_samples(link_to(machine), value := noise(size))
+    store_long_members(link_to(machine), value)
     node.kill()
     assert data(machine, "verify").returncode == 0
     _, client = start(machine, "batch", *TWO, "--writers=all", "--memory=1200M")
     for save, load in (["backup"], "restore"), (["export", "--rdb"], "import"):
         check_samples(link_to(machine), value)
+        check_long_members(link_to(machine), value)
         run(machine, *save, f"{machine.dir}/saved.{load}")
         client.flushall()
         run(machine, load, f"{machine.dir}/saved.{load}")
     check_samples(link_to(machine), value)
+    check_long_members(link_to(machine), value)
     client.flushall()
     await_no_pages(machine)
 
@@ -271,6 +327,7 @@ def test_they_move_from_valkey_and_back(machine):
     source = Peer(machine, "valkey")
     start(machine, "off", *TWO, "--memory=512M")
     store_samples(source.link, VALUE[:MIB] + bytes(2 * MIB))
+    store_long_members(source.link, VALUE[:MIB] + bytes(MIB))
     run(machine, "import", source.save())
     assert_equal(contents(link_to(machine)), contents(source.link))
     link_to(machine).ask("FLUSHALL")
@@ -317,6 +374,7 @@ def test_they_survive_the_loss_of_each_node_and_its_disk(machine):
     cluster = found_cluster(machine)
     cluster.ask("FLUSHALL")
     store_samples(link_to(machine), value := VALUE[:2 * MIB])
+    store_long_members(link_to(machine), value)
     for victim in ALL:
         cluster.nodes[victim].kill()
         shutil.rmtree(f"{machine.dir}/n{victim}.data")
@@ -324,9 +382,11 @@ def test_they_survive_the_loss_of_each_node_and_its_disk(machine):
         cluster.start(victim)
         cluster.settle()
         check_samples(link_to(machine, victim), value)
+        check_long_members(link_to(machine, victim), value)
     run(machine, "-H", "n1", "backup", f"{machine.dir}/backup")
     cluster.ask("FLUSHALL")
     run(machine, "-H", "n2", "restore", f"{machine.dir}/backup")
     check_samples(link_to(machine, 3), value)
+    check_long_members(link_to(machine, 3), value)
     cluster.ask("FLUSHALL")
     await_no_pages(machine, *ALL)

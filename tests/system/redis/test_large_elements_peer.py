@@ -1,4 +1,4 @@
-"""Compares elements of hashes, lists and sorted sets around 1 MiB and at 64 MiB with Valkey, also through a cluster."""
+"""Compares the elements of collections around 1 MiB and at 64 MiB with Valkey, also through a cluster."""
 import os
 import random
 
@@ -8,13 +8,13 @@ from beside_valkey import CALL, pair, started  # noqa: F401
 from large_strings import MIB, MOST, PAGE, Error, brief, noise
 
 HASHES, LISTS, SORTED_SETS = ["{t}h", "{t}i"], ["{t}l", "{t}m"], ["{t}y", "{t}z"]
+SETS, STREAMS = ["{t}s", "{t}t"], ["{t}w", "{t}x"]
 STEM = MIB - 1024 - 13  # the shortest member with overflow pages
-COMMON = 200 * 1024 - 1  # the longest beginning that members with equal scores may have in common
-FIELDS = ["a", "b", "c", ""]
 NOISE = noise(4 * MIB)
+FIELDS = [b"a", b"", NOISE[:MIB - 500], NOISE[:MIB + 1]]
 FAR = 1 << 42
 LISTING = """local all, result = redis.call('hgetall', KEYS[1]), {}
-for i = 1, #all, 2 do result[#result + 1] = all[i] .. ':' .. redis.sha1hex(all[i + 1]) end
+for i = 1, #all, 2 do result[#result + 1] = redis.sha1hex(all[i]) .. redis.sha1hex(all[i + 1]) end
 table.sort(result) return result"""
 
 
@@ -51,13 +51,13 @@ class Commands:
 
 
 class SortedSetCommands:
-    """Some members begin like a large one, as far as that is allowed."""
+    """The large members begin alike."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)
         sizes = [STEM, STEM + 1, MIB - 30, MIB, MIB + 1, 129 * PAGE, 2 * MIB]
-        self.members = [NOISE[start:start + size] for start, size in enumerate(sizes)]
-        self.members += [NOISE[:COMMON], NOISE[2:COMMON + 2].ljust(STEM - 1), NOISE[3:15], b"", b"m"]
+        self.members = [NOISE[:size - 1] + bytes([self.random.randrange(256)]) for size in sizes]
+        self.members += [NOISE[:4096], NOISE[:300_000], NOISE[:STEM - 1], NOISE[3:15], b"", b"m"]
 
     def next(self):
         choose = self.random.choice
@@ -75,6 +75,47 @@ class SortedSetCommands:
             choose([["ZUNIONSTORE", key, 2, key, other], ["ZINTER", 2, key, other, *scores], ["ZDIFF", 2, key, other]]),
             choose([["COPY", key, other, "REPLACE"], ["ZRANGESTORE", other, key, index, -1],
                     ["SORT", key, "BY", "nosort", "LIMIT", 1, 2]])])
+
+
+class SetCommands(SortedSetCommands):
+    def next(self):
+        choose = self.random.choice
+        (key, other), (member, more) = self.random.sample(SETS, 2), self.random.choices(self.members, k=2)
+        return choose([
+            *[["SADD", key, member, more]] * 3, ["SREM", key, member, more + b"x"], ["SMOVE", key, other, member],
+            ["SISMEMBER", key, member], ["SMISMEMBER", key, member, member[:-1], more], ["COPY", key, other, "REPLACE"],
+            [choose(["SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE"]), key, key, other], ["SINTERCARD", 2, key, other]])
+
+
+class StreamCommands(Commands):
+    last = 0
+
+    def next(self):
+        choose = self.random.choice
+        (key, other), (value, more) = self.random.sample(STREAMS, 2), self.random.choices(self.values, k=2)
+        self.last += 1
+        some, count = self.random.randint(max(self.last - 12, 1), self.last), self.random.randint(1, 3)
+        return choose([
+            *[["XADD", key, "MAXLEN", 5, self.last, *choose([["f", value], [value, "v", "g", more]])]] * 5,
+            ["XRANGE", key, some, "+", "COUNT", count], ["XREVRANGE", key, "+", "-", "COUNT", count],
+            ["XDEL", key, some, some + 1], ["XTRIM", key, "MINID", some], ["COPY", key, other, "REPLACE"],
+            ["XREAD", "COUNT", count, "STREAMS", key, other, some, 0], ["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"],
+            ["XREADGROUP", "GROUP", "g", "c", "COUNT", count, "STREAMS", key, choose([">", 0])],
+            ["XAUTOCLAIM", key, "g", "d", 0, 0, "COUNT", count]])
+
+
+def check_set(pair, key):  # noqa: F811
+    link, members = next(pair.turns), sorted(pair.valkey.ask("SMEMBERS", key))
+    cursor, found = 0, []
+    while cursor != b"0":
+        cursor, part = link.ask("SSCAN", key, cursor)
+        found += part
+    assert brief(sorted(found)) == brief(sorted(link.ask("SMEMBERS", key))) == brief(members)
+    for count in 2, 20:
+        drawn = link.ask("SRANDMEMBER", key, count)
+        assert set(drawn) <= set(members) and len(set(drawn)) == min(count, len(members))
+    popped = link.ask("SPOP", key, 2)
+    assert not popped or pair.valkey.ask("SREM", key, *popped) == min(2, len(members))
 
 
 def check_sorted_set(pair, key):  # noqa: F811
@@ -110,7 +151,7 @@ def check_hash(pair, key):  # noqa: F811
 
 
 @pytest.mark.parametrize("form", ["alone", "pipeline", "transaction", "script"])
-@pytest.mark.parametrize("kind", [Commands, SortedSetCommands])
+@pytest.mark.parametrize("kind", [Commands, SortedSetCommands, SetCommands, StreamCommands])
 def test_random_commands_around_1_mib(pair, kind, form):  # noqa: F811
     source = kind(f"{os.environ['TEST_SEED']} {form}")
     pair.everywhere("SELECT", source.random.choice([0, 3]))
@@ -119,9 +160,13 @@ def test_random_commands_around_1_mib(pair, kind, form):  # noqa: F811
         pair.same_as(form, [source.next() for _ in range(6)])
         if kind is SortedSetCommands:
             check_sorted_set(pair, SORTED_SETS[turn % 2])
-            continue
-        pair.same(["LRANGE", LISTS[turn % 2], 0, -1], ["LTRIM", LISTS[turn % 2], 0, 5])
-        if turn % 3 == 0:
+        elif kind is SetCommands:
+            check_set(pair, SETS[turn % 2])
+        elif kind is StreamCommands:
+            pair.same(["XRANGE", STREAMS[turn % 2], "-", "+"])
+        else:
+            pair.same(["LRANGE", LISTS[turn % 2], 0, -1], ["LTRIM", LISTS[turn % 2], 0, 5])
+        if kind is Commands and turn % 3 == 0:
             check_hash(pair, HASHES[turn % 2])
 
 
@@ -136,13 +181,18 @@ def test_elements_of_64_mib(pair):  # noqa: F811
                   ["BLMOVE", one, two, "RIGHT", "LEFT", 1], ["BRPOP", two, 1], ["HGETDEL", key, "FIELDS", 1, "f"])
         pair.same(["ZADD", "{t}z", 2, value, 1, "first"], ["ZRANK", "{t}z", value], ["ZINCRBY", "{t}z", 1, value],
                   ["ZRANGE", "{t}z", 0, -1, "WITHSCORES"], ["BZPOPMAX", "{t}z", 1])
+        pair.same(["SADD", "s", value], ["SMEMBERS", "s"], ["SPOP", "s"], ["HSET", "h", value, "v"],
+                  ["HGETALL", "h"], ["HGET", "h", value], ["HDEL", "h", value])
+        pair.same(["XADD", "x", 1, "f", value], ["XRANGE", "x", "-", "+"], ["XGROUP", "CREATE", "x", "g", 0],
+                  ["XREADGROUP", "GROUP", "g", "c", "BLOCK", 1000, "STREAMS", "x", ">"], ["DEL", "x"])
     pair.same(["MULTI"], ["LPUSH", one, value], ["LPOP", one], ["EXEC"])
     pair.same(["EVAL", "return redis.call('hset', KEYS[1], 'f', ARGV[1])", 1, key, value],
               ["EVAL", "return redis.call('hget', KEYS[1], 'f')", 1, key], ["RENAME", key, "elsewhere"],
               ["HGET", "elsewhere", "f"])
     for link in pair.links:
         for words in (["HSET", "elsewhere", "f", value + b"x"], ["RPUSH", one, value + b"x"],
-                      ["ZADD", "{t}z", 1, value + b"x"]):
+                      ["ZADD", "{t}z", 1, value + b"x"], ["SADD", "s", value + b"x"], ["HSET", "h", value + b"x", 1],
+                      ["XADD", "x", "*", "f", value + b"x"]):
             assert isinstance(reply := link.ask(*words), Error) and "64 MiB" in reply
     pair.same(["HGET", "elsewhere", "f"], ["LRANGE", one, 0, -1])
 
@@ -154,13 +204,17 @@ def test_each_restores_the_payloads_of_the_other(pair, size):  # noqa: F811
     for value in noise(size), noise(size // 64) + bytes(size - size // 64):
         pair.same(["FLUSHALL"], ["HSET", "plain", "f", value, "g", "small"], ["RPUSH", "list", "a", value, "z"],
                   ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 2, "f", value, "g", "small"],
-                  ["ZADD", "sorted", 0.1, value, 0, "a", 1, "z"])
-        for key in "plain", "dated", "list", "sorted":
+                  ["ZADD", "sorted", 0.1, value, 0, "a", 1, "z"], ["SADD", "set", value],
+                  ["HSETEX", "named", "PXAT", FAR, "FIELDS", 2, value, "v", "g", "small"],
+                  *[["XADD", "stream", i + 1, "f", text, "g", ""] for i, text in enumerate([b"a", value, b"z"])])
+        for key in "plain", "dated", "list", "sorted", "set", "named", "stream":
             ours, theirs = link.ask("SLIPRING.DUMP", key, 80), pair.valkey.ask("DUMP", key)
             assert link.ask("RESTORE", key, 0, theirs, "REPLACE") == "OK"
             assert pair.valkey.ask("RESTORE", key, 0, ours, "REPLACE") == "OK"
         pair.same(["HMGET", "plain", "f", "g"], ["HMGET", "dated", "f", "g"], ["LRANGE", "list", 0, -1],
                   ["HPEXPIRETIME", "dated", "FIELDS", 2, "f", "g"], ["ZRANGE", "sorted", 0, -1, "WITHSCORES"])
+        pair.same(["SMEMBERS", "set"], ["HGET", "named", value], ["HPEXPIRETIME", "named", "FIELDS", 1, value],
+                  ["XADD", "stream", 4, "f", 1], ["XRANGE", "stream", "-", "+"], ["XREVRANGE", "stream", "+", "-"])
 
 
 def test_hmget_returns_as_much_as_hgetall(pair):  # noqa: F811
@@ -176,47 +230,26 @@ def test_hmget_returns_as_much_as_hgetall(pair):  # noqa: F811
     assert len(pair.same(["HMGET", "k", *["large"] * 140])[0]) == 140
 
 
-def test_names_and_members_keep_their_limit(pair):  # noqa: F811
-    name, large = NOISE[:MIB - 1100], NOISE[:2 * MIB]
-    pair.same(["HSET", "k", name, large], ["HGETALL", "k"], ["HGET", "k", name], ["HSCAN", "k", 0])
-    for link in pair.links:
-        for words in (["HSET", "k", large, "v"], ["HSET", "k", NOISE[:MIB], large], ["SADD", "s", large],
-                      ["RPUSH", large, "v"]):
-            assert isinstance(link.ask(*words), Error), brief(words)
-    pair.same(["HGETALL", "k"], ["DBSIZE"])
+def test_an_entry_may_be_large_by_the_number_of_its_fields(pair):  # noqa: F811
+    link = pair.links[0]
+    pair.same(["XADD", "x", 1, *["f", ""] * 150_000], ["XRANGE", "x", "-", "+"])
+    assert pair.valkey.ask("RESTORE", "x", 0, link.ask("SLIPRING.DUMP", "x", 80), "REPLACE") == "OK"
+    assert link.ask("RESTORE", "x", 0, pair.valkey.ask("DUMP", "x"), "REPLACE") == "OK"
+    pair.same(["XRANGE", "x", "-", "+"])
 
 
 def test_bounds_by_member_fall_within_a_large_one(pair):  # noqa: F811
     member = b"m" * (STEM + 100)
-    pair.same(["ZADD", "z", 0, member, 0, member[:STEM - 1], 0, "n"])
-    for bound in member[:STEM], member[:-1], member[:-1] + b"z", member, member + b"a":
+    pair.same(["ZADD", "z", 0, member, 0, member + b"b", 0, member[:STEM - 1], 0, "n"])
+    for bound in member[:STEM], member[:-1], member[:-1] + b"z", member, member + b"a", member + b"c":
         pair.same(*[["ZLEXCOUNT", "z", "-", kind + bound] for kind in (b"[", b"(")])
 
 
-def test_two_members_with_one_stem_are_refused(pair):  # noqa: F811
-    one, other = NOISE[:2 * MIB], NOISE[:2 * MIB - 1] + b"?"
-    pair.same(["ZADD", "{t}y", 1, one], ["ZADD", "{t}z", 2, other])
-    for link in pair.links:
-        for words in (["ZADD", "{t}y", 3, "small", 2, other], ["ZADD", "{t}new", 1, one, 2, other],
-                      ["ZUNIONSTORE", "{t}new", 2, "{t}y", "{t}z"]):
-            assert "must differ" in link.ask(*words), brief(words)
-    pair.same(["ZRANGE", "{t}y", 0, -1], ["EXISTS", "{t}new"],
-              ["MULTI"], ["ZREM", "{t}y", one], ["ZADD", "{t}y", 1, other], ["EXEC"], ["ZRANGE", "{t}y", 0, -1])
-
-
-def test_members_with_equal_scores_may_begin_alike(pair):  # noqa: F811
-    members = [NOISE[:COMMON] + bytes([i]) + NOISE[:i * 30000] for i in range(40)]
+@pytest.mark.parametrize("common", [300_000, 1_200_000])
+def test_members_with_equal_scores_may_begin_alike(pair, common):  # noqa: F811
+    members = [NOISE[:common] + bytes([i]) + NOISE[:i * 3000] for i in range(24)]
     random.Random(os.environ["TEST_SEED"]).shuffle(members)
     for member in members:
         assert pair.same(["ZADD", "{t}y", 1, member]) == [1]
     pair.same(["ZUNIONSTORE", "{t}z", 1, "{t}y"], ["ZRANGE", "{t}z", 0, -1], ["ZREM", "{t}y", *members[::2]],
-              ["ZRANGE", "{t}y", 0, -1])
-
-
-def test_members_with_equal_scores_and_a_longer_common_beginning_are_refused(pair):  # noqa: F811
-    members = [NOISE[:3 * COMMON] + bytes([i]) for i in range(6)]
-    pair.same(["ZADD", "z", *[word for score, member in enumerate(members) for word in (score, member)]])
-    for link in pair.links:
-        reply = link.ask("ZADD", "z", *[word for member in members for word in (9, member)])
-        assert "200 KiB if their scores are equal" in reply
-    pair.same(["ZRANGE", "z", 0, -1, "WITHSCORES"])
+              ["ZREMRANGEBYRANK", "{t}y", 2, 6], ["ZRANGE", "{t}y", 0, -1])

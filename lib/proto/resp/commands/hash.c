@@ -22,14 +22,28 @@ want_fields(const struct resp_parse *p, struct request *request, enum flat_wish 
 	request->offset = reader | (p->state->shown & RESP_SHOWN_3 ? FLAT_READS_RESP3 : 0);
 }
 
+/* For names that one request cannot hold. */
+static void
+delegate_read(struct resp_parse *p)
+{
+	if (p->state->mode & RESP_MODE_NESTED)
+		resp_parse_nested_single(p);
+	else
+		resp_delegate_handled(p);
+}
+
 /* HGET, HEXISTS, HSTRLEN, HGETALL, HKEYS, HVALS. */
 void
 resp_parse_hash_read(struct resp_parse *p)
 {
 	const enum resp_verb verb = p->command->verb;
-	struct request *request = resp_key_request(p, OP_GET, p->args.at[1]);
+	struct request *request;
 
-	if (!request)
+	if (resp_is_long(&p->args)) {
+		delegate_read(p);
+		return;
+	}
+	if (!(request = resp_key_request(p, OP_GET, p->args.at[1])))
 		return;
 	if (p->args.count > 2) {
 		want_fields(p, request, FLAT_FIELD,
@@ -51,10 +65,8 @@ resp_parse_hmget(struct resp_parse *p)
 	if (p->args.text.len <= VALUE_LEN_MAX) {
 		if ((request = resp_hash_request_of_arguments(p, OP_GET)) != NULL)
 			want_fields(p, request, FLAT_FIELDS, FLAT_HMGET);
-	} else if (p->state->mode & RESP_MODE_NESTED) {
-		resp_parse_nested_single(p);
-	} else if (!resp_may_be_joined(p)) {
-		resp_delegate_handled(p);
+	} else if ((p->state->mode & RESP_MODE_NESTED) || !resp_may_be_joined(p) || resp_is_long(&p->args)) {
+		delegate_read(p);
 	} else if ((request = resp_key_request(p, OP_GET, p->args.at[1])) != NULL) {
 		request_want_flat(request, FLAT_SHORT_HASH);
 	}

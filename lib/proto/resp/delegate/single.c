@@ -1,5 +1,7 @@
 #include "proto/resp/delegate/single.h"
 
+#include "proto/resp/length.h"
+
 /*
  * A pass has FRAME_OPS_MAX shares for the replies of its delegated commands. They bound the memory of long replies, and
  * let all short ones fit into one mail (MAIL_REPLY_MAX).
@@ -78,7 +80,7 @@ resp_delegate_single(struct resp_parse *p, const struct resp_survey *survey, str
 	const uint32_t flags = p->command->flags;
 	struct request *request = resp_delegate(p, survey, key,
 	    (struct delegation){ .commands = text, .takes_parts = true,
-	    .is_one_command = (flags & RESP_FLAG_HANDLED) || p->command->verb == RESP_HMGET,
+	    .is_one_command = (flags & RESP_FLAG_HANDLED) || resp_reads_named_fields(p->command->verb),
 	    .has_no_work_limit = flags & RESP_FLAG_HASH_WRITE });
 
 	request->local = RESP_REPLY_SINGLE;

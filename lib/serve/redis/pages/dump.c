@@ -40,7 +40,7 @@ used(const struct part *part)
 static bool
 admit(struct part *part, uint64_t len)
 {
-	return (used(part) == 0 || used(part) + len <= DUMP_PART_LEN) &&
+	return (used(part) == 0 || used(part) + len < DUMP_PART_LEN) &&
 	    workspace_charge(part->source->space, WORK_PER_ELEMENT + len);
 }
 
@@ -101,44 +101,57 @@ write_flat_members(struct part *part)
 	return enter(part, DUMP_FOOTER);
 }
 
-/* Writes as much as the part has room for. Returns whether the element has ended. */
-static bool
-write_overflow(struct part *part, const struct overflow *overflow)
+/* Copies as many of `left` bytes from `offset` on as the part has room for. Returns how many. */
+static uint32_t
+copy_overflow(struct part *part, const struct overflow *overflow, uint32_t offset, uint32_t left)
 {
 	const uint32_t room =
 	    used(part) + OVERFLOW_LEN_MIN < DUMP_PART_LEN ? DUMP_PART_LEN - used(part) : OVERFLOW_LEN_MIN;
-	const uint32_t left = overflow->len - part->cursor->written, len = left < room ? left : room;
+	const uint32_t len = left < room ? left : room;
 
 	if (part->cursor->sums && workspace_charge(part->source->space, len))
-		overflow_read(overflow, part->cursor->written, len, &part->out);
+		overflow_read(overflow, offset, len, &part->out);
 	else
 		writer_take(&part->out, len);
-	part->cursor->written = len < left ? part->cursor->written + len : 0;
-	return len == left;
+	return len;
+}
+
+/* Writes on within a string that follows `start` bytes of the element's overflow pages. Returns whether it has ended. */
+static bool
+write_string(struct part *part, const struct element *string, uint32_t start)
+{
+	const struct overflow *overflow = element_overflow(string);
+	const uint32_t at = part->cursor->written - start;
+
+	if (at == 0)
+		rdb_write_length(&part->out, string->member.len);
+	if (!overflow) {
+		writer_bytes(&part->out, string->member.data, at == 0 ? string->member.len : 0);
+		return true;
+	}
+	if (at < overflow->len)
+		part->cursor->written += copy_overflow(part, overflow, at, overflow->len - at);
+	return part->cursor->written - start >= overflow->len;
 }
 
 /* Returns false if the part ends before the element does. */
 static bool
 write_paged_member(struct part *part, struct paged *paged, const struct paged_element *next)
 {
-	const struct element content = paged_open_content(paged, next);
-	const struct overflow *overflow = element_overflow(&content);
-	const enum rdb_form form = part->cursor->form;
+	const bool is_field = type_has(paged->type, TRAIT_VALUES);
+	const struct element member = paged_member(next), value = paged_content(TYPE_HASH, next);
+	const uint32_t member_len = element_overflow(&member) ? member.member.len : 0; /* in overflow pages */
 	uint64_t date_ms;
 
-	if (!admit(part, !overflow ? next->element.member.len + next->value.len :
-	    type_has(paged->type, TRAIT_VALUES) ? next->element.member.len : 0))
+	if (!admit(part, member.member.len - member_len + (is_field && !element_overflow(&value) ? next->value.len : 0)))
 		return false;
-	date_ms = paged->pages.head.expiring > 0 ? field_expiry_of(paged, next->element.member) : 0;
-	if (!overflow) {
-		rdb_write_member(&part->out, form, next, date_ms);
-		return true;
-	}
+	date_ms = paged->pages.head.expiring > 0 ? field_expiry_of(paged, next) : 0;
 	if (part->cursor->written == 0)
-		rdb_begin_member(&part->out, form, next->element.member, overflow->len, date_ms);
-	if (!write_overflow(part, overflow))
+		rdb_begin_member(&part->out, part->cursor->form, date_ms);
+	if (!write_string(part, &member, 0) || (is_field && !write_string(part, &value, member_len)))
 		return false;
-	rdb_end_member(&part->out, form, next, date_ms);
+	part->cursor->written = 0;
+	rdb_end_member(&part->out, part->cursor->form, next, date_ms);
 	return true;
 }
 
@@ -194,6 +207,49 @@ list_fields(struct dump_source *source, struct xstream_entry entry, uint64_t *le
 	return source->space->fault == FAULT_NONE ? fields : NULL;
 }
 
+static uint32_t
+measure_texts(const struct xstream_entry *entry, bool pads)
+{
+	uint32_t size = 0;
+
+	for (uint32_t at = 0; at < entry->text->len && entry->text->pages->space->fault == FAULT_NONE;) {
+		const uint32_t len = xstream_next_len(entry->text, &at);
+
+		size += rdb_text_size(len, pads);
+		at += len + 2;
+	}
+	return size;
+}
+
+/* Such an entry has a node to itself. */
+static bool
+write_large_entry(struct part *part, const struct xstream_entry *entry)
+{
+	struct dump_cursor *cursor = part->cursor;
+
+	for (uint32_t len; cursor->written < entry->text->len; cursor->written += len) {
+		if (!admit(part, 0))
+			return false;
+		if (cursor->written == 0) {
+			rdb_begin_lone_entry(&part->out, entry->id, entry->count, measure_texts(entry, cursor->pads));
+			cursor->nodes++;
+		}
+		if (cursor->text_left == 0) {
+			cursor->text_left = cursor->text_len = xstream_next_len(entry->text, &cursor->written);
+			rdb_begin_text(&part->out, cursor->text_len);
+		}
+		len = copy_overflow(part, entry->text, cursor->written, cursor->text_left);
+		cursor->text_left -= len;
+		if (cursor->text_left == 0) {
+			rdb_end_text(&part->out, cursor->text_len, cursor->pads);
+			len += 2; /* its line end */
+		}
+	}
+	cursor->written = 0;
+	rdb_end_lone_entry(&part->out, entry->count);
+	return true;
+}
+
 static bool
 write_entries(struct part *part)
 {
@@ -205,9 +261,16 @@ write_entries(struct part *part)
 
 	xstream_walk(&walk, stream, cursor->done);
 	for (; cursor->done < xstream_count(stream) && xstream_next(stream, &walk, false, &entry); cursor->done++) {
+		const struct view *fields;
 		uint64_t len;
-		const struct view *fields = list_fields(part->source, entry, &len);
 
+		if (entry.text) {
+			rdb_end_node(&part->out, &node);
+			if (!write_large_entry(part, &entry))
+				break;
+			continue;
+		}
+		fields = list_fields(part->source, entry, &len);
 		if (!fields || !admit(part, len))
 			break;
 		if (rdb_node_is_full(&node, &part->out, len)) {

@@ -31,6 +31,7 @@ struct dump_cursor {
 	uint64_t crc;
 	uint32_t done;        /* elements, bytes or pending entries of this phase */
 	uint32_t written;     /* bytes of the next element's overflow pages */
+	uint32_t text_len, text_left; /* of a name or value in a large entry */
 	uint32_t group, consumer;
 	uint32_t nodes;       /* of a stream: that were written, */
 	uint32_t all_nodes;   /* and that its head claims */

@@ -1,5 +1,5 @@
 /*
- * element_parts.h - writes one part of a long reply (long_reply.h) with elements of a hash, list, set or sorted set.
+ * element_parts.h - writes one part of a long reply (long_reply.h) with the elements of a collection.
  *
  * How: a part ends between two elements, or within one that has overflow pages (collection/overflow.h).
  * Threads: the owner. Memory: the workspace. A cursor is plain data, and lasts from one part to the next.

@@ -4,7 +4,6 @@
 
 #include "collection/field_expiry.h"
 #include "collection/flatten.h"
-#include "collection/xstream_flat.h"
 #include "serve/redis/pages/element_parts.h"
 #include "serve/redis/pages/string.h"
 #include "serve/redis/run/attempt.h"
@@ -226,33 +225,6 @@ long_reply_first_part(const struct attempt *attempt)
 
 /* --- parts ------------------------------------------------------------------------------------ */
 
-/* Returns how many it has written, and sets *value. An entry's reply is hardly longer than its command. */
-static uint32_t
-write_entries(const struct long_range *range, struct paged *paged, uint32_t left, struct view *value)
-{
-	struct workspace *space = paged->pages.space;
-	struct writer out = workspace_writer(space, VALUE_LEN_MAX);
-	const uint8_t *room = out.at;
-	struct xstream_entry entry;
-	struct xstream stream;
-	struct tree_place walk;
-	uint32_t count = 0;
-
-	xstream_open_paged(&stream, space, paged);
-	xstream_walk(&walk, &stream, range->backwards ? range->ranks.from + left : range->ranks.to - left);
-	*value = view_of(room, 0);
-	for (; count < left && value->len < PART_LEN && xstream_next(&stream, &walk, range->backwards, &entry);
-	    count++) {
-		workspace_charge(space, reply_write_entry(&out, &stream, entry));
-		if (out.failed) /* it needs a whole part */
-			break;
-		value->len = (uint32_t)(out.at - room);
-	}
-	if (count == 0)
-		workspace_fail(space, FAULT_DAMAGED);
-	return count;
-}
-
 static uint32_t
 byte_part_len(const struct long_reply *reply)
 {
@@ -308,20 +280,11 @@ write_range_part(struct attempt *attempt, struct long_reply *reply, uint32_t mos
 	struct part_start start = reply->last;
 	struct workspace space = attempt_workspace(attempt);
 	struct paged *paged = paged_open(&space, range->type, &range->head);
-	uint32_t count = most > 0 && most < start.left ? most : start.left;
 
 	space.source = &reply->source;
 	if (!paged)
 		return false;
 	field_expiry_hide(paged, range->date_ms);
-	if (type_has(range->type, TRAIT_IDS)) { /* its ranks find a place, so it needs no mark */
-		if (range->is_flat)
-			*value = xstream_flatten(paged, range->ranks.to - start.left, &count, PART_LEN);
-		else
-			count = write_entries(range, paged, start.left, value);
-		reply->coming.left = start.left - (space.fault == FAULT_NONE ? count : 0);
-		return space.fault == FAULT_NONE;
-	}
 	*value = element_part_write(paged, range, &start.elements, most);
 	if (space.fault != FAULT_NONE)
 		return false;

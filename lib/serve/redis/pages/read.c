@@ -13,7 +13,7 @@ add_field(struct writer *out, struct paged *hash, const struct paged_element *fi
 	const struct element value = paged_content(TYPE_HASH, field);
 	uint8_t *at;
 
-	out->failed |= element_overflow(&value) != NULL;
+	out->failed |= element_overflow(&value) || field->whole;
 	at = writer_take(out, paged_element_len(TYPE_HASH, field));
 	if (!at || !workspace_charge(hash->pages.space, field->value.len / bytes_per_work))
 		return false;

@@ -2,6 +2,8 @@
 
 #include "base/mutation.h"
 #include "base/prng.h"
+#include "proto/peer/feature.h"
+#include "proto/relay.h"
 #include "serve/redis/run/limits.h"
 #include "serve/route.h"
 #include "store/page_items.h"
@@ -64,11 +66,22 @@ conceal_id(const struct page_source *source, uint64_t id)
 	    view_of(&id, sizeof id));
 }
 
+static bool
+may_store_level_11(const struct serve *serve)
+{
+	const struct insight *insight = serve->config.relays ? serve->config.relays->insight : NULL;
+
+	if (serve->config.ring)
+		return serve->ring && serve->ring->snapshot.stored_level >= FEATURE_RELEASE_0_5;
+	return !insight || insight_setting(insight, LIVE_KEEPS_LEVEL_10) == 0;
+}
+
 struct page_source
 storage_source(const struct serve *serve)
 {
 	return (struct page_source){ .find = find_page, .find_bytes = find_bytes, .hints = &serve->tree_hints,
-		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT };
+		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
+		.has_level_11 = may_store_level_11(serve) };
 }
 
 void

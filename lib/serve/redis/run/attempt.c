@@ -2,6 +2,7 @@
 
 #include "base/prng.h"
 #include "proto/resp/commands/pubsub.h"
+#include "proto/resp/length.h"
 #include "serve/floats.h"
 #include "serve/level.h"
 #include "serve/list.h"
@@ -466,7 +467,7 @@ execute_single(struct attempt *attempt, struct resp_nested *nested, struct write
 {
 	const struct resp_state *state = resp_state(&nested->state);
 
-	if ((nested->parse.command->flags & RESP_FLAG_HANDLED) || nested->parse.command->verb == RESP_HMGET)
+	if ((nested->parse.command->flags & RESP_FLAG_HANDLED) || resp_reads_named_fields(nested->parse.command->verb))
 		return handler_run(attempt, &nested->parse, state->database, state->shown & RESP_SHOWN_3, out);
 	CHECK(nested == &attempt->nested); /* a script cannot run another */
 	if (nested->parse.command->verb == RESP_DBSIZE)

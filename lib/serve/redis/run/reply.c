@@ -236,9 +236,9 @@ is_long_range(const struct call *call, const struct paged *paged, struct ranks r
 {
 	const struct tree_head *head = paged ? &paged->pages.head : NULL;
 
-	/* An iterator would copy a large member of a sorted set. */
-	if (head && head->overflows > 0 && type_has(paged->type, TRAIT_SCORES))
-		return ranks.to > ranks.from;
+	/* An iterator would copy a large member, and the mean length says little about a large entry. */
+	if (head && head->overflows > 0 && paged->type != TYPE_LIST)
+		return ranks.to > ranks.from && call->out.at - call->attempt->out_start <= WRITTEN_LEN_MAX;
 	return head && head->count > 0 && !call->attempt->long_reply &&
 	    (ranks.to - ranks.from) * (head->flat_len / head->count + RANGE_OVERHEAD) > RANGE_LEN_MAX;
 }
@@ -287,10 +287,10 @@ reply_members(struct call *call, struct collection *set)
 /* --- hashes ----------------------------------------------------------------------------------- */
 
 static void
-put_field(struct call *call, struct view name, const struct element *value, enum reply_form form)
+put_field(struct call *call, const struct element *name, const struct element *value, enum reply_form form)
 {
 	if (form != FORM_VALUES)
-		reply_bulk(call, name);
+		reply_content(call, name);
 	if (form != FORM_MEMBERS)
 		reply_content(call, value);
 }
@@ -328,7 +328,7 @@ reply_fields(struct call *call, struct collection *hash, const struct view *name
 			return;
 		}
 		if (exists)
-			put_field(call, names[i], &value, form);
+			put_field(call, &(struct element){ .member = names[i] }, &value, form);
 		else
 			reply_null(call);
 	}
@@ -344,9 +344,9 @@ reply_all_fields(struct call *call, struct paged *hash, enum reply_form form)
 	if (leave_to_parts(call, hash, (struct ranks){ 0, paged_count(hash) }, false, form))
 		return;
 	for (paged_walk(&walk, hash, 0); paged_next(&walk, false, &field); count++) {
-		const struct element value = paged_content(TYPE_HASH, &field);
+		const struct element name = paged_member(&field), value = paged_content(TYPE_HASH, &field);
 
-		put_field(call, field.element.member, &value, form);
+		put_field(call, &name, &value, form);
 	}
 	if (count != paged_count(hash))
 		workspace_fail(&call->space, FAULT_DAMAGED);
@@ -380,7 +380,7 @@ reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_ent
 	resp_write_head(out, '*', 2);
 	write_id(out, entry.id);
 	resp_write_head(out, '*', 2 * (int64_t)entry.count);
-	while (xstream_next_field(stream, &entry, &name, &value)) {
+	while (!entry.text && xstream_next_field(stream, &entry, &name, &value)) {
 		resp_write_bulk(out, name);
 		resp_write_bulk(out, value);
 	}
@@ -392,6 +392,8 @@ reply_entry(struct call *call, struct xstream *stream, struct xstream_entry entr
 {
 	if (admit(call, 0))
 		workspace_charge(&call->space, reply_write_entry(&call->out, stream, entry));
+	if (entry.text)
+		overflow_read(entry.text, 0, entry.text->len, &call->out);
 }
 
 static void

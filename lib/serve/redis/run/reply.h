@@ -55,7 +55,7 @@ void reply_id(struct call *call, struct xid id);
 void reply_entry(struct call *call, struct xstream *stream, struct xstream_entry entry);
 /* An array of a stream's entries. */
 void reply_entries(struct call *call, struct xstream *stream, struct ranks ranks);
-/* An entry without a call, as above. */
+/* An entry without a call, as above. Of a large one it leaves out the text. */
 uint32_t reply_write_entry(struct writer *out, struct xstream *stream, struct xstream_entry entry);
 
 /* These must end the reply, because it may go on in parts (serve/redis/pages/long_reply.h). */

@@ -71,6 +71,8 @@ describe_fault(const struct call *call)
 	case FAULT_TOO_LARGE:
 		return resp_reply_text(call->type == TYPE_STRING ? RESP_REPLY_TOO_LARGE :
 		    RESP_REPLY_COLLECTION_TOO_LARGE);
+	case FAULT_LEVEL:
+		return resp_reply_text(RESP_REPLY_ELEMENT_LEVEL);
 	case FAULT_DAMAGED:
 		return "-ERR the value is damaged: it has the flags and header of a collection, but not its format; "
 		    "delete the key";
@@ -82,7 +84,8 @@ describe_fault(const struct call *call)
 static bool
 is_at_limit(const struct call *call)
 {
-	return call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE;
+	return call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE ||
+	    call->space.fault == FAULT_LEVEL;
 }
 
 static enum op_status

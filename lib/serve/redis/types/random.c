@@ -84,8 +84,6 @@ draw(struct sample *sample, uint32_t *rank)
 static void
 take_drawn(struct call *call, const struct wish *wish, struct collection *collection, struct paged_element *drawn)
 {
-	if (collection->paged && !paged_load_member(collection->paged, drawn))
-		return;
 	if (type_has(call->type, TRAIT_VALUES) && wish->form != FORM_MEMBERS) {
 		const struct element value = paged_content(TYPE_HASH, drawn);
 
@@ -120,11 +118,12 @@ is_selected(struct selection *selection)
 static bool
 is_not_popped(void *context, const struct paged_element *member)
 {
+	const struct element whole = paged_member(member);
 	struct selection *selection = context;
 
 	if (!is_selected(selection))
 		return true;
-	reply_bulk(selection->call, member->element.member);
+	reply_content(selection->call, &whole);
 	return false;
 }
 
@@ -143,10 +142,11 @@ draw_from_pages(struct call *call, const struct wish *wish, struct collection *c
 		collection_filter(collection, is_not_popped, &selection);
 	} else if (seen && sample.count > sample.total / 4) {
 		for (paged_walk(&walk, paged, 0); selection.wanted > 0 && paged_next(&walk, false, &drawn);)
-			if (is_selected(&selection))
+			if (is_selected(&selection) && paged_load_member(paged, &drawn))
 				take_drawn(call, wish, collection, &drawn);
 	} else {
-		while (selection.wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn))
+		while (selection.wanted > 0 && paged_sample(paged, prng_next(&call->random), &drawn) &&
+		    paged_load_member(paged, &drawn))
 			if ((!seen || collection_put(seen, drawn.element.member, 0)) && selection.wanted-- > 0)
 				take_drawn(call, wish, collection, &drawn);
 	}
@@ -162,7 +162,7 @@ handle_random_members(struct call *call)
 	const struct wish wish =
 	    parse_wish(call, has_values ? "withvalues" : type_has(call->type, TRAIT_SCORES) ? "withscores" : NULL);
 	struct collection *collection = call_open(call, 1, call->type);
-	struct paged_element drawn;
+	struct paged_element drawn = { 0 };
 	struct sample sample;
 	uint32_t rank;
 

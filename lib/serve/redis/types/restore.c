@@ -163,7 +163,7 @@ load_stream(struct loading *loading, struct stream_key *key)
 	top = xstream_top_id(stream);
 	while (next_element(loading, &element)) {
 		if (element.part == RDB_ENTRY && xid_is_below(top, element.id)) {
-			xstream_add(stream, element.id, element.fields, element.field_count);
+			xstream_add(stream, element.id, element.fields, element.field_count, view_text(""));
 		} else if (element.part == RDB_STATE) {
 			load_state(stream, &element.state);
 		} else if (element.part == RDB_GROUP) {

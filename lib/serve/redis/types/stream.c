@@ -162,7 +162,7 @@ handle_xadd(struct call *call)
 	}
 	xstream_begin_change(&key.stream);
 	id = choose_id(call, &wish, xstream_last_id(&key.stream));
-	xstream_add(&key.stream, id, call->args + wish.fields, (call->count - wish.fields) / 2);
+	xstream_add(&key.stream, id, call->args + wish.fields, (call->count - wish.fields) / 2, call->parsed->text);
 	if (apply_trim(&key.stream, &wish.trim) > 0)
 		call_add_event(call, KEY_EVENT_XTRIM);
 	reply_id(call, id);

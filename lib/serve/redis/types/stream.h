@@ -48,6 +48,14 @@ int64_t stream_since(const struct call *call, int64_t date_ms);
 struct xconsumer stream_meet_consumer(struct call *call, struct stream_key *key, const struct xgroup *group,
     struct view name);
 
+/*
+ * The bytes of entries that a reply without parts should stay within. A consumer whose batch exceeded the limit of a
+ * reply would never get past it, so it gets fewer entries.
+ */
+int64_t stream_reply_room(const struct call *call);
+/* Takes an entry's length from *room. Returns false if it must wait for the next command, which a first one never does. */
+bool stream_take_room(int64_t *room, const struct xstream_entry *entry, bool is_first);
+
 /* Fails with the error of a subcommand whose arguments are wrong. */
 void stream_refuse_subcommand(struct call *call);
 /* Finds the group of a subcommand's argument 3, or fails. */

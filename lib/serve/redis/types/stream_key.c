@@ -85,3 +85,18 @@ stream_require_group(struct call *call, struct xstream *stream, struct xgroup *g
 		    call->args[2]);
 	return !call_has_failed(call);
 }
+
+int64_t
+stream_reply_room(const struct call *call)
+{
+	const uint64_t share = shard_budget(call->attempt->serve->shard) / 8;
+
+	return share < STRING_LEN_MAX ? (int64_t)share : STRING_LEN_MAX;
+}
+
+bool
+stream_take_room(int64_t *room, const struct xstream_entry *entry, bool is_first)
+{
+	*room -= xstream_entry_len(entry);
+	return is_first || *room >= 0;
+}

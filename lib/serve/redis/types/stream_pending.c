@@ -279,6 +279,7 @@ find_idle(struct call *call, struct claim *claim, struct xid start, int64_t most
 	    (uint32_t)clamp(xlist_pending(&list, &claim->key.stream, &claim->group, NULL, start, XID_MAX), 0, most);
 	struct sweep sweep = { workspace_take(&call->space, count, sizeof *sweep.taken),
 		workspace_take(&call->space, count, sizeof *sweep.deleted), .next = XID_MIN };
+	int64_t room = stream_reply_room(call);
 	struct xstream_entry entry;
 	struct xpending pending;
 
@@ -286,10 +287,15 @@ find_idle(struct call *call, struct claim *claim, struct xid start, int64_t most
 		return sweep;
 	for (int64_t looks = most * LOOKS_PER_CLAIM; looks > 0 && sweep.taken_count + sweep.deleted_count < count &&
 	    xlist_next_pending(&list, &pending); looks--) {
-		if (!xstream_find(&claim->key.stream, pending.id, &entry))
+		if (!xstream_find(&claim->key.stream, pending.id, &entry)) {
 			sweep.deleted[sweep.deleted_count++] = pending.id;
-		else if (stream_since(call, pending.delivered_ms) >= claim->idle_ms)
+		} else if (stream_since(call, pending.delivered_ms) >= claim->idle_ms) {
+			if (!claim->only_ids && !stream_take_room(&room, &entry, sweep.taken_count == 0)) {
+				sweep.next = pending.id;
+				return sweep;
+			}
 			sweep.taken[sweep.taken_count++] = pending.id;
+		}
 	}
 	if (xlist_next_pending(&list, &pending))
 		sweep.next = pending.id;

@@ -11,6 +11,7 @@
 struct reading {
 	struct view group, consumer;
 	int64_t most, timeout_ms;
+	int64_t room; /* see stream_reply_room() */
 	uint32_t first_key, keys;
 	enum waiter_try try;
 	bool has_group, acknowledges;
@@ -172,6 +173,25 @@ ranks_after(struct xstream *stream, struct xid after, int64_t most)
 	return (struct ranks){ from, from + (uint32_t)clamp(xstream_count(stream) - from, 0, most) };
 }
 
+/* The same for a reply without parts. */
+static struct ranks
+ranks_within_room(struct reading *reading, struct xstream *stream, struct xid after)
+{
+	const struct ranks ranks = ranks_after(stream, after, reading->most);
+	uint32_t to = ranks.from;
+	struct xstream_entry entry;
+	struct tree_place walk;
+
+	if (ranks.to - ranks.from < 2 && reading->keys == 1)
+		return ranks;
+	if (reading->keys == 1 && (int64_t)stream->entries.pages->head.flat_len < reading->room / 4)
+		return ranks;
+	for (xstream_walk(&walk, stream, to); to < ranks.to && xstream_next(stream, &walk, false, &entry) &&
+	    stream_take_room(&reading->room, &entry, to == ranks.from);)
+		to++;
+	return (struct ranks){ ranks.from, to };
+}
+
 /* The ids come first, because a change of the stream would end the walk. */
 static void
 deliver(struct call *call, const struct reading *reading, const struct source *source, struct xgroup *group,
@@ -198,7 +218,7 @@ deliver(struct call *call, const struct reading *reading, const struct source *s
 }
 
 static void
-deliver_again(struct call *call, const struct reading *reading, struct source *source, const struct xgroup *group,
+deliver_again(struct call *call, struct reading *reading, struct source *source, const struct xgroup *group,
     const struct xconsumer *consumer)
 {
 	struct xstream *stream = &source->key->stream;
@@ -215,13 +235,18 @@ deliver_again(struct call *call, const struct reading *reading, struct source *s
 	for (uint32_t i = 0; i < count && !call_has_failed(call); i++) {
 		all[i].delivered_ms = consumer->seen_ms;
 		all[i].deliveries += all[i].deliveries < INT64_MAX;
-		if (xstream_find(stream, all[i].id, &entry))
-			xpending_put(stream, group, &all[i]);
+		if (!xstream_find(stream, all[i].id, &entry))
+			continue;
+		if (!stream_take_room(&reading->room, &entry, i == 0)) {
+			source->ranks.to = i;
+			return;
+		}
+		xpending_put(stream, group, &all[i]);
 	}
 }
 
 static ON_WORKER void
-read_for_group(struct call *call, const struct reading *reading, struct source *source)
+read_for_group(struct call *call, struct reading *reading, struct source *source)
 {
 	struct xstream *stream = &source->key->stream;
 	struct xconsumer consumer;
@@ -229,7 +254,7 @@ read_for_group(struct call *call, const struct reading *reading, struct source *
 
 	xgroup_find(stream, reading->group, &group);
 	if (!source->is_history)
-		source->ranks = ranks_after(stream, group.last_id, reading->most);
+		source->ranks = ranks_within_room(reading, stream, group.last_id);
 	/* A consumer that waits is not seen again by each check, which would be a write. */
 	if (reading->try == TRY_LOOK || (reading->try == TRY_AGAIN && !has_reply(source)) || call_has_failed(call))
 		return;
@@ -306,7 +331,7 @@ reply_to_waiter(struct call *call, const struct reading *reading, const struct s
 void
 handle_xread(struct call *call)
 {
-	struct reading reading = { .try = call->attempt->delegation.try };
+	struct reading reading = { .try = call->attempt->delegation.try, .room = stream_reply_room(call) };
 	struct source *sources;
 	uint32_t count = 0;
 
@@ -318,6 +343,8 @@ handle_xread(struct call *call)
 			call_mark_queue(call, reading.first_key + i);
 		if (reading.has_group)
 			read_for_group(call, &reading, &sources[i]);
+		else if (reading.keys > 1 || reading.try != TRY_NONE)
+			sources[i].ranks = ranks_within_room(&reading, &sources[i].key->stream, sources[i].after);
 		else
 			sources[i].ranks = ranks_after(&sources[i].key->stream, sources[i].after, reading.most);
 		count += has_reply(&sources[i]);
