@@ -172,15 +172,17 @@ outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t len)
 	return put_behind(blocks, q, data, len);
 }
 
-/* A pinned run has no bytes of its own, so the first one says whether a card may read those that it refers to. */
+/* A pinned run has no bytes of its own, so the first one says what it refers to. A card may read only items. */
+enum referred : uint8_t { REFERRED_SHARED, REFERRED_ITEM, REFERRED_LASTING };
+
 static bool
 is_in_item(const struct outq_run *run)
 {
-	return run->pins && run->bytes[0];
+	return run->pins && run->bytes[0] == REFERRED_ITEM;
 }
 
 static bool
-put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins, bool in_item)
+put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins, enum referred referred)
 {
 	struct outq_run *run = take_run(blocks, sizeof *run + 1);
 
@@ -189,7 +191,7 @@ put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *p
 	run->data = bytes.data;
 	run->len = bytes.len;
 	run->pins = pins;
-	run->bytes[0] = in_item;
+	run->bytes[0] = referred;
 	append(q, run);
 	return true;
 }
@@ -197,13 +199,19 @@ put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *p
 bool
 outq_put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
 {
-	return put_pinned(blocks, q, bytes, pins, true);
+	return put_pinned(blocks, q, bytes, pins, REFERRED_ITEM);
 }
 
 bool
 outq_put_shared(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
 {
-	return put_pinned(blocks, q, bytes, pins, false);
+	return put_pinned(blocks, q, bytes, pins, REFERRED_SHARED);
+}
+
+bool
+outq_put_lasting(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins)
+{
+	return put_pinned(blocks, q, bytes, pins, REFERRED_LASTING);
 }
 
 /* Finds the run that `offset` is in, from where the last read was. */
@@ -345,7 +353,8 @@ outq_copy_out(struct blocks *blocks, struct outq *q, bool is_overdue)
 	for (struct outq_run **link = &q->first; *link; link = &(*link)->next) {
 		bool must = is_overdue && is_in_item(*link);
 		/* Many peers may pause on the same bytes, and a copy for each would use up the blocks. */
-		bool may = (*link)->pins && blocks->used + (*link)->len < blocks->region_size / 2;
+		bool may = (*link)->pins && (*link)->bytes[0] != REFERRED_LASTING &&
+		    blocks->used + (*link)->len < blocks->region_size / 2;
 
 		if ((must || may) && !copy_run(blocks, q, link) && must)
 			return false;

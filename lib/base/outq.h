@@ -48,6 +48,8 @@ bool outq_put(struct blocks *blocks, struct outq *q, const void *data, uint32_t 
 bool outq_put_pinned(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins);
 /* The same for bytes that are in no item. A card cannot reach them, so frames get copies. */
 bool outq_put_shared(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins);
+/* The same for bytes that many queues share, and that are too long for outq_copy_out() ever to copy them. */
+bool outq_put_lasting(struct blocks *blocks, struct outq *q, struct view bytes, uint16_t *pins);
 /* Counts a pin; false: there are as many as can be counted, so copy. */
 bool outq_pin(uint16_t *pins);
 void outq_unpin(uint16_t *pins);

@@ -30,9 +30,19 @@ broadcast_init(struct broadcast *broadcast, struct broker *broker, uint64_t boot
 	return broadcast->peers != NULL;
 }
 
+static void
+drop_crate(struct broadcast_peer *peer)
+{
+	crate_let_go(peer->in.crate);
+	peer->in.crate = NULL;
+	peer->in.awaits_room = false;
+}
+
 void
 broadcast_deinit(struct broadcast *broadcast)
 {
+	for (uint32_t i = 0; i < broadcast->peer_count; i++)
+		drop_crate(&broadcast->peers[i]);
 	free(broadcast->peers);
 }
 
@@ -59,6 +69,7 @@ static void
 drop_backlog(struct broadcast *broadcast, struct broadcast_peer *peer)
 {
 	peer->out.acked = peer->out.sent = broadcast->end;
+	peer->out.is_wanted = false;
 	peer->out.has_news = broadcast->end > 0 || broadcast->losses[LOSS_ANY] + broadcast->losses[LOSS_KEYSPACE] > 0;
 	if (peer->out.has_news)
 		broadcast->due_ns = 0;
@@ -73,13 +84,17 @@ broadcast_members(struct broadcast *broadcast, const uint64_t *ids, uint32_t cou
 		return;
 	peers = broadcast->peers + RING_MEMBERS_MAX;
 	for (uint32_t i = 0; i < count; i++) {
-		const struct broadcast_peer *known = peer_of(broadcast, ids[i]);
+		struct broadcast_peer *known = peer_of(broadcast, ids[i]);
 
 		CHECK(i == 0 || ids[i - 1] < ids[i]);
 		peers[i] = known ? *known : (struct broadcast_peer){ .id = ids[i] };
-		if (!known)
+		if (known)
+			known->in.crate = NULL; /* the copy has it */
+		else
 			drop_backlog(broadcast, &peers[i]);
 	}
+	for (uint32_t i = 0; i < broadcast->peer_count; i++)
+		drop_crate(&broadcast->peers[i]);
 	memcpy(broadcast->peers, peers, count * sizeof *peers);
 	broadcast->next = broadcast->peer_count = count;
 	if (broadcast->end > 0 || broadcast->events != 0) /* a member that has gone may have held the ring */
@@ -111,31 +126,91 @@ report_loss(struct broadcast *broadcast, enum message_loss loss)
 }
 
 static void
-take_records(struct broadcast *broadcast, struct broadcast_peer *peer, const struct broadcast_record *batch)
+take_part(struct now now, struct broadcast_peer *peer, const struct broadcast_record *part)
+{
+	struct crate *crate = peer->in.crate;
+
+	if (!crate || part->position != peer->in.expected || !part->has_offset || part->offset != peer->in.filled ||
+	    part->records.len > crate->payload.len - peer->in.filled)
+		return;
+	memcpy(crate->room + peer->in.filled, part->records.data, part->records.len);
+	peer->in.filled += part->records.len;
+	peer->in.crate_ns = now.mono_ns + BROADCAST_CRATE_NS;
+}
+
+/* Returns whether the record has been dealt with. Otherwise it will be sent again. */
+static bool
+take_large(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer, const struct message *message)
+{
+	struct message_ring *ring = remote_ring(broadcast);
+	const uint32_t len = load_le32(message->payload.data);
+
+	peer->in.crate_ns = now.mono_ns + BROADCAST_CRATE_NS;
+	if (peer->in.crate) {
+		if (peer->in.filled < peer->in.crate->payload.len ||
+		    !message_ring_append_crate(ring, message, peer->in.crate, MESSAGE_BACKLOG_MAX))
+			return false;
+		peer->in.crate = NULL;
+		return true;
+	}
+	peer->in.awaits_room = false;
+	if (!broker_has_audience(broadcast->broker, message) || MUTATED(broadcast, CRATE_NOT_FETCHED))
+		return true;
+	peer->in.awaits_room = !crate_pool_admits(&ring->crates, true);
+	if (peer->in.awaits_room)
+		return false;
+	peer->in.filled = 0;
+	peer->in.crate = len <= STRING_LEN_MAX ? crate_create(&ring->crates, len) : NULL;
+	if (!peer->in.crate)
+		report_loss(broadcast, LOSS_ANY);
+	return !peer->in.crate;
+}
+
+/* Whether the records are one with a crate. */
+static bool
+read_large(struct view records, struct message *message)
+{
+	struct reader in = reader_of(records.data, records.len);
+
+	return message_read_any(&in, message) == PAYLOAD_CRATE && reader_left(&in) == 0;
+}
+
+static void
+take_records(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer,
+    const struct broadcast_record *batch)
 {
 	const uint64_t known = MUTATED(broadcast, BATCH_TAKEN_TWICE) ? 0 : peer->in.expected - batch->position;
+	struct message message;
 	struct view records;
 
 	if (known >= batch->records.len)
 		return;
 	records = view_of(batch->records.data + known, batch->records.len - (uint32_t)known);
-	if (!message_records_are_valid(records))
+	if (read_large(records, &message)) {
+		if (!take_large(broadcast, now, peer, &message))
+			return;
+	} else if (!message_records_are_valid(records)) {
 		report_loss(broadcast, LOSS_ANY);
-	else if (!message_ring_append_all(remote_ring(broadcast), records, MESSAGE_BACKLOG_MAX))
+	} else if (!message_ring_append_all(remote_ring(broadcast), records, NULL, MESSAGE_BACKLOG_MAX)) {
 		return; /* it will be sent again */
+	}
+	drop_crate(peer);
 	peer->in.expected = batch->position + batch->records.len;
 	broadcast->wake |= remote_ring(broadcast)->readers;
 }
 
 static void
-receive_batch(struct broadcast *broadcast, struct broadcast_peer *peer, const struct broadcast_record *batch)
+receive_batch(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer,
+    const struct broadcast_record *batch)
 {
 	if (batch->boot != peer->in.boot) {
+		drop_crate(peer);
 		memset(&peer->in, 0, sizeof peer->in);
 		peer->in.boot = batch->boot;
 	}
 	if (batch->position > peer->in.expected) {
 		report_loss(broadcast, LOSS_ANY);
+		drop_crate(peer);
 		peer->in.expected = batch->position;
 	}
 	for (uint32_t loss = 0; loss < LOSS_KINDS; loss++) {
@@ -144,7 +219,10 @@ receive_batch(struct broadcast *broadcast, struct broadcast_peer *peer, const st
 		peer->in.losses[loss] = batch->losses[loss];
 		report_loss(broadcast, loss);
 	}
-	take_records(broadcast, peer, batch);
+	if (batch->what == BROADCAST_PART)
+		take_part(now, peer, batch);
+	else
+		take_records(broadcast, now, peer, batch);
 	peer->in.number = batch->number;
 	peer->in.owes_ack = true;
 }
@@ -156,10 +234,14 @@ receive_ack(struct broadcast *broadcast, struct now now, struct broadcast_peer *
 	if (ack->boot != broadcast->boot)
 		return;
 	/* Only the end of a batch is sure to be the beginning of a record. */
-	if (ack->position >= peer->out.sent)
+	if (ack->position >= peer->out.sent) {
 		peer->out.acked = peer->out.sent;
+		peer->out.is_wanted = false;
+	}
 	if (peer->out.due_ns == 0 || ack->number != peer->out.number)
 		return;
+	peer->out.is_wanted = ack->has_offset && ack->position == peer->out.acked;
+	peer->out.offset = ack->offset;
 	peer->out.is_silent = false;
 	peer->out.due_ns = ack->is_full ? now.mono_ns + BROADCAST_SILENT_NS : 0;
 }
@@ -181,8 +263,8 @@ broadcast_message(struct broadcast *broadcast, struct now now, uint64_t from, co
 		broadcast->wake = (1u << broadcast->broker->worker_count) - 1;
 	if (!peer)
 		return; /* it tries again, and this node may have the table with it by then */
-	if (record->what == BROADCAST_BATCH)
-		receive_batch(broadcast, peer, record);
+	if (record->what == BROADCAST_BATCH || record->what == BROADCAST_PART)
+		receive_batch(broadcast, now, peer, record);
 	else if (record->what == BROADCAST_ACK)
 		receive_ack(broadcast, now, peer, record);
 	else if (is_events)
@@ -208,15 +290,25 @@ see_ring(struct broadcast *broadcast)
 	return has_losses;
 }
 
+static bool
+holds_up_publishers(const struct broadcast *broadcast, const struct broadcast_peer *peer)
+{
+	const struct message_ring *ring = local_ring(broadcast);
+
+	return broadcast->end - peer->out.acked > MESSAGE_BACKLOG_PAUSE ||
+	    (broadcast->end > peer->out.acked && ring->first_crate && ring->crates.bytes > ring->crates.limit);
+}
+
 static void
 check_silence(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer)
 {
+	if (peer->in.crate && peer->in.crate_ns <= now.mono_ns)
+		drop_crate(peer);
 	if (peer->out.due_ns != 0 && peer->out.due_ns <= now.mono_ns) {
 		peer->out.is_silent = peer->out.has_news = true;
 		peer->out.due_ns = 0;
 	}
-	if (peer->out.is_silent && broadcast->end - peer->out.acked > MESSAGE_BACKLOG_PAUSE &&
-	    !MUTATED(broadcast, SILENT_MEMBER_AWAITED))
+	if (peer->out.is_silent && holds_up_publishers(broadcast, peer) && !MUTATED(broadcast, SILENT_MEMBER_AWAITED))
 		drop_backlog(broadcast, peer);
 }
 
@@ -241,6 +333,7 @@ broadcast_tick(struct broadcast *broadcast, struct now now)
 		oldest = peer->out.acked < oldest ? peer->out.acked : oldest;
 	}
 	message_ring_advance(local_ring(broadcast), MESSAGE_READER_CORE, oldest);
+	message_ring_release(local_ring(broadcast));
 	broadcast->has_room = message_ring_has_room(remote_ring(broadcast), MESSAGE_BACKLOG_PAUSE);
 	broadcast->due_ns = UINT64_MAX;
 	broadcast->next = 0;
@@ -249,13 +342,34 @@ broadcast_tick(struct broadcast *broadcast, struct now now)
 static bool
 make_ack(struct broadcast *broadcast, struct now now, struct broadcast_peer *peer, struct broadcast_record *record)
 {
-	if (!peer->in.owes_ack || (!broadcast->has_room && now.mono_ns < peer->in.told_ns + BROADCAST_FULL_NS))
+	const bool has_room = broadcast->has_room &&
+	    (!peer->in.owes_ack || !peer->in.awaits_room || crate_pool_admits(&remote_ring(broadcast)->crates, true));
+
+	if (!peer->in.owes_ack || (!has_room && now.mono_ns < peer->in.told_ns + BROADCAST_FULL_NS))
 		return false;
-	*record = (struct broadcast_record){ .what = BROADCAST_ACK, .is_full = !broadcast->has_room,
+	*record = (struct broadcast_record){ .what = BROADCAST_ACK, .is_full = !has_room,
+		.has_offset = peer->in.crate != NULL, .offset = peer->in.filled,
 		.boot = peer->in.boot, .number = peer->in.number, .position = peer->in.expected };
-	peer->in.owes_ack = !broadcast->has_room;
-	peer->in.told_ns = broadcast->has_room ? 0 : now.mono_ns;
+	peer->in.owes_ack = !has_room;
+	peer->in.told_ns = has_room ? 0 : now.mono_ns;
 	return true;
+}
+
+/* Makes a batch the next part of its crate, unless the member has them all. */
+static void
+make_part(const struct broadcast *broadcast, const struct broadcast_peer *peer, struct broadcast_record *batch)
+{
+	struct message message;
+	struct view rest;
+
+	if (!read_large(batch->records, &message) || peer->out.offset >= load_le32(message.payload.data))
+		return;
+	rest = view_after(message_ring_crate(local_ring(broadcast), batch->position)->payload, peer->out.offset);
+	batch->what = BROADCAST_PART;
+	batch->has_offset = true;
+	batch->offset = peer->out.offset;
+	batch->records =
+	    view_of(rest.data, rest.len < broadcast->broker->inline_max ? rest.len : broadcast->broker->inline_max);
 }
 
 static bool
@@ -270,6 +384,8 @@ make_batch(struct broadcast *broadcast, struct now now, struct broadcast_peer *p
 		record->records =
 		    message_ring_records(local_ring(broadcast), peer->out.acked, broadcast->end, BROADCAST_BATCH_LEN);
 		peer->out.sent = peer->out.acked + record->records.len;
+		if (peer->out.is_wanted)
+			make_part(broadcast, peer, record);
 	}
 	peer->out.has_news = false;
 	peer->out.due_ns = now.mono_ns + BROADCAST_SILENT_NS;
@@ -298,8 +414,7 @@ broadcast_post(struct broadcast *broadcast, struct now now, struct broadcast_pos
 
 		if (make_ack(broadcast, now, peer, &record) || make_batch(broadcast, now, peer, &record) ||
 		    make_events(broadcast, now, peer, &record)) {
-			broadcast_compose(&record, broadcast->head);
-			*post = (struct broadcast_post){ peer->id, view_of(broadcast->head, BROADCAST_HEAD_LEN),
+			*post = (struct broadcast_post){ peer->id, broadcast_compose(&record, broadcast->head),
 				record.records };
 			return true;
 		}
@@ -307,6 +422,8 @@ broadcast_post(struct broadcast *broadcast, struct now now, struct broadcast_pos
 			broadcast->due_ns = now_earlier(broadcast->due_ns, peer->out.due_ns);
 		if (peer->events.known < broadcast->events)
 			broadcast->due_ns = now_earlier(broadcast->due_ns, peer->events.due_ns);
+		if (peer->in.crate)
+			broadcast->due_ns = now_earlier(broadcast->due_ns, peer->in.crate_ns);
 		if (peer->in.owes_ack)
 			broadcast->due_ns = now_earlier(broadcast->due_ns, now.mono_ns + BROADCAST_LOOK_NS);
 	}

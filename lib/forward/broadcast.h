@@ -1,7 +1,7 @@
 /*
  * broadcast.h - sends the messages that are published on this node to all other nodes, and receives theirs.
  *
- * Purpose: every node has every message, so subscriptions need neither registration nor failover.
+ * Purpose: every node hears of every message, so subscriptions need neither registration nor failover.
  * Sending: the core reads the local ring (pubsub/broker.h), with a position for each member. The link may reorder, so
  *   one batch is in flight to a member. Without an acknowledgement in BROADCAST_SILENT_NS the member is *silent*, and
  *   gets only empty batches until it answers. Publishers wait for a member that answers. A silent one loses its backlog
@@ -10,11 +10,14 @@
  *   the expected position reveals a gap, and the workers close their subscribers. So a member that has lost its
  *   backlog, or has joined or restarted, gets a batch at once, even an empty one.
  *   While the remote ring is half full, acknowledgements say so, and are repeated to show that this node is alive.
+ * Crates: a member is only told of a large message. If it has listeners, it asks for the payload, which comes in parts
+ *   (proto/peer/broadcast.h). While its pool of crates is full, it answers as for a full ring.
  * Keyspace events: those that a client has asked for (broker.client_events) are sent to each member until it has
  *   acknowledged them, so also to one that joins or restarts later.
  * Not covered: the messages that a node had not sent when it died.
  * Threads: none of its own; the control core's. Memory: allocated by broadcast_init. Pure.
- * Bounds: BROADCAST_BATCH_LEN bytes or one message a batch. A cluster in which nobody publishes sends nothing.
+ * Bounds: BROADCAST_BATCH_LEN bytes or one message a batch, and the broker's inline_max a part.
+ *   A cluster in which nobody publishes sends nothing.
  */
 #ifndef FORWARD_BROADCAST_H
 #define FORWARD_BROADCAST_H
@@ -27,6 +30,7 @@ enum { BROADCAST_BATCH_LEN = 128 << 10 };
 
 #define BROADCAST_SILENT_NS (250 * NS_PER_MS)
 #define BROADCAST_FULL_NS (BROADCAST_SILENT_NS / 5) /* between acknowledgements that say "full" */
+#define BROADCAST_CRATE_NS (8 * BROADCAST_SILENT_NS) /* between the parts of a crate */
 #define BROADCAST_LOOK_NS NS_PER_MS                 /* workers do not say when they have made room */
 /* For the link. It differs from the tags of watch.c, of replication and of calls. Timeouts find lost messages. */
 #define BROADCAST_TAG (1ull << 61)
@@ -37,6 +41,8 @@ struct broadcast_peer {
 		uint64_t acked, sent; /* positions in the local ring */
 		uint64_t number;      /* of the last batch */
 		uint64_t due_ns;      /* when that one counts as unanswered; 0: none is in flight */
+		uint32_t offset;      /* with is_wanted: the member has so much of the crate at `acked` */
+		bool is_wanted;
 		bool is_silent;
 		bool has_news;        /* a gap or a loss to reveal */
 	} out;
@@ -44,6 +50,10 @@ struct broadcast_peer {
 		uint64_t boot, expected, number;
 		uint64_t told_ns;     /* when it was last told that the ring is full */
 		uint32_t losses[LOSS_KINDS];
+		struct crate *crate; /* of the record at `expected`, which is arriving */
+		uint64_t crate_ns;   /* when it is given up */
+		uint32_t filled;
+		bool awaits_room;     /* for such a crate */
 		bool owes_ack;
 	} in;
 	struct {
@@ -66,7 +76,7 @@ struct broadcast {
 	uint64_t due_ns;              /* when there is work without a new message; UINT64_MAX: never */
 	bool has_room;                /* in the remote ring, in this round */
 	uint32_t wake;                /* a bit for each worker that has something new; the caller clears it */
-	uint8_t head[BROADCAST_HEAD_LEN];
+	uint8_t head[BROADCAST_HEAD_LEN_MAX];
 };
 
 struct broadcast_post {

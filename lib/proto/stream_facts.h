@@ -23,6 +23,7 @@
 #include "ring/table.h"
 
 struct acl;
+struct collected;
 struct long_texts;
 struct outq;
 struct pubsub;
@@ -152,7 +153,7 @@ struct stream_facts {
 	struct long_texts *texts; /* likewise */
 	uint32_t text_len_max;    /* of a command or transaction that needs one */
 	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
-	struct writer *collected; /* on a nested connection: takes its messages (commands/pubsub.h); NULL: nobody would */
+	struct collected *collected; /* on a nested connection: takes its messages; NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */
 	struct stream_leading leading; /* on a nested connection */
 	/* Sets the store's budget (store_resize). NULL: that is not possible. */

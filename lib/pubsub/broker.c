@@ -1,6 +1,7 @@
 #include "pubsub/broker.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/check.h"
 
@@ -12,6 +13,8 @@ broker_create(uint32_t worker_count)
 	struct broker *broker = calloc(1, sizeof *broker);
 	bool has_memory = broker != NULL;
 
+	if (broker)
+		broker->inline_max = BROKER_INLINE_MAX;
 	for (uint32_t i = 0; has_memory && i < ORIGINS; i++)
 		has_memory = (broker->rings[i] = message_ring_create()) != NULL;
 	for (; has_memory && broker->worker_count < worker_count; broker->worker_count++)
@@ -28,7 +31,7 @@ broker_destroy(struct broker *broker)
 	if (!broker)
 		return;
 	for (uint32_t i = 0; i < ORIGINS; i++)
-		free(broker->rings[i]);
+		message_ring_destroy(broker->rings[i]);
 	for (uint32_t i = 0; i < broker->worker_count; i++)
 		free(broker->tables[i]);
 	free(broker);
@@ -77,6 +80,15 @@ broker_remove(struct broker *broker, uint32_t worker, struct channel *channel)
 	}
 	spin_unlock(&broker->lock);
 	return was_last;
+}
+
+bool
+broker_has_audience(struct broker *broker, const struct message *message)
+{
+	const struct channel_name name = { message->kind == MESSAGE_SHARDED ? CHANNEL_SHARDED : CHANNEL_PLAIN,
+		(uint32_t)XXH3_64bits_withSeed(message->channel.data, message->channel.len, broker->seed), message->channel };
+
+	return broker_audience(broker, &name).workers != 0;
 }
 
 struct audience

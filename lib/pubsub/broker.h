@@ -15,7 +15,7 @@
 #include "pubsub/channels.h"
 #include "pubsub/message_ring.h"
 
-enum { AWAITED_BUCKETS = 1 << 14, BROKER_EVENTS_BITS = 20 };
+enum { AWAITED_BUCKETS = 1 << 14, BROKER_EVENTS_BITS = 20, BROKER_INLINE_MAX = 512 << 10 };
 
 enum message_origin { ORIGIN_LOCAL, ORIGIN_REMOTE, ORIGINS };
 
@@ -31,6 +31,8 @@ struct awaited {
 
 struct broker {
 	uint32_t worker_count;
+	uint32_t inline_max;                   /* a longer payload gets a crate (crate.h); less only in tests */
+	_Atomic uint64_t seed;                 /* of the names' hashes; known once a worker listens */
 	struct spin lock;
 	_Atomic uint32_t names[CHANNEL_KINDS]; /* different ones, of all workers together */
 	_Atomic uint32_t subscribers;          /* connections */
@@ -74,6 +76,8 @@ struct audience {
 };
 
 struct audience broker_audience(struct broker *broker, const struct channel_name *name);
+/* For the control core. */
+bool broker_has_audience(struct broker *broker, const struct message *message);
 /* The subscribers of exactly this name. */
 uint32_t broker_subscribers(struct broker *broker, const struct channel_name *name);
 

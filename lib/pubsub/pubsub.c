@@ -23,6 +23,7 @@ pubsub_name_of(const struct pubsub *pubsub, const struct message *message)
 static void
 join_rings(struct pubsub *pubsub)
 {
+	pubsub->broker->seed = pubsub->seed;
 	for (uint32_t origin = 0; origin < ORIGINS; origin++) {
 		struct message_ring *ring = pubsub->broker->rings[origin];
 
@@ -163,8 +164,21 @@ pubsub_unsubscribe_all(struct pubsub *pubsub, struct blocks *blocks, uint32_t co
 
 /* --- publishing ------------------------------------------------------------------------------- */
 
-bool
-pubsub_publish(struct pubsub *pubsub, const struct message *message, uint32_t backlog_max, struct audience *audience)
+static bool
+append_large(struct message_ring *ring, const struct message *message, struct long_text *text, uint32_t backlog_max)
+{
+	struct crate *crate = crate_pool_admits(&ring->crates, backlog_max < MESSAGE_BACKLOG_MAX) &&
+	    message_ring_has_room(ring, backlog_max) ? crate_of(&ring->crates, message->payload, text) : NULL;
+
+	if (crate && message_ring_append_crate(ring, message, crate, backlog_max))
+		return true;
+	crate_let_go(crate);
+	return false;
+}
+
+static inline bool
+publish(struct pubsub *pubsub, const struct message *message, bool is_large, struct long_text *text,
+    uint32_t backlog_max, struct audience *audience)
 {
 	struct message_ring *ring = pubsub->broker->rings[ORIGIN_LOCAL];
 	const struct channel_name name = pubsub_name_of(pubsub, message);
@@ -172,27 +186,73 @@ pubsub_publish(struct pubsub *pubsub, const struct message *message, uint32_t ba
 
 	*audience = broker_audience(pubsub->broker, &name);
 	wanted = audience->workers | (ring->readers & 1u << MESSAGE_READER_CORE);
-	if (wanted != 0 && !message_ring_append(ring, message, backlog_max)) {
+	if (wanted != 0 &&
+	    !(is_large ? append_large(ring, message, text, backlog_max) : message_ring_append(ring, message, backlog_max))) {
 		pubsub->wake |= ring->readers; /* also those that slept through messages of others */
 		return false;
 	}
-	pubsub->wake |= wanted;
+	pubsub->wake |= is_large ? ring->readers : wanted; /* a crate stays until all have passed it */
 	counter_add(pubsub->counters, COUNTER_PUBSUB_PUBLISHED, 1);
 	return true;
 }
 
 bool
-pubsub_publish_all(struct pubsub *pubsub, struct view records, uint32_t backlog_max)
+pubsub_publish(struct pubsub *pubsub, const struct message *message, uint32_t backlog_max, struct audience *audience)
+{
+	return publish(pubsub, message, false, NULL, backlog_max, audience);
+}
+
+bool
+pubsub_publish_large(struct pubsub *pubsub, const struct message *message, struct long_text *text,
+    uint32_t backlog_max, struct audience *audience)
+{
+	return publish(pubsub, message, true, text, backlog_max, audience);
+}
+
+/* Returns false, and leaves no crate, if there is no room. */
+static bool
+pack_quoted(struct message_ring *ring, struct view records, struct view quoted, struct long_text *text,
+    uint32_t backlog_max, struct crate **first)
+{
+	struct reader in = reader_of(records.data, records.len);
+	struct message message;
+	enum message_form form;
+
+	*first = NULL;
+	for (struct crate **end = first; (form = message_read_any(&in, &message)) != PAYLOAD_NONE;) {
+		if (form == PAYLOAD_INLINE)
+			continue;
+		if (!*first && !crate_pool_admits(&ring->crates, backlog_max < MESSAGE_BACKLOG_MAX))
+			return false;
+		if (!(*end = crate_of(&ring->crates, message_quote(&message, quoted), text))) {
+			crates_let_go(*first);
+			return false;
+		}
+		end = &(*end)->next;
+	}
+	return true;
+}
+
+bool
+pubsub_publish_all(struct pubsub *pubsub, struct view records, struct view quoted, struct long_text *text,
+    uint32_t backlog_max)
 {
 	struct message_ring *ring = pubsub->broker->rings[ORIGIN_LOCAL];
-	const bool fits = message_ring_append_all(ring, records, backlog_max);
 	struct reader in = reader_of(records.data, records.len);
+	struct crate *crates;
 	struct message message;
 
 	pubsub->wake |= ring->readers;
-	while (fits && message_read(&in, &message))
+	if (!message_ring_has_room(ring, backlog_max) || !pack_quoted(ring, records, quoted, text, backlog_max, &crates))
+		return false;
+	if (!message_ring_append_all(ring, records, crates, backlog_max)) {
+		crates_let_go(crates);
+		return false;
+	}
+	pubsub->wake |= ring->readers;
+	while (message_read_any(&in, &message) != PAYLOAD_NONE)
 		counter_add(pubsub->counters, COUNTER_PUBSUB_PUBLISHED, 1);
-	return fits;
+	return true;
 }
 
 void

@@ -62,10 +62,15 @@ struct subscription *pubsub_find(const struct pubsub *pubsub, uint32_t connectio
 void pubsub_unsubscribe(struct pubsub *pubsub, struct blocks *blocks, struct subscription *subscription);
 void pubsub_unsubscribe_all(struct pubsub *pubsub, struct blocks *blocks, uint32_t connection);
 
-/* These two publish nothing and return false while a reader is more than `backlog_max` behind (message_ring.h). */
+/* These three publish nothing and return false while a reader is more than `backlog_max` behind (message_ring.h). */
 bool pubsub_publish(struct pubsub *pubsub, const struct message *message, uint32_t backlog_max,
     struct audience *audience);
-bool pubsub_publish_all(struct pubsub *pubsub, struct view records, uint32_t backlog_max);
+/* The payload becomes a crate, as by crate_of(). So this also fails while the pool of crates is full. */
+bool pubsub_publish_large(struct pubsub *pubsub, const struct message *message, struct long_text *text,
+    uint32_t backlog_max, struct audience *audience);
+/* Likewise for those records that are PAYLOAD_QUOTED. They must lie within `quoted`, and all others be PAYLOAD_INLINE. */
+bool pubsub_publish_all(struct pubsub *pubsub, struct view records, struct view quoted, struct long_text *text,
+    uint32_t backlog_max);
 /* Messages could not be published. Those who may have missed them are disconnected, on all nodes. */
 void pubsub_lose(struct pubsub *pubsub, enum message_loss loss);
 

@@ -24,6 +24,7 @@
 #include "serve/job_queue.h"
 #include "serve/mails.h"
 #include "serve/notify/keyspace.h"
+#include "serve/notify/holds.h"
 #include "serve/notify/messages.h"
 #include "serve/notify/notices.h"
 #include "serve/notify/sentinel.h"
@@ -125,6 +126,7 @@ struct serve {
 	struct waiters waiters;
 	struct notices notices;
 	struct messages messages;
+	struct holds holds;
 	struct monitors monitors;
 	struct sentinel sentinel;
 	struct tracks tracks;          /* large: what every burst looks at stands before it */

@@ -341,6 +341,7 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	if (!sim->failure[0])
 		stack_verify(sim);
 	process_set_keyspace_events(0);
+	process_set_inline_max(0);
 	return !sim->failure[0];
 }
 

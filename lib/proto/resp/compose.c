@@ -163,6 +163,7 @@ bool
 resp_compose_pass(struct stream_reply *reply)
 {
 	struct resp_compose c;
+	bool is_waiting = false;
 	uint32_t i;
 
 	c.reply = reply;
@@ -173,12 +174,12 @@ resp_compose_pass(struct stream_reply *reply)
 	i = reply->first = c.state->composed;
 	reply->commands = 0;
 	if (resp_has_parts(c.state) && resp_is_part(reply)) {
-		resp_compose_part(&c);
-		i++;
+		is_waiting = !resp_compose_part(&c);
+		i += !is_waiting;
 	} else if (resp_has_parts(c.state)) {
 		c.out.queue = resp_parts_queue(c.state);
 	}
-	while (i < reply->count) {
+	while (i < reply->count && !is_waiting) {
 		struct resp_run run;
 
 		if (resp_plain_compose(&c, i)) {

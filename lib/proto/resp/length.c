@@ -43,13 +43,15 @@ resp_length_refusal(const struct resp_command *command, uint32_t argument_len)
 
 	if (argument_len <= VALUE_LEN_MAX)
 		return takes_strings || takes_elements(command) || command->parse == resp_parse_each ||
+		    (command->flags & RESP_FLAG_PUBLISH) ||
 		    (command->flags & (RESP_FLAG_HANDLED | RESP_FLAG_BLOCKING)) == RESP_FLAG_HANDLED ?
 		    RESP_REPLY_COMPOSED : RESP_REPLY_TOO_LONG;
 	if (takes_elements(command))
 		return argument_len > STRING_LEN_MAX ? RESP_REPLY_COLLECTION_TOO_LARGE : RESP_REPLY_COMPOSED;
+	if (command->flags & RESP_FLAG_PUBLISH)
+		return argument_len > STRING_LEN_MAX ? RESP_REPLY_MESSAGE_TOO_LARGE : RESP_REPLY_COMPOSED;
 	if (!takes_strings)
-		return command->flags & RESP_FLAG_PUBLISH ? RESP_REPLY_MESSAGE_TOO_LARGE :
-		    RESP_REPLY_ARGUMENT_TOO_LARGE;
+		return RESP_REPLY_ARGUMENT_TOO_LARGE;
 	if (restores && argument_len > PAYLOAD_LEN_MAX)
 		return RESP_REPLY_PAYLOAD_TOO_LARGE;
 	return !restores && argument_len > STRING_LEN_MAX ? RESP_REPLY_TOO_LARGE : RESP_REPLY_COMPOSED;

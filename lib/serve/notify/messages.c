@@ -23,7 +23,9 @@ enum { PART_LEN = PART_SIZE - offsetof(struct shared_part, bytes), PARTS_MAX = R
 
 /* A formatted message on its way to the subscribers of one channel or pattern. */
 struct delivery {
+	const struct now *now;
 	struct view text;
+	struct crate *crate; /* follows the text; or NULL */
 	bool shares;
 	struct shared_copy {
 		uint32_t count; /* 0: it was not made yet */
@@ -142,6 +144,9 @@ enqueue(struct serve *serve, struct delivery *delivery, uint32_t connection)
 	notices_begin(&serve->notices, queue);
 	is_queued = delivery->shares ? put_parts(blocks, &queue->pending, copy) :
 	    outq_put(blocks, &queue->pending, delivery->text.data, delivery->text.len);
+	if (is_queued && delivery->crate)
+		is_queued = holds_put(serve, delivery->now, connection, delivery->crate) &&
+		    outq_put(blocks, &queue->pending, "\r\n", 2);
 	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, true);
 }
 
@@ -156,6 +161,7 @@ is_worth_sharing(uint32_t len, uint32_t subscribers)
 struct reading {
 	const struct now *now;
 	struct message message;
+	struct crate *crate;
 	enum message_origin origin;
 	uint64_t position;
 	uint64_t work;
@@ -180,8 +186,10 @@ deliver_to(struct serve *serve, struct reading *reading, const struct channel *c
 	struct delivery delivery;
 	uint64_t count = 0;
 
-	resp_message_write(&out, channel, &reading->message);
+	resp_message_write(&out, channel, &reading->message, !reading->crate);
 	CHECK(!out.failed);
+	delivery.now = reading->now;
+	delivery.crate = reading->crate;
 	delivery.text = view_of(serve->messages.text, (uint32_t)(out.at - serve->messages.text));
 	delivery.copies[0].count = delivery.copies[1].count = 0;
 	delivery.shares =
@@ -199,6 +207,8 @@ deliver_to(struct serve *serve, struct reading *reading, const struct channel *c
 	counter_add(serve->config.counters, COUNTER_PUBSUB_DELIVERED, count);
 	serve->messages.batch_bytes += count * delivery.text.len;
 	reading->work += count * WORK_PER_COPY + (delivery.shares ? 1 : count) * delivery.text.len;
+	if (reading->crate) /* for its runs */
+		reading->work += count * (reading->crate->payload.len >> 12);
 }
 
 static ON_WORKER void
@@ -280,19 +290,25 @@ static ON_WORKER bool
 read_ring(struct serve *serve, struct reading *reading)
 {
 	struct message_ring *ring = serve->pubsub.broker->rings[reading->origin];
-	const uint64_t end = message_ring_end(ring);
+	const uint64_t end = message_ring_end(ring), start = message_ring_position(ring, serve->config.worker);
 
 	see_losses(serve, reading->origin);
-	reading->position = message_ring_position(ring, serve->config.worker);
+	reading->position = start;
 	while (reading->position < end && reading->work < MESSAGES_ROUND_WORK && !is_batch_full(serve)) {
 		const struct view record = message_ring_records(ring, reading->position, end, 0);
 		struct reader in = reader_of(record.data, record.len);
+		const enum message_form form = message_read_any(&in, &reading->message);
 
-		CHECK(message_read(&in, &reading->message));
+		CHECK(form == PAYLOAD_INLINE || form == PAYLOAD_CRATE);
+		reading->crate = form == PAYLOAD_CRATE ? message_ring_crate(ring, reading->position) : NULL;
+		if (reading->crate)
+			reading->message.payload = reading->crate->payload;
 		deliver(serve, reading);
 		reading->position += record.len;
 		message_ring_advance(ring, serve->config.worker, reading->position);
 	}
+	if (reading->position != start)
+		message_ring_release(ring);
 	return reading->position == end;
 }
 

@@ -2,7 +2,8 @@
  * messages.h - takes published messages from the node's rings (pubsub/broker.h) to this worker's subscribers.
  *
  * How: a message is formatted once for each channel or pattern that it matches, and copied to the queue of each
- *   subscriber (notices.h). A long one is copied once, and the queues refer to that copy.
+ *   subscriber (notices.h). A long one is copied once, and the queues refer to that copy. A crate is not copied
+ *   at all (holds.h).
  * Flow: the worker reads no further while a *batch* of messages waits for subscribers that it has not yet offered a
  *   turn. So publishers slow down to the speed of this worker, but never to that of a subscriber.
  * Order: a subscriber's command waits until the worker has read what this node had published when the command arrived.

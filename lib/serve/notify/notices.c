@@ -103,7 +103,7 @@ end_change(struct notices *notices, struct notice_queue *queue)
 {
 	notices->waiting += is_waiting(queue);
 	notices->held += queue->pending.held + queue->deferred.held;
-	if (queue->is_slow != (queued_len(queue) > NOTICES_FEW))
+	if (queue->is_slow != (queued_len(queue) > NOTICES_FEW + queue->crate_bytes))
 		set_slow(notices, queue, !queue->is_slow);
 }
 
@@ -141,6 +141,12 @@ lose_slow(struct serve *serve, struct notice_queue *queue, enum counter reason, 
 	notices_lose(serve, queue, reason);
 }
 
+void
+notices_lose_subscriber(struct serve *serve, struct notice_queue *queue)
+{
+	lose_slow(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, REMEDY_SUBSCRIBER_MEMORY);
+}
+
 bool
 notices_lose_slowest(struct serve *serve)
 {
@@ -161,7 +167,7 @@ notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason
 	struct notices *notices = &serve->notices;
 
 	end_change(notices, queue);
-	if (queued_len(queue) > (gets_messages ? notices_subscriber_max(serve) : NOTICES_TRACKING_MAX))
+	if (queued_len(queue) > queue->crate_bytes + (gets_messages ? notices_subscriber_max(serve) : NOTICES_TRACKING_MAX))
 		lose_slow(serve, queue, reason, gets_messages ? REMEDY_SUBSCRIBER_MEMORY : REMEDY_NONE);
 	else if (has_failed)
 		lose_slow(serve, queue, reason, REMEDY_TCP_MEMORY);

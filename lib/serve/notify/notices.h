@@ -7,7 +7,8 @@
  * Loss: a connection that cannot get a notice is reset at once. Clients drop their caches and subscribe again then.
  * Threads: the worker's lcore. Memory: a struct for each connection, mapped on first use, and the connections' blocks.
  * Invariants: 1. `waiting` counts the queues that have notices or are lost. 2. `held` is the memory of all queues.
- *   3. Exactly the queues of more than NOTICES_FEW bytes are in the list `slowest`, in the order in which they grew so.
+ *   3. Exactly the queues of more than NOTICES_FEW bytes beside crates, at their last change, are in the list
+ *   `slowest`, in the order in which they grew so.
  * Bounds: each kind of notice has a limit for one queue. If all take more than notices_memory_max(), those in `slowest`
  *   are closed, from the first on. NOTICES_WAKES connections get a turn in a round.
  */
@@ -28,6 +29,8 @@ struct notice_queue {
 	struct notice_queue *next_scheduled;
 	struct notice_queue *slower, *faster;
 	uint64_t barrier;       /* for messages.h */
+	uint64_t crate_bytes;  /* these two for holds.h, also of an earlier connection with this index */
+	uint64_t progress_ns;
 	bool is_scheduled;
 	bool is_slow;           /* it is in `slowest` */
 	bool is_lost;
@@ -53,13 +56,16 @@ uint64_t notices_memory_max(const struct serve *serve, uint64_t other_bytes);
 
 /*
  * These two enclose each addition to a queue that is not lost. The connection is closed, and counted under `reason`, if
- * the addition has failed or the queue is too long now. Only a queue that gets messages has a subscriber's limit.
+ * the addition has failed or the queue is too long now. Only a queue that gets messages has a subscriber's limit, towards
+ * which crates do not count.
  */
 void notices_begin(struct notices *notices, const struct notice_queue *queue);
 void notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed,
     bool gets_messages) ON_WORKER;
 /* Closes a connection that is not lost yet, and counts that. */
 void notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason) ON_WORKER;
+/* The same for a subscriber that reads too slowly. */
+void notices_lose_subscriber(struct serve *serve, struct notice_queue *queue) ON_WORKER;
 /* The same for the first of `slowest`. Returns false if there is none. */
 bool notices_lose_slowest(struct serve *serve) ON_WORKER;
 

@@ -20,6 +20,8 @@ notify_init(struct serve *serve, const struct serve_config *config, uint64_t see
 		return true;
 	serve->pubsub = (struct pubsub){ .broker = config->relays->broker, .counters = config->counters, .seed = seed,
 		.worker = config->worker };
+	for (uint32_t origin = 0; origin < ORIGINS; origin++)
+		serve->pubsub.broker->rings[origin]->crates.limit = notices_subscriber_max(serve);
 	serve->facts.facts.pubsub = &serve->pubsub;
 	serve->facts.facts.token_seed = seed ^ config->start_wall_ms;
 	serve->pubsub.subscribers = calloc(config->connections_max + 1, sizeof(struct subscriber));
@@ -34,6 +36,7 @@ void
 notify_deinit(struct serve *serve)
 {
 	messages_sweep(serve, true);
+	holds_deinit(&serve->holds);
 	keyspace_deinit(serve);
 	waiters_deinit(&serve->waiters);
 	free(serve->messages.text);
@@ -49,7 +52,7 @@ is_in_use(const struct serve *serve)
 
 	return tracks->count > 0 || tracks->watching || tracks->behind || serve->notices.waiting > 0 ||
 	    serve->notices.first_scheduled || serve->pubsub.bytes > 0 || serve->messages.first_shared ||
-	    serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first ||
+	    serve->holds.first || serve->keyspace.flags != 0 || serve->notices.is_detached || serve->asks.held.first ||
 	    serve->monitors.first || serve->facts.held_under != PAUSE_NONE || serve->facts.retry_ns != 0;
 }
 
@@ -68,6 +71,7 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);
 	messages_sweep(serve, false);
+	holds_sweep(serve, &burst->now);
 	messages_read(serve, &burst->now);
 	blocked_round(serve, &burst->now);
 	clients_round(serve, &burst->now);

@@ -19,7 +19,7 @@ enum {
 #define IDLE_ROUND_NS (5 * NS_PER_MS)
 
 static struct process *running;
-static uint32_t keyspace_events, page_size, attempt_work;
+static uint32_t keyspace_events, inline_max, page_size, attempt_work;
 static uint64_t store_bytes;
 static enum replica_reads_choice replica_reads;
 static uint32_t protected_keys_max[SIM_NODES_MAX];
@@ -127,6 +127,8 @@ process_start(struct process *process, struct sim *sim, uint16_t node, const str
 	cluster->config.workers = (uint8_t)config->worker_count;
 	logic.store = create_store(process, cluster->config.copies);
 	logic.relays = serve.relays = config->connections ? relays_create(config->worker_count, PIPES_MAX) : NULL;
+	if (logic.relays && inline_max != 0)
+		logic.relays->broker->inline_max = inline_max;
 	if (config->storage)
 		storage_connect(config->storage, &logic);
 	CHECK((logic.relays || !config->connections) && node_logic_init(&process->logic, &logic));
@@ -150,6 +152,12 @@ void
 process_set_keyspace_events(uint32_t flags)
 {
 	keyspace_events = flags;
+}
+
+void
+process_set_inline_max(uint32_t len)
+{
+	inline_max = len;
 }
 
 void

@@ -63,6 +63,8 @@ struct process {
 void process_start(struct process *process, struct sim *sim, uint16_t node, const struct process_config *config);
 /* For all processes that start from now on; enum keyspace_flag. */
 void process_set_keyspace_events(uint32_t flags);
+/* Likewise the longest message without a crate (pubsub/broker.h); 0: the default. */
+void process_set_inline_max(uint32_t len);
 /* The same for the pages of large collections; 0: the default. */
 void process_set_page_size(uint32_t bytes);
 /* The same for serve_config.attempt_work; with 0, the seed decides. */

@@ -14,6 +14,7 @@
 
 enum {
 	PUBLISHERS = 4, LISTENERS = 6, SESSIONS_MAX = 1024, POSTS_MAX = 8192, PIPELINE_MAX = 5,
+	SMALL_INLINE_MAX = 24, CRATED_DIGITS = 60,
 	FLOOD_LEN = 400000, TEXT_SIZE = 2 * FLOOD_LEN,
 	LIFETIME_MS_MAX = 1500, STEP_MS = 20, FLOOD_STEPS = 75, DRAIN_STEPS = 500,
 };
@@ -55,6 +56,8 @@ static struct {
 	uint64_t boots[SIM_NODES_MAX];
 	uint64_t ended_ns; /* when a process was last found to have ended */
 	bool has_restarted[SIM_NODES_MAX], has_flooded;
+	bool has_crates;   /* short messages count as large ones */
+	bool has_trailers; /* one is lost if its owner fails, which closes all subscribers */
 	bool is_calm;      /* no more large messages: for longer they would exceed the checker's bound on packets */
 } state;
 
@@ -64,6 +67,8 @@ pubsub_clients_open(const struct sim *sim)
 	memset(&state, 0, sizeof state);
 	state.prng.state = sim->seed;
 	process_set_keyspace_events(KEYSPACE_BY_EVENT | KEYSPACE_STRING | KEYSPACE_EXPIRED);
+	state.has_crates = sim->seed % 4 == 2;
+	process_set_inline_max(state.has_crates ? SMALL_INLINE_MAX : 0);
 }
 
 /* --- connections ------------------------------------------------------------------------------ */
@@ -157,18 +162,20 @@ send_posts(struct sim *sim, struct end *end)
 {
 	for (uint32_t left = 1 + draw(PIPELINE_MAX); left > 0; left--) {
 		const uint32_t form = draw(FORMS), n = add_post(end, form), lifetime_ms = 1 + draw(LIFETIME_MS_MAX);
+		const int digits = state.has_crates && draw(2) ? CRATED_DIGITS : 1;
 		char text[256];
 		int len;
 
 		if (form == FORM_PLAIN)
-			len = snprintf(text, sizeof text, "%sPUBLISH c %u\n", draw(2) ? "S" : "", n);
+			len = snprintf(text, sizeof text, "%sPUBLISH c %0*u\n", draw(2) ? "S" : "", digits, n);
 		else if (form == FORM_TRANSACTION)
-			len = snprintf(text, sizeof text, "MULTI\nPUBLISH c %u\nSET %u x\nEXEC\n", n, n);
+			len = snprintf(text, sizeof text, "MULTI\nPUBLISH c %0*u\nSET %u x\nEXEC\n", digits, n, n);
 		else if (form == FORM_SCRIPT)
 			len = snprintf(text, sizeof text, "EVAL \"redis.call('SET', KEYS[1], 'x') "
-			    "return redis.call('PUBLISH', 'c', KEYS[1])\" 1 %u\n", n);
+			    "return redis.call('PUBLISH', 'c', string.rep('0', %d) .. KEYS[1])\" 1 %u\n", digits - 1, n);
 		else
 			len = snprintf(text, sizeof text, "SET %u x PX %u\n", n, lifetime_ms);
+		state.has_trailers |= form == FORM_SCRIPT && digits > 1;
 		state.posts[n].due_ns = sim->now_ns + (lifetime_ms - 1) * NS_PER_MS;
 		send_text(sim, end, text, (uint32_t)len);
 	}
@@ -420,7 +427,7 @@ check_messages(struct sim *sim, const struct session *session)
 			    state.sessions[post->publisher].socket.node + 1u);
 		has_later[post->publisher] |= session->heard[n] != 0;
 	}
-	if (session->was_closed && !session->was_detached && !state.has_flooded &&
+	if (session->was_closed && !session->was_detached && !state.has_flooded && !state.has_trailers &&
 	    !state.has_restarted[session->socket.node])
 		sim_fail(sim, "a subscriber of n%u was closed without a reason", session->socket.node + 1u);
 }

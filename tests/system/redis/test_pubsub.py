@@ -127,19 +127,16 @@ def test_subscribers_that_do_not_read_are_closed_and_others_miss_nothing(node, s
     wait_for(lambda: node.connection_memory() < MIB, PATIENCE, "free memory")
 
 
-def test_the_largest_message_reaches_more_subscribers_than_copies_would_fit(node):
+def test_a_large_message_reaches_more_subscribers_than_copies_would_fit(node):
     readers = [node.connect().subscribed("news") for _ in range(100)]
     publisher = node.connect()
     publish_all(publisher, "news", numbered(1, MIB))
     time.sleep(3)  # so they count as stalled, which must not give each a copy of its own
     with ThreadPoolExecutor(len(readers)) as pool:
         assert all(pool.map(lambda reader: reader.payloads(1) == numbered(1, MIB), readers))
-    for command, error in ((("PUBLISH", "news", bytes(MIB + 1)), "a message has at most 1 MiB"),
-                           (("SPUBLISH", "news", bytes(9 * MIB)), "a message has at most 1 MiB"),
+    for command, error in ((("PUBLISH", "news", bytes(64 * MIB + 1)), "a message has at most 64 MiB"),
                            (("PUBLISH", "c" * 8257, ""), "at most 8256 bytes"),
-                           (("PSUBSCRIBE", "a", "c" * 8257), "at most 8256 bytes"),
-                           (("EVAL", "for i = 1, 2 do redis.call('PUBLISH', 'news', ARGV[1]) end", 0, bytes(600000)),
-                            "limit of 1 MiB")):
+                           (("PSUBSCRIBE", "a", "c" * 8257), "at most 8256 bytes")):
         with pytest.raises(redis.ResponseError, match=error):
             publisher.ask(*command)
     publish_in_step(publisher, readers, [b"nothing came between"])

@@ -7,6 +7,8 @@
  * Transactions and scripts: the owner of their keys only collects the messages, and returns them in front of its reply:
  *   a byte 0, u32 length, records (pubsub/message.h). The client's node publishes them. So an abort publishes nothing,
  *   and a retry that gets the stored reply publishes once, even after a failover.
+ *   Those records must fit into the reply's first part. So a long payload that stands in the transaction is only
+ *   *quoted* there. If a script's records are too long, they become a trailer (delegate/trailer.h).
  *   Rejected: publishing at the owner. The client's next message could overtake these, and a leader that loses its slot
  *   does not know whether to publish.
  * Threads: the connection's worker. Memory: pubsub/pubsub.h.
@@ -14,11 +16,11 @@
 #ifndef PROTO_RESP_COMMANDS_PUBSUB_H
 #define PROTO_RESP_COMMANDS_PUBSUB_H
 
+#include "proto/peer/feature.h"
 #include "proto/resp/resp.h"
 #include "pubsub/pubsub.h"
 
 enum {
-	RESP_MESSAGES_HEAD_LEN = 5,
 	RESP_MESSAGE_SIZE = MESSAGE_RECORD_MAX + CHANNEL_LEN_MAX + 64, /* with a pattern */
 };
 
@@ -37,6 +39,13 @@ resp_hears_only_messages(const struct resp_state *state)
 	return (state->mode & RESP_MODE_SUBSCRIBED) && !(state->shown & RESP_SHOWN_3);
 }
 
+/* Whether all nodes know crates, quotes and trailers. */
+static inline bool
+resp_takes_large_messages(const struct stream_facts *facts)
+{
+	return !facts->clustered || (facts->ring && facts->ring->feature_level >= FEATURE_RELEASE_0_5);
+}
+
 static inline bool
 resp_may_publish(const struct resp_run *run)
 {
@@ -48,8 +57,12 @@ bool resp_publish(struct resp_compose *c, const struct resp_run *run);
 /* As stream_protocol says. */
 void resp_abandon(const struct stream_reply *reply);
 
-/* At the owner: puts records in front of the reply that begins at `reply` and ends at out->at. */
-void resp_prepend_messages(struct writer *out, uint8_t *reply, struct view records);
+/* As pubsub_publish(). `text` may be NULL, and may have the payload. */
+bool resp_publish_message(const struct stream_facts *facts, const struct message *message, struct long_text *text,
+    bool can_wait, struct audience *audience);
+/* The length of the trailer that a delegated request's response announces, or 0. */
+uint32_t resp_trailer_len(const struct response *response);
+
 /* The reply of a delegated request that has succeeded, without its messages. Notes a limit that it has met. */
 struct view resp_take_delegated(struct resp_compose *c, const struct response *response);
 /* What its scripts have called (proto/resp/insight/script_calls.h). */
@@ -64,7 +77,7 @@ uint32_t resp_keyspace_events(const struct stream_facts *facts);
 void resp_stop_listening(struct resp_compose *c);
 
 /* Writes a message as the subscribers of a channel or pattern get it, but for the first byte. */
-void resp_message_write(struct writer *out, const struct channel *to, const struct message *message);
+void resp_message_write(struct writer *out, const struct channel *to, const struct message *message, bool with_payload);
 
 static inline uint8_t
 resp_message_first_byte(const struct stream_state *state)

@@ -157,7 +157,7 @@ write_bulk(struct writer *out, struct view bytes)
 }
 
 void
-resp_message_write(struct writer *out, const struct channel *to, const struct message *message)
+resp_message_write(struct writer *out, const struct channel *to, const struct message *message, bool with_payload)
 {
 	if (to->kind == CHANNEL_PATTERN) {
 		writer_text(out, "*4\r\n$8\r\npmessage\r\n");
@@ -166,5 +166,8 @@ resp_message_write(struct writer *out, const struct channel *to, const struct me
 		writer_text(out, to->kind == CHANNEL_SHARDED ? "*3\r\n$8\r\nsmessage\r\n" : "*3\r\n$7\r\nmessage\r\n");
 	}
 	write_bulk(out, message->channel);
-	write_bulk(out, message->payload);
+	if (with_payload)
+		write_bulk(out, message->payload);
+	else
+		write_bulk_head(out, message->payload.len);
 }

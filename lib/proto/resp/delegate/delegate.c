@@ -102,6 +102,16 @@ make_up_key(const struct stream_facts *facts)
 	return view_of(letters, 1);
 }
 
+/* A spliced transaction fetches its parts in a way of its own. */
+static enum message_wish
+wish_for_messages(const struct stream_facts *facts, const struct resp_survey *survey,
+    const struct delegation *delegation)
+{
+	if (!facts->pubsub || !resp_takes_large_messages(facts))
+		return facts->pubsub ? MESSAGES_INLINE : MESSAGES_NONE;
+	return delegation->takes_parts && !survey->splices && facts->texts ? MESSAGES_TRAILED : MESSAGES_QUOTED;
+}
+
 struct request *
 resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct view key, struct delegation delegation)
 {
@@ -114,7 +124,7 @@ resp_delegate(struct resp_parse *p, const struct resp_survey *survey, struct vie
 	delegation.key_count = survey->keys;
 	delegation.rules = p->pass->facts->databases;
 	delegation.resp3 = p->state->shown & RESP_SHOWN_3;
-	delegation.takes_messages = p->pass->facts->pubsub != NULL;
+	delegation.messages = wish_for_messages(p->pass->facts, survey, &delegation);
 	delegation.takes_accesses = survey->has_scripts && (p->state->shown & RESP_SHOWN_TRACKS);
 	delegation.takes_calls = survey->has_scripts && meter_has_monitors(&p->pass->facts->meter);
 	if (delegation.takes_accesses && p->pass->facts->ring)

@@ -6,7 +6,7 @@
  *   value         `offset` bytes of commands, and then the watched keys
  *   length        key_count
  *   client_flags  the RESP version of the replies
- *   delta         1 for takes_messages
+ *   delta         messages
  *   handle        rules.alias in 16 bits, 8 bits of enum delegation_bit, and the author
  *   version       try
  *   initial       user
@@ -20,6 +20,9 @@
 #include "proto/stream_facts.h"
 #include "pubsub/waiters.h"
 
+/* How the response may carry what the commands publish (commands/pubsub.h). Each includes those before it. */
+enum message_wish { MESSAGES_NONE, MESSAGES_INLINE, MESSAGES_QUOTED, MESSAGES_TRAILED };
+
 struct delegation {
 	struct view commands; /* RESP arrays */
 	/* Directly behind the commands. For each, little-endian: u64 version (0: missing), u32 length, stored key. */
@@ -29,8 +32,8 @@ struct delegation {
 	uint64_t author;             /* with takes_accesses: stream_client_token() of the connection; else 0 */
 	uint64_t user;               /* the id of a restricted user whose commands have scripts or listings; else 0 */
 	enum waiter_try try;         /* of a blocking pop that may wait (blocking.h) */
+	enum message_wish messages;
 	bool resp3;
-	bool takes_messages;    /* the response may carry what the commands publish (proto/resp/commands/pubsub.h) */
 	bool takes_parts;       /* the reply may come in parts (proto/part.h) */
 	bool is_one_command;    /* so a range of a collection can be the end of the reply */
 	bool has_no_work_limit; /* the sender knows that the length of the commands bounds their work */
@@ -60,7 +63,8 @@ delegation_of(const struct request *request)
 		.watched = view_after(request->value, request->offset), .key_count = request->length,
 		.rules = { .alias = (uint16_t)bits },
 		.try = request->version <= TRY_LOOK ? (enum waiter_try)request->version : TRY_NONE,
-		.resp3 = request->client_flags == 3, .takes_messages = request->delta == 1,
+		.resp3 = request->client_flags == 3,
+		.messages = request->delta <= MESSAGES_TRAILED ? (enum message_wish)request->delta : MESSAGES_NONE,
 		.takes_parts = bits >> DELEGATION_PARTS & 1, .is_one_command = bits >> DELEGATION_ONE & 1,
 		.has_no_work_limit = bits >> DELEGATION_NO_LIMIT & 1, .feeds_waiters = bits >> DELEGATION_FEEDS & 1,
 		.takes_accesses = bits >> DELEGATION_ACCESSES & 1, .author = bits >> DELEGATION_AUTHOR,
@@ -84,7 +88,7 @@ delegation_store(struct request *request, const struct delegation *delegation)
 	request->offset = commands.len;
 	request->length = delegation->key_count;
 	request->client_flags = delegation->resp3 ? 3 : 2;
-	request->delta = delegation->takes_messages;
+	request->delta = delegation->messages;
 	request->handle = delegation->rules.alias | delegation->author << DELEGATION_AUTHOR |
 	    delegation_flag(delegation->takes_parts, DELEGATION_PARTS) |
 	    delegation_flag(delegation->is_one_command, DELEGATION_ONE) |

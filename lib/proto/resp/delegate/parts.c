@@ -2,6 +2,7 @@
 
 #include "proto/flat.h"
 #include "proto/part.h"
+#include "proto/resp/commands/pubsub.h"
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/refusal.h"
 
@@ -12,6 +13,8 @@ struct resp_parts {
 	struct outq behind;
 	struct resp_open_account account;
 	struct resp_rest rest;
+	struct trailer trailer;
+	bool is_muted;
 	uint16_t verb; /* of a read of a hash, whose parts are flat values; else RESP_NONE */
 	uint8_t key[];
 };
@@ -22,6 +25,7 @@ drop_first(struct resp_memory *memory, struct blocks *blocks)
 	struct resp_parts *parts = memory->parts;
 
 	memory->parts = parts->next;
+	trailer_end(&parts->trailer);
 	outq_clear(blocks, &parts->behind);
 	resp_piece_give(&parts->account.record, blocks);
 	blocks_give(blocks, parts, (uint32_t)sizeof *parts + parts->rest.key.len);
@@ -44,6 +48,16 @@ resp_parts_queue(const struct resp_state *state)
 	return &last->behind;
 }
 
+struct trailer *
+resp_pending_trailer(const struct resp_state *state)
+{
+	struct trailer *last = NULL;
+
+	for (struct resp_parts *parts = state->memory ? state->memory->parts : NULL; parts; parts = parts->next)
+		last = parts->trailer.len > 0 ? &parts->trailer : last;
+	return last;
+}
+
 /* A hash's `offset` may also be the cursor of HSCAN. */
 static bool
 has_parts(const struct resp_run *run)
@@ -59,18 +73,23 @@ has_parts(const struct resp_run *run)
 }
 
 static struct resp_parts *
-add_parts(struct resp_compose *c, struct view key, const struct response *response, uint16_t verb)
+add_parts(struct resp_compose *c, struct view key, const struct response *response, uint16_t verb, uint32_t trailer_len)
 {
 	struct resp_parts *parts, **end;
 
-	if (c->out.muted)
+	if (c->out.muted && trailer_len == 0)
 		return NULL;
 	parts = resp_memory(c->state, c->reply->blocks) ?
 	    blocks_take(c->reply->blocks, (uint32_t)sizeof *parts + key.len) : NULL;
 	c->out.failed |= !parts;
+	if (!parts && trailer_len > 0)
+		pubsub_lose(c->reply->facts->pubsub, LOSS_ANY);
 	if (!parts)
 		return NULL;
-	*parts = (struct resp_parts){ .rest = resp_rest_of(response, view_of(parts->key, key.len)), .verb = verb };
+	*parts = (struct resp_parts){ .rest = resp_rest_of(response, view_of(parts->key, key.len)), .verb = verb,
+		.is_muted = c->out.muted };
+	if (trailer_len > 0)
+		trailer_begin(&parts->trailer, c->reply->facts, trailer_len);
 	memcpy(parts->key, key.data, key.len);
 	for (end = &c->state->memory->parts; *end;)
 		end = &(*end)->next;
@@ -85,8 +104,9 @@ resp_note_parts(struct resp_compose *c, const struct resp_run *run)
 {
 	const struct request *request = run->requests;
 	const bool is_flat = request->op == OP_GET && !response_is_flat_reply(run->responses);
-	struct resp_parts *parts =
-	    has_parts(run) ? add_parts(c, request->key, run->responses, is_flat ? request->verb : RESP_NONE) : NULL;
+	const bool may_trail = delegation_of(request).messages == MESSAGES_TRAILED;
+	struct resp_parts *parts = !has_parts(run) ? NULL : add_parts(c, request->key, run->responses,
+	    is_flat ? request->verb : RESP_NONE, may_trail ? resp_trailer_len(run->responses) : 0);
 
 	return parts ? &parts->account : NULL;
 }
@@ -97,7 +117,7 @@ resp_put_large_string(struct resp_compose *c, const struct response *response)
 	struct resp_gaps *gaps = c->reply->facts->gaps;
 
 	if (!gaps) {
-		add_parts(c, response->key, response, RESP_NONE);
+		add_parts(c, response->key, response, RESP_NONE, 0);
 		return;
 	}
 	CHECK(gaps->count < FRAME_OPS_MAX);
@@ -142,27 +162,40 @@ resp_is_part(const struct stream_reply *reply)
 	return reply->count == 1 && reply->requests->local == RESP_REPLY_PART;
 }
 
-void
-resp_compose_part(struct resp_compose *c)
+/* Returns false if the response is no part. */
+static bool
+take_part(struct resp_compose *c, struct resp_parts *parts)
 {
-	const struct response *response = c->reply->responses;
-	struct resp_memory *memory = c->state->memory;
-	struct resp_parts *parts = memory->parts;
+	struct response response = *c->reply->responses;
 	const struct insight_meter *meter = &c->reply->facts->meter;
 	const uint64_t began_ns = meter_clock(meter);
 
-	if (!resp_rest_advance(c, &parts->rest, response))
-		return;
-	if (parts->verb == RESP_NONE)
-		resp_put_value(&c->out, response);
-	else
-		resp_put_fields(c, parts->verb, response);
-	parts->account.ns += response->version + meter_since(meter, began_ns);
-	if (parts->rest.left > 0)
-		return;
+	if (!resp_rest_advance(c, &parts->rest, &response))
+		return false;
+	response.value = trailer_take(&parts->trailer, response.value, parts->rest.left);
+	if (parts->verb != RESP_NONE)
+		resp_put_fields(c, parts->verb, &response);
+	else if (!parts->is_muted)
+		resp_put_value(&c->out, &response);
+	parts->account.ns += response.version + meter_since(meter, began_ns);
+	return true;
+}
+
+bool
+resp_compose_part(struct resp_compose *c)
+{
+	struct resp_memory *memory = c->state->memory;
+	struct resp_parts *parts = memory->parts;
+	const struct insight_meter *meter = &c->reply->facts->meter;
+
+	if (parts->rest.left > 0 && (!take_part(c, parts) || parts->rest.left > 0))
+		return true;
+	if (!trailer_publish(&parts->trailer, c->reply->facts, c->reply->work_max != 0))
+		return false;
 	if (meter->stats && parts->account.verb != RESP_NONE) /* a command with strings was counted at once */
 		resp_account_close(c, &parts->account);
 	resp_flush(&c->out);
 	outq_splice(c->out.queue, &parts->behind);
 	drop_first(memory, c->reply->blocks);
+	return true;
 }

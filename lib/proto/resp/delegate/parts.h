@@ -9,6 +9,7 @@
 #ifndef PROTO_RESP_DELEGATE_PARTS_H
 #define PROTO_RESP_DELEGATE_PARTS_H
 
+#include "proto/resp/delegate/trailer.h"
 #include "proto/resp/insight/account.h"
 
 static inline bool
@@ -40,7 +41,8 @@ bool resp_rest_advance(struct resp_compose *c, struct resp_rest *rest, const str
 void resp_ask_for_part(struct resp_parse *p);
 /* Whether a pass is that one. */
 bool resp_is_part(const struct stream_reply *reply);
-void resp_compose_part(struct resp_compose *c);
+/* Returns false if it must be called again for the same part, in a later round. */
+bool resp_compose_part(struct resp_compose *c);
 
 /*
  * After a run that may have got only a first part. Later replies are composed behind the rest then, and the result is
@@ -49,6 +51,8 @@ void resp_compose_part(struct resp_compose *c);
 struct resp_open_account *resp_note_parts(struct resp_compose *c, const struct resp_run *run);
 /* In place of the bytes of a large string (proto/large_string.h). */
 void resp_put_large_string(struct resp_compose *c, const struct response *response);
+/* Where the next message goes, or NULL. */
+struct trailer *resp_pending_trailer(const struct resp_state *state);
 /* Where the next reply goes. */
 struct outq *resp_parts_queue(const struct resp_state *state);
 void resp_forget_parts(struct resp_memory *memory, struct blocks *blocks);

@@ -219,8 +219,9 @@ struct view
 long_reply_first_part(const struct attempt *attempt)
 {
 	const struct view all = attempt_reply(attempt);
+	const uint32_t len = all.len - attempt->trailer_len;
 
-	return view_of(all.data, all.len < FIRST_PART_LEN ? all.len : FIRST_PART_LEN);
+	return view_of(all.data, len < FIRST_PART_LEN ? len : FIRST_PART_LEN);
 }
 
 /* --- parts ------------------------------------------------------------------------------------ */
@@ -368,6 +369,7 @@ long_reply_end_attempt(struct attempt *attempt, struct response *response)
 		reply->last.left = reply->coming.left = reply->len - long_reply_first_part(attempt).len;
 	}
 	attempt->out.at = attempt->out_start = attempt->reply;
+	attempt->trailer_len = 0;
 	if (!response || response->status != OP_STATUS_OK || reply->coming.left == 0) {
 		drop_reply(replies, reply);
 		return;

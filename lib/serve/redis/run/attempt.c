@@ -514,16 +514,21 @@ add_calls(struct attempt *attempt, uint32_t other_notes_len)
 static enum op_status
 add_notes(struct attempt *attempt)
 {
-	const struct view messages = view_of(attempt->messages, (uint32_t)(attempt->collected.at - attempt->messages));
+	const struct view messages = collected_front(&attempt->collected), trailer = collected_trailer(&attempt->collected);
 	uint32_t len = RESP_MESSAGES_HEAD_LEN + messages.len;
 
 	if (attempt->called.len > 0)
 		add_calls(attempt, len + RESP_MESSAGES_HEAD_LEN + attempt->accessed.len);
-	resp_prepend_messages(&attempt->out, attempt->out_start, messages);
+	collected_prepend(&attempt->out, attempt->out_start, messages);
 	if (attempt->delegation.takes_accesses)
 		len += accessed_prepend(&attempt->accessed, &attempt->out, attempt->out_start);
-	if (!attempt->out.failed && len <= VALUE_LEN_MAX) /* in the first part */
+	if (trailer.len > 0 && attempt->long_reply)
+		writer_bytes(&attempt->out, trailer.data, trailer.len);
+	/* The notes must be in the first part, and the trailer behind it. */
+	if (!attempt->out.failed && len <= VALUE_LEN_MAX && (trailer.len == 0 || attempt->long_reply)) {
+		attempt->trailer_len = trailer.len;
 		return OP_STATUS_OK;
+	}
 	attempt->limit = STEP_LIMIT_REPLY;
 	return OP_STATUS_OVER_LIMIT;
 }
@@ -536,6 +541,7 @@ begin(struct attempt *attempt)
 	attempt->scripts = attempt->kept = attempt->span_count = attempt->last_mark = attempt->met_limit = 0;
 	attempt->lacks_page = attempt->lacks_memory = attempt->has_counted = attempt->flushes = false;
 	attempt->needs_handler = false;
+	attempt->trailer_len = 0;
 	attempt->flat = view_of(NULL, 0);
 	attempt->tally = (struct read_tally){ 0 };
 	storage_begin(&attempt->storage, attempt->serve, attempt->now, attempt->writes);
@@ -568,6 +574,7 @@ attempt_run(struct attempt *attempt)
 {
 	const struct delegation *delegation = &attempt->delegation;
 	const uint8_t database = key_database(attempt->request->key);
+	const struct broker *broker = attempt->serve->pubsub.broker;
 	struct resp_nested *nested = &attempt->nested;
 	enum op_status status;
 
@@ -582,9 +589,9 @@ attempt_run(struct attempt *attempt)
 		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
 	accessed_clear(&attempt->accessed);
 	script_calls_begin(&attempt->called, delegation->takes_calls);
-	attempt->collected = writer_of(attempt->messages, VALUE_LEN_MAX);
+	collected_begin(&attempt->collected, attempt->messages, delegation, broker ? broker->inline_max : VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
-	    delegation->takes_messages ? &attempt->collected : NULL;
+	    delegation->messages != MESSAGES_NONE ? &attempt->collected : NULL;
 	nested->facts.leading = attempt->calls.facts.leading = leading_of(attempt->serve->ring);
 	resp_nested_open(nested, attempt->now, database, delegation);
 	status = delegation->watched.len > 0 ? check_watched(attempt) : OP_STATUS_OK;
@@ -594,7 +601,9 @@ attempt_run(struct attempt *attempt)
 	CHECK(attempt->blocks.used == 0);
 	if (status == OP_STATUS_OK && attempt->last_mark != 0)
 		status = correction_finish(attempt);
-	return status == OP_STATUS_OK ? add_notes(attempt) : status;
+	status = status == OP_STATUS_OK ? add_notes(attempt) : status;
+	collected_end(&attempt->collected);
+	return status;
 }
 
 void

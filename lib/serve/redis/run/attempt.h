@@ -9,6 +9,7 @@
 
 #include "collection/collection.h"
 #include "proto/large_string.h"
+#include "proto/resp/delegate/collected.h"
 #include "proto/resp/delegate/accessed.h"
 #include "proto/resp/delegate/delegate.h"
 #include "proto/resp/delegate/nested.h"
@@ -86,7 +87,8 @@ struct attempt {
 	struct item *part_item; /* receives the part of a string that is read, to save a copy; or NULL */
 	struct view flat;       /* the last value that attempt_keep() has kept */
 	uint8_t *messages;      /* VALUE_LEN_MAX bytes, for published messages (proto/resp/commands/pubsub.h) */
-	struct writer collected;
+	struct collected collected;
+	uint32_t trailer_len;   /* of the messages at the end of the reply */
 	struct read_tally tally;
 	struct counters *counters; /* what the writes have counted */
 	struct blocks blocks;
