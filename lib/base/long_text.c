@@ -38,8 +38,10 @@ long_text_grow(struct long_text *text, uint32_t size, bool must_grow)
 	size = (size + GROWTH - 1) / GROWTH * GROWTH;
 	if (!text->exceeds && !charge(texts, size - text->size, false)) {
 		long_texts_tick(texts, NULL);
-		if (!charge(texts, size - text->size, must_grow) && !leave_pool(text))
+		if (!charge(texts, size - text->size, must_grow) && !leave_pool(text)) {
+			texts->pool->refusals++;
 			return false;
+		}
 	}
 	text->size = size;
 	return true;

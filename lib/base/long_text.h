@@ -25,6 +25,7 @@ enum { LONG_TEXT_WAIT_MS = 10000 };
 struct long_text_pool {
 	_Atomic uint64_t bytes;
 	_Atomic uint32_t given;    /* texts that have been given back, ever */
+	_Atomic uint32_t refusals; /* rises while somebody lacks memory */
 	_Atomic bool is_exceeded;  /* a text has left it */
 };
 

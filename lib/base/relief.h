@@ -25,6 +25,7 @@ enum {
 	RELIEF_INPUT_SHARE = 2,  /* and requests that it sends while its output waits, 1/2 */
 	RELIEF_PAUSE_MS = 100,   /* after passes that freed too little, because the application holds the memory */
 	RELIEF_CLASSES = 64,
+	RELIEF_MODEST_SHARE = 64,
 };
 
 struct relief_cost {
@@ -57,6 +58,25 @@ static inline bool
 relief_allows_input(const struct blocks *blocks, uint32_t held)
 {
 	return held < relief_spare(blocks) / RELIEF_INPUT_SHARE;
+}
+
+/*
+ * Whether a connection may have `own` bytes of a budget, of which `left` stay free then. A large share must leave a
+ * third as much, and `reserve` for the modest ones. So no connection gets all, nor do a hundred together.
+ */
+static inline bool
+relief_allows_share(uint64_t own, uint64_t left, uint64_t reserve)
+{
+	return own <= left / RELIEF_MODEST_SHARE || left >= reserve + own / 3;
+}
+
+/* The same for a new block that the application keeps while its client pleases, and which relief does not see. */
+static inline bool
+relief_allows_keeping(const struct blocks *blocks, uint32_t len)
+{
+	const uint64_t left = blocks->region_size - blocks->used, size = blocks_rounded(len);
+
+	return relief_allows_share(size, left > size ? left - size : 0, blocks->region_size / RELIEF_ENOUGH);
 }
 
 /* since_ms: the time since relief last ended with bytes still wanted. */

@@ -14,7 +14,7 @@
  *   A member whose stem has LONG_STEM_LEN bytes has the digest of that stem.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
  * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes beside what it has in overflow pages (overflow.h).
- *   Beyond them: FAULT_TOO_LARGE.
+ *   Beyond them: FAULT_TOO_MANY and FAULT_TOO_LARGE.
  */
 #ifndef COLLECTION_PAGED_H
 #define COLLECTION_PAGED_H

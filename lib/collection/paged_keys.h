@@ -122,7 +122,9 @@ count_element(struct paged *paged, const struct paged_element *element)
 	const uint32_t len = paged_element_len(paged->type, element);
 
 	head->flat_len += len;
-	if (++head->count > PAGED_COUNT_MAX || (len > PAGED_ELEMENT_MAX && !paged_admits(paged->type, element)))
+	if (++head->count > PAGED_COUNT_MAX)
+		workspace_fail(paged->pages.space, FAULT_TOO_MANY);
+	if (len > PAGED_ELEMENT_MAX && !paged_admits(paged->type, element))
 		workspace_fail(paged->pages.space, FAULT_TOO_LARGE);
 }
 

@@ -17,6 +17,8 @@ enum workspace_fault {
 	FAULT_MEMORY,    /* the region is used up */
 	FAULT_TOO_LONG,  /* a collection that may not get pages would exceed COLLECTION_SIZE_MAX */
 	FAULT_TOO_LARGE, /* a limit of paged.h or tree.h */
+	FAULT_TOO_MANY,  /* elements */
+	FAULT_LONG_NAME, /* of a stream's group or consumer */
 	FAULT_LEVEL,     /* a limit that feature level 11 lifts */
 	FAULT_MISSING,   /* a page, so the collection counts as evicted */
 	FAULT_DAMAGED,   /* a value has a collection's header, but not its contents */

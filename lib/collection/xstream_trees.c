@@ -9,8 +9,10 @@ xstream_insert(struct tree_place *place, const struct entry_key *key, struct vie
 	struct pages *pages = place->tree->pages;
 	const uint32_t len = entry_len(key, value);
 
-	if (len > PAGED_ELEMENT_MAX || ++pages->head.count > PAGED_COUNT_MAX)
-		workspace_fail(pages->space, FAULT_TOO_LARGE);
+	if (len > PAGED_ELEMENT_MAX) /* such an entry would have overflow pages */
+		workspace_fail(pages->space, FAULT_LONG_NAME);
+	if (++pages->head.count > PAGED_COUNT_MAX)
+		workspace_fail(pages->space, FAULT_TOO_MANY);
 	pages->head.flat_len += len;
 	tree_insert(place, key, value);
 }

@@ -7,7 +7,7 @@
 void
 record_begin(struct command_record *record, uint64_t date_ms, const uint8_t ip[16], uint16_t port, struct view name)
 {
-	CHECK(name.len <= RECORD_NAME_MAX);
+	name.len = name.len < RECORD_NAME_MAX ? name.len : RECORD_NAME_MAX;
 	memset(record, 0, offsetof(struct command_record, lens));
 	record->date_ms = date_ms;
 	memcpy(record->ip, ip, sizeof record->ip);

@@ -24,7 +24,7 @@ enum {
 	/* A value of at least so many bytes that is not whole yet goes to its item directly. */
 	STREAM_BODY_MIN = 1024,
 	STREAM_STATE_SIZE = 40,
-	STREAM_LINE_SIZE = 1408, /* what is said about a connection */
+	STREAM_LINE_SIZE = 1792, /* what is said about a connection */
 };
 
 /* One connection's place in its protocol; each protocol lays its own struct over `bytes`. All zero: just opened. */
@@ -144,6 +144,8 @@ struct stream_protocol {
 	bool (*may_go_ahead)(const struct stream_pass *pass);
 	/* The connection has gone before this reply was composed, so `out` is NULL. NULL: that leaves nothing to do. */
 	void (*abandon)(const struct stream_reply *reply);
+	/* Whether it has a long text (base/long_text.h) that only its client can complete. NULL: it never has. */
+	bool (*awaits_rest_of_text)(const struct stream_state *state);
 	/* Gives back what the state holds. */
 	void (*release)(struct stream_state *state, struct blocks *blocks);
 	/*

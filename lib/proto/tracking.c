@@ -1,89 +1,87 @@
 #include "proto/tracking.h"
 
 #include "base/bytes.h"
+#include "collection/packed.h"
 
-enum { LEN_SIZE = 4 };
+enum { END_LEN = 4 };
 
-bool
-tracking_next_prefix(const struct tracking *tracking, uint32_t *at, struct view *prefix)
+/* The block has the u32 ends of all prefixes, and then their bytes. */
+struct view
+tracking_prefix(const struct tracking *tracking, uint32_t index)
 {
-	if (*at == tracking->prefixes_len)
-		return false;
-	*prefix = view_of(tracking->prefixes + *at + LEN_SIZE, load_le32(tracking->prefixes + *at));
-	*at += LEN_SIZE + prefix->len;
-	return true;
+	const uint32_t start = index > 0 ? load_le32(tracking->prefixes + END_LEN * (size_t)(index - 1)) : 0;
+
+	return view_of(tracking->prefixes + END_LEN * (size_t)tracking->prefix_count + start,
+	    load_le32(tracking->prefixes + END_LEN * (size_t)index) - start);
 }
 
-static int
-compare_prefixes(struct view a, struct view b)
+uint32_t
+tracking_count_up_to(const struct tracking *tracking, struct view text)
 {
-	uint32_t len = a.len < b.len ? a.len : b.len;
-	int order = len > 0 ? memcmp(a.data, b.data, len) : 0;
+	uint32_t from = 0;
 
-	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
+	for (uint32_t to = tracking->prefix_count; from < to;) {
+		const uint32_t middle = from + (to - from) / 2;
 
-/* Finds the offset at which a prefix belongs. Returns true if it is already there. */
-static bool
-find_place(const struct tracking *tracking, struct view prefix, uint32_t *place)
-{
-	struct view other;
-
-	for (uint32_t at = *place = 0; tracking_next_prefix(tracking, &at, &other); *place = at) {
-		int order = compare_prefixes(other, prefix);
-
-		if (order >= 0)
-			return order == 0;
+		if (packed_byte_order(tracking_prefix(tracking, middle), text) <= 0)
+			from = middle + 1;
+		else
+			to = middle;
 	}
-	return false;
+	return from;
 }
 
-/* Copies all prefixes into a new block, because prefixes are rarely added. */
-bool
-tracking_add_prefix(struct tracking *tracking, struct blocks *blocks, struct view prefix)
+/* Any other prefix between that one and the key would overlap it. */
+uint32_t
+tracking_find_prefix(const struct tracking *tracking, struct view key)
 {
-	uint64_t len = (uint64_t)tracking->prefixes_len + LEN_SIZE + prefix.len;
-	uint32_t place;
-	uint8_t *bytes;
+	const uint32_t count = tracking_count_up_to(tracking, key);
 
-	if (find_place(tracking, prefix, &place))
-		return true;
-	if (tracking->prefix_count == TRACKING_PREFIXES_MAX || len > BLOCK_MAX)
+	if (count > 0 && view_begins_with(key, tracking_prefix(tracking, count - 1)))
+		return count - 1;
+	return tracking_has_empty_prefix(tracking) ? 0 : TRACKING_NO_PREFIX;
+}
+
+uint64_t
+tracking_len_with(const struct tracking *tracking, const struct view *prefixes, uint32_t count)
+{
+	uint64_t len = tracking->prefixes_len;
+
+	for (uint32_t i = 0; i < count; i++)
+		len += END_LEN + prefixes[i].len;
+	return len;
+}
+
+/* Merges both into a new block, because prefixes are rarely added. */
+bool
+tracking_add_prefixes(struct tracking *tracking, struct blocks *blocks, const struct view *prefixes, uint32_t count)
+{
+	const uint32_t len = (uint32_t)tracking_len_with(tracking, prefixes, count), total = tracking->prefix_count + count;
+	uint8_t *block = blocks_take(blocks, len);
+	uint32_t end = 0;
+
+	if (!block)
 		return false;
-	bytes = blocks_take(blocks, (uint32_t)len);
-	if (!bytes)
-		return false;
-	if (place > 0)
-		memcpy(bytes, tracking->prefixes, place);
-	store_le32(bytes + place, prefix.len);
-	if (prefix.len > 0)
-		memcpy(bytes + place + LEN_SIZE, prefix.data, prefix.len);
-	if (place < tracking->prefixes_len)
-		memcpy(bytes + place + LEN_SIZE + prefix.len, tracking->prefixes + place,
-		    tracking->prefixes_len - place);
+	for (uint32_t old = 0, added = 0; old + added < total;) {
+		const bool is_old = added == count || (old < tracking->prefix_count &&
+		    packed_byte_order(tracking_prefix(tracking, old), prefixes[added]) < 0);
+		const struct view next = is_old ? tracking_prefix(tracking, old++) : prefixes[added++];
+
+		memcpy(block + END_LEN * (size_t)total + end, next.data, next.len);
+		store_le32(block + END_LEN * (size_t)(old + added - 1), end += next.len);
+	}
 	if (tracking->prefixes)
-		blocks_give(blocks, tracking->prefixes, tracking->prefixes_size);
-	tracking->prefixes = bytes;
-	tracking->prefixes_size = tracking->prefixes_len = (uint32_t)len;
-	tracking->prefix_count++;
+		blocks_give(blocks, tracking->prefixes, tracking->prefixes_len);
+	tracking->prefixes = block;
+	tracking->prefixes_len = len;
+	tracking->prefix_count = total;
 	return true;
-}
-
-bool
-tracking_has_prefix_of(const struct tracking *tracking, struct view key)
-{
-	struct view prefix;
-
-	for (uint32_t at = 0; tracking_next_prefix(tracking, &at, &prefix);)
-		if (view_begins_with(key, prefix))
-			return true;
-	return false;
 }
 
 void
 tracking_clear(struct tracking *tracking, struct blocks *blocks)
 {
 	if (tracking->prefixes)
-		blocks_give(blocks, tracking->prefixes, tracking->prefixes_size);
+		blocks_give(blocks, tracking->prefixes, tracking->prefixes_len);
 	*tracking = (struct tracking){ 0 };
 }

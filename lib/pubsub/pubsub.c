@@ -3,6 +3,9 @@
 #include <xxhash.h>
 
 #include "base/check.h"
+#include "base/relief.h"
+
+enum { RESERVE_SHARE = 16 };
 
 struct channel_name
 pubsub_name(const struct pubsub *pubsub, enum channel_kind kind, struct view text)
@@ -33,6 +36,15 @@ join_rings(struct pubsub *pubsub)
 	}
 }
 
+bool
+pubsub_allows(const struct pubsub *pubsub, const struct blocks *blocks, uint64_t own, uint64_t more)
+{
+	const uint64_t budget = blocks->region_size / 2;
+
+	return pubsub->bytes + more <= budget &&
+	    relief_allows_share(own + more, budget - pubsub->bytes - more, budget / RESERVE_SHARE);
+}
+
 void *
 pubsub_take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size)
 {
@@ -57,6 +69,12 @@ pubsub_give(struct pubsub *pubsub, struct blocks *blocks, void *memory, uint32_t
 }
 
 /* --- subscriptions ---------------------------------------------------------------------------- */
+
+static uint32_t
+cost_of(uint32_t name_len)
+{
+	return blocks_rounded(sizeof(struct subscription)) + blocks_rounded(channel_size(name_len));
+}
 
 /* Searches the shorter of the two lists. */
 static struct subscription *
@@ -104,6 +122,7 @@ link_subscription(struct pubsub *pubsub, struct subscription *subscription)
 	subscription->older->newer = (*oldest)->older = subscription;
 	pubsub->broker->subscribers += !subscriber_listens(subscriber);
 	subscriber->counts[channel->kind]++;
+	subscriber->bytes += cost_of(channel->len);
 }
 
 bool
@@ -114,6 +133,8 @@ pubsub_subscribe(struct pubsub *pubsub, struct blocks *blocks, uint32_t connecti
 
 	if (known && find(pubsub, connection, known))
 		return true;
+	if (!pubsub_allows(pubsub, blocks, pubsub->subscribers[connection].bytes, cost_of(name->text.len)))
+		return false;
 	subscription = pubsub_take(pubsub, blocks, sizeof *subscription);
 	if (!subscription)
 		return false;
@@ -146,6 +167,7 @@ pubsub_unsubscribe(struct pubsub *pubsub, struct blocks *blocks, struct subscrip
 		*oldest = NULL;
 	else if (*oldest == subscription)
 		*oldest = subscription->newer;
+	subscriber->bytes -= cost_of(channel->len);
 	pubsub->broker->subscribers -= !subscriber_listens(subscriber);
 	if (broker_remove(pubsub->broker, pubsub->worker, channel))
 		pubsub_give(pubsub, blocks, channel, channel_size(channel->len));

@@ -4,7 +4,7 @@
  * How: a subscription is in two lists, its channel's and its connection's.
  * Threads: the worker's lcore. Memory: subscriptions and channels are in the connections' blocks.
  * Invariants: a subscription gets every message that has counted it, and no local one that was published before it.
- * Bounds: subscriptions and waiters take at most half of the blocks.
+ * Bounds: subscriptions and waiters take at most half of the blocks, and no connection gets all of that.
  */
 #ifndef PUBSUB_PUBSUB_H
 #define PUBSUB_PUBSUB_H
@@ -25,6 +25,7 @@ struct subscription {
 struct subscriber {
 	struct subscription *oldest[CHANNEL_KINDS];
 	uint32_t counts[CHANNEL_KINDS];
+	uint64_t bytes; /* of blocks, as if it shared no channel */
 };
 
 struct pubsub {
@@ -50,6 +51,8 @@ subscriber_listens(const struct subscriber *subscriber)
 struct channel_name pubsub_name(const struct pubsub *pubsub, enum channel_kind kind, struct view text);
 struct channel_name pubsub_name_of(const struct pubsub *pubsub, const struct message *message);
 
+/* Whether a connection that has `own` bytes may take `more`. */
+bool pubsub_allows(const struct pubsub *pubsub, const struct blocks *blocks, uint64_t own, uint64_t more);
 /* Memory for a subscription or a waiter. The worker reads the rings while it has any. NULL: it is short. */
 void *pubsub_take(struct pubsub *pubsub, struct blocks *blocks, uint32_t size);
 void pubsub_give(struct pubsub *pubsub, struct blocks *blocks, void *memory, uint32_t size);

@@ -490,7 +490,8 @@ waiter_enter(struct waiters *waiters, struct blocks *blocks, struct waiter *wait
     struct wait_kind kind, uint32_t keys)
 {
 	CHECK(waiter->state == WAITER_NONE && keys > 0);
-	if (keys > BLOCK_MAX / sizeof(struct wait))
+	if (keys > BLOCK_MAX / sizeof(struct wait) || !pubsub_allows(waiters->pubsub, blocks, 0,
+	    keys * (sizeof(struct wait) + blocks_rounded(sizeof(struct wait_queue)))))
 		return false;
 	waiter->waits = pubsub_take(waiters->pubsub, blocks, keys * (uint32_t)sizeof(struct wait));
 	if (!waiter->waits)

@@ -38,6 +38,8 @@ struct facts {
 	struct facts_client *first;
 	uint64_t opened;            /* connections of this worker, ever */
 	uint32_t index_end;         /* none of them had this index or a higher one */
+	uint32_t text_refusals;     /* these two for hoards.h */
+	uint64_t hoards_ns;
 	uint32_t users_generation;  /* of the users file that its connections were last checked against (access.h) */
 	uint8_t held_under;         /* the strictest enum pause_mode that has held a connection which still waits */
 	uint64_t retry_ns;          /* when the held connections try again in any case; 0: none waits for memory */

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "proto/native/native.h"
 #include "seal/digest.h"
+#include "serve/hoards.h"
 #include "serve/notify/blocked.h"
 #include "serve/notify/notify.h"
 #include "serve/redis/pages/long_reply.h"
@@ -290,6 +291,8 @@ serve_tick(struct serve *serve, const struct now *now, uint32_t steps)
 		long_replies_tick(&serve->long_replies, now);
 	if (__builtin_expect(serve->facts.texts.spares != NULL, 0))
 		long_texts_tick(&serve->facts.texts, now);
+	if (__builtin_expect(serve->facts.texts.pool->refusals != serve->facts.text_refusals, 0))
+		hoards_tick(serve, now);
 	if (__builtin_expect(serve->steps.is_closed, 0) && shard_is_installing(serve->shard))
 		return long_step_tick(serve, now); /* nothing else may change the shard */
 	is_due = shard_tick(serve->shard, now, steps) || serve->jobs.mails.first;

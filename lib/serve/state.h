@@ -58,6 +58,7 @@ struct long_replies {
 	uint32_t count;
 	uint64_t bytes;   /* of the whole ones */
 	uint64_t next_ns; /* when the tick looks at them again */
+	bool is_room_wanted; /* since the last tick, a command has lacked the room that they take */
 };
 
 struct serve {

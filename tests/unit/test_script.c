@@ -175,7 +175,7 @@ unusual_arguments_cost_nothing(void **state)
 	expect("return ('a'):rep(300):find(('a?'):rep(300))", "pattern too complex");
 	expect("return ('a'):rep(1e5):find(('a'):rep(5e4) .. 'b', 1, true)", "$-1");
 	expect("return redis.pcall('sscan', 'k', 0, 'match', ('x'):rep(2^20 + 1))", "exceeds a size limit");
-	expect("return redis.pcall('sadd', 'k', ('x'):rep(2^21))", "exceeds a size limit");
+	expect("return redis.pcall('sscan', 'k', 0, 'match', ('x'):rep(2^21))", "exceeds a size limit");
 	expect("cjson.encode_max_depth(1e9) local t = {} t[1] = t return cjson.encode(t)", "excessive nesting");
 	expect("cjson.decode_max_depth(1e9) return cjson.decode(('['):rep(1e5))", "too many nested");
 	expect("error({})", "-ERR unknown error script: ");

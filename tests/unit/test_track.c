@@ -199,7 +199,8 @@ a_client_that_does_not_read_gets_all_names_or_is_closed(void **state)
 	rig_settle();
 	assert_int_equal(count_in(rig_read(a), "{a}"), 100);
 	a->full = true;
-	change_keys(b, NOTICES_TRACKING_MAX);
+	serve_of(0)->config.resp_subscriber_bytes = 1 << 20;
+	change_keys(b, 1 << 20);
 	assert_false(a->open);
 	assert_int_equal(rig_counter(COUNTER_TRACKING_CLOSED), 1);
 }

@@ -32,7 +32,7 @@ all_clients_of_a_key_are_found_once(void **state)
 	char text[128];
 
 	(void)state;
-	assert_true(track_table_init(&table));
+	assert_true(track_table_init(&table, 64, 0));
 	for (uint32_t round = 0; round < 2; round++) /* the second time they are there */
 		for (uint32_t client = 0; client < 40; client++)
 			for (uint32_t key = 0; key < 10; key++)
@@ -51,7 +51,7 @@ all_clients_of_a_key_are_found_once(void **state)
 static void
 a_full_table_returns_the_entries_that_it_evicts(void **state)
 {
-	static bool present[2 * TRACK_ENTRIES];
+	static bool present[2 * TRACK_ENTRIES_MIN];
 	struct track_table table;
 	struct track_entry entry;
 	struct prng prng = { 3 };
@@ -59,9 +59,9 @@ a_full_table_returns_the_entries_that_it_evicts(void **state)
 	char text[128];
 
 	(void)state;
-	assert_true(track_table_init(&table));
-	for (uint32_t i = 0; i < 4 * TRACK_ENTRIES; i++) {
-		uint32_t key = prng_below(&prng, 2 * TRACK_ENTRIES);
+	assert_true(track_table_init(&table, 64, 0));
+	for (uint32_t i = 0; i < 4 * TRACK_ENTRIES_MIN; i++) {
+		uint32_t key = prng_below(&prng, 2 * TRACK_ENTRIES_MIN);
 
 		if (prng_below(&prng, 8) == 0) {
 			assert_int_equal(track_table_take(&table, digest_of(key), key_of(key, text), &entry),
@@ -78,9 +78,9 @@ a_full_table_returns_the_entries_that_it_evicts(void **state)
 		}
 		count += !present[key];
 		present[key] = true;
-		assert_true(count <= TRACK_ENTRIES);
+		assert_true(count <= TRACK_ENTRIES_MIN);
 	}
-	assert_true(count > TRACK_ENTRIES / 10 * 8);
+	assert_true(count > TRACK_ENTRIES_MIN / 10 * 8);
 	track_table_deinit(&table);
 }
 
@@ -95,10 +95,10 @@ long_keys_are_evicted_in_order_with_their_whole_names(void **state)
 	uint32_t evicted = 0;
 
 	(void)state;
-	assert_true(track_table_init(&table));
+	assert_true(track_table_init(&table, 64, 0));
 	for (uint32_t key = 0; key < KEYS; key++) {
 		snprintf(text, sizeof text, "%0*u", LEN, key);
-		while (track_table_put(&table, digest_of(key), view_of(text, LEN), key, 1, &entry)) {
+		while (track_table_put(&table, digest_of(key), view_of(text, LEN), 0, 1, &entry)) {
 			snprintf(expected, sizeof expected, "%0*u", LEN, evicted++);
 			assert_true(view_equal(track_table_name(&table, &entry), view_of(expected, LEN)));
 		}

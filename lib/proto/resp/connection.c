@@ -118,7 +118,7 @@ resp_compose_reset(struct resp_compose *c, const struct resp_run *run)
 	c->resp3 = false;
 	c->out.muted = false;
 	if (c->state->memory)
-		c->state->memory->name[0] = 0;
+		resp_piece_give(&c->state->memory->name, c->reply->blocks);
 	resp_simple(&c->out, "RESET");
 }
 
@@ -193,7 +193,8 @@ name_objection(struct view name, enum resp_reply_code bad)
 	for (uint32_t i = 0; i < name.len; i++)
 		if (name.data[i] < '!' || name.data[i] > '~')
 			return bad;
-	return name.len > RESP_NAME_MAX ? RESP_REPLY_NAME_TOO_LONG : RESP_REPLY_COMPOSED;
+	return name.len > (bad == RESP_REPLY_BAD_NAME ? RESP_NAME_MAX : RESP_LIBRARY_NAME_MAX) ? RESP_REPLY_NAME_TOO_LONG :
+	    RESP_REPLY_COMPOSED;
 }
 
 /* *bad becomes the number of an unknown option. */
@@ -253,7 +254,7 @@ resp_parse_hello(struct resp_parse *p)
 }
 
 static void
-keep_name(char room[RESP_NAME_MAX + 1], struct view name)
+keep_name(char *room, struct view name)
 {
 	memcpy(room, name.data, name.len);
 	room[name.len] = 0;
@@ -267,12 +268,12 @@ set_name(struct resp_compose *c, struct view name)
 
 	if (!memory && name.len > 0)
 		memory = resp_memory(c->state, c->reply->blocks);
-	if (!memory && name.len > 0) {
+	if (name.len > 0 && (!memory || !resp_piece_reserve(&memory->name, c->reply->blocks, name.len + 1))) {
 		resp_reply(c, RESP_REPLY_NO_BLOCK);
 		return false;
 	}
-	if (memory)
-		keep_name(memory->name, name);
+	if (memory && memory->name.bytes)
+		keep_name((char *)memory->name.bytes, name);
 	return true;
 }
 
@@ -363,8 +364,8 @@ void
 resp_compose_client_getname(struct resp_compose *c, const struct resp_run *run)
 {
 	(void)run;
-	if (c->state->memory && c->state->memory->name[0])
-		resp_bulk_text(&c->out, c->state->memory->name);
+	if (resp_client_name(c->reply->state).len > 0)
+		resp_bulk(&c->out, resp_client_name(c->reply->state));
 	else
 		resp_null(c);
 }

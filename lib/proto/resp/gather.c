@@ -1,7 +1,10 @@
 #include "proto/resp/gather.h"
 
 #include "base/long_text.h"
+#include "base/relief.h"
+#include "proto/resp/delegate/single.h"
 #include "proto/resp/insight/pause.h"
+#include "proto/resp/writing.h"
 #include "proto/resp/length.h"
 
 enum {
@@ -42,7 +45,8 @@ lengthen(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
 enum resp_reply_code
 resp_make_room(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
 {
-	if (size > BLOCK_MAX || piece->text)
+	if (size > BLOCK_MAX || piece->text ||
+	    (size > piece->size && p->pass->facts->texts && !relief_allows_keeping(p->pass->blocks, (uint32_t)size)))
 		return lengthen(p, piece, size);
 	return resp_piece_reserve(piece, p->pass->blocks, size) ? RESP_REPLY_COMPOSED : RESP_REPLY_NO_BLOCK;
 }
@@ -139,7 +143,7 @@ resp_gather_begin(struct resp_parse *p, struct resp_hole *hole)
 	enum resp_reply_code refusal = p->args.held > 0 ? resp_objection_to_head(p) : RESP_REPLY_UNKNOWN;
 	const uint8_t *head_end;
 
-	if (p->args.is_inline || !p->command || refusal == RESP_REPLY_DENIED)
+	if (!p->command || refusal == RESP_REPLY_DENIED)
 		return false;
 	head_end = memchr(p->args.text.data, '\r', hole->consumed);
 	refusal = judge_hole(p, hole, key_of_hole(p, hole));
@@ -154,6 +158,40 @@ bool
 resp_gather_item(struct resp_parse *p, struct resp_hole *hole)
 {
 	return begin(p, hole, judge_hole(p, hole, p->args.at[0]), 0, 2);
+}
+
+/* Whatever is wrong with such a command shows in its first words, or else when it has become an array. */
+bool
+resp_gather_inline(struct resp_parse *p, struct resp_hole *hole)
+{
+	const enum resp_reply_code objection = resp_objection_to_head(p);
+	struct resp_piece *piece;
+	struct writer out;
+
+	if (objection == RESP_REPLY_UNKNOWN || objection == RESP_REPLY_UNKNOWN_SUB || objection == RESP_REPLY_NO_AUTH ||
+	    objection == RESP_REPLY_DENIED || !(p->state->mode & RESP_MODE_KNOWN) || !p->command ||
+	    !resp_memory(p->state, p->pass->blocks))
+		return false;
+	hole->arg_at = (uint32_t)resp_single_len(&p->args);
+	p->retry = p->pass->count > 0;
+	if (p->retry || !begin(p, hole, RESP_REPLY_COMPOSED, 1, 0) || p->retry)
+		return p->retry;
+	piece = piece_of(p);
+	out = writer_of(piece->bytes + piece->len, hole->arg_at);
+	resp_write_words(&out, &p->args, &p->state->memory->words);
+	CHECK(!out.failed);
+	piece->len = (uint32_t)(out.at - piece->bytes);
+	p->state->memory->gather.bytes_left = 0;
+	p->pass->consumed = p->at + hole->consumed;
+	return true;
+}
+
+bool
+resp_awaits_rest_of_text(const struct stream_state *state)
+{
+	const struct resp_memory *memory = resp_state_of(state)->memory;
+
+	return memory && (memory->queue.text || memory->gather.piece.text);
 }
 
 /* --- ending ----------------------------------------------------------------------------------- */

@@ -20,6 +20,10 @@
 bool resp_gather_begin(struct resp_parse *p, struct resp_hole *hole);
 /* The same for the key and value with which the input goes on. */
 bool resp_gather_item(struct resp_parse *p, struct resp_hole *hole);
+/* The same for an inline command with more words than are held, which is gathered as an array. */
+bool resp_gather_inline(struct resp_parse *p, struct resp_hole *hole);
+/* As stream_protocol says. */
+bool resp_awaits_rest_of_text(const struct stream_state *state);
 /* Takes what has come, and parses the command when it is whole. The pass has no requests yet. */
 void resp_gather(struct resp_parse *p);
 

@@ -145,6 +145,7 @@ resp_release(struct stream_state *stream_state, struct blocks *blocks)
 		resp_piece_give(&state->memory->made, blocks);
 		resp_piece_give(&state->memory->replaced, blocks);
 		resp_piece_give(&state->memory->sentinel_names, blocks);
+		resp_piece_give(&state->memory->name, blocks);
 		blocks_give(blocks, state->memory, sizeof *state->memory);
 	}
 	memset(stream_state, 0, sizeof *stream_state);

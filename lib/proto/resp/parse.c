@@ -664,9 +664,9 @@ parse_one(struct resp_parse *p)
 		pass->consumed = p->at + p->args.text.len;
 		return true;
 	case LIMIT_REFUSALS:
-		if (resp_long_begin(p, &hole))
+		if (!p->args.is_inline && resp_long_begin(p, &hole))
 			return !p->retry;
-		if (p->denial.reason == ACL_ALLOWED && resp_gather_begin(p, &hole))
+		if (p->denial.reason == ACL_ALLOWED && (p->args.is_inline ? resp_gather_inline : resp_gather_begin)(p, &hole))
 			return !p->retry;
 		if (p->denial.reason == ACL_ALLOWED)
 			p->command = NULL;
@@ -837,5 +837,5 @@ const struct stream_protocol resp_stream_protocol = {
 	.name = "resp", .parse = parse, .compose = resp_compose_pass, .release = resp_release,
 	.notify = resp_notify, .is_between = resp_is_between, .describe = resp_describe, .is_joined = resp_is_joined,
 	.abandon = resp_abandon, .client_name = resp_client_name, .survives_reload = resp_survives_reload,
-	.may_go_ahead = may_go_ahead, .counts_commands = true,
+	.may_go_ahead = may_go_ahead, .awaits_rest_of_text = resp_awaits_rest_of_text, .counts_commands = true,
 };

@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "proto/resp/resp.h"
+#include "proto/resp/writing.h"
 
 /* The first are those of Redis. A client of the Sentinel port may subscribe to many events in one command. */
 static const struct {
@@ -104,64 +105,79 @@ quoted_word(struct view line, uint32_t *i, struct resp_piece *words, struct view
 	return quote == 0;
 }
 
+/* Takes the word at *i. It has no data at the end of the line. */
+static enum resp_found
+read_word(struct view line, uint32_t *i, struct resp_piece *words, struct resp_args *args, struct view *word)
+{
+	uint32_t start;
+
+	while (*i < line.len && isspace(line.data[*i]))
+		++*i;
+	for (start = *i; *i < line.len && !ends_word(line.data[*i]); ++*i)
+		if (line.data[*i] == '"' || line.data[*i] == '\'')
+			break;
+	*word = view_of(start < line.len ? line.data + start : NULL, *i - start);
+	if (*i == line.len || ends_word(line.data[*i]))
+		return RESP_WHOLE;
+	if (!words || words->size < line.len)
+		return RESP_NEEDS_WORDS;
+	if (!args->quoted)
+		words->len = 0;
+	args->quoted = true;
+	*i = start;
+	return quoted_word(line, i, words, word) ? RESP_WHOLE : RESP_BROKEN;
+}
+
 static enum resp_found
 read_words(struct view line, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
 {
-	uint32_t i = 0;
+	enum resp_found found;
+	struct view word;
 
 	args->is_inline = true;
-	for (;;) {
-		struct view word;
-		uint32_t start;
-
-		while (i < line.len && isspace(line.data[i]))
-			i++;
-		if (i == line.len)
-			break;
-		for (start = i; i < line.len && !ends_word(line.data[i]); i++)
-			if (line.data[i] == '"' || line.data[i] == '\'')
-				break;
-		word = view_of(line.data + start, i - start);
-		if (i < line.len && !ends_word(line.data[i])) {
-			if (!words || words->size < line.len) {
-				hole->wanted = line.len;
-				return RESP_NEEDS_WORDS;
-			}
-			if (!args->quoted)
-				words->len = 0;
-			args->quoted = true;
-			i = start;
-			if (!quoted_word(line, &i, words, &word)) {
-				hole->error = RESP_REPLY_BROKEN_QUOTES;
-				return RESP_BROKEN;
-			}
-		}
-		if (args->held == RESP_ARGS_HELD) {
-			*hole = (struct resp_hole){ .error = RESP_REPLY_MANY_WORDS, .consumed = args->text.len };
-			return LIMIT_REFUSALS;
-		}
-		args->at[args->held++] = word;
+	for (uint32_t i = 0; (found = read_word(line, &i, words, args, &word)) == RESP_WHOLE && word.data; args->count++)
+		if (args->held < RESP_ARGS_HELD)
+			args->at[args->held++] = word;
+	if (found != RESP_WHOLE) {
+		hole->wanted = line.len;
+		hole->error = RESP_REPLY_BROKEN_QUOTES;
+		return found;
 	}
-	args->count = args->held;
-	return RESP_WHOLE;
+	if (args->count == args->held)
+		return RESP_WHOLE;
+	*hole = (struct resp_hole){ .error = RESP_REPLY_MANY_WORDS, .consumed = args->text.len };
+	return LIMIT_REFUSALS;
+}
+
+static struct view
+line_of(struct view text)
+{
+	return view_of(text.data, text.len - 1 - (text.len > 1 && text.data[text.len - 2] == '\r'));
+}
+
+void
+resp_write_words(struct writer *out, const struct resp_args *args, struct resp_piece *words)
+{
+	struct resp_args again = { 0 };
+	struct view word;
+
+	resp_write_head(out, '*', args->count);
+	for (uint32_t i = 0; read_word(line_of(args->text), &i, words, &again, &word) == RESP_WHOLE && word.data;)
+		resp_write_bulk(out, word);
 }
 
 static enum resp_found
 read_inline(struct view bytes, struct resp_piece *words, struct resp_args *args, struct resp_hole *hole)
 {
 	const uint8_t *end = memchr(bytes.data, '\n', bytes.len);
-	uint32_t len;
 
 	if (!end || end - bytes.data > VALUE_LEN_MAX) {
 		hole->error = RESP_REPLY_BROKEN_INLINE;
 		hole->wanted = bytes.len + 1;
 		return bytes.len > RESP_LINE_MAX ? RESP_BROKEN : RESP_CUT;
 	}
-	len = (uint32_t)(end - bytes.data);
-	args->text.len = len + 1;
-	if (len > 0 && bytes.data[len - 1] == '\r')
-		len--;
-	return read_words(view_of(bytes.data, len), words, args, hole);
+	args->text.len = (uint32_t)(end - bytes.data) + 1;
+	return read_words(line_of(args->text), words, args, hole);
 }
 
 /* --- multibulk commands ------------------------------------------------------------- */

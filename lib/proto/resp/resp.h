@@ -42,7 +42,8 @@ enum {
 	RESP_COMMAND_MAX = BLOCK_MAX - 64 * 1024,
 	RESP_LINE_MAX = 64 * 1024,           /* Redis: PROTO_INLINE_MAX_SIZE */
 	RESP_BULK_MAX = 512 * 1024 * 1024,   /* Redis' default of proto-max-bulk-len; more ends the connection */
-	RESP_NAME_MAX = 128,
+	RESP_NAME_MAX = 511,
+	RESP_LIBRARY_NAME_MAX = 128,
 	RESP_VERB_NAME_SIZE = 32,
 	RESP_SHA1_LEN = SEAL_SHA1_LEN,
 	RESP_SCRIPT_LEN_MAX = 4096,          /* known scripts are shorter */
@@ -291,7 +292,8 @@ struct resp_memory {
 	struct resp_splice *splice; /* the text's step has run (delegate/splice.h) */
 	struct resp_piece sentinel_names; /* that it subscribes to at the Sentinel port (sentinel/events.h) */
 	/* CLIENT SETNAME, SETINFO */
-	char name[RESP_NAME_MAX + 1], lib_name[RESP_NAME_MAX + 1], lib_version[RESP_NAME_MAX + 1];
+	struct resp_piece name;       /* with a 0 behind it */
+	char lib_name[RESP_LIBRARY_NAME_MAX + 1], lib_version[RESP_LIBRARY_NAME_MAX + 1];
 };
 _Static_assert(sizeof(struct resp_memory) <= 1024, "one block of that size a connection");
 
@@ -524,6 +526,9 @@ resp_plain_read_flags(const struct resp_state *state)
 	return (state->shown & RESP_SHOWN_TRACKS) || (state->memory && state->memory->watched.len > 0) ? 0 :
 	    REQUEST_ANY_COPY;
 }
+
+/* Writes an inline command that has more words than it holds as an array. `words` is that of its reading. */
+void resp_write_words(struct writer *out, const struct resp_args *args, struct resp_piece *words);
 
 struct resp_memory *resp_memory(struct resp_state *state, struct blocks *blocks);
 bool resp_piece_reserve(struct resp_piece *piece, struct blocks *blocks, uint64_t size);

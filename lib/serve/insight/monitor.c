@@ -60,7 +60,7 @@ deliver(struct serve *serve, const struct event_entry *event)
 			continue;
 		notices_begin(&serve->notices, queue);
 		is_queued = outq_put(serve->streams.blocks, &queue->pending, line.data, line.len);
-		notices_end(serve, queue, COUNTER_MONITORS_CLOSED, !is_queued, true);
+		notices_end(serve, queue, COUNTER_MONITORS_CLOSED, !is_queued);
 	}
 }
 

@@ -147,7 +147,7 @@ enqueue(struct serve *serve, struct delivery *delivery, uint32_t connection)
 	if (is_queued && delivery->crate)
 		is_queued = holds_put(serve, delivery->now, connection, delivery->crate) &&
 		    outq_put(blocks, &queue->pending, "\r\n", 2);
-	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, true);
+	notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued);
 }
 
 static bool

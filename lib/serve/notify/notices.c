@@ -162,13 +162,13 @@ notices_lose_slowest(struct serve *serve)
 }
 
 void
-notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed, bool gets_messages)
+notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed)
 {
 	struct notices *notices = &serve->notices;
 
 	end_change(notices, queue);
-	if (queued_len(queue) > queue->crate_bytes + (gets_messages ? notices_subscriber_max(serve) : NOTICES_TRACKING_MAX))
-		lose_slow(serve, queue, reason, gets_messages ? REMEDY_SUBSCRIBER_MEMORY : REMEDY_NONE);
+	if (queued_len(queue) > queue->crate_bytes + notices_subscriber_max(serve))
+		lose_slow(serve, queue, reason, REMEDY_SUBSCRIBER_MEMORY);
 	else if (has_failed)
 		lose_slow(serve, queue, reason, REMEDY_TCP_MEMORY);
 	else if (queue->pending.len > 0)

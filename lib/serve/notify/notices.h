@@ -9,7 +9,7 @@
  * Invariants: 1. `waiting` counts the queues that have notices or are lost. 2. `held` is the memory of all queues.
  *   3. Exactly the queues of more than NOTICES_FEW bytes beside crates, at their last change, are in the list
  *   `slowest`, in the order in which they grew so.
- * Bounds: each kind of notice has a limit for one queue. If all take more than notices_memory_max(), those in `slowest`
+ * Bounds: notices_subscriber_max() for one queue. If all take more than notices_memory_max(), those in `slowest`
  *   are closed, from the first on. NOTICES_WAKES connections get a turn in a round.
  */
 #ifndef SERVE_NOTIFY_NOTICES_H
@@ -17,7 +17,7 @@
 
 #include "serve/serve.h"
 
-enum { NOTICES_SUBSCRIBER_DEFAULT = 32 << 20, NOTICES_TRACKING_MAX = 1 << 20 };
+enum { NOTICES_SUBSCRIBER_DEFAULT = 32 << 20 };
 enum { NOTICES_FEW = 16 << 10, NOTICES_WAKES = BURST_MAX / 2 };
 
 struct stream;
@@ -56,12 +56,10 @@ uint64_t notices_memory_max(const struct serve *serve, uint64_t other_bytes);
 
 /*
  * These two enclose each addition to a queue that is not lost. The connection is closed, and counted under `reason`, if
- * the addition has failed or the queue is too long now. Only a queue that gets messages has a subscriber's limit, towards
- * which crates do not count.
+ * the addition has failed or the queue is too long now. Crates do not count for that.
  */
 void notices_begin(struct notices *notices, const struct notice_queue *queue);
-void notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed,
-    bool gets_messages) ON_WORKER;
+void notices_end(struct serve *serve, struct notice_queue *queue, enum counter reason, bool has_failed) ON_WORKER;
 /* Closes a connection that is not lost yet, and counts that. */
 void notices_lose(struct serve *serve, struct notice_queue *queue, enum counter reason) ON_WORKER;
 /* The same for a subscriber that reads too slowly. */

@@ -18,7 +18,7 @@ tell_subscribers(struct serve *serve, bool tls, const struct sentinel_events *ev
 			continue;
 		notices_begin(&serve->notices, queue);
 		is_queued = sentinel_tell(entry->client.state, events, serve->streams.blocks, &queue->pending);
-		notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued, false);
+		notices_end(serve, queue, COUNTER_PUBSUB_CLOSED_SLOW, !is_queued);
 	}
 }
 

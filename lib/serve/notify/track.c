@@ -13,11 +13,16 @@
 bool
 track_init(struct tracks *tracks, const struct serve_config *config)
 {
+	uint64_t memory = 0;
+
 	*tracks = (struct tracks){ .relays = config->relays };
 	if (!config->relays || config->connections_max == 0)
 		return true;
+	for (uint32_t i = 0; i < config->worker_count; i++)
+		memory += shard_budget(store_shard(config->store, i));
 	tracks->trackers = calloc(config->connections_max, sizeof *tracks->trackers); /* mapped on first use */
-	return tracks->trackers && track_table_init(&tracks->table);
+	return tracks->trackers &&
+	    track_table_init(&tracks->table, config->connections_max, memory / config->worker_count);
 }
 
 void
@@ -175,7 +180,7 @@ invalidate_all(struct serve *serve)
 	struct tracks *tracks = &serve->tracks;
 
 	tracks->reset_round = tracks->round;
-	tracks->sweep_left = TRACK_ENTRIES;
+	tracks->sweep_left = tracks->table.capacity;
 	for (struct tracker *tracker = tracks->by_prefix; tracker; tracker = tracker->next)
 		track_notice_send(serve, tracker, (struct stream_notice){ .kind = NOTICE_LOST });
 }
@@ -188,7 +193,7 @@ sweep_table(struct serve *serve)
 	struct track_entry entry;
 
 	for (uint32_t visited = 0; tracks->sweep_left > 0 && visited < TRACK_SWEEP_MAX; tracks->sweep_left--) {
-		uint32_t number = tracks->sweep_at = tracks->sweep_at % TRACK_ENTRIES + 1;
+		uint32_t number = tracks->sweep_at = tracks->sweep_at % tracks->table.capacity + 1;
 
 		if (number >= tracks->table.fresh)
 			continue;
@@ -211,28 +216,66 @@ has_changed_itself(const struct serve *serve, const struct tracker *tracker, uin
 
 enum { BATCH_HEAD_LEN = 10 };
 
-/* Redis sends a BCAST client one message for each prefix, with all keys that have changed. */
-static ON_WORKER void
-send_batch_for_prefix(struct serve *serve, struct tracker *tracker, struct view prefix)
+/* A *match* is a prefix's index above the offset of a change in the batch, so matches sort by prefix. */
+enum { MATCH_OFFSET_BITS = 15, MATCHES_MAX = 2 * (TRACK_BATCH_SIZE / BATCH_HEAD_LEN) };
+
+_Static_assert(TRACK_BATCH_SIZE <= 1 << MATCH_OFFSET_BITS && TRACKING_PREFIXES_MAX < 1 << (32 - MATCH_OFFSET_BITS),
+    "a match has 32 bits");
+
+static struct view
+key_of_change(const uint8_t *change)
+{
+	return view_of(change + BATCH_HEAD_LEN, load_le16(change + 8));
+}
+
+static int
+compare_matches(const void *a, const void *b)
+{
+	return (*(const uint32_t *)a > *(const uint32_t *)b) - (*(const uint32_t *)a < *(const uint32_t *)b);
+}
+
+/* Returns how many there are. */
+static uint32_t
+find_matches(const struct serve *serve, const struct tracker *tracker, uint32_t matches[MATCHES_MAX])
 {
 	const struct tracks *tracks = &serve->tracks;
+	uint32_t count = 0;
+
+	for (uint32_t at = 0; at < tracks->batch_len; at += BATCH_HEAD_LEN + key_of_change(tracks->batch + at).len) {
+		const uint32_t index = tracking_find_prefix(&tracker->tracking, key_of_change(tracks->batch + at));
+
+		if (index == TRACKING_NO_PREFIX || has_changed_itself(serve, tracker, load_le64(tracks->batch + at)))
+			continue;
+		matches[count++] = index << MATCH_OFFSET_BITS | at;
+		if (index > 0 && tracking_has_empty_prefix(&tracker->tracking))
+			matches[count++] = at;
+	}
+	if (tracker->tracking.prefix_count > 1)
+		qsort(matches, count, sizeof *matches, compare_matches);
+	return count;
+}
+
+/* Redis sends a BCAST client one message for each prefix, with all keys that have changed. */
+static ON_WORKER void
+send_batch_to(struct serve *serve, struct tracker *tracker)
+{
 	uint8_t keys[RESP_KEY_LEN_MAX]; /* a relayed notice holds no more */
+	uint32_t matches[MATCHES_MAX];
+	const uint32_t count = find_matches(serve, tracker, matches);
 	struct stream_notice notice = { .kind = NOTICE_KEYS, .key = view_of(keys, 0) };
 
-	for (uint32_t at = 0; at < tracks->batch_len;) {
-		const uint8_t *change = tracks->batch + at;
-		struct view key = view_of(change + BATCH_HEAD_LEN, load_le16(change + 8));
+	for (uint32_t i = 0; i < count; i++) {
+		const uint8_t *change = serve->tracks.batch + matches[i] % (1 << MATCH_OFFSET_BITS);
+		const struct view key = key_of_change(change);
 
-		at += BATCH_HEAD_LEN + key.len;
-		if (!view_begins_with(key, prefix) || has_changed_itself(serve, tracker, load_le64(change)))
-			continue;
+		if (notice.key.len > 0 && (notice.key.len + 2 + key.len > sizeof keys ||
+		    matches[i] >> MATCH_OFFSET_BITS != matches[i - 1] >> MATCH_OFFSET_BITS)) {
+			track_notice_send(serve, tracker, notice);
+			notice.key.len = 0;
+		}
 		if (2 + key.len > sizeof keys) {
 			invalidate_key(serve, tracker, key);
 			continue;
-		}
-		if (notice.key.len + 2 + key.len > sizeof keys) {
-			track_notice_send(serve, tracker, notice);
-			notice.key.len = 0;
 		}
 		memcpy(keys + notice.key.len, change + 8, 2 + key.len);
 		notice.key.len += 2 + key.len;
@@ -245,11 +288,9 @@ static ON_WORKER void
 send_batch(struct serve *serve)
 {
 	struct tracks *tracks = &serve->tracks;
-	struct view prefix;
 
 	for (struct tracker *tracker = tracks->by_prefix; tracker && tracks->batch_len > 0; tracker = tracker->next)
-		for (uint32_t at = 0; tracking_next_prefix(&tracker->tracking, &at, &prefix);)
-			send_batch_for_prefix(serve, tracker, prefix);
+		send_batch_to(serve, tracker);
 	tracks->batch_len = 0;
 }
 
@@ -578,8 +619,10 @@ update_tracker(struct serve *serve, struct tracker *tracker)
 			(*list)->at = &tracker->next;
 		*list = tracker;
 	}
-	if (is != was)
+	if (is != was) {
 		tracker->cache_id = is ? ++tracks->last_cache_id : 0;
+		track_table_forget(&tracks->table, track_index(tracks, tracker));
+	}
 	tracks->count += (uint32_t)is - (uint32_t)was;
 	__atomic_store_n(&tracks->relays->tracking[serve->config.worker], tracks->count, __ATOMIC_RELAXED);
 }

@@ -31,8 +31,8 @@
  * Invariants: 1. No events are read between reading a value and adding its key to the table.
  *   2. A tracker that is in no list has cache_id 0.
  * Bounds: track_table.h and track_notice.h; TRACK_EVENTS_MAX changes and TRACK_SWEEP_MAX swept keys a round.
- *   Each change costs a comparison for each prefix of each BCAST client. While no client of the
- *   node tracks, a write costs a branch.
+ *   Each change costs a binary search of the prefixes of each BCAST client. While no client of the node tracks, a write
+ *   costs a branch.
  */
 #ifndef SERVE_NOTIFY_TRACK_H
 #define SERVE_NOTIFY_TRACK_H

@@ -101,7 +101,7 @@ invalidate(const struct answered *answered, struct view key)
 {
 	const struct tracking *tracking = &answered->tracker->tracking;
 
-	if (!(tracking->mode & TRACKING_BCAST) || tracking_has_prefix_of(tracking, key))
+	if (!(tracking->mode & TRACKING_BCAST) || tracking_find_prefix(tracking, key) != TRACKING_NO_PREFIX)
 		track_notice_send(answered->serve, answered->tracker,
 		    (struct stream_notice){ .kind = NOTICE_KEY, .key = key });
 }

@@ -27,10 +27,6 @@ enqueue(struct serve *serve, struct tracker *tracker, const struct stream_notice
 	const uint32_t index = track_index(&serve->tracks, tracker);
 	const struct stream *stream = &serve->streams.table[index];
 	const struct stream_protocol *protocol = stream->service ? serve->config.protocols[stream->service] : NULL;
-	const struct subscriber *subscriber = &serve->pubsub.subscribers[index];
-	/* A channel beside that of the invalidations may fill the queue too. */
-	const bool gets_messages = subscriber->counts[CHANNEL_PLAIN] > notice->redirected ||
-	    subscriber->counts[CHANNEL_PATTERN] + subscriber->counts[CHANNEL_SHARDED] > 0;
 	struct notice_queue *queue = &serve->notices.queues[index];
 	bool is_queued;
 
@@ -39,7 +35,7 @@ enqueue(struct serve *serve, struct tracker *tracker, const struct stream_notice
 	notices_begin(&serve->notices, queue);
 	is_queued = protocol->notify(&stream->state, notice, serve->streams.blocks,
 	    follows_own_write(stream->ask, notice) ? &queue->deferred : &queue->pending);
-	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued && notice->kind != NOTICE_LOST, gets_messages);
+	notices_end(serve, queue, COUNTER_TRACKING_CLOSED, !is_queued && notice->kind != NOTICE_LOST);
 	if (!is_queued) /* NOTICE_LOST fails without any limit */
 		notices_lose(serve, queue, COUNTER_TRACKING_CLOSED);
 }

@@ -6,7 +6,7 @@
  * Order: if the connection waits for its own write to a key, notices about that key wait in `deferred` until the
  *   write is answered. Redis also sends the reply first. Notices about other keys do not wait for the write.
  * Threads: the worker's lcore. Memory: the connections' blocks.
- * Bounds: a connection may queue NOTICES_TRACKING_MAX bytes.
+ * Bounds: a connection may queue as much as a subscriber.
  */
 #ifndef SERVE_NOTIFY_TRACK_NOTICE_H
 #define SERVE_NOTIFY_TRACK_NOTICE_H

@@ -11,20 +11,26 @@ struct name_header {
 };
 
 bool
-track_table_init(struct track_table *table)
+track_table_init(struct track_table *table, uint32_t connections, uint64_t memory)
 {
-	*table = (struct track_table){ .fresh = 1, .hand = 1,
-		.entries = calloc(TRACK_ENTRIES + 1, sizeof *table->entries),
-		.by_key = calloc(TRACK_ENTRIES, sizeof(uint32_t)),
-		.by_client = calloc(TRACK_ENTRIES, sizeof(uint32_t)) };
+	uint32_t capacity = TRACK_ENTRIES_MIN;
+
+	while (capacity < TRACK_ENTRIES_MAX && 2ull * capacity * TRACK_MEMORY_PER_ENTRY <= memory)
+		capacity *= 2;
+	*table = (struct track_table){ .fresh = 1, .hand = 1, .capacity = capacity, .connections = connections,
+		.shares = calloc(connections + 1, sizeof *table->shares),
+		.entries = calloc(capacity + 1, sizeof *table->entries),
+		.by_key = calloc(capacity, sizeof(uint32_t)),
+		.by_client = calloc(capacity, sizeof(uint32_t)) };
 	/* A name is never split: the last one may reach beyond the end of the ring. */
 	table->names = malloc(TRACK_NAMES_SIZE + RESP_KEY_LEN_MAX);
-	return table->entries && table->by_key && table->by_client && table->names;
+	return table->shares && table->entries && table->by_key && table->by_client && table->names;
 }
 
 void
 track_table_deinit(struct track_table *table)
 {
+	free(table->shares);
 	free(table->entries);
 	free(table->by_key);
 	free(table->by_client);
@@ -34,14 +40,14 @@ track_table_deinit(struct track_table *table)
 static uint32_t *
 key_head(const struct track_table *table, uint64_t digest)
 {
-	return &table->by_key[digest % TRACK_ENTRIES];
+	return &table->by_key[digest & (table->capacity - 1)];
 }
 
 /* Cache ids are consecutive, so a multiplication spreads them. */
 static uint32_t *
 client_head(const struct track_table *table, uint64_t digest, uint32_t cache_id)
 {
-	return &table->by_client[(digest ^ (cache_id * 0x9e3779b97f4a7c15ull) >> 20) % TRACK_ENTRIES];
+	return &table->by_client[(digest ^ (cache_id * 0x9e3779b97f4a7c15ull) >> 20) & (table->capacity - 1)];
 }
 
 static struct name_header *
@@ -62,6 +68,61 @@ static bool
 is_of_key(const struct track_table *table, const struct track_entry *entry, uint64_t digest, struct view key)
 {
 	return entry->digest == digest && view_equal(track_table_name(table, entry), key);
+}
+
+/* Bytes that a key takes in `names`. */
+static uint32_t
+name_size(uint32_t len)
+{
+	return len <= TRACK_NAME_MAX ? 0 : (uint32_t)sizeof(struct name_header) + (len + 7) / 8 * 8;
+}
+
+static struct track_share *
+share_at(const struct track_table *table, uint32_t connection)
+{
+	return &table->shares[connection < table->connections ? connection : table->connections];
+}
+
+/* NULL if the entry is stale. */
+static struct track_share *
+share_of(const struct track_table *table, const struct track_entry *entry)
+{
+	struct track_share *share = share_at(table, entry->connection);
+
+	return share->cache_id == entry->cache_id ? share : NULL;
+}
+
+void
+track_table_forget(struct track_table *table, uint32_t connection)
+{
+	struct track_share *share = share_at(table, connection);
+
+	table->sharers -= share->entries > 0;
+	*share = (struct track_share){ 0 };
+}
+
+static void
+count_entry(struct track_table *table, const struct track_entry *entry)
+{
+	struct track_share *share = share_at(table, entry->connection);
+
+	if (share->cache_id != entry->cache_id)
+		track_table_forget(table, entry->connection);
+	table->sharers += share->entries++ == 0;
+	share->cache_id = entry->cache_id;
+	share->name_bytes += name_size(entry->len);
+}
+
+static void
+discount_entry(struct track_table *table, const struct track_entry *entry)
+{
+	struct track_share *share = share_of(table, entry);
+
+	if (!share)
+		return;
+	CHECK(share->entries > 0 && share->name_bytes >= name_size(entry->len));
+	table->sharers -= --share->entries == 0;
+	share->name_bytes -= name_size(entry->len);
 }
 
 static void
@@ -90,38 +151,11 @@ track_table_take_at(struct track_table *table, uint32_t number, struct track_ent
 		return false;
 	*out = *entry;
 	unlink_entry(table, number);
+	discount_entry(table, entry);
 	entry->cache_id = 0;
 	entry->next = table->free;
 	table->free = number;
 	return true;
-}
-
-/* Bytes that a key takes in `names`. */
-static uint32_t
-name_size(struct view key)
-{
-	return key.len <= TRACK_NAME_MAX ? 0 : (uint32_t)sizeof(struct name_header) + (key.len + 7) / 8 * 8;
-}
-
-/* Evicts an entry if there is no room for the key. False: there is room. */
-static bool
-evict_for(struct track_table *table, struct view key, struct track_entry *out)
-{
-	uint32_t oldest = table->hand;
-
-	while (table->names_head + name_size(key) - table->names_tail > TRACK_NAMES_SIZE) {
-		uint64_t position = table->names_tail;
-		const struct name_header *header = header_at(table, position);
-		const struct track_entry *entry = &table->entries[header->number];
-
-		table->names_tail += header->size;
-		if (entry->cache_id != 0 && entry->len > TRACK_NAME_MAX && entry->name_at == position)
-			return track_table_take_at(table, header->number, out);
-	}
-	if (table->free || table->fresh <= TRACK_ENTRIES)
-		return false;
-	table->hand = oldest % TRACK_ENTRIES + 1;
-	return track_table_take_at(table, oldest, out);
 }
 
 static void
@@ -134,10 +168,48 @@ store_name(struct track_table *table, uint32_t number, struct view key)
 		memcpy(entry->name, key.data, key.len);
 		return;
 	}
-	*header = (struct name_header){ number, name_size(key) };
+	*header = (struct name_header){ number, name_size(key.len) };
 	memcpy(header + 1, key.data, key.len);
 	entry->name_at = table->names_head;
 	table->names_head += header->size;
+}
+
+/* Together, those who are spared have less than half of the table or of the names. So the searches below end. */
+static bool
+is_spared(const struct track_table *table, uint64_t used, uint32_t all)
+{
+	return used * table->sharers < all / 2;
+}
+
+/* Evicts an entry if there is no room for the key. False: there is room. */
+static bool
+evict_for(struct track_table *table, struct view key, struct track_entry *out)
+{
+	const struct track_share *share;
+	uint32_t oldest;
+
+	while (table->names_head + name_size(key.len) - table->names_tail > TRACK_NAMES_SIZE) {
+		uint64_t position = table->names_tail;
+		const struct name_header header = *header_at(table, position);
+		const struct track_entry *entry = &table->entries[header.number];
+		uint8_t name[RESP_KEY_LEN_MAX];
+
+		table->names_tail += header.size;
+		if (entry->cache_id == 0 || entry->len <= TRACK_NAME_MAX || entry->name_at != position)
+			continue;
+		if (!(share = share_of(table, entry)) || !is_spared(table, share->name_bytes, TRACK_NAMES_SIZE))
+			return track_table_take_at(table, header.number, out);
+		store_name(table, header.number,
+		    view_of(memcpy(name, track_table_name(table, entry).data, entry->len), entry->len));
+	}
+	if (table->free || table->fresh <= table->capacity)
+		return false;
+	do {
+		oldest = table->hand;
+		table->hand = oldest % table->capacity + 1;
+		share = share_of(table, &table->entries[oldest]);
+	} while (share && is_spared(table, share->entries, table->capacity));
+	return track_table_take_at(table, oldest, out);
 }
 
 /* The entry of a client for a key, or 0. */
@@ -187,6 +259,7 @@ track_table_put(struct track_table *table, uint64_t digest, struct view key, uin
 	*entry = (struct track_entry){ .digest = digest, .cache_id = cache_id, .connection = connection,
 		.next = *of_key, .next_of_client = *of_client, .len = (uint16_t)key.len };
 	store_name(table, number, key);
+	count_entry(table, entry);
 	if (*of_key)
 		table->entries[*of_key].before = number;
 	*of_key = *of_client = number;

@@ -9,8 +9,8 @@
  * Threads: one owner. Memory: allocated by track_table_init; pages are mapped on first use.
  * Names: an invalidation has to name its key, so every key is kept in full. A long one is appended to the ring buffer
  *   `names`, after a header that points back to its entry.
- * Bounds: TRACK_ENTRIES and TRACK_NAMES_SIZE. When either is used up, the oldest entries are evicted, and the caller
- *   has to invalidate them.
+ * Bounds: `capacity` and TRACK_NAMES_SIZE. When either is used up, the oldest entries are evicted, and the caller has
+ *   to invalidate them. That spares a client with less than half of an equal share, so nobody can evict all others.
  */
 #ifndef SERVE_NOTIFY_TRACK_TABLE_H
 #define SERVE_NOTIFY_TRACK_TABLE_H
@@ -21,7 +21,9 @@
 #include "base/view.h"
 
 enum {
-	TRACK_ENTRIES = 1 << 17,  /* 12 MiB a worker, when all are in use */
+	TRACK_ENTRIES_MIN = 1 << 17, /* 12 MiB, when all are in use */
+	TRACK_ENTRIES_MAX = 1 << 20, /* about Redis' default */
+	TRACK_MEMORY_PER_ENTRY = 4096,
 	TRACK_NAME_MAX = 64,      /* longer keys are kept in `names` */
 	TRACK_NAMES_SIZE = 8 << 20,
 };
@@ -40,7 +42,14 @@ struct track_entry {
 	};
 };
 
+/* What the present cache of a connection has in the table. */
+struct track_share {
+	uint32_t cache_id, entries, name_bytes;
+};
+
 struct track_table {
+	struct track_share *shares;   /* by connection, and then one for any higher index */
+	uint32_t capacity, connections, sharers;
 	struct track_entry *entries;  /* NULL: the table is not allocated */
 	uint32_t *by_key, *by_client; /* first entries, by hash */
 	uint32_t free, fresh, hand;   /* head of the free list; first entry never used; next entry to evict */
@@ -48,8 +57,8 @@ struct track_table {
 	uint64_t names_head, names_tail; /* bytes ever appended, and ever released */
 };
 
-/* False: no memory. */
-bool track_table_init(struct track_table *table);
+/* The capacity follows the worker's share of `memory`. False: no memory. */
+bool track_table_init(struct track_table *table, uint32_t connections, uint64_t memory);
 void track_table_deinit(struct track_table *table);
 
 /*
@@ -58,6 +67,9 @@ void track_table_deinit(struct track_table *table);
  */
 bool track_table_put(struct track_table *table, uint64_t digest, struct view key, uint32_t connection,
     uint32_t cache_id, struct track_entry *out);
+
+/* The connection's entries have become stale. */
+void track_table_forget(struct track_table *table, uint32_t connection);
 
 /* Takes out one of the entries of a key. False: there is none. */
 bool track_table_take(struct track_table *table, uint64_t digest, struct view key, struct track_entry *out);
@@ -68,7 +80,7 @@ void track_table_ignore_own(struct track_table *table, uint64_t digest, struct v
 /* Removes one client's entry of a key. False: there is none. */
 bool track_table_remove(struct track_table *table, uint64_t digest, struct view key, uint32_t cache_id);
 
-/* Takes out entry `number` (1..TRACK_ENTRIES). False: it is not in use. */
+/* Takes out entry `number` (1..capacity). False: it is not in use. */
 bool track_table_take_at(struct track_table *table, uint32_t number, struct track_entry *out);
 
 /* The key of an entry. For one that was taken out, the view dies with the next track_table_put(). */

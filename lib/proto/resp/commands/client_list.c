@@ -46,7 +46,7 @@ resp_client_name(const struct stream_state *state)
 {
 	const struct resp_memory *memory = resp_state_of(state)->memory;
 
-	return view_text(memory ? memory->name : "");
+	return view_text(memory && memory->name.bytes ? (const char *)memory->name.bytes : "");
 }
 
 /*
@@ -65,7 +65,8 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct tracking *tracking = state->shown & RESP_SHOWN_TRACKS ? client->tracking : NULL;
 	const struct view user = stream_user_name(facts, client);
 	char flags[FLAGS_SIZE];
-	const uint32_t queued = memory->queue.size, len = stream_describe_client(client, now, memory->name, line);
+	const uint32_t queued = memory->queue.size;
+	const uint32_t len = stream_describe_client(client, now, (const char *)resp_client_name(client->state).data, line);
 	const uint32_t unsent = outq_len_of_both(client->out, client->wire);
 
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,

@@ -2,6 +2,9 @@
  * client_tracking.c - client-side caching: CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR, and the invalidation
  * messages (proto/tracking.h).
  */
+#include <stdlib.h>
+
+#include "base/relief.h"
 #include "proto/resp/resp.h"
 #include "proto/resp/delegate/splice.h"
 #include "proto/tracking.h"
@@ -14,7 +17,7 @@ struct options {
 	uint16_t mode;
 	uint64_t redirect;
 	uint32_t prefix_count;
-	struct view prefixes[TRACKING_PREFIXES_MAX];
+	struct view *prefixes; /* NULL in the first reading, which only counts them */
 };
 
 static const struct {
@@ -54,13 +57,24 @@ read_option(const struct resp_compose *c, struct resp_walk *walk, struct view na
 		}
 	}
 	if (resp_is(name, "redirect") && resp_walk_next(walk, &arg))
-		return read_redirect(c, arg, options);
+		return options->prefixes ? RESP_REPLY_COMPOSED : read_redirect(c, arg, options);
 	if (!resp_is(name, "prefix") || !resp_walk_next(walk, &arg))
 		return RESP_REPLY_SYNTAX;
-	if (options->prefix_count == TRACKING_PREFIXES_MAX)
-		return RESP_REPLY_PREFIXES_MANY;
-	options->prefixes[options->prefix_count++] = arg;
+	if (options->prefixes)
+		options->prefixes[options->prefix_count] = arg;
+	options->prefix_count++;
 	return RESP_REPLY_COMPOSED;
+}
+
+static enum resp_reply_code
+read_options(const struct resp_compose *c, const struct resp_args *args, struct options *options)
+{
+	enum resp_reply_code code = RESP_REPLY_COMPOSED;
+	struct view name;
+
+	for (struct resp_walk walk = resp_walk_from(args, 3); code == RESP_REPLY_COMPOSED && resp_walk_next(&walk, &name);)
+		code = read_option(c, &walk, name, options);
+	return code;
 }
 
 /* Returns the error if the options conflict with each other or with the current tracking mode. */
@@ -101,45 +115,88 @@ refuse_overlap(struct resp_compose *c, struct view prefix, const char *with, str
 	resp_text(&c->out, "'. Prefixes for a single client must not overlap.\r\n");
 }
 
-/* Whether any prefixes overlap. If so, composes the error reply. */
-static bool
-prefixes_overlap(struct resp_compose *c, const struct tracking *tracking, const struct options *options)
+static int
+compare_prefixes(const void *a, const void *b)
 {
-	struct view other;
+	return packed_byte_order(*(const struct view *)a, *(const struct view *)b);
+}
 
-	for (uint32_t i = 0; i < options->prefix_count; i++) {
-		for (uint32_t at = 0; tracking_next_prefix(tracking, &at, &other);) {
-			if (overlap(options->prefixes[i], other)) {
-				refuse_overlap(c, options->prefixes[i], "an existing", other);
-				return true;
-			}
+/* The first existing prefix that overlaps this one, or TRACKING_NO_PREFIX. */
+static uint32_t
+find_overlap(const struct tracking *tracking, struct view prefix)
+{
+	const uint32_t found = tracking_has_empty_prefix(tracking) ? 0 : tracking_find_prefix(tracking, prefix);
+	const uint32_t next = tracking_count_up_to(tracking, prefix);
+
+	if (found != TRACKING_NO_PREFIX)
+		return found;
+	return next < tracking->prefix_count && overlap(tracking_prefix(tracking, next), prefix) ? next :
+	    TRACKING_NO_PREFIX;
+}
+
+/* Composes the error if any do. Of several pairs, Redis may name another. */
+static bool
+prefixes_overlap(struct resp_compose *c, const struct tracking *tracking, const struct view *sorted, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const uint32_t existing = find_overlap(tracking, sorted[i]);
+
+		if (existing != TRACKING_NO_PREFIX) {
+			refuse_overlap(c, sorted[i], "an existing", tracking_prefix(tracking, existing));
+			return true;
 		}
-		for (uint32_t k = i + 1; k < options->prefix_count; k++) {
-			if (overlap(options->prefixes[i], options->prefixes[k])) {
-				refuse_overlap(c, options->prefixes[i], "another provided", options->prefixes[k]);
-				return true;
-			}
+		if (i + 1 < count && overlap(sorted[i], sorted[i + 1])) {
+			const bool is_earlier = sorted[i].data < sorted[i + 1].data; /* in the command */
+
+			refuse_overlap(c, sorted[i + !is_earlier], "another provided", sorted[i + is_earlier]);
+			return true;
 		}
 	}
 	return false;
 }
 
+/* These two return false after composing an error. */
+static bool
+add_sorted(struct resp_compose *c, struct tracking *tracking, const struct view *sorted, uint32_t count)
+{
+	const uint64_t len = tracking_len_with(tracking, sorted, count);
+
+	if (len > TRACKING_PREFIXES_LEN_MAX)
+		resp_reply(c, RESP_REPLY_PREFIXES_MANY);
+	else if (!relief_allows_keeping(c->reply->blocks, (uint32_t)len))
+		resp_reply(c, RESP_REPLY_KEEPS_TOO_MUCH);
+	else if (tracking_add_prefixes(tracking, c->reply->blocks, sorted, count))
+		return true;
+	else
+		resp_reply(c, RESP_REPLY_NO_BLOCK);
+	return false;
+}
+
 /* BCAST without a prefix adds the empty prefix, which matches all keys. */
 static bool
-add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct options *options)
+add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct resp_args *args, uint32_t count)
 {
-	if (!(options->mode & TRACKING_BCAST))
-		return true;
-	if (options->prefix_count == 0)
-		return tracking_add_prefix(tracking, c->reply->blocks, view_of("", 0));
-	for (uint32_t i = 0; i < options->prefix_count; i++)
-		if (!tracking_add_prefix(tracking, c->reply->blocks, options->prefixes[i]))
-			return false;
-	return true;
+	const uint32_t size = count * (uint32_t)sizeof(struct view);
+	struct options options = { 0 };
+	bool is_added;
+
+	if (count == 0)
+		return tracking_has_empty_prefix(tracking) || add_sorted(c, tracking, &(struct view){ args->text.data, 0 }, 1);
+	if (tracking->prefix_count + count > TRACKING_PREFIXES_MAX ||
+	    !(options.prefixes = blocks_take(c->reply->blocks, size))) {
+		resp_reply(c, tracking->prefix_count + count > TRACKING_PREFIXES_MAX ? RESP_REPLY_PREFIXES_MANY :
+		    RESP_REPLY_NO_BLOCK);
+		return false;
+	}
+	read_options(c, args, &options);
+	qsort(options.prefixes, count, sizeof(struct view), compare_prefixes);
+	is_added = !prefixes_overlap(c, tracking, options.prefixes, count) && add_sorted(c, tracking, options.prefixes, count);
+	blocks_give(c->reply->blocks, options.prefixes, size);
+	return is_added;
 }
 
 static void
-switch_on(struct resp_compose *c, struct tracking *tracking, const struct options *options)
+switch_on(struct resp_compose *c, struct tracking *tracking, const struct resp_args *args, const struct options *options)
 {
 	enum resp_reply_code code = check_mode(tracking, options);
 
@@ -147,14 +204,14 @@ switch_on(struct resp_compose *c, struct tracking *tracking, const struct option
 		resp_reply(c, code);
 		return;
 	}
-	if (prefixes_overlap(c, tracking, options))
+	if ((options->mode & TRACKING_BCAST) && !add_prefixes(c, tracking, args, options->prefix_count))
 		return;
 	c->reply->tracks = true;
 	c->state->shown |= RESP_SHOWN_TRACKS;
 	tracking->mode =
 	    (uint16_t)((tracking->mode & (TRACKING_CACHING | TRACKING_SPENT)) | TRACKING_ON | options->mode);
 	tracking->redirect = options->redirect;
-	resp_reply(c, add_prefixes(c, tracking, options) ? RESP_REPLY_OK : RESP_REPLY_NO_BLOCK);
+	resp_reply(c, RESP_REPLY_OK);
 }
 
 static void
@@ -184,21 +241,17 @@ void
 resp_compose_client_tracking(struct resp_compose *c, const struct resp_run *run)
 {
 	struct tracking *tracking = c->reply->facts->tracking;
-	enum resp_reply_code code = RESP_REPLY_COMPOSED;
 	struct options options = { 0 };
+	enum resp_reply_code code;
 	struct resp_args args;
-	struct resp_walk walk;
-	struct view name;
 
 	resp_args_of(c, run, &args);
-	walk = resp_walk_from(&args, 3);
-	while (code == RESP_REPLY_COMPOSED && resp_walk_next(&walk, &name))
-		code = read_option(c, &walk, name, &options);
+	code = read_options(c, &args, &options);
 	if (code != RESP_REPLY_COMPOSED) {
 		resp_reply(c, code);
 	} else if (resp_is(args.at[2], "on")) {
 		if (tracking)
-			switch_on(c, tracking, &options);
+			switch_on(c, tracking, &args, &options);
 		else
 			resp_reply(c, RESP_REPLY_NO_TRACKING);
 		c->reply->has_untracked_reads |= resp_splice_is_ahead(c->state);
@@ -277,7 +330,6 @@ resp_compose_client_trackinginfo(struct resp_compose *c, const struct resp_run *
 	const struct tracking *tracking = tracking_of(c);
 	uint16_t mode = tracking ? tracking->mode : 0;
 	const char *flags[8];
-	struct view prefix;
 	uint32_t count = 0;
 
 	(void)run;
@@ -305,8 +357,8 @@ resp_compose_client_trackinginfo(struct resp_compose *c, const struct resp_run *
 	resp_integer(&c->out, tracking ? (int64_t)tracking->redirect : -1);
 	resp_bulk_text(&c->out, "prefixes");
 	resp_array(&c->out, tracking ? tracking->prefix_count : 0);
-	for (uint32_t at = 0; tracking && tracking_next_prefix(tracking, &at, &prefix);)
-		resp_bulk(&c->out, prefix);
+	for (uint32_t i = 0; tracking && i < tracking->prefix_count; i++)
+		resp_bulk(&c->out, tracking_prefix(tracking, i));
 }
 
 /* --- what may be cached --------------------------------------------------------------- */

@@ -4,6 +4,7 @@
  * WATCH asks for the versions of its keys, in as many passes as that takes, and keeps them for EXEC (transaction.c).
  */
 #include "base/check.h"
+#include "base/relief.h"
 #include "proto/resp/delegate/delegate.h"
 
 enum {
@@ -33,7 +34,10 @@ find_refusal(const struct resp_parse *p)
 			return resp_key_error(key);
 		len += ENTRY_HEAD_LEN + (key_needs_prefix(p->state->database, key) ? DATABASE_PREFIX_LEN : 0) + key.len;
 	}
-	return len > WATCHED_LEN_MAX ? RESP_REPLY_WATCHED_MANY : RESP_REPLY_COMPOSED;
+	if (len > WATCHED_LEN_MAX)
+		return RESP_REPLY_WATCHED_MANY;
+	return (p->state->memory && len <= p->state->memory->watched.size) ||
+	    relief_allows_keeping(p->pass->blocks, (uint32_t)len) ? RESP_REPLY_COMPOSED : RESP_REPLY_KEEPS_TOO_MUCH;
 }
 
 static void

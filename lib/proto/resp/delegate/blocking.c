@@ -1,5 +1,6 @@
 #include "proto/resp/delegate/blocking.h"
 
+#include "base/relief.h"
 #include "base/check.h"
 #include "proto/resp/database.h"
 #include "proto/resp/delegate/single.h"
@@ -164,7 +165,8 @@ enter(struct resp_parse *p)
 	    !resp_piece_reserve(&p->state->memory->spent, p->pass->blocks,
 	    text->len + (uint64_t)left * DATABASE_PREFIX_LEN))
 		return false;
-	if (!waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, kind_of(p), left))
+	if (!relief_allows_keeping(p->pass->blocks, text->len + 1) ||
+	    !waiter_enter(facts->waiters, p->pass->blocks, facts->client->waiter, p->pass->now, kind_of(p), left))
 		return false;
 	for (resp_text_keys_begin(&keys, view_of(text->bytes, text->len)); left > 0 && resp_text_keys_next(&keys, &key);
 	    left--) {
@@ -238,7 +240,7 @@ parse_first(struct resp_parse *p)
 	p->pass->count = (uint32_t)(request - p->pass->requests);
 	if (p->state->memory)
 		p->state->memory->finished = true;
-	resp_refuse(p, RESP_REPLY_NO_BLOCK);
+	resp_refuse(p, RESP_REPLY_WAITS_FULL);
 }
 
 void

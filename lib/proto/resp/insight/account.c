@@ -10,7 +10,6 @@
 enum { ERROR_ROOM = 1024 };
 
 _Static_assert((int)RESP_VERB_COUNT <= (int)COMMAND_VERBS_MAX, "each command has its figures");
-_Static_assert((int)RESP_NAME_MAX <= (int)RECORD_NAME_MAX, "a record has a client's whole name");
 
 /* --- records ---------------------------------------------------------------------------------- */
 

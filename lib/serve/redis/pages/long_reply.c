@@ -60,6 +60,7 @@ add_reply(struct serve *serve, bool is_owed)
 	struct long_replies *replies = &serve->long_replies;
 	struct long_reply *reply = replies->count < LONG_REPLIES_MAX || is_owed ? malloc(sizeof *reply) : NULL;
 
+	replies->is_room_wanted |= !reply;
 	if (!reply)
 		return NULL;
 	*reply = (struct long_reply){ .source = { .find = find_page, .find_bytes = find_bytes },
@@ -105,12 +106,15 @@ drop_reply(struct long_replies *replies, struct long_reply *reply)
 void
 long_replies_tick(struct long_replies *replies, const struct now *now)
 {
+	const uint64_t idle_ms = replies->is_room_wanted ? LONG_REPLY_STALL_MS : LONG_REPLY_IDLE_MS;
+
 	if (now && now->mono_ns < replies->next_ns)
 		return;
+	replies->is_room_wanted = false;
 	replies->next_ns = now ? now->mono_ns + TICK_MS * NS_PER_MS : 0;
 	for (struct long_reply *reply = replies->first, *next; reply; reply = next) {
 		next = reply->next;
-		if (!now || (reply->used_ns != 0 && now->mono_ns > reply->used_ns + LONG_REPLY_IDLE_MS * NS_PER_MS))
+		if (!now || (reply->used_ns != 0 && now->mono_ns > reply->used_ns + idle_ms * NS_PER_MS))
 			drop_reply(replies, reply);
 	}
 }

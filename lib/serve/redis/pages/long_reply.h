@@ -7,7 +7,8 @@
  *   So is the payload of DUMP (dump.h), once it has been measured. Any other reply is written whole, within its step.
  * Threads: the owner. Memory: malloc. What exceeds an eighth of the shard's budget is borrowed from that budget.
  * Bounds: LONG_REPLIES_MAX at a time. Whole ones have LONG_REPLY_LEN_MAX bytes each, and a quarter of the shard's
- *   budget together, like a write. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped.
+ *   budget together, like a write. A reply of which nobody has asked for a part within LONG_REPLY_IDLE_MS is dropped,
+ *   and so is one after LONG_REPLY_STALL_MS if another command lacks room.
  */
 #ifndef SERVE_REDIS_PAGES_LONG_REPLY_H
 #define SERVE_REDIS_PAGES_LONG_REPLY_H
@@ -16,6 +17,7 @@
 #include "serve/state.h"
 
 enum { LONG_REPLIES_MAX = 1024, LONG_REPLY_LEN_MAX = LONG_TEXT_MAX, LONG_REPLY_IDLE_MS = 60000 };
+enum { LONG_REPLY_STALL_MS = 5000 };
 
 struct attempt;
 

@@ -229,8 +229,10 @@ judge_abort(struct attempt *attempt, enum op_status status)
 	if (status == OP_STATUS_BUSY_KEY_IN_DOUBT)
 		return status;
 	if (attempt->limit == STEP_LIMIT_REPLY && attempt->delegation.takes_parts &&
-	    long_reply_is_crowded(attempt->serve))
+	    long_reply_is_crowded(attempt->serve)) {
 		status = OP_STATUS_BUSY_LONG_REPLIES;
+		attempt->serve->long_replies.is_room_wanted = true;
+	}
 	lacks_room = status == OP_STATUS_OUT_OF_MEMORY || op_status_is_busy(status);
 	if (status == OP_STATUS_BUSY_OWNER_ROOM ||
 	    (status == OP_STATUS_OUT_OF_MEMORY && write_set_usage(attempt->writes)->state == WRITE_SET_FULL))

@@ -71,6 +71,10 @@ describe_fault(const struct call *call)
 	case FAULT_TOO_LARGE:
 		return resp_reply_text(call->type == TYPE_STRING ? RESP_REPLY_TOO_LARGE :
 		    RESP_REPLY_COLLECTION_TOO_LARGE);
+	case FAULT_TOO_MANY:
+		return resp_reply_text(RESP_REPLY_ELEMENTS_MANY);
+	case FAULT_LONG_NAME:
+		return resp_reply_text(RESP_REPLY_GROUP_NAME_TOO_LONG);
 	case FAULT_LEVEL:
 		return resp_reply_text(RESP_REPLY_ELEMENT_LEVEL);
 	case FAULT_DAMAGED:
@@ -84,8 +88,7 @@ describe_fault(const struct call *call)
 static bool
 is_at_limit(const struct call *call)
 {
-	return call->space.fault == FAULT_TOO_LONG || call->space.fault == FAULT_TOO_LARGE ||
-	    call->space.fault == FAULT_LEVEL;
+	return call->space.fault >= FAULT_TOO_LONG && call->space.fault <= FAULT_LEVEL;
 }
 
 static enum op_status
