@@ -116,3 +116,14 @@ long_texts_tick(struct long_texts *texts, const struct now *now)
 		discard(text);
 	}
 }
+
+bool
+long_text_may_wait(struct long_text_wait *wait, const struct long_texts *texts, const struct now *now)
+{
+	const uint32_t given = texts->pool->given;
+
+	if (wait->until_ns == 0 || given != wait->given)
+		wait->until_ns = now->mono_ns + LONG_TEXT_WAIT_MS * NS_PER_MS;
+	wait->given = given;
+	return now->mono_ns < wait->until_ns;
+}

@@ -51,6 +51,26 @@ struct long_text *long_text_take(struct long_texts *texts, uint32_t size, bool m
 bool long_text_grow(struct long_text *text, uint32_t size, bool must_grow);
 void long_text_give(struct long_text *text);
 
+/* All zero while its holder does not lack memory. */
+struct long_text_wait {
+	uint64_t until_ns;
+	uint32_t given; /* by the pool, when the wait began */
+};
+
+/* Whether a text that cannot grow should try again. */
+bool long_text_may_wait(struct long_text_wait *wait, const struct long_texts *texts, const struct now *now);
+
+/*
+ * How much a text of `len` bytes sets aside for bytes that may never come. More would queue up before other clients.
+ */
+static inline uint32_t
+long_text_room(uint32_t len)
+{
+	enum { ROOM_MAX = 256 << 10 };
+
+	return len < ROOM_MAX / 2 ? len + ROOM_MAX / 8 : ROOM_MAX;
+}
+
 /* For a reader on any thread, which may outlive the owner when the process stops. */
 void long_text_hold(struct long_text *text);
 void long_text_let_go(struct long_text *text);

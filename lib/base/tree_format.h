@@ -11,7 +11,8 @@
  *   A hash with fields that expire has 20 bytes more: u32 expiring, u64 first_ms, u64 last_ms.
  *   A collection with overflow pages (collection/overflow.h) ends with 4 bytes more: u32 overflows.
  *   A string that is longer than VALUE_LEN_MAX has STRING_HEAD_FLAGS and no roots. Its pages are numbered from 1, and
- *     each stands for `count` bytes. Those that a page lacks at its end are 0.
+ *     each stands for `count` bytes. Those that a page lacks at its end are 0. If a memcached client has given
+ *     it flags, its stem_len is STRING_HAS_FLAGS, and it ends with 4 bytes more: u32 string_flags.
  * Threads: any. Memory: borrowed. Pure.
  * Invariants: 1. Each update writes the head and the pages that it changes as one step. So a page is current or absent.
  *   2. No client can name a page, but any protocol can store a value that looks like a head.
@@ -32,6 +33,7 @@
 
 enum { PAGE_KIND = 1, PAGE_TAG_AT = 8, PAGE_KEY_LEN = 22 };
 enum { TREE_HEAD_LEN = 44, DATED_HEAD_LEN = 64, OVERFLOWS_LEN = 4, TREE_HEAD_LEN_MAX = DATED_HEAD_LEN + OVERFLOWS_LEN };
+enum { STRING_HAS_FLAGS = 1 }; /* no stem is so short */
 
 /* What the keys of a collection's pages have in common. */
 struct tree_name {
@@ -50,6 +52,7 @@ struct tree_head {
 	uint32_t expiring;  /* fields of a hash that have dates (collection/field_expiry.h) */
 	uint32_t overflows; /* elements that have overflow pages */
 	uint32_t stem_len;  /* collection/stem.h; 0 until the collection uses a format of feature level 11 */
+	uint32_t string_flags;
 	uint64_t first_ms, last_ms; /* of the fields' dates, or 0 */
 };
 
@@ -131,13 +134,30 @@ tree_is_overflow_head(uint32_t client_flags, struct view value)
 	    tree_counts_some(value, TREE_HEAD_LEN);
 }
 
+/* Whether a large string can have these flags of its client. Others would make its parts look like a collection's. */
+static inline bool
+string_may_have_flags(uint32_t flags)
+{
+	return !value_has_collection_flags(flags) && flags != STRING_HEAD_FLAGS;
+}
+
+static inline bool
+tree_is_flagged_string(uint32_t client_flags, struct view value)
+{
+	return client_flags == STRING_HEAD_FLAGS && value.len == TREE_HEAD_LEN + sizeof(uint32_t) &&
+	    load_le32(value.data) == TREE_MAGIC && load_le16(value.data + 6) == STRING_HAS_FLAGS &&
+	    load_le32(value.data + 24) > 0 && load_le32(value.data + TREE_HEAD_LEN) != 0 &&
+	    string_may_have_flags(load_le32(value.data + TREE_HEAD_LEN));
+}
+
 static inline bool
 tree_is_head(uint32_t client_flags, struct view value)
 {
 	if (!tree_has_flags(client_flags))
 		return false;
 	if (value.len != TREE_HEAD_LEN)
-		return tree_is_dated_head(client_flags, value) || tree_is_overflow_head(client_flags, value);
+		return tree_is_dated_head(client_flags, value) || tree_is_overflow_head(client_flags, value) ||
+		    tree_is_flagged_string(client_flags, value);
 	return load_le32(value.data) == TREE_MAGIC && load_le32(value.data + 24) > 0;
 }
 
@@ -204,7 +224,9 @@ tree_head_read(struct view value, uint8_t database)
 
 	if (__builtin_expect(value.len == TREE_HEAD_LEN, 1))
 		return head;
-	if (value.len != DATED_HEAD_LEN)
+	if (head.stem_len == STRING_HAS_FLAGS)
+		head.string_flags = load_le32(at + TREE_HEAD_LEN);
+	else if (value.len != DATED_HEAD_LEN)
 		head.overflows = load_le32(at + value.len - OVERFLOWS_LEN);
 	if (value.len >= DATED_HEAD_LEN) {
 		head.expiring = load_le32(at + 44);
@@ -217,7 +239,8 @@ tree_head_read(struct view value, uint8_t database)
 static inline uint32_t
 tree_head_len(const struct tree_head *head)
 {
-	return (head->expiring > 0 ? DATED_HEAD_LEN : TREE_HEAD_LEN) + (head->overflows > 0 ? OVERFLOWS_LEN : 0);
+	return (head->expiring > 0 ? DATED_HEAD_LEN : TREE_HEAD_LEN) +
+	    (head->overflows > 0 || head->string_flags != 0 ? OVERFLOWS_LEN : 0);
 }
 
 /* `room` has tree_head_len() bytes. */
@@ -238,9 +261,16 @@ tree_head_write(uint8_t *room, const struct tree_head *head)
 		store_le64(room + 48, head->first_ms);
 		store_le64(room + 56, head->last_ms);
 	}
-	if (__builtin_expect(head->overflows > 0, 0))
-		store_le32(room + tree_head_len(head) - OVERFLOWS_LEN, head->overflows);
+	if (__builtin_expect(head->overflows > 0 || head->string_flags != 0, 0))
+		store_le32(room + tree_head_len(head) - OVERFLOWS_LEN, head->overflows | head->string_flags);
 	return view_of(room, tree_head_len(head));
+}
+
+static inline void
+tree_set_string_flags(struct tree_head *head, uint32_t flags)
+{
+	head->string_flags = flags;
+	head->stem_len = flags != 0 ? STRING_HAS_FLAGS : 0;
 }
 
 #endif

@@ -11,6 +11,8 @@ enum { WORK_PER_FIELD = 16, ELEMENTS_MAX = UINT16_MAX, HIDDEN_MAX = 1024 };
 uint32_t
 flatten_flags(enum value_type type, const struct tree_head *head, uint64_t date_ms)
 {
+	if (type == TYPE_STRING)
+		return head->string_flags;
 	return head->expiring > 0 && date_ms == 0 ? DATED_HASH_FLAGS : type_flags(type);
 }
 

@@ -75,7 +75,7 @@ open_head(struct workspace *space, enum value_type type, const struct tree_head 
 struct paged *
 paged_open(struct workspace *space, enum value_type type, const struct tree_head *head)
 {
-	if (head->count > PAGED_COUNT_MAX || head->stem_len - 1 < TINY_STEM_LEN - 1)
+	if (head->count > PAGED_COUNT_MAX || (type != TYPE_STRING && head->stem_len - 1 < TINY_STEM_LEN - 1))
 		workspace_fail(space, FAULT_DAMAGED);
 	return open_head(space, type, head, true);
 }

@@ -18,7 +18,7 @@
 #ifndef COLLECTION_PIECE_H
 #define COLLECTION_PIECE_H
 
-#include "base/bytes.h"
+#include "base/tree_format.h"
 
 #define PIECE_MAGIC "+piece\r\n" /* no flat value begins so */
 #define TAIL_MAGIC "+tails\r\n"
@@ -41,7 +41,8 @@ struct piece {
 static inline bool
 value_is_piece(uint32_t client_flags, struct view value)
 {
-	return client_flags != 0 && value.len >= PIECE_HEADER_LEN && (view_begins_with(value, view_text(PIECE_MAGIC)) ||
+	return value_has_collection_flags(client_flags) && value.len >= PIECE_HEADER_LEN &&
+	    (view_begins_with(value, view_text(PIECE_MAGIC)) ||
 	    (value.len >= TAIL_HEADER_LEN && view_begins_with(value, view_text(TAIL_MAGIC))));
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/counters.h"
 #include "base/frame_key.h"
+#include "base/pkt.h"
 #include "base/view.h"
 #include "proto/operation.h"
 
@@ -79,7 +80,7 @@ enum request_flag {
 	REQUEST_DURABLE = 1 << 17, /* writes and FLUSH: answer after a sync (serve/durable.h) */
 	/* The response's version is item_cas(), and its offset is the seconds since the last use, and 1. */
 	REQUEST_MEMCACHED = 1 << 18,
-	REQUEST_MAY_PAGE = 1 << 19, /* APPEND: the result may be a large string */
+	REQUEST_MAY_PAGE = 1 << 19, /* APPEND, PREPEND; memcached's GET, GAT: a large string is welcome */
 	REQUEST_PAGED = 1 << 20,    /* serve: a SET, APPEND or SETRANGE runs as an attempt, because it writes pages */
 	/* Reads at replicas (serve/replica_read.h). These stay on the node. */
 	REQUEST_ANY_COPY = 1 << 21,      /* a plain GET: at the default level, any owner in sync may answer it */
@@ -313,5 +314,13 @@ struct frame {
 	struct view input;    /* the pass's bytes */
 	struct frame_key key; /* native, with `authenticated` */
 };
+
+/* Whether its requests are a connection's, here or at another worker. */
+static inline bool
+frame_is_pass(const struct frame *frame)
+{
+	return frame->service == SERVICE_RESP || frame->service == SERVICE_ASK ||
+	    frame->service == SERVICE_MEMCACHED_STREAM;
+}
 
 #endif

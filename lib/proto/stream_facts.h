@@ -152,6 +152,7 @@ struct stream_facts {
 	struct waiters *waiters; /* likewise */
 	struct long_texts *texts; /* likewise */
 	uint32_t text_len_max;    /* of a command or transaction that needs one */
+	uint32_t item_len_max;    /* of the values of memcached clients; 0: VALUE_LEN_MAX */
 	struct resp_gaps *gaps;   /* on a nested connection (resp/delegate/nested.h) */
 	struct collected *collected; /* on a nested connection: takes its messages; NULL: nobody would */
 	uint8_t *met_limit;       /* on a nested connection: takes the limit that it has met (resp/refusal.h) */

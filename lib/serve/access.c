@@ -41,7 +41,7 @@ access_filter_pass(struct serve *serve, struct burst *burst, uint32_t count)
 	for (uint32_t i = burst->request_count; i < burst->request_count + count; i++) {
 		const struct acl_denial denial = rights_of_request(user, &burst->requests[i], 0);
 
-		if (denial.reason == ACL_ALLOWED)
+		if (denial.reason == ACL_ALLOWED || burst->requests[i].op == OP_PART) /* the rest of an allowed read */
 			continue;
 		stream_note_denial(facts, &burst->now, denial, ACL_TOP_LEVEL, user->name,
 		    view_of(line, protocol->describe(facts, facts->client, &burst->now, line)));

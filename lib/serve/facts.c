@@ -5,6 +5,7 @@
 #include "serve/condition.h"
 #include "proto/resp/resp.h"
 #include "serve/redis/run/step_board.h"
+#include "serve/redis/pages/storage.h"
 #include "serve/state.h"
 #include "store/protection.h"
 #include "store/reservation.h"
@@ -145,6 +146,8 @@ facts_refresh(struct serve *serve, const struct now *now)
 
 	facts->facts.condition = serve_condition(serve);
 	facts->facts.may_be_full = may_be_full(serve);
+	if (serve->config.item_len_max > VALUE_LEN_MAX)
+		facts->facts.item_len_max = storage_has_level_11(serve) ? serve->config.item_len_max : 0;
 	facts->facts.ring = serve->ring ? &serve->ring->snapshot : NULL;
 	facts->facts.nodes = serve->ring ? serve->ring->nodes : NULL;
 	facts->facts.self = serve->ring ? serve->ring->self : RING_NOBODY;

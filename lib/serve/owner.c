@@ -185,7 +185,8 @@ replay_item(struct serve *serve, const struct now *now, const struct request *re
 	uint64_t version = response->version, number = response->number;
 	const struct item *item = version == 0 ? NULL : shard_find(serve->shard, now, request->key, request->digest);
 
-	if ((request->op == OP_APPEND || request->op == OP_SETRANGE) && number > VALUE_LEN_MAX) {
+	if ((request->op == OP_APPEND || request->op == OP_PREPEND || request->op == OP_SETRANGE) &&
+	    number > VALUE_LEN_MAX) {
 		response->total_len = (uint32_t)number; /* of a large string */
 		return;
 	}

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/version.h"
 #include "collection/dated_hash.h"
+#include "collection/flatten.h"
 
 void
 read_cut_range(const struct request *request, struct response *response)
@@ -67,7 +68,9 @@ read_note_busy(struct serve *serve, const struct now *now, const struct request 
 uint32_t
 read_flat_flags(const struct item *head)
 {
-	return item_head(head).expiring > 0 ? DATED_HASH_FLAGS : type_flags(serve_type_of(head));
+	const struct tree_head fields = item_head(head);
+
+	return flatten_flags(serve_type_of(head), &fields, 0);
 }
 
 void

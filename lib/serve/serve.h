@@ -96,6 +96,7 @@ struct serve_config {
 	uint16_t boot;                                /* boot id in cookies: native_boot_id() */
 	bool require_auth;
 	bool require_sealed;                          /* needs require_auth */
+	uint32_t item_len_max;                        /* of the values of memcached clients; 0: VALUE_LEN_MAX */
 	bool notes_reads;                             /* items remember when they were read; needs store_config.extra_all */
 	const struct serve_secrets *secrets;          /* NULL: none */
 	struct acl *acl;                              /* of the node; NULL: it has no users file */

@@ -305,14 +305,14 @@ pause_mail(struct run *run, struct mail *mail, uint32_t end)
 
 /* --- requests that run as attempts (redis/run/command.h) ---------------------------------------- */
 
-/* Only RESP's passes can be divided, and not within a step. */
+/* Only the passes of connections can be divided, and not within a step. */
 static bool
 may_defer(const struct run *run, uint32_t place)
 {
 	const struct frame *frame = run->frame;
 	const struct request *request = &run->burst->requests[place];
 
-	if (frame->service != SERVICE_RESP && frame->service != SERVICE_ASK)
+	if (!frame_is_pass(frame))
 		return false;
 	return place == frame->first || !(request[-1].options & REQUEST_JOINS_NEXT);
 }
@@ -429,9 +429,9 @@ writes_pages(const struct run *run, const struct request *request)
 {
 	const struct mail *mail = run->frame->datagram->mail;
 
-	return (run->frame->service == SERVICE_RESP || run->frame->service == SERVICE_ASK) &&
+	return frame_is_pass(run->frame) &&
 	    ((mail && mail->step.is_long) || string_needs_pages(run->serve, run->now, request) ||
-	    hash_operation_loads(request));
+	    (run->frame->service != SERVICE_MEMCACHED_STREAM && hash_operation_loads(request)));
 }
 
 static inline bool
@@ -484,7 +484,7 @@ run_owned(struct run *run, struct request *request, uint32_t place, struct respo
 		end_attempt(run, false, request, place, response);
 	} else if (op_writes_hash(request->op) || ((request->op == OP_SET ?
 	    request->value.len > VALUE_LEN_MAX || request->client_flags == DATED_HASH_FLAGS :
-	    request->op == OP_APPEND || request->op == OP_SETRANGE) && writes_pages(run, request))) {
+	    request_extends_large_string(request) || request->op == OP_SETRANGE) && writes_pages(run, request))) {
 		run_as_attempt(run, request, place, response);
 		if (has_head(response))
 			replace_head(run, request, response);
@@ -575,7 +575,10 @@ read_pages(struct run *run, struct request *request, uint32_t place, const struc
 		if (may_defer(run, place))
 			end_attempt(run, false, request, place, response);
 	} else if (wants_string) {
-		read_get(&run->tally, item, response);
+		if (is_plain_get(request))
+			read_get(&run->tally, item, response);
+		else
+			read_other(&run->tally, run->now, request, item, response);
 		replace_head(run, request, response);
 	} else {
 		end_attempt(run, begin_attempt(run, !may_defer(run, place), false) &&

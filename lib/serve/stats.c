@@ -274,7 +274,7 @@ memcached_settings_group(const struct serve *serve, struct writer *out)
 	line_text(out, "lru_maintainer_thread", "no");
 	line_text(out, "detail_enabled", "no");
 	line_text(out, "dump_enabled", "no");
-	line(out, "item_size_max", VALUE_LEN_MAX);
+	line(out, "item_size_max", serve->facts.facts.item_len_max ?: VALUE_LEN_MAX);
 }
 
 /* There are no slab classes: memcached without an item says as much. */

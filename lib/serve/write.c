@@ -400,12 +400,12 @@ join(struct serve *serve, const struct now *now, const struct request *request, 
 		respond(response, OP_STATUS_NOT_STORED);
 		return;
 	}
-	if (item_is_string_head(old)) { /* only Redis clients can change a large string */
-		respond(response, OP_STATUS_TOO_LARGE);
-		return;
-	}
 	if ((request->flags & REQUEST_CAS) && !item_is_known_as(old, request->version)) {
 		respond(response, OP_STATUS_EXISTS);
+		return;
+	}
+	if (item_is_string_head(old)) { /* see redis/run/string_operation.h */
+		respond(response, OP_STATUS_TOO_LARGE);
 		return;
 	}
 	item = write_take_like(serve, now, old, old->value_len + added.len, response);

@@ -221,7 +221,7 @@ static const char *const redis_writes[] = {
 	"pfadd " KEY, "pfmerge {a}new " KEY, "geoadd " KEY " xx 1 1 m", "georadius " KEY " 1 1 1 m store {a}new",
 	"georadiusbymember " KEY " m 1 m", "geosearchstore {a}new " KEY " frommember m byradius 1 m",
 	"sort " KEY " store {a}new", "restore " KEY " 0 payload", "restore-asking " KEY " 0 payload",
-	"slipring.load " KEY " 1 piece", "slipring.adopt " KEY " {a}new 1",
+	"slipring.load " KEY " 1 piece", "slipring.adopt " KEY " {a}new 1", "slipring.flags " KEY " 1",
 	"eval \"return redis.call('scard', KEYS[1] .. 'key')\" 1 {a}",
 	EVAL_IF_OURS("redis.call('del',KEYS[1])") KEY " 7",
 	EVAL_IF_OURS("redis.call('pexpire',KEYS[1],ARGV[2])") KEY " 7 100",

@@ -252,7 +252,7 @@ test_without_blocks_commands_are_refused(void **state)
 {
 	static const char sent[] = "CLIENT SETNAME me\r\nKEYS *\r\nWATCH a\r\nMULTI\r\nPING\r\nEXEC\r\nPING\r\n";
 	static const char expected[] = "-OOM no memory left for connections\r\n-OOM no memory left for connections\r\n"
-	    "-OOM no memory left for connections\r\n+OK\r\n"
+	    "-OOM the watched keys or prefixes would leave too little of tcp.memory to other connections\r\n+OK\r\n"
 	    "-OOM no memory left for connections\r\n-EXECABORT Transaction discarded because of previous errors.\r\n+PONG\r\n";
 	static const char before[5000] = "room for replies is there, in the block that this stands in";
 	struct resp_conn *conn = &node->conns[0];

@@ -194,12 +194,16 @@ put_addition(struct writer *out, struct view key, const struct cache_op *op)
 		return put_piece(out, key, op);
 	if (op->client_flags == DATED_HASH_FLAGS)
 		return put_dated_fields(out, key, op->value);
-	if ((type == TYPE_STRING && op->client_flags != 0) || tree_has_flags(op->client_flags) ||
+	if ((type == TYPE_STRING && !string_may_have_flags(op->client_flags)) || tree_has_flags(op->client_flags) ||
 	    (type_has(type, TRAIT_VALUES) && hash_count(op->value) == 0))
 		return false;
 	begin_command(out, type_facts(type)->count, key, 0);
 	if (!put_elements(out, key, type, op->value))
 		return false;
+	if (type == TYPE_STRING && op->client_flags != 0) {
+		begin_command(out, "SLIPRING.FLAGS", key, 1);
+		put_number(out, op->client_flags);
+	}
 	put_expiry(out, key, IDLE_MS);
 	begin_command(out, type_facts(type)->count, key, 0);
 	return true;

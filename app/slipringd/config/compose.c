@@ -313,6 +313,7 @@ fill_services(const struct config *config, struct node_config *node)
 	node->serve.require_auth = config->native_require_auth;
 	node->serve.require_sealed = config->native_require_sealed;
 	node->serve.report_login = logins_report;
+	node->serve.item_len_max = (uint32_t)config->memcached_max_item_size;
 	node->serve.notes_reads = config->memcached_last_access;
 	node->serve.resp_work_limit_ns = config->resp_work_limit;
 	node->serve.resp_subscriber_bytes = (uint32_t)config->resp_subscriber_memory;

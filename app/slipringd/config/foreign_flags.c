@@ -20,7 +20,7 @@ take_memcached_flag(struct redis_settings *settings, int argc, char *const *argv
 		redis_settings_set(settings, CONFIG_log_level, argv[0][2] ? "debug" : "info");
 		return 1;
 	}
-	if (!letter || !strchr("mpltP", letter))
+	if (!letter || !strchr("mpltPI", letter))
 		return 0;
 	if (!value) {
 		problems_add(problems, false, "%s: a value must follow", argv[0]);
@@ -30,7 +30,8 @@ take_memcached_flag(struct redis_settings *settings, int argc, char *const *argv
 	if (letter != 'l')
 		redis_settings_set(settings,
 		    letter == 'm' ? CONFIG_memory : letter == 'p' ? CONFIG_memcached_port :
-		    letter == 'P' ? CONFIG_pid_file : CONFIG_workers, text);
+		    letter == 'P' ? CONFIG_pid_file : letter == 'I' ? CONFIG_memcached_max_item_size : CONFIG_workers,
+		    text);
 	else if (redis_settings_take(settings, "bind", &value, 1, &why) != DIRECTIVE_TAKEN)
 		problems_add(problems, false, "-l: %s", why.text);
 	return argv[0][2] ? 1 : 2;

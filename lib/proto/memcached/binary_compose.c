@@ -71,6 +71,7 @@ reply_of(uint8_t opcode, enum op_status status)
 		return opcode == BINARY_ADD ? BINARY_EXISTS : opcode == BINARY_REPLACE ? BINARY_NOT_FOUND : BINARY_NOT_STORED;
 	case OP_STATUS_NOT_A_NUMBER: return BINARY_NOT_A_NUMBER;
 	case OP_STATUS_TOO_LARGE: return extends ? BINARY_NOT_STORED : BINARY_TOO_LARGE;
+	case OP_STATUS_OVER_LIMIT:
 	case OP_STATUS_OUT_OF_MEMORY: return BINARY_NO_MEMORY;
 	case OP_STATUS_DENIED: return BINARY_DENIED;
 	case OP_STATUS_DISPUTED:
@@ -100,7 +101,6 @@ put_value(struct memcached_stream *out, const struct request *request, const str
 {
 	bool with_key = opcode == BINARY_GETK || opcode == BINARY_GATK;
 	struct view key = with_key ? request->key : view_of(NULL, 0);
-	struct view value = opcode == BINARY_TOUCH ? view_of(NULL, 0) : response->value;
 	struct head head = { .opcode = request->verb, .key_len = (uint16_t)key.len, .opaque = request->length };
 	uint8_t flags[4];
 
@@ -117,13 +117,14 @@ put_value(struct memcached_stream *out, const struct request *request, const str
 		return;
 	}
 	head.extras_len = sizeof flags;
-	head.value_len = value.len;
+	head.value_len = opcode == BINARY_TOUCH ? 0 : memcached_value_len(request, response);
 	head.cas = response->version;
 	store_be32(flags, response->client_flags);
 	put_header(out, &head);
 	memcached_stream_put(out, view_of(flags, sizeof flags));
 	memcached_stream_put(out, key);
-	memcached_stream_value(out, value, response->pins);
+	if (opcode != BINARY_TOUCH)
+		memcached_put_value(out, request, response);
 }
 
 static void
@@ -206,6 +207,7 @@ memcached_binary_compose(struct stream_reply *reply)
 	uint8_t gather[MEMCACHED_STREAM_GATHER];
 	struct memcached_stream out = memcached_stream_of_outq(reply->blocks, reply->out, gather);
 
+	out.session = memcached_session_of(reply->state);
 	for (uint32_t i = 0; i < reply->count; i++) {
 		memcached_note_response(memcached_client_of(reply->facts), &reply->requests[i], &reply->responses[i]);
 		memcached_binary_put_response(&out, &reply->requests[i], &reply->responses[i]);

@@ -155,14 +155,16 @@ parse_store(struct parser *p)
 {
 	const struct header *h = &p->header;
 	struct request *request;
-	bool whole = p->input.len - p->at >= p->value_len, set = store_op(h->opcode) == OP_SET;
+	const bool is_large = p->value_len > VALUE_LEN_MAX, fits = p->value_len <= memcached_value_len_max(p->pass->facts);
+	bool whole = !is_large && p->input.len - p->at >= p->value_len, set = store_op(h->opcode) == OP_SET;
 
-	if (p->value_len > VALUE_LEN_MAX) {
+	if (!fits || (is_large && p->count == 0 && !memcached_session_hold(p->session, p->pass->blocks))) {
 		skip_value(p);
-		memcached_refuse(p->client, op_name(store_op(h->opcode)), MEMCACHED_LIMIT_VALUE);
+		memcached_refuse(p->client, op_name(store_op(h->opcode)),
+		    fits ? MEMCACHED_LIMIT_HELD : MEMCACHED_LIMIT_VALUE);
 		/* A set leaves no stale value behind. */
 		add(p, h->opcode == BINARY_SET && stream_refusal_deletes(p->pass->facts) ? OP_DELETE : OP_NONE)->local =
-		    BINARY_TOO_LARGE;
+		    fits ? BINARY_NO_MEMORY : BINARY_TOO_LARGE;
 		return true;
 	}
 	if (!whole && (p->value_len < STREAM_BODY_MIN || p->count > 0)) {
@@ -458,6 +460,7 @@ memcached_binary_parse(struct stream_pass *pass)
 		pass->requests[0].value = pass->body_value;
 		pass->requests[0].index = 0;
 		p.count = 1;
+		on = pass->body_request.value.len <= VALUE_LEN_MAX;
 	}
 	while (on && session->skip == 0 && p.at < p.input.len && p.count < FRAME_OPS_MAX)
 		on = take_packet(&p);

@@ -53,6 +53,7 @@ memcached_composer_line_of(const struct request *request, enum op_status status,
 	case OP_STATUS_EXISTS: return LINE_EXISTS;
 	case OP_STATUS_NOT_STORED: return LINE_NOT_STORED;
 	case OP_STATUS_NOT_A_NUMBER: return LINE_NOT_A_NUMBER;
+	case OP_STATUS_OVER_LIMIT:
 	case OP_STATUS_OUT_OF_MEMORY: return LINE_NO_MEMORY;
 	case OP_STATUS_TOO_LARGE: return extends ? LINE_NOT_STORED : LINE_TOO_LARGE;
 	default: return LINE_NONE;
@@ -81,13 +82,13 @@ put_value(struct memcached_composer *c, const struct request *request, const str
 		memcached_stream_char(&c->stream, ' ');
 		memcached_stream_number(&c->stream, response->client_flags);
 		memcached_stream_char(&c->stream, ' ');
-		memcached_stream_number(&c->stream, response->value.len);
+		memcached_stream_number(&c->stream, memcached_value_len(request, response));
 		if ((request->verb & VERB_MASK) == VERB_GETS) {
 			memcached_stream_char(&c->stream, ' ');
 			memcached_stream_number(&c->stream, response->version);
 		}
 		memcached_composer_crlf(c);
-		memcached_stream_value(&c->stream, response->value, response->pins);
+		memcached_put_value(&c->stream, request, response);
 		memcached_composer_crlf(c);
 	} else if (response->status != OP_STATUS_NOT_FOUND) {
 		memcached_composer_status(c, request, response->status, LINE_END);
@@ -313,6 +314,7 @@ memcached_compose_pass(struct stream_reply *reply)
 		.client = memcached_client_of(reply->facts),
 	};
 
+	c.stream.session = session;
 	compose_commands(&c, 0, reply->count);
 	session->failed = c.state == REPLY_COMMAND_FAILED;
 	return memcached_stream_flush(&c.stream);

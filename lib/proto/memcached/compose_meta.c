@@ -149,11 +149,11 @@ memcached_composer_meta_get(struct memcached_composer *c, const struct request *
 	}
 	memcached_stream_text(&c->stream, value ? "VA " : "HD");
 	if (value)
-		memcached_stream_number(&c->stream, response->value.len);
+		memcached_stream_number(&c->stream, memcached_value_len(request, response));
 	put_flags(c, request, response, "stcfhl");
 	put_tokens(c, response->state);
 	if (value) {
-		memcached_stream_value(&c->stream, response->value, response->pins);
+		memcached_put_value(&c->stream, request, response);
 		memcached_composer_crlf(c);
 	}
 }

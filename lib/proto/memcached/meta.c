@@ -1,4 +1,5 @@
 #include "base/database.h"
+#include "proto/memcached/large.h"
 #include "proto/memcached/parser.h"
 
 enum { META_TOKENS_MAX = 19, META_OPAQUE_LEN_MAX = 32 };
@@ -253,7 +254,7 @@ memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
 		return;
 	}
 	error = set_error(p, tokens, &flags, &op, &request_flags);
-	if (error || len > VALUE_LEN_MAX) {
+	if (error || (uint32_t)len > memcached_value_len_max(p->facts)) {
 		memcached_parser_skip(p, (uint32_t)len);
 		state = DATA_WHOLE;
 	} else {
@@ -265,7 +266,7 @@ memcached_meta_set(struct memcached_parser *p, struct memcached_tokens *tokens)
 		memcached_parser_line(p, error ? error : LINE_BAD_CHUNK, false);
 		return;
 	}
-	if (len > VALUE_LEN_MAX) {
+	if ((uint32_t)len > memcached_value_len_max(p->facts)) {
 		memcached_parser_too_large(p, tokens->at[1], true, 0);
 		return;
 	}

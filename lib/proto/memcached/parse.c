@@ -71,7 +71,7 @@ memcached_parser_data(struct memcached_parser *p, uint32_t len, struct view *dat
 	uint32_t left = p->payload.len - p->at;
 
 	*data = view_of(p->payload.data + p->at, len);
-	if (left < (uint64_t)len + 2 && p->session) {
+	if ((left < (uint64_t)len + 2 || len > VALUE_LEN_MAX) && p->session) {
 		if (len >= STREAM_BODY_MIN && p->count == 0) {
 			p->value = true;
 			return DATA_APART;
@@ -255,7 +255,7 @@ parse_store(struct memcached_parser *p, const struct memcached_tokens *tokens, e
 		memcached_parser_line(p, LINE_BAD_FORMAT, quiet);
 		return;
 	}
-	if (len > VALUE_LEN_MAX) {
+	if ((uint32_t)len > memcached_value_len_max(p->facts)) {
 		memcached_parser_skip(p, (uint32_t)len);
 		memcached_parser_too_large(p, tokens->at[1], op == OP_SET && flags == 0, quiet);
 		return;

@@ -18,17 +18,22 @@
 
 _Static_assert(MEMCACHED_LINE_MAX + 2 * KEY_LEN_MAX < MEMCACHED_HELD_SIZE, "a line and its key");
 
+bool
+memcached_session_hold(struct memcached_session *session, struct blocks *blocks)
+{
+	if (!session->held && (session->held = blocks_take(blocks, sizeof *session->held)))
+		memset(session->held, 0, offsetof(struct memcached_held, bytes));
+	return session->held != NULL;
+}
+
 uint8_t *
 memcached_parser_room(struct memcached_parser *p, uint32_t len)
 {
-	struct memcached_held *held = p->session->held;
+	struct memcached_held *held;
 
-	if (!held) {
-		held = p->session->held = blocks_take(p->blocks, sizeof *held);
-		if (!held)
-			return NULL;
-		held->used = held->line_at = held->line_len = 0;
-	}
+	if (!memcached_session_hold(p->session, p->blocks))
+		return NULL;
+	held = p->session->held;
 	if (len > MEMCACHED_HELD_SIZE - held->used) {
 		p->full = true;
 		return NULL;
@@ -54,8 +59,10 @@ hold(struct memcached_parser *p, struct view line)
 static void
 let_go(struct memcached_session *session, struct blocks *blocks)
 {
-	if (session->held)
-		blocks_give(blocks, session->held, sizeof *session->held);
+	if (!session->held)
+		return;
+	memcached_large_release(&session->held->large, blocks);
+	blocks_give(blocks, session->held, sizeof *session->held);
 	session->held = NULL;
 }
 
@@ -101,6 +108,12 @@ next_line(struct memcached_parser *p, struct stream_pass *pass, struct view *lin
 	return true;
 }
 
+static bool
+is_meta(const struct request *request)
+{
+	return (request->verb & VERB_MASK) == VERB_META_SET;
+}
+
 /* The request stands alone in this pass; its value is asked for. */
 static void
 ask_for_value(struct memcached_parser *p, struct stream_pass *pass, struct view line)
@@ -109,12 +122,12 @@ ask_for_value(struct memcached_parser *p, struct stream_pass *pass, struct view 
 	uint32_t len = request->value.len;
 
 	request->value = view_of(NULL, 0);
-	if ((request->verb & VERB_MASK) == VERB_META_SET) {
+	if (is_meta(request) || len > VALUE_LEN_MAX) {
 		if (!hold(p, line)) {
 			memcached_refuse(p->client, p->command, MEMCACHED_LIMIT_HELD);
 			memcached_parser_skip(p, len);
 			request->op = OP_NONE;
-			request->verb = VERB_LINE;
+			request->verb = VERB_LINE | (is_meta(request) ? 0 : request->verb & VERB_QUIET);
 			request->local = LINE_NO_MEMORY;
 			return;
 		}
@@ -127,12 +140,11 @@ ask_for_value(struct memcached_parser *p, struct stream_pass *pass, struct view 
 	pass->body_len = len;
 }
 
-/* The value has come; what is behind it says whether it counts. False: that is still to come. */
+/* The value has come; what is behind it says whether it counts. False: the pass takes no further command. */
 static bool
 take_value(struct memcached_parser *p, struct stream_pass *pass)
 {
 	struct request *request = &p->requests[0];
-	bool meta;
 
 	if (!pass->body_done)
 		return false;
@@ -145,13 +157,12 @@ take_value(struct memcached_parser *p, struct stream_pass *pass)
 	p->count = 1;
 	*request = pass->body_request;
 	request->value = pass->body_value;
-	meta = (request->verb & VERB_MASK) == VERB_META_SET;
 	if (p->payload.data[0] != '\r' || p->payload.data[1] != '\n') {
 		request->op = OP_NONE;
 		request->local = LINE_BAD_CHUNK;
-		request->verb = VERB_LINE | (meta ? 0 : request->verb & VERB_QUIET);
+		request->verb = VERB_LINE | (is_meta(request) ? 0 : request->verb & VERB_QUIET);
 	}
-	return true;
+	return pass->body_request.value.len <= VALUE_LEN_MAX;
 }
 
 /* The command's data has not come yet: its reply shall not come before. What it deletes goes at once. */
@@ -254,12 +265,10 @@ parse_text(struct stream_pass *pass)
 }
 
 static void
-parse(struct stream_pass *pass)
+parse_commands(struct memcached_session *session, struct stream_pass *pass)
 {
-	struct memcached_session *session = memcached_session_of(pass->state);
+	const bool is_large = session->step == STEP_VALUE && session->held && session->held->large.stage != LARGE_NONE;
 
-	pass->count = pass->consumed = pass->wanted = pass->body_len = 0;
-	pass->close = pass->more = pass->settle = pass->body = false;
 	if (session->step != STEP_VALUE)
 		let_go(session, pass->blocks);
 	if (session->language == LANGUAGE_UNKNOWN && pass->input.len > 0)
@@ -270,16 +279,52 @@ parse(struct stream_pass *pass)
 		parse_text(pass);
 	else if (session->language == LANGUAGE_BINARY)
 		memcached_binary_parse(pass);
+	if (is_large && pass->count > 0)
+		memcached_large_end(session, pass,
+		    session->language == LANGUAGE_TEXT ? OP_STATUS_OUT_OF_MEMORY : BINARY_NO_MEMORY);
+	if (pass->body_len > VALUE_LEN_MAX)
+		memcached_large_begin(session, pass);
+	if (memcached_value_len_max(pass->facts) > VALUE_LEN_MAX)
+		memcached_large_allow(pass);
+}
+
+static void
+parse(struct stream_pass *pass)
+{
+	struct memcached_session *session = memcached_session_of(pass->state);
+
+	pass->count = pass->consumed = pass->wanted = pass->body_len = 0;
+	pass->close = pass->more = pass->settle = pass->body = false;
+	if (!session->held || !memcached_large_takes_pass(session, pass))
+		parse_commands(session, pass);
 	if (pass->finished && !pass->more && !pass->body)
 		pass->close = true; /* what is left of the input is no whole command */
 }
 
 static bool
-compose(struct stream_reply *reply)
+compose_commands(struct stream_reply *reply)
 {
 	if (memcached_session_of(reply->state)->language == LANGUAGE_BINARY)
 		return memcached_binary_compose(reply);
 	return reply->count == 1 && reply->requests->verb == VERB_DUMP ? memcached_dump_compose(reply) : memcached_compose_pass(reply);
+}
+
+static bool
+compose(struct stream_reply *reply)
+{
+	const struct memcached_session *session = memcached_session_of(reply->state);
+	const bool is_whole = session->held ? memcached_large_compose(reply, compose_commands) : compose_commands(reply);
+
+	reply->goes_on |= session->held && session->held->large.replies;
+	return is_whole;
+}
+
+static bool
+awaits_rest_of_text(const struct stream_state *state)
+{
+	const struct memcached_held *held = ((const struct memcached_session *)state->bytes)->held;
+
+	return held && held->large.stage == LARGE_ARRIVES && held->large.text;
 }
 
 static void
@@ -304,4 +349,4 @@ describe(const struct stream_facts *facts, const struct stream_client *client, c
 }
 
 const struct stream_protocol memcached_stream_protocol = { .name = "memcached", .parse = parse, .compose = compose,
-	.release = release, .describe = describe };
+	.awaits_rest_of_text = awaits_rest_of_text, .release = release, .describe = describe };

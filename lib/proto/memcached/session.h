@@ -10,6 +10,7 @@
 #ifndef PROTO_MEMCACHED_SESSION_H
 #define PROTO_MEMCACHED_SESSION_H
 
+#include "proto/memcached/large.h"
 #include "proto/memcached/text.h"
 #include "proto/rights.h"
 #include "proto/stream.h"
@@ -23,7 +24,7 @@ enum {
 	MEMCACHED_GET_LINE_MAX = 1 << 20,
 	/* request->text_at: the command's line is in session->held. */
 	MEMCACHED_HELD = INT32_MAX,
-	MEMCACHED_HELD_SIZE = 8192 - 12,
+	MEMCACHED_HELD_SIZE = 8192 - 12 - sizeof(struct memcached_large),
 };
 
 enum memcached_language { LANGUAGE_UNKNOWN = 0, LANGUAGE_TEXT, LANGUAGE_BINARY };
@@ -34,6 +35,7 @@ enum memcached_step { STEP_COMMAND = 0, STEP_VALUE, STEP_DUMP };
  * an ms whose value goes straight to its item, as its reply is made of the flags there.
  */
 struct memcached_held {
+	struct memcached_large large;
 	uint32_t used;
 	uint32_t line_at, line_len;
 	uint8_t bytes[MEMCACHED_HELD_SIZE];
@@ -68,6 +70,9 @@ memcached_session_of(struct stream_state *state)
 {
 	return (struct memcached_session *)state->bytes;
 }
+
+/* Gives the session `held`, unless it has that. False: there is no memory. */
+bool memcached_session_hold(struct memcached_session *session, struct blocks *blocks);
 
 /* `facts` is NULL for a datagram. */
 static inline bool

@@ -37,6 +37,7 @@ struct memcached_stream {
 	/* a connection; out is NULL for the others */
 	struct outq *out;
 	struct blocks *blocks;
+	struct memcached_session *session; /* if a value may be large (large.h) */
 	uint8_t *gathered;       /* [gathered, at) is not in the queue yet */
 };
 

@@ -9,8 +9,6 @@
 
 enum {
 	ROOM_MIN = 16 << 10, /* a shorter rest of an argument comes through the input */
-	/* Is set aside for bytes that may never come; at first less. More would queue up before other clients. */
-	ROOM_MAX = 256 << 10,
 	LINE_END_LEN = 2,
 };
 
@@ -20,13 +18,8 @@ enum {
 static bool
 may_wait(const struct resp_parse *p)
 {
-	struct resp_gather *gather = &p->state->memory->gather;
-	const uint32_t given = p->pass->facts->texts->pool->given;
-
-	if (gather->wait_until_ns == 0 || given != gather->texts_given)
-		gather->wait_until_ns = p->pass->now->mono_ns + LONG_TEXT_WAIT_MS * NS_PER_MS;
-	gather->texts_given = given;
-	return p->pass->facts->pubsub && p->pass->now->mono_ns < gather->wait_until_ns;
+	return long_text_may_wait(&p->state->memory->gather.wait, p->pass->facts->texts, p->pass->now) &&
+	    p->pass->facts->pubsub;
 }
 
 static enum resp_reply_code
@@ -38,7 +31,7 @@ lengthen(struct resp_parse *p, struct resp_piece *piece, uint64_t size)
 		p->retry = p->pass->is_held = p->pass->lacks_memory = true;
 		return RESP_REPLY_TEXT_NO_MEMORY;
 	}
-	p->state->memory->gather.wait_until_ns = 0;
+	p->state->memory->gather.wait = (struct long_text_wait){ 0 };
 	return piece->text && size <= piece->size ? RESP_REPLY_COMPOSED : RESP_REPLY_TEXT_NO_MEMORY;
 }
 
@@ -308,8 +301,7 @@ take_bytes(struct resp_parse *p, struct resp_gather *gather)
 {
 	struct stream_pass *pass = p->pass;
 	struct resp_piece *piece = piece_of(p);
-	const uint32_t room = piece->len < ROOM_MAX / 2 ? piece->len + ROOM_MAX / 8 : ROOM_MAX;
-	const uint32_t unread = pass->input.len - pass->consumed, most = unread > 0 ? unread : room;
+	const uint32_t unread = pass->input.len - pass->consumed, most = unread > 0 ? unread : long_text_room(piece->len);
 	const uint32_t len = gather->bytes_left < most ? gather->bytes_left : most, rest = gather->bytes_left - len;
 	enum resp_reply_code refusal;
 

@@ -26,6 +26,7 @@
 #include "base/glob.h"
 #include "base/outq.h"
 #include "collection/type.h"
+#include "base/long_text.h"
 #include "proto/stream.h"
 #include "proto/stream_facts.h"
 #include "proto/stream_text.h"
@@ -180,8 +181,7 @@ struct resp_gather {
 	uint32_t start;          /* of the command, in its piece */
 	uint32_t bytes_left;     /* of the argument at hand, with its line end */
 	uint32_t args_left;      /* behind that one */
-	uint32_t texts_given;    /* by the pool, when the wait began */
-	uint64_t wait_until_ns;  /* for memory; 0: it does not wait */
+	struct long_text_wait wait;
 	uint16_t verb;           /* RESP_NONE: none is on its way */
 	bool is_item;            /* only a key and its value are (long.c) */
 };
@@ -197,6 +197,7 @@ struct resp_tally {
 struct resp_rename {
 	uint64_t claimed_version; /* of the source item that it has claimed, or 0 */
 	uint64_t stored_version;  /* of the item that it has stored at the destination, or 0 */
+	uint32_t head_len;        /* of a large source */
 	uint64_t wait_until_ns;   /* when it stops waiting for the claim of another RENAME */
 	uint32_t polls;           /* times that it has found such a claim */
 	/* of a large value (rename_large.h) */

@@ -93,7 +93,7 @@ monitor_show(struct serve *serve, const struct now *now, const struct endpoint *
 	struct command_record record;
 
 	for (const struct request *request = requests; request < requests + count; request++) {
-		if (!op_has_key(request->op) && request->op != OP_FLUSH)
+		if (request->op == OP_PART || (!op_has_key(request->op) && request->op != OP_FLUSH))
 			continue;
 		record_begin(&record, now_date_of(now, now->wall_ms), peer->ip, peer->port, view_text(""));
 		record_add(&record, view_text(op_name(request->op)), 1);

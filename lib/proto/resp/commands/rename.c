@@ -287,6 +287,7 @@ on_read(struct resp_compose *c, const struct resp_run *run)
 	resp_args_of(c, run, &args);
 	rename->is_large =
 	    has_head(run->responses) && (run->requests->flags & REQUEST_FLAT) && !c->reply->facts->one_writer;
+	rename->head_len = rename->is_large ? run->responses->value.len : 0;
 	rename->command_at = rename->parts_left = 0;
 	if (run->responses->status != OP_STATUS_OK)
 		memory->phase = CONFIRMING_MISS;
@@ -329,7 +330,9 @@ static void
 on_fetched(struct resp_compose *c, const struct resp_run *run)
 {
 	struct resp_memory *memory = c->state->memory;
-	const enum resp_reply_code error = rename_take_payload(c, run, found_in(&memory->made)->expiry_ms);
+	const struct found *found = found_in(&memory->made);
+	const struct tree_head head = tree_head_read(view_of(found + 1, memory->rename.head_len), 0);
+	const enum resp_reply_code error = rename_take_payload(c, run, found->expiry_ms, head.string_flags);
 
 	if (error == RESP_REPLY_NO_SUCH_KEY)
 		read_again(c);

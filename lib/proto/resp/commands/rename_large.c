@@ -7,12 +7,10 @@
 #include "proto/resp/writing.h"
 
 enum {
-	FRAMING_LEN = 128, /* of a command, without its key and payload */
+	FRAMING_LEN = 192, /* of a command, without its key and payload */
 	WATCHED_LEN_MAX = 12 + STORED_KEY_LEN_MAX,
 	VERSION_LEN = sizeof(uint64_t),
 };
-
-static const char options[] = "$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n";
 
 static struct writer
 writer_behind(const struct resp_piece *piece)
@@ -56,7 +54,7 @@ rename_ask_payload(struct resp_parse *p)
 
 /* The reply to DUMP is a bulk string, and so it is an argument of RESTORE as it comes. */
 static enum resp_reply_code
-begin_command(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms)
+begin_command(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms, uint32_t string_flags)
 {
 	const struct stream_pass pass = { .facts = c->reply->facts, .blocks = c->reply->blocks };
 	struct resp_memory *memory = c->state->memory;
@@ -78,7 +76,8 @@ begin_command(struct resp_compose *c, const struct resp_run *run, uint64_t expir
 		return RESP_REPLY_TEXT_NO_MEMORY;
 	snprintf(date, sizeof date, "%llu", expiry_ms == 0 ? 0ull : now_date_of(c->reply->now, expiry_ms));
 	out = writer_behind(&memory->made);
-	writer_text(&out, "*6\r\n$7\r\nRESTORE\r\n");
+	resp_write_head(&out, '*', string_flags != 0 ? 8 : 6);
+	resp_write_bulk(&out, view_text("RESTORE"));
 	resp_write_bulk(&out, args.at[2]);
 	resp_write_bulk(&out, view_text(date));
 	memory->rename.command_at = memory->made.len;
@@ -86,8 +85,21 @@ begin_command(struct resp_compose *c, const struct resp_run *run, uint64_t expir
 	return RESP_REPLY_COUNT;
 }
 
+static void
+write_options(struct writer *out, uint32_t string_flags)
+{
+	char number[16];
+
+	writer_text(out, "$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n");
+	if (string_flags == 0)
+		return;
+	snprintf(number, sizeof number, "%u", string_flags);
+	resp_write_bulk(out, view_text("SLIPRING.FLAGS"));
+	resp_write_bulk(out, view_text(number));
+}
+
 enum resp_reply_code
-rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms)
+rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms, uint32_t string_flags)
 {
 	const struct response *response = run->responses;
 	struct resp_memory *memory = c->state->memory;
@@ -97,7 +109,7 @@ rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t
 	if (response->status != OP_STATUS_OK) /* its owner has dropped the reply */
 		return RESP_REPLY_NO_SUCH_KEY;
 	if (memory->rename.command_at == 0)
-		error = begin_command(c, run, expiry_ms);
+		error = begin_command(c, run, expiry_ms, string_flags);
 	if (error != RESP_REPLY_COUNT)
 		return error;
 	memory->rename.handle = response->number;
@@ -105,7 +117,7 @@ rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t
 	out = writer_behind(&memory->made);
 	writer_bytes(&out, response->value.data, response->value.len);
 	if (!response_has_parts(response))
-		writer_text(&out, options);
+		write_options(&out, string_flags);
 	memory->made.len = (uint32_t)(out.at - memory->made.bytes);
 	return out.failed || writer_left(&out) < WATCHED_LEN_MAX ? RESP_REPLY_FAILED : RESP_REPLY_COUNT;
 }

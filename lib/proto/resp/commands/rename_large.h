@@ -17,7 +17,8 @@ enum { RENAME_ASKING_LEN = 32 + RESP_KEY_LEN_MAX };
 /* Asks for the payload, or for its next part. */
 void rename_ask_payload(struct resp_parse *p);
 /* Takes the response to that. Returns RESP_REPLY_COUNT, or an error; RESP_REPLY_NO_SUCH_KEY if the source is gone. */
-enum resp_reply_code rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms);
+enum resp_reply_code rename_take_payload(struct resp_compose *c, const struct resp_run *run, uint64_t expiry_ms,
+    uint32_t string_flags);
 
 static inline bool
 rename_has_payload(const struct resp_rename *rename)

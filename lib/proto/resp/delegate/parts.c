@@ -6,13 +6,11 @@
 #include "proto/resp/delegate/nested.h"
 #include "proto/resp/refusal.h"
 
-enum { REFUSALS_MAX = 16 };
-
 struct resp_parts {
 	struct resp_parts *next;
 	struct outq behind;
 	struct resp_open_account account;
-	struct resp_rest rest;
+	struct part_rest rest;
 	struct trailer trailer;
 	bool is_muted;
 	uint16_t verb; /* of a read of a hash, whose parts are flat values; else RESP_NONE */
@@ -86,7 +84,7 @@ add_parts(struct resp_compose *c, struct view key, const struct response *respon
 		pubsub_lose(c->reply->facts->pubsub, LOSS_ANY);
 	if (!parts)
 		return NULL;
-	*parts = (struct resp_parts){ .rest = resp_rest_of(response, view_of(parts->key, key.len)), .verb = verb,
+	*parts = (struct resp_parts){ .rest = part_rest_of(response, view_of(parts->key, key.len)), .verb = verb,
 		.is_muted = c->out.muted };
 	if (trailer_len > 0)
 		trailer_begin(&parts->trailer, c->reply->facts, trailer_len);
@@ -125,29 +123,23 @@ resp_put_large_string(struct resp_compose *c, const struct response *response)
 }
 
 void
-resp_ask_for_rest(struct resp_parse *p, const struct resp_rest *rest, enum resp_reply_code local)
+resp_ask_for_rest(struct resp_parse *p, const struct part_rest *rest, enum resp_reply_code local)
 {
 	struct request *request = resp_request(p, OP_PART);
 
 	request->local = (uint16_t)local;
-	request->key = rest->key;
-	request->database = 0; /* the key has its prefix */
-	request->handle = rest->handle;
-	request->offset = rest->left;
+	part_ask(rest, request);
 	p->pass->settle = p->pass->more = true;
 }
 
 bool
-resp_rest_advance(struct resp_compose *c, struct resp_rest *rest, const struct response *response)
+resp_rest_advance(struct resp_compose *c, struct part_rest *rest, const struct response *response)
 {
-	if (response->status != OP_STATUS_OK) {
-		if (!op_status_is_busy(response->status) || ++rest->refusals == REFUSALS_MAX)
-			resp_break_reply(c, resp_error_of(response->status));
-		return false;
-	}
-	rest->refusals = 0;
-	rest->left = response->offset;
-	return true;
+	const enum part_result result = part_take(rest, response);
+
+	if (result == PART_LOST)
+		resp_break_reply(c, resp_error_of(response->status));
+	return result == PART_TAKEN;
 }
 
 void

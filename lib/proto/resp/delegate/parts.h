@@ -9,6 +9,7 @@
 #ifndef PROTO_RESP_DELEGATE_PARTS_H
 #define PROTO_RESP_DELEGATE_PARTS_H
 
+#include "proto/part.h"
 #include "proto/resp/delegate/trailer.h"
 #include "proto/resp/insight/account.h"
 
@@ -18,24 +19,10 @@ resp_has_parts(const struct resp_state *state)
 	return __builtin_expect(state->memory && state->memory->parts, 0);
 }
 
-/* What an owner still has of a long reply. */
-struct resp_rest {
-	struct view key;
-	uint64_t handle;
-	uint32_t left;
-	uint8_t refusals; /* in a row */
-};
-
-static inline struct resp_rest
-resp_rest_of(const struct response *first, struct view key)
-{
-	return (struct resp_rest){ .key = key, .handle = first->number, .left = first->offset };
-}
-
 /* Makes the request for the next part, with this `local`. */
-void resp_ask_for_rest(struct resp_parse *p, const struct resp_rest *rest, enum resp_reply_code local);
+void resp_ask_for_rest(struct resp_parse *p, const struct part_rest *rest, enum resp_reply_code local);
 /* Returns false if the response is no part. The caller asks again then, unless the connection ends. */
-bool resp_rest_advance(struct resp_compose *c, struct resp_rest *rest, const struct response *response);
+bool resp_rest_advance(struct resp_compose *c, struct part_rest *rest, const struct response *response);
 
 /* Makes the pass that asks for the next part of the first long reply. */
 void resp_ask_for_part(struct resp_parse *p);

@@ -19,7 +19,7 @@ struct resp_splice {
 	bool lists_step_slot;   /* the corrected listing includes the step's keys */
 	int64_t count_change;
 	struct changed_keys changed;
-	struct resp_rest rest;
+	struct part_rest rest;
 	uint8_t key[];
 };
 
@@ -44,7 +44,7 @@ resp_splice_begin(struct resp_compose *c, const struct resp_run *run, struct vie
 		return;
 	*splice = (struct resp_splice){ .leads_step_slot = !facts->ring ||
 		ring_executor(&facts->ring->table, slot_of_key(key)) == facts->self };
-	splice->rest = resp_rest_of(run->responses, view_of(memcpy(splice->key, key.data, key.len), key.len));
+	splice->rest = part_rest_of(run->responses, view_of(memcpy(splice->key, key.data, key.len), key.len));
 	keep_part(c, splice, replies);
 	memory->splice = splice;
 	memory->text_at = 0;

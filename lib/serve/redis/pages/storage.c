@@ -66,8 +66,8 @@ conceal_id(const struct page_source *source, uint64_t id)
 	    view_of(&id, sizeof id));
 }
 
-static bool
-may_store_level_11(const struct serve *serve)
+bool
+storage_has_level_11(const struct serve *serve)
 {
 	const struct insight *insight = serve->config.relays ? serve->config.relays->insight : NULL;
 
@@ -81,7 +81,7 @@ storage_source(const struct serve *serve)
 {
 	return (struct page_source){ .find = find_page, .find_bytes = find_bytes, .hints = &serve->tree_hints,
 		.page_size = serve->config.page_size > 0 ? serve->config.page_size : PAGE_SIZE_DEFAULT,
-		.has_level_11 = may_store_level_11(serve) };
+		.has_level_11 = storage_has_level_11(serve) };
 }
 
 void

@@ -59,4 +59,7 @@ void storage_rewrite(const struct paged *paged) ON_WORKER;
 /* While no write set is open. Returns whether the request should run again. */
 bool storage_evict_missing(struct storage *storage) ON_WORKER;
 
+/* Whether the formats of feature level 11 may be stored. */
+bool storage_has_level_11(const struct serve *serve);
+
 #endif

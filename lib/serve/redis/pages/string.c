@@ -168,6 +168,22 @@ string_prepare(struct string *string, struct view key, uint32_t len, uint32_t by
 	string_write(string, 0, flat);
 }
 
+struct string
+string_prepend(const struct string *old, struct view key, struct view bytes)
+{
+	struct string joined = string_of_value(old->space, view_of(NULL, 0));
+	uint8_t page[STRING_PAGE_LEN];
+
+	string_prepare(&joined, key, old->len + bytes.len, old->len + bytes.len);
+	string_write(&joined, 0, bytes);
+	for (uint32_t at = 0, len; at < old->len && old->space->fault == FAULT_NONE; at += len) {
+		len = least(STRING_PAGE_LEN - joined.len % STRING_PAGE_LEN, old->len - at);
+		string_read(old, at, len, page);
+		string_write(&joined, joined.len, view_of(page, len));
+	}
+	return joined;
+}
+
 /* Pages stay as short as they are. */
 struct string
 string_copy(const struct string *from, struct view key)
@@ -179,6 +195,7 @@ string_copy(const struct string *from, struct view key)
 		return copy;
 	string_prepare(&copy, key, from->len, 0);
 	copy.head.count = from->head.count;
+	tree_set_string_flags(&copy.head, from->head.string_flags);
 	for (uint32_t index = 0; index < from->head.pages && from->space->fault == FAULT_NONE; index++) {
 		const struct view page = find_page(from, index);
 

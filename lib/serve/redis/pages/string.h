@@ -46,5 +46,7 @@ void string_prepare(struct string *string, struct view key, uint32_t len, uint32
 void string_write(struct string *string, uint32_t offset, struct view bytes) ON_WORKER;
 /* A string with new pages, for `key`. */
 struct string string_copy(const struct string *from, struct view key) ON_WORKER;
+/* Likewise, with `bytes` in front. The result must be a large string. */
+struct string string_prepend(const struct string *old, struct view key, struct view bytes) ON_WORKER;
 
 #endif

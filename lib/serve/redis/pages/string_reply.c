@@ -42,6 +42,7 @@ void
 string_reply_begin(struct serve *serve, const struct now *now, const struct request *request, struct response *response)
 {
 	const struct tree_head head = tree_head_read(response->value, key_database(request->key));
+	const uint32_t idle = response->offset;
 	struct byte_range range;
 
 	if (!string_head_is_sound(&head) || shard_tree_pages(serve->shard, &head.name) != head.pages) {
@@ -58,5 +59,8 @@ string_reply_begin(struct serve *serve, const struct now *now, const struct requ
 	} else if (!long_reply_open(serve, now, &(struct long_range){ head, TYPE_STRING,
 	    .ranks = { range.from, range.from + range.len } }, request->op != OP_GET, response)) {
 		respond(response, request->op == OP_GET ? OP_STATUS_BUSY_LONG_REPLIES : OP_STATUS_OUTCOME_UNKNOWN);
+	} else if (request->flags & REQUEST_MAY_PAGE) {
+		response->client_flags = head.string_flags;
+		response->offset = request->flags & REQUEST_MEMCACHED ? idle : 0;
 	}
 }

@@ -14,7 +14,7 @@
 static inline bool
 string_is_wanted(const struct frame *frame, const struct request *request)
 {
-	return (frame->service == SERVICE_RESP || frame->service == SERVICE_ASK) && request_reads_large_string(request);
+	return frame_is_pass(frame) && request_reads_large_string(request);
 }
 
 /* Replaces the head in a response. Call it in the burst in which the request has run. */

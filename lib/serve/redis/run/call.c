@@ -247,6 +247,18 @@ call_string(struct call *call, const struct found *found)
 	    string_of_value(&call->space, found->value);
 }
 
+uint32_t
+call_string_flags(struct call *call, uint32_t arg)
+{
+	const uint64_t flags = (uint64_t)call_count(call, arg);
+
+	if (flags > UINT32_MAX || !string_may_have_flags((uint32_t)flags))
+		call_refuse(call, RESP_REPLY_SYNTAX);
+	if (!call->space.source->has_level_11)
+		call_fail(call, "-ERR below feature level 11, a string of more than 1 MiB cannot have memcached flags");
+	return (uint32_t)flags;
+}
+
 void
 call_prepare_string(struct call *call, uint32_t arg, struct string *string, uint32_t len, uint32_t bytes)
 {

@@ -123,6 +123,8 @@ enum op_status call_write_in(struct call *call, uint8_t database, uint32_t arg, 
 enum op_status call_write_paged(struct call *call, uint8_t database, uint32_t arg, struct paged *paged,
     struct request request) ON_WORKER;
 
+/* Reads memcached flags that a large string can have. */
+uint32_t call_string_flags(struct call *call, uint32_t arg);
 /* A missing key is an empty string. */
 struct string call_string(struct call *call, const struct found *found);
 /* string_prepare() for the key that an argument names. */

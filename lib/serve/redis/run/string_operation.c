@@ -5,7 +5,7 @@
 static bool
 changes_part(const struct request *request)
 {
-	return request->op == OP_SETRANGE || (request->op == OP_APPEND && (request->flags & REQUEST_MAY_PAGE));
+	return request->op == OP_SETRANGE || request_extends_large_string(request);
 }
 
 static bool
@@ -56,52 +56,80 @@ store_head(struct attempt *attempt, struct request set, const struct string *str
 static bool
 is_refused(const struct request *set, const struct item *old)
 {
+	if (!old && (set->flags & (REQUEST_REPLACE | REQUEST_CAS)))
+		return true;
 	if (!old)
-		return set->flags & REQUEST_REPLACE;
+		return request_extends_large_string(set) && !(set->options & REQUEST_CREATE_EMPTY);
+	if ((set->flags & REQUEST_CAS) && !item_is_known_as(old, set->version)) /* see write_meta_set_stale() */
+		return !(set->options & REQUEST_STALE) || set->version == 0 || set->version > item_cas(old);
 	return (set->flags & REQUEST_ADD) || ((set->options & REQUEST_OLD) && serve_type_of(old) != TYPE_STRING);
 }
 
 static ON_WORKER void
-set_whole(struct attempt *attempt, struct workspace *space, struct request set, const struct item *old,
-    struct response *response)
+set_whole(struct attempt *attempt, struct workspace *space, struct request set, struct response *response)
 {
 	struct string string = string_of_value(space, view_of(NULL, 0));
 
-	if (set.value.len > STRING_LEN_MAX) {
+	if (set.value.len > STRING_LEN_MAX || !string_may_have_flags(set.client_flags) ||
+	    (set.client_flags != 0 && !space->source->has_level_11)) {
 		respond(response, OP_STATUS_TOO_LARGE);
-	} else if (is_refused(&set, old)) { /* the ordinary code finds that too, and needs no value */
-		set.value.len = 0;
-		attempt_write(attempt, &set, response);
-	} else {
-		string_prepare(&string, set.key, set.value.len, set.value.len);
-		string_write(&string, 0, set.value);
-		store_head(attempt, set, &string, response);
+		return;
 	}
+	string_prepare(&string, set.key, set.value.len, set.value.len);
+	string_write(&string, 0, set.value);
+	tree_set_string_flags(&string.head, set.client_flags);
+	store_head(attempt, set, &string, response);
+}
+
+/* A short string has had the flags in its item. Earlier releases lose them when it grows. */
+static uint32_t
+flags_after_change(const struct string *string, const struct request *request, const struct item *old)
+{
+	const uint32_t flags = old ? item_client_flags(old) : request->client_flags;
+
+	if (!string->flat)
+		return string->head.string_flags;
+	return string->space->source->has_level_11 && string_may_have_flags(flags) ? flags : 0;
 }
 
 /* A retry finds the length in `number`, which the deduplication table keeps. */
 static ON_WORKER void
-change_part(struct attempt *attempt, struct string string, struct request request, struct response *response)
+change_part(struct attempt *attempt, struct string string, struct request request, const struct item *old,
+    struct response *response)
 {
 	struct keyspace *keyspace = &attempt->serve->keyspace;
 	const enum keyspace_event named = keyspace->named;
-	const uint32_t offset = request.op == OP_APPEND ? string.len : request.offset;
+	const bool extends = request.op != OP_SETRANGE;
+	const uint32_t offset = extends ? string.len : request.offset;
+	const uint32_t flags = flags_after_change(&string, &request, old);
 	const uint64_t end = (uint64_t)offset + request.value.len;
 
-	if (end > STRING_LEN_MAX) {
+	if (end > STRING_LEN_MAX || (extends && request.delta != 0 && end > request.delta)) {
 		respond(response, OP_STATUS_TOO_LARGE);
 		return;
 	}
-	string_prepare(&string, request.key, end > string.len ? (uint32_t)end : string.len, request.value.len);
-	string_write(&string, offset, request.value);
+	if (request.op == OP_PREPEND) {
+		string = string_prepend(&string, request.key, request.value);
+	} else {
+		string_prepare(&string, request.key, end > string.len ? (uint32_t)end : string.len, request.value.len);
+		string_write(&string, offset, request.value);
+	}
+	tree_set_string_flags(&string.head, flags);
 	if (named == KEY_EVENT_NONE)
-		keyspace->named = request.op == OP_APPEND ? KEY_EVENT_APPEND : KEY_EVENT_SETRANGE;
-	request.options = REQUEST_KEEP_TTL;
-	request.offset = 0;
+		keyspace->named = extends ? KEY_EVENT_APPEND : KEY_EVENT_SETRANGE;
+	request.options = REQUEST_KEEP_TTL | (request.options & REQUEST_NEW_CAS);
 	store_head(attempt, request, &string, response);
 	keyspace->named = named;
 	if (response->status == OP_STATUS_OK)
 		response->number = response->total_len = string.len;
+}
+
+/* The ordinary code finds the objection too, and needs no value for that. */
+static ON_WORKER void
+refuse(struct attempt *attempt, struct request request, struct response *response)
+{
+	request.value.len = 0;
+	attempt_write(attempt, &request, response);
 }
 
 /* The ordinary code compares with the head. */
@@ -133,10 +161,12 @@ string_operation_write(struct attempt *attempt, const struct request *request, s
 	string = open_item(&space, request->key, uses_old ? old : NULL);
 	if (!attempt_is_sound(attempt, &space, response))
 		return true;
-	if (changes_part(request))
-		change_part(attempt, string, *request, response);
+	if (makes_large(request, old) && is_refused(request, old))
+		refuse(attempt, *request, response);
+	else if (changes_part(request))
+		change_part(attempt, string, *request, old, response);
 	else if (makes_large(request, old))
-		set_whole(attempt, &space, *request, old, response);
+		set_whole(attempt, &space, *request, response);
 	else
 		write_beside(attempt, &string, *request, old, response);
 	return true;

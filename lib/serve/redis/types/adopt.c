@@ -1,4 +1,4 @@
-/* adopt.c - SLIPRING.ADOPT, by which a restore makes an element of the pieces (collection/piece.h) it has gathered. */
+/* adopt.c - the commands by which a restore finishes a string in which it has gathered parts or pieces. */
 #include "serve/decimal.h"
 #include "serve/redis/pages/string.h"
 #include "serve/redis/run/reply.h"
@@ -99,5 +99,25 @@ handle_adopt(struct call *call)
 	} else {
 		call_refuse(call, RESP_REPLY_SYNTAX);
 	}
+	reply_ok(call);
+}
+
+/* SLIPRING.FLAGS key flags */
+void
+handle_flags(struct call *call)
+{
+	const uint32_t flags = call_string_flags(call, 2);
+	const struct found found = call_find_typed(call, 1, TYPE_STRING);
+	const struct request set =
+	    { .op = OP_SET, .options = REQUEST_KEEP_TTL, .value = found.value, .client_flags = flags };
+	struct string string = call_string(call, &found);
+
+	if (!found.exists)
+		call_fail(call, "-NOPIECES the string was evicted, or has expired");
+	tree_set_string_flags(&string.head, flags);
+	if (found.is_paged)
+		call_write_string(call, call->database, 1, &string, set);
+	else
+		call_write(call, 1, set);
 	reply_ok(call);
 }

@@ -202,7 +202,7 @@ load_collection(struct loading *loading, struct collection *collection)
 /* --- RESTORE ---------------------------------------------------------------------------------- */
 
 static ON_WORKER void
-store_string(struct loading *loading, uint64_t expiry_ms)
+store_string(struct loading *loading, uint64_t expiry_ms, uint32_t flags)
 {
 	struct call *call = loading->call;
 	struct string string = string_of_value(&call->space, view_of(NULL, 0));
@@ -218,11 +218,13 @@ store_string(struct loading *loading, uint64_t expiry_ms)
 	}
 	call_prepare_string(call, 1, &string, bytes.len, bytes.len);
 	string_write(&string, 0, bytes);
+	tree_set_string_flags(&string.head, flags);
 	call_write_string(call, call->database, 1, &string, (struct request){ .op = OP_SET, .expiry_ms = expiry_ms });
 }
 
 struct restore_options {
 	bool replaces, is_date;
+	uint32_t string_flags; /* for a large string that RENAME moves to another worker */
 };
 
 /* IDLETIME and FREQ are checked, and have no effect: eviction begins to watch a key when it is stored. */
@@ -247,6 +249,8 @@ parse_options(struct call *call)
 			has_frequency = true;
 			if ((uint64_t)call_integer(call, ++i) > UINT8_MAX)
 				call_fail(call, "-ERR Invalid FREQ value, must be >= 0 and <= 255");
+		} else if (call_is(call, i, "slipring.flags") && has_number) {
+			options.string_flags = call_string_flags(call, ++i);
 		} else {
 			call_refuse(call, RESP_REPLY_SYNTAX);
 		}
@@ -298,7 +302,7 @@ handle_restore(struct call *call)
 	if (call->new_expiry_ms == 1)
 		remove_key(&loading);
 	else if (loading.value.type == TYPE_STRING)
-		store_string(&loading, call->new_expiry_ms);
+		store_string(&loading, call->new_expiry_ms, options.string_flags);
 	else
 		load_collection(&loading, call_replace(call, 1, loading.value.type));
 	reply_ok(call);
