@@ -105,6 +105,8 @@ job_take(struct forward *forward, struct now now, struct mail *mail)
 		return NULL;
 	forward->free_jobs = job->after;
 	*job = (struct forward_job){ .mail = mail, .ask = mail->ask, .start_ns = now.mono_ns };
+	job->epoch = job->ask && job->ask->epoch != 0 ? job->ask->epoch :
+	    forward->ring ? forward->ring->topology.epoch : 0;
 	if (job->ask && job->ask->forwarded_ns == 0)
 		job->ask->forwarded_ns = now.mono_ns;
 	job_append(forward, now, job);
@@ -272,18 +274,20 @@ forward_ask_one(struct forward *forward, struct forward_job *job, uint64_t membe
 		forward_call_add(forward, job, member, ops);
 }
 
-/*
- * Whether `ops` repeat a write at a process that is younger than its first try. That may have loaded the write from its
- * disk, where outcomes are not kept. Native clients name the boot themselves (serve/owner.c).
- */
+/* Whether `ops` repeat a write that may have been executed. Native clients name the boot themselves (serve/owner.c). */
 static bool
-may_have_forgotten(const struct forward *forward, const struct forward_job *job, uint16_t position, uint64_t ops)
+repeats_write(const struct forward_job *job, uint64_t ops)
+{
+	return job->ask ? ops & (job->ask->unsure | job->doubtful) : job->memcached && (ops & job->doubtful);
+}
+
+/* A process that is younger than the first try may have loaded the write from its disk, where outcomes are not kept. */
+static bool
+may_have_forgotten(const struct forward *forward, const struct forward_job *job, uint16_t position)
 {
 	const uint64_t restarted_ns = forward->restarted_ns[forward->ring->topology.members[position].index];
 
-	if (job->ask)
-		return (ops & (job->ask->unsure | job->doubtful)) && restarted_ns > job->ask->forwarded_ns;
-	return job->memcached && (ops & job->doubtful) && restarted_ns > job->start_ns;
+	return restarted_ns > (job->ask ? job->ask->forwarded_ns : job->start_ns);
 }
 
 /* Calls for requests [0, count) in forward->requests of the operations `ops`, one for each owner. */
@@ -314,7 +318,9 @@ forward_ask_owners(struct forward *forward, struct now now, struct forward_job *
 		}
 		if (owner == RING_NOBODY)
 			forward_fail(job, same, OP_STATUS_BUSY_NO_OWNER);
-		else if (may_have_forgotten(forward, job, owner, same)) /* a replica may be about to take over */
+		else if (repeats_write(job, same) && forward->ring->revived_epoch > job->epoch) /* see ask.c */
+			forward_fail(job, same, OP_STATUS_OWNER_TIMEOUT);
+		else if (repeats_write(job, same) && may_have_forgotten(forward, job, owner)) /* a replica may follow */
 			forward_wait(forward, now, job, topology->members[owner].id, same, OP_STATUS_STALE_EPOCH);
 		else
 			forward_ask_one(forward, job, topology->members[owner].id, same);

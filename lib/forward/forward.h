@@ -108,6 +108,7 @@ struct forward_job {
 	struct mail *mail;
 	struct forward_call *calls;
 	uint64_t start_ns, deadline_ns;
+	uint64_t epoch;             /* of the table before its first try */
 	uint64_t reads, flushes;            /* operations, of those kinds */
 	uint64_t doubtful;                  /* writes that may have been executed: they were asked for, and then again */
 	uint64_t flush_epoch;               /* of the table by which flushes were asked of all; 0: none was */

@@ -126,6 +126,16 @@ find_leaders_epoch(const struct node_logic *logic, const struct serve_ring *befo
 	return same ? before->snapshot.leaders_epoch : ring->topology.epoch;
 }
 
+static uint64_t
+find_revived_epoch(const struct node_logic *logic, const struct serve_ring *before, const struct ring_snapshot *ring)
+{
+	if (!before || MUTATED(&logic->config.cluster->config, REPEATED_AFTER_REVIVAL))
+		return 0;
+	if (ring->has_disks && ring->table.copied && (!follows(logic, before) || ring_revives(&before->snapshot, ring)))
+		return ring->topology.epoch;
+	return before->snapshot.revived_epoch;
+}
+
 /*
  * Without replication, the items of slots that this node loses or gains are dropped: a slot may return with keys that
  * were overwritten elsewhere meanwhile. No worker writes in a gained slot yet, because all have seen it as foreign.
@@ -237,8 +247,10 @@ tables_prepare(struct node_logic *logic)
 	logic->table_dirty = false;
 	logic->clients_learned = logic->config.cluster->clients_learned;
 	ring_make(logic, before, table->ring);
-	if (moved)
+	if (moved) {
 		table->ring->snapshot.leaders_epoch = find_leaders_epoch(logic, before, &table->ring->snapshot);
+		table->ring->snapshot.revived_epoch = find_revived_epoch(logic, before, &table->ring->snapshot);
+	}
 	complete = logic->replication.complete;
 	assign_own_slots(logic, before, table->ring, moved);
 	if (is_same(before, table->ring)) {

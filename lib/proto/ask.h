@@ -60,6 +60,7 @@ struct ask {
 	uint64_t parsed_ns;        /* and its time */
 	uint64_t stamp;            /* as in its frame */
 	uint64_t unsure;           /* writes that were asked for again: an earlier try may have been executed */
+	uint64_t epoch;            /* of the table before its first try; 0: there was none */
 	uint64_t forwarded_ns;     /* when the control core first had it, by that core's clock; 0: never */
 	uint8_t repeats;           /* how often that was done */
 	bool abandoned;            /* the connection is gone, and has left what follows */

@@ -50,3 +50,21 @@ ring_leaders_equal(const struct ring_snapshot *a, const struct ring_snapshot *b)
 	}
 	return true;
 }
+
+static bool
+was_in_sync(const struct ring_snapshot *before, uint16_t slot, const struct ring_snapshot *after, uint16_t position)
+{
+	for (unsigned n = 0; n < ring_places(&before->table, slot); n++)
+		if (is_same_process(before, before->table.owners[n][slot], after, position))
+			return before->table.synced[slot] >> n & 1;
+	return false;
+}
+
+bool
+ring_revives(const struct ring_snapshot *before, const struct ring_snapshot *after)
+{
+	for (uint16_t slot = 0; slot < (uint16_t)SLOT_COUNT; slot++)
+		if ((after->table.synced[slot] & 1) && !was_in_sync(before, slot, after, ring_executor(&after->table, slot)))
+			return true;
+	return false;
+}

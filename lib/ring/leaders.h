@@ -20,6 +20,8 @@ uint16_t ring_leader_from(const struct ring_snapshot *ring, uint32_t index);
 
 /* Whether the same process leads each slot in both snapshots. */
 bool ring_leaders_equal(const struct ring_snapshot *a, const struct ring_snapshot *b);
+/* With copies: whether some slot gets a leader that was not in sync, as one from a disk is. */
+bool ring_revives(const struct ring_snapshot *before, const struct ring_snapshot *after);
 
 /*
  * Whether every slot has had its current leader since `epoch`. False for an epoch that is newer than the snapshot.

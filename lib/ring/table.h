@@ -90,6 +90,8 @@ struct ring_snapshot {
 	bool has_disks; /* the table names the members' disks, so persistence is in effect */
 	uint64_t boots[RING_MEMBERS_MAX]; /* by position: boot nonce of the process that this epoch names */
 	uint64_t leaders_epoch; /* no slot has changed its leader since this epoch, as far as this node knows */
+	/* In this epoch a slot may have come from a disk, which has writes but not their outcomes (serve/once.h). */
+	uint64_t revived_epoch;
 };
 
 /* What is wrong with a topology. */

@@ -124,6 +124,16 @@ flush(struct serve *serve, const struct now *now, struct ask *ask, uint64_t bit,
 	answer(ask, bit, status == OP_STATUS_OK ? here : status);
 }
 
+/* No owner may know any more that these writes were executed, so another try could execute them twice. */
+static ON_WORKER void __attribute__((noinline))
+give_up_forgotten(const struct serve *serve, struct ask *ask)
+{
+	if (!serve->ring || serve->ring->snapshot.revived_epoch <= ask->epoch)
+		return;
+	answer(ask, ask->unsure & ~ask->answered, OP_STATUS_OWNER_TIMEOUT);
+	ask->repeats = ASK_REPEATS_MAX;
+}
+
 /* What is to be asked for next; flushes of a node by itself are run on the way. False: nothing. */
 static ON_WORKER bool
 plan_next(struct serve *serve, const struct now *now, struct ask *ask, struct plan *plan)
@@ -131,6 +141,8 @@ plan_next(struct serve *serve, const struct now *now, struct ask *ask, struct pl
 	uint64_t stage;
 	bool alone;
 
+	if (__builtin_expect(ask->unsure != 0, 0))
+		give_up_forgotten(serve, ask);
 	while (!serve_has_one_writer(serve) && (stage = stage_of(ask, &alone)) != 0) {
 		if (plan_make(serve, ask->requests, ask->count, stage, true, plan))
 			return true;

@@ -158,10 +158,17 @@ refuse_connection(const struct serve *serve, struct turn *turn, const char *what
 	turn->abort = true;
 }
 
+static uint64_t
+epoch_of(const struct serve *serve)
+{
+	return serve->ring ? serve->ring->snapshot.topology.epoch : 0;
+}
+
 static void
 note_asked(const struct visit *v, struct ask *ask, uint64_t stamp)
 {
 	ask->since = v->serve->tracks.round;
+	ask->epoch = epoch_of(v->serve);
 	ask->parsed_ns = v->burst->now.mono_ns;
 	ask->stamp = stamp;
 }
@@ -606,6 +613,7 @@ stream_keep(struct serve *serve, struct burst *burst, const struct frame *frame)
 	ask->service = frame->service;
 	ask->stamp = frame->stamp;
 	ask->since = stream->ask ? stream->ask->since : serve->tracks.round;
+	ask->epoch = stream->ask ? stream->ask->epoch : epoch_of(serve);
 	ask->parsed_ns = stream->ask ? stream->ask->parsed_ns : burst->now.mono_ns;
 	for (uint32_t i = 0; i < ask->count; i++)
 		ask->requests[i].index = (uint8_t)i;
