@@ -19,7 +19,14 @@ def id_of(text: bytes) -> tuple[int, int]:
     return int(ms), int(sequence)
 
 
+def text_of(serial: int) -> bytes:
+    """A few entries need overflow pages."""
+    return (b"%d " % serial * 40_000)[:100_000 if serial % 211 == 0 else serial % 700]
+
+
 def entries_of(listed: Any) -> tuple[Entry, ...]:
+    if any(fields[3] != text_of(int(fields[1])) for _, fields in listed):
+        raise BadReply("an entry of a stream is damaged")
     return tuple(Entry(id_of(name), int(fields[1])) for name, fields in listed)
 
 
@@ -36,7 +43,7 @@ class Feeding(Resp):
     def compose(self, op: Op) -> bytes:
         consumer = b"c%d" % (op.serial % 3)
         if op.kind is Kind.APPEND:
-            return encode(b"XADD", op.key, b"*", b"serial", b"%d" % op.serial, b"text", b"x" * (op.serial % 700))
+            return encode(b"XADD", op.key, b"*", b"serial", b"%d" % op.serial, b"text", text_of(op.serial))
         if op.kind is Kind.CONSUME:
             return encode(b"XREADGROUP", b"GROUP", GROUP, consumer, b"COUNT", b"4", b"BLOCK",
                           b"%d" % (1 + op.serial % 300), b"STREAMS", op.key, b">")

@@ -1,4 +1,4 @@
-"""Redis clients that publish, and that subscribe. A message is the serial of the operation that published it."""
+"""Redis clients that publish, and that subscribe. A message begins with the serial of its operation."""
 from connection import Refusal
 from history import BadReply, Kind, Op, serials
 from proto_resp import ERRORS, Resp, encode, record_error
@@ -6,6 +6,11 @@ from testbed import Testbed
 
 CHANNEL = b"news"
 SCRIPT = b"return redis.call('PUBLISH', ARGV[1], ARGV[2])"
+
+
+def message_of(serial: int) -> bytes:
+    """Some are so large that they cross to other nodes in parts."""
+    return b"%d " % serial * (200_000 if serial % 61 == 0 else 1)
 
 
 class Publishing(Resp):
@@ -19,8 +24,8 @@ class Publishing(Resp):
     def compose(self, op: Op) -> bytes:
         op.connection, op.process = self.number, self.process
         if op.serial % 4 == 0:
-            return encode(b"EVAL", SCRIPT, b"1", op.key, CHANNEL, b"%d" % op.serial)
-        return encode(b"PUBLISH", CHANNEL, b"%d" % op.serial)
+            return encode(b"EVAL", SCRIPT, b"1", op.key, CHANNEL, message_of(op.serial))
+        return encode(b"PUBLISH", CHANNEL, message_of(op.serial))
 
     def read_reply(self, op: Op) -> None:
         line = self.take_line()
@@ -56,5 +61,8 @@ class Subscribing(Resp):
 
     def read_reply(self, op: Op) -> None:
         while (push := self.take_tree(self.take_line()))[0] == b"message":
-            op.elements += (int(push[2]),)
+            serial = int(push[2][:30].split()[0])
+            if push[2] != message_of(serial):
+                raise BadReply(f"message {serial} is damaged")
+            op.elements += (serial,)
         op.complete()

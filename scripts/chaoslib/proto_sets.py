@@ -5,6 +5,11 @@ from proto_resp import CONDITIONS, Resp, encode, record_error
 from testbed import Testbed
 
 
+def member_of(op: Op) -> bytes:
+    """Some members differ only behind a prefix that is longer than a page."""
+    return b"_" * 20_000 + op.key if op.key.endswith(b"17") else op.key
+
+
 class OtherDatabase(Resp):
     name = "resp-database"
     database = 5
@@ -30,7 +35,7 @@ class Members(Resp):
     kinds = frozenset(COMMANDS)
 
     def compose(self, op: Op) -> bytes:
-        return encode(self.COMMANDS[op.kind], prefix_of(op.key), op.key)
+        return encode(self.COMMANDS[op.kind], prefix_of(op.key), member_of(op))
 
     def record(self, op: Op, line: bytes) -> None:
         if op.kind is Kind.ADD and line in (b":0", b":1"):
@@ -48,13 +53,13 @@ class Scores(OtherDatabase):
     kinds = frozenset({Kind.GET, Kind.SET, Kind.ADD, Kind.REPLACE, Kind.DELETE, Kind.RESET, Kind.INCR, Kind.COUNT})
 
     def compose(self, op: Op) -> bytes:
-        key = prefix_of(op.key)
+        key, member = prefix_of(op.key), member_of(op)
         if op.kind in (Kind.GET, Kind.COUNT, Kind.DELETE):
-            return encode(b"ZREM" if op.kind is Kind.DELETE else b"ZSCORE", key, op.key)
+            return encode(b"ZREM" if op.kind is Kind.DELETE else b"ZSCORE", key, member)
         if op.kind is Kind.INCR:
-            return encode(b"ZINCRBY", key, b"1", op.key)
+            return encode(b"ZINCRBY", key, b"1", member)
         score = 0 if op.kind is Kind.RESET else op.serial
-        return encode(b"ZADD", key, *CONDITIONS.get(op.kind, []), b"CH", b"%d" % score, op.key)
+        return encode(b"ZADD", key, *CONDITIONS.get(op.kind, []), b"CH", b"%d" % score, member)
 
     def record(self, op: Op, line: bytes) -> None:
         if record_error(op, line):

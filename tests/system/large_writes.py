@@ -13,6 +13,8 @@ KINDS = {
     "set": (200, 500, "'sadd', key, i .. pad", "SCARD"),
     "sorted set": (200, 1000, "'zadd', key, i, i .. pad", "ZCARD"),
     "stream": (400, 560, "'xadd', key, i, 'f', pad", "XLEN"),
+    "long members": (1_100_000, 1_200_000, "'zadd', key, 1, pad .. i", "ZCARD"),
+    "long entries": (1_100_000, 1_200_000, "'xadd', key, i, 'f', pad", "XLEN"),
 }
 Command = tuple[object, ...]
 
@@ -28,7 +30,7 @@ class LargeWrite:
 
     @property
     def count(self) -> int:
-        return self.size // KINDS[self.kind][1]
+        return max(1, self.size // KINDS[self.kind][1])
 
     @property
     def is_one_key(self) -> bool:

@@ -109,6 +109,13 @@ content_of(uint32_t key, uint32_t batch, uint32_t index)
 	return text;
 }
 
+/* The members and names of some batches begin alike, and go on so far that they have stems and overflow pages. */
+static uint32_t
+prefix_len_of(uint32_t key, uint32_t batch)
+{
+	return key % 4 != 3 && batch % 8 == 2 ? 70 + batch % 3 * 30 : 0;
+}
+
 static bool
 has_contents(uint32_t key)
 {
@@ -119,9 +126,12 @@ static void
 say_element(struct user *user, uint32_t index)
 {
 	const struct commands *commands = &commands_of[user->key % 4];
+	char prefix[CONTENT_SIZE] = "";
 
+	memset(prefix, '_', prefix_len_of(user->key, user->batch));
 	if (commands->remove)
-		caller_say(&user->caller, " %s%u.%u", user->action == ADDS ? commands->before : "", index, user->batch);
+		caller_say(&user->caller, " %s%s%u.%u", user->action == ADDS ? commands->before : "", prefix, index,
+		    user->batch);
 	if (user->action == ADDS && has_contents(user->key))
 		caller_say(&user->caller, " %s", content_of(user->key, user->batch, index));
 }
@@ -230,12 +240,15 @@ note_read(struct sim *sim, struct user *user, const char *line)
 	if (!user->has_succeeded)
 		return;
 	for (uint32_t i = 0; i < count && line[0] != 0; i++) {
-		uint32_t batch;
+		uint32_t batch, prefix_len;
 
 		line = caller_next_line(caller_next_line(line));
 		if (line[0] == 'p')
 			continue;
+		line += prefix_len = (uint32_t)strspn(line, "_");
 		found[batch = strtoul(line + 2, NULL, 10) % BATCHES]++;
+		if (!has_contents(user->key) && prefix_len != prefix_len_of(user->key, batch))
+			sim_fail(sim, "c%u has a damaged member: %.200s", user->key, line - prefix_len);
 		if (has_contents(user->key) && !view_equal(view_of(line, (uint32_t)strcspn(line, "\r\n")),
 		    view_text(content_of(user->key, batch, (uint32_t)(line[0] - '0')))))
 			sim_fail(sim, "c%u has a damaged element: %.200s", user->key, line);

@@ -2,7 +2,8 @@
  * collections.h - Redis clients that change large hashes, sets, sorted sets and lists, through any node.
  *
  * Pages are tiny, so each command writes several. Each key has one writer, which adds and removes batches of elements.
- *   Some values of hashes and elements of lists are long enough for overflow pages, and their bytes are compared.
+ *   Some elements of each type are long enough for overflow pages, and their bytes are compared. Such members and
+ *   names of fields share a long prefix.
  * Checks: 1. A reply has all elements of a batch, or none. 2. It has no batch that was refused, removed or deleted.
  *   3. It lacks an acknowledged batch only if the key may have been evicted or deleted, and then all earlier ones too.
  *   4. When all keys are deleted, no node keeps a page, except as a victim in a shard that has never been full.

@@ -45,6 +45,19 @@ feeds_open(const struct sim *sim)
 	state.prng.state = sim->seed;
 }
 
+/* The second field of an entry. With tiny pages, the long ones need overflow pages. */
+static const char *
+attachment_of(uint32_t entry)
+{
+	static char text[640];
+	const uint32_t len = entry % 16 == 3 ? 520 + entry % 100 : 1;
+
+	for (uint32_t at = 0; at < len; at++)
+		text[at] = (char)('A' + (at * at + entry) % 26);
+	text[len] = 0;
+	return text;
+}
+
 /* --- replies ---------------------------------------------------------------------------------- */
 
 /* Of the request's first reply. */
@@ -92,11 +105,18 @@ static struct feed_entry *
 next_entry(struct sim *sim, const char **line)
 {
 	struct feed_entry *entry;
+	const char *at;
 	struct xid id;
 
 	if (!next_id(line, &id))
 		return NULL;
-	entry = &state.entries[atoi(strstr(*line, "\ne") + 2)];
+	at = strstr(*line, "\ne") + 1;
+	entry = &state.entries[atoi(at + 1)];
+	for (uint32_t i = 0; i < 4; i++)
+		at = caller_next_line(at);
+	if (!view_equal(view_of(at, (uint32_t)strcspn(at, "\r")),
+	    view_text(attachment_of((uint32_t)(entry - state.entries)))))
+		sim_fail(sim, "entry %td is damaged: %.200s", entry - state.entries, at);
 	note_id(sim, entry, id);
 	return entry;
 }
@@ -170,8 +190,8 @@ add(struct sim *sim, struct caller *caller, uint32_t feed)
 	caller->first = state.count++;
 	state.entries[caller->first] =
 	    (struct feed_entry){ SENT, REFUSED, .floor = state.highest[feed], .feed = (uint8_t)feed };
-	caller_say(caller, "XADD {%u} %s * f e%u\n", feed, feed != TRIMMED ? "" : draw(3) ? "MAXLEN 9" : "MAXLEN 0",
-	    caller->first);
+	caller_say(caller, "XADD {%u} %s * f e%u g %s\n", feed,
+	    feed != TRIMMED ? "" : draw(3) ? "MAXLEN 9" : "MAXLEN 0", caller->first, attachment_of(caller->first));
 	caller_send(sim, caller);
 }
 

@@ -106,8 +106,8 @@ handle_adopt(struct call *call)
 void
 handle_flags(struct call *call)
 {
-	const uint32_t flags = call_string_flags(call, 2);
 	const struct found found = call_find_typed(call, 1, TYPE_STRING);
+	const uint32_t flags = call_string_flags(call, 2);
 	const struct request set =
 	    { .op = OP_SET, .options = REQUEST_KEEP_TTL, .value = found.value, .client_flags = flags };
 	struct string string = call_string(call, &found);
