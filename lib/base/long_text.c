@@ -50,19 +50,36 @@ long_text_grow(struct long_text *text, uint32_t size, bool must_grow)
 static void
 discard(struct long_text *text)
 {
-	text->owner->pool->bytes -= text->size;
+	text->owner->pool->bytes -= text->is_lent ? 0 : text->size;
 	long_text_let_go(text);
+}
+
+/* Returns NULL if all spares still have readers. */
+static struct long_text *
+take_spare(struct long_texts *texts)
+{
+	struct long_text **link = &texts->spares, *text;
+
+	while ((text = *link) != NULL && text->holders > 1)
+		link = &text->next;
+	if (!text)
+		return NULL;
+	*link = text->next;
+	if (text->is_lent && !charge(texts, text->size, false)) {
+		discard(text);
+		return NULL;
+	}
+	text->is_lent = false;
+	return text;
 }
 
 struct long_text *
 long_text_take(struct long_texts *texts, uint32_t size, bool must_grow)
 {
-	struct long_text *text = texts->spares;
+	struct long_text *text = take_spare(texts);
 
 	_Static_assert(LONG_TEXT_MAX % GROWTH == 0, "rounding stays within the text");
-	if (text)
-		texts->spares = text->next;
-	else if ((text = malloc(sizeof *text + LONG_TEXT_MAX)) != NULL)
+	if (!text && (text = malloc(sizeof *text + LONG_TEXT_MAX)) != NULL)
 		*text = (struct long_text){ .owner = texts, .holders = 1 };
 	if (!text || long_text_grow(text, size, must_grow))
 		return text;
@@ -80,10 +97,12 @@ long_text_give(struct long_text *text)
 		texts->pool->is_exceeded = text->exceeds = false;
 	}
 	texts->pool->given++;
-	if (text->holders > 1 || texts->pool->bytes > texts->limit) {
+	if (texts->pool->bytes > texts->limit) {
 		discard(text);
 		return;
 	}
+	text->is_lent = text->holders > 1;
+	texts->pool->bytes -= text->is_lent ? text->size : 0;
 	text->idle_since_ns = 0;
 	text->next = texts->spares;
 	texts->spares = text;

@@ -41,6 +41,7 @@ struct long_text {
 	uint64_t idle_since_ns;   /* of a spare; 0: no tick has seen it */
 	uint32_t size;            /* the bytes that may be written */
 	bool exceeds;
+	bool is_lent;             /* a spare that had readers when it was given back; they count its bytes */
 	_Atomic uint32_t holders; /* its owner, and readers */
 	_Alignas(8) uint8_t bytes[]; /* like those of a block */
 };

@@ -119,6 +119,14 @@ def test_blocking_measures_a_node_and_a_cluster(programs):
     assert all(float(time) > 0 for time in table["us from a push to its waiter"])
 
 
+def test_megabytes_measures_a_node_and_a_peer(programs):
+    if not shutil.which("redis-server"):
+        pytest.skip("needs redis-server")
+    table = rows(bench("megabytes", "--seconds", "0.01", "--repeat", "1"))
+    assert all(float(rate) > 0 for rate in table["XADD of 2 MB, per second"])
+    assert 10 < float(table["PUBLISH of 16 MB to 20, MB more at the peak"][0]) < 60
+
+
 def test_sentinel_measures_a_failover_beside_a_peer(programs):
     if not shutil.which("redis-server"):
         pytest.skip("needs redis-server")

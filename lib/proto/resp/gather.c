@@ -6,6 +6,7 @@
 #include "proto/resp/insight/pause.h"
 #include "proto/resp/writing.h"
 #include "proto/resp/length.h"
+#include "pubsub/broker.h"
 
 enum {
 	ROOM_MIN = 16 << 10, /* a shorter rest of an argument comes through the input */
@@ -145,6 +146,19 @@ resp_gather_begin(struct resp_parse *p, struct resp_hole *hole)
 	p->retry = refusal == RESP_REPLY_COMPOSED && p->pass->count > 0; /* it has passes of its own */
 	return p->retry ||
 	    begin(p, hole, refusal, (uint32_t)(head_end + LINE_END_LEN - p->args.text.data), p->args.count);
+}
+
+bool
+resp_gather_message(struct resp_parse *p, const struct resp_hole *cut)
+{
+	struct resp_hole hole = *cut;
+
+	if (hole.arg_len <= BROKER_INLINE_MAX || hole.arg != 2 || p->args.count != 3 || p->args.held != 2 ||
+	    (p->state->mode & RESP_MODE_MULTI) || resp_objection_to_head(p) != RESP_REPLY_COMPOSED ||
+	    !(p->command->flags & RESP_FLAG_PUBLISH))
+		return false;
+	hole.consumed = hole.arg_at;
+	return resp_gather_begin(p, &hole);
 }
 
 bool

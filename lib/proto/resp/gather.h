@@ -18,6 +18,8 @@
  * p->retry a later pass must ask again.
  */
 bool resp_gather_begin(struct resp_parse *p, struct resp_hole *hole);
+/* The same for a PUBLISH that is cut off in a large payload, so that its crate (pubsub/crate.h) needs no copy. */
+bool resp_gather_message(struct resp_parse *p, const struct resp_hole *cut);
 /* The same for the key and value with which the input goes on. */
 bool resp_gather_item(struct resp_parse *p, struct resp_hole *hole);
 /* The same for an inline command with more words than are held, which is gathered as an array. */

@@ -674,6 +674,8 @@ parse_one(struct resp_parse *p)
 		return true;
 	case RESP_CUT:
 		p->retry = p->may_be_long; /* the parts must come before a large value is received */
+		if (!p->retry && resp_gather_message(p, &hole))
+			return !p->retry;
 		if (!p->retry && !ask_for_body(p, &hole))
 			pass->wanted = hole.wanted;
 		return false;
