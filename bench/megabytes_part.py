@@ -88,8 +88,9 @@ def measure(name: str, build: str, load: Load, scale: float) -> tuple[float, ...
         idle_mb, cpu_before = resident_mb(server.pid, "VmRSS"), cpu_seconds(server.pid)
         job = stack.enter_context(ThreadPoolExecutor(1)).submit(repeat, load, heavy, subscribers, count)
         p99_us = read_p99_us(light, LIGHT_KEYS, job.done)
-        return (count / job.result(), 1000 * (cpu_seconds(server.pid) - cpu_before) / count,
-                resident_mb(server.pid, "VmHWM") - idle_mb, p99_us)
+        figures = (count / job.result(), 1000 * (cpu_seconds(server.pid) - cpu_before) / count,
+                   resident_mb(server.pid, "VmHWM") - idle_mb, p99_us)
+    return figures
 
 
 def part_megabytes(args: Namespace) -> dict[str, Any]:

@@ -22,8 +22,8 @@ SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster co
   users users_commands users_peers large_strings field_expiry rdb redis_flags \
   sealed patches nic_server full_table incident busy large_in_full_node large_in_full_cluster \
   busy_values policy_change keyless_transactions command_order migrate_safety one_leader sentinel boot_ids \
-  replica_reads pipelines rolling_restart large_elements large_elements_peer large_messages large_items large_jobs budgets \
-  empty_key setup manual doors import redis_files queue_beside_cache safe_cluster)
+  replica_reads pipelines rolling_restart large_elements large_elements_peer large_messages large_items large_jobs \
+  budgets empty_key setup manual doors import redis_files queue_beside_cache safe_cluster)
 
 test: ## what CI runs, with fixed seeds; up to 25 minutes
 	@scripts/deps test

@@ -71,7 +71,7 @@ refuses clients until then. Without it a node starts empty.
 	The same as *--sockets.bind*: addresses on which the node listens through the kernel. Beyond
 	loopback, as on a card, a node needs a secret for clients, or *--sockets.insecure*.
 
-*--port*, *--requirepass*, *--maxmemory* and other flags of Redis; *-m*, *-p*, *-l*, *-t*, *-M*, *-P*, *-vv* of memcached
+*--port*, *--requirepass*, *--maxmemory* and other flags of Redis; *-m*, *-p*, *-l*, *-t*, *-I*, *-M*, *-P*, *-vv* of memcached
 	These set the corresponding keys, and a key's own flag takes precedence. The flags of Redis are
 	*--port*, *--unixsocket*, *--unixsocketperm*, *--requirepass*, *--aclfile*, *--protected-mode*
 	(for the Redis ports only), *--maxmemory* (0 is half of the machine's
@@ -79,7 +79,7 @@ refuses clients until then. Without it a node starts empty.
 	*--tls-port*, *--tls-cert-file*, *--tls-key-file*, *--tls-ca-cert-file*, *--tls-auth-clients*
 	and *--tls-protocols*. A flag that restricts what a node cannot restrict is refused.
 	Those of memcached set _memory_ (*-m*), _memcached.port_ (*-p*), _sockets.bind_ (*-l*), _workers_
-	(*-t*), _eviction_ (*-M*) and _pid_file_ (*-P*).
+	(*-t*), _memcached.max_item_size_ (*-I*), _eviction_ (*-M*) and _pid_file_ (*-P*).
 
 	*--requirepass* also sets _auth.required_, unless _auth.open_ is given. The node removes the password
 	from its command line at once, but not from that of a shell or a unit, so prefer _resp.password_file_.

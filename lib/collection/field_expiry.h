@@ -34,7 +34,7 @@ uint64_t field_expiry_of(struct paged *hash, const struct paged_element *field);
 bool field_expiry_hides(struct paged *hash, const struct paged_element *field);
 /* Of a field that exists. 0 removes its date. Returns the former one. */
 uint64_t field_expiry_set(struct paged *hash, struct view name, uint64_t date_ms);
-/* The same for a field as it is stored, but whose name is not in the memory of a page. It may have just been removed. */
+/* The same for a field as it is stored, but whose name is not in a page. It may have just been removed. */
 uint64_t field_expiry_change(struct paged *hash, const struct paged_element *field, uint64_t date_ms);
 /* Gives a copy of a hash the dates of its original. Neither has stems. */
 void field_expiry_copy(struct paged *to, struct paged *from);

@@ -150,7 +150,8 @@ overflow_hash(const struct overflow *overflow, uint64_t seed)
 
 	XXH3_INITSTATE(&state);
 	XXH3_64bits_reset_withSeed(&state, seed);
-	for (uint32_t at = 0; at < overflow->len && (part = overflow_bytes_at(overflow, at, overflow->len - at)).len > 0;
+	for (uint32_t at = 0; at < overflow->len &&
+	    (part = overflow_bytes_at(overflow, at, overflow->len - at)).len > 0;
 	    at += part.len)
 		XXH3_64bits_update(&state, part.data, part.len);
 	return XXH3_64bits_digest(&state);

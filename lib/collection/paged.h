@@ -9,8 +9,8 @@
  *   list                                        -> element
  *   A digest is the low half of XXH3, seeded with the head's id. It spreads members evenly whatever they are, keeps
  *   inner pages short, and is the cursor of a scan.
- *   A member that is too large for a leaf has overflow pages (overflow.h). Its keys have only its stem (stem.h), and its
- *   values end with the reference. In a hash, a reference to the field's value comes first, or zeros for an empty one.
+ *   A member that is too large for a leaf has overflow pages (overflow.h). Its keys have only its stem (stem.h), and
+ *   its values end with the reference. In a hash, a reference to the field's value comes first, or zeros for none.
  *   A member whose stem has LONG_STEM_LEN bytes has the digest of that stem.
  * Threads: one worker. Memory: the workspace. Views of elements last until the collection changes.
  * Bounds: PAGED_COUNT_MAX elements, each of PAGED_ELEMENT_MAX bytes beside what it has in overflow pages (overflow.h).
@@ -111,7 +111,7 @@ paged_count(const struct paged *paged)
  * A field that is put keeps its date.
  */
 bool paged_find(struct paged *paged, struct view member, struct paged_element *found);
-bool paged_put(struct paged *paged, const struct paged_element *element);
+bool paged_put(struct paged *paged, const struct paged_element *given);
 bool paged_remove(struct paged *paged, struct view member);
 /* The same for an element that was read, and whose member is no longer in the memory of a page. */
 bool paged_remove_read(struct paged *paged, const struct paged_element *element);

@@ -111,7 +111,8 @@ stem_search(struct tree *tree, struct view page, const struct entry_key *key, bo
 	for (uint32_t to = entries_count(page); from < to;) {
 		const uint32_t middle = from + (to - from) / 2;
 		const int order =
-		    is_leaf ? compare_entry(tree, entries_at(page, middle), key) : compare_child(tree, page, middle, key);
+		    is_leaf ? compare_entry(tree, entries_at(page, middle), key) :
+		    compare_child(tree, page, middle, key);
 
 		if (order == 0) {
 			*is_equal = tree->pages->space->fault == FAULT_NONE;

@@ -2,7 +2,7 @@
  * stem.h - long keys in a tree (tree.h), whatever prefix they share; private to this folder.
  *
  * Stems: a key that is too long for a leaf has its front and its *stem* there, which is the beginning of its rest. The
- *   entry's value ends with a reference to the whole rest (overflow.h). A search that agrees with a stem reads on there.
+ *   entry's value ends with a reference to the whole rest (overflow.h). A search that agrees with a stem reads on.
  * Separators: none is longer than the head's `stem_len`. One of exactly that length may have been *cut*. If a key
  *   begins with such a separator, the first key below its child takes its place. So inner pages refer to no overflow
  *   pages, and need no update when that first key changes.
@@ -50,7 +50,7 @@ stem_reference(const struct tree *tree, struct entry entry)
 }
 
 /* As entries_search() and entries_search_child(), for such a key. The results mean nothing after a fault. */
-uint32_t stem_search(struct tree *tree, struct view leaf, const struct entry_key *key, bool *is_equal);
+uint32_t stem_search(struct tree *tree, struct view page, const struct entry_key *key, bool *is_equal);
 uint32_t stem_search_child(struct tree *tree, struct view page, const struct entry_key *key);
 /* As entries_separator(), but cut if it is long. */
 struct view stem_separator(struct tree *tree, struct view left, struct view right);

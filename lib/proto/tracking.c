@@ -56,7 +56,8 @@ tracking_len_with(const struct tracking *tracking, const struct view *prefixes, 
 bool
 tracking_add_prefixes(struct tracking *tracking, struct blocks *blocks, const struct view *prefixes, uint32_t count)
 {
-	const uint32_t len = (uint32_t)tracking_len_with(tracking, prefixes, count), total = tracking->prefix_count + count;
+	const uint32_t len = (uint32_t)tracking_len_with(tracking, prefixes, count);
+	const uint32_t total = tracking->prefix_count + count;
 	uint8_t *block = blocks_take(blocks, len);
 	uint32_t end = 0;
 

@@ -48,7 +48,8 @@ tracking_has_empty_prefix(const struct tracking *tracking)
 /* The length of the block, if these were added. */
 uint64_t tracking_len_with(const struct tracking *tracking, const struct view *prefixes, uint32_t count);
 /* They are sorted, keep the invariants, and are at least one. Returns false if memory is short. */
-bool tracking_add_prefixes(struct tracking *tracking, struct blocks *blocks, const struct view *prefixes, uint32_t count);
+bool tracking_add_prefixes(struct tracking *tracking, struct blocks *blocks, const struct view *prefixes,
+    uint32_t count);
 /* Frees the prefixes and zeroes the struct. */
 void tracking_clear(struct tracking *tracking, struct blocks *blocks);
 

@@ -86,7 +86,8 @@ bool
 broker_has_audience(struct broker *broker, const struct message *message)
 {
 	const struct channel_name name = { message->kind == MESSAGE_SHARDED ? CHANNEL_SHARDED : CHANNEL_PLAIN,
-		(uint32_t)XXH3_64bits_withSeed(message->channel.data, message->channel.len, broker->seed), message->channel };
+		(uint32_t)XXH3_64bits_withSeed(message->channel.data, message->channel.len, broker->seed),
+		    message->channel };
 
 	return broker_audience(broker, &name).workers != 0;
 }

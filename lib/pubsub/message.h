@@ -30,7 +30,7 @@ enum message_form {
 	PAYLOAD_INLINE = 0,
 	PAYLOAD_CRATE = 1,  /* in rings and between nodes: the u32 length of its crate (crate.h) */
 	PAYLOAD_QUOTED = 2,  /* in replies: its u32 offset in the commands of the request, and its u32 length */
-	PAYLOAD_TRAILER = 3, /* in replies: the u32 length of the records that end the reply (resp/delegate/trailer.h) */
+	PAYLOAD_TRAILER = 3, /* in replies: the u32 length of the records at the end (resp/delegate/trailer.h) */
 	PAYLOAD_NONE,        /* there is no further record, or it is malformed */
 };
 

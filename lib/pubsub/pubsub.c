@@ -209,7 +209,8 @@ publish(struct pubsub *pubsub, const struct message *message, bool is_large, str
 	*audience = broker_audience(pubsub->broker, &name);
 	wanted = audience->workers | (ring->readers & 1u << MESSAGE_READER_CORE);
 	if (wanted != 0 &&
-	    !(is_large ? append_large(ring, message, text, backlog_max) : message_ring_append(ring, message, backlog_max))) {
+	    !(is_large ? append_large(ring, message, text, backlog_max) :
+	    message_ring_append(ring, message, backlog_max))) {
 		pubsub->wake |= ring->readers; /* also those that slept through messages of others */
 		return false;
 	}
@@ -265,7 +266,8 @@ pubsub_publish_all(struct pubsub *pubsub, struct view records, struct view quote
 	struct message message;
 
 	pubsub->wake |= ring->readers;
-	if (!message_ring_has_room(ring, backlog_max) || !pack_quoted(ring, records, quoted, text, backlog_max, &crates))
+	if (!message_ring_has_room(ring, backlog_max) ||
+	    !pack_quoted(ring, records, quoted, text, backlog_max, &crates))
 		return false;
 	if (!message_ring_append_all(ring, records, crates, backlog_max)) {
 		crates_let_go(crates);

@@ -71,7 +71,7 @@ bool pubsub_publish(struct pubsub *pubsub, const struct message *message, uint32
 /* The payload becomes a crate, as by crate_of(). So this also fails while the pool of crates is full. */
 bool pubsub_publish_large(struct pubsub *pubsub, const struct message *message, struct long_text *text,
     uint32_t backlog_max, struct audience *audience);
-/* Likewise for those records that are PAYLOAD_QUOTED. They must lie within `quoted`, and all others be PAYLOAD_INLINE. */
+/* Likewise for records that are PAYLOAD_QUOTED. They must lie within `quoted`, and all others be PAYLOAD_INLINE. */
 bool pubsub_publish_all(struct pubsub *pubsub, struct view records, struct view quoted, struct long_text *text,
     uint32_t backlog_max);
 /* Messages could not be published. Those who may have missed them are disconnected, on all nodes. */

@@ -285,7 +285,7 @@ rdb_value_next(struct rdb_value *value, struct rdb_element *element)
 	struct rdb_input *input = value->input;
 	struct element *member = &element->field.element;
 
-	*element = (struct rdb_element){ .field = { { view_text(""), .score = 1 }, view_text("") } };
+	*element = (struct rdb_element){ .field = { { view_text(""), .score = 1 }, .value = view_text("") } };
 	input->passed_len = 0;
 	if (!rdb_is_sound(input) || !(value->type == TYPE_STREAM ? rdb_stream_next : read_member)(value, element))
 		return false;

@@ -64,7 +64,8 @@ bool
 ring_revives(const struct ring_snapshot *before, const struct ring_snapshot *after)
 {
 	for (uint16_t slot = 0; slot < (uint16_t)SLOT_COUNT; slot++)
-		if ((after->table.synced[slot] & 1) && !was_in_sync(before, slot, after, ring_executor(&after->table, slot)))
+		if ((after->table.synced[slot] & 1) &&
+		    !was_in_sync(before, slot, after, ring_executor(&after->table, slot)))
 			return true;
 	return false;
 }

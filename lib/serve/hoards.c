@@ -27,7 +27,8 @@ hoards_tick(struct serve *serve, const struct now *now)
 	for (uint32_t i = 0; i < facts->index_end; i++) {
 		if (!clients_is_open(serve, i) || !is_hoarding(serve, now, i))
 			continue;
-		refusal_note(&facts->facts.refusals, "the rest of a long command or transaction", &facts->table[i].client.peer,
+		refusal_note(&facts->facts.refusals, "the rest of a long command or transaction",
+		    &facts->table[i].client.peer,
 		    "it has not come for 5 s, while others wait for its memory; the connection is closed",
 		    REMEDY_STEP_MEMORY);
 		clients_kill(serve, i);

@@ -6,7 +6,8 @@
 
 #include "base/relief.h"
 
-enum { PARTS_MAX = 128 };
+/* While a fast reader empties the socket, one call could go on for many megabytes, and others would wait so long. */
+enum { PARTS_MAX = 128, ENOUGH_LEN = 512 << 10 };
 
 /* One system call. The usual reply is one run, and send() saves the kernel copying a header and a vector. */
 static ssize_t
@@ -14,11 +15,16 @@ send_runs(int fd, const struct outq *out)
 {
 	struct iovec parts[PARTS_MAX];
 	struct msghdr header = { .msg_iov = parts };
+	uint32_t len = 0;
 
 	if (!out->first->next)
 		return send(fd, out->first->data, out->first->len, MSG_DONTWAIT | MSG_NOSIGNAL);
-	for (const struct outq_run *run = out->first; run && header.msg_iovlen < PARTS_MAX; run = run->next)
+	for (const struct outq_run *run = out->first; run && header.msg_iovlen < PARTS_MAX; run = run->next) {
+		if (len >= ENOUGH_LEN && run->next) /* a line's end need not wait for another round */
+			break;
 		parts[header.msg_iovlen++] = (struct iovec){ (void *)run->data, run->len };
+		len += run->len;
+	}
 	return sendmsg(fd, &header, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 

@@ -60,7 +60,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		const uint32_t len = reader_u8(&in), pause_ms = reader_u8(&in);
 		struct broadcast_record record;
 
-		CHECK(message_ring_append_crate(local, &own, len % 2 ? crate_of(&local->crates, own.payload, NULL) : NULL,
+		CHECK(message_ring_append_crate(local, &own,
+		    len % 2 ? crate_of(&local->crates, own.payload, NULL) : NULL,
 		    MESSAGE_BACKLOG_MAX));
 		check_posts(&broadcast, now);
 		if (broadcast_parse(reader_view(&in, len), &record))

@@ -28,7 +28,7 @@ put(struct paged *paged, uint8_t number)
 		paged_insert_at(paged, (uint32_t)(number % (paged_count(paged) + 1ull)), overflows ? large : member);
 	else
 		paged_put(paged, &(struct paged_element){ { .member = member, .score = number % 7 },
-		    overflows && paged->type == TYPE_HASH ? large : view_of(name, paged->type == TYPE_HASH) });
+		    overflows && paged->type == TYPE_HASH ? large : view_of(name, paged->type == TYPE_HASH), NULL });
 }
 
 static void

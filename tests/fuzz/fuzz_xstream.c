@@ -44,7 +44,8 @@ add_entries(struct xstream *stream, uint32_t first)
 
 	xstream_begin_change(stream);
 	for (uint32_t i = first; i < first + ENTRIES; i++)
-		xstream_add(stream, xid_later(id_of(i), xid_next(xstream_last_id(stream))), fields + i % 5 / 4 * 2, 1, view_text(""));
+		xstream_add(stream, xid_later(id_of(i), xid_next(xstream_last_id(stream))), fields + i % 5 / 4 * 2, 1,
+		    view_text(""));
 }
 
 static void

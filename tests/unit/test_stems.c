@@ -87,7 +87,8 @@ change(struct paged *paged, struct prng *prng)
 		assert_int_equal(paged_remove(paged, one->element.element.member), one->is_present);
 		*one = (struct modelled){ .element = one->element };
 	} else if (kind == 5 && paged->type == TYPE_SORTED_SET && paged_count(paged) > 8) {
-		remove_ranks(paged, (uint32_t)prng_below(prng, paged_count(paged) - 8), 1 + (uint32_t)prng_below(prng, 8));
+		remove_ranks(paged, (uint32_t)prng_below(prng, paged_count(paged) - 8),
+		    1 + (uint32_t)prng_below(prng, 8));
 	} else if (kind == 5 && paged->type == TYPE_HASH) {
 		purge(paged, 1);
 	} else {
@@ -98,7 +99,8 @@ change(struct paged *paged, struct prng *prng)
 		assert_int_equal(paged_put(paged, &one->element), !one->is_present);
 		one->is_present = true;
 		if (paged->type == TYPE_HASH && kind % 2)
-			assert_int_equal(field_expiry_set(paged, one->element.element.member, kind / 2 % 4), one->date_ms);
+			assert_int_equal(field_expiry_set(paged, one->element.element.member, kind / 2 % 4),
+			    one->date_ms);
 		if (paged->type == TYPE_HASH && kind % 2)
 			one->date_ms = kind / 2 % 4;
 	}

@@ -165,7 +165,8 @@ fill(uint64_t seed)
 	begin_command();
 	xgroup_put(&stream, &group);
 	for (uint32_t i = 0; i < ENTRIES; i++) {
-		xstream_add(&stream, id_of(i), (struct view[]){ text_of(i, false), text_of(i, true) }, 1, view_text(""));
+		xstream_add(&stream, id_of(i), (struct view[]){ text_of(i, false), text_of(i, true) }, 1,
+		    view_text(""));
 		model.is_there[model.added++] = true;
 		change_at_random(&prng, &group);
 		next_command();

@@ -155,7 +155,8 @@ parse_store(struct parser *p)
 {
 	const struct header *h = &p->header;
 	struct request *request;
-	const bool is_large = p->value_len > VALUE_LEN_MAX, fits = p->value_len <= memcached_value_len_max(p->pass->facts);
+	const bool is_large = p->value_len > VALUE_LEN_MAX;
+	const bool fits = p->value_len <= memcached_value_len_max(p->pass->facts);
 	bool whole = !is_large && p->input.len - p->at >= p->value_len, set = store_op(h->opcode) == OP_SET;
 
 	if (!fits || (is_large && p->count == 0 && !memcached_session_hold(p->session, p->pass->blocks))) {

@@ -4,7 +4,8 @@ void
 memcached_refuse(struct memcached_client client, const char *command, enum memcached_limit limit)
 {
 	static const char *const errors[] = {
-		[MEMCACHED_LIMIT_VALUE] = "a value has at most memcached.max_item_size, or 1 MiB below feature level 11",
+		[MEMCACHED_LIMIT_VALUE] =
+		    "a value has at most memcached.max_item_size, or 1 MiB below feature level 11",
 		[MEMCACHED_LIMIT_KEY] = "a memcached key has at most 250 bytes",
 		[MEMCACHED_LIMIT_LINE] = "a memcached line has at most 2048 bytes, or 1 MiB for get and gat",
 		[MEMCACHED_LIMIT_HELD] = "no memory left for connections",

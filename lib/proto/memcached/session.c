@@ -313,7 +313,8 @@ static bool
 compose(struct stream_reply *reply)
 {
 	const struct memcached_session *session = memcached_session_of(reply->state);
-	const bool is_whole = session->held ? memcached_large_compose(reply, compose_commands) : compose_commands(reply);
+	const bool is_whole = session->held ? memcached_large_compose(reply, compose_commands) :
+	    compose_commands(reply);
 
 	reply->goes_on |= session->held && session->held->large.replies;
 	return is_whole;

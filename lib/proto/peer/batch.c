@@ -79,7 +79,8 @@ unfold_flags(struct request *request)
 		request->flags ^= WIRE_DURABLE | REQUEST_DURABLE;
 	if ((request->flags & WIRE_MEMCACHED) && op != OP_INCR && op != OP_DECR)
 		request->flags ^= WIRE_MEMCACHED | REQUEST_MEMCACHED;
-	if ((request->options & WIRE_MAY_PAGE) && (op == OP_APPEND || op == OP_PREPEND || op == OP_GET || op == OP_GAT)) {
+	if ((request->options & WIRE_MAY_PAGE) &&
+	    (op == OP_APPEND || op == OP_PREPEND || op == OP_GET || op == OP_GAT)) {
 		request->options ^= WIRE_MAY_PAGE;
 		request->flags |= REQUEST_MAY_PAGE;
 	}

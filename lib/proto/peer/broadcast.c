@@ -17,7 +17,8 @@ broadcast_parse(struct view message, struct broadcast_record *record)
 		.number = load_le64(at + 16), .position = load_le64(at + 24),
 		.losses = { load_le32(at + 32), load_le32(at + 36) },
 		.records = view_of(at + BROADCAST_HEAD_LEN, message.len - BROADCAST_HEAD_LEN) };
-	record->has_offset = (at[6] == BROADCAST_PART || at[6] == BROADCAST_ACK) && message.len >= BROADCAST_HEAD_LEN_MAX;
+	record->has_offset = (at[6] == BROADCAST_PART || at[6] == BROADCAST_ACK) &&
+	    message.len >= BROADCAST_HEAD_LEN_MAX;
 	if (record->has_offset) {
 		record->offset = load_le32(at + BROADCAST_HEAD_LEN);
 		record->records = view_after(message, BROADCAST_HEAD_LEN_MAX);

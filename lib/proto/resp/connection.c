@@ -193,7 +193,8 @@ name_objection(struct view name, enum resp_reply_code bad)
 	for (uint32_t i = 0; i < name.len; i++)
 		if (name.data[i] < '!' || name.data[i] > '~')
 			return bad;
-	return name.len > (bad == RESP_REPLY_BAD_NAME ? RESP_NAME_MAX : RESP_LIBRARY_NAME_MAX) ? RESP_REPLY_NAME_TOO_LONG :
+	return name.len > (bad == RESP_REPLY_BAD_NAME ? RESP_NAME_MAX : RESP_LIBRARY_NAME_MAX) ?
+	    RESP_REPLY_NAME_TOO_LONG :
 	    RESP_REPLY_COMPOSED;
 }
 

@@ -315,7 +315,8 @@ take_bytes(struct resp_parse *p, struct resp_gather *gather)
 {
 	struct stream_pass *pass = p->pass;
 	struct resp_piece *piece = piece_of(p);
-	const uint32_t unread = pass->input.len - pass->consumed, most = unread > 0 ? unread : long_text_room(piece->len);
+	const uint32_t unread = pass->input.len - pass->consumed;
+	const uint32_t most = unread > 0 ? unread : long_text_room(piece->len);
 	const uint32_t len = gather->bytes_left < most ? gather->bytes_left : most, rest = gather->bytes_left - len;
 	enum resp_reply_code refusal;
 

@@ -666,7 +666,8 @@ parse_one(struct resp_parse *p)
 	case LIMIT_REFUSALS:
 		if (!p->args.is_inline && resp_long_begin(p, &hole))
 			return !p->retry;
-		if (p->denial.reason == ACL_ALLOWED && (p->args.is_inline ? resp_gather_inline : resp_gather_begin)(p, &hole))
+		if (p->denial.reason == ACL_ALLOWED &&
+		    (p->args.is_inline ? resp_gather_inline : resp_gather_begin)(p, &hole))
 			return !p->retry;
 		if (p->denial.reason == ACL_ALLOWED)
 			p->command = NULL;

@@ -135,7 +135,8 @@ read_words(struct view line, struct resp_piece *words, struct resp_args *args, s
 	struct view word;
 
 	args->is_inline = true;
-	for (uint32_t i = 0; (found = read_word(line, &i, words, args, &word)) == RESP_WHOLE && word.data; args->count++)
+	for (uint32_t i = 0; (found = read_word(line, &i, words, args, &word)) == RESP_WHOLE &&
+	    word.data; args->count++)
 		if (args->held < RESP_ARGS_HELD)
 			args->at[args->held++] = word;
 	if (found != RESP_WHOLE) {

@@ -172,7 +172,8 @@ send_posts(struct sim *sim, struct end *end)
 			len = snprintf(text, sizeof text, "MULTI\nPUBLISH c %0*u\nSET %u x\nEXEC\n", digits, n, n);
 		else if (form == FORM_SCRIPT)
 			len = snprintf(text, sizeof text, "EVAL \"redis.call('SET', KEYS[1], 'x') "
-			    "return redis.call('PUBLISH', 'c', string.rep('0', %d) .. KEYS[1])\" 1 %u\n", digits - 1, n);
+			    "return redis.call('PUBLISH', 'c', string.rep('0', %d) .. KEYS[1])\" 1 %u\n", digits - 1,
+			    n);
 		else
 			len = snprintf(text, sizeof text, "SET %u x PX %u\n", n, lifetime_ms);
 		state.has_trailers |= form == FORM_SCRIPT && digits > 1;

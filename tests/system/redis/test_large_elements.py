@@ -56,7 +56,8 @@ def store_long_members(link, value):
     """What needs feature level 11."""
     alike = value[:-1] + b"?"
     replies = link.ask_all([["SELECT", 5], ["ZADD", "sorted", 1, value], ["ZADD", "sorted", 1, alike],
-                            ["SADD", "set", value, "a"], ["HSET", "hash", value, "", "a", 1], ["HSET", "hash", alike, 2],
+                            ["SADD", "set", value, "a"], ["HSET", "hash", value, "", "a", 1],
+                            ["HSET", "hash", alike, 2],
                             ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 1, value, value[:MIB - 2000]],
                             ["XADD", "stream", 1, "f", value], ["XADD", "stream", 2, "f", "small"],
                             ["XADD", "stream", 3, alike, ""], ["XGROUP", "CREATE", "stream", "g", 1], ["SELECT", 0]])

@@ -102,7 +102,8 @@ def test_subscribers_that_do_not_read_delay_nobody_for_long(machine):
 def test_each_transport_carries_them_with_and_without_tls(transport, tmp_path):
     with tls_node(transport, tmp_path, memory="600M") as node, node.sockets:
         secure = node.context.wrap_socket(node.socket(RESP), server_hostname=node.end.host)
-        check_all_ways(Link(None, node.socket(6379)), [subscribed(Link(None, it)) for it in (node.socket(6379), secure)])
+        readers = [subscribed(Link(None, it)) for it in (node.socket(6379), secure)]
+        check_all_ways(Link(None, node.socket(6379)), readers)
 
 
 @pytest.mark.parametrize("writers", ["one", pytest.param("all", marks=pytest.mark.long)])

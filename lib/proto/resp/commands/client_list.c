@@ -66,7 +66,8 @@ resp_describe(const struct stream_facts *facts, const struct stream_client *clie
 	const struct view user = stream_user_name(facts, client);
 	char flags[FLAGS_SIZE];
 	const uint32_t queued = memory->queue.size;
-	const uint32_t len = stream_describe_client(client, now, (const char *)resp_client_name(client->state).data, line);
+	const uint32_t len = stream_describe_client(client, now, (const char *)resp_client_name(client->state).data,
+	    line);
 	const uint32_t unsent = outq_len_of_both(client->out, client->wire);
 
 	return len + (uint32_t)snprintf(line + len, STREAM_LINE_SIZE - len,

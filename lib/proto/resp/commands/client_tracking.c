@@ -72,7 +72,8 @@ read_options(const struct resp_compose *c, const struct resp_args *args, struct 
 	enum resp_reply_code code = RESP_REPLY_COMPOSED;
 	struct view name;
 
-	for (struct resp_walk walk = resp_walk_from(args, 3); code == RESP_REPLY_COMPOSED && resp_walk_next(&walk, &name);)
+	for (struct resp_walk walk = resp_walk_from(args, 3); code == RESP_REPLY_COMPOSED &&
+	    resp_walk_next(&walk, &name);)
 		code = read_option(c, &walk, name, options);
 	return code;
 }
@@ -181,7 +182,8 @@ add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct res
 	bool is_added;
 
 	if (count == 0)
-		return tracking_has_empty_prefix(tracking) || add_sorted(c, tracking, &(struct view){ args->text.data, 0 }, 1);
+		return tracking_has_empty_prefix(tracking) ||
+		    add_sorted(c, tracking, &(struct view){ args->text.data, 0 }, 1);
 	if (tracking->prefix_count + count > TRACKING_PREFIXES_MAX ||
 	    !(options.prefixes = blocks_take(c->reply->blocks, size))) {
 		resp_reply(c, tracking->prefix_count + count > TRACKING_PREFIXES_MAX ? RESP_REPLY_PREFIXES_MANY :
@@ -190,13 +192,15 @@ add_prefixes(struct resp_compose *c, struct tracking *tracking, const struct res
 	}
 	read_options(c, args, &options);
 	qsort(options.prefixes, count, sizeof(struct view), compare_prefixes);
-	is_added = !prefixes_overlap(c, tracking, options.prefixes, count) && add_sorted(c, tracking, options.prefixes, count);
+	is_added = !prefixes_overlap(c, tracking, options.prefixes, count) &&
+	    add_sorted(c, tracking, options.prefixes, count);
 	blocks_give(c->reply->blocks, options.prefixes, size);
 	return is_added;
 }
 
 static void
-switch_on(struct resp_compose *c, struct tracking *tracking, const struct resp_args *args, const struct options *options)
+switch_on(struct resp_compose *c, struct tracking *tracking, const struct resp_args *args,
+    const struct options *options)
 {
 	enum resp_reply_code code = check_mode(tracking, options);
 

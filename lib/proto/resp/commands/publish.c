@@ -199,7 +199,8 @@ publish_returned(const struct stream_reply *reply, const struct request *request
 		return true;
 	commands = delegation_of(request).commands;
 	if (check_or_keep(records, commands, resp_pending_trailer(state))) {
-		if (resp_pending_trailer(state) || pubsub_publish_all(pubsub, records, commands, text_of(state, commands),
+		if (resp_pending_trailer(state) || pubsub_publish_all(pubsub, records, commands,
+		    text_of(state, commands),
 		    can_wait ? MESSAGE_BACKLOG_PAUSE : MESSAGE_BACKLOG_MAX))
 			return true;
 		if (can_wait)

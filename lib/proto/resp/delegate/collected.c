@@ -70,7 +70,8 @@ collected_front(struct collected *collected)
 	if (!collected->trailer)
 		return records_of(collected);
 	store_le32(len, records_of(collected).len);
-	message_write_as(&out, &(struct message){ MESSAGE_PLAIN, view_text(""), view_of(len, sizeof len) }, PAYLOAD_TRAILER);
+	message_write_as(&out, &(struct message){ MESSAGE_PLAIN, view_text(""), view_of(len, sizeof len) },
+	    PAYLOAD_TRAILER);
 	return view_of(collected->marker, sizeof collected->marker);
 }
 

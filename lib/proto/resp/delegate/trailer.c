@@ -53,7 +53,8 @@ trailer_publish(struct trailer *trailer, const struct stream_facts *facts, bool 
 	struct message message;
 
 	for (uint32_t count = 0; trailer->text && trailer->published < trailer->len; count++) {
-		struct reader in = reader_of(trailer->text->bytes + trailer->published, trailer->len - trailer->published);
+		struct reader in = reader_of(trailer->text->bytes + trailer->published,
+		    trailer->len - trailer->published);
 
 		if (can_wait && count == ROUND_MESSAGES)
 			return false;

@@ -116,7 +116,7 @@ copy_overflow(struct part *part, const struct overflow *overflow, uint32_t offse
 	return len;
 }
 
-/* Writes on within a string that follows `start` bytes of the element's overflow pages. Returns whether it has ended. */
+/* Writes on within a string that follows `start` bytes of the element's overflow pages. True: it has ended. */
 static bool
 write_string(struct part *part, const struct element *string, uint32_t start)
 {
@@ -143,7 +143,8 @@ write_paged_member(struct part *part, struct paged *paged, const struct paged_el
 	const uint32_t member_len = element_overflow(&member) ? member.member.len : 0; /* in overflow pages */
 	uint64_t date_ms;
 
-	if (!admit(part, member.member.len - member_len + (is_field && !element_overflow(&value) ? next->value.len : 0)))
+	if (!admit(part, member.member.len - member_len +
+	    (is_field && !element_overflow(&value) ? next->value.len : 0)))
 		return false;
 	date_ms = paged->pages.head.expiring > 0 ? field_expiry_of(paged, next) : 0;
 	if (part->cursor->written == 0)

@@ -138,7 +138,8 @@ write_entries(struct part *part)
 
 	xstream_open_paged(&stream, part->paged->pages.space, part->paged);
 	xstream_walk(&walk, &stream, range->backwards ? range->ranks.from + *left : range->ranks.to - *left);
-	while (*left > 0 && xstream_next(&stream, &walk, range->backwards, &entry) && write_entry(part, &stream, &entry))
+	while (*left > 0 && xstream_next(&stream, &walk, range->backwards, &entry) &&
+	    write_entry(part, &stream, &entry))
 		--*left;
 }
 

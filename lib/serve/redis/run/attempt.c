@@ -514,7 +514,8 @@ add_calls(struct attempt *attempt, uint32_t other_notes_len)
 static enum op_status
 add_notes(struct attempt *attempt)
 {
-	const struct view messages = collected_front(&attempt->collected), trailer = collected_trailer(&attempt->collected);
+	const struct view messages = collected_front(&attempt->collected);
+	const struct view trailer = collected_trailer(&attempt->collected);
 	uint32_t len = RESP_MESSAGES_HEAD_LEN + messages.len;
 
 	if (attempt->called.len > 0)
@@ -589,7 +590,8 @@ attempt_run(struct attempt *attempt)
 		return handler_run(attempt, &nested->parse, database, delegation->resp3, &attempt->out);
 	accessed_clear(&attempt->accessed);
 	script_calls_begin(&attempt->called, delegation->takes_calls);
-	collected_begin(&attempt->collected, attempt->messages, delegation, broker ? broker->inline_max : VALUE_LEN_MAX);
+	collected_begin(&attempt->collected, attempt->messages, delegation,
+	    broker ? broker->inline_max : VALUE_LEN_MAX);
 	nested->facts.collected = attempt->calls.facts.collected =
 	    delegation->messages != MESSAGES_NONE ? &attempt->collected : NULL;
 	nested->facts.leading = attempt->calls.facts.leading = leading_of(attempt->serve->ring);

@@ -53,7 +53,7 @@ struct xconsumer stream_meet_consumer(struct call *call, struct stream_key *key,
  * reply would never get past it, so it gets fewer entries.
  */
 int64_t stream_reply_room(const struct call *call);
-/* Takes an entry's length from *room. Returns false if it must wait for the next command, which a first one never does. */
+/* Takes an entry's length from *room. Returns false if it must wait for the next command; a first one never must. */
 bool stream_take_room(int64_t *room, const struct xstream_entry *entry, bool is_first);
 
 /* Fails with the error of a subcommand whose arguments are wrong. */
