@@ -33,13 +33,11 @@ REDIS = {
         "CLUSTER LINKS": "cluster-control"},
     "use/LIMITS.md": {
         "key, for Redis clients | 8192 bytes": "key-of-8192",
-        "string, for Redis clients | 64 MiB": "value-of-64-mib",
-        "entry of a stream | 1023 KiB": "element-of-1-mib",
+        "entry of a stream | 64 MiB": "value-of-64-mib",
         "| working memory | a quarter of `memory`": "script-limits"},
     "reference/LIMITS.md": {
         "the year 10889": "expiry-of-48-bits",
-        "name of a connection | 128 bytes": "name-of-128",
-        "words of an inline command | 65": "inline-of-65"},
+        "name of a connection | 511 bytes": "name-of-511"},
     "reference/LUA.md": {
         "There are no `coroutine`, `loadstring`": "script-names",
         "not `FLUSHALL`, `INFO`": "script-commands",

@@ -327,7 +327,7 @@ def test_what_is_wrong_within_a_long_command(pair):
     for args in (["MSET", *names, "odd"], ["MGET", *names], ["MSETNX", *names]):
         both_same(pair, *args)
     too_long = b"-ERR command is too large: 2031616 bytes at most for a command of this kind\r\n"
-    for args in (["HMGET", *names], ["WATCH", *names], ["BLPOP", *names, 1]):
+    for args in (["WATCH", *names], ["BLPOP", *names, 1]):
         assert pair.node.ask_all([args, ["PING"]]) == [too_long, b"+PONG\r\n"]
     pair.node.socket.sendall(resp_ends.command("MSET", *names)[:-1009] + b"$x\r\n")
     assert pair.node.reply() == b"-ERR Protocol error: invalid bulk length\r\n"

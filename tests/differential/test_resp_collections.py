@@ -274,7 +274,7 @@ def test_tens_of_thousands_of_members_stay_within_the_work_limit(pair):
 
 
 def test_other_limits_are_named(pair):
-    for args, error in ((["SADD", "k", "a", "b" * (MIB + 1)], b"-ERR string exceeds maximum allowed size: 1 MiB"),
+    for args, error in ((["SSCAN", "k", 0, "MATCH", "b" * (MIB + 1)], b"-ERR string exceeds maximum allowed size: 1 M"),
                         (["SETBIT", "k", 512 * MIB, 1], b"-ERR bit offset is out of range: a string has at most 64"),
                         (["BITFIELD", "k", "SET", "u2", 512 * MIB - 1, 1], b"-ERR bit offset is out of range: a "),
                         (["SUNION", "k", "k" * 8193], b"-ERR key is longer"),

@@ -229,7 +229,7 @@ def test_a_stream_moves_to_another_slot_with_its_groups(pair):
 
 def test_limits_are_named(pair):
     keys = [f"{{t}}{i}" for i in range(4097)]
-    for args, error in ((["XADD", "{t}0", "*", "f", "v" * 1048000], b"-ERR a collection has at most"),
+    for args, error in ((["XADD", "{t}0", "*", "f", bytes(1 << 26 | 1)], b"-ERR an element has at most 64 MiB"),
                         (["XREAD", "BLOCK", 0, "STREAMS", *keys, *"$" * 4097], b"-ERR a read with BLOCK may name 4096"),
                         (["SLIPRING.XLOAD", "{t}0", "text"], b"-ERR the value is damaged")):
         assert pair.node.ask(*args).startswith(error) and pair.node.ask("EXISTS", "{t}0") == b":0\r\n"

@@ -47,19 +47,27 @@ a_spare_is_used_again_until_it_is_idle(void **state)
 }
 
 static void
-a_text_that_is_still_read_is_no_spare(void **state)
+a_text_is_used_again_only_after_its_last_reader(void **state)
 {
 	struct long_text_pool pool = { 0 };
 	struct long_texts texts = { &pool, .limit = 4 * MIB };
-	struct long_text *text = long_text_take(&texts, MIB, false);
+	struct long_text *text = long_text_take(&texts, MIB, false), *other;
 
 	(void)state;
 	text->bytes[0] = 7;
 	long_text_hold(text);
 	long_text_give(text);
-	assert_null(texts.spares);
+	assert_int_equal(pool.bytes, 0);
+	other = long_text_take(&texts, MIB, false);
+	assert_ptr_not_equal(other, text);
 	assert_int_equal(text->bytes[0], 7);
 	long_text_let_go(text);
+	assert_ptr_equal(long_text_take(&texts, MIB, false), text);
+	assert_int_equal(pool.bytes, 2 * MIB);
+	long_text_give(text);
+	long_text_give(other);
+	long_texts_tick(&texts, NULL);
+	assert_int_equal(pool.bytes, 0);
 }
 
 int
@@ -68,7 +76,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_one_text_may_grow_beyond_the_pool),
 		cmocka_unit_test(a_spare_is_used_again_until_it_is_idle),
-		cmocka_unit_test(a_text_that_is_still_read_is_no_spare),
+		cmocka_unit_test(a_text_is_used_again_only_after_its_last_reader),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

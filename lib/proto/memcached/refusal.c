@@ -5,7 +5,7 @@ memcached_refuse(struct memcached_client client, const char *command, enum memca
 {
 	static const char *const errors[] = {
 		[MEMCACHED_LIMIT_VALUE] =
-		    "a value has at most memcached.max_item_size, or 1 MiB below feature level 11",
+		    "a value has at most memcached.max_item_size; 1 MiB over UDP and below feature level 11",
 		[MEMCACHED_LIMIT_KEY] = "a memcached key has at most 250 bytes",
 		[MEMCACHED_LIMIT_LINE] = "a memcached line has at most 2048 bytes, or 1 MiB for get and gat",
 		[MEMCACHED_LIMIT_HELD] = "no memory left for connections",
@@ -20,5 +20,6 @@ memcached_refuse(struct memcached_client client, const char *command, enum memca
 		counter_add(client.log->counters, COUNTER_TOO_LARGE, 1);
 	refusal_note(client.log, command, client.peer, errors[limit],
 	    limit == MEMCACHED_LIMIT_HELD ? REMEDY_TCP_MEMORY :
-	    limit == MEMCACHED_LIMIT_TEXT ? REMEDY_STEP_MEMORY : REMEDY_NONE);
+	    limit == MEMCACHED_LIMIT_TEXT ? REMEDY_STEP_MEMORY :
+	    limit == MEMCACHED_LIMIT_VALUE ? REMEDY_BY_ERROR : REMEDY_NONE);
 }

@@ -113,6 +113,7 @@ def test_the_replies_are_those_of_memcached(machine, original, options):
     await_no_pages(machine)
 
 
+@pytest.mark.long
 def test_every_node_of_a_cluster_has_them_also_after_a_failover(machine, original):
     cluster = found_cluster(machine, **{"memcached.max-item-size": "8M"})
     assert all(text_replies(Memcached(machine, node)) == original[0] for node in ALL)

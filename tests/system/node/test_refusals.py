@@ -103,7 +103,7 @@ def test_errors_within_a_step_are_reported_also_if_the_client_never_sees_them(ma
 def test_limits_of_memcached_and_native_clients(machine):
     node, client = start(machine, "off", "--workers", 2, "--float-lcores", *UDP)
     key = b"secret" * 50
-    with refused(node, "add of client", "at most 1 MiB", NO_SETTING, times=3):
+    with refused(node, "add of client", "at most memcached.max_item_size", times=3):
         send(machine, b"add secret 0 0 2000000\r\n" + bytes(2000000) + b"\r\n")
         send(machine, binary(1, b"secret", bytes(2000000), bytes(8)))
         send_datagram(machine, b"add secret 0 0 2000000\r\n")
@@ -178,7 +178,7 @@ def test_clients_that_do_not_read(machine):
     with listen(b"SUBSCRIBE news"), refused(node, "the subscriptions of client", "resp.subscriber_memory"):
         while client.publish("news", bytes(500000)):
             pass
-    with listen(b"HELLO 3", b"CLIENT TRACKING ON BCAST"), refused(node, "the tracking of client", NO_SETTING):
+    with listen(b"HELLO 3", b"CLIENT TRACKING ON BCAST"), refused(node, "the tracking of client", "subscriber_mem"):
         wait_for(lambda: client.mset({f"{i:8000}": 1 for i in range(100)}) and lines(node, "the tracking"), PATIENCE,
                  "the end of the connection")
 

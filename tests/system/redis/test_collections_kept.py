@@ -50,8 +50,7 @@ def check_that_limits_end_whole_steps(client):
 
 
 def check_that_size_limits_end_whole_scripts(client):
-    for call in ("'SETRANGE', KEYS[3], 2^26, 'more'", "'HSET', KEYS[2], text .. 'more', 'value'",
-                 "'SADD', KEYS[1], text"):
+    for call in ("'SETRANGE', KEYS[3], 2^26, 'more'", "'SETRANGE', KEYS[1], 2^26, text"):
         with pytest.raises(redis.ResponseError, match="size limit.*nothing was changed"):
             client.eval(f"redis.call('DEL', KEYS[1]) local text = redis.call('GET', KEYS[3]) redis.pcall({call})",
                         3, "{a}list", "{a}hash", "{a}text")

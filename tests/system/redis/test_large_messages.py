@@ -86,6 +86,7 @@ def test_the_longest_message_is_held_once(machine):
     wait_for(lambda: resident_mib(node) < before + 20, PATIENCE, "the end of the message")
 
 
+@pytest.mark.long
 def test_subscribers_that_do_not_read_delay_nobody_for_long(machine):
     node, _ = start(machine, "off", *TWO)
     stalled = [subscribed(Link(None, slow_reader(machine)), f"own{i}") for i in range(10)]

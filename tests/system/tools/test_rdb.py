@@ -115,20 +115,21 @@ def test_the_export_has_the_oldest_version_that_holds_the_data(machine):
 
 
 @pytest.mark.parametrize("name", ["7.4", "valkey"])
-def test_an_item_at_the_next_edge_of_a_listpack_is_too_large_and_not_damaged(machine, name):
+def test_an_item_at_the_next_edge_of_a_listpack_arrives_whole(machine, name):
     source = Peer(machine, name)
     run_all(source.link, [["XADD", "wide", "*", "f", bytes(2097146), "g", 1], ["SET", "fine", 1]])
-    result = machine.cli("import", "--dry-run", source.save())
-    assert result.returncode == 1 and result.stdout.startswith("1 can be stored") and "an element has" in result.stderr
+    link = node_of(machine)
+    assert succeed(machine.cli("import", source.save())) == "2 stored\n"
+    assert link.ask("XRANGE", "wide", "-", "+")[0][1] == [b"f", bytes(2097146), b"g", b"1"]
 
 
 def test_what_cannot_be_stored_is_named_and_stops_the_import(machine):
     link, fine = node_of(machine), b"\0" + text(b"fine") + text(b"1")
-    large = b"\x02" + text(b"wide") + b"\x03" + text(noise(300000)) + text(b"b") + text(bytes(MIB))
+    large = b"\x02" + text(b"wide") + b"\x03" + text(noise(300000)) + text(b"b") + text(bytes(MOST + 1))
     obstacles = {'key "bloom" cannot be stored: it has a module\'s type, MBbloom--': b"\x07\x05bloom" + MODULE_VALUE,
                  "its name has 8193 bytes": b"\0" + text(b"k" * 8193) + b"\0",
                  'key "huge" cannot be stored: it has 67108865 bytes': b"\0\x04huge" + text(bytes(MOST + 1)),
-                 'key "wide" cannot be stored: an element has 1048576 bytes': large,
+                 'key "wide" cannot be stored: an element has 67108865 bytes': large,
                  'the library "mine" cannot be stored': b"\xf5" + text(b"#!lua name=mine\nreturn"),
                  'key "\\x1b" of database 16 cannot be stored': b"\xfe\x10\0\x01\x1b\0\xfe\0"}
     for message, record in obstacles.items():
