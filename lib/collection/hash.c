@@ -20,7 +20,7 @@ take_string(struct view *rest, struct view *string)
 		at++;
 	}
 	for (; bytes[at] != '\r'; len = len * 10 + digit)
-		if ((digit = bytes[at] - (uint32_t)'0') > 9 || len > VALUE_LEN_MAX || ++at == rest->len)
+		if ((digit = bytes[at] - (uint32_t)'0') > 9 || len > STRING_LEN_MAX || ++at == rest->len)
 			return false;
 	if (rest->len - at < len + 4)
 		return false;

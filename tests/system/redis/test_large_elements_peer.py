@@ -217,6 +217,11 @@ def test_each_restores_the_payloads_of_the_other(pair, size):  # noqa: F811
                   ["XADD", "stream", 4, "f", 1], ["XRANGE", "stream", "-", "+"], ["XREVRANGE", "stream", "+", "-"])
 
 
+def test_a_name_whose_length_has_eight_digits(pair):  # noqa: F811
+    name = bytes(11 * MIB)
+    pair.same(["HSET", "h", name, "v"], ["HGET", "h", name], ["HMGET", "h", "none", name])
+
+
 def test_hmget_returns_as_much_as_hgetall(pair):  # noqa: F811
     """The longest list of names exceeds one message, and the longest reply that of a step."""
     names = [f"{i:0600}" for i in range(2500)]

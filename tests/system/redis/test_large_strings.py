@@ -184,17 +184,21 @@ def test_uploads_take_turns_within_their_memory(machine):
 
 
 @pytest.mark.long
-def test_an_upload_gives_up_when_others_keep_all_memory(machine):
+def test_an_upload_gives_up_when_others_keep_using_all_memory(machine):
     _, client = start(machine, "off", "--memory=256M", "--resp.step-memory=32M")
     client.mset({"a": "old", "b": "old", "c": "old"})
     holders = [link_to(machine), link_to(machine)]
     for holder in holders:
         assert holder.ask_all([["MULTI"], ["SET", "held", VALUE]]) == ["OK", "QUEUED"]
     with ThreadPoolExecutor() as pool:
-        for replies in pool.map(lambda words: link_to(machine).ask_all([words, ["PING"]]),
-                                (["SET", "a", VALUE, "EX", 100], ["MSET", "b", "new", "c", VALUE])):
+        uploads = [pool.submit(link_to(machine).ask_all, [words, ["PING"]])
+                   for words in (["SET", "a", VALUE, "EX", 100], ["MSET", "b", "new", "c", VALUE])]
+        while not all(upload.done() for upload in uploads):  # an idle holder would be closed
+            assert [holder.ask("PING") for holder in holders] == ["QUEUED"] * 2
+            time.sleep(1)
+        for replies in (upload.result() for upload in uploads):
             assert "raise resp.step_memory" in replies[0] and replies[1] == "PONG"
-    assert holders[0].ask("EXEC") == ["OK"] and client.keys() == [b"held"]
+    assert holders[0].ask("EXEC")[0] == "OK" and client.keys() == [b"held"]
 
 
 @pytest.mark.parametrize("size, options, remedy", [
@@ -221,9 +225,7 @@ def test_a_value_that_cannot_fit_is_refused_before_it_has_come(machine, size, op
 def test_other_arguments_keep_their_limit(machine):
     start(machine, "off", "--memory=1G")
     link, large = link_to(machine), VALUE[:MIB + 1]
-    for words in (["SADD", "k", large], ["XADD", "k", "*", "f", large], ["ECHO", large],
-                  ["GET", large], ["PUBLISH", "c", large], ["EVAL", large, 0], ["SCRIPT", "LOAD", large],
-                  ["EVAL", "redis.call('set', 'k', 1) redis.pcall('sadd', 's', ARGV[1])", 0, large]):
+    for words in (["ECHO", large], ["GET", large], ["EVAL", large, 0], ["SCRIPT", "LOAD", large]):
         replies = link.ask_all([words, ["DBSIZE"]])
         assert isinstance(replies[0], Error) and "1 MiB" in replies[0] and replies[1] == 0, brief(words)
     assert "65 MiB" in link.ask("RPUSH", "k", *[VALUE[:MIB // 2]] * 131)

@@ -168,6 +168,8 @@ write_named(struct part *part)
 			writer_text(&part->out, part->range->resp3 ? "_\r\n" : "$-1\r\n");
 		else if (!write_element(part, &field))
 			return;
+	if (used(part) < PART_LEN && rest.len > 0) /* a malformed name, which would be tried for ever */
+		workspace_fail(part->paged->pages.space, FAULT_DAMAGED);
 }
 
 /* --- flat values ------------------------------------------------------------------------------ */
