@@ -304,7 +304,7 @@ def test_they_survive_a_kill_a_backup_and_an_export(machine, size, pages_before)
     for save, load in (["backup"], "restore"), (["export", "--rdb"], "import"):
         check_samples(link_to(machine), value)
         check_long_members(link_to(machine), value)
-        run(machine, *save, f"{machine.dir}/saved.{load}")
+        assert machine.cli(*save, f"{machine.dir}/saved.{load}", timeout=400).returncode == 0  # up to 1.2 GB
         client.flushall()
         run(machine, load, f"{machine.dir}/saved.{load}")
     check_samples(link_to(machine), value)
