@@ -317,6 +317,7 @@ int
 control_send(struct cli *cli, const struct control_request *request, struct control_answer *answer)
 {
 	struct curl_slist *fields = fields_of(cli->control, request->headers);
+	const long timeout_ms = cli->timeout_ms ? cli->timeout_ms : request->timeout_ms ? request->timeout_ms : TIMEOUT_MS;
 
 	*answer = (struct control_answer){ 0 };
 	prepare(cli, request->method, request->path, fields);
@@ -324,7 +325,7 @@ control_send(struct cli *cli, const struct control_request *request, struct cont
 		curl_easy_setopt(cli->control->curl, CURLOPT_POSTFIELDSIZE, (long)request->body_len);
 		curl_easy_setopt(cli->control->curl, CURLOPT_POSTFIELDS, request->body);
 	}
-	curl_easy_setopt(cli->control->curl, CURLOPT_TIMEOUT_MS, (long)(cli->timeout_ms ? cli->timeout_ms : TIMEOUT_MS));
+	curl_easy_setopt(cli->control->curl, CURLOPT_TIMEOUT_MS, timeout_ms);
 	curl_easy_setopt(cli->control->curl, CURLOPT_WRITEFUNCTION, gather);
 	curl_easy_setopt(cli->control->curl, CURLOPT_WRITEDATA, answer);
 	cli->control->failed = curl_easy_perform(cli->control->curl);

@@ -26,6 +26,7 @@ struct control_request {
 	const char *const *headers; /* "Name: value", ending with NULL; may be NULL */
 	const void *body;           /* NULL: none */
 	size_t body_len;
+	uint32_t timeout_ms;        /* unless --timeout is given; 0: the usual one */
 };
 
 /* Finds out where it is; EXIT_OK, or what to exit with after complaining. */

@@ -9,6 +9,7 @@
 #include "proto/peer/feature.h"
 
 enum { PATH_SIZE = 3 * RECORD_KEY_MAX + 192, HEADER_SIZE = 48 };
+enum { STEP_TIMEOUT_MS = 30000 }; /* the node may first wait for room */
 
 static int
 learn_level(struct cli *cli)
@@ -172,7 +173,8 @@ detour_upload(struct cli *cli, const struct record *record, struct detour_upload
 	const char *headers[] = {
 		"Content-Type: application/octet-stream", ttl, flags, cli->add ? "If-None-Match: *" : NULL, NULL,
 	};
-	const struct control_request request = { "PUT", path, headers, record->value, record->value_len };
+	const struct control_request request = { "PUT", path, headers, record->value, record->value_len,
+		upload->step ? STEP_TIMEOUT_MS : 0 };
 	struct control_answer answer = { 0 };
 	bool was_held;
 	int code = (upload->step ? begin_collection_request : begin_key_request)(cli, record, path, &was_held);

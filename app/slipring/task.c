@@ -14,7 +14,7 @@ send_report(struct task *task, double fraction, uint64_t items, bool ended)
 	static const char *const headers[] = { "Content-Type: application/json", NULL };
 	struct complaint ignored = { .hold = true }, *complaint = task->cli->complaint;
 	char body[REPORT_SIZE];
-	struct control_request request = { "POST", "/v1/progress", headers, body, 0 };
+	struct control_request request = { "POST", "/v1/progress", headers, body, 0, 0 };
 	struct control_answer answer;
 
 	if (task->is_refused)

@@ -373,10 +373,9 @@ give_up(struct cache *cache, struct cache_job *job, struct cache_op *op)
 static uint64_t
 timeout_ns(const struct cache_op *op)
 {
-	/* One step of a restore may write an element of 64 MiB. */
-	bool is_slow = (op->op == OP_FLUSH && op->target == 0) || op->op == OP_COMMAND || (op->flags & REQUEST_DURABLE);
+	bool is_slow = (op->op == OP_FLUSH && op->target == 0) || (op->flags & REQUEST_DURABLE);
 
-	return (is_slow ? CACHE_FLUSH_MS : CACHE_PATIENCE_MS) * NS_PER_MS;
+	return (op->op == OP_COMMAND ? CACHE_COMMAND_MS : is_slow ? CACHE_FLUSH_MS : CACHE_PATIENCE_MS) * NS_PER_MS;
 }
 
 static void

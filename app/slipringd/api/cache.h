@@ -29,6 +29,8 @@ enum { CACHE_WINDOW = 64, CACHE_PATIENCE_MS = 1000, CACHE_JOBS_MAX = 64, CACHE_J
 	CACHE_JOB_BYTES = 2 << 20, CACHE_MISSING_SIZE = 128 };
 
 enum { CACHE_FLUSH_MS = 4000 };
+/* A step of a restore may be a large write, which waits for room before it is refused. Less than HTTP_DEADLINE_S. */
+enum { CACHE_COMMAND_MS = 25000 };
 
 /* Beside enum op_status. */
 enum { CACHE_TIMEOUT = 256 };

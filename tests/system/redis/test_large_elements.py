@@ -300,7 +300,7 @@ def test_they_survive_a_kill_a_backup_and_an_export(machine, size, pages_before)
     store_long_members(link_to(machine), value)
     node.kill()
     assert data(machine, "verify").returncode == 0
-    _, client = start(machine, "batch", *TWO, "--writers=all", "--memory=1200M")
+    _, client = start(machine, "batch", *TWO, "--writers=all", "--memory=1500M")
     for save, load in (["backup"], "restore"), (["export", "--rdb"], "import"):
         check_samples(link_to(machine), value)
         check_long_members(link_to(machine), value)
@@ -322,6 +322,18 @@ def test_a_restore_counts_an_element_that_does_not_fit_and_leaves_no_part(machin
     result = machine.cli("restore", f"{machine.dir}/backup", "--json")
     assert result.returncode != 0 and json.loads(result.stdout)["refused"] == 1, result
     assert client.keys() == [b"fits"]
+
+
+def test_a_restore_outlasts_the_wait_for_room(machine):
+    """The gathered pieces have an expiry, so the node hopes to evict them for seconds before it refuses."""
+    node, _ = start(machine, "off", "--memory=256M")
+    link_to(machine).ask_all([["RPUSH", f"list{number}", VALUE[:8 * MIB]] for number in range(5)])
+    run(machine, "backup", f"{machine.dir}/backup")
+    node.kill()
+    _, client = start(machine, "off", "--memory=54M")
+    result = machine.cli("restore", f"{machine.dir}/backup", "--json")
+    assert result.returncode == 1 and json.loads(result.stdout)["refused"] == 1, result
+    assert [client.lrange(key, 0, -1) == [VALUE[:8 * MIB]] for key in client.keys()] == [True] * 4
 
 
 def test_they_move_from_valkey_and_back(machine):
