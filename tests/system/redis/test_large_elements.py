@@ -52,13 +52,18 @@ def check_samples(link, value, has_members=True):
     assert abs(expiry - FAR) < 60_000
 
 
+def beside(name):
+    """Nearly the longest value that a field with this name can have in a backup, and in the payload of an import."""
+    return name[:min(MIB - 2000, MOST + MIB - 20000 - len(name))]
+
+
 def store_long_members(link, value):
     """What needs feature level 11."""
     alike = value[:-1] + b"?"
     replies = link.ask_all([["SELECT", 5], ["ZADD", "sorted", 1, value], ["ZADD", "sorted", 1, alike],
                             ["SADD", "set", value, "a"], ["HSET", "hash", value, "", "a", 1],
                             ["HSET", "hash", alike, 2],
-                            ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 1, value, value[:MIB - 2000]],
+                            ["HSETEX", "dated", "PXAT", FAR, "FIELDS", 1, value, beside(value)],
                             ["XADD", "stream", 1, "f", value], ["XADD", "stream", 2, "f", "small"],
                             ["XADD", "stream", 3, alike, ""], ["XGROUP", "CREATE", "stream", "g", 1], ["SELECT", 0]])
     assert not any(isinstance(reply, Error) for reply in replies), replies
@@ -71,7 +76,7 @@ def check_long_members(link, value):
                             ["HPEXPIRETIME", "dated", "FIELDS", 1, value], ["XRANGE", "stream", "-", "+"], ["DBSIZE"],
                             ["SELECT", 0]])
     assert brief(replies[1:-1]) == brief([
-        sorted([value, alike]), 1, 2, [b"", b"1"], b"2", [value, value[:MIB - 2000]], [FAR],
+        sorted([value, alike]), 1, 2, [b"", b"1"], b"2", [value, beside(value)], [FAR],
         [[b"1-0", [b"f", value]], [b"2-0", [b"f", b"small"]], [b"3-0", [alike, b""]]], 5])
 
 
