@@ -182,6 +182,7 @@ class Pair:
     def stop_slow_log(self):
         """What is slow depends on the machine, so neither end records it."""
         self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
+        self.node.ask("LATENCY", "RESET")  # a node that runs elsewhere has served memcached clients before
 
     def renew(self):
         """Fresh connections."""

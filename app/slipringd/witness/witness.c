@@ -34,13 +34,13 @@ enum {
 enum vote { VOTE_UNKNOWN = 0, VOTE_NONE, VOTE_GIVEN };
 
 struct witness {
-	struct cluster cluster; /* first, because parts of it are aligned to cache lines */
+	struct cluster cluster; /* these two are first, because parts of them are aligned to cache lines */
+	struct witness_socket packets;
 	struct core_config config;
 	struct cluster_actions actions;
 	struct now now;
 	struct resolver *resolver; /* NULL: no seed was given by name */
 	struct reload *reload;
-	struct witness_socket packets;
 	int signals;               /* a signalfd */
 	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	struct cluster_memo memo;  /* on disk */
