@@ -34,21 +34,21 @@ enum {
 enum vote { VOTE_UNKNOWN = 0, VOTE_NONE, VOTE_GIVEN };
 
 struct witness {
-	struct cluster cluster; /* these two are first, because parts of them are aligned to cache lines */
-	struct witness_socket packets;
-	struct core_config config;
-	struct cluster_actions actions;
-	struct now now;
+	struct witness_socket packets; /* first, because it is aligned to cache lines */
+	struct cluster cluster;
 	struct resolver *resolver; /* NULL: no seed was given by name */
 	struct reload *reload;
-	int signals;               /* a signalfd */
-	int moved[2];              /* a pipe from the resolver's thread: struct moved */
-	struct cluster_memo memo;  /* on disk */
 	uint64_t joining_ns;       /* state of event_log_joining() */
 	uint64_t alive_ns;         /* time of the last watchdog message */
+	struct now now;
+	struct cluster_memo memo;  /* on disk */
+	struct core_config config;
+	struct cluster_actions actions;
+	int signals;               /* a signalfd */
+	int moved[2];              /* a pipe from the resolver's thread: struct moved */
 	enum vote vote;
-	bool leaving, over, refused;
 	_Atomic uint32_t absent;   /* bit i: no live member is at seed i's address */
+	bool leaving, over, refused;
 };
 
 /* Message: a seed's name resolves to a new address. */
