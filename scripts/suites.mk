@@ -14,16 +14,13 @@ SUITES := programs \
   essentials,system-short,differential,python,dpdk,containers-slice+sim-short+check-static+asan-programs \
   asan-unit
 ESSENTIALS := $(call system_files,essentials)
-SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections \
-  config consistency data_path durable footprint full_cache hashes library memcached \
-  cluster_persistence passwords persistence secrets sockets sockets_start tcp thin tracking \
-  collections_kept databases eviction large_collections lists stream_type long_replies pubsub releases scripts tls \
-  transactions writers logins reference readme long_steps refusals any_node insight \
-  users users_commands users_peers large_strings field_expiry rdb redis_flags \
-  sealed patches nic_server full_table incident busy large_in_full_node large_in_full_cluster \
-  busy_values policy_change keyless_transactions command_order migrate_safety one_leader sentinel boot_ids \
-  replica_reads pipelines rolling_restart large_elements large_elements_peer large_messages large_items large_jobs \
-  budgets empty_key setup manual doors import redis_files queue_beside_cache safe_cluster)
+SYSTEM_SHORT := $(call system_files,api auth backup cli clients_table cluster collections config consistency \
+  data_path durable footprint full_cache hashes library memcached cluster_persistence passwords persistence secrets \
+  sockets sockets_start tcp thin tracking databases eviction lists stream_type long_replies pubsub releases scripts \
+  tls transactions writers logins reference readme long_steps refusals any_node users users_commands users_peers \
+  large_strings field_expiry rdb redis_flags sealed patches nic_server incident busy keyless_transactions \
+  command_order migrate_safety one_leader sentinel boot_ids pipelines large_elements large_messages large_items \
+  large_jobs budgets empty_key setup manual doors import redis_files queue_beside_cache safe_cluster)
 
 test: ## what CI runs, with fixed seeds; up to 25 minutes
 	@scripts/deps test

@@ -185,13 +185,14 @@ def lab(suffix="", **up):
 
 def wait_for(condition, seconds=5.0, what="condition"):
     """Polls until it holds; returns its value."""
-    end = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.02)
+        waited = time.monotonic() - began
+        assert waited < seconds, f"{what}: not within {seconds} s"
+        time.sleep(min(max(waited / 10, 0.02), 0.1))  # a condition may start a process each time
 
 
 def processor_use(pid):

@@ -136,7 +136,7 @@ def test_a_write_that_too_few_replicas_have_is_not_read(cluster, writers):
     assert cluster.ask("GET", "{order}:lock", node=replicas[0]) == b"first"
 
 
-@pytest.mark.parametrize("copies", [1, 3])
+@pytest.mark.parametrize("copies", [pytest.param(1, marks=pytest.mark.long), 3])
 def test_a_restarted_majority_waits_for_the_stalled_node_that_has_the_keys(cluster, copies):
     cluster.settings.update({"cluster.replication-factor": copies, "cluster.dead-delay": "1m",
                              "cluster.gossip-interval": "200ms"})

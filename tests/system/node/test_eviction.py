@@ -144,7 +144,8 @@ def overfill(client, megabytes, size=10_000, **options):
         client.mget(keys)
 
 
-@pytest.mark.parametrize("mode, options", [("off", ()), ("batch", (*TWO, "--writers=all", "--table=rte_hash"))])
+@pytest.mark.parametrize("mode, options", [
+    ("off", ()), pytest.param("batch", (*TWO, "--writers=all", "--table=rte_hash"), marks=pytest.mark.long)])
 def test_by_default_strings_and_expiring_keys_are_evicted_and_other_collections_stay(machine, mode, options):
     node, client = start(machine, mode, "--memory=48M", *options)
     read = store_collections(client)
@@ -206,6 +207,7 @@ def test_by_default_the_log_of_a_full_cache_is_loaded_whole(machine, options):
         client.hset("new", "field", VALUE)
 
 
+@pytest.mark.long
 def test_volatile_evicts_only_keys_with_an_expiry(machine):
     _, client = start(machine, "off", *TWO, "--memory=32M", "--eviction=volatile")
     kept, freed = [f"kept{i}" for i in range(4000)], [f"freed{i}" for i in range(12000)]
@@ -320,6 +322,7 @@ def test_by_default_the_collections_of_a_full_cluster_survive_a_resync_and_a_fai
     assert cluster.retry(read, node=3) == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("size, keys, requests, loss", [(5000, 60_000, 60_000, 0.005), (1_500_000, 200, 2000, 0.05)])
 def test_the_default_policy_has_the_hit_rate_of_a_plain_cache(machine, size, keys, requests, loss):
     """Large strings cannot use the reserve, which is a seventh of such a small node."""

@@ -131,6 +131,7 @@ def test_the_default_stays_at_1_mib_and_the_log_names_the_setting(machine):
     wait_for(lambda: "memcached.max_item_size" in node.log(), PATIENCE, "the refusal")
 
 
+@pytest.mark.long
 def test_flags_survive_redis_commands_a_kill_and_a_backup(machine):
     options, value = ("--memcached.max-item-size=64M", "--memory=1G", *TWO, "--writers=all"), noise(MOST)
     node, redis = start(machine, "always", *options)

@@ -392,6 +392,7 @@ SCENARIOS: dict[str, Callable[[Cluster], None]] = {
     "node-down": recover_names_a_node_that_is_down_before_its_slots_are_dormant,
     "format-2": the_files_of_format_2_are_shown_and_loaded,
 }
+LONG = {"stop-without-replicas", "stop-with-full-disk", "rolling-restart", "missing-disk"}
 
 
 def run_scenario(name: str, logs: dict[str, str]) -> None:
@@ -411,7 +412,7 @@ def runs(request: pytest.FixtureRequest) -> Iterator[tuple[dict[str, Future[None
     pool.shutdown(cancel_futures=True)
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] * (name in LONG)) for name in SCENARIOS])
 def test_disks(runs: tuple[dict[str, Future[None]], dict[str, str]], name: str) -> None:
     futures, logs = runs
     try:

@@ -89,6 +89,7 @@ def found(machine, **settings):
     return cluster
 
 
+@pytest.mark.long
 def test_a_replica_and_its_log_get_only_the_change(machine):
     def costs(key):
         """Bytes for each update and node, received and logged. A busy machine adds retransmissions."""

@@ -318,6 +318,7 @@ def test_they_survive_a_kill_a_backup_and_an_export(machine, size, pages_before)
     await_no_pages(machine)
 
 
+@pytest.mark.long
 def test_a_restore_counts_an_element_that_does_not_fit_and_leaves_no_part(machine):
     node, client = start(machine, "off", "--memory=256M")
     link_to(machine).ask_all([["RPUSH", "large", "a", VALUE, "z"], ["RPUSH", "fits", VALUE[:2 * MIB]]])
@@ -388,6 +389,7 @@ def test_many_workers_take_large_jobs_through_all_nodes(machine, policy):
     await_no_pages(machine, *ALL)
 
 
+@pytest.mark.long
 def test_they_survive_the_loss_of_each_node_and_its_disk(machine):
     cluster = found_cluster(machine)
     cluster.ask("FLUSHALL")

@@ -85,6 +85,7 @@ def exceed_limits_at_every_leader(cluster):
     assert [cluster.status(node)["epoch"] for node in ALL] == [epoch] * 3
 
 
+@pytest.mark.long
 @pytest.mark.alone
 def test_the_same_in_a_cluster_with_fastify_and_laravel(machine):
     have("npm:fastify", "php", "/usr/share/php/Illuminate/Redis")

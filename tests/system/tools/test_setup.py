@@ -174,7 +174,7 @@ class Production:
             self.nodes[host].wait()
 
 
-@pytest.fixture(scope="module", params=["sockets", "cards"])
+@pytest.fixture(scope="module", params=["sockets", pytest.param("cards", marks=pytest.mark.long)])
 def production(request):
     with rack.lab("prod", empty=3, workers=2) as lab, tempfile.TemporaryDirectory(prefix="slipring-") as folder:
         it = Production(lab, pathlib.Path(folder), request.param == "cards")
