@@ -182,7 +182,8 @@ class Pair:
     def stop_slow_log(self):
         """What is slow depends on the machine, so neither end records it."""
         self.node.ask("CONFIG", "SET", "slowlog-log-slower-than", -1, "latency-monitor-threshold", 0)
-        self.node.ask("LATENCY", "RESET")  # a node that runs elsewhere has served memcached clients before
+        if not self.node_process:  # it has served memcached clients before
+            self.node.ask("LATENCY", "RESET")
 
     def renew(self):
         """Fresh connections."""

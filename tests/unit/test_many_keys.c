@@ -90,7 +90,7 @@ least_time(const struct command *command, uint32_t count)
 {
 	uint64_t least = UINT64_MAX;
 
-	for (uint32_t i = 0; i < TRIES; i++) {
+	for (uint32_t i = 0; i < (timing_is_checked() ? TRIES : 1); i++) {
 		uint64_t ns = time_to_read(command, count);
 
 		least = ns < least ? ns : least;

@@ -5,10 +5,11 @@
 #include <errno.h>
 #include <string.h>
 
+#include "tests/support/long.h"
 #include "tests/support/seed.h"
 #include "tests/unit/serve_rig.h"
 
-enum { KEYS = 12, FRAMES = 40000, OPS_MAX = 6, LEN_MAX = 1300, FORMER_MAX = 256 };
+enum { KEYS = 12, OPS_MAX = 6, LEN_MAX = 1300, FORMER_MAX = 256 };
 
 struct entry {
 	bool present;
@@ -370,6 +371,8 @@ a_random_frame(void)
 static void
 random_frames_do_what_a_dictionary_does(void **state)
 {
+	const uint32_t frames = short_or_long(10000, 40000);
+
 	(void)state;
 	prng.state = test_seed(20261120);
 	memset(dictionary, 0, sizeof dictionary);
@@ -377,15 +380,15 @@ random_frames_do_what_a_dictionary_does(void **state)
 	rig_prove();
 	for (uint32_t i = 0; i < KEYS; i++)
 		snprintf(names[i], sizeof names[i], "key-%u", i);
-	for (uint32_t i = 0; i < FRAMES; i++) {
+	for (uint32_t i = 0; i < frames; i++) {
 		if (prng_below(&prng, 500) == 0)
 			flush();
 		a_random_frame();
 		rig.now.wall_ms += prng_below(&prng, 10);
 		rig.now.mono_ns += NS_PER_MS;
 	}
-	assert_true(rig_counter(COUNTER_MAIL_RUN) > FRAMES / 10);
-	assert_true(rig_counter(COUNTER_ONCE_REPLAYED) > FRAMES / 10);
+	assert_true(rig_counter(COUNTER_MAIL_RUN) > frames / 10);
+	assert_true(rig_counter(COUNTER_ONCE_REPLAYED) > frames / 10);
 	rig_stop();
 }
 

@@ -267,8 +267,7 @@ def test_two_nodes_with_a_witness(machine):
     assert "belongs to a cluster with writers: one" in refusal(cluster, 3, "--witness")
 
 
-@pytest.mark.parametrize("eviction", ("all", pytest.param("volatile", marks=pytest.mark.long),
-                                      pytest.param("none", marks=pytest.mark.long)))
+@pytest.mark.parametrize("eviction", ("all", pytest.param("volatile", marks=pytest.mark.long), "none"))
 def test_a_full_cluster_fails_over_and_resyncs(machine, eviction):
     cluster = OneLeader(machine, eviction=eviction, memory="48M", **{"persistence.mode": "off"})
     cluster.found()
@@ -296,7 +295,6 @@ def test_a_full_cluster_fails_over_and_resyncs(machine, eviction):
         cluster.check_items(leader)
 
 
-@pytest.mark.long
 def test_spares_are_named_and_replace_a_dead_node(machine):
     cluster = OneLeader(machine, workers=1, **{"cluster.dead-delay": "3s", "persistence.mode": "off"})
     cluster.start(4, 5)
@@ -332,7 +330,6 @@ def refusal(cluster, n, *options):
     return cluster.nodes[n].refused()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("former, other, mode", [
     ("one", "auto", "batch"), ("all", "one", "off"), pytest.param("all", "one", "snapshot", marks=pytest.mark.long),
     pytest.param("one", "all", "off", marks=pytest.mark.long)])
@@ -366,7 +363,6 @@ def test_a_node_with_the_other_setting_neither_starts_nor_joins(machine, former,
     cluster.check_items(3)
 
 
-@pytest.mark.long
 def test_keys_move_to_the_other_setting_by_a_backup(machine):
     cluster = Cluster(machine)
     cluster.found()

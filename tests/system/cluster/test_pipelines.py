@@ -116,7 +116,7 @@ def test_a_client_that_vanishes_leaves_nothing_behind(cluster):
     wait_for(lambda: used() <= before, PATIENCE, "the connections' memory")
 
 
-@pytest.mark.parametrize("victim", [2, pytest.param(3, marks=pytest.mark.long)])
+@pytest.mark.parametrize("victim", [2, 3])
 def test_order_survives_a_failover(cluster, victim):
     """An increment whose outcome is unknown may count or not. No other one may be missing, or count twice."""
     lines = over_resp(cluster, [("INCR", f"failover{victim}.{i % KEYS}") for i in range(3000 * KEYS)],

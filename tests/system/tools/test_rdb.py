@@ -225,7 +225,6 @@ def test_released_entries_of_redis_8_8_can_be_claimed_and_its_arrays_are_named(m
         assert replies == source.link.ask_all(claim) and replies[0] == [b"1-0", b"3-0"]
 
 
-@pytest.mark.long
 def test_a_gzip_file_may_have_several_members_and_come_from_a_pipe(machine):
     source, link = Peer(machine, "8.8"), node_of(machine)
     fill(source.link, 12000)
@@ -409,7 +408,6 @@ def test_a_full_node_dumps_and_restores_whole_or_not_at_all(machine, eviction):
     assert brief(link.ask("LRANGE", "copy", 0, -1)) == brief(members if eviction == "all" else [])
 
 
-@pytest.mark.long
 def test_a_long_dump_shows_one_moment_and_has_no_limit(machine):
     link, reader = node_of(machine), link_to(machine)
     run_all(link, [["RPUSH", "l", *[noise(10000, i)] * 100] for i in range(80)] + [["SET", "s", noise(MOST)]])
@@ -447,7 +445,6 @@ def test_a_large_value_that_finds_no_room_keeps_its_name(machine, eviction):
     assert link.ask_all([["LLEN", "jobs"], ["GET", "a"]]) == [3000, b"old"]
 
 
-@pytest.mark.long
 def test_one_of_several_clients_renames_a_large_list(machine):
     cluster_of(machine, **{"resp.cluster": "off"})
     links = [link_to(machine, n) for n in ALL]
