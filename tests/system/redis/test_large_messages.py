@@ -116,7 +116,8 @@ def test_they_cross_only_to_nodes_with_listeners(machine, writers):
     readers, before = [subscribed(link_to(machine, 2)) for _ in range(3)], [received(2), received(3)]
     link_to(machine, 1).ask("PUBLISH", "news", VALUE)
     assert all(payloads(reader, 1) == [VALUE] for reader in readers)
-    assert 1 <= (received(2) - before[0]) / len(VALUE) < 1.5 and received(3) - before[1] < MIB
+    wait_for(lambda: received(2) - before[0] >= len(VALUE), PATIENCE, "the metrics, which lag behind")
+    assert received(2) - before[0] < 1.5 * len(VALUE) and received(3) - before[1] < MIB
     for node in ALL:
         check_all_ways(link_to(machine, node), [*readers, subscribed(link := link_to(machine, 3))])
         link.socket.shutdown(socket.SHUT_RDWR)
