@@ -317,7 +317,8 @@ int
 control_send(struct cli *cli, const struct control_request *request, struct control_answer *answer)
 {
 	struct curl_slist *fields = fields_of(cli->control, request->headers);
-	const long timeout_ms = cli->timeout_ms ? cli->timeout_ms : request->timeout_ms ? request->timeout_ms : TIMEOUT_MS;
+	const long timeout_ms =
+	    cli->timeout_ms ? cli->timeout_ms : request->timeout_ms ? request->timeout_ms : TIMEOUT_MS;
 
 	*answer = (struct control_answer){ 0 };
 	prepare(cli, request->method, request->path, fields);
