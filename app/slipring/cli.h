@@ -275,6 +275,7 @@ int command_pause(struct cli *cli, int argc, char **argv);
 int command_resume(struct cli *cli, int argc, char **argv);
 int command_probe(struct cli *cli, int argc, char **argv);
 int command_dismiss(struct cli *cli, int argc, char **argv);
+int command_failover(struct cli *cli, int argc, char **argv);
 int command_cluster(struct cli *cli, int argc, char **argv);
 int command_recover(struct cli *cli, int argc, char **argv);
 int command_rehearse(struct cli *cli, int argc, char **argv);

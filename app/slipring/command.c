@@ -125,6 +125,9 @@ const struct command commands[] = {
 	{ "dismiss", command_dismiss, 1, 1, WAY_CONTROL, "", "NODE", "Stop waiting for a node that will not return",
 	  "With persistence, a stopped node keeps its slots for cluster.restart_delay, and they have one\n"
 	  "copy less meanwhile. Run this on any other node to have the missing copies made now." },
+	{ "failover", command_failover, 0, 1, WAY_CONTROL, "", "[NODE]", "Make a replica the leader, with writers: one",
+	  "The replica must be in sync. Without NODE, the cluster chooses one. No write is lost, and the\n"
+	  "new leader stays until it fails or stops. Exit status 1: the lead was not handed over." },
 	{ "drain", command_drain, 0, 0, WAY_CONTROL, "", "", "Move a node's keys to other nodes; it stays a member",
 	  "" },
 	{ "pause", command_pause, 0, 0, WAY_CONTROL, "", "", "Pause the resyncs that a node sends, until `resume`",

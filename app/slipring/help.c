@@ -15,8 +15,8 @@ help_all(void)
 	options_help(OPTIONS_GENERAL OPTIONS_FIRST OPTIONS_NODE);
 	printf("\nOptions of top, stats, ping, workers and sockets, too, and of status, members, ring, owners, events, "
 	       "metrics, keys,\n"
-	       "join, leave, dismiss, drain, undrain, pause, resume, probe, cluster, recover, rehearse, reload, "
-	       "backup, restore:\n");
+	       "join, leave, dismiss, failover, drain, undrain, pause, resume, probe, cluster, recover, rehearse, "
+	       "reload, backup, restore:\n");
 	options_help(OPTIONS_GENERAL OPTIONS_CONTROL);
 	printf("\n`slipring COMMAND --help` shows more. Exit status: 0 done, 1 not found or not stored,\n"
 	    "2 usage, 3 node not reached, 4 refused by the node, 5 outcome unknown. See slipring(1).\n");

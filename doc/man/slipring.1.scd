@@ -200,6 +200,11 @@ Invalid keys, values and times are refused before anything is sent.
 	Ends the wait for a node that was stopped for good, so that other nodes get its slots. With
 	persistence, the cluster otherwise waits for _cluster.restart_delay_; *status* shows the time left.
 
+*failover* [_NODE_]
+	With _writers_ one, makes a replica that is in sync the leader, and waits until it leads.
+	Without _NODE_, the cluster chooses one. No write is lost. The exit status is 1 if the lead
+	was not handed over within some seconds, and 4 if the node cannot lead.
+
 *probe* _NODE_
 	Makes the node ping another node now; *events* shows the answer.
 
@@ -322,7 +327,7 @@ with *-*.
 
 ## Commands about the cluster
 
-*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *dismiss*, *probe*, *cluster*, *recover*, *rehearse* and *reload* ask
+*status*, *members*, *ring*, *owners*, *events*, *metrics*, *keys*, *join*, *drain*, *undrain*, *pause*, *resume*, *leave*, *dismiss*, *failover*, *probe*, *cluster*, *recover*, *rehearse* and *reload* ask
 the control plane: *-H* then names a node by its _node_id_, whose socket is
 _HOST_.sock in *$SLIPRING_RUN_DIR*, or the host of a control plane over TCP, port 7480
 (a port after _HOST_ is for the native protocol and is ignored here). If there is only one socket,

@@ -119,7 +119,7 @@ authority_part_compose(struct writer *out, const struct authority_table *table, 
 	for (uint16_t i = first; i < first + part.here; i++) {
 		const struct ring_member *member = &table->ring.members[i];
 		struct peer_voter voter = { member->id, table->boots[i], member->rack, member->index, member->weight,
-			member->state, table->copied && authority_votes(table, i) };
+			member->state, table->copied && authority_votes(table, i), member->is_pinned };
 
 		peer_voter_compose(out, &voter);
 	}
@@ -262,7 +262,8 @@ authority_take_part(struct authority *authority, const struct peer_part *part, s
 		if (authority->here[i / 64] >> i % 64 & 1)
 			continue;
 		coming->ring.members[i] = (struct ring_member){ .id = voter.id, .rack = voter.rack,
-			.index = voter.index, .weight = voter.weight, .state = voter.state };
+			.index = voter.index, .weight = voter.weight, .state = voter.state,
+			.is_pinned = voter.is_pinned };
 		coming->boots[i] = voter.boot;
 		coming->disks[i] = !part->has_disks ? 0 :
 		    load_le64(part->disks.data + (size_t)DISK_LEN * (i - part->first));

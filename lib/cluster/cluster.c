@@ -389,6 +389,9 @@ section_known(struct arrival *arrival, const struct peer_section *section)
 	case PEER_DISMISSAL:
 		farewell_on_dismissal(arrival, section->body);
 		break;
+	case PEER_HANDOVER:
+		handover_receive(arrival, section->body);
+		break;
 	case PEER_LINK:
 		messages_receive(arrival->c, arrival->member, section->body);
 		break;
@@ -668,6 +671,8 @@ command(struct cluster *c, const struct cluster_event *event)
 		farewell_send(c);
 	else if (event->kind == CLUSTER_DISMISS && member)
 		farewell_dismiss(c, member);
+	else if (event->kind == CLUSTER_HANDOVER)
+		handover_order(c, event->id);
 	else if (event->kind == CLUSTER_SAVED)
 		votes_saved(c, event->id);
 	else if ((event->kind == CLUSTER_DRAIN || event->kind == CLUSTER_LEAVE) && c->standing == PEER_ALIVE) {
@@ -697,6 +702,7 @@ timers(struct cluster *c)
 	gossip_urgent_tick(c);
 	join_tick(c);
 	leave_tick(c);
+	handover_tick(c);
 	authority_time(c);
 	levels_tick(c);
 	lease_tick(c);

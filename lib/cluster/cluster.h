@@ -28,6 +28,7 @@
 #include "base/status.h"
 #include "cluster/authority.h"
 #include "cluster/dispute.h"
+#include "cluster/handover.h"
 #include "cluster/lease.h"
 #include "cluster/member.h"
 #include "cluster/phi.h"
@@ -127,6 +128,7 @@ enum cluster_event_kind {
 	CLUSTER_KEEP,     /* id: the history that the operator has chosen (dispute.h) */
 	CLUSTER_FAREWELL, /* this process was asked to stop */
 	CLUSTER_DISMISS,  /* id: this stopped member will not return, so nobody is to wait for it */
+	CLUSTER_HANDOVER, /* id: with one slot, this replica is to lead; 0: any */
 };
 
 struct cluster_event {
@@ -208,6 +210,7 @@ struct cluster {
 	struct sync *sync;     /* NULL: this node keeps no copies */
 	struct lease lease;
 	struct dispute dispute;
+	struct handover handover;
 	struct link link;
 	struct prng prng;
 	struct member *self;

@@ -68,6 +68,8 @@ void draft_open(struct draft *draft, struct cluster *c, const struct peer_addres
 void draft_open_member(struct draft *draft, struct cluster *c, struct member *member);
 /* Fills the room left with news, seals and sends; gives the packet back when nothing was written. */
 void draft_send(struct draft *draft);
+/* Sends one section to every member that may be running. */
+void draft_tell_all(struct cluster *c, uint8_t section_type, struct view body);
 void draft_record(struct draft *draft, struct member *member);
 /* Fills in an action of kind CLUSTER_SEND. */
 void action_send(struct cluster *c, struct cluster_action *action, const struct peer_address *to, struct view packet);

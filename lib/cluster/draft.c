@@ -177,3 +177,23 @@ draft_send(struct draft *draft)
 	news_fill(draft);
 	draft_seal(draft);
 }
+
+void
+draft_tell_all(struct cluster *c, uint8_t section_type, struct view body)
+{
+	for (uint16_t i = 0; i < c->members.count; i++) {
+		struct member *member = members_at(&c->members, i);
+		struct draft draft;
+
+		if (member == c->self || member->record.state >= PEER_DEAD)
+			continue;
+		draft_open_member(&draft, c, member);
+		if (draft.packet) {
+			uint8_t *section = peer_section_begin(&draft.out, section_type, 0);
+
+			writer_bytes(&draft.out, body.data, body.len);
+			peer_section_end(&draft.out, section);
+		}
+		draft_send(&draft);
+	}
+}

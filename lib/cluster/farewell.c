@@ -7,30 +7,10 @@
  */
 #include "cluster/cluster_state.h"
 
-static void
-tell_all(struct cluster *c, uint8_t section_type, struct view body)
-{
-	for (uint16_t i = 0; i < c->members.count; i++) {
-		struct member *member = members_at(&c->members, i);
-		struct draft draft;
-
-		if (member == c->self || member->record.state >= PEER_DEAD)
-			continue;
-		draft_open_member(&draft, c, member);
-		if (draft.packet) {
-			uint8_t *section = peer_section_begin(&draft.out, section_type, 0);
-
-			writer_bytes(&draft.out, body.data, body.len);
-			peer_section_end(&draft.out, section);
-		}
-		draft_send(&draft);
-	}
-}
-
 void
 farewell_send(struct cluster *c)
 {
-	tell_all(c, PEER_FAREWELL, view_text(""));
+	draft_tell_all(c, PEER_FAREWELL, view_text(""));
 }
 
 void
@@ -47,7 +27,7 @@ farewell_dismiss(struct cluster *c, struct member *member)
 	member->dismissed_boot = member->record.boot;
 	store_le64(body, member->id);
 	store_le64(body + 8, member->record.boot);
-	tell_all(c, PEER_DISMISSAL, view_of(body, sizeof body));
+	draft_tell_all(c, PEER_DISMISSAL, view_of(body, sizeof body));
 }
 
 void

@@ -18,12 +18,14 @@ lease_length_ns(const struct cluster *c)
 
 /* Remembers the lease time of the named process, because a restart replaces its record. Returns whether it is new. */
 static bool
-note_named(struct member *member, uint64_t boot)
+note_named(struct member *member, uint64_t boot, uint64_t epoch)
 {
 	const bool is_new = member->named_boot != boot;
 
 	if (member->record.boot != boot)
 		return false;
+	if (is_new)
+		member->named_epoch = epoch;
 	member->named_boot = boot;
 	member->named_lease_us = member->record.lease_us;
 	return is_new;
@@ -38,7 +40,7 @@ find_longest_named(struct cluster *c, bool *has_unknown)
 	*has_unknown = false;
 	for (uint16_t i = 0; i < table->ring.count; i++) {
 		struct member *member = members_find(&c->members, table->ring.members[i].id);
-		const bool is_new = member && note_named(member, table->boots[i]);
+		const bool is_new = member && note_named(member, table->boots[i], table->ring.epoch);
 
 		/* One that has left counts once, because it may have led under a table that this node has missed. */
 		if (member == c->self || (table->ring.members[i].state == RING_LEFT && !is_new))

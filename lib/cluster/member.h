@@ -34,7 +34,8 @@ struct member {
 	uint64_t unmarked_ns;  /* with copies: an epoch took its marks last, as it was Suspected */
 	uint64_t leased_ns;    /* by then all leases that this node has granted it have expired */
 	uint64_t named_boot;   /* its last process that a table named and whose record this node had; 0: none */
-	uint32_t named_lease_us; /* from that record, */
+	uint32_t named_lease_us; /* from that record */
+	uint64_t named_epoch;  /* in which this node has first seen that process named */
 	uint64_t table_digest; /* what it last said it believes */
 	uint64_t epoch;        /* of its table, as of its last packet that was not data */
 	uint64_t interval_ns;  /* of its heartbeats */

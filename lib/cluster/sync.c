@@ -44,7 +44,7 @@ sync_begin(struct authority *authority)
 	CHECK(!table->copied || table->marks);
 	if (!MUTATED(&authority->config, CLAIMS_OUTLIVE_EPOCHS))
 		sync->claims.count = 0;
-	sync->key = sync->unchanged_key = 0;
+	sync->key = sync->unchanged_key = sync->heir = 0;
 	memset(sync->resynced, 0, sizeof sync->resynced);
 	memset(sync->seen, 0, sizeof sync->seen);
 	sync->has_empty_slots = false;
@@ -349,6 +349,7 @@ hash_inputs(const struct authority *authority, const struct authority_table *wan
 	    (uint64_t)(2 * sync->forced + wanted->copied);
 
 	key = mix_hash(mix_hash(key, sync->dead_voters), 2 * dormant_key + wanted->has_disks);
+	key = mix_hash(key, sync->heir);
 	for (uint16_t i = 0; i < wanted->ring.count; i++)
 		key = mix_hash(key, wanted->boots[i]);
 	for (uint16_t i = 0; i < table->ring.count; i++)
@@ -366,7 +367,7 @@ nothing_changed(const struct authority *authority)
 {
 	const struct sync *sync = authority->config.sync;
 
-	return sync->claims.count == 0 && !sync->has_empty_slots &&
+	return sync->claims.count == 0 && !sync->has_empty_slots && sync->heir == 0 &&
 	    !memchr(sync->status, SYNC_ABSENT, authority->committed.ring.count) &&
 	    !memchr(sync->status, SYNC_GONE, authority->committed.ring.count);
 }
@@ -391,7 +392,7 @@ sync_needs_table(const struct authority *authority, const struct members *member
 		return changed || is_stuck(authority, now_ns);
 	for (uint16_t i = 0; i < authority->committed.ring.count; i++)
 		assess_member(authority, members, now_ns, wanted, i);
-	sync->urgent |= is_silence_claimed(&sync->claims) ||
+	sync->urgent |= is_silence_claimed(&sync->claims) || sync->heir != 0 ||
 	    ((sync->has_empty_slots || sync->dormant.any) && all_have_seen(authority));
 	sync->forced = is_stuck(authority, now_ns) ||
 	    (is_withdrawn(&sync->claims) && !MUTATED(&authority->config, WITHDRAWN_IGNORED));

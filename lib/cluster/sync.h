@@ -13,6 +13,7 @@
  *   5. Replicas that leave a set become eligible if less than a majority stays in it (ring/in_sync.h). They return
  *      when the leader reports them, and they replace the set when its members are dead or gone.
  *   6. If a leader cannot reach a majority of a slot's owners, but the proposer can, the leader is removed instead.
+ *   With one slot, succession.h chooses the leader among the in-sync set.
  *   With persistence, dormant.h comes before rule 4, and every table is replicated, even with one owner for each slot.
  * Why rule 4 takes two tables: an owner may have old data of the slot and miss an epoch. Suppose that a single table
  *   both emptied the slot and listed this owner as in sync. If the owner missed that table, it would conclude from the
@@ -78,6 +79,7 @@ struct sync {
 	bool lists_eligible;                     /* the new table may list eligible replicas */
 	/* Hash of all inputs of the next table, and its value when a build last produced no change. */
 	uint64_t key, unchanged_key;
+	uint64_t heir, heir_end_ns;              /* id of the member that is to lead (handover.h), or 0 */
 	uint32_t dead_voters;                    /* voters that are Dead, and should be replaced */
 	const struct peer_trace *holders;        /* during sync_rebuild_table() */
 	void *scratch;                           /* for ring_build() */

@@ -3,6 +3,7 @@
 
 #include "base/mutation.h"
 #include "cluster/authority_state.h"
+#include "cluster/succession.h"
 #include "cluster/sync.h"
 
 static void
@@ -290,6 +291,7 @@ sync_build_table(const struct authority *authority, const struct members *member
 		sync->dormant.next_count = 0;
 	positions_map(authority, wanted);
 	ring_build(&wanted->ring, sync->scratch, &sync->after);
+	succession_pin(authority, members, wanted);
 	/* With two copies, writes continue on one of them by default. Freezing slots would only delay that. */
 	sync->lists_eligible = wanted->ring.replication >= 3 && !MUTATED(&authority->config, LEADER_REMOVES_ALL);
 	if (!wanted->copied && !MUTATED(&authority->config, COPIES_END_EARLY))

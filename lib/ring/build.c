@@ -393,11 +393,34 @@ build_version(struct scratch *s, bool runs, struct ring_table *table)
 		runs_balance(&s->share, topology, table);
 }
 
+/*
+ * Makes a member the first owner of slot 0. If it is no owner, it replaces the last one of its rack, or else the last
+ * one of all. So the owners are in as many racks as before.
+ */
+static void
+pin_owner(const struct ring_topology *topology, uint16_t position, struct ring_table *table)
+{
+	const uint32_t rack = topology->members[position].rack;
+	unsigned rank = ring_rank(table, 0, position);
+
+	for (unsigned n = table->owner_count; rank == RING_OWNERS_MAX && rack != 0 && n-- > 0;)
+		if (topology->members[table->owners[n][0]].rack == rack)
+			rank = n;
+	if (rank == RING_OWNERS_MAX)
+		rank = table->owner_count - 1u;
+	for (; rank > 0; rank--)
+		table->owners[rank][0] = table->owners[rank - 1][0];
+	table->owners[0][0] = position;
+}
+
 /* Always version 1: the balancing of version 2 would move the leader for the sake of slots that have no keys. */
 static void
 build_one_slot(struct scratch *s, struct ring_table *table)
 {
 	build_version(s, false, table);
+	for (uint16_t i = 0; i < s->topology->count; i++)
+		if (s->topology->members[i].is_pinned && ring_state_owns(s->topology->members[i].state))
+			pin_owner(s->topology, i, table);
 	for (unsigned n = 0; n < table->owner_count; n++)
 		for (uint32_t slot = 1; slot < SLOT_COUNT; slot++)
 			table->owners[n][slot] = table->owners[n][0];

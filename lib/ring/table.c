@@ -69,7 +69,7 @@ ring_topology_digest(const struct ring_topology *topology)
 		digest = digest_add(digest, member->id);
 		digest = digest_add(digest, (uint64_t)member->rack << 32 | (uint32_t)member->index << 16 |
 		    member->weight);
-		digest = digest_add(digest, member->state);
+		digest = digest_add(digest, (uint64_t)member->is_pinned << 8 | member->state);
 	}
 	return topology->stage ? digest_add(digest, topology->stage) : digest;
 }

@@ -7,7 +7,8 @@
  *   doc/reference/RING.md specifies it to the bit; tests/vectors/ring.json holds examples.
  * Versions: version 1 draws owners for each slot, version 2 for each run of slots. A topology's stage says which one
  *   applies. The stages in between mix the two: from one to the next a slot changes at most one owner.
- * One slot: if all keys have slot 0 (mapping.h), every slot has the owners that version 1 gives to slot 0.
+ * One slot: if all keys have slot 0 (mapping.h), every slot has the owners that version 1 gives to slot 0. A topology
+ *   may *pin* one member, which is then the first owner (cluster/succession.h).
  * Threads: none of its own. A snapshot is written before it is published and never
  *   after; workers read it under RCU through one pointer.
  * Memory: everything is the caller's; nothing is allocated. A snapshot has 232 KiB.
@@ -52,7 +53,8 @@ struct ring_member {
 	uint16_t index;  /* node index in versions, below RING_MEMBERS_MAX */
 	uint16_t weight; /* 1..65535 */
 	uint8_t state;   /* enum ring_state */
-	uint8_t pad[7];  /* 0 */
+	bool is_pinned;  /* only with one slot */
+	uint8_t pad[6];  /* 0 */
 };
 
 struct ring_topology {

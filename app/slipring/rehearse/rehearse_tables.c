@@ -36,6 +36,7 @@ tables_open(const struct rehearse_facts *given)
 	facts = given;
 	CHECK(sets && members_init(&members, REHEARSE_NODES_MAX));
 	authority_init(&authority, &config, 0, 1);
+	authority.levels.minimum = FEATURE_LATEST;
 }
 
 void
@@ -102,6 +103,16 @@ tables_have_majority(uint64_t now_ns)
 	    (votes >= authority_majority(&authority) && authority_sees_majority(&authority, &members));
 }
 
+/* With one slot, the queried node is the leader. Its name alone may not make it that. */
+static void
+pin_leader(struct ring_topology *ring)
+{
+	const uint16_t position = ring_find_id(ring, ring_member_id(facts->asked, strlen(facts->asked)));
+
+	if (mapping_has_one_slot() && position != RING_NOBODY)
+		ring->members[position].is_pinned = true;
+}
+
 bool
 tables_decide(uint64_t now_ns, bool *is_urgent)
 {
@@ -111,6 +122,8 @@ tables_decide(uint64_t now_ns, bool *is_urgent)
 	if (!tables_have_majority(now_ns) || !authority_wanted(&authority, &members, now_ns, wanted))
 		return false;
 	wanted->ring.epoch = authority.committed.ring.epoch + 1;
+	if (wanted->ring.epoch == 1)
+		pin_leader(&wanted->ring);
 	*is_urgent = sets->urgent || sets->completes;
 	if (!sync_build_table(&authority, &members, wanted))
 		return false;

@@ -424,6 +424,7 @@ static const http_handler handlers[ROUTE_COUNT] = {
 	[ROUTE_CLUSTER_STOP] = post_command,
 	[ROUTE_CLUSTER_KEEP] = post_command,
 	[ROUTE_CLUSTER_DISMISS] = post_command,
+	[ROUTE_CLUSTER_FAILOVER] = post_command,
 	[ROUTE_CLUSTER_RECOVER] = post_command,
 	[ROUTE_OWNERS] = get_owners,
 	[ROUTE_DIST_METRICS] = get_dist_metrics,

@@ -3,6 +3,7 @@
 
 #include "slipringd/api/cluster.h"
 #include "slipringd/api/disks.h"
+#include "slipringd/api/roles.h"
 #include "slipringd/log.h"
 #include "slipringd/core/peer_text.h"
 
@@ -88,6 +89,20 @@ read_dismiss(const struct api_view *view, const struct http_request *request, st
 }
 
 static bool
+read_failover(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
+    struct core_command *command)
+{
+	const char *objection;
+
+	if (request->body_len > 0 && !read_node(view, request, reply, command))
+		return false;
+	objection = api_roles_objection(view, command->id);
+	if (objection)
+		http_refuse(reply, REFUSAL_CANNOT_LEAD, objection);
+	return !objection;
+}
+
+static bool
 read_keep(const struct api_view *view, const struct http_request *request, struct http_reply *reply,
     struct core_command *command)
 {
@@ -138,6 +153,9 @@ read_command(const struct api_view *view, const struct http_request *request, st
 	case ROUTE_CLUSTER_DISMISS:
 		command->kind = CLUSTER_DISMISS;
 		return read_dismiss(view, request, reply, command);
+	case ROUTE_CLUSTER_FAILOVER:
+		command->kind = CLUSTER_HANDOVER;
+		return read_failover(view, request, reply, command);
 	case ROUTE_CLUSTER_PAUSE:
 	case ROUTE_CLUSTER_RESUME:
 		command->order = request->route == ROUTE_CLUSTER_PAUSE ? CORE_PAUSE : CORE_RESUME;

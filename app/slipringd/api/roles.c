@@ -47,3 +47,37 @@ api_roles(const struct api_view *view)
 			json_array_append_new(roles, role_object(view, i));
 	return roles;
 }
+
+static bool
+may_lead(const struct api_view *view, unsigned rank)
+{
+	const uint16_t position = ring_owner(&view->snapshot.table, 0, rank);
+
+	return has_all_keys(view, position, rank) && api_view_member(view, position)->state == PEER_ALIVE;
+}
+
+const char *
+api_roles_objection(const struct api_view *view, uint64_t id)
+{
+	const struct ring_snapshot *ring = &view->snapshot;
+	unsigned rank;
+
+	if (!mapping_has_one_slot())
+		return "only a cluster with writers: one has a leader; to move the keys off a node, run `slipring drain`";
+	if (!view->placed || !api_replication_is_leader(view, 0, 0))
+		return "the cluster has no leader at the moment; see `slipring status`";
+	if (!ring->table.copied || ring->table.owner_count < 2)
+		return "the cluster keeps one copy of each key, so it has no replica; run `slipring drain` on the leader";
+	if (ring->stored_level < FEATURE_RELEASE_0_5)
+		return "this needs feature level 11; upgrade all nodes, and set cluster.min_feature_level: 11";
+	if (id == 0) {
+		for (rank = 1; rank < ring_places(&ring->table, 0); rank++)
+			if (may_lead(view, rank))
+				return nullptr;
+		return "no replica is in sync; see `slipring status`";
+	}
+	rank = ring_rank(&ring->table, 0, ring_find_id(&ring->topology, id));
+	if (rank == RING_OWNERS_MAX)
+		return "the node has no copy of the keys; `slipring ring` lists the replicas";
+	return may_lead(view, rank) ? nullptr : "the node is down, drained or not in sync; see `slipring status`";
+}

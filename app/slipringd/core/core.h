@@ -62,7 +62,7 @@ struct core_command {
 	} order;
 	enum cluster_event_kind kind; /* CLUSTER_JOIN, CLUSTER_LEAVE, CLUSTER_DRAIN, CLUSTER_UNDRAIN, CLUSTER_PROBE, CLUSTER_SEED */
 	struct peer_address address;  /* JOIN, SEED */
-	uint64_t id;                  /* PROBE, DISMISS: ring_member_id(); SEED: its position; KEEP: the history */
+	uint64_t id;                  /* as in cluster_event */
 };
 
 void core_view(struct core *core, struct core_view *view);

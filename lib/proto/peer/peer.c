@@ -580,7 +580,10 @@ peer_voter_parse(struct reader *in, struct peer_voter *voter)
 	voter->index = reader_le16(in);
 	voter->weight = reader_le16(in);
 	voter->state = reader_u8(in);
-	voter->votes = reader_u8(in) & 1;
+	const uint8_t flags = reader_u8(in);
+
+	voter->votes = flags & 1;
+	voter->is_pinned = flags & 2;
 	reader_take(in, 2);
 	return !in->failed;
 }
@@ -594,7 +597,7 @@ peer_voter_compose(struct writer *out, const struct peer_voter *voter)
 	writer_le16(out, voter->index);
 	writer_le16(out, voter->weight);
 	writer_u8(out, voter->state);
-	writer_u8(out, voter->votes);
+	writer_u8(out, (uint8_t)(voter->votes | voter->is_pinned << 1));
 	writer_le16(out, 0);
 }
 

@@ -84,6 +84,7 @@ enum peer_section_type {
 	PEER_LEVELS = 20,    /* struct peer_levels, a byte each; see peer_levels_compose() */
 	PEER_DISMISSAL = 21, /* u64 id, u64 boot: the operator has said that this stopped member will not return */
 	PEER_TERMS = 22,     /* struct peer_settings, after a HELLO: what the sender promises its clients */
+	PEER_HANDOVER = 23,  /* u64 id: the operator wants this member to replace the leader of the header's epoch */
 };
 
 enum peer_flag {
@@ -281,6 +282,7 @@ struct peer_voter {
 	uint16_t index, weight;
 	uint8_t state; /* enum ring_state */
 	bool votes;    /* of a table with copies; in others all who are Alive vote */
+	bool is_pinned; /* as in ring_member; bit 1 of the byte whose bit 0 is `votes` */
 };
 
 /* A leader may answer for lease_us from the moment that `stamp` stands for, if a majority of voters sends this back. */
