@@ -47,6 +47,7 @@ struct insight {
 	_Atomic uint32_t set_by_client;              /* a bit for each setting that the daemon has yet to copy */
 	_Atomic uint32_t monitors;                   /* connections that have sent MONITOR */
 	_Atomic uint32_t paused;                     /* connections that wait for the end of a pause */
+	_Atomic uint32_t departed; /* connections that were sent away, and whose sockets are still open */
 	_Atomic uint64_t paused_until_ns[PAUSE_MODES];
 	/* by worker */
 	struct hot *hot;

@@ -59,6 +59,7 @@ node_logic_connect(const struct node_logic *logic, uint32_t worker, struct serve
 
 	config->ring = (const struct serve_ring *_Atomic *)&logic->published.table;
 	config->condition = &logic->published.condition;
+	config->failover = (_Atomic uint8_t *)&logic->failover;
 	config->commit = replicates ? &logic->published.commit[worker] : NULL;
 	config->lease_ns = replicates ? &logic->published.lease_ns : NULL;
 	config->persistence = logic->config.persistence;

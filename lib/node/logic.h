@@ -15,7 +15,7 @@
  *
  *   Workers run between any two steps, and any amount of time may pass there. The simulator stalls the core at these
  *   places.
- * Threads: the control core's, which is a thread or worker 0 (host.h). Other threads use only `published` and `halt`.
+ * Threads: the control core's, which is a thread or worker 0 (host.h). Other threads use only the first three fields.
  * Memory: node_logic_init() takes it all, NODE_TABLES tables of 400 KiB among it. The exception is the text that Redis
  *   clients get for a table, up to 3 MB each (proto/resp/commands/ring_text.h). Pure.
  * Invariants: 1. a table that workers may see is written again only after a grace period. 2. workers get a commit
@@ -148,6 +148,7 @@ struct node_logic { // NOLINT(clang-analyzer-optin.performance.Padding): one per
 	/* shared with other threads */
 	struct node_published published;
 	_Alignas(64) _Atomic uint8_t halt; /* enum node_halt */
+	_Atomic uint8_t failover;          /* enum failover_state */
 	/* results of a round, on the core */
 	bool busy;                       /* the round has found work, so the next one should follow at once */
 	bool over;                       /* the node has left or was refused, and the cluster is not stepped any more */

@@ -44,13 +44,31 @@ may_tick(const struct node_logic *logic)
 	return logic->linked && !logic->over;
 }
 
+/* A worker does not wake the core for SENTINEL FAILOVER, because the requests for leases do that often enough. */
+static ON_CORE bool
+take_failover(struct node_logic *logic)
+{
+	const uint8_t state = atomic_load_explicit(&logic->failover, memory_order_relaxed);
+
+	if (state == FAILOVER_RUNNING && logic->config.cluster->handover.heir == 0)
+		atomic_store(&logic->failover, FAILOVER_NONE);
+	if (state != FAILOVER_ASKED)
+		return false;
+	atomic_store(&logic->failover, FAILOVER_RUNNING);
+	return node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_HANDOVER });
+}
+
 /* Returns whether another tick follows in this round, because the step had no room for all packets. */
 static ON_CORE bool
 tick_cluster(struct node_logic *logic, struct node_action *action)
 {
-	if (!may_tick(logic) || logic->now.mono_ns < cluster_deadline(logic->config.cluster))
+	if (!may_tick(logic))
 		return false;
-	node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_TICK });
+	if (!take_failover(logic)) {
+		if (logic->now.mono_ns < cluster_deadline(logic->config.cluster))
+			return false;
+		node_logic_event(logic, &(struct cluster_event){ .kind = CLUSTER_TICK });
+	}
 	action->kind = NODE_STEPPED;
 	return link_has_ready(&logic->config.cluster->link) && ++logic->ticks < TICKS_MAX;
 }

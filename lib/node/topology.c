@@ -127,8 +127,9 @@ is_same_node(const struct stream_node *a, const struct stream_node *b)
 {
 	return a->port == b->port && a->replica_port == b->replica_port && a->tls_port == b->tls_port &&
 	    a->tls_replica_port == b->tls_replica_port && a->sentinel_port == b->sentinel_port &&
-	    a->tls_sentinel_port == b->tls_sentinel_port && memcmp(a->ip, b->ip, sizeof a->ip) == 0 &&
-	    strcmp(a->name, b->name) == 0 && strcmp(a->host ? a->host : "", b->host ? b->host : "") == 0;
+	    a->tls_sentinel_port == b->tls_sentinel_port && a->presence == b->presence &&
+	    memcmp(a->ip, b->ip, sizeof a->ip) == 0 && strcmp(a->name, b->name) == 0 &&
+	    strcmp(a->host ? a->host : "", b->host ? b->host : "") == 0;
 }
 
 bool
@@ -142,12 +143,32 @@ topology_has_same_nodes(const struct serve_ring *a, const struct serve_ring *b)
 	return true;
 }
 
+static uint64_t
+find_down_ns(const struct node_logic *logic, const struct serve_ring *ring, uint16_t position)
+{
+	const struct serve_ring *before = node_logic_table(logic);
+	const struct ring_table *table = &ring->snapshot.table;
+	const unsigned rank = mapping_has_one_slot() ? ring_rank(table, 0, position) : RING_OWNERS_MAX;
+
+	if (ring->nodes[position].presence == PRESENCE_RUNNING && (rank == RING_OWNERS_MAX || ring_has_all(table, 0, rank)))
+		return 0;
+	const uint16_t was = before ?
+	    ring_find_id(&before->snapshot.topology, ring->snapshot.topology.members[position].id) : RING_NOBODY;
+
+	return was != RING_NOBODY && before->nodes[was].down_ns != 0 ? before->nodes[was].down_ns : logic->now.mono_ns;
+}
+
 void
 topology_describe(const struct node_logic *logic, struct serve_ring *ring)
 {
 	const struct ring_topology *topology = &ring->snapshot.topology;
+	struct ring_presence presence;
 
+	cluster_presence(logic->config.cluster, &ring->snapshot, &presence);
 	ring->topology_len = topology_bytes(logic->config.cluster, &ring->snapshot, ring->topology);
-	for (uint16_t i = 0; i < topology->count; i++)
+	for (uint16_t i = 0; i < topology->count; i++) {
 		name_node(logic, ring, i);
+		ring->nodes[i].presence = presence.of[i];
+		ring->nodes[i].down_ns = find_down_ns(logic, ring, i);
+	}
 }

@@ -20,6 +20,8 @@
 #include "proto/condition.h"
 #include "proto/login.h"
 #include "proto/persistence.h"
+#include "ring/in_sync.h"
+#include "ring/presence.h"
 #include "ring/table.h"
 
 struct acl;
@@ -41,6 +43,7 @@ struct writer;
 struct stream_login {
 	uint64_t user, certified; /* ids: of its user, and of the one that its certificate names */
 	uint64_t rights_digest;   /* of its user, at the login or the last reload */
+	uint64_t proven;          /* id of the user whose password it has shown at an open Sentinel port */
 };
 
 /* A connection, as CLIENT LIST tells of it. */
@@ -61,7 +64,7 @@ struct stream_client {
 	uint64_t commands, bytes_in, bytes_out; /* since it was opened */
 	uint16_t last_verb;               /* of its last request */
 	uint8_t last_op;
-	bool is_killed;                   /* it ends in the next round */
+	bool is_killed;                   /* it executes nothing more, and is not listed */
 };
 
 enum { STREAM_HOST_SIZE = 128, SENTINEL_NAME_MAX = 63 };
@@ -75,7 +78,12 @@ struct stream_node {
 	uint16_t replica_port; /* where it is listed as a replica (proto/resp/cluster.c); 0: it is not listed as one */
 	uint16_t tls_port, tls_replica_port; /* the same for clients that use TLS */
 	uint16_t sentinel_port, tls_sentinel_port; /* 0: it has none */
+	uint8_t presence; /* enum presence. A table does not say who is running, and without a majority it cannot change */
+	uint64_t down_ns; /* mono_ns since which it does not run, or with one slot is an owner out of sync; or 0 */
 };
+
+/* SENTINEL FAILOVER. A worker makes the first transition, and the control core the others. */
+enum failover_state { FAILOVER_NONE, FAILOVER_ASKED, FAILOVER_RUNNING };
 
 /* Figures of all shards together (store/figure.def). */
 struct stream_store_figures {
@@ -141,6 +149,7 @@ struct stream_facts {
 	bool first_port_redirects; /* resp.cluster is `redirect` */
 	const char *sentinel_name; /* resp.sentinel_name; NULL unless resp.cluster is `sentinel` */
 	bool sentinel_needs_login;
+	_Atomic uint8_t *failover; /* enum failover_state; NULL: the node is not in a cluster */
 	const char *client_host; /* by which Sentinel names a single node; NULL: its address */
 	const struct counters *counters[WORKER_MAX]; /* of every worker */
 	struct counters *own_counters; /* this worker's, for what a parser refuses; or NULL */
@@ -201,6 +210,26 @@ static inline uint16_t
 stream_replica_port(const struct stream_facts *facts, const struct stream_node *node)
 {
 	return facts->tls ? node->tls_replica_port : node->replica_port;
+}
+
+/* The enum ring_state of the member at a position, corrected by what membership has learnt since that table. */
+static inline uint8_t
+stream_member_state(const struct stream_facts *facts, uint32_t position)
+{
+	const uint8_t state = facts->ring->topology.members[position].state, presence = facts->nodes[position].presence;
+
+	if (!ring_state_owns(state) || presence == PRESENCE_RUNNING || presence == PRESENCE_RESTARTED)
+		return state;
+	return presence == PRESENCE_SUSPECTED ? RING_SUSPECTED : RING_DEAD;
+}
+
+/* Whether owner n of a slot has all its keys, and its process is running. */
+static inline bool
+stream_is_in_sync(const struct stream_facts *facts, uint16_t slot, unsigned n)
+{
+	const struct ring_table *table = &facts->ring->table;
+
+	return ring_has_all(table, slot, n) && facts->nodes[ring_owner(table, slot, n)].presence == PRESENCE_RUNNING;
 }
 
 /*

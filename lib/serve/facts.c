@@ -58,6 +58,7 @@ facts_init(struct facts *facts, const struct serve_config *config, struct insigh
 	f->first_port_redirects = config->resp_redirect;
 	f->sentinel_name = config->sentinel_name;
 	f->sentinel_needs_login = config->sentinel_needs_login;
+	f->failover = config->failover;
 	f->client_host = config->client_host;
 	f->clustered = config->ring != NULL;
 	f->boot = config->boot;
@@ -99,8 +100,9 @@ sum_counters(struct facts *facts, uint64_t now_ns)
 	struct stream_facts *f = &facts->facts;
 	const struct counters *const *all = (const struct counters *const *)f->counters;
 	uint64_t done = counters_sum(all, f->worker_count, COUNTER_COMMANDS), passed_ns = now_ns - facts->summed_ns;
+	const uint32_t departed = f->meter.node->departed, open = (uint32_t)counters_open(all, f->worker_count);
 
-	f->connections = (uint32_t)counters_open(all, f->worker_count);
+	f->connections = open > departed ? open - departed : 0;
 	f->connections_total = counters_sum(all, f->worker_count, COUNTER_TCP_ACCEPTED);
 	if (facts->summed_ns != 0 && passed_ns > 0)
 		f->operations_per_second = (done - facts->operations) * MS_PER_SEC / (passed_ns / NS_PER_MS + 1);

@@ -24,6 +24,7 @@ struct facts_client {
 	/* as in stream_facts; these depend on the port that it came to */
 	bool redirect, is_second_port, is_sentinel, tls;
 	bool must_leave; /* it ends between two commands (notify/send_away.h) */
+	bool has_departed; /* it has, and only its socket is left */
 	bool is_held;    /* by CLIENT PAUSE, or for memory (insight/clients.h) */
 	bool is_paused;  /* by the former, so insight.paused counts it */
 	bool is_monitor;

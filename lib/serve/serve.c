@@ -267,8 +267,10 @@ uint64_t
 serve_due_in_ms(const struct serve *serve, const struct now *now)
 {
 	/* A purge that is overdue waits for a commit, and that wakes the worker. */
-	return purge_is_due(serve, now) || shard_unstaged_absences(serve->shard) ? 1 :
+	const uint64_t due_ms = purge_is_due(serve, now) || shard_unstaged_absences(serve->shard) ? 1 :
 	    serve->calendar->first_ms - now_date(now);
+
+	return sentinel_waits(&serve->sentinel) && due_ms > SENTINEL_POLL_MS ? SENTINEL_POLL_MS : due_ms;
 }
 
 bool

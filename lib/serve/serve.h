@@ -117,6 +117,7 @@ struct serve_config {
 	bool resp_standalone;                         /* resp.cluster: off or sentinel */
 	const char *sentinel_name;                    /* not NULL: the second ports are Sentinel's */
 	bool sentinel_needs_login;
+	_Atomic uint8_t *failover;                    /* as in stream_facts */
 	const char *client_host;                      /* by which Sentinel names a single node; NULL: its address */
 	uint8_t resp_non_atomic;                      /* enum non_atomic */
 	uint16_t resp_cluster_port;                   /* has the opposite of resp_redirect; 0: none */
@@ -240,7 +241,7 @@ uint64_t serve_news(struct serve *serve) ON_WORKER;
 bool serve_waits(const struct serve *serve) ON_WORKER;
 /* Whether clients may have to be told what other workers change (track.h): the worker should not sleep for long. */
 bool serve_is_watching(const struct serve *serve) ON_WORKER;
-/* The worker should run a round after so long, because a field of a hash expires or evictions must be staged. */
+/* The worker should run a round after so long, for example because a field of a hash expires. */
 uint64_t serve_due_in_ms(const struct serve *serve, const struct now *now) ON_WORKER;
 /* Background: uploads that timed out, shard_tick. True: there is more to do, so this is no time to sleep. */
 bool serve_tick(struct serve *serve, const struct now *now, uint32_t steps) ON_WORKER;

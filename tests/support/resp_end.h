@@ -29,6 +29,7 @@ enum { RESP_END_BLOCKS = 64 << 20, RESP_END_CONNECTIONS = 4, RESP_END_CONNECTION
 struct resp_conn {
 	struct stream_state state;
 	struct stream_client client;
+	struct stream_login login;
 	struct tracking tracking; /* nobody is told anything */
 	uint8_t *input;
 	uint32_t len, size, wanted;
@@ -129,6 +130,7 @@ resp_node_create(const char *password)
 		node->conns[i].client = (struct stream_client){ .next = i > 0 ? &node->conns[i - 1].client : NULL, .id = i + 1,
 			.opened_ns = node->now.mono_ns, .heard_ns = node->now.mono_ns, .service = SERVICE_RESP,
 			.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 }, .state = &node->conns[i].state, .tracking = &node->conns[i].tracking };
+		node->conns[i].client.login = &node->conns[i].login;
 		node->conns[i].client.subscriber = &node->subscribers[i];
 		memcpy(node->conns[i].client.peer.ip, node->conns[i].client.ip, 16);
 	}

@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "proto/peer/feature.h"
 #include "proto/resp/sentinel/events.h"
 #include "tests/support/numbered_ring.h"
 #include "tests/support/resp_end.h"
@@ -89,17 +90,22 @@ a_replica_looks_ready_only_while_it_is_in_sync(void **state)
 	expect_part(true, "SENTINEL replicas m\r\n", "s_down,slave,disconnected");
 	node->facts.self = 0;
 	expect_part(false, "INFO replication\r\n", "connected_slaves:1\r\nslave0:ip=10.0.0.3,port=6379,state=online");
-	ring.topology.members[2].state = RING_DEAD;
-	expect_part(false, "INFO replication\r\n", "connected_slaves:0\r\n");
+	assert_string_equal(ask(false, "WAIT 2 0\r\n"), ":1\r\n");
+	for (enum presence presence = PRESENCE_SUSPECTED; presence <= PRESENCE_GONE; presence++) {
+		nodes[2].presence = presence;
+		expect_part(false, "INFO replication\r\n", "connected_slaves:0\r\n");
+		assert_string_equal(ask(false, "WAIT 2 0\r\n"), ":0\r\n");
+	}
 }
 
 static void
 a_dead_leader_is_named_without_a_flag(void **state)
 {
 	(void)state;
-	ring.topology.members[0].state = RING_DEAD;
+	nodes[0].presence = PRESENCE_DEAD;
 	expect_part(true, "SENTINEL master m\r\n", "$5\r\nflags\r\n$6\r\nmaster\r\n");
-	expect_part(true, "SENTINEL sentinels m\r\n", "s_down,sentinel,disconnected");
+	expect_part(true, "SENTINEL sentinels m\r\n", "s_down,sentinel,disconnected\r\n$11\r\ns-down-time");
+	expect_part(false, "INFO replication\r\n", "master_link_status:down");
 	ring.topology.members[3].state = RING_LEFT;
 	expect_part(true, "SENTINEL master m\r\n", "num-other-sentinels\r\n$1\r\n2\r\n");
 }
@@ -108,7 +114,7 @@ static void
 the_quorum_is_confirmed_only_with_a_majority(void **state)
 {
 	(void)state;
-	ring.topology.members[2].state = RING_DEAD;
+	nodes[2].presence = PRESENCE_DEAD;
 	expect_part(true, "SENTINEL ckquorum m\r\n", "+OK 3 usable");
 	node->facts.condition = NODE_NO_MAJORITY;
 	expect_part(true, "SENTINEL ckquorum m\r\n", "-NOQUORUM");
@@ -168,6 +174,56 @@ each_change_has_its_events(void **state)
 	assert_string_equal(events_of(1, 0, 3, 5), "+slave 1 +sdown 1 -sdown 4 +sdown 3 ");
 }
 
+static const char *
+events_of_other(const struct sentinel_node *other, uint32_t *known)
+{
+	static struct sentinel_events events;
+	static char text[64];
+
+	sentinel_find_events_of("m", other, other, known, &events);
+	assert_in_range(events.count, 0, 2);
+	snprintf(text, sizeof text, "%s%s", events.count > 0 ? events.list[0].channel : "",
+	    events.count > 1 ? events.list[1].channel : "");
+	return text;
+}
+
+static void
+a_sentinel_is_announced_again_at_a_new_address(void **state)
+{
+	struct sentinel_node other = { .host = "10.0.0.4", .port = 26379 };
+	uint32_t known = 0;
+
+	(void)state;
+	assert_string_equal(events_of_other(&other, &known), "+sentinel");
+	assert_string_equal(events_of_other(&other, &known), "");
+	other.is_down = true;
+	assert_string_equal(events_of_other(&other, &known), "+sdown");
+	other = (struct sentinel_node){ .host = "10.0.0.5", .port = 26379 };
+	assert_string_equal(events_of_other(&other, &known), "+sentinel-sdown");
+}
+
+static void
+a_failover_needs_a_replica_and_the_level_and_runs_once(void **state)
+{
+	_Atomic uint8_t failover = FAILOVER_NONE;
+
+	(void)state;
+	node->facts.failover = &failover;
+	ring.stored_level = FEATURE_RELEASE_0_4;
+	expect_part(true, "SENTINEL failover m\r\n", "cluster.min_feature_level: 11");
+	ring.stored_level = FEATURE_RELEASE_0_5;
+	give_owners(0, 1, 2, 5);
+	nodes[2].presence = PRESENCE_SUSPECTED;
+	expect_part(true, "SENTINEL failover m\r\n", "-NOGOODSLAVE");
+	nodes[2].presence = PRESENCE_RUNNING;
+	expect_part(true, "SENTINEL failover other\r\n", "No such master");
+	expect_part(true, "SENTINEL failover m now\r\n", "wrong number");
+	assert_int_equal(failover, FAILOVER_NONE);
+	assert_string_equal(ask(true, "SENTINEL failover m COORDINATED\r\n"), "+OK\r\n");
+	assert_int_equal(failover, FAILOVER_ASKED);
+	expect_part(true, "SENTINEL failover m\r\n", "-INPROG");
+}
+
 int
 main(void)
 {
@@ -178,6 +234,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(a_node_stands_in_for_a_leader_without_tls, setup, teardown),
 		cmocka_unit_test_setup_teardown(members_are_named_by_their_hosts, setup, teardown),
 		cmocka_unit_test_setup_teardown(each_change_has_its_events, setup, teardown),
+		cmocka_unit_test(a_sentinel_is_announced_again_at_a_new_address),
+		cmocka_unit_test_setup_teardown(a_failover_needs_a_replica_and_the_level_and_runs_once, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

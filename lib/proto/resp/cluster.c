@@ -136,7 +136,7 @@ member(const struct stream_facts *facts, uint32_t position)
 static uint8_t
 state_of(const struct stream_facts *facts, uint32_t position)
 {
-	return facts->ring ? facts->ring->topology.members[position].state : (uint8_t)RING_ALIVE;
+	return facts->ring ? stream_member_state(facts, position) : (uint8_t)RING_ALIVE;
 }
 
 static bool

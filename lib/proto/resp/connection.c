@@ -4,6 +4,7 @@
 #include "proto/resp/access/permit.h"
 #include "proto/resp/commands/pubsub.h"
 #include "proto/resp/commands/role.h"
+#include "proto/resp/sentinel/failover.h"
 #include "proto/resp/sentinel/port.h"
 
 /* Answered by its composer alone. */
@@ -158,8 +159,10 @@ try_login(const struct greeter *greeter, struct view name, struct view password)
 {
 	const struct acl_user *user;
 
-	if (sentinel_is_open(greeter->facts))
+	if (sentinel_is_open(greeter->facts)) {
+		sentinel_note_login(greeter->facts, name, password);
 		return true;
+	}
 	if (!greeter->foreseen)
 		return authenticate(greeter->p, name, password);
 	user = stream_user_of_login(greeter->facts, LOGIN_RESP, name, password);

@@ -417,12 +417,6 @@ resp_parse_wait(struct resp_parse *p)
 void
 resp_compose_wait(struct resp_compose *c, const struct resp_run *run)
 {
-	const struct ring_snapshot *ring = c->reply->facts->ring;
-	int copies = 1;
-
 	(void)run;
-	if (ring && ring->table.copied)
-		copies = c->state->written ? __builtin_popcount(ring->table.synced[c->state->written - 1]) :
-		    ring->table.owner_count;
-	resp_integer(&c->out, copies > 0 ? copies - 1 : 0);
+	resp_integer(&c->out, resp_count_replicas(c));
 }

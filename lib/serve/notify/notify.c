@@ -66,7 +66,7 @@ notify_begin_burst(struct serve *serve, struct burst *burst)
 	detached_round(serve);
 	if (serve->config.sentinel_name) {
 		sentinel_round(serve, &burst->now);
-		send_away_round(serve);
+		send_away_round(serve, &burst->now);
 	}
 	keyspace_begin_burst(serve);
 	track_round(serve, &burst->now);
@@ -129,8 +129,8 @@ notify_end_pass(struct serve *serve, struct turn *turn, const struct stream *str
 	blocked_schedule(serve);
 	if (serve->config.ring)
 		detached_check(serve, turn->id.index);
-	if (!stream->ask && !turn->close)
-		send_away_end_pass(serve, turn->id.index);
+	if (!stream->ask)
+		send_away_end_pass(serve, turn);
 }
 
 /* This worker's subscribers get their turns in the next round already, for what it has published in this one. */
@@ -174,6 +174,7 @@ notify_close(struct serve *serve, uint32_t connection)
 	waiter_leave(&serve->waiters, serve->streams.blocks, &serve->waiters.table[connection]);
 	blocked_schedule(serve);
 	track_close(serve, connection);
+	send_away_close(serve, connection);
 }
 
 void

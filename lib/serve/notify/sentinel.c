@@ -22,24 +22,98 @@ tell_subscribers(struct serve *serve, bool tls, const struct sentinel_events *ev
 	}
 }
 
+static ON_WORKER void
+announce_held(struct serve *serve)
+{
+	struct sentinel *sentinel = &serve->sentinel;
+	struct sentinel_events events;
+
+	for (uint32_t tls = 0; sentinel->announce_ns != 0 && tls < 2; tls++) {
+		if (sentinel->views[tls].master.is_self && MUTATED(&serve->config, SWITCH_UNTOLD))
+			continue;
+		sentinel_find_events(serve->config.sentinel_name, &sentinel->former[tls], &sentinel->views[tls], &events);
+		tell_subscribers(serve, tls, &events);
+	}
+	sentinel->announce_ns = 0;
+}
+
+static bool
+has_events(const struct serve *serve, const struct sentinel_view views[2])
+{
+	struct sentinel_events events = { .count = 0 };
+
+	for (uint32_t tls = 0; events.count == 0 && tls < 2; tls++)
+		sentinel_find_events(serve->config.sentinel_name, &serve->sentinel.views[tls], &views[tls], &events);
+	return events.count > 0;
+}
+
+/* Events that are held go out before those of a later table. */
+static ON_WORKER void
+take_views(struct serve *serve, uint64_t due_ns)
+{
+	struct sentinel *sentinel = &serve->sentinel;
+	struct sentinel_view views[2];
+
+	for (uint32_t tls = 0; tls < 2; tls++)
+		sentinel_view_of(&serve->facts.facts, tls, &views[tls]);
+	if (sentinel->serial != 0 && has_events(serve, views)) {
+		announce_held(serve);
+		memcpy(sentinel->former, sentinel->views, sizeof views);
+		sentinel->announce_ns = due_ns;
+	}
+	memcpy(sentinel->views, views, sizeof views);
+}
+
+static ON_WORKER void
+tell_of_others(struct serve *serve, bool tls)
+{
+	const struct stream_facts *facts = &serve->facts.facts;
+	struct sentinel *sentinel = &serve->sentinel;
+	struct sentinel_events events;
+	struct sentinel_node other;
+
+	for (uint32_t at = 0; sentinel_next_other(facts, tls, &at, &other);) {
+		sentinel_find_events_of(facts->sentinel_name, &sentinel->views[tls].master, &other,
+		    &sentinel->others[tls][facts->ring->topology.members[at - 1].index], &events);
+		if (sentinel->serial == 0 || events.count == 0)
+			continue;
+		announce_held(serve);
+		tell_subscribers(serve, tls, &events);
+	}
+}
+
+static ON_WORKER void
+take_table(struct serve *serve, uint64_t now_ns)
+{
+	const struct serve_ring *ring = serve->ring;
+	struct sentinel *sentinel = &serve->sentinel;
+	const uint16_t leader = ring_executor(&ring->snapshot.table, 0);
+	const uint16_t former = ring_find_id(&ring->snapshot.topology, sentinel->leader);
+	const bool is_handover = former != RING_NOBODY && former != leader &&
+	    ring->nodes[former].presence == PRESENCE_RUNNING;
+	const bool leads = leader == ring->self;
+
+	take_views(serve, now_ns + (is_handover ? SENTINEL_ANNOUNCE_MS * NS_PER_MS : 0));
+	tell_of_others(serve, false);
+	tell_of_others(serve, true);
+	/* Without a table, a node calls itself the master (proto/resp/sentinel/view.h). */
+	if (leads != (sentinel->leads || sentinel->serial == 0))
+		sentinel->send_away_ns = now_ns + (is_handover && !leads ? SENTINEL_SEND_AWAY_MS * NS_PER_MS : 0);
+	sentinel->leads = leads;
+	sentinel->leader = leader != RING_NOBODY ? ring->snapshot.topology.members[leader].id : 0;
+	sentinel->serial = ring->serial;
+}
+
 void
 sentinel_round(struct serve *serve, const struct now *now)
 {
 	struct sentinel *sentinel = &serve->sentinel;
-	struct sentinel_events events;
-	struct sentinel_view view;
 
 	sentinel->condition = serve_condition(serve);
-	if (!serve->ring || serve->ring->serial == sentinel->serial)
-		return;
-	facts_refresh(serve, now);
-	for (uint32_t tls = 0; tls < 2; tls++) {
-		sentinel_view_of(&serve->facts.facts, tls, &view);
-		if (sentinel->serial != 0 && !(view.master.is_self && MUTATED(&serve->config, SWITCH_UNTOLD))) {
-			sentinel_find_events(serve->config.sentinel_name, &sentinel->views[tls], &view, &events);
-			tell_subscribers(serve, tls, &events);
-		}
-		sentinel->views[tls] = view;
+	if (serve->ring && serve->ring->serial != sentinel->serial) {
+		facts_refresh(serve, now);
+		take_table(serve, now->mono_ns);
 	}
-	sentinel->serial = serve->ring->serial;
+	if (now->mono_ns >= sentinel->announce_ns)
+		announce_held(serve);
 }

@@ -74,7 +74,8 @@ read_lines(struct sim *sim, struct follower *follower, char *text)
 		unsigned before, after;
 
 		if (sscanf(line, "mymaster %*s %u %*s %u", &before, &after) == 2) {
-			if (before != follower->master || after == before)
+			/* The event of a handover follows the first answer with the new master. */
+			if ((before != follower->master && after != follower->master) || after == before)
 				sim_fail(sim, "n%u announces a switch from port %u to %u, but had named %u",
 				    node + 1u, before, after, follower->master);
 			follower->master = after;
@@ -141,8 +142,6 @@ sentinels_check_detached(struct sim *sim, uint16_t node)
 void
 sentinels_close(struct sim *sim)
 {
-	/* A former leader takes over again a moment after its resync. */
-	settle(sim);
 	settle(sim);
 	for (uint16_t node = 0; node < sim->node_count; node++) {
 		struct pipe *pipe = pipe_of(sim, &state.followers[node]);

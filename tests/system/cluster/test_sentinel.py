@@ -85,13 +85,16 @@ def test_a_single_node_names_itself(single):
     assert link.ask("SENTINEL", "master", "mymaster").endswith("resp.sentinel_name is cache")
     assert link.ask("ROLE") == ["sentinel", ["cache"]] and pairs(link.ask("HELLO"))["mode"] == "sentinel"
     assert f"master0:name=cache,status=ok,address={single.address}:6379,slaves=0,sentinels=1" in link.ask("INFO")
-    assert "slipring status" in link.ask("SENTINEL", "failover", "cache")
+    assert "slipring status" in link.ask("SENTINEL", "set", "cache", "quorum", 1)
+    assert link.ask_all([["CLIENT", "TRACKING", "ON", "OPTIN"], ["CLIENT", "NO-EVICT", "ON"]]) == ["OK", "OK"]
     assert "wrong number" in link.ask("SENTINEL", "master") and "MASTERS" in link.ask("SENTINEL", "help")
 
 
 def test_the_port_runs_no_other_command_even_after_a_login(single):
     allowed = {"auth", "hello", "ping", "quit", "role", "info", "subscribe", "psubscribe", "unsubscribe",
-               "punsubscribe", *(f"client|{name}" for name in ("capa", "getname", "id", "setinfo", "setname"))}
+               "punsubscribe", "acl|whoami",
+               *(f"client|{name}" for name in ("caching", "capa", "getname", "getredir", "id", "info", "no-evict",
+                                               "reply", "setinfo", "setname", "tracking", "trackinginfo"))}
     data, link = Link((single.address, DATA), "default"), Link((single.address, SENTINEL), "default")
     assert data.ask_all([["FLUSHALL"], ["SET", "key", "secret"]]) == ["OK", "OK"]
     commands = [sample.words for sample in users.samples() if sample.name not in allowed]
@@ -153,6 +156,31 @@ def test_auth_required_demands_the_login_of_any_user(machine):
     assert not any("asks for no secret" in text for text in warnings(machine))
 
 
+def test_a_failover_needs_the_password_of_the_redis_port(single):
+    def count_failures():
+        return redis.Redis(single.address, password="pw").info("stats")["acl_access_denied_auth"]
+    link, failed = Link((single.address, SENTINEL)), count_failures()
+    for passwords, reply in ([], "NOAUTH"), (["pw", "guess"], "NOAUTH"), (["guess", "pw"], "NOGOODSLAVE"):
+        assert all(link.ask("AUTH", password) == "OK" for password in passwords)
+        assert link.ask("SENTINEL", "failover", "cache").startswith(reply)
+    assert count_failures() == failed + 2
+
+
+@pytest.mark.parametrize("required", ("false", "true"))
+def test_a_failover_needs_the_right_to_it(machine, required):
+    rights = {"+@all": "NOGOODSLAVE", "+sentinel|failover": "NOGOODSLAVE", "+sentinel": "NOGOODSLAVE",
+              "+@all -@admin": "NOPERM", "+@all -sentinel": "NOPERM", "+sentinel|masters": "NOPERM"}
+    lines = [f"user u{i} on >pw ~* {rules}" for i, rules in enumerate(rights)]
+    machine.start("--resp.cluster=sentinel", f"--auth.required={required}",
+                  users.write_users(f"{machine.dir}/users", *lines, "user default off")).ready()
+    assert Link((machine.address, SENTINEL)).ask("SENTINEL", "failover", "mymaster").startswith("NOAUTH")
+    for i, reply in enumerate(rights.values()):
+        link = Link((machine.address, SENTINEL), f"u{i}")
+        assert link.ask("SENTINEL", "failover", "mymaster").startswith(reply), lines[i]
+        # An open port must not show whether a password was right.
+        assert (link.ask("ACL", "WHOAMI") == f"u{i}") == (required == "true")
+
+
 def test_other_modes_and_ports_name_the_setting(single, machine):
     machine.start().ready()
     for link in Link((machine.address, DATA)), Link((single.address, DATA), "default"):
@@ -170,7 +198,7 @@ def test_a_configuration_that_cannot_work_is_refused(machine, flag, message):
 
 # --- a cluster --------------------------------------------------------------------------------------------------------
 
-def test_a_failover_and_the_return_are_announced(machine, authority):
+def test_a_failover_and_a_handover_are_announced(machine, authority):
     cluster = Sentinels(machine, **authority.settings())
     cluster.found()
     leader, *replicas = cluster.owners()
@@ -191,24 +219,36 @@ def test_a_failover_and_the_return_are_announced(machine, authority):
         leader, replicas[1]}
     tls.ask_all([["HELLO", 3], ["SUBSCRIBE", "+switch-master"]])
 
+    held = {n: cluster.link(n, DATA) for n in replicas}
+    assert all(link.ask("SUBSCRIBE", "news")[2] == 1 for link in held.values())
+
     cluster.nodes[leader].kill()
     events = {await_event(link, "+switch-master") for link in listeners}
     successor = cluster.master(replicas[0])
     assert events == {f"mymaster {cluster.address(leader)} {cluster.address(successor)}"}
     assert tls.read() == ["message", "+switch-master",
                           f"mymaster {cluster.address(leader, TLS_DATA)} {cluster.address(successor, TLS_DATA)}"]
-    assert await_event(listeners[0], "+sdown") == (f"slave {machine.address}:{DATA + leader - 1} "
-                                                   f"{cluster.address(leader)} @ mymaster {cluster.address(successor)}")
+    assert await_event(listeners[0], "+sdown", "slave") == (
+        f"slave {machine.address}:{DATA + leader - 1} {cluster.address(leader)} @ mymaster {cluster.address(successor)}")
+    assert (ended := held.pop(successor)).is_closed()
+    staying = cluster.link(successor, DATA)  # the only client, although the other socket is still open
+    assert staying.ask("PUBSUB", "NUMSUB", "news") == ["news", 1] and staying.ask("CLIENT", "LIST").count("id=") == 1
+    ended.socket.close()
     assert cluster.flags(successor, "replicas")[leader] == "s_down,slave,disconnected"
     assert cluster.ask("INFO", node=successor)["connected_slaves"] == 1
     cluster.check_items(successor)
 
-    staying = cluster.link(successor, DATA)
     cluster.start(leader)
+    cluster.settle()
+    assert cluster.master(leader) == successor and staying.ask("ROLE")[0] == "master"
+    assert staying.ask_all([["SET", "key", 1], ["WAIT", 2, 0], ["WAITAOF", 1, 2, 0]]) == ["OK", 2, [1, 2]]
+    assert cluster.cli("failover", f"n{leader}").stdout == f"n{leader} has taken over from n{successor}\n"
     for link in listeners:
         await_event(link, "+switch-master", f" {cluster.address(successor)} {cluster.address(leader)}")
-    cluster.settle()
-    assert staying.ask("ROLE")[0] == "slave" and wait_for(lambda: staying.ask("SET", "key", 1) == "OK", PATIENCE)
+    assert staying.is_closed() and held.popitem()[1].ask("PING") == ["pong", ""]
+    assert cluster.tell(leader, "failover", "mymaster") == "OK"
+    await_event(listeners[0], "+switch-master", f"mymaster {cluster.address(leader)} ")
+    cluster.check_items(leader)
 
 
 def test_a_detached_node_answers_no_sentinel_client_and_ends_the_others(machine):
@@ -223,6 +263,8 @@ def test_a_detached_node_answers_no_sentinel_client_and_ends_the_others(machine)
     assert is_closed_without_a_reply(cluster.link(leader))
     operator = cluster.link(leader, DATA)
     assert operator.ask("PING") == "PONG" and "role:" in operator.ask("INFO")
+    wait_for(lambda: "connected_slaves:0" in operator.ask("INFO"), PATIENCE, "no replica online")
+    assert operator.ask("ROLE")[2] == [] and operator.ask("WAIT", 2, 0) == 0
     assert "majority" in operator.ask("GET", "key1") and operator.is_closed()
     for n in replicas:
         cluster.nodes[n].process.send_signal(signal.SIGCONT)
@@ -231,21 +273,21 @@ def test_a_detached_node_answers_no_sentinel_client_and_ends_the_others(machine)
 
 
 @pytest.mark.long
-def test_a_leader_that_stops_serves_its_clients_and_then_sends_them_to_its_successor(machine):
+def test_a_leader_that_stops_sends_its_clients_to_its_successor(machine):
     cluster = Sentinels(machine, **{"tcp.stop-timeout": "10s"})
     cluster.found()
     leader = cluster.owners()[0]
     busy, blocked, asking = (cluster.link(leader, port) for port in (DATA, DATA, SENTINEL))
     listening = cluster.listen(leader)
     blocked.send(["BLPOP", "nothing", 0])
+    acknowledged = busy.ask("INCR", "counter")
     cluster.nodes[leader].process.terminate()
-    successor = int(await_event(listening, "+switch-master").split()[-1]) - DATA + 1
-    acknowledged = 0
     with contextlib.suppress(ConnectionError):
         while True:
             assert busy.ask("INCR", "counter") == acknowledged + 1
             acknowledged += 1
-    assert int(cluster.ask("GET", "counter", node=successor)) == acknowledged > 10 and blocked.is_closed()
+    successor = int(await_event(listening, "+switch-master").split()[-1]) - DATA + 1
+    assert int(cluster.ask("GET", "counter", node=successor)) == acknowledged and blocked.is_closed()
     assert asking.ask("SENTINEL", "get-master-addr-by-name", "mymaster") == cluster.address(successor).split()
 
 

@@ -179,7 +179,7 @@ def killing_all_nodes_under_load_loses_nothing(cluster: Cluster, mode: str) -> N
 
 def a_power_loss_is_a_rollback_that_may_empty_the_slots(cluster: Cluster) -> None:
     cluster.found()
-    assert cluster.ask("WAITAOF", 1, 0, 0, node=2) == [1, 0]
+    assert cluster.ask("WAITAOF", 1, 0, 0, node=2) == [1, 2]
     owners = json.loads(cluster.cli("owners", "durable", "--json").stdout)["owners"]
     follower = int(owners[1]["node_id"][1])
     put = ["curl", "-sf", "-XPUT", "-d1", "--unix-socket", f"{cluster.machine.dir}/n{follower}.sock",

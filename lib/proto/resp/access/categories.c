@@ -5,7 +5,7 @@
 
 #define OF(suffix) (1u << ACL_CATEGORY_##suffix)
 
-_Static_assert((int)RESP_VERB_COUNT <= (int)ACL_COMMANDS_MAX, "a user has a bit for each command");
+_Static_assert((int)RESP_RIGHT_FAILOVER < (int)ACL_COMMANDS_MAX, "a user has a bit for each command");
 
 static uint32_t
 categories_of_group(const char *group)
@@ -81,4 +81,7 @@ resp_fill_catalogue(struct acl_catalogue *catalogue, uint32_t database_alias)
 		catalogue->commands[verb] = (struct acl_command){ command->name, resp_categories(command),
 			(command->flags & RESP_FLAG_CONTAINER) != 0 };
 	}
+	catalogue->commands[RESP_RIGHT_SENTINEL] = (struct acl_command){ "sentinel", OF(SLOW), true };
+	catalogue->commands[RESP_RIGHT_FAILOVER] =
+	    (struct acl_command){ "sentinel|failover", OF(ADMIN) | OF(DANGEROUS) | OF(SLOW), false };
 }

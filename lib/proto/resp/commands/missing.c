@@ -12,7 +12,8 @@ static const struct {
 	{ NULL, "sync psync replconf", "to save the keys as an RDB file, run: slipring export --rdb FILE" },
 	{ NULL, "replicaof slaveof", "for replicas, set cluster.replication_factor and add nodes with: slipring join. "
 	    "To copy a running Redis, run: slipring migrate" },
-	{ NULL, "failover", "failover is automatic; to move the keys off a node, run: slipring drain" },
+	{ NULL, "failover", "with writers: one, run: slipring failover. To move the keys off a node, run: "
+	    "slipring drain" },
 	{ NULL, "sentinel", "set resp.cluster: sentinel, and ask the Sentinel port, which is resp.cluster_port" },
 	{ NULL, "migrate", "use DUMP and RESTORE, or run: slipring export --rdb FILE" },
 	{ NULL, "function fcall fcall_ro", "send the code as a script, with EVAL or EVALSHA" },

@@ -7,7 +7,7 @@
 static bool
 has_both_roles(const struct stream_facts *facts, uint16_t position)
 {
-	const uint8_t state = facts->ring->topology.members[position].state;
+	const uint8_t state = stream_member_state(facts, position);
 
 	return state != RING_DEAD && state != RING_LEFT && stream_replica_port(facts, &facts->nodes[position]) != 0;
 }
@@ -50,6 +50,7 @@ find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
 	const uint16_t replica = resp_replica_of(facts, facts->self);
 
 	view->master.is_self = true;
+	view->master.is_down = false;
 	view->replica_count = 0;
 	if (facts->sentinel_name) {
 		sentinel_view_of(facts, facts->tls, view);
@@ -78,7 +79,7 @@ is_linked(const struct stream_facts *facts, const struct sentinel_view *view)
 	for (uint32_t i = 0; i < view->replica_count; i++)
 		if (view->replicas[i].is_self && view->replicas[i].is_down)
 			return false;
-	return facts->condition == NODE_SERVING;
+	return facts->condition == NODE_SERVING && !view->master.is_down;
 }
 
 enum role
@@ -107,6 +108,22 @@ resp_replication_offset(const struct stream_facts *facts)
 	return facts->ring ? facts->ring->topology.epoch : 0;
 }
 
+/* A master that runs sends heartbeats all the time. */
+static void
+put_replica_lines(struct resp_out *out, const struct stream_facts *facts, const struct sentinel_view *view)
+{
+	const unsigned long long offset = resp_replication_offset(facts);
+	const bool is_up = is_linked(facts, view);
+	const bool is_resyncing = !is_up && !view->master.is_down && facts->condition == NODE_SERVING;
+
+	resp_format(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", view->master.host, view->master.port);
+	resp_format(out, "master_link_status:%s\r\nmaster_last_io_seconds_ago:%d\r\nmaster_sync_in_progress:%d\r\n",
+	    is_up ? "up" : "down", is_up ? 0 : -1, is_resyncing);
+	resp_format(out, "slave_read_repl_offset:%llu\r\nslave_repl_offset:%llu\r\n", offset, offset);
+	resp_format(out, "slave_priority:%u\r\nslave_read_only:0\r\nreplica_announced:1\r\nconnected_slaves:0\r\n",
+	    (unsigned)SENTINEL_PRIORITY);
+}
+
 void
 resp_put_replication(struct resp_out *out, const struct stream_facts *facts)
 {
@@ -121,12 +138,22 @@ resp_put_replication(struct resp_out *out, const struct stream_facts *facts)
 				resp_format(out, "slave%u:ip=%s,port=%u,state=online,offset=%llu,lag=0\r\n", number++,
 				    view.replicas[i].host, view.replicas[i].port, offset);
 	} else {
-		resp_format(out, "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n", view.master.host,
-		    view.master.port);
-		resp_format(out, "master_link_status:%s\r\nslave_repl_offset:%llu\r\nslave_read_only:0\r\n"
-		    "connected_slaves:0\r\n", is_linked(facts, &view) ? "up" : "down", offset);
+		put_replica_lines(out, facts, &view);
 	}
 	resp_format(out, "master_repl_offset:%llu\r\n", offset);
+}
+
+/* A write is answered when all owners in sync have it. Without a write, any slot stands for the cluster. */
+uint32_t
+resp_count_replicas(const struct resp_compose *c)
+{
+	const struct stream_facts *facts = c->reply->facts;
+	const uint16_t slot = c->state->written ? c->state->written - 1 : 0;
+	uint32_t count = 0;
+
+	for (unsigned n = 1; facts->ring && n < ring_places(&facts->ring->table, slot); n++)
+		count += stream_is_in_sync(facts, slot, n);
+	return count;
 }
 
 void

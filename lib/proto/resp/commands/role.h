@@ -30,6 +30,9 @@ void resp_id_in_role(const struct stream_facts *facts, const char *name, enum ro
 /* Replication is synchronous, so all have the same offset. It is the epoch, because Lettuce shuns a replica at 0. */
 uint64_t resp_replication_offset(const struct stream_facts *facts);
 
+/* For WAIT and WAITAOF: the running replicas that have the connection's writes. */
+uint32_t resp_count_replicas(const struct resp_compose *c);
+
 /* The lines of INFO replication. */
 void resp_put_replication(struct resp_out *out, const struct stream_facts *facts);
 

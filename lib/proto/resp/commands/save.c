@@ -1,4 +1,5 @@
 /* save.c - SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE and WAITAOF. serve/log_wait.h executes their requests. */
+#include "proto/resp/commands/role.h"
 #include "proto/resp/resp.h"
 
 static bool
@@ -66,7 +67,7 @@ resp_compose_lastsave(struct resp_compose *c, const struct resp_run *run)
 	resp_integer(&c->out, (int64_t)resp_last_save_s(c->reply->facts, c->reply->now));
 }
 
-/* As in Redis, it does not wait inside a transaction. There are no replicas with logs to wait for. */
+/* As in Redis, it does not wait inside a transaction. A sync covers all replicas that are in sync. */
 void
 resp_parse_waitaof(struct resp_parse *p)
 {
@@ -104,5 +105,5 @@ resp_compose_waitaof(struct resp_compose *c, const struct resp_run *run)
 		return;
 	resp_array(&c->out, 2);
 	resp_integer(&c->out, asked && status == OP_STATUS_OK);
-	resp_integer(&c->out, 0);
+	resp_integer(&c->out, asked && status == OP_STATUS_OK ? resp_count_replicas(c) : 0);
 }

@@ -1,6 +1,9 @@
 #include "proto/resp/commands/sentinel.h"
 
+#include <stdio.h>
+
 #include "proto/resp/commands/role.h"
+#include "proto/resp/sentinel/failover.h"
 #include "proto/resp/sentinel/view.h"
 
 /* --- entries ---------------------------------------------------------------------------------- */
@@ -19,17 +22,34 @@ put_number(struct resp_compose *c, const char *name, uint64_t value)
 	resp_bulk_number(&c->out, value);
 }
 
-/* Begins an entry that has `more` fields behind the common ones. */
+/* The core's clock may have been read later than this worker's. */
+static uint64_t
+down_ms(const struct resp_compose *c, const struct sentinel_node *node)
+{
+	const uint64_t now_ns = c->reply->now->mono_ns;
+
+	return node->is_down && now_ns > node->down_ns ? (now_ns - node->down_ns) / NS_PER_MS : 0;
+}
+
+/*
+ * Begins an entry that has `more` fields behind the common ones. Some clients skip a node for the flag s_down, others
+ * only for the flag disconnected, and yet others only for the field s-down-time.
+ */
 static void
-begin_entry(struct resp_compose *c, const char *name, const struct sentinel_node *node, const char *flags,
+begin_entry(struct resp_compose *c, const char *name, const struct sentinel_node *node, const char *role, bool is_down,
     uint32_t more)
 {
-	resp_map(c, 5 + more);
+	char flags[sizeof "s_down,sentinel,disconnected"];
+
+	snprintf(flags, sizeof flags, is_down ? "s_down,%s,disconnected" : "%s", role);
+	resp_map(c, 5 + is_down + more);
 	put_field(c, "name", name);
 	put_field(c, "ip", node->host);
 	put_number(c, "port", node->port);
 	put_field(c, "runid", node->run_id);
 	put_field(c, "flags", flags);
+	if (is_down)
+		put_number(c, "s-down-time", down_ms(c, node));
 }
 
 static void
@@ -38,7 +58,7 @@ put_master(struct resp_compose *c, const struct sentinel_view *view)
 	const struct stream_facts *facts = c->reply->facts;
 	const uint32_t others = sentinel_count_others(facts);
 
-	begin_entry(c, facts->sentinel_name, &view->master, "master", 5);
+	begin_entry(c, facts->sentinel_name, &view->master, "master", false, 5);
 	put_field(c, "role-reported", "master");
 	put_number(c, "config-epoch", facts->ring ? facts->ring->leaders_epoch : 0);
 	put_number(c, "num-slaves", view->replica_count);
@@ -61,7 +81,6 @@ put_address(struct resp_compose *c, const struct sentinel_view *view)
 	resp_bulk_number(&c->out, view->master.port);
 }
 
-/* Some clients skip a replica for the flag s_down, and others only for the flag disconnected. */
 static void
 put_replicas(struct resp_compose *c, const struct sentinel_view *view)
 {
@@ -69,14 +88,15 @@ put_replicas(struct resp_compose *c, const struct sentinel_view *view)
 
 	resp_array(&c->out, view->replica_count);
 	for (const struct sentinel_node *node = view->replicas; node < view->replicas + view->replica_count; node++) {
-		begin_entry(c, sentinel_address_text(node, name), node,
-		    node->is_down ? "s_down,slave,disconnected" : "slave", 6);
+		begin_entry(c, sentinel_address_text(node, name), node, "slave", node->is_down, 8);
 		put_field(c, "role-reported", "slave");
+		put_number(c, "master-link-down-time", down_ms(c, node));
 		put_field(c, "master-link-status", node->is_down ? "err" : "ok");
 		put_field(c, "master-host", view->master.host);
 		put_number(c, "master-port", view->master.port);
-		put_number(c, "slave-priority", 100);
+		put_number(c, "slave-priority", SENTINEL_PRIORITY);
 		put_number(c, "slave-repl-offset", node->is_down ? 0 : resp_replication_offset(c->reply->facts));
+		put_number(c, "replica-announced", 1);
 	}
 }
 
@@ -89,9 +109,8 @@ put_sentinels(struct resp_compose *c, const struct sentinel_view *view)
 
 	(void)view;
 	resp_array(&c->out, sentinel_count_others(c->reply->facts));
-	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, &at, &other);)
-		begin_entry(c, sentinel_address_text(&other, name), &other,
-		    other.is_down ? "s_down,sentinel,disconnected" : "sentinel", 0);
+	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, c->reply->facts->tls, &at, &other);)
+		begin_entry(c, sentinel_address_text(&other, name), &other, "sentinel", other.is_down, 0);
 }
 
 /* Exporters ask this. A witness votes without being a Sentinel, so the node's condition decides, and not the count. */
@@ -102,7 +121,7 @@ put_quorum(struct resp_compose *c, const struct sentinel_view *view)
 	uint32_t usable = 1;
 
 	(void)view;
-	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, &at, &other);)
+	for (uint32_t at = 0; sentinel_next_other(c->reply->facts, c->reply->facts->tls, &at, &other);)
 		usable += !other.is_down;
 	if (c->reply->facts->condition == NODE_SERVING)
 		resp_format(&c->out, "+OK %u usable Sentinels. This node reaches a majority\r\n", usable);
@@ -120,6 +139,14 @@ put_id(struct resp_compose *c, const struct sentinel_view *view)
 	resp_bulk_text(&c->out, id);
 }
 
+/* No scripts notify anybody. */
+static void
+put_no_scripts(struct resp_compose *c, const struct sentinel_view *view)
+{
+	(void)view;
+	resp_array(&c->out, 0);
+}
+
 /* --- SENTINEL --------------------------------------------------------------------------------- */
 
 static void put_help(struct resp_compose *c, const struct sentinel_view *view);
@@ -131,6 +158,7 @@ static const struct subcommand {
 	const char *summary; /* NULL: it is another name of the subcommand before it */
 } subcommands[] = {
 	{ "ckquorum", true, put_quorum, "OK if this node reaches a majority of its cluster" },
+	{ "failover", true, sentinel_fail_over, "Make a replica the leader, without losing a write" },
 	{ "get-master-addr-by-name", true, put_address, "The leader's host and port" },
 	{ "get-primary-addr-by-name", true, put_address, NULL },
 	{ "help", false, put_help, "List these subcommands" },
@@ -139,6 +167,7 @@ static const struct subcommand {
 	{ "masters", false, put_masters, "The same in a list, without a name" },
 	{ "primaries", false, put_masters, NULL },
 	{ "myid", false, put_id, "The id under which the other nodes list this one" },
+	{ "pending-scripts", false, put_no_scripts, "An empty list" },
 	{ "replicas", true, put_replicas, "The other nodes with copies; s_down marks one that is not in sync" },
 	{ "slaves", true, put_replicas, NULL },
 	{ "sentinels", true, put_sentinels, "The Sentinel ports of the other nodes" },
@@ -173,6 +202,14 @@ find_subcommand(struct view name)
 	return NULL;
 }
 
+/* Every handover is coordinated, so Valkey's option for that changes nothing. */
+static bool
+has_arity(const struct subcommand *subcommand, const struct resp_args *args)
+{
+	return args->count == 2u + subcommand->takes_name ||
+	    (subcommand->put == sentinel_fail_over && args->count == 4 && resp_is(args->at[3], "coordinated"));
+}
+
 void
 sentinel_answer(struct resp_compose *c, const struct resp_args *args)
 {
@@ -183,9 +220,9 @@ sentinel_answer(struct resp_compose *c, const struct resp_args *args)
 	if (!subcommand && args->count > 1) {
 		resp_text(&c->out, "-ERR unknown subcommand '");
 		resp_sent(&c->out, args->at[1], 128);
-		resp_text(&c->out, "'; failover is automatic, and slipring status shows the cluster. "
+		resp_text(&c->out, "'; the nodes' settings configure Sentinel, and slipring status shows the cluster. "
 		    "Try SENTINEL HELP.\r\n");
-	} else if (!subcommand || args->count != 2u + subcommand->takes_name) {
+	} else if (!subcommand || !has_arity(subcommand, args)) {
 		resp_format(&c->out, "-ERR wrong number of arguments for 'sentinel%s%s' command\r\n",
 		    subcommand ? "|" : "", subcommand ? subcommand->name : "");
 	} else if (!subcommand->takes_name || view_equal(args->at[2], view_text(facts->sentinel_name))) {

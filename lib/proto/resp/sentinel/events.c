@@ -151,13 +151,13 @@ add_event(struct sentinel_events *events, const char *channel)
 }
 
 static void
-add_replica_event(struct sentinel_events *events, const char *channel, const char *service,
-    const struct sentinel_node *master, const struct sentinel_node *replica)
+add_node_event(struct sentinel_events *events, const char *channel, const char *role, const char *service,
+    const struct sentinel_node *master, const struct sentinel_node *node)
 {
 	char name[SENTINEL_ADDRESS_SIZE];
 
-	snprintf(add_event(events, channel), SENTINEL_EVENT_SIZE, "slave %s %s %u @ %s %s %u",
-	    sentinel_address_text(replica, name), replica->host, replica->port, service, master->host, master->port);
+	snprintf(add_event(events, channel), SENTINEL_EVENT_SIZE, "%s %s %s %u @ %s %s %u", role,
+	    sentinel_address_text(node, name), node->host, node->port, service, master->host, master->port);
 }
 
 static const struct sentinel_node *
@@ -184,10 +184,11 @@ sentinel_find_events(const char *service, const struct sentinel_view *before, co
 
 		/* node-redis hears a switch only by this event, because it subscribes to `switch-master`. */
 		if (has_switched || !former)
-			add_replica_event(events, "+slave", service, &after->master, replica);
-		if (replica->is_down != (former && former->is_down))
-			add_replica_event(events, replica->is_down ? "+sdown" : "-sdown", service, &after->master,
-			    replica);
+			add_node_event(events, "+slave", "slave", service, &after->master, replica);
+		/* A client may take a replica for up after +slave, so +sdown follows each one. */
+		if (replica->is_down != (former && former->is_down) || (has_switched && replica->is_down))
+			add_node_event(events, replica->is_down ? "+sdown" : "-sdown", "slave", service,
+			    &after->master, replica);
 	}
 	/* A replica that is no owner any more leaves the list, and clients that read from it must look again. */
 	for (uint32_t i = 0; i < before->replica_count; i++) {
@@ -195,8 +196,23 @@ sentinel_find_events(const char *service, const struct sentinel_view *before, co
 
 		if (!former->is_down && !find_replica(after, former) &&
 		    !sentinel_is_same_address(former, &after->master))
-			add_replica_event(events, "+sdown", service, &after->master, former);
+			add_node_event(events, "+sdown", "slave", service, &after->master, former);
 	}
+}
+
+/* *known has a hash of the address, a bit that is always set, and in its lowest bit whether the node is down. */
+void
+sentinel_find_events_of(const char *service, const struct sentinel_node *master, const struct sentinel_node *other,
+    uint32_t *known, struct sentinel_events *events)
+{
+	const uint32_t address = (uint32_t)(ring_member_id(other->host, strlen(other->host)) + other->port) << 2 | 2;
+
+	events->count = 0;
+	if ((*known & ~1u) != address)
+		add_node_event(events, "+sentinel", "sentinel", service, master, other);
+	if ((*known & 1) != other->is_down)
+		add_node_event(events, other->is_down ? "+sdown" : "-sdown", "sentinel", service, master, other);
+	*known = address | other->is_down;
 }
 
 static bool

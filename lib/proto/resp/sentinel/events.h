@@ -4,7 +4,8 @@
  * Purpose: these subscriptions are apart from the node's pub/sub. So they hear no application, PUBLISH neither reaches
  *   nor counts them, and a stranger's patterns cost the publishers nothing.
  * Events: +switch-master when the master has another address. +slave for a replica that is new, and for each one after
- *   a switch. +sdown when a replica is no longer in sync, and -sdown when it is again.
+ *   a switch. +sdown when a replica is no longer in sync, and -sdown when it is again. +sentinel for another node that
+ *   is new or has a new address, and +sdown and -sdown when it stops running and when it is back.
  * Threads: the connection's worker. Memory: the names of a connection stand in one piece of its resp_memory.
  * Bounds: SENTINEL_NAMES_SIZE bytes for the names of a connection.
  */
@@ -34,6 +35,11 @@ bool sentinel_listens(const struct stream_state *state);
 
 void sentinel_find_events(const char *service, const struct sentinel_view *before, const struct sentinel_view *after,
     struct sentinel_events *events);
+/*
+ * Finds the events of another Sentinel. *known is what the caller remembers of it, 0 at first, and is brought up to date.
+ */
+void sentinel_find_events_of(const char *service, const struct sentinel_node *master, const struct sentinel_node *other,
+    uint32_t *known, struct sentinel_events *events);
 /* Appends a message for each of the connection's subscriptions that an event matches. False: memory is short. */
 bool sentinel_tell(const struct stream_state *state, const struct sentinel_events *events, struct blocks *blocks,
     struct outq *queue);

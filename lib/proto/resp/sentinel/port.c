@@ -8,13 +8,21 @@ static bool
 is_about_connection(enum resp_verb verb)
 {
 	switch (verb) {
-	case RESP_AUTH: case RESP_HELLO: case RESP_PING: case RESP_QUIT:
-	case RESP_CLIENT_CAPA: case RESP_CLIENT_GETNAME: case RESP_CLIENT_ID:
-	case RESP_CLIENT_SETINFO: case RESP_CLIENT_SETNAME:
+	case RESP_ACL_WHOAMI: case RESP_AUTH: case RESP_HELLO: case RESP_PING: case RESP_QUIT:
+	case RESP_CLIENT_CAPA: case RESP_CLIENT_GETNAME: case RESP_CLIENT_GETREDIR: case RESP_CLIENT_ID:
+	case RESP_CLIENT_INFO: case RESP_CLIENT_NO_EVICT: case RESP_CLIENT_REPLY: case RESP_CLIENT_SETINFO:
+	case RESP_CLIENT_SETNAME: case RESP_CLIENT_TRACKINGINFO:
 		return true;
 	default:
 		return false;
 	}
+}
+
+/* Some clients send these on every connection. The port has no keys, so there is nothing to track. */
+static bool
+is_about_caching(enum resp_verb verb)
+{
+	return verb == RESP_CLIENT_TRACKING || verb == RESP_CLIENT_CACHING;
 }
 
 static bool
@@ -30,7 +38,7 @@ sentinel_objection(struct resp_parse *p)
 	const enum resp_verb verb = p->command ? p->command->verb : RESP_NONE;
 	const bool is_question = verb == RESP_ROLE || verb == RESP_INFO || resp_is(p->args.at[0], "sentinel");
 
-	if (!is_question && !is_subscription(verb) && !is_about_connection(verb)) {
+	if (!is_question && !is_subscription(verb) && !is_about_connection(verb) && !is_about_caching(verb)) {
 		p->command = NULL; /* so that no refusal of EXEC or of a write has an effect */
 		return RESP_REPLY_SENTINEL_ONLY;
 	}
@@ -44,6 +52,8 @@ sentinel_objection(struct resp_parse *p)
 	}
 	if (resp_hears_only_messages(p->state) && verb != RESP_PING && verb != RESP_QUIT)
 		return RESP_REPLY_SENTINEL_SILENT;
+	if (is_about_caching(verb))
+		return RESP_REPLY_OK;
 	return is_question ? RESP_REPLY_SENTINEL : RESP_REPLY_COMPOSED;
 }
 

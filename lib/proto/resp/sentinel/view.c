@@ -15,7 +15,8 @@ sentinel_describe(const struct stream_node *member, uint16_t port, struct sentin
 {
 	char host[RESP_HOST_SIZE];
 
-	*node = (struct sentinel_node){ .port = port };
+	*node = (struct sentinel_node){ .port = port, .down_ns = member->down_ns,
+		.is_down = member->presence != PRESENCE_RUNNING && member->presence != PRESENCE_RESTARTED };
 	snprintf(node->host, sizeof node->host, "%s", resp_endpoint(member, host));
 	resp_id_of(member->name, node->run_id);
 }
@@ -32,14 +33,6 @@ describe_self(const struct stream_facts *facts, bool tls, struct sentinel_node *
 		memcpy(self.ip, facts->client && !facts->ring ? facts->client->ip : facts->ip, sizeof self.ip);
 	sentinel_describe(&self, data_port(&self, tls), node);
 	node->is_self = true;
-}
-
-static bool
-is_running(const struct ring_snapshot *ring, uint16_t position)
-{
-	const uint8_t state = ring->topology.members[position].state;
-
-	return state != RING_DEAD && state != RING_LEFT;
 }
 
 void
@@ -60,30 +53,29 @@ sentinel_view_of(const struct stream_facts *facts, bool tls, struct sentinel_vie
 		node = rank == 0 ? &view->master : &view->replicas[view->replica_count++];
 		sentinel_describe(&facts->nodes[position], port, node);
 		node->is_self = position == facts->self;
-		node->is_down = rank > 0 && !(is_running(ring, position) && ring_has_all(&ring->table, 0, rank));
+		node->is_down = !stream_is_in_sync(facts, 0, rank);
 	}
 }
 
 static uint16_t
-port_of_other(const struct stream_facts *facts, uint32_t position)
+port_of_other(const struct stream_facts *facts, bool tls, uint32_t position)
 {
 	const struct stream_node *member = &facts->nodes[position];
 
 	if (position == facts->self || facts->ring->topology.members[position].state == RING_LEFT)
 		return 0;
-	return facts->tls ? member->tls_sentinel_port : member->sentinel_port;
+	return tls ? member->tls_sentinel_port : member->sentinel_port;
 }
 
 bool
-sentinel_next_other(const struct stream_facts *facts, uint32_t *at, struct sentinel_node *other)
+sentinel_next_other(const struct stream_facts *facts, bool tls, uint32_t *at, struct sentinel_node *other)
 {
 	while (facts->ring && *at < facts->ring->topology.count) {
-		const uint16_t position = (uint16_t)(*at)++, port = port_of_other(facts, position);
+		const uint16_t position = (uint16_t)(*at)++, port = port_of_other(facts, tls, position);
 
 		if (port == 0)
 			continue;
 		sentinel_describe(&facts->nodes[position], port, other);
-		other->is_down = !is_running(facts->ring, position);
 		return true;
 	}
 	return false;
@@ -95,7 +87,7 @@ sentinel_count_others(const struct stream_facts *facts)
 	uint32_t count = 0;
 
 	for (uint32_t position = 0; facts->ring && position < facts->ring->topology.count; position++)
-		count += port_of_other(facts, position) != 0;
+		count += port_of_other(facts, facts->tls, position) != 0;
 	return count;
 }
 
