@@ -111,6 +111,22 @@ a_dead_leader_is_named_without_a_flag(void **state)
 }
 
 static void
+a_node_that_has_just_started_is_no_master(void **state)
+{
+	(void)state;
+	node->facts.clustered = true;
+	node->facts.self = 0;
+	expect_part(false, "ROLE\r\n", "master");
+	nodes[0].presence = PRESENCE_RESTARTED;
+	expect_part(false, "INFO replication\r\n", "role:slave\r\nmaster_host:?\r\nmaster_port:0\r\nmaster_link_status:down");
+	node->facts.ring = nullptr;
+	expect_part(false, "ROLE\r\n", "slave");
+	expect_part(false, "HELLO\r\n", "replica");
+	node->facts.clustered = false;
+	expect_part(false, "ROLE\r\n", "master");
+}
+
+static void
 the_quorum_is_confirmed_only_with_a_majority(void **state)
 {
 	(void)state;
@@ -230,6 +246,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_replica_looks_ready_only_while_it_is_in_sync, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_dead_leader_is_named_without_a_flag, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_node_that_has_just_started_is_no_master, setup, teardown),
 		cmocka_unit_test_setup_teardown(the_quorum_is_confirmed_only_with_a_majority, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_node_stands_in_for_a_leader_without_tls, setup, teardown),
 		cmocka_unit_test_setup_teardown(members_are_named_by_their_hosts, setup, teardown),

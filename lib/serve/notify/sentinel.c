@@ -91,13 +91,13 @@ take_table(struct serve *serve, uint64_t now_ns)
 	const uint16_t former = ring_find_id(&ring->snapshot.topology, sentinel->leader);
 	const bool is_handover = former != RING_NOBODY && former != leader &&
 	    ring->nodes[former].presence == PRESENCE_RUNNING;
-	const bool leads = leader == ring->self;
+	const bool leads = leader != RING_NOBODY && leader == ring->self &&
+	    ring->nodes[leader].presence == PRESENCE_RUNNING; /* and not its former process */
 
 	take_views(serve, now_ns + (is_handover ? SENTINEL_ANNOUNCE_MS * NS_PER_MS : 0));
 	tell_of_others(serve, false);
 	tell_of_others(serve, true);
-	/* Without a table, a node calls itself the master (proto/resp/sentinel/view.h). */
-	if (leads != (sentinel->leads || sentinel->serial == 0))
+	if (leads != sentinel->leads)
 		sentinel->send_away_ns = now_ns + (is_handover && !leads ? SENTINEL_SEND_AWAY_MS * NS_PER_MS : 0);
 	sentinel->leads = leads;
 	sentinel->leader = leader != RING_NOBODY ? ring->snapshot.topology.members[leader].id : 0;

@@ -307,7 +307,7 @@ def test_a_single_node_that_stops_serves_its_clients_to_the_end(machine):
 def test_a_node_that_has_not_joined_answers_no_sentinel_client(machine):
     cluster = Sentinels(machine)
     cluster.start(2)
-    assert is_closed_without_a_reply(cluster.link(2))
+    assert is_closed_without_a_reply(cluster.link(2)) and cluster.link(2, DATA).ask("ROLE")[0] == "slave"
 
 
 @pytest.mark.long

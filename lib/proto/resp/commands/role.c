@@ -42,6 +42,18 @@ resp_replica_of(const struct stream_facts *facts, uint16_t position)
 	return find_neighbour(facts, position, true);
 }
 
+/*
+ * A node that has just started may have no table, or one in which its former process leads. It must not call itself a
+ * master then: StackExchange.Redis chooses one of two masters, and may shun the other one for good.
+ */
+static bool
+knows_leader(const struct stream_facts *facts)
+{
+	const uint16_t leader = facts->ring ? ring_executor(&facts->ring->table, 0) : RING_NOBODY;
+
+	return leader != RING_NOBODY ? facts->nodes[leader].presence <= PRESENCE_SUSPECTED : !facts->clustered;
+}
+
 /* The master and the replicas of the address to which the client has connected. */
 static void
 find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
@@ -54,6 +66,8 @@ find_relatives(const struct stream_facts *facts, struct sentinel_view *view)
 	view->replica_count = 0;
 	if (facts->sentinel_name) {
 		sentinel_view_of(facts, facts->tls, view);
+		if (view->master.is_self && !knows_leader(facts))
+			view->master = (struct sentinel_node){ .host = "?", .is_down = true };
 	} else if (master != RING_NOBODY) {
 		sentinel_describe(&facts->nodes[master], stream_port(facts, &facts->nodes[master]), &view->master);
 	} else if (replica != RING_NOBODY) {
