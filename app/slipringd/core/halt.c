@@ -4,6 +4,7 @@
  */
 #include <time.h>
 
+#include "serve/notify/sentinel.h"
 #include "slipringd/core/state.h"
 #include "slipringd/log.h"
 #include "slipringd/notify.h"
@@ -55,6 +56,17 @@ await_handover(const struct core *core, const atomic_bool *hurry)
 	return halt;
 }
 
+/*
+ * A former leader ends its connections, and their clients connect again before they hear of the new one. If they were
+ * refused, Jedis would report errors, and StackExchange.Redis would keep its commands for this node for 5 s.
+ */
+static void
+await_sentinel_clients(const atomic_bool *hurry)
+{
+	for (uint64_t ns = 0; ns < 2 * SENTINEL_ANNOUNCE_MS * NS_PER_MS && !atomic_load(hurry); ns += POLL_NS)
+		sleep_briefly();
+}
+
 void
 core_hand_over(struct core *core, const atomic_bool *hurry)
 {
@@ -76,6 +88,8 @@ core_hand_over(struct core *core, const atomic_bool *hurry)
 	else if (halt != HALT_ALONE)
 		log_warn("cluster %s: stopped before other nodes had taken over; keys that only this node had are lost",
 		    name);
+	if (halt == HALT_DONE && core->config.cluster.clients.has_sentinel)
+		await_sentinel_clients(hurry);
 }
 
 /* With replication, a stopped node remains an owner of its slots and resumes them when it returns. */
