@@ -103,7 +103,6 @@ def fail_over(setup: Setup, libraries: dict[str, list[str]], how: signal.Signals
         for process in (process for machine in machines.values() for process in machine):
             stack.callback(end, process, signal.SIGKILL)
         wait_for(lambda: ready_master(hosts), PATIENCE_S, "three Sentinels and two replicas", 0.2)
-        time.sleep(3)  # the preferred node may still take over
         master = ready_master(hosts)
         if master is None:
             raise BenchError("the Sentinels no longer agree on a master, so the node to stop is unknown; run again")

@@ -145,7 +145,7 @@ After SIGTERM or SIGINT, a node stops in four steps:
   become leaders. Without replication, the node first transfers all its keys.
 . The node refuses new connections, and serves open ones until they close or _tcp.stop_timeout_
   expires. Connection pools that never close use all of that time. A node in Sentinel mode closes
-  its Redis connections after half of the time, if another node leads.
+  its Redis connections when it gives up the lead, and after half of the time if another node leads.
 . The remaining connections get their pending replies, and are closed. After 5 s they are reset.
 . The node saves what persistence has not written yet, and releases its card.
 

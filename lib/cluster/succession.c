@@ -110,7 +110,8 @@ succession_pin(const struct authority *authority, const struct members *members,
 	unsigned candidates;
 	uint16_t heir;
 
-	if (!succession_applies(authority) || MUTATED(&authority->config, LEAD_RETURNS))
+	/* The owners of a dormant slot must keep their ranks, and a slot without keys may wake later than slot 0. */
+	if (!succession_applies(authority) || sync->dormant.next_count > 0 || MUTATED(&authority->config, LEAD_RETURNS))
 		return;
 	candidates = find_candidates(sync, &wanted->ring);
 	if (candidates == 0)

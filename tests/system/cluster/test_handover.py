@@ -1,6 +1,7 @@
 """With one leader, the lead moves only when the leader fails or stops, or by an order. Clients work meanwhile."""
 import contextlib
 import json
+import select
 import subprocess
 import threading
 import time
@@ -120,6 +121,28 @@ def test_no_command_is_lost_or_unanswered_in_handovers(machine):
                     "leader": f"n{last}", "former_leader": f"n{leader}"}
             await_progress()
             cluster.settle()
+
+
+@pytest.mark.timed
+@pytest.mark.parametrize("stops", (False, True))
+def test_a_handover_reaches_the_clients_in_the_order_that_they_need(machine, stops):
+    """serve/notify/sentinel.h names the clients. Two nodes keep copies, so that the heir is known."""
+    cluster = Sentinels(machine, **{"cluster.replication-factor": 2})
+    cluster.found()
+    leader, heir = cluster.owners()
+    at_heir, at_leader, listener = cluster.link(heir, DATA), cluster.link(leader, DATA), cluster.link(leader)
+    assert at_heir.ask("PING") == at_leader.ask("PING") == "PONG" and listener.ask("SUBSCRIBE", "+switch-master")
+    if stops:
+        cluster.nodes[leader].process.terminate()
+    else:
+        assert cluster.tell(heir, "failover", "mymaster") == "OK"
+    links, order = {at_heir.socket: "heir", at_leader.socket: "leader", listener.socket: "event"}, []
+    while links:
+        first, = select.select(links, [], [], PATIENCE)[0]
+        order.append(links.pop(first))
+        if order[-1] == "leader":
+            assert cluster.link(leader, DATA).ask("ROLE")[:3] == ["slave", machine.address, DATA + heir - 1]
+    assert order == ["heir", "leader", "event"]
 
 
 def test_a_connection_that_was_ended_does_not_count_while_its_client_is_idle(machine):

@@ -86,8 +86,15 @@ def test_a_single_node_names_itself(single):
     assert link.ask("ROLE") == ["sentinel", ["cache"]] and pairs(link.ask("HELLO"))["mode"] == "sentinel"
     assert f"master0:name=cache,status=ok,address={single.address}:6379,slaves=0,sentinels=1" in link.ask("INFO")
     assert "slipring status" in link.ask("SENTINEL", "set", "cache", "quorum", 1)
-    assert link.ask_all([["CLIENT", "TRACKING", "ON", "OPTIN"], ["CLIENT", "NO-EVICT", "ON"]]) == ["OK", "OK"]
     assert "wrong number" in link.ask("SENTINEL", "master") and "MASTERS" in link.ask("SENTINEL", "help")
+
+
+def test_the_first_words_of_rueidis_are_accepted(single):
+    link = Link((single.address, SENTINEL))
+    greeting, *replies = link.ask_all([["HELLO", 3], ["CLIENT", "TRACKING", "ON", "OPTIN"], ["CLIENT", "NO-EVICT", "ON"],
+                                       ["CLIENT", "SETINFO", "LIB-NAME", "rueidis"], ["SUBSCRIBE", "+sentinel"],
+                                       ["SENTINEL", "SENTINELS", "cache"]])
+    assert pairs(greeting)["proto"] == 3 and replies == ["OK", "OK", "OK", ["subscribe", "+sentinel", 1], []]
 
 
 def test_the_port_runs_no_other_command_even_after_a_login(single):
