@@ -239,7 +239,8 @@ def test_a_failover_and_a_handover_are_announced(machine, authority):
         f"slave {machine.address}:{DATA + leader - 1} {cluster.address(leader)} @ mymaster {cluster.address(successor)}")
     assert (ended := held.pop(successor)).is_closed()
     staying = cluster.link(successor, DATA)  # the only client, although the other socket is still open
-    assert staying.ask("PUBSUB", "NUMSUB", "news") == ["news", 1] and staying.ask("CLIENT", "LIST").count("id=") == 1
+    assert staying.ask("PUBSUB", "NUMSUB", "news") == ["news", 1]
+    assert staying.ask("CLIENT", "LIST").count(f"laddr={machine.address}:{DATA + successor - 1} ") == 1
     ended.socket.close()
     assert cluster.flags(successor, "replicas")[leader] == "s_down,slave,disconnected"
     assert cluster.ask("INFO", node=successor)["connected_slaves"] == 1

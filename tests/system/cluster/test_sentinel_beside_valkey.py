@@ -8,6 +8,7 @@ import os
 import re
 import select
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -183,6 +184,7 @@ class Story:
         for idle, subscriber in held.values():
             assert idle.ask("CLIENT", "SETNAME", moment) == "OK" and subscriber.ask("SUBSCRIBE", moment)[2] == 1
         yield
+        time.sleep(1)  # the events of a handover come last
         listener.send(["PING"])
         self.seen[moment, "events", "", witness] = {" ".join(message[2:]) for message in iter(listener.read,
                                                                                               ["pong", ""])}

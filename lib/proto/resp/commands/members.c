@@ -1,5 +1,7 @@
 #include "proto/resp/commands/members.h"
 
+#include "ring/mapping.h"
+
 /* A witness is a member that owns nothing and has no port. */
 static bool
 may_have_clients(const struct stream_facts *facts, uint16_t position)
@@ -9,6 +11,17 @@ may_have_clients(const struct stream_facts *facts, uint16_t position)
 	if (position == facts->self || state == RING_DEAD || state == RING_LEFT)
 		return false;
 	return ring_state_owns(state) || facts->nodes[position].port != 0 || facts->nodes[position].tls_port != 0;
+}
+
+/* Whether the table goes on without a silent owner. If it were asked, no count would succeed after a failover. */
+static bool
+is_left_behind(const struct stream_facts *facts, uint16_t position)
+{
+	const struct ring_table *table = &facts->ring->table;
+	const unsigned rank = ring_rank(table, 0, position);
+
+	return mapping_has_one_slot() && facts->nodes[position].presence == PRESENCE_SUSPECTED && table->copied &&
+	    rank < RING_OWNERS_MAX && !ring_is_synced(table, 0, rank);
 }
 
 /* Members are sorted by their ids, and `cursor` is the last one that was asked. */
@@ -21,7 +34,8 @@ resp_ask_members(struct resp_parse *p, enum op op)
 	for (uint16_t position = 0; facts->ring && position < facts->ring->topology.count; position++) {
 		const uint64_t id = facts->ring->topology.members[position].id;
 
-		if (id <= memory->cursor || !may_have_clients(facts, position))
+		if (id <= memory->cursor || !may_have_clients(facts, position) ||
+		    (op == OP_SUBSCRIBERS && is_left_behind(facts, position)))
 			continue;
 		if (p->pass->count == FRAME_OPS_MAX)
 			return false;
