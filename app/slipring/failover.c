@@ -36,7 +36,8 @@ await_leader(struct cli *cli, const char *former, const char *heir, char leader[
 
 	do {
 		if (read_leader(cli, leader) != EXIT_OK)
-			return cli_fail(cli, EXIT_UNKNOWN, "the node has accepted the order, but its outcome is unknown");
+			return cli_fail(cli, EXIT_UNKNOWN,
+			    "the node has accepted the order, but its outcome is unknown");
 		if (heir ? strcmp(leader, heir) == 0 : *leader && strcmp(leader, former) != 0)
 			return EXIT_OK;
 		usleep(POLL_US);
@@ -54,8 +55,8 @@ command_failover(struct cli *cli, int argc, char **argv)
 	int code = read_leader(cli, former);
 
 	if (code == EXIT_OK)
-		code = control_ask(cli, "POST", "/cluster/failover", heir ? json_pack("{s:s}", "node_id", heir) : nullptr,
-		    &answer);
+		code = control_ask(cli, "POST", "/cluster/failover",
+		    heir ? json_pack("{s:s}", "node_id", heir) : nullptr, &answer);
 	if (code != EXIT_OK)
 		return code;
 	control_free(&answer);

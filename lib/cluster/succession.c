@@ -40,7 +40,7 @@ succession_choose(const struct authority *authority, const struct members *membe
 	uint16_t chosen = RING_NOBODY;
 
 	for (; owners != 0; owners &= owners - 1) {
-		const uint16_t position = ring_owner(&authority->config.sync->before, 0, (unsigned)__builtin_ctz(owners));
+		const uint16_t position = authority->config.sync->before.owners[__builtin_ctz(owners)][0];
 		const struct member *member = members_find(members, authority->committed.ring.members[position].id);
 
 		if (!best || (member && stays_longer(authority, member, best))) {

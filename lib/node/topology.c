@@ -150,7 +150,8 @@ find_down_ns(const struct node_logic *logic, const struct serve_ring *ring, uint
 	const struct ring_table *table = &ring->snapshot.table;
 	const unsigned rank = mapping_has_one_slot() ? ring_rank(table, 0, position) : RING_OWNERS_MAX;
 
-	if (ring->nodes[position].presence == PRESENCE_RUNNING && (rank == RING_OWNERS_MAX || ring_has_all(table, 0, rank)))
+	if (ring->nodes[position].presence == PRESENCE_RUNNING &&
+	    (rank == RING_OWNERS_MAX || ring_has_all(table, 0, rank)))
 		return 0;
 	const uint16_t was = before ?
 	    ring_find_id(&before->snapshot.topology, ring->snapshot.topology.members[position].id) : RING_NOBODY;

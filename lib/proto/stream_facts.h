@@ -78,7 +78,7 @@ struct stream_node {
 	uint16_t replica_port; /* where it is listed as a replica (proto/resp/cluster.c); 0: it is not listed as one */
 	uint16_t tls_port, tls_replica_port; /* the same for clients that use TLS */
 	uint16_t sentinel_port, tls_sentinel_port; /* 0: it has none */
-	uint8_t presence; /* enum presence. A table does not say who is running, and without a majority it cannot change */
+	uint8_t presence; /* enum presence. A table does not say who runs, and cannot change without a majority */
 	uint64_t down_ns; /* mono_ns since which it does not run, or with one slot is an owner out of sync; or 0 */
 };
 

@@ -361,44 +361,6 @@ promise_run_pubsub(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbo
 	return !sim->failure[0];
 }
 
-static void
-expect_leader(struct sim *sim, uint16_t wanted, const char *when)
-{
-	run_calmly(sim, sentinels_step, NS_PER_SEC);
-	if (stack_leader(sim, 0) != wanted)
-		sim_fail(sim, "n%u leads %s, and not n%u", stack_leader(sim, 0) + 1u, when, wanted + 1u);
-}
-
-static uint16_t
-owner_at(const struct sim *sim, unsigned rank)
-{
-	const struct ring_snapshot *ring = &stack_ring(sim)->snapshot;
-
-	return sim_find(sim, ring->topology.members[ring_owner(&ring->table, 0, rank)].id);
-}
-
-/* The leader restarts and must stay a replica. Then the lead moves by an order. */
-static void
-check_succession(struct sim *sim)
-{
-	uint16_t former, heir;
-
-	run_calmly(sim, sentinels_step, HANDOVER_NS); /* earlier orders end */
-	await_complete(sim);
-	former = owner_at(sim, 0);
-	sim_crash(sim, former);
-	run_calmly(sim, sentinels_step, 2 * NS_PER_SEC);
-	heir = owner_at(sim, 0);
-	sim_start(sim, former);
-	await_complete(sim);
-	expect_leader(sim, heir, "after the former leader's return");
-	await_complete(sim);
-	heir = owner_at(sim, 2);
-	sim_command_about(sim, (uint16_t)prng_below(&sim->prng, sim->node_count), CLUSTER_HANDOVER, heir);
-	expect_leader(sim, heir, "after the order");
-	await_complete(sim);
-}
-
 bool
 promise_run_sentinel(struct sim *sim, uint64_t seed, uint32_t mutation, bool verbose)
 {
@@ -413,7 +375,7 @@ promise_run_sentinel(struct sim *sim, uint64_t seed, uint32_t mutation, bool ver
 	await_complete(sim);
 	detach_node(sim, sentinels_step, sentinels_wait_at, sentinels_check_detached);
 	if (!sim->failure[0])
-		check_succession(sim);
+		sentinels_check_succession(sim);
 	if (!sim->failure[0])
 		sentinels_close(sim);
 	if (!sim->failure[0])

@@ -118,7 +118,8 @@ a_node_that_has_just_started_is_no_master(void **state)
 	node->facts.self = 0;
 	expect_part(false, "ROLE\r\n", "master");
 	nodes[0].presence = PRESENCE_RESTARTED;
-	expect_part(false, "INFO replication\r\n", "role:slave\r\nmaster_host:?\r\nmaster_port:0\r\nmaster_link_status:down");
+	expect_part(false, "INFO replication\r\n",
+	    "role:slave\r\nmaster_host:?\r\nmaster_port:0\r\nmaster_link_status:down");
 	node->facts.ring = nullptr;
 	expect_part(false, "ROLE\r\n", "slave");
 	expect_part(false, "HELLO\r\n", "replica");
@@ -219,7 +220,7 @@ a_sentinel_is_announced_again_at_a_new_address(void **state)
 }
 
 static void
-a_failover_needs_a_replica_and_the_level_and_runs_once(void **state)
+a_failover_needs_a_replica_and_the_level(void **state)
 {
 	_Atomic uint8_t failover = FAILOVER_NONE;
 
@@ -252,7 +253,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(members_are_named_by_their_hosts, setup, teardown),
 		cmocka_unit_test_setup_teardown(each_change_has_its_events, setup, teardown),
 		cmocka_unit_test(a_sentinel_is_announced_again_at_a_new_address),
-		cmocka_unit_test_setup_teardown(a_failover_needs_a_replica_and_the_level_and_runs_once, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_failover_needs_a_replica_and_the_level, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,8 @@ finish_resyncs(void)
 
 	sync_owners(&authority);
 	for (uint16_t i = 0; i < authority.committed.ring.count; i++)
-		if (ring_owns(&sync_->before, 0, i) && !ring_is_synced(&sync_->before, 0, ring_rank(&sync_->before, 0, i)))
+		if (ring_owns(&sync_->before, 0, i) &&
+		    !ring_is_synced(&sync_->before, 0, ring_rank(&sync_->before, 0, i)))
 			claims[listed++] = claim_of(i, CLAIM_RESYNCED);
 	return listed > 0 && claims_set(&sync_->claims, leader(), claims, listed) && next_table();
 }
@@ -159,9 +160,9 @@ nodes_that_join_leave_the_leader_and_the_racks(void **state)
 
 	record.rack = 1;
 	members_set(&members, member_of(leader()), &record, now_ns);
-	for (uint16_t i = 5; i < MEMBERS_MAX; i++) {
+	for (int i = 5; i < MEMBERS_MAX; i++) {
 		record.id_len = (uint8_t)snprintf(record.id, sizeof record.id, "n%d", i + 1);
-		record.rack = 1 + i % 3u;
+		record.rack = (uint32_t)(1 + i % 3);
 		record.weight = UINT16_MAX;
 		members_add(&members, &record, 0)->heard_ns = now_ns;
 		assert_true(next_table());
@@ -170,7 +171,8 @@ nodes_that_join_leave_the_leader_and_the_racks(void **state)
 		assert_true(member_of(leader())->id == id && leader() == owner(0) && count_racks() == 3);
 		assert_true(ring_in_sync_is_full(authority.committed.marks, 3));
 	}
-	assert_true(member_of(owner(1))->record.weight == UINT16_MAX && member_of(owner(2))->record.weight == UINT16_MAX);
+	assert_true(member_of(owner(1))->record.weight == UINT16_MAX);
+	assert_true(member_of(owner(2))->record.weight == UINT16_MAX);
 }
 
 static void

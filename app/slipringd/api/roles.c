@@ -63,11 +63,11 @@ api_roles_objection(const struct api_view *view, uint64_t id)
 	unsigned rank;
 
 	if (!mapping_has_one_slot())
-		return "only a cluster with writers: one has a leader; to move the keys off a node, run `slipring drain`";
+		return "only a cluster with writers: one has a leader; `slipring drain` moves the keys off a node";
 	if (!view->placed || !api_replication_is_leader(view, 0, 0))
 		return "the cluster has no leader at the moment; see `slipring status`";
 	if (!ring->table.copied || ring->table.owner_count < 2)
-		return "the cluster keeps one copy of each key, so it has no replica; run `slipring drain` on the leader";
+		return "with one copy of each key there is no replica; run `slipring drain` on the leader";
 	if (ring->stored_level < FEATURE_RELEASE_0_5)
 		return "this needs feature level 11; upgrade all nodes, and set cluster.min_feature_level: 11";
 	if (id == 0) {

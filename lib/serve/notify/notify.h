@@ -24,8 +24,8 @@ notify_has_sentinel_news(const struct serve *serve)
 {
 	const struct sentinel *sentinel = &serve->sentinel;
 
-	return serve->config.sentinel_name && (serve_condition(serve) != sentinel->condition || sentinel_waits(sentinel) ||
-	    (serve->ring && serve->ring->serial != sentinel->serial) ||
+	return serve->config.sentinel_name && (serve_condition(serve) != sentinel->condition ||
+	    sentinel_waits(sentinel) || (serve->ring && serve->ring->serial != sentinel->serial) ||
 	    atomic_load_explicit(&sentinel->is_stopping, memory_order_relaxed) != sentinel->was_stopping);
 }
 

@@ -47,7 +47,7 @@ send_away_round(struct serve *serve, const struct now *now)
 }
 
 /* An idle client keeps its socket open until its next command, and must not count as a client meanwhile. */
-static void
+static ON_WORKER void
 depart(struct serve *serve, const struct turn *turn)
 {
 	struct facts_client *entry = &serve->facts.table[turn->id.index];

@@ -31,7 +31,8 @@ announce_held(struct serve *serve)
 	for (uint32_t tls = 0; sentinel->announce_ns != 0 && tls < 2; tls++) {
 		if (sentinel->views[tls].master.is_self && MUTATED(&serve->config, SWITCH_UNTOLD))
 			continue;
-		sentinel_find_events(serve->config.sentinel_name, &sentinel->former[tls], &sentinel->views[tls], &events);
+		sentinel_find_events(serve->config.sentinel_name, &sentinel->former[tls], &sentinel->views[tls],
+		    &events);
 		tell_subscribers(serve, tls, &events);
 	}
 	sentinel->announce_ns = 0;

@@ -139,6 +139,52 @@ sentinels_check_detached(struct sim *sim, uint16_t node)
 		sim_fail(sim, "n%u is detached, and still names a master", node + 1u);
 }
 
+static void
+settle_for(struct sim *sim, uint64_t span_ns, bool awaits_copies)
+{
+	const uint64_t end_ns = sim->now_ns + span_ns;
+
+	while (!sim->failure[0] && (sim->now_ns < end_ns || (awaits_copies && !stack_is_complete(sim)))) {
+		if (sim->now_ns > end_ns + 30 * NS_PER_SEC)
+			sim_fail(sim, "the keys stay under-replicated without faults");
+		settle(sim);
+	}
+}
+
+static uint16_t
+owner_at(const struct sim *sim, unsigned rank)
+{
+	const struct ring_snapshot *ring = &stack_ring(sim)->snapshot;
+
+	return sim_find(sim, ring->topology.members[ring_owner(&ring->table, 0, rank)].id);
+}
+
+static void
+expect_leader(struct sim *sim, uint16_t wanted, const char *when)
+{
+	settle_for(sim, NS_PER_SEC, true);
+	if (stack_leader(sim, 0) != wanted)
+		sim_fail(sim, "n%u leads %s, and not n%u", stack_leader(sim, 0) + 1u, when, wanted + 1u);
+}
+
+void
+sentinels_check_succession(struct sim *sim)
+{
+	uint16_t former, heir;
+
+	settle_for(sim, HANDOVER_NS, true); /* earlier orders end */
+	former = owner_at(sim, 0);
+	sim_crash(sim, former);
+	settle_for(sim, 2 * NS_PER_SEC, false);
+	heir = owner_at(sim, 0);
+	sim_start(sim, former);
+	settle_for(sim, 0, true);
+	expect_leader(sim, heir, "after the former leader's return");
+	heir = owner_at(sim, 2);
+	sim_command_about(sim, (uint16_t)draw(sim->node_count), CLUSTER_HANDOVER, heir);
+	expect_leader(sim, heir, "after the order");
+}
+
 void
 sentinels_close(struct sim *sim)
 {

@@ -22,5 +22,7 @@ void sentinels_wait_at(struct sim *sim, uint16_t node);
 void sentinels_check_detached(struct sim *sim, uint16_t node);
 /* In a healthy cluster. */
 void sentinels_close(struct sim *sim);
+/* Before that: the leader restarts, and must stay a replica. Then an order must move the lead. */
+void sentinels_check_succession(struct sim *sim);
 
 #endif

@@ -91,9 +91,9 @@ def test_a_single_node_names_itself(single):
 
 def test_the_first_words_of_rueidis_are_accepted(single):
     link = Link((single.address, SENTINEL))
-    greeting, *replies = link.ask_all([["HELLO", 3], ["CLIENT", "TRACKING", "ON", "OPTIN"], ["CLIENT", "NO-EVICT", "ON"],
-                                       ["CLIENT", "SETINFO", "LIB-NAME", "rueidis"], ["SUBSCRIBE", "+sentinel"],
-                                       ["SENTINEL", "SENTINELS", "cache"]])
+    greeting, *replies = link.ask_all([command.split() for command in (
+        "HELLO 3", "CLIENT TRACKING ON OPTIN", "CLIENT NO-EVICT ON", "CLIENT SETINFO LIB-NAME rueidis",
+        "SUBSCRIBE +sentinel", "SENTINEL SENTINELS cache")])
     assert pairs(greeting)["proto"] == 3 and replies == ["OK", "OK", "OK", ["subscribe", "+sentinel", 1], []]
 
 
@@ -236,7 +236,8 @@ def test_a_failover_and_a_handover_are_announced(machine, authority):
     assert tls.read() == ["message", "+switch-master",
                           f"mymaster {cluster.address(leader, TLS_DATA)} {cluster.address(successor, TLS_DATA)}"]
     assert await_event(listeners[0], "+sdown", "slave") == (
-        f"slave {machine.address}:{DATA + leader - 1} {cluster.address(leader)} @ mymaster {cluster.address(successor)}")
+        f"slave {machine.address}:{DATA + leader - 1} {cluster.address(leader)} "
+        f"@ mymaster {cluster.address(successor)}")
     assert (ended := held.pop(successor)).is_closed()
     staying = cluster.link(successor, DATA)  # the only client, although the other socket is still open
     assert staying.ask("PUBSUB", "NUMSUB", "news") == ["news", 1]

@@ -35,9 +35,7 @@ bool sentinel_listens(const struct stream_state *state);
 
 void sentinel_find_events(const char *service, const struct sentinel_view *before, const struct sentinel_view *after,
     struct sentinel_events *events);
-/*
- * Finds the events of another Sentinel. *known is what the caller remembers of it, 0 at first, and is brought up to date.
- */
+/* Finds the events of another Sentinel, and updates *known, which the caller keeps for it. That is 0 at first. */
 void sentinel_find_events_of(const char *service, const struct sentinel_node *master, const struct sentinel_node *other,
     uint32_t *known, struct sentinel_events *events);
 /* Appends a message for each of the connection's subscriptions that an event matches. False: memory is short. */
