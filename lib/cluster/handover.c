@@ -62,7 +62,9 @@ handover_tick(struct cluster *c)
 	struct handover *order = &c->handover;
 	uint8_t body[8];
 
-	if (c->sync && c->now_ns >= c->sync->heir_end_ns)
+	if (!c->sync)
+		return;
+	if (c->now_ns >= c->sync->heir_end_ns)
 		c->sync->heir = 0;
 	if (order->heir != 0 && (c->now_ns >= order->end_ns || leader_id(c) != order->leader))
 		order->heir = 0;

@@ -73,7 +73,7 @@ message_read_any(struct reader *in, struct message *message)
 	channel_len = reader_le16(in);
 	kind = reader_u8(in);
 	form = reader_u8(in);
-	message->kind = (enum message_kind)kind;
+	message->kind = kind <= MESSAGE_READY ? (enum message_kind)kind : MESSAGE_PLAIN;
 	message->channel = reader_view(in, channel_len);
 	message->payload = reader_view(in, payload_len);
 	in->failed |= channel_len > CHANNEL_LEN_MAX || kind > MESSAGE_READY || form >= PAYLOAD_NONE ||

@@ -105,7 +105,7 @@ read_exec(struct sim *sim, struct rival *rival)
 	bool whole = exec && exec[0] == '*' && exec[1] != '-', value = whole && old && old[0] == '$' && old[1] != '-';
 	const char *count = line_at(rival, first + 2 + value);
 
-	if (!exec || (whole && !line_at(rival, first + 2 + value + flushes)))
+	if (!exec || (whole && (!old || !line_at(rival, first + 2 + value + flushes))))
 		return;
 	rival->busy = rival->watches = false;
 	if (exec[0] == '*' && !whole) {

@@ -75,6 +75,7 @@ reply_content(struct call *call, const struct element *content)
 	const struct overflow *overflow = element_overflow(content);
 
 	if (!overflow) {
+		CHECK(content->member.data || content->member.len == 0);
 		reply_bulk(call, content->member);
 	} else if (admit(call, 0)) {
 		resp_write_head(&call->out, '$', overflow->len);
