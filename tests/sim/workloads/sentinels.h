@@ -2,9 +2,10 @@
  * sentinels.h - a client at each node's Sentinel port, which asks for the master once and then follows the events.
  *
  * Checked:
- *   1. Each +switch-master begins with the address that its subscriber knew, so none is missed or repeated.
+ *   1. Each +switch-master begins or ends with the address that its subscriber knew, so none is missed.
  *   2. In a healthy cluster every subscriber knows the leader.
  *   3. A detached node has ended its Redis connections, and answers no new one at the Sentinel port.
+ *   4. A leader that restarts stays a replica, and an order moves the lead.
  * Threads: none. Memory: static.
  */
 #ifndef TESTS_SIM_WORKLOADS_SENTINELS_H

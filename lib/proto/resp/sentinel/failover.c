@@ -5,7 +5,7 @@
 #include "proto/resp/sentinel/port.h"
 #include "proto/rights.h"
 
-/* Without a users file, only its difference from 0 counts. */
+/* Without a users file there are no ids, and 1 stands for the right password. */
 void
 sentinel_note_login(const struct stream_facts *facts, struct view name, struct view password)
 {
