@@ -396,6 +396,7 @@ expect_operation(int op)
 		strcpy(flags, "ADD, REPLACE or CAS");
 	else if (rule->flags)
 		strcpy(flags, rule->flags == NATIVE_OP_CAS ? "CAS" :
+		    rule->flags & NATIVE_OP_SIGNED ? "CREATE, SIGNED" :
 		    rule->flags == NATIVE_OP_CREATE ? "CREATE" : "RANGE");
 	if (strncmp(row + (flags[0] != 0), flags, strlen(flags)) != 0)
 		fail_msg("doc/reference/PROTOCOL.md: flags of %s are not \"%s\": %s", op_name(op), flags, row);

@@ -58,7 +58,10 @@ native_header_parse(struct view payload, struct native_header *header)
 static inline uint8_t
 wire_flags(const struct request *request)
 {
-	return (uint8_t)(request->flags & native_rule(request->op)->flags);
+	const uint32_t flags =
+	    (request->flags & (NATIVE_OP_SIGNED - 1)) | (request->options & REQUEST_SIGNED ? NATIVE_OP_SIGNED : 0);
+
+	return (uint8_t)(flags & native_rule(request->op)->flags);
 }
 
 /* The value that a request sends; empty if the operation has none. */

@@ -186,8 +186,12 @@ result_of(const struct frame *frame, const struct request *request, const struct
 	result.version = response->has_item ? response->version : 0;
 	if (level_has_refused(response->status))
 		result.value = response->value;
-	if (response->status != OP_STATUS_OK)
+	if (response->status != OP_STATUS_OK) {
+		/* A signed incr has met a collection. This protocol knows no types. */
+		if (response->status == OP_STATUS_WRONG_TYPE && request->op == OP_INCR)
+			result.status = OP_STATUS_NOT_A_NUMBER;
 		return result;
+	}
 	result.answer = native_rule(request->op)->answer;
 	if (request->op == OP_PING && frame->sequence == 0)
 		result.answer = NATIVE_ANSWER_PROBE;

@@ -88,6 +88,7 @@ enum native_op_flag {
 	NATIVE_OP_CAS = 4,
 	NATIVE_OP_CREATE = 8,
 	NATIVE_OP_RANGE = 16,
+	NATIVE_OP_SIGNED = 32, /* a request has it as the option REQUEST_SIGNED */
 };
 
 enum { NATIVE_DURABLE = 128 }; /* in an operation's level byte */

@@ -203,6 +203,18 @@ execution_flags(const uint8_t *op, uint64_t client)
 	    (client != 0 && op_is_once(op[0]) ? REQUEST_ONCE : 0));
 }
 
+/* Turns an incr into what the Redis parser makes of INCRBY. */
+static void
+make_signed(struct request *request)
+{
+	request->options = REQUEST_SIGNED | REQUEST_TTL_NONE;
+	request->flags ^= request->flags & REQUEST_CREATE ? REQUEST_CREATE : REQUEST_REPLACE;
+	if (request->initial != 0) {
+		request->op = OP_NONE;
+		request->local = OP_STATUS_BAD_REQUEST;
+	}
+}
+
 /* Reads the operation at `op`, whose lengths have been checked. */
 static void
 read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t floor, const struct now *now,
@@ -229,11 +241,13 @@ read_op(const uint8_t *op, uint32_t index, const struct frame *frame, uint64_t f
 	request->value = view_of(key + request->key.len, load_le32(op + 8));
 	/* The slot of a shard's job only names a worker. */
 	request->slot = op_is_shard_job(op[0]) ? load_le16(op + 2) : mapping_slot(load_le16(op + 2));
-	request->flags = flags | execution_flags(op, frame->client);
+	request->flags = (flags & ~(uint32_t)NATIVE_OP_SIGNED) | execution_flags(op, frame->client);
 	request->client = frame->client;
 	request->sequence = frame->sequence + index;
 	request->floor = floor;
 	read_extras(reader_of(op + NATIVE_REQUEST_OP_LEN, op[6]), native_rule(op[0])->fields, now, request);
+	if (flags & NATIVE_OP_SIGNED)
+		make_signed(request);
 	if (__builtin_expect(op[7] != 0, 0)) /* after the extras, because DURABLE has the bit of RANGE */
 		request->flags |= level_flags(op[7] & LEVEL_ALL) | (op[7] & NATIVE_DURABLE ? REQUEST_DURABLE : 0);
 	if (request->op == OP_UPLOAD_BEGIN && request->length > VALUE_LEN_MAX) {
