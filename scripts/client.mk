@@ -30,6 +30,19 @@ $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 	  -Wl,--version-script=lib/client/slipring.map $(if $(SAN),,-z defs) -o $@ $(CLIENT_PIC) -lsodium
 	$(Q)ln -sf libslipring.so.0 $(BUILD)/libslipring.so
 
+# The Python package's part in C has the library inside. It is built with the shared library, if Python's headers are
+# there. Python cannot load a build with a sanitizer.
+PYTHON_INCLUDE ?= $(if $(CROSS)$(SAN),,$(dir $(lastword $(wildcard /usr/include/python3*/Python.h))))
+PYTHON_SO := $(if $(PYTHON_INCLUDE),$(BUILD)/_native.abi3.so)
+PYTHON_PIC := $(patsubst %.c,$(BUILD)/pic/%.o,$(wildcard lib/client/python/native/*.c))
+CFLAGS_lib_client_python_native = -isystem $(PYTHON_INCLUDE)
+
+$(CLIENT_SO): $(PYTHON_SO)
+$(BUILD)/_native.abi3.so: $(PYTHON_PIC) $(CLIENT_PIC) lib/client/python/native/native.map
+	$(call say,LD,$@)
+	$(Q)$(CC) $(if $(LTO),$(LDFLAGS_WHOLE),$(LDFLAGS)) -shared -Wl,--version-script=$(filter %.map,$^) -o $@ \
+	  $(filter %.o,$^) -lsodium
+
 $(BUILD)/slipring.pc: lib/client/slipring.pc.in $(BUILD)/prefix
 	$(folder)
 	$(Q)sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(patsubst $(PREFIX)/%,$${prefix}/%,$(LIBDIR))|; s|@VERSION@|$(VERSION)|' $< > $@

@@ -48,9 +48,11 @@ client-files: $(LIBCLIENT) $(CLIENT_SO) $(BUILD)/slipring.pc
 	$(Q)ln -sf libslipring.so.0 $(DESTDIR)$(LIBDIR)/libslipring.so
 	$(Q)install -D -m 644 lib/client/slipring.h $(DESTDIR)$(PREFIX)/include/slipring.h
 	$(Q)install -D -m 644 $(BUILD)/slipring.pc $(DESTDIR)$(LIBDIR)/pkgconfig/slipring.pc
-ifneq ($(wildcard $(PYTHON))$(filter-out file,$(origin PYTHONDIR)),)
+ifeq ($(PYTHON_SO),)
+	@echo "The Python package is left out, because it needs Python's headers. On Debian: apt-get install libpython3-dev"
+else ifneq ($(wildcard $(PYTHON))$(filter-out file,$(origin PYTHONDIR)),)
 	$(Q)install -d $(DESTDIR)$(PYTHONDIR)/slipring
-	$(Q)install -m 644 $(filter-out %/__pycache__,$(PYTHON_PACKAGE)) $(DESTDIR)$(PYTHONDIR)/slipring
+	$(Q)install -m 644 $(filter-out %/__pycache__,$(PYTHON_PACKAGE)) $(PYTHON_SO) $(DESTDIR)$(PYTHONDIR)/slipring
 endif
 
 # A client's machine need not have the processor or the compiler that a node needs, so this build is for any, in a

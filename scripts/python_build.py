@@ -1,6 +1,4 @@
-"""The build backend (PEP 517) of the Python package: a wheel is its files in a zip, with libslipring among them.
-
-Without a C compiler or libsodium's headers, the wheel lacks the library, and the package then looks for it elsewhere.
+"""The build backend (PEP 517) of the Python package: a wheel is its files in a zip, with its module in C among them.
 
 Run as a program, it writes only the metadata into the given folder, so that pip recognizes the Debian package.
 """
@@ -39,7 +37,10 @@ CLIENT = ROOT / "lib/client"
 # The compiler is that of an application's machine, which may not know C23.
 CFLAGS = ["-std=gnu11", "-O3", "-fPIC", "-fsigned-char", "-fno-strict-aliasing", "-fno-semantic-interposition",
           "-ffp-contract=off", "-D_GNU_SOURCE", "-Ilib"]
-PROBE = b"#include <sodium.h>\n#include <sys/epoll.h>\nint main(void) { return sodium_init(); }"
+PROBE = b"#include <Python.h>\n#include <sodium.h>\n#include <sys/epoll.h>\nint main(void) { return sodium_init(); }"
+LACKS = """slipring: this needs Linux, a C compiler, and the headers of libsodium and of Python. On Debian:
+    apt-get install gcc libsodium-dev libpython3-dev
+For a machine without them, build a wheel elsewhere with `pip wheel`, or install the Debian package python3-slipring."""
 
 
 def package_files() -> list[Path]:
@@ -48,7 +49,7 @@ def package_files() -> list[Path]:
 
 def c_sources() -> list[Path]:
     shared = [ROOT / line for line in (CLIENT / "SHARED").read_text().splitlines() if line.startswith("lib/")]
-    return sorted(CLIENT.glob("*.c")) + shared
+    return sorted([*CLIENT.glob("*.c"), *SOURCE.glob("native/*.c")]) + shared
 
 
 def with_includes(sources: list[Path]) -> list[Path]:
@@ -72,22 +73,30 @@ def can_link(compiler: list[str], libraries: list[str], output: str) -> bool:
     return True
 
 
-def compile_library() -> bytes | None:
-    """Returns None if a tool is missing. Any other failure is an error."""
-    compiler = [*words_of("CC", "cc"), *CFLAGS, *words_of("CFLAGS")]
+def compile_module() -> bytes:
+    headers = [f"-I{sysconfig.get_path(name)}" for name in ("include", "platinclude")]
+    compiler = [*words_of("CC", "cc"), *CFLAGS, *headers, *words_of("CFLAGS")]
     libraries = [*words_of("LDFLAGS"), "-lsodium", "-lpthread"]
     with tempfile.TemporaryDirectory() as folder:
-        output = f"{folder}/libslipring.so.0"
+        output = f"{folder}/native.so"
         if not can_link(compiler, libraries, output):
-            print("slipring: found no C compiler for Linux with libsodium's headers, so the package will need "
-                  "libslipring.so.0 from elsewhere", file=sys.stderr)
-            return None
+            sys.exit(LACKS)
         if can_link([*compiler, "-flto=auto"], libraries, output):
             compiler.append("-flto=auto")
-        subprocess.run([*compiler, "-shared", "-Wl,-z,defs,-soname,libslipring.so.0", "-o", output,
-                        "-Wl,--version-script=lib/client/slipring.map",
+        subprocess.run([*compiler, "-shared", "-o", output, "-Wl,--version-script=lib/client/python/native/native.map",
                         *(source.relative_to(ROOT) for source in c_sources()), *libraries], cwd=ROOT, check=True)
         return Path(output).read_bytes()
+
+
+def module_suffix_and_tag() -> tuple[str, str]:
+    """The module serves all versions of Python where native/native.h chooses the stable ABI, and else only this one."""
+    platform = re.sub(r"[-.]", "_", sysconfig.get_platform())
+    if sys.implementation.name != "cpython":
+        sys.exit(f"slipring: this needs CPython, not {sys.implementation.name}")
+    if sys.version_info >= (3, 10) and not sysconfig.get_config_var("Py_GIL_DISABLED"):
+        return ".abi3.so", f"cp38-abi3-{platform}"
+    python = "cp%d%d" % sys.version_info[:2]
+    return sysconfig.get_config_var("EXT_SUFFIX"), f"{python}-{python}{sys.abiflags}-{platform}"
 
 
 def record_line(name: str, data: bytes) -> str:
@@ -97,11 +106,9 @@ def record_line(name: str, data: bytes) -> str:
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: str | None = None) -> str:
     files = {str(path.relative_to(SOURCE)): path.read_bytes() for path in package_files()}
-    library, tag = compile_library(), "py3-none-any"
-    if library:
-        files["slipring/libslipring.so.0"] = library
-        tag = "py3-none-" + re.sub(r"[-.]", "_", sysconfig.get_platform())
-    about = f"Wheel-Version: 1.0\nGenerator: slipring\nRoot-Is-Purelib: {str(not library).lower()}\nTag: {tag}\n"
+    suffix, tag = module_suffix_and_tag()
+    files[f"slipring/_native{suffix}"] = compile_module()
+    about = f"Wheel-Version: 1.0\nGenerator: slipring\nRoot-Is-Purelib: false\nTag: {tag}\n"
     files.update({f"{INFO}/METADATA": METADATA, f"{INFO}/WHEEL": about.encode(),
                   f"{INFO}/LICENSE": (ROOT / "LICENSE").read_bytes()})
     files[f"{INFO}/RECORD"] = ("".join(record_line(*file) for file in files.items()) + f"{INFO}/RECORD,,\n").encode()
@@ -118,7 +125,7 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     sdist = f"{NAME}.tar.gz"
     with tarfile.open(Path(sdist_directory, sdist), "w:gz") as archive:
         for path in (ROOT / "pyproject.toml", ROOT / "LICENSE", Path(__file__).resolve(), *package_files(),
-                     CLIENT / "SHARED", CLIENT / "slipring.map", *with_includes(c_sources())):
+                     CLIENT / "SHARED", SOURCE / "native/native.map", *with_includes(c_sources())):
             archive.add(path, f"{NAME}/{path.relative_to(ROOT)}")
         entry = tarfile.TarInfo(f"{NAME}/PKG-INFO")
         entry.size = len(METADATA)

@@ -1,9 +1,7 @@
 /* A topology takes effect: nodes by id, the table of owners, and operations that go elsewhere now. */
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/endpoint.h"
 #include "client/handle.h"
 #include "proto/native/topology.h"
 #include "ring/table.h"
@@ -112,14 +110,6 @@ address_of(const struct topology_node *entry, const struct node *asked)
 	return address;
 }
 
-static void
-print_address(const struct node_address *address, char text[INET6_ADDRSTRLEN])
-{
-	bool ipv4 = endpoint_is_mapped(address->ip);
-
-	inet_ntop(ipv4 ? AF_INET : AF_INET6, address->ip + (ipv4 ? 12 : 0), text, INET6_ADDRSTRLEN);
-}
-
 /* A member of the present topology with this id, or NULL: they stand in order. */
 static struct node *
 find_member(const struct slipring *handle, uint64_t id)
@@ -162,12 +152,10 @@ static struct node *
 find_or_create(struct slipring *handle, const struct topology_node *entry, const struct node *asked)
 {
 	struct node_address address = address_of(entry, asked);
-	char text[INET6_ADDRSTRLEN];
 	struct node *node = find(handle, entry, &address);
 
 	if (!node) {
-		print_address(&address, text);
-		node = node_create(strdup(text), &address, entry->first_port);
+		node = node_create(NULL, &address, entry->first_port);
 		if (node) {
 			node->reachable = entry->first_port != 0;
 			node->fresh = true;

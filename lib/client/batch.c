@@ -20,20 +20,24 @@ slipring_submit(struct slipring *handle, const struct slipring_request *from)
 {
 	struct request request;
 	enum slipring_status status = slipring_ready(handle);
+	struct lane_order order = { .done = from->done, .context = from->context };
 	struct lane *lane;
 
+	if (status == SLIPRING_OK && op_is_errand(from->op))
+		return errand_start(handle, &handle->guarantees, from, from->done, from->context);
 	if (status == SLIPRING_OK)
 		status = request_check(handle, &handle->guarantees, from, &request);
+	if (status == SLIPRING_OK && !handle->home && seed_await(handle, 0) != SLIPRING_OK)
+		status = hosts_explain(handle->hosts, handle);
 	if (status != SLIPRING_OK)
 		return status;
 	if (!handle->inside)
 		pause_check(handle);
-	handle->due_ns = 0;
+	order.deadline_ns = handle_deadline_ns(handle, handle_begin(handle));
 	lane = handle_lane(handle, request.slot);
 	if (!lane)
 		return SLIPRING_UNREACHABLE;
-	status = handle_queue(handle, lane, &request,
-	    (struct lane_order){ .done = from->done, .context = from->context });
+	status = handle_queue(handle, lane, &request, order);
 	if (status == SLIPRING_OK && lane->queued_bytes >= WIRE_MAX)
 		lane_push(lane, WIRE_MAX, handle_now_ns());
 	return status;
@@ -52,18 +56,25 @@ do_chores(struct slipring *handle, uint64_t now_ns)
 	handle->chores = handle->crowded || handle->refresh.wanted || handle->refresh.lane || handle->lost;
 }
 
-/* The first half of a round. Returns when the next one is due, even if nothing comes. */
+/* Returns when the next round is due, even if nothing comes. */
 static uint64_t
-send_all(struct slipring *handle)
+step_all(struct slipring *handle, uint64_t now_ns)
 {
-	const uint64_t now_ns = handle_now_ns(), ended = handle->settled + handle->completed;
-	uint64_t timer_ns;
+	const uint64_t ended = handle->settled + handle->completed;
+	uint64_t timer_ns, waiters_ns;
 
 	large_tidy(handle);
 	pause_check(handle);
+	away_check(handle, now_ns);
+	if (handle->answered)
+		return 0;
 	if (handle->chores)
 		do_chores(handle, now_ns);
-	timer_ns = waitlist_step(handle, now_ns);
+	waitlist_cancel(handle);
+	timer_ns = errand_step(handle, now_ns); /* first, so that a large batch does not take all room from them */
+	waiters_ns = waitlist_step(handle, now_ns);
+	if (waiters_ns < timer_ns)
+		timer_ns = waiters_ns;
 	large_step(handle);
 	for (uint32_t i = 0; i < handle->active_count;) {
 		struct lane *lane = handle->active[i];
@@ -97,6 +108,17 @@ send_all(struct slipring *handle)
 	return timer_ns;
 }
 
+/* The first half of a round. */
+static uint64_t
+send_all(struct slipring *handle)
+{
+	const uint64_t now_ns = handle_now_ns(), timer_ns = step_all(handle, now_ns);
+
+	handle->left_ns = now_ns;
+	handle->expected_ns = timer_ns > now_ns ? timer_ns : now_ns;
+	return timer_ns;
+}
+
 void
 handle_round(struct slipring *handle, uint64_t until_ns)
 {
@@ -115,7 +137,7 @@ slipring_poll(struct slipring *handle, uint32_t timeout_us)
 	uint64_t completed = handle->completed, until_ns = timeout_us ? handle_now_ns() + timeout_us * NS_PER_US : 0;
 
 	handle_enter(handle);
-	if (!handle_is_ours(handle))
+	if (slipring_ready(handle) != SLIPRING_OK)
 		return 0;
 	/* An event loop sleeps after this call, so the answers come first, and then all that they allow to be sent. */
 	if (timeout_us == 0 && handle->epoll_fd >= 0) {

@@ -22,11 +22,11 @@ _Static_assert((int)SLIPRING_LEVEL_ONE == (int)LEVEL_ONE && (int)SLIPRING_LEVEL_
 _Static_assert((int)SLIPRING_KEY_MAX == (int)KEY_LEN_MAX && (int)SLIPRING_VALUE_MAX == (int)VALUE_LEN_MAX, "limits are the node's");
 _Static_assert((int)SLIPRING_WORKERS_MAX == (int)WORKER_MAX, "limits are the node's");
 
-/* The modes an operation takes: the protocol's flags, but for ranges, which the library asks for by itself. */
+/* The modes an operation takes: the protocol's flags, but for those that the library sets by itself. */
 static unsigned
 modes(enum slipring_op op)
 {
-	return native_rule((uint8_t)op)->flags & ~(unsigned)NATIVE_OP_RANGE;
+	return native_rule((uint8_t)op)->flags & ~(unsigned)(NATIVE_OP_RANGE | NATIVE_OP_SIGNED);
 }
 
 static enum slipring_status
@@ -104,8 +104,9 @@ slipring_durable(struct slipring *handle, bool durable)
 	return SLIPRING_OK;
 }
 
-enum slipring_status
-request_check(struct slipring *handle, const struct guarantees *guarantees, const struct slipring_request *from,
+/* For the operations that the protocol has under the same number. */
+static enum slipring_status
+check_plain(struct slipring *handle, const struct guarantees *guarantees, const struct slipring_request *from,
     struct request *to)
 {
 	enum slipring_status status = check_rest(handle, from);
@@ -127,4 +128,27 @@ request_check(struct slipring *handle, const struct guarantees *guarantees, cons
 	if (native_rule(to->op)->fields & NATIVE_VALUE)
 		to->value = view_of(from->value, (uint32_t)from->value_len);
 	return SLIPRING_OK;
+}
+
+enum slipring_status
+request_check(struct slipring *handle, const struct guarantees *guarantees, const struct slipring_request *from,
+    struct request *to)
+{
+	struct slipring_request incr;
+	enum slipring_status status;
+
+	if (from->op != SLIPRING_OP_INCRBY)
+		return check_plain(handle, guarantees, from, to);
+	if (from->mode != SLIPRING_PLAIN && from->mode != SLIPRING_REPLACE)
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "mode %u is not valid for operation %d",
+		    (unsigned)from->mode, (int)from->op);
+	if (from->mode == SLIPRING_REPLACE && from->ttl_ms != 0)
+		return handle_fail(handle, SLIPRING_BAD_ARGUMENT, "an incrby that creates no key takes no TTL");
+	incr = *from;
+	incr.op = SLIPRING_OP_INCR;
+	incr.mode = from->mode == SLIPRING_PLAIN ? SLIPRING_CREATE : SLIPRING_PLAIN;
+	incr.initial = 0;
+	status = check_plain(handle, guarantees, &incr, to);
+	to->options = REQUEST_SIGNED;
+	return status;
 }

@@ -53,6 +53,19 @@ handle_now_ns(void)
 	return (uint64_t)t.tv_sec * NS_PER_SEC + (uint64_t)t.tv_nsec;
 }
 
+uint64_t
+handle_begin(struct slipring *handle)
+{
+	const uint64_t now_ns = handle_now_ns();
+
+	if (handle->pending == 0 && !handle->refresh.lane)
+		handle->left_ns = handle->expected_ns = now_ns;
+	else if (handle->expected_ns > now_ns)
+		handle->expected_ns = now_ns;
+	handle->due_ns = 0;
+	return now_ns;
+}
+
 enum slipring_status
 handle_fail(struct slipring *handle, enum slipring_status status, const char *format, ...)
 {

@@ -3,15 +3,17 @@
  *
  * Who calls whom: a file calls only files of its own line and of the lines below it (scripts/checks/layers looks).
  *
- *   open  members  prefix                       functions of slipring.h
+ *   open  members                               functions of slipring.h
  *   calls  many                                 synchronous calls; batches and the multi-get
  *   batch                                       submits operations; a round sends, waits and receives
+ *   away                                        postpones deadlines when the application has polled late
  *   waitlist                                    operations of batches that wait for a window
+ *   errand  inquiry  prefix                     operations of several steps
  *   port_search                                 finds source ports that lead to the right workers
  *   queue                                       hands an application's operation to a lane
  *   wait  large  checked                        waits for datagrams; values of many frames; checks of arguments
- *   refresh  seed  pause                        HANDLE: the topology, the hosts, new identities
- *   adopt  lookup                               takes over a new topology
+ *   refresh  seed  pause                        HANDLE: the topology, the first nodes, new identities
+ *   adopt  hosts                                takes over a new topology; resolves names
  *   route                                       ROUTE: the lane that an operation takes
  *   lane  lane_send  lane_receive  hedge        LANE: operations in flight at one worker of a node
  *   restart                                     writes that a restarted node cannot have executed
@@ -39,10 +41,11 @@
 
 #include "base/now.h"
 #include "base/prng.h"
+#include "client/errand.h"
 #include "client/hedge.h"
+#include "client/hosts.h"
 #include "client/lane.h"
 #include "client/large.h"
-#include "client/lookup.h"
 #include "client/node.h"
 #include "client/pause.h"
 #include "client/refresh.h"
@@ -60,12 +63,8 @@ enum {
 	LANES_OWN = 1,     /* beside these: the refresh's */
 };
 
-/* A host as it was given at open. */
-struct seed {
-	char host[HOST_SIZE];
-	uint16_t port;
-	struct lookup *lookup; /* NULL: nobody is being asked for it */
-};
+/* Inside the library only: a step has to wait for a later round. */
+#define NOT_YET SLIPRING_WINDOW_FULL
 
 struct slipring {
 	struct slipring_options options;
@@ -76,23 +75,21 @@ struct slipring {
 	uint8_t sealing_key[AEAD_KEY_LEN]; /* with options.sealed */
 	struct slipring_counters counters;
 	uint64_t failovers, hedges, hedge_wins;
-	char error[512];
+	char error[ERROR_SIZE];
 	struct guarantees guarantees; /* of the operations to come */
 	struct pause pause;
 	uint64_t heard_ns;       /* when a node last answered; 0: never */
 	bool refused;            /* the network has refused for a whole timeout, so operations fail at once */
 
 	/* the hosts given at open, for when nobody answers any more (seed.c) */
-	struct seed seeds[SEEDS_MAX];
-	uint32_t seed_count;
-	bool named;              /* one of them is a name, which may lead elsewhere later */
-	bool lost;               /* no node is up */
-	uint64_t look_ns;        /* names are not looked up before */
+	struct hosts *hosts;
+	uint32_t generation;     /* of the hosts when they last became nodes */
+	bool lost;               /* no node is up, or there is none yet */
 
 	/* who is there, and who owns what */
 	struct node **nodes;
 	uint32_t node_count, member_count;
-	struct node *home;       /* that was reached first: operations that name no key */
+	struct node *home;       /* that was reached first: operations that name no key; NULL: no host has an address */
 	uint16_t *owners;        /* rank_count rows of SLOT_COUNT positions in nodes; NULL: all home's */
 	uint32_t rank_count;
 	struct slipring_topology topology; /* home's */
@@ -117,6 +114,9 @@ struct slipring {
 	uint64_t settled;    /* operations of all lanes that have ended */
 	bool inside;         /* running completions: no nested waiting */
 	struct waitlist waitlist;
+	struct errand *errands;
+	struct errand *last_errand; /* has ended, and keeps its result */
+	uint64_t left_ns, expected_ns; /* when the application last had a round or began to wait; when it owes the next */
 	struct batch_state *finished, *finished_last; /* batches for slipring_batch_next */
 
 	/* what a round waits for; LANE_PATHS * (lane_size + LANES_OWN) */
@@ -152,6 +152,8 @@ handle_is_ours(const struct slipring *handle)
 
 /* handle.c */
 uint64_t handle_now_ns(void);
+/* Call before the application's operations count as pending. They need a round at once. Returns the time. */
+uint64_t handle_begin(struct slipring *handle);
 /* Makes a new handle this process's. */
 void handle_claim(struct slipring *handle);
 /* Sets slipring_error's text, if there is a handle, and returns status. */
@@ -184,17 +186,20 @@ bool adopt_topology(struct slipring *handle, struct view value, const struct nod
 void adopt_tidy(struct slipring *handle);
 
 /* seed.c */
-/* "n1,n2:7411" become nodes; false with ready and error set. */
-bool seed_nodes(struct slipring *handle, const char *hosts);
-/* Asks where the names lead to by now, and takes what was answered: one more node to ask. */
+/* Makes nodes of the addresses that the hosts have at present. */
+void seed_take(struct slipring *handle, uint64_t now_ns);
+/* While the handle is lost: takes what is new, and asks where the names lead by now. */
 void seed_step(struct slipring *handle, uint64_t now_ns);
-/* When seed_step has something to do; UINT64_MAX: not by itself. */
+/* When seed_step of a lost handle has something to do; UINT64_MAX: not by itself. */
 uint64_t seed_deadline(const struct slipring *handle, uint64_t now_ns);
-void seed_close(struct slipring *handle);
+/* For an operation that has waited since then: OK if there is a node, and else NOT_YET or NO_HOST. */
+enum slipring_status seed_await(struct slipring *handle, uint64_t since_ns);
+/* Tells the handle's copies which nodes it knows. */
+void seed_share(struct slipring *handle);
 
 /* socket.c */
 void socket_init(struct slipring *handle);
-int socket_open(struct slipring *handle, const struct node *node, uint16_t port);
+int socket_open(struct slipring *handle, struct node *node, uint16_t port);
 /* Adds the path's socket to the event loop's descriptor, if there is one. False with the handle's error set. */
 bool socket_watch(struct path *path);
 /* The same for a socket that was watched for another path. */
@@ -235,9 +240,9 @@ enum slipring_status handle_queue(struct slipring *handle, struct lane *lane, co
 /* order->tag of an operation whose NOT_FOUND needs no sentence. */
 enum { QUEUE_QUIET_MISS = 1 };
 
-/* calls.c */
-/* Asks TOPOLOGY now and waits until it has taken effect, or why not. */
-enum slipring_status handle_learn(struct slipring *handle);
+/* away.c */
+/* A round begins. If it is late, the time that was lost does not count towards any deadline. */
+void away_check(struct slipring *handle, uint64_t now_ns);
 
 /* checked.c */
 /* A request in the protocol's terms, checked; sets the handle's error. */

@@ -89,8 +89,8 @@ lane_explain(const struct lane *lane, enum slipring_status status)
 	name_way(lane, way, sizeof way);
 	switch (status) {
 	case SLIPRING_TIMEOUT:
-		return handle_fail(handle, status, "no answer from %s within %u ms%s", way,
-		    handle->options.deadline_us / 1000, advice_on_key(handle));
+		return handle_fail(handle, status, "no answer from %s within %u ms; the request was %s%s", way,
+		    handle->options.deadline_us / 1000, lane->was_sent ? "sent" : "not sent", advice_on_key(handle));
 	case SLIPRING_UNREACHABLE:
 		return handle_fail(handle, status, "%s: %s", way, strerror(lane->path->network_error));
 	case SLIPRING_OWNER_TIMEOUT:
@@ -167,6 +167,7 @@ lane_settle(struct lane *lane, struct pending *pending, enum slipring_status sta
 	struct slipring *handle = lane->handle;
 	struct completion completion = { .status = status, .lane = lane, .context = pending->context,
 		.done = pending->done, .tag = pending->tag, .level = pending_wire(lane, pending)[7] % NATIVE_DURABLE,
+		.flags = pending_wire(lane, pending)[1],
 		.key = view_of(pending_wire(lane, pending) + pending->key_at, pending->key_len) };
 	lane_run run = pending->run;
 

@@ -55,6 +55,7 @@ struct completion {
 	slipring_done done;          /* the application's, for run to call */
 	uint32_t tag;                /* run's own */
 	uint8_t level;               /* enum level, as sent */
+	uint8_t flags;               /* enum native_op_flag, as sent */
 };
 
 typedef void (*lane_run)(struct slipring *handle, const struct completion *completion);
@@ -125,6 +126,7 @@ struct lane {
 	bool own;             /* the refresh's: not the application's */
 	bool retired;         /* it gets no new operations, and is closed when idle (pause.h) */
 	uint8_t expired;      /* how the last operation ended that reached its deadline, as a read; 0: answered since */
+	bool was_sent;        /* that operation had been sent, for the message */
 	uint8_t last_busy; /* the last BUSY with its cause (proto/busy.h), for the message; 0: none */
 	struct pending *pending;
 	uint8_t (*wires)[WIRE_MAX];

@@ -158,6 +158,7 @@ expire(struct lane *lane, struct pending *pending)
 {
 	const bool is_in_doubt = pending_perhaps_executed(pending) && op_is_once((enum op)pending->op);
 
+	lane->was_sent = pending->tries > 0;
 	lane->expired = pending->said ? pending->said : (uint8_t)lane_silence(lane);
 	lane_settle(lane, pending, is_in_doubt ? SLIPRING_OUTCOME_UNKNOWN : (enum slipring_status)lane->expired, NULL,
 	    NULL);

@@ -1,24 +1,30 @@
 #include "client/node.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/endpoint.h"
 #include "base/now.h"
 #include "client/handle.h"
 #include "proto/native/topology.h"
 
 struct node *
-node_create(char *name, const struct node_address *address, uint16_t first_port)
+node_create(const char *name, const struct node_address *address, uint16_t first_port)
 {
-	struct node *node = name ? calloc(1, sizeof *node) : NULL;
+	const bool is_ipv4 = endpoint_is_mapped(address->ip);
+	struct node *node = calloc(1, sizeof *node);
+	char text[INET6_ADDRSTRLEN];
 
-	if (!node) {
-		free(name);
+	inet_ntop(is_ipv4 ? AF_INET : AF_INET6, address->ip + (is_ipv4 ? 12 : 0), text, sizeof text);
+	if (node)
+		node->name = strdup(name ? name : text);
+	if (!node || !node->name) {
+		free(node);
 		return NULL;
 	}
-	node->name = name;
 	node->address = *address;
 	node->first_port = first_port;
 	node->worker_count = 1;
@@ -35,10 +41,15 @@ node_destroy(struct node *node)
 }
 
 bool
+node_address_equals(const struct node_address *one, const struct node_address *other)
+{
+	return memcmp(one->ip, other->ip, sizeof one->ip) == 0 && one->scope == other->scope;
+}
+
+bool
 node_stands_at(const struct node *node, const struct node_address *address, uint16_t first_port)
 {
-	return memcmp(node->address.ip, address->ip, sizeof address->ip) == 0 && node->address.scope == address->scope &&
-	    node->first_port == first_port;
+	return node_address_equals(&node->address, address) && node->first_port == first_port;
 }
 
 const char *
@@ -46,6 +57,35 @@ node_print(const struct node *node, uint32_t port, char text[NODE_TEXT_SIZE])
 {
 	snprintf(text, NODE_TEXT_SIZE, strchr(node->name, ':') ? "[%s]:%u" : "%s:%u", node->name, port);
 	return text;
+}
+
+/* The round trip of the worker that was talked to last, and what is in flight to all. */
+static void
+tell_lanes(const struct node *from, struct slipring_node *to)
+{
+	uint64_t used = 0;
+
+	for (uint32_t i = 0; i < WORKER_MAX; i++) {
+		const struct lane *lane = from->lanes[i];
+
+		if (!lane)
+			continue;
+		to->in_flight += lane->in_flight;
+		if (lane->direct.srtt_ns == 0 || lane->used < used)
+			continue;
+		used = lane->used;
+		to->rtt_us = lane->direct.srtt_ns < NS_PER_US ? 1 : (uint32_t)(lane->direct.srtt_ns / NS_PER_US);
+	}
+}
+
+void
+node_describe(const struct node *from, struct slipring_node *to)
+{
+	*to = (struct slipring_node){ .id = from->id, .slots = from->slots, .failures = from->failures,
+		.port = from->first_port, .index = from->index, .worker_count = from->worker_count,
+		.state = from->state };
+	snprintf(to->host, sizeof to->host, "%s", from->name);
+	tell_lanes(from, to);
 }
 
 static bool
@@ -97,6 +137,6 @@ node_failed(struct slipring *handle, struct node *node, uint64_t now_ns)
 	if (handle->node_count > 1)
 		handle_want_topology(handle, NULL);
 	/* Nobody is left to ask: the names given at open may lead elsewhere by now. */
-	if (handle->named && !node_any_up(handle))
+	if (!node_any_up(handle))
 		handle->lost = handle->chores = true;
 }

@@ -18,11 +18,11 @@
 
 struct lane;
 struct slipring;
+struct slipring_node;
 
 enum {
 	NODE_BACKOFF_MS_MIN = 100,
 	NODE_BACKOFF_DOUBLINGS = 5, /* to 3.2 s */
-	SEEDS_MAX = 16,
 	NODE_TEXT_SIZE = 272,
 };
 
@@ -54,15 +54,19 @@ struct node {
 	uint32_t detours;       /* other nodes' lanes that lead through here */
 };
 
-/* Takes name over (free(3)); NULL: no memory. */
-struct node *node_create(char *name, const struct node_address *address, uint16_t first_port);
+/* A node without a name is called by its address. NULL: no memory. */
+struct node *node_create(const char *name, const struct node_address *address, uint16_t first_port);
 /* No lane may be left, its own or through it. */
 void node_destroy(struct node *node);
 
+bool node_address_equals(const struct node_address *one, const struct node_address *other);
 bool node_stands_at(const struct node *node, const struct node_address *address, uint16_t first_port);
 
 /* "host:port" for messages, with brackets around an IPv6 address. Returns text. */
 const char *node_print(const struct node *node, uint32_t port, char text[NODE_TEXT_SIZE]);
+
+/* What the application is told of a node. */
+void node_describe(const struct node *from, struct slipring_node *to);
 
 static inline bool
 node_is_up(const struct node *node)

@@ -70,9 +70,6 @@ take_options(struct slipring *handle, const struct slipring_options *options)
 		memcpy(&handle->options, options,
 		    options->size < sizeof handle->options ? options->size : sizeof handle->options);
 	handle->options.size = sizeof handle->options;
-	handle->prng.state = handle->options.seed;
-	if (handle->options.seed == 0)
-		seal_random(&handle->prng.state, sizeof handle->prng.state);
 	handle->options.authenticate |= handle->options.sealed;
 	if (handle->options.sealed)
 		memcpy(handle->sealing_key, handle->options.shared_key, sizeof handle->sealing_key);
@@ -81,8 +78,9 @@ take_options(struct slipring *handle, const struct slipring_options *options)
 	memset(handle->options.shared_key, 0, sizeof handle->options.shared_key);
 }
 
-struct slipring *
-slipring_open(const char *hosts, const struct slipring_options *options)
+/* A handle without options and hosts. NULL: no memory. */
+static struct slipring *
+create(void)
 {
 	struct slipring *handle = calloc(1, sizeof *handle);
 
@@ -90,24 +88,77 @@ slipring_open(const char *hosts, const struct slipring_options *options)
 		return NULL;
 	handle_claim(handle);
 	handle->epoll_fd = -1;
-	if (!seal_start()) {
-		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system provides no random bytes");
-		return handle;
-	}
-	take_options(handle, options);
+	handle->topology.worker_count = 1;
 	socket_init(handle);
 	pause_init(&handle->pause);
-	handle->topology.worker_count = 1;
+	if (!seal_start())
+		handle->ready = handle_fail(handle, SLIPRING_UNREACHABLE, "the system provides no random bytes");
+	return handle;
+}
+
+/* The options are set. */
+static void
+begin(struct slipring *handle, struct hosts *hosts)
+{
+	handle->prng.state = handle->options.seed;
+	if (handle->options.seed == 0)
+		seal_random(&handle->prng.state, sizeof handle->prng.state);
 	handle->topology.ports[0] = handle->options.port;
-	handle->ready = check_options(handle);
-	if (handle->ready != SLIPRING_OK || !seed_nodes(handle, hosts))
+	handle->hosts = hosts;
+	handle->lost = handle->chores = true;
+	seed_take(handle, handle_now_ns());
+}
+
+struct slipring *
+slipring_start(const char *hosts, const struct slipring_options *options)
+{
+	struct slipring *handle = create();
+	struct hosts *parsed;
+
+	if (!handle || handle->ready != SLIPRING_OK)
 		return handle;
-	handle->home = handle->nodes[0];
-	handle->topology.ports[0] = handle->home->first_port;
-	handle->held = true;
-	handle_want_topology(handle, NULL);
-	if (!handle_worker_lane(handle, handle->home, 0))
+	take_options(handle, options);
+	handle->ready = check_options(handle);
+	parsed = handle->ready == SLIPRING_OK ? hosts_create(handle, hosts) : NULL;
+	if (parsed)
+		begin(handle, parsed);
+	return handle;
+}
+
+struct slipring *
+slipring_open(const char *hosts, const struct slipring_options *options)
+{
+	struct slipring *handle = slipring_start(hosts, options);
+
+	if (!handle || handle->ready != SLIPRING_OK)
+		return handle;
+	hosts_resolve(handle->hosts);
+	seed_take(handle, handle_now_ns());
+	if (!handle->home)
+		handle->ready = hosts_explain(handle->hosts, handle);
+	else if (!handle_lane(handle, 0))
 		handle->ready = SLIPRING_UNREACHABLE;
+	else
+		handle->error[0] = '\0';
+	return handle;
+}
+
+/* It reads only what never changes in an open handle, because another thread may be using that. */
+struct slipring *
+slipring_copy(const struct slipring *original)
+{
+	struct slipring *handle = create();
+
+	if (!handle || handle->ready != SLIPRING_OK)
+		return handle;
+	if (!original->hosts) {
+		handle->ready = handle_fail(handle, SLIPRING_BAD_ARGUMENT, "the original has invalid hosts or options");
+		return handle;
+	}
+	handle->options = original->options;
+	handle->tag_key = original->tag_key;
+	memcpy(handle->sealing_key, original->sealing_key, sizeof handle->sealing_key);
+	begin(handle, hosts_hold(original->hosts));
 	return handle;
 }
 
@@ -120,10 +171,11 @@ slipring_close(struct slipring *handle)
 	handle->ready = SLIPRING_CANCELLED; /* completions that submit again get this */
 	waitlist_close(handle);
 	refresh_close(handle);
-	seed_close(handle);
 	for (uint32_t i = 0; i < handle->lane_count; i++)
 		lane_destroy(handle->lanes[i]);
 	large_close(handle);
+	errand_close(handle);
+	hosts_release(handle->hosts);
 	for (uint32_t i = 0; i < handle->node_count; i++) {
 		handle->nodes[i]->lane_count = 0;
 		node_destroy(handle->nodes[i]);

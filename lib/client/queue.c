@@ -17,6 +17,24 @@ name_missing(struct slipring *handle, const struct view *names)
 		    (const char *)names->data);
 }
 
+/* The node's statuses are those of other operations too, so they say little about a number. */
+static enum slipring_status
+explain_counting(struct slipring *handle, const struct completion *completion)
+{
+	const enum slipring_status status = completion->status;
+
+	if (!(completion->flags & NATIVE_OP_SIGNED))
+		return status != SLIPRING_NOT_A_NUMBER ? status :
+		    handle_fail(handle, status, "%s; negative numbers need incrby", slipring_status_text(status));
+	if (status == SLIPRING_NOT_A_NUMBER)
+		return handle_fail(handle, status, "the value is not a decimal number of 64 bits with a sign");
+	if (status == SLIPRING_BAD_REQUEST)
+		return handle_fail(handle, status, "incrby needs nodes of a later release than 0.4.0");
+	if (status == SLIPRING_BAD_RANGE)
+		return handle_fail(handle, SLIPRING_OVERFLOW, "%s", slipring_status_text(SLIPRING_OVERFLOW));
+	return status;
+}
+
 /* Completion of an operation whose result goes to the application as it is. */
 static void
 pass_on(struct slipring *handle, const struct completion *completion)
@@ -25,7 +43,7 @@ pass_on(struct slipring *handle, const struct completion *completion)
 	enum native_answer answer = native_rule(from->op)->answer;
 	bool reads = answer == NATIVE_ANSWER_ITEM;
 	bool valued = (reads || answer == NATIVE_ANSWER_TEXT) && completion->status == SLIPRING_OK;
-	const struct slipring_result result = { .status = completion->status, .value = valued ? from->value.data : NULL,
+	struct slipring_result result = { .status = completion->status, .value = valued ? from->value.data : NULL,
 		.value_len = valued ? from->value.len : 0, .total_len = from->total_len, .version = from->version,
 		.ttl_ms = from->ttl_ms, .number = from->number, .flags = from->client_flags };
 
@@ -35,6 +53,8 @@ pass_on(struct slipring *handle, const struct completion *completion)
 	}
 	if (completion->status != SLIPRING_NOT_FOUND || completion->tag != QUEUE_QUIET_MISS)
 		lane_explain(completion->lane, completion->status);
+	if (answer == NATIVE_ANSWER_NUMBER && completion->status != SLIPRING_OK)
+		result.status = explain_counting(handle, completion);
 	if (level_has_refused((uint8_t)completion->status))
 		name_missing(handle, &from->value);
 	handle_finish(handle, completion->done, completion->context, &result);

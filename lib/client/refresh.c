@@ -15,6 +15,7 @@ finish(struct slipring *handle, enum slipring_status status)
 	    status == SLIPRING_CHANGED;
 
 	refresh->status = status;
+	memcpy(refresh->error, handle->error, sizeof refresh->error);
 	refresh->finished++;
 	refresh->len = 0;
 	refresh->wanted = passes;
@@ -160,8 +161,10 @@ adopt(struct slipring *handle, uint64_t now_ns)
 	refresh->complete = false;
 	refresh->learned |= done;
 	refresh->adopted += done && !older;
-	if (done && !older)
+	if (done && !older) {
 		refresh->confirmed_ns = now_ns;
+		seed_share(handle);
+	}
 	free(refresh->bytes);
 	refresh->bytes = NULL;
 	if (!done) {
@@ -184,6 +187,8 @@ refresh_step(struct slipring *handle, uint64_t now_ns)
 	struct refresh *refresh = &handle->refresh;
 	struct lane *lane = refresh->lane;
 
+	if (!handle->home)
+		return;
 	if (refresh->complete)
 		adopt(handle, now_ns);
 	/* Whom we asked is silent, and another is not: ask that one, at once. */

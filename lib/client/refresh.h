@@ -27,6 +27,7 @@ enum {
 	REFRESH_GAP_MS_MAX = 2000,
 	REFRESH_DOUBT_MS = 3000,
 	REFRESH_SIZE_MAX = 1 << 20,
+	ERROR_SIZE = 512,
 };
 
 struct refresh {
@@ -41,6 +42,7 @@ struct refresh {
 	uint64_t finished;     /* attempts that ended, well or not */
 	uint64_t adopted;      /* topologies that took effect */
 	enum slipring_status status; /* of the last attempt */
+	char error[ERROR_SIZE];      /* its sentence */
 	struct lane *lane;     /* NULL: nothing is being asked */
 	struct node *source;   /* that is said to know more; dies with the next topology */
 	uint32_t epoch;        /* of the first page */

@@ -80,6 +80,9 @@ any_lane(struct slipring *handle)
 {
 	struct lane *lane = handle_worker_lane(handle, handle->home, 0);
 
+	for (uint32_t i = 0; !lane && handle->lane_count == 0 && i < handle->node_count; i++)
+		if (handle->nodes[i] != handle->home && handle->nodes[i]->known)
+			lane = handle_worker_lane(handle, handle->nodes[i], 0);
 	return lane || handle->lane_count == 0 ? lane : handle->lanes[handle->ticks % handle->lane_count];
 }
 

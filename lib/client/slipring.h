@@ -4,11 +4,11 @@
  * Purpose: get and store values on a Slipring node or cluster over its native UDP
  *   protocol: one operation at a time, or many in flight with completions. Of a cluster
  *   each operation goes to the node that owns its key, or round that one when it is silent.
- * Threads: one handle a thread. A handle may move to another thread, but two
+ * Threads: one handle a thread; slipring_copy makes more. A handle may move to another thread, but two
  *   threads never use one at the same time. The library keeps no global state but a
- *   mark of its process, so any number of handles may live side by side. It starts no threads, but for
- *   one that looks a host's name up again while no node answers.
- * Processes: a child of fork() or clone() opens its own handles. In one that its parent opened every
+ *   mark of its process and a lock, so any number of handles may live side by side. It starts threads only
+ *   to look a host's name up, while that has no address or no node answers.
+ * Processes: a child of fork() or clone() opens or copies its own handles. In one that its parent opened every
  *   operation is refused as SLIPRING_BAD_ARGUMENT, and what is in flight completes in the
  *   parent only. The child may close it, unless another thread was in a call on it at the fork.
  *   A process that is restored from a snapshot should open new handles too (libslipring(3)).
@@ -72,7 +72,7 @@ enum slipring_status {
 	SLIPRING_BAD_KEY = 5,          /* empty or over SLIPRING_KEY_MAX bytes */
 	SLIPRING_BAD_REQUEST = 6,
 	SLIPRING_UNKNOWN_OP = 7,       /* the node's version does not know this operation */
-	SLIPRING_NOT_A_NUMBER = 8,     /* incr, decr of a value that is no unsigned decimal number */
+	SLIPRING_NOT_A_NUMBER = 8,     /* incr, decr, incrby of a value that is no number in their range */
 	SLIPRING_OUT_OF_MEMORY = 9,    /* the node has no room even after evicting */
 	SLIPRING_BUSY = 10,            /* the node was too busy until the deadline */
 	SLIPRING_CHANGED = 11,         /* a large value kept changing while it was read */
@@ -101,7 +101,8 @@ enum slipring_status {
 	SLIPRING_NO_HOST = 68,         /* the host name does not resolve */
 	SLIPRING_NO_MEMORY = 69,       /* this process has none */
 	SLIPRING_CANCELLED = 70,       /* the handle is being closed, or the batch was cancelled */
-	SLIPRING_BAD_REPLY = 71        /* the node answered something this library cannot read */
+	SLIPRING_BAD_REPLY = 71,       /* the node answered something this library cannot read */
+	SLIPRING_OVERFLOW = 72         /* incrby: the sum does not fit; nothing was changed */
 };
 
 /* A short name ("not_found") and a sentence for a person; never NULL. Any thread. */
@@ -115,7 +116,8 @@ struct slipring_options {
 	uint32_t try_timeout_us;   /* 100..60000000, default 200000: first wait for an answer; measured
 	                              round trips shorten it, and each retry doubles it with jitter */
 	uint32_t deadline_us;      /* at least try_timeout_us, default 2000000: then an operation gives
-	                              up; for large values: without progress */
+	                              up; for large values: without progress. Time that is lost because the
+	                              program polls late hardly counts */
 	uint32_t window;           /* 1..SLIPRING_WINDOW_MAX, default 256: operations in flight per worker */
 	bool spin;                 /* default false: wait by spinning on the socket instead of sleeping */
 	bool authenticate;         /* default false: sign frames with shared_key, and demand it back */
@@ -139,15 +141,27 @@ void slipring_options_seal(struct slipring_options *options, const void *key);
 struct slipring; /* a handle */
 
 /*
- * Opens a handle to a node or a cluster: hosts is a name, an IPv4 or an IPv6 address, with ":port"
- * or without (an IPv6 address before a port is in brackets: [fd09::1]:7411; a name that has
- * addresses of both families is taken by IPv4), or up to 16 of them separated by commas: of a cluster any node will do, and
- * the first that answers is asked for the others. options may be NULL for the defaults.
- * Resolves the names, which may take its time, and again while no node answers: a name may
- * lead elsewhere by then. It sends nothing yet: the first operation makes contact. NULL only when memory is short; else slipring_ready, or the first
- * operation, tells what is wrong.
+ * Opens a handle to a node or a cluster. `hosts` is a name, an IPv4 or an IPv6 address, with ":port" or without (an IPv6
+ * address before a port is in brackets: [fd09::1]:7411), or up to 16 of them separated by commas. A name stands for
+ * up to 16 addresses, those of IPv4 first. Of a cluster any node will do, and the first that answers is asked for the
+ * others. options may be NULL for the defaults.
+ * Resolves the names, which may take its time, and again while no node answers: a name may lead elsewhere by then. It
+ * sends nothing yet: the first operation makes contact. NULL only when memory is short; else slipring_ready, or the
+ * first operation, tells what is wrong.
  */
 struct slipring *slipring_open(const char *hosts, const struct slipring_options *options);
+/*
+ * As slipring_open, but it never waits, which suits event loops. The first synchronous call or batch resolves the
+ * names within its own deadline, and ends as NO_HOST if none has an address; a later one tries again. slipring_submit
+ * does not wait for that, and returns NO_HOST meanwhile.
+ */
+struct slipring *slipring_start(const char *hosts, const struct slipring_options *options);
+/*
+ * Another handle with the same hosts and options, as of slipring_start. A handle and its copies share the addresses of
+ * their names and the nodes that they have met, so a copy works while the name server or a host is down. Any thread
+ * may call it, also while the original is in use, and so may a child of fork(). They can be closed in any order.
+ */
+struct slipring *slipring_copy(const struct slipring *original);
 /* SLIPRING_OK, or why this handle cannot work: NO_HOST, BAD_ARGUMENT (also after fork()), UNREACHABLE (no socket). */
 enum slipring_status slipring_ready(const struct slipring *handle);
 /*
@@ -223,6 +237,12 @@ enum slipring_status slipring_decr(struct slipring *handle, const void *key, siz
 /* As incr, but a missing key is created with `initial` (delta is then not added). */
 enum slipring_status slipring_incr_create(struct slipring *handle, const void *key, size_t key_len,
     uint64_t delta, uint64_t initial, uint64_t ttl_ms, struct slipring_result *result);
+/*
+ * As Redis's INCRBY: adds to a decimal number of 64 bits with a sign, and a missing key counts as 0. A key that has no
+ * expiry gets ttl_ms, unless that is 0. `sum` may be NULL. OVERFLOW: the sum does not fit.
+ */
+enum slipring_status slipring_incrby(struct slipring *handle, const void *key, size_t key_len, int64_t delta,
+    uint64_t ttl_ms, int64_t *sum);
 /* Up to SLIPRING_APPEND_MAX bytes at the end, or at the start, of a present value. */
 enum slipring_status slipring_append(struct slipring *handle, const void *key, size_t key_len,
     const void *value, size_t value_len, struct slipring_result *result);
@@ -291,7 +311,7 @@ size_t slipring_nodes(const struct slipring *handle, struct slipring_node *nodes
 enum slipring_status slipring_owner(struct slipring *handle, const void *key, size_t key_len, unsigned rank,
     struct slipring_node *node);
 
-/* Operations for slipring_submit. */
+/* Operations for slipring_submit and batches. */
 enum slipring_op {
 	SLIPRING_OP_GET = 1,
 	SLIPRING_OP_SET = 2,
@@ -303,14 +323,24 @@ enum slipring_op {
 	SLIPRING_OP_APPEND = 8,
 	SLIPRING_OP_PREPEND = 9,
 	SLIPRING_OP_META = 10,
-	SLIPRING_OP_PING = 11
+	SLIPRING_OP_PING = 11,
+	/*
+	 * These do what the synchronous calls of their names do. A struct in a result's value may be unaligned, so copy
+	 * it with memcpy(3).
+	 */
+	SLIPRING_OP_INCRBY = 128,       /* delta and the result's number are int64_t */
+	SLIPRING_OP_PING_WORKER = 129,  /* delta is the worker */
+	SLIPRING_OP_STATS = 130,        /* the key is the group */
+	SLIPRING_OP_TOPOLOGY = 131,     /* the value is a struct slipring_topology */
+	SLIPRING_OP_OWNER = 132,        /* delta is the rank; the value is a struct slipring_node */
+	SLIPRING_OP_DELETE_PREFIX = 133 /* the key is the prefix; the result's number counts the keys */
 };
 
 /* How a SET, DELETE, INCR or DECR differs from the plain one; at most one of them. */
 enum slipring_mode {
 	SLIPRING_PLAIN = 0,
 	SLIPRING_ADD = 1,       /* SET */
-	SLIPRING_REPLACE = 2,   /* SET */
+	SLIPRING_REPLACE = 2,   /* SET; INCRBY: a missing key is NOT_FOUND */
 	SLIPRING_CAS = 4,       /* SET, DELETE, APPEND, PREPEND: only when the version is `version` */
 	SLIPRING_CREATE = 8     /* INCR, DECR: a missing key becomes `initial` with ttl_ms */
 };
@@ -332,9 +362,9 @@ struct slipring_request {
 	const void *value;      /* copied at submit when it fits a frame (1 KiB always does);
 	                           else it must stay until the completion */
 	size_t value_len;
-	uint64_t ttl_ms;        /* SET, TOUCH, GAT, CREATE */
+	uint64_t ttl_ms;        /* SET, TOUCH, GAT, INCRBY, CREATE */
 	uint64_t version;       /* CAS */
-	uint64_t delta;         /* INCR, DECR */
+	uint64_t delta;         /* INCR, DECR, INCRBY */
 	uint64_t initial;       /* CREATE */
 	uint32_t flags;         /* SET: kept with the value for the application */
 	slipring_done done;     /* may be NULL: the outcome is not wanted */

@@ -46,7 +46,7 @@ place(const struct node_address *address, uint16_t port, struct sockaddr_storage
 }
 
 int
-socket_open(struct slipring *handle, const struct node *node, uint16_t port)
+socket_open(struct slipring *handle, struct node *node, uint16_t port)
 {
 	const struct timeval timeout = { 0, RECEIVE_TIMEOUT_US };
 	const int size = SOCKET_BUFFER_SIZE;
@@ -54,7 +54,7 @@ socket_open(struct slipring *handle, const struct node *node, uint16_t port)
 	socklen_t len = place(&node->address, port, &address);
 	int fd = socket(address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	char where[NODE_TEXT_SIZE];
-	const char *why;
+	int error;
 
 	if (fd < 0)
 		goto failed;
@@ -64,8 +64,12 @@ socket_open(struct slipring *handle, const struct node *node, uint16_t port)
 	    connect(fd, (const struct sockaddr *)&address, len) == 0)
 		return fd;
 failed:
-	why = strerror(errno);
-	handle_fail(handle, SLIPRING_UNREACHABLE, "cannot open a socket to %s: %s", node_print(node, port, where), why);
+	error = errno;
+	handle_fail(handle, SLIPRING_UNREACHABLE, "cannot open a socket to %s: %s", node_print(node, port, where),
+	    strerror(error));
+	/* This machine has no route there, or not that family of addresses. So the other nodes are to be asked. */
+	if (node_is_up(node) && (fd >= 0 || error == EAFNOSUPPORT))
+		node_failed(handle, node, handle_now_ns());
 	if (fd >= 0)
 		close(fd);
 	return -1;

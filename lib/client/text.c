@@ -19,10 +19,11 @@ static const struct {
 	{ "no_memory", "out of memory in this process" },
 	{ "cancelled", "the operation was cancelled, or its handle closed, before the answer arrived" },
 	{ "bad_reply", "the node's answer cannot be parsed" },
+	{ "overflow", "the sum does not fit into 64 bits with a sign; nothing was changed" },
 };
 
 enum { OWN_FIRST = SLIPRING_TIMEOUT, OWN_COUNT = sizeof own / sizeof own[0] };
-_Static_assert(OWN_FIRST + OWN_COUNT - 1 == SLIPRING_BAD_REPLY, "each has its text");
+_Static_assert(OWN_FIRST + OWN_COUNT - 1 == SLIPRING_OVERFLOW, "each has its text");
 
 const char *
 slipring_status_name(enum slipring_status status)

@@ -136,14 +136,16 @@ wait_for_answers(struct slipring *handle, uint64_t timer_ns, uint64_t until_ns)
 	uint64_t now_ns = handle_now_ns(), end_ns = timer_ns < until_ns ? timer_ns : until_ns;
 	uint32_t n = list_sockets(handle);
 
-	if (n == 0)
-		return;
-	if (end_ns <= now_ns || handle->options.spin)
+	if (n == 0) { /* what is pending then waits for a timer */
+		if (handle->pending > 0 && timer_ns != UINT64_MAX && end_ns > now_ns)
+			sleep_on(handle, 0, end_ns - now_ns);
+	} else if (end_ns <= now_ns || handle->options.spin) {
 		spin_on(handle, n, end_ns);
-	else if (can_block_in_recv(handle, n, now_ns, until_ns))
+	} else if (can_block_in_recv(handle, n, now_ns, until_ns)) {
 		receive(handle, handle->polled[0], true);
-	else
+	} else {
 		sleep_on(handle, n, end_ns - now_ns);
+	}
 }
 
 void

@@ -62,20 +62,28 @@ pop_waiter(struct waitlist *waitlist, uint32_t queue)
 	return waiter;
 }
 
-/* Makes a waiter's request, and finds its lane. Returns NULL if it has none; *status says why. */
+/* Makes a waiter's request, and finds its lane. Returns NULL if it has none; *status says why, or is NOT_YET. */
 static struct lane *
-route_waiter(struct slipring *handle, const struct waiter *waiter, struct request *request,
-    enum slipring_status *status)
+route_waiter(struct slipring *handle, const struct group *group, const struct slipring_request *described,
+    struct request *request, enum slipring_status *status)
 {
-	const struct group *group = waiter->group;
-	struct slipring_request described;
-
-	group->describe(group, (size_t)(waiter - group->waiters), &described);
-	*status = request_check(handle, &group->guarantees, &described, request);
+	*status = request_check(handle, &group->guarantees, described, request);
+	if (*status == SLIPRING_OK && !handle->home)
+		*status = seed_await(handle, group->progress_ns);
 	if (*status != SLIPRING_OK)
 		return NULL;
 	*status = SLIPRING_UNREACHABLE;
 	return handle_lane(handle, request->slot);
+}
+
+/* Unless it has failed, a lane or an errand counts the waiter from now on. */
+static void
+let_go(struct slipring *handle, struct waiter *waiter, enum slipring_status status)
+{
+	if (status == SLIPRING_OK)
+		handle->pending--;
+	else
+		fail_waiter(handle, waiter, status);
 }
 
 /* The lane has room. */
@@ -84,12 +92,25 @@ hand_on(struct slipring *handle, struct waiter *waiter, struct lane *lane, const
 {
 	const struct lane_order order = { .done = on_result, .context = waiter, .tag = QUEUE_QUIET_MISS,
 		.deadline_ns = handle_deadline_ns(handle, waiter->group->progress_ns) };
-	enum slipring_status status = handle_queue(handle, lane, request, order);
 
-	if (status == SLIPRING_OK)
-		handle->pending--; /* the lane counts it from now on */
-	else
+	let_go(handle, waiter, handle_queue(handle, lane, request, order));
+}
+
+static void
+add_waiter(struct slipring *handle, struct waiter *waiter, const struct slipring_request *described)
+{
+	enum slipring_status status;
+	struct request request;
+	struct lane *lane = route_waiter(handle, waiter->group, described, &request, &status);
+
+	if (!lane && status == NOT_YET)
+		push_waiter(&handle->waitlist, 0, waiter);
+	else if (!lane)
 		fail_waiter(handle, waiter, status);
+	else if (handle->waitlist.first[queue_of(lane)] || lane_room(lane) == 0)
+		push_waiter(&handle->waitlist, queue_of(lane), waiter);
+	else
+		hand_on(handle, waiter, lane, &request);
 }
 
 void
@@ -99,30 +120,26 @@ waitlist_add(struct slipring *handle, struct group *group)
 
 	group->handle = handle;
 	group->guarantees = handle->guarantees;
-	group->progress_ns = handle_now_ns();
+	group->progress_ns = handle_begin(handle);
 	handle->pending += count;
-	handle->due_ns = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct waiter *waiter = &group->waiters[i];
-		enum slipring_status status;
-		struct request request;
-		struct lane *lane;
+		struct slipring_request described;
 
 		waiter->group = group;
-		lane = route_waiter(handle, waiter, &request, &status);
-		if (!lane)
-			fail_waiter(handle, waiter, status);
-		else if (handle->waitlist.first[queue_of(lane)] || lane_room(lane) == 0)
-			push_waiter(&handle->waitlist, queue_of(lane), waiter);
+		group->describe(group, i, &described);
+		if (op_is_errand(described.op))
+			let_go(handle, waiter, errand_start(handle, &group->guarantees, &described, on_result, waiter));
 		else
-			hand_on(handle, waiter, lane, &request);
+			add_waiter(handle, waiter, &described);
 	}
 }
 
 /* A waiter ends as the lane's own operations have, but was certainly not executed. */
 static enum slipring_status
-explain_expiry(const struct lane *lane)
+explain_expiry(struct lane *lane)
 {
+	lane->was_sent = false;
 	return lane_explain(lane, lane->expired ? (enum slipring_status)lane->expired : lane_silence(lane));
 }
 
@@ -133,15 +150,21 @@ step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
 	struct waitlist *waitlist = &handle->waitlist;
 
 	while (waitlist->first[queue]) {
-		const uint64_t deadline_ns = handle_deadline_ns(handle, waitlist->first[queue]->group->progress_ns);
+		const struct group *group = waitlist->first[queue]->group;
+		const uint64_t deadline_ns = handle_deadline_ns(handle, group->progress_ns);
+		struct slipring_request described;
 		enum slipring_status status;
 		struct request request;
-		struct lane *lane = route_waiter(handle, waitlist->first[queue], &request, &status);
+		struct lane *lane;
 
-		if (!lane)
-			fail_waiter(handle, pop_waiter(waitlist, queue), status);
-		else if (waitlist->first[queue]->group->is_cancelled)
+		group->describe(group, (size_t)(waitlist->first[queue] - group->waiters), &described);
+		lane = route_waiter(handle, group, &described, &request, &status);
+		if (group->is_cancelled)
 			fail_waiter(handle, pop_waiter(waitlist, queue), SLIPRING_CANCELLED);
+		else if (!lane && status == NOT_YET)
+			return deadline_ns;
+		else if (!lane)
+			fail_waiter(handle, pop_waiter(waitlist, queue), status);
 		else if (deadline_ns <= now_ns)
 			fail_waiter(handle, pop_waiter(waitlist, queue), explain_expiry(lane));
 		else if (lane_room(lane) > 0)
@@ -160,12 +183,14 @@ is_cancelled(slipring_done done, const void *context)
 	return done == on_result && ((const struct waiter *)context)->group->is_cancelled;
 }
 
-/* Ends what cancelled groups have in the lanes. Their waiters in the queues end when they are first in line. */
-static void
-end_cancelled(struct slipring *handle)
+void
+waitlist_cancel(struct slipring *handle)
 {
+	if (!handle->waitlist.has_cancelled)
+		return;
 	handle->waitlist.has_cancelled = false;
 	large_cancel(handle, is_cancelled);
+	errand_cancel(handle, is_cancelled);
 	for (uint32_t i = 0; i < handle->lane_count; i++) {
 		struct lane *lane = handle->lanes[i];
 
@@ -173,7 +198,8 @@ end_cancelled(struct slipring *handle)
 			struct pending *pending = pending_live(lane, s);
 
 			if (pending && (is_cancelled(pending->done, pending->context) ||
-			    large_has_cancelled(handle, pending->context)))
+			    large_has_cancelled(handle, pending->context) ||
+			    errand_has_cancelled(handle, pending->context)))
 				lane_settle(lane, pending, SLIPRING_CANCELLED, NULL, NULL);
 		}
 	}
@@ -184,8 +210,6 @@ waitlist_step(struct slipring *handle, uint64_t now_ns)
 {
 	uint64_t timer_ns = UINT64_MAX;
 
-	if (handle->waitlist.has_cancelled)
-		end_cancelled(handle);
 	/* A queue that fills meanwhile has a full lane, whose own timer brings the next step. */
 	for (uint64_t left = handle->waitlist.occupied; left != 0; left &= left - 1) {
 		uint64_t deadline_ns = step_queue(handle, (uint32_t)__builtin_ctzll(left), now_ns);

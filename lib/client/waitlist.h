@@ -3,9 +3,10 @@
  *
  * Purpose: a batch may be larger than the windows. Its operations wait in one queue for each lane, so that a silent
  *   node delays only its own keys. All of them give up when their group has had no answer for deadline_us, and so a
- *   batch to a stopped node takes one timeout, whatever its size.
+ *   batch to a stopped node takes one timeout, whatever its size. While no host has an address, all wait in queue 0.
  * Threads: the handle's. Memory: the group's owner provides a waiter for each operation.
- * Invariants: 1. A waiter is in one queue, in a lane, or has ended. 2. handle->pending counts the first two kinds.
+ * Invariants: 1. A waiter is in one queue, in a lane or an errand, or has ended. 2. handle->pending counts those
+ *   that have not ended.
  */
 #ifndef CLIENT_WAITLIST_H
 #define CLIENT_WAITLIST_H
@@ -37,6 +38,7 @@ struct group {
 	struct slipring *handle;
 	struct guarantees guarantees;
 	uint64_t progress_ns; /* the start, or the last answer */
+	uint64_t postponed_ns; /* when progress_ns was last moved (away.c) */
 	bool is_cancelled;    /* set together with has_cancelled; the next step ends its operations */
 };
 
@@ -48,6 +50,8 @@ struct waitlist {
 
 /* Queues all operations of a group. The invalid ones end before it returns. */
 void waitlist_add(struct slipring *handle, struct group *group);
+/* Ends what cancelled groups have in the lanes. Their waiters in the queues end when they are first in line. */
+void waitlist_cancel(struct slipring *handle);
 /* Hands on what has room, and ends what is overdue. Returns the next deadline, or UINT64_MAX. */
 uint64_t waitlist_step(struct slipring *handle, uint64_t now_ns);
 /* Ends all that waits as CANCELLED. */

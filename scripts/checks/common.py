@@ -1,4 +1,5 @@
 """What the checks share: where the tree is, how a finding is told."""
+import glob
 import os
 import subprocess
 import sys
@@ -40,7 +41,8 @@ def compiler_flags():
     dpdk = run("pkg-config", "--cflags", "libdpdk").stdout.split()
     target = ["-march=armv8-a+crc", "-fsigned-char"] if os.uname().machine == "aarch64" else ["-march=x86-64-v3"]
     return ["-std=gnu23", "-D_GNU_SOURCE", *target, "-Wall", "-Wextra",
-            *(f for f in dpdk if not f.startswith("-march")), "-Ilib", "-Iapp", "-I."]
+            *(f for f in dpdk if not f.startswith("-march")), "-Ilib", "-Iapp", "-I.",
+            *(f"-isystem{folder}" for folder in glob.glob("/usr/include/python3.*")[:1])]
 
 
 def close():
@@ -64,7 +66,7 @@ def layers():
         for word in cells[3].split():
             if word.startswith("leaf:"):
                 name, _, prefix = word[5:].partition("=")
-                row["leaves"][name] = [prefix] if prefix else row["foreign"]
+                row["leaves"][name] = prefix.split(",") if prefix else row["foreign"]
         if row["leaves"]:  # then its foreign headers are for the leaves alone
             row["foreign"] = [f for f in row["foreign"] if not any(f in p for p in row["leaves"].values())]
         table[cells[0]] = row

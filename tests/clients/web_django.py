@@ -1,5 +1,6 @@
 """A Django site for gunicorn. It uses the cache while it loads, so that --preload forks a process with open sockets."""
 import os
+import pathlib
 
 from django.conf import settings
 from django.core.cache import cache
@@ -22,3 +23,4 @@ def visit(request, counter, token):
 urlpatterns = [path("<counter>/<token>", visit)]
 application = get_wsgi_application()
 cache.add(os.environ["COUNTER"], 0, None)
+pathlib.Path(f"{os.environ['STARTED']}.{os.getpid()}").touch()

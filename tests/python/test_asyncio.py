@@ -1,9 +1,12 @@
 """slipring.asyncio.Cache against nodes on loopback."""
 import asyncio
 import gc
+import inspect
 import os
 import random
 import signal
+import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -20,6 +23,8 @@ CALLS = [
     ("delete", "k"), ("delete", "k"), ("get_and_touch", "k", 60, "none"), ("set", "k", bytes(100_000)), ("get", "k"),
     ("mset", {"a": "1", "b": b"2"}), ("mget", ["b", "c", "a"]), ("mget", []), ("mget", ["a", ""]), ("get", 5),
     ("set", "k", bytes(slipring.VALUE_MAX + 1)), ("incr", "k", -1), ("run", [Operation(Op.GET, "a")]),
+    ("incrby", "n", -2), ("incrby", "n", -2**63), ("delete_prefix", "n"), ("delete_prefix", ""), ("stats", "nonsense"),
+    ("ping", 1), ("owner", "k", 1),
 ]
 
 
@@ -50,6 +55,129 @@ def test_it_answers_as_the_waiting_cache_does(start):
                 assert await cache.decr("v", initial=5, ttl=60) == 5
 
     asyncio.run(main())
+
+
+def test_it_has_every_operation_of_the_waiting_cache(nodes):
+    async def main():
+        async with Cache("127.0.0.1", nodes.ports[0], timeout=30) as cache:
+            await cache.mset({f"{letter}:{i}": b"" for letter in "ab" for i in range(2000)})
+            deleted, stats, topology, owner = await asyncio.gather(cache.delete_prefix("a:"), cache.stats(),
+                                                                   cache.topology(), cache.owner("k"))
+            assert (deleted, stats["workers"], topology.ports[0]) == (2000, 2, nodes.ports[0])
+            assert owner.id in {node.id for node in await cache.nodes()} and (await cache.cluster()).member_count == 3
+
+    names = {name for name in dir(slipring.Cache) if not name.startswith("_")}
+    assert {name for name in names if not inspect.iscoroutinefunction(getattr(Cache, name))} == \
+        {"at", "durable", "counters"}
+    asyncio.run(main())
+
+
+def test_a_cancelled_walk_deletes_no_more(start):
+    async def main():
+        async with Cache("127.0.0.1", start().port, timeout=30) as cache:
+            items = dict.fromkeys((f"k{i}" for i in range(20_000)), b"")
+            await cache.mset(items)
+            operations, walk = cache.counters().operations, asyncio.create_task(cache.delete_prefix("k"))
+            while cache.counters().operations < operations + 100:
+                await asyncio.sleep(0)
+            walk.cancel()
+            await asyncio.wait([walk])
+            await cache.ping()
+            left = len(await cache.mget(items))
+            await asyncio.sleep(0.1)
+            assert 0 < left == len(await cache.mget(items)) < len(items)
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("turns", range(8))
+def test_calls_survive_a_loop_that_is_blocked_in_any_of_their_steps(nodes, turns):
+    """These are first calls, so the block meets their probes, the topology, and the parts of large values."""
+    async def block():
+        for _ in range(turns):
+            await asyncio.sleep(0.0001 if turns > 1 else 0)
+        time.sleep(0.7)
+
+    async def main():
+        async with Cache("127.0.0.1", nodes.ports[0], timeout=0.5, window=8) as cache:
+            await asyncio.gather(cache.get("key"), cache.incrby("count"), cache.set("large", bytes(300_000)),
+                                 cache.mset(dict.fromkeys(map(str, range(200)), b"")), cache.delete_prefix("none"),
+                                 cache.topology(), block())
+            assert await cache.get("count") == b"1"
+
+    asyncio.run(main())
+
+
+def test_a_timeout_says_whether_the_request_was_sent_and_ends_in_a_loop_that_is_always_late(start):
+    async def fail(cache):
+        call = asyncio.create_task(cache.get("key"))
+        for _ in range(100):
+            time.sleep(0.04)
+            await asyncio.sleep(0)
+            if call.done():
+                return f"{call.exception()!r}"
+
+    async def main():
+        async with Cache("127.0.0.1", node.port, timeout=0.3) as old, Cache("127.0.0.1", node.port, timeout=0.3) as new:
+            await old.get("key")
+            node.process.send_signal(signal.SIGSTOP)
+            os.waitpid(node.process.pid, os.WUNTRACED)
+            begin = f"Timeout('no answer from 127.0.0.1:{node.port} within 300 ms; the request was"
+            assert (await fail(old), await fail(new)) == (f"{begin} sent')", f"{begin} not sent')")
+
+    node = start()
+    try:
+        asyncio.run(main())
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+
+
+def test_a_first_call_needs_no_executor(node):
+    class Refusing(ThreadPoolExecutor):
+        submit = None
+
+    async def main():
+        asyncio.get_running_loop().set_default_executor(Refusing())
+        async with Cache("localhost", node.port, timeout=30) as cache:
+            assert await cache.get("py:none") is None
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("is_waiting", [False, True])
+def test_a_dropped_loop_leaks_nothing(node, is_waiting):
+    def use_and_drop():
+        loop = asyncio.new_event_loop()
+        loop.set_exception_handler(lambda *_: None)  # a pending task is destroyed
+        loop.run_until_complete(cache.get("py:none"))
+        if is_waiting:
+            loop.create_task(cache.set("py:dropped", bytes(500_000)))
+            loop.call_soon(loop.stop)
+            loop.run_forever()
+
+    gc.collect()
+    before, cache = len(os.listdir("/proc/self/fd")), Cache("127.0.0.1", node.port, timeout=30)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", ResourceWarning)
+        for _ in range(30):
+            use_and_drop()
+            gc.collect()
+    assert len(os.listdir("/proc/self/fd")) <= before + (0 if is_waiting else 4) and not cache._drivers
+
+
+@pytest.mark.parametrize("module", ["asyncio", "uvloop"])
+def test_a_dropped_cache_leaks_nothing(node, module):
+    async def main():
+        await asyncio.sleep(0)
+        before = len(os.listdir("/proc/self/fd"))
+        for _ in range(30):
+            assert await Cache("127.0.0.1", node.port, timeout=30).get("py:none") is None
+        while len(os.listdir("/proc/self/fd")) > before:
+            await asyncio.sleep(0.05)  # until their last timers have fired
+
+    loop = pytest.importorskip(module).new_event_loop()
+    loop.run_until_complete(asyncio.wait_for(main(), 20))
+    loop.close()
 
 
 def test_concurrent_calls_share_datagrams(start):
@@ -141,7 +269,7 @@ def test_one_cache_serves_many_loops_and_a_child(start):
         finally:
             os._exit(2)
     assert os.waitpid(child, 0)[1] == 0 and count() == 42
-    assert len(os.listdir("/proc/self/fd")) <= before + 3  # those of the last loop
+    assert len(os.listdir("/proc/self/fd")) <= before + 4 * 3  # a handle for each thread
     asyncio.run(cache.close())
     assert len(os.listdir("/proc/self/fd")) == before
 

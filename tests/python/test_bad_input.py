@@ -31,11 +31,17 @@ REFUSED = [
     (lambda c: c.cas("k", b"", 0), slipring.BadArgument, "version 0"),
     (lambda c: c.cas("k", b"", 1 << 64), slipring.BadArgument, "version"),
     (lambda c: c.delete("k", version=0), slipring.BadArgument, "version 0"),
-    (lambda c: c.incr("k", -1), slipring.BadArgument, "delta -1"),
+    (lambda c: c.incr("k", -1), slipring.BadArgument, "delta -1: incr and decr count without a sign"),
+    (lambda c: c.decr("k", -1), slipring.BadArgument, "negative numbers need incrby"),
+    (lambda c: c.incrby("k", 1 << 63), slipring.BadArgument, "delta 9223372036854775808"),
+    (lambda c: c.incrby("k", -(1 << 63) - 1), slipring.BadArgument, "delta -9223372036854775809"),
+    (lambda c: c.incrby("k", ttl=5, create=False), slipring.BadArgument, "creates no key takes no TTL"),
+    (lambda c: c.get("\ud800"), UnicodeEncodeError, "surrogates"),
+    (lambda c: c.stats("g" * 251), slipring.BadKey, "251 bytes"),
     (lambda c: c.incr("k", 1 << 64), slipring.BadArgument, "delta"),
     (lambda c: c.decr("k", initial=-1), slipring.BadArgument, "initial -1"),
     (lambda c: c.incr("k", ttl=5), slipring.BadArgument, "ttl needs initial"),
-    (lambda c: c.mget(["k", ""]), slipring.BadKey, "the key is empty"),
+    (lambda c: c.mget(["k", ""]), slipring.BadKey, "the key has 0 bytes"),
     (lambda c: c.mset({"k": b"", "l": None}), TypeError, "not NoneType"),
     (lambda c: c.mset({"k": b"", "l": bytes(slipring.VALUE_MAX + 1)}), slipring.TooLarge, "1048577 bytes"),
     (lambda c: c.mget(["k", "ü" * 126]), slipring.BadKey, "252 bytes"),
@@ -94,15 +100,8 @@ def test_nobody_there():
             cache.mset({"a": b"1"})
 
 
-def test_a_library_that_is_not_there_is_named(monkeypatch):
+def test_a_missing_compiled_part_is_named(monkeypatch):
     from slipring import _library
     monkeypatch.setenv("SLIPRING_LIBRARY", "/nonexistent/libslipring.so.0")
-    with pytest.raises(ImportError, match="package libslipring0 .* SLIPRING_LIBRARY"):
-        _library.load.__wrapped__()
-
-
-def test_a_library_that_lacks_a_function_is_named(monkeypatch):
-    from slipring import _library
-    monkeypatch.setenv("SLIPRING_LIBRARY", "libc.so.6")
-    with pytest.raises(ImportError, match=r"libc.so.6 has no slipring_\w+, so it is older .* libslipring0"):
+    with pytest.raises(ImportError, match="lacks its compiled part.* pip .* SLIPRING_LIBRARY"):
         _library.load.__wrapped__()

@@ -124,6 +124,24 @@ def test_numbers(cache):
         cache.decr("py:n", initial=1)
 
 
+def test_signed_numbers(cache):
+    with pytest.raises(slipring.NotFound):
+        cache.incrby("py:s", create=False)
+    assert (cache.incrby("py:s", -5), cache.incrby("py:s", create=False), cache["py:s"]) == (-5, -4, b"-4")
+    with pytest.raises(slipring.NotANumber, match="negative numbers need incrby"):
+        cache.incr("py:s")
+    assert cache.meta("py:s").ttl is None and cache.incrby("py:s", 0, ttl=60) == -4
+    assert cache.incrby("py:s", 0, ttl=600) == -4 and cache.meta("py:s").ttl <= 60  # only the first TTL counts
+    assert cache.run([Operation(Op.INCRBY, "py:s", delta=4 - 2**63)])[0].number == -2**63
+    with pytest.raises(OverflowError, match="does not fit") as caught:
+        cache.incrby("py:s", -1)
+    assert caught.type is slipring.Overflow and cache.incrby("py:s", 2**63 - 1) == -1
+    for value in "word", "", "1.5", " 1", str(2**63):
+        cache["py:s"] = value
+        with pytest.raises(slipring.NotANumber, match="with a sign"):
+            cache.incrby("py:s")
+
+
 def test_append_and_prepend(cache):
     with pytest.raises(slipring.NotStored):
         cache.append("py:a", b"x")
@@ -222,26 +240,6 @@ def test_a_closed_cache_says_so(node):
     for call in (lambda: cache.get("k"), lambda: cache.mget(["k"]), cache.counters, lambda: cache.run([])):
         with pytest.raises(ValueError, match="closed"):
             call()
-
-
-def test_an_interrupted_close_is_not_repeated(node):
-    """Freeing a handle twice would end the process, or worse."""
-    class Interrupted:
-        closed = 0
-
-        def slipring_close(self, handle):
-            self.closed += 1
-            library.slipring_close(handle)
-            raise KeyboardInterrupt
-
-    cache = Cache("127.0.0.1", node.port)
-    handle, = cache._pool._all
-    library, handle._c = handle._c, Interrupted()
-    with pytest.raises(KeyboardInterrupt):
-        cache.close()
-    cache.close()
-    handle.close()
-    assert handle._c.closed == 1 and "closed" in repr(cache)
 
 
 class Alarm(Exception):

@@ -10,6 +10,7 @@ import pytest
 import slipring
 
 pytest.importorskip("django")
+from django.core.cache.backends.base import CacheKeyWarning  # noqa: E402
 from django.core.cache.backends.locmem import LocMemCache  # noqa: E402
 
 from slipring.django import SlipringCache  # noqa: E402
@@ -74,15 +75,35 @@ def test_a_counter_does_not_wrap(make):
         assert cache.get("edge") == number
 
 
+@pytest.mark.filterwarnings("ignore:Cache key")
 def test_clear_spares_all_that_is_not_its_own(make):
-    shop, blog, custom = make(KEY_PREFIX="shop"), make(KEY_PREFIX="blog"), make(KEY_FUNCTION=lambda key, *_: key)
-    shop.client.set("shop:queue", "job")
-    for cache in shop, blog, custom:
-        cache.set_many({f"key{i}" * (i % 60 + 1): i for i in range(300)})
-    shop.clear()
-    assert [len(cache.get_many(f"key{i}" * (i % 60 + 1) for i in range(300))) for cache in (shop, blog)] == [0, 300]
-    custom.clear()
-    assert custom.get("key0") is None and shop.client["shop:queue"] == b"job"
+    prefixes = ["", ":", "shop", "shop:", "shop:1", "shop:sessions", "#", "x" * 178, "x" * 179, "x" * 300, "x" * 301]
+    caches = [make(KEY_PREFIX=prefix) for prefix in prefixes]
+    caches += [make(KEY_PREFIX=prefix, KEY_FUNCTION=lambda key, *_: key) for prefix in ("one", "two")]
+    items = {f"{i}:key" * (i + 1): i for i in range(60)}
+    caches[0].client.set("shop:queue", "job")
+    for cleared in caches:
+        for cache in caches:
+            cache.set_many(items)
+        cleared.clear()
+        assert [cache.get_many(items) for cache in caches] == [{} if cache is cleared else items for cache in caches]
+    assert caches[0].client["shop:queue"] == b"job"
+
+
+def test_it_reads_what_release_0_4_has_stored(make):
+    cache = make(KEY_PREFIX="shop")
+    cache.client.set("django:shop:1:stock", str(2**64 - 2), ttl=600)
+    assert (cache.get("stock"), cache.decr("stock"), cache.decr("stock")) == (-2, -3, -4)
+    assert cache.client["django:shop:1:stock"] == b"-4" and cache.client.meta("django:shop:1:stock").ttl > 500
+
+
+@pytest.mark.parametrize("key", ["with space", "x" * 251])
+def test_it_warns_of_keys_that_memcached_would_refuse(make, key):
+    cache = make()
+    for call in (lambda: cache.set(key, 1), lambda: cache.get(key), lambda: cache.incr(key),
+                 lambda: cache.get_many([key]), lambda: cache.delete(key)):
+        with pytest.warns(CacheKeyWarning):
+            call()
 
 
 def test_a_value_that_is_too_large_leaves_no_old_one(make):

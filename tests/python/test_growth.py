@@ -1,23 +1,32 @@
 """Four times as many keys take about four times as long: mget once took 35 s for a million."""
 import ctypes
+import os
 import time
 
 import pytest
 
 import slipring
-from slipring import Op, Operation, _library
+from slipring import Op, Operation
 
 RATIO_MAX = 7.5  # of CPU times; linear growth gives 4, quadratic growth 10 or more
 
 
+class Item(ctypes.Structure):
+    """struct slipring_item"""
+    _fields_ = [("key", ctypes.c_char_p), ("key_len", ctypes.c_size_t), ("result", ctypes.c_uint64 * 8)]
+
+
 def mget_of_the_library(cache, keys):
-    items = (_library.Item * len(keys))()
-    for item, key in zip(items, keys):
-        item.key, item.key_len = key, len(key)
-    buffer = ctypes.create_string_buffer(1 << 20)
+    library, size = ctypes.CDLL(os.environ["SLIPRING_LIBRARY"]), ctypes.c_size_t
+    library.slipring_open.restype = ctypes.c_void_p
+    handle = ctypes.c_void_p(library.slipring_open(f"{cache.host}:{cache.port}".encode(), None))
+    items, buffer = (Item * len(keys))(*((key, len(key)) for key in keys)), ctypes.create_string_buffer(1 << 20)
     begin = time.process_time()
-    cache._do(_library.load().slipring_mget, items, len(items), buffer, len(buffer))
-    return time.process_time() - begin
+    status = library.slipring_mget(handle, items, size(len(items)), buffer, size(len(buffer)))
+    took = time.process_time() - begin
+    library.slipring_close(handle)
+    assert status == 0
+    return took
 
 
 def timed(call):

@@ -72,17 +72,16 @@ def use(node):
 @pytest.mark.long
 def test_a_wheel_brings_the_library(python, sdist, node, tmp_path):
     run(python, "-m", "pip", "wheel", "--wheel-dir", tmp_path, sdist)
-    wheel, = tmp_path.glob("slipring-*-py3-none-linux_*.whl")
+    wheel, = tmp_path.glob("slipring-*-cp38-abi3-linux_*.whl")
     run(python, "-m", "pip", "install", "--target", tmp_path / "target", wheel, CC="false")
     output = run(python, "-c", use(node) + "; print(open('/proc/self/maps').read())", cwd=tmp_path / "target")
-    assert f"{tmp_path}/target/slipring/libslipring.so.0" in output and "librte" not in output
+    assert f"{tmp_path}/target/slipring/_native.abi3.so" in output and "librte" not in output
 
 
-def test_without_a_compiler_the_package_uses_another_library(python, sdist, node, tmp_path):
-    run(python, "-m", "pip", "install", "--target", tmp_path / "target", sdist, CC="/nonexistent/cc")
-    assert not list(tmp_path.glob("target/slipring/*.so*"))
-    assert run(python, "-c", use(node), cwd=tmp_path / "target",
-               SLIPRING_LIBRARY=os.path.abspath(os.environ["SLIPRING_LIBRARY"])).startswith(str(tmp_path))
+def test_without_a_compiler_pip_says_what_to_install(python, sdist, tmp_path):
+    with pytest.raises(AssertionError, match="apt-get install gcc libsodium-dev libpython3-dev"):
+        run(python, "-m", "pip", "install", "--target", tmp_path / "target", sdist, CC="/nonexistent/cc")
+    assert not (tmp_path / "target/slipring").exists()
 
 
 @pytest.mark.long

@@ -47,6 +47,19 @@ def test_a_call_that_waits_holds_up_no_other_and_outlives_close(nodes):
     assert descriptors() == before
 
 
+def test_a_child_starts_from_the_nodes_that_its_parent_has_met(nodes):
+    with Cache("127.0.0.1", nodes.ports[0], timeout=30) as cache:
+        key = next(key for key in map(str, range(99)) if cache.owner(key).port == nodes.ports[1])
+        cache.set(key, "value")
+        nodes.order("kill 1")
+        if (child := os.fork()) == 0:
+            try:
+                os._exit(cache.get(key) != b"value")
+            finally:
+                os._exit(2)
+        assert os.waitpid(child, 0)[1] == 0
+
+
 def plain_fork():
     """As uWSGI does, without telling Python."""
     return ctypes.PyDLL(None).fork()

@@ -83,7 +83,7 @@ def test_an_application_builds_against_it(image, tmp_path):
         assert ("libslipring.so.0" in needed) == (mode == "shared")
 
 
-def test_the_python_package_is_where_python_looks_and_finds_the_library_beside_it(image):
+def test_the_python_package_is_where_python_looks_and_works(image):
     [package] = [f for f in files(image) if f.endswith("dist-packages/slipring/__init__.py")]
     folder = os.path.dirname(os.path.dirname("/" + package))
     looked = subprocess.run(["/usr/bin/python3", "-c", "import site; print(*site.getsitepackages(), sep='\\n')"], text=True,

@@ -86,6 +86,7 @@ numbers_count_and_keys_expire(void **state)
 {
 	struct slipring *cache = ((struct fixture *)*state)->cache;
 	struct slipring_result r;
+	int64_t sum;
 
 	assert_int_equal(slipring_incr(cache, KEY("n"), 1, &r), SLIPRING_NOT_FOUND);
 	assert_int_equal(slipring_incr_create(cache, KEY("n"), 5, 40, 60000, &r), SLIPRING_OK);
@@ -96,7 +97,11 @@ numbers_count_and_keys_expire(void **state)
 	assert_int_equal(r.number, 0);
 	assert_int_equal(slipring_set(cache, KEY("text"), "abc", 3, 0, 0, NULL), SLIPRING_OK);
 	assert_int_equal(slipring_incr(cache, KEY("text"), 1, &r), SLIPRING_NOT_A_NUMBER);
-	assert_string_equal(slipring_error(cache), slipring_status_text(SLIPRING_NOT_A_NUMBER));
+	assert_string_equal(slipring_error(cache), "the value is not an unsigned decimal number; negative numbers need incrby");
+	assert_int_equal(slipring_incrby(cache, KEY("signed"), -3, 60000, NULL), SLIPRING_OK);
+	assert_int_equal(slipring_incrby(cache, KEY("signed"), INT64_MIN, 0, &sum), SLIPRING_OVERFLOW);
+	assert_int_equal(slipring_incrby(cache, KEY("signed"), 1, 0, &sum), SLIPRING_OK);
+	assert_true(sum == -2);
 
 	assert_int_equal(slipring_meta(cache, KEY("text"), &r), SLIPRING_OK);
 	assert_true(r.ttl_ms == SLIPRING_TTL_NEVER && r.total_len == 3 && !r.value);

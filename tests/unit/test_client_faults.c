@@ -36,14 +36,15 @@ silence_is_a_timeout_at_the_deadline(void **state)
 	struct slipring *cache = loopback_handle(puppet.port, hasty);
 	uint64_t start = now_ms();
 	struct slipring_result r;
-	char expected[64];
+	char expected[96];
 	int heard = 0;
 
 	(void)state;
 	/* No cookie was ever had, so nothing can have been executed: even a write says TIMEOUT. */
 	assert_int_equal(slipring_set(cache, KEY("k"), "v", 1, 0, 0, &r), SLIPRING_TIMEOUT);
 	assert_duration(now_ms() - start, 390, 3000);
-	snprintf(expected, sizeof expected, "no answer from 127.0.0.1:%u within 400 ms", puppet.port);
+	snprintf(expected, sizeof expected, "no answer from 127.0.0.1:%u within 400 ms; the request was not sent",
+	    puppet.port);
 	assert_string_equal(slipring_error(cache), expected);
 	while (puppet_hear(&puppet, MSG_DONTWAIT))
 		heard++;
@@ -560,10 +561,10 @@ every_status_has_a_name_and_a_text(void **state)
 	(void)state;
 	for (int status = SLIPRING_OK; status <= SLIPRING_UPLOAD_INCOMPLETE; status++)
 		assert_string_not_equal(slipring_status_name(status), "unknown");
-	for (int status = SLIPRING_TIMEOUT; status <= SLIPRING_BAD_REPLY; status++)
+	for (int status = SLIPRING_TIMEOUT; status <= SLIPRING_OVERFLOW; status++)
 		assert_true(slipring_status_name(status)[0] && slipring_status_text(status)[0]);
 	assert_string_equal(slipring_status_name(63), "unknown");
-	assert_string_equal(slipring_status_name(72), "unknown");
+	assert_string_equal(slipring_status_name(73), "unknown");
 }
 
 int

@@ -11,13 +11,13 @@
 #include <netdb.h>
 #include <stdatomic.h>
 
-#include "client/lookup.h"
 #include "tests/unit/loopback.h"
 
 #define KEY(text) (text), sizeof(text) - 1
 
 static atomic_int resolves_to = 1;  /* cache.example is 127.0.0.N */
 static atomic_int dns_delay_ms;     /* how long the name server takes to answer */
+static atomic_bool is_dns_silent;   /* it answers when this is false again */
 static atomic_int lookup_count;
 
 /* These override the C library's functions at link time. */
@@ -39,6 +39,8 @@ fake_getaddrinfo(const char *host, const char *service, const struct addrinfo *h
 		if (hints->ai_flags & AI_NUMERICHOST)
 			return EAI_NONAME;
 		lookup_count++;
+		while (is_dns_silent)
+			usleep(1000);
 		usleep((useconds_t)dns_delay_ms * 1000);
 		address.s_addr = htonl((INADDR_LOOPBACK & ~0xffu) | (uint32_t)resolves_to);
 	}
@@ -142,12 +144,50 @@ a_silent_name_server_does_not_block_calls(void **state)
 	assert_true(now_ms() - begin < 2500);
 }
 
+static void
+a_started_handle_resolves_within_the_deadline_of_a_call(void **state)
+{
+	const struct slipring_request get = { .op = SLIPRING_OP_GET, .key = "k", .key_len = 1 };
+	struct loopback node = loopback_start(0, "");
+	const int lookups = lookup_count;
+	struct slipring_options options;
+	struct slipring *handle, *copy;
+	uint64_t begin = now_ms();
+
+	(void)state;
+	resolves_to = 1;
+	dns_delay_ms = 0;
+	is_dns_silent = true;
+	slipring_options_init(&options);
+	options.port = node.port;
+	options.deadline_us = options.try_timeout_us;
+	handle = slipring_start("cache.example", &options);
+	copy = slipring_copy(handle);
+	assert_int_equal(slipring_ready(handle), SLIPRING_OK);
+	assert_int_equal(slipring_submit(handle, &get), SLIPRING_NO_HOST);
+	assert_int_equal(slipring_get(handle, KEY("k"), NULL), SLIPRING_NO_HOST);
+	assert_int_equal(slipring_ping(copy, 0), SLIPRING_NO_HOST);
+	assert_true(now_ms() - begin >= 2 * options.deadline_us / 1000);
+	is_dns_silent = false;
+	for (begin = now_ms(); slipring_set(handle, KEY("k"), KEY("v"), 0, 0, NULL) != SLIPRING_OK;)
+		assert_true(now_ms() - begin < 5000);
+	slipring_close(handle);
+	is_dns_silent = true;
+	for (begin = now_ms(); slipring_get(copy, KEY("k"), NULL) != SLIPRING_OK;)
+		assert_true(now_ms() - begin < 5000);
+	assert_int_equal(lookup_count, lookups + 1);
+	is_dns_silent = false;
+	slipring_close(copy);
+	loopback_kill(&node, SIGTERM);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_name_is_followed_when_its_node_is_gone),
 		cmocka_unit_test(a_name_is_followed_when_its_node_is_silent),
+		cmocka_unit_test(a_started_handle_resolves_within_the_deadline_of_a_call),
 		cmocka_unit_test(a_silent_name_server_does_not_block_calls),
 	};
 

@@ -1,4 +1,7 @@
-"""The Python package in real web servers, while three replicated nodes on cards restart in turn and lose frames."""
+"""The Python package in real web servers, while three replicated nodes on cards restart in turn and lose frames.
+
+The servers know only a name with the addresses of all nodes, and its name server falls silent after their first calls.
+"""
 import contextlib
 import importlib.util
 import os
@@ -13,29 +16,33 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import rack
+from local import preloading
 from nodes import BUILD
 from rack import wait_for
 from test_passwords import secret
 
 NODES = ("n1", "n2", "n3")
-GUNICORN = ["-m", "gunicorn", "--preload", "--workers=2", "--bind=unix:{socket}", "--timeout=120"]
+GUNICORN = ["-m", "gunicorn", "--workers=2", "--bind=unix:{socket}", "--timeout=120"]
+REPLACED = ["--preload", "--max-requests=30"]  # new workers are forked during the outage
 # Each has a counter of its name, and is encrypted or not.
-SERVERS = {"forks": ([*GUNICORN, "web_django"], False),
-           "threads": ([*GUNICORN, "--threads=4", "web_django"], True),
+SERVERS = {"forks": ([*GUNICORN, *REPLACED, "web_django"], False),
+           "threads": ([*GUNICORN, "--preload", "--threads=4", "web_django"], True),
+           "gevent": ([*GUNICORN, "--worker-class=gevent", "web_django"], True),
            "asyncio": (["-m", "web_asyncio", "{socket}"], True)}
 VISITORS = 3  # of each server
 
-pytestmark = pytest.mark.skipif(not all(map(importlib.util.find_spec, ("gunicorn", "aiohttp", "django"))),
-                                reason="needs gunicorn, aiohttp and Django: scripts/deps test")
+pytestmark = pytest.mark.skipif(not all(map(importlib.util.find_spec, ("gunicorn", "gevent", "aiohttp", "django"))),
+                                reason="needs gunicorn, gevent, aiohttp and Django: scripts/deps test")
 
 
 @contextlib.contextmanager
-def serving(lab, name, key, folder):
+def serving(lab, name, key, folder, resolver):
     words, is_encrypted = SERVERS[name]
     environment = {**os.environ, "PYTHONPATH": f"{rack.ROOT}/lib/client/python:{rack.ROOT}/tests/clients",
-                   "SLIPRING_LIBRARY": f"{BUILD}/libslipring.so.0", "HOSTS": ",".join(map(lab.address, NODES)),
-                   "KEY": key if is_encrypted else "", "COUNTER": name}
-    command = [*lab.in_client, sys.executable, "-B", *(word.format(socket=folder / name) for word in words)]
+                   "SLIPRING_LIBRARY": f"{BUILD}/libslipring.so.0", "HOSTS": "cache.test",
+                   "KEY": key if is_encrypted else "", "COUNTER": name, "STARTED": f"{folder}/{name}"}
+    command = [*lab.in_client, "env", *map("=".join, resolver.items()), sys.executable, "-B",
+               *(word.format(socket=folder / name) for word in words)]
     with subprocess.Popen(command, env=environment) as server:
         try:
             wait_for(lambda: (folder / name).exists() or server.poll() is not None, 60, f"the start of {name}")
@@ -70,11 +77,18 @@ def test_no_request_fails_and_each_is_counted_once(tmp_path):
         lab = stack.enter_context(rack.lab("web", nodes=3, cluster=True, rf=3,
                                            settings={"native.shared_key_file": secret(tmp_path / "key", key),
                                                      "auth.open": "[native]"}))
+        (tmp_path / "cluster").mkdir()
+        (tmp_path / "names").write_text("".join(f"{lab.address(node)} cache.test\n" for node in NODES))
+        resolver = preloading("cluster/host_names", tmp_path, HOST_NAMES=tmp_path / "names",
+                              HOST_SILENCE=tmp_path / "silence")
         for name in SERVERS:
-            stack.enter_context(serving(lab, name, key, tmp_path))
+            stack.enter_context(serving(lab, name, key, tmp_path, resolver))
         pool = stack.enter_context(ThreadPoolExecutor(VISITORS * len(SERVERS)))
         stack.callback(done.set)
         visitors = [pool.submit(keep_visiting, name) for name in SERVERS for _ in range(VISITORS)]
+        wait_for(lambda: len(list(tmp_path.glob("gevent.*"))) == 2, 60, "the first calls of both gevent workers")
+        await_visits()
+        (tmp_path / "silence").touch()
         for node in NODES:
             lab("loss", node, "5%")
         for node in NODES:

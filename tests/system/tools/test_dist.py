@@ -200,7 +200,8 @@ def test_each_bundled_library_has_its_license(archive, tmp_path):
 
 def test_the_library_needs_the_c_library_that_the_manual_names(archive, tmp_path):
     unpack(archive, top := tmp_path / "top")
-    needed = run("objdump", "-T", *top.glob("lib/**/libslipring.so.0"), *top.glob("lib/sodium/*"))
+    needed = run("objdump", "-T", *top.glob("lib/**/libslipring.so.0"), *top.glob("lib/sodium/*"),
+                 *top.glob("lib/python3/**/*.so"))
     newest = max(map(int, re.findall(r"GLIBC_2\.(\d+)", needed)))
     assert f"glibc 2.{newest} or later" in pathlib.Path(rack.ROOT, "doc/reference/BUILDING.md").read_text()
 

@@ -24,7 +24,7 @@ LIBDIR = "/usr/lib/x86_64-linux-gnu"
 UNIT = "/lib/systemd/system/slipring.service"
 CONFIG = "/etc/slipring/slipring.yaml"
 OLDER_CPU = {"GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX2"}
-LOADED = "python3 -c 'import slipring; slipring.slot(\"k\"); print(open(\"/proc/self/maps\").read())'"
+LOADED = "python3 -c 'import ctypes; ctypes.CDLL(\"libslipring.so.0\"); print(open(\"/proc/self/maps\").read())'"
 
 
 def run(*command):

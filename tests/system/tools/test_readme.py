@@ -41,5 +41,6 @@ def test_the_examples_of_the_library():
         """ + "".join(f"/usr/bin/python3 -B -c {shlex.quote(example)}\n" for example in examples) +
                      f"gcc -xc -I/mnt - -xnone /mnt/libslipring.so.0 <<<{shlex.quote(program)}; ./a.out",
                      f"mount -t tmpfs none /mnt; cp -r {os.path.abspath(BUILD)}/libslipring.so.0 "
-                     f"{ROOT}/lib/client/slipring.h {ROOT}/lib/client/python/slipring /mnt\n")
+                     f"{ROOT}/lib/client/slipring.h {ROOT}/lib/client/python/slipring /mnt\n"
+                     f"cp {os.path.abspath(BUILD)}/_native.abi3.so /mnt/slipring\n")
     assert len(examples) >= 9 and output.splitlines() == expected, output

@@ -12,21 +12,22 @@
 Of a cluster any node will do to begin with; more than one may be named, Cache("n1,n2"). Each
 operation goes straight to the node that owns its key.
 
-One Cache serves all threads, and the children of fork(). slipring.asyncio has one for event
-loops, and slipring.django a cache backend.
+One Cache serves all threads and greenlets, and the children of fork(). slipring.asyncio has one for
+event loops, and slipring.django a cache backend.
 
 Keys are 1 to 250 bytes, and values 0 bytes to 1 MiB. A str stands for its UTF-8, and values
 come back as bytes. TTLs and timeouts are seconds. What goes wrong is a slipring.Error, and
 help(slipring.Cache) says of each method which.
 
-The package calls libslipring.so.0 by ctypes; slipring.ring, which computes who owns a key,
-needs nothing.
+The package contains libslipring, and needs libsodium. slipring.ring, which computes who owns
+a key, needs nothing.
 """
 from ._library import (APPEND_MAX, KEY_MAX, LARGE_MAX, PORT, SHARED_KEY_LEN, TTL_MS_MAX, VALUE_MAX, VERSION_MAJOR,
                        VERSION_MINOR, WINDOW_MAX, WORKERS_MAX, Level, Mode, Op, Status)
-from .cache import Cache, Cluster, Counters, Item, Meta, Node, Operation, Reply, Topology, compose_frame, slot
+from ._records import Cluster, Counters, Item, Meta, Node, Operation, Reply, Topology
+from .cache import Cache, compose_frame, slot
 from .errors import (BadArgument, BadKey, Busy, Changed, Denied, DiskFailed, Error, Exists, NoHost, NoMemory, NoQuorum,
-                     NoDurability, NotAllInSync, NotANumber, NotFound,
+                     NoDurability, NotAllInSync, NotANumber, NotFound, Overflow,
                      NotStored, OutcomeUnknown, OutOfMemory, OwnerDead, OwnerTimeout, Partial, Refused, SomeFailed, Timeout, TooLarge,
                      Unreachable, error_of, status_name, status_text)
 
@@ -37,7 +38,7 @@ __all__ = [
     "Cache", "Cluster", "Counters", "Item", "Level", "Meta", "Mode", "Node", "Op", "Operation", "Reply", "Status", "Topology",
     "compose_frame", "slot",
     "BadArgument", "BadKey", "Busy", "Changed", "DiskFailed", "Error", "Exists", "NoHost", "NoMemory", "NoQuorum",
-    "Denied", "NoDurability", "NotAllInSync", "NotANumber",
+    "Denied", "NoDurability", "NotAllInSync", "NotANumber", "Overflow",
     "NotFound", "NotStored", "OutOfMemory", "OutcomeUnknown", "OwnerDead", "OwnerTimeout", "Partial", "Refused", "SomeFailed", "Timeout",
     "TooLarge", "Unreachable", "error_of", "status_name", "status_text",
 ]

@@ -1,46 +1,28 @@
-"""Checks of arguments, made before anything is sent."""
+"""Checks of arguments, made before anything is sent. slipring._native checks keys and values."""
 import math
 from datetime import timedelta
-from typing import Optional, Union
+from typing import Any, Optional, Tuple, Union
 
 from . import _library as c
 from ._library import Level, Mode, Op
-from ._records import Key, Operation, Seconds, Value
-from .errors import BadArgument, BadKey, TooLarge
+from ._records import Operation, Seconds
+from .errors import BadArgument
 
 U32_MAX, U64_MAX = (1 << 32) - 1, (1 << 64) - 1
-
-
-def _bytes(name: str, given: Value) -> bytes:
-    """A str becomes UTF-8."""
-    if isinstance(given, str):
-        return given.encode()
-    if not isinstance(given, (bytes, bytearray, memoryview)):
-        raise TypeError(f"a {name} must be str or bytes, not {type(given).__name__}")
-    return bytes(given)
-
-
-def _key(key: Key) -> bytes:
-    checked = key.encode() if type(key) is str else key if type(key) is bytes else _bytes("key", key)
-    if not 1 <= len(checked) <= c.KEY_MAX:
-        raise BadKey(f"the key has {len(checked)} bytes; keys have 1 to {c.KEY_MAX}")
-    return checked
-
-
-def _value(value: Value, limit: int = c.VALUE_MAX) -> bytes:
-    checked = value if type(value) is bytes else _bytes("value", value)
-    if len(checked) > limit:
-        raise TooLarge(f"the value has {len(checked)} bytes; the limit is {limit}")
-    return checked
+I64_MIN, I64_MAX = -(1 << 63), (1 << 63) - 1
 
 
 def _number(name: str, number: int, least: int, most: int) -> int:
-    """ctypes would cut off what does not fit."""
+    """The library would cut off what does not fit."""
     if not isinstance(number, int) or isinstance(number, bool):
         raise TypeError(f"{name} must be a whole number, not {type(number).__name__}")
     if not least <= number <= most:
         raise BadArgument(f"{name} {number}: not from {least} to {most}")
     return number
+
+
+def _flags(flags: int) -> int:
+    return flags if type(flags) is int and not flags else _number("flags", flags, 0, U32_MAX)
 
 
 def _level(level: Union[Level, str, None]) -> Level:
@@ -91,26 +73,17 @@ def _shared_key(key: Union[bytes, str]) -> bytes:
     return bytes(key)
 
 
-def _counting(op: Op, key: Key, delta: int, initial: Optional[int], ttl: Optional[Seconds]) -> Operation:
-    """The operation of incr() or decr()."""
-    _number("delta", delta, 0, U64_MAX)
-    if initial is not None:
-        _number("initial", initial, 0, U64_MAX)
-        return Operation(op, key, mode=Mode.CREATE, delta=delta, initial=initial, ttl=ttl)
-    if ttl is not None:
-        raise BadArgument("ttl needs initial: an existing number keeps its TTL (see touch)")
-    return Operation(op, key, delta=delta)
+def _delta(op: int, delta: int) -> int:
+    if op == Op.INCRBY:
+        return _number("delta", delta, I64_MIN, I64_MAX)
+    if isinstance(delta, int) and delta < 0:
+        raise BadArgument(f"delta {delta}: incr and decr count without a sign; negative numbers need incrby")
+    return _number("delta", delta, 0, U64_MAX)
 
 
-_ADDS = (Op.APPEND, Op.PREPEND)
-
-
-def _request(operation: Operation) -> c.Request:
+def _fields(operation: Operation) -> Tuple[Any, ...]:
+    """An operation as slipring._native takes it."""
     op = Op(operation.op)
-    key = b"" if op == Op.PING else _key(operation.key)
-    value = _value(operation.value, c.APPEND_MAX if op in _ADDS else c.VALUE_MAX)
-    return c.Request(op=op, mode=Mode(operation.mode), key=key, key_len=len(key), value=value, value_len=len(value),
-                     ttl_ms=_ttl_ms(operation.ttl), version=_number("version", operation.version, 0, U64_MAX),
-                     delta=_number("delta", operation.delta, 0, U64_MAX),
-                     initial=_number("initial", operation.initial, 0, U64_MAX),
-                     flags=_number("flags", operation.flags, 0, U32_MAX))
+    return (op, b"" if op == Op.PING else operation.key, operation.value, _ttl_ms(operation.ttl), _flags(operation.flags),
+            Mode(operation.mode), _number("version", operation.version, 0, U64_MAX), _delta(op, operation.delta),
+            _number("initial", operation.initial, 0, U64_MAX))

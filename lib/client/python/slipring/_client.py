@@ -1,12 +1,14 @@
 """What the waiting Cache and that of asyncio have in common: their options, and the guarantees of a `with` block."""
 from contextlib import contextmanager
-from typing import Any, ContextManager, Iterator, Optional, Sequence, TypeVar, Union
+from typing import ContextManager, Iterator, MutableMapping, Optional, Sequence, TypeVar, Union
+from weakref import WeakValueDictionary
 
 from . import _library as c
 from ._arguments import U64_MAX, _level, _number, _shared_key, _us
+from ._driver import Driver
 from ._library import Level, load
 from ._pool import Pool
-from ._records import Seconds
+from ._records import Counters, Seconds
 from .errors import BadArgument
 
 _Self = TypeVar("_Self", bound="Client")
@@ -22,17 +24,6 @@ def _hosts(host: Union[str, Sequence[str]]) -> str:
     return host
 
 
-def _protect(options: c.Options, key: Union[bytes, str, None], sealed: Optional[bool]) -> None:
-    if key is None:
-        if sealed:
-            raise BadArgument("sealed needs a key")
-    elif sealed or sealed is None:
-        load().slipring_options_seal(options, _shared_key(key))
-    else:
-        options.shared_key[:] = _shared_key(key)
-        options.authenticate = True
-
-
 class Client:
     """The base of slipring.Cache, which describes the arguments, and of slipring.asyncio.Cache."""
 
@@ -40,37 +31,33 @@ class Client:
                  key: Union[bytes, str, None] = None, *, try_timeout: Optional[Seconds] = None, window: int = 256,
                  spin: bool = False, seed: int = 0, hedge: int = 0, hedge_after: int = 100,
                  sealed: Optional[bool] = None) -> None:
-        self._c = load()
-        options = c.Options()
-        self._c.slipring_options_init(options)
-        options.port = _number("port", port, 1, 65535)
-        options.deadline_us = _us("timeout", timeout)
-        options.try_timeout_us = min(options.try_timeout_us, options.deadline_us) if try_timeout is None \
-            else _us("try_timeout", try_timeout)
-        options.window = _number("window", window, 1, c.WINDOW_MAX)
-        options.spin = bool(spin)
-        options.seed = _number("seed", seed, 0, U64_MAX)
-        options.hedge_percent = _number("hedge", hedge, 0, 50)
-        options.hedge_after_percent = _number("hedge_after", hedge_after, 10, 1000)
-        _protect(options, key, sealed)
-        self.host, self.port = _hosts(host), port
-        self._pool = Pool(self.host, options)
-        self._start()
+        if sealed and key is None:
+            raise BadArgument("sealed needs a key")
+        native = load()
+        self.host, self.port = _hosts(host), _number("port", port, 1, 65535)
+        self._pool = Pool(native.open(
+            self.host, self._resolves_at_once(), port, _us("timeout", timeout),
+            0 if try_timeout is None else _us("try_timeout", try_timeout), _number("window", window, 1, c.WINDOW_MAX),
+            spin, _number("seed", seed, 0, U64_MAX), _number("hedge", hedge, 0, 50),
+            _number("hedge_after", hedge_after, 10, 1000), b"" if key is None else _shared_key(key),
+            sealed or sealed is None))
+        self._one, self._each, self._many = native.one, native.each, native.many
+        self._drivers: MutableMapping[int, Driver] = WeakValueDictionary()  # by the id of their loop
 
-    def _start(self) -> None:
-        """The subclass's part of __init__."""
+    def _resolves_at_once(self) -> bool:
+        """Whether __init__ waits for the name server. Otherwise the first call does, within its timeout."""
+        return False
 
     def __repr__(self) -> str:
         module = type(self).__module__.replace("slipring.cache", "slipring")
         return f"<{module}.{type(self).__name__} {self.host}:{self.port}{' closed' if self._pool.is_closed else ''}>"
 
     @contextmanager
-    def _choosing(self: _Self, **changes: Any) -> Iterator[_Self]:
-        if self._pool.is_closed:
-            raise ValueError("the cache is closed")
+    def _choosing(self: _Self, bits: int, mask: int) -> Iterator[_Self]:
+        self._pool.check_open()
         chosen = self._pool.guarantees
         before = chosen.get()
-        token = chosen.set(before._replace(**changes))
+        token = chosen.set(before & ~mask | bits)
         try:
             yield self
         finally:
@@ -90,7 +77,7 @@ class Client:
         The levels hold only for the calling thread or task, and for the tasks that it creates within the block.
         """
         reads = _level(read)
-        return self._choosing(reads=reads, writes=reads if write is None else _level(write))
+        return self._choosing(reads + 4 * (reads if write is None else _level(write)), mask=15)
 
     def durable(self: _Self, on: bool = True) -> ContextManager[_Self]:
         """Writes within `with` return only when they are synced to the node's disk. That needs persistence.mode batch
@@ -99,4 +86,8 @@ class Client:
             with cache.durable():
                 cache.set("order:17", b"paid")
         """
-        return self._choosing(durable=bool(on))
+        return self._choosing(16 * bool(on), mask=16)
+
+    def counters(self) -> Counters:
+        """What this Cache has done so far; asks nobody. Calls of other threads may be counted later."""
+        return self._pool.sum_up()[0]

@@ -1,105 +1,48 @@
 """The library's handles behind a Cache.
 
-Only one thread may use a handle at a time. So a call takes an idle handle or opens one, and gives it back afterwards.
-list.pop() and list.append() are atomic, and so there is no lock, which a child of fork() could also inherit locked.
+Only one thread may use a handle at a time. So a call or an event loop takes an idle handle or opens one, and gives it
+back afterwards. list.pop() and list.append() are atomic, and so there is no lock, which a child of fork() could also
+inherit locked.
 """
-import ctypes
 from contextlib import suppress
 from contextvars import ContextVar
-from operator import attrgetter
-from typing import List, NamedTuple, Optional, Tuple
+from typing import Any, List, Tuple
 
-from . import _library as c
-from ._library import Level, Status, load
-from ._records import Cluster, Counters
-from .errors import Error, error_of
+from ._records import Cluster, Counters, Node
 
-
-class Guarantees(NamedTuple):
-    """What at() and durable() have chosen."""
-    reads: Level = Level.DEFAULT
-    writes: Level = Level.DEFAULT
-    durable: bool = False
-
-
-_DEFAULT = Guarantees()
-
-
-class Handle:
-    """A struct slipring."""
-    __slots__ = ("_c", "pointer", "result", "guarantees", "counters", "cluster")
-
-    def __init__(self, host: str, options: c.Options) -> None:
-        self._c = load()
-        self.result = c.Result()  # reused by the fastest calls
-        self.guarantees: Optional[Guarantees] = _DEFAULT
-        self.counters, self.cluster = c.Counters(), c.Cluster()  # as of the last count()
-        self.pointer = ctypes.c_void_p(self._c.slipring_open(host.encode(), options))
-        if not self.pointer:
-            raise error_of(Status.NO_MEMORY)
-        status = self._c.slipring_ready(self.pointer)
-        if status:
-            error = self.error(status)
-            self.close()
-            raise error
-
-    def error(self, status: int) -> Error:
-        return error_of(status, self._c.slipring_error(self.pointer).decode("utf-8", "replace"))
-
-    def choose(self, guarantees: Guarantees) -> None:
-        self.guarantees = None  # a signal handler may interrupt this
-        self._c.slipring_levels(self.pointer, guarantees.reads, guarantees.writes)
-        self._c.slipring_durable(self.pointer, guarantees.durable)
-        self.guarantees = guarantees
-
-    def count(self) -> None:
-        self._c.slipring_counters(self.pointer, self.counters)
-        self._c.slipring_cluster(self.pointer, self.cluster)
-
-    def close(self) -> None:
-        pointer, self.pointer = self.pointer, ctypes.c_void_p()  # first: whatever interrupts this, nobody closes twice
-        if pointer:
-            self._c.slipring_close(pointer)
+Handle = Any  # of slipring._native, like a Call
+Call = Any
 
 
 class Pool:
-    """Has as many handles as calls have run at the same time."""
+    """Has as many handles as were needed at the same time. They share the addresses that any of them has learnt."""
 
-    def __init__(self, host: str, options: c.Options) -> None:
-        self._idle: List[Handle] = []
-        self._all: List[Handle] = []
-        self._c, self._host, self._options = load(), host, options
-        self.guarantees = ContextVar("slipring.guarantees", default=_DEFAULT)
+    def __init__(self, first: Handle) -> None:
+        self._idle, self._all = [first], [first]
+        self._original = first.copy()  # is never used, and so has no sockets for a child of fork() to close
+        self.guarantees = ContextVar("slipring.guarantees", default=0)  # reads + 4 * writes + 16 * durable
         self.is_closed = False
 
+    def check_open(self) -> None:
+        if self.is_closed:
+            raise ValueError("the cache is closed")
+
     def take(self) -> Handle:
-        """A handle for the caller alone, with the caller's guarantees."""
+        """A handle for the caller alone. It never waits."""
         while True:
             try:
                 handle = self._idle.pop()
             except IndexError:
-                handle = self.open()
-                break
-            if not self._c.slipring_ready(handle.pointer):
-                break
+                handle = self._original.copy()
+                self._all.append(handle)
+            if handle.is_ready():
+                return handle
             self.discard(handle)  # this is a child of fork(), and the handle is its parent's
-        guarantees = self.guarantees.get()
-        if handle.guarantees is not guarantees:
-            handle.choose(guarantees)
-        return handle
 
     def give(self, handle: Handle) -> None:
         self._idle.append(handle)
         if self.is_closed:
             self.close()
-
-    def open(self) -> Handle:
-        """A new handle. Resolving the hosts' names may take a while."""
-        if self.is_closed:
-            raise ValueError("the cache is closed")
-        handle = Handle(self._host, self._options)
-        self._all.append(handle)
-        return handle
 
     def discard(self, handle: Handle) -> None:
         with suppress(ValueError):  # garbage is finalized in any order
@@ -107,37 +50,25 @@ class Pool:
         handle.close()
 
     def sum_up(self) -> Tuple[Counters, Cluster]:
-        """The figures of all handles. A handle that is in a call cannot be read, and so has those of an earlier sum."""
-        if self.is_closed:
-            raise ValueError("the cache is closed")
-        handles = list(self._all)
-        for handle in handles:
-            try:
-                self._idle.remove(handle)
-            except ValueError:
-                continue
-            handle.count()
-            self.give(handle)
-        counters = {name: sum(getattr(one.counters, name) for one in handles) for name in Counters._fields}
-        counters["rtt_us"] = max((one.counters.rtt_us for one in handles), default=0)
-        cluster = {name: sum(getattr(one.cluster, name) for one in handles) for name in Cluster._fields}
-        newest = max((one.cluster for one in handles), key=attrgetter("epoch"), default=c.Cluster())
-        cluster.update(epoch=newest.epoch, member_count=newest.member_count, owner_count=newest.owner_count)
-        return Counters(**counters), Cluster(**cluster)
+        """The figures of all handles. A handle that a thread waits in has those of an earlier sum."""
+        self.check_open()
+        counters, clusters = zip(*(handle.figures() for handle in [self._original, *self._all]))
+        newest = Cluster(*max(clusters))
+        return (Counters(*map(sum, zip(*counters)))._replace(rtt_us=max(Counters(*one).rtt_us for one in counters)),
+                Cluster(*map(sum, zip(*clusters)))._replace(epoch=newest.epoch, member_count=newest.member_count,
+                                                            owner_count=newest.owner_count))
+
+    def nodes(self) -> List[Node]:
+        """As the handle with the newest topology knows them."""
+        self.check_open()
+        handles = sorted(self._all, key=lambda handle: tuple(handle.figures()[1]), reverse=True)
+        known = next(filter(None, (handle.nodes() for handle in handles)), None) or self._original.copy().nodes()
+        return [Node(*fields) for fields in known]
 
     def close(self) -> None:
-        """Handles that are in a call are closed when they are given back."""
+        """Handles that are in use are closed when they are given back."""
         self.is_closed = True
-        while True:
-            try:
-                handle = self._idle.pop()
-            except IndexError:
-                return
-            self.discard(handle)
-
-    def __del__(self) -> None:
-        self.close()
-        # An interrupted call may not have given its handle back. A parent's thread may have left one half changed.
-        for handle in self._all:
-            if handle.pointer and not self._c.slipring_ready(handle.pointer):
-                handle.close()
+        self._original.close()
+        with suppress(IndexError):
+            while True:
+                self.discard(self._idle.pop())

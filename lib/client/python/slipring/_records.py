@@ -76,9 +76,9 @@ class Operation(NamedTuple):
     key: Key = b""
     value: Value = b""
     mode: Mode = Mode.PLAIN
-    ttl: Optional[Seconds] = None  # SET, TOUCH, GAT, and Mode.CREATE; None: never expires
+    ttl: Optional[Seconds] = None  # SET, TOUCH, GAT, INCRBY, and Mode.CREATE; None: never expires
     version: int = 0               # Mode.CAS
-    delta: int = 1                 # INCR, DECR
+    delta: int = 1                 # INCR, DECR; INCRBY: with a sign
     initial: int = 0               # Mode.CREATE
     flags: int = 0                 # SET
 

@@ -8,160 +8,112 @@
         await cache.set("greeting", "hello", ttl=60)
         return await cache.get("greeting")
 """
-import asyncio
-from typing import Any, Awaitable, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar
+from __future__ import annotations
 
-from . import _batch
-from . import _library as c
-from ._arguments import U64_MAX, _counting, _key, _number
+import asyncio
+import functools
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, List, TypeVar
+
 from ._client import Client
 from ._driver import Driver
-from ._library import Mode, Op
-from ._records import Counters, Item, Key, Meta, Operation, Reply, Seconds, Value
-from .errors import NotFound
+from ._pool import Call
+from ._records import Cluster, Node
+from .cache import Cache as _Blocking
+
+if TYPE_CHECKING:  # Python has these since 3.10
+    from typing import Concatenate, ParamSpec
+    _P = ParamSpec("_P")
 
 __all__ = ["Cache"]
 _T = TypeVar("_T")
 
 
+def _awaiting(
+        operation: Callable[Concatenate[Any, _P], _T]) -> Callable[Concatenate[Any, _P], Coroutine[Any, Any, _T]]:
+    """Makes a coroutine of an operation of slipring.Cache."""
+    @functools.wraps(operation)
+    async def wait(self: Any, /, *arguments: _P.args, **named: _P.kwargs) -> Any:
+        call, loop = operation(self, *arguments, **named), asyncio.get_running_loop()
+        driver = self._drivers.get(id(loop)) or self._add_driver(loop)
+        try:
+            await driver.start(call)
+        except asyncio.CancelledError:
+            driver.cancel(call)
+            raise
+        return call.result()  # type: ignore[attr-defined]
+    return wait
+
+
 class Cache(Client):
     """As slipring.Cache, with the same arguments, results and errors, but its operations are coroutines.
 
-    It can be made before a loop runs, and before fork(). Each event loop gets sockets of its own at its first call,
-    which also resolves the hosts' names. Calls that begin in the same turn of the loop share datagrams.
+    It can be made before a loop runs, and before fork(). The first call resolves the hosts' names, within its timeout.
+    Each event loop has sockets of its own, which serve another loop when it is closed or dropped. Calls that run at the
+    same time share datagrams.
 
     A call may be cancelled at any time. Its answer never reaches another call. A cancelled write may have been
     executed, but is not sent again.
     """
 
-    def _start(self) -> None:
-        self._drivers: Dict[asyncio.AbstractEventLoop, Driver] = {}
-
     def _add_driver(self, loop: asyncio.AbstractEventLoop) -> Driver:
-        for other in list(self._drivers):
-            if other.is_closed() and (driver := self._drivers.pop(other, None)):
-                driver.abandon()
-        driver = self._drivers[loop] = Driver(loop, self._pool)
-        return driver
+        return self._drivers.setdefault(id(loop), Driver(loop, self._pool, lingers=True))
 
-    def _run(self, batch: c.Batch, read: Callable[[c.Batch, Any], _T], keys: Any) -> Awaitable[_T]:
-        if self._pool.is_closed:
-            raise ValueError("the cache is closed")
-        loop = asyncio.get_running_loop()
-        return (self._drivers.get(loop) or self._add_driver(loop)).run(batch, read, keys)
+    def _run(self, call: Call) -> Call:
+        """The coroutine waits for it."""
+        return call
 
-    async def _do(self, operation: Operation) -> Reply:
-        reply, = await self.run([operation])
-        if reply.error:
-            raise reply.error
-        return reply
+    def _close_drivers(self) -> None:
+        for reference in self._drivers.valuerefs():  # type: ignore[attr-defined]
+            if driver := reference():
+                with suppress(RuntimeError):  # its loop is closed
+                    driver.loop.call_soon_threadsafe(driver.close)
 
     async def close(self) -> None:
         """Waits for the running calls of this loop, and closes the sockets. Other calls then raise ValueError."""
         self._pool.close()
-        own = self._drivers.get(asyncio.get_running_loop())
-        for loop, driver in list(self._drivers.items()):
-            if loop.is_closed():
-                driver.abandon()
-            elif driver is not own:
-                loop.call_soon_threadsafe(driver.begin_closing)
-        if own:
-            await asyncio.shield(own.begin_closing())
+        self._close_drivers()
+        if own := self._drivers.get(id(asyncio.get_running_loop())):
+            await own.close()
 
-    async def __aenter__(self) -> "Cache":
+    def __del__(self) -> None:
+        if hasattr(self, "_drivers"):  # __init__ may have failed
+            self._close_drivers()
+
+    async def __aenter__(self) -> Cache:
         return self
 
     async def __aexit__(self, *reason: Any) -> None:
         await self.close()
 
-    async def get(self, key: Key, default: Any = None) -> Any:
-        """The value as bytes, or `default` when there is no such key."""
-        return await self._run(_batch.of_get(_key(key)), _batch.read_value, default)
+    get = _awaiting(_Blocking.get)
+    get_item = _awaiting(_Blocking.get_item)
+    get_and_touch = _awaiting(_Blocking.get_and_touch)
+    set = _awaiting(_Blocking.set)
+    add = _awaiting(_Blocking.add)
+    replace = _awaiting(_Blocking.replace)
+    cas = _awaiting(_Blocking.cas)
+    delete = _awaiting(_Blocking.delete)
+    touch = _awaiting(_Blocking.touch)
+    incr = _awaiting(_Blocking.incr)
+    decr = _awaiting(_Blocking.decr)
+    incrby = _awaiting(_Blocking.incrby)
+    append = _awaiting(_Blocking.append)
+    prepend = _awaiting(_Blocking.prepend)
+    meta = _awaiting(_Blocking.meta)
+    mget = _awaiting(_Blocking.mget)
+    mset = _awaiting(_Blocking.mset)
+    run = _awaiting(_Blocking.run)
+    delete_prefix = _awaiting(_Blocking.delete_prefix)
+    ping = _awaiting(_Blocking.ping)
+    stats = _awaiting(_Blocking.stats)
+    topology = _awaiting(_Blocking.topology)
+    owner = _awaiting(_Blocking.owner)
 
-    async def get_item(self, key: Key) -> Item:
-        """Value, flags and version. Raises NotFound."""
-        reply = await self._do(Operation(Op.GET, key))
-        return Item(reply.value, reply.flags, reply.version)
+    async def cluster(self) -> Cluster:
+        """What this Cache knows of the cluster, and what it has done about silence; asks nobody."""
+        return self._pool.sum_up()[1]
 
-    async def get_and_touch(self, key: Key, ttl: Optional[Seconds] = None, default: Any = None) -> Any:
-        """As get(), and gives the key a new TTL in seconds; None: it never expires."""
-        try:
-            return (await self._do(Operation(Op.GAT, key, ttl=ttl))).value
-        except NotFound:
-            return default
-
-    async def set(self, key: Key, value: Value, *, ttl: Optional[Seconds] = None, flags: int = 0) -> int:
-        """Stores a value, and returns the item's version."""
-        return (await self._do(Operation(Op.SET, key, value, ttl=ttl, flags=flags))).version
-
-    async def add(self, key: Key, value: Value, *, ttl: Optional[Seconds] = None, flags: int = 0) -> int:
-        """As set(), but only when the key is missing; else raises NotStored."""
-        return (await self._do(Operation(Op.SET, key, value, Mode.ADD, ttl, flags=flags))).version
-
-    async def replace(self, key: Key, value: Value, *, ttl: Optional[Seconds] = None, flags: int = 0) -> int:
-        """As set(), but only when the key is there; else raises NotStored."""
-        return (await self._do(Operation(Op.SET, key, value, Mode.REPLACE, ttl, flags=flags))).version
-
-    async def cas(self, key: Key, value: Value, version: int, *, ttl: Optional[Seconds] = None, flags: int = 0) -> int:
-        """As set(), but only while the item's version is `version`; else raises Exists, or NotFound."""
-        _number("version", version, 1, U64_MAX)
-        return (await self._do(Operation(Op.SET, key, value, Mode.CAS, ttl, version, flags=flags))).version
-
-    async def delete(self, key: Key, *, version: Optional[int] = None) -> None:
-        """Deletes a key; with a version only that one. Raises NotFound, Exists."""
-        await self._do(Operation(Op.DELETE, key) if version is None else
-                       Operation(Op.DELETE, key, mode=Mode.CAS, version=_number("version", version, 1, U64_MAX)))
-
-    async def touch(self, key: Key, ttl: Optional[Seconds] = None) -> None:
-        """Gives a key a new TTL in seconds; None: it never expires. Raises NotFound."""
-        await self._do(Operation(Op.TOUCH, key, ttl=ttl))
-
-    async def incr(self, key: Key, delta: int = 1, *, initial: Optional[int] = None,
-                   ttl: Optional[Seconds] = None) -> int:
-        """Adds delta to an unsigned decimal number, and returns the sum. A missing key becomes `initial`."""
-        return (await self._do(_counting(Op.INCR, key, delta, initial, ttl))).number
-
-    async def decr(self, key: Key, delta: int = 1, *, initial: Optional[int] = None,
-                   ttl: Optional[Seconds] = None) -> int:
-        """As incr(), but subtracts, and stops at 0."""
-        return (await self._do(_counting(Op.DECR, key, delta, initial, ttl))).number
-
-    async def append(self, key: Key, value: Value) -> int:
-        """Adds at most 1024 bytes at the end of a value, and returns its version. Raises NotStored."""
-        return (await self._do(Operation(Op.APPEND, key, value))).version
-
-    async def prepend(self, key: Key, value: Value) -> int:
-        """As append(), but at the start."""
-        return (await self._do(Operation(Op.PREPEND, key, value))).version
-
-    async def meta(self, key: Key) -> Meta:
-        """Size, flags, version and TTL left, without counting as a read. Raises NotFound."""
-        reply = await self._do(Operation(Op.META, key))
-        return Meta(reply.size, reply.flags, reply.version, reply.ttl)
-
-    async def mget(self, keys: Iterable[Key]) -> Dict[Any, bytes]:
-        """The values of the keys that are there, {key as it was given: value}. Raises SomeFailed."""
-        given = _batch.listed(keys)
-        return await self._run(_batch.of_gets(given), _batch.read_values, given)
-
-    async def mset(self, values: Mapping[Any, Value], *, ttl: Optional[Seconds] = None, flags: int = 0) -> None:
-        """Stores many values, {key: value}, all with one TTL and flags. Raises SomeFailed."""
-        given = list(values)
-        await self._run(_batch.of_sets(given, values, ttl, flags), _batch.raise_failures, given)
-
-    async def run(self, operations: Iterable[Operation]) -> List[Reply]:
-        """Many operations in flight at once, in any order; replies stand in the order given."""
-        return await self._run(_batch.of_operations(operations), _batch.read_replies, None)
-
-    async def ping(self) -> float:
-        """Seconds of one round trip to a node."""
-        loop = asyncio.get_running_loop()
-        begin = loop.time()
-        await self._do(Operation(Op.PING))
-        return loop.time() - begin
-
-    def counters(self) -> Counters:
-        """What this Cache has done so far; asks nobody. Call it in a running loop; other loops may be counted later."""
-        if driver := self._drivers.get(asyncio.get_running_loop()):
-            driver.count()
-        return self._pool.sum_up()[0]
+    async def nodes(self) -> List[Node]:
+        """The nodes that this Cache knows: of a cluster all, once the first operation is done. Asks nobody."""
+        return self._pool.nodes()

@@ -2,48 +2,62 @@
 
     CACHES = {"default": {"BACKEND": "slipring.django.SlipringCache", "LOCATION": "n1,n2"}}
 
-OPTIONS are the keyword arguments of slipring.Cache. Keys are stored below "django:", and clear() deletes only these.
-An integer of 64 bits is stored as the decimal number of its two's complement, so that the node's unsigned addition
-also serves negative counters. Other values are pickled.
+OPTIONS are the keyword arguments of slipring.Cache. Keys are stored below "django:", and clear() deletes only those of
+its own KEY_PREFIX. An integer of 64 bits is stored as a decimal number, which the node can add to. Other values are
+pickled.
 """
 import hashlib
 import pickle
+import re
 import zlib
 from typing import Any, Dict, Iterable, List, Mapping, Optional, Sequence, Union
 
 from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT, BaseCache, default_key_func
 
+from ._arguments import I64_MAX, I64_MIN
 from ._library import KEY_MAX, TTL_MS_MAX, VALUE_MAX, Op
 from ._records import Operation
 from .cache import Cache
-from .errors import Exists, NotANumber, NotFound, NotStored, OutOfMemory, SomeFailed, TooLarge
+from .errors import Exists, NotANumber, NotFound, NotStored, OutOfMemory, Refused, SomeFailed, TooLarge
 
 __all__ = ["SlipringCache"]
-_NAMESPACE = "django:"
+_NAMESPACE = b"django:"
 _KEPT_OF_LONG_KEY = KEY_MAX - 64  # bytes, followed by the key's SHA-256
-_MODULUS = 1 << 64
-_COUNTERS = range(-_MODULUS // 2, _MODULUS // 2)
+_COUNTERS = range(I64_MIN, I64_MAX + 1)
+_PLAIN_PREFIX = re.compile(rb"(?!#)[^:]{0,%d}" % (_KEPT_OF_LONG_KEY - len(_NAMESPACE) - 1))
 _ZLIB = b"\x78"  # the first byte of a compressed value; a pickle begins with 0x80
 
 # Django makes a backend for each thread, and under ASGI for each request. Those with the same settings share a Cache.
 _caches: Dict[str, Cache] = {}
 
 
-def _signed(number: int) -> int:
-    return number - _MODULUS if number >= _COUNTERS.stop else number
+class _Lazy(Cache):
+    """It is made during a request, which must not wait for a name server beyond its timeout."""
+
+    def _resolves_at_once(self) -> bool:
+        return False
+
+
+def _encode(text: str) -> bytes:
+    return text.encode("utf-8", "surrogatepass")
+
+
+def _digest(data: bytes) -> bytes:
+    return hashlib.sha256(data).hexdigest().encode()
 
 
 def _dump(value: Any) -> bytes:
     if type(value) is int and value in _COUNTERS:
-        return b"%d" % (value % _MODULUS)
+        return b"%d" % value
     data = pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
     return data if len(data) <= VALUE_MAX else zlib.compress(data)
 
 
 def _load(data: bytes) -> Any:
-    if data.isdigit():
-        return _signed(int(data))
+    if data.lstrip(b"-").isdigit():
+        number = int(data)
+        return number - (1 << 64) if number > I64_MAX else number  # release 0.4.0 has stored two's complements
     return pickle.loads(zlib.decompress(data) if data.startswith(_ZLIB) else data)
 
 
@@ -58,16 +72,24 @@ class SlipringCache(BaseCache):
         self._options = {name: value for name, value in (params.get("OPTIONS") or {}).items()
                          if name not in ("MAX_ENTRIES", "CULL_FREQUENCY")}
         self._identity = repr((self._hosts, sorted(self._options.items())))
+        # clear() deletes what begins with _own. A prefix such as "shop:sessions" would begin like the keys of "shop", and
+        # a key function need not put the prefix first. Such caches have the prefix's digest before their keys.
+        prefix = _encode(f"{self.key_prefix}")
+        is_plain = self.key_func is default_key_func and _PLAIN_PREFIX.fullmatch(prefix)
+        self._own = b"%s%s:" % (_NAMESPACE, prefix if is_plain else b"#" + _digest(prefix)[:16])
+        self._start = _NAMESPACE if is_plain else self._own
 
     @property
     def client(self) -> Cache:
         """The slipring.Cache, for at() and durable(). It is made at first use, so that `manage.py` needs no node."""
-        return _caches.get(self._identity) or _caches.setdefault(self._identity, Cache(self._hosts, **self._options))
+        return _caches.get(self._identity) or _caches.setdefault(self._identity, _Lazy(self._hosts, **self._options))
 
     def _key(self, key: Any, version: Optional[int]) -> bytes:
-        made = f"{_NAMESPACE}{self.make_key(key, version)}".encode("utf-8", "surrogatepass")
+        text = f"{self.make_key(key, version)}"
+        self.validate_key(text)  # warns of keys that memcached would refuse, as all of Django's backends do
+        made = self._start + _encode(text)
         # A shortened key has the full length, and so never equals one that is stored as it is.
-        return made if len(made) < KEY_MAX else made[:_KEPT_OF_LONG_KEY] + hashlib.sha256(made).hexdigest().encode()
+        return made if len(made) < KEY_MAX else made[:_KEPT_OF_LONG_KEY] + _digest(made)
 
     def _ttl(self, timeout: Any) -> Optional[float]:
         """None never expires; 0 has expired already."""
@@ -159,19 +181,12 @@ class SlipringCache(BaseCache):
         try:
             if isinstance(delta, int) and delta in _COUNTERS:
                 try:
-                    return self._add_at_node(stored, delta)
-                except NotANumber:
+                    return self.client.incrby(stored, delta, create=False)
+                except (NotANumber, Refused):  # during a rolling upgrade, a node may not know incrby
                     pass
             return self._add_here(stored, delta)
         except NotFound:
             raise ValueError(f"Key '{key}' not found") from None
-
-    def _add_at_node(self, key: bytes, delta: int) -> int:
-        total = _signed(self.client.incr(key, delta % _MODULUS))
-        if total - delta not in _COUNTERS:
-            self.client.incr(key, -delta % _MODULUS)
-            raise OverflowError("the counter would need more than 64 bits")
-        return total
 
     def _add_here(self, key: bytes, delta: Any) -> Any:
         """For floats, decimals and very large integers."""
@@ -185,9 +200,8 @@ class SlipringCache(BaseCache):
             return total
 
     def clear(self) -> None:
-        """Deletes the keys with this cache's KEY_PREFIX. With a KEY_FUNCTION, it deletes those of all Django caches."""
-        prefix = f"{_NAMESPACE}{self.key_prefix}:" if self.key_func is default_key_func else _NAMESPACE
-        self.client.delete_prefix(prefix.encode()[:_KEPT_OF_LONG_KEY])
+        """Deletes the keys of this cache's KEY_PREFIX, and no others."""
+        self.client.delete_prefix(self._own)
 
     # Django's own versions of these handle one key at a time, and its aincr() is not atomic.
 

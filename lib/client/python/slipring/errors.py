@@ -57,8 +57,13 @@ class BadArgument(Error, ValueError):
 
 
 class NotANumber(Error, ValueError):
-    """incr() or decr() of a value that is no unsigned decimal number."""
+    """incr(), decr() or incrby() of a value that is no decimal number in their range."""
     status = Status.NOT_A_NUMBER
+
+
+class Overflow(Error, OverflowError):
+    """The sum of incrby() does not fit into 64 bits with a sign; nothing was changed."""
+    status = Status.OVERFLOW
 
 
 class OutOfMemory(Error):
@@ -117,7 +122,7 @@ class Denied(Error):
 
 
 class Timeout(Error, TimeoutError):
-    """No answer before the deadline; nothing was changed."""
+    """No answer before the deadline; nothing was changed. str() says whether the request was sent."""
     status = Status.TIMEOUT
 
 
@@ -127,7 +132,7 @@ class Unreachable(Error, ConnectionError):
 
 
 class NoHost(Error, ConnectionError):
-    """The host name does not resolve."""
+    """The host name does not resolve, or not in time; nothing was sent."""
     status = Status.NO_HOST
 
 
@@ -164,12 +169,12 @@ _BY_STATUS = {one.status: one for one in _all_below(Error) if one.status is not 
 
 def status_name(status: int) -> str:
     """A short name: "not_found"."""
-    return load().slipring_status_name(status).decode()
+    return load().describe(status)[0]
 
 
 def status_text(status: int) -> str:
     """A sentence: "no such key"."""
-    return load().slipring_status_text(status).decode()
+    return load().describe(status)[1]
 
 
 def error_of(status: int, text: str = "") -> Error:
