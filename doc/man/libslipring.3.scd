@@ -33,18 +33,24 @@ page explains how they work together.
 ## Handles and threads
 
 *slipring_open* makes a handle for a node or a cluster: a host, or several separated by
-commas, each with a port or without ("n1,n2:7411"). It resolves the names (again while no node answers), opens a
-socket and sends nothing; the first operation makes contact with the first host that
+commas, each with a port or without ("n1,n2:7411"). A name stands for up to 16 addresses. It resolves the
+names, opens a socket and sends nothing; the first operation makes contact with the first host that
 answers, learns the nodes and their workers, and from then on each operation goes
 straight to the worker that owns its key.
 *slipring_open* returns NULL only if memory runs out; *slipring_ready* reports other errors.
 
-Only one thread may use a handle at a time, so open one per thread. The library keeps no global
-state except a mark of its process, and installs no signal handlers. It starts threads in one case only:
-while no node answers, it resolves the host names again, each in a short-lived thread with all
-signals blocked. An unresponsive name server therefore does not delay operations.
+*slipring_start* does the same without waiting for a name server. The first synchronous call or batch
+resolves the names within its deadline, and ends as SLIPRING_NO_HOST if none has an address by then.
 
-A child of *fork*(2) or *clone*(2) must open its own handles: two processes with the same client id and sequence
+Only one thread may use a handle at a time, so give each thread its own with *slipring_copy*. A handle
+and its copies share the addresses of their names and the nodes that they have met. A new copy therefore
+works while the name server is down, or the host that was named.
+
+The library keeps no global state except a mark of its process and a lock, and installs no signal handlers.
+It starts threads only to resolve names: after *slipring_start*, and while no node answers. They are
+short-lived, and have all signals blocked. An unresponsive name server does not delay operations.
+
+A child of *fork*(2) or *clone*(2) must open or copy its own handles: two processes with the same client id and sequence
 numbers would lose writes and read each other's answers. In the child, every operation on an
 inherited handle fails with SLIPRING_BAD_ARGUMENT. The child may close the handle, which frees
 memory and sockets and runs no completions; operations in flight complete in the parent. If another
@@ -59,7 +65,7 @@ cannot notice a restore that changes neither clock.
 
 *slipring_get*, *slipring_gat*, *slipring_set*, *slipring_add*, *slipring_replace*,
 *slipring_cas*, *slipring_delete*, *slipring_touch*, *slipring_incr*,
-*slipring_decr*, *slipring_incr_create*, *slipring_append*, *slipring_prepend*,
+*slipring_decr*, *slipring_incr_create*, *slipring_incrby*, *slipring_append*, *slipring_prepend*,
 *slipring_meta*, *slipring_ping*, *slipring_stats*, *slipring_topology* and, before
 the first topology, *slipring_owner* wait for
 their answer. On a link without loss a call for a value of one frame is one *send*(2)
@@ -93,8 +99,12 @@ fails only its own keys.
 
 *slipring_fd* returns one descriptor for all sockets of the handle, and *slipring_timeout_ms* the
 time until its next retry or deadline. Call *slipring_poll* with a timeout of 0 when the descriptor
-is readable or that time has passed, and then ask for the time again. Only *slipring_open* blocks,
-to resolve names.
+is readable or that time has passed, and then ask for the time again. Make the handle with
+*slipring_start*. Each synchronous call has an operation for *slipring_submit* and batches, such as
+SLIPRING_OP_DELETE_PREFIX.
+
+If a poll is late by more than a sixteenth of _deadline_us_, and more than 10 ms, the rest of that time does not
+count towards the deadlines. Only a write that may have been executed is not prolonged beyond 30 seconds.
 
 ## Large values
 
