@@ -34,11 +34,11 @@ $(CLIENT_SO): $(CLIENT_PIC) lib/client/slipring.map
 # there. Python cannot load a build with a sanitizer.
 PYTHON_INCLUDE ?= $(if $(CROSS)$(SAN),,$(dir $(lastword $(wildcard /usr/include/python3*/Python.h))))
 PYTHON_SO := $(if $(PYTHON_INCLUDE),$(BUILD)/_native.abi3.so)
-PYTHON_PIC := $(patsubst %.c,$(BUILD)/pic/%.o,$(wildcard lib/client/python/native/*.c))
-CFLAGS_lib_client_python_native = -isystem $(PYTHON_INCLUDE)
+PYTHON_PIC := $(patsubst %.c,$(BUILD)/pic/%.o,$(wildcard lib/client/python/extension/*.c))
+CFLAGS_lib_client_python_extension = -isystem $(PYTHON_INCLUDE)
 
 $(CLIENT_SO): $(PYTHON_SO)
-$(BUILD)/_native.abi3.so: $(PYTHON_PIC) $(CLIENT_PIC) lib/client/python/native/native.map
+$(BUILD)/_native.abi3.so: $(PYTHON_PIC) $(CLIENT_PIC) lib/client/python/extension/native.map
 	$(call say,LD,$@)
 	$(Q)$(CC) $(if $(LTO),$(LDFLAGS_WHOLE),$(LDFLAGS)) -shared -Wl,--version-script=$(filter %.map,$^) -o $@ \
 	  $(filter %.o,$^) -lsodium

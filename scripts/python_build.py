@@ -33,6 +33,7 @@ Requires-Python: >=3.8
 Requires-External: libsodium
 """.encode()
 CLIENT = ROOT / "lib/client"
+EXPORTS = "lib/client/python/extension/native.map"
 # No -march, because a wheel must run on every processor of its platform. The other flags are as in the Makefile.
 # The compiler is that of an application's machine, which may not know C23.
 CFLAGS = ["-std=gnu11", "-O3", "-fPIC", "-fsigned-char", "-fno-strict-aliasing", "-fno-semantic-interposition",
@@ -49,7 +50,7 @@ def package_files() -> list[Path]:
 
 def c_sources() -> list[Path]:
     shared = [ROOT / line for line in (CLIENT / "SHARED").read_text().splitlines() if line.startswith("lib/")]
-    return sorted([*CLIENT.glob("*.c"), *SOURCE.glob("native/*.c")]) + shared
+    return sorted([*CLIENT.glob("*.c"), *SOURCE.glob("extension/*.c")]) + shared
 
 
 def with_includes(sources: list[Path]) -> list[Path]:
@@ -83,13 +84,13 @@ def compile_module() -> bytes:
             sys.exit(LACKS)
         if can_link([*compiler, "-flto=auto"], libraries, output):
             compiler.append("-flto=auto")
-        subprocess.run([*compiler, "-shared", "-o", output, "-Wl,--version-script=lib/client/python/native/native.map",
+        subprocess.run([*compiler, "-shared", "-o", output, f"-Wl,--version-script={EXPORTS}",
                         *(source.relative_to(ROOT) for source in c_sources()), *libraries], cwd=ROOT, check=True)
         return Path(output).read_bytes()
 
 
 def module_suffix_and_tag() -> tuple[str, str]:
-    """The module serves all versions of Python where native/native.h chooses the stable ABI, and else only this one."""
+    """The module serves all versions of Python where native.h chooses the stable ABI, and else only this one."""
     platform = re.sub(r"[-.]", "_", sysconfig.get_platform())
     if sys.implementation.name != "cpython":
         sys.exit(f"slipring: this needs CPython, not {sys.implementation.name}")
@@ -125,7 +126,7 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     sdist = f"{NAME}.tar.gz"
     with tarfile.open(Path(sdist_directory, sdist), "w:gz") as archive:
         for path in (ROOT / "pyproject.toml", ROOT / "LICENSE", Path(__file__).resolve(), *package_files(),
-                     CLIENT / "SHARED", SOURCE / "native/native.map", *with_includes(c_sources())):
+                     CLIENT / "SHARED", ROOT / EXPORTS, *with_includes(c_sources())):
             archive.add(path, f"{NAME}/{path.relative_to(ROOT)}")
         entry = tarfile.TarInfo(f"{NAME}/PKG-INFO")
         entry.size = len(METADATA)

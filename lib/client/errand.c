@@ -6,15 +6,14 @@
 #include "base/check.h"
 #include "client/handle.h"
 
+/* The kinds stand in the order of their operations. */
 static const struct errand_kind *
 kind_of(enum slipring_op op)
 {
 	static const struct errand_kind *const kinds[] = { &errand_ping, &errand_stats, &errand_topology, &errand_owner,
 		&errand_delete_prefix };
 
-	_Static_assert(sizeof kinds / sizeof kinds[0] == SLIPRING_OP_DELETE_PREFIX - SLIPRING_OP_PING_WORKER + 1,
-	    "a kind for each operation, in their order");
-	CHECK(op_is_errand(op));
+	CHECK((size_t)op - SLIPRING_OP_PING_WORKER < sizeof kinds / sizeof kinds[0]);
 	return kinds[op - SLIPRING_OP_PING_WORKER];
 }
 
@@ -96,7 +95,7 @@ errand_step(struct slipring *handle, uint64_t now_ns)
 {
 	uint64_t timer_ns = UINT64_MAX;
 
-	/* A synchronous call's result must stay. What a completion starts is put first, and waits for the next round. */
+	/* A synchronous call's result must stay. What a completion starts waits for the next round. */
 	for (struct errand *errand = handle->errands, *next; errand && !handle->answered; errand = next) {
 		const enum slipring_status status = step(errand, now_ns);
 

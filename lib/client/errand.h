@@ -2,7 +2,7 @@
  * errand.h - operations that take several steps, such as deleting the keys with a prefix.
  *
  * Purpose: each is a state machine that the rounds advance, so it serves synchronous calls and event loops alike.
- * Threads: the handle's. Memory: one allocation each, which stays until the next errand ends, for the sake of its result.
+ * Threads: the handle's. Memory: one allocation each. It holds the result, and so stays until the next errand ends.
  * Invariants: 1. An errand takes a step, or ends, only while none of its operations is in a lane.
  *   2. handle->pending counts each errand that has not ended.
  */

@@ -1,7 +1,7 @@
 /*
  * Deletes the keys that begin with a prefix. Each shard of each node lists the keys that it leads, a page at a time,
- * and each page is deleted before the next one. If the topology changes meanwhile, keys may have moved from a node that is still
- * to be asked to one that was asked, so the walk begins again.
+ * and each page is deleted before the next one. If the topology changes meanwhile, keys may have moved from a node that
+ * is still to be asked to one that was asked, so the walk begins again.
  */
 #include <string.h>
 

@@ -159,10 +159,10 @@ step_queue(struct slipring *handle, uint32_t queue, uint64_t now_ns)
 
 		group->describe(group, (size_t)(waitlist->first[queue] - group->waiters), &described);
 		lane = route_waiter(handle, group, &described, &request, &status);
+		if (!lane && status == NOT_YET && !group->is_cancelled)
+			return deadline_ns;
 		if (group->is_cancelled)
 			fail_waiter(handle, pop_waiter(waitlist, queue), SLIPRING_CANCELLED);
-		else if (!lane && status == NOT_YET)
-			return deadline_ns;
 		else if (!lane)
 			fail_waiter(handle, pop_waiter(waitlist, queue), status);
 		else if (deadline_ns <= now_ns)

@@ -41,7 +41,7 @@ def test_every_enum_value():
 
 
 def test_every_shape():
-    with open(os.path.join(ROOT, "lib/client/python/native/native.h")) as header:
+    with open(os.path.join(ROOT, "lib/client/python/extension/native.h")) as header:
         shapes = re.findall(r"^\tSHAPE_(\w+),", header.read(), re.M)
     bound = {name[3:]: number for name, number in vars(c).items() if name.startswith("AS_")}
     assert bound and bound == {name: shapes.index(name) for name in bound}

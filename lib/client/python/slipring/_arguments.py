@@ -84,6 +84,6 @@ def _delta(op: int, delta: int) -> int:
 def _fields(operation: Operation) -> Tuple[Any, ...]:
     """An operation as slipring._native takes it."""
     op = Op(operation.op)
-    return (op, b"" if op == Op.PING else operation.key, operation.value, _ttl_ms(operation.ttl), _flags(operation.flags),
-            Mode(operation.mode), _number("version", operation.version, 0, U64_MAX), _delta(op, operation.delta),
-            _number("initial", operation.initial, 0, U64_MAX))
+    return (op, b"" if op == Op.PING else operation.key, operation.value, _ttl_ms(operation.ttl),
+            _flags(operation.flags), Mode(operation.mode), _number("version", operation.version, 0, U64_MAX),
+            _delta(op, operation.delta), _number("initial", operation.initial, 0, U64_MAX))

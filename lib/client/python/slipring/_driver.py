@@ -91,8 +91,8 @@ class Driver:
             return
         ended, timeout_ms = self._handle.poll()
         for call in ended:
-            future = self._running.pop(call)
-            if not future.done():
+            future = self._running.pop(call, None)  # a signal's exception may have interrupted start()
+            if future is not None and not future.done():
                 future.set_result(None)
         if timeout_ms == 0:
             self._poll_soon()

@@ -82,7 +82,7 @@ class Op(IntEnum):
 
 # These operations have only their methods.
 PING_WORKER, STATS, TOPOLOGY, OWNER, DELETE_PREFIX = range(129, 134)
-# What a call of one operation returns: enum shape of native/native.h.
+# What a call of one operation returns: enum shape of extension/native.h.
 AS_VALUE, AS_VERSION, AS_NUMBER, AS_NOTHING, AS_RECORD, AS_TOPOLOGY, AS_NODE = range(7)
 
 

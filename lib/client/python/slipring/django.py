@@ -72,8 +72,8 @@ class SlipringCache(BaseCache):
         self._options = {name: value for name, value in (params.get("OPTIONS") or {}).items()
                          if name not in ("MAX_ENTRIES", "CULL_FREQUENCY")}
         self._identity = repr((self._hosts, sorted(self._options.items())))
-        # clear() deletes what begins with _own. A prefix such as "shop:sessions" would begin like the keys of "shop", and
-        # a key function need not put the prefix first. Such caches have the prefix's digest before their keys.
+        # clear() deletes what begins with _own. A prefix such as "shop:sessions" would begin like the keys of "shop",
+        # and a key function need not put the prefix first. Such caches have the prefix's digest before their keys.
         prefix = _encode(f"{self.key_prefix}")
         is_plain = self.key_func is default_key_func and _PLAIN_PREFIX.fullmatch(prefix)
         self._own = b"%s%s:" % (_NAMESPACE, prefix if is_plain else b"#" + _digest(prefix)[:16])

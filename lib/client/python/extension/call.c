@@ -1,5 +1,5 @@
 /* Makes calls of Python's arguments. Keys and values are checked here, and are copied only if they could change. */
-#include "client/python/native/native.h"
+#include "client/python/extension/native.h"
 
 /* The fields of an operation, in the order of their arguments. Those behind the key may be left out. */
 enum field { OP, KEY, VALUE, TTL_MS, FLAGS, MODE, VERSION, DELTA, INITIAL, FIELD_COUNT };

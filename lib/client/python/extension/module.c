@@ -1,5 +1,5 @@
 /* The module's functions and types. Each interpreter gets a module of its own, as those of mod_wsgi need. */
-#include "client/python/native/native.h"
+#include "client/python/extension/native.h"
 
 /* describe(status) returns its name and its sentence. */
 static PyObject *

@@ -1,5 +1,5 @@
 /* A handle of the library as an object. Only open() and run() wait, and only they release the GIL. */
-#include "client/python/native/native.h"
+#include "client/python/extension/native.h"
 
 struct handle {
 	PyObject head;

@@ -66,7 +66,7 @@ PyObject *call_each(PyObject *module, PyObject *arguments);
 PyObject *call_many(PyObject *module, PyObject *arguments);
 
 /* result.c */
-PyObject *result_of_call(PyObject *call, PyObject *unused);
+PyObject *result_of_call(PyObject *self, PyObject *Py_UNUSED(unused));
 /* The fields of slipring.Node. */
 PyObject *result_of_node(const struct slipring_node *node);
 /* Sets the exception of a status, and returns NULL. With an empty text it has the status's own. */

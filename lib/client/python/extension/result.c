@@ -1,5 +1,5 @@
 /* Turns the results of a call into Python's objects, and its failures into the exceptions of slipring.errors. */
-#include "client/python/native/native.h"
+#include "client/python/extension/native.h"
 
 static PyObject *
 decode(const char *text)
