@@ -124,6 +124,18 @@ def test_the_only_writer_has_all_memory(three, replica):
     assert three.ask("DBSIZE") == 36000
 
 
+def test_the_library_and_redis_clients_share_signed_counters(three, replica):
+    three.ask("RPUSH", "list", 1)
+    with slipring.Cache(three.machine.address, native.PORT + 2 * (replica - 1), timeout=PATIENCE) as cache:
+        assert (cache.incrby("n", -5, ttl=600), three.ask("DECRBY", "n", 2), cache.incrby("n")) == (-5, -7, -6)
+        with pytest.raises(slipring.NotANumber):
+            cache.incrby("list")
+    for i in range(6):  # each worker of each node; 32 is SIGNED
+        result = three.machine.client(native.PORT + i).call(native.INCR, b"n", extras=b"\xff" * 8, flags=32)
+        assert int.from_bytes(result.extras, "little", signed=True) == -7 - i
+    assert three.ask("GET", "n", node=replica) == b"-12" and three.ask("TTL", "n") > 500
+
+
 def test_all_protocols_share_the_keys(three, replica):
     port, large = native.PORT + 2 * (replica - 1), random.randbytes(300_000)
     with slipring.Cache(three.machine.address, port, timeout=PATIENCE) as cache:
